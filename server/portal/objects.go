@@ -18,18 +18,19 @@ const (
 	maxHits  = 20  // objects that a search gives
 )
 
-// ListObjects says what objects are called. A person is told of their own company, and a
-// key with the role admin of all companies.
+// ListObjects says what objects are called. An administrator is told of their own company,
+// a key with the role admin of all companies, and an observer only what other calls tell
+// them too.
 func (s *auditService) ListObjects(ctx context.Context, r *portalv1.ListObjectsRequest) (*portalv1.ListObjectsResponse, error) {
 	l, err := s.list(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer l.close()
-	of := []string{l.caller.Company}
+	of, all := []string{l.caller.Company}, true
 	if l.caller.Admin {
 		of = slices.Sorted(maps.Keys(l.directory.companies))
-	} else {
+	} else if all, err = l.may(ctx, l.company(), "read_audit"); err == nil && !all {
 		err = l.need(ctx, installation, "observe")
 	}
 	words := strings.Fields(typed.Fold(r.Search)) // none if all characters are invisible
@@ -45,12 +46,52 @@ func (s *auditService) ListObjects(ctx context.Context, r *portalv1.ListObjectsR
 	case len(r.Search) > maxSearch:
 		return nil, invalid("search", "it has %d bytes; at most %d are allowed", len(r.Search), maxSearch)
 	}
-	resp := &portalv1.ListObjectsResponse{}
+	var found []*portalv1.NamedObject
+	most := maxNamed
 	if len(r.Objects) == 0 {
-		resp.Objects, err = l.find(ctx, of, words, r.Type)
-		return resp, err
+		most = maxHits
+		found, err = l.find(ctx, of, words, r.Type)
+	} else {
+		found, err = l.nameAll(of, r.Objects)
 	}
-	for _, text := range r.Objects {
+	if err == nil && !all {
+		found, err = l.knownToCaller(ctx, found, most)
+	}
+	return &portalv1.ListObjectsResponse{Objects: found[:min(len(found), most)]}, err
+}
+
+// opens is the permission with which the portal shows an object, by type.
+var opens = map[string]string{
+	"company": "sign_in", "subscription": "access_portal", "model": "read", "project": "read", "diagram": "view", "group": "manage",
+}
+
+// knownToCaller returns the first objects whose names the caller may see without being an
+// administrator.
+func (l *listing) knownToCaller(ctx context.Context, objects []*portalv1.NamedObject, most int) ([]*portalv1.NamedObject, error) {
+	var out []*portalv1.NamedObject
+	for _, n := range objects {
+		o, err := engine.ParseObject(n.Object)
+		known := o.Type == "service" || o == user(l.caller.User)
+		if permission := opens[o.Type]; err == nil && permission != "" {
+			known, err = l.may(ctx, o, permission)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if known {
+			out = append(out, n)
+		}
+		if len(out) == most {
+			break
+		}
+	}
+	return out, nil
+}
+
+// nameAll returns those of the objects that have a name in one of the companies.
+func (l *listing) nameAll(of, objects []string) ([]*portalv1.NamedObject, error) {
+	var out []*portalv1.NamedObject
+	for _, text := range objects {
 		o, err := engine.ParseObject(text)
 		if err != nil {
 			return nil, invalid("objects", "%v; it looks like model:ID", err)
@@ -61,12 +102,12 @@ func (s *auditService) ListObjects(ctx context.Context, r *portalv1.ListObjectsR
 				return nil, err
 			}
 			if named.Name != "" {
-				resp.Objects = append(resp.Objects, named)
+				out = append(out, named)
 				break
 			}
 		}
 	}
-	return resp, nil
+	return out, nil
 }
 
 // named returns an object with what it is called in a company; without a name it is not
@@ -160,5 +201,5 @@ func (l *listing) find(ctx context.Context, of, words []string, typeName string)
 	slices.SortFunc(found, func(a, b *portalv1.NamedObject) int {
 		return cmp.Or(begins(a)-begins(b), strings.Compare(typed.Fold(a.Name), typed.Fold(b.Name)), strings.Compare(a.Object, b.Object))
 	})
-	return found[:min(len(found), maxHits)], nil
+	return found, nil
 }

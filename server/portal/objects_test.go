@@ -10,10 +10,10 @@ import (
 func TestListObjects(t *testing.T) {
 	t.Parallel()
 	f := endpoints(t)
-	names := func(request string) string {
+	names := func(who, request string) string {
 		t.Helper()
 		var out []string
-		answer := f.by("watches_installation", "AuditService/ListObjects", "%s", request)
+		answer := f.by(who, "AuditService/ListObjects", "%s", request)
 		objects, _ := answer["objects"].([]any)
 		for _, o := range objects {
 			o := o.(map[string]any)
@@ -31,8 +31,21 @@ func TestListObjects(t *testing.T) {
 		{`{"search": "free"}`, "free sales"},
 		{`{"search": "globex"}`, ""}, // another company
 	} {
-		if got := names(c.request); got != c.want {
+		if got := names("company_admin", c.request); got != c.want {
 			t.Errorf("%s: %q, want %q", c.request, got, c.want)
+		}
+	}
+	// Observers learn no name that the portal keeps from them.
+	f.do(f, operator(f), "OperatorService/SetOperator", `{"email": "by_group@acme.example", "role": "observer"}`)
+	some := `{"objects": ["user:$user:by_group", "user:$user:model_owner", "group:$group:empty", "model:$model:sales", "diagram:$diagram:free"]}`
+	for _, c := range []struct{ who, request, want string }{
+		{"watches_installation", some, ""},
+		{"watches_installation", `{"search": "free"}`, ""},
+		{"by_group", some, "by_group by_group@acme.example, sales, free sales"},
+		{"by_group", `{"search": "acme.example"}`, "by_group by_group@acme.example"},
+	} {
+		if got := names(c.who, c.request); got != c.want {
+			t.Errorf("%s asks %s: %q, want %q", c.who, c.request, got, c.want)
 		}
 	}
 	for _, wrong := range []string{`{}`, `{"search": " "}`, `{"search": "\u200b"}`, `{"objects": ["model"]}`, `{"objects": ["model:a"], "search": "a"}`} {
