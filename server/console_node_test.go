@@ -19,6 +19,7 @@ import (
 
 	"github.com/pemba-authz/pemba/server"
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 // TestSeries checks that each tick adds a point for the time since the last one,
@@ -77,7 +78,20 @@ func TestSeries(t *testing.T) {
 	if ratio := busy.GetCacheHitRatio(); busy.CacheHitRatio == nil || ratio <= 0 || ratio > 1 {
 		t.Errorf("cache hit ratio %v", busy.CacheHitRatio)
 	}
-	for range 200 {
+	for i := range 200 {
+		if i <= 12 { // the cluster is told of these checks for a minute
+			st, err := pembav1.NewClusterServiceClient(h.conn).Status(t.Context(), &pembav1.StatusRequest{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			want := busy.GetCheckP99().AsDuration().Truncate(time.Microsecond)
+			if i == 12 {
+				want = 0
+			}
+			if got := st.Members[0].GetCheckP99().AsDuration(); got != want {
+				t.Errorf("%d ticks later the member's p99 is %v, want %v", i, got, want)
+			}
+		}
 		tick()
 	}
 	got = points()

@@ -79,12 +79,17 @@ func timeClass(took time.Duration) int {
 	return int(min(max(class, 0), timeClasses-1))
 }
 
-// Sample adds a point to the series at every tick until ctx ends.
+// Sample adds a point to the series at every tick until ctx ends. It also reports
+// the response times of the last minute to the cluster.
 func (s *Server) Sample(ctx context.Context, ticks <-chan time.Time) {
 	s.series.begin(s.config.Now(), s.replica.Status())
-	for {
+	var minute [time.Minute / SeriesInterval][timeClasses]uint64 // a ring of earlier counts
+	for i := 0; ; i = (i + 1) % len(minute) {
 		select {
 		case at := <-ticks:
+			times := s.series.checkTimes()
+			s.replica.ReportChecks(quantile(&minute[i], &times, 0.50).AsDuration(), quantile(&minute[i], &times, 0.99).AsDuration())
+			minute[i] = times
 			s.series.add(at, s.replica.Status())
 		case <-ctx.Done():
 			return
@@ -94,14 +99,17 @@ func (s *Server) Sample(ctx context.Context, ticks <-chan time.Time) {
 
 func (s *series) now(at time.Time, status *replica.Status) sample {
 	cache := &status.Store.Cache
-	n := sample{
+	return sample{
 		at: at, checks: s.checks.Load(), calls: s.calls.Load(), failures: s.failures.Load(), head: uint64(status.Head),
-		hits: cache.Hits + cache.Answers.Hits, misses: cache.Misses,
+		hits: cache.Hits + cache.Answers.Hits, misses: cache.Misses, times: s.checkTimes(),
 	}
-	for class := range n.times {
-		n.times[class] = s.times[class].Load()
+}
+
+func (s *series) checkTimes() (times [timeClasses]uint64) {
+	for class := range times {
+		times[class] = s.times[class].Load()
 	}
-	return n
+	return times
 }
 
 func (s *series) begin(at time.Time, status replica.Status) {

@@ -75,6 +75,9 @@ func (s *auditService) ListAccessTo(ctx context.Context, r *portalv1.ListAccessT
 	if err != nil {
 		return nil, err
 	}
+	if len(r.Search) > maxSearch {
+		return nil, invalid("search", "it has %d bytes; at most %d are allowed", len(r.Search), maxSearch)
+	}
 	var rows []sorted[string]
 	for found, err := range v.engine.LookupSubjects(ctx, on, r.Permission, "user", "", "") {
 		if err != nil {
@@ -84,12 +87,14 @@ func (s *auditService) ListAccessTo(ctx context.Context, r *portalv1.ListAccessT
 			rows = append(rows, sorted[string]{typed.Fold(v.person(id)), id, id})
 		}
 	}
+	search := typed.Fold(strings.TrimSpace(r.Search))
+	rows = slices.DeleteFunc(rows, func(row sorted[string]) bool { return !strings.Contains(row.key, search) })
 	total := len(rows)
 	page, next, err := cut(rows, r.Paging, false)
 	if err != nil {
 		return nil, err
 	}
-	resp := &portalv1.ListAccessToResponse{Page: v.page(next, total)}
+	resp := &portalv1.ListAccessToResponse{Page: v.page(next, total), Permissions: workspacePermissions[on.Type]}
 	for _, id := range page {
 		holder := &portalv1.AccessHolder{}
 		if holder.Person, err = v.someone(id); err != nil {
@@ -105,7 +110,69 @@ func (s *auditService) ListAccessTo(ctx context.Context, r *portalv1.ListAccessT
 		}
 		resp.Holders = append(resp.Holders, holder)
 	}
-	return resp, nil
+	return resp, v.describeHolders(ctx, on, resp.Holders)
+}
+
+// describeHolders fills in the roles and permissions of users, if on is a workspace.
+func (v *view) describeHolders(ctx context.Context, on engine.Object, holders []*portalv1.AccessHolder) error {
+	if workspaceRoles[on.Type] == nil {
+		return nil
+	}
+	id, err := v.single(on, "subscription", "subscription")
+	if err != nil {
+		return err
+	}
+	var questions, roles []permissionOn
+	for _, permission := range workspacePermissions[on.Type] {
+		questions = append(questions, permissionOn{on, permission})
+	}
+	for _, role := range workspaceRoles[on.Type] {
+		roles = append(roles, permissionOn{on, role})
+	}
+	roles = append(roles, v.rolesAbove(subscription(id))...)
+	for _, h := range holders {
+		holds, err := v.rights(ctx, h.Person.Id, questions)
+		if err != nil {
+			return err
+		}
+		for i, q := range questions {
+			if holds[i] {
+				h.Permissions = append(h.Permissions, q.permission)
+			}
+		}
+		if h.Roles, err = v.heldRoles(h.Person.Id, roles); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// heldRoles returns which of some roles a user has, once for each way to have it.
+func (v *view) heldRoles(userID string, roles []permissionOn) ([]*portalv1.HeldRole, error) {
+	in, err := v.belongings(userID)
+	if err != nil {
+		return nil, err
+	}
+	var out []*portalv1.HeldRole
+	for _, role := range roles {
+		for _, b := range in {
+			has, err := v.has(role.on, role.permission, b.as)
+			if err != nil {
+				return nil, err
+			}
+			if !has {
+				continue
+			}
+			held := &portalv1.HeldRole{Role: role.permission, On: role.on.Type}
+			if b.as.Type != "user" {
+				if held.Through, err = v.member(b.as); err != nil {
+					return nil, err
+				}
+			}
+			out = append(out, held)
+		}
+	}
+	return out, nil
 }
 
 // how returns how a user got a permission: "direct", "group" or "inherited".

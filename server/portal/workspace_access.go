@@ -127,12 +127,18 @@ func (v *view) howEntryWorks(entry *portalv1.AccessEntry, on engine.Object, sub 
 	return err
 }
 
+// rolesAbove returns the roles that give rights on every workspace of a subscription, the
+// highest first.
+func (v *view) rolesAbove(sub engine.Object) []permissionOn {
+	return []permissionOn{{v.company(), "administrator"}, {sub, roleOwner}, {sub, roleViewer}}
+}
+
 // inherited returns the active people whose rights on a workspace come from the
 // subscription or the company, each with the reason.
 func (v *view) inherited(sub engine.Object) ([]*portalv1.AccessEntry, error) {
 	var out []*portalv1.AccessEntry
 	seen := map[engine.Subject]bool{} // people with several reasons are listed with the highest
-	for _, from := range []permissionOn{{v.company(), "administrator"}, {sub, roleOwner}, {sub, roleViewer}} {
+	for _, from := range v.rolesAbove(sub) {
 		for _, kind := range []engine.Subject{subject(user(""), ""), subject(group(""), "member")} {
 			for id, err := range v.subjects(from.on, from.permission, kind.Type, kind.Relation) {
 				if err != nil {

@@ -73,6 +73,8 @@ type meters struct {
 	logRecent atomic.Int64         // average time in nanoseconds to make entries durable; recent ones count most
 	applying  atomic.Int64         // when the machine started its current batch, by ran; 0 if it has none
 	ran       func() time.Duration // how long the process has been running
+
+	checkP50, checkP99 atomic.Int64 // in microseconds; see ReportChecks
 }
 
 func newMeters() *meters {
@@ -101,6 +103,13 @@ func (r *Replica) Applying() time.Duration {
 		return 0
 	}
 	return r.meters.ran() - time.Duration(since)
+}
+
+// ReportChecks sets the response times of recent checks that this member tells the
+// others; 0 means that there were none.
+func (r *Replica) ReportChecks(p50, p99 time.Duration) {
+	r.meters.checkP50.Store(p50.Microseconds())
+	r.meters.checkP99.Store(p99.Microseconds())
 }
 
 // logTook records how long it took to make entries durable. Raft writes one batch

@@ -163,6 +163,8 @@ func (m *Member) fillFrom(s *peerv1.StateResponse) {
 	m.Applied, m.LastIndex, m.Snapshot = s.GetApplied(), s.GetLastIndex(), s.GetSnapshot()
 	m.LastContact = time.Duration(s.GetLastContactMs()) * time.Millisecond
 	m.LogWrite = time.Duration(s.GetLogWriteUs()) * time.Microsecond
+	m.CheckP50 = time.Duration(s.GetCheckP50Us()) * time.Microsecond
+	m.CheckP99 = time.Duration(s.GetCheckP99Us()) * time.Microsecond
 	m.DiskStall = time.Duration(s.GetDiskStallMs()) * time.Millisecond
 	m.FreeBytes, m.TotalBytes = s.GetFreeBytes(), s.GetTotalBytes()
 	m.NearlyFull, m.veryFull, m.fewInodes = s.GetNearlyFull(), s.GetVeryFull(), s.GetFewInodes()

@@ -138,6 +138,7 @@ func (r *Replica) self() *peerv1.StateResponse {
 		DiskStallMs:   r.disk.stalledFor().Milliseconds(),
 		Pledge:        r.pledged.Load(), Expect: uint32(c.Expect), NonVoter: c.NonVoter,
 	}
+	s.CheckP50Us, s.CheckP99Us = r.meters.checkP50.Load(), r.meters.checkP99.Load()
 	space := r.space()
 	s.FreeBytes, s.TotalBytes = space.free, space.total
 	s.NearlyFull, s.VeryFull = space.below(c.minFree()), space.below(c.minFree()/deletingNeeds)

@@ -358,7 +358,12 @@ type Member struct {
 	LogWrite *durationpb.Duration `protobuf:"bytes,28,opt,name=log_write,json=logWrite,proto3" json:"log_write,omitempty"`
 	// term is the current term of the member's log. Connected members have the same term.
 	// It is 0 if the member has none yet, or runs a version that does not report it.
-	Term          uint64 `protobuf:"varint,29,opt,name=term,proto3" json:"term,omitempty"`
+	Term uint64 `protobuf:"varint,29,opt,name=term,proto3" json:"term,omitempty"`
+	// check_p50 and check_p99 are the median and the 99th percentile of the member's
+	// response times for CheckPermission in the last minute, accurate to 10%. They are not
+	// set if it answered no checks.
+	CheckP50      *durationpb.Duration `protobuf:"bytes,30,opt,name=check_p50,json=checkP50,proto3" json:"check_p50,omitempty"`
+	CheckP99      *durationpb.Duration `protobuf:"bytes,31,opt,name=check_p99,json=checkP99,proto3" json:"check_p99,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -594,6 +599,20 @@ func (x *Member) GetTerm() uint64 {
 		return x.Term
 	}
 	return 0
+}
+
+func (x *Member) GetCheckP50() *durationpb.Duration {
+	if x != nil {
+		return x.CheckP50
+	}
+	return nil
+}
+
+func (x *Member) GetCheckP99() *durationpb.Duration {
+	if x != nil {
+		return x.CheckP99
+	}
+	return nil
 }
 
 // Autopilot has the settings for what the leader does with members automatically. They
@@ -1574,7 +1593,7 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\acluster\x18\x04 \x01(\tR\acluster\x12\x14\n" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06leader\x18\x06 \x01(\tR\x06leader\x12\x18\n" +
-	"\astopped\x18\a \x01(\bR\astopped\"\xe5\a\n" +
+	"\astopped\x18\a \x01(\bR\astopped\"\xd5\b\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1613,7 +1632,9 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"maxVersion\x120\n" +
 	"\x05since\x18\x1b \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x126\n" +
 	"\tlog_write\x18\x1c \x01(\v2\x19.google.protobuf.DurationR\blogWrite\x12\x12\n" +
-	"\x04term\x18\x1d \x01(\x04R\x04term\x1a9\n" +
+	"\x04term\x18\x1d \x01(\x04R\x04term\x126\n" +
+	"\tcheck_p50\x18\x1e \x01(\v2\x19.google.protobuf.DurationR\bcheckP50\x126\n" +
+	"\tcheck_p99\x18\x1f \x01(\v2\x19.google.protobuf.DurationR\bcheckP99\x1a9\n" +
 	"\vServesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9c\x02\n" +
@@ -1730,38 +1751,40 @@ var file_pemba_v1_cluster_proto_depIdxs = []int32{
 	25, // 6: pemba.v1.Member.round_trip:type_name -> google.protobuf.Duration
 	26, // 7: pemba.v1.Member.since:type_name -> google.protobuf.Timestamp
 	25, // 8: pemba.v1.Member.log_write:type_name -> google.protobuf.Duration
-	25, // 9: pemba.v1.Autopilot.cleanup_dead_after:type_name -> google.protobuf.Duration
-	25, // 10: pemba.v1.Autopilot.stabilization:type_name -> google.protobuf.Duration
-	25, // 11: pemba.v1.Autopilot.max_last_contact:type_name -> google.protobuf.Duration
-	4,  // 12: pemba.v1.GetAutopilotResponse.autopilot:type_name -> pemba.v1.Autopilot
-	4,  // 13: pemba.v1.SetAutopilotRequest.autopilot:type_name -> pemba.v1.Autopilot
-	4,  // 14: pemba.v1.SetAutopilotResponse.autopilot:type_name -> pemba.v1.Autopilot
-	23, // 15: pemba.v1.StateHashResponse.hashes:type_name -> pemba.v1.MemberHash
-	0,  // 16: pemba.v1.ClusterService.Status:input_type -> pemba.v1.StatusRequest
-	5,  // 17: pemba.v1.ClusterService.Remove:input_type -> pemba.v1.RemoveRequest
-	7,  // 18: pemba.v1.ClusterService.Promote:input_type -> pemba.v1.PromoteRequest
-	9,  // 19: pemba.v1.ClusterService.Demote:input_type -> pemba.v1.DemoteRequest
-	11, // 20: pemba.v1.ClusterService.TransferLeader:input_type -> pemba.v1.TransferLeaderRequest
-	13, // 21: pemba.v1.ClusterService.Drain:input_type -> pemba.v1.DrainRequest
-	15, // 22: pemba.v1.ClusterService.Join:input_type -> pemba.v1.JoinRequest
-	17, // 23: pemba.v1.ClusterService.GetAutopilot:input_type -> pemba.v1.GetAutopilotRequest
-	19, // 24: pemba.v1.ClusterService.SetAutopilot:input_type -> pemba.v1.SetAutopilotRequest
-	21, // 25: pemba.v1.ClusterService.StateHash:input_type -> pemba.v1.StateHashRequest
-	1,  // 26: pemba.v1.ClusterService.Status:output_type -> pemba.v1.StatusResponse
-	6,  // 27: pemba.v1.ClusterService.Remove:output_type -> pemba.v1.RemoveResponse
-	8,  // 28: pemba.v1.ClusterService.Promote:output_type -> pemba.v1.PromoteResponse
-	10, // 29: pemba.v1.ClusterService.Demote:output_type -> pemba.v1.DemoteResponse
-	12, // 30: pemba.v1.ClusterService.TransferLeader:output_type -> pemba.v1.TransferLeaderResponse
-	14, // 31: pemba.v1.ClusterService.Drain:output_type -> pemba.v1.DrainResponse
-	16, // 32: pemba.v1.ClusterService.Join:output_type -> pemba.v1.JoinResponse
-	18, // 33: pemba.v1.ClusterService.GetAutopilot:output_type -> pemba.v1.GetAutopilotResponse
-	20, // 34: pemba.v1.ClusterService.SetAutopilot:output_type -> pemba.v1.SetAutopilotResponse
-	22, // 35: pemba.v1.ClusterService.StateHash:output_type -> pemba.v1.StateHashResponse
-	26, // [26:36] is the sub-list for method output_type
-	16, // [16:26] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	25, // 9: pemba.v1.Member.check_p50:type_name -> google.protobuf.Duration
+	25, // 10: pemba.v1.Member.check_p99:type_name -> google.protobuf.Duration
+	25, // 11: pemba.v1.Autopilot.cleanup_dead_after:type_name -> google.protobuf.Duration
+	25, // 12: pemba.v1.Autopilot.stabilization:type_name -> google.protobuf.Duration
+	25, // 13: pemba.v1.Autopilot.max_last_contact:type_name -> google.protobuf.Duration
+	4,  // 14: pemba.v1.GetAutopilotResponse.autopilot:type_name -> pemba.v1.Autopilot
+	4,  // 15: pemba.v1.SetAutopilotRequest.autopilot:type_name -> pemba.v1.Autopilot
+	4,  // 16: pemba.v1.SetAutopilotResponse.autopilot:type_name -> pemba.v1.Autopilot
+	23, // 17: pemba.v1.StateHashResponse.hashes:type_name -> pemba.v1.MemberHash
+	0,  // 18: pemba.v1.ClusterService.Status:input_type -> pemba.v1.StatusRequest
+	5,  // 19: pemba.v1.ClusterService.Remove:input_type -> pemba.v1.RemoveRequest
+	7,  // 20: pemba.v1.ClusterService.Promote:input_type -> pemba.v1.PromoteRequest
+	9,  // 21: pemba.v1.ClusterService.Demote:input_type -> pemba.v1.DemoteRequest
+	11, // 22: pemba.v1.ClusterService.TransferLeader:input_type -> pemba.v1.TransferLeaderRequest
+	13, // 23: pemba.v1.ClusterService.Drain:input_type -> pemba.v1.DrainRequest
+	15, // 24: pemba.v1.ClusterService.Join:input_type -> pemba.v1.JoinRequest
+	17, // 25: pemba.v1.ClusterService.GetAutopilot:input_type -> pemba.v1.GetAutopilotRequest
+	19, // 26: pemba.v1.ClusterService.SetAutopilot:input_type -> pemba.v1.SetAutopilotRequest
+	21, // 27: pemba.v1.ClusterService.StateHash:input_type -> pemba.v1.StateHashRequest
+	1,  // 28: pemba.v1.ClusterService.Status:output_type -> pemba.v1.StatusResponse
+	6,  // 29: pemba.v1.ClusterService.Remove:output_type -> pemba.v1.RemoveResponse
+	8,  // 30: pemba.v1.ClusterService.Promote:output_type -> pemba.v1.PromoteResponse
+	10, // 31: pemba.v1.ClusterService.Demote:output_type -> pemba.v1.DemoteResponse
+	12, // 32: pemba.v1.ClusterService.TransferLeader:output_type -> pemba.v1.TransferLeaderResponse
+	14, // 33: pemba.v1.ClusterService.Drain:output_type -> pemba.v1.DrainResponse
+	16, // 34: pemba.v1.ClusterService.Join:output_type -> pemba.v1.JoinResponse
+	18, // 35: pemba.v1.ClusterService.GetAutopilot:output_type -> pemba.v1.GetAutopilotResponse
+	20, // 36: pemba.v1.ClusterService.SetAutopilot:output_type -> pemba.v1.SetAutopilotResponse
+	22, // 37: pemba.v1.ClusterService.StateHash:output_type -> pemba.v1.StateHashResponse
+	28, // [28:38] is the sub-list for method output_type
+	18, // [18:28] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_cluster_proto_init() }

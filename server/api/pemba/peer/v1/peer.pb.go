@@ -237,6 +237,8 @@ type StateResponse struct {
 	LogWriteUs    int64                  `protobuf:"varint,32,opt,name=log_write_us,json=logWriteUs,proto3" json:"log_write_us,omitempty"`    // recent time to write log entries durably; 0 if none
 	DiskStallMs   int64                  `protobuf:"varint,33,opt,name=disk_stall_ms,json=diskStallMs,proto3" json:"disk_stall_ms,omitempty"` // how long a write to its disk has been hanging; 0 if none is
 	FewInodes     bool                   `protobuf:"varint,34,opt,name=few_inodes,json=fewInodes,proto3" json:"few_inodes,omitempty"`         // the disk is full because of a lack of inodes
+	CheckP50Us    int64                  `protobuf:"varint,35,opt,name=check_p50_us,json=checkP50Us,proto3" json:"check_p50_us,omitempty"`    // median response time of recent checks; 0 if there were none
+	CheckP99Us    int64                  `protobuf:"varint,36,opt,name=check_p99_us,json=checkP99Us,proto3" json:"check_p99_us,omitempty"`    // their 99th percentile
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -507,6 +509,20 @@ func (x *StateResponse) GetFewInodes() bool {
 		return x.FewInodes
 	}
 	return false
+}
+
+func (x *StateResponse) GetCheckP50Us() int64 {
+	if x != nil {
+		return x.CheckP50Us
+	}
+	return 0
+}
+
+func (x *StateResponse) GetCheckP99Us() int64 {
+	if x != nil {
+		return x.CheckP99Us
+	}
+	return 0
 }
 
 type Server struct {
@@ -1563,7 +1579,7 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\acluster\x18\x02 \x01(\x04R\acluster\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x16\n" +
-	"\x06commit\x18\x05 \x01(\x04R\x06commit\"\xd6\b\n" +
+	"\x06commit\x18\x05 \x01(\x04R\x06commit\"\x9a\t\n" +
 	"\rStateResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1607,7 +1623,11 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"logWriteUs\x12\"\n" +
 	"\rdisk_stall_ms\x18! \x01(\x03R\vdiskStallMs\x12\x1d\n" +
 	"\n" +
-	"few_inodes\x18\" \x01(\bR\tfewInodes\x1a9\n" +
+	"few_inodes\x18\" \x01(\bR\tfewInodes\x12 \n" +
+	"\fcheck_p50_us\x18# \x01(\x03R\n" +
+	"checkP50Us\x12 \n" +
+	"\fcheck_p99_us\x18$ \x01(\x03R\n" +
+	"checkP99Us\x1a9\n" +
 	"\vRosterEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"H\n" +

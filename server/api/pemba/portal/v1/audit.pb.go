@@ -803,6 +803,7 @@ type ListAccessToRequest struct {
 	Permission    string                 `protobuf:"bytes,2,opt,name=permission,proto3" json:"permission,omitempty"`
 	Paging        *Paging                `protobuf:"bytes,3,opt,name=paging,proto3" json:"paging,omitempty"`
 	Why           bool                   `protobuf:"varint,4,opt,name=why,proto3" json:"why,omitempty"`
+	Search        string                 `protobuf:"bytes,5,opt,name=search,proto3" json:"search,omitempty"` // part of a name
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -865,11 +866,22 @@ func (x *ListAccessToRequest) GetWhy() bool {
 	return false
 }
 
+func (x *ListAccessToRequest) GetSearch() string {
+	if x != nil {
+		return x.Search
+	}
+	return ""
+}
+
 type AccessHolder struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Person        *Person                `protobuf:"bytes,1,opt,name=person,proto3" json:"person,omitempty"`
-	Why           []*Step                `protobuf:"bytes,2,rep,name=why,proto3" json:"why,omitempty"`
-	How           string                 `protobuf:"bytes,3,opt,name=how,proto3" json:"how,omitempty"` // "direct", "group", "inherited"
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Person *Person                `protobuf:"bytes,1,opt,name=person,proto3" json:"person,omitempty"`
+	Why    []*Step                `protobuf:"bytes,2,rep,name=why,proto3" json:"why,omitempty"`
+	How    string                 `protobuf:"bytes,3,opt,name=how,proto3" json:"how,omitempty"` // "direct", "group", "inherited"
+	// roles are all roles that give the user access, and permissions is everything that
+	// they may do. Both are set only if the resource is a model or project.
+	Roles         []*HeldRole `protobuf:"bytes,4,rep,name=roles,proto3" json:"roles,omitempty"`
+	Permissions   []string    `protobuf:"bytes,5,rep,name=permissions,proto3" json:"permissions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -925,17 +937,94 @@ func (x *AccessHolder) GetHow() string {
 	return ""
 }
 
-type ListAccessToResponse struct {
+func (x *AccessHolder) GetRoles() []*HeldRole {
+	if x != nil {
+		return x.Roles
+	}
+	return nil
+}
+
+func (x *AccessHolder) GetPermissions() []string {
+	if x != nil {
+		return x.Permissions
+	}
+	return nil
+}
+
+// HeldRole is a role that gives a user access to a workspace.
+type HeldRole struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Holders       []*AccessHolder        `protobuf:"bytes,1,rep,name=holders,proto3" json:"holders,omitempty"`
-	Page          *Page                  `protobuf:"bytes,2,opt,name=page,proto3" json:"page,omitempty"`
+	Role          string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"`       // "editor", "viewer", "administrator"
+	On            string                 `protobuf:"bytes,2,opt,name=on,proto3" json:"on,omitempty"`           // "model", "project", "subscription" or "company"
+	Through       *Member                `protobuf:"bytes,3,opt,name=through,proto3" json:"through,omitempty"` // the group that has the role; not set for the user's own
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HeldRole) Reset() {
+	*x = HeldRole{}
+	mi := &file_pemba_portal_v1_audit_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HeldRole) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HeldRole) ProtoMessage() {}
+
+func (x *HeldRole) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_portal_v1_audit_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HeldRole.ProtoReflect.Descriptor instead.
+func (*HeldRole) Descriptor() ([]byte, []int) {
+	return file_pemba_portal_v1_audit_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *HeldRole) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *HeldRole) GetOn() string {
+	if x != nil {
+		return x.On
+	}
+	return ""
+}
+
+func (x *HeldRole) GetThrough() *Member {
+	if x != nil {
+		return x.Through
+	}
+	return nil
+}
+
+type ListAccessToResponse struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Holders []*AccessHolder        `protobuf:"bytes,1,rep,name=holders,proto3" json:"holders,omitempty"`
+	Page    *Page                  `protobuf:"bytes,2,opt,name=page,proto3" json:"page,omitempty"`
+	// permissions are all that AccessHolder.permissions can have for this resource.
+	Permissions   []string `protobuf:"bytes,3,rep,name=permissions,proto3" json:"permissions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListAccessToResponse) Reset() {
 	*x = ListAccessToResponse{}
-	mi := &file_pemba_portal_v1_audit_proto_msgTypes[11]
+	mi := &file_pemba_portal_v1_audit_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -947,7 +1036,7 @@ func (x *ListAccessToResponse) String() string {
 func (*ListAccessToResponse) ProtoMessage() {}
 
 func (x *ListAccessToResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_audit_proto_msgTypes[11]
+	mi := &file_pemba_portal_v1_audit_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -960,7 +1049,7 @@ func (x *ListAccessToResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccessToResponse.ProtoReflect.Descriptor instead.
 func (*ListAccessToResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_audit_proto_rawDescGZIP(), []int{11}
+	return file_pemba_portal_v1_audit_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListAccessToResponse) GetHolders() []*AccessHolder {
@@ -977,6 +1066,13 @@ func (x *ListAccessToResponse) GetPage() *Page {
 	return nil
 }
 
+func (x *ListAccessToResponse) GetPermissions() []string {
+	if x != nil {
+		return x.Permissions
+	}
+	return nil
+}
+
 type ExplainRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Resource      string                 `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
@@ -988,7 +1084,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_pemba_portal_v1_audit_proto_msgTypes[12]
+	mi := &file_pemba_portal_v1_audit_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1000,7 +1096,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_audit_proto_msgTypes[12]
+	mi := &file_pemba_portal_v1_audit_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1013,7 +1109,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_audit_proto_rawDescGZIP(), []int{12}
+	return file_pemba_portal_v1_audit_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ExplainRequest) GetResource() string {
@@ -1052,7 +1148,7 @@ type ExplainResponse struct {
 
 func (x *ExplainResponse) Reset() {
 	*x = ExplainResponse{}
-	mi := &file_pemba_portal_v1_audit_proto_msgTypes[13]
+	mi := &file_pemba_portal_v1_audit_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1064,7 +1160,7 @@ func (x *ExplainResponse) String() string {
 func (*ExplainResponse) ProtoMessage() {}
 
 func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_audit_proto_msgTypes[13]
+	mi := &file_pemba_portal_v1_audit_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1077,7 +1173,7 @@ func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_audit_proto_rawDescGZIP(), []int{13}
+	return file_pemba_portal_v1_audit_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ExplainResponse) GetHolds() bool {
@@ -1138,7 +1234,7 @@ type ListObjectsRequest struct {
 
 func (x *ListObjectsRequest) Reset() {
 	*x = ListObjectsRequest{}
-	mi := &file_pemba_portal_v1_audit_proto_msgTypes[14]
+	mi := &file_pemba_portal_v1_audit_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1150,7 +1246,7 @@ func (x *ListObjectsRequest) String() string {
 func (*ListObjectsRequest) ProtoMessage() {}
 
 func (x *ListObjectsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_audit_proto_msgTypes[14]
+	mi := &file_pemba_portal_v1_audit_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1163,7 +1259,7 @@ func (x *ListObjectsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListObjectsRequest.ProtoReflect.Descriptor instead.
 func (*ListObjectsRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_audit_proto_rawDescGZIP(), []int{14}
+	return file_pemba_portal_v1_audit_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListObjectsRequest) GetObjects() []string {
@@ -1200,7 +1296,7 @@ type NamedObject struct {
 
 func (x *NamedObject) Reset() {
 	*x = NamedObject{}
-	mi := &file_pemba_portal_v1_audit_proto_msgTypes[15]
+	mi := &file_pemba_portal_v1_audit_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1212,7 +1308,7 @@ func (x *NamedObject) String() string {
 func (*NamedObject) ProtoMessage() {}
 
 func (x *NamedObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_audit_proto_msgTypes[15]
+	mi := &file_pemba_portal_v1_audit_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1225,7 +1321,7 @@ func (x *NamedObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedObject.ProtoReflect.Descriptor instead.
 func (*NamedObject) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_audit_proto_rawDescGZIP(), []int{15}
+	return file_pemba_portal_v1_audit_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *NamedObject) GetObject() string {
@@ -1260,7 +1356,7 @@ type ListObjectsResponse struct {
 
 func (x *ListObjectsResponse) Reset() {
 	*x = ListObjectsResponse{}
-	mi := &file_pemba_portal_v1_audit_proto_msgTypes[16]
+	mi := &file_pemba_portal_v1_audit_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1272,7 +1368,7 @@ func (x *ListObjectsResponse) String() string {
 func (*ListObjectsResponse) ProtoMessage() {}
 
 func (x *ListObjectsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_audit_proto_msgTypes[16]
+	mi := &file_pemba_portal_v1_audit_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1285,7 +1381,7 @@ func (x *ListObjectsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListObjectsResponse.ProtoReflect.Descriptor instead.
 func (*ListObjectsResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_audit_proto_rawDescGZIP(), []int{16}
+	return file_pemba_portal_v1_audit_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListObjectsResponse) GetObjects() []*NamedObject {
@@ -1303,7 +1399,7 @@ type GetActivityRequest struct {
 
 func (x *GetActivityRequest) Reset() {
 	*x = GetActivityRequest{}
-	mi := &file_pemba_portal_v1_audit_proto_msgTypes[17]
+	mi := &file_pemba_portal_v1_audit_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1315,7 +1411,7 @@ func (x *GetActivityRequest) String() string {
 func (*GetActivityRequest) ProtoMessage() {}
 
 func (x *GetActivityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_audit_proto_msgTypes[17]
+	mi := &file_pemba_portal_v1_audit_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1328,7 +1424,7 @@ func (x *GetActivityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetActivityRequest.ProtoReflect.Descriptor instead.
 func (*GetActivityRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_audit_proto_rawDescGZIP(), []int{17}
+	return file_pemba_portal_v1_audit_proto_rawDescGZIP(), []int{18}
 }
 
 type GetActivityResponse struct {
@@ -1347,7 +1443,7 @@ type GetActivityResponse struct {
 
 func (x *GetActivityResponse) Reset() {
 	*x = GetActivityResponse{}
-	mi := &file_pemba_portal_v1_audit_proto_msgTypes[18]
+	mi := &file_pemba_portal_v1_audit_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1359,7 +1455,7 @@ func (x *GetActivityResponse) String() string {
 func (*GetActivityResponse) ProtoMessage() {}
 
 func (x *GetActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_audit_proto_msgTypes[18]
+	mi := &file_pemba_portal_v1_audit_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1372,7 +1468,7 @@ func (x *GetActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetActivityResponse.ProtoReflect.Descriptor instead.
 func (*GetActivityResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_audit_proto_rawDescGZIP(), []int{18}
+	return file_pemba_portal_v1_audit_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *GetActivityResponse) GetChanges() []*AuditRecord {
@@ -1469,21 +1565,29 @@ const file_pemba_portal_v1_audit_proto_rawDesc = "" +
 	"\x04last\x18\x03 \x01(\x04R\x04last\x12\x12\n" +
 	"\x04head\x18\x04 \x01(\tR\x04head\x12\x14\n" +
 	"\x05fault\x18\x05 \x01(\tR\x05fault\x12\x19\n" +
-	"\bfault_at\x18\x06 \x01(\x04R\afaultAt\"\x94\x01\n" +
+	"\bfault_at\x18\x06 \x01(\x04R\afaultAt\"\xac\x01\n" +
 	"\x13ListAccessToRequest\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x1e\n" +
 	"\n" +
 	"permission\x18\x02 \x01(\tR\n" +
 	"permission\x12/\n" +
 	"\x06paging\x18\x03 \x01(\v2\x17.pemba.portal.v1.PagingR\x06paging\x12\x10\n" +
-	"\x03why\x18\x04 \x01(\bR\x03why\"z\n" +
+	"\x03why\x18\x04 \x01(\bR\x03why\x12\x16\n" +
+	"\x06search\x18\x05 \x01(\tR\x06search\"\xcd\x01\n" +
 	"\fAccessHolder\x12/\n" +
 	"\x06person\x18\x01 \x01(\v2\x17.pemba.portal.v1.PersonR\x06person\x12'\n" +
 	"\x03why\x18\x02 \x03(\v2\x15.pemba.portal.v1.StepR\x03why\x12\x10\n" +
-	"\x03how\x18\x03 \x01(\tR\x03how\"z\n" +
+	"\x03how\x18\x03 \x01(\tR\x03how\x12/\n" +
+	"\x05roles\x18\x04 \x03(\v2\x19.pemba.portal.v1.HeldRoleR\x05roles\x12 \n" +
+	"\vpermissions\x18\x05 \x03(\tR\vpermissions\"a\n" +
+	"\bHeldRole\x12\x12\n" +
+	"\x04role\x18\x01 \x01(\tR\x04role\x12\x0e\n" +
+	"\x02on\x18\x02 \x01(\tR\x02on\x121\n" +
+	"\athrough\x18\x03 \x01(\v2\x17.pemba.portal.v1.MemberR\athrough\"\x9c\x01\n" +
 	"\x14ListAccessToResponse\x127\n" +
 	"\aholders\x18\x01 \x03(\v2\x1d.pemba.portal.v1.AccessHolderR\aholders\x12)\n" +
-	"\x04page\x18\x02 \x01(\v2\x15.pemba.portal.v1.PageR\x04page\"e\n" +
+	"\x04page\x18\x02 \x01(\v2\x15.pemba.portal.v1.PageR\x04page\x12 \n" +
+	"\vpermissions\x18\x03 \x03(\tR\vpermissions\"e\n" +
 	"\x0eExplainRequest\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x1e\n" +
 	"\n" +
@@ -1534,7 +1638,7 @@ func file_pemba_portal_v1_audit_proto_rawDescGZIP() []byte {
 	return file_pemba_portal_v1_audit_proto_rawDescData
 }
 
-var file_pemba_portal_v1_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_pemba_portal_v1_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_pemba_portal_v1_audit_proto_goTypes = []any{
 	(*AuditRecord)(nil),                // 0: pemba.portal.v1.AuditRecord
 	(*ListAuditRecordsRequest)(nil),    // 1: pemba.portal.v1.ListAuditRecordsRequest
@@ -1547,72 +1651,76 @@ var file_pemba_portal_v1_audit_proto_goTypes = []any{
 	(*VerifyAuditResponse)(nil),        // 8: pemba.portal.v1.VerifyAuditResponse
 	(*ListAccessToRequest)(nil),        // 9: pemba.portal.v1.ListAccessToRequest
 	(*AccessHolder)(nil),               // 10: pemba.portal.v1.AccessHolder
-	(*ListAccessToResponse)(nil),       // 11: pemba.portal.v1.ListAccessToResponse
-	(*ExplainRequest)(nil),             // 12: pemba.portal.v1.ExplainRequest
-	(*ExplainResponse)(nil),            // 13: pemba.portal.v1.ExplainResponse
-	(*ListObjectsRequest)(nil),         // 14: pemba.portal.v1.ListObjectsRequest
-	(*NamedObject)(nil),                // 15: pemba.portal.v1.NamedObject
-	(*ListObjectsResponse)(nil),        // 16: pemba.portal.v1.ListObjectsResponse
-	(*GetActivityRequest)(nil),         // 17: pemba.portal.v1.GetActivityRequest
-	(*GetActivityResponse)(nil),        // 18: pemba.portal.v1.GetActivityResponse
-	(*timestamppb.Timestamp)(nil),      // 19: google.protobuf.Timestamp
-	(*v1.ZedToken)(nil),                // 20: authzed.api.v1.ZedToken
-	(*Person)(nil),                     // 21: pemba.portal.v1.Person
-	(Service)(0),                       // 22: pemba.portal.v1.Service
-	(*Step)(nil),                       // 23: pemba.portal.v1.Step
-	(*Paging)(nil),                     // 24: pemba.portal.v1.Paging
-	(*Page)(nil),                       // 25: pemba.portal.v1.Page
+	(*HeldRole)(nil),                   // 11: pemba.portal.v1.HeldRole
+	(*ListAccessToResponse)(nil),       // 12: pemba.portal.v1.ListAccessToResponse
+	(*ExplainRequest)(nil),             // 13: pemba.portal.v1.ExplainRequest
+	(*ExplainResponse)(nil),            // 14: pemba.portal.v1.ExplainResponse
+	(*ListObjectsRequest)(nil),         // 15: pemba.portal.v1.ListObjectsRequest
+	(*NamedObject)(nil),                // 16: pemba.portal.v1.NamedObject
+	(*ListObjectsResponse)(nil),        // 17: pemba.portal.v1.ListObjectsResponse
+	(*GetActivityRequest)(nil),         // 18: pemba.portal.v1.GetActivityRequest
+	(*GetActivityResponse)(nil),        // 19: pemba.portal.v1.GetActivityResponse
+	(*timestamppb.Timestamp)(nil),      // 20: google.protobuf.Timestamp
+	(*v1.ZedToken)(nil),                // 21: authzed.api.v1.ZedToken
+	(*Person)(nil),                     // 22: pemba.portal.v1.Person
+	(Service)(0),                       // 23: pemba.portal.v1.Service
+	(*Step)(nil),                       // 24: pemba.portal.v1.Step
+	(*Paging)(nil),                     // 25: pemba.portal.v1.Paging
+	(*Page)(nil),                       // 26: pemba.portal.v1.Page
+	(*Member)(nil),                     // 27: pemba.portal.v1.Member
 }
 var file_pemba_portal_v1_audit_proto_depIdxs = []int32{
-	19, // 0: pemba.portal.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
-	20, // 1: pemba.portal.v1.AuditRecord.zed_token:type_name -> authzed.api.v1.ZedToken
-	21, // 2: pemba.portal.v1.AuditRecord.actor:type_name -> pemba.portal.v1.Person
-	22, // 3: pemba.portal.v1.AuditRecord.service:type_name -> pemba.portal.v1.Service
-	23, // 4: pemba.portal.v1.AuditRecord.why:type_name -> pemba.portal.v1.Step
-	24, // 5: pemba.portal.v1.ListAuditRecordsRequest.paging:type_name -> pemba.portal.v1.Paging
-	22, // 6: pemba.portal.v1.ListAuditRecordsRequest.service:type_name -> pemba.portal.v1.Service
-	19, // 7: pemba.portal.v1.ListAuditRecordsRequest.since:type_name -> google.protobuf.Timestamp
-	19, // 8: pemba.portal.v1.ListAuditRecordsRequest.until:type_name -> google.protobuf.Timestamp
+	20, // 0: pemba.portal.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
+	21, // 1: pemba.portal.v1.AuditRecord.zed_token:type_name -> authzed.api.v1.ZedToken
+	22, // 2: pemba.portal.v1.AuditRecord.actor:type_name -> pemba.portal.v1.Person
+	23, // 3: pemba.portal.v1.AuditRecord.service:type_name -> pemba.portal.v1.Service
+	24, // 4: pemba.portal.v1.AuditRecord.why:type_name -> pemba.portal.v1.Step
+	25, // 5: pemba.portal.v1.ListAuditRecordsRequest.paging:type_name -> pemba.portal.v1.Paging
+	23, // 6: pemba.portal.v1.ListAuditRecordsRequest.service:type_name -> pemba.portal.v1.Service
+	20, // 7: pemba.portal.v1.ListAuditRecordsRequest.since:type_name -> google.protobuf.Timestamp
+	20, // 8: pemba.portal.v1.ListAuditRecordsRequest.until:type_name -> google.protobuf.Timestamp
 	0,  // 9: pemba.portal.v1.ListAuditRecordsResponse.records:type_name -> pemba.portal.v1.AuditRecord
-	25, // 10: pemba.portal.v1.ListAuditRecordsResponse.page:type_name -> pemba.portal.v1.Page
-	19, // 11: pemba.portal.v1.ListAuditRecordsResponse.retained_since:type_name -> google.protobuf.Timestamp
+	26, // 10: pemba.portal.v1.ListAuditRecordsResponse.page:type_name -> pemba.portal.v1.Page
+	20, // 11: pemba.portal.v1.ListAuditRecordsResponse.retained_since:type_name -> google.protobuf.Timestamp
 	0,  // 12: pemba.portal.v1.GetAuditRecordResponse.record:type_name -> pemba.portal.v1.AuditRecord
-	22, // 13: pemba.portal.v1.ExportAuditRecordsRequest.service:type_name -> pemba.portal.v1.Service
-	19, // 14: pemba.portal.v1.ExportAuditRecordsRequest.since:type_name -> google.protobuf.Timestamp
-	19, // 15: pemba.portal.v1.ExportAuditRecordsRequest.until:type_name -> google.protobuf.Timestamp
-	24, // 16: pemba.portal.v1.ListAccessToRequest.paging:type_name -> pemba.portal.v1.Paging
-	21, // 17: pemba.portal.v1.AccessHolder.person:type_name -> pemba.portal.v1.Person
-	23, // 18: pemba.portal.v1.AccessHolder.why:type_name -> pemba.portal.v1.Step
-	10, // 19: pemba.portal.v1.ListAccessToResponse.holders:type_name -> pemba.portal.v1.AccessHolder
-	25, // 20: pemba.portal.v1.ListAccessToResponse.page:type_name -> pemba.portal.v1.Page
-	23, // 21: pemba.portal.v1.ExplainResponse.why:type_name -> pemba.portal.v1.Step
-	23, // 22: pemba.portal.v1.ExplainResponse.remedies:type_name -> pemba.portal.v1.Step
-	21, // 23: pemba.portal.v1.ExplainResponse.grantors:type_name -> pemba.portal.v1.Person
-	20, // 24: pemba.portal.v1.ExplainResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	15, // 25: pemba.portal.v1.ListObjectsResponse.objects:type_name -> pemba.portal.v1.NamedObject
-	0,  // 26: pemba.portal.v1.GetActivityResponse.changes:type_name -> pemba.portal.v1.AuditRecord
-	19, // 27: pemba.portal.v1.GetActivityResponse.counted_since:type_name -> google.protobuf.Timestamp
-	1,  // 28: pemba.portal.v1.AuditService.ListAuditRecords:input_type -> pemba.portal.v1.ListAuditRecordsRequest
-	3,  // 29: pemba.portal.v1.AuditService.GetAuditRecord:input_type -> pemba.portal.v1.GetAuditRecordRequest
-	5,  // 30: pemba.portal.v1.AuditService.ExportAuditRecords:input_type -> pemba.portal.v1.ExportAuditRecordsRequest
-	7,  // 31: pemba.portal.v1.AuditService.VerifyAudit:input_type -> pemba.portal.v1.VerifyAuditRequest
-	9,  // 32: pemba.portal.v1.AuditService.ListAccessTo:input_type -> pemba.portal.v1.ListAccessToRequest
-	12, // 33: pemba.portal.v1.AuditService.Explain:input_type -> pemba.portal.v1.ExplainRequest
-	17, // 34: pemba.portal.v1.AuditService.GetActivity:input_type -> pemba.portal.v1.GetActivityRequest
-	14, // 35: pemba.portal.v1.AuditService.ListObjects:input_type -> pemba.portal.v1.ListObjectsRequest
-	2,  // 36: pemba.portal.v1.AuditService.ListAuditRecords:output_type -> pemba.portal.v1.ListAuditRecordsResponse
-	4,  // 37: pemba.portal.v1.AuditService.GetAuditRecord:output_type -> pemba.portal.v1.GetAuditRecordResponse
-	6,  // 38: pemba.portal.v1.AuditService.ExportAuditRecords:output_type -> pemba.portal.v1.ExportAuditRecordsResponse
-	8,  // 39: pemba.portal.v1.AuditService.VerifyAudit:output_type -> pemba.portal.v1.VerifyAuditResponse
-	11, // 40: pemba.portal.v1.AuditService.ListAccessTo:output_type -> pemba.portal.v1.ListAccessToResponse
-	13, // 41: pemba.portal.v1.AuditService.Explain:output_type -> pemba.portal.v1.ExplainResponse
-	18, // 42: pemba.portal.v1.AuditService.GetActivity:output_type -> pemba.portal.v1.GetActivityResponse
-	16, // 43: pemba.portal.v1.AuditService.ListObjects:output_type -> pemba.portal.v1.ListObjectsResponse
-	36, // [36:44] is the sub-list for method output_type
-	28, // [28:36] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	23, // 13: pemba.portal.v1.ExportAuditRecordsRequest.service:type_name -> pemba.portal.v1.Service
+	20, // 14: pemba.portal.v1.ExportAuditRecordsRequest.since:type_name -> google.protobuf.Timestamp
+	20, // 15: pemba.portal.v1.ExportAuditRecordsRequest.until:type_name -> google.protobuf.Timestamp
+	25, // 16: pemba.portal.v1.ListAccessToRequest.paging:type_name -> pemba.portal.v1.Paging
+	22, // 17: pemba.portal.v1.AccessHolder.person:type_name -> pemba.portal.v1.Person
+	24, // 18: pemba.portal.v1.AccessHolder.why:type_name -> pemba.portal.v1.Step
+	11, // 19: pemba.portal.v1.AccessHolder.roles:type_name -> pemba.portal.v1.HeldRole
+	27, // 20: pemba.portal.v1.HeldRole.through:type_name -> pemba.portal.v1.Member
+	10, // 21: pemba.portal.v1.ListAccessToResponse.holders:type_name -> pemba.portal.v1.AccessHolder
+	26, // 22: pemba.portal.v1.ListAccessToResponse.page:type_name -> pemba.portal.v1.Page
+	24, // 23: pemba.portal.v1.ExplainResponse.why:type_name -> pemba.portal.v1.Step
+	24, // 24: pemba.portal.v1.ExplainResponse.remedies:type_name -> pemba.portal.v1.Step
+	22, // 25: pemba.portal.v1.ExplainResponse.grantors:type_name -> pemba.portal.v1.Person
+	21, // 26: pemba.portal.v1.ExplainResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	16, // 27: pemba.portal.v1.ListObjectsResponse.objects:type_name -> pemba.portal.v1.NamedObject
+	0,  // 28: pemba.portal.v1.GetActivityResponse.changes:type_name -> pemba.portal.v1.AuditRecord
+	20, // 29: pemba.portal.v1.GetActivityResponse.counted_since:type_name -> google.protobuf.Timestamp
+	1,  // 30: pemba.portal.v1.AuditService.ListAuditRecords:input_type -> pemba.portal.v1.ListAuditRecordsRequest
+	3,  // 31: pemba.portal.v1.AuditService.GetAuditRecord:input_type -> pemba.portal.v1.GetAuditRecordRequest
+	5,  // 32: pemba.portal.v1.AuditService.ExportAuditRecords:input_type -> pemba.portal.v1.ExportAuditRecordsRequest
+	7,  // 33: pemba.portal.v1.AuditService.VerifyAudit:input_type -> pemba.portal.v1.VerifyAuditRequest
+	9,  // 34: pemba.portal.v1.AuditService.ListAccessTo:input_type -> pemba.portal.v1.ListAccessToRequest
+	13, // 35: pemba.portal.v1.AuditService.Explain:input_type -> pemba.portal.v1.ExplainRequest
+	18, // 36: pemba.portal.v1.AuditService.GetActivity:input_type -> pemba.portal.v1.GetActivityRequest
+	15, // 37: pemba.portal.v1.AuditService.ListObjects:input_type -> pemba.portal.v1.ListObjectsRequest
+	2,  // 38: pemba.portal.v1.AuditService.ListAuditRecords:output_type -> pemba.portal.v1.ListAuditRecordsResponse
+	4,  // 39: pemba.portal.v1.AuditService.GetAuditRecord:output_type -> pemba.portal.v1.GetAuditRecordResponse
+	6,  // 40: pemba.portal.v1.AuditService.ExportAuditRecords:output_type -> pemba.portal.v1.ExportAuditRecordsResponse
+	8,  // 41: pemba.portal.v1.AuditService.VerifyAudit:output_type -> pemba.portal.v1.VerifyAuditResponse
+	12, // 42: pemba.portal.v1.AuditService.ListAccessTo:output_type -> pemba.portal.v1.ListAccessToResponse
+	14, // 43: pemba.portal.v1.AuditService.Explain:output_type -> pemba.portal.v1.ExplainResponse
+	19, // 44: pemba.portal.v1.AuditService.GetActivity:output_type -> pemba.portal.v1.GetActivityResponse
+	17, // 45: pemba.portal.v1.AuditService.ListObjects:output_type -> pemba.portal.v1.ListObjectsResponse
+	38, // [38:46] is the sub-list for method output_type
+	30, // [30:38] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_pemba_portal_v1_audit_proto_init() }
@@ -1627,7 +1735,7 @@ func file_pemba_portal_v1_audit_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_portal_v1_audit_proto_rawDesc), len(file_pemba_portal_v1_audit_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

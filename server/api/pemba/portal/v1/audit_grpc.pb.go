@@ -55,8 +55,9 @@ type AuditServiceClient interface {
 	// in. It needs read_audit and is not recorded itself.
 	GetActivity(ctx context.Context, in *GetActivityRequest, opts ...grpc.CallOption) (*GetActivityResponse, error)
 	// ListObjects returns display names for objects of the engine, for people who work with
-	// relationships. It accepts a list of objects or a search. Callers must be observers of
-	// the installation, and see their own company alone; keys with the role admin see all.
+	// relationships. It accepts a list of objects or a search. Callers with read_audit see
+	// all names of their company, and keys with the role admin those of all companies.
+	// Other observers of the installation see only their own name and what they may open.
 	// A search finds users, workspaces, groups, job titles and diagrams.
 	ListObjects(ctx context.Context, in *ListObjectsRequest, opts ...grpc.CallOption) (*ListObjectsResponse, error)
 }
@@ -182,8 +183,9 @@ type AuditServiceServer interface {
 	// in. It needs read_audit and is not recorded itself.
 	GetActivity(context.Context, *GetActivityRequest) (*GetActivityResponse, error)
 	// ListObjects returns display names for objects of the engine, for people who work with
-	// relationships. It accepts a list of objects or a search. Callers must be observers of
-	// the installation, and see their own company alone; keys with the role admin see all.
+	// relationships. It accepts a list of objects or a search. Callers with read_audit see
+	// all names of their company, and keys with the role admin those of all companies.
+	// Other observers of the installation see only their own name and what they may open.
 	// A search finds users, workspaces, groups, job titles and diagrams.
 	ListObjects(context.Context, *ListObjectsRequest) (*ListObjectsResponse, error)
 	mustEmbedUnimplementedAuditServiceServer()

@@ -510,6 +510,20 @@ export declare type Member = Message<"pemba.v1.Member"> & {
    * @generated from field: uint64 term = 29;
    */
   term: bigint;
+
+  /**
+   * check_p50 and check_p99 are the median and the 99th percentile of the member's
+   * response times for CheckPermission in the last minute, accurate to 10%. They are not
+   * set if it answered no checks.
+   *
+   * @generated from field: google.protobuf.Duration check_p50 = 30;
+   */
+  checkP50?: Duration;
+
+  /**
+   * @generated from field: google.protobuf.Duration check_p99 = 31;
+   */
+  checkP99?: Duration;
 };
 
 /**
@@ -709,6 +723,20 @@ export declare type MemberJson = {
    * @generated from field: uint64 term = 29;
    */
   term?: string;
+
+  /**
+   * check_p50 and check_p99 are the median and the 99th percentile of the member's
+   * response times for CheckPermission in the last minute, accurate to 10%. They are not
+   * set if it answered no checks.
+   *
+   * @generated from field: google.protobuf.Duration check_p50 = 30;
+   */
+  checkP50?: DurationJson;
+
+  /**
+   * @generated from field: google.protobuf.Duration check_p99 = 31;
+   */
+  checkP99?: DurationJson;
 };
 
 /**

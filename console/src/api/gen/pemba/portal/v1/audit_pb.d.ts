@@ -8,7 +8,7 @@ import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegen
 import type { Message } from "@bufbuild/protobuf";
 import type { Timestamp, TimestampJson } from "@bufbuild/protobuf/wkt";
 import type { ZedToken, ZedTokenJson } from "../../../authzed/api/v1/core_pb";
-import type { Page, PageJson, Paging, PagingJson, Person, PersonJson, Service, ServiceJson, Step, StepJson } from "./common_pb";
+import type { Member, MemberJson, Page, PageJson, Paging, PagingJson, Person, PersonJson, Service, ServiceJson, Step, StepJson } from "./common_pb";
 
 /**
  * Describes the file pemba/portal/v1/audit.proto.
@@ -838,6 +838,13 @@ export declare type ListAccessToRequest = Message<"pemba.portal.v1.ListAccessToR
    * @generated from field: bool why = 4;
    */
   why: boolean;
+
+  /**
+   * part of a name
+   *
+   * @generated from field: string search = 5;
+   */
+  search: string;
 };
 
 /**
@@ -865,6 +872,13 @@ export declare type ListAccessToRequestJson = {
    * @generated from field: bool why = 4;
    */
   why?: boolean;
+
+  /**
+   * part of a name
+   *
+   * @generated from field: string search = 5;
+   */
+  search?: string;
 };
 
 /**
@@ -893,6 +907,19 @@ export declare type AccessHolder = Message<"pemba.portal.v1.AccessHolder"> & {
    * @generated from field: string how = 3;
    */
   how: string;
+
+  /**
+   * roles are all roles that give the user access, and permissions is everything that
+   * they may do. Both are set only if the resource is a model or project.
+   *
+   * @generated from field: repeated pemba.portal.v1.HeldRole roles = 4;
+   */
+  roles: HeldRole[];
+
+  /**
+   * @generated from field: repeated string permissions = 5;
+   */
+  permissions: string[];
 };
 
 /**
@@ -915,6 +942,19 @@ export declare type AccessHolderJson = {
    * @generated from field: string how = 3;
    */
   how?: string;
+
+  /**
+   * roles are all roles that give the user access, and permissions is everything that
+   * they may do. Both are set only if the resource is a model or project.
+   *
+   * @generated from field: repeated pemba.portal.v1.HeldRole roles = 4;
+   */
+  roles?: HeldRoleJson[];
+
+  /**
+   * @generated from field: repeated string permissions = 5;
+   */
+  permissions?: string[];
 };
 
 /**
@@ -922,6 +962,68 @@ export declare type AccessHolderJson = {
  * Use `create(AccessHolderSchema)` to create a new message.
  */
 export declare const AccessHolderSchema: GenMessage<AccessHolder, {jsonType: AccessHolderJson}>;
+
+/**
+ * HeldRole is a role that gives a user access to a workspace.
+ *
+ * @generated from message pemba.portal.v1.HeldRole
+ */
+export declare type HeldRole = Message<"pemba.portal.v1.HeldRole"> & {
+  /**
+   * "editor", "viewer", "administrator"
+   *
+   * @generated from field: string role = 1;
+   */
+  role: string;
+
+  /**
+   * "model", "project", "subscription" or "company"
+   *
+   * @generated from field: string on = 2;
+   */
+  on: string;
+
+  /**
+   * the group that has the role; not set for the user's own
+   *
+   * @generated from field: pemba.portal.v1.Member through = 3;
+   */
+  through?: Member;
+};
+
+/**
+ * HeldRole is a role that gives a user access to a workspace.
+ *
+ * @generated from message pemba.portal.v1.HeldRole
+ */
+export declare type HeldRoleJson = {
+  /**
+   * "editor", "viewer", "administrator"
+   *
+   * @generated from field: string role = 1;
+   */
+  role?: string;
+
+  /**
+   * "model", "project", "subscription" or "company"
+   *
+   * @generated from field: string on = 2;
+   */
+  on?: string;
+
+  /**
+   * the group that has the role; not set for the user's own
+   *
+   * @generated from field: pemba.portal.v1.Member through = 3;
+   */
+  through?: MemberJson;
+};
+
+/**
+ * Describes the message pemba.portal.v1.HeldRole.
+ * Use `create(HeldRoleSchema)` to create a new message.
+ */
+export declare const HeldRoleSchema: GenMessage<HeldRole, {jsonType: HeldRoleJson}>;
 
 /**
  * @generated from message pemba.portal.v1.ListAccessToResponse
@@ -936,6 +1038,13 @@ export declare type ListAccessToResponse = Message<"pemba.portal.v1.ListAccessTo
    * @generated from field: pemba.portal.v1.Page page = 2;
    */
   page?: Page;
+
+  /**
+   * permissions are all that AccessHolder.permissions can have for this resource.
+   *
+   * @generated from field: repeated string permissions = 3;
+   */
+  permissions: string[];
 };
 
 /**
@@ -951,6 +1060,13 @@ export declare type ListAccessToResponseJson = {
    * @generated from field: pemba.portal.v1.Page page = 2;
    */
   page?: PageJson;
+
+  /**
+   * permissions are all that AccessHolder.permissions can have for this resource.
+   *
+   * @generated from field: repeated string permissions = 3;
+   */
+  permissions?: string[];
 };
 
 /**
@@ -1403,8 +1519,9 @@ export declare const AuditService: GenService<{
   },
   /**
    * ListObjects returns display names for objects of the engine, for people who work with
-   * relationships. It accepts a list of objects or a search. Callers must be observers of
-   * the installation, and see their own company alone; keys with the role admin see all.
+   * relationships. It accepts a list of objects or a search. Callers with read_audit see
+   * all names of their company, and keys with the role admin those of all companies.
+   * Other observers of the installation see only their own name and what they may open.
    * A search finds users, workspaces, groups, job titles and diagrams.
    *
    * @generated from rpc pemba.portal.v1.AuditService.ListObjects
