@@ -103,6 +103,10 @@ func (a *application) serve(list func(context.Context, *page) error) http.Handle
 	return func(w http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()
 		p := &page{User: q.Get("user"), Search: q.Get("search"), Sort: q.Get("sort")} // yours takes the user from the session
+		if p.User == "" {
+			http.Redirect(w, r, r.URL.Path+"?user=ana", http.StatusFound)
+			return
+		}
 		if orders[p.Sort] == "" {
 			p.Sort = "newest"
 		}
