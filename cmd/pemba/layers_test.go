@@ -24,6 +24,7 @@ type room struct {
 var layers = map[string]room{
 	"cmd/pemba": {
 		ours: []string{
+			"cmd/pemba/fgafile", "cmd/pemba/migrate", "cmd/pemba/migrate/spicedb", "cmd/pemba/migrate/zedbackup",
 			"cmd/pemba/modeler", "cmd/pemba/ossync", "cmd/pemba/pgsync", "cmd/pemba/setrows",
 			"server", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1", "server/backup", "server/decisions", "server/lsp", "server/permsets", "server/portal", "server/portal/mail", "server/replica", "server/replica/peer",
 			"server/store", "server/suite", "server/textfile", "server/turns", "engine", "engine/caveat", "schema", "schema/syntax",
@@ -43,6 +44,18 @@ var layers = map[string]room{
 	"cmd/pemba/ossync":  {ours: []string{"cmd/pemba/setrows", "engine"}},
 	"cmd/pemba/setrows": {ours: []string{"engine"}},
 	"cmd/pemba/pgsync":  {ours: []string{"cmd/pemba/setrows", "engine"}, others: []string{"github.com/jackc/pgx/v5"}},
+	"cmd/pemba/fgafile": {
+		ours:   []string{"server/suite", "server/table", "server/textfile"},
+		others: []string{"github.com/openfga/api/proto", "github.com/openfga/language/pkg/go", "go.yaml.in/yaml/v3", "google.golang.org/protobuf"},
+	},
+	"cmd/pemba/migrate": {others: []string{"golang.org/x/sync/errgroup", "google.golang.org/grpc"}},
+	"cmd/pemba/migrate/spicedb": {
+		ours:   []string{"cmd/pemba/migrate", "cmd/pemba/migrate/zedbackup", "server", "server/api/pemba/v1", "engine", "engine/caveat", "schema"},
+		others: []string{"github.com/authzed/authzed-go", "golang.org/x/sync/errgroup", "google.golang.org/genproto/googleapis/rpc", "google.golang.org/grpc", "google.golang.org/protobuf"},
+	},
+	"cmd/pemba/migrate/zedbackup": {
+		others: []string{"github.com/authzed/authzed-go", "github.com/klauspost/compress/snappy", "google.golang.org/protobuf"},
+	},
 	"examples/documents": { // for users to copy
 		others: []string{"github.com/authzed/authzed-go", "github.com/jackc/pgx/v5", "google.golang.org/grpc"},
 	},

@@ -1,0 +1,171 @@
+package fgafile
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/pemba-authz/pemba/server/textfile"
+)
+
+// Store is the content of a store file. The tuples of a test are the contextual tuples of
+// its questions.
+type Store struct {
+	Name   string
+	Model  *fga.AuthorizationModel
+	Tuples []*fga.TupleKey
+	Checks []*fga.Assertion
+	Lists  []List
+}
+
+// List is a test of ListObjects or of ListUsers; the other request is nil.
+type List struct {
+	Objects *fga.ListObjectsRequest
+	Users   *fga.ListUsersRequest
+	Want    []string
+}
+
+// tupleSources are the keys by which a store or a test gets tuples.
+type tupleSources struct {
+	Tuples []tuple
+	File   string   `yaml:"tuple_file"`
+	Files  []string `yaml:"tuple_files"`
+}
+
+type storeFile struct {
+	Name      string
+	Model     yaml.Node
+	ModelFile string       `yaml:"model_file"`
+	Sources   tupleSources `yaml:",inline"`
+	Tests     []test
+}
+
+type test struct {
+	Name, Description string
+
+	Sources tupleSources `yaml:",inline"`
+	Check   []struct {
+		User, Object   string
+		Users, Objects []string
+		Context        values
+		Assertions     map[string]bool
+	}
+	ListObjects []struct {
+		User, Type string
+		Context    values
+		Assertions map[string][]string
+	} `yaml:"list_objects"`
+	ListUsers []struct {
+		Object     string
+		Filters    []*fga.UserTypeFilter `yaml:"user_filter"`
+		Context    values
+		Assertions map[string]struct {
+			Users    []string
+			Excluded []string `yaml:"excluded_users"` // in older files; the API no longer returns them
+		}
+	} `yaml:"list_users"`
+}
+
+// ReadStore reads a store file and the files that it names. A store without a name is
+// named after the file.
+func ReadStore(path string) (*Store, error) {
+	if ext := filepath.Ext(path); ext == ".fga" || ext == ".mod" {
+		return nil, fmt.Errorf("%s is a model; a store file is YAML that names it: model_file: %s", path, filepath.Base(path))
+	}
+	data, err := textfile.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	var file storeFile
+	if err := decodeYAML(path, data, &file); err != nil {
+		return nil, err
+	}
+	s := &Store{Name: cmp.Or(file.Name, filepath.Base(path))}
+	switch inline := file.Model.Tag == "!!str" && file.Model.Value != ""; {
+	case inline == (file.ModelFile != ""):
+		return nil, fmt.Errorf("%s needs either model or model_file", path)
+	case inline:
+		s.Model, err = parseModel(path, file.Model.Line+1, file.Model.Value, false)
+	default:
+		s.Model, err = ReadModel(beside(path, file.ModelFile))
+	}
+	if err != nil {
+		return nil, err
+	}
+	if s.Tuples, err = file.Sources.read(path); err != nil {
+		return nil, err
+	}
+	for _, t := range file.Tests {
+		if err := s.addTest(path, t); err != nil {
+			return nil, fmt.Errorf("test %q: %w", t.Name, err)
+		}
+	}
+	return s, nil
+}
+
+func (t tupleSources) read(path string) ([]*fga.TupleKey, error) {
+	all, err := tupleKeys(path, t.Tuples)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range oneAndMany(t.File, t.Files) {
+		more, err := ReadTuples(beside(path, name))
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, more...)
+	}
+	return all, nil
+}
+
+func oneAndMany(one string, many []string) []string {
+	if one == "" {
+		return many
+	}
+	return append([]string{one}, many...)
+}
+
+func (s *Store) addTest(path string, t test) error {
+	tuples, err := t.Sources.read(path)
+	if err != nil {
+		return err
+	}
+	for i, c := range t.Check {
+		users, objects := oneAndMany(c.User, c.Users), oneAndMany(c.Object, c.Objects)
+		if len(users) == 0 || len(objects) == 0 {
+			return fmt.Errorf("%s: check %d needs a user and an object", path, i+1)
+		}
+		for _, user := range users {
+			for _, object := range objects {
+				for _, relation := range slices.Sorted(maps.Keys(c.Assertions)) {
+					s.Checks = append(s.Checks, &fga.Assertion{
+						TupleKey:    &fga.AssertionTupleKey{User: user, Relation: relation, Object: object},
+						Expectation: c.Assertions[relation], ContextualTuples: tuples, Context: c.Context.fields,
+					})
+				}
+			}
+		}
+	}
+	for _, l := range t.ListObjects {
+		for _, relation := range slices.Sorted(maps.Keys(l.Assertions)) {
+			s.Lists = append(s.Lists, List{Want: l.Assertions[relation], Objects: &fga.ListObjectsRequest{
+				User: l.User, Relation: relation, Type: l.Type, Context: l.Context.fields, ContextualTuples: &fga.ContextualTupleKeys{TupleKeys: tuples},
+			}})
+		}
+	}
+	for _, l := range t.ListUsers {
+		typ, id, _ := strings.Cut(l.Object, ":")
+		for _, relation := range slices.Sorted(maps.Keys(l.Assertions)) {
+			s.Lists = append(s.Lists, List{Want: l.Assertions[relation].Users, Users: &fga.ListUsersRequest{
+				Object: &fga.Object{Type: typ, Id: id}, Relation: relation, UserFilters: l.Filters, Context: l.Context.fields, ContextualTuples: tuples,
+			}})
+		}
+	}
+	return nil
+}

@@ -1,0 +1,158 @@
+package fgafile
+
+import (
+	"bytes"
+	"encoding/csv"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	fga "github.com/openfga/api/proto/openfga/v1"
+
+	"github.com/pemba-authz/pemba/server/suite"
+	"github.com/pemba-authz/pemba/server/table"
+	"github.com/pemba-authz/pemba/server/textfile"
+)
+
+// tuple is a tuple in YAML or JSON.
+type tuple struct {
+	User, Relation, Object string
+
+	Condition struct {
+		Name    string
+		Context values
+	}
+}
+
+// ReadTuples reads tuples from YAML, JSON, JSON lines or CSV, as the name of the file says.
+func ReadTuples(path string) ([]*fga.TupleKey, error) {
+	data, err := textfile.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	if line := suite.InvalidUTF8(data); line > 0 { // a guess could change ids
+		return nil, fmt.Errorf("%s:%d: the text is not UTF-8; save the file as UTF-8", path, line)
+	}
+	var tuples []tuple
+	switch strings.ToLower(filepath.Ext(path)) {
+	case ".yaml", ".yml":
+		err = decodeYAML(path, data, &tuples)
+	case ".json", ".jsonl", ".ndjson":
+		tuples, err = jsonTuples(path, data)
+	case ".csv":
+		tuples, err = csvTuples(path, data)
+	default:
+		err = fmt.Errorf("%s: the name of a file of tuples ends with .yaml, .json, .jsonl or .csv", path)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return tupleKeys(path, tuples)
+}
+
+func tupleKeys(where string, tuples []tuple) ([]*fga.TupleKey, error) {
+	keys := make([]*fga.TupleKey, len(tuples))
+	for i, t := range tuples {
+		keys[i] = &fga.TupleKey{User: t.User, Relation: t.Relation, Object: t.Object}
+		switch c := t.Condition; {
+		case t.User == "" || t.Relation == "" || t.Object == "":
+			return nil, fmt.Errorf("%s: tuple %d needs a user, a relation and an object", where, i+1)
+		case c.Name != "":
+			keys[i].Condition = &fga.RelationshipCondition{Name: c.Name, Context: c.Context.fields}
+		case len(c.Context.fields.GetFields()) > 0:
+			return nil, fmt.Errorf("%s: tuple %d has a context, but its condition has no name", where, i+1)
+		}
+	}
+	return keys, nil
+}
+
+// jsonTuples reads arrays of tuples, or one tuple after the other.
+func jsonTuples(path string, data []byte) (tuples []tuple, err error) {
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.DisallowUnknownFields()
+	for {
+		rest := bytes.TrimLeft(data[decoder.InputOffset():], " \t\r\n")
+		next, offset := make([]tuple, 1), len(data)-len(rest)
+		switch {
+		case len(rest) == 0:
+			return tuples, nil
+		case rest[0] == '[':
+			err = decoder.Decode(&next)
+		default:
+			err = decoder.Decode(&next[0])
+		}
+		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+			offset = max(offset, min(int(syntax.Offset), len(data)))
+		} else if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+			err = fmt.Errorf("unexpected %s: a tuple is an object whose user, relation and object are strings", wrong.Value)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s:%d: %w", path, 1+bytes.Count(data[:offset], []byte("\n")), err)
+		}
+		tuples = append(tuples, next...)
+	}
+}
+
+// columns are those of a CSV file. The first five are required.
+var columns = []string{"user_type", "user_id", "relation", "object_type", "object_id", "user_relation", "condition_name", "condition_context"}
+
+func column(name string) int { return slices.Index(columns, strings.ToLower(name)) }
+
+// csvTuples lets package table find the header and the separator, but reads the cells
+// itself: table normalises Unicode, and an id must keep its bytes.
+func csvTuples(path string, data []byte) (tuples []tuple, err error) {
+	t, err := (&table.Reader{Known: func(name string) bool { return column(name) >= 0 }}).Read(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	_, below, _ := strings.Cut(strings.SplitN(t.Text, "\n", t.Line)[t.Line-1], "\n")
+	rows := csv.NewReader(strings.NewReader(strings.Repeat("\n", t.Line) + below)) // empty lines keep the line numbers
+	rows.Comma, rows.FieldsPerRecord, rows.TrimLeadingSpace = t.Separator, -1, t.Separator != '\t'
+	for {
+		row, err := rows.Read()
+		if errors.Is(err, io.EOF) {
+			return tuples, nil
+		} else if err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+		if strings.TrimSpace(strings.Join(row, "")) == "" {
+			continue
+		}
+		next, err := csvTuple(t.Head, row)
+		if err != nil {
+			line, _ := rows.FieldPos(0)
+			return nil, fmt.Errorf("%s:%d: %w", path, line, err)
+		}
+		tuples = append(tuples, next)
+	}
+}
+
+func csvTuple(head, row []string) (t tuple, err error) {
+	cells := map[string]string{}
+	for i, cell := range row {
+		if cell = strings.TrimSpace(cell); cell == "" {
+			continue
+		}
+		if i >= len(head) || column(head[i]) < 0 || cells[strings.ToLower(head[i])] != "" {
+			return t, fmt.Errorf("column %d is unknown or repeated; the columns are %s", i+1, strings.Join(columns, ", "))
+		}
+		cells[strings.ToLower(head[i])] = cell
+	}
+	for _, name := range columns[:5] {
+		if cells[name] == "" {
+			return t, fmt.Errorf("%s is missing", name)
+		}
+	}
+	t.User, t.Relation, t.Object = cells["user_type"]+":"+cells["user_id"], cells["relation"], cells["object_type"]+":"+cells["object_id"]
+	if cells["user_relation"] != "" {
+		t.User += "#" + cells["user_relation"]
+	}
+	if t.Condition.Name = cells["condition_name"]; cells["condition_context"] != "" {
+		err = t.Condition.Context.UnmarshalJSON([]byte(cells["condition_context"]))
+	}
+	return t, err
+}

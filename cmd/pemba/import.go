@@ -1,0 +1,174 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
+)
+
+func importCommands(a *app) *cobra.Command {
+	return group("import", "Move in from SpiceDB or OpenFGA", `Copies what another engine holds, verifies the copy, and follows the changes until you switch.
+Nothing is written to the source. To add relationships from a file, see pemba relationship import.`,
+		importSpiceDBCommand(a))
+}
+
+// migrationFlags are the flags that the imports from all engines have.
+type migrationFlags struct {
+	follow   bool
+	interval time.Duration
+	verify   int
+}
+
+func (f *migrationFlags) declare(c *cobra.Command) {
+	c.Flags().BoolVar(&f.follow, "follow", false, "after the copy, apply the source's changes until interrupted")
+	c.Flags().DurationVar(&f.interval, "interval", time.Second, "how often --follow applies changes")
+	c.Flags().IntVar(&f.verify, "verify", 1000, "checks to ask of both sides after the data is compared; 0 compares nothing")
+}
+
+// check refuses what does not go together. server is the value of the flag that names a
+// running source.
+func (f *migrationFlags) check(c *cobra.Command, files []string, flag, server string) error {
+	switch {
+	case len(files) == 0 && server == "", len(files) > 0 && c.Flags().Changed(flag):
+		return needs(c, "either FILE or --"+flag)
+	case len(files) > 0 && f.follow:
+		return usagef("--follow needs a running source (--%s), not a file", flag)
+	case len(files) > 0 && files[0] == stdinName:
+		return usagef("%s cannot read stdin: save the input as a file", verb(c))
+	case f.verify < 0 || f.verify > mostVerified:
+		return usagef("--verify %d: it is between 0 and %d", f.verify, mostVerified)
+	case f.interval <= 0:
+		return usagef("--interval %v: it must be above 0", f.interval)
+	}
+	return nil
+}
+
+// mostVerified bounds --verify, because the checks are held in memory.
+const mostVerified = 1_000_000
+
+// migrationError adds the exit code or the next step to the error of an import.
+func migrationError(err error) error {
+	switch {
+	case is[*migrate.ConflictError](err):
+		return &coded{code: exitConflict, err: err}
+	case errors.Is(err, context.Canceled):
+		return &coded{code: exitFailure, err: errors.New("interrupted; the same command continues the import")}
+	}
+	return err
+}
+
+// followed returns the result of following: to interrupt it is the way to end it.
+func followed(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
+}
+
+// verdictText describes a comparison; stored is what Pemba has, such as "5 tuples".
+func verdictText(v *migrate.Verdict, stored string) string {
+	if v == nil {
+		return "not verified"
+	}
+	text := "verified: " + stored
+	if !v.Same() {
+		text = fmt.Sprintf("DIFFERENT: %s, %d only at the source, %d only in Pemba; other answers to %d of %s",
+			stored, v.Missing, v.Surplus, v.Different, counted(v.Checks, "check"))
+	} else if v.Checks > 0 {
+		text += fmt.Sprintf(", %s (%d allowed)", counted(v.Checks, "check"), v.Allowed)
+	}
+	if v.Unanswered > 0 {
+		text += fmt.Sprintf("; the source had no answer to %d more", v.Unanswered)
+	}
+	for _, example := range v.Examples {
+		text += "\n" + indent(example, "  ")
+	}
+	return text
+}
+
+// verdictCell is a comparison in one word, for tables.
+func verdictCell(v *migrate.Verdict) string {
+	switch {
+	case v == nil:
+		return "unverified"
+	case v.Same():
+		return "same"
+	}
+	return "different"
+}
+
+// explanationText is the explanation of an answer, without the answer.
+func explanationText(r result, err error) string {
+	switch {
+	case err != nil:
+		return indent(err.Error(), "  ")
+	case r.steps == nil:
+		return indent(r.undecided, "  ")
+	}
+	return indent(strings.TrimSpace(r.undecided+"\n"+explanation(palette{}, r.steps)), "  ")
+}
+
+// migrationLogEvery is how often progress is printed where stderr is not a terminal.
+const migrationLogEvery = 10 * time.Second
+
+// migrationReporter shows the progress of an import: on a terminal in one line that
+// changes, elsewhere as a log.
+type migrationReporter struct {
+	app      *app
+	terminal bool
+
+	mu    sync.Mutex
+	done  map[string]int
+	shown time.Time
+	width int // of the line of progress on the terminal
+}
+
+func (a *app) migrationReporter() *migrationReporter {
+	return &migrationReporter{app: a, terminal: isTerminal(a.stderr), done: map[string]int{}, shown: time.Now()}
+}
+
+// Note implements migrate.Reporter.
+func (r *migrationReporter) Note(format string, args ...any) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.draw("")
+	r.app.note(format, args...)
+}
+
+// Progress implements migrate.Reporter.
+func (r *migrationReporter) Progress(what string, n int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.done[what] += n
+	switch since := time.Since(r.shown); {
+	case r.terminal && since >= progressEvery:
+		r.draw(fmt.Sprintf("%s: %d", what, r.done[what]))
+	case since >= migrationLogEvery:
+		r.app.note("%s: %d", what, r.done[what])
+	default:
+		return
+	}
+	r.shown = time.Now()
+}
+
+// finish removes the line of progress, and counts from 0 again.
+func (r *migrationReporter) finish() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.draw("")
+	clear(r.done)
+}
+
+func (r *migrationReporter) draw(line string) {
+	if r.width > 0 || line != "" {
+		_, _ = fmt.Fprintf(r.app.stderr, "%-*s\r", r.width, line) // not a reason to stop
+	}
+	r.width = len(line)
+}

@@ -1,0 +1,196 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
+	"github.com/pemba-authz/pemba/cmd/pemba/migrate/spicedb"
+	"github.com/pemba-authz/pemba/cmd/pemba/migrate/zedbackup"
+	"github.com/pemba-authz/pemba/server/suite"
+)
+
+// spiceDBFlags are the flags of pemba import spicedb.
+type spiceDBFlags struct {
+	migrationFlags
+	source  access
+	replace bool
+}
+
+func importSpiceDBCommand(a *app) *cobra.Command {
+	var f spiceDBFlags
+	c := &cobra.Command{
+		Use:   "spicedb {--source HOST:PORT | FILE}",
+		Short: "Copy a running SpiceDB, a backup of zed, or a validation file",
+		Long: `Copies the schema and all relationships, with caveats and expirations, into an empty Pemba.
+Then it compares every relationship and a sample of checks, and exits with 3 if any differ.
+
+If it is interrupted, the same command continues. Once the copy is complete, the same command
+only compares; --follow applies the changes since the copy, and --replace copies again.`,
+		Example: "  ZED_TOKEN=KEY pemba import spicedb --source spicedb:50051 --follow\n  pemba import spicedb production.zedbackup",
+		Args:    between(0, 1, "either FILE or --source"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := f.check(c, args, "source", f.source.Endpoint); err != nil {
+				return err
+			}
+			reporter := a.migrationReporter()
+			defer reporter.finish()
+			if len(args) == 0 {
+				return migrationError(a.importSpiceDBServer(c.Context(), f, reporter))
+			}
+			source, err := a.spiceDBFile(c.Context(), filepath.Clean(args[0]), reporter)
+			if err == nil {
+				err = a.importSpiceDB(c.Context(), source, f, reporter)
+			}
+			return migrationError(err)
+		},
+	}
+	f.declare(c)
+	c.Flags().StringVar(&f.source.Endpoint, "source", "", "gRPC address of SpiceDB, as HOST:PORT")
+	c.Flags().StringVar(&f.source.Token, "source-token", "", "its preshared key or token (or ZED_TOKEN)")
+	c.Flags().BoolVar(&f.source.Insecure, "source-insecure", false, "connect to it in plain text, without TLS")
+	c.Flags().StringVar(&f.source.CA, "source-ca", "", "PEM file of the authority that signed its certificate")
+	c.Flags().StringVar(&f.source.Cert, "source-cert", "", "PEM file of a client certificate for it")
+	c.Flags().StringVar(&f.source.Key, "source-key", "", "PEM file of that certificate's private key")
+	c.Flags().BoolVar(&f.replace, "replace", false, "copy although Pemba has data: replaces its schema, and deletes the relationships that the source does not have")
+	return c
+}
+
+func (a *app) importSpiceDBServer(ctx context.Context, f spiceDBFlags, reporter *migrationReporter) error {
+	if strings.Contains(f.source.Endpoint, "/") {
+		return usagef("--source %s: give the gRPC address as HOST:PORT, not a URL", f.source.Endpoint)
+	}
+	f.source.Token = cmp.Or(f.source.Token, os.Getenv("ZED_TOKEN"))
+	if err := f.source.check(); err != nil {
+		return withSourceFlags(err)
+	}
+	conn, err := dialOne(f.source)
+	if err != nil {
+		return withSourceFlags(err)
+	}
+	source, err := spicedb.Server(ctx, f.source.Endpoint, conn)
+	if err != nil {
+		return errors.Join(withSourceFlags(err), conn.Close())
+	}
+	return errors.Join(a.importSpiceDB(ctx, source, f, reporter), conn.Close())
+}
+
+// withSourceFlags makes the hints in an error of a connection name the flags for the source.
+func withSourceFlags(err error) error {
+	flags := strings.NewReplacer("--token, PEMBA_TOKEN or a context", "--source-token or ZED_TOKEN",
+		"--insecure", "--source-insecure", "--ca", "--source-ca", "--cert", "--source-cert", "--key", "--source-key")
+	return &coded{code: exitCode(err), err: errors.New(flags.Replace(err.Error()))}
+}
+
+// spiceDBFile reads a backup of zed or a validation file, whatever its name.
+func (a *app) spiceDBFile(ctx context.Context, name string, reporter migrate.Reporter) (*spicedb.Source, error) {
+	file, size, err := a.openInput(name)
+	if err != nil {
+		return nil, err
+	}
+	start, err := io.ReadAll(io.LimitReader(file, int64(len(zedbackup.Magic))))
+	switch err = errors.Join(err, file.Close()); {
+	case err != nil:
+		return nil, err
+	case size < 0:
+		return nil, usagef("%s is read more than once, so it must be a regular file", name)
+	case string(start) == zedbackup.Magic:
+		return spicedb.Backup(ctx, name, reporter)
+	}
+	return untilDone(ctx, func() (*spicedb.Source, error) { return a.validationSource(name) })
+}
+
+func (a *app) validationSource(name string) (*spicedb.Source, error) {
+	text, err := a.readInput(name)
+	if err != nil {
+		return nil, err
+	}
+	s := newSuite(name)
+	s.ReadValidation([]byte(text))
+	if err := a.refuseFile(s); err != nil {
+		if yes, _ := isValidation(text); !yes {
+			return nil, fmt.Errorf("%s is neither a backup of zed nor a validation file: %w", name, err)
+		}
+		return nil, err
+	}
+	relationships := make([]*v1.Relationship, len(s.Relationships))
+	for i, r := range s.Relationships {
+		if relationships[i], err = wireRelationship(r); err != nil {
+			return nil, err
+		}
+	}
+	source := spicedb.List(name, s.Schema.Source(), relationships)
+	if hasImports(source.Schema) {
+		source.Schema = s.Schema.Canonical()
+	}
+	for _, c := range s.Claims {
+		check := &v1.CheckPermissionRequest{Resource: wireObject(c.Resource), Permission: c.Permission, Subject: wireSubject(c.Subject)}
+		if check.Context, err = structOf(c.Context); err != nil {
+			return nil, err
+		}
+		source.Assertions = append(source.Assertions, spicedb.Assertion{Check: check, Want: suite.Word(c.Want)})
+	}
+	return source, nil
+}
+
+func (a *app) importSpiceDB(ctx context.Context, source *spicedb.Source, f spiceDBFlags, reporter *migrationReporter) error {
+	return a.withNewClient(ctx, func(cl *client) error {
+		m := &spicedb.Import{Source: source, Pemba: cl.conn, Reporter: reporter, Replace: f.replace, Forever: f.follow}
+		m.Explain = func(ctx context.Context, q *v1.CheckPermissionRequest) string {
+			return explanationText(cl.explain(ctx, question{objectOf(q.Resource), q.Permission, subjectOf(q.Subject)}, "", q.Context))
+		}
+		complete, err := m.Begin(ctx)
+		if err == nil && (!complete || !f.follow) {
+			err = a.copySpiceDB(ctx, m, complete, f.verify, reporter)
+		}
+		if err != nil || !f.follow {
+			return err
+		}
+		return followed(ctx, m.Follow(ctx, f.interval))
+	})
+}
+
+// spiceDBJSON is what pemba import spicedb answers with.
+type spiceDBJSON struct {
+	Written       int              `json:"written"`
+	Deleted       int              `json:"deleted"`
+	Relationships int              `json:"relationships,omitempty"` // in Pemba, as the verification counts them
+	Verification  *migrate.Verdict `json:"verification,omitempty"`
+}
+
+// copySpiceDB copies unless the copy is complete, verifies, and prints the result.
+func (a *app) copySpiceDB(ctx context.Context, m *spicedb.Import, complete bool, checks int, reporter *migrationReporter) (err error) {
+	var done spiceDBJSON
+	text := "imported before, so nothing is written; --replace copies again"
+	if !complete {
+		if done.Written, done.Deleted, err = m.Copy(ctx); err != nil {
+			return fmt.Errorf("the copy is not complete: %w", err)
+		}
+		text = fmt.Sprintf("%s written, %d deleted", counted(done.Written, "relationship"), done.Deleted)
+		reporter.finish()
+	}
+	if checks > 0 {
+		if done.Verification, done.Relationships, err = m.Verify(ctx, checks); err != nil {
+			return fmt.Errorf("the copy is complete, but not verified: %w", err)
+		}
+		reporter.finish()
+	}
+	err = a.one([]string{"written", "deleted", "verification"}, item{
+		text:  text + "\n" + verdictText(done.Verification, counted(done.Relationships, "relationship")),
+		cells: []string{fmt.Sprint(done.Written), fmt.Sprint(done.Deleted), verdictCell(done.Verification)},
+		value: done,
+	})
+	if err == nil && checks > 0 && !done.Verification.Same() {
+		return errNegative
+	}
+	return err
+}
