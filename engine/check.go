@@ -90,6 +90,7 @@ type walk struct {
 	failed        bool   // a caveat could not be evaluated
 
 	record *recorder // nil unless the answer is to be explained
+	ground *ground   // what leadsBack has read; nil before
 }
 
 // walks holds finished walks for reuse, because their maps are most of what a check
@@ -355,6 +356,13 @@ func (w *walk) exclusion(x *schema.Exclusion, r *schema.Relation, id string, hop
 	base, err := w.expr(x.Base, r, id, hops)
 	if err != nil || base.most == no || bugLostExclusion {
 		return base, err
+	}
+	if r.Unstratified && w.engine.OpenFGA {
+		if back, err := w.leadsBack(x, node{r, id}); back || err != nil {
+			w.failed = true
+			w.record.because(paradox.cause.Error())
+			return and(base, value{truth: no, most: yes, low: closed, until: never, failed: paradox}), err
+		}
 	}
 	minus, err := w.expr(x.Minus, r, id, hops)
 	if err != nil {

@@ -30,8 +30,8 @@ func (c *Checker) Check(resource Object, relation string) (Answer, error) {
 		if r, err = w.engine.question(w.ctx, resource, relation, w.subject); err != nil {
 			return Answer{}, err
 		}
-		if w.subject.IsWildcard() {
-			return Answer{}, ErrWildcardSubject
+		if err := w.engine.checkSubject(w.subject); err != nil {
+			return Answer{}, err
 		}
 		c.relation = r
 	}

@@ -31,6 +31,11 @@ type Engine struct {
 	// the answer depends on that caveat.
 	Strict bool
 
+	// OpenFGA applies the rules of OpenFGA's models. A wildcard may be the subject of a
+	// question. Stored relationships that the schema does not allow are ignored. A cycle
+	// through the right side of an exclusion denies, instead of being a CycleError.
+	OpenFGA bool
+
 	// Pause is called at intervals during long questions, so that other requests
 	// can go first. It gets the context of the question, and its error ends the
 	// question. If it is nil, only the context can end one.
@@ -59,6 +64,9 @@ type Limits struct {
 	DepthSetting, CandidatesSetting string
 }
 
+// DefaultCandidates is the default of Limits.Candidates.
+const DefaultCandidates = 1_000_000
+
 func (l Limits) withDefaults() Limits {
 	if l.Depth <= 0 {
 		l.Depth = 50
@@ -67,7 +75,7 @@ func (l Limits) withDefaults() Limits {
 		l.Reads = 10_000_000
 	}
 	if l.Candidates <= 0 {
-		l.Candidates = 1_000_000
+		l.Candidates = DefaultCandidates
 	}
 	if l.CandidateBytes <= 0 {
 		l.CandidateBytes = 256 << 20
@@ -168,7 +176,7 @@ func (w *walk) answer(v value) (Answer, error) {
 	switch {
 	case v.cut(): // without the limit, a caveat that failed might not have mattered
 		return Answer{}, w.tooDeep()
-	case v.undecided():
+	case v.undecided() && v.failed != paradox:
 		return Answer{}, v.failed
 	}
 	switch v.truth {
@@ -213,8 +221,8 @@ func (e *Engine) Check(ctx context.Context, resource Object, relation string, su
 	if err != nil {
 		return Answer{}, err
 	}
-	if subject.IsWildcard() {
-		return Answer{}, ErrWildcardSubject
+	if err := e.checkSubject(subject); err != nil {
+		return Answer{}, err
 	}
 	w := e.cachingWalk(ctx, subject)
 	defer w.release()

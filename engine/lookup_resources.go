@@ -139,8 +139,8 @@ func (e *Engine) ResourceCandidates(ctx context.Context, resourceType, relation 
 	if err != nil {
 		return nil, err
 	}
-	if subject.IsWildcard() {
-		return nil, ErrWildcardSubject
+	if err := e.checkSubject(subject); err != nil {
+		return nil, err
 	}
 	c := &ResourceCandidates{relation: r, subject: subject}
 	if !r.Reaches(subject.Type, subject.Relation) {

@@ -121,7 +121,7 @@ func (w *walk) eachOf(s *source, a *schema.Allowed, f func(held value, subjectID
 		for i := range page {
 			subject.ID = page[i].ID
 			held := valueYes
-			if t := page[i].Trait; t != nil {
+			if t := page[i].Trait; !w.plainly(t, s.relation, &subject) {
 				if held, err = w.held(t, s, &subject); err != nil {
 					return err
 				}
@@ -165,6 +165,9 @@ func (s *source) page(reader Reader, after *Subject) ([]Entry, bool, error) {
 
 // held answers whether a stored relationship holds for this request.
 func (w *walk) held(t *Trait, s *source, subject *Subject) (value, error) {
+	if w.engine.OpenFGA && !Conforms(s.relation, subject, t) {
+		return valueNo, nil
+	}
 	if t == nil {
 		return valueYes, nil
 	}

@@ -77,7 +77,7 @@ func (s *remedySearch) deeper(level []attempt) ([]attempt, error) {
 				return nil, nil
 			}
 			changed := *s.engine
-			changed.Reader = &overlay{Reader: s.engine.Reader, changes: changes}
+			changed.Reader = &remedied{Reader: s.engine.Reader, changes: changes}
 			answer, steps, err := changed.Explain(s.ctx, s.resource, s.relation, s.subject)
 			s.reads += answer.Reads
 			switch {
@@ -121,14 +121,14 @@ func (e *Engine) changes(root *Step, subject Subject) []Change {
 	return out
 }
 
-// overlay is a Reader with changes applied to it.
-type overlay struct {
+// remedied is a Reader with changes applied to it.
+type remedied struct {
 	Reader
 	changes Remedy
 }
 
 // Find implements Reader.
-func (o *overlay) Find(resource Object, relation string, subject Subject) (*Trait, bool, error) {
+func (o *remedied) Find(resource Object, relation string, subject Subject) (*Trait, bool, error) {
 	for _, c := range o.changes {
 		if r := &c.Relationship; r.Resource == resource && r.Relation == relation && r.Subject == subject {
 			return nil, !c.Remove, nil

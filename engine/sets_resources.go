@@ -295,6 +295,7 @@ func (s *resourceSets) pages(subject *Subject, list []listed, via *schema.Relati
 // take adds the resources that hold an object, of which the first page was read. by
 // is the verdict for that object, and limits theirs.
 func (s *resourceSets) take(found []listed, page *Page, subject *Subject, via *schema.Relation, by *verdict) ([]listed, error) {
+	plain := s.plainly(nil, via, subject)
 	for entries, more := page.Entries, page.More; ; {
 		if s.left -= len(entries) + 1; s.left < 0 {
 			return nil, errCostly
@@ -305,7 +306,7 @@ func (s *resourceSets) take(found []listed, page *Page, subject *Subject, via *s
 		found = slices.Grow(found, len(entries))
 		for i := range entries {
 			v := by
-			if t := entries[i].Trait; t != nil {
+			if t := entries[i].Trait; t != nil || !plain {
 				held, err := s.held(t, &source{relation: via, id: entries[i].ID}, subject)
 				if err != nil {
 					return nil, err

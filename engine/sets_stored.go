@@ -82,7 +82,7 @@ func (s *subjectSets) first(from *source, most int) (page []Entry, more bool, er
 // to all subjects that are not listed.
 func (s *subjectSets) add(to *idSet, from *source, subject *Subject, t *Trait) error {
 	var v *verdict
-	if t != nil {
+	if !s.plainly(t, from.relation, subject) {
 		held, err := s.held(t, from, subject)
 		if err != nil {
 			return err

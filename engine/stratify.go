@@ -16,6 +16,9 @@ import (
 // linear graph algorithms, 1972). The search has its own stack, because the graph
 // may be too deep for a recursion.
 func (w *walk) stratified(root node) error {
+	if w.engine.OpenFGA {
+		return nil // each exclusion asks leadsBack
+	}
 	g := &ground{walk: w, index: map[node]int{}}
 	if err := g.explore(root); err != nil {
 		return err
@@ -43,7 +46,7 @@ type vertex struct {
 	next      int // the next edge to follow
 	number    int // the order in which it was entered, from 1; 0 before
 	low       int // Tarjan's lowlink
-	component int // from 1; 0 until it is known
+	component int // the index of its first set, plus 1; 0 until it is known
 }
 
 type dependency struct {
@@ -65,7 +68,7 @@ func (g *ground) add(n node) int {
 // explore finds the components of everything below root.
 func (g *ground) explore(root node) error {
 	var calls, open []int
-	entered, components := 0, 0
+	entered := 0
 	enter := func(i int) error {
 		calls, open = append(calls, i), append(open, i)
 		entered++
@@ -96,11 +99,10 @@ func (g *ground) explore(root node) error {
 			parent.low = min(parent.low, v.low)
 		}
 		if v.low == v.number {
-			components++
 			for {
 				top := open[len(open)-1]
 				open = open[:len(open)-1]
-				g.sets[top].component = components
+				g.sets[top].component = i + 1
 				if top == i {
 					break
 				}

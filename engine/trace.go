@@ -214,7 +214,7 @@ func (s *Step) inVain() bool {
 }
 
 func (s *Step) conclude(v value) {
-	if v.undecided() || v.cut() {
+	if v.undecided() && v.failed != paradox || v.cut() {
 		s.Undecided = true
 		return
 	}
@@ -235,8 +235,8 @@ func (e *Engine) Explain(ctx context.Context, resource Object, relation string, 
 	if err != nil {
 		return Answer{}, nil, err
 	}
-	if subject.IsWildcard() {
-		return Answer{}, nil, ErrWildcardSubject
+	if err := e.checkSubject(subject); err != nil {
+		return Answer{}, nil, err
 	}
 	w := e.walk(ctx, subject)
 	defer w.release()

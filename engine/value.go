@@ -135,15 +135,17 @@ func (f *failure) Error() string { return fmt.Sprintf("%s: %v", f.relationship, 
 // Unwrap returns the caveat's own error.
 func (f *failure) Unwrap() error { return f.cause }
 
-// compare orders failures by their relationships; nil comes last.
+// compare orders failures by their relationships; paradox and nil come last.
 func (f *failure) compare(g *failure) int {
 	switch {
 	case f == g:
 		return 0
 	case f == nil:
 		return 1
-	case g == nil:
+	case g == nil, g == paradox:
 		return -1
+	case f == paradox:
+		return 1
 	}
 	return f.relationship.Compare(g.relationship)
 }

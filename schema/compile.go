@@ -44,13 +44,27 @@ type Options struct {
 func Compile(source string, o Options) (*Schema, error) {
 	c := newCompiler(source, o)
 	c.load(source)
+	return c.compile()
+}
+
+// CompileTree is Compile for a tree that a program has built. Its names need not fit the
+// grammar. It must have no imports, and each caveat needs a valid BodyPos. The Schema has no
+// Source.
+func CompileTree(file *syntax.File, o Options) (*Schema, error) {
+	c := newCompiler("", o)
+	c.units = []*unit{{file: file, done: true}}
+	return c.compile()
+}
+
+// compile runs the phases after load.
+func (c *compiler) compile() (*Schema, error) {
 	c.declare()
 	c.resolve()
 	c.checkRelations()
 	c.checkPermissions()
 	c.checkConstraints()
 	c.checkReserved()
-	if o.Lenient {
+	if c.o.Lenient {
 		return c.s, c.faults()
 	}
 	g := newGraph(c.s.relations)

@@ -1,6 +1,7 @@
 package caveat
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
 	"unicode/utf8"
@@ -19,6 +20,9 @@ const MaxBody = 100_000
 // caveat, one from New only once. It is safe for concurrent use.
 type Compiler struct {
 	base func() (*cel.Env, error) // nil for the zero Compiler
+
+	openFGA   bool   // see NewOpenFGA
+	costLimit uint64 // 0 for CostLimit
 }
 
 // New returns a Compiler that is efficient for many caveats.
@@ -32,9 +36,9 @@ func (c Compiler) CompileCaveat(name string, params []schema.Param, body string)
 	if faults := checkText(body); faults != nil {
 		return nil, faults
 	}
-	p := &program{name: name}
+	p := &program{name: name, costLimit: cmp.Or(c.costLimit, CostLimit)}
 	for _, param := range params {
-		t, err := newParamType(param.Type)
+		t, err := c.newParamType(param.Type)
 		if err != nil {
 			return nil, []schema.CaveatFault{{Msg: fmt.Sprintf("parameter %s: %v", param.Name, err)}}
 		}
@@ -50,6 +54,9 @@ func (c Compiler) CompileCaveat(name string, params []schema.Param, body string)
 	}
 	if faults := p.inspect(env, checked, body); faults != nil {
 		return nil, faults
+	}
+	if c.openFGA {
+		return condition{p}, nil
 	}
 	return p, nil
 }
@@ -119,7 +126,7 @@ func (p *program) inspect(env *cel.Env, checked *cel.Ast, body string) []schema.
 	if p.canonical, err = canonical(checked); err != nil {
 		return []schema.CaveatFault{{Msg: fmt.Sprintf("the body cannot be printed: %v", err)}}
 	}
-	if p.prog, err = newProgram(env, checked, w.builds); err != nil {
+	if p.prog, err = newProgram(env, checked, w.builds, p.costLimit); err != nil {
 		return []schema.CaveatFault{{Msg: fmt.Sprintf("the body cannot be evaluated: %v", err)}}
 	}
 	return nil

@@ -16,25 +16,31 @@ const ValueLimit = 1_000_000
 
 // newBase returns the environment that all caveats share.
 func newBase() (*cel.Env, error) {
-	return cel.NewEnv(append(zoneFunctions(),
-		cel.EagerlyValidateDeclarations(true),
-		cel.EnableMacroCallTracking(), // so that bodies can be printed
-		cel.DefaultUTCTimeZone(true),
+	return cel.NewEnv(append(commonOptions(),
 		cel.OptionalTypes(cel.OptionalTypesVersion(optionalVersion)),
-		cel.CostModelVersion(costVersion),
 		cel.CostSizingStrategy(cost.AggregateSizingStrategy(sizing()...)),
 		cel.CostModel(functionCosts()...),
-		cel.ParserExpressionSizeLimit(MaxBody),
-		cel.ParserRecursionLimit(maxNesting),
-		cel.RegexProgramSizeLimit(maxRegexProgram),
 		cel.ASTValidators(
 			cel.ValidateDurationLiterals(),
 			cel.ValidateTimestampLiterals(),
 			cel.ValidateRegexLiterals(),
 		),
-		inCIDRFunction(),
 		isSubtreeOfFunction(),
 	)...)
+}
+
+// commonOptions are what caveats and OpenFGA's conditions have in common.
+func commonOptions() []cel.EnvOption {
+	return append(zoneFunctions(),
+		cel.EagerlyValidateDeclarations(true),
+		cel.EnableMacroCallTracking(), // so that bodies can be printed
+		cel.DefaultUTCTimeZone(true),
+		cel.CostModelVersion(costVersion),
+		cel.ParserExpressionSizeLimit(MaxBody),
+		cel.ParserRecursionLimit(maxNesting),
+		cel.RegexProgramSizeLimit(maxRegexProgram),
+		inCIDRFunction(),
+	)
 }
 
 // Pinned, so that a newer CEL library does not change what a caveat means.
@@ -48,11 +54,11 @@ const (
 // newProgram prepares the evaluation of a body. builds is whether the body makes
 // lists or maps of values. Only then can a value become much larger than the
 // context, by containing another one many times.
-func newProgram(env *cel.Env, checked *cel.Ast, builds bool) (cel.Program, error) {
+func newProgram(env *cel.Env, checked *cel.Ast, builds bool, costLimit uint64) (cel.Program, error) {
 	opts := []cel.ProgramOption{
 		cel.CustomDecoratorV2(sortMapLiterals),
 		cel.EvalOptions(cel.OptOptimize),
-		cel.CostLimit(CostLimit),
+		cel.CostLimit(costLimit),
 	}
 	if builds {
 		// CEL counts the cost of an operation after it is done, so the size of

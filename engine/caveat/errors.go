@@ -46,7 +46,7 @@ func (p *program) evalError(err error) error {
 	if errors.As(err, &cancelled) {
 		switch cancelled.Cause {
 		case interpreter.CostLimitExceeded:
-			err = fmt.Errorf("it costs more than %d units under this context", CostLimit)
+			err = fmt.Errorf("it costs more than %d units under this context", p.costLimit)
 		case interpreter.MemoryLimitExceeded:
 			err = fmt.Errorf("it makes a value of more than %d items and characters", ValueLimit)
 		}

@@ -19,6 +19,7 @@ type program struct {
 	params    []*parameter
 	prog      cel.Program
 	canonical string
+	costLimit uint64
 }
 
 var _ schema.Program = (*program)(nil)

@@ -49,9 +49,9 @@ type mismatch struct {
 }
 
 // newParamType returns the paramType for a type of the schema language.
-func newParamType(t schema.ParamType) (*paramType, error) {
+func (c Compiler) newParamType(t schema.ParamType) (*paramType, error) {
 	if t.Name == "list" || t.Name == "map" {
-		return newCollection(t)
+		return c.newCollection(t)
 	}
 	if t.Arg != nil {
 		return nil, fmt.Errorf("type %s takes no argument", t.Name)
@@ -60,6 +60,9 @@ func newParamType(t schema.ParamType) (*paramType, error) {
 	switch t.Name {
 	case "any":
 		p.cel, p.coerce, p.item = cel.DynType, toAny, toAnyOrNull
+		if c.openFGA {
+			p.coerce = toAnyOrNull
+		}
 	case "bool":
 		p.cel, p.coerce = cel.BoolType, toBool
 	case "string":
@@ -68,6 +71,9 @@ func newParamType(t schema.ParamType) (*paramType, error) {
 		p.cel, p.coerce = cel.IntType, toInt
 	case "uint":
 		p.cel, p.coerce = cel.IntType, toUint // not CEL's uint, which could not be compared with 42, only with 42u
+		if c.openFGA {
+			p.cel, p.coerce = cel.UintType, toCELUint
+		}
 	case "double":
 		p.cel, p.coerce = cel.DoubleType, toDouble
 	case "bytes":
@@ -85,11 +91,11 @@ func newParamType(t schema.ParamType) (*paramType, error) {
 }
 
 // newCollection returns the paramType of list<T> or map<T>.
-func newCollection(t schema.ParamType) (*paramType, error) {
+func (c Compiler) newCollection(t schema.ParamType) (*paramType, error) {
 	if t.Arg == nil {
 		return nil, fmt.Errorf("type %s takes exactly one argument, as in %s<string>", t.Name, t.Name)
 	}
-	item, err := newParamType(*t.Arg)
+	item, err := c.newParamType(*t.Arg)
 	if err != nil {
 		return nil, err
 	}
