@@ -17,7 +17,7 @@ import (
 // no command is proposed that is newer than the version of the cluster.
 const (
 	minFormat = 1
-	maxFormat = 4
+	maxFormat = 5
 )
 
 // What each format added.
@@ -25,6 +25,7 @@ const (
 	formatOrigins = 2 // origins, cluster versions, epochs, settings, document preconditions
 	formatChains  = 3 // records of chains, SchemaSeen
 	formatRules   = 4 // new rules for judging transactions, see rules.go; the encoding is unchanged
+	formatTuples  = 5 // tuples of namespaces
 )
 
 // maxCommand is the largest encoded command, in bytes.
@@ -45,6 +46,7 @@ const (
 	kindRelying                     // the encoding of a kindTransaction with preconditions on documents
 	kindChaining                    // the encoding of a kindTransaction that changes chains
 	kindSeen                        // the encoding of a kindTransaction with SchemaSeen
+	kindTuples                      // the encoding of a kindTransaction with tuples
 )
 
 // command is an entry of the log. Its encoding has the format, the kind, the time,
@@ -84,6 +86,8 @@ func stamp(data []byte, now time.Time) {
 // format returns the oldest format that can express the command.
 func (c *command) format() byte {
 	switch {
+	case c.written() == kindTuples:
+		return formatTuples
 	case c.written() >= kindChaining || c.version >= formatChains:
 		return formatChains
 	case c.origin.session != 0 || c.written() > kindDrop || c.version >= formatOrigins:
@@ -97,6 +101,8 @@ func (c *command) written() kind {
 	switch {
 	case c.kind != kindTransaction:
 		return c.kind
+	case len(c.tx.Tuples) > 0:
+		return kindTuples
 	case c.tx.SchemaSeen != nil:
 		return kindSeen
 	case len(c.tx.Records)+len(c.tx.Forget) > 0:
@@ -108,6 +114,9 @@ func (c *command) written() kind {
 }
 
 func (c *command) encode() ([]byte, error) {
+	if len(c.tx.Tuples) > 0 && (c.kind != kindTransaction || c.tx.SchemaSeen != nil) {
+		return nil, errors.New("tuples cannot be part of an import, or rely on a schema")
+	}
 	e := &encoder{buf: make([]byte, 0, 256)}
 	format := c.format()
 	e.byte(format)
@@ -131,6 +140,9 @@ func (c *command) encode() ([]byte, error) {
 		}
 		if c.written() >= kindChaining {
 			e.chains(&c.tx)
+		}
+		if c.written() == kindTuples {
+			e.tuples(&c.tx)
 		}
 		if seen := c.tx.SchemaSeen; seen != nil {
 			e.uvarint(uint64(*seen))
@@ -189,7 +201,7 @@ func decodeCommand(data []byte) (*command, error) {
 		judged: store.Revision(binary.BigEndian.Uint64(data[10:])),
 	}
 	d := &decoder{rest: data[commandHeader:]}
-	if last := newestKind(format); c.kind > last && c.kind <= kindSeen {
+	if last := newestKind(format); c.kind > last && c.kind <= kindTuples {
 		return nil, fmt.Errorf("a command has kind %d, which its format %d does not have", c.kind, format)
 	}
 	if format >= formatOrigins {
@@ -213,14 +225,17 @@ func decodeCommand(data []byte) (*command, error) {
 			d.fail("it relies on no document")
 		}
 		c.kind, c.tx.Judged = kindTransaction, c.judged
-	case kindChaining, kindSeen:
+	case kindChaining, kindSeen, kindTuples:
 		copy(c.key[:], d.take(uint64(len(c.key))))
 		c.tx = d.transaction()
 		c.tx.DocumentPreconditions = d.documentPreconditions()
 		d.chains(&c.tx)
-		if c.kind == kindSeen {
+		switch {
+		case c.kind == kindTuples:
+			d.tuples(&c.tx)
+		case c.kind == kindSeen:
 			c.tx.SchemaSeen = new(store.Revision(d.uvarint()))
-		} else if len(c.tx.Records)+len(c.tx.Forget) == 0 {
+		case len(c.tx.Records)+len(c.tx.Forget) == 0:
 			d.fail("it does nothing to chains")
 		}
 		c.kind, c.tx.Judged = kindTransaction, c.judged
@@ -254,6 +269,8 @@ func decodeCommand(data []byte) (*command, error) {
 // newestKind returns the last kind of command in a format.
 func newestKind(format byte) kind {
 	switch {
+	case format >= formatTuples:
+		return kindTuples
 	case format >= formatChains:
 		return kindSeen
 	case format >= formatOrigins:
@@ -281,189 +298,4 @@ func digest(data []byte) (sum [16]byte) {
 	whole := sha256.Sum256(data[header:])
 	copy(sum[:], whole[:])
 	return sum
-}
-
-func (e *encoder) transaction(tx *store.Transaction) {
-	e.bool(tx.Schema != nil)
-	if tx.Schema != nil {
-		e.string(*tx.Schema)
-	}
-	e.count(len(tx.Preconditions))
-	for i := range tx.Preconditions {
-		e.filter(&tx.Preconditions[i].Filter)
-		e.bool(tx.Preconditions[i].MustMatch)
-	}
-	e.count(len(tx.Deletes))
-	for i := range tx.Deletes {
-		e.filter(&tx.Deletes[i].Filter)
-		e.count(tx.Deletes[i].Limit)
-		e.bool(tx.Deletes[i].Partial)
-	}
-	e.count(len(tx.Updates))
-	for i := range tx.Updates {
-		e.byte(byte(tx.Updates[i].Op))
-		e.relationship(&tx.Updates[i].Relationship)
-	}
-	e.count(len(tx.Documents))
-	for i := range tx.Documents {
-		e.document(&tx.Documents[i])
-	}
-	e.count(len(tx.Guards))
-	for i := range tx.Guards {
-		e.guard(&tx.Guards[i])
-	}
-	e.count(len(tx.Counters))
-	for i := range tx.Counters {
-		e.string(tx.Counters[i].Name)
-		e.bool(tx.Counters[i].Filter != nil)
-		if f := tx.Counters[i].Filter; f != nil {
-			e.filter(f)
-		}
-	}
-	e.count(len(tx.Expired))
-	for i := range tx.Expired {
-		e.relationship(&tx.Expired[i])
-	}
-	e.uvarint(uint64(tx.Floor))
-	e.string(tx.Actor)
-	e.json(tx.Metadata)
-}
-
-func (d *decoder) transaction() store.Transaction {
-	var tx store.Transaction
-	if d.bool() {
-		text := d.string()
-		tx.Schema = &text
-	}
-	tx.Preconditions = list(d, func() store.Precondition {
-		return store.Precondition{Filter: d.filter(), MustMatch: d.bool()}
-	})
-	tx.Deletes = list(d, func() store.FilterDelete {
-		return store.FilterDelete{Filter: d.filter(), Limit: d.number(), Partial: d.bool()}
-	})
-	var last store.Update
-	tx.Updates = list(d, func() store.Update {
-		last = store.Update{Op: store.Op(d.byte()), Relationship: d.relationship(&last.Relationship)}
-		return last
-	})
-	tx.Documents = list(d, d.document)
-	tx.Guards = list(d, d.guard)
-	tx.Counters = list(d, func() store.CounterUpdate {
-		u := store.CounterUpdate{Name: d.string()}
-		if d.bool() {
-			f := d.filter()
-			u.Filter = &f
-		}
-		return u
-	})
-	tx.Expired = d.relationships()
-	tx.Floor = store.Revision(d.uvarint())
-	tx.Actor = d.string()
-	tx.Metadata = d.json()
-	return tx
-}
-
-// documentPreconditions follow the transaction in kindRelying, kindChaining and kindSeen.
-func (e *encoder) documentPreconditions(all []store.DocumentPrecondition) {
-	e.count(len(all))
-	for i := range all {
-		e.string(all[i].Key)
-		e.uvarint(uint64(all[i].Version))
-	}
-}
-
-func (d *decoder) documentPreconditions() []store.DocumentPrecondition {
-	return list(d, func() store.DocumentPrecondition {
-		return store.DocumentPrecondition{Key: d.string(), Version: store.Revision(d.uvarint())}
-	})
-}
-
-// chains follow the document preconditions in kindChaining and kindSeen.
-func (e *encoder) chains(tx *store.Transaction) {
-	e.count(len(tx.Records))
-	for i := range tx.Records {
-		e.string(tx.Records[i].Chain)
-		e.bool(tx.Records[i].Stored)
-		e.bytes(tx.Records[i].Value)
-	}
-	e.count(len(tx.Forget))
-	for i := range tx.Forget {
-		e.string(tx.Forget[i].Chain)
-		e.uvarint(tx.Forget[i].Through)
-	}
-}
-
-func (d *decoder) chains(tx *store.Transaction) {
-	tx.Records = list(d, func() store.ChainRecord {
-		return store.ChainRecord{Chain: d.string(), Stored: d.bool(), Value: d.bytes()}
-	})
-	tx.Forget = list(d, func() store.ForgetRecords {
-		return store.ForgetRecords{Chain: d.string(), Through: d.uvarint()}
-	})
-}
-
-func (e *encoder) filter(f *store.Filter) {
-	for _, part := range []string{f.ResourceType, f.ResourceID, f.ResourceIDPrefix, f.Relation} {
-		e.string(part)
-	}
-	e.bool(f.Subject != nil)
-	if s := f.Subject; s != nil {
-		e.string(s.Type)
-		e.string(s.ID)
-		e.bool(s.Relation != nil)
-		if s.Relation != nil {
-			e.string(*s.Relation)
-		}
-	}
-}
-
-func (d *decoder) filter() store.Filter {
-	f := store.Filter{ResourceType: d.string(), ResourceID: d.string(), ResourceIDPrefix: d.string(), Relation: d.string()}
-	if d.bool() {
-		f.Subject = &store.SubjectFilter{Type: d.string(), ID: d.string()}
-		if d.bool() {
-			relation := d.string()
-			f.Subject.Relation = &relation
-		}
-	}
-	return f
-}
-
-func (e *encoder) guard(g *store.Guard) {
-	e.object(g.Resource)
-	e.string(g.Permission)
-	e.subject(g.Subject)
-	e.json(g.Context)
-	e.bool(g.Must)
-}
-
-func (d *decoder) guard() store.Guard {
-	return store.Guard{Resource: d.object(), Permission: d.string(), Subject: d.subject(), Context: d.json(), Must: d.bool()}
-}
-
-func (e *encoder) document(u *store.DocumentUpdate) {
-	e.string(u.Key)
-	e.byte(byte(u.Class))
-	e.bool(u.Value != nil)
-	if u.Value != nil {
-		e.bytes(u.Value)
-	}
-	e.bool(u.IfVersion != nil)
-	if u.IfVersion != nil {
-		e.uvarint(uint64(*u.IfVersion))
-	}
-}
-
-func (d *decoder) document() store.DocumentUpdate {
-	u := store.DocumentUpdate{Key: d.string(), Class: store.Class(d.byte())}
-	if d.bool() {
-		if u.Value = d.bytes(); u.Value == nil {
-			u.Value = []byte{}
-		}
-	}
-	if d.bool() {
-		rev := store.Revision(d.uvarint())
-		u.IfVersion = &rev
-	}
-	return u
 }

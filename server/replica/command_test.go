@@ -118,6 +118,14 @@ func drawSettings(rt *rapid.T) settings {
 	}
 }
 
+func drawTuple(rt *rapid.T) store.TupleUpdate {
+	u := store.TupleUpdate{Op: store.Op(rapid.IntRange(1, 3).Draw(rt, "op")), Relationship: drawRelationship(rt), Lenient: rapid.Bool().Draw(rt, "lenient")}
+	if rapid.Bool().Draw(rt, "timed") {
+		u.Time = time.Unix(0, rapid.Int64().Draw(rt, "nanoseconds")).UTC()
+	}
+	return u
+}
+
 func drawCommand(rt *rapid.T) *command {
 	c := &command{kind: kind(rapid.IntRange(int(kindFound), int(kindSettings)).Draw(rt, "kind")), time: rapid.Int64().Draw(rt, "time")}
 	if rapid.Bool().Draw(rt, "origin") {
@@ -151,6 +159,8 @@ func drawCommand(rt *rapid.T) *command {
 		})
 		if rapid.Bool().Draw(rt, "seen") {
 			c.tx.SchemaSeen = new(store.Revision(rapid.Uint64().Draw(rt, "schema seen")))
+		} else if c.tx.Tuples = several(rt, drawTuple); c.tx.Tuples != nil {
+			c.tx.TupleLog = drawText(rt)
 		}
 		c.judged = store.Revision(rapid.Uint64().Draw(rt, "judged"))
 		c.tx.Judged = c.judged
@@ -212,12 +222,13 @@ func TestUnknownCommands(t *testing.T) {
 		{Records: []store.ChainRecord{{Chain: "a", Value: []byte("1")}}},
 		{Forget: []store.ForgetRecords{{Chain: "a"}}},
 		{SchemaSeen: new(store.Revision(1))},
+		{Tuples: []store.TupleUpdate{{}}},
 	} {
 		if _, err := (&command{kind: kindImport, tx: tx}).encode(); err == nil {
 			t.Errorf("an import with %+v was encoded", tx)
 		}
 	}
-	for kind, format := range map[kind]byte{kindSeen: formatOrigins, kindChaining: formatOrigins, kindRelying: minFormat} {
+	for kind, format := range map[kind]byte{kindTuples: formatRules, kindSeen: formatOrigins, kindChaining: formatOrigins, kindRelying: minFormat} {
 		if _, err := decodeCommand(append([]byte{format, byte(kind)}, make([]byte, 100)...)); err == nil || !strings.Contains(err.Error(), "does not have") {
 			t.Errorf("kind %d in format %d: %v", kind, format, err)
 		}

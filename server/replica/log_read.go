@@ -139,6 +139,9 @@ func (e *Entry) transaction(tx *store.Transaction) {
 	for _, u := range tx.Updates {
 		e.say("%s %s", u.Op, u.Relationship)
 	}
+	for _, u := range tx.Tuples {
+		e.say("%s tuple %s", u.Op, u.Relationship)
+	}
 	for _, d := range tx.Documents {
 		if d.Value == nil {
 			e.say("delete document %q", d.Key)

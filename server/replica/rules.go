@@ -12,14 +12,19 @@ import (
 // that only newer rules allow has to wait until the version of the cluster shows
 // that all members know them.
 func (r *Replica) checkRules(ctx context.Context, c *command) error {
-	version := r.version()
-	if version >= formatRules || c.tx.Schema == nil || !newerSchema(*c.tx.Schema) {
+	version, need := r.version(), 0
+	switch {
+	case version < formatTuples && len(c.tx.Tuples) > 0:
+		need = formatTuples
+	case version < formatRules && c.tx.Schema != nil && newerSchema(*c.tx.Schema):
+		need = formatRules
+	default:
 		return nil
 	}
 	if len(r.node.servers()) > 1 {
-		return needsVersion(formatRules, version)
+		return needsVersion(need, version)
 	}
-	_, err := r.propose(ctx, &command{kind: kindVersion, version: formatRules}) // a single node can raise the version itself
+	_, err := r.propose(ctx, &command{kind: kindVersion, version: need}) // a single node can raise the version itself
 	return err
 }
 

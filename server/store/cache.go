@@ -366,12 +366,9 @@ func loadSection(s *engine.Section, walk *scan, prefix []byte) (traits int, err 
 	var b entriesBuilder
 	for ; walk.valid() && strings.HasPrefix(string(walk.key()), string(prefix)); walk.next() {
 		if len(b.ends) == most {
-			// The wildcard sorts before all ids, so it is the first entry if there
-			// is one.
-			s.Entries = b.build()
-			s.Entries = append([]engine.Entry(nil), s.Entries[:wildcards(s.Entries)]...)
+			s.Entries, err = wildcardOf(&engine.Section{Entries: b.build()}, walk, prefix)
 			walk.seek(sectionEnd(prefix))
-			return 0, nil
+			return 0, err
 		}
 		if err := b.add(walk.key()[len(prefix):], walk); err != nil {
 			return 0, err
@@ -381,11 +378,22 @@ func loadSection(s *engine.Section, walk *scan, prefix []byte) (traits int, err 
 	return b.weight, nil
 }
 
-func wildcards(entries []engine.Entry) int {
-	if entries[0].ID == engine.Wildcard {
-		return 1
+// wildcardOf returns the wildcard of a section, if it has one, given its first entries. Only
+// the ids of tuples can sort before the wildcard.
+func wildcardOf(first *engine.Section, walk *scan, prefix []byte) ([]engine.Entry, error) {
+	if i := first.Search(engine.Wildcard); i < len(first.Entries) {
+		if first.Entries[i].ID != engine.Wildcard {
+			return nil, nil
+		}
+		return []engine.Entry{{ID: engine.Wildcard, Trait: first.Entries[i].Trait}}, nil
 	}
-	return 0
+	key := string(prefix) + engine.Wildcard
+	if walk.seek([]byte(key)); !walk.valid() || string(walk.key()) != key {
+		return nil, nil
+	}
+	var b entriesBuilder
+	err := b.add([]byte(engine.Wildcard), walk)
+	return b.build(), err
 }
 
 // entriesAfter returns the entries of a section after an id.

@@ -63,3 +63,23 @@ func (sn *Snapshot) Unchanged(since Revision, k *Kinds, subject *engine.Subject)
 	}
 	return true
 }
+
+// noteDocuments notes which documents a revision changes.
+func (c *cache) noteDocuments(r *Record) {
+	if c == nil || c.answers == nil {
+		return
+	}
+	for i := range r.Documents {
+		c.answers.change(engine.Mark(maphash.String(c.seed, r.Documents[i].Key)), r.Revision)
+	}
+}
+
+// DocumentUnchanged reports whether it is certain that a document is the same at a revision
+// and at the snapshot's. It does not read the database.
+func (sn *Snapshot) DocumentUnchanged(key string, since Revision) bool {
+	c := sn.db.cache
+	if c == nil || c.answers == nil || since >= sn.rev || since < c.answers.from {
+		return since == sn.rev
+	}
+	return !c.answers.changedAfter(engine.Mark(maphash.String(c.seed, key)), since)
+}

@@ -22,6 +22,7 @@ type Record struct {
 	Schema    bool     // whether the schema was replaced
 	Expiry    bool     // the changes only remove expired relationships
 	Changes   []Change // sorted by relationship
+	Tuples    []Change // the same for the relationships of namespaces
 	Documents []DocumentChange
 }
 
@@ -104,7 +105,11 @@ func decodeRecord(rev Revision, value []byte) (*Record, error) {
 	}
 	for n := d.count(); n > 0 && !d.bad; n-- {
 		c, err := decodeChange(&d)
-		r.Changes, errs = append(r.Changes, c), append(errs, err)
+		list := &r.Changes
+		if inNamespace(c.Relationship.Resource.Type) {
+			list = &r.Tuples
+		}
+		*list, errs = append(*list, c), append(errs, err)
 	}
 	for n := d.count(); n > 0 && !d.bad; n-- {
 		change := DocumentChange{Op: Op(d.byte())}

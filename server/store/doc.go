@@ -33,6 +33,7 @@
 //     guards.go, constraints.go, schemas.go, documents.go, chains.go and counters.go have
 //     judged it. changes.go records what changed. absent_keys.go and delete_progress.go
 //     save large transactions most of their reads.
+//   - tuples*.go keep the relationships of namespaces, which the schema does not apply to.
 //   - snapshot.go reads. With a warm cache (cache*.go), it does not use Badger.
 //   - badger.go and bulk.go read and write through Badger. compaction_*.go makes sure that
 //     its compactions lose nothing, table_*.go that its tables are complete.

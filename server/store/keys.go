@@ -217,6 +217,7 @@ func planFilter(f *Filter) filterPlan {
 	p := filterPlan{prefix: []byte{tableForward}, key: forwardKey, split: splitForward}
 	switch {
 	case f.ResourceType == "":
+		p.prefix = append(p.prefix, f.Namespace...)
 	case !named:
 		p.fix(f.ResourceType)
 		p.prefix = append(p.prefix, f.ResourceIDPrefix...)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 
@@ -147,7 +146,7 @@ func (j *judge) countsAfter() map[Kind]int64 {
 	if before == nil {
 		before = j.store.state.counts
 	}
-	after := state{counts: maps.Clone(before)}
+	after := state{counts: withoutTuples(before)}
 	after.countChanges(j.changes)
 	return after.counts
 }

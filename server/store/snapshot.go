@@ -182,7 +182,7 @@ func (b *entriesBuilder) add(id []byte, s *scan) error {
 	}
 	b.ids = append(b.ids, id...)
 	b.ends = append(b.ends, len(b.ids))
-	if len(value) > 0 {
+	if len(traitOf(value)) > 0 {
 		t, err := decodeTrait(value)
 		if err != nil {
 			return err
@@ -291,6 +291,9 @@ func (v view) walkFrom(ctx context.Context, f *Filter, plan *filterPlan, from []
 		r, err := plan.split(s.key())
 		if err != nil {
 			return err
+		}
+		if f.Namespace == "" && inNamespace(r.Resource.Type) {
+			break // only tuples follow
 		}
 		if next := plan.skip(&r); next != nil {
 			s.seek(next)

@@ -131,6 +131,9 @@ func (s *state) advance(r *Record) {
 	for i := range r.Changes {
 		t.change(&r.Changes[i])
 	}
+	for i := range r.Tuples {
+		t.change(&r.Tuples[i])
+	}
 	t.done()
 }
 

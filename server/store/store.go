@@ -3,7 +3,6 @@ package store
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -329,6 +328,7 @@ type Stats struct {
 	Time          time.Time // of the newest transaction
 	Hash          Hash      // of the state at the head
 	Relationships int64
+	Tuples        int64 // of all namespaces; Relationships and Counts leave them out
 	Counts        map[Kind]int64
 	Bytes         int64 // size of the database's tables
 	Snapshots     int   // open ones
@@ -343,7 +343,7 @@ func (s *Store) Stats() Stats {
 	defer s.mu.Unlock()
 	st := Stats{
 		Head: s.state.head, Floor: s.state.floor, Time: fromMillis(s.state.time), Hash: s.state.hash,
-		Relationships: s.state.relationships(), Counts: maps.Clone(s.state.counts),
+		Relationships: s.state.countIn(""), Tuples: s.state.countIn(allNamespaces), Counts: withoutTuples(s.state.counts),
 		Snapshots: int(s.opened.Load()), Cache: s.db().cache.stats(),
 	}
 	if !s.stopped {

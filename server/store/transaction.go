@@ -47,6 +47,10 @@ type Filter struct {
 	ResourceIDPrefix string // instead of ResourceID
 	Relation         string
 	Subject          *SubjectFilter // nil: any subject
+
+	// Namespace selects the tuples of a namespace instead of the relationships of the
+	// schema. It is for reads only: the filters of a transaction do not keep it.
+	Namespace Namespace
 }
 
 // SubjectFilter selects subjects.
@@ -86,7 +90,7 @@ func orAny(s string) string {
 
 // Matches reports whether the filter matches the relationship, expired or not.
 func (f *Filter) Matches(r *engine.Relationship) bool {
-	if f.ResourceType != "" && f.ResourceType != r.Resource.Type ||
+	if !f.Namespace.has(r.Resource.Type) || f.ResourceType != "" && f.ResourceType != r.Resource.Type ||
 		f.ResourceID != "" && f.ResourceID != r.Resource.ID ||
 		!strings.HasPrefix(r.Resource.ID, f.ResourceIDPrefix) ||
 		f.Relation != "" && f.Relation != r.Relation {
@@ -232,6 +236,9 @@ type Transaction struct {
 	Guards        []Guard
 
 	DocumentPreconditions []DocumentPrecondition
+
+	Tuples   []TupleUpdate // instead of Updates, Deletes and Expired
+	TupleLog string        // the log that the changes of Tuples are appended to; "" for none
 
 	Records []ChainRecord
 	Forget  []ForgetRecords

@@ -18,18 +18,51 @@ const (
 )
 
 // The first byte of an encoded trait says which of these fields follow, in this
-// order. A relationship without a trait has an empty value.
+// order. A relationship without a trait has an empty value. A tuple has the time at which
+// it was written before all of this: tupleMark, and nanoseconds since 1970 in 8 bytes.
 const (
 	traitExpires byte = 1 << iota // 12 bytes: seconds since 1970, nanoseconds
 	traitCaveat                   // its length as uvarint, its name
 	traitContext                  // JSON with sorted keys, to the end
 )
 
+const (
+	tupleMark   byte = 1 << 3
+	tupleHeader      = 1 + 8
+)
+
 var errTrait = errors.New("malformed trait")
 
 // encodeTrait returns the stored form of a trait, nil if it is nil or empty. Equal
 // traits have equal forms.
-func encodeTrait(t *engine.Trait) ([]byte, error) {
+func encodeTrait(t *engine.Trait) ([]byte, error) { return encodeTraitUpTo(t, MaxContext) }
+
+// encodeTuple returns the stored value of a tuple.
+func encodeTuple(t *engine.Trait, written time.Time) ([]byte, error) {
+	trait, err := encodeTraitUpTo(t, MaxTupleContext)
+	buf := append(make([]byte, 0, tupleHeader+len(trait)), tupleMark)
+	return append(binary.BigEndian.AppendUint64(buf, uint64(written.UnixNano())), trait...), err
+}
+
+func isTupleValue(value []byte) bool { return len(value) >= tupleHeader && value[0] == tupleMark }
+
+// writtenAt returns the time in the value of a tuple, and zero for any other value.
+func writtenAt(value []byte) time.Time {
+	if !isTupleValue(value) {
+		return time.Time{}
+	}
+	return time.Unix(0, int64(binary.BigEndian.Uint64(value[1:]))).UTC()
+}
+
+// traitOf returns the encoded trait in a stored value.
+func traitOf(value []byte) []byte {
+	if isTupleValue(value) {
+		return value[tupleHeader:]
+	}
+	return value
+}
+
+func encodeTraitUpTo(t *engine.Trait, maxContext int) ([]byte, error) {
 	if t == nil || t.Caveat == "" && t.Expires.IsZero() {
 		return nil, nil
 	}
@@ -52,15 +85,15 @@ func encodeTrait(t *engine.Trait) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(context) > MaxContext {
-		return nil, &ContextTooLargeError{Size: len(context), Limit: MaxContext}
+	if len(context) > maxContext {
+		return nil, &ContextTooLargeError{Size: len(context), Limit: maxContext}
 	}
 	return append(buf, context...), nil
 }
 
 // decodeTrait reads what encodeTrait wrote. The result does not refer to value.
 func decodeTrait(value []byte) (*engine.Trait, error) {
-	if len(value) == 0 {
+	if value = traitOf(value); len(value) == 0 {
 		return nil, nil
 	}
 	t := &engine.Trait{}

@@ -359,7 +359,7 @@ func (v *verifier) records() error {
 			}
 			last, after = r, rev
 			n++
-			v.read += int64(recordSize * (1 + len(r.Changes)))
+			v.read += int64(recordSize * (1 + len(r.Changes) + len(r.Tuples)))
 			return n < stretchRecords
 		})
 		if err := errors.Join(err, fault); err != nil {
