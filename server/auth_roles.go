@@ -6,6 +6,7 @@ import (
 
 	materialize "github.com/authzed/authzed-go/proto/authzed/api/materialize/v0"
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	fga "github.com/openfga/api/proto/openfga/v1"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
@@ -47,6 +48,11 @@ func needs(method string) Role {
 		v1.PermissionsService_CheckBulkPermissions_FullMethodName,
 		v1.PermissionsService_LookupResources_FullMethodName,
 		v1.PermissionsService_LookupSubjects_FullMethodName,
+		fga.OpenFGAService_Check_FullMethodName,
+		fga.OpenFGAService_BatchCheck_FullMethodName,
+		fga.OpenFGAService_ListObjects_FullMethodName,
+		fga.OpenFGAService_StreamedListObjects_FullMethodName,
+		fga.OpenFGAService_ListUsers_FullMethodName,
 		pembav1.LookupService_LookupResources_FullMethodName,
 		pembav1.LookupService_LookupSubjects_FullMethodName,
 		pembav1.RevisionService_ResolveRevision_FullMethodName,
@@ -85,6 +91,16 @@ func needs(method string) Role {
 		pembav1.ExplainService_Expand_FullMethodName,
 		pembav1.DocumentService_GetDocument_FullMethodName,
 		pembav1.DocumentService_ListDocuments_FullMethodName,
+		pembav1.StoreService_DescribeStore_FullMethodName,
+		pembav1.StoreService_ExplainCheck_FullMethodName,
+		fga.OpenFGAService_Read_FullMethodName,
+		fga.OpenFGAService_ReadChanges_FullMethodName,
+		fga.OpenFGAService_Expand_FullMethodName,
+		fga.OpenFGAService_GetStore_FullMethodName,
+		fga.OpenFGAService_ListStores_FullMethodName,
+		fga.OpenFGAService_ReadAuthorizationModel_FullMethodName,
+		fga.OpenFGAService_ReadAuthorizationModels_FullMethodName,
+		fga.OpenFGAService_ReadAssertions_FullMethodName,
 		consolev1.SchemaToolsService_DiagnoseSchema_FullMethodName,
 		consolev1.SchemaToolsService_ReviewSchema_FullMethodName,
 		consolev1.SchemaToolsService_ListSchemas_FullMethodName,
@@ -111,6 +127,9 @@ func needs(method string) Role {
 		pembav1.DocumentService_WriteDocument_FullMethodName,
 		pembav1.DocumentService_DeleteDocument_FullMethodName,
 		pembav1.TransactionService_WriteTransaction_FullMethodName,
+		pembav1.StoreService_DeleteTuples_FullMethodName,
+		fga.OpenFGAService_Write_FullMethodName,
+		fga.OpenFGAService_WriteAssertions_FullMethodName,
 		consolev1.AssertionService_SaveAssertions_FullMethodName,
 		consolev1.AssertionService_DeleteAssertions_FullMethodName:
 		return RoleWrite

@@ -154,12 +154,13 @@ var wantedRoles = map[string]string{
 		ExperimentalReflectSchema ExperimentalComputablePermissions ExperimentalDependentRelations ExperimentalDiffSchema
 		ExperimentalCountRelationships GetDocument ListDocuments Explain Expand Status GetAutopilot StateHash
 		DiagnoseSchema ReviewSchema ListSchemas DiffSchemas DescribeRelation ListAssertions RunAssertions ReadHistory
-		StartSandbox RunSandbox CheckSandbox ImportSandbox ExportSandbox ReadSeries ReadFollowed ListRows WatchRows`,
+		StartSandbox RunSandbox CheckSandbox ImportSandbox ExportSandbox ReadSeries ReadFollowed ListRows WatchRows
+		DescribeStore ExplainCheck`,
 	"write": `WriteRelationships DeleteRelationships ImportBulkRelationships BulkImportRelationships
 		ExperimentalRegisterRelationshipCounter ExperimentalUnregisterRelationshipCounter
-		WriteDocument DeleteDocument WriteTransaction SaveAssertions DeleteAssertions`,
+		WriteDocument DeleteDocument WriteTransaction SaveAssertions DeleteAssertions DeleteTuples`,
 	"admin": `WriteFollowed WriteSchema Remove Promote Demote TransferLeader Drain Join SetAutopilot
-		ExportDocuments RestoreDocuments
+		ExportDocuments RestoreDocuments ImportStore ImportModel ImportChanges
 		ListBackups TakeBackup VerifyBackup DescribeNode ReadSettings ReadLog Profile Verify`,
 }
 

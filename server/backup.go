@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -118,29 +119,34 @@ func (e *documentExport) Write(part []byte) (int, error) {
 	return len(part), e.send(&pembav1.ExportDocumentsResponse{ReadAt: e.at, Sealed: part})
 }
 
-// open sends the open documents.
+// open sends the open documents, and then those that hold the tuples of stores.
 func (e *documentExport) open() error {
 	page, size := &pembav1.ExportDocumentsResponse{ReadAt: e.at}, 0
-	for doc, err := range e.snap.Documents(e.ctx, "", "") {
-		if err != nil {
-			return err
-		}
-		if doc.Class != store.ClassOpen {
-			continue
-		}
+	add := func(doc store.Document) error {
 		page.Documents = append(page.Documents, &pembav1.StoredDocument{
 			Key: doc.Key, DocumentClass: pembav1.DocumentClass_DOCUMENT_CLASS_OPEN, Value: doc.Value, Chain: doc.Chain(),
 		})
 		if size += len(doc.Key) + len(doc.Value); size < maxDocumentsBytes {
-			continue
+			return nil
 		}
-		if err := e.send(page); err != nil {
+		full := page
+		page, size = &pembav1.ExportDocumentsResponse{ReadAt: e.at}, 0
+		return e.send(full)
+	}
+	skip, err := openfga.Deleted(e.ctx, e.snap.Snapshot)
+	if err != nil {
+		return err
+	}
+	for doc, err := range e.snap.Documents(e.ctx, "", "") {
+		if err == nil && doc.Class == store.ClassOpen && !skip(doc.Key) {
+			err = add(doc)
+		}
+		if err != nil {
 			return err
 		}
-		page, size = &pembav1.ExportDocumentsResponse{ReadAt: e.at}, 0
 	}
-	if len(page.Documents) == 0 {
-		return nil
+	if err := openfga.ExportTuples(e.ctx, e.snap.Snapshot, add); err != nil || len(page.Documents) == 0 {
+		return err
 	}
 	return e.send(page)
 }
@@ -176,6 +182,16 @@ func restoreDocument(tx *store.Transaction, d *pembav1.StoredDocument) error {
 	switch {
 	case len(u.Value) == 0:
 		return invalid("the value is missing; for an empty value, give null")
+	case openfga.HoldsTuples(u.Key):
+		page, err := store.ParseTuplePage(u.Value)
+		if err != nil {
+			return invalid("value: %w", err)
+		}
+		for _, tuple := range page.Updates {
+			tuple.Op = store.Create
+			tx.Tuples = append(tx.Tuples, tuple)
+		}
+		return nil
 	case d.GetChain() == "":
 		tx.Documents = append(tx.Documents, u)
 		return nil

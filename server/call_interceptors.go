@@ -14,6 +14,7 @@ import (
 	"github.com/authzed/authzed-go/pkg/requestmeta"
 	"github.com/authzed/authzed-go/pkg/responsemeta"
 
+	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/portal"
 )
 
@@ -108,7 +109,7 @@ func (s *Server) identifyUnary(ctx context.Context, req any, info *grpc.UnarySer
 	resp, err := next(ctx, req)
 	// The error can be ignored: it only occurs outside of a call.
 	_ = grpc.SetTrailer(ctx, c.trailer())
-	return resp, err
+	return resp, s.withOpenFGACode(ctx, info.FullMethod, err)
 }
 
 func (s *Server) identifyStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
@@ -120,7 +121,7 @@ func (s *Server) identifyStream(srv any, ss grpc.ServerStream, info *grpc.Stream
 			return err
 		}
 	}
-	return next(srv, &stream{receiving{ss, s, ctx}, ctx})
+	return s.withOpenFGACode(ctx, info.FullMethod, next(srv, &stream{receiving{ss, s, ctx}, ctx}))
 }
 
 // version returns the header with the version of the program if the caller asks for
@@ -212,6 +213,9 @@ func validate(m any) error {
 		proto.Message
 		Validate() error
 	}); ok {
+		if v.ProtoReflect().Descriptor().ParentFile().Package() == "openfga.v1" {
+			return openfga.Validate(v)
+		}
 		if err := v.Validate(); err != nil {
 			return &requestError{err: brokenRule(v.ProtoReflect(), err)}
 		}

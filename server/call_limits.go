@@ -199,7 +199,7 @@ func (s *Server) admitUnary(ctx context.Context, req any, info *grpc.UnaryServer
 	}
 	defer s.gates.calls.leaveFor(who)
 	limit := s.limits.Timeout
-	if info.FullMethod == v1.PermissionsService_DeleteRelationships_FullMethodName { // can have much to delete
+	if info.FullMethod == v1.PermissionsService_DeleteRelationships_FullMethodName || info.FullMethod == pembav1.StoreService_DeleteTuples_FullMethodName { // can have much to delete
 		limit = max(limit, s.limits.StreamTimeout)
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)

@@ -21,6 +21,7 @@ import (
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/backup"
+	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -160,14 +161,20 @@ func (t *backupTake) each() error {
 func (t *backupTake) write(f io.Writer) error {
 	t.w = backup.NewWriter(f)
 	t.w.Each = t.each
-	current, err := t.snap.Schema()
+	stores, err := openfga.HasStores(t.out.Context(), t.snap.Snapshot)
 	if err != nil {
+		return err
+	}
+	text := ""
+	if current, err := t.snap.Schema(); err == nil {
+		text = current.Source()
+	} else if !stores || !errors.Is(err, store.ErrNoSchema) {
 		return err
 	}
 	st := t.replica.Status()
 	head := backup.Head{
-		Format: backup.Format, Revision: t.snap.Token(), Number: fmt.Sprint(t.snap.Revision()), Cluster: clusterName(st.Cluster), Epoch: st.Epoch,
-		Time: t.config.Now().UTC().Format(time.RFC3339), Schema: current.Source(), BackupKey: t.config.Backups.Key.Public,
+		Format: backup.FormatFor(stores), Revision: t.snap.Token(), Number: fmt.Sprint(t.snap.Revision()), Cluster: clusterName(st.Cluster), Epoch: st.Epoch,
+		Time: t.config.Now().UTC().Format(time.RFC3339), Schema: text, BackupKey: t.config.Backups.Key.Public,
 	}
 	if err := t.w.Begin(head); err != nil {
 		return err

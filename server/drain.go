@@ -26,6 +26,9 @@ func (s *Server) Close() {
 	s.Drain()
 	s.handlers.Wait()
 	s.held.Close()
+	if s.openFGA != nil {
+		s.openFGA.Close()
+	}
 	if s.config.Portal == nil { // the portal closes its own sessions
 		s.sessions.Close()
 	}

@@ -291,6 +291,7 @@ var rules = []rule{
 	}),
 	as(func(e *store.TooManyGuardsError) verdict { return verdict{code: codes.InvalidArgument} }),
 	as(func(e *store.DocumentError) verdict { return verdict{code: codes.InvalidArgument} }),
+	as(func(e *store.TupleError) verdict { return verdict{code: codes.InvalidArgument} }),
 	as(func(e *store.ChainError) verdict { return verdict{code: codes.InvalidArgument} }),
 	as(func(e *store.DocumentTooLargeError) verdict { return verdict{code: codes.InvalidArgument} }),
 	as(func(e *store.DocumentClassError) verdict { return verdict{code: codes.FailedPrecondition} }),

@@ -155,6 +155,9 @@ func (s *Server) routes(c HTTPConfig, conn *grpc.ClientConn) (http.Handler, erro
 	}
 	mux.HandleFunc("GET /openapi.json", described(func() ([]byte, error) { return openAPI(c.PublicURL) }))
 	mux.HandleFunc("GET "+pathOpenAPI3, described(func() ([]byte, error) { return openAPI3(c.PublicURL) }))
+	if err := routeOpenFGA(mux, c, conn); err != nil {
+		return nil, err
+	}
 	s.registerHealth(mux)
 	s.newAuthZEN(c, conn).register(mux)
 	return withRequestID(withChallenge(withOrigins(c.Origins, mux, s.withServicePages(mux, sameOrigin(mux))))), nil

@@ -12,6 +12,7 @@ import (
 	"github.com/rs/cors"
 
 	"github.com/pemba-authz/pemba/console"
+	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/portal/idp"
 )
 
@@ -56,8 +57,9 @@ func withOrigins(origins []string, open, guarded http.Handler) http.Handler {
 		return guarded
 	}
 	policy := cors.New(cors.Options{
-		AllowedOrigins: origins, AllowedMethods: []string{http.MethodGet, http.MethodPost}, AllowedHeaders: corsHeaders,
-		ExposedHeaders: []string{requestIDHeader, "Retry-After", "WWW-Authenticate"}, MaxAge: int(corsAge / time.Second),
+		AllowedOrigins: origins, AllowedMethods: []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete},
+		AllowedHeaders: append(openfga.RequestHeaders(), corsHeaders...),
+		ExposedHeaders: append([]string{requestIDHeader, "Retry-After", "WWW-Authenticate"}, openfga.ResponseHeaders()...), MaxAge: int(corsAge / time.Second),
 	})
 	shared := policy.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !fromElsewhere(r) || !policy.OriginAllowed(r) {

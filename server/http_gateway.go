@@ -34,6 +34,7 @@ func newGateway(conn *grpc.ClientConn) (*runtime.ServeMux, error) {
 		pembav1.RegisterLookupServiceHandler,
 		pembav1.RegisterPermissionSetsServiceHandler,
 		pembav1.RegisterRevisionServiceHandler,
+		pembav1.RegisterStoreServiceHandler,
 		pembav1.RegisterClusterServiceHandler,
 
 		consolev1.RegisterSchemaToolsServiceHandler,

@@ -61,6 +61,7 @@ func newReplicaCollector(status func() replica.Status) *replicaCollector {
 		}
 		return float64(s.Store.Time.UnixMilli()) / 1000
 	})
+	add(g, "pemba_openfga_tuples", "Tuples in all stores of OpenFGA's API.", func(s replica.Status) float64 { return float64(s.Store.Tuples) })
 	add(g, "pemba_relationships", "Relationships that are stored.", func(s replica.Status) float64 { return float64(s.Store.Relationships) })
 	add(g, "pemba_badger_size_bytes", "Size of the database's files.", func(s replica.Status) float64 { return float64(s.Store.Bytes) })
 	add(g, "pemba_snapshots_open", "Snapshots that requests hold.", func(s replica.Status) float64 { return float64(s.Store.Snapshots) })

@@ -28,6 +28,9 @@ func (s *Server) propose(ctx context.Context, tx store.Transaction) (replica.Res
 
 // proposeKeyed is propose with an idempotency key; "" means none.
 func (s *Server) proposeKeyed(ctx context.Context, tx store.Transaction, key string) (replica.Result, error) {
+	if err := checkStoreDocuments(ctx, &tx); err != nil {
+		return replica.Result{}, err
+	}
 	tx.Actor = caller(ctx)
 	seen := tx.SchemaSeen
 	for range reservedTries {

@@ -18,6 +18,7 @@
 //   - console_*.go answers pemba.console.v1, for the web console.
 //   - portal_*.go connects the Customer Portal. portal_reserved.go protects the
 //     names that only the portal may write.
+//   - openfga.go connects OpenFGA's API, which package openfga answers.
 //   - http_*.go is the HTTP side. It calls the gRPC side over a connection inside the
 //     process. authzen*.go is OpenID AuthZEN.
 //   - errors*.go is the only place that knows gRPC codes, and convert*.go the only one
@@ -49,6 +50,7 @@ import (
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/decisions"
+	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/permsets"
 	"github.com/pemba-authz/pemba/server/portal"
 	"github.com/pemba-authz/pemba/server/portal/idp"
@@ -78,6 +80,8 @@ type Config struct {
 
 	Portal   *portal.Portal // nil: the Customer Portal is off
 	Reserved *Reserved      // names that only the portal may write; nil if there are none
+
+	OpenFGA OpenFGAConfig
 
 	Backups Backups // where this node keeps backups
 
@@ -184,8 +188,9 @@ type Server struct {
 	sessions   *session.Keeper
 	repeats    failedImports
 	tracer     trace.Tracer
-	held       *permsets.Held // answers checks of permissions that the cluster follows
-	handlers   sync.WaitGroup // of streams
+	held       *permsets.Held   // answers checks of permissions that the cluster follows
+	openFGA    *openfga.Service // nil if that API is off
+	handlers   sync.WaitGroup   // of streams
 	inside     inside
 	retired    atomic.Bool // set by Retire
 	drained    atomic.Bool // set by the command Drain
@@ -250,6 +255,7 @@ func New(c Config) (*Server, error) {
 	} else {
 		s.sessions = session.Open(session.Config{Replica: c.Replica, Logger: c.Logger, Now: c.Now})
 	}
+	s.openFGA = s.newOpenFGA()
 	s.held = permsets.Hold(s.permissionSets(), c.Logger)
 	s.metrics.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "pemba_permission_set_rows", Help: "Rows of followed permissions in memory, from which checks are answered; 0 if nothing is followed, or while they are being read.",
@@ -303,6 +309,7 @@ func (s *Server) Register(g *grpc.Server) {
 		s.config.Portal.Register(r)
 		portalv1.RegisterFactorServiceServer(r, s.config.Portal.FactorService())
 	}
+	s.registerOpenFGA(r)
 	reflection.Register(g)
 	healthv1.RegisterHealthServer(r, newHealthService(s, g))
 }

@@ -10,6 +10,18 @@ import (
 // chains.
 const Format = 3
 
+// FormatStores is the format of a backup with stores of OpenFGA's API. Some of its documents
+// are pages of tuples, which an older version would not restore as such. Its schema may be empty.
+const FormatStores = 4
+
+// FormatFor returns the oldest format for a backup with or without stores.
+func FormatFor(stores bool) int {
+	if stores {
+		return FormatStores
+	}
+	return Format
+}
+
 // Head is the first line of a backup.
 type Head struct {
 	Format   int    `json:"pembaBackup"`

@@ -176,8 +176,8 @@ func (b *Reader) begin() error {
 	switch err := json.Unmarshal(b.text, &b.Head); {
 	case err != nil || b.Head.Format == 0:
 		return errors.New("the first line is not that of a backup: `pemba relationship import` reads files of relationships")
-	case b.Head.Format < 1 || b.Head.Format > Format:
-		return fmt.Errorf("the backup has format %d, but this version of pemba reads only formats 1 to %d: use a newer version", b.Head.Format, Format)
+	case b.Head.Format < 1 || b.Head.Format > FormatStores:
+		return fmt.Errorf("the backup has format %d, but this version of pemba reads only formats 1 to %d: use a newer version", b.Head.Format, FormatStores)
 	}
 	b.take()
 	return nil

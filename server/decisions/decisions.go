@@ -17,15 +17,16 @@ import (
 
 // Record is one decision.
 type Record struct {
-	Time       time.Time
-	Call       string // one of check, bulk_check, explain, lookup_resources, lookup_subjects
-	Request    string // id of the request
-	Caller     string // "" if callers do not authenticate
-	Resource   engine.Object
-	Permission string
-	Subject    engine.Subject
-	Revision   uint64
-	Took       time.Duration
+	Time         time.Time
+	Call         string // one of check, bulk_check, explain, lookup_resources, lookup_subjects
+	Request      string // id of the request
+	Caller       string // "" if callers do not authenticate
+	Store, Model string // their ids, for a call of OpenFGA's API
+	Resource     engine.Object
+	Permission   string
+	Subject      engine.Subject
+	Revision     uint64
+	Took         time.Duration
 
 	State   engine.State
 	Missing []string // if State is Conditional: the caveat parameters without a value

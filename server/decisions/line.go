@@ -18,6 +18,8 @@ type line struct {
 	Request    string    `json:"request_id,omitempty"`
 	Caller     string    `json:"caller,omitempty"`
 	Call       string    `json:"call"`
+	Store      string    `json:"store,omitempty"`
+	Model      string    `json:"model,omitempty"`
 	Resource   string    `json:"resource"` // only the type for a lookup of resources
 	Permission string    `json:"permission"`
 	Subject    string    `json:"subject"` // only the type, and a relation if any, for a lookup of subjects
@@ -35,7 +37,7 @@ var answers = map[engine.State]string{engine.No: "deny", engine.Yes: "allow", en
 
 func (l *Log) line(r *Record, paths bool) line {
 	out := line{
-		Time: r.Time.UTC(), Node: l.config.Node, Request: r.Request, Caller: r.Caller, Call: r.Call,
+		Time: r.Time.UTC(), Node: l.config.Node, Request: r.Request, Caller: r.Caller, Call: r.Call, Store: r.Store, Model: r.Model,
 		Resource: l.hider.object(r.Resource), Permission: r.Permission, Subject: l.hider.subject(r.Subject),
 		Revision: r.Revision, Missing: r.Missing, Error: r.Fault, MS: float64(r.Took.Nanoseconds()) / 1e6,
 	}

@@ -85,6 +85,7 @@ func (l *line) record() log.Record {
 	)
 	for name, value := range map[string]string{
 		"pemba.node": l.Node, "pemba.request_id": l.Request, "pemba.caller": l.Caller, "pemba.answer": l.Answer, "pemba.error": l.Error,
+		"pemba.store": l.Store, "pemba.model": l.Model,
 	} {
 		if value != "" {
 			r.AddAttributes(attribute.String(name, value))

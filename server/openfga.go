@@ -1,0 +1,133 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/engine"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/openfga"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// OpenFGAConfig configures OpenFGA's API. The zero value serves it with OpenFGA's limits.
+type OpenFGAConfig struct {
+	Off    bool
+	Limits openfga.Limits
+}
+
+// newOpenFGA returns the service for OpenFGA's API, nil if it is off.
+func (s *Server) newOpenFGA() *openfga.Service {
+	if s.config.OpenFGA.Off {
+		return nil
+	}
+	return openfga.New(openfga.Config{
+		Host: openFGAHost{s}, Replica: s.replica, Logger: s.log, Now: s.config.Now, Limits: s.config.OpenFGA.Limits,
+		Engine: engine.Engine{Limits: s.limits.Engine, Pause: pause}, Decisions: s.config.Decisions,
+	})
+}
+
+func (s *Server) registerOpenFGA(r grpc.ServiceRegistrar) {
+	if s.openFGA != nil {
+		fga.RegisterOpenFGAServiceServer(r, s.openFGA)
+		pembav1.RegisterStoreServiceServer(r, storeService{Service: s.openFGA})
+	}
+}
+
+func routeOpenFGA(mux *http.ServeMux, c HTTPConfig, conn *grpc.ClientConn) error {
+	gateway, err := openfga.Gateway{PassHeader: passHeader, Succeeded: tellStaleness, RetryAfter: setRetryAfter}.Handler(conn)
+	for _, path := range []string{openfga.Path, openfga.Path + "/"} {
+		mux.Handle(path, withCookies(limitBody(c.MaxBody, gateway)))
+	}
+	return err
+}
+
+// openFGAHost implements openfga.Host.
+type openFGAHost struct{ *Server }
+
+func (h openFGAHost) Snapshot(ctx context.Context, consistent bool, atLeast string) (*replica.Snapshot, error) {
+	switch {
+	case consistent:
+		return h.snapshot(ctx, fullyConsistent)
+	case atLeast != "":
+		return h.snapshot(ctx, &v1.Consistency{Requirement: &v1.Consistency_AtLeastAsFresh{AtLeastAsFresh: fromToken(atLeast)}})
+	}
+	return h.snapshot(ctx, nil)
+}
+
+func (h openFGAHost) Propose(ctx context.Context, tx store.Transaction) (replica.Result, error) {
+	tx.Actor = caller(ctx)
+	return h.proposeChecked(ctx, tx, "")
+}
+
+func (h openFGAHost) Work(ctx context.Context, long bool) (func(), error) { return h.work(ctx, long) }
+
+func (openFGAHost) Call(ctx context.Context) (id, name string) { return requestID(ctx), caller(ctx) }
+
+// withOpenFGACode gives the errors of OpenFGA's API its codes. It is the last step of a call,
+// because logs and metrics know only those of gRPC.
+func (s *Server) withOpenFGACode(ctx context.Context, method string, err error) error {
+	if err == nil || !openfga.Serves(method) {
+		return err
+	}
+	var denied fga.AuthErrorCode
+	switch d, ok := errors.AsType[*denial](err); {
+	case d == errMissingToken:
+		denied = fga.AuthErrorCode_bearer_token_missing
+	case !ok || !d.ofToken():
+	case s.config.Auth.oidc != nil && strings.Count(header(ctx, "authorization"), ".") == 2: // it looks like a JWT
+		denied = fga.AuthErrorCode_invalid_claims
+	default:
+		denied = fga.AuthErrorCode_unauthenticated
+	}
+	return openfga.Status(err, denied)
+}
+
+// checkStoreDocuments refuses to write the documents of stores by any other API, except from
+// a backup.
+func checkStoreDocuments(ctx context.Context, tx *store.Transaction) error {
+	if c := callOf(ctx); c != nil && c.method == pembav1.BackupService_RestoreDocuments_FullMethodName {
+		return nil
+	}
+	for _, u := range tx.Documents {
+		if openfga.Reserves(u.Key) {
+			return status.Errorf(codes.PermissionDenied, "the key %.200q belongs to the stores of OpenFGA's API: choose another", u.Key)
+		}
+	}
+	return nil
+}
+
+// storeService is pemba.v1.StoreService.
+type storeService struct {
+	pembav1.UnsafeStoreServiceServer // the methods of the usual default would clash with those of Service
+	*openfga.Service
+}
+
+// ExplainCheck answers a check in a store with its steps and, for a denial, its remedies.
+func (s storeService) ExplainCheck(ctx context.Context, r *pembav1.ExplainCheckRequest) (*pembav1.ExplainResponse, error) {
+	if r.Remedies > maxRemedies {
+		return nil, invalid("remedies is %d; at most %d are allowed", r.Remedies, maxRemedies)
+	}
+	x, err := s.Explain(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	resp := &pembav1.ExplainResponse{CheckedAt: fromToken(x.Token), Undecided: x.Undecided}
+	if x.Undecided == "" {
+		resp.Permissionship, resp.PartialCaveatInfo = fromState(x.State), fromMissing(x.Missing)
+	}
+	if resp.Steps, resp.StepsLeftOut, err = fromSteps(x.Root); err != nil {
+		return nil, err
+	}
+	resp.Remedies, err = fromRemedies(x.Remedies)
+	return resp, err
+}

@@ -1,0 +1,136 @@
+package openfga
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"time"
+
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// position is the place of a change in the log of a store.
+type position struct {
+	page  uint64 // from 1
+	index int    // from 0
+}
+
+// changesQuery asks for the changes of one type, or of all, from a position on.
+type changesQuery struct {
+	space    space
+	typeName string
+	from     position
+}
+
+// ReadChanges lists the changes to the tuples of a store, the oldest first.
+func (s *Service) ReadChanges(ctx context.Context, r *fga.ReadChangesRequest) (*fga.ReadChangesResponse, error) {
+	v, err := s.openStore(ctx, r.GetStoreId())
+	if err != nil {
+		return nil, err
+	}
+	defer v.close(ctx)
+	from, err := v.firstChange(r)
+	if err != nil {
+		return nil, err
+	}
+	// A poll that finds nothing gets its own token back. Without the cache, each poll for a
+	// type that rarely changes would read the changes of all other types again.
+	q := changesQuery{v.Space, r.GetType(), from}
+	if later, ok := s.quiet.GetIfPresent(q); ok {
+		from = later
+	}
+	done, err := s.host.Work(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	changes, next, err := v.changes(ctx, q.typeName, from, pageSize(r.GetPageSize()))
+	if len(changes) == 0 {
+		s.quiet.Set(q, next)
+		return &fga.ReadChangesResponse{ContinuationToken: r.GetContinuationToken()}, err
+	}
+	token := newToken("changes", string(v.Space), q.typeName, strconv.FormatUint(next.page, 10), strconv.Itoa(next.index))
+	return &fga.ReadChangesResponse{Changes: changes, ContinuationToken: token}, err
+}
+
+// firstChange returns where a request begins.
+func (v *view) firstChange(r *fga.ReadChangesRequest) (position, error) {
+	pages, err := v.snap.TuplePages(v.Space.changes())
+	switch {
+	case err != nil, r.GetContinuationToken() == "" && r.GetStartTime() == nil:
+		return position{page: 1}, err
+	case r.GetContinuationToken() == "":
+		return v.changeAt(r.GetStartTime().AsTime(), pages)
+	}
+	parts, err := parseToken(r.GetContinuationToken(), "changes", 4)
+	if err != nil {
+		return position{}, err
+	}
+	page, badPage := strconv.ParseUint(parts[2], 10, 64)
+	index, badIndex := strconv.ParseUint(parts[3], 10, 16)
+	switch {
+	case badPage != nil || badIndex != nil || page == 0 || page > pages+1 || space(parts[0]) != v.Space:
+		return position{}, errToken
+	case parts[1] != r.GetType():
+		return position{}, refuse(fga.ErrorCode_query_string_type_continuation_token_mismatch, "the continuation token is for type %q, but the request asks for %q", parts[1], r.GetType())
+	}
+	return position{page, int(index)}, nil
+}
+
+// changeAt returns the position of the first change at or after a time.
+func (v *view) changeAt(start time.Time, pages uint64) (position, error) {
+	if start.Unix() < 0 && !start.IsZero() {
+		return position{}, refuse(fga.ErrorCode_invalid_start_time, "start_time is before 1970")
+	}
+	start = start.Truncate(time.Millisecond) // as the times of transactions are
+	first := position{page: pages + 1}
+	for low := uint64(1); low < first.page; {
+		middle := (low + first.page) / 2
+		page, _, err := v.snap.TuplePage(v.Space.changes(), middle)
+		if err != nil {
+			return position{}, err
+		}
+		if page.Latest.Before(start) {
+			low = middle + 1
+		} else {
+			first = position{middle, max(0, slices.IndexFunc(page.Updates, func(u store.TupleUpdate) bool { return !u.Time.Before(start) }))}
+		}
+	}
+	return first, nil
+}
+
+// changes returns up to most changes of a type, and the position up to which it has read.
+func (v *view) changes(ctx context.Context, typeName string, at position, most int) (found []*fga.TupleChange, next position, err error) {
+	for ; ; at = (position{page: at.page + 1}) {
+		if err := v.service.config.Engine.Pause(ctx); err != nil {
+			return found, at, err
+		}
+		page, ok, err := v.snap.TuplePage(v.Space.changes(), at.page)
+		if !ok {
+			return found, at, err
+		}
+		for ; at.index < len(page.Updates) && len(found) < most; at.index++ {
+			u := &page.Updates[at.index]
+			if typeName != "" && typeName != v.prefix.Type(u.Relationship.Resource.Type) {
+				continue
+			}
+			change := &fga.TupleChange{Timestamp: timestamppb.New(u.Time)}
+			if change.TupleKey, err = v.prefix.TupleKey(u.Relationship); err != nil {
+				return found, at, err
+			}
+			if u.Op == store.Delete {
+				change.Operation = fga.TupleOperation_TUPLE_OPERATION_DELETE
+			}
+			found = append(found, change)
+		}
+		switch {
+		case at.index < len(page.Updates):
+			return found, at, nil
+		case len(found) == most:
+			return found, position{page: at.page + 1}, nil
+		}
+	}
+}

@@ -1,0 +1,146 @@
+package openfga
+
+import (
+	"context"
+	"errors"
+
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/decisions"
+	"github.com/pemba-authz/pemba/server/openfga/model"
+)
+
+// question is a check or a list, with names as they are stored. A list has no id on one side.
+type question struct {
+	object     engine.Object
+	relation   string
+	user       engine.Subject
+	contextual []engine.Relationship
+	values     map[string]any
+}
+
+// checkRequest is a check by itself or in a batch.
+type checkRequest interface {
+	GetTupleKey() *fga.CheckRequestTupleKey
+	GetContextualTuples() *fga.ContextualTupleKeys
+	GetContext() *structpb.Struct
+}
+
+// newQuestion begins a question with what the request adds to the store.
+func (v *view) newQuestion(relation string, contextual []*fga.TupleKey, values *structpb.Struct) (question, error) {
+	q := question{relation: relation, values: model.Values(values)}
+	for _, key := range contextual {
+		r, err := v.model.Tuple(key)
+		if err != nil {
+			return q, refuse(fga.ErrorCode_invalid_tuple, "%v", err)
+		}
+		q.contextual = append(q.contextual, r)
+	}
+	return q, nil
+}
+
+func (v *view) checkQuestion(key model.Key, contextual []*fga.TupleKey, values *structpb.Struct) (question, error) {
+	user, err := v.model.User(key.GetUser())
+	if err != nil {
+		return question{}, invalid("%v", err)
+	}
+	object, err := v.model.Object(key.GetObject(), key.GetRelation())
+	if err != nil {
+		return question{}, invalid("%v", err)
+	}
+	q, err := v.newQuestion(key.GetRelation(), contextual, values)
+	q.object, q.user = object, user
+	return q, err
+}
+
+// engine returns the engine for a question.
+func (v *view) engine(q *question) *engine.Engine {
+	e := v.service.config.Engine
+	e.OpenFGA, e.Schema, e.Reader, e.Context = true, v.model.Schema, v.snap, q.values
+	if q.contextual != nil {
+		e.Reader = engine.Overlay(v.snap, q.contextual)
+	}
+	return &e
+}
+
+// Check answers whether a user has a relation to an object.
+func (s *Service) Check(ctx context.Context, r *fga.CheckRequest) (*fga.CheckResponse, error) {
+	v, err := s.openQuery(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	defer v.close(ctx)
+	done, err := s.host.Work(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	allowed, err := v.check(ctx, "check", r)
+	return &fga.CheckResponse{Allowed: allowed}, err
+}
+
+func (v *view) check(ctx context.Context, call string, r checkRequest) (bool, error) {
+	q, err := v.checkQuestion(r.GetTupleKey(), r.GetContextualTuples().GetTupleKeys(), r.GetContext())
+	if err != nil {
+		return false, err
+	}
+	begun := v.service.config.Decisions.Begin()
+	answer, err := v.engine(&q).Check(ctx, q.object, q.relation, q.user)
+	err = v.unanswered(err)
+	v.decided(ctx, &q, decisions.Record{Time: begun, Call: call, State: answer.State, Missing: answer.Missing}, err)
+	if answer.State == engine.Conditional {
+		return false, missingValues(model.KeyText(r.GetTupleKey()), answer.Missing)
+	}
+	return answer.State == engine.Yes, err
+}
+
+// BatchCheck answers several checks at one revision. A check that fails has its error in its
+// result.
+func (s *Service) BatchCheck(ctx context.Context, r *fga.BatchCheckRequest) (*fga.BatchCheckResponse, error) {
+	v, err := s.openQuery(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	defer v.close(ctx)
+	if n := len(r.GetChecks()); n > s.limits.ChecksPerBatch {
+		return nil, invalid("the batch has %d checks; at most %d are allowed (--openfga-max-checks-per-batch-check)", n, s.limits.ChecksPerBatch)
+	}
+	results := make([]fga.BatchCheckSingleResult, len(r.GetChecks()))
+	resp := &fga.BatchCheckResponse{Result: make(map[string]*fga.BatchCheckSingleResult, len(results))}
+	for i, item := range r.GetChecks() {
+		if resp.Result[item.GetCorrelationId()] = &results[i]; len(resp.Result) <= i || item.GetCorrelationId() == "" {
+			return nil, invalid("the correlation id %q is empty or used twice; each check needs its own", item.GetCorrelationId())
+		}
+	}
+	done, err := s.host.Work(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	for i, item := range r.GetChecks() {
+		allowed, err := v.check(ctx, "bulk_check", item)
+		results[i].CheckResult = &fga.BatchCheckSingleResult_Allowed{Allowed: allowed}
+		if e, ok := errors.AsType[*refusal](err); ok {
+			results[i].CheckResult, err = &fga.BatchCheckSingleResult_Error{Error: e.checkError()}, nil
+		}
+		if err == nil && i%pauseEvery == pauseEvery-1 {
+			err = s.config.Engine.Pause(ctx)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return resp, nil
+}
+
+// pauseEvery is the number of checks after which a batch lets other calls go first.
+const pauseEvery = 16
+
+func (e *refusal) checkError() *fga.CheckError {
+	if e.code.isInput() {
+		return &fga.CheckError{Message: e.message, Code: &fga.CheckError_InputError{InputError: fga.ErrorCode(e.code)}}
+	}
+	return &fga.CheckError{Message: e.message, Code: &fga.CheckError_InternalError{InternalError: fga.InternalErrorCode(e.code)}}
+}

@@ -1,0 +1,122 @@
+package openfga
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/pemba-authz/pemba/server/openfga/model"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// The documents of stores:
+//
+//	fga/stores/ID                     a storeDocument
+//	fga/data/SPACE/alive              exists until the store is deleted; every write relies on it
+//	fga/data/SPACE/models/ID/PART     an AuthorizationModel
+//	fga/data/SPACE/assertions/ID/PART the Assertions of a model
+//	fga/data/SPACE/changes/PAGE       the log of its tuples
+//	fga/data/SPACE/import             how far an import has come
+//	fga/deleted/SPACE                 its data is still to be removed
+//	fga/tuples/PAGE                   only in backups: the tuples of all stores
+const (
+	dataPrefix    = "fga/data/"
+	StoresPrefix  = "fga/stores/"
+	deletedPrefix = "fga/deleted/"
+	tuplesPrefix  = "fga/tuples/"
+)
+
+// Reserves reports whether a key belongs to these documents.
+func Reserves(key string) bool {
+	return hasAnyPrefix(key, dataPrefix, StoresPrefix, deletedPrefix, tuplesPrefix)
+}
+
+func hasAnyPrefix(key string, prefixes ...string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+}
+
+// space names the data of a store. It is random and not the store's id, which keeps keys
+// short, and lets a deleted store be imported again while its old data is being removed.
+type space string
+
+func (s space) key(rest string) string      { return dataPrefix + string(s) + "/" + rest }
+func (s space) alive() string               { return s.key("alive") }
+func (s space) changes() string             { return s.key("changes") }
+func (s space) progress() string            { return s.key("import") }
+func (s space) models() string              { return s.key("models/") }
+func (s space) model(id string) string      { return s.models() + id + "/" }
+func (s space) assertions(id string) string { return s.key("assertions/" + id + "/") }
+func (s space) namespace() store.Namespace  { return store.NewNamespace(string(s)) }
+func (s space) prefix() model.Prefix        { return model.Prefix(s.namespace()) }
+
+type storeDocument struct {
+	Name    string    `json:"name"`
+	Created time.Time `json:"created"`
+	Updated time.Time `json:"updated"`
+	Space   space     `json:"space"`
+	Newest  string    `json:"newest,omitempty"` // the greatest id of its models
+}
+
+// put returns the update that writes a value as JSON, if the document has that version.
+func put(key string, value any, version store.Revision) (store.DocumentUpdate, error) {
+	text, err := json.Marshal(value)
+	return store.DocumentUpdate{Key: key, Class: store.ClassOpen, Value: text, IfVersion: &version}, err
+}
+
+// marker returns the update that creates a document which only has to exist.
+func marker(key string) store.DocumentUpdate {
+	return store.DocumentUpdate{Key: key, Class: store.ClassOpen, Value: []byte("true"), IfVersion: new(store.Revision)}
+}
+
+// get reads a document into value and returns its version, 0 if there is none.
+func get(snap *store.Snapshot, key string, value any) (store.Revision, error) {
+	doc, ok, err := snap.Document(key)
+	if !ok || err != nil {
+		return 0, err
+	}
+	return doc.Version, parse(doc, value)
+}
+
+func parse(doc store.Document, value any) error {
+	if err := json.Unmarshal(doc.Value, value); err != nil {
+		return fmt.Errorf("document %q: %w", doc.Key, err)
+	}
+	return nil
+}
+
+// partBytes is how much of a message fits into a document, in base64.
+const partBytes = 35 << 10
+
+func partKey(prefix string, part int) string { return fmt.Sprintf("%s%04d", prefix, part) }
+
+// putParts returns the updates that write a message in parts.
+func putParts(prefix string, m proto.Message) (updates []store.DocumentUpdate, err error) {
+	data, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
+	for part := range slices.Chunk(data, partBytes) {
+		value := append(base64.StdEncoding.AppendEncode([]byte{'"'}, part), '"')
+		updates = append(updates, store.DocumentUpdate{Key: partKey(prefix, len(updates)), Class: store.ClassOpen, Value: value})
+	}
+	return updates, err
+}
+
+// getParts reads what putParts wrote, and reports whether there is anything.
+func getParts(ctx context.Context, snap *store.Snapshot, prefix string, into proto.Message) (bool, error) {
+	var data []byte
+	for doc, err := range snap.Documents(ctx, prefix, "") {
+		var part []byte
+		if err == nil {
+			err = parse(doc, &part)
+		}
+		if err != nil {
+			return false, err
+		}
+		data = append(data, part...)
+	}
+	return len(data) > 0, proto.Unmarshal(data, into)
+}

@@ -1,0 +1,182 @@
+package openfga
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/server/openfga/model"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// code is an error code of OpenFGA, which sends it in place of gRPC's own. It keeps only two
+// of those: INVALID_ARGUMENT for a message that breaks a rule of its definition, and ABORTED.
+type code int32
+
+// refusal is an error with a code of OpenFGA.
+type refusal struct {
+	code    code
+	message string
+}
+
+func (e *refusal) Error() string { return e.message }
+
+// GRPCStatus returns the error with a code of gRPC, for logs, metrics and pemba.v1.
+func (e *refusal) GRPCStatus() *status.Status { return status.New(e.code.plain(), e.message) }
+
+// maxMessage is the length in bytes at which a message is cut, so that it fits into a header.
+const maxMessage = 2000
+
+func refuse[C ~int32 | ~uint32](c C, format string, args ...any) error {
+	message := fmt.Sprintf(format, args...)
+	if len(message) > maxMessage {
+		message = message[:maxMessage] + "…"
+	}
+	return &refusal{code(c), strings.ToValidUTF8(message, "")}
+}
+
+func invalid(format string, args ...any) error {
+	return refuse(fga.ErrorCode_validation_error, format, args...)
+}
+
+func storeNotFound(id string) error {
+	return refuse(fga.NotFoundErrorCode_store_id_not_found, "store '%s' not found", id)
+}
+
+// isNotFound reports whether a store or a model is missing.
+func isNotFound(err error) bool { return status.Code(err) == codes.NotFound }
+
+func refusedTuple(tuple string, fault store.TupleFault) error {
+	switch fault {
+	case store.TupleExists: // programs look for the first words of these two
+		return refuse(fga.ErrorCode_write_failed_due_to_invalid_input, "cannot write a tuple which already exists: '%s'; on_duplicate: ignore skips it", tuple)
+	case store.TupleMissing:
+		return refuse(fga.ErrorCode_write_failed_due_to_invalid_input, "cannot delete a tuple which does not exist: '%s'; on_missing: ignore skips it", tuple)
+	case store.TupleDiffers:
+		return refuse(codes.Aborted, "the tuple '%s' %s: delete it first", tuple, fault)
+	}
+	return invalid("the tuple '%s' %s", tuple, fault)
+}
+
+// unknownName returns the error of a list for a type or relation that the model lacks.
+func unknownName(err error) error {
+	switch e, ok := errors.AsType[*model.NotFoundError](err); {
+	case !ok:
+		return invalid("%v", err)
+	case e.Relation == "":
+		return refuse(fga.ErrorCode_type_not_found, "%v", err)
+	}
+	return refuse(fga.ErrorCode_relation_not_found, "%v", err)
+}
+
+// missingValues is the error for an answer that depends on a condition which lacks values.
+func missingValues(about string, names []string) error {
+	return invalid("the answer for '%s' depends on a condition that is missing context parameters '%v'", about, names)
+}
+
+// unanswered converts an error of the engine.
+func (v *view) unanswered(err error) error {
+	switch {
+	case is[*engine.DepthError](err):
+		return refuse(fga.ErrorCode_authorization_model_resolution_too_complex, "%s", v.prefix.Reword(err.Error()))
+	case is[*engine.LimitError](err):
+		return refuse(fga.InternalErrorCode_resource_exhausted, "%s", v.prefix.Reword(err.Error()))
+	case is[*caveat.ParamError](err), is[*caveat.EvalError](err):
+		return invalid("%s", v.prefix.Reword(err.Error()))
+	}
+	return err
+}
+
+func is[E error](err error) bool {
+	_, ok := errors.AsType[E](err)
+	return ok
+}
+
+// Status gives an error of a call the code that OpenFGA's clients expect. denied is the code
+// if the server has refused the caller's token, otherwise 0.
+func Status(err error, denied fga.AuthErrorCode) error {
+	p := status.Convert(err).Proto()
+	if p.Code = int32(denied); denied == 0 {
+		p.Code = int32(codeOf(err))
+	}
+	return status.ErrorProto(p)
+}
+
+func codeOf(err error) code {
+	if e, ok := errors.AsType[*refusal](err); ok {
+		return e.code
+	}
+	st, ok := status.FromError(err)
+	if !ok {
+		st = status.FromContextError(err)
+	}
+	if st.Code() > codes.Unauthenticated { // it is one of OpenFGA already
+		return code(st.Code())
+	}
+	for _, pair := range sameCodes {
+		if pair.plain == st.Code() {
+			return pair.own
+		}
+	}
+	return code(fga.InternalErrorCode_internal_error)
+}
+
+// sameCodes pairs the codes of gRPC and OpenFGA. In either direction the first match counts.
+var sameCodes = []struct {
+	plain codes.Code
+	own   code
+}{
+	{codes.InvalidArgument, code(fga.ErrorCode_validation_error)},
+	{codes.FailedPrecondition, code(fga.ErrorCode_validation_error)},
+	{codes.Aborted, code(codes.Aborted)},
+	{codes.Canceled, code(fga.ErrorCode_cancelled)},
+	{codes.Unauthenticated, code(fga.AuthErrorCode_unauthenticated)},
+	{codes.Unauthenticated, code(fga.AuthErrorCode_bearer_token_missing)},
+	{codes.Unauthenticated, code(fga.AuthErrorCode_invalid_claims)},
+	{codes.PermissionDenied, code(fga.AuthErrorCode_forbidden)},
+	{codes.NotFound, code(fga.NotFoundErrorCode_undefined_endpoint)},
+	{codes.NotFound, code(fga.NotFoundErrorCode_store_id_not_found)},
+	{codes.NotFound, code(fga.ErrorCode_authorization_model_not_found)},
+	{codes.NotFound, code(fga.ErrorCode_latest_authorization_model_not_found)},
+	{codes.Unimplemented, code(fga.NotFoundErrorCode_unimplemented)},
+	{codes.Internal, code(fga.InternalErrorCode_internal_error)},
+	{codes.DeadlineExceeded, code(fga.InternalErrorCode_deadline_exceeded)},
+	{codes.ResourceExhausted, code(fga.InternalErrorCode_resource_exhausted)},
+	{codes.Unavailable, code(fga.InternalErrorCode_unavailable)},
+}
+
+// PlainCode returns the code of gRPC that means the same as a code of OpenFGA, and any other
+// code as it is.
+func PlainCode(c codes.Code) codes.Code {
+	if c <= codes.Unauthenticated {
+		return c
+	}
+	return code(c).plain()
+}
+
+func (c code) plain() codes.Code {
+	for _, pair := range sameCodes {
+		if pair.own == c {
+			return pair.plain
+		}
+	}
+	return codes.InvalidArgument
+}
+
+// isInput reports whether the code blames the request.
+func (c code) isInput() bool { return fga.ErrorCode_name[int32(c)] != "" }
+
+func (c code) name() string {
+	for _, names := range []map[int32]string{fga.ErrorCode_name, fga.AuthErrorCode_name, fga.NotFoundErrorCode_name, fga.InternalErrorCode_name} {
+		if name, ok := names[int32(c)]; ok {
+			return name
+		}
+	}
+	return codes.Code(c).String()
+}

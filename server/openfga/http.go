@@ -1,0 +1,118 @@
+package openfga
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+)
+
+// Path begins every path of the API over HTTP.
+const Path = "/stores"
+
+// sdkRequest is the header from which OpenFGA's SDKs take the request id for their errors.
+const sdkRequest = "fga-request-id"
+
+// RequestHeaders returns the headers that clients of this API send, besides the usual ones.
+func RequestHeaders() []string {
+	return []string{headerLimit, headerNext, "x-openfga-client-method", "x-openfga-client-bulk-request-id"}
+}
+
+// ResponseHeaders returns the headers that this API adds to its responses.
+func ResponseHeaders() []string {
+	return []string{headerStore, headerModel, headerToken, headerNext, sdkRequest}
+}
+
+// Gateway is what the HTTP side shares with the other APIs of the server.
+type Gateway struct {
+	PassHeader runtime.HeaderMatcherFunc                                       // which headers of a request reach the call
+	Succeeded  func(context.Context, http.ResponseWriter, proto.Message) error // adds headers to a response
+	RetryAfter func(http.Header, error)                                        // sets Retry-After, if a retry helps
+}
+
+// Handler serves the API over HTTP, by calls on a connection. Requests must have an
+// X-Request-Id.
+func (g Gateway) Handler(conn *grpc.ClientConn) (http.Handler, error) {
+	requests, responses := RequestHeaders(), ResponseHeaders()
+	mux := runtime.NewServeMux(
+		runtime.WithIncomingHeaderMatcher(func(key string) (string, bool) {
+			if name := strings.ToLower(key); slices.Contains(requests, name) {
+				return name, true
+			}
+			return g.PassHeader(key)
+		}),
+		runtime.WithOutgoingHeaderMatcher(func(key string) (string, bool) { return key, slices.Contains(responses, key) }),
+		runtime.WithForwardResponseOption(g.Succeeded), runtime.WithForwardResponseOption(setStatus),
+		runtime.WithErrorHandler(g.answerError), runtime.WithStreamErrorHandler(streamError),
+		runtime.WithDisablePathLengthFallback(), // otherwise a POST with curl's default Content-Type may count as a GET
+	)
+	err := fga.RegisterOpenFGAServiceHandler(context.Background(), mux, conn)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set(sdkRequest, r.Header.Get(headerRequest))
+		mux.ServeHTTP(w, r)
+	}), err
+}
+
+func setStatus(_ context.Context, w http.ResponseWriter, resp proto.Message) error {
+	switch resp.(type) {
+	case *fga.CreateStoreResponse, *fga.WriteAuthorizationModelResponse:
+		w.WriteHeader(http.StatusCreated)
+	case *fga.DeleteStoreResponse, *fga.WriteAssertionsResponse:
+		w.WriteHeader(http.StatusNoContent)
+	}
+	return nil
+}
+
+func (g Gateway) answerError(ctx context.Context, _ *runtime.ServeMux, _ runtime.Marshaler, w http.ResponseWriter, _ *http.Request, err error) {
+	if e, ok := errors.AsType[*runtime.HTTPStatusError](err); ok { // a malformed path
+		err = invalid("%v", e.Err)
+	}
+	c, message := codeOf(err), status.Convert(err).Message()
+	if status.Code(err) == codes.InvalidArgument {
+		c, message = brokenRule(message)
+	}
+	md, _ := runtime.ServerMetadataFromContext(ctx)
+	for _, key := range []string{headerStore, headerModel} {
+		if values := md.HeaderMD.Get(key); len(values) > 0 {
+			w.Header().Set(key, values[0])
+		}
+	}
+	g.RetryAfter(w.Header(), err)
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(c.httpStatus(w.Header().Get("Retry-After") != ""))
+	// An error means that the client is gone.
+	_ = json.NewEncoder(w).Encode(map[string]string{"code": c.name(), "message": message})
+}
+
+func (c code) httpStatus(retry bool) int {
+	switch plain := c.plain(); {
+	case c.isInput():
+		return http.StatusBadRequest
+	case plain == codes.Unimplemented:
+		return http.StatusNotFound
+	case plain == codes.ResourceExhausted && retry: // overload, which the SDKs take for a rate limit
+		return http.StatusTooManyRequests
+	case fga.InternalErrorCode_name[int32(c)] != "":
+		return http.StatusInternalServerError
+	default:
+		return runtime.HTTPStatusFromCode(plain)
+	}
+}
+
+// streamError returns the error in a stream, where OpenFGA uses the codes of gRPC.
+func streamError(_ context.Context, err error) *status.Status {
+	c, message := codeOf(err), status.Convert(err).Message()
+	if c.isInput() {
+		return status.New(codes.InvalidArgument, message)
+	}
+	return status.New(c.plain(), message)
+}

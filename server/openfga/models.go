@@ -1,0 +1,113 @@
+package openfga
+
+import (
+	"context"
+	"strings"
+
+	"github.com/oklog/ulid/v2"
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/pemba-authz/pemba/server/openfga/model"
+)
+
+// WriteAuthorizationModel adds a model, which becomes the newest.
+func (s *Service) WriteAuthorizationModel(ctx context.Context, r *fga.WriteAuthorizationModelRequest) (*fga.WriteAuthorizationModelResponse, error) {
+	m := &fga.AuthorizationModel{Id: ulid.Make().String(), SchemaVersion: r.GetSchemaVersion(), TypeDefinitions: r.GetTypeDefinitions(), Conditions: r.GetConditions()}
+	if n := len(m.TypeDefinitions); n > s.limits.TypesPerModel {
+		return nil, refuse(fga.ErrorCode_exceeded_entity_limit, "the model has %d types; at most %d are allowed (--openfga-max-types-per-model)", n, s.limits.TypesPerModel)
+	}
+	if n := proto.Size(m); n > s.limits.ModelBytes {
+		return nil, refuse(fga.ErrorCode_exceeded_entity_limit, "the model has %d bytes; at most %d are allowed (--openfga-max-model-bytes)", n, s.limits.ModelBytes)
+	}
+	if err := s.checkModel(m); err != nil {
+		return nil, refuse(fga.ErrorCode_invalid_authorization_model, "%v", err)
+	}
+	err := s.update(ctx, r.GetStoreId(), func(v *view) (err error) {
+		if m.Id, err = idAfter(v.Newest); err != nil {
+			return err
+		}
+		return v.addModel(ctx, m)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &fga.WriteAuthorizationModelResponse{AuthorizationModelId: m.Id}, nil
+}
+
+// checkModel returns the first fault of a model, which is the same in every store.
+func (s *Service) checkModel(m *fga.AuthorizationModel) error {
+	_, err := model.Compile(m, space("").prefix(), s.conditions)
+	return err
+}
+
+// idAfter returns an id that is greater than another, even if a faster clock made that one.
+func idAfter(newest string) (string, error) {
+	id := ulid.Make()
+	if id.String() > newest {
+		return id.String(), nil
+	}
+	last, err := ulid.Parse(newest)
+	if err != nil || id.SetTime(last.Time()+1) != nil {
+		return "", invalid("there is no id after that of the newest model, '%s'", newest)
+	}
+	return id.String(), nil
+}
+
+func (v *view) addModel(ctx context.Context, m *fga.AuthorizationModel) error {
+	parts, err := putParts(v.Space.model(m.Id), m)
+	if err != nil {
+		return err
+	}
+	doc := v.storeDocument
+	doc.Newest = max(doc.Newest, m.Id)
+	return v.save(ctx, doc, parts...)
+}
+
+// ReadAuthorizationModel returns a model as it was written.
+func (s *Service) ReadAuthorizationModel(ctx context.Context, r *fga.ReadAuthorizationModelRequest) (*fga.ReadAuthorizationModelResponse, error) {
+	v, err := s.openStore(ctx, r.GetStoreId())
+	if err != nil {
+		return nil, err
+	}
+	defer v.close(ctx)
+	m, err := v.readModel(ctx, r.GetId())
+	return &fga.ReadAuthorizationModelResponse{AuthorizationModel: m}, err
+}
+
+// ReadAuthorizationModels lists the models of a store, the newest first.
+func (s *Service) ReadAuthorizationModels(ctx context.Context, r *fga.ReadAuthorizationModelsRequest) (*fga.ReadAuthorizationModelsResponse, error) {
+	token, err := parseToken(r.GetContinuationToken(), "models", 1)
+	if err != nil {
+		return nil, err
+	}
+	v, err := s.openStore(ctx, r.GetStoreId())
+	if err != nil {
+		return nil, err
+	}
+	defer v.close(ctx)
+	last, before := token[0], ""
+	if last != "" {
+		before = v.Space.model(last)
+	}
+	resp := &fga.ReadAuthorizationModelsResponse{}
+	for part, err := range v.snap.DocumentsBackward(ctx, v.Space.models(), before) {
+		if err != nil {
+			return nil, err
+		}
+		id, _, _ := strings.Cut(strings.TrimPrefix(part.Key, v.Space.models()), "/")
+		if id == last {
+			continue
+		}
+		if len(resp.AuthorizationModels) == pageSize(r.GetPageSize()) {
+			resp.ContinuationToken = newToken("models", last)
+			break
+		}
+		m, err := v.readModel(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		resp.AuthorizationModels, last = append(resp.AuthorizationModels, m), id
+	}
+	return resp, nil
+}

@@ -1,0 +1,122 @@
+// Package openfga answers OpenFGA's API, openfga.v1.OpenFGAService, over gRPC and HTTP.
+//
+// A store is a namespace of tuples and a few documents, which documents.go lists. Package
+// model turns each of its models into a schema for the engine. The server identifies callers
+// and limits calls before they arrive here.
+//
+// Start with view.go, which finds the revision, the store and the model of a call. Each group
+// of calls has a file. errors.go has OpenFGA's codes, and http.go their form over HTTP.
+// tools.go and import.go answer pemba.v1.StoreService.
+package openfga
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/maypok86/otter/v2"
+	fga "github.com/openfga/api/proto/openfga/v1"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/server/decisions"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// Host is what the service needs from the server that it is a part of.
+type Host interface {
+	// Snapshot returns a state that is fully consistent, or else at least as fresh as a
+	// token, or else the local one.
+	Snapshot(ctx context.Context, consistent bool, atLeast string) (*replica.Snapshot, error)
+
+	// Propose writes a transaction.
+	Propose(ctx context.Context, tx store.Transaction) (replica.Result, error)
+
+	// Work waits until the call may use a processor.
+	Work(ctx context.Context, long bool) (done func(), err error)
+
+	// Call returns the request id and the name of the caller.
+	Call(ctx context.Context) (id, caller string)
+}
+
+// Limits are those of OpenFGA that can be set. A zero field means OpenFGA's default.
+type Limits struct {
+	TuplesPerWrite int
+	ChecksPerBatch int
+	TypesPerModel  int
+	ModelBytes     int
+	ConditionCost  int // of one evaluation, in CEL's units
+}
+
+// WithDefaults returns the limits with a value in every field.
+func (l Limits) WithDefaults() Limits {
+	return Limits{
+		TuplesPerWrite: cmp.Or(l.TuplesPerWrite, 100), ChecksPerBatch: cmp.Or(l.ChecksPerBatch, 50),
+		TypesPerModel: cmp.Or(l.TypesPerModel, 100), ModelBytes: cmp.Or(l.ModelBytes, 256<<10), ConditionCost: cmp.Or(l.ConditionCost, 100),
+	}
+}
+
+// Config configures a Service. Only Limits and Decisions may be zero.
+type Config struct {
+	Host      Host
+	Replica   *replica.Replica // for work that no caller waits for
+	Logger    *slog.Logger
+	Now       func() time.Time
+	Limits    Limits
+	Engine    engine.Engine // the limits and the Pause of every question
+	Decisions *decisions.Log
+}
+
+// Service is openfga.v1.OpenFGAService. Its methods expect requests that have passed
+// Validate, and their errors must pass Status.
+type Service struct {
+	fga.UnimplementedOpenFGAServiceServer
+	config     Config
+	host       Host
+	limits     Limits
+	conditions caveat.Compiler
+
+	stores *otter.Cache[string, *knownStore]
+	models *otter.Cache[modelKey, compiledModel]
+	quiet  *otter.Cache[changesQuery, position] // how far the changes after a position are all of other types
+
+	deleted chan struct{} // wakes the purge
+	stop    context.CancelFunc
+	stopped chan struct{}
+}
+
+// The sizes of the caches.
+const (
+	cachedStores     = 100_000
+	cachedModelBytes = 256 << 20
+	cachedPolls      = 10_000
+)
+
+// New returns a service, which the caller must Close.
+func New(c Config) *Service {
+	limits := c.Limits.WithDefaults()
+	ctx, stop := context.WithCancel(context.Background())
+	s := &Service{
+		config: c, host: c.Host, limits: limits, conditions: caveat.NewOpenFGA(uint64(limits.ConditionCost)),
+		stores: otter.Must(&otter.Options[string, *knownStore]{MaximumSize: cachedStores}),
+		models: otter.Must(&otter.Options[modelKey, compiledModel]{
+			MaximumWeight: cachedModelBytes, Weigher: func(_ modelKey, m compiledModel) uint32 { return m.bytes },
+		}),
+		quiet:   otter.Must(&otter.Options[changesQuery, position]{MaximumSize: cachedPolls}),
+		deleted: make(chan struct{}, 1), stop: stop, stopped: make(chan struct{}),
+	}
+	go s.keepPurging(ctx)
+	return s
+}
+
+// Close ends the work in the background.
+func (s *Service) Close() {
+	s.stop()
+	<-s.stopped
+}
+
+// Serves reports whether a full method name belongs to OpenFGA's API.
+func Serves(method string) bool { return strings.HasPrefix(method, "/openfga.v1.") }

@@ -1,0 +1,131 @@
+package openfga
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	fga "github.com/openfga/api/proto/openfga/v1"
+
+	"github.com/pemba-authz/pemba/engine"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/decisions"
+	"github.com/pemba-authz/pemba/server/openfga/model"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// DescribeStore returns the number of a store's tuples, and a model as text.
+func (s *Service) DescribeStore(ctx context.Context, r *pembav1.DescribeStoreRequest) (*pembav1.DescribeStoreResponse, error) {
+	v, err := s.openStore(ctx, r.GetStoreId())
+	if err != nil {
+		return nil, err
+	}
+	defer v.close(ctx)
+	resp := &pembav1.DescribeStoreResponse{Name: v.Name, Tuples: uint64(v.snap.CountTuples(v.Space.namespace())), ModelId: cmp.Or(r.GetModelId(), v.Newest)}
+	if resp.ModelId != "" {
+		m, err := v.readModel(ctx, resp.ModelId)
+		if err != nil {
+			return nil, err
+		}
+		resp.ModelText = model.Text(m)
+	}
+	_, err = get(v.snap.Snapshot, v.Space.progress(), &resp.ImportProgress)
+	return resp, err
+}
+
+// DeleteTuples deletes the tuples that match a filter.
+func (s *Service) DeleteTuples(ctx context.Context, r *pembav1.DeleteTuplesRequest) (*pembav1.DeleteTuplesResponse, error) {
+	if r.GetUser()+r.GetRelation()+r.GetObject() == "" {
+		return nil, invalid("the filter is empty: give a user, a relation or an object")
+	}
+	v, err := s.openStore(ctx, r.GetStoreId())
+	if err != nil {
+		return nil, err
+	}
+	defer v.close(ctx)
+	filter, err := v.filter(r)
+	if err != nil {
+		return nil, err
+	}
+	if r.GetDryRun() {
+		n, err := v.snap.Count(ctx, filter)
+		return &pembav1.DeleteTuplesResponse{Deleted: uint64(n)}, err
+	}
+	resp := &pembav1.DeleteTuplesResponse{}
+	err = inBatches(v.snap.Tuples(ctx, filter, nil), deletion, func(batch []store.TupleUpdate) error {
+		result, err := v.propose(ctx, store.Transaction{Tuples: batch})
+		resp.Deleted += uint64(result.Deleted)
+		return err
+	})
+	if err != nil && resp.Deleted > 0 {
+		err = fmt.Errorf("stopped after %d tuples; repeat the call for the rest: %w", resp.Deleted, err)
+	}
+	return resp, err
+}
+
+// Explanation is the answer to a check with its reasons, in the names of the model.
+type Explanation struct {
+	engine.Answer
+	Undecided string // why there is no answer; "" if there is one
+	Root      *engine.Step
+	Remedies  []engine.Remedy
+	Token     string
+}
+
+// Explain answers a check with its reasons.
+func (s *Service) Explain(ctx context.Context, r *pembav1.ExplainCheckRequest) (*Explanation, error) {
+	contextual := &fga.ContextualTupleKeys{}
+	for _, t := range r.GetContextualTuples() {
+		contextual.TupleKeys = append(contextual.TupleKeys, tupleKey(t))
+	}
+	if err := Validate(contextual); err != nil {
+		return nil, err
+	}
+	v, err := s.openModel(ctx, r.GetStoreId(), r.GetModelId())
+	if err != nil {
+		return nil, err
+	}
+	defer v.close(ctx)
+	q, err := v.checkQuestion(r, contextual.TupleKeys, r.GetContext())
+	if err != nil {
+		return nil, err
+	}
+	done, err := s.host.Work(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	return v.explain(ctx, &q, int(r.GetRemedies()))
+}
+
+func (v *view) explain(ctx context.Context, q *question, remedies int) (*Explanation, error) {
+	e, begun := v.engine(q), v.service.config.Decisions.Begin()
+	answer, root, err := e.Explain(ctx, q.object, q.relation, q.user)
+	err = v.unanswered(err)
+	v.decided(ctx, q, decisions.Record{Time: begun, Call: "explain", State: answer.State, Missing: answer.Missing}, err)
+	x := &Explanation{Answer: answer, Root: root, Token: v.snap.Token()}
+	switch {
+	case root != nil && is[*refusal](err): // the steps show where it failed
+		x.Undecided, err = err.Error(), nil
+	case err == nil && answer.State == engine.No && remedies > 0:
+		x.Remedies, err = e.Remedies(ctx, q.object, q.relation, q.user, root, remedies)
+	}
+	if err != nil {
+		return nil, v.unanswered(err)
+	}
+	v.model.Retell(root)
+	for _, remedy := range x.Remedies {
+		for i := range remedy {
+			remedy[i].Relationship = v.prefix.Plain(remedy[i].Relationship)
+		}
+	}
+	return x, nil
+}
+
+func tupleKey(t *pembav1.Tuple) *fga.TupleKey {
+	key := &fga.TupleKey{User: t.GetUser(), Relation: t.GetRelation(), Object: t.GetObject()}
+	if t.GetCondition() != "" || len(t.GetContext().GetFields()) > 0 {
+		key.Condition = &fga.RelationshipCondition{Name: t.GetCondition(), Context: t.GetContext()}
+	}
+	return key
+}

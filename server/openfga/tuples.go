@@ -1,0 +1,179 @@
+package openfga
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/openfga/model"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// maxContext is the largest stored context of a condition, in bytes as protobuf.
+const maxContext = 32 << 10
+
+// Write deletes and writes tuples in one transaction.
+func (s *Service) Write(ctx context.Context, r *fga.WriteRequest) (*fga.WriteResponse, error) {
+	// A model never changes, so only the search for the newest has to be consistent.
+	v, err := s.open(ctx, scope{r.GetStoreId(), true, r.GetAuthorizationModelId(), r.GetAuthorizationModelId() == ""})
+	if err != nil {
+		return nil, err
+	}
+	defer v.close(ctx)
+	writes, badWrite := v.writes(r.GetWrites())
+	deletes, badDelete := v.deletes(r.GetDeletes())
+	if err := cmp.Or(badWrite, badDelete); err != nil {
+		return nil, err
+	}
+	updates := append(deletes, writes...)
+	seen := make(map[engine.Relationship]bool, len(updates))
+	for i := range updates {
+		key := updates[i].Relationship.Key()
+		if seen[key] {
+			return nil, refuse(fga.ErrorCode_cannot_allow_duplicate_tuples_in_one_request, "the tuple '%s' is in the request twice", v.prefix.Plain(key))
+		}
+		seen[key] = true
+	}
+	switch n := len(writes) + len(r.GetDeletes().GetTupleKeys()); {
+	case n == 0:
+		return nil, refuse(fga.ErrorCode_invalid_write_input, "the request changes nothing: give writes, deletes or both")
+	case n > s.limits.TuplesPerWrite:
+		return nil, refuse(fga.ErrorCode_exceeded_entity_limit, "the request has %d tuples; at most %d are allowed (--openfga-max-tuples-per-write)", n, s.limits.TuplesPerWrite)
+	}
+	_, err = v.propose(ctx, store.Transaction{Tuples: updates})
+	return &fga.WriteResponse{}, err
+}
+
+// ignores reads on_duplicate or on_missing.
+func ignores(field, word string) (bool, error) {
+	if word != "" && word != "error" && word != "ignore" {
+		return false, invalid(`%s is %.40q; it must be "error" or "ignore"`, field, word)
+	}
+	return word == "ignore", nil
+}
+
+func (v *view) writes(w *fga.WriteRequestWrites) (updates []store.TupleUpdate, err error) {
+	lenient, err := ignores("on_duplicate", w.GetOnDuplicate())
+	if err != nil {
+		return nil, err
+	}
+	for _, key := range w.GetTupleKeys() {
+		r, err := v.model.Tuple(key)
+		if err != nil {
+			return nil, invalid("%v", err)
+		}
+		if n := proto.Size(key.GetCondition().GetContext()); n > maxContext {
+			return nil, invalid("the context of tuple '%s' has %d bytes; at most %d are allowed", model.KeyText(key), n, maxContext)
+		}
+		updates = append(updates, store.TupleUpdate{Op: store.Create, Relationship: r, Lenient: lenient})
+	}
+	return updates, nil
+}
+
+// deletes does not ask the model, so that the tuples of older models can be deleted.
+func (v *view) deletes(d *fga.WriteRequestDeletes) (updates []store.TupleUpdate, err error) {
+	lenient, err := ignores("on_missing", d.GetOnMissing())
+	if err != nil {
+		return nil, err
+	}
+	for _, key := range d.GetTupleKeys() {
+		r, err := v.prefix.Relationship(&fga.TupleKey{Object: key.GetObject(), Relation: key.GetRelation(), User: key.GetUser()})
+		switch {
+		case err == nil:
+			updates = append(updates, store.TupleUpdate{Op: store.Delete, Relationship: r, Lenient: lenient})
+		case !couldBeUser(key.GetUser()):
+			return nil, invalid("%v", err)
+		case !lenient: // a malformed tuple cannot exist
+			return nil, refusedTuple(model.KeyText(key), store.TupleMissing)
+		}
+	}
+	return updates, nil
+}
+
+// couldBeUser reports whether a text is a user, or a bare word as models of schema 1.0 had them.
+func couldBeUser(text string) bool {
+	_, err := model.ParseUser(text)
+	return err == nil || text != "" && !strings.ContainsAny(text, ":# \t\r\n")
+}
+
+// Read lists the stored tuples that match a filter.
+func (s *Service) Read(ctx context.Context, r *fga.ReadRequest) (*fga.ReadResponse, error) {
+	v, err := s.open(ctx, scope{store: r.GetStoreId(), consistent: r.GetConsistency() == fga.ConsistencyPreference_HIGHER_CONSISTENCY})
+	if err != nil {
+		return nil, err
+	}
+	defer v.close(ctx)
+	filter, err := v.filter(r.GetTupleKey())
+	if err != nil {
+		return nil, err
+	}
+	after, err := v.lastRead(r.GetContinuationToken(), &filter)
+	if err != nil {
+		return nil, err
+	}
+	resp := &fga.ReadResponse{}
+	for found, err := range v.snap.Tuples(ctx, filter, after) {
+		if err != nil {
+			return nil, err
+		}
+		if n := len(resp.Tuples); n == pageSize(r.GetPageSize()) {
+			last := resp.Tuples[n-1].Key
+			resp.ContinuationToken = newToken("tuples", last.Object, last.Relation, last.User)
+			break
+		}
+		key, err := v.prefix.TupleKey(found.Relationship)
+		if err != nil {
+			return nil, err
+		}
+		resp.Tuples = append(resp.Tuples, &fga.Tuple{Key: key, Timestamp: timestamppb.New(found.Time)})
+	}
+	return resp, nil
+}
+
+// lastRead returns the tuple in a token of Read, nil if there is no token.
+func (v *view) lastRead(token string, f *store.Filter) (*engine.Relationship, error) {
+	parts, err := parseToken(token, "tuples", 3)
+	if err != nil || token == "" {
+		return nil, err
+	}
+	last, err := v.prefix.Relationship(&fga.TupleKey{Object: parts[0], Relation: parts[1], User: parts[2]})
+	if err != nil || !f.Matches(&last) {
+		return nil, errToken
+	}
+	return &last, nil
+}
+
+// filter reads a filter in which each part may be empty, and object and user may be "type:".
+func (v *view) filter(key model.Key) (f store.Filter, err error) {
+	if strings.ContainsRune(model.KeyText(key), 0) {
+		return f, invalid("the filter has a zero byte, which no tuple contains")
+	}
+	f.Namespace = v.Space.namespace()
+	if text := key.GetObject(); text != "" {
+		typeName, id, ok := strings.Cut(text, ":")
+		if !ok || typeName == "" {
+			return f, invalid("the object of the filter is %.300q; write type:id, or type: for all of a type", text)
+		}
+		f.ResourceType, f.ResourceID = string(v.prefix)+typeName, id
+	}
+	if text := key.GetRelation(); text != "" {
+		if f.Relation, err = model.ParseRelation(text); err != nil {
+			return f, invalid("%v", err)
+		}
+	}
+	if typeName, id, ok := strings.Cut(key.GetUser(), ":"); ok && id == "" {
+		f.Subject = &store.SubjectFilter{Type: string(v.prefix) + typeName}
+	} else if key.GetUser() != "" {
+		user, err := model.ParseUser(key.GetUser())
+		if err != nil {
+			return f, invalid("%v", err)
+		}
+		f.Subject = &store.SubjectFilter{Type: string(v.prefix) + user.Type, ID: user.ID, Relation: &user.Relation}
+	}
+	return f, nil
+}

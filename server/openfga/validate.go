@@ -1,0 +1,92 @@
+package openfga
+
+import (
+	"strings"
+
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/grpc/codes"
+)
+
+// Validate checks the rules in the definition of a request. Their regular expressions cost
+// more than a check, so they only run for checks that are not plainly right.
+func Validate(request interface{ Validate() error }) error {
+	switch r := request.(type) {
+	case *fga.CheckRequest:
+		if plainQuery(r) && plainCheck(r) {
+			return nil
+		}
+	case *fga.BatchCheckRequest:
+		if plainBatch(r) {
+			return nil
+		}
+	}
+	if err := request.Validate(); err != nil {
+		return refuse(codes.InvalidArgument, "%v", err)
+	}
+	return nil
+}
+
+func plainQuery(r query) bool {
+	return IsID(r.GetStoreId()) && (r.GetAuthorizationModelId() == "" || IsID(r.GetAuthorizationModelId())) &&
+		fga.ConsistencyPreference_name[int32(r.GetConsistency())] != ""
+}
+
+func plainCheck(r checkRequest) bool {
+	key := r.GetTupleKey()
+	return len(r.GetContextualTuples().GetTupleKeys()) == 0 && visible(key.GetUser(), 2, 512) && visible(key.GetObject(), 2, 256) && isWord(key.GetRelation(), 50)
+}
+
+func plainBatch(r *fga.BatchCheckRequest) bool {
+	for _, item := range r.GetChecks() {
+		if !plainCheck(item) || !isWord(item.GetCorrelationId(), 36) {
+			return false
+		}
+	}
+	return len(r.GetChecks()) > 0 && plainQuery(r)
+}
+
+// visible reports whether a text is visible ASCII with a length in a range.
+func visible(text string, least, most int) bool {
+	for i := range len(text) {
+		if text[i] <= ' ' || text[i] > '~' {
+			return false
+		}
+	}
+	return len(text) >= least && len(text) <= most
+}
+
+func isWord(text string, most int) bool {
+	for i := range len(text) {
+		if c := text[i]; (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '_' && c != '-' {
+			return false
+		}
+	}
+	return text != "" && len(text) <= most
+}
+
+// IsID reports whether a text is a ULID, as the ids of stores and models are.
+func IsID(text string) bool {
+	return len(text) == 26 && strings.Trim(text, "0123456789ABCDEFGHJKMNPQRSTVWXYZ") == ""
+}
+
+// brokenRule returns the code and the message that an error of Validate has over HTTP. It
+// arrives there as text, whose last cause names the field.
+func brokenRule(message string) (code, string) {
+	const cause = " | caused by: "
+	if i := strings.LastIndex(message, cause); i >= 0 {
+		message = message[i+len(cause):]
+	}
+	_, rule, _ := strings.Cut(message, ".")
+	for start, c := range map[string]fga.ErrorCode{
+		"TupleKey: value is required":                  fga.ErrorCode_tuple_key_value_not_specified,
+		"TypeDefinitions: value must contain at least": fga.ErrorCode_type_definitions_too_few_items,
+		"Type: value does not match":                   fga.ErrorCode_type_invalid_pattern,
+		"PageSize: value must be":                      fga.ErrorCode_page_size_invalid,
+		"Assertions: value must contain no more":       fga.ErrorCode_assertions_too_many_items,
+	} {
+		if strings.HasPrefix(rule, start) {
+			return code(c), message
+		}
+	}
+	return code(fga.ErrorCode_validation_error), message
+}

@@ -1,0 +1,252 @@
+package openfga
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/maypok86/otter/v2"
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/pemba-authz/pemba/server/openfga/model"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// The headers of requests and responses, over gRPC and HTTP alike.
+const (
+	headerAtLeast = "pemba-at-least"
+	headerLimit   = "pemba-limit"
+	headerNext    = "pemba-next"
+	headerToken   = "pemba-zed-token"
+	headerStore   = "openfga-store-id"
+	headerModel   = "openfga-authorization-model-id"
+	headerRequest = "x-request-id"
+)
+
+func header(ctx context.Context, key string) string {
+	if values := metadata.ValueFromIncomingContext(ctx, key); len(values) > 0 {
+		return values[0]
+	}
+	return ""
+}
+
+// knownStore is a store as it was at a revision. It is immutable.
+type knownStore struct {
+	storeDocument
+	id, key        string
+	prefix         model.Prefix
+	seen           store.Revision
+	version, alive store.Revision // of its document, and of the one that writes rely on
+}
+
+// view is what one call reads: a store at a revision, and a model if the call needs one. It
+// must be closed.
+type view struct {
+	*knownStore
+	service *Service
+	snap    *replica.Snapshot
+	model   *model.Model
+	written string // the token of what the call wrote
+}
+
+// scope says what to open.
+type scope struct {
+	store      string
+	withModel  bool
+	model      string // "" for the newest
+	consistent bool
+}
+
+// query is a request that is answered by a model.
+type query interface {
+	GetStoreId() string
+	GetAuthorizationModelId() string
+	GetConsistency() fga.ConsistencyPreference
+}
+
+func (s *Service) openQuery(ctx context.Context, r query) (*view, error) {
+	return s.open(ctx, scope{r.GetStoreId(), true, r.GetAuthorizationModelId(), r.GetConsistency() == fga.ConsistencyPreference_HIGHER_CONSISTENCY})
+}
+
+// openStore and openModel are for calls whose clients cannot ask for consistency.
+func (s *Service) openStore(ctx context.Context, id string) (*view, error) {
+	return s.open(ctx, scope{store: id, consistent: true})
+}
+
+func (s *Service) openModel(ctx context.Context, storeID, modelID string) (*view, error) {
+	return s.open(ctx, scope{storeID, true, modelID, true})
+}
+
+func (s *Service) open(ctx context.Context, want scope) (*view, error) {
+	snap, err := s.host.Snapshot(ctx, want.consistent, header(ctx, headerAtLeast))
+	if err != nil {
+		return nil, err
+	}
+	v := &view{service: s, snap: snap}
+	if v.knownStore, err = s.findStore(snap.Snapshot, want.store); err == nil && want.withModel {
+		v.model, err = v.findModel(ctx, cmp.Or(want.model, v.Newest))
+	}
+	if err == nil {
+		return v, nil
+	}
+	snap.Close()
+	if !want.consistent && isNotFound(err) { // it may have been created a moment ago, on another node
+		want.consistent = true
+		return s.open(ctx, want)
+	}
+	return nil, err
+}
+
+// close sets the headers of the response, and releases the snapshot.
+func (v *view) close(ctx context.Context) {
+	v.setHeaders(ctx)
+	v.snap.Close()
+}
+
+func (v *view) setHeaders(ctx context.Context) {
+	token, modelID := v.written, ""
+	if token == "" {
+		token = v.snap.Token()
+	}
+	if v.model != nil {
+		modelID = v.model.ID
+	}
+	v.service.setHeaders(ctx, v.id, modelID, token)
+}
+
+func (s *Service) setHeaders(ctx context.Context, storeID, modelID, token string) {
+	request, _ := s.host.Call(ctx)
+	values := []string{request, storeID, modelID, token}
+	md := make(metadata.MD, len(values))
+	for i, key := range [...]string{headerRequest, headerStore, headerModel, headerToken} {
+		if values[i] != "" {
+			md[key] = values[i : i+1 : i+1]
+		}
+	}
+	_ = grpc.SetHeader(ctx, md) // it only fails when the caller has left
+}
+
+func (s *Service) findStore(snap *store.Snapshot, id string) (*knownStore, error) {
+	if known, ok := s.stores.GetIfPresent(id); ok && snap.DocumentUnchanged(known.key, known.seen) {
+		return known, nil
+	}
+	if !IsID(id) {
+		return nil, invalid("the store id %.40q is not a ULID", id)
+	}
+	known := &knownStore{id: id, key: StoresPrefix + id, seen: snap.Revision()}
+	var err error
+	if known.version, err = get(snap, known.key, &known.storeDocument); err != nil {
+		return nil, err
+	}
+	if known.alive, err = get(snap, known.Space.alive(), new(bool)); err != nil {
+		return nil, err
+	}
+	if known.alive == 0 {
+		return nil, storeNotFound(id)
+	}
+	known.prefix = known.Space.prefix()
+	s.stores.Set(id, known)
+	return known, nil
+}
+
+type modelKey struct {
+	space space
+	id    string
+}
+
+type compiledModel struct {
+	*model.Model
+	bytes uint32 // an estimate
+}
+
+// The estimate of a compiled model's memory.
+const (
+	bytesPerByte      = 40
+	bytesPerCondition = 64 << 10
+)
+
+func (v *view) findModel(ctx context.Context, id string) (*model.Model, error) {
+	key := modelKey{v.Space, id}
+	if m, ok := v.service.models.GetIfPresent(key); ok {
+		return m.Model, nil
+	}
+	source, err := v.readModel(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	// Callers that miss together share one compilation, and so its cached answers.
+	m, err := v.service.models.Get(ctx, key, otter.LoaderFunc[modelKey, compiledModel](func(context.Context, modelKey) (compiledModel, error) {
+		m, err := model.Compile(source, v.prefix, v.service.conditions)
+		if err != nil { // only an import stores such a model
+			return compiledModel{}, invalid("authorization model '%s' is not valid: %v", id, err)
+		}
+		return compiledModel{m, uint32(bytesPerByte*proto.Size(source) + bytesPerCondition*len(source.GetConditions()))}, nil
+	}))
+	return m.Model, err
+}
+
+// readModel returns a model as it was written. The id is "" in a store that has none.
+func (v *view) readModel(ctx context.Context, id string) (*fga.AuthorizationModel, error) {
+	if id == "" {
+		return nil, refuse(fga.ErrorCode_latest_authorization_model_not_found, "store '%s' has no authorization model: write one first", v.id)
+	}
+	if !IsID(id) {
+		return nil, invalid("the model id %.40q is not a ULID", id)
+	}
+	source := &fga.AuthorizationModel{}
+	found, err := getParts(ctx, v.snap.Snapshot, v.Space.model(id), source)
+	if !found && err == nil {
+		err = refuse(fga.ErrorCode_authorization_model_not_found, "authorization model '%s' not found in store '%s'", id, v.id)
+	}
+	return source, err
+}
+
+// propose writes a transaction, unless the store has been deleted meanwhile.
+func (v *view) propose(ctx context.Context, tx store.Transaction) (replica.Result, error) {
+	tx.DocumentPreconditions = []store.DocumentPrecondition{{Key: v.Space.alive(), Version: v.alive}}
+	tx.TupleLog = v.Space.changes()
+	result, err := v.service.host.Propose(ctx, tx)
+	if e, ok := errors.AsType[*store.DocumentVersionError](err); ok && e.Key == v.Space.alive() {
+		return result, storeNotFound(v.id)
+	}
+	if e, ok := errors.AsType[*store.TupleError](err); ok {
+		return result, refusedTuple(v.prefix.Plain(e.Relationship).String(), e.Fault)
+	}
+	v.written = result.Token
+	return result, err
+}
+
+// isConflict reports whether another writer was faster.
+func isConflict(err error) bool {
+	_, ok := errors.AsType[*store.DocumentVersionError](err)
+	return ok
+}
+
+// update calls change with the newest state of a store, and again whenever another writer was
+// faster.
+func (s *Service) update(ctx context.Context, id string, change func(*view) error) error {
+	for {
+		v, err := s.openStore(ctx, id)
+		if err != nil {
+			return err
+		}
+		if err = change(v); !isConflict(err) {
+			v.close(ctx)
+			return err
+		}
+		v.snap.Close()
+	}
+}
+
+// save writes the document of the store together with others.
+func (v *view) save(ctx context.Context, doc storeDocument, others ...store.DocumentUpdate) error {
+	update, err := put(v.key, doc, v.version)
+	if err == nil {
+		_, err = v.propose(ctx, store.Transaction{Documents: append(others, update)})
+	}
+	return err
+}
