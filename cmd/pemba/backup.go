@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/backup"
+	"github.com/pemba-authz/pemba/server/openfga"
 )
 
 func backupCommands(a *app) *cobra.Command {
@@ -94,12 +96,20 @@ required.`,
 
 // createBackup writes a backup of a revision, "" meaning the newest.
 func (a *app) createBackup(ctx context.Context, cl *client, name, at string, key backup.Key) (backupJSON, error) {
+	page, err := cl.documents.ListDocuments(ctx, &pembav1.ListDocumentsRequest{Consistency: consistencyAt(at), Prefix: openfga.StoresPrefix, OptionalLimit: 1})
+	if err != nil && !isCode(err, codes.Unimplemented) { // by a server that has no documents
+		return backupJSON{}, err
+	}
+	at, stores := cmp.Or(at, page.GetReadAt().GetToken()), len(page.GetDocuments()) > 0
 	stored, err := cl.schemaText(ctx, at)
+	if stores && isCode(err, codes.NotFound) { // stores need no schema
+		stored, err = storedSchema{readAt: at}, nil
+	}
 	if err != nil {
 		return backupJSON{}, err
 	}
 	head := backup.Head{
-		Format: backup.Format, Revision: stored.readAt, Number: cl.number(ctx, stored.readAt),
+		Format: backup.FormatFor(stores), Revision: stored.readAt, Number: cl.number(ctx, stored.readAt),
 		Time: time.Now().UTC().Format(time.RFC3339), Schema: stored.text,
 		BackupKey: key.Public,
 	}

@@ -107,11 +107,15 @@ func (a *app) restore(ctx context.Context, cl *client, b *backupSource) (backupJ
 
 // load writes the schema, the relationships and the documents of a backup.
 func (a *app) load(ctx context.Context, cl *client, b *backupSource) error {
-	r, err := cl.schemas.WriteSchema(ctx, &v1.WriteSchemaRequest{Schema: b.head.Schema})
-	if err != nil {
-		return err
+	since := ""
+	if b.head.Schema != "" || b.head.Format < backup.FormatStores {
+		r, err := cl.schemas.WriteSchema(ctx, &v1.WriteSchemaRequest{Schema: b.head.Schema})
+		if err != nil {
+			return err
+		}
+		since = " since revision " + cl.number(ctx, r.GetWrittenAt().GetToken())
 	}
-	s, err := cl.schema(ctx)
+	s, err := compileSchema("", b.head.Schema)
 	if err != nil {
 		return err
 	}
@@ -125,8 +129,8 @@ func (a *app) load(ctx context.Context, cl *client, b *backupSource) error {
 		err = d.flush()
 	}
 	if err != nil {
-		return fmt.Errorf("stopped after %s, and the store holds a part of the backup since revision %s: restore it into a new one: %w",
-			counted(int(w.done.Relationships), "relationship"), cl.number(ctx, r.GetWrittenAt().GetToken()), err)
+		return fmt.Errorf("stopped after %s, and the store holds a part of the backup%s: restore it into a new one: %w",
+			counted(int(w.done.Relationships), "relationship"), since, err)
 	}
 	return nil
 }

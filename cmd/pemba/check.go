@@ -35,17 +35,22 @@ func (f *askFlags) declare(c *cobra.Command) {
 
 // values returns the values for caveats, nil for none.
 func (f *askFlags) values() (*structpb.Struct, error) {
-	if f.context == "" {
+	return contextFlag("--caveat-context", f.context)
+}
+
+// contextFlag reads the JSON object in a flag; nil if it is empty.
+func contextFlag(flag, text string) (*structpb.Struct, error) {
+	if text == "" {
 		return nil, nil
 	}
-	values, err := suite.ParseContext(f.context)
+	values, err := suite.ParseContext(text)
 	if err == nil {
 		var out *structpb.Struct
 		if out, err = structOf(values); err == nil {
 			return out, nil
 		}
 	}
-	return nil, usagef("--caveat-context: %w", err)
+	return nil, usagef("%s: %w", flag, err)
 }
 
 func checkCommand(a *app) *cobra.Command {
@@ -73,9 +78,6 @@ smallest changes to relationships that would allow it.`,
 				r, err := cl.answer(c.Context(), q, at, values, explain)
 				if err != nil {
 					return err
-				}
-				if r.undecided != "" {
-					return refusedf("%s\n%s", r.undecided, explanation(palette{}, openSteps(r.steps)))
 				}
 				if err := a.printAnswer(q, r); err != nil {
 					return err
@@ -195,6 +197,9 @@ type answerJSON struct {
 }
 
 func (a *app) printAnswer(q question, r result) error {
+	if r.undecided != "" {
+		return refusedf("%s\n%s", r.undecided, explanation(palette{}, openSteps(r.steps)))
+	}
 	data := answerJSON{
 		Resource: q.resource.String(), Permission: q.permission, Subject: q.subject.String(),
 		Result: suite.Word(r.answer.State), Missing: r.answer.Missing, Revision: r.revision,

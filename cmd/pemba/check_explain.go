@@ -21,6 +21,10 @@ func (c *client) explain(ctx context.Context, q question, at string, values *str
 	if err != nil {
 		return result{}, err
 	}
+	return c.resultOf(ctx, r), nil
+}
+
+func (c *client) resultOf(ctx context.Context, r *pembav1.ExplainResponse) result {
 	out := result{
 		answer:   engine.Answer{State: stateOf(r.GetPermissionship()), Missing: r.GetPartialCaveatInfo().GetMissingRequiredContext()},
 		revision: c.number(ctx, r.GetCheckedAt().GetToken()), undecided: r.GetUndecided(), steps: stepsOf(r.GetSteps()),
@@ -39,7 +43,7 @@ func (c *client) explain(ctx context.Context, q question, at string, values *str
 		}
 		out.nearest = append(out.nearest, changes)
 	}
-	return out, nil
+	return out
 }
 
 // stepsOf ties steps together again, which name each other by their places, and

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	fga "github.com/openfga/api/proto/openfga/v1"
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -36,6 +37,8 @@ type client struct {
 	kept         consolev1.BackupServiceClient
 	assertions   consolev1.AssertionServiceClient
 	sets         pembav1.PermissionSetsServiceClient
+	stores       pembav1.StoreServiceClient
+	openFGA      fga.OpenFGAServiceClient
 }
 
 func newClient(conn grpc.ClientConnInterface) *client {
@@ -57,6 +60,8 @@ func newClient(conn grpc.ClientConnInterface) *client {
 		kept:         consolev1.NewBackupServiceClient(conn),
 		assertions:   consolev1.NewAssertionServiceClient(conn),
 		sets:         pembav1.NewPermissionSetsServiceClient(conn),
+		stores:       pembav1.NewStoreServiceClient(conn),
+		openFGA:      fga.NewOpenFGAServiceClient(conn),
 	}
 }
 

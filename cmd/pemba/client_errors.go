@@ -10,6 +10,8 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/server/openfga"
 )
 
 // serverError is what a server answered instead of what was asked for.
@@ -23,7 +25,9 @@ func callError(where string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return &serverError{where, status.Convert(err)}
+	p := status.Convert(err).Proto()
+	p.Code = int32(openfga.PlainCode(codes.Code(p.Code)))
+	return &serverError{where, status.FromProto(p)}
 }
 
 // GRPCStatus makes the status be found by package status.

@@ -27,11 +27,11 @@ var layers = map[string]room{
 			"cmd/pemba/fgafile", "cmd/pemba/migrate", "cmd/pemba/migrate/spicedb", "cmd/pemba/migrate/zedbackup",
 			"cmd/pemba/modeler", "cmd/pemba/ossync", "cmd/pemba/pgsync", "cmd/pemba/setrows",
 			"server", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1", "server/backup", "server/decisions", "server/lsp", "server/permsets", "server/portal", "server/portal/mail", "server/replica", "server/replica/peer",
-			"server/store", "server/suite", "server/textfile", "server/turns", "engine", "engine/caveat", "schema", "schema/syntax",
+			"server/openfga", "server/openfga/model", "server/store", "server/suite", "server/textfile", "server/turns", "engine", "engine/caveat", "schema", "schema/syntax",
 		},
 		others: []string{
 			"charm.land/lipgloss/v2", "filippo.io/age", "github.com/authzed/authzed-go", "github.com/prometheus/client_golang", "github.com/schollz/progressbar/v3", "github.com/spf13/cobra",
-			"github.com/spf13/pflag", "go.yaml.in/yaml/v3", "golang.org/x/term",
+			"github.com/spf13/pflag", "github.com/openfga/api/proto", "go.yaml.in/yaml/v3", "golang.org/x/term",
 			"google.golang.org/genproto/googleapis/rpc", "google.golang.org/grpc", "google.golang.org/protobuf",
 		},
 	},
@@ -69,14 +69,22 @@ var layers = map[string]room{
 		ours: []string{
 			"console", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1", "server/decisions", "server/permsets", "server/portal",
 			"server/portal/idp", "server/portal/scim", "server/portal/session", "server/reload", "server/replica", "server/replica/peer",
-			"server/backup", "server/store", "server/suite", "server/textfile", "server/turns", "engine", "engine/caveat", "schema", "schema/syntax",
+			"server/backup", "server/openfga", "server/store", "server/suite", "server/textfile", "server/turns", "engine", "engine/caveat", "schema", "schema/syntax",
 		},
 		others: []string{
 			"filippo.io/age", "github.com/RoaringBitmap/roaring/v2", "github.com/authzed/authzed-go", "github.com/coreos/go-oidc/v3", "github.com/grpc-ecosystem/grpc-gateway/v2",
-			"github.com/maypok86/otter/v2", "github.com/prometheus/client_golang", "github.com/rs/cors", "go.opentelemetry.io", "golang.org/x/time/rate",
+			"github.com/maypok86/otter/v2", "github.com/openfga/api/proto", "github.com/prometheus/client_golang", "github.com/rs/cors", "go.opentelemetry.io", "golang.org/x/time/rate",
 			"google.golang.org/genproto/googleapis/rpc", "google.golang.org/grpc", "google.golang.org/protobuf",
 		},
 	},
+	"server/openfga": {
+		ours: []string{"server/openfga/model", "server/api/pemba/v1", "server/decisions", "server/replica", "server/store", "engine", "engine/caveat"},
+		others: []string{
+			"github.com/grpc-ecosystem/grpc-gateway/v2", "github.com/maypok86/otter/v2", "github.com/oklog/ulid/v2", "github.com/openfga/api/proto",
+			"google.golang.org/grpc", "google.golang.org/protobuf",
+		},
+	},
+	"server/openfga/model": {ours: []string{"engine", "schema", "schema/syntax"}, others: []string{"github.com/openfga/api/proto", "google.golang.org/protobuf"}},
 	// It says what is written in the store's words.
 	"server/portal": {
 		ours:   []string{"server/api/pemba/portal/v1", "server/portal/factor", "server/portal/outside", "server/portal/session", "server/replica", "server/store", "server/table", "server/typed", "engine", "engine/caveat", "schema"},

@@ -87,7 +87,7 @@ func (a *app) addCommands(root *cobra.Command) {
 		commands []*cobra.Command
 	}{
 		{"Permissions and data:", []*cobra.Command{
-			checkCommand(a), expandCommand(a), lookupResourcesCommand(a), lookupSubjectsCommand(a), permissionCommands(a),
+			checkCommand(a), expandCommand(a), lookupResourcesCommand(a), lookupSubjectsCommand(a), permissionCommands(a), openFGACommands(a),
 			relationshipCommands(a), schemaCommands(a), assertionCommands(a), watchCommand(a), setsCommands(a), syncCommands(a),
 		}},
 		{"Server and cluster:", []*cobra.Command{

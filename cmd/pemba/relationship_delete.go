@@ -68,26 +68,30 @@ func (a *app) confirmDeletion(c *cobra.Command, cl *client, f filter, count int6
 		}
 		n++
 	}
-	what := fmt.Sprintf("%s match %s", counted(int(n), "relationship"), f.text)
+	return n, a.confirmCount(c, fmt.Sprintf("%s match %s", counted(int(n), "relationship"), f.text), n, count, force)
+}
+
+// confirmCount makes sure that the user means to delete n things, which what describes.
+func (a *app) confirmCount(c *cobra.Command, what string, n, count int64, force bool) error {
 	switch {
 	case c.Flags().Changed("count"):
 		if n != count {
-			return 0, &coded{exitConflict, fmt.Errorf("%s, --count says %d: nothing was deleted", what, count)}
+			return &coded{exitConflict, fmt.Errorf("%s, --count says %d: nothing was deleted", what, count)}
 		}
 	case force || n == 0:
 	case isTerminal(a.stdin) && isTerminal(a.stderr):
 		a.note("%s. Delete? [y/N]", what)
 		answer, err := bufio.NewReader(a.stdin).ReadString('\n')
 		if err != nil && !errors.Is(err, io.EOF) {
-			return 0, err
+			return err
 		}
 		if strings.TrimSpace(strings.ToLower(answer)) != "y" {
-			return 0, errors.New("nothing was deleted")
+			return errors.New("nothing was deleted")
 		}
 	default:
-		return 0, usagef("%s: confirm with --count %d or --force", what, n)
+		return usagef("%s: confirm with --count %d or --force", what, n)
 	}
-	return n, nil
+	return nil
 }
 
 // deleteMatching deletes in one transaction, or in several where it were too big.

@@ -39,6 +39,7 @@ type serveFlags struct {
 	public                          string
 	origins                         []string
 	authZEN                         authZENFlags
+	openFGA                         openFGAFlags
 	portal                          portalFlags
 	cluster                         clusterFlags
 	decisions                       decisionFlags
@@ -85,6 +86,7 @@ func (f *serveFlags) declare(flags *pflag.FlagSet) {
 	flags.StringVar(&f.public, "public-url", "", "URL at which clients reach HTTP (default: --http-addr)")
 	flags.StringSliceVar(&f.origins, "cors-origin", nil, "origin whose pages may call the JSON gateway and AuthZEN from a browser, with a token, such as https://app.example.com; * is any; may be repeated")
 	f.authZEN.declare(flags)
+	f.openFGA.declare(flags)
 	f.portal.declare(flags)
 	f.cluster.declare(flags)
 	f.declareAuth(flags)
@@ -159,6 +161,8 @@ func (f *serveFlags) settings(ctx context.Context, log *slog.Logger) (*settings,
 		faults = append(faults, err)
 	}
 	var names []error
+	s.server.OpenFGA, names = f.openFGA.config()
+	faults = append(faults, names...)
 	s.authZEN, names = f.authZEN.config()
 	faults = append(faults, names...)
 	if s.server.TrustedProxies, err = f.portal.proxies(); err != nil {
