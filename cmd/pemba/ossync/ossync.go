@@ -123,6 +123,7 @@ func (x *Indexes) Position(ctx context.Context) (p setrows.Position, ok bool, er
 
 // Apply implements setrows.Target.
 func (x *Indexes) Apply(ctx context.Context, rows []setrows.Row, p setrows.Position) error {
+	rows = setrows.Latest(rows)
 	taken, given := edits{}, edits{}
 	for i := range rows {
 		r := &rows[i]

@@ -136,7 +136,7 @@ func (t *Tables) Position(ctx context.Context) (p setrows.Position, ok bool, err
 func (t *Tables) Apply(ctx context.Context, rows []setrows.Row, p setrows.Position) error {
 	return pgx.BeginFunc(ctx, t.conn, func(tx pgx.Tx) error {
 		batch := &pgx.Batch{}
-		for part := range slices.Chunk(rows, 10_000) {
+		for part := range slices.Chunk(setrows.Latest(rows), 10_000) {
 			t.queue(batch, part)
 		}
 		t.queuePosition(batch, p)

@@ -39,6 +39,21 @@ type Row struct {
 	Gone  bool // there is no such row any more
 }
 
+// Latest returns the last row for each key. Rows of several revisions are applied together,
+// and one that was added and then removed must end up removed.
+func Latest(rows []Row) []Row {
+	latest, at := make([]Row, 0, len(rows)), make(map[Key]int, len(rows))
+	for _, r := range rows {
+		if i, seen := at[r.Key]; seen {
+			latest[i] = r
+			continue
+		}
+		at[r.Key] = len(latest)
+		latest = append(latest, r)
+	}
+	return latest
+}
+
 // Key says of what a row is.
 type Key struct{ Set, Subject engine.SetRef }
 
@@ -80,7 +95,8 @@ type Target interface {
 	// Load begins to read all rows. Those that are there answer until it is finished.
 	Load(ctx context.Context) (Load, error)
 
-	// Apply changes rows. What is done twice does no harm.
+	// Apply changes rows. Of several rows with one key, the last counts. What is done twice
+	// does no harm.
 	Apply(ctx context.Context, rows []Row, p Position) error
 
 	// Rows returns what is kept, and Has whether a row is of those that are.
