@@ -25,12 +25,14 @@ import (
 )
 
 // The world of BenchmarkSync. Guests are in no group and own some documents each.
+// Managers are in many groups.
 const (
 	benchDocuments = 100_000
 	benchFolders   = 2000
 	benchGroups    = 1000
 	benchPeople    = 10_000
 	benchGuests    = 100
+	benchManagers  = 20
 	guestOwns      = 19
 )
 
@@ -93,13 +95,18 @@ func writeBenchWorld(file string) (err error) {
 			line("document:d%d#banned@user:u%d", d, r.IntN(benchPeople))
 		}
 	}
+	for m := range benchManagers {
+		for g := range 10 + 4*m {
+			line("group:g%d#member@user:manager%d", 11+g, m)
+		}
+	}
 	return errors.Join(w.Flush(), f.Close())
 }
 
 // BenchmarkSync keeps the documents of 10,000 people in PostgreSQL. It reports the rows
 // of a first load a second, how long after a write a membership is in the table, how long
-// 1,000 of them take together, and what "my newest 50" takes for people of the groups and
-// for guests, who see 19 documents. PEMBA_CLIENTS=1 says that PostgreSQL may be started.
+// 1,000 of them take together, and what "my newest 50" takes for people of the groups, for managers,
+// and for guests, who see 19 documents. PEMBA_CLIENTS=1 says that PostgreSQL may be started.
 func BenchmarkSync(b *testing.B) {
 	url := startPostgres(b)
 	if url == "" {
@@ -189,6 +196,7 @@ func (s *benchSynced) round() {
 		s.list(query, "person", fmt.Sprintf("u%d", s.rand.IntN(benchPeople)))
 		if i%5 == 0 {
 			s.list(query, "guest", fmt.Sprintf("guest%d", s.rand.IntN(benchGuests)))
+			s.list(query, "manager", fmt.Sprintf("manager%d", s.rand.IntN(benchManagers)))
 		}
 	}
 }
@@ -229,7 +237,10 @@ func (s *benchSynced) join(n int) time.Time {
 		})
 	}
 	wg.Wait()
+	poll := time.NewTicker(5 * time.Millisecond) // asking without a pause would take one of two cores
+	defer poll.Stop()
 	for found := 0; found < n && !s.Failed(); {
+		<-poll.C
 		if err := s.db.QueryRow(s.Context(), "SELECT count(DISTINCT id) FROM pemba.members WHERE type = 'user' AND id = ANY ($1)", ids).Scan(&found); err != nil {
 			s.Fatal(err)
 		}

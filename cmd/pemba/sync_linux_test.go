@@ -256,6 +256,16 @@ func TestSyncPostgres(t *testing.T) {
 	s.run(append(sync, "--verify")...)
 	s.takesOver(sync)
 	s.example(sync)
+
+	tables, err := pgsync.Open(t.Context(), url, "pemba", func() {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.lastRowCounts(tables)
+	s.everyBranch(tables)
+	if err := tables.Close(); err != nil {
+		t.Error(err)
+	}
 }
 
 // example runs examples/documents. Its two pages show the same, which is what lookups say.

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/ossync"
 )
 
 type object = map[string]any
@@ -299,6 +301,15 @@ func TestSyncOpenSearch(t *testing.T) {
 	}
 	s.run(append(sync, "--once", "--rebuild")...)
 	s.run(append(sync, "--verify")...)
+
+	indexes, err := ossync.Open(t.Context(), &ossync.Config{URL: address, Prefix: "other"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.lastRowCounts(indexes)
+	if err := indexes.Close(); err != nil {
+		t.Error(err)
+	}
 }
 
 // ask sends one JSON value, or lines of them.

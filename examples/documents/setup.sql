@@ -6,14 +6,17 @@ CREATE INDEX ON documents (title, id);
 -- What a user sees, for pages of a sorted list. The body is that of `pemba sync postgres --follow document#view@user
 -- --print-sql`, without its order and limit: PostgreSQL puts it into the query that calls it.
 CREATE FUNCTION visible_documents(who text) RETURNS SETOF documents LANGUAGE sql STABLE AS $$
+WITH mine AS NOT MATERIALIZED (
+	SELECT v.id FROM pemba.document_view v
+	WHERE v.state = 2 AND v.set_id = ANY ((SELECT pemba.sets_of('user', who))::int[])
+)
 SELECT d.id, d.title, d.created FROM (
 	SELECT o.*, true AS few FROM unnest((SELECT pemba.document_view_few('user', who))::text[]) f (id) JOIN documents o ON o.id = f.id
 	UNION ALL SELECT o.*, false FROM documents o
 ) d
-WHERE (d.few OR (SELECT pemba.document_view_many('user', who)) AND EXISTS (
-	SELECT FROM pemba.document_view v
-	WHERE v.id = d.id AND v.state = 2 AND v.set_id = ANY ((SELECT pemba.sets_of('user', who))::int[])
-	OFFSET 0))
+WHERE (d.few OR (SELECT pemba.document_view_many('user', who)) AND CASE
+	WHEN EXISTS (SELECT FROM mine OFFSET 10000) THEN EXISTS (SELECT FROM mine WHERE id = d.id OFFSET 0)
+	ELSE d.id IN (SELECT id FROM mine LIMIT 10000) END)
 $$;
 
 -- The same, to count or to export all of it.

@@ -22,6 +22,7 @@ type load struct {
 	tables  *Tables
 	sets    map[engine.SetRef]int32
 	waiting map[string][]byte // rows to copy, by table, in PostgreSQL's text format
+	sizes   map[string]int    // rows of each table
 }
 
 // next is the name of a table while it is loaded.
@@ -52,7 +53,7 @@ func (t *Tables) Load(ctx context.Context) (setrows.Load, error) {
 		b.Queue("DROP TABLE IF EXISTS " + t.name(next(name)))
 		b.Queue("CREATE TABLE " + t.name(next(name)) + " (" + columns + ")")
 	}
-	return &load{t, map[engine.SetRef]int32{}, map[string][]byte{}}, t.conn.SendBatch(ctx, b).Close()
+	return &load{t, map[engine.SetRef]int32{}, map[string][]byte{}, map[string]int{}}, t.conn.SendBatch(ctx, b).Close()
 }
 
 // Add takes rows in.
@@ -110,8 +111,9 @@ func appendText(to []byte, value string, end byte) []byte {
 }
 
 func (l *load) flush(ctx context.Context, table string) error {
-	_, err := l.tables.conn.PgConn().CopyFrom(ctx, bytes.NewReader(l.waiting[table]), "COPY "+l.tables.name(next(table))+" FROM STDIN")
+	copied, err := l.tables.conn.PgConn().CopyFrom(ctx, bytes.NewReader(l.waiting[table]), "COPY "+l.tables.name(next(table))+" FROM STDIN")
 	l.waiting[table] = l.waiting[table][:0]
+	l.sizes[table] += int(copied.RowsAffected())
 	return err
 }
 
@@ -133,16 +135,20 @@ func (l *load) Finish(ctx context.Context, p setrows.Position) error {
 		case "members":
 			indexes.Queue("ALTER TABLE " + name + " ADD PRIMARY KEY (type, id, set_id)")
 		default:
-			indexes.Queue("ALTER TABLE " + name + " ADD PRIMARY KEY (id, set_id)")
+			indexes.Queue("ALTER TABLE " + name + " ADD PRIMARY KEY (id, set_id) INCLUDE (state)")
 			indexes.Queue("CREATE INDEX ON " + name + " (set_id, id) INCLUDE (state)")
 		}
-		indexes.Queue("ANALYZE " + name)
 	}
 	if err := t.conn.SendBatch(ctx, indexes).Close(); err != nil {
 		return err
 	}
+	for _, table := range t.names() { // only a table that was vacuumed is answered from its indexes alone
+		if _, err := t.conn.Exec(ctx, "VACUUM ANALYZE "+t.name(next(table))); err != nil {
+			return err
+		}
+	}
 	for {
-		err := pgx.BeginFunc(ctx, t.conn, func(tx pgx.Tx) error { return t.swap(ctx, tx, p) })
+		err := pgx.BeginFunc(ctx, t.conn, func(tx pgx.Tx) error { return l.swap(ctx, tx, p) })
 		if said, ok := errors.AsType[*pgconn.PgError](err); !ok || said.Code != lockNotAvailable {
 			return err
 		}
@@ -155,7 +161,8 @@ const lockNotAvailable = "55P03"
 // swap puts the new tables in the place of the old ones. It locks them in the order in
 // which the queries of applications do. Should one do otherwise, this gives up before
 // PostgreSQL ends either for a deadlock, and is tried again.
-func (t *Tables) swap(ctx context.Context, tx pgx.Tx, p setrows.Position) error {
+func (l *load) swap(ctx context.Context, tx pgx.Tx, p setrows.Position) error {
+	t := l.tables
 	old, err := t.present(ctx, tx)
 	if err != nil {
 		return err
@@ -170,7 +177,7 @@ func (t *Tables) swap(ctx context.Context, tx pgx.Tx, p setrows.Position) error 
 		b.Queue("COMMENT ON TABLE " + t.name(table) + " IS '" + comment + "'")
 	}
 	t.queuePosition(b, p)
-	for _, function := range t.functions() {
+	for _, function := range t.functions(l.sizes) {
 		b.Queue(function)
 	}
 	return tx.SendBatch(ctx, b).Close()
