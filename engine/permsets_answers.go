@@ -1,6 +1,11 @@
 package engine
 
-import "context"
+import (
+	"context"
+	"maps"
+
+	"github.com/pemba-authz/pemba/schema"
+)
 
 // MostChangedAnswers bounds the answers that DiffAnswers compares.
 const MostChangedAnswers = 1_000_000
@@ -12,86 +17,190 @@ type touched struct {
 	subjects map[Object]bool // all answers to these
 }
 
+// answers are the answers of followed sets at one revision. As among rows, "*" stands for
+// the subjects that are not listed.
+type answers map[MemberRow]State
+
+func (a answers) of(row MemberRow) State {
+	if state, ok := a[row]; ok {
+		return state
+	}
+	return a[row.everybody()]
+}
+
+func (a answers) within() error {
+	if len(a) > MostChangedAnswers {
+		return &LimitError{What: "answers that one change touches", Limit: MostChangedAnswers}
+	}
+	return nil
+}
+
+// everybody returns the row of the wildcard that may stand for the member.
+func (m MemberRow) everybody() MemberRow { return MemberRow{m.Set, Object{m.Member.Type, Wildcard}} }
+
 // DiffAnswers returns the answers of followed sets that differ between two revisions, as
-// of the second, given the rows that do. None of the sets may be able to hold a wildcard.
-// Errors are those of DiffSets.
+// of the second, given the rows that do. An answer for "*" replaces those of all subjects
+// of its type in its set, so it comes with every exception, changed or not. Errors are
+// those of DiffSets.
 func DiffAnswers(ctx context.Context, before, after *SetReader, c *SetChanges) (map[MemberRow]State, error) {
+	before.ctx, after.ctx = ctx, ctx
 	t := touched{map[MemberRow]bool{}, map[SetRef]bool{}, map[Object]bool{}}
 	for row := range c.Links {
 		t.sets[row.Parent] = true
 	}
-	for row := range c.Members {
-		q := after.Plan.schema.Relation(row.Set.Object.Type, row.Set.Relation)
-		if row.Member.ID == Wildcard { // of a set that is taken away from others: their own rows say what follows
-			continue
-		}
-		if after.Plan.Linked(q) {
+	for row, change := range c.Members {
+		q := after.node(row.Set).relation
+		switch {
+		case row.Member.ID == Wildcard:
+			holding := after
+			if !change.Has {
+				holding = before
+			}
+			if err := holding.rootsAbove(row, t.sets); err != nil {
+				return nil, err
+			}
+		case after.Plan.Linked(q):
 			t.subjects[row.Member] = true
-		} else {
+		default:
 			t.pairs[row] = true
 		}
 	}
-	was, err := before.answers(ctx, &t)
+	was, err := before.answers(&t)
 	if err != nil {
 		return nil, err
 	}
-	is, err := after.answers(ctx, &t)
+	is, err := after.answers(&t)
 	if err != nil {
 		return nil, err
 	}
-	for row, state := range was {
-		if now, has := is[row]; !has {
-			is[row] = No
-		} else if now == state {
-			delete(is, row)
-		}
-	}
-	return is, nil
-}
-
-// answers returns those that are not No.
-func (r *SetReader) answers(ctx context.Context, t *touched) (map[MemberRow]State, error) {
-	r.ctx = ctx
-	out := map[MemberRow]State{}
-	note := func(set SetRef, subject Object, state State, err error) error {
-		switch {
-		case err != nil && !r.noAnswer(err):
-			return err
-		case err == nil && state != No:
-			out[MemberRow{set, subject}] = state
-		}
-		if len(out) > MostChangedAnswers {
-			return &LimitError{What: "answers that one change touches", Limit: MostChangedAnswers}
-		}
-		return nil
-	}
-	for row := range t.pairs {
-		q := r.Plan.schema.Relation(row.Set.Object.Type, row.Set.Relation)
-		state, err := r.check(operation{nil, q}, row.Set.Object.ID, Subject{Object: row.Member})
-		if err := note(row.Set, row.Member, state, err); err != nil {
-			return nil, err
-		}
-	}
-	for set := range t.sets {
-		for _, s := range r.Plan.subjects {
-			for found, err := range r.Engine.LookupSubjects(ctx, set.Object, set.Relation, s.Name, "", "") {
-				if err := note(set, Object{s.Name, found.ID}, found.State, err); err != nil {
-					return nil, err
-				}
+	changed := answers{}
+	for _, side := range []answers{was, is} {
+		for row := range side {
+			now, all := is.of(row), row.everybody()
+			if now != was.of(row) || is[all] != was[all] && now != is[all] {
+				changed[row] = now
 			}
 		}
 	}
+	return changed, nil
+}
+
+func (r *SetReader) node(s SetRef) node {
+	return node{r.Plan.schema.Relation(s.Object.Type, s.Relation), s.Object.ID}
+}
+
+// rootsAbove adds the roots that get a wildcard from its row. They are among those that
+// hold a subject who is named nowhere.
+func (r *SetReader) rootsAbove(wildcard MemberRow, to map[SetRef]bool) error {
+	set := r.node(wildcard.Set)
+	if r.Plan.kinds[set.relation.Index].root {
+		to[wildcard.Set] = true
+	}
+	if !r.Plan.Linked(set.relation) {
+		return nil
+	}
+	return r.eachRoot(Object{Type: wildcard.Member.Type}, func(root node, _ State) error {
+		if root.id == "" { // the unnamed subject itself, through "self"
+			return nil
+		}
+		links, err := r.links(root)
+		if links[set] != No {
+			to[root.ref()] = true
+		}
+		return err
+	})
+}
+
+// eachRoot calls f for the roots that hold a subject.
+func (r *SetReader) eachRoot(subject Object, f func(node, State) error) error {
 	for _, q := range r.Plan.schema.Relations() {
 		if !r.Plan.kinds[q.Index].root {
 			continue
 		}
-		for s := range t.subjects {
-			for found, err := range r.Engine.LookupResources(ctx, q.Type.Name, q.Name, Subject{Object: s}, "") {
-				if err := note(SetRef{Object{q.Type.Name, found.ID}, q.Name}, s, found.State, err); err != nil {
-					return nil, err
-				}
+		for found, err := range r.Engine.LookupResources(r.ctx, q.Type.Name, q.Name, Subject{Object: subject}, "") {
+			if err == nil {
+				err = f(node{q, found.ID}, found.State)
+			}
+			if err != nil && !r.noAnswer(err) {
+				return err
 			}
 		}
 	}
-	return out, nil
+	return nil
+}
+
+// answers returns those that were touched.
+func (r *SetReader) answers(t *touched) (answers, error) {
+	out, members := answers{}, map[node]map[Object]State{}
+	for set := range t.sets {
+		if err := r.join(r.node(set), members, out); err != nil {
+			return nil, err
+		}
+	}
+	for row := range t.pairs {
+		if t.sets[row.Set] {
+			continue
+		}
+		state, err := r.check(operation{nil, r.node(row.Set).relation}, row.Set.Object.ID, Subject{Object: row.Member})
+		if err != nil {
+			return nil, err
+		}
+		out[row] = state
+	}
+	for s := range t.subjects {
+		err := r.eachRoot(s, func(root node, state State) error {
+			if !t.sets[root.ref()] {
+				out[MemberRow{root.ref(), s}] = state
+			}
+			return out.within()
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return out, out.within()
+}
+
+// join adds all answers of a root, by joining its rows. members keeps those of the sets
+// that were read, since roots share them.
+func (r *SetReader) join(root node, members map[node]map[Object]State, to answers) error {
+	links, err := r.links(root)
+	if err != nil {
+		return err
+	}
+	ways, best := map[node]State{}, map[Object]State{}
+	maps.Copy(ways, links)
+	ways[root] = Yes
+	for set, link := range ways {
+		if _, read := members[set]; !read {
+			if members[set], err = r.members(set); err != nil {
+				return err
+			}
+		}
+		for m, state := range members[set] {
+			best[m] = max(best[m], min(link, state))
+		}
+	}
+	for set, link := range ways {
+		for _, t := range r.Plan.subjects {
+			spreadWildcard(best, members[set], t, link)
+		}
+	}
+	for m, state := range best {
+		to[MemberRow{root.ref(), m}] = state
+	}
+	return to.within()
+}
+
+// spreadWildcard gives the wildcard of a set to the subjects in best that have no row in it.
+func spreadWildcard(best, members map[Object]State, t *schema.Type, link State) {
+	rest := min(link, members[Object{t.Name, Wildcard}])
+	if rest == No {
+		return
+	}
+	for m, state := range best {
+		if _, own := members[m]; !own && m.Type == t.Name {
+			best[m] = max(state, rest)
+		}
+	}
 }

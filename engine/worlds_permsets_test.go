@@ -164,6 +164,9 @@ func followWorld(ctx context.Context, w enginetest.World, caveats *cachedCaveats
 		after.Resolved = f.resolved
 		changes, err := engine.DiffSets(ctx, reader, after, changed)
 		if err == nil {
+			err = f.answers(ctx, reader, after, rows, changes, at, next)
+		}
+		if err == nil {
 			err = f.apply(ctx, rows, changes, next)
 		}
 		if err == nil {

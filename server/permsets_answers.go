@@ -67,8 +67,8 @@ func (s *answersService) WatchPermissions(r *materialize.WatchPermissionsRequest
 	}
 }
 
-// watched returns the permissions of a request, which the cluster has to follow. None may
-// be able to hold everybody: single answers cannot say who is excepted.
+// watched returns the permissions of a request, which the cluster has to follow. One that
+// can hold everybody has to be followed with wildcards.
 func (s *answersService) watched(ctx context.Context, all []*materialize.WatchedPermission) (permsets.List, error) {
 	a, err := s.newReadView(ctx, &v1.Consistency{Requirement: &v1.Consistency_FullyConsistent{FullyConsistent: true}}, nil)
 	if err != nil {
@@ -88,23 +88,20 @@ func (s *answersService) watched(ctx context.Context, all []*materialize.Watched
 		if w.GetOptionalSubjectRelation() != "" {
 			return nil, invalid("permission %d: subjects with a relation cannot be watched; name the type alone", i)
 		}
-		if !slices.ContainsFunc(followed, func(q permsets.Permission) bool { return p.Compare(q) == 0 }) {
+		at, ok := slices.BinarySearchFunc(followed, p, permsets.Permission.Compare)
+		if !ok {
 			return nil, status.Errorf(codes.FailedPrecondition, "%s is not followed; follow it with `pemba sets follow %[1]s`", p)
 		}
-		list[i] = p
+		list[i] = followed[at]
 	}
-	err = list.Check(a.engine.Schema)
-	if everybody, ok := errors.AsType[*permsets.WildcardError](err); ok {
-		return nil, status.Errorf(codes.FailedPrecondition, "%s can hold everybody, which single answers cannot say; WatchPermissionSets can", everybody.Permission)
-	}
-	if err != nil {
+	if err := list.Check(a.engine.Schema); err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
 	return list.Sorted(), nil
 }
 
-// answers returns what a step has changed, in order. The API cannot say that everything
-// has to be read again, so the watch ends there.
+// answers returns what a step has changed, in order, which puts "*" before its exceptions.
+// The API cannot say that everything has to be read again, so the watch ends there.
 func (s *answersService) answers(ctx context.Context, list permsets.List, step *permsets.Step) ([]*materialize.PermissionChange, error) {
 	if step == nil {
 		return nil, nil
@@ -127,7 +124,7 @@ func (s *answersService) answers(ctx context.Context, list permsets.List, step *
 	var out []*materialize.PermissionChange
 	for _, row := range slices.SortedFunc(maps.Keys(answers), compareMembers) {
 		p := permsets.Permission{ResourceType: row.Set.Object.Type, Permission: row.Set.Relation, SubjectType: row.Member.Type}
-		if slices.Contains(list, p) {
+		if _, ok := slices.BinarySearchFunc(list, p, permsets.Permission.Compare); ok {
 			out = append(out, &materialize.PermissionChange{
 				Resource: fromSetRef(engine.SetRef{Object: row.Set.Object}).Object, Permission: row.Set.Relation,
 				Subject: fromSetRef(engine.SetRef{Object: row.Member}), Permissionship: permissionships[answers[row]],

@@ -3,6 +3,7 @@ package server_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"strings"
@@ -88,9 +89,46 @@ func TestWatchPermissions(t *testing.T) {
 	}
 }
 
+// TestWatchPermissionsWildcards: an answer for everybody comes first, and then its exceptions.
+func TestWatchPermissionsWildcards(t *testing.T) {
+	h, _ := startSets(t, &pembav1.FollowedPermission{ResourceType: "document", Permission: "view", SubjectType: "user", Wildcards: true})
+	h.write("document:memo#folder@folder:open")
+	h.write("document:plan#folder@folder:open")
+	//lint:ignore SA1019 its clients have not all moved on
+	watch, err := materialize.NewWatchPermissionsServiceClient(h.conn).WatchPermissions(t.Context(), &materialize.WatchPermissionsRequest{
+		Permissions:           []*materialize.WatchedPermission{{ResourceType: "document", Permission: "view", SubjectType: "user"}},
+		OptionalStartingAfter: &v1.ZedToken{Token: h.write("document:plan#banned@user:bo")},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range [][2]string{
+		{"folder:open#viewer@user:*", "memo * true, plan * true, plan bo false, "},
+		{"document:memo#banned@user:cy", "memo cy false, "},
+		{"document:memo#viewer@user:ana", ""},
+	} {
+		written, got := h.revision(h.write(step[0])), ""
+		for done := false; !done; {
+			resp, err := watch.Recv()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if c := resp.GetChange(); c != nil {
+				got += fmt.Sprintf("%s %s %t, ", c.Resource.ObjectId, c.Subject.Object.ObjectId, c.Permissionship == materialize.PermissionChange_PERMISSIONSHIP_HAS_PERMISSION)
+			} else {
+				done = h.revision(resp.GetCompletedRevision().GetToken()) >= written
+			}
+		}
+		if got != step[1] {
+			t.Errorf("after %s: %q, want %q", step[0], got, step[1])
+		}
+	}
+}
+
 // TestWatchPermissionsRefuses watches what cannot be watched.
 func TestWatchPermissionsRefuses(t *testing.T) {
-	h, _ := startSets(t, followRead, &pembav1.FollowedPermission{ResourceType: "document", Permission: "view", SubjectType: "user", Wildcards: true})
+	h, _ := startSets(t, followRead)
+	h.writeSchema(strings.Replace(setsSchema, "permission read = viewer - banned", "permission read = view", 1))
 	for _, c := range []struct {
 		permissions []*materialize.WatchedPermission
 		code        codes.Code
@@ -98,7 +136,7 @@ func TestWatchPermissionsRefuses(t *testing.T) {
 	}{
 		{nil, codes.InvalidArgument, "names 0 permissions"},
 		{[]*materialize.WatchedPermission{{ResourceType: "folder", Permission: "view", SubjectType: "user"}}, codes.FailedPrecondition, "folder#view@user is not followed"},
-		{[]*materialize.WatchedPermission{{ResourceType: "document", Permission: "view", SubjectType: "user"}}, codes.FailedPrecondition, "can hold everybody"},
+		{[]*materialize.WatchedPermission{{ResourceType: "document", Permission: "read", SubjectType: "user"}}, codes.FailedPrecondition, "can hold everybody"},
 		{[]*materialize.WatchedPermission{{ResourceType: "document", Permission: "read", SubjectType: "group", OptionalSubjectRelation: "member"}}, codes.InvalidArgument, "name the type alone"},
 	} {
 		//lint:ignore SA1019 its clients have not all moved on
