@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -24,15 +25,15 @@ var growth = flag.Int("grow", 1_000_000, "relationships that BenchmarkGrowth sto
 // are written. It reports the speed of each tenth of the imports, the duration of
 // single writes, and the state of the node after a restart.
 func BenchmarkGrowth(b *testing.B) {
-	const size = 10_000
+	size := min(10_000, *growth/10)
 	for b.Loop() {
-		config := Config{Dir: b.TempDir()}
+		config := Config{Dir: b.TempDir(), Store: store.Config{CacheBytes: 256 << 20}}
 		r := open(b, config)
 		propose(b, r, Proposal{Tx: schemaOf(testSchema)})
 		writer := beginWriting(b, r)
 		var rates []float64 // of each tenth
 		for from := range 10 {
-			began, written := time.Now(), 0
+			began, worked, written := time.Now(), processorTime(b), 0
 			for n := *growth * from / 10; written < *growth/10; written += size {
 				i := r.Import()
 				for at := range size {
@@ -45,6 +46,7 @@ func BenchmarkGrowth(b *testing.B) {
 				}
 			}
 			rates = append(rates, float64(written)/time.Since(began).Seconds())
+			b.Logf("tenth %d: %.0f/s, %v of processor time each", from+1, rates[from], (processorTime(b)-worked)/time.Duration(written))
 		}
 		b.ReportMetric(rates[0], "first-tenth/s")
 		b.ReportMetric(slices.Min(rates), "slowest-tenth/s")
@@ -56,20 +58,29 @@ func BenchmarkGrowth(b *testing.B) {
 		if err := r.Close(); err != nil {
 			b.Fatal(err)
 		}
-		began := time.Now()
+		began, worked := time.Now(), processorTime(b)
 		r = open(b, config)
 		sn, err := r.Snapshot(b.Context(), Consistency{Mode: FullyConsistent})
 		if err != nil {
 			b.Fatal(err)
 		}
-		sn.Close()
 		b.ReportMetric(time.Since(began).Seconds(), "start-s")
+		b.ReportMetric((processorTime(b) - worked).Seconds(), "start-cpu-s")
+		sn.Close()
 		reportProcess(b)
 		if err := r.Close(); err != nil {
 			b.Fatal(err)
 		}
 	}
 	b.ReportMetric(0, "ns/op")
+}
+
+func processorTime(b *testing.B) time.Duration {
+	var used syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {
+		b.Fatal(err)
+	}
+	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }
 
 // spread returns the relationship with a number. There are ten for each document,
