@@ -75,16 +75,27 @@ func (p *SetPlan) Resolves(t *schema.Type) bool {
 
 // FindResolved notes in r.Resolved which sets of an object are resolved.
 func (r *SetReader) FindResolved(ctx context.Context, o Object) error {
-	r.ctx = ctx
 	if err := r.Engine.pause(ctx); err != nil {
 		return err
 	}
+	_, err := r.ResolvedSets(ctx, o)
+	return err
+}
+
+// ResolvedSets returns the sets of an object that are resolved.
+func (r *SetReader) ResolvedSets(ctx context.Context, o Object) (sets []SetRef, err error) {
+	r.ctx = ctx
 	for _, q := range r.Plan.schema.Type(o.Type).Members {
-		if r.Plan.kinds[q.Index].resolves {
-			if _, _, err := r.makeup(node{q, o.ID}); err != nil {
-				return err
-			}
+		if !r.Plan.kinds[q.Index].resolves {
+			continue
+		}
+		s, _, err := r.makeup(node{q, o.ID})
+		if err != nil {
+			return nil, err
+		}
+		if len(s.resolved) > 0 {
+			sets = append(sets, SetRef{o, q.Name})
 		}
 	}
-	return nil
+	return sets, nil
 }

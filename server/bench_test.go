@@ -5,22 +5,23 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
-	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/authzed/authzed-go/pkg/responsemeta"
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/enginetest"
-	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 // The benchmarks in this file use real connections and all interceptors. They also
@@ -45,7 +46,8 @@ func benchSchema(b *testing.B) string {
 // do nothing.
 type bench struct {
 	*node
-	empty v1.PermissionsServiceClient
+	empty    v1.PermissionsServiceClient
+	trailers v1.PermissionsServiceClient // the same handlers, with the trailers of a real check
 }
 
 func startBench(b *testing.B) *bench { return startBenchOf(b, companies) }
@@ -66,7 +68,22 @@ func startBenchOf(b *testing.B, companies int) *bench {
 	g := grpc.NewServer()
 	v1.RegisterPermissionsServiceServer(g, handlers)
 	s.empty = v1.NewPermissionsServiceClient(dial(b, listenAndServe(b, g)))
+	g = grpc.NewServer(grpc.UnaryInterceptor(withTrailers))
+	v1.RegisterPermissionsServiceServer(g, handlers)
+	s.trailers = v1.NewPermissionsServiceClient(dial(b, listenAndServe(b, g)))
 	return s
+}
+
+func withTrailers(ctx context.Context, req any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+	id, count := []string{strings.Repeat(strconv.FormatUint(rand.Uint64(), 32), 2)}, []string{"1"}
+	err := grpc.SetTrailer(ctx, metadata.MD{
+		string(responsemeta.RequestID): id, string(responsemeta.RequestIDLegacy): id, "pemba-staleness-ms": count,
+		string(responsemeta.DispatchedOperationsCount): count, string(responsemeta.CachedOperationsCount): count,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return next(ctx, req)
 }
 
 func viewer(document, user string) engine.Relationship {
@@ -236,7 +253,8 @@ func wideQuestion(random *rand.Rand) (*v1.ObjectReference, string, *v1.SubjectRe
 // BenchmarkCheck measures checks in the portal with full consistency and with
 // minimize_latency, and checks of 100,000 direct relationships. They are repeated,
 // so the answers come from the cache. "first" measures checks in the portal that
-// are made for the first time.
+// are made for the first time, and "trailers" the most that a server can reach which
+// sends request IDs and costs with its answers.
 func BenchmarkCheck(b *testing.B) {
 	s := startBench(b)
 	random := rand.New(rand.NewPCG(1, 2))
@@ -271,7 +289,7 @@ func BenchmarkCheck(b *testing.B) {
 	}}
 	contenders := []contender{
 		check("empty", s.empty, full), check("full", s.permissions, full), check("minimal", s.permissions, minimal),
-		check("direct", s.permissions, direct), first,
+		check("direct", s.permissions, direct), first, check("trailers", s.trailers, full),
 	}
 	for _, r := range slices.Concat(full, minimal, direct) { // fill the cache
 		if _, err := s.permissions.CheckPermission(b.Context(), r); err != nil {
@@ -280,76 +298,6 @@ func BenchmarkCheck(b *testing.B) {
 	}
 	for _, callers := range []int{1, 32} {
 		b.Run(fmt.Sprintf("callers=%d", callers), func(b *testing.B) { contest(b, callers, contenders...) })
-	}
-}
-
-// BenchmarkFollowed measures new checks in the portal while the cluster follows these
-// permissions, first alone and then while others change the members of the widest sets.
-func BenchmarkFollowed(b *testing.B) {
-	s := startBench(b)
-	follow := &pembav1.WriteFollowedRequest{}
-	for _, permission := range []string{"view", "comment", "save"} {
-		follow.Follow = append(follow.Follow, &pembav1.FollowedPermission{ResourceType: "diagram", Permission: permission, SubjectType: "user"})
-	}
-	if _, err := pembav1.NewPermissionSetsServiceClient(s.conn).WriteFollowed(b.Context(), follow); err != nil {
-		b.Fatal(err)
-	}
-	var asked atomic.Uint64
-	check := func(name string, client v1.PermissionsServiceClient) contender {
-		return contender{name, func(*rand.Rand) (int, error) {
-			random := rand.New(rand.NewPCG(asked.Add(1), 5))
-			r := &v1.CheckPermissionRequest{Consistency: modes["fully_consistent"]}
-			r.Resource, r.Permission, r.Subject = portalQuestion(random, random.IntN(1000))
-			_, err := client.CheckPermission(context.Background(), r)
-			return 1, err
-		}}
-	}
-	bulk := func(name string, client v1.PermissionsServiceClient) contender {
-		return contender{name, func(*rand.Rand) (int, error) {
-			_, err := client.CheckBulkPermissions(context.Background(), firstBulk(asked.Add(1)))
-			return bulkItems, err
-		}}
-	}
-	for s.server.HeldRevision() < s.replica.Head() {
-		runtime.Gosched()
-	}
-	run := func(when string) {
-		b.Run("check"+when, func(b *testing.B) { contest(b, 32, check("empty", s.empty), check("first", s.permissions)) })
-		b.Run("bulk"+when, func(b *testing.B) { contest(b, 32, bulk("empty", s.empty), bulk("first", s.permissions)) })
-	}
-	run("")
-	writing, stop := context.WithCancel(b.Context())
-	var writers sync.WaitGroup
-	for writer := range 4 {
-		writers.Go(func() { s.comeAndGo(b, writing, writer) })
-	}
-	run("/beside=1000")
-	stop()
-	writers.Wait()
-}
-
-// comeAndGo adds people to a company and removes them, 250 a second, until ctx ends.
-func (s *bench) comeAndGo(b *testing.B, ctx context.Context, writer int) {
-	every := time.NewTicker(4 * time.Millisecond)
-	defer every.Stop()
-	for n := 0; ; n++ {
-		select {
-		case <-ctx.Done():
-			return
-		case <-every.C:
-		}
-		r := engine.Relationship{
-			Resource: engine.Object{Type: "company", ID: "c0_company_0"}, Relation: "pool_user",
-			Subject: engine.Subject{Object: engine.Object{Type: "user", ID: fmt.Sprintf("visitor_%d_%d", writer, n/2)}},
-		}
-		u := &v1.RelationshipUpdate{Operation: v1.RelationshipUpdate_OPERATION_TOUCH, Relationship: fromRelationship(b, r)}
-		if n%2 == 1 {
-			u.Operation = v1.RelationshipUpdate_OPERATION_DELETE
-		}
-		if _, err := s.permissions.WriteRelationships(context.Background(), &v1.WriteRelationshipsRequest{Updates: []*v1.RelationshipUpdate{u}}); err != nil {
-			b.Errorf("writing beside: %v", err)
-			return
-		}
 	}
 }
 

@@ -41,6 +41,8 @@ type metrics struct {
 
 	watchers   prometheus.Gauge
 	watchSends prometheus.Counter
+
+	unansweredSets prometheus.Counter
 }
 
 // latencies are the buckets for histograms of durations, from 50 µs to 30 s.
@@ -79,6 +81,8 @@ func newMetrics() *metrics {
 		}),
 		watchers:   prometheus.NewGauge(prometheus.GaugeOpts{Name: "pemba_watch_readers", Help: "Watches that are open."}),
 		watchSends: counter("pemba_watch_responses_total", "Responses that were sent to watches."),
+
+		unansweredSets: counter("pemba_permission_sets_unanswered_total", "Times that a permission set had no answer because of its data, such as a cycle through an exclusion. Its rows leave out whoever has no answer."),
 	}
 	results := counters("pemba_check_results_total", "Checks that were answered, by answer.", "result")
 	for state := range m.checks {
@@ -94,7 +98,7 @@ func newMetrics() *metrics {
 	}
 	m.registry.MustRegister(
 		m.started, m.handled, m.seconds, results, answers, m.failed, m.reads, m.depth, m.denials, m.refused, m.waited,
-		m.lookedUp, m.lookupCandidates, m.lookupChecks, m.lookupReads, m.watchers, m.watchSends,
+		m.lookedUp, m.lookupCandidates, m.lookupChecks, m.lookupReads, m.watchers, m.watchSends, m.unansweredSets,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
 	return m

@@ -52,6 +52,12 @@ func (p *permissionsService) lookUpResources(ctx context.Context, r *v1.LookupRe
 	})
 	defer l.end(ctx)
 	found, err := findIn(ctx, l, cursors, func(ctx context.Context) (*engine.ResourceCandidates, error) {
+		if len(a.engine.Context) == 0 {
+			if known := p.held.Resources(a.snap, a.engine.Schema, r.ResourceObjectType, r.Permission, subject); known != nil {
+				l.cost.Candidates = known.Len()
+				return known, nil
+			}
+		}
 		return a.engine.ResourceCandidates(ctx, r.ResourceObjectType, r.Permission, subject)
 	})
 	if err != nil {
@@ -118,6 +124,12 @@ func (p *permissionsService) lookUpSubjects(ctx context.Context, r *v1.LookupSub
 	})
 	defer l.end(ctx)
 	found, err := findIn(ctx, l, cursors, func(ctx context.Context) (*engine.SubjectCandidates, error) {
+		if len(a.engine.Context) == 0 && r.OptionalSubjectRelation == "" {
+			if known := p.held.Subjects(a.snap, a.engine.Schema, resource, r.Permission, r.SubjectObjectType); known != nil {
+				l.cost.Candidates = known.Len()
+				return known, nil
+			}
+		}
 		return a.engine.SubjectCandidates(ctx, resource, r.Permission, r.SubjectObjectType, r.OptionalSubjectRelation)
 	})
 	if err != nil {

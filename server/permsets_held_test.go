@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"errors"
 	"runtime"
 	"testing"
 
@@ -9,7 +10,7 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// TestChecksFromSets: once a permission is followed, its checks are answered from the rows,
+// TestChecksFromSets: once a permission is followed, its checks and lookups are answered from the rows,
 // and people who come and go are answered rightly at once.
 func TestChecksFromSets(t *testing.T) {
 	n := startNode(t)
@@ -42,9 +43,32 @@ func TestChecksFromSets(t *testing.T) {
 			if err != nil || resp.Permissionship != want {
 				t.Fatalf("change %d: %v, %v, want %s", i, resp, err, want)
 			}
+			if resources, subjects := lookedUp(t, n); resources != 1-i%2 || subjects != resources {
+				t.Fatalf("change %d: lookups find %d documents and %d users", i, resources, subjects)
+			}
 			for n.server.HeldRevision() < n.replica.Head() {
 				runtime.Gosched()
 			}
 		}
 	}
+}
+
+// lookedUp counts the documents that ana reads, and the users who read the plan.
+func lookedUp(t *testing.T, n *node) (int, int) {
+	t.Helper()
+	resources, err := n.permissions.LookupResources(t.Context(), &v1.LookupResourcesRequest{
+		Consistency: fullyConsistent, ResourceObjectType: "document", Permission: "read", Subject: subject(t, "user:ana"),
+	})
+	subjects, err2 := n.permissions.LookupSubjects(t.Context(), &v1.LookupSubjectsRequest{
+		Consistency: fullyConsistent, Resource: object(t, "document:plan"), Permission: "read", SubjectObjectType: "user",
+	})
+	if err := errors.Join(err, err2); err != nil {
+		t.Fatal(err)
+	}
+	documents, err := drain(resources)
+	users, err2 := drain(subjects)
+	if err := errors.Join(err, err2); err != nil {
+		t.Fatal(err)
+	}
+	return len(documents), len(users)
 }

@@ -29,8 +29,10 @@ type materializeService struct {
 // permissionSets returns where the rows of permission sets come from.
 func (s *Server) permissionSets() *permsets.Source {
 	return &permsets.Source{
-		Replica: s.replica, Now: s.now, Limits: s.limits.Engine, Pause: pause,
-		Work: func(ctx context.Context) (func(), error) { return s.work(ctx, longWork) },
+		Replica: s.replica, Now: s.now, Limits: s.limits.Engine, Pause: pause, Log: s.config.Logger,
+		Pace:       min(20*time.Millisecond, s.limits.Heartbeat/10),
+		Unanswered: func(n int) { s.metrics.unansweredSets.Add(float64(n)) },
+		Work:       func(ctx context.Context) (func(), error) { return s.work(ctx, longWork) },
 	}
 }
 

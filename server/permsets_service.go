@@ -177,6 +177,13 @@ func (s *permissionSetsService) ListRows(r *pembav1.ListRowsRequest, out grpc.Se
 			continue
 		}
 		resp.Rows = append(resp.Rows, fromRows(rows.SetRows)...)
+		resolved, err := view.Resolved(ctx, rows.Object)
+		if err != nil {
+			return err
+		}
+		for _, set := range resolved {
+			resp.Resolved = append(resp.Resolved, fromSetRef(set))
+		}
 		if len(resp.Rows) >= rowsOfMessage {
 			resp.AfterResultCursor = cursors.at(rows.Object.String())
 			if err := out.Send(resp); err != nil {

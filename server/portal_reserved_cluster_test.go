@@ -23,7 +23,7 @@ import (
 )
 
 // startCluster starts servers on members of one cluster, over real connections.
-func startCluster(t *testing.T, members int, change func(*server.Config)) []*harness {
+func startCluster(t testing.TB, members int, change func(*server.Config)) []*harness {
 	t.Helper()
 	var networks []*peer.Network
 	var join []string

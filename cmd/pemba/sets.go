@@ -134,10 +134,11 @@ func (a *app) writeFollowed(ctx context.Context, r *pembav1.WriteFollowedRequest
 
 // setsJSON counts the rows of one relation or permission, as data.
 type setsJSON struct {
-	Set     string `json:"set"`
-	Objects int    `json:"objects"`
-	Members int    `json:"members"`
-	Links   int    `json:"links"`
+	Set      string `json:"set"`
+	Objects  int    `json:"objects"`
+	Members  int    `json:"members"`
+	Links    int    `json:"links"`
+	Resolved int    `json:"resolved"`
 }
 
 func setsStatusCommand(a *app) *cobra.Command {
@@ -145,7 +146,8 @@ func setsStatusCommand(a *app) *cobra.Command {
 		Use:   "status",
 		Short: "Count the rows of the followed permissions",
 		Long: `Reads all rows at the newest revision and counts them for each permission and relation:
-objects that have rows, subjects that are listed one by one, and links to other sets.`,
+objects that have rows, subjects that are listed one by one, links to other sets, and
+objects on which &, - or all() makes it necessary to list every subject ("resolved").`,
 		Args: exactly(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return a.withClient(c.Context(), func(cl *client) error {
@@ -153,9 +155,9 @@ objects that have rows, subjects that are listed one by one, and links to other 
 				if err != nil {
 					return err
 				}
-				out := a.list("set", "objects", "members", "links")
+				out := a.list("set", "objects", "members", "links", "resolved")
 				for _, d := range counts {
-					cells := []string{d.Set, strconv.Itoa(d.Objects), strconv.Itoa(d.Members), strconv.Itoa(d.Links)}
+					cells := []string{d.Set, strconv.Itoa(d.Objects), strconv.Itoa(d.Members), strconv.Itoa(d.Links), strconv.Itoa(d.Resolved)}
 					if err := out.add(item{text: strings.Join(cells, "\t"), cells: cells, value: d}); err != nil {
 						return err
 					}
@@ -198,6 +200,11 @@ func countRows(ctx context.Context, cl *client) ([]*setsJSON, error) {
 				d.Members++
 			} else {
 				d.Links++
+			}
+		}
+		for _, set := range m.GetResolved() {
+			if d := counts[set.GetObject().GetObjectType()+"#"+set.GetOptionalRelation()]; d != nil {
+				d.Resolved++
 			}
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"time"
@@ -34,8 +36,7 @@ type Step struct {
 	Affected []Permission // permissions that a change of the schema or the list affects
 }
 
-// Answers returns the answers that the step changed, as of After. It works only for
-// permissions that cannot hold a wildcard.
+// Answers returns the answers that the step changed, as of After. See engine.DiffAnswers.
 func (s *Step) Answers(ctx context.Context) (map[engine.MemberRow]engine.State, error) {
 	if s.Changes.Len() == 0 {
 		return nil, nil
@@ -51,11 +52,15 @@ type Follower struct {
 	view     *View // of the newest revision that was compared
 	expiries expiries
 	finder   finder
-	start    *Step // the first step, if it is known from the start
+	start    *Step     // the first step, if it is known from the start
+	stepped  time.Time // when the last step was found
 }
 
 // mostChanged is the default of Source.MostChanged.
 const mostChanged = 1_000_000
+
+// longestDiff is how long two revisions are compared before all rows are read instead.
+const longestDiff = time.Minute
 
 // Follow returns a follower that starts after the revision of a token, or at the newest
 // revision if the token is empty. A nil list means the list of the cluster.
@@ -122,6 +127,8 @@ func (f *Follower) Next(ctx context.Context, idle time.Duration) (*Step, error) 
 	}
 	if !all {
 		idle = 0
+	} else if left := f.source.Pace - time.Since(f.stepped); left > 0 {
+		rest(ctx, left)
 	}
 	head, err := f.wait(ctx, idle)
 	if err != nil || head <= f.view.Revision() {
@@ -139,7 +146,9 @@ func (f *Follower) Next(ctx context.Context, idle time.Duration) (*Step, error) 
 		f.before.Close()
 	}
 	f.before, f.view = f.view, after
-	return f.compare(ctx)
+	step, err := f.compare(ctx)
+	f.stepped = time.Now()
+	return step, err
 }
 
 // wait waits for a new revision. If there is none, but a followed relationship has
@@ -180,17 +189,25 @@ func (f *Follower) compare(ctx context.Context) (*Step, error) {
 			step.Rebuild = SchemaChanged
 		}
 	}
-	if step.Rebuild != "" || f.view.reader == nil {
-		return step, f.expiries.fill(ctx, f.view)
-	}
-	most := cmp.Or(f.source.MostChanged, mostChanged)
-	changed, err := f.changed(ctx, most)
-	if err != nil {
-		return nil, err
-	}
-	if len(changed) > most {
+	if step.Rebuild == "" && f.view.reader != nil {
+		step.Changes, err = f.diff(ctx)
+		if _, tooMuch := errors.AsType[*engine.LimitError](err); !tooMuch {
+			return step, err
+		}
 		step.Rebuild = TooMuch
-		return step, nil
+		cmp.Or(f.source.Log, slog.Default()).InfoContext(ctx, "permission sets must be read again", "revision", f.view.Revision(), "error", err)
+	}
+	// Changes were skipped, so what was kept up to date by them is found again.
+	f.finder = finder{}
+	return step, f.expiries.fill(ctx, f.view)
+}
+
+// diff returns the rows that differ between the two views. An *engine.LimitError means
+// that reading all rows again is cheaper.
+func (f *Follower) diff(ctx context.Context) (engine.SetChanges, error) {
+	changed, err := f.changed(ctx)
+	if err != nil {
+		return engine.SetChanges{}, err
 	}
 	before := f.before.reader
 	if before.Plan != f.view.reader.Plan { // the schema changed, but not for the followed permissions
@@ -199,16 +216,19 @@ func (f *Follower) compare(ctx context.Context) (*Step, error) {
 	if f.view.reader.Plan == f.finder.plan {
 		before.Resolved, f.view.reader.Resolved = nil, f.finder.resolved
 	}
-	step.Changes, err = engine.DiffSets(ctx, before, f.view.reader, changed)
-	if _, tooMuch := errors.AsType[*engine.LimitError](err); tooMuch {
-		step.Rebuild, err = TooMuch, nil
+	ctx, cancel := context.WithTimeoutCause(ctx, longestDiff, &engine.LimitError{What: "seconds to compare two revisions", Limit: int64(longestDiff.Seconds())})
+	defer cancel()
+	changes, err := engine.DiffSets(ctx, before, f.view.reader, changed)
+	if err != nil && len(changed) > 0 {
+		first := &changed[0]
+		err = fmt.Errorf("%d changed relationships, the first in %s#%s: %w", len(changed), first.Resource.Type, first.Relation, cmp.Or(context.Cause(ctx), err))
 	}
-	return step, err
+	return changes, err
 }
 
-// changed returns the relationships that were written or deleted, or that expired. It
-// stops early when there are more than most.
-func (f *Follower) changed(ctx context.Context, most int) ([]engine.Relationship, error) {
+// changed returns the relationships that were written or deleted, or that expired.
+func (f *Follower) changed(ctx context.Context) ([]engine.Relationship, error) {
+	most := cmp.Or(f.source.MostChanged, mostChanged)
 	changed := map[engine.Relationship]bool{}
 	for record, err := range f.view.snap.Changes(ctx, f.before.Revision()) {
 		if err != nil {
@@ -221,7 +241,7 @@ func (f *Follower) changed(ctx context.Context, most int) ([]engine.Relationship
 			}
 		}
 		if len(changed) > most {
-			break
+			return nil, &engine.LimitError{What: "changed relationships that are compared at once", Limit: int64(most)}
 		}
 	}
 	f.expiries.pass(f.view.Time, func(r engine.Relationship) { changed[r] = true })

@@ -30,39 +30,51 @@ func TestTooMuch(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	write := func(users ...string) {
+	write := func(lines ...string) {
 		t.Helper()
 		var tx store.Transaction
-		for _, u := range users {
-			tx.Updates = append(tx.Updates, store.Update{Op: store.Touch, Relationship: engine.Relationship{
-				Resource: engine.Object{Type: "document", ID: "plan"}, Relation: "viewer", Subject: engine.Subject{Object: engine.Object{Type: "user", ID: u}},
-			}})
+		for _, line := range lines {
+			r, err := engine.ParseRelationship(line)
+			if err != nil {
+				t.Fatal(err)
+			}
+			tx.Updates = append(tx.Updates, store.Update{Op: store.Touch, Relationship: r})
 		}
 		propose(tx)
 	}
-	text := "definition user {}\ndefinition document {\n\trelation viewer: user\n}"
+	text := `definition user {}
+		definition group { relation member: user }
+		definition document {
+			relation viewer: user | group#member
+			relation banned: user
+			permission view = viewer - banned
+		}`
 	propose(store.Transaction{Schema: &text})
 	source := &permsets.Source{
-		Replica: r, Now: time.Now, MostChanged: 2,
+		Replica: r, Now: time.Now, MostChanged: 2, Log: slog.New(slog.DiscardHandler),
 		Work: func(context.Context) (func(), error) { return func() {}, nil },
 	}
-	f, err := source.Follow(t.Context(), permsets.List{{ResourceType: "document", Permission: "viewer", SubjectType: "user"}}, "")
+	f, err := source.Follow(t.Context(), permsets.List{{ResourceType: "document", Permission: "view", SubjectType: "user"}}, "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
 	for _, c := range []struct {
-		users   []string
+		lines   []string
 		rebuild permsets.Reason
 		changes int
-	}{{[]string{"a", "b"}, "", 2}, {[]string{"c", "d", "e"}, permsets.TooMuch, 0}, {[]string{"f"}, "", 1}} {
-		write(c.users...)
+	}{
+		{[]string{"document:plan#viewer@user:a", "document:plan#viewer@group:eng#member"}, "", 2},
+		{[]string{"document:plan#banned@user:c", "document:plan#banned@user:d", "document:plan#banned@user:e"}, permsets.TooMuch, 0},
+		{[]string{"group:eng#member@user:f"}, "", 2}, // also in the document, which the skipped bans have made resolved
+	} {
+		write(c.lines...)
 		step, err := f.Next(t.Context(), time.Minute)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if step == nil || step.Rebuild != c.rebuild || step.Changes.Len() != c.changes {
-			t.Errorf("after %v: %+v", c.users, step)
+			t.Errorf("after %v: %+v", c.lines, step)
 		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -14,8 +13,8 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// Held keeps the rows of the followed permissions in memory and answers checks from them.
-// So the first check of a permission is as fast as a repeated one.
+// Held keeps the rows of the followed permissions in memory and answers checks and lookups
+// from them. So the first check of a permission is as fast as a repeated one.
 //
 // The rows can be a little older than the revision that a check reads. They still answer
 // the check unless a later change affects its subject, or more than single subjects. For
@@ -32,16 +31,13 @@ type Held struct {
 }
 
 const (
-	// mostHeld is the largest number of rows in memory. Each takes about 50 bytes.
+	// mostHeld is the largest number of rows in memory.
 	mostHeld = 5_000_000
 	// holdAgain is how often Held checks whether the cluster follows permissions, and the
 	// delay before it starts again after a failure. The delay doubles with each further
 	// failure, up to holdSeldom.
 	holdAgain  = time.Second
 	holdSeldom = 10 * time.Minute
-	// holdPace is the pause after each step. Applying many changes together costs little
-	// more than applying one.
-	holdPace = 20 * time.Millisecond
 )
 
 // errUnanswered says that some checks fail because of the data, for example because of a
@@ -68,12 +64,44 @@ func (h *Held) Close() {
 // Check answers whether a subject has a permission on an object at a snapshot with the
 // schema s. If the rows cannot answer for certain, known is false.
 func (h *Held) Check(snap *replica.Snapshot, s *schema.Schema, resource engine.Object, permission string, subject engine.Subject) (yes, known bool) {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	if h.rows == nil || h.rows.schema != s {
-		return false, false
+	h.read(s, func(rows *heldRows) { yes, known = rows.check(snap, resource, permission, subject) })
+	return yes, known
+}
+
+// Resources returns the results of LookupResources, or nil if the rows cannot say them for
+// certain.
+func (h *Held) Resources(snap *replica.Snapshot, s *schema.Schema, resourceType, permission string, subject engine.Subject) *engine.ResourceCandidates {
+	var ids []string
+	known := false
+	h.read(s, func(rows *heldRows) { ids, known = rows.resourcesOf(snap, resourceType, permission, subject) })
+	if !known {
+		return nil
 	}
-	return h.rows.check(snap, resource, permission, subject)
+	return engine.KnownResources(s.Relation(resourceType, permission), subject, ids)
+}
+
+// Subjects returns the results of LookupSubjects for subjects without a relation, or nil if
+// the rows cannot say them for certain.
+func (h *Held) Subjects(snap *replica.Snapshot, s *schema.Schema, resource engine.Object, permission, subjectType string) *engine.SubjectCandidates {
+	var ids []string
+	known := false
+	h.read(s, func(rows *heldRows) { ids, known = rows.subjectsOf(snap, resource, permission, subjectType) })
+	if !known {
+		return nil
+	}
+	return engine.KnownSubjects(s.Relation(resource.Type, permission), resource.ID, subjectType, ids)
+}
+
+// read calls f if there are rows for a schema. It does not wait while they are changed:
+// the engine answers sooner than a large change is applied.
+func (h *Held) read(s *schema.Schema, f func(*heldRows)) {
+	if !h.mu.TryRLock() {
+		return
+	}
+	defer h.mu.RUnlock()
+	if h.rows != nil && h.rows.schema == s {
+		f(h.rows)
+	}
 }
 
 // Revision returns the revision of the rows, 0 if there are none.
@@ -178,7 +206,6 @@ func (h *Held) follow(ctx context.Context) (bool, error) {
 			if rows.mostlyGone() {
 				return true, nil
 			}
-			rest(ctx, holdPace)
 		}
 	}
 }
@@ -192,205 +219,4 @@ func (h *Held) listed(ctx context.Context) (bool, error) {
 	defer snap.Close()
 	list, err := Listed(snap)
 	return len(list) > 0, err
-}
-
-// heldRows are rows in which numbers replace names. Names would take several times as
-// much memory, and the garbage collector would have to scan them.
-type heldRows struct {
-	revision store.Revision
-	schema   *schema.Schema
-	answered map[Permission]*answered // the key has Wildcards false
-	sets     map[engine.SetRef]uint32
-	subjects map[engine.Object]uint32
-	members  map[uint64]engine.State // by set and subject
-	links    map[uint32][]heldLink   // by parent
-	linked   int                     // number of all links
-}
-
-func (h *heldRows) len() int { return len(h.members) + h.linked }
-
-// mostlyGone reports whether most of the numbered names no longer have a row.
-func (h *heldRows) mostlyGone() bool { return len(h.sets)+len(h.subjects) > 4*h.len()+100_000 }
-
-// answered is a permission whose checks can be answered from rows.
-type answered struct {
-	shared []store.Kind // kinds of relationships that affect more than a single subject
-	kinds  *store.Kinds // the same kinds, for the database that is in use
-}
-
-type heldLink struct {
-	child uint32
-	state engine.State
-}
-
-// held reads all rows of the view.
-func (v *View) held(ctx context.Context) (*heldRows, error) {
-	h := &heldRows{
-		revision: v.Revision(), schema: v.Schema, answered: map[Permission]*answered{}, sets: map[engine.SetRef]uint32{}, subjects: map[engine.Object]uint32{},
-		members: map[uint64]engine.State{}, links: map[uint32][]heldLink{},
-	}
-	for _, p := range v.List {
-		if r, _, err := p.relation(v.Schema); err == nil && answerable(r) {
-			p.Wildcards = false
-			shared := sharedBy(r, p.SubjectType)
-			h.answered[p] = &answered{shared, v.snap.Kinds(shared)}
-		}
-	}
-	if len(h.answered) == 0 {
-		return h, nil
-	}
-	for rows, err := range v.Rows(ctx, engine.Object{}) {
-		if err != nil {
-			return nil, err
-		}
-		for row, state := range rows.Members {
-			h.members[h.member(row)] = state
-		}
-		for row, state := range rows.Links {
-			h.link(row, state)
-		}
-		if err := h.fits(v); err != nil {
-			return nil, err
-		}
-	}
-	return h, nil
-}
-
-// fits returns an error if the rows cannot answer checks.
-func (h *heldRows) fits(v *View) error {
-	if h.len() > mostHeld {
-		return &engine.LimitError{What: "rows of permission sets in memory", Limit: mostHeld}
-	}
-	if v.reader != nil && v.reader.Unanswered > 0 {
-		return errUnanswered
-	}
-	return nil
-}
-
-// apply updates the rows with the changes of a step.
-func (h *heldRows) apply(s *Step) error {
-	for row, change := range s.Changes.Members {
-		if key := h.member(row); change.Has {
-			h.members[key] = change.After
-		} else {
-			delete(h.members, key)
-		}
-	}
-	for row, change := range s.Changes.Links {
-		if change.Had {
-			h.unlink(row)
-		}
-		if change.Has {
-			h.link(row, change.After)
-		}
-	}
-	h.revision, h.schema = s.After.Revision(), s.After.Schema
-	for _, a := range h.answered {
-		if !s.After.snap.Tells(a.kinds) {
-			a.kinds = s.After.snap.Kinds(a.shared)
-		}
-	}
-	return h.fits(s.After)
-}
-
-func numberOf[K comparable](numbers map[K]uint32, key K) uint32 {
-	n, ok := numbers[key]
-	if !ok {
-		n = uint32(len(numbers))
-		numbers[key] = n
-	}
-	return n
-}
-
-func key(set, subject uint32) uint64 { return uint64(set)<<32 | uint64(subject) }
-
-func (h *heldRows) member(row engine.MemberRow) uint64 {
-	return key(numberOf(h.sets, row.Set), numberOf(h.subjects, row.Member))
-}
-
-func (h *heldRows) link(row engine.LinkRow, state engine.State) {
-	parent := numberOf(h.sets, row.Parent)
-	h.links[parent] = append(h.links[parent], heldLink{numberOf(h.sets, row.Child), state})
-	h.linked++
-}
-
-func (h *heldRows) unlink(row engine.LinkRow) {
-	parent, child := numberOf(h.sets, row.Parent), numberOf(h.sets, row.Child)
-	had := len(h.links[parent])
-	left := slices.DeleteFunc(h.links[parent], func(l heldLink) bool { return l.child == child })
-	h.linked -= had - len(left)
-	if h.links[parent] = left; len(left) == 0 {
-		delete(h.links, parent)
-	}
-}
-
-func (h *heldRows) check(snap *replica.Snapshot, resource engine.Object, permission string, subject engine.Subject) (yes, known bool) {
-	p := h.answered[Permission{ResourceType: resource.Type, Permission: permission, SubjectType: subject.Type}]
-	if p == nil || subject.Relation != "" || subject.ID == engine.Wildcard ||
-		snap.Revision() != h.revision && !snap.Unchanged(h.revision, p.kinds, &subject) {
-		return false, false
-	}
-	root, ok := h.sets[engine.SetRef{Object: resource, Relation: permission}]
-	if !ok {
-		return false, true
-	}
-	everybody, some := h.subjects[engine.Object{Type: subject.Type, ID: engine.Wildcard}]
-	who, named := h.subjects[subject.Object]
-	if !named {
-		who = everybody
-	}
-	if !named && !some {
-		return false, true
-	}
-	state := func(set uint32) engine.State {
-		s, ok := h.members[key(set, who)]
-		if !ok && some {
-			s = h.members[key(set, everybody)]
-		}
-		return s
-	}
-	best := state(root)
-	for _, l := range h.links[root] {
-		if best == engine.Yes {
-			break
-		}
-		best = max(best, min(l.state, state(l.child)))
-	}
-	return best == engine.Yes, best != engine.Conditional
-}
-
-// answerable reports whether rows say as much as a check does. They do not if a
-// relationship can expire, because a check then also says how long its answer is valid.
-// They do not for "self" either, which also holds for objects without relationships.
-func answerable(r *schema.Relation) bool {
-	return !slices.ContainsFunc(engine.MadeOf(r), func(below *schema.Relation) bool {
-		return slices.ContainsFunc(below.Allowed, func(a *schema.Allowed) bool { return a.Expiration }) ||
-			slices.ContainsFunc(engine.Leaves(below), func(x schema.Expr) bool { _, self := x.(*schema.Self); return self })
-	})
-}
-
-// sharedBy returns the kinds of relationships that a permission depends on, without those
-// that affect only their own subject.
-func sharedBy(r *schema.Relation, subjectType string) (shared []store.Kind) {
-	made := engine.MadeOf(r)
-	leads := map[*schema.Relation]bool{} // relations that an arrow follows to other objects
-	for _, below := range made {
-		for _, x := range engine.Leaves(below) {
-			if arrow, ok := x.(*schema.ArrowExpr); ok {
-				leads[arrow.Left] = true
-			}
-		}
-	}
-	for _, below := range made {
-		for _, a := range below.Allowed {
-			k := store.Kind{Type: below.Type.Name, Relation: below.Name, SubjectType: a.Type.Name, Wildcard: a.Wildcard}
-			if a.Relation != nil {
-				k.SubjectRelation = a.Relation.Name
-			}
-			if leads[below] || a.Wildcard || a.Relation != nil || a.Type.Name != subjectType {
-				shared = append(shared, k)
-			}
-		}
-	}
-	return shared
 }

@@ -2,6 +2,8 @@ package permsets
 
 import (
 	"context"
+	"fmt"
+	"iter"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
@@ -18,7 +20,7 @@ import (
 const worlds = 60
 
 // TestHeld follows all that random worlds have while their relationships come and go, and
-// demands that rows which answer a check say what the engine says: those of the revision
+// demands that rows which answer a check or a lookup say what the engine says: those of the revision
 // that is read, and those of the one before.
 func TestHeld(t *testing.T) {
 	seen := map[engine.State]int{}
@@ -130,6 +132,7 @@ func compare(t *testing.T, w enginetest.World, r *replica.Replica, held *heldRow
 	defer snap.Close()
 	e := engine.Engine{Schema: held.schema, Reader: snap, Now: w.Now, Limits: engine.Limits{Depth: depth}}
 	for _, q := range w.Questions {
+		compareLookups(t, w, &e, &Held{rows: held}, snap, q)
 		yes, known := held.check(snap, q.Resource, q.Relation, q.Subject)
 		if !known {
 			continue
@@ -142,6 +145,33 @@ func compare(t *testing.T, w enginetest.World, r *replica.Replica, held *heldRow
 		answered++
 	}
 	return answered
+}
+
+// compareLookups compares the two lookups that go with a question. A subject that the rows
+// let in must be found by them too, unless there are caveats.
+func compareLookups(t *testing.T, w enginetest.World, e *engine.Engine, held *Held, snap *replica.Snapshot, q enginetest.Question) {
+	t.Helper()
+	ctx := t.Context()
+	if known := held.Resources(snap, e.Schema, q.Resource.Type, q.Relation, q.Subject); known != nil {
+		if got, want := results(known.Results(ctx, e, "")), results(e.LookupResources(ctx, q.Resource.Type, q.Relation, q.Subject, "")); got != want {
+			t.Fatalf("resources of %s: the rows say %s, the engine %s, in\n%s", q, got, want, w)
+		}
+	} else if yes, _ := held.Check(snap, e.Schema, q.Resource, q.Relation, q.Subject); yes && len(e.Schema.Caveats()) == 0 {
+		t.Fatalf("%s: the rows answer the check but not the lookup, in\n%s", q, w)
+	}
+	if known := held.Subjects(snap, e.Schema, q.Resource, q.Relation, q.Subject.Type); known != nil {
+		if got, want := results(known.Results(ctx, e, "")), results(e.LookupSubjects(ctx, q.Resource, q.Relation, q.Subject.Type, "", "")); got != want {
+			t.Fatalf("subjects of %s: the rows say %s, the engine %s, in\n%s", q, got, want, w)
+		}
+	}
+}
+
+func results[R any](all iter.Seq2[R, error]) string {
+	var text []byte
+	for r, err := range all {
+		text = fmt.Appendln(text, r, err)
+	}
+	return string(text)
 }
 
 // TestAnswerable: rows answer no check that an expiration or "self" may decide.

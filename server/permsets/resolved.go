@@ -49,7 +49,7 @@ func (f *finder) find(ctx context.Context, s *Source, v *View, most time.Duratio
 	defer done()
 	began, n := time.Now(), 0
 	for ; len(f.types) > 0; f.types, f.last = f.types[1:], "" {
-		for o, err := range v.resources(ctx, f.types[0], f.last) {
+		for o, err := range v.snap.resources(ctx, f.types[0], f.last) {
 			if err == nil {
 				err = v.reader.FindResolved(ctx, o)
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -24,6 +25,15 @@ type Source struct {
 	Now     func() time.Time
 	Limits  engine.Limits
 	Pause   func(context.Context) error // see engine.Engine.Pause
+	Log     *slog.Logger                // nil: the default logger
+
+	// Unanswered, unless nil, is told how often sets had no answer because of their data.
+	Unanswered func(n int)
+
+	// Pace is the least pause between two steps of a follower. Comparing many changes
+	// together costs little more than comparing one, so without it frequent writes would
+	// keep a processor busy.
+	Pace time.Duration
 
 	// MostChanged is the number of changed relationships that are compared at once. 0
 	// means 1,000,000.
@@ -40,7 +50,8 @@ type View struct {
 	Schema *schema.Schema
 	Time   time.Time // of the revision; it decides what has expired, so that all nodes agree
 
-	snap   *replica.Snapshot
+	source *Source
+	snap   *scanned
 	reader *engine.SetReader
 }
 
@@ -58,6 +69,7 @@ func (s *Source) viewAfter(before *View, snap *replica.Snapshot, list List) (*Vi
 		snap.Close()
 		return nil, err
 	}
+	v.source = s
 	if before != nil && before.Schema == v.Schema && slices.Equal(before.List, v.List) && before.reader != nil {
 		v.reader = s.reader(v, before.reader.Plan)
 	} else {
@@ -72,7 +84,7 @@ func newView(snap *replica.Snapshot, list List) (v *View, err error) {
 			return nil, err
 		}
 	}
-	v = &View{List: list, snap: snap}
+	v = &View{List: list, snap: &scanned{Snapshot: snap}}
 	if v.Time, err = snap.Time(); err != nil {
 		return nil, err
 	}
@@ -133,7 +145,13 @@ func (v *View) mentioned(o engine.Object) (bool, error) {
 }
 
 // Close releases the snapshot.
-func (v *View) Close() { v.snap.Close() }
+func (v *View) Close() {
+	if v.reader != nil && v.source.Unanswered != nil {
+		v.source.Unanswered(v.reader.Unanswered)
+		v.reader.Unanswered = 0
+	}
+	v.snap.Close()
+}
 
 // Token returns the token of the revision.
 func (v *View) Token() string { return v.snap.Token() }
@@ -162,6 +180,12 @@ func (v *View) Rows(ctx context.Context, from engine.Object) iter.Seq2[*ObjectRo
 			}
 		}
 	}
+}
+
+// Resolved returns the sets of an object whose members are listed one by one because of an
+// operator.
+func (v *View) Resolved(ctx context.Context, o engine.Object) ([]engine.SetRef, error) {
+	return v.reader.ResolvedSets(ctx, o)
 }
 
 // Everybody returns the subject types whose subjects are all in a set, without an
@@ -227,7 +251,7 @@ func (v *View) ofType(ctx context.Context, t *schema.Type, first string) iter.Se
 			yield(engine.Object{}, err)
 			return
 		}
-		for o, err := range v.resources(ctx, t, first) {
+		for o, err := range v.snap.resources(ctx, t, first) {
 			for err == nil && len(subjects) > 0 && subjects[0] <= o.ID {
 				if id := subjects[0]; id < o.ID && !yield(engine.Object{Type: t.Name, ID: id}, nil) {
 					return
@@ -240,26 +264,6 @@ func (v *View) ofType(ctx context.Context, t *schema.Type, first string) iter.Se
 		}
 		for _, id := range subjects {
 			if !yield(engine.Object{Type: t.Name, ID: id}, nil) {
-				return
-			}
-		}
-	}
-}
-
-// resources yields the objects of a type that are the resource of a relationship.
-func (v *View) resources(ctx context.Context, t *schema.Type, first string) iter.Seq2[engine.Object, error] {
-	return func(yield func(engine.Object, error) bool) {
-		var after *engine.Relationship
-		if first != "" {
-			after = &engine.Relationship{Resource: engine.Object{Type: t.Name, ID: first}}
-		}
-		last := ""
-		for r, err := range v.snap.Relationships(ctx, store.Filter{ResourceType: t.Name}, after) {
-			if err == nil && (r.Resource.ID == last || r.Resource.ID < first) {
-				continue
-			}
-			last = r.Resource.ID
-			if !yield(r.Resource, err) || err != nil {
 				return
 			}
 		}

@@ -558,7 +558,10 @@ type ListRowsResponse struct {
 	Rows              []*PermissionSetRow `protobuf:"bytes,4,rep,name=rows,proto3" json:"rows,omitempty"`
 	AfterResultCursor *v1.Cursor          `protobuf:"bytes,5,opt,name=after_result_cursor,json=afterResultCursor,proto3" json:"after_result_cursor,omitempty"`
 	// complete is true in the last message, which may have no rows.
-	Complete      bool `protobuf:"varint,6,opt,name=complete,proto3" json:"complete,omitempty"`
+	Complete bool `protobuf:"varint,6,opt,name=complete,proto3" json:"complete,omitempty"`
+	// resolved are the sets among these rows whose members are listed one by one, because
+	// an intersection, an exclusion or an "all" arrow affects them.
+	Resolved      []*v1.SubjectReference `protobuf:"bytes,7,rep,name=resolved,proto3" json:"resolved,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -633,6 +636,13 @@ func (x *ListRowsResponse) GetComplete() bool {
 		return x.Complete
 	}
 	return false
+}
+
+func (x *ListRowsResponse) GetResolved() []*v1.SubjectReference {
+	if x != nil {
+		return x.Resolved
+	}
+	return nil
 }
 
 type WatchRowsRequest struct {
@@ -817,14 +827,15 @@ const file_pemba_v1_permission_sets_service_proto_rawDesc = "" +
 	"\x0fListRowsRequest\x12=\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x124\n" +
 	"\x06follow\x18\x02 \x03(\v2\x1c.pemba.v1.FollowedPermissionR\x06follow\x12?\n" +
-	"\x0foptional_cursor\x18\x03 \x01(\v2\x16.authzed.api.v1.CursorR\x0eoptionalCursor\"\xa5\x02\n" +
+	"\x0foptional_cursor\x18\x03 \x01(\v2\x16.authzed.api.v1.CursorR\x0eoptionalCursor\"\xe3\x02\n" +
 	"\x10ListRowsResponse\x121\n" +
 	"\aread_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12.\n" +
 	"\x04time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12.\n" +
 	"\x04rows\x18\x04 \x03(\v2\x1a.pemba.v1.PermissionSetRowR\x04rows\x12F\n" +
 	"\x13after_result_cursor\x18\x05 \x01(\v2\x16.authzed.api.v1.CursorR\x11afterResultCursor\x12\x1a\n" +
-	"\bcomplete\x18\x06 \x01(\bR\bcomplete\"x\n" +
+	"\bcomplete\x18\x06 \x01(\bR\bcomplete\x12<\n" +
+	"\bresolved\x18\a \x03(\v2 .authzed.api.v1.SubjectReferenceR\bresolved\"x\n" +
 	"\x10WatchRowsRequest\x124\n" +
 	"\x06follow\x18\x01 \x03(\v2\x1c.pemba.v1.FollowedPermissionR\x06follow\x12.\n" +
 	"\x05after\x18\x02 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x05after\"\x88\x02\n" +
@@ -898,24 +909,25 @@ var file_pemba_v1_permission_sets_service_proto_depIdxs = []int32{
 	16, // 14: pemba.v1.ListRowsResponse.time:type_name -> google.protobuf.Timestamp
 	7,  // 15: pemba.v1.ListRowsResponse.rows:type_name -> pemba.v1.PermissionSetRow
 	15, // 16: pemba.v1.ListRowsResponse.after_result_cursor:type_name -> authzed.api.v1.Cursor
-	1,  // 17: pemba.v1.WatchRowsRequest.follow:type_name -> pemba.v1.FollowedPermission
-	13, // 18: pemba.v1.WatchRowsRequest.after:type_name -> authzed.api.v1.ZedToken
-	13, // 19: pemba.v1.WatchRowsResponse.changes_through:type_name -> authzed.api.v1.ZedToken
-	16, // 20: pemba.v1.WatchRowsResponse.time:type_name -> google.protobuf.Timestamp
-	7,  // 21: pemba.v1.WatchRowsResponse.rows:type_name -> pemba.v1.PermissionSetRow
-	2,  // 22: pemba.v1.PermissionSetsService.ReadFollowed:input_type -> pemba.v1.ReadFollowedRequest
-	5,  // 23: pemba.v1.PermissionSetsService.WriteFollowed:input_type -> pemba.v1.WriteFollowedRequest
-	8,  // 24: pemba.v1.PermissionSetsService.ListRows:input_type -> pemba.v1.ListRowsRequest
-	10, // 25: pemba.v1.PermissionSetsService.WatchRows:input_type -> pemba.v1.WatchRowsRequest
-	3,  // 26: pemba.v1.PermissionSetsService.ReadFollowed:output_type -> pemba.v1.ReadFollowedResponse
-	6,  // 27: pemba.v1.PermissionSetsService.WriteFollowed:output_type -> pemba.v1.WriteFollowedResponse
-	9,  // 28: pemba.v1.PermissionSetsService.ListRows:output_type -> pemba.v1.ListRowsResponse
-	11, // 29: pemba.v1.PermissionSetsService.WatchRows:output_type -> pemba.v1.WatchRowsResponse
-	26, // [26:30] is the sub-list for method output_type
-	22, // [22:26] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	14, // 17: pemba.v1.ListRowsResponse.resolved:type_name -> authzed.api.v1.SubjectReference
+	1,  // 18: pemba.v1.WatchRowsRequest.follow:type_name -> pemba.v1.FollowedPermission
+	13, // 19: pemba.v1.WatchRowsRequest.after:type_name -> authzed.api.v1.ZedToken
+	13, // 20: pemba.v1.WatchRowsResponse.changes_through:type_name -> authzed.api.v1.ZedToken
+	16, // 21: pemba.v1.WatchRowsResponse.time:type_name -> google.protobuf.Timestamp
+	7,  // 22: pemba.v1.WatchRowsResponse.rows:type_name -> pemba.v1.PermissionSetRow
+	2,  // 23: pemba.v1.PermissionSetsService.ReadFollowed:input_type -> pemba.v1.ReadFollowedRequest
+	5,  // 24: pemba.v1.PermissionSetsService.WriteFollowed:input_type -> pemba.v1.WriteFollowedRequest
+	8,  // 25: pemba.v1.PermissionSetsService.ListRows:input_type -> pemba.v1.ListRowsRequest
+	10, // 26: pemba.v1.PermissionSetsService.WatchRows:input_type -> pemba.v1.WatchRowsRequest
+	3,  // 27: pemba.v1.PermissionSetsService.ReadFollowed:output_type -> pemba.v1.ReadFollowedResponse
+	6,  // 28: pemba.v1.PermissionSetsService.WriteFollowed:output_type -> pemba.v1.WriteFollowedResponse
+	9,  // 29: pemba.v1.PermissionSetsService.ListRows:output_type -> pemba.v1.ListRowsResponse
+	11, // 30: pemba.v1.PermissionSetsService.WatchRows:output_type -> pemba.v1.WatchRowsResponse
+	27, // [27:31] is the sub-list for method output_type
+	23, // [23:27] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_permission_sets_service_proto_init() }

@@ -441,6 +441,14 @@ export declare type ListRowsResponse = Message<"pemba.v1.ListRowsResponse"> & {
    * @generated from field: bool complete = 6;
    */
   complete: boolean;
+
+  /**
+   * resolved are the sets among these rows whose members are listed one by one, because
+   * an intersection, an exclusion or an "all" arrow affects them.
+   *
+   * @generated from field: repeated authzed.api.v1.SubjectReference resolved = 7;
+   */
+  resolved: SubjectReference[];
 };
 
 /**
@@ -483,6 +491,14 @@ export declare type ListRowsResponseJson = {
    * @generated from field: bool complete = 6;
    */
   complete?: boolean;
+
+  /**
+   * resolved are the sets among these rows whose members are listed one by one, because
+   * an intersection, an exclusion or an "all" arrow affects them.
+   *
+   * @generated from field: repeated authzed.api.v1.SubjectReference resolved = 7;
+   */
+  resolved?: SubjectReferenceJson[];
 };
 
 /**

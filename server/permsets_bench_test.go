@@ -1,0 +1,164 @@
+package server_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+// follow follows permissions of diagrams, and waits until the node has their rows.
+func (s *bench) follow(b *testing.B, permissions ...string) {
+	follow := &pembav1.WriteFollowedRequest{}
+	for _, permission := range permissions {
+		follow.Follow = append(follow.Follow, &pembav1.FollowedPermission{ResourceType: "diagram", Permission: permission, SubjectType: "user"})
+	}
+	if _, err := pembav1.NewPermissionSetsServiceClient(s.conn).WriteFollowed(b.Context(), follow); err != nil {
+		b.Fatal(err)
+	}
+	for s.server.HeldRevision() < s.replica.Head() {
+		runtime.Gosched()
+	}
+}
+
+// BenchmarkFollowed measures new checks in the portal while the cluster follows these
+// permissions, first alone and then while others change the members of the widest sets.
+func BenchmarkFollowed(b *testing.B) {
+	s := startBench(b)
+	s.follow(b, "view", "comment", "save")
+	var asked atomic.Uint64
+	check := func(name string, client v1.PermissionsServiceClient) contender {
+		return contender{name, func(*rand.Rand) (int, error) {
+			random := rand.New(rand.NewPCG(asked.Add(1), 5))
+			r := &v1.CheckPermissionRequest{Consistency: modes["fully_consistent"]}
+			r.Resource, r.Permission, r.Subject = portalQuestion(random, random.IntN(1000))
+			_, err := client.CheckPermission(context.Background(), r)
+			return 1, err
+		}}
+	}
+	bulk := func(name string, client v1.PermissionsServiceClient) contender {
+		return contender{name, func(*rand.Rand) (int, error) {
+			_, err := client.CheckBulkPermissions(context.Background(), firstBulk(asked.Add(1)))
+			return bulkItems, err
+		}}
+	}
+	run := func(when string) {
+		b.Run("check"+when, func(b *testing.B) { contest(b, 32, check("empty", s.empty), check("first", s.permissions)) })
+		b.Run("bulk"+when, func(b *testing.B) { contest(b, 32, bulk("empty", s.empty), bulk("first", s.permissions)) })
+	}
+	run("")
+	writing, stop := context.WithCancel(b.Context())
+	var writers sync.WaitGroup
+	for writer := range 4 {
+		writers.Go(func() { s.comeAndGo(b, writing, writer) })
+	}
+	run("/beside=1000")
+	stop()
+	writers.Wait()
+}
+
+// comeAndGo adds people to a company and removes them, 250 a second, until ctx ends.
+func (s *bench) comeAndGo(b *testing.B, ctx context.Context, writer int) {
+	every := time.NewTicker(4 * time.Millisecond)
+	defer every.Stop()
+	for n := 0; ; n++ {
+		select {
+		case <-ctx.Done():
+			return
+		case <-every.C:
+		}
+		r := engine.Relationship{
+			Resource: engine.Object{Type: "company", ID: "c0_company_0"}, Relation: "pool_user",
+			Subject: engine.Subject{Object: engine.Object{Type: "user", ID: fmt.Sprintf("visitor_%d_%d", writer, n/2)}},
+		}
+		u := &v1.RelationshipUpdate{Operation: v1.RelationshipUpdate_OPERATION_TOUCH, Relationship: fromRelationship(b, r)}
+		if n%2 == 1 {
+			u.Operation = v1.RelationshipUpdate_OPERATION_DELETE
+		}
+		if _, err := s.permissions.WriteRelationships(context.Background(), &v1.WriteRelationshipsRequest{Updates: []*v1.RelationshipUpdate{u}}); err != nil {
+			b.Errorf("writing beside: %v", err)
+			return
+		}
+	}
+}
+
+// BenchmarkFollowedLookups compares lookups on a node that follows the permission with
+// those on one that does not, with many results in each message.
+func BenchmarkFollowedLookups(b *testing.B) {
+	plain, following := startBench(b), startBench(b)
+	following.follow(b, "view")
+	var resources, subjects []contender
+	for i, s := range []*bench{plain, following} {
+		name, client := []string{"plain", "followed"}[i], pembav1.NewLookupServiceClient(s.conn)
+		resources = append(resources, contender{name, func(*rand.Rand) (int, error) {
+			stream, err := client.LookupResources(b.Context(), &v1.LookupResourcesRequest{ResourceObjectType: "diagram", Permission: "view", Subject: subject(b, "user:c0_user_0")})
+			return streamed(stream, err, func(m *pembav1.LookupResourcesResponse) int { return len(m.Resources) })
+		}})
+		subjects = append(subjects, contender{name, func(random *rand.Rand) (int, error) {
+			diagram, _, _ := portalQuestion(random, 0)
+			stream, err := client.LookupSubjects(b.Context(), &v1.LookupSubjectsRequest{Resource: diagram, Permission: "view", SubjectObjectType: "user"})
+			return streamed(stream, err, func(m *pembav1.LookupSubjectsResponse) int { return len(m.Subjects) })
+		}})
+	}
+	b.Run("resources", func(b *testing.B) { contest(b, 1, resources...) })
+	b.Run("subjects", func(b *testing.B) { contest(b, 1, subjects...) })
+}
+
+// BenchmarkFollowedWrites writes memberships to clusters of three members. Two clusters
+// follow nothing, which shows the noise. One has a watch on a follower, and in one every
+// member keeps the rows. All members share the processors here, so the work of a watch
+// counts against the writes, which it would not on a machine of its own.
+func BenchmarkFollowedWrites(b *testing.B) {
+	var contenders []contender
+	var joined atomic.Int64
+	follow := []*pembav1.FollowedPermission{followRead}
+	for _, name := range []string{"plain", "same", "watched", "followed"} {
+		all := startCluster(b, 3, func(*server.Config) {})
+		leader := slices.IndexFunc(all, func(h *harness) bool { return h.replica.Status().Leader })
+		all[0], all[leader] = all[leader], all[0]
+		all[0].writeSchema(setsSchema)
+		for d := range 100 {
+			all[0].write(fmt.Sprintf("document:d%d#viewer@group:g%[1]d#member", d))
+		}
+		sets := pembav1.NewPermissionSetsServiceClient(all[1].conn)
+		switch name {
+		case "watched":
+			watch, err := sets.WatchRows(b.Context(), &pembav1.WatchRowsRequest{Follow: follow})
+			var watching sync.WaitGroup
+			b.Cleanup(watching.Wait)
+			watching.Go(func() {
+				for err == nil {
+					_, err = watch.Recv()
+				}
+				if b.Context().Err() == nil {
+					b.Errorf("the watch has ended: %v", err)
+				}
+			})
+		case "followed":
+			if _, err := sets.WriteFollowed(b.Context(), &pembav1.WriteFollowedRequest{Follow: follow}); err != nil {
+				b.Fatal(err)
+			}
+		}
+		contenders = append(contenders, contender{name, func(random *rand.Rand) (int, error) {
+			r := relationship(b, fmt.Sprintf("group:g%d#member@user:u%d", random.IntN(100), joined.Add(1)))
+			_, err := all[0].permissions.WriteRelationships(b.Context(), &v1.WriteRelationshipsRequest{
+				Updates: []*v1.RelationshipUpdate{{Operation: v1.RelationshipUpdate_OPERATION_TOUCH, Relationship: r}},
+			})
+			return 1, err
+		}})
+	}
+	for _, callers := range []int{1, 32} {
+		b.Run(fmt.Sprintf("callers=%d", callers), func(b *testing.B) { contest(b, callers, contenders...) })
+	}
+}
