@@ -2,29 +2,12 @@ package portal
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 
 	"github.com/pemba-authz/pemba/engine"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
-
-// maxContent limits the content of a diagram, in bytes of the JSON that is stored.
-const maxContent = 40 << 10
-
-// readContent checks the content of a diagram.
-func readContent(text string) (contentDoc, error) {
-	d := contentDoc{text}
-	stored, err := json.Marshal(d)
-	if err != nil {
-		return d, invalid("content", "it is not UTF-8")
-	}
-	if len(stored) > maxContent {
-		return d, invalid("content", "it has %d bytes as JSON; at most %d are allowed", len(stored), maxContent)
-	}
-	return d, nil
-}
 
 // CreateDiagram creates a draft.
 func (s *diagramService) CreateDiagram(ctx context.Context, r *portalv1.CreateDiagramRequest) (*portalv1.CreateDiagramResponse, error) {

@@ -45,10 +45,6 @@ type diagramsDoc struct {
 	Count uint32 `json:"count"`
 }
 
-type contentDoc struct {
-	Text string `json:"text"`
-}
-
 // diagramPermissions are the permissions that answers list if the caller has them.
 var diagramPermissions = []string{
 	"view", "comment", "check_out", "save", "force_check_in", "publish", "unpublish", "delete", "work_offline",
@@ -272,9 +268,8 @@ func (s *diagramService) GetDiagram(ctx context.Context, r *portalv1.GetDiagramR
 	if err != nil {
 		return nil, err
 	}
-	var content contentDoc
-	_, err = v.document(contentKey(v.caller.Company, r.Id), &content)
-	return &portalv1.GetDiagramResponse{Diagram: out, Content: content.Text, ReadAt: v.token()}, err
+	content, err := v.content(r.Id)
+	return &portalv1.GetDiagramResponse{Diagram: out, Content: content, ReadAt: v.token()}, err
 }
 
 // GetPermissionMatrix returns what one person may do on each diagram of a model, or what

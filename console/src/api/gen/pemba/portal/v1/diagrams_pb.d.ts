@@ -302,7 +302,7 @@ export declare type CreateDiagramRequest = Message<"pemba.portal.v1.CreateDiagra
   name: string;
 
   /**
-   * at most 40 KiB
+   * at most 256 KiB, and 32 KiB when compressed
    *
    * @generated from field: string content = 3;
    */
@@ -326,7 +326,7 @@ export declare type CreateDiagramRequestJson = {
   name?: string;
 
   /**
-   * at most 40 KiB
+   * at most 256 KiB, and 32 KiB when compressed
    *
    * @generated from field: string content = 3;
    */
