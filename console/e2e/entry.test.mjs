@@ -31,6 +31,7 @@ export const firstRun = async ({ server, browser, page }) => {
   await titled(page, 'Home')
   await page.getByText('First steps').waitFor()
   await page.getByText('Healthy.', { exact: false }).waitFor()
+  await page.getByText('Ada Min created the company').waitFor()
   await audit(page, 'home-first')
 
   await page.getByRole('navigation').getByRole('link', { name: 'People' }).click()

@@ -33,6 +33,8 @@ type action struct {
 	service  string        // id of the service that the target belongs to; "": none
 	sentence string        // the rest of a sentence that begins with the actor's name: "made Anna Berg editor of the model “Claims”"
 
+	actor *userDoc // the caller, if this action creates them
+
 	before, after any // what changed; nil: nothing to show
 
 	company string // whose audit log gets the record; "": that of the caller's company
@@ -236,6 +238,9 @@ func (v *view) record(ctx context.Context, a *action) (store.ChainRecord, error)
 		a.called = v.called(a.target)
 	}
 	r := v.entry(a.name, a.target.String(), a.called)
+	if a.actor != nil {
+		r.ActorName, r.ActorEmail = a.actor.name(), a.actor.Email
+	}
 	r.Service, r.Sentence, r.Result = a.service, a.sentence, resultAllowed
 	var err error
 	if r.Before, err = asJSON(a.before); err != nil {

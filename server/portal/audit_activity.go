@@ -42,7 +42,7 @@ func (s *auditService) GetActivity(ctx context.Context, _ *portalv1.GetActivityR
 			}
 			return false
 		}
-		session := strings.HasPrefix(e.doc.Action, "session.")
+		session := strings.HasPrefix(e.doc.Action, "session.") || e.doc.Action == "service.enter"
 		switch {
 		case e.doc.Result == resultRefused:
 		case e.doc.Action == "session.begin" && !old:

@@ -14,7 +14,10 @@ func TestGetActivity(t *testing.T) {
 	e := v.entry("session.begin", "", "")
 	e.Result, e.Sentence = resultAllowed, "signed in with a password"
 	f.portal.notes.add("acme", e)
-	f.portal.notes.flush(t.Context())
+	entered := v.entry("service.enter", "", "")
+	entered.Result = resultAllowed
+	f.portal.notes.add("acme", entered)
+	f.portal.FlushAudit(t.Context())
 
 	answer := f.by("company_admin", "AuditService/GetActivity", `{}`)
 	changes := answer["changes"].([]any)

@@ -187,6 +187,9 @@ func (n *notes) closeMinute() {
 	clear(n.seen)
 }
 
+// FlushAudit writes the audit records that wait for the next batch, such as sign-ins.
+func (p *Portal) FlushAudit(ctx context.Context) { p.notes.flush(ctx) }
+
 // flush writes the notes. If that fails, they are kept for the next time.
 func (n *notes) flush(ctx context.Context) {
 	rest, size := n.take(), notesBatch

@@ -328,7 +328,7 @@ func (v *view) planClaims(ctx context.Context, a *action, id string, old, d *aut
 }
 
 func takenDomain(domain string) error {
-	return &Refusal{Fault: Taken, Field: "domains", Rule: "17", Msg: fmt.Sprintf("domains: %s belongs to another authenticator; a domain can belong to only one", domain)}
+	return &Refusal{Fault: Taken, Field: "domains", Rule: "17", Msg: fmt.Sprintf("domains: %s belongs to another authenticator; a domain can belong to only one. To change that authenticator, save it with its id", domain)}
 }
 
 // planOthers plans whether an authenticator has all other domains of its company.

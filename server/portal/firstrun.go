@@ -252,7 +252,7 @@ func (v *view) planFounding(ctx context.Context, a *action, f *founding) error {
 		}
 		bought = append(bought, fmt.Sprintf("%s (%d licences)", serviceName(b.Service), b.Licences))
 	}
-	a.service = ""
+	a.service, a.actor = "", f.First
 	if err := v.foundCompany(a, f.Company, f.Name, f.User, f.First); err != nil {
 		return err
 	}

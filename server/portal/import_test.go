@@ -202,7 +202,7 @@ func TestImportUsers_OneRowIsTooMuch(t *testing.T) {
 4 created email,given_name
 5 error [] FULL
 6 error [] FULL
-7 created email,given_name`, "FULL", "the subscription of Modeler has 4 licences, of which 0 are free, and 1 are needed; buy more, or remove users first")
+7 created email,given_name`, "FULL", "the subscription of Modeler has 4 licences, of which 0 are free, and 1 is needed; buy more, or remove users first")
 	dry := f.imports(&portalv1.ImportUsersRequest{Csv: file.String(), DryRun: true})
 	if got := strings.Count(dry, "error [] the subscription of Modeler has 4 licences"); got != 2 {
 		t.Errorf("%s", dry)

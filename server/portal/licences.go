@@ -154,10 +154,14 @@ func (w *seating) seat(ctx context.Context, sub string) error {
 	}
 	if now.Used > bought.Licences && now.Used > before.Used {
 		free := max(int(bought.Licences)-int(before.Used), 0)
-		return ruleViolation("19", "%s has %d licences, of which %d are free, and %d are needed; buy more, or remove users first",
-			w.called(subscription(sub)), bought.Licences, free, now.Used-before.Used)
+		return tooFewLicences(w.called(subscription(sub)), int(bought.Licences), free, int(now.Used-before.Used))
 	}
 	w.action.requireVersion(subscriptionKey(of, sub), version)
 	w.action.document(at(counted, put(seatsKey(of, sub), now)))
 	return nil
+}
+
+func tooFewLicences(subscription string, bought, free, needed int) error {
+	return ruleViolation("19", "%s has %s, of which %s free, and %s needed; buy more, or remove users first",
+		subscription, counted(bought, "licence", "licences"), counted(free, "is", "are"), counted(needed, "is", "are"))
 }
