@@ -23,6 +23,7 @@ import (
 type demoFlags struct {
 	grpcAddr, httpAddr, metricsAddr, modelerAddr string
 	size                                         demoSize
+	history                                      bool
 }
 
 func demoCommand(a *app) *cobra.Command {
@@ -43,6 +44,7 @@ addresses, three accounts with passwords for this run, and what to try.`,
 	c.Flags().IntVar(&f.size.users, "users", 200, "users of the company, at least 20")
 	c.Flags().IntVar(&f.size.models, "models", 60, "models, at least 2")
 	c.Flags().IntVar(&f.size.diagrams, "diagrams", 400, "diagrams in the models")
+	c.Flags().BoolVar(&f.history, "history", true, "give the company six weeks of sign-ins and changes; with --history=false it is new, and starts faster")
 	return c
 }
 
@@ -80,12 +82,20 @@ func (a *app) demo(ctx context.Context, f *demoFlags) (err error) {
 		return err
 	}
 	s.server.Settings = inForce(flags, demoOrigins(flags))
+	clock := &demoClock{}
+	if f.history {
+		clock.behind.Store(int64(demoDays * demoDay))
+	}
+	s.replica.Now, s.server.Now = clock.now, clock.now
 	n := &daemon{log: log, grace: serve.grace}
 	if err := n.start(ctx, &serve, s); err != nil {
 		return errors.Join(err, n.stop())
 	}
 	defer func() { err = errors.Join(err, n.stop()) }()
-	d := &demo{app: a, size: f.size, consoleURL: n.url(n.http) + "/console/", grpc: n.grpc.Addr().String(), operatorKey: operatorKey}
+	d := &demo{
+		app: a, size: f.size, consoleURL: n.url(n.http) + "/console/", grpc: n.grpc.Addr().String(), operatorKey: operatorKey,
+		history: f.history, clock: clock, flushAudit: n.portal.FlushAudit,
+	}
 	if d.modelerAddr, err = freeAddr(f.modelerAddr); err != nil {
 		return fmt.Errorf("--modeler-addr %s: %w", f.modelerAddr, err)
 	}
@@ -217,13 +227,13 @@ Accounts of this run
   operator's API key   %s
 
 A tour of two minutes
-  1. Sign in to the console as the administrator: Home has a card for each service.
+  1. Sign in to the console as the administrator: Home says what needs attention.
   2. People: search for “claims”, open a user, and see what they may do and why.
   3. Modeler → “%s” → Share: make somebody contributor, and see what it replaces.
   4. In another browser open Modeler Services as the editor: open “%s”, check out its
-     first diagram, change it, save.
-  5. Back in the console make the editor a contributor. In the other browser save again:
-     refused, at once, with the reason and who can give the right back.
+     first diagram, draw a step, save.
+  5. Back in the console make the editor a contributor. In the other browser change and
+     save again: refused, at once, with the reason and who can give the right back.
   6. Audit log: who did what, from where, and which relationships allowed it.
   7. Check, in the workbench: model:%s, edit, user:%s.
 

@@ -33,6 +33,17 @@ type demo struct {
 	model, modelName     string
 	clientID             string
 	clientSecret         string
+	teams                []*portalv1.Member
+	modelIDs             []string
+	diagrams             map[string][]demoDiagram // by model
+	edits                map[string]string        // by user: a model of which they are the only editor
+
+	history    bool // whether the company has a past; the fields below are for that
+	clock      *demoClock
+	flushAudit func(context.Context)
+	staff      []account
+	leaver     account
+	visits     int
 }
 
 const demoDomain = "harbour.example"
@@ -45,11 +56,14 @@ func (d *demo) fill(ctx context.Context, code string) (err error) {
 	defer func() { err = errors.Join(err, d.conn.Close()) }()
 	for _, step := range []func(context.Context) error{
 		func(ctx context.Context) error { return d.found(ctx, code) },
-		d.hire, d.invite, d.groupUp, d.subscribe, d.model1, d.models, d.registerClient,
+		d.hire, d.invite, d.groupUp, d.subscribe, d.model1, d.models, d.draw, d.registerClient,
 	} {
 		if err := step(ctx); err != nil {
 			return err
 		}
+	}
+	if d.history {
+		return d.live(ctx)
 	}
 	return nil
 }
@@ -68,7 +82,7 @@ func (d *demo) found(ctx context.Context, code string) error {
 	}
 	for number := range len(portalv1.Service_name) {
 		if number > 0 {
-			r.Purchases = append(r.Purchases, &portalv1.Purchase{Service: portalv1.Service(number), Licences: uint32(d.size.users + 50)})
+			r.Purchases = append(r.Purchases, &portalv1.Purchase{Service: portalv1.Service(number), Licences: uint32(d.size.users + max(50, d.size.users/2))})
 		}
 	}
 	return d.by(ctx, d.admin, func(ctx context.Context, p *portalClient) error {
@@ -81,6 +95,9 @@ func (d *demo) found(ctx context.Context, code string) error {
 // hire imports the people of the company, as many at a time as a file may have.
 func (d *demo) hire(ctx context.Context) error {
 	d.people = demoPeople(d.size.users - 3)
+	if d.history {
+		d.people = d.people[:len(d.people)-demoNewcomers]
+	}
 	for part := range slices.Chunk(d.people, portal.MaxImportRows) {
 		if err := d.hirePart(ctx, part); err != nil {
 			return err
@@ -144,7 +161,6 @@ func demoGroup(id string) *portalv1.Member {
 // groupUp makes groups by department, and one of all of them.
 func (d *demo) groupUp(ctx context.Context) error {
 	return d.by(ctx, d.admin, func(ctx context.Context, p *portalClient) error {
-		var all []*portalv1.Member
 		for _, department := range demoDepartments {
 			var members []*portalv1.Member
 			for _, person := range d.people {
@@ -156,9 +172,9 @@ func (d *demo) groupUp(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			all = append(all, demoGroup(made.GetGroup().GetId()))
+			d.teams = append(d.teams, demoGroup(made.GetGroup().GetId()))
 		}
-		_, err := p.groups.CreateGroup(ctx, &portalv1.CreateGroupRequest{Name: "Operations", Description: "All teams together", Members: all})
+		_, err := p.groups.CreateGroup(ctx, &portalv1.CreateGroupRequest{Name: "Operations", Description: "All teams together", Members: d.teams})
 		return err
 	})
 }
@@ -225,35 +241,47 @@ func (d *demo) model1(ctx context.Context) error {
 	})
 }
 
-// models makes the other models and all diagrams, and publishes every other one.
+// models makes the other models.
 func (d *demo) models(ctx context.Context) error {
 	return d.by(ctx, d.owner, func(ctx context.Context, p *portalClient) error {
-		ids := []string{d.model}
+		d.modelIDs, d.edits = []string{d.model}, map[string]string{}
 		for i := 1; i < d.size.models; i++ {
 			name := demoModelName(i)
-			made, err := p.workspaces.CreateWorkspace(ctx, &portalv1.CreateWorkspaceRequest{SubscriptionId: "harbour-modeler", Name: name, Description: "How " + strings.ToLower(name) + " works."})
+			made, err := p.workspaces.CreateWorkspace(ctx, &portalv1.CreateWorkspaceRequest{SubscriptionId: "harbour-modeler", Name: name, Description: "How we handle " + strings.ToLower(name) + "."})
 			if err != nil {
 				return err
 			}
-			ids = append(ids, made.GetWorkspace().GetId())
+			d.modelIDs = append(d.modelIDs, made.GetWorkspace().GetId())
 			n := len(d.people)
+			editor := d.people[1+(3*i)%(n-1)].id
+			d.edits[editor] = made.GetWorkspace().GetId()
 			_, err = p.workspaces.ChangeAccess(ctx, &portalv1.ChangeAccessRequest{Id: made.GetWorkspace().GetId(), Changes: []*portalv1.AccessChange{
-				{Member: demoUser(d.people[1+(3*i)%(n-1)].id), Role: "editor"},
+				{Member: demoUser(editor), Role: "editor"},
 				{Member: demoUser(d.people[1+(3*i+1)%(n-1)].id), Role: "contributor"},
 			}})
 			if err != nil {
 				return err
 			}
 		}
+		return nil
+	})
+}
+
+// draw makes the diagrams, and publishes every other one.
+func (d *demo) draw(ctx context.Context) error {
+	d.diagrams = map[string][]demoDiagram{}
+	return d.by(ctx, d.owner, func(ctx context.Context, p *portalClient) error {
 		for i := range d.size.diagrams {
-			name := demoSteps[i%len(demoSteps)]
-			if round := i / (len(demoSteps) * len(ids)); round > 0 {
-				name = fmt.Sprintf("%s %d", name, round+1)
+			process, set := demoProcesses[i%len(demoProcesses)], i/len(demoProcesses)
+			if round := set / len(d.modelIDs); round > 0 {
+				process.name = fmt.Sprintf("%s %d", process.name, round+1)
 			}
-			made, err := p.diagrams.CreateDiagram(ctx, &portalv1.CreateDiagramRequest{WorkspaceId: ids[(i/len(demoSteps))%len(ids)], Name: name, Content: demoContent(name)})
+			model := d.modelIDs[set%len(d.modelIDs)]
+			made, err := p.diagrams.CreateDiagram(ctx, &portalv1.CreateDiagramRequest{WorkspaceId: model, Name: process.name, Content: process.content()})
 			if err != nil {
 				return err
 			}
+			d.diagrams[model] = append(d.diagrams[model], demoDiagram{made.GetDiagram().GetId(), process})
 			if i%2 == 0 {
 				if _, err := p.diagrams.Publish(ctx, &portalv1.PublishRequest{Id: made.GetDiagram().GetId()}); err != nil {
 					return err

@@ -17,7 +17,6 @@ var (
 	}
 	demoDepartments = []string{"Claims", "Underwriting", "Finance", "Legal", "Customer care"}
 	demoLevels      = []string{"Analyst", "Specialist", "Manager"}
-	demoSteps       = []string{"Intake", "Triage", "Assessment", "Decision", "Payment", "Appeal", "Reporting"}
 	demoSubjects    = []string{"Household", "Travel", "Liability", "Marine", "Health", "Cyber", "Legal expenses", "Fleet", "Pet", "Crop"}
 	demoMatters     = []string{"claims", "renewals", "quotes", "complaints", "recoveries", "audits"}
 )
@@ -51,9 +50,4 @@ func demoModelName(i int) string {
 		name = fmt.Sprintf("%s %d", name, round+1)
 	}
 	return name
-}
-
-// demoContent is the content of a diagram: a process in words.
-func demoContent(name string) string {
-	return name + "\n\n1. A request comes in.\n2. It is looked at.\n3. Somebody decides.\n4. The customer is told.\n"
 }

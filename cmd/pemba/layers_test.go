@@ -25,7 +25,7 @@ var layers = map[string]room{
 	"cmd/pemba": {
 		ours: []string{
 			"cmd/pemba/fgafile", "cmd/pemba/migrate", "cmd/pemba/migrate/spicedb", "cmd/pemba/migrate/zedbackup",
-			"cmd/pemba/modeler", "cmd/pemba/ossync", "cmd/pemba/pgsync", "cmd/pemba/setrows",
+			"cmd/pemba/modeler", "cmd/pemba/modeler/bpmn", "cmd/pemba/ossync", "cmd/pemba/pgsync", "cmd/pemba/setrows",
 			"server", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1", "server/backup", "server/decisions", "server/lsp", "server/permsets", "server/portal", "server/portal/mail", "server/replica", "server/replica/peer",
 			"server/openfga", "server/openfga/model", "server/store", "server/suite", "server/textfile", "server/turns", "engine", "engine/caveat", "schema", "schema/syntax",
 		},
@@ -59,8 +59,10 @@ var layers = map[string]room{
 	"examples/documents": { // for users to copy
 		others: []string{"github.com/authzed/authzed-go", "github.com/jackc/pgx/v5", "google.golang.org/grpc"},
 	},
+	"cmd/pemba/modeler/bpmn":      {},
+	"cmd/pemba/modeler/libraries": {},
 	"cmd/pemba/modeler": { // another program, which reaches Pemba by its APIs alone
-		ours: []string{"server/api/pemba/portal/v1"},
+		ours: []string{"cmd/pemba/modeler/bpmn", "server/api/pemba/portal/v1"},
 		others: []string{
 			"github.com/authzed/authzed-go", "github.com/coreos/go-oidc/v3", "golang.org/x/oauth2", "google.golang.org/grpc",
 		},

@@ -9,9 +9,9 @@ export { signIn } from './harness.mjs'
 
 const binary = process.env.PEMBA ?? join(repository, 'bin/pemba')
 
-/** demo starts the company and reads its accounts. */
-export async function demo() {
-  const child = spawn(binary, ['demo', '--users', '24', '--models', '3', '--diagrams', '10', '--grpc-addr', '127.0.0.1:0', '--http-addr', '127.0.0.1:0', '--metrics-addr', '127.0.0.1:0', '--modeler-addr', '127.0.0.1:0'], { stdio: ['ignore', 'pipe', 'pipe'] })
+/** demo starts the company and reads its accounts. It has no past, unless history is set. */
+export async function demo({ history = false } = {}) {
+  const child = spawn(binary, ['demo', `--history=${history}`, '--users', '24', '--models', '3', '--diagrams', '10', '--grpc-addr', '127.0.0.1:0', '--http-addr', '127.0.0.1:0', '--metrics-addr', '127.0.0.1:0', '--modeler-addr', '127.0.0.1:0'], { stdio: ['ignore', 'pipe', 'pipe'] })
   let output = ''
   const exited = new Promise((resolve) => child.once('exit', resolve))
   for (const s of [child.stdout, child.stderr]) s.on('data', (d) => { output += d })
@@ -44,8 +44,8 @@ export const company = (flow) => inCompany((run) => run(flow))
  * one after the other, each with windows of its own: they have to leave alone what
  * another relies on.
  */
-export async function inCompany(all) {
-  const d = await demo()
+export async function inCompany(all, options) {
+  const d = await demo(options)
   const chrome = await launch()
   try {
     await all(async (flow) => {

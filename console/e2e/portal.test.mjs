@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { caller, inCompany as world, signIn } from './demo.mjs'
+import { caller, inCompany as world } from './demo.mjs'
 import { audit, settled, shot } from './harness.mjs'
 
 export { world }
@@ -124,56 +124,4 @@ export const live = async ({ d, as }) => {
   const { schemaText } = await asAProgram('/pemba/v1/schema/text', {})
   await asAProgram('/v1/schema/write', { schema: schemaText + '\ndefinition moon {}\n' })
   await outline.getByRole('button', { name: 'definition moon' }).waitFor()
-}
-
-/** mission: an editor works in the service's portal until he is demoted, and is refused at once. */
-export const mission = async ({ d, browser, as }) => {
-  const editor = await browser.window()
-  await editor.goto(d.modeler)
-  await editor.waitForURL(/\/console\/sign-in/)
-  await signIn(editor, d.editor)
-  await editor.getByRole('heading', { level: 1, name: 'Models' }).waitFor()
-  assert.ok(editor.url().startsWith(d.modeler), `after the sign-in the browser is at ${editor.url()}`)
-  await audit(editor, 'modeler-models')
-  await editor.getByRole('link', { name: 'Motor claims' }).click()
-  await editor.getByRole('link', { name: 'Assessment' }).click()
-  await editor.getByRole('button', { name: 'Check out' }).click()
-  await editor.getByLabel('Content').fill('not saved yet')
-  await editor.getByLabel('Comment').fill('not added yet')
-  await editor.getByRole('button', { name: 'Check in' }).click() // whichever button is pressed, nothing that was typed is lost
-  await editor.getByRole('status').getByText('Checked in').waitFor()
-  await editor.getByRole('region', { name: 'Content', exact: true }).getByText('not saved yet').waitFor()
-  assert.equal(await editor.getByLabel('Comment').inputValue(), 'not added yet')
-  await editor.getByLabel('Comment').fill('')
-  await editor.getByRole('button', { name: 'Check out' }).click()
-  await editor.getByLabel('Content').fill('by the editor')
-  await editor.getByRole('button', { name: 'Save' }).click()
-  await editor.getByRole('status').getByText('Saved').waitFor()
-  await audit(editor, 'modeler-diagram')
-
-  const owner = await as(d.owner)
-  await owner.getByRole('main').getByRole('link', { name: 'Motor claims' }).first().click()
-  await owner.getByRole('button', { name: 'Share', exact: true }).click()
-  const dialog = owner.getByRole('dialog', { name: 'Share Motor claims' })
-  await dialog.getByLabel('Role of Lena Vogt').click()
-  await owner.getByRole('option', { name: 'Contributor' }).click()
-  await dialog.getByText('Lena Vogt: contributor instead of editor').waitFor()
-  await dialog.getByRole('button', { name: 'Save changes' }).click()
-  await dialog.waitFor({ state: 'detached' })
-
-  await editor.getByLabel('Content').fill('too late')
-  browser.expect(/403 .*\/diagrams\//)
-  await editor.getByRole('button', { name: 'Save' }).click()
-  await editor.getByRole('alert').getByText('you lack the permission', { exact: false }).waitFor()
-  await editor.getByRole('region', { name: 'Content', exact: true }).getByText('by the editor').waitFor()
-  await editor.getByRole('region', { name: 'What you wrote, not saved' }).getByText('too late').waitFor() // it is not lost
-  await audit(editor, 'modeler-refused')
-  assert.equal(await editor.getByRole('button', { name: 'Save' }).count(), 0)
-  await editor.getByLabel('Comment').fill('<img src=x onerror=alert(1)>') // a contributor comments
-  await editor.getByRole('button', { name: 'Add comment' }).click()
-  await editor.getByRole('status').getByText('Commented').waitFor()
-  await editor.getByRole('listitem').getByText('<img src=x onerror=alert(1)>').waitFor()
-  const at = editor.url().replace(/\?.*/, '')
-  await editor.goto(at + '?done=%3Cb%3EAnything') // only what was done is said to be done
-  assert.equal(await editor.getByText('Anything').count(), 0)
 }

@@ -160,7 +160,7 @@ func TestArchive(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range []string{"github.com/dgraph-io/badger/v4 ", "github.com/hashicorp/raft ", "Mozilla Public License"} {
+	for _, m := range []string{"github.com/dgraph-io/badger/v4 ", "github.com/hashicorp/raft ", "Mozilla Public License", "bpmn.io project watermark"} {
 		if !bytes.Contains(notices, []byte(m)) {
 			t.Errorf("the licences do not name %s", m)
 		}

@@ -1,12 +1,15 @@
 package main
 
 import (
+	"archive/zip"
 	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -57,8 +60,13 @@ func (r *release) readModules(ctx context.Context) error {
 		r.modules = append(r.modules, m)
 	}
 	slices.SortFunc(r.modules, func(a, b module) int { return cmp.Compare(a.path, b.path) })
-	r.notices = notices(r.modules)
-	return nil
+	packed, err := zip.OpenReader(filepath.Join(r.root, "cmd/pemba/modeler/libraries.zip"))
+	if err != nil {
+		return err
+	}
+	ofModeler, err := fs.ReadFile(packed, "licences.txt")
+	r.notices = slices.Concat(notices(r.modules), []byte("\n"), ofModeler)
+	return errors.Join(err, packed.Close())
 }
 
 func (m *module) readLicences() error {
@@ -103,7 +111,7 @@ func notices(modules []module) []byte {
 }
 
 // bill writes what is in the release as CycloneDX: the Go modules of the binaries, and
-// the npm packages of the console.
+// the npm packages of the console and of Modeler Services.
 func (r *release) bill(context.Context) error {
 	self := component(cyclonedx.ComponentTypeApplication, "github.com/pemba-authz/pemba", "v"+r.version, "golang", []string{licence})
 	parts, err := r.parts()
@@ -130,7 +138,23 @@ func (r *release) parts() ([]cyclonedx.Component, error) {
 	for _, m := range r.modules {
 		parts = append(parts, component(cyclonedx.ComponentTypeLibrary, m.path, m.version, "golang", m.ids))
 	}
-	text, err := os.ReadFile(filepath.Join(r.root, "console", "package-lock.json"))
+	for _, dir := range []string{"console", "cmd/pemba/modeler/libraries"} {
+		packages, err := locked(filepath.Join(r.root, dir, "package-lock.json"))
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, packages...)
+	}
+	slices.SortFunc(parts, func(a, b cyclonedx.Component) int { return cmp.Compare(a.BOMRef, b.BOMRef) })
+	return slices.CompactFunc(parts, func(a, b cyclonedx.Component) bool { return a.BOMRef == b.BOMRef }), nil
+}
+
+// spdx has the licences of packages that do not name theirs as SPDX does.
+var spdx = map[string]string{"bpmn-js": "LicenseRef-bpmn.io", "bpmn-font": "OFL-1.1"}
+
+// locked returns the npm packages of a lock file that get into the binary.
+func locked(file string) (parts []cyclonedx.Component, err error) {
+	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
@@ -141,25 +165,22 @@ func (r *release) parts() ([]cyclonedx.Component, error) {
 		}
 	}
 	if err := json.Unmarshal(text, &lock); err != nil {
-		return nil, fmt.Errorf("console/package-lock.json: %w", err)
+		return nil, fmt.Errorf("%s: %w", file, err)
 	}
-	seen := map[string]bool{}
 	for path, p := range lock.Packages {
-		_, name, ok := strings.Cut(path, "node_modules/") // "": the console itself
+		_, name, ok := strings.Cut(path, "node_modules/") // "": the project itself
 		if inner := strings.LastIndex(name, "node_modules/"); inner >= 0 {
 			name = name[inner+len("node_modules/"):]
 		}
-		if !ok || p.Dev || p.DevOptional || p.Optional || seen[name+"@"+p.Version] {
+		if !ok || p.Dev || p.DevOptional || p.Optional {
 			continue
 		}
-		seen[name+"@"+p.Version] = true
 		var ids []string
 		if p.License != "" {
-			ids = []string{p.License}
+			ids = []string{cmp.Or(spdx[name], p.License)}
 		}
 		parts = append(parts, component(cyclonedx.ComponentTypeLibrary, name, p.Version, "npm", ids))
 	}
-	slices.SortFunc(parts, func(a, b cyclonedx.Component) int { return cmp.Compare(a.BOMRef, b.BOMRef) })
 	return parts, nil
 }
 

@@ -1,7 +1,6 @@
 package modeler
 
 import (
-	"embed"
 	"errors"
 	"fmt"
 	"html/template"
@@ -10,9 +9,6 @@ import (
 
 	"google.golang.org/grpc"
 )
-
-//go:embed pages
-var pages embed.FS
 
 // Config says whose portal it is. All but Logger are required.
 type Config struct {
@@ -51,24 +47,26 @@ func New(c Config) (*Modeler, error) {
 	if c.Logger == nil {
 		c.Logger = slog.Default()
 	}
-	templates, err := template.ParseFS(pages, "pages/*.html")
-	if err := errors.Join(append(faults, err)...); err != nil {
+	templates, err := template.New("").Funcs(words).ParseFS(pages, "pages/*.html")
+	packed, packedErr := libraries()
+	if err := errors.Join(append(faults, err, packedErr)...); err != nil {
 		return nil, fmt.Errorf("making the modeler: %w", err)
 	}
 	m := &Modeler{config: c, log: c.Logger, pages: templates, pemba: newPemba(c.Pemba, c.Key)}
 	m.signIns = newSignIns(c, func(w http.ResponseWriter, code int, note string) {
-		m.show(w, "failure.html", code, page{Title: "Not signed in", Note: note, Failed: true})
+		m.show(w, "failure.html", code, page{Title: "Not signed in", Note: note})
 	})
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", m.signedIn(m.models))
 	mux.HandleFunc("GET /models/{model}", m.signedIn(m.model))
+	mux.HandleFunc("POST /models/{model}/diagrams", m.signedIn(m.create))
 	mux.HandleFunc("GET /diagrams/{diagram}", m.signedIn(m.diagram))
+	mux.HandleFunc("GET /diagrams/{diagram}/preview.svg", m.signedIn(m.preview))
 	mux.HandleFunc("POST /diagrams/{diagram}/{action}", m.signedIn(m.act))
 	mux.HandleFunc("GET /callback", m.signIns.callback)
 	mux.HandleFunc("POST /sign-out", m.signIns.signOut)
-	for _, file := range []string{"/style.css", "/leave.js"} {
-		mux.HandleFunc("GET "+file, func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, pages, "pages"+file) })
-	}
+	mux.HandleFunc("GET /{file}", serveFiles(pages, "static/"))
+	mux.HandleFunc("GET /libraries/{file...}", serveFiles(packed, ""))
 	m.handler = http.NewCrossOriginProtection().Handler(mux)
 	return m, nil
 }
@@ -76,7 +74,9 @@ func New(c Config) (*Modeler, error) {
 // ServeHTTP implements http.Handler.
 func (m *Modeler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
-	h.Set("Content-Security-Policy", "default-src 'none'; style-src 'self'; script-src 'self'; form-action 'self' "+m.config.Issuer+"; base-uri 'none'; frame-ancestors 'none'")
+	// bpmn-js sets style attributes, and has images in its style sheets.
+	h.Set("Content-Security-Policy", "default-src 'none'; style-src 'self'; style-src-attr 'unsafe-inline'; script-src 'self'; img-src 'self' data:; "+
+		"font-src 'self'; connect-src 'self'; form-action 'self' "+m.config.Issuer+"; base-uri 'none'; frame-ancestors 'none'")
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cache-Control", "no-store")
@@ -89,7 +89,6 @@ type page struct {
 	Person string
 	Portal string
 	Note   string // what was done, or why it was refused
-	Failed bool
 	Data   any
 }
 

@@ -25,9 +25,9 @@ func newPemba(conn grpc.ClientConnInterface, key string) *pemba {
 	return &pemba{key, v1.NewPermissionsServiceClient(conn), portalv1.NewWorkspaceServiceClient(conn), portalv1.NewDiagramServiceClient(conn)}
 }
 
-// bearing is a context whose calls show a token.
+// bearing is a context whose calls show a token, in place of any other.
 func bearing(ctx context.Context, token string) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+token)
+	return metadata.NewOutgoingContext(ctx, metadata.Pairs("authorization", "Bearer "+token))
 }
 
 // as is a context for calls in the name of a user.
@@ -68,49 +68,6 @@ func (p *pemba) readable(ctx context.Context, user string) ([]string, error) {
 		}
 		if found.Permissionship == v1.LookupPermissionship_LOOKUP_PERMISSIONSHIP_HAS_PERMISSION {
 			ids = append(ids, found.ResourceObjectId)
-		}
-	}
-}
-
-// mostRows is how many rows one page of a list has.
-const mostRows = 1_000
-
-// diagramsOf returns all diagrams of a model that a user may see.
-func (p *pemba) diagramsOf(ctx context.Context, model string) ([]*portalv1.Diagram, error) {
-	return whole(func(at *portalv1.Paging) ([]*portalv1.Diagram, *portalv1.Page, error) {
-		got, err := p.diagrams.ListDiagrams(ctx, &portalv1.ListDiagramsRequest{WorkspaceId: model, Paging: at})
-		return got.GetDiagrams(), got.GetPage(), err
-	})
-}
-
-// published returns the published diagrams of all models that a user may see.
-func (p *pemba) published(ctx context.Context) ([]*portalv1.Diagram, error) {
-	return whole(func(at *portalv1.Paging) ([]*portalv1.Diagram, *portalv1.Page, error) {
-		got, err := p.diagrams.ListPublishedDiagrams(ctx, &portalv1.ListPublishedDiagramsRequest{Paging: at})
-		return got.GetDiagrams(), got.GetPage(), err
-	})
-}
-
-// commentsOf returns all comments on a diagram.
-func (p *pemba) commentsOf(ctx context.Context, diagram string) ([]*portalv1.Comment, error) {
-	return whole(func(at *portalv1.Paging) ([]*portalv1.Comment, *portalv1.Page, error) {
-		got, err := p.diagrams.ListComments(ctx, &portalv1.ListCommentsRequest{Id: diagram, Paging: at})
-		return got.GetComments(), got.GetPage(), err
-	})
-}
-
-// whole reads a list page by page.
-func whole[T any](ask func(at *portalv1.Paging) ([]T, *portalv1.Page, error)) ([]T, error) {
-	var all []T
-	at := &portalv1.Paging{Size: mostRows}
-	for {
-		rows, page, err := ask(at)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, rows...)
-		if at.Cursor = page.GetNext(); at.Cursor == "" {
-			return all, nil
 		}
 	}
 }

@@ -1,0 +1,166 @@
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { caller, inCompany as world, signIn } from './demo.mjs'
+import { audit } from './harness.mjs'
+
+export { world }
+
+const markup = '</script><img src=x onerror=alert(1)>'
+const press = (page, name) => page.getByRole('button', { name, exact: true }).click()
+const ready = (page) => page.locator('#diagram:not([aria-busy])').waitFor()
+const says = (page, text) => page.getByRole('status').getByText(text, { exact: true }).waitFor().then(() => ready(page))
+const complains = (page, text) => page.getByRole('alert').getByText(text).waitFor()
+const step = (page, name) => page.getByRole('region', { name: 'Steps' }).getByRole('button', { name: new RegExp('^' + name) })
+
+async function rename(page, from, to) {
+  await step(page, from).click()
+  await page.getByLabel('Name', { exact: true }).fill(to)
+  await says(page, 'Unsaved changes')
+}
+
+async function downloaded(page, button) {
+  const [file] = await Promise.all([page.waitForEvent('download'), press(page, button)])
+  return readFileSync(await file.path(), 'utf8')
+}
+
+/** inModel opens Motor claims as its owner. */
+async function inModel({ d, as }) {
+  const call = await caller(d, d.owner)
+  const model = (await call('GET workspaces')).workspaces.find((w) => w.name === 'Motor claims').id
+  const page = await as(d.owner)
+  page.on('dialog', (question) => question.accept())
+  await page.goto(`${d.modeler}/models/${model}`)
+  const at = () => new URL(page.url()).pathname.slice(1)
+  return { call, model, page, at, stored: async () => (await call('GET ' + at())).content }
+}
+
+/** drawing: a new diagram by keyboard and mouse; Publish saves first; files go out and come in. */
+export const drawing = async (world) => {
+  const { page, stored } = await inModel(world)
+  await audit(page, 'modeler-model')
+  await page.getByLabel('Name of a new diagram').fill('Glass')
+  await page.keyboard.press('Enter')
+  await ready(page)
+  await step(page, 'Start event').focus()
+  for (const key of ['Enter', 'Tab', 'Enter']) await page.keyboard.press(key)
+  await page.keyboard.type('Call Jörg')
+  await page.getByTitle('Append task').click()
+  await page.keyboard.type('Repair') // the label is still being edited on the canvas
+  await press(page, 'Publish')
+  await says(page, 'Published')
+  assert.match(await stored(), /<task [^>]*name="Call Jörg"[^]*<task [^>]*name="Repair"/)
+  await page.getByTitle('Powered by bpmn.io').click({ trial: true }) // the licence: nothing may cover it
+
+  const xml = await downloaded(page, 'Download BPMN')
+  const choose = (buffer) => page.locator('[type=file]').setInputFiles({ name: 'a.bpmn', mimeType: 'text/xml', buffer })
+  for (const [name, encoding, declared, mark] of [['Één', 'utf16le', 'UTF-16', '\ufeff'], ['Två', 'latin1', 'ISO-8859-1', '']]) {
+    await choose(Buffer.from(mark + xml.replace('Repair', name).replace('UTF-8', declared), encoding))
+    await step(page, name).waitFor()
+  }
+  await choose(Buffer.from('a,b\n1,2'))
+  await complains(page, 'a.bpmn is not a BPMN 2.0 diagram')
+  await step(page, 'Två').click()
+  await page.getByLabel('Step to connect to').selectOption('Call Jörg')
+  await press(page, 'Connect')
+  await press(page, 'Remove')
+  await step(page, 'Två').waitFor({ state: 'detached' })
+  await press(page, 'Undo')
+  await press(page, 'Check in')
+  await says(page, 'Checked in')
+  await step(page, 'Två Then: Call Jörg').waitFor()
+}
+
+/** kept: a diagram stored as text opens; unsaved work outlives the network, another version and the session. */
+export const kept = async (world) => {
+  const { call, model, page, at, stored } = await inModel(world)
+  world.browser.expect(/(ERR_FAILED|40[19] ).*\/save\)/)
+  const content = `${markup}\n\n1. Listen\n2. Decide`
+  const { diagram } = await call(`POST workspaces/${model}/diagrams`, { name: markup, content })
+  await (await caller(world.d, world.d.editor))(`POST diagrams/${diagram.id}/check-out`, {})
+  await page.goto(`${world.d.modeler}/diagrams/${diagram.id}`)
+  await press(page, 'Take over')
+  await says(page, 'Taken over')
+  assert.equal(await stored(), content, 'opening changes nothing')
+  await rename(page, 'Listen', 'Mine')
+
+  await page.route('**/save', (r) => r.abort(), { times: 1 })
+  await press(page, 'Save')
+  await complains(page, 'cannot be reached. Try again. Your changes are kept')
+  await call(`PUT ${at()}/content`, { content: '- Theirs' })
+  await press(page, 'Save')
+  await complains(page, 'Another version was saved')
+  await page.context().clearCookies({ name: 'modeler-session' })
+  await press(page, 'Save')
+  await complains(page, 'no longer signed in')
+  await page.reload()
+  await page.getByText('were restored. Another version was saved meanwhile').waitFor()
+  await press(page, 'Save')
+  await says(page, 'Saved')
+  assert.match(await stored(), /name="Mine"/)
+  assert.equal(await page.getByLabel('Description').inputValue(), content)
+
+  await rename(page, 'Mine', 'Regretted')
+  await page.reload()
+  await ready(page)
+  await press(page, 'Discard my changes')
+  await step(page, 'Mine').waitFor()
+
+  const damaged = (await stored()).slice(0, 400).trim()
+  await call(`PUT ${at()}/content`, { content: damaged })
+  await page.reload()
+  await complains(page, 'cannot be drawn')
+  assert.equal(await downloaded(page, 'Download BPMN'), damaged)
+}
+
+/** mission: an editor works in the service's portal until they are demoted, and is refused at once. */
+export const mission = async ({ d, browser, as }) => {
+  const editor = await browser.window()
+  editor.on('dialog', (question) => question.accept())
+  await editor.goto(d.modeler)
+  await signIn(editor, d.editor)
+  await editor.getByRole('listitem').getByText('Your role: Editor').waitFor()
+  assert.ok(editor.url().startsWith(d.modeler), `after the sign-in the browser is at ${editor.url()}`)
+  await audit(editor, 'modeler-models')
+  await editor.getByRole('link', { name: 'Motor claims' }).click()
+  await editor.getByRole('link', { name: 'Assessment' }).click()
+  await ready(editor)
+  await editor.getByLabel('Comment').fill(markup)
+  await press(editor, 'Check out to edit')
+  await says(editor, 'Checked out')
+  await rename(editor, 'Inspect on site', 'Visit the garage')
+  await press(editor, 'Save')
+  await says(editor, 'Saved')
+  await audit(editor, 'modeler-diagram')
+
+  const owner = await as(d.owner)
+  await owner.getByRole('main').getByRole('link', { name: 'Motor claims' }).first().click()
+  await press(owner, 'Share')
+  const dialog = owner.getByRole('dialog', { name: 'Share Motor claims' })
+  await dialog.getByLabel('Role of Lena Vogt').click()
+  await owner.getByRole('option', { name: 'Contributor' }).click()
+  await dialog.getByText('Lena Vogt: contributor instead of editor').waitFor()
+  await press(dialog, 'Save changes')
+  await dialog.waitFor({ state: 'detached' })
+
+  await rename(editor, 'Visit the garage', 'Too late')
+  browser.expect(/403 .*\/diagrams\//)
+  await press(editor, 'Save')
+  await complains(editor, 'you lack the permission')
+  await editor.reload()
+  await step(editor, 'Visit the garage').waitFor()
+  assert.match(await downloaded(editor, 'Download my changes'), /Too late/)
+  assert.equal(await editor.getByRole('button', { name: 'Save' }).count(), 0)
+  await press(editor, 'Add comment') // it was typed before the check-out
+  await says(editor, 'Commented')
+  await editor.getByRole('listitem').getByText(markup).waitFor()
+  await audit(editor, 'modeler-refused')
+  await editor.goto(editor.url() + '?done=%3Cb%3EAnything') // only what was done is said to be done
+  assert.equal(await editor.getByText('Anything').count(), 0)
+
+  // A published diagram leads to its model, also for those who have no role there.
+  await editor.goto(d.modeler + '/?search=travel')
+  await editor.getByRole('link', { name: 'Triage' }).click()
+  await editor.getByRole('link', { name: 'Travel claims' }).click()
+  await editor.getByRole('heading', { level: 1, name: 'Travel claims' }).waitFor()
+  assert.equal(await editor.getByRole('listitem').count(), 1)
+}
