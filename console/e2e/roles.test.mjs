@@ -74,6 +74,7 @@ x.......  people: button Roles
 x.......  people: button Export
 x.......  people: button Import CSV
 x.......  people: button Add
+x.......  people: button Invite
 x.......  people: entry Open
 x.......  people: entry Edit
 x.......  people: entry Send the invitation again

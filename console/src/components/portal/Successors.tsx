@@ -1,5 +1,5 @@
 import { useState } from 'react'
-import { Checkbox, Select } from '@mantine/core'
+import { Button, Checkbox, Select } from '@mantine/core'
 import type { MemberJson, SuccessionJson } from '../../api/gen/pemba/portal/v1/common_pb'
 import { peopleAsMembers } from '../../api/portal/groups'
 import { personName, serviceName } from '../../api/portal/words'
@@ -26,7 +26,7 @@ export function Successors({ of, value, onChange }: { of: readonly SuccessionJso
 export type Heir = { successor: string; withoutOwner: boolean }
 export const noHeir: Heir = { successor: '', withoutOwner: false }
 
-/** PickHeir asks for it. candidates are those who own the subscriptions concerned. */
+/** PickHeir asks for it. candidates are those who own the subscriptions concerned; the first is suggested. */
 export function PickHeir({ candidates, value, onChange }: { candidates: readonly MemberJson[]; value: Heir; onChange: (heir: Heir) => void }) {
   const [picked, setPicked] = useState<MemberJson[]>([])
   const pick = (all: MemberJson[]) => {
@@ -39,6 +39,7 @@ export function PickHeir({ candidates, value, onChange }: { candidates: readonly
   return (
     <>
       <MemberPicker label={t.heir} description={t.heirHint} value={picked} onChange={pick} of={`heirs ${candidates.map((c) => c.user).join()}`} search={find} />
+      {candidates[0] && picked.length === 0 && <Button size="compact-sm" variant="light" mr="auto" onClick={() => pick(candidates.slice(0, 1))}>{t.suggest(candidates[0].name ?? '')}</Button>}
       <Checkbox label={t.without} description={t.withoutHint} checked={value.withoutOwner} onChange={(e) => onChange({ ...value, withoutOwner: e.currentTarget.checked })} />
     </>
   )

@@ -11,7 +11,7 @@ export const portal = {
   handOver: { label: 'Links to send', title: (whom: string) => `Send the link to ${whom || 'them'} yourself`, about: 'No mail server is set, so that nobody was told. It is shown this once.' },
   successors: {
     of: (workspaces: string, service: string) => `Who gets ${workspaces} of ${service} that nobody else owns`, choose: 'Choose an owner of the subscription',
-    heir: 'New owner', heirHint: 'Gets what nobody else who is active is or owns.', without: 'Leave workspaces without an owner', withoutHint: 'Those that the new owner cannot get, or all. They are listed as “Without active owner”.',
+    heir: 'New owner', heirHint: 'Takes over what would be left without an active owner or administrator.', suggest: (name: string) => `Hand over to ${name}`, without: 'Leave workspaces without an owner', withoutHint: 'Those that the new owner cannot get, or all. They are listed as “Without active owner”.',
   },
   pick: 'Type a name or an e-mail address', nobody: 'No results', searching: 'Searching',
   home: {
@@ -46,6 +46,7 @@ export const portal = {
     tabs: { overview: 'Overview', access: 'Access', diagrams: 'Diagrams', activity: 'Activity' },
     kind: 'Workspace', loading: 'Reading the workspace', edit: 'Edit information', share: 'Share', open: 'Open', delete: 'Delete',
     create: (noun: string) => `Create ${noun}`, createAbout: (noun: string) => `You own the ${noun} that you create.`, created: (n: string) => `${n} was created`,
+    setOwnerOf: (some: string) => `Give ${some} an owner`, chosenAbout: (names: string) => `For ${names}. Present owners keep their role.`, more: (n: number) => `${n} more`,
     setOwner: 'Give them an owner', setOwnerAbout: 'All workspaces here that have no active owner get this one.', newOwner: 'New owner', ownerSet: (n: string, w: string) => `${n} owns ${w} now`,
     search: 'Search by name', all: 'All', mine: 'Mine', inactive: 'Without active owner', none: (noun: string) => `No ${noun}s yet`, noneHint: (noun: string) => `A ${noun} is where people work together. Create the first one.`,
     noMatch: 'Nothing fits', deleteTitle: (n: string) => `Delete ${n}?`, deleted: (n: string) => `${n} was deleted`, saved: 'Saved',

@@ -17,9 +17,10 @@ import { texts } from '../../lib/texts'
 
 const t = texts.company
 
-/** heirs are those who own what the workspaces belong to, each once. */
-const heirs = (of: readonly SuccessionJson[]): MemberJson[] =>
+/** heirs are those who own what the workspaces belong to, each once, the manager first. */
+const heirs = (of: readonly SuccessionJson[], manager = ''): MemberJson[] =>
   [...new Map(of.flatMap((s) => s.candidates ?? []).map((p) => [p.id ?? '', { user: p.id ?? '', name: personName(p), email: p.email ?? '', active: true }])).values()]
+    .sort((a, b) => Number(b.email === manager) - Number(a.email === manager))
 
 /** Deactivate shows what ends and what is kept before somebody is deactivated, and asks who gets what nobody else owns. */
 export function Deactivate({ user, onClose }: { user: UserJson | undefined; onClose: () => void }) {
@@ -44,10 +45,10 @@ export function Deactivate({ user, onClose }: { user: UserJson | undefined; onCl
       <Stack gap="sm">
         <Text size="sm">{t.deactivate.about}</Text>
         {owned > 0 && <Text size="sm" fw={600}>{t.deactivate.owns(userName(user), plural(owned, 'workspace'))}</Text>}
-        {asks && <PickHeir candidates={heirs(alone)} value={heir} onChange={setHeir} />}
+        {asks && <PickHeir candidates={heirs(alone, user?.managerEmail)} value={heir} onChange={setHeir} />}
         {preview.isPending && <Loading rows={2} height={20} />}
         {preview.isError && <Failure error={preview.error} what={texts.portal.effects} retry={preview.refetch} />}
-        {preview.data && <Effects effects={preview.data.effects} />}
+        {preview.data && chosen && <Effects effects={preview.data.effects} />}
       </Stack>
     </Confirm>
   )

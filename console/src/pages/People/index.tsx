@@ -24,6 +24,7 @@ import { EditPerson } from './EditPerson'
 import { Export } from './Export'
 import { readFilter } from './filter'
 import { Filters } from './Filters'
+import { InvitePeople } from './InvitePeople'
 import { SelectionBar } from './SelectionBar'
 import { useActions } from './useActions'
 
@@ -36,6 +37,7 @@ export function People() {
   const filter: Filter = route.useSearch()
   const navigate = route.useNavigate()
   const [adding, setAdding] = useState(false)
+  const [inviting, setInviting] = useState(false)
   const users = usePaged(path('users'), filter, (a: ListUsersResponseJson) => a.users)
   const set = (change: Filter) => void navigate({ search: (was) => readFilter({ ...was, ...change }), replace: true })
   const filtered = Object.entries(filter).some(([k, v]) => k !== 'order' && v !== undefined)
@@ -46,7 +48,8 @@ export function People() {
           {may(me, 'view_users_by_role') && <ButtonLink to="/roles" variant="subtle">{t.pages.roles}</ButtonLink>}
           {may(me, 'list_users') && <Export filter={filter} />}
           {may(me, 'create_user') && <ButtonLink to="/people/import" variant="default">{t.people.import}</ButtonLink>}
-          {may(me, 'create_user') && <WriteButton onClick={() => setAdding(true)}>{t.people.add}</WriteButton>}
+          {may(me, 'create_user') && <WriteButton variant="default" onClick={() => setAdding(true)}>{t.people.add}</WriteButton>}
+          {may(me, 'create_user') && <WriteButton onClick={() => setInviting(true)}>{texts.invite.button}</WriteButton>}
         </>
       )}>
       <Stack gap="sm">
@@ -57,6 +60,7 @@ export function People() {
         {users.rows.length > 0 && <List users={users} filter={filter} onOrder={(order) => set({ order })} />}
       </Stack>
       <AddPerson opened={adding} onClose={() => setAdding(false)} />
+      <InvitePeople opened={inviting} onClose={() => setInviting(false)} />
     </Page>
   )
 }

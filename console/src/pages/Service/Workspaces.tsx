@@ -13,7 +13,7 @@ import { Loading } from '../../components/Loading'
 import { SearchField } from '../../components/SearchField'
 import { Ago } from '../../components/When'
 import { WriteButton } from '../../components/WriteButton'
-import { count, list } from '../../lib/format'
+import { count, list, plural } from '../../lib/format'
 import { texts } from '../../lib/texts'
 import { DeleteWorkspace } from '../Workspace/DeleteWorkspace'
 import { EditWorkspace } from '../Workspace/EditWorkspace'
@@ -26,7 +26,7 @@ const route = getRouteApi('/shell/services/$sid')
 
 const columns: Column<WorkspaceJson>[] = [
   { id: 'name', header: texts.portal.name, width: 'minmax(170px, 2fr)', sort: true, cell: (w) => <><TextLink to="/services/$sid/workspaces/$wid" params={{ sid: w.subscriptionId ?? '', wid: w.id ?? '' }} className="app-quiet" size="sm">{w.name}</TextLink>{w.effectiveRole && <Text size="xs" c="dimmed">{roleLabel(w.effectiveRole)}{w.through && ` ${texts.company.person.through(memberName(w.through))}`}</Text>}</> },
-  { id: 'owner', header: texts.portal.owner, width: 'minmax(140px, 1.5fr)', cell: (w) => <>{list((w.owners ?? []).map(personName))}{w.onlyInactiveOwners && <Text size="xs">{t.inactive}</Text>}</> },
+  { id: 'owner', header: texts.portal.owner, width: 'minmax(140px, 1.5fr)', cell: (w) => <>{list((w.owners ?? []).filter((o) => o.active || w.onlyInactiveOwners).map(personName))}{w.onlyInactiveOwners && <Text size="xs">{t.inactive}</Text>}</> },
   { id: 'people', header: texts.portal.people, width: '90px', cell: (w) => count(w.people ?? 0) },
   { id: 'changed', header: texts.portal.changed, width: '130px', sort: true, cell: (w) => (w.changedAt ? <Ago at={w.changedAt} now={new Date()} /> : '') },
 ]
@@ -41,6 +41,7 @@ export function Workspaces({ of: s }: { of: SubscriptionJson }) {
   const { search, show = 'all', order = 'name' } = route.useSearch()
   const set = (change: { search?: string; show?: string; order?: string }) => void navigate({ search: (was) => readService({ ...was, ...change }), replace: true })
   const [open, setOpen] = useState<Open>()
+  const [ticked, setTicked] = useState<ReadonlySet<string>>(new Set())
   const params = { search, order, mine: show === 'mine', onlyInactiveOwners: show === 'inactive' }
   const all = usePaged(path('subscriptions', sid, 'workspaces'), params, (a: ListWorkspacesResponseJson) => a.workspaces)
   const go = (w: WorkspaceJson) => void navigate({ to: '/services/$sid/workspaces/$wid', params: { sid, wid: w.id ?? '' } })
@@ -51,6 +52,8 @@ export function Workspaces({ of: s }: { of: SubscriptionJson }) {
     ...(can(w.allowed, 'delete') ? [{ label: t.delete, danger: true, onClick: () => setOpen({ what: 'delete', workspace: w }) }] : []),
   ]
   const close = () => setOpen(undefined)
+  const manages = can(s.allowed, 'manage_settings')
+  const chosen = all.rows.filter((w) => ticked.has(w.id ?? '')) // what a filter hides is left alone
   const filtered = !!search || show !== 'all'
   return (
     <>
@@ -60,7 +63,9 @@ export function Workspaces({ of: s }: { of: SubscriptionJson }) {
           <SegmentedControl aria-label={noun.many} value={show} onChange={(to) => set({ show: to })} data={[{ value: 'all', label: t.all }, { value: 'mine', label: t.mine }, ...(can(s.allowed, 'include_user') ? [{ value: 'inactive', label: t.inactive }] : [])]} />
         </Group>
         <Group gap="xs">
-          {show === 'inactive' && all.rows.length > 0 && can(s.allowed, 'manage_settings') && <WriteButton variant="default" onClick={() => setOpen({ what: 'owner' })}>{t.setOwner}</WriteButton>}
+          {manages && (chosen.length > 0 || (show === 'inactive' && all.rows.length > 0)) && (
+            <WriteButton variant="default" onClick={() => setOpen({ what: 'owner' })}>{chosen.length > 0 ? t.setOwnerOf(plural(chosen.length, noun.one)) : t.setOwner}</WriteButton>
+          )}
           {can(s.allowed, 'create_workspace') && <WriteButton onClick={() => setOpen({ what: 'create' })}>{t.create(noun.one)}</WriteButton>}
         </Group>
       </Group>
@@ -71,10 +76,10 @@ export function Workspaces({ of: s }: { of: SubscriptionJson }) {
         : <Empty kind="nothing" title={t.none(noun.one)}>{can(s.allowed, 'create_workspace') ? t.noneHint(noun.one) : ''}</Empty>)}
       {all.rows.length > 0 && (
         <DataTable label={noun.many} columns={columns} rows={all.rows} rowKey={(w) => w.id ?? ''} rowName={(w) => w.name ?? ''} total={all.total} order={order} onOrder={(to) => set({ order: to })}
-          hasMore={all.hasNextPage} loadingMore={all.isFetchingNextPage} onMore={all.more} onOpen={go} actions={actions} />
+          hasMore={all.hasNextPage} loadingMore={all.isFetchingNextPage} onMore={all.more} onOpen={go} actions={actions} {...(manages ? { selected: ticked, onSelect: setTicked } : {})} />
       )}
       <EditWorkspace subscription={sid} noun={noun.one} opened={open?.what === 'create' || open?.what === 'edit'} {...(open?.what === 'edit' ? { workspace: open.workspace } : {})} onClose={close} />
-      <SetOwner of={s} opened={open?.what === 'owner'} onClose={close} />
+      <SetOwner of={s} chosen={chosen} onDone={() => setTicked(new Set())} opened={open?.what === 'owner'} onClose={close} />
       <Share workspace={open?.what === 'share' ? open.workspace : undefined} onClose={close} />
       <DeleteWorkspace workspace={open?.what === 'delete' ? open.workspace : undefined} onClose={close} />
     </>
