@@ -33,7 +33,8 @@ type Engine struct {
 
 	// OpenFGA applies the rules of OpenFGA's models. A wildcard may be the subject of a
 	// question. Stored relationships that the schema does not allow are ignored. A cycle
-	// through the right side of an exclusion denies, instead of being a CycleError.
+	// through the right side of an exclusion denies, instead of being a CycleError. Lookups
+	// do not say whom a wildcard excludes.
 	OpenFGA bool
 
 	// Pause is called at intervals during long questions, so that other requests

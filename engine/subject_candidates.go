@@ -128,7 +128,7 @@ func (s *subjectResults) result(c listed) (SubjectResult, error) {
 		return result, nil
 	}
 	result, err := s.check(c)
-	if err == nil && c.id == Wildcard && result.State != No {
+	if err == nil && c.id == Wildcard && result.State != No && !s.walk.engine.OpenFGA {
 		result.Excluded, err = s.excluded(result.State)
 	}
 	return result, err

@@ -83,7 +83,7 @@ func (e *documentExport) sealed(to *age.X25519Recipient) error {
 	var file io.WriteCloser
 	parts := bufio.NewWriterSize(e, maxSealedPart)
 	n := uint64(0)
-	for doc, err := range e.snap.Documents(e.ctx, "", "") {
+	for doc, err := range openfga.Others(e.ctx, e.snap.Snapshot, "", "") {
 		if err != nil {
 			return err
 		}
@@ -119,7 +119,7 @@ func (e *documentExport) Write(part []byte) (int, error) {
 	return len(part), e.send(&pembav1.ExportDocumentsResponse{ReadAt: e.at, Sealed: part})
 }
 
-// open sends the open documents, and then those that hold the tuples of stores.
+// open sends the open documents, those of OpenFGA's stores last.
 func (e *documentExport) open() error {
 	page, size := &pembav1.ExportDocumentsResponse{ReadAt: e.at}, 0
 	add := func(doc store.Document) error {
@@ -133,19 +133,15 @@ func (e *documentExport) open() error {
 		page, size = &pembav1.ExportDocumentsResponse{ReadAt: e.at}, 0
 		return e.send(full)
 	}
-	skip, err := openfga.Deleted(e.ctx, e.snap.Snapshot)
-	if err != nil {
-		return err
-	}
-	for doc, err := range e.snap.Documents(e.ctx, "", "") {
-		if err == nil && doc.Class == store.ClassOpen && !skip(doc.Key) {
+	for doc, err := range openfga.Others(e.ctx, e.snap.Snapshot, "", "") {
+		if err == nil && doc.Class == store.ClassOpen && !openfga.Reserves(doc.Key) {
 			err = add(doc)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	if err := openfga.ExportTuples(e.ctx, e.snap.Snapshot, add); err != nil || len(page.Documents) == 0 {
+	if err := openfga.Export(e.ctx, e.snap.Snapshot, add); err != nil || len(page.Documents) == 0 {
 		return err
 	}
 	return e.send(page)

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -60,7 +61,7 @@ func (d *documentService) ListDocuments(ctx context.Context, r *pembav1.ListDocu
 	limit := cmp.Or(int(r.OptionalLimit), defaultDocuments)
 	resp := &pembav1.ListDocumentsResponse{ReadAt: a.token()}
 	size := 0
-	for doc, err := range a.snap.Documents(ctx, r.Prefix, after) {
+	for doc, err := range openfga.Others(ctx, a.snap.Snapshot, r.Prefix, after) {
 		if err != nil {
 			return nil, err
 		}

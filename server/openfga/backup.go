@@ -13,47 +13,42 @@ import (
 
 // HasStores reports whether a snapshot has any store.
 func HasStores(ctx context.Context, snap *store.Snapshot) (bool, error) {
-	for _, err := range snap.Documents(ctx, StoresPrefix, "") {
+	for _, err := range storesAfter(ctx, snap, "") {
 		return err == nil, err
 	}
 	return false, nil
 }
 
-// Deleted returns a function that reports whether a document is left over from a deleted
-// store, and so does not belong in a backup.
-func Deleted(ctx context.Context, snap *store.Snapshot) (func(key string) bool, error) {
-	var prefixes []string
-	for doc, err := range snap.Documents(ctx, deletedPrefix, "") {
-		if err != nil {
-			return nil, err
-		}
-		prefixes = append(prefixes, doc.Key, space(strings.TrimPrefix(doc.Key, deletedPrefix)).key(""))
-	}
-	return func(key string) bool { return hasAnyPrefix(key, prefixes...) }, nil
-}
-
-// ExportTuples calls each with the documents that hold the tuples of a snapshot.
-func ExportTuples(ctx context.Context, snap *store.Snapshot, each func(store.Document) error) error {
+// Export calls each with the documents of all stores, for a backup. A store's own document
+// comes last, so that it does not answer before all of it is restored.
+func Export(ctx context.Context, snap *store.Snapshot, each func(store.Document) error) error {
 	pages := 0
 	pager := store.TuplePager{Page: func(value []byte) error {
 		pages++
 		return each(store.Document{Key: fmt.Sprintf("%s%016x", tuplesPrefix, pages), Class: store.ClassOpen, Value: value})
 	}}
-	for found, err := range storesAfter(ctx, snap, "") {
-		if err != nil {
+	return forEach(storesAfter(ctx, snap, ""), func(found *knownStore) error {
+		if err := forEach(snap.Documents(ctx, found.Space.key(""), ""), each); err != nil {
 			return err
 		}
-		for tuple, err := range snap.Tuples(ctx, store.Filter{Namespace: found.Space.namespace()}, nil) {
+		if err := forEach(snap.Tuples(ctx, store.Filter{Namespace: found.Space.namespace()}, nil), pager.Add); err != nil {
+			return err
+		}
+		if err := pager.Flush(); err != nil {
+			return err
+		}
+		for _, key := range []string{found.Space.listed(), StoresPrefix + found.id} {
+			doc, _, err := snap.Document(key)
 			if err == nil {
-				err = pager.Add(tuple)
+				err = each(doc)
 			}
 			if err != nil {
 				return err
 			}
 		}
-	}
-	return pager.Flush()
+		return nil
+	})
 }
 
-// HoldsTuples reports whether a document of a backup is a page of ExportTuples.
-func HoldsTuples(key string) bool { return strings.HasPrefix(key, tuplesPrefix) }
+// HoldsTuples reports whether a document of a backup is a page of tuples.
+func HoldsTuples(key string) bool { return strings.HasPrefix(key, tuplesPrefix) && Reserves(key) }

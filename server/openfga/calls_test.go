@@ -121,6 +121,7 @@ func TestRoles(t *testing.T) {
 	}
 	n.wantHTTP(t, 401, `"bearer_token_missing"`, "/stores", "{}")
 	n.wantHTTP(t, 401, `"unauthenticated"`, "/stores", "{}", "Authorization", "Bearer wrong")
+	n.wantHTTP(t, 403, `"forbidden"`, "/stores", "{}", "Origin", "http://localhost:3000")
 	n.wantHTTP(t, 403, `"forbidden"`, "/stores", "{}", "Authorization", "Bearer key-of-read")
 }
 
@@ -157,7 +158,8 @@ func TestListsAreNeverCut(t *testing.T) {
 		t.Errorf("the pages have %d objects", len(all))
 	}
 	n.wantHTTP(t, 400, "Pemba-Limit", path, listBody, "Pemba-Limit", "0")
-	n.wantHTTP(t, 400, "invalid_continuation_token", path, listBody, "Pemba-Next", "abcd")
+	next := n.wantHTTP(t, 200, "", path, listBody, "Pemba-Limit", "1").Get("Pemba-Next")
+	n.wantHTTP(t, 400, "invalid_continuation_token", path, strings.Replace(listBody, "jo", "al", 1), "Pemba-Next", next)
 
 	n.load(t, id, "page:1#reader@user:jo?cc") // a page must not pass over what it cannot answer
 	for _, body := range []string{listBody, strings.Replace(listBody, "}", `,"context":{"x":1}}`, 1)} {

@@ -46,7 +46,7 @@ func pathLater(v view, q question) func() []engine.Relationship {
 		if err != nil {
 			return nil
 		}
-		v.model.Retell(root)
+		v.model.Retell(root, q.contextual)
 		return root.Granting()
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"iter"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -23,22 +25,50 @@ import (
 //	fga/data/SPACE/assertions/ID/PART the Assertions of a model
 //	fga/data/SPACE/changes/PAGE       the log of its tuples
 //	fga/data/SPACE/import             how far an import has come
-//	fga/deleted/SPACE                 its data is still to be removed
+//	fga/spaces/SPACE                  exists until all data of the store has been removed
 //	fga/tuples/PAGE                   only in backups: the tuples of all stores
 const (
-	dataPrefix    = "fga/data/"
-	StoresPrefix  = "fga/stores/"
-	deletedPrefix = "fga/deleted/"
-	tuplesPrefix  = "fga/tuples/"
+	dataPrefix   = "fga/data/"
+	StoresPrefix = "fga/stores/"
+	spacesPrefix = "fga/spaces/"
+	tuplesPrefix = "fga/tuples/"
 )
 
+// reserved matches these keys exactly, because users may have had others under fga/ before.
+var reserved = regexp.MustCompile(`^fga/(stores/[0-9A-HJKMNP-TV-Z]{26}$|spaces/[A-Z2-7]{10}$|data/[A-Z2-7]{10}/|tuples/[0-9a-f]{16}$)`)
+
 // Reserves reports whether a key belongs to these documents.
-func Reserves(key string) bool {
-	return hasAnyPrefix(key, dataPrefix, StoresPrefix, deletedPrefix, tuplesPrefix)
+func Reserves(key string) bool { return reserved.MatchString(key) }
+
+// Others is Snapshot.Documents without the data of stores, which it does not read either.
+func Others(ctx context.Context, snap *store.Snapshot, prefix, after string) iter.Seq2[store.Document, error] {
+	return func(yield func(store.Document, error) bool) {
+		for more := true; more; {
+			more = false
+			for doc, err := range snap.Documents(ctx, prefix, after) {
+				if more = err == nil && strings.HasPrefix(doc.Key, dataPrefix) && Reserves(doc.Key); more {
+					after = doc.Key[:len(dataPrefix)+spaceLength] + "/\xff"
+					break
+				}
+				if !yield(doc, err) {
+					return
+				}
+			}
+		}
+	}
 }
 
-func hasAnyPrefix(key string, prefixes ...string) bool {
-	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+// forEach calls do with each item, until there is an error.
+func forEach[T any](items iter.Seq2[T, error], do func(T) error) error {
+	for item, err := range items {
+		if err == nil {
+			err = do(item)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // space names the data of a store. It is random and not the store's id, which keeps keys
@@ -46,6 +76,7 @@ func hasAnyPrefix(key string, prefixes ...string) bool {
 type space string
 
 func (s space) key(rest string) string      { return dataPrefix + string(s) + "/" + rest }
+func (s space) listed() string              { return spacesPrefix + string(s) }
 func (s space) alive() string               { return s.key("alive") }
 func (s space) changes() string             { return s.key("changes") }
 func (s space) progress() string            { return s.key("import") }

@@ -131,6 +131,7 @@ type result struct {
 type page struct {
 	limit int    // 0 for all
 	after string // an id
+	of    string // the question that after belongs to
 }
 
 // engine returns the engine for a list. The limit on results is for one answer with all of them.
@@ -149,9 +150,9 @@ func (s *Service) pageOf(ctx context.Context) (p page, err error) {
 			return p, invalid("the header Pemba-Limit is %.40q; it must be a number from 1 to %d", text, most)
 		}
 	}
-	after, err := parseToken(header(ctx, headerNext), "list", 1)
+	after, err := parseToken(header(ctx, headerNext), "list", 2)
 	if err == nil {
-		p.after = after[0]
+		p.of, p.after = after[0], after[1]
 	}
 	return p, err
 }
@@ -159,6 +160,10 @@ func (s *Service) pageOf(ctx context.Context) (p page, err error) {
 // list calls found for the certain results of a page. If the answer for one is unknown, the
 // list fails, but only after all the others.
 func (v *view) list(ctx context.Context, q *question, call string, p page, found func(id string) error, results iter.Seq2[result, error]) (err error) {
+	asked := engine.Relationship{Resource: q.object, Relation: q.relation, Subject: q.user}.String()
+	if p.after != "" && p.of != asked {
+		return errToken
+	}
 	done, err := v.service.host.Work(ctx, true)
 	if err != nil {
 		return err
@@ -171,7 +176,7 @@ func (v *view) list(ctx context.Context, q *question, call string, p page, found
 	for r, err := range results {
 		switch {
 		case p.limit > 0 && record.Results == p.limit && last.place == last.id:
-			return cmp.Or(unknown, grpc.SetHeader(ctx, metadata.Pairs(headerNext, newToken("list", last.id))))
+			return cmp.Or(unknown, grpc.SetHeader(ctx, metadata.Pairs(headerNext, newToken("list", asked, last.id))))
 		case err != nil:
 			return v.unanswered(err)
 		case r.state == engine.Yes:

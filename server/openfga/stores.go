@@ -31,10 +31,7 @@ func (s *Service) create(ctx context.Context, id string, doc storeDocument) erro
 	if err != nil {
 		return err
 	}
-	result, err := s.host.Propose(ctx, store.Transaction{
-		DocumentPreconditions: []store.DocumentPrecondition{{Key: deletedPrefix + string(doc.Space)}},
-		Documents:             []store.DocumentUpdate{update, marker(doc.Space.alive())},
-	})
+	result, err := s.host.Propose(ctx, store.Transaction{Documents: []store.DocumentUpdate{update, marker(doc.Space.alive()), marker(doc.Space.listed())}})
 	if err == nil {
 		s.setHeaders(ctx, id, "", result.Token)
 	}
@@ -68,9 +65,8 @@ func (s *Service) UpdateStore(ctx context.Context, r *fga.UpdateStoreRequest) (*
 // DeleteStore deletes a store, if it exists. Its data is removed in the background.
 func (s *Service) DeleteStore(ctx context.Context, r *fga.DeleteStoreRequest) (*fga.DeleteStoreResponse, error) {
 	err := s.update(ctx, r.GetStoreId(), func(v *view) error {
-		_, err := v.propose(ctx, store.Transaction{
-			Documents: []store.DocumentUpdate{{Key: v.key}, {Key: v.Space.alive()}, marker(deletedPrefix + string(v.Space))},
-		})
+		// It writes nothing, so that it works when the disk is nearly full.
+		_, err := v.propose(ctx, store.Transaction{Documents: []store.DocumentUpdate{{Key: v.key}, {Key: v.Space.alive()}}})
 		return err
 	})
 	if err != nil && !isNotFound(err) {

@@ -10,7 +10,7 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// purgeEvery is how often a node looks for a purge that a restart or a failure interrupted.
+// purgeEvery is how often the leader looks for a purge that a restart or a failure interrupted.
 const purgeEvery = time.Minute
 
 // keepPurging removes the data of deleted stores. Nodes that do so at the same time only
@@ -25,6 +25,9 @@ func (s *Service) keepPurging(ctx context.Context) {
 			return
 		case <-s.deleted:
 		case <-tick.C:
+			if !s.config.Replica.Status().Leader {
+				continue
+			}
 		}
 		if err := s.purgeAll(ctx); err != nil && ctx.Err() == nil {
 			s.config.Logger.Warn("the data of a deleted store could not be removed; trying again in a minute", "error", err)
@@ -38,15 +41,13 @@ func (s *Service) purgeAll(ctx context.Context) error {
 		return nil // the node has no state to read, which its health reports
 	}
 	defer snap.Close()
-	for doc, err := range snap.Documents(ctx, deletedPrefix, "") {
-		if err == nil {
-			err = s.purge(ctx, snap, space(strings.TrimPrefix(doc.Key, deletedPrefix)))
-		}
-		if err != nil {
+	return forEach(snap.Documents(ctx, spacesPrefix, ""), func(doc store.Document) error {
+		found := space(strings.TrimPrefix(doc.Key, spacesPrefix))
+		if _, alive, err := snap.Document(found.alive()); alive || err != nil || !Reserves(doc.Key) {
 			return err
 		}
-	}
-	return nil
+		return s.purge(ctx, snap, found)
+	})
 }
 
 // purge removes the data of one store. Nothing is written to a deleted store, so the snapshot
@@ -69,7 +70,7 @@ func (s *Service) purge(ctx context.Context, snap *replica.Snapshot, dead space)
 	if err != nil {
 		return err
 	}
-	return propose(store.Transaction{Documents: []store.DocumentUpdate{{Key: deletedPrefix + string(dead)}}})
+	return propose(store.Transaction{Documents: []store.DocumentUpdate{{Key: dead.listed()}}})
 }
 
 // deletion returns the update that deletes a tuple, if it still exists.

@@ -81,6 +81,9 @@ func TestRestartAndRestore(t *testing.T) {
 		n := startIn(t, dir, server.Config{})
 		id = n.newStore(t, pages, append(manyPages(250), `page:<ü>#reader@user:"jo"?cc{"x":[1e30,0.1,null,"\u2028<"]}`, "-page:7#reader@user:jo")...)
 		n.newStore(t, "", "a:b#c@d:*")
+		for _, key := range []string{"fga/stores/mine", "fga/spaces/mine", "fga/data/mine", "fga/tuples/mine"} { // these are not reserved
+			n.wantHTTP(t, 200, "", "/pemba/v1/documents/write", `{"key":"`+key+`","documentClass":"DOCUMENT_CLASS_OPEN","value":1}`)
+		}
 		hash = n.replica.StoreStats().Hash.String()
 	})
 	from, to := startIn(t, dir, server.Config{}), start(t, server.Config{})

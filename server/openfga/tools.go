@@ -113,7 +113,7 @@ func (v *view) explain(ctx context.Context, q *question, remedies int) (*Explana
 	if err != nil {
 		return nil, v.unanswered(err)
 	}
-	v.model.Retell(root)
+	v.model.Retell(root, q.contextual)
 	for _, remedy := range x.Remedies {
 		for i := range remedy {
 			remedy[i].Relationship = v.prefix.Plain(remedy[i].Relationship)

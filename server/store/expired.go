@@ -44,7 +44,7 @@ func (s *Store) expiring() []Filter {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var filters []Filter
-	for _, k := range slices.SortedFunc(maps.Keys(s.state.counts), Kind.Compare) {
+	for _, k := range slices.SortedFunc(maps.Keys(withoutTuples(s.state.counts)), Kind.Compare) {
 		f := Filter{ResourceType: k.Type, Relation: k.Relation}
 		if k.Expires && !slices.Contains(filters, f) {
 			filters = append(filters, f)

@@ -23,8 +23,12 @@ type Kind struct {
 	Expires                      bool
 }
 
-// KindOf returns the kind of a relationship.
+// KindOf returns the kind of a relationship. All tuples of a namespace are of one kind,
+// which keeps the state small with many namespaces.
 func KindOf(r *engine.Relationship) Kind {
+	if t := r.Resource.Type; inNamespace(t) {
+		return Kind{Type: t[:max(strings.IndexByte(t, ':'), 0)+1]}
+	}
 	k := Kind{
 		Type: r.Resource.Type, Relation: r.Relation,
 		SubjectType: r.Subject.Type, SubjectRelation: r.Subject.Relation, Wildcard: r.Subject.IsWildcard(),

@@ -195,7 +195,7 @@ func (sn *Snapshot) CountTuples(n Namespace) int64 {
 	s := sn.db.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.state.countIn(n)
+	return s.state.counts[Kind{Type: string(n)}]
 }
 
 func (s *state) countIn(n Namespace) (sum int64) {

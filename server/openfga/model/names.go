@@ -1,8 +1,11 @@
 package model
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -100,8 +103,29 @@ func (p Prefix) Relationship(key *fga.TupleKey) (r engine.Relationship, err erro
 	r.Resource.Type, r.Subject.Type = string(p)+r.Resource.Type, string(p)+r.Subject.Type
 	if c := key.GetCondition(); c != nil {
 		r.Trait = &engine.Trait{Caveat: c.GetName(), Context: Values(c.GetContext())}
+		keepDigits(r.Trait.Context)
 	}
 	return r, nil
+}
+
+// keepDigits replaces large whole numbers by all their digits. JSON would store only those
+// that identify the double, which an int parameter would read as another number.
+func keepDigits(value any) any {
+	switch v := value.(type) {
+	case map[string]any:
+		for key := range v {
+			v[key] = keepDigits(v[key])
+		}
+	case []any:
+		for i := range v {
+			v[i] = keepDigits(v[i])
+		}
+	case float64:
+		if size := math.Abs(v); size > 1<<53 && size <= 1<<64 {
+			return json.Number(strconv.FormatFloat(v, 'f', 0, 64))
+		}
+	}
+	return value
 }
 
 // Values returns the values of a context, nil if it has none.
@@ -136,5 +160,5 @@ func (p Prefix) TupleKey(stored engine.Relationship) (*fga.TupleKey, error) {
 
 // Reword puts a message of the engine or the compiler into the names and words of OpenFGA.
 func (p Prefix) Reword(message string) string {
-	return strings.NewReplacer(string(p), "", directMark+"@", "@", "caveat ", "condition ").Replace(message)
+	return strings.NewReplacer(string(p), "", directMark+"@", "@", "caveat ", "condition ", "the schema ", "the model ").Replace(message)
 }

@@ -55,7 +55,7 @@ func validate(m *fga.AuthorizationModel) (definitions, error) {
 	entered := r.entered()
 	return r.definitions, r.each(func(s set) error {
 		if !entered[s] {
-			return errors.New("no user can ever have it: it needs a way to a type such as [user]")
+			return errors.New("no user can ever have it: it needs a way to a type such as [user], on both sides of each 'and' and 'but not'")
 		}
 		return nil
 	})
@@ -86,15 +86,22 @@ func checkCondition(key string, c *fga.Condition) error {
 		return fmt.Errorf("its name is %q, but must be the same as its key, without control characters", c.GetName())
 	}
 	for _, name := range sortedKeys(c.GetParameters()) {
-		if name == "" || nestsDeeper(c.GetParameters()[name], maxNesting) {
-			return fmt.Errorf("parameter %q needs a name, and a type of at most %d levels", name, maxNesting)
+		if name == "" || !isParamType(c.GetParameters()[name], maxNesting) {
+			return fmt.Errorf("parameter %q needs a name and a type, with one generic type for each list or map and at most %d levels", name, maxNesting)
 		}
 	}
 	return nil
 }
 
-func nestsDeeper(t *fga.ConditionParamTypeRef, levels int) bool {
-	return levels == 0 || slices.ContainsFunc(t.GetGenericTypes(), func(item *fga.ConditionParamTypeRef) bool { return nestsDeeper(item, levels-1) })
+func isParamType(t *fga.ConditionParamTypeRef, levels int) bool {
+	switch items := t.GetGenericTypes(); t.GetTypeName() {
+	case fga.ConditionParamTypeRef_TYPE_NAME_UNSPECIFIED:
+		return false
+	case fga.ConditionParamTypeRef_TYPE_NAME_LIST, fga.ConditionParamTypeRef_TYPE_NAME_MAP:
+		return levels > 1 && len(items) == 1 && isParamType(items[0], levels-1)
+	default:
+		return len(items) == 0
+	}
 }
 
 func (r *rules) rewrite(s set) *fga.Userset {

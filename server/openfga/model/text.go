@@ -2,6 +2,7 @@ package model
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
@@ -81,7 +82,7 @@ func referenceText(typeName, relation string, wildcard bool, condition string) s
 }
 
 // Retell changes an explanation so that it speaks of the model, and not of its schema.
-func (m *Model) Retell(s *engine.Step) {
+func (m *Model) Retell(s *engine.Step, contextual []engine.Relationship) {
 	if len(s.Steps) == 1 && s.Kind == engine.StepSet && s.Steps[0].Relation == s.Relation+directMark {
 		only := s.Steps[0] // a relation that is nothing but […] needs one step, not two
 		s.Steps, s.LeftOut, s.Reason = only.Steps, only.LeftOut, only.Reason
@@ -96,10 +97,13 @@ func (m *Model) Retell(s *engine.Step) {
 		if direct := m.Schema.Relation(r.Resource.Type, r.Relation); s.Stored && !engine.Conforms(direct, &r.Subject, r.Trait) {
 			s.Reason = "this model does not allow the tuple, so it is ignored"
 		}
+		if s.State == engine.Yes && slices.Contains(contextual, *r) {
+			s.Reason = "a contextual tuple"
+		}
 		s.Relationship = new(m.prefix.Plain(*r))
 	}
 	for _, below := range s.Steps {
-		m.Retell(below)
+		m.Retell(below, contextual)
 	}
 }
 
