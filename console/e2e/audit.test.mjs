@@ -35,6 +35,7 @@ export const log = () => company(async ({ d, browser, as }) => {
   await page.getByRole('button', { name: 'Verify' }).click()
   await page.getByText('Nothing was changed or taken out', { exact: false }).waitFor()
 
+  await page.getByRole('button', { name: 'More filters' }).click()
   await page.getByRole('combobox', { name: 'Result' }).click()
   await page.getByRole('option', { name: 'refused' }).click()
   await page.getByText('No record fits the filter').waitFor()

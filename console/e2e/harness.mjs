@@ -193,6 +193,9 @@ export async function signIn(page, who) {
   await page.getByRole('button', { name: 'Sign in', exact: true }).click()
 }
 
+/** show switches to another view of the same facts. */
+export const show = (page, view) => page.getByRole('radiogroup', { name: 'View' }).getByText(view, { exact: true }).click()
+
 /** settled waits until a page asks for nothing more and has drawn what it got. */
 export async function settled(page) {
   let before = ''

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
-import { audit, free, go, open, repository, scenario, serve, temporary, until } from './harness.mjs'
+import { audit, free, go, open, repository, scenario, serve, show, temporary, until } from './harness.mjs'
 
 export const cluster = () => scenario([], async ({ page, browser, server }) => {
   browser.expect(/50[13]|404/)
@@ -9,6 +9,7 @@ export const cluster = () => scenario([], async ({ page, browser, server }) => {
   await go(page, '/ops/cluster', 'Cluster')
   await page.locator('[data-health=good]').waitFor()
   await audit(page, 'cluster')
+  await show(page, 'Replication')
   const columns = await page.getByRole('columnheader').allTextContents()
   const cell = page.getByRole('row').nth(1).locator('th, td').nth(columns.indexOf('Term'))
   await until(async () => await cell.textContent() === Number(term).toLocaleString('en'), async () => `the term is ${term}, and shown is ${await cell.textContent()}`)
@@ -106,9 +107,11 @@ export const nodesAreLost = async () => {
     const page = await browser.window()
     await go(page, '/ops/cluster', 'Cluster')
     await page.getByText('Can lose 1 of 3 voters.', { exact: false }).waitFor()
+    await page.getByRole('figure', { name: 'Disk write' }).getByRole('img', { name: /at most .* ms/ }).waitFor()
     await audit(page, 'cluster-three')
     await nodes[2].stop()
     await page.locator('[data-health=warning]').waitFor({ timeout: 30_000 })
+    await page.getByRole('row').nth(1).getByText('Not reachable', { exact: true }).waitFor() // the worst first
     await audit(page, 'cluster-one-lost')
     await nodes[1].stop()
     // Without a majority nothing can be written: every page says so, and writes are off.

@@ -54,7 +54,8 @@ export const workspaces = async ({ d, as }) => {
   await page.keyboard.press('Escape')
   await page.getByRole('button', { name: 'Actions for Intake' }).click()
   await page.getByRole('menuitem', { name: 'Permissions' }).click()
-  await page.getByRole('dialog', { name: 'Permissions: Intake' }).getByRole('link', { name: 'Lena Vogt, save: no' }).click()
+  await page.getByRole('dialog', { name: 'Permissions: Intake' }).getByRole('button', { name: 'Lena Vogt, Save: no' }).click()
+  await page.getByRole('link', { name: 'Open in Check' }).click()
   await page.getByRole('heading', { level: 1, name: 'Check' }).waitFor()
   await page.getByText('Not granted').first().waitFor()
   await page.goBack()
@@ -94,7 +95,7 @@ export const sharing = async ({ d, as }) => {
   await page.keyboard.press('Enter')
   await dialog.waitFor({ state: 'detached' })
   await page.getByRole('tab', { name: 'Access' }).click()
-  await page.getByRole('row', { name: /Diego/ }).waitFor()
+  await page.getByRole('group', { name: 'Who has access, and how' }).getByRole('button', { name: /Diego/ }).waitFor()
 }
 
 /** live: an open page shows what others change, and all windows of a browser share one stream. */

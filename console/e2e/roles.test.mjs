@@ -93,6 +93,7 @@ x.......  groups: entry Delete
 x.......  audit: button Verify
 x.......  audit: button Export CSV
 x.......  audit: button Export NDJSON
+x.......  audit: button More filters
 .xxxxxxx  audit: not allowed
 x.......  settings: tab Policies
 x.......  settings: tab Authenticators

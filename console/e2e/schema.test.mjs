@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
-import { audit, go, repository, scenario, until } from './harness.mjs'
+import { audit, go, repository, scenario, show, until } from './harness.mjs'
 
 const fixture = ['--bootstrap', join(repository, 'testdata/portal/fixture.yaml')]
 
@@ -76,12 +76,31 @@ export const editor = () => scenario(fixture, async ({ page }) => {
   await page.keyboard.press('Tab')
   assert.ok(await page.evaluate(() => !document.activeElement.closest('.cm-content')), 'Tab leaves the editor')
 
-  // Leaving asks.
+  // The draft outlives the page.
   await page.getByRole('link', { name: 'Check', exact: true }).click()
-  await page.getByRole('dialog', { name: 'Leave without saving?' }).waitFor()
-  await page.keyboard.press('Escape')
-  await page.getByRole('dialog').waitFor({ state: 'detached' })
-  assert.match(page.url(), /schema/)
+  await page.getByRole('heading', { level: 1, name: 'Check' }).waitFor()
+  await go(page, '/workbench/schema', 'Schema')
+  await page.getByRole('tabpanel', { name: 'Problems' }).getByText('nobody').first().waitFor()
+
+  // The panel gives its room to the editor.
+  const height = async () => (await page.locator('.cm-editor').boundingBox()).height
+  const before = await height()
+  await page.getByRole('slider', { name: 'Height of the panel' }).press('Home')
+  assert.ok(await height() > before)
+
+  // The diagram is of the draft, and leads to its lines.
+  await show(page, 'Diagram')
+  await page.getByTitle('extra, refers to user').waitFor()
+  await page.getByRole('navigation', { name: 'Outline' }).getByRole('button', { name: 'definition model' }).click()
+  await page.getByTitle('extra, refers to user').waitFor({ state: 'detached' }) // no neighbour
+  await audit(page, 'schema-diagram')
+  await page.getByTitle(/^model, refers to/).getByText('contributor').click()
+  await page.locator('.cm-focused .cm-activeLine', { hasText: 'relation contributor' }).waitFor()
+  await show(page, 'Diagram')
+  await page.getByTitle(/^model, refers to/).press('ArrowUp')
+  await page.keyboard.press('Enter')
+  await page.locator('.cm-focused .cm-activeLine', { hasText: 'definition diagram' }).waitFor()
+
   await page.getByRole('switch', { name: 'Plain text' }).click()
   await page.getByRole('textbox', { name: 'Schema text' }).waitFor()
   await audit(page, 'schema-plain')
@@ -101,15 +120,17 @@ export const reviewBlockedAndConflict = () => scenario(fixture, async ({ page, s
   // Somebody else writes: the page says so, and what.
   await server.api('/v1/schema/write', { schema: schemaText + '\ndefinition moon {}\n' })
   await page.getByRole('alert').getByText('Somebody else changed this meanwhile').waitFor({ timeout: 30_000 })
+  await page.reload() // a kept draft knows which schema it began with
   await page.getByRole('alert').getByText('moon').first().waitFor()
   await audit(page, 'schema-conflict')
   await page.getByRole('button', { name: 'Take theirs' }).click()
   await page.getByText('Not written yet').waitFor({ state: 'detached' })
 
   // What relationships stand against is named, and cannot be written.
-  await put(page, (await server.api('/pemba/v1/schema/text', {})).schemaText.replaceAll('checked_out_by', 'taken_by'))
-  await page.getByRole('tab', { name: 'Diff' }).click()
-  await page.getByText('Blocked').first().waitFor()
+  await put(page, (await server.api('/pemba/v1/schema/text', {})).schemaText.replaceAll('checked_out_by', 'booked_by'))
+  await page.getByRole('button', { name: 'Review changes Blocked' }).click()
+  assert.ok(await page.getByRole('button', { name: 'Write', exact: true }).isDisabled())
+  await page.locator('.app-change').first().getByText('Blocked').waitFor()
   await audit(page, 'schema-blocked')
 
   // They are shown beside what is being edited.

@@ -30,6 +30,8 @@ export const cssVariablesResolver: CSSVariablesResolver = () => ({
     '--mantine-color-placeholder': '#5f6872',
     '--mantine-color-error': '#c01c28',
     '--mantine-color-body': '#ffffff',
+    '--mantine-color-text': '#1b2028',
+    '--app-line': '#e4e8eb',
     '--app-canvas': '#f6f8f9',
     '--app-rail': '#eef2f3',
   },
@@ -38,6 +40,7 @@ export const cssVariablesResolver: CSSVariablesResolver = () => ({
     '--mantine-color-placeholder': '#98a2ae',
     '--mantine-color-error': '#ff8f8f',
     '--menu-item-hover': 'var(--mantine-color-dark-5)', // the one before it is too light below what is red
+    '--app-line': '#343c47',
     '--app-canvas': '#151920',
     '--app-rail': '#12161c',
   },
@@ -53,6 +56,8 @@ export const theme = createTheme({
   defaultRadius: 'md',
   fontFamily: 'Inter, system-ui, -apple-system, "Segoe UI", Roboto, "Helvetica Neue", sans-serif',
   fontFamilyMonospace: 'ui-monospace, SFMono-Regular, Menlo, Consolas, monospace',
+  // One size for running text, whichever component shows it.
+  fontSizes: { md: '0.875rem', lg: '1.0625rem' },
   headings: { fontWeight: '650', sizes: { h2: { fontSize: '24px', lineHeight: '1.3' }, h4: { fontSize: '17px', lineHeight: '1.4' }, h5: { fontSize: '15px', lineHeight: '1.4' } } },
   variantColorResolver,
   components: {
@@ -71,6 +76,6 @@ export const theme = createTheme({
     Select: { defaultProps: { withScrollArea: false, openOnFocus: false } },
     MultiSelect: { defaultProps: { withScrollArea: false, openOnFocus: false } },
     TagsInput: { defaultProps: { withScrollArea: false, openOnFocus: false } },
-    Overlay: { defaultProps: { blur: 0 } },
+    Overlay: { defaultProps: { blur: 0, backgroundOpacity: 0.45 } },
   },
 })

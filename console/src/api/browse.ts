@@ -8,7 +8,8 @@ import { filterText, selects, toRequest, type Filter } from '../lib/filter'
 export type Batch = { rows: RelationshipJson[]; token: string; cursor: string }
 const pageSize = 100
 
-async function page(filter: Filter, from: { cursor: string; token: string } | undefined, full: boolean, signal: AbortSignal, limit = pageSize): Promise<Batch> {
+/** page reads one page, the first or that after a cursor. */
+export async function page(filter: Filter, from: { cursor: string; token: string } | undefined, full: boolean, signal: AbortSignal, limit = pageSize): Promise<Batch> {
   const at: ConsistencyJson = from ? { atExactSnapshot: { token: from.token } } : consistency(full)
   const lines = stream<ReadRelationshipsResponseJson>('POST', '/v1/relationships/read', {
     consistency: at, relationshipFilter: toRequest(filter), optionalLimit: limit, ...(from ? { optionalCursor: { token: from.cursor } } : {}),

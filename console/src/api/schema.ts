@@ -31,7 +31,7 @@ export function outline(r: ReflectSchemaResponseJson): Outline {
 }
 
 /** useOutline gives what the live schema declares; undefined data and no error: there is no schema yet. */
-export const useOutline = () =>
+export const useOutline = (enabled = true) =>
   useQuery({
     queryKey: ['schema', 'outline'],
     queryFn: async ({ signal }): Promise<Outline> => {
@@ -42,6 +42,7 @@ export const useOutline = () =>
         throw e
       }
     },
+    enabled,
     staleTime: 60_000,
   })
 

@@ -23,6 +23,7 @@ export function History({ relationship: r }: { relationship: RelationshipJson })
     queryKey: ['history', r.resource, r.relation, r.subject],
     queryFn: ({ signal, pageParam }) => post<ReadHistoryResponseJson>('/pemba/console/v1/history/relationships',
       { consistency: consistency(), resource: r.resource, optionalRelation: r.relation, optionalSubject: r.subject, optionalLimit: 20, ...(pageParam ? { optionalCursor: pageParam } : {}) }, { signal }),
+    staleTime: 0,
     initialPageParam: undefined as ReadHistoryResponseJson['afterResultCursor'],
     getNextPageParam: (last) => last.afterResultCursor ?? undefined,
   })

@@ -5,7 +5,7 @@ import { useRef, useState } from 'react'
 import { stream } from '../api/client'
 import { consistency } from '../api/freshness'
 import type { ReadRelationshipsResponseJson } from '../api/gen/authzed/api/v1/permission_service_pb'
-import { useMe, type Me } from '../api/me'
+import { atLeast, useMe, type Me } from '../api/me'
 import { findObjects, useNames } from '../api/portal/names'
 import { useOutline } from '../api/schema'
 import { objectText, shortened, subjectText } from '../lib/relationship'
@@ -13,7 +13,7 @@ import { texts } from '../lib/texts'
 import { Id } from './Named'
 
 type Kind = 'resource' | 'subject'
-type Props = { kind: Kind; label: string; value: string; onChange: (value: string) => void; error?: string; description?: string; placeholder?: string; /** first gets the focus of a dialog. */ first?: boolean; /** data-path is the name of the field in its form. */ 'data-path'?: string }
+type Props = { kind: Kind; label: string; value: string; onChange: (value: string) => void; onPick?: (value: string) => void; error?: string; description?: string; placeholder?: string; /** first gets the focus of a dialog. */ first?: boolean; /** data-path is the name of the field in its form. */ 'data-path'?: string }
 
 const asked = 200 // relationships that are looked at for suggestions
 const offered = 12
@@ -40,9 +40,9 @@ async function offers(kind: Kind, text: string, types: string[], me: Me, signal:
 }
 
 /** ObjectInput takes an object: it finds it by its name, and takes TYPE:ID as well. */
-export function ObjectInput({ kind, label, value, onChange, error, description, placeholder = '', first = false, ...rest }: Props) {
+export function ObjectInput({ kind, label, value, onChange, onPick, error, description, placeholder = '', first = false, ...rest }: Props) {
   const me = useMe()
-  const types = (useOutline().data?.definitions ?? []).map((d) => d.name)
+  const types = (useOutline(atLeast(me.workbench, 'read')).data?.definitions ?? []).map((d) => d.name)
   const [settled] = useDebouncedValue(value, 200)
   const named = useNames([value]).get(value)
   const chosen = useRef(false)
@@ -62,11 +62,20 @@ export function ObjectInput({ kind, label, value, onChange, error, description, 
     placeholderData: (old) => old,
   })
   const data = [...value.includes(':') ? [] : types.map((t) => t + ':').filter((t) => t.includes(value)), ...(value === '' ? [] : (found.data ?? []))]
+  /** settle takes the only object that a typed name fits, and tells whether there was one. */
+  const settle = (): boolean => {
+    setTyping(false)
+    const [sole, another] = value === settled && !value.includes(':') && !found.isPlaceholderData ? (found.data ?? []) : []
+    if (!sole || another) return false
+    onChange(sole)
+    onPick?.(sole)
+    return true
+  }
   return (
     <div>
-      <Autocomplete {...rest} label={label} value={known?.name ?? value} onChange={change} onOptionSubmit={() => { chosen.current = true }} onBlur={() => setTyping(false)} data={[...new Set(data)].slice(0, offered)} filter={({ options }) => options} renderOption={({ option }) => <Offer of={option.value} />}
+      <Autocomplete {...rest} label={label} value={known?.name ?? value} onChange={change} onOptionSubmit={(picked) => { chosen.current = true; onPick?.(picked) }} onBlur={settle} onKeyDown={(e) => { if (e.key === 'Enter' && !e.currentTarget.getAttribute('aria-activedescendant') && settle()) e.preventDefault() }} data={[...new Set(data)].slice(0, offered)} filter={({ options }) => options} renderOption={({ option }) => <Offer of={option.value} />}
         placeholder={placeholder && me.portal ? texts.common.byName(placeholder) : placeholder}
-        {...(first ? { 'data-autofocus': true } : {})} {...(error ? { error } : {})} {...(description ? { description } : {})} autoComplete="off" spellCheck={false} {...(known ? {} : { classNames: { input: 'app-mono' } })} />
+        {...(first ? { 'data-autofocus': true } : {})} {...(error ? { error } : {})} {...(description ? { description } : {})} autoComplete="off" spellCheck={false} {...(known || !value.includes(':') ? {} : { classNames: { input: 'app-mono' } })} />
       {known && <Id of={value} />}
     </div>
   )

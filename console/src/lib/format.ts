@@ -39,6 +39,9 @@ export function bytes(n: number | string): string {
 /** seconds reads a duration of the API: "1.5s"; what is missing comes as null. */
 export const seconds = (duration: string | null | undefined): number | undefined => (duration === undefined || duration === null ? undefined : Number.parseFloat(duration))
 
+/** millis converts seconds, if there are any. */
+export const millis = (s: number | undefined): number | undefined => s && s * 1000
+
 /** span writes a length of time in seconds: "850 ms", "2.5 s", "3 h". */
 export function span(s: number): string {
   if (s < 0.001) return `${Math.round(s * 1e6)} µs`

@@ -26,6 +26,12 @@ export function parseObject(text: string): ObjectReferenceJson {
   return { objectType, objectId: id }
 }
 
+/** isObject tells whether parseObject accepts a text. */
+export function isObject(text: string): boolean {
+  const colon = text.indexOf(':')
+  return colon > 0 && typeName.test(text.slice(0, colon)) && objectId.test(text.slice(colon + 1))
+}
+
 const lastRevision = 2n ** 64n - 1n
 
 export function parseRevision(text: string): string {

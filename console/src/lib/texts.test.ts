@@ -9,7 +9,7 @@ function leaves(of: object, path: string): string[] {
 }
 
 const every = leaves(texts, '')
-const path = /(?<![\w.])(\w+)((?:\??\.\w+)+|(?=\[))/g // t.share.title, or t[…], which reads all of t
+const path = /(?<!\w|[^.]\.)(\w+)((?:\??\.\w+)+|(?=\[))/g // t.share.title, or t[…], which reads all of t
 const naming = /const (\w+) = (\w+(?:\.\w+)+)\s*$/gm // const t = texts.portal
 
 /** read are the paths that a source reads, also by a name that it gives to a part. */

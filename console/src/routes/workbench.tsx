@@ -34,7 +34,7 @@ export const workbenchRoutes = [
   createRoute({
     getParentRoute: () => shell,
     path: 'workbench/relationships',
-    validateSearch: (s: Search) => optional({ filter: text(s, 'filter') }),
+    validateSearch: (s: Search) => optional({ filter: text(s, 'filter'), view: oneOf(s, 'view', ['graph']), around: text(s, 'around') }),
     component: forReaders(t.pages.relationships, lazyRouteComponent(() => import('../pages/Relationships'), 'Relationships')),
   }),
   createRoute({

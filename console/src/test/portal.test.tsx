@@ -58,7 +58,7 @@ test('the filters of the log do not take back one another', async () => {
   }))
   visit('/audit?target=model%3Ax')
   expect(await screen.findByText('The filter “About” excludes most.')).toBeVisible()
-  await userEvent.clear(screen.getByRole('textbox', { name: 'About' }))
+  await userEvent.clear(screen.getByRole('combobox', { name: 'About' }))
   await userEvent.type(screen.getByRole('searchbox', { name: 'Search' }), 'claims')
   await waitFor(() => expect(asked.at(-1)).toContain('search=claims'))
   expect(asked.at(-1)).not.toContain('target')

@@ -1,13 +1,13 @@
-import { useQueries } from '@tanstack/react-query'
+import { useQueries, useQuery } from '@tanstack/react-query'
 import { get, query } from '../client'
 import type { ListObjectsResponseJson, NamedObjectJson } from '../gen/pemba/portal/v1/audit_pb'
-import { atLeast, useMe, type Me } from '../me'
+import { atLeast, may, useMe, type Me } from '../me'
 
 /** Named is what an object is called, and what tells it from others of that name. */
 export type Named = { name: string; about: string }
 
-/** knows tells whether the portal says what objects are called: to observers, and to keys with the role admin. */
-const knows = (me: Me): boolean => me.portal && atLeast(me.workbench, me.operator ? 'admin' : 'read')
+/** knows tells whether the portal says what objects are called: to administrators, observers, and to keys with the role admin. */
+const knows = (me: Me): boolean => me.portal && (may(me, 'read_audit') || atLeast(me.workbench, me.operator ? 'admin' : 'read'))
 
 const together = 50 // names that one call asks for
 type Asked = { object: string; tell: (n: Named | null) => void; fail: (error: unknown) => void }
@@ -33,16 +33,24 @@ function ask(): void {
 
 const named = (o: NamedObjectJson | undefined): Named | null => (o?.name ? { name: o.name, about: o.about ?? '' } : null)
 
-const people = ['user', 'service']
+const types = ['user', 'service', 'company', 'subscription', 'model', 'project', 'diagram', 'group', 'job_title'] // that have names
+
+const nameable = (me: Me, objects: readonly string[]): string[] =>
+  (knows(me) ? [...new Set(objects)].filter((o) => /^[^:#]+:[^:#*]+$/.test(o) && types.includes(o.slice(0, o.indexOf(':')))) : [])
 
 /** useNames tells what objects such as "model:m1" are called; what has no name, or is not the portal's, is left out. */
 export function useNames(objects: readonly string[]): ReadonlyMap<string, Named> {
-  const me = useMe()
-  const wanted = knows(me) ? [...new Set(objects)].filter((o) => /^[^:#]+:[^:#*]+$/.test(o) && [...people, ...me.reserved].includes(o.slice(0, o.indexOf(':')))) : []
+  const wanted = nameable(useMe(), objects)
   return useQueries({
     queries: wanted.map((o) => ({ queryKey: ['portal', 'name', o], queryFn: () => nameOf(o), staleTime: 60_000, retry: false })),
     combine: (all) => new Map(all.flatMap(({ data }, i) => (data ? [[wanted[i] ?? '', data] as const] : []))),
   })
+}
+
+/** useAllNames is useNames for thousands of objects: it answers once, when all names are there. */
+export function useAllNames(objects: readonly string[], enabled: boolean): ReadonlyMap<string, Named | null> | undefined {
+  const wanted = nameable(useMe(), enabled ? objects : [])
+  return useQuery({ queryKey: ['names', wanted], queryFn: async () => new Map(await Promise.all(wanted.map(async (o) => [o, await nameOf(o)] as const))), enabled: wanted.length > 0, staleTime: 60_000 }).data
 }
 
 /** findObjects finds objects by their names; without a portal there are none. */

@@ -18,9 +18,9 @@ export const workspaceNoun = (s: ServiceJson | undefined): { one: string; many: 
   s === 'SERVICE_MODELER' ? { one: 'model', many: 'Models' } : { one: 'project', many: 'Projects' }
 
 const roles: Record<string, { label: string; about: string }> = {
-  administrator: { label: 'Administrator', about: 'manages the users of the company and everything in its services' },
-  owner: { label: 'Owner', about: 'manages people and roles, and everything in it' },
-  viewer: { label: 'Viewer', about: 'reads the subscription, its users and every workspace' },
+  administrator: { label: 'Administrator', about: 'manages all people and all services' },
+  owner: { label: 'Owner', about: 'manages people, roles and content' },
+  viewer: { label: 'Viewer', about: 'reads all its users and workspaces' },
   user: { label: 'User', about: 'is included, and may have roles on workspaces' },
   participant: { label: 'User', about: 'is included, and may have roles on workspaces' },
   direct_member: { label: 'Member', about: 'is in the group' },

@@ -5,11 +5,12 @@ import { Background, Controls, Handle, Position, ReactFlow, type NodeProps, type
 import { useNames } from '../../api/portal/names'
 import { count } from '../../lib/format'
 import { shortened } from '../../lib/relationship'
+import { arrows, nearest } from '../../lib/spatial'
 import { objectsOf, spoken } from '../../lib/spoken'
 import { label, type Step } from '../../lib/steps'
 import { texts } from '../../lib/texts'
 import { marks } from './AnswerLine'
-import { atFirst, box, layout, nearest, type StepNode } from './layout'
+import { atFirst, box, layout, type StepNode } from './layout'
 
 const t = texts.explanation
 
@@ -30,7 +31,6 @@ function Box({ data: { step, left } }: NodeProps<StepNode>) {
 const nodeTypes = { step: Box }
 // Of the library's own nodes, which can be moved and deleted, nothing is true here.
 const said = { 'node.a11yDescription.default': t.nodeHelp, 'node.a11yDescription.keyboardDisabled': t.nodeHelp }
-const arrows = ['ArrowUp', 'ArrowDown', 'ArrowLeft', 'ArrowRight'] as const
 
 /** Graph shows a walk as a graph; the arrow keys go by position. */
 export default function Graph({ root, onSelect }: { root: Step; onSelect: (s: Step) => void }) {

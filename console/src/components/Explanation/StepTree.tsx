@@ -1,9 +1,10 @@
 import { useMemo, useState } from 'react'
 import { Badge, Group, Text, TextInput } from '@mantine/core'
-import { useNames } from '../../api/portal/names'
+import { useAllNames, useNames } from '../../api/portal/names'
+import { fold } from '../../lib/fold'
 import { plural } from '../../lib/format'
 import { objectsOf, spoken } from '../../lib/spoken'
-import { label, type Step } from '../../lib/steps'
+import { label, walk, type Step } from '../../lib/steps'
 import { texts } from '../../lib/texts'
 import { colors, marks } from './AnswerLine'
 import { TreeRows } from './TreeRows'
@@ -17,7 +18,16 @@ type Props = { root: Step; onSelect: (s: Step) => void }
 /** StepTree shows a walk as a tree for mouse, keyboard and screen reader. */
 export function StepTree({ root, onSelect }: Props) {
   const [wanted, setWanted] = useState('')
-  const found = useMemo(() => (wanted.trim() ? find(root, wanted) : undefined), [root, wanted])
+  const objects = useMemo(() => {
+    const all = new Set<string>()
+    walk(root, (s) => objectsOf(s).forEach((o) => all.add(o)))
+    return [...all]
+  }, [root])
+  const names = useAllNames(objects, wanted.trim() !== '')
+  const found = useMemo(() => {
+    const text = fold(wanted.trim())
+    return text ? find(root, wanted, new Set(objects.filter((o) => fold(names?.get(o)?.name ?? '').includes(text)))) : undefined
+  }, [root, wanted, objects, names])
   const searchable = useMemo(() => size(root) > openAtFirst, [root])
   const shown = found ? found.root : root
   return (
@@ -28,7 +38,7 @@ export function StepTree({ root, onSelect }: Props) {
           <Text size="xs" c="dimmed" role="status">{found && (found.count > 0 ? t.found(plural(found.count, 'step')) : t.foundNothing)}</Text>
         </Group>
       )}
-      {shown && <TreeRows key={wanted.trim()} root={shown} openAtFirst={() => found?.open ?? first(root, openAtFirst)} onSelect={onSelect} line={(s) => <StepLine step={s} />} />}
+      {shown && <TreeRows key={`${wanted.trim()} ${found?.count}`} root={shown} openAtFirst={() => found?.open ?? first(root, openAtFirst)} onSelect={onSelect} line={(s) => <StepLine step={s} />} />}
     </>
   )
 }

@@ -54,19 +54,3 @@ export function atFirst(nodes: StepNode[]): StepNode[] {
   const below = (nodes[0]?.position.y ?? 0) + (inView.rows - 1) * (box.height + apart.down)
   return nodes.filter((n) => n.position.y <= below).slice(0, inView.nodes)
 }
-
-type Direction = 'ArrowUp' | 'ArrowDown' | 'ArrowLeft' | 'ArrowRight'
-
-/** nearest is the node that one comes to first in a direction; undefined: there is none. */
-export function nearest(nodes: StepNode[], from: string, to: Direction): string | undefined {
-  const here = nodes.find((n) => n.id === from)?.position
-  if (!here) return undefined
-  const sideways = to === 'ArrowLeft' || to === 'ArrowRight'
-  const sign = to === 'ArrowRight' || to === 'ArrowDown' ? 1 : -1
-  const ahead = nodes.flatMap((n) => {
-    const along = sign * (sideways ? n.position.x - here.x : n.position.y - here.y)
-    const aside = Math.abs(sideways ? n.position.y - here.y : n.position.x - here.x)
-    return along > 1 ? [{ id: n.id, cost: along + 3 * aside }] : []
-  })
-  return ahead.sort((a, b) => a.cost - b.cost)[0]?.id
-}

@@ -53,6 +53,7 @@ test('a search leaves what has the text, and the way to it', () => {
   const found = find(root, ' G9999#direct ')
   expect(found.count).toBe(1)
   expect(found.root && rows(found.root, found.open).map((r) => r.step.id)).toEqual([0, 2 * many - 1, 2 * many])
+  expect(find(root, 'Night shift', new Set(['group:g7'])).count).toBe(2)
   expect(find(root, 'nobody')).toMatchObject({ root: undefined, count: 0 })
 })
 

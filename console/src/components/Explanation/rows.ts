@@ -1,4 +1,5 @@
 // Which steps of a walk are shown: an explanation may have tens of thousands.
+import { objectsOf } from '../../lib/spoken'
 import { deciding, label, walk, type Step } from '../../lib/steps'
 
 /** Row is a step as a line of the tree, with what a screen reader says of its place. */
@@ -62,13 +63,13 @@ export function size(root: Step): number {
 /** Found is what a search leaves of a tree: the steps that have the text, open down to them. */
 export type Found = { root: Step | undefined; open: Set<number>; count: number }
 
-/** find looks for a text in what the steps say; a step that has it keeps those below it, closed. */
-export function find(root: Step, text: string): Found {
+/** find looks for a text in what the steps say, and for the objects that are named so; a step that has it keeps those below it, closed. */
+export function find(root: Step, text: string, named: ReadonlySet<string> = new Set()): Found {
   const wanted = text.trim().toLowerCase()
   const open = new Set<number>()
   let count = 0
   const keep = (s: Step): Step | undefined => {
-    const hit = label(s).toLowerCase().includes(wanted)
+    const hit = label(s).toLowerCase().includes(wanted) || objectsOf(s).some((o) => named.has(o))
     if (hit) count++
     const below = s.children.flatMap((c) => keep(c) ?? [])
     if (below.length > 0) open.add(s.id)

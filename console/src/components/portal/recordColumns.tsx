@@ -3,7 +3,8 @@ import type { AuditRecordJson } from '../../api/gen/pemba/portal/v1/audit_pb'
 import { personName } from '../../api/portal/words'
 import { texts } from '../../lib/texts'
 import type { Column } from '../DataTable'
-import { When } from '../When'
+import { Initials } from '../Initials'
+import { AgoOrNever, When } from '../When'
 
 const t = texts.company.audit
 
@@ -14,10 +15,16 @@ export const Result = ({ of }: { of: string | undefined }) =>
 /** who did it: the person as they were called then. */
 export const actorOf = (r: AuditRecordJson): string => personName(r.actor) || r.actor?.id || t.nobody
 
+const Actor = ({ of: r }: { of: AuditRecordJson }) => (
+  <span className="app-named">
+    <Initials name={actorOf(r)} />
+    <span className="app-named-lines"><span className="app-named-name">{actorOf(r)}</span>{r.address && <Text span size="xs" c="dimmed">{t.from} {r.address}</Text>}</span>
+  </span>
+)
+
 export const recordColumns: Column<AuditRecordJson>[] = [
-  { id: 'time', header: t.time, width: '180px', cell: (r) => <When at={r.time} /> },
-  { id: 'who', header: t.who, width: 'minmax(130px, 1fr)', cell: (r) => actorOf(r) },
+  { id: 'who', header: t.who, width: 'minmax(190px, 1fr)', cell: (r) => <Actor of={r} /> },
   { id: 'what', header: t.what, width: 'minmax(220px, 3fr)', cell: (r) => <>{r.sentence}{r.reason && <Text size="xs" c="dimmed">{r.reason}</Text>}{!!r.repeated && <Text size="xs" c="dimmed">{t.repeated(r.repeated)}</Text>}</> },
-  { id: 'from', header: t.from, width: '130px', cell: (r) => r.address },
-  { id: 'result', header: t.result, width: '104px', cell: (r) => <Result of={r.result} /> },
+  { id: 'time', header: t.time, width: '150px', cell: (r) => <><AgoOrNever at={r.time} /><Text size="xs" c="dimmed"><When at={r.time} /></Text></> },
+  { id: 'result', header: t.result, width: '84px', cell: (r) => <Result of={r.result} /> },
 ]

@@ -2,9 +2,6 @@ import { plural } from '../format'
 
 /** What the pages about a company and its people say. */
 export const company = {
-  pages: {
-    people: 'People', import: 'Import people', groups: 'Groups', administrators: 'Administrators', roles: 'Roles', audit: 'Audit log', me: 'My account', settings: 'Sign-in settings',
-  },
   fields: { email: 'E-mail', givenName: 'Given name', surname: 'Surname', jobTitle: 'Job title', managerEmail: 'E-mail of the manager' },
   manager: 'Manager', name: 'Name', state: 'State', services: 'Services', seen: 'Last seen', service: 'Service', role: 'Role', created: 'Created',
   never: 'never', nobody: 'No results',
@@ -48,7 +45,7 @@ export const company = {
   },
   import: {
     step: (n: number, what: string) => `Step ${n} of 5: ${what}`, steps: ['choose or paste', 'say what the columns are', 'look at what would happen', 'import', 'what happened'], next: 'Next', back: 'Back',
-    about: 'A table with a header row, saved as CSV by any spreadsheet: at most 2 MiB and 10,000 rows.', template: 'Save a template', file: 'File', pickFile: 'Choose a file', paste: 'Or paste it here', tooLarge: 'It has more than 2 MiB. Cut it into several files, each with the head line.', noRows: 'It has a head line at most, and no rows.',
+    about: 'A table with a header row, saved as CSV by any spreadsheet: at most 2 MiB and 10,000 rows.', template: 'Save a template', file: 'File', pickFile: 'Choose a file', paste: 'Or paste it here', tooLarge: 'It has more than 2 MiB. Cut it into several files, each with the header row.', noRows: 'It has a header row at most, and no rows.',
     mapAbout: 'Each column of the file is one thing about a person, or is left out. The choice is remembered in this browser.', unnamed: (n: number) => `Column ${n}, without a name`, sample: (s: string) => `such as “${s.slice(0, 40)}”`, noSample: 'empty in every row', readAs: (e: string) => `The file does not say how its letters are saved; it was read as ${e}. If names look wrong, save it as “CSV UTF-8”.`, leaveOut: 'Leave it out', needsEmail: 'One column has to be the e-mail address.',
     update: 'Change people who are registered already', updateHint: 'Off: their rows are errors.', invite: 'Send invitations', inviteHint: 'To those who are new and active.', judge: 'See what would happen',
     targets: { email: 'E-mail', given_name: 'Given name', surname: 'Surname', job_title: 'Job title', manager_email: 'E-mail of the manager', active: 'Active' },
@@ -72,11 +69,11 @@ export const company = {
     names: { administrator: 'Administrator', subscription_owner: 'Subscription owner', subscription_viewer: 'Subscription viewer', user: 'Service user', workspace_owner: 'Workspace owner', editor: 'Editor', developer: 'Developer', contributor: 'Contributor' },
   },
   audit: {
-    about: 'Who did what to whom, when, from where, and why it was allowed. Opening the log is recorded in it, too.', fresh: 'There are new records.', showFresh: 'Show them', kept: (d: string) => `Records are kept for ${d} days.`, keptForever: 'Records are kept for ever.', oldest: 'The oldest is of', readingLog: 'Reading the audit log', filters: 'Filters of the log', any: 'Any', anybody: 'Anybody', since: 'From day', until: 'To day',
+    about: 'Who did what to whom, when, from where, and why it was allowed. Opening the log is recorded in it, too.', fresh: 'There are new records.', showFresh: 'Show them', kept: (d: string) => `Records are kept for ${d} days.`, keptForever: 'Records are kept for ever.', oldest: 'The oldest is from', readingLog: 'Reading the audit log', filters: 'Filters of the log', moreFilters: 'More filters', fewerFilters: 'Fewer filters', any: 'Any', anybody: 'Anybody', since: 'From day', until: 'To day',
     noMatch: 'No record fits the filter', excluding: (f: string) => `The filter “${f}” excludes most.`, parts: { since: 'From day', until: 'To day', actor: 'Who', action: 'Action', target: 'About', service: 'Service', result: 'Result', search: 'Search' } as Record<string, string>, nothing: 'Nothing was recorded yet', csv: 'Export CSV', ndjson: 'Export NDJSON', exporting: 'The export', exported: (n: string) => `${n} was saved`, verify: 'Verify', whole: (n: string) => `Nothing was changed or taken out: ${n} records fit together.`, broken: (at: string, why: string) => `Record ${at} does not fit: ${why}`,
     actions: [['user.', 'People'], ['administrator.', 'Administrators'], ['group.', 'Groups'], ['subscription.', 'Subscriptions'], ['workspace.', 'Workspaces'], ['workspace.access', 'Sharing'], ['diagram.', 'Diagrams'], ['session.', 'Sign-ins'], ['password.', 'Passwords'], ['token.', 'Machine tokens'], ['link.', 'One-time links'], ['policies.', 'Policies'], ['authenticator.', 'Authenticators'], ['client.', 'Clients'], ['audit.', 'The log itself']] as const,
     time: 'Time', utc: 'In UTC', who: 'Who', what: 'What', from: 'From', result: 'Result', allowed: 'allowed', refused: 'refused', reason: 'Why refused', nobody: 'Nobody signed in', repeated: (n: number) => `and ${plural(n, 'attempt')} like it`, none: 'none',
-    open: 'Show all of it', record: (n: string) => `Record ${n}`, reading: 'Reading the record', action: 'Action', target: 'About', permission: 'Permission', agent: 'Browser', requestId: 'Request id', revision: 'Revision', token: 'ZedToken', hash: 'Hash', why: 'Why it was allowed', before: 'Before', after: 'After', copyJson: 'Copy as JSON',
+    open: 'Show details', record: (n: string) => `Record ${n}`, reading: 'Reading the record', action: 'Action', target: 'About', permission: 'Permission', agent: 'Browser', requestId: 'Request id', revision: 'Revision', token: 'ZedToken', hash: 'Hash', why: 'Why it was allowed', before: 'Before', after: 'After', copyJson: 'Copy as JSON',
   },
   sessions: {
     label: 'Sessions', which: (address: string, agent: string) => `It is used from ${address || 'an unknown address'}, with ${agent || 'an unknown browser'}.`, begun: 'Begun', seen: 'Last used', expires: 'Ends', address: 'From', agent: 'Browser', by: 'Signed in by', current: 'this one', end: 'End', endOthers: 'End all others', ended: 'The session was ended', allEnded: 'The sessions were ended',

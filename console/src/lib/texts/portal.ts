@@ -49,8 +49,8 @@ export const portal = {
     setOwnerOf: (some: string) => `Give ${some} an owner`, chosenAbout: (names: string) => `For ${names}. Present owners keep their role.`, more: (n: number) => `${n} more`,
     setOwner: 'Give them an owner', setOwnerAbout: 'All workspaces here that have no active owner get this one.', newOwner: 'New owner', ownerSet: (n: string, w: string) => `${n} owns ${w} now`,
     search: 'Search by name', all: 'All', mine: 'Mine', inactive: 'Without active owner', none: (noun: string) => `No ${noun}s yet`, noneHint: (noun: string) => `A ${noun} is where people work together. Create the first one.`,
-    noMatch: 'Nothing fits', deleteTitle: (n: string) => `Delete ${n}?`, deleted: (n: string) => `${n} was deleted`, saved: 'Saved',
-    noDescription: 'No description', changedMeanwhile: 'Somebody else changed the name or the description while you did.', createdAt: 'Created', yourRole: 'Your role', youMay: 'You may',
+    noMatch: 'No results', deleteTitle: (n: string) => `Delete ${n}?`, deleted: (n: string) => `${n} was deleted`, saved: 'Saved',
+    noDescription: 'No description', changedMeanwhile: 'Somebody else changed the name or the description while you did.', createdAt: 'Created', yourRole: 'Your role', youMay: 'You may', fromAbove: 'Through your role in the service or the company.',
     may: { read: 'read it', edit: 'edit diagrams', edit_info: 'change its name and description', share: 'share it', change_user_role: 'change roles', remove_user: 'remove people', delete: 'delete it', create_diagram: 'create diagrams', comment: 'comment', upload_attachment: 'attach files', publish: 'publish diagrams', force_check_in: 'take back diagrams that others hold' } as Record<string, string>, noRole: 'No role', activityNone: 'Nothing was recorded yet',
   },
   share: {
@@ -66,7 +66,7 @@ export const portal = {
     create: 'Create diagram', name: 'Name', none: 'No diagrams yet', noneHint: 'A diagram is a draft until it is published.', published: 'published', draft: 'draft',
     lock: (n: string) => `checked out by ${n}`, checkOut: 'Check out', checkIn: 'Check in', force: 'Force check-in', offline: 'Work offline', publish: 'Publish', unpublish: 'Unpublish', delete: 'Delete',
     done: (n: string, what: string) => `${n}: ${what}`, matrix: 'Permissions', matrixAbout: 'What somebody may do on each diagram.', matrixPeople: 'What each person with a role on the model may do on this diagram.', matrixNone: 'There is nothing to say something about yet', person: 'Person', deleteTitle: (n: string) => `Delete ${n}?`, deleteAbout: 'Its content and its comments are deleted. Nobody can bring them back.',
-    forceTitle: (n: string) => `Take the lock of ${n}?`, forceAbout: (who: string) => `${who} will not be able to save what they have changed since they checked it out.`, comments: 'Comments', comment: 'Comment', noComments: 'No comments yet', add: 'Add comment', yes: 'yes', no: 'no',
+    forceTitle: (n: string) => `Take the lock of ${n}?`, forceAbout: (who: string) => `${who} will not be able to save what they have changed since they checked it out.`, comments: 'Comments', comment: 'Comment', noComments: 'No comments yet', add: 'Add comment',
   },
   first: {
     none: 'This installation has no company yet.', begin: 'Set it up', about: 'This installation has no company yet. Each node of the server printed a code for you.', code: 'Code', codeHint: 'Printed by each node when it started. Any of them does; the first that is used ends them all.', company: 'Name of the company', services: 'Licences', licences: 'Licences', go: 'Begin', done: 'Everything is set up already.',

@@ -11,22 +11,22 @@ export const settings = {
     revoke: 'Revoke', revokeTitle: (n: string) => `Revoke ${n}?`, revokeAbout: 'The directory is refused from now on. People and groups stay as they are.', revoked: 'The token was revoked',
   },
   mail: {
-    reading: 'Reading what waits', about: 'One-time links are sent by mail. Try whether mails arrive.', without: 'No mail server is set up: links are handed out by people. The operator of the server can name one.', waiting: 'Mails that wait', oldest: 'The oldest is of', problem: 'The mail server says',
+    reading: 'Reading what waits', about: 'One-time links are sent by mail. Try whether mails arrive.', without: 'No mail server is set up: links are handed out by people. The operator of the server can name one.', waiting: 'Mails that wait', oldest: 'The oldest is from', problem: 'The mail server says',
     test: 'Send me a test mail', sent: (to: string) => `The mail server took a mail to ${to}.`, refused: (to: string) => `The mail to ${to} was not taken`,
   },
   policies: {
-    reading: 'Reading the policies', saved: 'The policies were saved', about: 'They count from the next sign-in, link or use of a session on.',
+    reading: 'Reading the policies', saved: 'The policies were saved', about: 'Changes apply from the next sign-in, link or use of a session.',
     secondFactor: 'Demand a second factor', secondFactorHint: 'Of everybody who signs in with a password: who has none sets one up at the next sign-in.', yes: 'yes', no: 'no',
     groups: { attempts: 'Failed sign-ins', passwords: 'Passwords and links', sessions: 'Sessions', audit: 'Audit log' },
     fields: {
-      failures: 'Failures before the lockout', lockoutMinutes: 'Lockout time in minutes', forgetMinutes: 'Minutes after which failures are forgotten',
-      passwordLength: 'Minimum password length', linkHours: 'Hours for which a link is good',
-      idleMinutes: 'Minutes without use', sessionHours: 'Hours at most', auditDays: 'Days to keep records',
+      failures: 'Failures before the lockout', lockoutMinutes: 'Lockout time in minutes', forgetMinutes: 'Reset time in minutes',
+      passwordLength: 'Minimum password length', linkHours: 'Link lifetime in hours',
+      idleMinutes: 'Idle timeout in minutes', sessionHours: 'Session lifetime in hours', auditDays: 'Days to keep records',
     },
     hints: {
-      failures: 'After so many wrong passwords the account is locked: 3 to 100.', lockoutMinutes: 'For so long nobody signs in to a locked account: 1 to 1,440.', forgetMinutes: 'After so long without another one they do not count any more: 1 to 1,440.',
-      passwordLength: 'At least so many, of a new password: 8 to 128.', linkHours: 'Of invitations and new passwords: 1 to 720.',
-      idleMinutes: 'A session that is not used for so long ends: 5 to 10,080.', sessionHours: 'Then it ends, however it is used: 1 to 720.', auditDays: '0 keeps them for ever; otherwise 30 to 3,650.',
+      failures: 'Wrong passwords that lock an account: 3 to 100.', lockoutMinutes: 'How long an account stays locked: 1 to 1,440.', forgetMinutes: 'Failures are forgotten after this time without one: 1 to 1,440.',
+      passwordLength: 'Characters in a new password: 8 to 128.', linkHours: 'For invitations and password resets: 1 to 720.',
+      idleMinutes: 'An unused session ends after this time: 5 to 10,080.', sessionHours: 'Even a session in use ends after this time: 1 to 720.', auditDays: '0 keeps them for ever; otherwise 30 to 3,650.',
     },
   },
   authenticators: {

@@ -1,5 +1,5 @@
 export const watch = {
-  about: 'Every change of relationships, as it happens.',
+  about: 'Every change of relationships, as it happens. Open one to see who made it.',
   filter: 'Only what matches',
   filterHint: 'Such as model#editor@user; empty: everything',
   pause: 'Pause',

@@ -30,6 +30,7 @@ export const workbench = {
     saved: 'The assertion is kept.',
     set: 'Set',
     setHint: 'Small letters, digits, “-”, “_” and “.”; a new name makes a new set',
+    expected: 'Expected',
     note: 'Note',
     reading: 'Reading the sets',
     broken: 'What is kept under this name is not a set of assertions: choose another name.',

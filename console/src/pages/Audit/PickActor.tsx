@@ -18,7 +18,7 @@ export function PickActor({ id, onPick }: { id: string | undefined; onPick: (id:
   const own = id && chosen.data?.user ? [chosen.data.user] : []
   const all = [...own, ...(found.data ?? []).filter((u) => u.id !== id)]
   return (
-    <Select label={t.who} placeholder={t.anybody} clearable searchable value={id ?? null} onChange={onPick} onSearchChange={setText} filter={({ options }) => options} w={200}
+    <Select label={t.who} placeholder={t.anybody} clearable searchable value={id ?? null} onChange={onPick} onSearchChange={setText} filter={({ options }) => options}
       data={all.map((u) => ({ value: u.id ?? '', label: `${userName(u)}, ${u.email ?? ''}` }))} nothingFoundMessage={texts.company.nobody} />
   )
 }

@@ -37,7 +37,7 @@ export function Backups() {
   const keyless = me.portal && list?.encrypted !== true
   const whole = list?.backups?.find((b) => !b.fault && !b.suspect)?.name
   return (
-    <Page title={texts.operations.pages.backups} about={list?.directory ? <>{t.about} <Code>{list.directory}</Code></> : t.about}
+    <Page title={texts.common.operations.backups} about={list?.directory ? <>{t.about} <Code>{list.directory}</Code></> : t.about}
       actions={mayTake && list && !list.off && <WriteButton onClick={() => setTaking(true)} {...(keyless ? { reason: t.needsKey } : {})}>{t.take}</WriteButton>}>
       <Stack>
         {backups.isPending && <Loading />}

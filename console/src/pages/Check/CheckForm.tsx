@@ -1,6 +1,6 @@
 import { Autocomplete, Button, Collapse, Grid, Textarea, TextInput } from '@mantine/core'
 import type { Question } from '../../api/explain'
-import { membersOf, useOutline } from '../../api/schema'
+import { definitionOf, membersOf, useOutline } from '../../api/schema'
 import { Form } from '../../components/Form'
 import { ObjectInput } from '../../components/ObjectInput'
 import { faultOf, faultsOfCheck } from '../../lib/faults'
@@ -26,6 +26,7 @@ export function CheckForm({ initial, busy, onAsk }: { initial: Partial<Question>
   const [more, setMore] = useFollowing(String(given), given)
   const set = (change: Partial<typeof q>) => setQ((old) => ({ ...old, ...change }))
   const type = q.resource.split(':')[0] ?? ''
+  const anyPermission = [...new Set(outline?.definitions.flatMap((d) => d.permissions))].sort() // the resource comes last
   const submit = () => {
     const asked: Question = { resource: q.resource.trim(), permission: q.permission.trim(), subject: q.subject.trim(), ...(q.context.trim() ? { context: q.context.trim() } : {}), ...(q.at.trim() ? { at: q.at.trim() } : {}) }
     const found = faultsOf(asked)
@@ -39,7 +40,7 @@ export function CheckForm({ initial, busy, onAsk }: { initial: Partial<Question>
           <ObjectInput kind="subject" label={t.subject} value={q.subject} onChange={(subject) => set({ subject })} placeholder="user:maria" {...(faults.subject ? { error: faults.subject } : {})} />
         </Grid.Col>
         <Grid.Col span={{ base: 12, sm: 2.5 }}>
-          <Autocomplete label={t.permission} value={q.permission} onChange={(permission) => set({ permission })} data={membersOf(outline, type)} placeholder="edit" autoComplete="off" spellCheck={false}
+          <Autocomplete label={t.permission} value={q.permission} onChange={(permission) => set({ permission })} data={definitionOf(outline, type) ? membersOf(outline, type) : anyPermission} limit={100} placeholder="edit" autoComplete="off" spellCheck={false}
             classNames={{ input: 'app-mono' }} {...(faults.permission ? { error: faults.permission } : {})} />
         </Grid.Col>
         <Grid.Col span={{ base: 12, sm: 4 }}>

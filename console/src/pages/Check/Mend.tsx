@@ -1,11 +1,12 @@
 import { lazy, Suspense, useState } from 'react'
 import { Group, List, Paper, Text, Title } from '@mantine/core'
 import { useQueryClient } from '@tanstack/react-query'
-import { post } from '../../api/client'
+import { post, query } from '../../api/client'
+import type { ListAccessToResponseJson } from '../../api/gen/pemba/portal/v1/audit_pb'
 import type { MemberJson } from '../../api/gen/pemba/portal/v1/common_pb'
-import { path, useChange } from '../../api/portal/lists'
+import { path, useChange, useRead } from '../../api/portal/lists'
 import { useNames } from '../../api/portal/names'
-import { roleAbout, roleLabel } from '../../api/portal/words'
+import { can, memberName, roleAbout, roleLabel } from '../../api/portal/words'
 import { useAccess, useWorkspace } from '../../api/portal/workspaces'
 import { saved } from '../../components/Announcer'
 import { Confirm } from '../../components/Confirm'
@@ -16,6 +17,7 @@ import type { Grant } from './grants'
 const t = texts.explanation.mend
 const Share = lazy(() => import('../Workspace/Share').then((m) => ({ default: m.Share })))
 const Included = lazy(() => import('./Included'))
+const Join = lazy(() => import('./Join'))
 const isWorkspace = (g: Grant): boolean => ['model', 'project'].includes(g.type)
 
 /** Mend offers the roles that would turn a refusal, the nearest first; each button opens the change as it would be made. */
@@ -35,7 +37,7 @@ export function Mend({ grants, subject }: { grants: Grant[]; subject: string }) 
     void again()
   }
   const button = (g: Grant, first: boolean) => {
-    const label = t.make(roleLabel(g.role))
+    const label = g.type === 'group' ? t.join : t.make(roleLabel(g.role))
     return <WriteButton size="xs" variant={first ? 'filled' : 'default'} onClick={() => setOpen(g)} aria-label={`${label}: ${whereOf(g)}`}>{label}</WriteButton>
   }
   return (
@@ -48,7 +50,7 @@ export function Mend({ grants, subject }: { grants: Grant[]; subject: string }) 
             <Group justify="space-between" wrap="nowrap">
               <div>
                 <Text size="sm" fw={500}>{whereOf(g)}</Text>
-                <Text size="xs" c="dimmed">{roleAbout(g.role)}</Text>
+                <Text size="xs" c="dimmed">{g.type === 'group' ? t.joinAbout : roleAbout(g.role)}</Text>
               </div>
               {button(g, i === 0)}
             </Group>
@@ -57,6 +59,7 @@ export function Mend({ grants, subject }: { grants: Grant[]; subject: string }) 
       </List>
       {open && isWorkspace(open) && <Suspense fallback={null}><Shared grant={open} member={person} onClose={close} /></Suspense>}
       {open?.type === 'subscription' && <Suspense fallback={null}><Included grant={open} member={person} place={placeOf(open)} onClose={close} /></Suspense>}
+      {open?.type === 'group' && <Suspense fallback={null}><Join group={open.id} member={person} place={placeOf(open)} onClose={close} /></Suspense>}
       <Confirm opened={open?.type === 'company'} onClose={() => setOpen(undefined)} title={t.confirm(name)} action={t.make(roleLabel('administrator'))} danger={false}
         onConfirm={async () => { await include.mutateAsync(); saved(t.made(name)); await again() }}>
         <Text size="sm">{t.effect(name)}</Text>
@@ -69,9 +72,11 @@ export function Mend({ grants, subject }: { grants: Grant[]; subject: string }) 
 function Has({ id, user, name }: { id: string; user: string; name: string }) {
   const workspace = useWorkspace(id).data?.workspace
   const access = useAccess(id)
-  if (!workspace || !access.data) return <Text size="sm" mt={4}>{t.any}</Text>
-  const entry = access.data.entries?.find((e) => e.member?.user === user)
-  return <Text size="sm" mt={4}>{entry ? t.has(name, roleLabel(entry.effectiveRole || entry.role), workspace.name ?? '') : t.hasNone(name, workspace.name ?? '')}</Text>
+  const holders = useRead<ListAccessToResponseJson>(['holder', id, name], path('access') + query({ resource: `${workspace?.kind}:${id}`, permission: 'read', search: name }), can(workspace?.allowed, 'share'))
+  if (!workspace || !access.data || !holders.data) return <Text size="sm" mt={4}>{t.any}</Text>
+  // A role that has no effect at the moment is only among the entries.
+  const held = holders.data.holders?.find((h) => h.person?.id === user)?.roles?.find((r) => r.on === workspace.kind) ?? access.data.entries?.find((e) => e.member?.user === user)
+  return <Text size="sm" mt={4}>{held ? t.has(name, roleLabel(held.role), workspace.name ?? '', memberName(held.through)) : t.hasNone(name, workspace.name ?? '')}</Text>
 }
 
 function Shared({ grant, member, onClose }: { grant: Grant; member: MemberJson; onClose: () => void }) {

@@ -1,5 +1,5 @@
 import { useState } from 'react'
-import { Autocomplete, Text, TextInput } from '@mantine/core'
+import { Autocomplete, TextInput } from '@mantine/core'
 import { useDisclosure } from '@mantine/hooks'
 import { useAssertions, useSaveAssertions } from '../../api/assertions'
 import type { Question } from '../../api/explain'
@@ -9,6 +9,8 @@ import { saved } from '../../components/Announcer'
 import { Dialog } from '../../components/Dialog'
 import { DialogForm } from '../../components/DialogForm'
 import { Failure } from '../../components/Failure'
+import { Named } from '../../components/Named'
+import { Terms } from '../../components/Terms'
 import { WriteButton } from '../../components/WriteButton'
 import { withAssertion } from '../../lib/assertions'
 import { parseContext } from '../../lib/relationship'
@@ -16,6 +18,7 @@ import { answerOf } from '../../lib/steps'
 import { texts } from '../../lib/texts'
 
 const t = texts.workbench.assertions
+const check = texts.workbench.check
 const expected = { yes: 'ANSWER_YES', no: 'ANSWER_NO', conditional: 'ANSWER_CONDITIONAL' } as const
 
 /** SaveAssertion keeps a question and its answer, to be asked again when the schema changes. */
@@ -54,7 +57,7 @@ function Form({ question: q, expected, onDone }: { question: Question; expected:
   }
   return (
     <DialogForm onSubmit={() => { submit().catch(() => undefined) }} onCancel={onDone} action={texts.common.save} dirty={name !== usual || note !== ''} busy={save.isPending} ready={sets.isSuccess && !broken && name.trim() !== ''}>
-      <Text size="sm"><span className="app-mono">{text}</span>: {texts.explanation.words[expected]}</Text>
+      <Terms of={[[check.subject, <Named of={q.subject} />], [check.permission, q.permission], [check.resource, <Named of={q.resource} />], [t.expected, texts.explanation.words[expected]]]} />
       <Autocomplete label={t.set} description={t.setHint} data={(sets.data ?? []).map((s) => s.name ?? '')} value={name} onChange={setName} required data-autofocus {...(broken ? { error: t.broken } : {})} />
       {sets.isError && <Failure error={sets.error} what={t.reading} retry={sets.refetch} />}
       <TextInput label={t.note} value={note} onChange={(e) => setNote(e.currentTarget.value)} maxLength={500} />

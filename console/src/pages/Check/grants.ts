@@ -4,7 +4,7 @@ import type { RemedyJson } from '../../api/gen/pemba/v1/explain_service_pb'
 export type Grant = { type: string; id: string; role: string }
 
 const roles: Record<string, readonly string[]> = {
-  model: ['owner', 'editor', 'contributor'], project: ['owner', 'developer', 'viewer'], subscription: ['owner', 'viewer', 'participant'], company: ['administrator'],
+  model: ['owner', 'editor', 'contributor'], project: ['owner', 'developer', 'viewer'], subscription: ['owner', 'viewer', 'participant'], company: ['administrator'], group: ['direct_member'],
 }
 
 /** grantOf is the role that a remedy gives to a person; undefined: it is something else. */

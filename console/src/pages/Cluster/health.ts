@@ -1,6 +1,7 @@
 import type { MemberJson, StatusResponseJson } from '../../api/gen/pemba/v1/cluster_pb'
 import { seconds, span } from '../../lib/format'
 import { texts } from '../../lib/texts'
+import { slowness, worstFirst } from './speed'
 
 const t = texts.operations.cluster
 const clocksMayDiffer = 0.5 // seconds
@@ -28,9 +29,9 @@ export function judge(s: StatusResponseJson): Verdict {
   return sick.length > 0 ? { level: 'warning', sentence: `${t.sick(sick)} ${rest}`, ...since } : { level: 'good', sentence: `${t.healthy} ${rest}`, ...since }
 }
 
-/** warnings are what is not wrong yet: different builds, clocks that differ. */
+/** warnings are what is not wrong yet: slow members, different builds, clocks that differ. */
 export function warnings(s: StatusResponseJson): string[] {
-  const found: string[] = []
+  const found = worstFirst(s).flatMap((m) => slowness(m, s).slice(0, 1).map((x) => t.slow(nameOf(m, s.members), t.measures[x.what], span(x.took), span(x.usual))))
   const builds = [...new Set((s.members ?? []).map((m) => m.build ?? '').filter(Boolean))]
   if (builds.length > 1) found.push(t.skewVersion(builds))
   const skewed = (s.members ?? []).filter((m) => Math.abs(seconds(m.clockSkew) ?? 0) > clocksMayDiffer)

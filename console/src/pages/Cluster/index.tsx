@@ -10,6 +10,7 @@ import { WriteButton } from '../../components/WriteButton'
 import { texts } from '../../lib/texts'
 import { Act, type Action } from './Act'
 import { Activity } from './Activity'
+import { Compared } from './Compared'
 import { Members } from './Members'
 import { judge, nameOf, warnings } from './health'
 
@@ -25,7 +26,7 @@ export function Cluster() {
   const here = s?.members?.find((m) => m.id === s.node)
   const verdict = s && judge(s)
   return (
-    <Page title={texts.operations.pages.cluster} about={s?.node ? t.answeredBy(nameOf(here, s.members) || s.node) : t.about}
+    <Page title={texts.common.operations.cluster} about={s?.node ? t.answeredBy(nameOf(here, s.members) || s.node) : t.about}
       actions={mayAct && here && <WriteButton variant="default" onClick={() => setAction({ kind: 'drain', member: here })}>{t.drain}</WriteButton>}>
       <Stack>
         {status.isPending && <Loading />}
@@ -35,8 +36,9 @@ export function Cluster() {
             <Alert variant="light" color={colors[verdict.level]} data-health={verdict.level}
               title={<><span role="status">{verdict.sentence}</span> {verdict.since && <>{t.started} <Ago at={verdict.since} now={new Date(status.dataUpdatedAt)} />.</>}</>}>{verdict.advice}</Alert>
             {warnings(s).map((w) => <Alert key={w} variant="light" color="yellow" title={w} />)}
-            <Activity member={here} />
             <Members status={s} mayAct={mayAct} onAct={setAction} />
+            {(s.members?.length ?? 0) > 1 && <Compared status={s} time={status.dataUpdatedAt} />}
+            <Activity member={here} />
           </>
         )}
       </Stack>

@@ -4,16 +4,15 @@ import { personName } from '../../api/portal/words'
 import { DataTable, type Column } from '../../components/DataTable'
 import { Empty } from '../../components/Empty'
 import { Refused } from '../../components/Failure'
-import { TextLink } from '../../components/links'
 import { Loading } from '../../components/Loading'
+import { PersonLink } from '../../components/portal/PersonLink'
 import { Why } from '../../components/portal/Why'
 import { texts } from '../../lib/texts'
 
 const t = texts.company.group
 
 const columns: Column<EffectiveMemberJson>[] = [
-  { id: 'name', header: texts.company.name, width: 'minmax(150px, 1fr)', cell: (m) => <TextLink to="/people/$id" params={{ id: m.person?.id ?? '' }} fw={600} size="sm">{personName(m.person)}</TextLink> },
-  { id: 'email', header: texts.company.fields.email, width: 'minmax(170px, 1fr)', cell: (m) => m.person?.email },
+  { id: 'name', header: texts.company.name, width: 'minmax(240px, 1fr)', cell: (m) => <PersonLink of={m.person} /> },
   { id: 'why', header: t.way, width: 'minmax(220px, 2fr)', cell: (m) => <Why steps={m.why} /> },
 ]
 

@@ -26,7 +26,7 @@ const t = texts.company.group
 /** Members is who is in a group directly; nested groups unfold. */
 export function Members({ of }: { of: GetGroupResponseJson }) {
   const [removing, setRemoving] = useState<MemberJson>()
-  const members = of.members ?? []
+  const members = (of.members ?? []).toSorted((a, b) => Number(!!a.user) - Number(!!b.user) || memberName(a).localeCompare(memberName(b)))
   const group = of.group
   const [successors, setSuccessors] = useState<string[]>([])
   const change = { remove: [asMember(removing ?? {})], successors }
@@ -79,7 +79,7 @@ function Item({ member, above, action }: { member: MemberJson; above: readonly s
         <Group gap="xs" wrap="nowrap" miw={0}>
           {nests
             ? <ActionIcon variant="subtle" color="gray" size={26} aria-expanded={open} aria-label={open ? t.fold(name) : t.open(name)} onClick={() => setOpen(!open)}><Icon name={open ? 'down' : 'right'} size={14} /></ActionIcon>
-            : <span style={{ width: 26, flex: 'none' }} />}
+            : <span className="tree-spacer" />}
           <Who member={member} />
         </Group>
         <span style={{ flex: 'none' }}>{action}</span>

@@ -40,7 +40,7 @@ export function Mine() {
         <Stack gap={6}>
           {workspaces.rows.map((w) => (
             <div key={w.id}>
-              <TextLink to="/services/$sid/workspaces/$wid" params={{ sid: w.subscriptionId ?? '', wid: w.id ?? '' }} size="sm">{w.name}</TextLink>
+              <TextLink to="/services/$sid/workspaces/$wid" params={{ sid: w.subscriptionId ?? '', wid: w.id ?? '' }} size="sm" className="app-quiet" underline="hover">{w.name}</TextLink>
               <Text size="xs" c="dimmed">{serviceName(w.service)}, {roleLabel(w.effectiveRole || w.role).toLowerCase()}{w.through && ` ${texts.company.person.through(memberName(w.through))}`}</Text>
             </div>
           ))}

@@ -1,4 +1,4 @@
-import { Stack, Text, Title } from '@mantine/core'
+import { Paper, SimpleGrid, Text, Title } from '@mantine/core'
 import type { ListDiagramsResponseJson } from '../../api/gen/pemba/portal/v1/diagrams_pb'
 import { path, usePaged } from '../../api/portal/lists'
 import { useSubscriptions } from '../../api/portal/subscriptions'
@@ -19,14 +19,14 @@ export function Published() {
       <Title order={2} size="h4" mb="sm" id="home-published">{t.published}</Title>
       {all.isError && <Failure error={all.error} what={t.published} retry={all.refetch} />}
       {all.isSuccess && all.rows.length === 0 && <Text size="sm" c="dimmed">{t.nonePublished}</Text>}
-      <Stack gap={6}>
+      <SimpleGrid cols={{ base: 2, sm: 3 }} spacing="xs">
         {all.rows.slice(0, most).map((d) => (
-          <div key={d.id}>
-            <TextLink to="/services/$sid/workspaces/$wid" params={{ sid: modeler.id ?? '', wid: d.workspaceId ?? '' }} search={{ tab: 'diagrams' }} size="sm">{d.name}</TextLink>
+          <Paper withBorder px="sm" py={8} key={d.id}>
+            <TextLink to="/services/$sid/workspaces/$wid" params={{ sid: modeler.id ?? '', wid: d.workspaceId ?? '' }} search={{ tab: 'diagrams' }} size="sm" className="app-quiet" underline="hover">{d.name}</TextLink>
             <Text size="xs" c="dimmed">{d.workspaceName}</Text>
-          </div>
+          </Paper>
         ))}
-      </Stack>
+      </SimpleGrid>
     </section>
   )
 }

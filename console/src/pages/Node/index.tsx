@@ -5,6 +5,7 @@ import type { DescribeNodeResponseJson } from '../../api/gen/pemba/console/v1/no
 import { Empty } from '../../components/Empty'
 import { Facts } from '../../components/Facts'
 import { Refused } from '../../components/Failure'
+import { TextLink } from '../../components/links'
 import { Loading } from '../../components/Loading'
 import { Page } from '../../components/Page'
 import { isApiError } from '../../api/errors'
@@ -22,7 +23,7 @@ export function Node() {
   const { id } = route.useParams()
   const node = useNode(id)
   return (
-    <Page title={t.title(node.data?.name || id)}>
+    <Page title={t.title(node.data?.name || id)} trail={<TextLink to="/ops/cluster">{texts.common.operations.cluster}</TextLink>}>
       {node.isPending && <Loading />}
       {node.isError && !node.data && (
         absent(node.error) || isApiError(node.error, 'FAILED_PRECONDITION')

@@ -54,9 +54,9 @@ function PlaceItem({ place, sid, onRemove }: { place: Place; sid: string; onRemo
   const id = idOf(place.resource)
   const workspace = kind === 'model' || kind === 'project'
   return (
-    <li className={workspace ? 'tree-inner' : undefined}>
-      {kind === 'subscription' && <TextLink to="/services/$sid" params={{ sid: id }} fw={600}>{place.name}</TextLink>}
-      {workspace && (sid ? <TextLink to="/services/$sid/workspaces/$wid" params={{ sid, wid: id }}>{place.name}</TextLink> : place.name)}
+    <li className={workspace ? 'tree-place tree-inner' : 'tree-place'}>
+      {kind === 'subscription' && <TextLink to="/services/$sid" params={{ sid: id }} size="sm" className="app-quiet" underline="hover">{place.name}</TextLink>}
+      {workspace && (sid ? <TextLink to="/services/$sid/workspaces/$wid" params={{ sid, wid: id }} size="sm" className="app-quiet" underline="hover">{place.name}</TextLink> : place.name)}
       {kind !== 'subscription' && !workspace && <Text span fw={600}>{place.name}</Text>}
       {place.lines.map((l, i) => <Line key={i} line={l} onRemove={onRemove} />)}
     </li>

@@ -20,7 +20,7 @@ const t = texts.company.person
 const g = texts.company.group
 
 const columns: Column<AccessLineJson>[] = [
-  { id: 'name', header: texts.company.name, width: 'minmax(160px, 1fr)', cell: (l) => <TextLink to="/groups/$id" params={{ id: idOf(l.resource) }} fw={600} size="sm">{quoted(l.resourceName)}</TextLink> },
+  { id: 'name', header: texts.company.name, width: 'minmax(160px, 1fr)', cell: (l) => <TextLink to="/groups/$id" params={{ id: idOf(l.resource) }} size="sm" className="app-quiet" underline="hover">{quoted(l.resourceName)}</TextLink> },
   { id: 'how', header: t.member, width: 'minmax(160px, 2fr)', cell: how },
 ]
 

@@ -1,5 +1,6 @@
+import { Paper, Text } from '@mantine/core'
 import type { UserJson } from '../../api/gen/pemba/portal/v1/people_pb'
-import { personName, serviceName } from '../../api/portal/words'
+import { personName, roleLabel, serviceName } from '../../api/portal/words'
 import { TextLink } from '../../components/links'
 import { Terms } from '../../components/Terms'
 import { When } from '../../components/When'
@@ -11,12 +12,12 @@ const t = texts.company
 
 /** Profile is what is kept of a person. */
 export function Profile({ of: u }: { of: UserJson }) {
-  const nothing = t.form.none
+  const nothing = <Text span c="dimmed">{texts.common.notSet}</Text>
   return (
-    <Terms of={[
+    <Paper withBorder p="lg" maw={760}><Terms of={[
       [t.fields.givenName, u.givenName || nothing], [t.fields.surname, u.surname || nothing], [t.fields.email, u.email], [t.fields.jobTitle, u.jobTitle || nothing], [t.manager, u.manager?.id ? <TextLink to="/people/$id" params={{ id: u.manager.id }}>{personName(u.manager)}</TextLink> : u.managerEmail || nothing],
-      [t.state, <State of={u.state} />], [t.role, u.administrator ? t.person.administrator : nothing], [t.services, u.services?.length ? list(u.services.map(serviceName)) : nothing],
+      [t.state, <State of={u.state} />], [t.role, u.administrator ? t.person.administrator : roleLabel('')], [t.services, u.services?.length ? list(u.services.map(serviceName)) : nothing],
       [t.created, <When at={u.createdAt} />], [t.seen, <When at={u.seenAt} />],
-    ]} />
+    ]} /></Paper>
   )
 }

@@ -5,6 +5,7 @@ import { saved } from '../../components/Announcer'
 import { Confirm } from '../../components/Confirm'
 import { Dialog } from '../../components/Dialog'
 import { History } from '../../components/History'
+import { Said } from '../../components/Said'
 import type { Filter } from '../../lib/filter'
 import { relationshipText } from '../../lib/relationship'
 import { texts } from '../../lib/texts'
@@ -35,13 +36,13 @@ export function Dialogs({ open, filter, onClose, onDeleted }: { open: Open | und
     case 'edit':
       return <Dialog opened onClose={onClose} title={open.relationship ? t.editTitle : t.addTitle} size="lg"><EditForm filter={filter} {...(open.relationship ? { relationship: open.relationship } : {})} onDone={onClose} /></Dialog>
     case 'history':
-      return <Dialog opened onClose={onClose} title={texts.workbench.history.title} size="lg"><Text className="app-mono" size="sm">{relationshipText(open.relationship)}</Text><History relationship={open.relationship} /></Dialog>
+      return <Dialog opened onClose={onClose} title={texts.workbench.history.title} size="lg"><Said of={open.relationship} /><History relationship={open.relationship} /></Dialog>
     case 'delete':
     case 'selected': {
       const rows = 'rows' in open ? open.rows : [open.relationship]
       return (
         <Confirm opened onClose={onClose} title={t.deleteTitle(rows.length)} action={t.delete} onConfirm={() => erase(rows)}>
-          {rows.slice(0, shown).map((r) => <Text key={relationshipText(r)} className="app-mono" size="sm">{relationshipText(r)}</Text>)}
+          {rows.slice(0, shown).map((r) => <Said key={relationshipText(r)} of={r} />)}
           {rows.length > shown && <Text size="sm">{t.bulkEffect(rows.length, false)}</Text>}
           <Text size="sm" mt="xs">{t.deleteEffect}</Text>
         </Confirm>

@@ -1,5 +1,5 @@
 import { useState } from 'react'
-import { Button, Group, Stack } from '@mantine/core'
+import { Box, Button, Group, Stack } from '@mantine/core'
 import { getRouteApi } from '@tanstack/react-router'
 import { useBrowse } from '../../api/browse'
 import type { RelationshipJson } from '../../api/gen/authzed/api/v1/core_pb'
@@ -10,12 +10,15 @@ import { DataTable } from '../../components/DataTable'
 import { Empty } from '../../components/Empty'
 import { Refused } from '../../components/Failure'
 import { Loading } from '../../components/Loading'
+import { ObjectFilter } from '../../components/ObjectFilter'
 import { Page } from '../../components/Page'
+import { Views } from '../../components/Views'
 import { WriteButton } from '../../components/WriteButton'
 import { filterText, noFilter, parseFilter, selects, type Filter } from '../../lib/filter'
 import { count } from '../../lib/format'
-import { keyText, relationshipText } from '../../lib/relationship'
+import { isObject, keyText, objectText, relationshipText } from '../../lib/relationship'
 import { texts } from '../../lib/texts'
+import { Around } from './Around'
 import { Dialogs, type Open } from './Dialogs'
 import { FilterBar } from './FilterBar'
 import { columns } from './columns'
@@ -23,6 +26,7 @@ import { useRowActions } from './useRowActions'
 
 const route = getRouteApi('/shell/workbench/relationships')
 const t = texts.relationships
+const graph = texts.pictures.around
 
 function understand(text: string): { filter: Filter; fault: string } {
   try {
@@ -34,7 +38,7 @@ function understand(text: string): { filter: Filter; fault: string } {
 
 /** Relationships browses what is stored, and changes it. */
 export function Relationships() {
-  const { filter: text = '' } = route.useSearch()
+  const { filter: text = '', view, around = '' } = route.useSearch()
   const navigate = route.useNavigate()
   const { filter, fault } = understand(text)
   const outline = useOutline()
@@ -54,16 +58,27 @@ export function Relationships() {
   const chosen = rows.filter((r) => selected.has(keyText(r)))
   const reserved = (chosen.length > 0 ? chosen : rows).some(isReserved) ? { reason: t.reserved } : {}
   const noSchema = outline.data?.definitions.length === 0
+  const draw = (object: string) => void navigate({ search: { ...(text ? { filter: text } : {}), view: 'graph', ...(object ? { around: object } : {}) } })
+  const inTable = [`${filter.type}:${filter.id}`, `${filter.subjectType}:${filter.subjectId}`, objectText(rows[0]?.resource)].find(isObject) ?? ''
   return (
-    <Page title={texts.workbench.pages.relationships} about={t.about} fill
+    <Page title={texts.workbench.pages.relationships} about={t.about} fill={!view}
       actions={
         <>
+          <Views of={['table', 'graph']} labels={graph.views} value={view ?? 'table'} onChange={(v) => (v === 'graph' ? draw(inTable) : set(filter))} />
           <Button variant="default" onClick={() => setOpen({ kind: 'export' })}>{t.export}</Button>
           {mayWrite && <WriteButton variant="default" onClick={() => setOpen({ kind: 'import' })}>{t.import}</WriteButton>}
           {mayWrite && <WriteButton onClick={() => setOpen({ kind: 'edit' })} {...(noSchema ? { reason: t.noSchemaTitle } : {})}>{t.add}</WriteButton>}
         </>
       }>
-      <Stack gap="sm" className="app-fill">
+      {view && (
+        <Stack gap="xs">
+          <Box maw={420}><ObjectFilter label={graph.object} value={around} onChange={draw} /></Box>
+          {!isObject(around) && <Empty kind="nothing" title={graph.choose}>{graph.chooseHint}</Empty>}
+          {outline.isError && <Refused error={outline.error} what={t.reading} permission={texts.workbench.permission} retry={outline.refetch} />}
+          {isObject(around) && outline.data && <Around key={around} object={around} outline={outline.data} onGo={draw} onList={set} />}
+        </Stack>
+      )}
+      {!view && <Stack gap="sm" className="app-fill">
         <FilterBar filter={filter} text={fault ? text : filterText(filter)} fault={fault} outline={outline.data} onChange={set} />
         {noSchema && !selects(filter) && <Empty kind="nothing" title={t.noSchemaTitle}>{t.noSchemaHint}</Empty>}
         {!noSchema && !selects(filter) && <Choose types={outline.data?.definitions.filter((d) => d.relations.length > 0).map((d) => d.name) ?? []} onChoose={(type) => set({ ...noFilter, type })} />}
@@ -89,7 +104,7 @@ export function Relationships() {
               )}
           </>
         )}
-      </Stack>
+      </Stack>}
       <Dialogs open={open} filter={filter} onClose={() => setOpen(undefined)} onDeleted={() => setSelected(new Set())} />
     </Page>
   )

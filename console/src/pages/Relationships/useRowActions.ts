@@ -20,7 +20,7 @@ export function useRowActions({ mayWrite, isReserved, onOpen }: { mayWrite: bool
     return [
       { label: t.check, onClick: () => void navigate({ to: '/workbench/check', search: question }), ...(wildcard ? { reason: texts.workbench.wildcard } : {}) },
       { label: t.who, onClick: () => void navigate({ to: '/workbench/who', search: { resource, permission, subject: relationship.subject?.object?.objectType ?? '' } }) },
-      { label: t.graph, onClick: () => void navigate({ to: '/workbench/check', search: { ...question, view: 'graph' } }), ...(wildcard ? { reason: texts.workbench.wildcard } : {}) },
+      { label: t.graph, onClick: () => void navigate({ to: '/workbench/relationships', search: { filter: resource, view: 'graph', around: resource } }) },
       { label: t.history, onClick: () => onOpen({ kind: 'history', relationship }) },
       ...(mayWrite
         ? [

@@ -10,6 +10,7 @@ import { Refused } from '../../components/Failure'
 import { TextLink } from '../../components/links'
 import { Loading } from '../../components/Loading'
 import { Page } from '../../components/Page'
+import { PersonLink } from '../../components/portal/PersonLink'
 import { SearchField } from '../../components/SearchField'
 import { texts } from '../../lib/texts'
 import { readRoles, roles } from './filter'
@@ -18,8 +19,7 @@ const t = texts.company.roles
 const route = getRouteApi('/shell/roles')
 
 const columns: Column<RoleHolderJson>[] = [
-  { id: 'name', header: texts.company.name, width: 'minmax(150px, 1fr)', cell: (h) => <TextLink to="/people/$id" params={{ id: h.person?.id ?? '' }} search={{ tab: 'access' }} fw={600} size="sm">{personName(h.person)}</TextLink> },
-  { id: 'email', header: texts.company.fields.email, width: 'minmax(170px, 1fr)', cell: (h) => h.person?.email },
+  { id: 'name', header: texts.company.name, width: 'minmax(240px, 1fr)', cell: (h) => <PersonLink of={h.person} tab="access" /> },
   { id: 'where', header: t.where, width: 'minmax(150px, 1fr)', cell: (h) => h.resourceName || h.resource },
   { id: 'how', header: t.how, width: 'minmax(120px, 1fr)', cell: (h) => (h.through ? t.through(memberName(h.through)) : t.direct) },
 ]
@@ -32,7 +32,7 @@ export function Roles() {
   const holders = usePaged('/portal/v1/users:by-role', { ...search, role }, (a: ListUsersByRoleResponseJson) => a.holders)
   const set = (change: Record<string, string | null>) => void navigate({ search: (was) => readRoles({ ...was, ...change }), replace: true })
   return (
-    <Page title={texts.company.pages.roles} trail={<TextLink to="/people">{texts.company.pages.people}</TextLink>} about={t.about}>
+    <Page title={texts.common.company.roles} trail={<TextLink to="/people">{texts.common.company.people}</TextLink>} about={t.about}>
       <Stack gap="sm">
         {!isRefused(holders.error) && <Group gap="xs" role="search" aria-label={texts.company.people.filters}>
           <Select aria-label={texts.company.role} allowDeselect={false} value={role} onChange={(r) => set({ role: r })} data={roles.map((r) => ({ value: r, label: t.names[r] }))} w={220} />
@@ -43,7 +43,7 @@ export function Roles() {
         {holders.isError && <Refused error={holders.error} what={t.reading} permission="view_users_by_role" retry={holders.refetch} />}
         {holders.isSuccess && holders.rows.length === 0 && <Empty kind={search.search ? 'noMatch' : 'nothing'} title={t.none}>{t.noneHint}</Empty>}
         {holders.rows.length > 0 && (
-          <DataTable label={texts.company.pages.roles} columns={columns} rows={holders.rows} rowKey={(h) => `${h.person?.id} ${h.resource} ${h.role} ${h.through?.group ?? h.through?.jobTitle ?? ''}`} rowName={(h) => personName(h.person)}
+          <DataTable label={texts.common.company.roles} columns={columns} rows={holders.rows} rowKey={(h) => `${h.person?.id} ${h.resource} ${h.role} ${h.through?.group ?? h.through?.jobTitle ?? ''}`} rowName={(h) => personName(h.person)}
             total={holders.total} hasMore={holders.hasNextPage} loadingMore={holders.isFetchingNextPage} onMore={holders.more} />
         )}
       </Stack>

@@ -1,5 +1,5 @@
 import { useState } from 'react'
-import { Badge, Group, List, Stack, Switch, Table, Text, TextInput, Title } from '@mantine/core'
+import { Badge, Group, Stack, Switch, Table, Text, TextInput, Title } from '@mantine/core'
 import { useNode, useSettings } from '../../api/node'
 import type { BuildJson, ReadSettingsResponseJson, SettingJson } from '../../api/gen/pemba/console/v1/node_pb'
 import { Empty } from '../../components/Empty'
@@ -17,7 +17,7 @@ export function Runtime() {
   const settings = useSettings()
   const build = useNode('').data?.build
   return (
-    <Page title={texts.operations.pages.runtime} about={t.about}>
+    <Page title={texts.common.operations.runtime} about={t.about}>
       {settings.isPending && <Loading />}
       {settings.isError && <Refused error={settings.error} what={t.reading} permission={texts.operations.permission} retry={settings.refetch} />}
       {settings.data && (
@@ -47,13 +47,7 @@ function Surfaces({ surface }: { surface: NonNullable<ReadSettingsResponseJson['
   return (
     <section aria-labelledby="surface">
       <Title order={2} size="h4" mb="xs" id="surface">{t.surface}</Title>
-      <List listStyleType="none" spacing={6}>
-        {surface.map((s) => (
-          <List.Item key={s.name}>
-            <Badge variant="light" color={s.on ? 'green' : 'gray'}>{s.on ? t.on : t.off}</Badge> <b>{s.name}</b> <Text span c="dimmed" size="sm">{s.detail}</Text>
-          </List.Item>
-        ))}
-      </List>
+      <Facts cols={3} facts={surface.map((s) => ({ label: s.name ?? '', value: <><Badge component="span" variant="light" color={s.on ? 'green' : 'gray'}>{s.on ? t.on : t.off}</Badge> <Text span>{s.detail}</Text></> }))} />
     </section>
   )
 }

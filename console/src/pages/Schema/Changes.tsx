@@ -1,18 +1,21 @@
-import { Badge, Group, List, Text } from '@mantine/core'
+import { Badge, Group, Stack, Text } from '@mantine/core'
 import type { ObstacleJson, SchemaChangeJson, SchemaChange_ClassJson } from '../../api/gen/pemba/console/v1/schema_tools_pb'
 import { aside, TextLink } from '../../components/links'
+import { Said } from '../../components/Said'
 import { filterText, noFilter } from '../../lib/filter'
 import { relationshipText } from '../../lib/relationship'
+import { sentence } from '../../lib/sentence'
 import { texts } from '../../lib/texts'
 
 const t = texts.schema
 const hues: Record<SchemaChange_ClassJson, string> = { CLASS_UNSPECIFIED: 'gray', CLASS_SAFE: 'green', CLASS_CHANGES_MEANING: 'yellow', CLASS_BLOCKED: 'red' }
+const order: SchemaChangeJson['class'][] = ['CLASS_SAFE', 'CLASS_CHANGES_MEANING', 'CLASS_BLOCKED']
 
-/** Changes lists how two schemas differ, each change with its class. */
+/** Changes lists how two schemas differ, each change with its class, the gravest first. */
 export function Changes({ changes }: { changes: SchemaChangeJson[] }) {
   return (
     <ul className="app-rail-list">
-      {changes.map((c, i) => {
+      {changes.toSorted((a, b) => order.indexOf(b.class) - order.indexOf(a.class)).map((c, i) => {
         const kind = c.class ?? 'CLASS_UNSPECIFIED'
         return (
           <li key={i} className="app-change">
@@ -22,7 +25,7 @@ export function Changes({ changes }: { changes: SchemaChangeJson[] }) {
             </Group>
             {c.before && <Text size="sm" className="app-mono app-before" component="del">{c.before}</Text>}
             {c.after && <Text size="sm" className="app-mono app-after" component="ins">{c.after}</Text>}
-            {(c.reasons ?? []).map((r) => <Text key={r} size="sm" c="dimmed">{r}</Text>)}
+            {(c.reasons ?? []).map((r) => <Text key={r} size="sm" c="dimmed">{sentence(r)}</Text>)}
             {(c.obstacles ?? []).map((o, j) => <Obstacle key={j} obstacle={o} />)}
           </li>
         )
@@ -40,9 +43,9 @@ function Obstacle({ obstacle: o }: { obstacle: ObstacleJson }) {
   return (
     <div>
       <Text size="sm">
-        {o.reason}: {t.obstacles(Number(o.count ?? 0), o.more ?? false)}. {filter && <TextLink to="/workbench/relationships" search={{ filter }} size="sm" {...aside}>{t.showObstacles}</TextLink>}
+        {sentence(o.reason ?? '')} {t.obstacles(Number(o.count ?? 0), o.more ?? false)}. {filter && <TextLink to="/workbench/relationships" search={{ filter }} size="sm" {...aside}>{t.showObstacles}</TextLink>}
       </Text>
-      <List size="sm">{(o.examples ?? []).map((e) => <List.Item key={relationshipText(e)} className="app-mono">{relationshipText(e)}</List.Item>)}</List>
+      <Stack gap={6} mt={4} pl="md">{(o.examples ?? []).map((e) => <Said key={relationshipText(e)} of={e} />)}</Stack>
     </div>
   )
 }

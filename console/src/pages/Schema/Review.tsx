@@ -24,7 +24,7 @@ export function Reviewed({ review: r }: { review: ReviewSchemaResponseJson }) {
   const assertions = r.assertions ?? []
   return (
     <Stack gap="xs" p="xs">
-      {r.blocked && <Alert color="red" variant="light" title={t.blocked} />}
+      {r.blocked && <Alert color="red" py={8} variant="light" title={t.blocked} />}
       {changes.length === 0 ? <Text size="sm">{t.unchanged}</Text> : <Changes changes={changes} />}
       {(r.unjudged?.length ?? 0) > 0 && <Alert color="yellow" variant="light" title={t.unjudged(list(r.unjudged ?? []))} />}
       {(r.assertionsRun ?? 0) > 0 && (

@@ -2,7 +2,7 @@ import type { SymbolJson } from '../../api/gen/pemba/console/v1/schema_tools_pb'
 
 type Range = SymbolJson['range']
 
-const within = (r: Range, at: number): boolean => r !== undefined && (r.from ?? 0) <= at && at <= (r.to ?? 0)
+export const within = (r: Range, at: number): boolean => r !== undefined && (r.from ?? 0) <= at && at <= (r.to ?? 0)
 
 /** symbolAt is what the name at a place stands for: where it is declared, or used. */
 export function symbolAt(symbols: SymbolJson[], at: number): SymbolJson | undefined {

@@ -1,6 +1,7 @@
-import { useState } from 'react'
+import { useEffect, useRef, useState } from 'react'
 import { useDebouncedValue } from '@mantine/hooks'
 import type { Live } from '../../api/schemaTools'
+import { dropDraft, keepDraft, type Kept } from './kept'
 
 /** compilerWaits is for how long nothing is typed before the compiler is asked, in milliseconds. */
 const compilerWaits = 250
@@ -10,9 +11,9 @@ const compilerWaits = 250
  * with. While nothing is changed it follows the live schema; after that, another
  * live schema is a conflict, which somebody has to settle.
  */
-export function useDraft(live: Live, begun: string | undefined) {
-  const [base, setBase] = useState(live)
-  const [text, setText] = useState(begun ?? live?.text ?? '')
+export function useDraft(live: Live, begun: Kept | undefined, who: string) {
+  const [base, setBase] = useState(begun ? begun.base : live)
+  const [text, setText] = useState(begun?.text ?? live?.text ?? '')
   const [round, setRound] = useState(0) // a new editor for each
   const [settled] = useDebouncedValue(text, compilerWaits)
   const dirty = text !== (base?.text ?? '')
@@ -23,8 +24,16 @@ export function useDraft(live: Live, begun: string | undefined) {
     setRound((n) => n + 1)
   }
   if (moved && (!dirty || text === live?.text)) take(live)
+  const [kept, setKept] = useState(true)
+  const stored = useRef(begun?.text)
+  useEffect(() => {
+    // eslint-disable-next-line react-hooks/set-state-in-effect -- only the attempt shows whether the browser has room
+    if (dirty) setKept(keepDraft(who, { text, base }))
+    else if (stored.current !== undefined) dropDraft(who, stored.current)
+    stored.current = dirty ? text : undefined
+  }, [who, text, base, dirty])
   return {
-    text, settled, dirty, base, round, setText,
+    kept, text, settled, dirty, base, round, setText,
     conflict: moved && dirty,
     /** takeTheirs gives up the draft, keepMine writes it over theirs. */
     takeTheirs: () => take(live),

@@ -4,7 +4,7 @@ import { useQueryClient } from '@tanstack/react-query'
 import { getRouteApi, useRouter } from '@tanstack/react-router'
 import { meQuery } from '../../api/me'
 import { useFirstRun } from '../../api/portal/account'
-import { TextLink } from '../../components/links'
+import { ButtonLink } from '../../components/links'
 import { SignInForm } from '../../components/SignInForm'
 import { texts } from '../../lib/texts'
 import { arrive } from '../../shell/arrive'
@@ -42,7 +42,7 @@ export function SignIn() {
           <Title order={1} size="h2">{t.session.signIn}</Title>
           <Text c="dimmed">{t.product}</Text>
         </Stack>
-        {empty && <Alert mb="lg" variant="light" color="sea" role="status">{texts.portal.first.none} <TextLink to="/first-run" size="sm">{texts.portal.first.begin}</TextLink></Alert>}
+        {empty && <Alert mb="lg" variant="light" color="sea" role="status">{texts.portal.first.none}<ButtonLink to="/first-run" fullWidth mt="sm">{texts.portal.first.begin}</ButtonLink></Alert>}
         {failed === 'outside' && <Alert color="red" role="alert" mb="lg">{t.session.outside}</Alert>}
         <SignInForm onDone={done} returnTo={target} />
       </Paper>

@@ -1,9 +1,12 @@
 import { useState } from 'react'
 import { Badge, Button, Group, Stack, Text, TextInput } from '@mantine/core'
 import { getRouteApi } from '@tanstack/react-router'
+import type { RelationshipJson } from '../../api/gen/authzed/api/v1/core_pb'
 import { DataTable, type Column } from '../../components/DataTable'
+import { Dialog } from '../../components/Dialog'
 import { Empty } from '../../components/Empty'
 import { Refused } from '../../components/Failure'
+import { History } from '../../components/History'
 import { Page } from '../../components/Page'
 import { Said } from '../../components/Said'
 import { parseFilter, type Filter } from '../../lib/filter'
@@ -39,6 +42,7 @@ export function Watch() {
   const [draft, setDraft] = useState(text)
   const [paused, setPaused] = useState(false)
   const [round, setRound] = useState(0)
+  const [opened, open] = useState<RelationshipJson>()
   const { filter, fault } = read(text)
   const tail = useWatch(filter, paused, round)
   return (
@@ -59,8 +63,9 @@ export function Watch() {
         </Text>
         {tail.error !== undefined && <Refused error={tail.error} what={t.failed} permission={texts.workbench.permission} retry={() => setRound(round + 1)} />}
         {tail.changes.length === 0 && tail.error === undefined && !fault && <Empty kind="nothing" title={t.waiting}>{t.waitingHint}</Empty>}
-        {tail.changes.length > 0 && <DataTable<Change> label={t.label} rows={tail.changes} columns={columns} rowKey={(c) => String(c.id)} rowName={textOf} />}
+        {tail.changes.length > 0 && <DataTable<Change> label={t.label} rows={tail.changes} columns={columns} rowKey={(c) => String(c.id)} rowName={textOf} onOpen={(c) => open(c.update?.relationship)} />}
       </Stack>
+      {opened && <Dialog opened onClose={() => open(undefined)} title={texts.workbench.history.title} size="lg"><Said of={opened} /><History relationship={opened} /></Dialog>}
     </Page>
   )
 }

@@ -1,37 +1,86 @@
-import { Stack, Text } from '@mantine/core'
-import type { AccessEntryJson, WorkspaceJson } from '../../api/gen/pemba/portal/v1/workspaces_pb'
-import { memberKey, memberName, roleLabel } from '../../api/portal/words'
+import { useState } from 'react'
+import { Button, Group, Stack, Text } from '@mantine/core'
+import type { AccessHolderJson, ListAccessToResponseJson } from '../../api/gen/pemba/portal/v1/audit_pb'
+import type { AccessEntryJson, ListAccessResponseJson, WorkspaceJson } from '../../api/gen/pemba/portal/v1/workspaces_pb'
+import { path, usePaged } from '../../api/portal/lists'
+import { can, memberKey, memberName, personName, roleLabel, serviceName } from '../../api/portal/words'
 import { useAccess } from '../../api/portal/workspaces'
 import { DataTable, type Column } from '../../components/DataTable'
-import { Refused } from '../../components/Failure'
+import { Empty } from '../../components/Empty'
+import { Failure, Refused } from '../../components/Failure'
+import { Initials } from '../../components/Initials'
 import { Loading } from '../../components/Loading'
 import { Who } from '../../components/portal/Who'
+import { SearchField } from '../../components/SearchField'
+import { Views } from '../../components/Views'
+import { fold } from '../../lib/fold'
 import { texts } from '../../lib/texts'
-import { Inherited } from './Present'
+import { AccessGraph } from './AccessGraph'
+import { Ticks, type TickRow } from './Ticks'
+import { waysOf, withPeople } from './ways'
+
+const t = texts.pictures.access
 
 const columns: Column<AccessEntryJson>[] = [
-  { id: 'who', header: texts.portal.name, width: 'minmax(180px, 2fr)', cell: (e) => <Who member={e.member} strong /> },
-  { id: 'role', header: texts.portal.role, width: '190px', cell: (e) => <Role of={e} /> },
+  { id: 'who', header: texts.portal.name, width: 'minmax(180px, 1fr)', cell: (e) => <Who member={e.member} strong /> },
+  { id: 'role', header: texts.portal.role, width: 'minmax(190px, 1fr)', cell: (e) => <Role of={e} /> },
 ]
 
 /** Role is the one that counts, with the group that gives it, if one does. */
-export const Role = ({ of: e }: { of: AccessEntryJson }) => (
+const Role = ({ of: e }: { of: AccessEntryJson }) => (
   <>
     {roleLabel(e.effectiveRole || e.role)}
     {e.through && <Text size="xs" c="dimmed">{texts.company.person.through(memberName(e.through))}</Text>}
+    {e.inherited && <Text size="xs" c="dimmed">{e.inherited}</Text>}
     {!e.works && <Text size="xs" c="dimmed">{texts.company.person.idle}</Text>}
   </>
 )
 
-/** Access is who has a role on a workspace, and who else can read it. Share changes it. */
+/** listed are the rows of the list: roles on the workspace, roles from above, then the people behind groups. */
+const listed = (access: ListAccessResponseJson, holders: readonly AccessHolderJson[]): AccessEntryJson[] => [
+  ...(access.entries ?? []), ...(access.inherited ?? []),
+  ...holders.flatMap(({ person: p, roles = [] }) => roles.flatMap(({ role = '', through }) =>
+    (through ? [{ member: { user: p?.id ?? '', name: personName(p), email: p?.email ?? '' }, role, through, works: true }] : []))),
+]
+
+function tickRow(h: AccessHolderJson, w: WorkspaceJson, permissions: readonly string[]): TickRow {
+  const name = personName(h.person)
+  const roles = new Set(h.roles?.map((r) => (r.on === 'subscription' ? t.roleOn(roleLabel(r.role), serviceName(w.service)) : roleLabel(r.role))))
+  return {
+    name, user: h.person?.id ?? '', resource: `${w.kind}:${w.id}`, holds: permissions.map((p) => can(h.permissions, p)),
+    head: <span className="app-named"><Initials name={name} /><span className="app-named-lines">{name}<Text span size="xs" c="dimmed">{[...roles].join(' · ')}</Text></span></span>,
+  }
+}
+
+/** Access is who can open a workspace, by which way, and what they may do. Share changes it. */
 export function Access({ of: w }: { of: WorkspaceJson }) {
+  const [view, setView] = useState<keyof typeof t.views>('graph')
+  const [search, setSearch] = useState('')
+  const shares = can(w.allowed, 'share')
   const access = useAccess(w.id ?? '')
-  if (access.isPending) return <Loading />
+  const holders = usePaged(path('access'), { resource: `${w.kind}:${w.id}`, permission: 'read', search }, (a: ListAccessToResponseJson) => a.holders, shares)
+  if (access.isPending || holders.isLoading) return <Loading />
   if (access.isError) return <Refused error={access.error} what={texts.portal.share.present} permission="read" retry={access.refetch} />
+  const fits = (name: string) => fold(name).includes(fold(search.trim()))
+  const every = waysOf(access.data, holders.rows)
+  const ways = search ? withPeople(every, (p) => fits(p.name)) : every
+  const entries = listed(access.data, holders.rows).filter((e) => fits(memberName(e.member)))
+  const permissions = holders.first?.permissions ?? []
+  const strongestFirst = holders.rows.toSorted((a, b) => (b.permissions?.length ?? 0) - (a.permissions?.length ?? 0))
+  const shown = { graph: ways, list: entries, rights: holders.rows }[view].length > 0 ? view : undefined
   return (
-    <Stack>
-      <DataTable label={texts.portal.share.present} columns={columns} rows={access.data.entries ?? []} rowKey={(e) => memberKey(e.member)} rowName={(e) => memberName(e.member)} />
-      <Inherited entries={access.data.inherited ?? []} />
+    <Stack gap="xs">
+      <Group justify="space-between" gap="xs">
+        <Views of={shares ? ['graph', 'list', 'rights'] : ['graph', 'list']} labels={t.views} value={view} onChange={setView} />
+        <SearchField label={t.find} value={search} onChange={setSearch} />
+      </Group>
+      {holders.isError && <Failure error={holders.error} what={t.label} retry={holders.refetch} />}
+      {holders.hasNextPage && <Group gap="xs"><Text size="sm">{t.partly(holders.rows.length, holders.total ?? 0)}</Text><Button size="compact-sm" variant="default" loading={holders.isFetchingNextPage} onClick={holders.more}>{t.load}</Button></Group>}
+      {!shown && <Empty kind="noMatch" title={texts.portal.nobody} />}
+      {shown === 'graph' && <AccessGraph ways={ways} service={w.service} />}
+      {shown === 'list' && <DataTable label={texts.portal.share.present} columns={columns} rows={entries} rowKey={(e) => [memberKey(e.member), e.role, e.through?.group, e.inherited].join()} rowName={(e) => memberName(e.member)} />}
+      {shown === 'rights' && <Ticks label={t.views.rights} permissions={permissions} rows={strongestFirst.map((h) => tickRow(h, w, permissions))} />}
+      {!shares && every.some((way) => way.group) && <Text size="sm" c="dimmed">{t.groupsClosed}</Text>}
     </Stack>
   )
 }

@@ -12,8 +12,8 @@ import { Empty } from '../../components/Empty'
 import { Failure, Refused } from '../../components/Failure'
 import { Loading } from '../../components/Loading'
 import { SearchField } from '../../components/SearchField'
+import { AgoOrNever } from '../../components/When'
 import { WriteButton } from '../../components/WriteButton'
-import { moment } from '../../lib/format'
 import { texts } from '../../lib/texts'
 import { Comments } from './Comments'
 import { CreateDiagram } from './CreateDiagram'
@@ -22,11 +22,11 @@ import { Matrix } from './Matrix'
 const t = texts.portal.diagram
 
 const columns: Column<DiagramJson>[] = [
-  { id: 'name', header: t.name, width: 'minmax(170px, 2fr)', cell: (d) => <Text fw={600}>{d.name}</Text> },
+  { id: 'name', header: t.name, width: 'minmax(170px, 2fr)', cell: (d) => <Text fw={500}>{d.name}</Text> },
   { id: 'state', header: texts.portal.state, width: 'minmax(150px, 1.5fr)', cell: (d) => (
     <Group gap={6}><Badge variant="light" color={d.published ? 'sea' : 'gray'}>{d.published ? t.published : t.draft}</Badge>{d.checkedOutBy && <Text size="xs">{t.lock(personName(d.checkedOutBy))}</Text>}</Group>
   ) },
-  { id: 'changed', header: texts.portal.changed, width: '170px', cell: (d) => (d.changedAt ? <time dateTime={d.changedAt}>{moment(new Date(d.changedAt))}</time> : '') },
+  { id: 'changed', header: texts.portal.changed, width: '170px', cell: (d) => <AgoOrNever at={d.changedAt} /> },
 ]
 
 // Steps that need no question, each with the permission that allows it.

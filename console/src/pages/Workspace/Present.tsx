@@ -2,7 +2,7 @@ import { ActionIcon, Group, Select, Stack, Text } from '@mantine/core'
 import { useState } from 'react'
 import type { MemberJson } from '../../api/gen/pemba/portal/v1/common_pb'
 import type { AccessEntryJson } from '../../api/gen/pemba/portal/v1/workspaces_pb'
-import { can, memberKey, memberName, roleLabel } from '../../api/portal/words'
+import { can, memberKey, memberName, roleAbout, roleLabel } from '../../api/portal/words'
 import { Icon } from '../../components/Icon'
 import { Who } from '../../components/portal/Who'
 import { texts } from '../../lib/texts'
@@ -31,6 +31,10 @@ export function Present({ entries, pending, roles, onSet }: Props) {
   )
 }
 
+/** roleOption is a role in a menu, with what it means. */
+export const roleOption = ({ option }: { option: { value: string } }) =>
+  <span className="app-named-lines">{roleLabel(option.value)} <span className="app-offer-about">{roleAbout(option.value)}</span></span>
+
 /** note says what a role comes to: another counts, or it gives nothing. */
 function note(e: AccessEntryJson): string {
   if (e.through) return t.counts(roleLabel(e.effectiveRole), memberName(e.through))
@@ -47,7 +51,7 @@ function Line({ note, member, role, was, roles, allowed, onSet }: LineProps) {
       <div style={{ minWidth: 0, ...(role ? {} : { textDecoration: 'line-through' }) }}><Who member={member} />{note && <Text size="xs" c="dimmed">{note}</Text>}</div>
       <Group gap={6} wrap="nowrap">
         {can(allowed, 'change_user_role') && role
-          ? <Select aria-label={t.roleOf(name)} size="xs" w={138} allowDeselect={false} value={role} onChange={(r) => { if (r) onSet(member, r) }} data={choices.map((r) => ({ value: r, label: roleLabel(r) }))} />
+          ? <Select renderOption={roleOption} comboboxProps={{ width: 280, position: 'bottom-end' }} aria-label={t.roleOf(name)} size="xs" w={138} allowDeselect={false} value={role} onChange={(r) => { if (r) onSet(member, r) }} data={choices.map((r) => ({ value: r, label: roleLabel(r) }))} />
           : <Text size="sm">{role ? roleLabel(role) : texts.common.remove}</Text>}
         {role === '' && was
           ? <ActionIcon variant="default" aria-label={`${t.undo} ${name}`} onClick={() => onSet(member, was)}><Icon name="left" /></ActionIcon>

@@ -20,7 +20,7 @@ import { MemberPicker } from '../../components/portal/MemberPicker'
 import { list } from '../../lib/format'
 import { texts } from '../../lib/texts'
 import { changes, plan, sentences, type Pending } from './access'
-import { Inherited, Present } from './Present'
+import { Inherited, Present, roleOption } from './Present'
 
 const t = texts.portal.share
 
@@ -91,7 +91,7 @@ function Form({ workspace, access, begin, outside: first, onReload, onClose }: F
         <>
           <MemberPicker label={t.who} value={picked} onChange={setPicked} of={`candidates ${id}`} search={find} first note={(m) => (outsiders.has(memberKey(m)) ? t.outside : '')} />
           <Group align="flex-end" wrap="nowrap">
-            <Select label={t.role} value={role} onChange={(r) => setRole(r ?? role)} allowDeselect={false} data={roles.map((r) => ({ value: r, label: roleLabel(r) }))} description={roleAbout(role)} flex={1} />
+            <Select renderOption={roleOption} label={t.role} value={role} onChange={(r) => setRole(r ?? role)} allowDeselect={false} data={roles.map((r) => ({ value: r, label: roleLabel(r) }))} description={roleAbout(role)} flex={1} />
             <Button variant="default" disabled={picked.length === 0} onClick={add}>{t.add}</Button>
           </Group>
         </>
