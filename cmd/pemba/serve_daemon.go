@@ -62,7 +62,7 @@ func (n *daemon) start(ctx context.Context, f *serveFlags, s *settings) error {
 	if n.tracing != nil {
 		s.server.Tracing = n.tracing
 	}
-	if n.decisions, err = f.openDecisions(ctx, n.replica.Status().ID, n.stdout); err != nil {
+	if n.decisions, err = f.openDecisions(ctx, n.replica.Status().ID, n.stdout, n.log); err != nil {
 		return err
 	}
 	if s.server.Decisions = n.decisions; n.decisions != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"os/signal"
 	"syscall"
@@ -62,12 +63,13 @@ func (f *decisionFlags) faults(collector string) []error {
 
 // openDecisions begins the decision log of a node, nil if there is none. stdout is where
 // the program prints.
-func (f *serveFlags) openDecisions(ctx context.Context, node string, stdout io.Writer) (*decisionlog.Log, error) {
+func (f *serveFlags) openDecisions(ctx context.Context, node string, stdout io.Writer, logger *slog.Logger) (*decisionlog.Log, error) {
 	d := &f.decisions
 	if d.to == "" {
 		return nil, nil
 	}
 	c := decisionlog.Config{Node: node, Denied: d.denied, Sample: d.sample, Paths: d.paths, Hide: d.hide}
+	c.Failing = func(err error) { logger.Warn("decisions cannot be logged and are dropped", "to", d.to, "error", err) }
 	var err error
 	if d.keyFile != "" {
 		if c.Key, err = textfile.ReadFile(d.keyFile); err != nil {

@@ -52,6 +52,9 @@ type Config struct {
 	Hide   []string // types whose ids are replaced by a hash; if there are any, callers are hashed too
 	Key    []byte   // key of the hash
 	Queue  int      // size of the queue in records; 0: DefaultQueue
+
+	// Failing, if not nil, is called with the reason when writes begin to fail.
+	Failing func(error)
 }
 
 // DefaultQueue is the default size of the queue in records. A full queue takes about four

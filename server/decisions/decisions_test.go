@@ -161,7 +161,8 @@ func (s *slow) Write(p []byte) (int, error) {
 // and what is lost is counted. What follows a torn line can be read.
 func TestLost(t *testing.T) {
 	disk := &slow{began: make(chan struct{}, 100), let: make(chan struct{}), full: 1}
-	l, err := decisions.Open(decisions.Config{To: decisions.ToWriter(disk), Sample: 1, Queue: 3})
+	var reasons []error
+	l, err := decisions.Open(decisions.Config{To: decisions.ToWriter(disk), Sample: 1, Queue: 3, Failing: func(err error) { reasons = append(reasons, err) }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -179,6 +180,9 @@ func TestLost(t *testing.T) {
 	}
 	if written, full, failed := l.Counts(); written != 3 || full != 2 || failed != 1 {
 		t.Errorf("written %d, no room %d, failed %d; want 3, 2, 1", written, full, failed)
+	}
+	if len(reasons) != 1 {
+		t.Errorf("reasons %v; want that of the full disk", reasons)
 	}
 	torn, rest, _ := strings.Cut(disk.text.String(), "\n")
 	if json.Valid([]byte(torn)) || strings.Count(rest, `"document:later"`) != 3 {

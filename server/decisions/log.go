@@ -26,6 +26,7 @@ type Log struct {
 	closing sync.Once
 	running sync.WaitGroup
 	err     error // result of Close
+	failing bool  // the last write failed
 
 	written, full, failed atomic.Uint64
 }
@@ -116,7 +117,11 @@ func (l *Log) take(lines []line, paths bool) []line {
 		r := <-l.queue
 		lines = append(lines, l.line(&r, paths))
 	}
-	if err := l.config.To.write(lines); err != nil {
+	err := l.config.To.write(lines)
+	if err != nil && !l.failing && l.config.Failing != nil {
+		l.config.Failing(err)
+	}
+	if l.failing = err != nil; l.failing {
 		l.failed.Add(uint64(len(lines)))
 	} else {
 		l.written.Add(uint64(len(lines)))
