@@ -16,7 +16,7 @@ import (
 func importCommands(a *app) *cobra.Command {
 	return group("import", "Move in from SpiceDB or OpenFGA", `Copies what another engine holds, verifies the copy, and follows the changes until you switch.
 Nothing is written to the source. To add relationships from a file, see pemba relationship import.`,
-		importSpiceDBCommand(a))
+		importSpiceDBCommand(a), importOpenFGACommand(a))
 }
 
 // migrationFlags are the flags that the imports from all engines have.

@@ -87,6 +87,7 @@ func (a *app) importSpiceDBServer(ctx context.Context, f spiceDBFlags, reporter 
 // withSourceFlags makes the hints in an error of a connection name the flags for the source.
 func withSourceFlags(err error) error {
 	flags := strings.NewReplacer("--token, PEMBA_TOKEN or a context", "--source-token or ZED_TOKEN",
+		"HTTP/1.1 header (does it speak TLS? leave --insecure out)", "HTTP/1.1 header (--source names the port of gRPC, not that of HTTP)",
 		"--insecure", "--source-insecure", "--ca", "--source-ca", "--cert", "--source-cert", "--key", "--source-key")
 	return &coded{code: exitCode(err), err: errors.New(flags.Replace(err.Error()))}
 }

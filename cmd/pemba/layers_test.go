@@ -24,7 +24,7 @@ type room struct {
 var layers = map[string]room{
 	"cmd/pemba": {
 		ours: []string{
-			"cmd/pemba/fgafile", "cmd/pemba/migrate", "cmd/pemba/migrate/spicedb", "cmd/pemba/migrate/zedbackup",
+			"cmd/pemba/fgafile", "cmd/pemba/migrate", "cmd/pemba/migrate/openfga", "cmd/pemba/migrate/spicedb", "cmd/pemba/migrate/zedbackup",
 			"cmd/pemba/modeler", "cmd/pemba/modeler/bpmn", "cmd/pemba/ossync", "cmd/pemba/pgsync", "cmd/pemba/setrows",
 			"server", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1", "server/backup", "server/decisions", "server/lsp", "server/permsets", "server/portal", "server/portal/mail", "server/replica", "server/replica/peer",
 			"server/openfga", "server/openfga/model", "server/store", "server/suite", "server/textfile", "server/turns", "engine", "engine/caveat", "schema", "schema/syntax",
@@ -49,6 +49,10 @@ var layers = map[string]room{
 		others: []string{"github.com/openfga/api/proto", "github.com/openfga/language/pkg/go", "go.yaml.in/yaml/v3", "google.golang.org/protobuf"},
 	},
 	"cmd/pemba/migrate": {others: []string{"golang.org/x/sync/errgroup", "google.golang.org/grpc"}},
+	"cmd/pemba/migrate/openfga": {
+		ours:   []string{"cmd/pemba/fgafile", "cmd/pemba/migrate", "server/api/pemba/v1"},
+		others: []string{"github.com/oklog/ulid/v2", "github.com/openfga/api/proto", "golang.org/x/oauth2", "golang.org/x/sync/errgroup", "google.golang.org/grpc", "google.golang.org/protobuf"},
+	},
 	"cmd/pemba/migrate/spicedb": {
 		ours:   []string{"cmd/pemba/migrate", "cmd/pemba/migrate/zedbackup", "server", "server/api/pemba/v1", "engine", "engine/caveat", "schema"},
 		others: []string{"github.com/authzed/authzed-go", "golang.org/x/sync/errgroup", "google.golang.org/genproto/googleapis/rpc", "google.golang.org/grpc", "google.golang.org/protobuf"},

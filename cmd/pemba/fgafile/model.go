@@ -33,6 +33,8 @@ func parseModel(path string, line int, text string, modular bool) (model *fga.Au
 		}
 	}()
 	switch {
+	case strings.TrimSpace(text) == "":
+		err = errors.New("the model is empty")
 	case modular:
 		return readModules(path, text)
 	case strings.HasPrefix(strings.TrimSpace(text), "{"):

@@ -34,6 +34,9 @@ func ReadTuples(path string) ([]*fga.TupleKey, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(bytes.TrimSpace(data)) == 0 { // as a failed export leaves it
+		return nil, fmt.Errorf("%s is empty", path)
+	}
 	if line := suite.InvalidUTF8(data); line > 0 { // a guess could change ids
 		return nil, fmt.Errorf("%s:%d: the text is not UTF-8; save the file as UTF-8", path, line)
 	}
@@ -61,6 +64,8 @@ func tupleKeys(where string, tuples []tuple) ([]*fga.TupleKey, error) {
 		switch c := t.Condition; {
 		case t.User == "" || t.Relation == "" || t.Object == "":
 			return nil, fmt.Errorf("%s: tuple %d needs a user, a relation and an object", where, i+1)
+		case strings.ContainsAny(t.User+t.Relation+t.Object, " \t\r\n"):
+			return nil, fmt.Errorf("%s: tuple %d, %q, must not contain white space", where, i+1, t.Object+"#"+t.Relation+"@"+t.User)
 		case c.Name != "":
 			keys[i].Condition = &fga.RelationshipCondition{Name: c.Name, Context: c.Context.fields}
 		case len(c.Context.fields.GetFields()) > 0:

@@ -51,32 +51,55 @@ type Check struct {
 	Text string
 	// Ask returns both answers. That of the source is "" if it has none.
 	Ask func(context.Context) (source, pemba string, err error)
-	// Explain says how Pemba comes to its answer.
+	// Explain says how Pemba comes to its answer. It may be nil.
 	Explain func(context.Context) string
 }
 
 // checksAtOnce is low, because the source is in production.
 const checksAtOnce = 4
 
-// Ask asks all checks and adds their results.
-func (v *Verdict) Ask(ctx context.Context, r Reporter, checks []Check) error {
-	answers := make([]struct{ source, pemba string }, len(checks))
-	group, asking := errgroup.WithContext(ctx)
-	group.SetLimit(checksAtOnce)
-	for i, c := range checks {
-		group.Go(func() (err error) {
-			a := &answers[i]
-			a.source, a.pemba, err = c.Ask(asking)
-			if err == nil && a.source != "" && a.source != a.pemba { // something may have expired between the two
-				a.source, a.pemba, err = c.Ask(asking)
+// rounds is how often a check is asked before it counts as different: something may have
+// changed or expired between the two answers.
+const rounds = 3
+
+// Ask asks all checks and adds their results. Before it repeats those that differ, it calls
+// catchUp, unless that is nil.
+func (v *Verdict) Ask(ctx context.Context, r Reporter, checks []Check, catchUp func() error) error {
+	answers := make([]answer, len(checks))
+	for round := 0; round < rounds && slices.ContainsFunc(answers, answer.open); round++ {
+		if round > 0 && catchUp != nil {
+			if err := catchUp(); err != nil {
+				return err
 			}
-			r.Progress("checks compared", 1)
+		}
+		group, asking := errgroup.WithContext(ctx)
+		group.SetLimit(checksAtOnce)
+		for i, c := range checks {
+			if a := &answers[i]; a.open() {
+				group.Go(func() (err error) {
+					a.asked = true
+					a.source, a.pemba, err = c.Ask(asking)
+					r.Progress("checks compared", 1)
+					return err
+				})
+			}
+		}
+		if err := group.Wait(); err != nil {
 			return err
-		})
+		}
 	}
-	if err := group.Wait(); err != nil {
-		return err
-	}
+	v.add(ctx, checks, answers)
+	return nil
+}
+
+type answer struct {
+	asked         bool
+	source, pemba string
+}
+
+func (a answer) open() bool { return !a.asked || a.source != "" && a.source != a.pemba }
+
+func (v *Verdict) add(ctx context.Context, checks []Check, answers []answer) {
 	for i, a := range answers {
 		switch a.source {
 		case "":
@@ -89,13 +112,16 @@ func (v *Verdict) Ask(ctx context.Context, r Reporter, checks []Check) error {
 			continue
 		}
 		if v.Different++; v.Different <= mostExamples {
-			v.Examples = append(v.Examples, checks[i].Text+": the source says "+a.source+", Pemba says "+a.pemba+"\n"+checks[i].Explain(ctx))
+			example := checks[i].Text + ": the source says " + a.source + ", Pemba says " + a.pemba
+			if explain := checks[i].Explain; explain != nil {
+				example += "\n" + explain(ctx)
+			}
+			v.Examples = append(v.Examples, example)
 		}
 	}
-	return nil
 }
 
-// Sample keeps up to Size items of a stream, each with the same probability.
+// Sample keeps up to Size items of a stream, each with the same probability, in random order.
 type Sample[T any] struct {
 	Size  int
 	Items []T
@@ -107,9 +133,28 @@ type Sample[T any] struct {
 func (s *Sample[T]) Add(item T) {
 	if s.seen++; len(s.Items) < s.Size {
 		s.Items = append(s.Items, item)
+		i, last := rand.IntN(s.seen), s.seen-1
+		s.Items[i], s.Items[last] = item, s.Items[i]
 	} else if i := rand.IntN(s.seen); i < s.Size {
 		s.Items[i] = item
 	}
+}
+
+// Draw returns up to n different checks about the items of a sample, each of which leads to
+// one of subjects. Half of the checks are for that subject, the others for any.
+func Draw[S any](n int, subjects []S, check func(item int, subject S) Check) (checks []Check) {
+	drawn := map[string]bool{}
+	for try := 0; try < 4*n && len(checks) < n && len(subjects) > 0; try++ {
+		item := try / 2 % len(subjects)
+		subject := subjects[item]
+		if try%2 == 1 {
+			subject = Pick(subjects)
+		}
+		if c := check(item, subject); !drawn[c.Text] {
+			drawn[c.Text], checks = true, append(checks, c)
+		}
+	}
+	return checks
 }
 
 // Pick returns a random item of a list that is not empty.

@@ -40,38 +40,28 @@ func (m *Import) Verify(ctx context.Context, n int) (*migrate.Verdict, int, erro
 	for _, a := range m.Source.Assertions {
 		checks = append(checks, m.check(a))
 	}
-	if m.Source.conn != nil && count > 0 {
+	if m.Source.conn != nil {
 		checks = m.draw(ctx, sample.Items, n)
 	}
-	return v, count, v.Ask(ctx, m.Reporter, checks)
+	return v, count, v.Ask(ctx, m.Reporter, checks, nil)
 }
 
-// draw makes up to n different checks. Each asks for some permission on the resource of a
-// relationship: half of them for a subject that it leads to, the others for any subject.
+// draw makes up to n checks, each of some permission on the resource of a relationship.
 func (m *Import) draw(ctx context.Context, sample []*v1.Relationship, n int) []migrate.Check {
 	subjects := make([]*v1.ObjectReference, len(sample))
 	for i, r := range sample {
 		subjects[i] = m.descend(ctx, r.Subject)
 	}
-	var checks []migrate.Check
-	drawn := map[string]bool{}
-	for try := 0; try < 4*n && len(checks) < n; try++ {
-		r, subject := sample[try/2%len(sample)], subjects[try/2%len(sample)]
-		if try%2 == 1 {
-			subject = migrate.Pick(subjects)
-		}
+	return migrate.Draw(n, subjects, func(i int, subject *v1.ObjectReference) migrate.Check {
+		r := sample[i]
 		permissions := []string{r.Relation}
 		for _, member := range m.members(r.Resource) {
 			if member.IsPermission() {
 				permissions = append(permissions, member.Name)
 			}
 		}
-		c := m.check(Assertion{Check: &v1.CheckPermissionRequest{Resource: r.Resource, Permission: migrate.Pick(permissions), Subject: &v1.SubjectReference{Object: subject}}})
-		if !drawn[c.Text] {
-			drawn[c.Text], checks = true, append(checks, c)
-		}
-	}
-	return checks
+		return m.check(Assertion{Check: &v1.CheckPermissionRequest{Resource: r.Resource, Permission: migrate.Pick(permissions), Subject: &v1.SubjectReference{Object: subject}}})
+	})
 }
 
 func (m *Import) members(o *v1.ObjectReference) []*schema.Relation {

@@ -1,0 +1,180 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/fgafile"
+	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
+	"github.com/pemba-authz/pemba/cmd/pemba/migrate/openfga"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/textfile"
+)
+
+// openFGAImportFlags are the flags of pemba import openfga.
+type openFGAImportFlags struct {
+	migrationFlags
+	source openfga.Access
+	ca     string
+	config openfga.Config
+}
+
+func importOpenFGACommand(a *app) *cobra.Command {
+	var f openFGAImportFlags
+	c := &cobra.Command{
+		Use:   "openfga {--api-url URL | FILE}",
+		Short: "Copy the stores of a running OpenFGA, or a store file",
+		Long: `Copies stores, models, assertions and the history of tuples, with their ids and times. Then it
+compares every tuple, the assertions and a sample of checks, and exits with 3 if any differ.
+The same command continues an interrupted import, and brings a finished one up to date.
+
+FILE is a store file of OpenFGA's command line. Its tests are run, and stored as assertions.`,
+		Example: "  FGA_API_TOKEN=KEY pemba import openfga --api-url http://openfga:8080 --follow\n  pemba import openfga store.fga.yaml",
+		Args:    between(0, 1, "either FILE or --api-url"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := cmp.Or(f.check(c, args, "api-url", f.source.URL), f.checkOwn(args)); err != nil {
+				return err
+			}
+			err := a.importOpenFGA(c.Context(), f, args)
+			if migrate.Transient(err) {
+				return &coded{code: exitUnavailable, err: err}
+			} else if is[*openfga.SourceError](err) {
+				return refusedf("%w", err)
+			}
+			return migrationError(err)
+		},
+	}
+	f.declare(c)
+	flags := c.Flags()
+	flags.StringVar(&f.source.URL, "api-url", "", "address of OpenFGA's HTTP API")
+	flags.StringVar(&f.source.Token, "api-token", "", "its preshared key (or FGA_API_TOKEN)")
+	flags.StringVar(&f.source.ClientID, "client-id", "", "client that gets tokens for it from --token-issuer")
+	flags.StringVar(&f.source.ClientSecret, "client-secret", "", "secret of that client (or FGA_CLIENT_SECRET)")
+	flags.StringVar(&f.source.Issuer, "token-issuer", "", "URL of the token endpoint; a host alone means https://HOST/oauth/token")
+	flags.StringVar(&f.source.Audience, "audience", "", "audience of the tokens")
+	flags.StringSliceVar(&f.source.Scopes, "scope", nil, "scope of the tokens; may be repeated")
+	flags.StringVar(&f.ca, "source-ca", "", "PEM file of the authority that signed the certificate of the source or the issuer")
+	flags.StringSliceVar(&f.config.Stores, "store", nil, "id of a store to copy instead of all, may be repeated; with FILE, the store to write to")
+	flags.BoolVar(&f.config.FromTuples, "from-tuples", false, "copy the tuples without their history, for a source whose changes were pruned")
+	flags.BoolVar(&f.config.Replace, "replace", false, "copy the tuples again, and delete those that the source does not have")
+	flags.DurationVar(&f.config.Settle, "settle", 3*time.Second, "how old a change must be to be taken: as long as a write at the source can last")
+	return c
+}
+
+var importedStoreID = regexp.MustCompile(`^[A-HJKMNP-TV-Z0-9]{26}$`)
+
+func (f *openFGAImportFlags) checkOwn(files []string) error {
+	for _, id := range f.config.Stores {
+		if !importedStoreID.MatchString(id) {
+			return usagef("--store %s: give the id of the store, 26 capital letters and digits, as `fga store list` shows it", id)
+		}
+	}
+	switch {
+	case f.config.Settle < 0:
+		return usagef("--settle %v: it cannot be negative", f.config.Settle)
+	case len(files) > 0 && (f.config.FromTuples || f.config.Replace || len(f.config.Stores) > 1):
+		return usagef("--from-tuples, --replace and several --store are for a running source (--api-url), not for a file")
+	}
+	return nil
+}
+
+func (f *openFGAImportFlags) connect(ctx context.Context) (*openfga.Source, error) {
+	if f.source.ClientID != "" {
+		f.source.ClientSecret = cmp.Or(f.source.ClientSecret, os.Getenv("FGA_CLIENT_SECRET"))
+	} else {
+		f.source.Token = strings.TrimSpace(cmp.Or(f.source.Token, os.Getenv("FGA_API_TOKEN")))
+	}
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.MaxIdleConnsPerHost = transport.MaxIdleConns
+	if f.ca != "" {
+		data, err := textfile.ReadFile(f.ca)
+		if err != nil {
+			return nil, fmt.Errorf("--source-ca: %w", err)
+		}
+		trusted, _ := x509.SystemCertPool() // the issuer may be a public one
+		if trusted = cmp.Or(trusted, x509.NewCertPool()); !trusted.AppendCertsFromPEM(data) {
+			return nil, usagef("--source-ca %s: the file has no certificate in PEM format", f.ca)
+		}
+		transport.TLSClientConfig = &tls.Config{RootCAs: trusted}
+	}
+	source, err := openfga.NewSource(ctx, f.source, transport)
+	if err != nil {
+		return nil, usagef("%w", err)
+	}
+	return source, nil
+}
+
+func (a *app) importOpenFGA(ctx context.Context, f openFGAImportFlags, files []string) (err error) {
+	var file *fgafile.Store
+	if len(files) == 0 {
+		f.config.Source, err = f.connect(ctx)
+	} else if file, err = untilDone(ctx, func() (*fgafile.Store, error) { return fgafile.ReadStore(files[0]) }); err != nil && !is[*fs.PathError](err) {
+		return refusedf("%w", err)
+	}
+	if err != nil {
+		return err
+	}
+	return a.withNewClient(ctx, func(cl *client) (err error) {
+		reporter := a.migrationReporter()
+		defer reporter.finish()
+		f.config.Pemba, f.config.Reporter, f.config.Checks, f.config.Forever = cl.conn, reporter, f.verify, f.follow
+		f.config.Explain = func(r *pembav1.ExplainResponse, err error) string {
+			return explanationText(result{undecided: r.GetUndecided(), steps: stepsOf(r.GetSteps())}, err)
+		}
+		m, results := openfga.New(f.config), make([]openfga.Result, 1)
+		if file != nil {
+			results[0], err = m.File(ctx, file)
+		} else {
+			results, err = m.Copy(ctx)
+		}
+		if reporter.finish(); err == nil {
+			err = a.printImportedStores(results)
+		}
+		if err != nil || !f.follow {
+			return err
+		}
+		return followed(ctx, m.Follow(ctx, f.interval))
+	})
+}
+
+func (a *app) printImportedStores(results []openfga.Result) error {
+	p := a.list("id", "name", "models", "changes", "tuples", "verification")
+	for _, r := range results {
+		err := p.add(item{
+			text: fmt.Sprintf("store %s %q: %s, %s applied\n%s", r.ID, r.Name, counted(r.Models, "model"), counted(r.Changes, "change"),
+				verdictText(r.Verification, counted(r.Tuples, "tuple"))),
+			cells: []string{r.ID, r.Name, fmt.Sprint(r.Models), fmt.Sprint(r.Changes), fmt.Sprint(r.Tuples), verdictCell(r.Verification)},
+			value: r,
+		})
+		if err != nil {
+			return err
+		}
+	}
+	some := func(f func(*migrate.Verdict) bool) bool {
+		return slices.ContainsFunc(results, func(r openfga.Result) bool { return r.Verification != nil && f(r.Verification) })
+	}
+	switch err := p.close(); {
+	case err != nil:
+		return err
+	case len(results) == 0:
+		a.note("the source has no stores")
+	case some(func(v *migrate.Verdict) bool { return v.Missing+v.Surplus > 0 }):
+		a.note("If the source's changes were pruned, --from-tuples copies its tuples instead. If it shows them late (--changelog-horizon-offset), run the import again later.")
+		return errNegative
+	case some(func(v *migrate.Verdict) bool { return !v.Same() }):
+		return errNegative
+	}
+	return nil
+}
