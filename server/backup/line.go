@@ -41,6 +41,32 @@ func ParseLine(line string) (engine.Relationship, error) {
 	if !strings.HasPrefix(line, "{") {
 		return engine.ParseRelationship(line)
 	}
+	if r, ok := parsePlain(line); ok {
+		return r, nil
+	}
+	return parseJSON(line)
+}
+
+// parsePlain parses a valid relationship without a caveat or an expiration, in exactly the
+// form in which backups have it. That is nearly every line, and decoding JSON takes several
+// times as long.
+func parsePlain(line string) (engine.Relationship, bool) {
+	var fields [3]string
+	for i, before := range [...]string{`{"resource":"`, `,"relation":"`, `,"subject":"`} {
+		rest, ok := strings.CutPrefix(line, before)
+		if !ok {
+			return engine.Relationship{}, false
+		}
+		fields[i], line, _ = strings.Cut(rest, `"`)
+		if strings.ContainsFunc(fields[i], func(c rune) bool { return c < ' ' || c > '~' || c == '\\' }) {
+			return engine.Relationship{}, false
+		}
+	}
+	r, err := Relationship{Resource: fields[0], Relation: fields[1], Subject: fields[2]}.relationship()
+	return r, err == nil && line == "}"
+}
+
+func parseJSON(line string) (engine.Relationship, error) {
 	dec := json.NewDecoder(strings.NewReader(line))
 	dec.UseNumber()
 	dec.DisallowUnknownFields()
