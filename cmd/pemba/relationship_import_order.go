@@ -21,6 +21,7 @@ type gate struct {
 	resources map[engine.Object]*waiting // of types with such constraints
 	order     []engine.Object            // of those that wait, by their first relationship
 	held      int
+	single    [1]engine.Relationship // saves an allocation for each group of one
 }
 
 // waiting is a resource; it waits while it misses relations.
@@ -49,18 +50,19 @@ func gated(s *schema.Schema, in iter.Seq2[engine.Relationship, error]) iter.Seq2
 
 // admit takes a relationship and yields what may be written now.
 func (g *gate) admit(r engine.Relationship, yield func([]engine.Relationship, error) bool) bool {
+	g.single[0] = r
 	w := g.resources[r.Resource]
 	if w == nil {
 		missing := demanded(g.schema.Type(r.Resource.Type))
 		if len(missing) == 0 {
-			return yield([]engine.Relationship{r}, nil)
+			return yield(g.single[:], nil)
 		}
 		w = &waiting{missing: missing}
 		g.resources[r.Resource] = w
 		g.order = append(g.order, r.Resource)
 	}
 	if len(w.missing) == 0 {
-		return yield([]engine.Relationship{r}, nil)
+		return yield(g.single[:], nil)
 	}
 	g.held++
 	if i := slices.Index(w.missing, r.Relation); i >= 0 {

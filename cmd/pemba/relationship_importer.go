@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"iter"
+	"slices"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc/codes"
@@ -21,8 +22,9 @@ type importer struct {
 	resume bool // create: what is stored as it is given is not a fault
 	done   importedJSON
 
-	found   int // touch: in so many of the last attempts something existed
-	touches int // so many batches are touched before one is created again
+	found   int  // touch: in so many of the last attempts something existed
+	touches int  // so many batches are touched before one is created again
+	smooth  bool // the last batch was created at the first try
 }
 
 func newImporter(cl *client, f importFlags) *importer {
@@ -32,7 +34,8 @@ func newImporter(cl *client, f importFlags) *importer {
 // batch is what one transaction creates, in the parts in which it can be touched.
 type batch struct {
 	all  []engine.Relationship
-	ends []int // of the parts
+	ends []int     // of the parts
+	sent *bulkLoad // nil unless it was sent while the batch before it was written
 }
 
 // add adds relationships that must be in one transaction.
@@ -56,20 +59,29 @@ func (b *batch) from(part int) int {
 }
 
 // write writes groups of relationships, each in one transaction: one batch while the
-// next is read. When that fails, the batch that was not full is not written.
+// next is read and sent. When that fails, the batch that was not full is not written.
 func (w *importer) write(ctx context.Context, groups iter.Seq2[[]engine.Relationship, error]) error {
 	written := make(chan error, 1)
 	written <- nil
-	next := &batch{}
+	next, ahead := &batch{}, false
 	for group, err := range groups {
 		if err != nil {
 			return cmp.Or(<-written, err)
 		}
 		if len(next.all) > 0 && len(next.all)+len(group) > w.size {
-			if err := <-written; err != nil {
+			full := next
+			// A server writes nothing of a stream before it ends, unless it is very long.
+			if ahead && len(full.all) <= createBatch {
+				full.sent = w.send(ctx, full.all)
+			}
+			err := <-written
+			if ahead = err == nil && w.smooth; !ahead && full.sent != nil {
+				full.sent.cancel()
+				full.sent = nil
+			}
+			if err != nil {
 				return err
 			}
-			full := next
 			go func() { written <- w.flush(ctx, full) }()
 			next = &batch{all: make([]engine.Relationship, 0, w.size)}
 		}
@@ -83,9 +95,31 @@ func (w *importer) write(ctx context.Context, groups iter.Seq2[[]engine.Relation
 
 // flush writes one batch.
 func (w *importer) flush(ctx context.Context, b *batch) error {
-	if w.create {
-		return w.createAll(ctx, b.all)
+	w.smooth = false
+	if len(b.all) == 0 {
+		return nil
 	}
+	if b.sent == nil {
+		// To create what is new is several times as fast as to touch it. So that is tried
+		// first, and less and less often where something keeps existing.
+		if !w.create && (w.touches > 0 || len(b.all) <= touchBatch) {
+			return w.touchAll(ctx, b)
+		}
+		b.sent = w.send(ctx, b.all)
+	}
+	err := b.sent.commit()
+	switch {
+	case err == nil:
+		w.found, w.smooth = 0, true
+		w.wrote("", b.all)
+		return nil
+	case w.create:
+		return w.createRefused(ctx, b.all, err)
+	case !isCode(err, codes.AlreadyExists) && !tooLarge(err):
+		return err
+	}
+	w.found = min(w.found+1, mostFound)
+	w.touches = 1 << w.found
 	return w.touchAll(ctx, b)
 }
 
@@ -95,7 +129,16 @@ func (w *importer) createAll(ctx context.Context, all []engine.Relationship) err
 	if len(all) == 0 {
 		return nil
 	}
-	err := w.load(ctx, all)
+	if err := w.send(ctx, all).commit(); err != nil {
+		return w.createRefused(ctx, all, err)
+	}
+	w.wrote("", all)
+	return nil
+}
+
+// createRefused creates relationships in another way if the reason for which they were
+// refused allows it. Otherwise it returns that reason.
+func (w *importer) createRefused(ctx context.Context, all []engine.Relationship, err error) error {
 	switch {
 	case tooLarge(err) && len(all) > 1:
 		return halves(all, func(half []engine.Relationship) error { return w.createAll(ctx, half) })
@@ -109,28 +152,11 @@ func (w *importer) createAll(ctx context.Context, all []engine.Relationship) err
 			return w.createAll(ctx, missing)
 		}
 	}
-	if err == nil {
-		w.wrote("", all)
-	}
 	return err
 }
 
-// touchAll touches a batch. To create what is new is several times as fast, so that is
-// tried first, and less and less often where something keeps existing.
+// touchAll touches a batch.
 func (w *importer) touchAll(ctx context.Context, b *batch) error {
-	if w.touches == 0 && len(b.all) > touchBatch {
-		err := w.load(ctx, distinct(b.all))
-		if err == nil {
-			w.found = 0
-			w.wrote("", b.all)
-			return nil
-		}
-		if !isCode(err, codes.AlreadyExists) && !tooLarge(err) {
-			return err
-		}
-		w.found = min(w.found+1, mostFound)
-		w.touches = 1 << w.found
-	}
 	w.touches = max(w.touches-1, 0)
 	for i, end := range b.ends {
 		if err := w.touch(ctx, b.all[b.from(i):end]); err != nil {
@@ -194,33 +220,40 @@ func distinct(batch []engine.Relationship) []engine.Relationship {
 // loadMessage is how many relationships one message of a bulk import has.
 const loadMessage = 1_000
 
-// load creates relationships in one transaction, as a bulk import.
-func (w *importer) load(ctx context.Context, batch []engine.Relationship) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	stream, err := w.client.permissions.ImportBulkRelationships(ctx)
-	if err != nil {
-		return err
+// bulkLoad is a bulk import that was sent but not ended. It must be committed or cancelled.
+type bulkLoad struct {
+	stream v1.PermissionsService_ImportBulkRelationshipsClient
+	cancel context.CancelFunc
+	err    error // of sending
+}
+
+// send sends relationships that are to be created in one transaction.
+func (w *importer) send(ctx context.Context, all []engine.Relationship) *bulkLoad {
+	if !w.create {
+		all = distinct(all)
 	}
-	message := &v1.ImportBulkRelationshipsRequest{}
-	for i, r := range batch {
-		wire, err := wireRelationship(r)
-		if err != nil {
-			return err
+	l := &bulkLoad{}
+	ctx, l.cancel = context.WithCancel(ctx)
+	l.stream, l.err = w.client.permissions.ImportBulkRelationships(ctx)
+	for part := range slices.Chunk(all, loadMessage) {
+		message := &v1.ImportBulkRelationshipsRequest{Relationships: make([]*v1.Relationship, len(part))}
+		for i := 0; i < len(part) && l.err == nil; i++ {
+			message.Relationships[i], l.err = wireRelationship(part[i])
 		}
-		message.Relationships = append(message.Relationships, wire)
-		if len(message.Relationships) < loadMessage && i < len(batch)-1 {
-			continue
+		if l.err != nil {
+			break
 		}
-		if err := stream.Send(message); err != nil {
-			if errors.Is(err, io.EOF) { // the reason comes with the answer
-				break
-			}
-			return err
-		}
-		message = &v1.ImportBulkRelationshipsRequest{}
+		l.err = l.stream.Send(message)
 	}
-	_, err = stream.CloseAndRecv()
+	return l
+}
+
+func (l *bulkLoad) commit() error {
+	defer l.cancel()
+	if l.err != nil && !errors.Is(l.err, io.EOF) { // after io.EOF the reason comes with the answer
+		return l.err
+	}
+	_, err := l.stream.CloseAndRecv()
 	return err
 }
 
