@@ -182,17 +182,20 @@ func (s *Store) finishWriting() error {
 	}
 	landed := s.flights
 	s.flights = nil
+	// Readers see these revisions once head is set. By then, the cache must have
+	// dropped what they changed, and have their schema. Dropping too early does no
+	// harm, so it is done while Badger writes.
+	for _, f := range landed {
+		s.db().cache.changed(f.judge.record.Revision, f.judge.changes, f.judge.record.Schema)
+	}
 	for _, f := range landed {
 		if err := s.db().backend.await(f.ended); err != nil {
 			s.failed = err
 			return fmt.Errorf("revision %d: %w", f.judge.record.Revision, &StorageError{Op: "writing", Err: err})
 		}
 	}
-	// Readers see these revisions once head is set. By then, the cache must have
-	// dropped what they changed, and have their schema.
 	for _, f := range landed {
 		j := f.judge
-		s.db().cache.changed(j.record.Revision, j.changes, j.record.Schema)
 		s.db().cache.noteDocuments(&j.record)
 		if j.record.Schema {
 			s.db().schemas.add(j.record.Revision, j.schema)
