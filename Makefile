@@ -109,11 +109,13 @@ soak: ## random worlds against the reference, kills under load, SOAKTIME=10m
 chaos: ## clusters of real processes under faults, CHAOSTIME=10m
 	PEMBA_CHAOS=$(CHAOSTIME) $(GO) test -v -timeout 0 -count=1 -run '^TestLong$$' ./server/chaos
 
-bench: ## benchmarks, BENCH=regexp, SIZES=relationships in the stores
+bench: ## benchmarks, BENCH=regexp, SIZES=relationships in the stores, GROW=relationships that a node imports
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./schema/... ./engine/...
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem -timeout 0 ./server/store -sizes $(SIZES)
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 9x -timeout 0 ./server ./server/portal
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 0 ./server/chaos
+	$(GO) test -run '^$$' -bench '$(BENCH)' -timeout 0 ./server/replica $(if $(GROW),-grow $(GROW))
+	PEMBA_CLIENTS=$(wildcard /usr/lib/postgresql) $(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 3x -timeout 0 ./cmd/pemba
 
 dist: ## the files of a release, in dist/, VERSION=0.2.0
 	cd deploy && $(GO) run ./dist -version '$(VERSION)' -out ../dist

@@ -291,6 +291,9 @@ func BenchmarkCheck(b *testing.B) {
 		check("empty", s.empty, full), check("full", s.permissions, full), check("minimal", s.permissions, minimal),
 		check("direct", s.permissions, direct), first, check("trailers", s.trailers, full),
 	}
+	contenders = append(contenders, peerContender(b, companies, func(name string, peer v1.PermissionsServiceClient) contender {
+		return check(name, peer, full)
+	})...)
 	for _, r := range slices.Concat(full, minimal, direct) { // fill the cache
 		if _, err := s.permissions.CheckPermission(b.Context(), r); err != nil {
 			b.Fatal(err)
@@ -352,6 +355,9 @@ func BenchmarkBulkCheck(b *testing.B) {
 	contenders := []contender{
 		check("empty", s.empty, mixed), check("same", s.permissions, same), check("mixed", s.permissions, mixed), first,
 	}
+	contenders = append(contenders, peerContender(b, companies, func(name string, peer v1.PermissionsServiceClient) contender {
+		return check(name, peer, mixed)
+	})...)
 	for _, r := range slices.Concat(same, mixed) { // fill the cache
 		if _, err := s.permissions.CheckBulkPermissions(b.Context(), r); err != nil {
 			b.Fatal(err)

@@ -80,16 +80,21 @@ func BenchmarkLookupResources(b *testing.B) {
 				}}
 			}
 			portal := &v1.LookupResourcesRequest{ResourceObjectType: "diagram", Permission: "view", Subject: subject(b, "user:c0_user_0")}
-			contest(b, 1,
+			contenders := []contender{
 				lookup("empty", s.empty, &v1.LookupResourcesRequest{OptionalLimit: 4000}),
 				lookup("direct", s.permissions, &v1.LookupResourcesRequest{
 					ResourceObjectType: "document", Permission: "view", Subject: subject(b, "user:everywhere"),
 				}),
 				lookup("portal", s.permissions, portal),
-				contender{"many", func(*rand.Rand) (int, error) {
+				{"many", func(*rand.Rand) (int, error) {
 					stream, err := many.LookupResources(context.Background(), portal)
 					return streamed(stream, err, func(m *pembav1.LookupResourcesResponse) int { return len(m.Resources) })
-				}})
+				}},
+			}
+			peer := peerContender(b, size, func(name string, peer v1.PermissionsServiceClient) contender {
+				return lookup(name, peer, portal)
+			})
+			contest(b, 1, append(contenders, peer...)...)
 		})
 	}
 }
@@ -107,19 +112,24 @@ func BenchmarkLookupSubjects(b *testing.B) {
 					Resource: &v1.ObjectReference{ObjectType: "diagram", ObjectId: id}, Permission: "view", SubjectObjectType: "user",
 				}
 			}
-			contest(b, 1,
-				contender{"empty", func(*rand.Rand) (int, error) {
+			lookup := func(name string, client v1.PermissionsServiceClient) contender {
+				return contender{name, func(random *rand.Rand) (int, error) {
+					stream, err := client.LookupSubjects(context.Background(), portal(random))
+					return streamed(stream, err, one)
+				}}
+			}
+			contenders := []contender{
+				{"empty", func(*rand.Rand) (int, error) {
 					stream, err := s.empty.LookupSubjects(context.Background(), &v1.LookupSubjectsRequest{OptionalConcreteLimit: 350})
 					return streamed(stream, err, one)
 				}},
-				contender{"portal", func(random *rand.Rand) (int, error) {
-					stream, err := s.permissions.LookupSubjects(context.Background(), portal(random))
-					return streamed(stream, err, one)
-				}},
-				contender{"many", func(random *rand.Rand) (int, error) {
+				lookup("portal", s.permissions),
+				{"many", func(random *rand.Rand) (int, error) {
 					stream, err := many.LookupSubjects(context.Background(), portal(random))
 					return streamed(stream, err, func(m *pembav1.LookupSubjectsResponse) int { return len(m.Subjects) })
-				}})
+				}},
+			}
+			contest(b, 1, append(contenders, peerContender(b, size, lookup)...)...)
 		})
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,10 +17,12 @@ import (
 	"github.com/hashicorp/raft"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/pemba-authz/pemba/engine/enginetest"
 )
 
 // peerVariable has the address and key of another server with the same API, which
-// takes part in the benchmarks of writes: "ADDRESS KEY". It must not have other
+// takes part in the benchmarks: "ADDRESS KEY". It must not have other
 // data, because its schema is replaced.
 const peerVariable = "PEMBA_BENCH_SPICEDB"
 
@@ -32,14 +36,43 @@ func writers(b *testing.B) (names []string, clients []v1.PermissionsServiceClien
 	v1.RegisterPermissionsServiceServer(g, &emptyHandlers{logs: openLogs(b), token: s.replica.Token(s.replica.Head())})
 	names = []string{"empty", "pemba"}
 	clients = []v1.PermissionsServiceClient{v1.NewPermissionsServiceClient(dial(b, listenAndServe(b, g))), s.permissions}
-	if address, key, ok := strings.Cut(os.Getenv(peerVariable), " "); ok {
-		conn := dialAs(b, address, key)
-		if _, err := v1.NewSchemaServiceClient(conn).WriteSchema(b.Context(), &v1.WriteSchemaRequest{Schema: flatSchema}); err != nil {
-			b.Fatalf("the server that %s names: %v", peerVariable, err)
-		}
-		names, clients = append(names, "spicedb"), append(clients, v1.NewPermissionsServiceClient(conn))
+	if peer := dialPeer(b); peer != nil {
+		names, clients = append(names, "spicedb"), append(clients, peer)
 	}
 	return names, clients
+}
+
+// dialPeer gives the other server a schema for all benchmarks; nil if there is none.
+func dialPeer(b *testing.B) v1.PermissionsServiceClient {
+	address, key, ok := strings.Cut(os.Getenv(peerVariable), " ")
+	if !ok {
+		return nil
+	}
+	conn := dialAs(b, address, key)
+	text := regexp.MustCompile(`(?m)^(use constraint|\s*constraint .*)$`).ReplaceAllString(benchSchema(b), "") // only Pemba has them
+	if _, err := v1.NewSchemaServiceClient(conn).WriteSchema(b.Context(), &v1.WriteSchemaRequest{Schema: text}); err != nil {
+		b.Fatalf("the server that %s names: %v", peerVariable, err)
+	}
+	return v1.NewPermissionsServiceClient(conn)
+}
+
+// peerContender returns the other server as a contender, with the relationships of some
+// companies; nothing if there is none.
+func peerContender(b *testing.B, companies int, as func(name string, client v1.PermissionsServiceClient) contender) []contender {
+	peer := dialPeer(b)
+	if peer == nil {
+		return nil
+	}
+	for part := range slices.Chunk(slices.Collect(enginetest.Companies(companies)), 1000) {
+		r := &v1.WriteRelationshipsRequest{}
+		for _, one := range part { // touched, since an earlier benchmark may have written them
+			r.Updates = append(r.Updates, &v1.RelationshipUpdate{Operation: v1.RelationshipUpdate_OPERATION_TOUCH, Relationship: fromRelationship(b, one)})
+		}
+		if _, err := peer.WriteRelationships(b.Context(), r); err != nil {
+			b.Fatalf("the server that %s names: %v", peerVariable, err)
+		}
+	}
+	return []contender{as("spicedb", peer)}
 }
 
 const flatSchema = "definition user {}\n\ndefinition document {\n\trelation viewer: user\n\tpermission view = viewer\n}\n"

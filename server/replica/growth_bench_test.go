@@ -25,7 +25,7 @@ var growth = flag.Int("grow", 1_000_000, "relationships that BenchmarkGrowth sto
 // are written. It reports the speed of each tenth of the imports, the duration of
 // single writes, and the state of the node after a restart.
 func BenchmarkGrowth(b *testing.B) {
-	size := min(10_000, *growth/10)
+	const size = 10_000
 	for b.Loop() {
 		config := Config{Dir: b.TempDir(), Store: store.Config{CacheBytes: 256 << 20}}
 		r := open(b, config)
