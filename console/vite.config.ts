@@ -17,7 +17,7 @@ export default defineConfig({
       treeshake: { moduleSideEffects: [{ test: /lib\/texts/, sideEffects: false }] },
     },
   },
-  server: { proxy: { '/v1': server, '/pemba': server, '/portal': server } },
+  server: { proxy: { '/v1': server, '/pemba': server, '/portal': server, '/stores': server } },
   // Most of the time went into a document for each file: they share those of their worker.
   test: { environment: 'jsdom', isolate: false, testTimeout: 120_000, setupFiles: ['src/test/setup.ts'], css: false, include: ['src/**/*.test.{ts,tsx}'] },
 })

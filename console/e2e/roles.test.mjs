@@ -61,6 +61,7 @@ x.......  rail: Who can
 x.......  rail: What can
 x.......  rail: Sandbox
 x.......  rail: Watch
+x.......  rail: Stores
 x.......  rail: Cluster
 x.......  rail: Backups
 x.......  rail: Runtime

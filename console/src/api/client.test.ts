@@ -28,6 +28,15 @@ test('a refusal has the code, the reason and the request id', async () => {
   expect(e).toMatchObject({ code: 'FAILED_PRECONDITION', message: 'no', reason: 'WHY', metadata: { a: 'b' }, requestId: 'r1', retryAfter: 1.5 })
 })
 
+test.each([
+  ['bearer_token_missing', 401, 'UNAUTHENTICATED'], ['forbidden', 403, 'PERMISSION_DENIED'], ['store_id_not_found', 404, 'NOT_FOUND'],
+  ['unimplemented', 404, 'UNIMPLEMENTED'], ['unavailable', 500, 'UNAVAILABLE'],
+])('the error %s of OpenFGA’s API gets a code of gRPC', async (reason, status, code) => {
+  server.use(http.get(base + '/stores', () => HttpResponse.json({ code: reason, message: 'no' }, { status })))
+  expect(await failure(get(base + '/stores'))).toMatchObject({ code, reason, message: 'no' })
+  expect(hasEnded()).toBe(status === 401)
+})
+
 test('a stream that did not begin is refused as any call is', async () => {
   server.use(http.post(base + '/s', () => HttpResponse.json({ error: { code: 16, message: 'who?' } }, { status: 401, headers: { 'X-Request-Id': 'r1' } })))
   expect(await failure(stream('POST', base + '/s', {}).next())).toMatchObject({ code: 'UNAUTHENTICATED', message: 'who?', requestId: 'r1' })

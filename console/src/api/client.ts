@@ -18,7 +18,8 @@ export function query(values: Query): string {
   return text ? '?' + text : ''
 }
 
-async function send(method: Method, path: string, body: unknown, o: Options): Promise<Response> {
+/** send is for callers that need the headers of an answer, or get no body. */
+export async function send(method: Method, path: string, body: unknown, o: Options): Promise<Response> {
   const headers: Record<string, string> = { ...o.headers }
   if (body !== undefined) headers['Content-Type'] = 'application/json'
   const token = portalToken()

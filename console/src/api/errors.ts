@@ -5,10 +5,12 @@ const codes = [
 ] as const
 export type Code = (typeof codes)[number]
 
-/** Status is a refusal as the gateway writes it. */
-export type Status = { code?: number; message?: string; details?: Detail[] }
+/** Status is a refusal as the gateway writes it. OpenFGA's API has a name as its code, which becomes the reason. */
+export type Status = { code?: number | string; message?: string; details?: Detail[] }
 type Detail = { '@type'?: string; reason?: string; metadata?: Record<string, string>; retryDelay?: string; fieldViolations?: Violation[] }
 export type Violation = { field?: string; description?: string }
+
+const byHttpStatus: Record<number, Code> = { 401: 'UNAUTHENTICATED', 403: 'PERMISSION_DENIED', 404: 'NOT_FOUND' }
 
 /** ApiError is a call that was refused or got no answer. */
 export class ApiError extends Error {
@@ -24,9 +26,10 @@ export class ApiError extends Error {
   constructor(status: Status, readonly requestId: string, readonly httpStatus: number) {
     super(status.message || 'The server gave no reason.')
     this.name = 'ApiError'
-    this.code = codes[status.code ?? 2] ?? 'UNKNOWN'
+    const name = typeof status.code === 'string' ? status.code : ''
+    this.code = (name ? codes.find((c) => c === name.toUpperCase()) ?? byHttpStatus[httpStatus] : codes[Number(status.code)]) ?? 'UNKNOWN'
     const find = (type: string) => status.details?.find((d) => d['@type']?.endsWith(type))
-    this.reason = find('google.rpc.ErrorInfo')?.reason ?? ''
+    this.reason = find('google.rpc.ErrorInfo')?.reason ?? name
     this.metadata = find('google.rpc.ErrorInfo')?.metadata ?? {}
     this.violations = find('google.rpc.BadRequest')?.fieldViolations ?? []
     const delay = find('google.rpc.RetryInfo')?.retryDelay

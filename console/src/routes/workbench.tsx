@@ -12,6 +12,7 @@ const lookup = (s: Search) => optional({
 })
 
 const t = texts.workbench
+const stores = () => import('../pages/Stores')
 
 /** forReaders shows a page to those who may look at the engine, and tells the others what they lack before they fill in anything. */
 function forReaders(title: string, Inner: AsyncRouteComponent<object>): AsyncRouteComponent<object> {
@@ -50,5 +51,21 @@ export const workbenchRoutes = [
     path: 'workbench/watch',
     validateSearch: (s: Search) => optional({ filter: text(s, 'filter') }),
     component: forReaders(t.pages.watch, lazyRouteComponent(() => import('../pages/Watch'), 'Watch')),
+  }),
+  createRoute({
+    getParentRoute: () => shell,
+    path: 'workbench/stores',
+    validateSearch: (s: Search) => optional({ name: text(s, 'name') }),
+    component: forReaders(t.pages.stores, lazyRouteComponent(stores, 'Stores')),
+  }),
+  createRoute({
+    getParentRoute: () => shell,
+    path: 'workbench/stores/$id',
+    validateSearch: (s: Search) => optional({
+      tab: oneOf(s, 'tab', ['model', 'tuples', 'check', 'who', 'what']), model: text(s, 'model'), view: oneOf(s, 'view', ['tree', 'graph', 'raw']),
+      user: text(s, 'user'), userType: text(s, 'userType'), relation: text(s, 'relation'), object: text(s, 'object'), objectType: text(s, 'objectType'),
+      context: text(s, 'context'), tuples: text(s, 'tuples'),
+    }),
+    component: forReaders(t.pages.stores, lazyRouteComponent(stores, 'Store')),
   }),
 ] as const

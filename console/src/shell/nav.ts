@@ -47,6 +47,7 @@ const groups: NavGroup[] = [
       { to: '/workbench/what', label: w.what, icon: 'what', show: bench },
       { to: '/workbench/sandbox', label: w.sandbox, icon: 'sandbox', show: bench },
       { to: '/workbench/watch', label: w.watch, icon: 'watch', show: bench },
+      { to: '/workbench/stores', label: w.stores, icon: 'store', show: bench },
     ],
   },
   {

@@ -1,3 +1,4 @@
+import { createContext, use } from 'react'
 import { useQueries, useQuery } from '@tanstack/react-query'
 import { get, query } from '../client'
 import type { ListObjectsResponseJson, NamedObjectJson } from '../gen/pemba/portal/v1/audit_pb'
@@ -38,9 +39,12 @@ const types = ['user', 'service', 'company', 'subscription', 'model', 'project',
 const nameable = (me: Me, objects: readonly string[]): string[] =>
   (knows(me) ? [...new Set(objects)].filter((o) => /^[^:#]+:[^:#*]+$/.test(o) && types.includes(o.slice(0, o.indexOf(':')))) : [])
 
+/** PortalNames is false inside a store of OpenFGA's API, whose "user:1" is not the portal's. */
+export const PortalNames = createContext(true)
+
 /** useNames tells what objects such as "model:m1" are called; what has no name, or is not the portal's, is left out. */
 export function useNames(objects: readonly string[]): ReadonlyMap<string, Named> {
-  const wanted = nameable(useMe(), objects)
+  const wanted = nameable(useMe(), use(PortalNames) ? objects : [])
   return useQueries({
     queries: wanted.map((o) => ({ queryKey: ['portal', 'name', o], queryFn: () => nameOf(o), staleTime: 60_000, retry: false })),
     combine: (all) => new Map(all.flatMap(({ data }, i) => (data ? [[wanted[i] ?? '', data] as const] : []))),

@@ -2,7 +2,7 @@ export const workbench = {
   permission: 'observe on the installation, or an API key with the role read',
   grantor: 'The operator of this installation',
   wildcard: 'The wildcard is not a subject that can be asked for.',
-  pages: { relationships: 'Relationships', check: 'Check', who: 'Who can', what: 'What can', schema: 'Schema', sandbox: 'Sandbox', watch: 'Watch' },
+  pages: { relationships: 'Relationships', check: 'Check', who: 'Who can', what: 'What can', schema: 'Schema', sandbox: 'Sandbox', watch: 'Watch', stores: 'Stores' },
   check: {
     about: 'May a subject do something with a resource, and why?',
     nothing: 'Ask a question',

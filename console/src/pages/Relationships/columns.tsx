@@ -19,7 +19,7 @@ export function columns(now: number): Column<RelationshipJson>[] {
   ]
 }
 
-function CaveatCell({ caveat }: { caveat: ContextualizedCaveatJson }) {
+export function CaveatCell({ caveat }: { caveat: ContextualizedCaveatJson }) {
   const values = caveat.context && Object.keys(caveat.context).length > 0
   if (!values) return <span className="app-mono">{caveat.caveatName}</span>
   return (

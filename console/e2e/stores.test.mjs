@@ -1,0 +1,177 @@
+import assert from 'node:assert/strict'
+import { audit, go, scenario, until } from './harness.mjs'
+
+const keys = { admin: 'a-key-of-an-administrator', write: 'a-key-of-a-writer', read: 'a-key-of-a-reader' }
+const marked = 'user:<img/src=x>&amp;zoë'
+
+const model = (...viewers) => ({
+  schema_version: '1.1',
+  type_definitions: [
+    { type: 'user' },
+    { type: 'team', relations: { member: { this: {} } }, metadata: { relations: { member: { directly_related_user_types: [{ type: 'user' }] } } } },
+    {
+      type: 'page',
+      relations: { owner: { this: {} }, viewer: { union: { child: [{ this: {} }, { computedUserset: { relation: 'owner' } }] } } },
+      metadata: { relations: { owner: { directly_related_user_types: [{ type: 'user', condition: 'below' }] }, viewer: { directly_related_user_types: viewers } } },
+    },
+  ],
+  conditions: { below: { name: 'below', expression: 'used < most', parameters: { used: { type_name: 'TYPE_NAME_INT' }, most: { type_name: 'TYPE_NAME_INT' } } } },
+})
+
+const button = (within, name) => within.getByRole('button', { name, exact: true })
+const tab = (page, name) => page.getByRole('tab', { name, exact: true }).click()
+const shown = (page, text) => page.getByText(text).first().waitFor()
+const answered = (page, answer) => page.locator(`[data-answer=${answer}]`).waitFor()
+
+/** submit fills fields by their labels, and sends their form. */
+async function submit(within, fields) {
+  let field
+  for (const [label, value] of Object.entries(fields)) {
+    field = within.getByLabel(label, { exact: true }).first()
+    await field.fill(value)
+  }
+  await field.press('Control+Enter')
+}
+
+async function signIn(page, role) {
+  await button(page, 'Sign in with an API key').click()
+  await page.getByLabel('API key').first().fill(keys[role])
+  await page.keyboard.press('Enter')
+}
+
+/** toEnd scrolls a table until it has loaded all its rows. */
+const toEnd = (page, rows) => until(async () => {
+  await page.locator('.dt-scroll').evaluate((table) => { table.scrollTop = table.scrollHeight })
+  return page.getByText(`${rows} rows`, { exact: true }).isVisible()
+}, () => `the table does not reach ${rows} rows`)
+
+async function create(page, server) {
+  await page.goto('/console/workbench/stores')
+  await signIn(page, 'admin')
+  await shown(page, 'No stores yet')
+  await audit(page, 'stores-none')
+  await button(page, 'Create store').click()
+  await submit(page.getByRole('dialog'), { Name: 'a?' })
+  await shown(page, 'Use 3 to 64 characters')
+  await submit(page.getByRole('dialog'), { Name: 'wiki' })
+  await shown(page, 'This store has no model yet')
+
+  const api = (path, body) => server.api(`/stores/${page.url().split('/').pop()}/${path}`, body, { Authorization: 'Bearer ' + keys.admin })
+  const older = await api('authorization-models', model({ type: 'user' }))
+  await api('authorization-models', model({ type: 'user' }, { type: 'team', relation: 'member' }))
+  await api('write', { writes: { tuple_keys: Array.from({ length: 100 }, (_, i) => ({ user: `user:u${i}`, relation: 'member', object: 'team:docs' })) } })
+  await api('write', { writes: { tuple_keys: ['team:docs#member', marked].map((user) => ({ user, relation: 'viewer', object: 'page:home' })) } })
+  await button(page, 'Refresh').click()
+  await shown(page, 'define viewer: [user, team#member] or owner')
+  await page.getByRole('button', { name: older.authorization_model_id }).click()
+  await shown(page, 'define viewer: [user] or owner')
+  await audit(page, 'store-model')
+}
+
+async function check(page) {
+  await tab(page, 'Check')
+  await submit(page, { User: 'user:u7', Relation: 'viewer', Object: 'page:home' })
+  await answered(page, 'no') // the older model has no teams as viewers
+  await shown(page, 'add user:u7 viewer page:home')
+  await button(page, 'Use the newest').click()
+  await answered(page, 'yes')
+  await submit(page, { Relation: 'veiwer' })
+  await shown(page, "did you mean 'viewer'?")
+  await button(page, 'Context and contextual tuples').click()
+  await submit(page, { User: 'user:jo', Relation: 'viewer', 'Contextual tuples': 'user:jo owner page:home below {"most": 3}' })
+  await shown(page, 'Depends on used')
+  await submit(page, { Context: '{"used": 1}' })
+  await answered(page, 'yes')
+  await page.reload()
+  await answered(page, 'yes')
+  await audit(page, 'store-check')
+}
+
+async function lists(page) {
+  await tab(page, 'What can') // with the context and the contextual tuple of the check
+  await submit(page, { 'Type of object': 'page' })
+  await page.getByRole('link', { name: 'Why? page:home' }).click()
+  await answered(page, 'yes')
+  await tab(page, 'Who can')
+  await submit(page, { 'Type of user': 'user' })
+  await shown(page, marked)
+  await shown(page, '100+ rows')
+  await toEnd(page, 102)
+  await submit(page, { 'Type of user': 'team#member' })
+  await shown(page, 'team:docs#member')
+  await audit(page, 'store-who')
+}
+
+async function tuples(page) {
+  const dialog = page.getByRole('dialog')
+  await tab(page, 'Tuples')
+  await shown(page, '100+ rows')
+  await toEnd(page, 102)
+  await submit(page, { Object: 'team' })
+  await button(page, 'Delete matching').click()
+  await shown(page, 'This deletes 100 tuples.')
+  await button(dialog, 'Delete').click()
+  await button(page, 'Clear the filter').click()
+  await button(page, 'Add tuple').click()
+  await submit(dialog, { User: marked, Relation: 'viewer', Object: 'page:home' })
+  await shown(page, 'This tuple exists already.')
+  await submit(dialog, { Relation: 'owner', Condition: 'below', Context: '{"most": "many"}' })
+  await shown(page, 'parameter most must be int')
+  await audit(page, 'store-add')
+  await submit(dialog, { Context: '{"most": 3}' })
+  await dialog.waitFor({ state: 'detached' })
+  await shown(page, '3 tuples')
+  await audit(page, 'store-tuples')
+  await button(page, `Actions for ${marked} viewer page:home`).click()
+  await page.getByRole('menuitem', { name: 'Delete' }).click()
+  await button(dialog, 'Delete').click()
+  await shown(page, '2 rows')
+  await button(page, 'below').click()
+  await shown(page, '"most": 3')
+}
+
+/** roles ends the session, and signs in again with each key. */
+async function roles(page) {
+  const changes = ['Rename', 'Delete store', 'Add tuple']
+  for (const [role, offered] of [['read', []], ['write', ['Add tuple']], ['admin', changes]]) {
+    await page.context().clearCookies()
+    await page.reload()
+    await signIn(page, role)
+    await shown(page, '2 rows')
+    assert.deepEqual((await page.getByRole('button').allTextContents()).filter((name) => changes.includes(name)), offered, role)
+  }
+}
+
+async function renameAndDelete(page) {
+  const dialog = page.getByRole('dialog')
+  await page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name: 'Stores' }).click()
+  await button(page, 'Actions for wiki').click()
+  await page.getByRole('menuitem', { name: 'Rename' }).click()
+  await submit(dialog, { Name: 'R&D wiki' })
+  await dialog.waitFor({ state: 'detached' })
+  await audit(page, 'stores')
+  await page.getByRole('searchbox').fill('wiki')
+  await shown(page, 'No store has exactly this name')
+  await page.getByRole('searchbox').fill('R&D wiki')
+  await page.getByRole('link', { name: 'R&D wiki' }).click()
+  await button(page, 'Delete store').click()
+  await shown(page, 'This deletes 2 tuples')
+  await dialog.getByRole('textbox').fill('R&D wiki')
+  await button(dialog, 'Delete store').click()
+  await shown(page, 'No stores yet')
+}
+
+export const oneStore = () => scenario(Object.entries(keys).flatMap(([role, key]) => ['--grpc-preshared-key', `${role}=${key}`]), async ({ page, server, browser }) => {
+  browser.expect(/400 .*\/(explain|write)\)/)
+  browser.expect(/(40[14]|501) .*\/portal\//)
+  for (const step of [create, check, lists, tuples, roles, renameAndDelete]) await step(page, server)
+})
+
+export const turnedOff = () => scenario(['--openfga=false'], async ({ page, browser }) => {
+  browser.expect(/(404|501) .*\/stores/)
+  for (const path of ['/workbench/stores', '/workbench/stores/01ARZ3NDEKTSV4RRFFQ69G5FAV']) {
+    await go(page, path)
+    await shown(page, 'OpenFGA’s API is turned off')
+    assert.equal(await page.getByRole('main').getByRole('button').count(), 0)
+  }
+})

@@ -1,0 +1,145 @@
+// The stores of OpenFGA's API. Its messages are not in our protos, so the fields that pages use
+// are declared here. Every read is fully consistent, as those of pemba.v1.StoreService are.
+import { useInfiniteQuery, useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
+import { get, patch, post, query, send } from './client'
+import type { ExplainResponseJson } from './gen/pemba/v1/explain_service_pb'
+import type { DeleteTuplesResponseJson, DescribeStoreResponseJson, TupleJson } from './gen/pemba/v1/stores_pb'
+import { kept } from './portal/lists'
+
+export type Store = { id: string; name: string; created_at: string }
+export type Context = NonNullable<TupleJson['context']>
+
+/** Key names a tuple. As a filter, each part may be empty, and the object may be "type:". */
+export type Key = { user: string; relation: string; object: string }
+export type Tuple = Key & { condition?: { name: string; context: Context } | null }
+export type StoredTuple = { key: Tuple; timestamp: string }
+
+/** Allowed is one entry in the […] of a relation. */
+export type Allowed = { type: string; relation?: string; wildcard?: object; condition: string }
+export type Model = {
+  id: string
+  type_definitions: { type: string; relations: Record<string, unknown>; metadata: { relations: Record<string, { directly_related_user_types: Allowed[] }> } | null }[]
+}
+
+/** Scope is a store and one of its models; '' is whichever is the newest when the server answers. */
+export type Scope = { storeId: string; modelId: string }
+
+/** Question is a check or a list. A list has a type, or "type#relation", in place of its user or its object. */
+export type Question = Key & { type: string; context: Context; tuples: Tuple[] }
+
+type Continued = { continuation_token: string }
+type Page<T> = { rows: T[]; next: string }
+
+const consistency = 'HIGHER_CONSISTENCY'
+const pageSize = 100
+const modelsPerPage = 20 // each comes whole
+const remedies = 5
+
+const path = (...parts: string[]): string => '/stores/' + parts.map(encodeURIComponent).join('/')
+
+function usePages<T>(key: readonly unknown[], read: (after: string, signal: AbortSignal) => Promise<Page<T>>) {
+  const list = useInfiniteQuery({
+    queryKey: ['stores', ...key],
+    queryFn: ({ pageParam, signal }) => read(pageParam, signal),
+    initialPageParam: '',
+    getNextPageParam: (last) => last.next || undefined,
+  })
+  return { ...list, rows: list.data?.pages.flatMap((p) => p.rows) ?? [] }
+}
+
+export type Pages<T> = ReturnType<typeof usePages<T>>
+
+export const useStores = (name: string) => usePages(['', name], async (after, signal) => {
+  const r = await get<{ stores: Store[] } & Continued>('/stores' + query({ name, page_size: pageSize, continuation_token: after }), { signal })
+  return { rows: r.stores, next: r.continuation_token }
+})
+
+/** useStore describes a store with one of its models, by default the newest. */
+export const useStore = (storeId: string, modelId = '') => kept(useQuery({
+  queryKey: ['stores', storeId, 'described', modelId],
+  queryFn: ({ signal }) => post<DescribeStoreResponseJson>('/pemba/v1/stores/describe', { storeId, modelId }, { signal }),
+}))
+
+/** useModelIds lists the models of a store, the newest first. It reads them again when there is a newer one. */
+export const useModelIds = (storeId: string, newest: string) => usePages([storeId, 'models', newest], async (after, signal) => {
+  const r = await get<{ authorization_models: Model[] } & Continued>(path(storeId, 'authorization-models') + query({ page_size: modelsPerPage, continuation_token: after }), { signal })
+  return { rows: r.authorization_models.map((m) => m.id), next: r.continuation_token }
+})
+
+/** useModel is for suggestions, so forms must work without it. */
+export function useModel({ storeId, modelId }: Scope): Model | undefined {
+  const newest = useStore(storeId).data?.modelId ?? ''
+  const id = modelId || newest
+  return useQuery({
+    queryKey: ['store model', storeId, id],
+    queryFn: ({ signal }) => get<{ authorization_model: Model }>(path(storeId, 'authorization-models', id), { signal }),
+    enabled: id !== '',
+    staleTime: Infinity, // a model never changes
+  }).data?.authorization_model
+}
+
+export const useTuples = (storeId: string, filter: Key) => usePages([storeId, 'tuples', filter], async (after, signal) => {
+  const r = await post<{ tuples: StoredTuple[] } & Continued>(path(storeId, 'read'), { tuple_key: filter, page_size: pageSize, continuation_token: after, consistency }, { signal })
+  return { rows: r.tuples, next: r.continuation_token }
+})
+
+export const useExplanation = (scope: Scope, q: Question) => useQuery({
+  queryKey: ['stores', scope.storeId, 'check', scope.modelId, q],
+  queryFn: ({ signal }) => post<ExplainResponseJson>('/pemba/v1/stores/explain', {
+    ...scope, user: q.user, relation: q.relation, object: q.object, context: q.context, remedies,
+    contextualTuples: q.tuples.map(({ condition, ...key }) => ({ ...key, condition: condition?.name, context: condition?.context })),
+  }, { signal }),
+})
+
+type User = { object?: { id: string }; userset?: { id: string } } // neither: the wildcard
+
+/** useList lists the users who have a relation to an object, or the objects to which a user has one. */
+export const useList = (kind: 'who' | 'what', scope: Scope, q: Question) => usePages([scope.storeId, kind, scope.modelId, q], async (after, signal) => {
+  const [type = '', relation = ''] = q.type.split(/#(.*)/)
+  const [objectType, id] = q.object.split(/:(.*)/)
+  const [call, asked] = kind === 'who'
+    ? ['list-users', { object: { type: objectType, id }, user_filters: [{ type, relation }], contextual_tuples: q.tuples }]
+    : ['list-objects', { user: q.user, type: q.type, contextual_tuples: { tuple_keys: q.tuples } }]
+  const body = { ...asked, relation: q.relation, context: q.context, authorization_model_id: scope.modelId, consistency }
+  const answer = await send('POST', path(scope.storeId, call), body, { signal, headers: { 'Pemba-Limit': String(pageSize), 'Pemba-Next': after } })
+  const { objects, users = [] } = (await answer.json()) as { objects?: string[]; users?: User[] }
+  return {
+    rows: objects ?? users.map((u) => (u.userset ? `${type}:${u.userset.id}#${relation}` : `${type}:${u.object?.id ?? '*'}`)),
+    next: answer.headers.get('Pemba-Next') ?? '',
+  }
+})
+
+/** useRefresh returns a function that reads again what is shown of a store. */
+export function useRefresh(storeId: string): () => Promise<void> {
+  const client = useQueryClient()
+  return () => client.invalidateQueries({ queryKey: ['stores', storeId] })
+}
+
+/** useChange makes a change and reads all stores again, except one that it deletes: that one's page is still open. */
+function useChange<V, R>(change: (variables: V) => Promise<R>, deleted?: string) {
+  const client = useQueryClient()
+  return useMutation({
+    mutationFn: change,
+    onSettled: async () => {
+      await client.invalidateQueries({ queryKey: ['stores'], refetchType: 'none' })
+      await client.refetchQueries({ queryKey: ['stores'], type: 'active', predicate: (q) => q.queryKey[1] !== deleted })
+    },
+  })
+}
+
+/** useSaveStore renames a store or, without an id, creates one. */
+export const useSaveStore = (id: string | undefined) => useChange((name: string) => (id ? patch<Store>(path(id), { name }) : post<Store>('/stores', { name })))
+
+export const useDeleteStore = (id: string) => useChange<void, Response>(() => send('DELETE', path(id), undefined, {}), id)
+
+export const useAddTuple = ({ storeId, modelId }: Scope) =>
+  useChange((tuple: Tuple) => post(path(storeId, 'write'), { writes: { tuple_keys: [tuple] }, authorization_model_id: modelId }))
+
+const deleteTuples = async (storeId: string, filter: Key, dryRun: boolean): Promise<number> =>
+  Number((await post<DeleteTuplesResponseJson>('/pemba/v1/stores/delete-tuples', { storeId, ...filter, dryRun })).deleted ?? 0)
+
+export const useDeleteTuples = (storeId: string) => useChange((filter: Key) => deleteTuples(storeId, filter, false))
+
+/** useMatches counts the tuples that a delete would remove. */
+export const useMatches = (storeId: string, filter: Key) =>
+  useQuery({ queryKey: ['store matches', storeId, filter], queryFn: () => deleteTuples(storeId, filter, true), gcTime: 0 })

@@ -1,0 +1,64 @@
+import { Button, SimpleGrid, Stack } from '@mantine/core'
+import { getRouteApi } from '@tanstack/react-router'
+import { useRefresh, type Scope } from '../../api/stores'
+import { Coded } from '../../components/Coded'
+import { Empty } from '../../components/Empty'
+import { Form } from '../../components/Form'
+import { Icon } from '../../components/Icon'
+import { optional } from '../../lib/search'
+import { texts } from '../../lib/texts'
+import { useFollowing } from '../../lib/useFollowing'
+import { Checked } from './Checked'
+import { faultsOf, isEmpty, partsOf, pick, questionOf, type Kind } from './fields'
+import { LinesInput, PartInput } from './inputs'
+import { Listed } from './Listed'
+
+const t = texts.stores.ask
+const route = getRouteApi('/shell/workbench/stores/$id')
+
+/** Ask is the form for a check or a list, and the answer to the question in the URL. */
+export function Ask({ kind, scope }: { kind: Kind; scope: Scope }) {
+  const search = route.useSearch()
+  const navigate = route.useNavigate()
+  const refresh = useRefresh(scope.storeId)
+  const parts = partsOf[kind]
+  const names = [...parts, 'context', 'tuples'] as const
+  const asked = pick(search, names)
+  const key = JSON.stringify(asked)
+  const [fields, set] = useFollowing(key, asked)
+  const [faults, setFaults] = useFollowing(key, faultsOf(asked, parts.filter((part) => asked[part])))
+  const hasMore = !!(asked.context ?? asked.tuples)
+  const [more, setMore] = useFollowing(String(hasMore), hasMore)
+  const draft = { fields, faults, set }
+  const submit = () => {
+    const given = pick(fields, names)
+    const found = faultsOf(given, parts)
+    setFaults(found)
+    if (found.context ?? found.tuples) setMore(true)
+    if (!isEmpty(found)) return
+    if (JSON.stringify(given) === key) void refresh()
+    else void navigate({ search: optional({ tab: kind, model: search.model, view: search.view, ...given }) })
+  }
+  const question = isEmpty(faultsOf(asked, parts)) ? questionOf(asked) : undefined
+  return (
+    <Stack>
+      <Form card onSubmit={submit}>
+        <div className="stores-form">
+          {parts.map((part) => <PartInput key={part} part={part} scope={scope} draft={draft} />)}
+          <Button type="submit">{t[kind].run}</Button>
+        </div>
+        <Button variant="subtle" size="compact-sm" mt="xs" leftSection={<Icon name={more ? 'down' : 'right'} size={14} />} onClick={() => setMore(!more)} aria-expanded={more}>{t.more}</Button>
+        {more && (
+          <SimpleGrid cols={{ base: 1, md: 2 }} mt="xs">
+            <LinesInput field="context" draft={draft} label={t.context} description={t.contextHint} />
+            <LinesInput field="tuples" draft={draft} label={t.tuples} description={t.tuplesHint} placeholder={t.tupleForm} />
+          </SimpleGrid>
+        )}
+      </Form>
+      {!question && <Empty kind="nothing" title={texts.workbench.check.nothing}><Coded>{t[kind].hint}</Coded></Empty>}
+      {question && (kind === 'check'
+        ? <Checked key={key + scope.modelId} scope={scope} question={question} />
+        : <Listed key={key + scope.modelId} kind={kind} scope={scope} question={question} />)}
+    </Stack>
+  )
+}

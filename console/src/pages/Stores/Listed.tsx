@@ -1,0 +1,35 @@
+import { Text } from '@mantine/core'
+import { getRouteApi } from '@tanstack/react-router'
+import { useList, useRefresh, type Question, type Scope } from '../../api/stores'
+import { AsOf } from '../../components/AsOf'
+import type { Column } from '../../components/DataTable'
+import { Empty } from '../../components/Empty'
+import { TextLink } from '../../components/links'
+import { texts } from '../../lib/texts'
+import { Rows } from './states'
+
+const t = texts.stores.ask
+const route = getRouteApi('/shell/workbench/stores/$id')
+
+type Found = { name: string }
+
+/** Listed is the answer to "who can" or "what can". Each result leads to its explanation. */
+export function Listed({ kind, scope, question }: { kind: 'who' | 'what'; scope: Scope; question: Question }) {
+  const search = route.useSearch()
+  const navigate = route.useNavigate()
+  const found = useList(kind, scope, question)
+  const refresh = useRefresh(scope.storeId)
+  const part = kind === 'who' ? 'user' : 'object'
+  const check = ({ name }: Found) => ({ ...search, tab: 'check' as const, [part]: name })
+  const columns: Column<Found>[] = [
+    { id: 'name', header: texts.stores.fields[part], cell: ({ name }) => <><span className="app-mono">{name}</span>{name.endsWith(':*') && <Text span size="sm" c="dimmed"> · {t.everyone}</Text>}</> },
+    { id: 'why', header: t.explanation, width: '110px', cell: (row) => <TextLink to="/workbench/stores/$id" params={{ id: scope.storeId }} search={check(row)} size="sm" aria-label={t.whyOf(row.name)}>{t.why}</TextLink> },
+  ]
+  return (
+    <>
+      {found.data && <AsOf token={undefined} time={found.dataUpdatedAt} busy={found.isRefetching} onRefresh={refresh} />}
+      <Rows list={found} what={t.listing} empty={<Empty kind="noMatch" title={kind === 'who' ? t.nobody : t.nothing} />} label={texts.stores.tabs[kind]} columns={columns}
+        rows={found.rows.map((name) => ({ name }))} rowKey={(row) => row.name} rowName={(row) => row.name} onOpen={(row) => void navigate({ search: check(row) })} />
+    </>
+  )
+}

@@ -1,0 +1,67 @@
+import { useState } from 'react'
+import { Text } from '@mantine/core'
+import { isApiError } from '../../api/errors'
+import { useAddTuple, useDeleteTuples, useMatches, useModel, type Key, type Scope } from '../../api/stores'
+import { saved } from '../../components/Announcer'
+import { Dialog } from '../../components/Dialog'
+import { DialogForm } from '../../components/DialogForm'
+import { Failure } from '../../components/Failure'
+import { Loading } from '../../components/Loading'
+import { texts } from '../../lib/texts'
+import { faultsOf, isEmpty, keyOf, keyParts, keyText, pick, tupleOf, type Fields } from './fields'
+import { LinesInput, NameInput, PartInput } from './inputs'
+import { conditionsFor } from './model'
+import { Failed } from './states'
+
+const t = texts.stores.tuples
+
+export function AddTuple({ scope, initial, onClose }: { scope: Scope; initial: Key; onClose: () => void }) {
+  const [fields, set] = useState<Fields>(initial)
+  const [typedCondition, setCondition] = useState('')
+  const [tried, setTried] = useState(false)
+  const model = useModel(scope)
+  const add = useAddTuple(scope)
+  const condition = typedCondition.trim()
+  const given = pick(fields, condition ? [...keyParts, 'context'] : keyParts)
+  const faults = faultsOf(given, keyParts)
+  const draft = { fields, set, faults: tried ? faults : {} }
+  const onSuccess = () => {
+    saved(t.added)
+    onClose()
+  }
+  const exists = isApiError(add.error) && add.error.reason === 'write_failed_due_to_invalid_input' // the server's advice is for programs
+  return (
+    <Dialog opened onClose={onClose} title={t.add}>
+      <DialogForm action={texts.common.add} dirty={keyText(keyOf(fields)) !== keyText(initial) || condition !== ''} busy={add.isPending} onCancel={onClose}
+        onSubmit={() => (isEmpty(faults) ? add.mutate(tupleOf(given, condition), { onSuccess }) : setTried(true))}>
+        <PartInput part="user" scope={scope} draft={draft} openOnFocus={false} data-autofocus />
+        <PartInput part="relation" scope={scope} draft={draft} direct />
+        <PartInput part="object" scope={scope} draft={draft} />
+        <NameInput label={t.condition} placeholder={t.noCondition} data={conditionsFor(model, given)} value={typedCondition} onChange={setCondition} />
+        {condition && <LinesInput field="context" draft={draft} label={texts.stores.ask.context} description={t.contextHint} />}
+        {add.isError && <Failure error={exists ? t.exists : add.error} what={t.adding} />}
+      </DialogForm>
+    </Dialog>
+  )
+}
+
+/** DeleteTuples deletes one tuple or all that match a filter, after it has shown how many they are. */
+export function DeleteTuples({ storeId, filter, onClose }: { storeId: string; filter: Key; onClose: () => void }) {
+  const matches = useMatches(storeId, filter)
+  const remove = useDeleteTuples(storeId)
+  const onSuccess = (n: number) => {
+    saved(texts.stores.deleted(texts.stores.size(String(n))))
+    onClose()
+  }
+  return (
+    <Dialog opened onClose={onClose} title={t.deleteTitle}>
+      <DialogForm action={texts.common.delete} danger dirty={false} ready={!!matches.data} busy={remove.isPending} onCancel={onClose} onSubmit={() => remove.mutate(filter, { onSuccess })}>
+        <div>{keyParts.map((part) => <Text key={part} size="sm">{texts.stores.fields[part]}: {filter[part] ? <span className="app-mono">{filter[part].replace(/:$/, ':…')}</span> : t.any}</Text>)}</div>
+        {matches.isPending && <Loading rows={1} label={t.counting} />}
+        <Failed query={matches} what={t.counting} />
+        {matches.isSuccess && <Text size="sm" role="status">{matches.data > 0 ? t.deleteEffect(matches.data) : t.noMatch}</Text>}
+        {remove.isError && <Failure error={remove.error} what={texts.common.delete} />}
+      </DialogForm>
+    </Dialog>
+  )
+}

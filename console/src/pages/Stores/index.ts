@@ -1,0 +1,4 @@
+import './stores.css'
+
+export { Store } from './Store'
+export { Stores } from './Stores'
