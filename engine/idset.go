@@ -191,15 +191,16 @@ func (op operator) of(a, b *idSet) *idSet {
 // searched for instead of being read in order.
 const sparse = 16
 
-// narrow applies an operator that adds no ids to the list.
+// narrow applies an operator that adds no ids to the list. It copies the list only if the
+// operator changes it, which it often does not.
 func (op operator) narrow(list []listed, b *idSet) []listed {
 	most := len(list)
 	if op != exclusion && b.finite() {
 		most = min(most, len(b.list))
 	}
-	out := make([]listed, 0, most)
+	var out []listed
 	search, y := len(b.list) > sparse*len(list), b.list
-	for _, m := range list {
+	for n, m := range list {
 		i := 0
 		if search {
 			i, _ = slices.BinarySearchFunc(y, m.id, compareListed)
@@ -210,11 +211,18 @@ func (op operator) narrow(list []listed, b *idSet) []listed {
 		}
 		other := b.rest
 		if y = y[i:]; len(y) > 0 && y[0].id == m.id {
-			other = y[0].verdict
+			other, y = y[0].verdict, y[1:]
 		}
-		if m.verdict = op.verdict(m.verdict, other); m.verdict != outside {
-			out = append(out, m)
+		v := op.verdict(m.verdict, other)
+		if out == nil && (v != m.verdict || v == outside) {
+			out = append(make([]listed, 0, most), list[:n]...)
 		}
+		if out != nil && v != outside {
+			out = append(out, listed{m.id, v})
+		}
+	}
+	if out == nil {
+		return slices.Clip(list)
 	}
 	return out
 }

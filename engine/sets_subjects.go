@@ -177,6 +177,7 @@ func (s *subjectSets) expr(x schema.Expr, r *schema.Relation, id string, hops in
 	case *schema.Intersection:
 		acc := everybody
 		for _, operand := range nearestFirst(x.Of) {
+			within = narrower(within, acc)
 			found, err := s.expr(operand, r, id, hops, within)
 			if err != nil {
 				return nil, err
@@ -185,7 +186,6 @@ func (s *subjectSets) expr(x schema.Expr, r *schema.Relation, id string, hops in
 			if acc.empty() {
 				return nobody, nil
 			}
-			within = narrower(within, acc)
 		}
 		return acc, nil
 	case *schema.Exclusion:
