@@ -42,7 +42,7 @@ func (n Namespace) has(typeName string) bool {
 
 // Limits of a tuple, in bytes. The command log depends on them, so they must not change.
 const (
-	MaxTupleContext = 40 << 10 // its context as JSON
+	MaxTupleContext = 44 << 10 // its context as JSON
 	maxTuplePart    = 1100     // a type with its namespace, an id or a relation
 )
 
@@ -68,7 +68,7 @@ const (
 	TupleDiffers   TupleFault = "exists already with another condition or context"
 	TupleMissing   TupleFault = "does not exist"
 	TupleMalformed TupleFault = "is malformed"
-	TupleTooLarge  TupleFault = "has a context of more than 40 KiB as JSON"
+	TupleTooLarge  TupleFault = "has a context that is too large"
 )
 
 // TupleError refuses a transaction because of one of its tuples.

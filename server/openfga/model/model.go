@@ -7,7 +7,7 @@
 // store.
 //
 // rules.go says what a model must be, translate.go builds its schema, and text.go prints it.
-// names.go reads and writes tuples; model.go validates them against a model.
+// names.go and context.go read and write tuples; model.go validates them against a model.
 package model
 
 import (
@@ -45,6 +45,9 @@ func Compile(source *fga.AuthorizationModel, prefix Prefix, conditions schema.Ca
 	}
 	if err != nil {
 		return nil, err
+	}
+	for _, c := range compiled.Caveats() {
+		c.Program = unpacking{c.Program}
 	}
 	m := &Model{ID: source.GetId(), Schema: compiled, prefix: prefix, definitions: defs, types: map[string]*schema.Type{}}
 	for name := range defs {
@@ -139,11 +142,11 @@ func (m *Model) allows(stored *engine.Relationship) error {
 		return fmt.Errorf("relation '%s#%s' is computed from others and takes no tuples", r.Resource.Type, r.Relation)
 	case r.Subject == engine.Subject{Object: r.Resource, Relation: r.Relation}:
 		return errors.New("a userset always contains itself, so this cannot be written")
-	case engine.Conforms(direct, &stored.Subject, r.Trait):
+	case engine.Conforms(direct, &stored.Subject, stored.Trait):
 		return nil
 	}
 	kind := referenceText(r.Subject.Type, r.Subject.Relation, r.Subject.IsWildcard(), "")
-	if t := r.Trait; t != nil {
+	if t := stored.Trait; t != nil {
 		condition := m.Schema.Caveat(t.Caveat)
 		if condition == nil {
 			return fmt.Errorf("the model has no condition '%s'", t.Caveat)

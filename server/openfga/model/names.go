@@ -1,11 +1,8 @@
 package model
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
-	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -102,44 +99,19 @@ func (p Prefix) Relationship(key *fga.TupleKey) (r engine.Relationship, err erro
 	}
 	r.Resource.Type, r.Subject.Type = string(p)+r.Resource.Type, string(p)+r.Subject.Type
 	if c := key.GetCondition(); c != nil {
-		r.Trait = &engine.Trait{Caveat: c.GetName(), Context: Values(c.GetContext())}
-		keepDigits(r.Trait.Context)
+		r.Trait = &engine.Trait{Caveat: c.GetName()}
+		r.Trait.Context, err = storedValues(c.GetContext())
 	}
-	return r, nil
-}
-
-// keepDigits replaces large whole numbers by all their digits. JSON would store only those
-// that identify the double, which an int parameter would read as another number.
-func keepDigits(value any) any {
-	switch v := value.(type) {
-	case map[string]any:
-		for key := range v {
-			v[key] = keepDigits(v[key])
-		}
-	case []any:
-		for i := range v {
-			v[i] = keepDigits(v[i])
-		}
-	case float64:
-		if size := math.Abs(v); size > 1<<53 && size <= 1<<64 {
-			return json.Number(strconv.FormatFloat(v, 'f', 0, 64))
-		}
-	}
-	return value
-}
-
-// Values returns the values of a context, nil if it has none.
-func Values(context *structpb.Struct) map[string]any {
-	if len(context.GetFields()) == 0 {
-		return nil
-	}
-	return context.AsMap()
+	return r, err
 }
 
 // Plain returns a stored relationship with the names of the model.
 func (p Prefix) Plain(r engine.Relationship) engine.Relationship {
 	r.Resource.Type, r.Subject.Type = p.Type(r.Resource.Type), p.Type(r.Subject.Type)
 	r.Relation = strings.TrimSuffix(r.Relation, directMark)
+	if r.Trait != nil {
+		r.Trait = &engine.Trait{Caveat: r.Trait.Caveat, Context: unpack(r.Trait.Context)}
+	}
 	return r
 }
 
