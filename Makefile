@@ -45,9 +45,11 @@ console-test: console/node_modules/.package-lock.json ## lint, types and unit te
 	$(GO) test ./console/...
 	cd console && npm run --silent lint && npm run --silent types && npm run --silent test
 
-console-e2e: console build ## the console, as it was built, in Chromium against a real server
+console-e2e: console build chromium ## the console, as it was built, in Chromium against a real server
+	$(MAKE) test-browser
+
+chromium:
 	@test -x /usr/bin/chromium-headless-shell || { apt-get update && apt-get install -y chromium-headless-shell; } || test -x /usr/bin/chromium
-	cd console && npm run --silent e2e
 
 editors/vscode/node_modules/.package-lock.json: editors/vscode/package-lock.json
 	cd editors/vscode && npm ci --no-audit --no-fund && touch node_modules/.package-lock.json
@@ -62,14 +64,34 @@ vscode: editors/vscode/node_modules/.package-lock.json ## build the extension fo
 demo: build ## serve a made-up company with its console and a service's portal; Ctrl-C ends it
 	bin/pemba demo
 
-test: GUIDED =
-test: lint console-test build vscode fuzz console-e2e /usr/lib/postgresql ## everything that has to pass before a change lands
+# Whatever installs something or writes into the tree comes first. Then two parts run at a
+# time, as each waits now and then; the longest begin.
+PARTS := test-browser test-alone test-race test-deploy test-requests lint fuzz test-node
+.PHONY: $(PARTS) chromium
+
+test: console/node_modules/.package-lock.json chromium /usr/lib/postgresql ## everything that has to pass before a change lands
 	@test -n "$(RACE)" || echo "no C compiler: the tests run without the race detector"
+	$(GO) test ./console/...
+	$(MAKE) console build vscode
+	$(MAKE) -j 2 $(if $(filter output-sync,$(.FEATURES)),-O) GUIDED= $(PARTS)
+
+test-browser:
+	cd console && npm run --silent e2e
+
+test-node: console-test
 	cd editors/vscode && npm run --silent test
-	cd deploy && $(GO) test -timeout 20m ./...
-	PEMBA_REQUESTS=$(REQUESTS) $(GO) test -vet=off -timeout 20m -run '^(TestWorlds|TestRandomRequests)$$' ./server
-	PEMBA_CLIENTS=1 $(GO) test -vet=off -timeout 20m $(ALONE)
-	PEMBA_CLIENTS=1 $(GO) test -vet=off $(RACE) -timeout 20m $(filter-out $(shell $(GO) list $(ALONE)),$(shell $(GO) list ./...))
+
+test-deploy:
+	cd deploy && $(GO) test -timeout 30m ./...
+
+test-requests:
+	PEMBA_REQUESTS=$(REQUESTS) $(GO) test -vet=off -timeout 30m -run '^(TestWorlds|TestRandomRequests)$$' ./server
+
+test-alone:
+	PEMBA_CLIENTS=1 $(GO) test -vet=off -timeout 30m $(ALONE)
+
+test-race:
+	PEMBA_CLIENTS=1 $(GO) test -vet=off $(RACE) -timeout 30m $(filter-out $(shell $(GO) list $(ALONE)),$(shell $(GO) list ./...))
 	$(GO) test -vet=off $(RACE) -run '(Race|Beside|InFlight|Hears)$$' ./server/store
 	$(GO) test -vet=off $(RACE) -run '^TestServeScript$$/^(serve|peers|schedule)$$' ./cmd/pemba
 
