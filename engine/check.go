@@ -230,6 +230,9 @@ func (w *walk) setValue(r *schema.Relation, id string, hops int, keep bool) (val
 	if !r.IsPermission() && !cutsCycles(r) {
 		return w.direct(r, id, hops)
 	}
+	if w.engine.OpenFGA && w.record == nil && isPlain(r.Plan) { // most relations of a model; not worth remembering
+		return w.direct(r.Plan.(*schema.Ref).Relation, id, hops)
+	}
 	n := node{r, id}
 	known := w.memo[n]
 	if known != nil {

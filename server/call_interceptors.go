@@ -107,6 +107,9 @@ func (s *Server) identifyUnary(ctx context.Context, req any, info *grpc.UnarySer
 		}
 	}
 	resp, err := next(ctx, req)
+	if err == nil && openfga.Serves(info.FullMethod) {
+		return resp, nil // its header has all that the trailer would say
+	}
 	// The error can be ignored: it only occurs outside of a call.
 	_ = grpc.SetTrailer(ctx, c.trailer())
 	return resp, s.withOpenFGACode(ctx, info.FullMethod, err)

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strconv"
 	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -70,6 +72,15 @@ func (h openFGAHost) Propose(ctx context.Context, tx store.Transaction) (replica
 }
 
 func (h openFGAHost) Work(ctx context.Context, long bool) (func(), error) { return h.work(ctx, long) }
+
+func (openFGAHost) SetHeader(ctx context.Context, md metadata.MD) {
+	c := callOf(ctx)
+	md["x-request-id"] = []string{c.id}
+	if age := c.staleness.Load(); age != 0 && !c.stream { // the header of a stream has it already
+		md[stalenessKey] = []string{strconv.FormatInt(age-1, 10)}
+	}
+	_ = grpc.SetHeader(ctx, md) // it only fails when the caller has left
+}
 
 func (openFGAHost) Call(ctx context.Context) (id, name string) { return requestID(ctx), caller(ctx) }
 

@@ -68,6 +68,9 @@ func TestHeaders(t *testing.T) {
 	}
 	for path, body := range map[string]string{"/check": checkBody, "/expand": checkBody, "/list-objects": listBody, "/streamed-list-objects": listBody} {
 		got := n.wantHTTP(t, 200, "", "/stores/"+id+path, body, "Pemba-At-Least", token, "X-Request-Id", "mine")
+		if len(got.Values("Pemba-Staleness-Ms")) != 1 {
+			t.Errorf("%s: no staleness in %v", path, got)
+		}
 		for name, want := range map[string]string{
 			"Pemba-Zed-Token": token, "Openfga-Store-Id": id, "X-Request-Id": "mine", "Fga-Request-Id": "mine",
 			"Openfga-Authorization-Model-Id": wrote.Get("Openfga-Authorization-Model-Id"),

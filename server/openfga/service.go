@@ -18,6 +18,7 @@ import (
 
 	"github.com/maypok86/otter/v2"
 	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
@@ -37,6 +38,9 @@ type Host interface {
 
 	// Work waits until the call may use a processor.
 	Work(ctx context.Context, long bool) (done func(), err error)
+
+	// SetHeader sets the header of the response, with what the server adds to it.
+	SetHeader(ctx context.Context, md metadata.MD)
 
 	// Call returns the request id and the name of the caller.
 	Call(ctx context.Context) (id, caller string)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/maypok86/otter/v2"
 	fga "github.com/openfga/api/proto/openfga/v1"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
@@ -119,15 +118,14 @@ func (v *view) setHeaders(ctx context.Context) {
 }
 
 func (s *Service) setHeaders(ctx context.Context, storeID, modelID, token string) {
-	request, _ := s.host.Call(ctx)
-	values := []string{request, storeID, modelID, token}
-	md := make(metadata.MD, len(values))
-	for i, key := range [...]string{headerRequest, headerStore, headerModel, headerToken} {
+	values := []string{storeID, modelID, token}
+	md := make(metadata.MD, len(values)+2)
+	for i, key := range [...]string{headerStore, headerModel, headerToken} {
 		if values[i] != "" {
 			md[key] = values[i : i+1 : i+1]
 		}
 	}
-	_ = grpc.SetHeader(ctx, md) // it only fails when the caller has left
+	s.host.SetHeader(ctx, md)
 }
 
 func (s *Service) findStore(snap *store.Snapshot, id string) (*knownStore, error) {
