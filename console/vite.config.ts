@@ -11,9 +11,9 @@ export default defineConfig({
   build: {
     outDir: 'dist', emptyOutDir: true, target: 'es2023', sourcemap: false, modulePreload: { polyfill: false }, assetsInlineLimit: 0,
     reportCompressedSize: false, chunkSizeWarningLimit: 700,
-    // Each area of texts is loaded with the pages that show it.
+    // Each area of texts is loaded with the pages that show it. What every page needs is one file, which packs better.
     rolldownOptions: {
-      output: { codeSplitting: { groups: [{ test: /lib\/texts\/(?!areas)\w+\.ts$/, name: (id) => 'texts-' + (/(\w+)\.ts$/.exec(id)?.[1] ?? 'other') }] } },
+      output: { codeSplitting: { groups: [{ test: /lib\/texts\/(?!areas)\w+\.ts$/, name: (id) => 'texts-' + (/(\w+)\.ts$/.exec(id)?.[1] ?? 'other') }, { name: 'first', tags: ['$initial'] }] } },
       treeshake: { moduleSideEffects: [{ test: /lib\/texts/, sideEffects: false }] },
     },
   },

@@ -30,11 +30,11 @@ const groups: NavGroup[] = [
     services: true,
     items: [
       { to: '/', label: texts.portal.pages.home, icon: 'home', keys: 'g h', show: (me) => !!me.person },
-      { to: '/people', label: texts.common.company.people, icon: 'people', keys: 'g p', show: (me) => may(me, 'list_users') },
-      { to: '/groups', label: texts.common.company.groups, icon: 'group', show: managesGroups },
-      { to: '/administrators', label: texts.common.company.administrators, icon: 'shield', show: (me) => may(me, 'list_users') },
-      { to: '/settings', label: texts.common.company.settings, icon: 'settings', show: (me) => may(me, 'manage_security_policies') || may(me, 'manage_identity_providers') },
-      { to: '/audit', label: texts.common.company.audit, icon: 'log', show: (me) => may(me, 'read_audit') },
+      { to: '/people', label: texts.company.pages.people, icon: 'people', keys: 'g p', show: (me) => may(me, 'list_users') },
+      { to: '/groups', label: texts.company.pages.groups, icon: 'group', show: managesGroups },
+      { to: '/administrators', label: texts.company.pages.administrators, icon: 'shield', show: (me) => may(me, 'list_users') },
+      { to: '/settings', label: texts.company.pages.settings, icon: 'settings', show: (me) => may(me, 'manage_security_policies') || may(me, 'manage_identity_providers') },
+      { to: '/audit', label: texts.company.pages.audit, icon: 'log', show: (me) => may(me, 'read_audit') },
     ],
   },
   {
@@ -53,9 +53,9 @@ const groups: NavGroup[] = [
   {
     label: texts.common.groups.operations,
     items: [
-      { to: '/ops/cluster', label: texts.common.operations.cluster, icon: 'cluster', keys: 'g c', show: ops },
-      { to: '/ops/backups', label: texts.common.operations.backups, icon: 'backup', show: admin },
-      { to: '/ops/runtime', label: texts.common.operations.runtime, icon: 'runtime', show: admin },
+      { to: '/ops/cluster', label: texts.operations.pages.cluster, icon: 'cluster', keys: 'g c', show: ops },
+      { to: '/ops/backups', label: texts.operations.pages.backups, icon: 'backup', show: admin },
+      { to: '/ops/runtime', label: texts.operations.pages.runtime, icon: 'runtime', show: admin },
     ],
   },
 ]

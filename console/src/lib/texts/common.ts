@@ -70,9 +70,6 @@ export const common = {
   trail: 'Where this page is',
   details: 'Details',
   notSet: 'Not set',
-  // Here, so that the rail does not load all texts of these pages.
-  company: { people: 'People', import: 'Import people', groups: 'Groups', administrators: 'Administrators', roles: 'Roles', audit: 'Audit log', me: 'My account', settings: 'Sign-in settings' },
-  operations: { cluster: 'Cluster', backups: 'Backups', runtime: 'Runtime' },
   groups: { company: 'Company', workbench: 'Workbench', operations: 'Operations' },
   palette: { open: 'Search or go to', placeholder: 'A page, a person, a workspace, or an object such as model:claims', nothing: 'Nothing found', found: 'Found', searching: 'Searching', hits: (n: number) => (n === 1 ? '1 found' : `${n} found`) },
   session: {

@@ -2,6 +2,9 @@ import { plural } from '../format'
 
 /** What the pages about a company and its people say. */
 export const company = {
+  pages: {
+    people: 'People', import: 'Import people', groups: 'Groups', administrators: 'Administrators', roles: 'Roles', audit: 'Audit log', me: 'My account', settings: 'Sign-in settings',
+  },
   fields: { email: 'E-mail', givenName: 'Given name', surname: 'Surname', jobTitle: 'Job title', managerEmail: 'E-mail of the manager' },
   manager: 'Manager', name: 'Name', state: 'State', services: 'Services', seen: 'Last seen', service: 'Service', role: 'Role', created: 'Created',
   never: 'never', nobody: 'No results',

@@ -37,10 +37,10 @@ export function Administrators() {
     ...(can(u.allowed, 'remove_administrator') || (last(u) && can(all.data?.allowed, 'include')) ? [{ label: t.remove, danger: true, onClick: () => setRemoving(u), ...(last(u) ? { reason: t.last } : {}) }] : []),
   ]
   return (
-    <Page title={texts.common.company.administrators} about={t.about} actions={can(all.data?.allowed, 'include') && <WriteButton onClick={() => setIncluding(true)}>{t.include}</WriteButton>}>
+    <Page title={texts.company.pages.administrators} about={t.about} actions={can(all.data?.allowed, 'include') && <WriteButton onClick={() => setIncluding(true)}>{t.include}</WriteButton>}>
       {all.isPending && <Loading />}
       {all.isError && <Refused error={all.error} what={t.reading} permission="list_users" retry={all.refetch} />}
-      {all.isSuccess && <DataTable label={texts.common.company.administrators} columns={shown} rows={rows} rowKey={(u) => u.id ?? ''} rowName={userName} onOpen={open} actions={actions} />}
+      {all.isSuccess && <DataTable label={texts.company.pages.administrators} columns={shown} rows={rows} rowKey={(u) => u.id ?? ''} rowName={userName} onOpen={open} actions={actions} />}
       <Include opened={including} present={rows} onClose={() => setIncluding(false)} />
       <Confirm opened={!!removing} onClose={() => setRemoving(undefined)} title={t.removeTitle(userName(removing))} action={t.remove} onConfirm={async () => { await remove.mutateAsync(); saved(t.removed(userName(removing))) }}>
         <Text size="sm">{t.removeAbout}</Text>

@@ -39,7 +39,7 @@ export function Audit() {
   const fresh = useNewestRecord() > Number(all.first?.newest ?? Infinity) && !search.until
   const filtered = Object.keys(asked).length > 0
   return (
-    <Page title={texts.common.company.audit} about={<>{t.about} {retention(all.first)}</>} actions={!isRefused(all.error) && <Tools asked={asked} />}>
+    <Page title={texts.company.pages.audit} about={<>{t.about} {retention(all.first)}</>} actions={!isRefused(all.error) && <Tools asked={asked} />}>
       <Stack gap="sm">
         {!isRefused(all.error) && <Filters value={search} onChange={set} />}
         {fresh && <Group role="status" gap="xs"><Text size="sm">{t.fresh}</Text><Button size="compact-sm" variant="light" loading={all.isRefetching} onClick={() => void all.refetch()}>{t.showFresh}</Button></Group>}
@@ -49,7 +49,7 @@ export function Audit() {
           ? <Empty kind="noMatch" title={t.noMatch} action={<Button variant="default" onClick={clear}>{texts.common.clear}</Button>}>{all.first?.excluding && t.excluding(t.parts[all.first.excluding] ?? all.first.excluding)}</Empty>
           : <Empty kind="nothing" title={t.nothing} />)}
         {all.rows.length > 0 && (
-          <DataTable label={texts.common.company.audit} columns={recordColumns} rows={all.rows} rowKey={(r) => r.number ?? ''} rowName={(r) => `${actorOf(r)}: ${r.sentence ?? ''}`}
+          <DataTable label={texts.company.pages.audit} columns={recordColumns} rows={all.rows} rowKey={(r) => r.number ?? ''} rowName={(r) => `${actorOf(r)}: ${r.sentence ?? ''}`}
             total={all.total} hasMore={all.hasNextPage} loadingMore={all.isFetchingNextPage} onMore={all.more} onOpen={open} actions={(r) => [{ label: t.open, onClick: () => open(r) }]} />
         )}
       </Stack>

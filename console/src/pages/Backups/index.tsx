@@ -10,6 +10,7 @@ import { Refused } from '../../components/Failure'
 import { Loading } from '../../components/Loading'
 import { Page } from '../../components/Page'
 import { bytes, count, seconds, span } from '../../lib/format'
+import { sentence } from '../../lib/sentence'
 import { texts } from '../../lib/texts'
 import { Ago } from '../../components/When'
 import { WriteButton } from '../../components/WriteButton'
@@ -37,12 +38,12 @@ export function Backups() {
   const keyless = me.portal && list?.encrypted !== true
   const whole = list?.backups?.find((b) => !b.fault && !b.suspect)?.name
   return (
-    <Page title={texts.common.operations.backups} about={list?.directory ? <>{t.about} <Code>{list.directory}</Code></> : t.about}
+    <Page title={texts.operations.pages.backups} about={list?.directory ? <>{t.about} <Code>{list.directory}</Code></> : t.about}
       actions={mayTake && list && !list.off && <WriteButton onClick={() => setTaking(true)} {...(keyless ? { reason: t.needsKey } : {})}>{t.take}</WriteButton>}>
       <Stack>
         {backups.isPending && <Loading />}
         {backups.isError && <Refused error={backups.error} what={t.reading} permission={texts.operations.permission} retry={backups.refetch} />}
-        {list?.off && <Empty kind="nothing" title={t.offTitle}>{list.off}</Empty>}
+        {list?.off && <Empty kind="nothing" title={t.offTitle}>{sentence(list.off)}</Empty>}
         {list && !list.off && (
           <>
             {keyless && <Alert color="yellow" variant="light"><Coded>{t.needsKey}</Coded></Alert>}

@@ -21,6 +21,6 @@ function Place({ type, id }: { type: string; id: string }) {
   if (workspace) return <TextLink size="sm" to="/services/$sid/workspaces/$wid" params={{ sid: workspace.subscriptionId ?? '', wid: id }} search={{ tab: 'access' }}>{t.inPortal(workspace.name ?? id)}</TextLink>
   if (type === 'group') return <TextLink size="sm" to="/groups/$id" params={{ id }}>{t.inPortal(name)}</TextLink>
   if (type === 'subscription') return <TextLink size="sm" to="/services/$sid" params={{ sid: id }} search={{ tab: 'users' }}>{t.inPortal(name)}</TextLink>
-  if (type === 'company') return <TextLink size="sm" to="/administrators">{t.inPortal(texts.common.company.administrators)}</TextLink>
+  if (type === 'company') return <TextLink size="sm" to="/administrators">{t.inPortal(texts.company.pages.administrators)}</TextLink>
   return null
 }

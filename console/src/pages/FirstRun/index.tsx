@@ -1,5 +1,5 @@
 import { useEffect } from 'react'
-import { Center, Paper, Text, Title } from '@mantine/core'
+import { Anchor, Center, Paper, Text, Title } from '@mantine/core'
 import { useFirstRun } from '../../api/portal/account'
 import { Failure } from '../../components/Failure'
 import { texts } from '../../lib/texts'
@@ -17,7 +17,7 @@ export function FirstRun() {
         <Title order={1} size="h2" mb={4}>{texts.portal.pages.firstRun}</Title>
         {waiting.isError && <Failure error={waiting.error} what={texts.common.loading} retry={waiting.refetch} />}
         {waiting.data && !waiting.data.waiting
-          ? <Text>{texts.portal.first.done} <a href="/console/sign-in">{texts.common.session.signIn}</a></Text>
+          ? <Text>{texts.portal.first.done} <Anchor href="/console/sign-in">{texts.common.session.signIn}</Anchor></Text>
           : <Founding redirectUrl={waiting.data?.redirectUrl ?? ''} />}
       </Paper>
     </Center>

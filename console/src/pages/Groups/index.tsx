@@ -47,7 +47,7 @@ export function Groups() {
     ...(can(g.allowed, 'delete') ? [{ label: t.delete, danger: true, onClick: () => setOpen({ what: 'delete', group: g }), ...(Number(g.members ?? 0) > 0 ? { reason: t.notEmpty } : {}) }] : []),
   ]
   return (
-    <Page title={texts.common.company.groups} about={t.about} actions={can(groups.first?.allowed, 'create') && <WriteButton onClick={() => setOpen({ what: 'create' })}>{t.create}</WriteButton>}>
+    <Page title={texts.company.pages.groups} about={t.about} actions={can(groups.first?.allowed, 'create') && <WriteButton onClick={() => setOpen({ what: 'create' })}>{t.create}</WriteButton>}>
       <Stack gap="sm">
         {!isRefused(groups.error) && <SearchField label={t.search} value={search} onChange={set} w={320} />}
         {groups.isPending && <Loading />}
@@ -56,7 +56,7 @@ export function Groups() {
           ? <Empty kind="noMatch" title={texts.company.nobody} action={<Button variant="default" onClick={() => set('')}>{texts.common.clear}</Button>} />
           : <Empty kind="nothing" title={t.none}>{t.noneHint}</Empty>)}
         {groups.rows.length > 0 && (
-          <DataTable label={texts.common.company.groups} columns={columns} rows={groups.rows} rowKey={(g) => g.id ?? ''} rowName={(g) => g.name ?? ''}
+          <DataTable label={texts.company.pages.groups} columns={columns} rows={groups.rows} rowKey={(g) => g.id ?? ''} rowName={(g) => g.name ?? ''}
             total={groups.total} hasMore={groups.hasNextPage} loadingMore={groups.isFetchingNextPage} onMore={groups.more} onOpen={show} actions={actions} />
         )}
       </Stack>

@@ -38,7 +38,7 @@ export function Activity() {
               </div>
             </li>
           ))}
-          <li><TextLink to="/audit" size="sm">{texts.common.company.audit}</TextLink></li>
+          <li><TextLink to="/audit" size="sm">{texts.company.pages.audit}</TextLink></li>
         </Paper>
       </section>
     </>

@@ -76,5 +76,5 @@ function Cluster({ alone }: { alone: boolean }) {
 /** ClusterLine says to operators how the cluster is. */
 export function ClusterLine() {
   const status = useCluster().data
-  return status ? <Text size="sm"><TextLink to="/ops/cluster" size="sm">{texts.common.operations.cluster}</TextLink>: {judge(status).sentence}</Text> : null
+  return status ? <Text size="sm"><TextLink to="/ops/cluster" size="sm">{texts.operations.pages.cluster}</TextLink>: {judge(status).sentence}</Text> : null
 }

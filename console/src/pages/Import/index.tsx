@@ -56,7 +56,7 @@ export function Import() {
   }
   const step = state ? (state.finished || run.isError ? 5 : 4) : judge.data && options ? 3 : file ? 2 : 1
   return (
-    <Page title={texts.common.company.import} trail={<TextLink to="/people">{texts.common.company.people}</TextLink>}>
+    <Page title={texts.company.pages.import} trail={<TextLink to="/people">{texts.company.pages.people}</TextLink>}>
       {!may(me, 'create_user')
         ? <NotAllowed permission="create_user" />
         : (
@@ -112,7 +112,7 @@ function Running({ state, wrong: judged, onStop, error }: { state: State; wrong:
       <Text size="sm">{over ? t.finished(count(n.created), count(n.changed)) : t.progress(count(state.sent), count(state.total))}</Text>
       {!over && <Group><Button variant="default" onClick={onStop}>{texts.common.stop}</Button></Group>}
       {state.stopped && <Alert color="yellow" variant="light">{t.stopped(count(state.total - state.sent))}</Alert>}
-      {error !== null && <Failure error={error} what={texts.common.company.import} />}
+      {error !== null && <Failure error={error} what={texts.company.pages.import} />}
       {over && <Partial done={n.created + n.changed + n.unchanged} failed={failed} name="not-imported.tsv" />}
       {over && rows.length > 0 && <Rows rows={rows} done />}
     </Stack>

@@ -28,7 +28,7 @@ export function Me() {
     void navigate({ search: to && to !== first ? { tab: to } : {}, replace: true })
   }
   return (
-    <Page title={texts.common.company.me} about={me.person?.name ?? me.operator}>
+    <Page title={texts.company.pages.me} about={me.person?.name ?? me.operator}>
       <Tabs value={open} onChange={go} keepMounted={false}>
         <Tabs.List mb="md">{shown.map((n) => <Tabs.Tab key={n} value={n}>{t.tabs[n]}</Tabs.Tab>)}</Tabs.List>
         {shown.map((n) => {

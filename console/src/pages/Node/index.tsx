@@ -23,7 +23,7 @@ export function Node() {
   const { id } = route.useParams()
   const node = useNode(id)
   return (
-    <Page title={t.title(node.data?.name || id)} trail={<TextLink to="/ops/cluster">{texts.common.operations.cluster}</TextLink>}>
+    <Page title={t.title(node.data?.name || id)} trail={<TextLink to="/ops/cluster">{texts.operations.pages.cluster}</TextLink>}>
       {node.isPending && <Loading />}
       {node.isError && !node.data && (
         absent(node.error) || isApiError(node.error, 'FAILED_PRECONDITION')

@@ -42,10 +42,10 @@ export function People() {
   const set = (change: Filter) => void navigate({ search: (was) => readFilter({ ...was, ...change }), replace: true })
   const filtered = Object.entries(filter).some(([k, v]) => k !== 'order' && v !== undefined)
   return (
-    <Page title={texts.common.company.people} about={users.total === undefined ? t.people.about : filtered ? t.people.filtered(users.total) : `${t.people.about} ${t.people.count(users.total)}.`}
+    <Page title={t.pages.people} about={users.total === undefined ? t.people.about : filtered ? t.people.filtered(users.total) : `${t.people.about} ${t.people.count(users.total)}.`}
       actions={(
         <>
-          {may(me, 'view_users_by_role') && <ButtonLink to="/roles" variant="subtle">{texts.common.company.roles}</ButtonLink>}
+          {may(me, 'view_users_by_role') && <ButtonLink to="/roles" variant="subtle">{t.pages.roles}</ButtonLink>}
           {may(me, 'list_users') && <Export filter={filter} />}
           {may(me, 'create_user') && <ButtonLink to="/people/import" variant="default">{t.people.import}</ButtonLink>}
           {may(me, 'create_user') && <WriteButton variant="default" onClick={() => setAdding(true)}>{t.people.add}</WriteButton>}
@@ -92,7 +92,7 @@ function List({ users, filter, onOrder }: { users: Users; filter: Filter; onOrde
       {row.failure && <Failure {...row.failure} />}
       {all.isError && <Failure error={all.error} what={t.bulk.collecting} retry={() => all.mutate()} />}
       <SelectionBar selected={selected.size} total={users.total ?? users.rows.length} collecting={all.isPending} onAll={() => all.mutate()} onNone={() => setSelected(new Map())} onDo={setDoing} />
-      <DataTable label={texts.common.company.people} columns={columns} rows={users.rows} rowKey={(u) => u.id ?? ''} rowName={userName}
+      <DataTable label={t.pages.people} columns={columns} rows={users.rows} rowKey={(u) => u.id ?? ''} rowName={userName}
         total={users.total} hasMore={users.hasNextPage} loadingMore={users.isFetchingNextPage} onMore={users.more}
         selected={new Set(selected.keys())} onSelect={select} onOpen={open} actions={(u) => row.actions(u, () => open(u))} order={filter.order ?? 'name'} onOrder={onOrder} />
       {doing && <Bulk what={doing} items={[...selected.values()]} onClose={() => { setDoing(undefined); setSelected(new Map()) }} />}

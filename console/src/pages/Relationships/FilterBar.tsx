@@ -32,7 +32,7 @@ export function FilterBar({ filter, text: asked, fault: wrong, outline, onChange
         <form role="search" className="app-grow" onSubmit={(e) => { e.preventDefault(); apply() }}>
           <Group gap="xs" wrap="nowrap" align="flex-start">
             <TextInput type="search" className="app-grow" aria-label={t.filter} placeholder={t.filterHint} value={text} onChange={(e) => setText(e.currentTarget.value)} error={fault || undefined} leftSection={<Icon name="filter" size={16} />} classNames={{ input: 'app-mono' }} spellCheck={false} autoComplete="off" />
-            <Button type="submit" variant="default">{t.apply}</Button>
+            <Button type="submit" variant="default" className="app-no-shrink">{t.apply}</Button>
           </Group>
         </form>
         {pick('type', outline?.definitions.map((d) => d.name) ?? [], { id: '', relation: '' })}

@@ -32,7 +32,7 @@ export function Roles() {
   const holders = usePaged('/portal/v1/users:by-role', { ...search, role }, (a: ListUsersByRoleResponseJson) => a.holders)
   const set = (change: Record<string, string | null>) => void navigate({ search: (was) => readRoles({ ...was, ...change }), replace: true })
   return (
-    <Page title={texts.common.company.roles} trail={<TextLink to="/people">{texts.common.company.people}</TextLink>} about={t.about}>
+    <Page title={texts.company.pages.roles} trail={<TextLink to="/people">{texts.company.pages.people}</TextLink>} about={t.about}>
       <Stack gap="sm">
         {!isRefused(holders.error) && <Group gap="xs" role="search" aria-label={texts.company.people.filters}>
           <Select aria-label={texts.company.role} allowDeselect={false} value={role} onChange={(r) => set({ role: r })} data={roles.map((r) => ({ value: r, label: t.names[r] }))} w={220} />
@@ -43,7 +43,7 @@ export function Roles() {
         {holders.isError && <Refused error={holders.error} what={t.reading} permission="view_users_by_role" retry={holders.refetch} />}
         {holders.isSuccess && holders.rows.length === 0 && <Empty kind={search.search ? 'noMatch' : 'nothing'} title={t.none}>{t.noneHint}</Empty>}
         {holders.rows.length > 0 && (
-          <DataTable label={texts.common.company.roles} columns={columns} rows={holders.rows} rowKey={(h) => `${h.person?.id} ${h.resource} ${h.role} ${h.through?.group ?? h.through?.jobTitle ?? ''}`} rowName={(h) => personName(h.person)}
+          <DataTable label={texts.company.pages.roles} columns={columns} rows={holders.rows} rowKey={(h) => `${h.person?.id} ${h.resource} ${h.role} ${h.through?.group ?? h.through?.jobTitle ?? ''}`} rowName={(h) => personName(h.person)}
             total={holders.total} hasMore={holders.hasNextPage} loadingMore={holders.isFetchingNextPage} onMore={holders.more} />
         )}
       </Stack>

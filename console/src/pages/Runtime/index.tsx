@@ -17,7 +17,7 @@ export function Runtime() {
   const settings = useSettings()
   const build = useNode('').data?.build
   return (
-    <Page title={texts.common.operations.runtime} about={t.about}>
+    <Page title={texts.operations.pages.runtime} about={t.about}>
       {settings.isPending && <Loading />}
       {settings.isError && <Refused error={settings.error} what={t.reading} permission={texts.operations.permission} retry={settings.refetch} />}
       {settings.data && (

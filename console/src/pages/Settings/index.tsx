@@ -29,7 +29,7 @@ export function Settings() {
     void navigate({ search: to && to !== shown[0] ? { tab: to } : {}, replace: true })
   }
   return (
-    <Page title={texts.common.company.settings} about={t.about}>
+    <Page title={texts.company.pages.settings} about={t.about}>
       {!open ? <NotAllowed permission={t.denied} who={t.grants} /> : (
         <Tabs value={open} onChange={go} keepMounted={false}>
           <Tabs.List mb="md">{shown.map((n) => <Tabs.Tab key={n} value={n}>{t.tabs[n]}</Tabs.Tab>)}</Tabs.List>

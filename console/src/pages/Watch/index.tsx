@@ -52,7 +52,7 @@ export function Watch() {
           <form className="app-grow" role="search" onSubmit={(e) => { e.preventDefault(); void navigate({ search: draft ? { filter: draft } : {} }) }}>
             <Group gap="xs" wrap="nowrap" align="flex-start">
               <TextInput className="app-grow" type="search" aria-label={t.filter} placeholder={t.filterHint} value={draft} onChange={(e) => setDraft(e.currentTarget.value)} classNames={{ input: 'app-mono' }} error={fault || undefined} />
-              <Button type="submit" variant="default">{texts.relationships.apply}</Button>
+              <Button type="submit" variant="default" className="app-no-shrink">{texts.relationships.apply}</Button>
             </Group>
           </form>
           <Button onClick={() => setPaused(!paused)} variant={paused ? 'filled' : 'default'}>{paused ? t.resume : t.pause}</Button>

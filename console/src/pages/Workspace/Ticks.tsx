@@ -71,7 +71,7 @@ function Reason({ of: { resource, user }, permission }: { of: TickRow; permissio
     <>
       <Group justify="space-between" align="baseline" gap="xs">
         <Text size="sm" fw={500} className="app-grow">{sentence.replace(`permission ${permission} on`, `permission “${rightName(permission)}” on`)} {grantors.length > 0 && t.grantors(grantors.map(personName))}</Text>
-        {checks && <TextLink size="sm" to="/workbench/check" search={{ resource, permission, subject: `user:${user}` }}>{t.check}</TextLink>}
+        {checks && <TextLink size="sm" mih={24} to="/workbench/check" search={{ resource, permission, subject: `user:${user}` }}>{t.check}</TextLink>}
       </Group>
       {remedies.length > 0 && <details><summary>{t.remedies}</summary><List size="sm">{remedies.map((r, i) => <List.Item key={i}>{r.sentence}</List.Item>)}</List></details>}
     </>
