@@ -52,7 +52,7 @@ test('home says what waits: invitations that nobody accepts, and services withou
 
 test('the filters of the log do not take back one another', async () => {
   const asked: string[] = []
-  server.use(answer('/portal/v1/me', { ...me, companyPermissions: ['read_audit'] }), http.get('*/portal/v1/audit', ({ request }) => {
+  server.use(answer('/portal/v1/me', { ...me, companyPermissions: ['read_audit'] }), answer('/portal/v1/objects', {}), http.get('*/portal/v1/audit', ({ request }) => {
     asked.push(new URL(request.url).search)
     return HttpResponse.json({ records: [], page: {}, excluding: 'target' })
   }))
