@@ -141,15 +141,17 @@ func (d openFGADoor) users(q *v1.CheckBulkPermissionsRequestItem) (int, error) {
 	return len(r.GetUsers()), err
 }
 
-// BenchmarkOpenFGA asks the same of SpiceDB's API and of OpenFGA's on one node, of SpiceDB's on
-// a node without stores ("alone"), and of the OpenFGA at the gRPC address in PEMBA_BENCH_OPENFGA.
+// BenchmarkOpenFGA asks the same of SpiceDB's API beside a store, of OpenFGA's, of SpiceDB's
+// without stores ("alone"), and of the OpenFGA at the gRPC address in PEMBA_BENCH_OPENFGA. Each
+// has its own node, so that they do not evict each other's cached answers.
 func BenchmarkOpenFGA(b *testing.B) {
 	both, alone := startNode(b), startNode(b)
 	for _, n := range []*node{both, alone} {
 		n.writeSchema(b, benchSchema(b))
 		n.load(b, slices.Collect(enginetest.Companies(companies)))
 	}
-	doors := []door{spiceDBDoor{both.permissions}, newOpenFGADoor(b, fga.NewOpenFGAServiceClient(both.conn)), spiceDBDoor{alone.permissions}}
+	newOpenFGADoor(b, fga.NewOpenFGAServiceClient(both.conn))
+	doors := []door{spiceDBDoor{both.permissions}, newOpenFGADoor(b, fga.NewOpenFGAServiceClient(startNode(b).conn)), spiceDBDoor{alone.permissions}}
 	if address := os.Getenv("PEMBA_BENCH_OPENFGA"); address != "" {
 		doors = append(doors, newOpenFGADoor(b, fga.NewOpenFGAServiceClient(dial(b, address))))
 	}
