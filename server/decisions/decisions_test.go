@@ -47,25 +47,23 @@ func written(t *testing.T, c decisions.Config, records ...decisions.Record) []st
 	t.Helper()
 	var out bytes.Buffer
 	c.To = decisions.ToWriter(&out)
-	l, err := decisions.Open(c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, r := range records {
-		if l.Wants(r.State == engine.Yes && r.Fault == "") {
-			l.Add(r)
+	synctest.Test(t, func(t *testing.T) {
+		l, err := decisions.Open(c)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	// What waits when the log is closed has no paths.
-	for n, _, _ := l.Counts(); c.Paths && n < uint64(len(records)); n, _, _ = l.Counts() {
-		if t.Context().Err() != nil {
-			t.Fatal("the records are not written")
+		for _, r := range records {
+			if l.Wants(r.State == engine.Yes && r.Fault == "") {
+				l.Add(r)
+			}
 		}
-		time.Sleep(time.Millisecond)
-	}
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+		if c.Paths {
+			synctest.Wait() // records that still wait when the log is closed have no paths
+		}
+		if err := l.Close(); err != nil {
+			t.Fatal(err)
+		}
+	})
 	return strings.Split(strings.TrimSpace(out.String()), "\n")
 }
 
@@ -224,7 +222,9 @@ func TestCloseWithoutDisk(t *testing.T) {
 }
 
 // TestReopen moves the file away, as logrotate does.
-func TestReopen(t *testing.T) {
+func TestReopen(t *testing.T) { synctest.Test(t, reopen) }
+
+func reopen(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "decisions.log")
 	to, err := decisions.ToFile(name)
 	if err != nil {
@@ -234,21 +234,19 @@ func TestReopen(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	await := func(what string, done func() bool) {
-		for !done() {
-			if t.Context().Err() != nil {
-				t.Fatal(what)
-			}
-			time.Sleep(time.Millisecond)
-		}
-	}
 	l.Add(record("old"))
-	await("nothing is written", func() bool { n, _, _ := l.Counts(); return n == 1 })
+	synctest.Wait()
+	if n, _, _ := l.Counts(); n != 1 {
+		t.Fatal("nothing is written")
+	}
 	if err := os.Rename(name, name+".1"); err != nil {
 		t.Fatal(err)
 	}
 	l.Reopen()
-	await("there is no new file", func() bool { _, err := os.Stat(name); return err == nil })
+	synctest.Wait()
+	if _, err := os.Stat(name); err != nil {
+		t.Fatalf("there is no new file: %v", err)
+	}
 	l.Add(record("new"))
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
