@@ -82,7 +82,7 @@ func newMetrics() *metrics {
 		watchers:   prometheus.NewGauge(prometheus.GaugeOpts{Name: "pemba_watch_readers", Help: "Watches that are open."}),
 		watchSends: counter("pemba_watch_responses_total", "Responses that were sent to watches."),
 
-		unansweredSets: counter("pemba_permission_sets_unanswered_total", "Times that a permission set had no answer because of its data, such as a cycle through an exclusion. Its rows leave out whoever has no answer."),
+		unansweredSets: counter("pemba_permission_sets_unanswered_total", "Times that a permission set had no answer because of its data, such as a cycle through an exclusion. Its rows leave out a subject that has no answer."),
 	}
 	results := counters("pemba_check_results_total", "Checks that were answered, by answer.", "result")
 	for state := range m.checks {

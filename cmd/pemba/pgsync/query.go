@@ -10,7 +10,7 @@ import (
 )
 
 // Query returns a query for the newest objects on which a subject of some type has a
-// followed permission. Whoever sees few gets them from the list of these. For others
+// followed permission. A user who sees few gets them from the list of these. For others
 // PostgreSQL walks the objects by date and stops at 50. It looks each one up in a hash
 // table of what the subject sees or, if that would be large, in the index. The LIMIT in the
 // subquery cuts nothing off: it tells the planner that the hash table fits in memory.

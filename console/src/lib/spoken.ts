@@ -16,7 +16,7 @@ export function saying(r: RelationshipJson, names: Names): string {
   const of = (object: string) => names.get(object)?.name ?? object
   const subject = objectText(r.subject?.object)
   const set = r.subject?.optionalRelation
-  return t.is(!set ? of(subject) : names.has(subject) ? t.whoever(set, of(subject)) : subjectText(r.subject), r.relation ?? '', of(objectText(r.resource)))
+  return t.is(!set ? of(subject) : names.has(subject) ? t.userset(set, of(subject)) : subjectText(r.subject), r.relation ?? '', of(objectText(r.resource)))
 }
 
 /** spoken says what a step did: in words where the names are known, and else as it is written. */

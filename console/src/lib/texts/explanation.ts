@@ -9,7 +9,7 @@ export const explanation = {
   dependsOn: (names: string[]) => (names.length === 0 ? 'Depends on values that were not given' : `Depends on ${list(names)}`),
   undecided: 'There is no answer',
   is: (subject: string, relation: string, resource: string) => `${subject} is ${relation} of ${resource}`,
-  whoever: (relation: string, of: string) => `everyone who is ${relation} of ${of}`,
+  userset: (relation: string, of: string) => `everyone who is ${relation} of ${of}`,
   on: (permission: string, resource: string) => `${permission} on ${resource}`,
   itself: (name: string) => `${name} itself`,
   because: (steps: string[]) => `${list(steps)}.`,

@@ -1,4 +1,4 @@
-// The draft of a schema outlives the page, in this browser, for whoever wrote it.
+// The draft of a schema outlives the page, in this browser, for its author.
 import type { Live } from '../../api/schemaTools'
 
 /** Kept is a draft with the schema that it began with, by which a later one is noticed. */
