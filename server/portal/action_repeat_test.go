@@ -354,7 +354,7 @@ func TestRepeat_Links(t *testing.T) {
 		"sub@acme.example": func(ctx context.Context, dies bool) error {
 			_, err := subs.CreateSubscriptionUser(ctx, &portalv1.CreateSubscriptionUserRequest{Id: "acme-modeler", Email: "sub@acme.example", GivenName: "Sub", Role: roleUser})
 			if dies && err == nil {
-				<-mails
+				mails.next(t)
 				forgetLinks(t, f.Portal)
 			}
 			return err
@@ -365,7 +365,7 @@ func TestRepeat_Links(t *testing.T) {
 		for range 2 {
 			done(t, call(ctx, false))
 		}
-		if mail := <-mails; !strings.HasPrefix(mail, name) || len(mails) > 0 {
+		if mail := mails.next(t); !strings.HasPrefix(mail, name) || len(mails) > 0 {
 			t.Errorf("%s: %d more, and %s", name, len(mails), mail)
 		}
 	}
@@ -375,12 +375,13 @@ func TestRepeat_Links(t *testing.T) {
 		done(t, err)
 		return made.AdministratorId
 	}
-	if first := found(true); found(false) != first || !strings.HasPrefix(<-mails, "g@globex.example") {
+	if first := found(true); found(false) != first || !strings.HasPrefix(mails.next(t), "g@globex.example") {
 		t.Error("the administrator of a company that was made before gets no link")
 	}
 }
 
-// forgetLinks drops all links, as if they had never been made.
+// forgetLinks drops all links, as if they had never been made. A mail that has arrived can
+// still be in the queue for a moment, where it would count as a link on its way.
 func forgetLinks(t *testing.T, p *Portal) {
 	t.Helper()
 	v, err := p.newest(t.Context())
@@ -389,7 +390,7 @@ func forgetLinks(t *testing.T, p *Portal) {
 	tx := store.Transaction{}
 	for doc, err := range v.snap.Documents(t.Context(), DocumentPrefix, "") {
 		done(t, err)
-		if strings.HasPrefix(doc.Key, linkPrefix) || strings.Contains(doc.Key, "/link/") {
+		if strings.HasPrefix(doc.Key, linkPrefix) || strings.HasPrefix(doc.Key, mailPrefix) || strings.Contains(doc.Key, "/link/") {
 			tx.Documents = append(tx.Documents, drop(doc.Key))
 		}
 	}

@@ -192,7 +192,7 @@ func TestSecondFactor_Reset(t *testing.T) {
 	if err := d.Lasts(t.Context(), who); !errors.Is(err, ErrEnded) {
 		t.Errorf("a session lasts: %v", err)
 	}
-	if mail := <-mails; !strings.Contains(mail, "removed your second factor") {
+	if mail := mails.next(t); !strings.Contains(mail, "removed your second factor") {
 		t.Errorf("the user is told: %s", mail)
 	}
 	if resp := d.signIn(); resp.Token == "" {

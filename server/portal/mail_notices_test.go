@@ -37,7 +37,7 @@ func TestRule13_PeopleAreTold(t *testing.T) {
 	o.config.Mailer = mails
 	written, err = subs.IncludeUsers(o.as("ada"), include)
 	done(t, err)
-	mail := <-mails
+	mail := mails.next(t)
 	if written.Link != "" || !strings.HasPrefix(mail, "otto@acme.example\n") || !strings.Contains(mail, "Have a look.") ||
 		!strings.Contains(mail, "included you in the subscription of Modeler as viewer") || !strings.Contains(mail, "/console/services/acme-modeler") {
 		t.Errorf("the mail says: %s", mail)
@@ -48,7 +48,7 @@ func TestRule13_PeopleAreTold(t *testing.T) {
 	done(t, err)
 	var to []string
 	for range 3 {
-		mail := <-mails
+		mail := mails.next(t)
 		first, _, _ := strings.Cut(mail, "\n")
 		to = append(to, first)
 		if !strings.Contains(mail, "Please edit.") || !strings.Contains(mail, "“Claims team”, which you are in: you are editor") {

@@ -17,12 +17,12 @@ import (
 type relay struct {
 	mu      sync.Mutex
 	refuses []error
-	tried   chan string // ids of mails, with whom they are for
-	taken   chan string
+	tried   letters // ids of mails, with whom they are for
+	taken   letters
 }
 
 func newRelay(refuses ...error) *relay {
-	return &relay{refuses: refuses, tried: make(chan string, 100), taken: make(chan string, 100)}
+	return &relay{refuses: refuses, tried: make(letters, 100), taken: make(letters, 100)}
 }
 
 func (p *relay) Send(context.Context, string, string, string) error { panic("mails have ids") }
@@ -97,15 +97,15 @@ func TestMailQueue_Restart(t *testing.T) {
 	f.founds()
 	_, err := f.people.CreateUser(as(t, "acme", f.ada), &portalv1.CreateUserRequest{Email: "nia@acme.example", GivenName: "Nia", Message: "Welcome aboard."})
 	done(t, err)
-	first := <-busy.tried
+	first := busy.tried.next(t)
 	end()
 
 	s.clock.move(mailPauses[0] + time.Second)
 	good := newRelay()
 	f, end = s.open(good)
 	defer end()
-	mail := <-good.taken
-	if again := <-good.tried; again != first || !strings.Contains(mail, "Welcome aboard.") {
+	mail := good.taken.next(t)
+	if again := good.tried.next(t); again != first || !strings.Contains(mail, "Welcome aboard.") {
 		t.Errorf("first %s and then %s: %s", first, again, mail)
 	}
 	_, err = f.redeem(linkIn(mail))
@@ -118,7 +118,7 @@ func TestMailQueue_Restart(t *testing.T) {
 	s.clock.move(24 * time.Hour)
 	done(t, f.mailer.sendMails(t.Context()))
 	if len(good.tried) > 0 {
-		t.Errorf("it is sent again: %s", <-good.tried)
+		t.Errorf("it is sent again: %s", good.tried.next(t))
 	}
 }
 
@@ -134,7 +134,7 @@ func TestMailQueue_GivesUp(t *testing.T) {
 		t.Helper()
 		made, err := f.people.CreateUser(as(t, "acme", f.ada), &portalv1.CreateUserRequest{Email: name + "@acme.example", GivenName: name})
 		done(t, err)
-		<-server.tried
+		server.tried.next(t)
 		return made.User.Id
 	}
 	create("nobody")

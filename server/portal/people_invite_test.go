@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"time"
 
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
@@ -16,7 +17,19 @@ func (l letters) Send(_ context.Context, to, _, text string) error {
 	return nil
 }
 
-// TestInvitations sends a link to whoever is created, with what is said to them, and a
+// next waits for a mail. If none comes it fails this test, so that the others still run.
+func (l letters) next(t *testing.T) string {
+	t.Helper()
+	select {
+	case mail := <-l:
+		return mail
+	case <-time.After(time.Minute):
+		t.Fatal("no mail arrives")
+		return ""
+	}
+}
+
+// TestInvitations sends a link to a new user, with what is said to them, and a
 // new one until they have a password.
 func TestInvitations(t *testing.T) {
 	o := newOffice(t)
@@ -27,7 +40,7 @@ func TestInvitations(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	first := <-mails
+	first := mails.next(t)
 	if !strings.HasPrefix(first, "nia@acme.example\n") || !strings.Contains(first, "Welcome aboard.") {
 		t.Errorf("the invitation says: %s", first)
 	}
@@ -40,7 +53,7 @@ func TestInvitations(t *testing.T) {
 		line, _, _ := strings.Cut(after, "\n")
 		return line
 	}
-	second := <-mails
+	second := mails.next(t)
 	redeem := func(mail string) error {
 		_, err := sessions.RedeemLink(o.as(""), &portalv1.RedeemLinkRequest{Token: token(mail), Password: "a good long password"})
 		return err

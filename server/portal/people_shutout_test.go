@@ -23,7 +23,7 @@ func arrival(t *testing.T) (f *firm, mails letters, nia, link string) {
 	f.config.Mailer = mails
 	made, err := f.people.CreateUser(as(t, f.id, f.ada), &portalv1.CreateUserRequest{Email: "nia@acme.example", GivenName: "Nia"})
 	done(t, err)
-	return f, mails, made.User.Id, linkIn(<-mails)
+	return f, mails, made.User.Id, linkIn(mails.next(t))
 }
 
 func (f *firm) redeem(link string) (string, error) {
@@ -40,7 +40,7 @@ func TestRule05_DeactivatedIsSignedOut(t *testing.T) {
 	machine, err := (&sessionService{Portal: f.Portal}).CreateMyToken(as(t, f.id, nia), &portalv1.CreateMyTokenRequest{Name: "robot"})
 	done(t, err)
 	f.mailer.ask("nia@acme.example")
-	link = linkIn(<-mails)
+	link = linkIn(mails.next(t))
 	for _, token := range []string{session, machine.Token} {
 		if _, err := f.SignedIn(t.Context(), token, ""); err != nil {
 			t.Fatal(err)
@@ -74,7 +74,7 @@ func TestLinkGoesWithTheAddress(t *testing.T) {
 	}
 	_, err := f.people.ResendInvitation(as(t, f.id, f.ada), &portalv1.ResendInvitationRequest{Id: nia})
 	done(t, err)
-	mail := <-mails
+	mail := mails.next(t)
 	if !strings.HasPrefix(mail, "nina@acme.example\n") {
 		t.Errorf("the new link goes to: %s", mail)
 	}
@@ -93,7 +93,7 @@ func TestMails_AreNotCrowdedOut(t *testing.T) {
 	}
 	_, err := f.people.CreateUser(as(t, f.id, f.ada), &portalv1.CreateUserRequest{Email: "nia@acme.example", GivenName: "Nia"})
 	done(t, err)
-	if mail := <-mails; !strings.HasPrefix(mail, "nia@acme.example\n") {
+	if mail := mails.next(t); !strings.HasPrefix(mail, "nia@acme.example\n") {
 		t.Errorf("what was sent is %s", mail)
 	}
 }
@@ -130,7 +130,7 @@ func TestTokensOfMachines(t *testing.T) {
 	reset := func(revoke bool) {
 		t.Helper()
 		f.mailer.ask("nia@acme.example")
-		_, err := s.RedeemLink(as(t, "", ""), &portalv1.RedeemLinkRequest{Token: linkIn(<-mails), Password: password, RevokeTokens: revoke})
+		_, err := s.RedeemLink(as(t, "", ""), &portalv1.RedeemLinkRequest{Token: linkIn(mails.next(t)), Password: password, RevokeTokens: revoke})
 		done(t, err)
 	}
 	reset(false)
