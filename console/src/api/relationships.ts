@@ -14,20 +14,21 @@ type Write = { updates: RelationshipUpdateJson[]; preconditions?: PreconditionJs
 /** what a write makes old: everything that was asked of relationships. */
 export const answers = [['relationships'], ['explain'], ['ids'], ['history'], ['assertions']] as const
 
-function useForget(): () => Promise<void> {
+/** useForget has the page ask again for all that a write may have changed. */
+export function useForget(): () => Promise<void> {
   const client = useQueryClient()
   return async () => {
     await Promise.all(answers.map((queryKey) => client.invalidateQueries({ queryKey })))
   }
 }
 
-/** useWrite writes relationships, all or none. */
+/** write writes relationships, all or none. */
+export const write = (w: Write) => post<WriteRelationshipsResponseJson>('/v1/relationships/write', { updates: w.updates, optionalPreconditions: w.preconditions ?? [] })
+
+/** useWrite writes, and then brings the page up to date. */
 export function useWrite() {
   const forget = useForget()
-  return useMutation({
-    mutationFn: (w: Write) => post<WriteRelationshipsResponseJson>('/v1/relationships/write', { updates: w.updates, optionalPreconditions: w.preconditions ?? [] }),
-    onSuccess: forget,
-  })
+  return useMutation({ mutationFn: write, onSuccess: forget })
 }
 
 /** useBulkDelete deletes what a filter selects, at most limit of it in one transaction. */

@@ -36,3 +36,10 @@ test('an import that is stopped while a batch is refused ends', async () => {
   expect(sent).toBe(2) // the batch, and the first line of it
   expect(got).toEqual({ done: 0, failed: [{ item: 'model:m#editor@user:a', reason: 'no' }] })
 })
+
+test('one wrong line among many is found with few requests', async () => {
+  const { lines } = readLines(Array.from({ length: 256 }, (_, i) => `model:m#editor@user:u${i}`).join('\n'))
+  let sent = 0
+  const got = await importAll(lines, 256, async (batch) => { sent++; if (batch.some((l) => l.number === 100)) throw new Error('no') }, () => undefined, new AbortController().signal)
+  expect([got.done, sent]).toEqual([255, 1 + 2 * 8])
+})

@@ -23,29 +23,30 @@ export function readLines(text: string): { lines: Line[]; faults: Fault[] } {
 type Send = (lines: Line[]) => Promise<unknown>
 
 /**
- * importAll sends lines in batches. A batch that is refused is sent again one by
- * one, so that only the lines that are at fault stay behind, with the reason. When
+ * importAll sends lines in batches. A batch that is refused is sent again in
+ * halves, so that only the lines that are at fault stay behind, with the reason. When
  * the signal is aborted nothing more is sent.
  */
 export async function importAll(lines: Line[], size: number, send: Send, onProgress: (done: number) => void, signal: AbortSignal): Promise<{ done: number; failed: Fault[] }> {
   const failed: Fault[] = []
   let done = 0
-  const one = async (line: Line) => {
-    try {
-      await send([line])
-      done++
-    } catch (e) {
-      failed.push({ item: line.text, reason: e instanceof Error ? e.message : String(e) })
-    }
-  }
-  for (let i = 0; i < lines.length && !signal.aborted; i += size) {
-    const batch = lines.slice(i, i + size)
+  const write = async (batch: Line[]) => {
+    if (signal.aborted) return
     try {
       await send(batch)
       done += batch.length
-    } catch {
-      for (const line of batch) if (!signal.aborted) await one(line)
+    } catch (e) {
+      if (batch.length === 1) {
+        failed.push(...batch.map((line) => ({ item: line.text, reason: e instanceof Error ? e.message : String(e) })))
+        return
+      }
+      const half = Math.ceil(batch.length / 2)
+      await write(batch.slice(0, half))
+      await write(batch.slice(half))
     }
+  }
+  for (let i = 0; i < lines.length && !signal.aborted; i += size) {
+    await write(lines.slice(i, i + size))
     onProgress(done)
   }
   return { done, failed }

@@ -1,6 +1,6 @@
 import { useEffect, useMemo, useRef, useState } from 'react'
 import { Alert, Button, FileButton, List, Progress, SegmentedControl, Text, Textarea } from '@mantine/core'
-import { update, useWrite } from '../../api/relationships'
+import { update, useForget, write } from '../../api/relationships'
 import { announce } from '../../components/Announcer'
 import { DialogForm } from '../../components/DialogForm'
 import { Partial } from '../../components/Outcome'
@@ -14,7 +14,7 @@ const shown = 10
 
 /** Import writes relationships from a file or a text, and keeps what is refused. */
 export function Import({ onDone }: { onDone: () => void }) {
-  const write = useWrite()
+  const forget = useForget()
   const [text, setText] = useState('')
   const [mode, setMode] = useState<'touch' | 'create'>('touch')
   const [running, setRunning] = useState(false)
@@ -27,7 +27,8 @@ export function Import({ onDone }: { onDone: () => void }) {
     stop.current = new AbortController()
     setRunning(true)
     setResult(undefined)
-    const r = await importAll(lines, batch, (some) => write.mutateAsync({ updates: some.map((l) => update(mode, l.relationship)) }), setDone, stop.current.signal)
+    const r = await importAll(lines, batch, (some) => write({ updates: some.map((l) => update(mode, l.relationship)) }), setDone, stop.current.signal)
+    void forget() // once, as redrawing the table takes longer than a write
     setResult({ done: r.done, failed: [...r.failed, ...faults] })
     setRunning(false)
     announce(t.imported(count(r.done), count(lines.length)))
