@@ -122,7 +122,7 @@ func (r *SetReader) walk(s Subject) *walk {
 }
 
 // anyone returns a walk for what is asked of an object's relationships themselves,
-// whoever the subject is.
+// for any subject.
 func (r *SetReader) anyone() *walk {
 	return r.walk(Subject{Object: Object{Type: r.Plan.subjects[0].Name}})
 }

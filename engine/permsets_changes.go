@@ -34,7 +34,7 @@ func (s SetRows) Apply(c SetChanges) {
 	}
 }
 
-// Limits of what one difference may take. Whoever keeps the rows begins anew beyond
+// Limits of what one difference may take. A client reads all rows again beyond
 // them, which is no dearer then.
 const (
 	MostMarkedSets  = 2_000_000

@@ -9,7 +9,7 @@ import (
 // Resolved are the sets whose members are resolved at the moment. A change of who is in a
 // group asks these few, instead of going up to everything that the group can see.
 //
-// Whoever follows changes has SetReader.FindResolved look at each object once, at the
+// A follower of changes has SetReader.FindResolved look at each object once, at the
 // newest revision, and then calls Complete. From an object's turn on DiffSets keeps what
 // was found true.
 type Resolved struct {

@@ -109,7 +109,7 @@ func TestFirstRunOutside(t *testing.T) {
 		t.Errorf("and when they begin again: %v", got)
 	}
 
-	// The person is known by the subject, and whoever else has the domain signs in there.
+	// The person is known by the subject, and everyone else who has the domain signs in there.
 	b.issuer.person("p-ada", "renamed@elsewhere.example", false)
 	again := b.browser()
 	if again.arrive(b.issuer.signIn(again.begin("ada@acme.example", ""), "p-ada")); again.signedIn() != "ada@acme.example" {

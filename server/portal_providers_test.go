@@ -70,7 +70,7 @@ func habits() []habit {
 		{name: "entra-more-groups", enter: "/" + tenant + "/v2.0", token: with(entra, claims{
 			"_claim_names": claims{"groups": "src1"}, "_claim_sources": claims{"src1": claims{"endpoint": "https://graph.example/users/" + another + "/getMemberObjects"}},
 		}), info: entraInfo},
-		// Whoever has a tenant of their own gives themselves any address there.
+		// A person who has a tenant of their own gives themselves any address there.
 		{name: "entra-shared", enter: "/common/v2.0", issuer: "/{tenantid}/v2.0", token: entra, info: entraInfo, trust: "ALL", reason: unverified},
 		{name: "entra-shared-edov", enter: "/organizations/v2.0", issuer: "/{tenantid}/v2.0", token: with(entra, claims{"xms_edov": true}), info: entraInfo},
 		{name: "entra-shared-other", enter: "/common/v2.0", issuer: "/{tenantid}/v2.0", token: with(entra, claims{"tid": another, "xms_edov": true, "iss": "ISSUER/" + tenant + "/v2.0"}), reason: invalid},
@@ -248,7 +248,7 @@ func TestProviders(t *testing.T) {
 	f.kept = append(f.kept, clientSecret)
 }
 
-// TestOtherIssuer names what a provider calls itself to whoever enters something else.
+// TestOtherIssuer names what a provider calls itself to a person who enters something else.
 func TestOtherIssuer(t *testing.T) {
 	f := open(t, true)
 	ada := f.ada()

@@ -78,7 +78,7 @@ func askPortal(ref *enginetest.Reference, rels []engine.Relationship) []enginete
 			Resource: engine.Object{Type: typ, ID: pick(ref.Objects(typ))}, Relation: pick(ref.Relations(typ)),
 			Subject: engine.Subject{Object: engine.Object{Type: "user", ID: pick(users)}},
 		}
-		if random.IntN(10) == 0 { // whoever stands in a relationship: a group's members, say
+		if random.IntN(10) == 0 { // a person who stands in a relationship: a group's members, say
 			if s := rels[random.IntN(len(rels))].Subject; !s.IsWildcard() {
 				q.Subject = s
 			}

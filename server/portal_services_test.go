@@ -70,7 +70,7 @@ func (b *browser) follow(address string) string {
 }
 
 // TestService signs in to a service, refreshes and signs out with go-oidc. The service
-// is told of the end, whoever brings it about.
+// is told of the end, no matter who brings it about.
 func TestService(t *testing.T) {
 	f := open(t, true)
 	f.subscribed()

@@ -535,7 +535,7 @@ func TestSecretsStayOut(t *testing.T) {
 }
 
 // TestLinkInLog proves that without a mail server a link is in the log once, for
-// whoever runs the server, and nothing else is.
+// the operator of the server, and nothing else is.
 func TestLinkInLog(t *testing.T) {
 	f := open(t, false)
 	if len(f.logged) != 1 || f.logged[0] == "" {

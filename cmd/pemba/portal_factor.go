@@ -38,7 +38,7 @@ func factorListCommand(a *app) *cobra.Command {
 	})
 }
 
-// asPerson runs f with the session of whoever signs in with their password: a token of a
+// asPerson runs f with the session of the person who signs in with their password: a token of a
 // machine changes no factor.
 func (a *app) asPerson(ctx context.Context, fromStdin bool, f func(ctx context.Context, p *portalClient, in *bufio.Reader, password string) error) error {
 	return a.withPortal(ctx, func(p *portalClient) error {

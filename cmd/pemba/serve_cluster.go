@@ -248,7 +248,7 @@ func (f *clusterFlags) listen(ctx context.Context, log *slog.Logger) (*peer.Netw
 	})
 }
 
-// roster is where this node serves, for whoever asks another node. A listener on
+// roster is where this node serves, for clients that ask another node. A listener on
 // all addresses is reached by the host by which other nodes reach this one.
 func roster(l *listeners, raft string) map[string]string {
 	host, _, err := net.SplitHostPort(raft)
@@ -267,7 +267,7 @@ func roster(l *listeners, raft string) map[string]string {
 
 // bootstrapLater writes what the new store of a cluster begins with, on the node
 // that leads when the cluster is there. It returns when there is a schema,
-// whoever has written it.
+// no matter who wrote it.
 func (n *daemon) bootstrapLater(ctx context.Context, f first) {
 	tick := time.NewTicker(bootstrapEvery)
 	defer tick.Stop()

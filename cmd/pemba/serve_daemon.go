@@ -271,7 +271,7 @@ func within(d time.Duration, late func(), f func() error) error {
 }
 
 // abandon ends the process as it is, as a crash would: what was acknowledged is on
-// disk. Whoever waits for the end would kill it in any case, and nobody would know
+// disk. The supervisor would kill it in any case, and nobody would know
 // what hung.
 func (n *daemon) abandon() {
 	stacks := make([]byte, 4<<20)

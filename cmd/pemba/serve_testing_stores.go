@@ -60,7 +60,7 @@ func newWorlds(log *slog.Logger, f first, most int, public, publicRead string) *
 	return &worlds{log: log, first: f, most: most, public: public, publicRead: publicRead, byName: map[string]*world{}}
 }
 
-// enter returns the world of a token, and makes it when it is new. Whoever gets
+// enter returns the world of a token, and makes it when it is new. A caller that gets
 // one must leave it.
 func (w *worlds) enter(name string) (*world, error) {
 	w.mu.Lock()

@@ -18,7 +18,7 @@ async function disabledFor(button, why) {
   assert.match(await button.getAttribute('aria-description'), why)
 }
 
-/** administrators: included from the pool, removed; nobody removes himself, and the last one stays. */
+/** administrators: included from the pool, removed; nobody removes themselves, and the last one stays. */
 export const administrators = async ({ d, browser, as }) => {
   const page = await as(d.admin, '/administrators')
   await titled(page, 'Administrators')
@@ -50,7 +50,7 @@ export const administrators = async ({ d, browser, as }) => {
   await page.getByRole('dialog', { name: /Remove Marcus Oyelaran/ }).getByRole('button', { name: 'Remove as administrator' }).click()
   await page.getByRole('row', { name: /Marcus Oyelaran/ }).waitFor({ state: 'detached' })
 
-  // His open page knows it at once.
+  // Their open page knows it at once.
   await marcus.getByText('You may not see this').waitFor()
   assert.equal(await marcus.getByRole('button', { name: 'Include administrator' }).count(), 0)
 }
@@ -145,7 +145,7 @@ export const groups = async ({ d, browser, as }) => {
   assert.equal(await page.getByRole('row', { name: /Night shift/ }).count(), 0)
 }
 
-/** meanwhile: two change the same; the second is shown what the first wrote, and loses nothing of his own. */
+/** meanwhile: two change the same; the second is shown what the first wrote, and loses nothing of their own. */
 export const meanwhile = async ({ d, browser, as }) => {
   const call = await caller(d, d.admin)
   browser.expect(/409 .*\/portal\/v1\//)

@@ -50,9 +50,9 @@ export async function inCompany(all, options) {
   try {
     await all(async (flow) => {
       const browser = watch(chrome, d.base, d.modeler)
-      // Who is not signed in asks who he is, and is told.
+      // A page without a session asks who is signed in, and gets a 401.
       browser.expect(/401 .*\/portal\/v1\/me\)/)
-      /** as opens a page of the console as somebody, in a window of his own; agent names the browser in the list of sessions. */
+      /** as opens a page of the console as somebody, in a window of their own; agent names the browser in the list of sessions. */
       const as = async (who, path = '/', agent = 'a browser') => {
         const own = await browser.window()
         const [name, value] = (await session(d, who, agent)).split('=')
@@ -87,7 +87,7 @@ export async function caller(d, who) {
   return async (what, body) => (await send(d, what, body, { Authorization: 'Bearer ' + cookie.split('=')[1] })).json()
 }
 
-/** operator calls the portal with the key of whoever runs the installation. */
+/** operator calls the portal with the key of the operator of the installation. */
 export const operator = (d) => async (what, body) => (await send(d, what, body, { Authorization: 'Bearer ' + d.key })).json()
 
 async function send(d, what, body, headers = {}) {

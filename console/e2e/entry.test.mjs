@@ -10,7 +10,7 @@ const password = 'korrekt Pferd 77 Heftklammer'
 const ada = { email: 'ada@acme.example', password }
 const ben = { email: 'ben@acme.example', password: 'noch ein Pferd 78 Klammer' }
 
-/** firstRun: whoever opens a new installation is led to make its company, and to invite the first colleague, who is told whom to ask. */
+/** firstRun: a person who opens a new installation is led to make its company, and to invite the first colleague, who is told whom to ask. */
 export const firstRun = async ({ server, browser, page }) => {
   browser.expect(/401 .*\/first-run\)/)
   browser.expect(/404 .*\/links\/inspect\)/)
@@ -92,7 +92,7 @@ export const over = async ({ server, browser, page }) => {
   await page.getByText('No results').waitFor()
 }
 
-/** wrong: a sign-in that fails says one thing whoever it is, and after some there is a wait. */
+/** wrong: a sign-in that fails says the same for every address, and after some there is a wait. */
 export const wrong = async ({ browser, page }) => {
   browser.expect(/4(01|29) .*\/session\)/)
   const seen = []

@@ -19,7 +19,7 @@ export const withAKey = () => scenario(['--grpc-preshared-key', 'a-key-of-an-adm
   // A reader sees, and is offered nothing that would be refused.
   const rail = page.getByRole('navigation', { name: 'Pages' })
   await rail.getByRole('link', { name: 'Relationships' }).waitFor()
-  if (await rail.getByRole('link', { name: 'Runtime' }).count()) throw new Error('a reader is led to what he may not see')
+  if (await rail.getByRole('link', { name: 'Runtime' }).count()) throw new Error('a reader is led to what they may not see')
   await go(page, '/workbench/relationships', 'Relationships')
   if (await page.getByRole('button', { name: 'Add', exact: true }).count()) throw new Error('a reader is offered to write')
   await go(page, '/ops/runtime', 'Runtime')

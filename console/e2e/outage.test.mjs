@@ -10,7 +10,7 @@ async function register(page, name) {
   const send = dialog.getByRole('button', { name: 'Add', exact: true })
   const again = page.getByRole('status').getByRole('button', { name: 'Try again' })
   await send.click()
-  // Where nodes come and go a leader may go once more: whoever is told that it failed does it again.
+  // Where nodes come and go a leader may go once more: a person who is told that it failed does it again.
   await until(async () => {
     if (await page.getByRole('row', { name: new RegExp(name) }).count() > 0) return true
     if (await dialog.getByRole('alert').count() > 0) await send.click()

@@ -58,7 +58,7 @@ export const people = async ({ d, as }) => {
   await audit(page, 'person-activity')
 }
 
-/** access: what somebody may do, why, a role taken away, and who and what acts as him. */
+/** access: what somebody may do, why, a role taken away, and who and what acts as them. */
 export const access = async ({ d, as }) => {
   const page = await as(d.admin, '/people?search=' + encodeURIComponent(d.editor.email))
   await page.getByRole('row').nth(1).getByRole('link').click()

@@ -85,7 +85,7 @@ export const sharing = async ({ d, as }) => {
   await page.keyboard.type('diego')
   await page.getByRole('option', { name: /Diego/ }).first().waitFor()
   await page.keyboard.press('Enter') // the first who fits
-  await dialog.getByText('What will change').waitFor() // also of whoever is picked alone
+  await dialog.getByText('What will change').waitFor() // also of a person who is picked alone
   await page.keyboard.press('Tab') // the role
   await page.keyboard.press('Tab') // add
   await page.keyboard.press('Enter')
@@ -117,7 +117,7 @@ export const live = async ({ d, as }) => {
   await shows('editor')
   assert.equal(streams, 0, 'the second window listens by itself')
 
-  // So does whoever reads the schema, when a program writes another one; the page does not ask for it.
+  // So does a person who reads the schema, when a program writes another one; the page does not ask for it.
   const engineer = await as(d.admin, '/workbench/schema')
   const outline = engineer.getByRole('navigation', { name: 'Outline' })
   await outline.getByRole('button', { name: 'definition model' }).waitFor()

@@ -13,7 +13,7 @@ async function again(page, who) {
   await ended(page).waitFor({ state: 'detached' })
 }
 
-/** elsewhere: one ends a session of his in another browser, which is out at once. */
+/** elsewhere: a person ends their session in another browser, which is out at once. */
 export const elsewhere = async ({ d, browser, as }) => {
   browser.expect(/401/)
   const other = await as(d.editor, '/', 'the other browser')
@@ -27,7 +27,7 @@ export const elsewhere = async ({ d, browser, as }) => {
 
   await ended(other).waitFor()
   await audit(other, 'session-ended')
-  assert.equal(await page.getByText('this one').count(), 1, 'the session of whoever ended it goes on')
+  assert.equal(await page.getByText('this one').count(), 1, 'the session of the person who ended it goes on')
   await again(other, d.editor)
   await other.getByRole('main').getByRole('link', { name: 'Motor claims' }).first().click()
   await other.getByRole('heading', { level: 1, name: 'Motor claims' }).waitFor()

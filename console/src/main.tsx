@@ -16,7 +16,7 @@ if (!root) throw new Error('the page has no root')
 
 const client = new QueryClient({
   queryCache: new QueryCache({
-    // Whoever is refused may do less than the page knows: it asks again who they are.
+    // A person who is refused may do less than the page knows: it asks again who they are.
     onError: (e, q) => {
       if (isApiError(e, 'PERMISSION_DENIED') && q.queryKey[0] !== meQuery.queryKey[0]) void client.invalidateQueries({ queryKey: meQuery.queryKey })
     },

@@ -34,7 +34,7 @@ type npmPackage struct {
 	PreferUnplug bool              `json:"preferUnplugged,omitempty"` // Yarn would keep the binary in a zip
 }
 
-// npmExport has the types first: whoever imports the package takes the first that fits.
+// npmExport has the types first: a person who imports the package takes the first that fits.
 type npmExport struct {
 	Types   string `json:"types"`
 	Default string `json:"default"`

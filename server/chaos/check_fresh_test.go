@@ -16,7 +16,7 @@ func (h *history) checkFresh(o *objections, log []*change) {
 	h.checkAnswers(o, log)
 }
 
-// checkSecrets needs nothing but the answers: whoever is in a folder was put
+// checkSecrets needs nothing but the answers: a person who is in a folder was put
 // there after its secret was gone, so nobody ever sees one.
 func (h *history) checkSecrets(o *objections) {
 	for _, op := range h.Operations {

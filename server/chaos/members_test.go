@@ -68,7 +68,7 @@ func id(resp *pembav1.StatusResponse, n *node) string {
 	return ""
 }
 
-// transfer asks a node to hand leadership to whoever is most up to date.
+// transfer asks a node to hand leadership to the member that is most up to date.
 func (c *cluster) transfer(ctx context.Context, asked int) error {
 	_, err := c.clients[asked].TransferLeader(ctx, &pembav1.TransferLeaderRequest{})
 	return err

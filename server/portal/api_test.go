@@ -16,7 +16,7 @@ import (
 )
 
 // api calls the services of a portal by the names of their methods, with requests as
-// JSON, past the network and past whoever finds out who calls.
+// JSON, past the network and past authentication.
 type api struct {
 	methods map[string]endpoint
 

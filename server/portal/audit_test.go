@@ -109,7 +109,7 @@ func TestAuditList(t *testing.T) {
 		}
 		for _, record := range resp.Records {
 			if record.Actor.Active != (record.Actor.Id == f.ada) {
-				t.Errorf("%s: whoever did record %d is active: %t", q.what, record.Number, record.Actor.Active)
+				t.Errorf("%s: the actor of record %d is active: %t", q.what, record.Number, record.Actor.Active)
 			}
 		}
 	}
@@ -174,7 +174,7 @@ func TestAuditList_UntilIsFoundDirectly(t *testing.T) {
 }
 
 // TestAuditExport_HoldsNothing exports more than a page while others write and take
-// the right to read from whoever exports: it has what was there when it began, and
+// the right to read from the person who exports: it has what was there when it began, and
 // ends with the right.
 func TestAuditExport_HoldsNothing(t *testing.T) {
 	f, _ := noted(t)

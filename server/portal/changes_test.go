@@ -13,7 +13,7 @@ import (
 
 // TestChangesAreHeard has a page hear what others of its company change, and that the schema
 // changes, and nothing else: neither another company, nor that somebody reads or is refused.
-// Whoever may read the audit log hears of its records too, but not of those about reading it.
+// A person who may read the audit log hears of its records too, but not of those about reading it.
 func TestChangesAreHeard(t *testing.T) {
 	f := found(t)
 	other := f.other("globex")

@@ -158,7 +158,7 @@ func (f *fixture) subscriptions() {
 			}
 		}
 	}
-	// He had a role on a model, and was removed: see endings.
+	// This person had a role on a model, and was removed: see endings.
 	f.by("modeler_service_owner", "SubscriptionService/IncludeUsers", `{"id": "$subscription:modeler", "members": [{"user": "$user:removed_from_subscription_editor"}], "role": "user"}`)
 }
 

@@ -69,7 +69,7 @@ func (w *world) diagram(doc store.Document, of, id string) {
 	}
 }
 
-// atRest demands of the newest state that whoever has a role on a workspace is in its
+// atRest demands of the newest state that a person who has a role on a workspace is in its
 // subscription, directly or by a group (rule 7). It holds when nobody is being removed:
 // a removal clears what was given meanwhile in a second step.
 func atRest(t testing.TB, p *Portal) {

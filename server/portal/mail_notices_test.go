@@ -8,7 +8,7 @@ import (
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
-// TestRule13_PeopleAreTold sends a mail to whoever is included or shared with, directly or
+// TestRule13_PeopleAreTold sends a mail to a person who is included or shared with, directly or
 // by a group, once; and hands out a link where there is no mail server.
 func TestRule13_PeopleAreTold(t *testing.T) {
 	o := newOffice(t)

@@ -58,7 +58,7 @@ func TestRule05_DeactivatedIsSignedOut(t *testing.T) {
 	}
 }
 
-// TestLinkGoesWithTheAddress corrects an address to which a link was sent: whoever got
+// TestLinkGoesWithTheAddress corrects an address to which a link was sent: a person who got
 // it does not come in.
 func TestLinkGoesWithTheAddress(t *testing.T) {
 	f, mails, nia, link := arrival(t)
@@ -99,7 +99,7 @@ func TestMails_AreNotCrowdedOut(t *testing.T) {
 }
 
 // TestTokensOfMachines stay when a password is changed or reset, unless they are to go,
-// and whoever administers the company sees and ends them.
+// and a person who administers the company sees and ends them.
 func TestTokensOfMachines(t *testing.T) {
 	f, mails, nia, link := arrival(t)
 	s := &sessionService{Portal: f.Portal}

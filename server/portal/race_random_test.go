@@ -8,7 +8,7 @@ import (
 )
 
 // A random race is two people who do something at the same moment: any of these, with
-// whoever it may be about. Most are refused by some rule; what is done must leave
+// about random people. Most are refused by some rule; what is done must leave
 // every rule whole.
 var randomSteps = []struct{ method, request string }{
 	{"SubscriptionService/IncludeUsers", `{"id": "acme-modeler", "members": [{"user": "%[1]s"}], "role": "%[3]s"}`},

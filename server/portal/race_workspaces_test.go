@@ -223,7 +223,7 @@ func TestRaceRoles(t *testing.T) {
 	})
 }
 
-// TestRaceChanges changes and takes one role: whoever comes second is told that it is
+// TestRaceChanges changes and takes one role: the second caller is told that it is
 // another one now.
 func TestRaceChanges(t *testing.T) {
 	o := newOffice(t)

@@ -11,7 +11,7 @@ import (
 )
 
 // TestRule01_RightsFlowDownward compares what people may do on a model and on its
-// diagram: whoever may something below, so may those who may it above.
+// diagram: a permission on one level also holds on the levels below.
 func TestRule01_RightsFlowDownward(t *testing.T) {
 	o := newOffice(t)
 	w := o.workspace("eli", "acme-modeler")

@@ -124,7 +124,7 @@ type Answer struct {
 	Error         string // instead of the code
 }
 
-// FinishSignIn begins a session for whoever an authenticator says that it is: an
+// FinishSignIn begins a session for the person that an authenticator names: an
 // active user of its company whose address it may speak for, or the first person of an
 // installation. It returns where the browser goes, to a page that says so if it failed.
 // A state is used up, whatever follows.

@@ -10,7 +10,7 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// work is what a sign-in costs, as far as whoever waits for it could measure: each of
+// work is what a sign-in costs, as far as the caller could measure: each of
 // the first two takes longer than all the rest.
 type work struct {
 	hashes   int64  // of argon2id

@@ -112,7 +112,7 @@ func TestDashboard(t *testing.T) {
 	list, err = s.ListSubscriptions(as(t, "acme", anna), &portalv1.ListSubscriptionsRequest{})
 	done(t, err)
 	if len(list.Subscriptions) != 0 || len(list.Administrators) != 1 || list.Administrators[0].Id != admin {
-		t.Errorf("whoever is in no service sees %v and may ask %v", list.Subscriptions, list.Administrators)
+		t.Errorf("a person who is in no service sees %v and may ask %v", list.Subscriptions, list.Administrators)
 	}
 	_, err = s.GetSubscription(as(t, "acme", anna), &portalv1.GetSubscriptionRequest{Id: sub})
 	refuses(t, err, NotAllowed, "")
@@ -175,7 +175,7 @@ func TestRule19_LicencesAreNotExceeded(t *testing.T) {
 		t.Errorf("%d seats, want 4", n)
 	}
 	refuses(t, include(theUser(people[4])), Rule, "19")
-	// Whoever is in through a group needs no second licence, and keeps theirs.
+	// A person who is in through a group needs no second licence, and keeps theirs.
 	done(t, include(theUser(people[2])))
 	if n := seats(t, p, "acme", sub); n != 4 {
 		t.Errorf("%d seats, want 4", n)

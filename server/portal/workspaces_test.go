@@ -263,7 +263,7 @@ func TestRule15_OneLock(t *testing.T) {
 	}
 	missing(t, save("cora"), "check_out")
 	if _, err := s.CheckIn(o.as("cora"), &portalv1.CheckInRequest{Id: id}); err != nil {
-		t.Errorf("whoever was demoted cannot give back the lock: %v", err)
+		t.Errorf("a person who was demoted cannot give back the lock: %v", err)
 	}
 	got, err := s.GetDiagram(o.as("cora"), &portalv1.GetDiagramRequest{Id: id})
 	if err != nil || got.Content != "by eli" {

@@ -58,7 +58,7 @@ func TestPipelineWithoutReader(t *testing.T) {
 				t.Fatal(err)
 			}
 		case <-late:
-			t.Fatal("sending waits for whoever reads the answers")
+			t.Fatal("sending waits for the reader of the answers")
 		}
 	}
 	for term := range uint64(entries) {

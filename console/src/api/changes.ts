@@ -166,7 +166,7 @@ function follow(client: QueryClient, source: typeof portalNews): () => void {
 /** listens is whether the browser can. Sessions need what it needs: a connection that browsers trust. */
 export const listens = (): boolean => 'locks' in navigator
 
-/** useChanges keeps the pages of whoever is signed in up to date; who is empty while nobody is. Without the portal it is the schema page alone. */
+/** useChanges keeps the pages of the person who is signed in up to date; who is empty while nobody is. Without the portal it is the schema page alone. */
 export function useChanges(who: string, portal: boolean): void {
   const client = useQueryClient()
   useEffect(() => (who && listens() ? follow(client, portal ? portalNews : schemaNews) : undefined), [client, who, portal])

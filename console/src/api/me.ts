@@ -86,7 +86,7 @@ export const meQuery = queryOptions({
     }
   },
   staleTime: 10_000,
-  // Whoever is signed in to the portal hears of changes, as long as the server is there.
+  // A person who is signed in to the portal hears of changes, as long as the server is there.
   refetchInterval: ({ state: { data, error } }) => (listens() && data?.portal && data.session && !data.readOnly && !error ? false : 15_000),
   retry: false,
 })

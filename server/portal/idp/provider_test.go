@@ -469,7 +469,7 @@ func TestRefresh(t *testing.T) {
 	refused(t, err, "access_denied")
 }
 
-// TestUserInfo takes the right away from whoever lost it, at once.
+// TestUserInfo takes the right away from a person who lost it, at once.
 func TestUserInfo(t *testing.T) {
 	h := newHouse(t)
 	p := h.party()

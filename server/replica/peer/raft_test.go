@@ -168,7 +168,7 @@ func TestRaft(t *testing.T) {
 			p.Reset()
 		}
 		apply("second")
-		for _, v := range voters { // whoever leads later has one
+		for _, v := range voters { // a later leader has one
 			until(t, "there is a snapshot", func() bool {
 				entries, _ := v.ledger.list()
 				return len(entries) == len(want) && v.raft.Snapshot().Error() == nil

@@ -36,7 +36,7 @@ class Browser {
   }
 }
 
-// out makes sure that whoever signed out is signed out: the browser comes back to the
+// out makes sure that a person who signed out is signed out: the browser comes back to the
 // service, the next sign-in asks for a proof, and the refresh token is good for nothing.
 const out = async (browser, address, authorization, refresh) => {
   assert.ok((await browser.go(address)).startsWith(bye));

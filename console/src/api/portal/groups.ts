@@ -22,6 +22,6 @@ const someTitles = async (search: string, signal: AbortSignal): Promise<MemberJs
 export const peopleAsMembers = async (search: string, signal: AbortSignal): Promise<MemberJson[]> =>
   (await somePeople(search, signal)).map((u) => ({ user: u.id ?? '', name: personName(u), email: u.email ?? '', active: u.state !== 'USER_STATE_DEACTIVATED' }))
 
-/** someMembers finds whoever may be in a group: people, groups, holders of job titles. */
+/** someMembers finds all that may be in a group: people, groups, holders of job titles. */
 export const someMembers = async (search: string, signal: AbortSignal): Promise<MemberJson[]> =>
   (await Promise.all([peopleAsMembers(search, signal), someGroups(search, signal), someTitles(search, signal)])).flat()

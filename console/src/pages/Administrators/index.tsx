@@ -29,7 +29,7 @@ export function Administrators() {
   const remove = useChange(() => del(path('administrators', removing?.id ?? '')))
   const rows = all.data?.administrators ?? []
   const active = rows.filter((u) => u.state !== 'USER_STATE_DEACTIVATED')
-  // Rule 12: whoever is deactivated does not count.
+  // Rule 12: a person who is deactivated does not count.
   const last = (u: UserJson) => active.length === 1 && active[0]?.id === u.id
   const open = (u: UserJson) => void go({ to: '/people/$id', params: { id: u.id ?? '' } })
   const actions = (u: UserJson): RowAction[] => [

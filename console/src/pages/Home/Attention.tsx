@@ -18,7 +18,7 @@ const t = texts.portal.home
 const patience = 7 * 24 * 3600 * 1000 // milliseconds in which an invitation should be accepted
 const scarce = 0.8 // of the licences in use
 
-/** useOrphans counts the workspaces of each subscription that have no active owner, for whoever can give them one. */
+/** useOrphans counts the workspaces of each subscription that have no active owner, for a person who can give them one. */
 function useOrphans(subscriptions: readonly SubscriptionJson[]) {
   return useQueries({
     queries: subscriptions.filter((s) => can(s.allowed, 'include_user') && Number(s.workspaces ?? 0) > 0).map((s) => ({

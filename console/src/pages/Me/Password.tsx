@@ -47,7 +47,7 @@ export function Password() {
           {form.values.password !== '' && <><Progress mt={6} size="sm" value={25 * score} aria-label={texts.portal.invite.meter[score] ?? ''} /><Text size="xs" role="status">{texts.portal.invite.meter[score]}</Text></>}
         </div>
         <PasswordInput label={labels.again} required autoComplete="new-password" {...form.getInputProps('again')} />
-        {/* whoever has none is not asked; whose could not be read may have some */}
+        {/* not asked of people without any; if the list could not be read, there may be some */}
         {(made > 0 || tokens.isError) && <Checkbox label={t.revokeTokens} description={made > 0 ? t.revokeTokensOf(made) : t.revokeTokensHint} {...form.getInputProps('revokeTokens', { type: 'checkbox' })} />}
         <FormFailure error={change.error} what={t.change} errors={form.errors} labels={labels} />
         <Group><WriteButton type="submit" loading={change.isPending}>{t.change}</WriteButton></Group>

@@ -62,10 +62,10 @@ function Form({ workspace, access, begin, outside: first, onReload, onClose }: F
   const [role, setRole] = useState(roles.find((r) => r !== 'owner') ?? roles[0] ?? '')
   const [pending, setPending] = useState<Pending>(() => (begin && roles.includes(begin.role) ? plan(new Map(), entries, begin.member, begin.role) : new Map()))
   const [message, setMessage] = useState('')
-  // Whoever of the company is not in the subscription yet is included with the role.
+  // A colleague who is not in the subscription yet is included with the role.
   const [outsiders, setOutsiders] = useState<ReadonlySet<string>>(new Set(first))
   const save = useChange((all: Pending) => post<WrittenJson>(path('workspaces', id, 'access'), { changes: changes(all, entries, outsiders), message }))
-  // Whoever is picked is saved, too, so what becomes of them is shown as well.
+  // A person who is picked is saved, too, so what becomes of them is shown as well.
   const all = picked.reduce((p, m) => plan(p, entries, m, role), pending)
   const add = () => {
     setPending(all)
