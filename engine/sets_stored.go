@@ -13,6 +13,10 @@ const (
 	readFor  = 8  // relationships that may be read for each id
 )
 
+// mostCopied is how many ids a lookup copies from lists in memory of which it needs only a
+// few. Answers that rest on whole lists are found once, not within each other set.
+const mostCopied = 4096
+
 // plain returns the subjects without a relation that a relation names.
 func (s *subjectSets) plain(from *source, within *idSet) (*idSet, error) {
 	most := s.limits.Candidates
@@ -36,7 +40,10 @@ func (s *subjectSets) plain(from *source, within *idSet) (*idSet, error) {
 	case more && within != nil:
 		return s.lookUp(from, within)
 	case !more && within != nil && len(page) > sparse*len(within.list):
-		return s.search(from, page, within)
+		if s.copied+len(page) > mostCopied {
+			return s.search(from, page, within)
+		}
+		s.copied += len(page)
 	}
 	found := &idSet{outside, make([]listed, 0, len(page))}
 	subject := s.everyone
@@ -130,6 +137,7 @@ func (s *subjectSets) lookUp(from *source, within *idSet) (*idSet, error) {
 
 // pick returns which of some ids a relation names, by itself or by the wildcard.
 func (s *subjectSets) pick(from *source, within *idSet, find func(*Subject) (*Trait, bool, error)) (*idSet, error) {
+	s.partial++
 	found := &idSet{rest: outside}
 	subject := s.everyone
 	for i := -1; i < len(within.list); i++ {

@@ -35,6 +35,8 @@ type subjectSets struct {
 	stack    []node
 	low      int // the lowest place of an open set that was reached again; closed if none
 	answered int // how many answers there were, counting a set again within each other set
+	partial  int // how many answers were used that are right only within another set
+	copied   int // see mostCopied
 	searched map[node]*searched
 	budget   int64 // bytes of ids that may still be kept
 }
@@ -100,7 +102,9 @@ func (s *subjectSets) set(r *schema.Relation, id string, hops int, within *idSet
 	n := node{r, id}
 	known, ok := s.known[part{n, nil}]
 	if !ok && within != nil {
-		known, ok = s.known[part{n, within}]
+		if known, ok = s.known[part{n, within}]; ok {
+			s.partial++
+		}
 	}
 	if ok {
 		if hops+known.height > s.limits.Depth {
@@ -124,7 +128,7 @@ func (s *subjectSets) set(r *schema.Relation, id string, hops int, within *idSet
 
 // answer answers a set that is not known yet.
 func (s *subjectSets) answer(n node, hops int, within *idSet) (*idSet, error) {
-	place, low, outer := len(s.stack), s.low, s.furthest
+	place, low, outer, partial := len(s.stack), s.low, s.furthest, s.partial
 	s.places[n] = place
 	s.stack = append(s.stack, n)
 	s.low, s.furthest = closed, hops
@@ -133,6 +137,9 @@ func (s *subjectSets) answer(n node, hops int, within *idSet) (*idSet, error) {
 		return nil, err
 	}
 	if s.low >= place {
+		if s.partial == partial { // it is right for all ids, so every other set can use it
+			within = nil
+		}
 		same := s.stack[place:]
 		height := s.furthest - hops + len(same) - 1 // from each of them
 		for _, m := range same {
@@ -206,13 +213,10 @@ func (s *subjectSets) expr(x schema.Expr, r *schema.Relation, id string, hops in
 
 // narrower returns the set within which the next operand has to be right.
 func narrower(within, found *idSet) *idSet {
-	switch {
-	case !found.finite():
-		return within
-	case within == nil || len(found.list) <= len(within.list):
+	if found.finite() && (within == nil || len(found.list) <= len(within.list)) {
 		return found
 	}
-	return restriction.of(found, within)
+	return within
 }
 
 // nearestFirst orders operands by the number of subjects that they are likely to
