@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"maps"
 )
@@ -93,7 +94,7 @@ func DiffSets(ctx context.Context, before, after *SetReader, changed []Relations
 		changes: SetChanges{Members: map[MemberRow]RowChange{}, Links: map[LinkRow]RowChange{}},
 	}
 	for i := range changed {
-		if err := d.change(&changed[i]); err != nil {
+		if err := cmp.Or(d.change(&changed[i]), d.within()); err != nil {
 			return SetChanges{}, err
 		}
 	}
@@ -112,7 +113,8 @@ func (d *differ) mark(n node) *mark {
 	return m
 }
 
-// within returns an error when there is more to look into than is worth it.
+// within returns an error when there is more to look into than is worth it, or when the
+// caller has given up. Most walks of a comparison are too short to notice that.
 func (d *differ) within() error {
 	if len(d.marks) > MostMarkedSets {
 		return &LimitError{What: "permission sets that one change may concern", Limit: MostMarkedSets}
@@ -120,7 +122,7 @@ func (d *differ) within() error {
 	if d.changes.Len() > MostChangedRows {
 		return &LimitError{What: "rows of permission sets that one change touches", Limit: MostChangedRows}
 	}
-	return nil
+	return d.after.ctx.Err()
 }
 
 // change marks what one relationship may have changed: first the sets of its own
@@ -231,6 +233,9 @@ func (d *differ) compare() error {
 		}
 	}
 	for o, sets := range single {
+		if err := d.within(); err != nil {
+			return err
+		}
 		for _, n := range sets {
 			before, after, err := d.values(n, o)
 			if err != nil {

@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -11,6 +12,8 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
+
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 // scrape reads the metrics as Prometheus does.
@@ -188,5 +191,44 @@ func TestHealthBesideMetrics(t *testing.T) {
 	p.Drain()
 	if live, ready := ask("/livez"), ask("/readyz"); live != http.StatusOK || ready != http.StatusServiceUnavailable {
 		t.Errorf("while it drains: /livez %d, /readyz %d", live, ready)
+	}
+}
+
+// TestMetricsOfSets lists the rows of a permission that excludes itself: the subject has no
+// row, and the metric says so.
+func TestMetricsOfSets(t *testing.T) {
+	p := listen(t, withKeys(t, "the-key-of-the-test"))
+	conn, ctx := p.dial(t), as(t.Context(), "the-key-of-the-test")
+	if _, err := v1.NewSchemaServiceClient(conn).WriteSchema(ctx, &v1.WriteSchemaRequest{Schema: `definition user {}
+		definition document {
+			relation viewer: user
+			relation rival: document
+			permission read = viewer - rival->read
+		}`}); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		written  string
+		answered bool
+	}{{"document:plan#viewer@user:ana", true}, {"document:plan#rival@document:plan", false}} {
+		if _, err := v1.NewPermissionsServiceClient(conn).WriteRelationships(ctx, &v1.WriteRelationshipsRequest{Updates: []*v1.RelationshipUpdate{{
+			Operation: v1.RelationshipUpdate_OPERATION_TOUCH, Relationship: relationship(t, c.written),
+		}}}); err != nil {
+			t.Fatal(err)
+		}
+		list, err := pembav1.NewPermissionSetsServiceClient(conn).ListRows(ctx, &pembav1.ListRowsRequest{
+			Consistency: fullyConsistent, Follow: []*pembav1.FollowedPermission{followRead},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages, err := drain(list)
+		if err != nil {
+			t.Fatal(err)
+		}
+		unanswered := series(scrape(t, p))["pemba_permission_sets_unanswered_total{}"]
+		if strings.Contains(fmt.Sprint(pages), `"ana"`) != c.answered || (unanswered == 0) != c.answered {
+			t.Errorf("after %s, %v sets have no answer, and the rows are %v", c.written, unanswered, pages)
+		}
 	}
 }

@@ -31,6 +31,7 @@ const (
 type Step struct {
 	Before, After *View // valid until the next step
 	Changes       engine.SetChanges
+	took          time.Duration // to find them
 
 	Rebuild  Reason       // if not "", Changes is empty, and all rows of After must be read again
 	Affected []Permission // permissions that a change of the schema or the list affects
@@ -59,7 +60,7 @@ type Follower struct {
 // mostChanged is the default of Source.MostChanged.
 const mostChanged = 1_000_000
 
-// longestDiff is how long two revisions are compared before all rows are read instead.
+// longestDiff is the default of Source.LongestDiff.
 const longestDiff = time.Minute
 
 // Follow returns a follower that starts after the revision of a token, or at the newest
@@ -190,7 +191,9 @@ func (f *Follower) compare(ctx context.Context) (*Step, error) {
 		}
 	}
 	if step.Rebuild == "" && f.view.reader != nil {
+		began := time.Now()
 		step.Changes, err = f.diff(ctx)
+		step.took = time.Since(began)
 		if _, tooMuch := errors.AsType[*engine.LimitError](err); !tooMuch {
 			return step, err
 		}
@@ -216,7 +219,8 @@ func (f *Follower) diff(ctx context.Context) (engine.SetChanges, error) {
 	if f.view.reader.Plan == f.finder.plan {
 		before.Resolved, f.view.reader.Resolved = nil, f.finder.resolved
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, longestDiff, &engine.LimitError{What: "seconds to compare two revisions", Limit: int64(longestDiff.Seconds())})
+	longest := cmp.Or(f.source.LongestDiff, longestDiff)
+	ctx, cancel := context.WithTimeoutCause(ctx, longest, &engine.LimitError{What: "seconds to compare two revisions", Limit: int64(longest.Seconds())})
 	defer cancel()
 	changes, err := engine.DiffSets(ctx, before, f.view.reader, changed)
 	if err != nil && len(changed) > 0 {

@@ -12,8 +12,8 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// TestTooMuch writes more at once than is compared: all rows have to be read again, and
-// the follower goes on from there.
+// TestTooMuch writes more at once than is compared, and then something that takes too long:
+// all rows have to be read again, and the follower goes on from there.
 func TestTooMuch(t *testing.T) {
 	r, err := replica.Open(t.Context(), replica.Config{InMemory: true, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -63,12 +63,16 @@ func TestTooMuch(t *testing.T) {
 		lines   []string
 		rebuild permsets.Reason
 		changes int
+		longest time.Duration
 	}{
-		{[]string{"document:plan#viewer@user:a", "document:plan#viewer@group:eng#member"}, "", 2},
-		{[]string{"document:plan#banned@user:c", "document:plan#banned@user:d", "document:plan#banned@user:e"}, permsets.TooMuch, 0},
-		{[]string{"group:eng#member@user:f"}, "", 2}, // also in the document, which the skipped bans have made resolved
+		{[]string{"document:plan#viewer@user:a", "document:plan#viewer@group:eng#member"}, "", 2, 0},
+		{[]string{"document:plan#banned@user:c", "document:plan#banned@user:d", "document:plan#banned@user:e"}, permsets.TooMuch, 0, 0},
+		{[]string{"group:eng#member@user:f"}, "", 2, 0}, // also in the document, which the skipped bans have made resolved
+		{[]string{"group:eng#member@user:g"}, permsets.TooMuch, 0, -time.Second},
+		{[]string{"group:eng#member@user:h"}, "", 2, 0},
 	} {
 		write(c.lines...)
+		source.LongestDiff = c.longest
 		step, err := f.Next(t.Context(), time.Minute)
 		if err != nil {
 			t.Fatal(err)

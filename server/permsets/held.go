@@ -206,7 +206,27 @@ func (h *Held) follow(ctx context.Context) (bool, error) {
 			if rows.mostlyGone() {
 				return true, nil
 			}
+			h.linger(ctx, rows, step.took)
 		}
+	}
+}
+
+// After a step, Held waits restFactor times as long as the step took, and at most
+// mostPaces times Source.Pace. It goes on sooner if mostMissed checks found the rows too old.
+const (
+	restFactor = 50
+	mostPaces  = 100
+	mostMissed = 100
+)
+
+// linger lets changes pile up as long as the old rows still answer nearly all questions. A
+// step reads each changed set however often it was written, so fewer steps leave more of
+// the processors to the writes.
+func (h *Held) linger(ctx context.Context, rows *heldRows, took time.Duration) {
+	rows.missed.Store(0)
+	pace := h.source.Pace
+	for left := min(restFactor*took, mostPaces*pace); left > pace && rows.missed.Load() < mostMissed; left -= pace {
+		rest(ctx, pace)
 	}
 }
 

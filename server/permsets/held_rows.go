@@ -3,6 +3,7 @@ package permsets
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/schema"
@@ -18,6 +19,17 @@ type heldRows struct {
 	sets           names[engine.SetRef]
 	subjects       names[engine.Object]
 	members, links table
+	missed         atomic.Int64 // checks for which the rows were too old; a lookup counts as mostMissed
+}
+
+// outdated reports whether a change of these kinds or of the subject lies between the rows
+// and a snapshot. If so, it counts missed checks.
+func (h *heldRows) outdated(snap *replica.Snapshot, kinds *store.Kinds, subject *engine.Subject, checks int64) bool {
+	if snap.Revision() == h.revision || snap.Unchanged(h.revision, kinds, subject) {
+		return false
+	}
+	h.missed.Add(checks)
+	return true
 }
 
 func (h *heldRows) len() int {
@@ -128,10 +140,9 @@ func (m *memberships) state(set uint32) engine.State {
 
 // membershipsOf returns the rows of a subject, if they are valid for a permission at a
 // snapshot.
-func (h *heldRows) membershipsOf(snap *replica.Snapshot, resourceType, permission string, subject *engine.Subject) (m memberships, valid bool) {
+func (h *heldRows) membershipsOf(snap *replica.Snapshot, resourceType, permission string, subject *engine.Subject, checks int64) (m memberships, valid bool) {
 	p := h.answered[Permission{ResourceType: resourceType, Permission: permission, SubjectType: subject.Type}]
-	if p == nil || subject.Relation != "" || subject.IsWildcard() ||
-		snap.Revision() != h.revision && !snap.Unchanged(h.revision, p.shared, subject) {
+	if p == nil || subject.Relation != "" || subject.IsWildcard() || h.outdated(snap, p.shared, subject, checks) {
 		return m, false
 	}
 	if n, ok := h.subjects.numbers[subject.Object]; ok {
@@ -144,7 +155,7 @@ func (h *heldRows) membershipsOf(snap *replica.Snapshot, resourceType, permissio
 }
 
 func (h *heldRows) check(snap *replica.Snapshot, resource engine.Object, permission string, subject engine.Subject) (yes, known bool) {
-	m, valid := h.membershipsOf(snap, resource.Type, permission, &subject)
+	m, valid := h.membershipsOf(snap, resource.Type, permission, &subject, 1)
 	if !valid || resource.ID == engine.Wildcard {
 		return false, false
 	}
@@ -165,7 +176,7 @@ func (h *heldRows) check(snap *replica.Snapshot, resource engine.Object, permiss
 // resourcesOf returns the ids of the objects on which a subject has a permission. It leaves
 // conditional results to the engine, which knows the missing values.
 func (h *heldRows) resourcesOf(snap *replica.Snapshot, resourceType, permission string, subject engine.Subject) (ids []string, known bool) {
-	m, valid := h.membershipsOf(snap, resourceType, permission, &subject)
+	m, valid := h.membershipsOf(snap, resourceType, permission, &subject, mostMissed)
 	if !valid {
 		return nil, false
 	}
@@ -196,8 +207,7 @@ func (h *heldRows) resourcesOf(snap *replica.Snapshot, resourceType, permission 
 // do not have them.
 func (h *heldRows) subjectsOf(snap *replica.Snapshot, resource engine.Object, permission, subjectType string) (ids []string, known bool) {
 	p := h.answered[Permission{ResourceType: resource.Type, Permission: permission, SubjectType: subjectType}]
-	if p == nil || p.wild || resource.ID == engine.Wildcard ||
-		snap.Revision() != h.revision && !snap.Unchanged(h.revision, p.all, &engine.Subject{}) {
+	if p == nil || p.wild || resource.ID == engine.Wildcard || h.outdated(snap, p.all, &engine.Subject{}, mostMissed) {
 		return nil, false
 	}
 	root, ok := h.sets.numbers[engine.SetRef{Object: resource, Relation: permission}]

@@ -39,6 +39,10 @@ type Source struct {
 	// means 1,000,000.
 	MostChanged int
 
+	// LongestDiff is how long two revisions are compared before all rows are read instead.
+	// 0 means a minute.
+	LongestDiff time.Duration
+
 	// Work waits until the caller may use a processor. The caller must call done at the
 	// end.
 	Work func(context.Context) (done func(), err error)
