@@ -27,12 +27,18 @@ export function Named({ of }: { of: string }) {
   )
 }
 
-/** Id is an id as it is written, small, for those who need it elsewhere. */
-export function Id({ of }: { of: string }) {
+/** useCopy copies an id, and says so. */
+export function useCopy(id: string) {
   const clipboard = useClipboard()
   const copy = () => {
-    clipboard.copy(of)
+    clipboard.copy(id)
     announce(t.copied)
   }
-  return <UnstyledButton className="app-id" onClick={copy} title={of}><span className="app-hidden">{t.copy} </span>{clipboard.copied ? t.copied : shortened(of)}</UnstyledButton>
+  return { copy, copied: clipboard.copied }
+}
+
+/** Id is an id as it is written, small, for those who need it elsewhere. */
+export function Id({ of }: { of: string }) {
+  const { copy, copied } = useCopy(of)
+  return <UnstyledButton className="app-id" onClick={copy} title={of}><span className="app-hidden">{t.copy} </span>{copied ? t.copied : shortened(of)}</UnstyledButton>
 }

@@ -1,6 +1,7 @@
 const numbers = new Intl.NumberFormat('en')
 const times = new Intl.DateTimeFormat(undefined, { hour: '2-digit', minute: '2-digit', second: '2-digit' })
 const moments = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'short' })
+const lists = new Intl.ListFormat('en')
 const relative = new Intl.RelativeTimeFormat('en', { numeric: 'auto' })
 
 /** count writes a whole number, also one that came as text; unknown: more than is shown. */
@@ -52,4 +53,4 @@ export function span(s: number): string {
 }
 
 /** list writes "a, b and c". */
-export const list = (parts: string[]): string => new Intl.ListFormat('en').format(parts)
+export const list = (parts: string[]): string => lists.format(parts)

@@ -1,6 +1,6 @@
 import { ActionIcon, Checkbox, Menu, Text } from '@mantine/core'
 import type { RowData } from '@tanstack/react-table'
-import { Fragment, useRef, useState, type MouseEvent } from 'react'
+import { Fragment, useMemo, useRef, useState, type MouseEvent } from 'react'
 import { texts } from '../../lib/texts'
 import { Icon } from '../Icon'
 import type { ModelRow } from './model'
@@ -20,21 +20,29 @@ type RowProps<T extends RowData> = {
 }
 
 export function Row<T extends RowData>({ row, table, grid, index, narrow, place, active, selected, onFocus }: RowProps<T>) {
-  const name = table.rowName(row.original)
+  // Scrolling and measuring draw every row again, but change no cell.
+  const cells = useMemo(() => {
+    const name = table.rowName(row.original)
+    return (
+      <>
+        {table.onSelect && <div role="cell"><Checkbox size="sm" aria-label={texts.common.select(name)} checked={selected} onChange={row.getToggleSelectedHandler()} /></div>}
+        {table.columns.map((c) => (
+          <div role="cell" key={c.id} className="dt-cell" data-sticky={c.sticky}>
+            {narrow && <span className="dt-label">{c.header}</span>}
+            <div className="dt-value">{c.cell(row.original)}</div>
+          </div>
+        ))}
+        {table.actions && <div role="cell" className="dt-actions"><Actions name={name} actions={table.actions(row.original)} /></div>}
+      </>
+    )
+  }, [row, table, narrow, selected])
   return (
     // The table around it hears the keys.
     // eslint-disable-next-line jsx-a11y-x/click-events-have-key-events
     <div role="row" aria-rowindex={row.index + 2} data-index={index} data-selected={selected || undefined} data-openable={table.onOpen ? true : undefined}
       tabIndex={active ? 0 : -1} ref={place?.measure} onFocus={onFocus} onClick={(e) => { if (opens(e)) table.onOpen?.(row.original) }} className="dt-row"
       style={{ gridTemplateColumns: grid, ...(place ? { position: 'absolute', insetInline: 0, top: 0, transform: `translateY(${place.start}px)` } : {}) }}>
-      {table.onSelect && <div role="cell"><Checkbox size="sm" aria-label={texts.common.select(name)} checked={selected} onChange={row.getToggleSelectedHandler()} /></div>}
-      {table.columns.map((c) => (
-        <div role="cell" key={c.id} className="dt-cell" data-sticky={c.sticky}>
-          {narrow && <span className="dt-label">{c.header}</span>}
-          <div className="dt-value">{c.cell(row.original)}</div>
-        </div>
-      ))}
-      {table.actions && <div role="cell" className="dt-actions"><Actions name={name} actions={table.actions(row.original)} /></div>}
+      {cells}
     </div>
   )
 }

@@ -1,4 +1,4 @@
-import { useRef } from 'react'
+import { useDeferredValue, useRef } from 'react'
 import { Button, Checkbox, Group, Paper, Switch, Text } from '@mantine/core'
 import { useMediaQuery } from '@mantine/hooks'
 import type { RowData } from '@tanstack/react-table'
@@ -24,7 +24,8 @@ const t = texts.common
  */
 export function DataTable<T extends RowData>(p: Props<T>) {
   const { pages } = usePreferences()
-  const narrow = useMediaQuery('(max-width: 48em)') ?? false
+  const narrow = useMediaQuery('(max-width: 48em)', false, { getInitialValueInEffect: false })
+  const overscan = useDeferredValue(15, 0) // the rows in view are shown before the others are drawn
   const scroller = useRef<HTMLDivElement>(null)
   const table = useModel(p, pages)
   const shown = table.getRowModel().rows
@@ -42,7 +43,7 @@ export function DataTable<T extends RowData>(p: Props<T>) {
     count: shown.length,
     getScrollElement: () => scroller.current,
     estimateSize: () => (narrow ? 40 * p.columns.length : 52),
-    overscan: 15,
+    overscan,
     // The row that has the focus stays, wherever one scrolls: with it the focus would be lost, and the keys with that.
     rangeExtractor: (r) => [...new Set([...defaultRangeExtractor(r), Math.min(keys.active, r.count - 1)])].sort((a, b) => a - b),
     enabled: !pages,

@@ -1,12 +1,16 @@
-import { useEffect, useId, useRef, type ReactNode } from 'react'
+import { Fragment, useEffect, useId, useRef, type CSSProperties, type ReactNode } from 'react'
 import { buttonOf, useArrows } from '../../lib/spatial'
 import { texts } from '../../lib/texts'
+import { Icon } from '../Icon'
+import { useCopy } from '../Named'
 import './flow.css'
 
 /** FlowNode is a box; row may lie between two rows. label says in words what its lines show. */
 export type FlowNode = {
   id: string; column: number; row: number; title: string; label: string; onClick: () => void
   about?: string; mark?: ReactNode; hue?: number; look?: 'pill' | 'more' | 'centre'; pressed?: boolean
+  /** object is the id of what the box shows, for a button that copies it. */
+  object?: string | undefined
 }
 /** FlowLine leads from a box to one further right. */
 export type FlowLine = { from: string; to: string; hue: number; dashed?: boolean }
@@ -30,6 +34,7 @@ export function Flow({ label, titles, columns, nodes, lines, minWidth, centre }:
   const height = (Math.max(0, ...nodes.map((n) => n.row)) + 1) * rowHeight
   const ends = new Map(nodes.map((n) => [n.id, { left: 0, width: 0, ...columns[n.column], y: (n.row + 0.5) * rowHeight }]))
   const across = (column: number) => ({ left: `${columns[column]?.left}%`, width: `${columns[column]?.width}%` })
+  const rightEdge = (column: number) => `calc(${across(column).left} + ${across(column).width})`
   const curve = (l: FlowLine): string => {
     const [a, b] = [ends.get(l.from), ends.get(l.to)]
     if (!a || !b) return ''
@@ -51,13 +56,22 @@ export function Flow({ label, titles, columns, nodes, lines, minWidth, centre }:
           {lines.map((l, i) => <path key={i} d={curve(l)} className={`app-hue-${l.hue}`} strokeDasharray={l.dashed ? '4 4' : undefined} />)}
         </svg>
         {nodes.map((n) => (
-          <button key={n.id} type="button" {...arrows(n.id)} className={n.hue === undefined ? 'flow-node' : `flow-node flow-tinted app-hue-${n.hue}`} data-look={n.look}
-            style={{ ...across(n.column), top: (n.row + 0.5) * rowHeight }} title={n.label} aria-pressed={n.pressed} onClick={n.onClick}>
-            {n.mark && <span className="flow-mark">{n.mark}</span>}
-            <span className="flow-text"><span className="flow-title">{n.title}</span>{n.about && <span className="flow-about">{n.about}</span>}</span>
-          </button>
+          <Fragment key={n.id}>
+            <button type="button" {...arrows(n.id)} className={n.hue === undefined ? 'flow-node' : `flow-node flow-tinted app-hue-${n.hue}`} data-look={n.look}
+              style={{ ...across(n.column), top: (n.row + 0.5) * rowHeight }} title={n.label} aria-pressed={n.pressed} onClick={n.onClick}>
+              {n.mark && <span className="flow-mark">{n.mark}</span>}
+              <span className="flow-text"><span className="flow-title">{n.title}</span>{n.about && <span className="flow-about">{n.about}</span>}</span>
+            </button>
+            {n.object && <CopyId of={n.object} tabIndex={arrows(n.id).tabIndex} style={{ left: rightEdge(n.column), top: (n.row + 0.5) * rowHeight }} />}
+          </Fragment>
         ))}
       </div>
     </div>
   )
+}
+
+function CopyId({ of, ...rest }: { of: string; tabIndex: number; style: CSSProperties }) {
+  const { copy, copied } = useCopy(of)
+  const label = `${texts.common.copy} ${of}`
+  return <button type="button" className="flow-copy" aria-label={label} title={label} onClick={copy} {...rest}><Icon name={copied ? 'check' : 'copy'} size={14} /></button>
 }

@@ -9,7 +9,7 @@ import { Refused } from '../../components/Failure'
 import { beside, Flow, type FlowLine, type FlowNode } from '../../components/Flow'
 import { Loading } from '../../components/Loading'
 import { filterText, noFilter, type Filter } from '../../lib/filter'
-import { keyText, objectText, parseObject } from '../../lib/relationship'
+import { keyText, objectText, parseObject, shortened } from '../../lib/relationship'
 import { objectsIn, saying } from '../../lib/spoken'
 import { texts } from '../../lib/texts'
 
@@ -35,13 +35,15 @@ export function Around({ object, outline, onGo, onList }: Props) {
 
   const types = [...new Set([type, ...[...subjects, ...resources].flatMap((b) => b.rows).flatMap((r) => [r.subject?.object?.objectType, r.resource?.objectType])])]
   const hueOf = (of: string | undefined) => hues[types.indexOf(of) % hues.length] ?? 0
+  const beneath = (of: string) => (names.get(of) ? shortened(of) : of.replace(/:.*/, '')) // without a name, the id is the title
   const neighbour = (r: RelationshipJson, b: Bundle, left: boolean) => {
     const other = left ? r.subject?.object : r.resource
     const wildcard = other?.objectId === '*'
     const traits = [r.optionalCaveat && t.caveat(r.optionalCaveat.caveatName ?? ''), r.optionalExpiresAt && t.expires].filter(Boolean)
     return {
       hue: hueOf(other?.objectType), title: wildcard ? t.everyone(other.objectType ?? '') : (names.get(objectText(other))?.name ?? other?.objectId ?? ''),
-      about: [other?.objectType, r.subject?.optionalRelation && `#${r.subject.optionalRelation}`, ...traits].filter(Boolean).join(' · '),
+      about: [r.subject?.optionalRelation && `#${r.subject.optionalRelation}`, ...traits, beneath(objectText(other))].filter(Boolean).join(' · '),
+      object: wildcard ? undefined : objectText(other),
       label: [saying(r, names), ...traits].join(', '), onClick: () => (wildcard ? onList(b.filter) : onGo(objectText(other))),
     }
   }
@@ -74,7 +76,7 @@ export function Around({ object, outline, onGo, onList }: Props) {
   const sides = [side(subjects, true), side(resources, false)]
   const middle = Math.max(...sides.map((s) => s.middle))
   const whole = subjects.length > 0 ? { ...noFilter, type, id } : { ...noFilter, subjectType: type, subjectId: id }
-  const centre: FlowNode = { id: object, column: 2, row: middle, look: 'centre', hue: hueOf(type), title: name, about: type, label: t.listed(type, name), onClick: () => onList(whole) }
+  const centre: FlowNode = { id: object, column: 2, row: middle, look: 'centre', hue: hueOf(type), title: name, about: beneath(object), object, label: t.listed(type, name), onClick: () => onList(whole) }
   const nodes = [centre, ...sides.flatMap((s) => s.nodes.map((n) => ({ ...n, row: n.row + middle - s.middle })))]
   return (
     <>
