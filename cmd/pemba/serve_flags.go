@@ -24,7 +24,9 @@ import (
 
 // serveFlags are the settings of a server as they are given. To add a flag, add a field
 // here or in the struct of its topic (serve_cluster.go, serve_portal.go, …), declare it in
-// the declare method beside the others, and check and use it in settings.
+// the declare method beside the others, and check and use it in settings. Its PEMBA_ variable
+// and its key in the file of settings follow from its name. List a secret in secretFlags.
+// Test it in testdata/script/serve, and describe it on the page of its topic.
 type serveFlags struct {
 	config             string
 	inForce            []server.Setting // the settings, for those who ask
