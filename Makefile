@@ -13,9 +13,11 @@ SOAKTIME ?= 10m
 CHAOSTIME ?= 10m
 REQUESTS ?= 100000
 BENCH    ?= .
+SCALE    ?= 1
 SIZES    ?= 10000,100000
-# The race detector needs a C compiler; Go says 0 where there is none.
-RACE     := $(if $(filter 1,$(shell $(GO) env CGO_ENABLED)),-race)
+# The race detector needs a C compiler; Go says 0 where there is none. Its checks of
+# unsafe pointers are off: they are slow in Badger and protobuf, and find no races.
+RACE     := $(if $(filter 1,$(shell $(GO) env CGO_ENABLED)),-race -gcflags=all=-d=checkptr=0)
 # It also has each process wait for a second before it ends, and there are many.
 export GORACE ?= atexit_sleep_ms=0
 # It makes tests several times as slow, so `make test` runs these packages without it, and
@@ -23,6 +25,10 @@ export GORACE ?= atexit_sleep_ms=0
 # `go test -race ./...` runs everything with it.
 # The longest come first, as two packages are tested at once.
 ALONE    := ./server/chaos ./cmd/... ./server/store ./engine/... ./schema/...
+# The settings of a release, so that the binary, the tests and the release share what is
+# compiled, and so do all checkouts on a machine. Builds that tests start inherit them.
+TRIMMED  := GOFLAGS='$(GOFLAGS) -trimpath'
+STATIC   := CGO_ENABLED=0 $(TRIMMED)
 
 .DEFAULT_GOAL := help
 .PHONY: help build console console-test console-e2e vscode demo test lint fmt gen fuzz soak chaos bench dist clean
@@ -31,7 +37,7 @@ help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## build bin/pemba
-	$(GO) build -o bin/pemba ./cmd/pemba
+	$(STATIC) $(GO) build -o bin/pemba ./cmd/pemba
 
 # npm installs when the lock file is newer than what it installed.
 console/node_modules/.package-lock.json: console/package-lock.json
@@ -65,7 +71,8 @@ demo: build ## serve a made-up company with its console and a service's portal; 
 	bin/pemba demo
 
 # Whatever installs something or writes into the tree comes first. Then two parts run at a
-# time, as each waits now and then; the longest begin.
+# time, as each waits now and then; the longest begin. Fuzzers get a number of inputs: with a
+# duration, Go's fuzzer now and then reports its own deadline as a failure.
 PARTS := test-browser test-alone test-race test-deploy test-requests lint fuzz test-node
 .PHONY: $(PARTS) chromium
 
@@ -73,7 +80,7 @@ test: console/node_modules/.package-lock.json chromium /usr/lib/postgresql ## ev
 	@test -n "$(RACE)" || echo "no C compiler: the tests run without the race detector"
 	$(GO) test ./console/...
 	$(MAKE) console build vscode
-	$(MAKE) -j 2 $(if $(filter output-sync,$(.FEATURES)),-O) GUIDED= $(PARTS)
+	$(MAKE) -j 2 $(if $(filter output-sync,$(.FEATURES)),-O) GUIDED= FUZZTIME=20000x $(PARTS)
 
 test-browser:
 	cd console && npm run --silent e2e
@@ -85,15 +92,15 @@ test-deploy:
 	cd deploy && $(GO) test -timeout 30m ./...
 
 test-requests:
-	PEMBA_REQUESTS=$(REQUESTS) $(GO) test -vet=off -timeout 30m -run '^(TestWorlds|TestRandomRequests)$$' ./server
+	PEMBA_REQUESTS=$(REQUESTS) $(STATIC) $(GO) test -vet=off -timeout 30m -run '^(TestWorlds|TestRandomRequests)$$' ./server
 
 test-alone:
-	PEMBA_CLIENTS=1 $(GO) test -vet=off -timeout 30m $(ALONE)
+	PEMBA_CLIENTS=1 $(STATIC) $(GO) test -vet=off -timeout 30m $(ALONE)
 
 test-race:
-	PEMBA_CLIENTS=1 $(GO) test -vet=off $(RACE) -timeout 30m $(filter-out $(shell $(GO) list $(ALONE)),$(shell $(GO) list ./...))
-	$(GO) test -vet=off $(RACE) -run '(Race|Beside|InFlight|Hears)$$' ./server/store
-	$(GO) test -vet=off $(RACE) -run '^TestServeScript$$/^(serve|peers|schedule)$$' ./cmd/pemba
+	PEMBA_CLIENTS=1 $(TRIMMED) $(GO) test -vet=off $(RACE) -timeout 30m $(filter-out $(shell $(GO) list $(ALONE)),$(shell $(GO) list ./...))
+	$(TRIMMED) $(GO) test -vet=off $(RACE) -run '(Race|Beside|InFlight|Hears)$$' ./server/store
+	$(TRIMMED) $(GO) test -vet=off $(RACE) -run '^TestServeScript$$/^(serve|peers|schedule)$$' ./cmd/pemba
 
 lint: ## gofmt, go vet, staticcheck, errcheck, ineffassign
 	@bad=$$(gofmt -l .); test -z "$$bad" || { echo "not gofmt-ed: $$bad (make fmt)"; exit 1; }
@@ -115,7 +122,7 @@ gen: console/node_modules/.package-lock.json ## make what is generated from serv
 fuzz: ## every fuzz target, FUZZTIME=3s each
 	@tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT && cache=$$($(GO) env GOCACHE)/fuzz/$$($(GO) list -m) && \
 	dirs=$$(grep -rl --include='*_test.go' '^func Fuzz' cmd engine schema server | xargs -n 1 dirname | sort -u) && \
-	$(GO) test -c -vet=off $(GUIDED) -o "$$tmp/" $$(printf './%s ' $$dirs) && \
+	$(STATIC) $(GO) test -c -vet=off -ldflags=-w $(GUIDED) -o "$$tmp/" $$(printf './%s ' $$dirs) && \
 	for dir in $$dirs; do \
 		binary=$$tmp/$$(basename "$$dir").test; \
 		for target in $$(cd "$$dir" && "$$binary" -test.list '^Fuzz'); do \
@@ -131,13 +138,14 @@ soak: ## random worlds against the reference, kills under load, SOAKTIME=10m
 chaos: ## clusters of real processes under faults, CHAOSTIME=10m
 	PEMBA_CHAOS=$(CHAOSTIME) $(GO) test -v -timeout 0 -count=1 -run '^TestLong$$' ./server/chaos
 
-bench: ## benchmarks, BENCH=regexp, SIZES=relationships in the stores, GROW=relationships that a node imports
+bench: ## benchmarks, BENCH=regexp, SCALE=times the data, SIZES=relationships in the stores, GROW=relationships that a node imports
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./schema/... ./engine/...
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem -timeout 0 ./server/store -sizes $(SIZES)
-	$(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 9x -timeout 0 ./server ./server/portal
+	$(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 9x -timeout 0 ./server -scale $(SCALE)
+	$(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 9x -timeout 0 ./server/portal
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 0 ./server/chaos
-	$(GO) test -run '^$$' -bench '$(BENCH)' -timeout 0 ./server/replica $(if $(GROW),-grow $(GROW))
-	PEMBA_CLIENTS=$(wildcard /usr/lib/postgresql) $(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 3x -timeout 0 ./cmd/pemba
+	$(GO) test -run '^$$' -bench '$(BENCH)' -timeout 0 ./server/replica $(if $(GROW),-grow $(GROW)) $(if $(PART),-part $(PART))
+	PEMBA_CLIENTS=$(wildcard /usr/lib/postgresql) $(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 3x -timeout 0 ./cmd/pemba -scale $(SCALE)
 
 dist: ## the files of a release, in dist/, VERSION=0.2.0
 	cd deploy && $(GO) run ./dist -version '$(VERSION)' -out ../dist

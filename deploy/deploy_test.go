@@ -33,8 +33,8 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	pemba = filepath.Join(dir, "pemba")
-	build := exec.Command("go", "build", "-o", pemba, "./cmd/pemba")
-	build.Dir = ".."
+	build := exec.Command("go", "build", "-trimpath", "-ldflags=-w", "-o", pemba, "./cmd/pemba")
+	build.Dir, build.Env = "..", append(os.Environ(), "CGO_ENABLED=0")
 	out, err := build.CombinedOutput()
 	code := 1
 	if err != nil {

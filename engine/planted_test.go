@@ -3,6 +3,7 @@ package engine_test
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -18,6 +19,10 @@ func TestPlantedBugs(t *testing.T) {
 	if bug := os.Getenv(inPlanted); bug != "" {
 		t.Fatalf("started by itself, for %s", bug)
 	}
+	planted := filepath.Join(t.TempDir(), "planted.test")
+	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-tags", "planted", "-o", planted).CombinedOutput(); err != nil {
+		t.Fatalf("building the tests with planted bugs: %v\n%s", err, out)
+	}
 	for _, bug := range []string{
 		"cut_denial", "lost_exclusion", "caveat_and_or", "caveat_error",
 		"sets_groups", "sets_arrows", "sets_operators", "sets_resolved", "sets_before", "sets_objects", "sets_kept",
@@ -27,7 +32,7 @@ func TestPlantedBugs(t *testing.T) {
 			if strings.HasPrefix(bug, "sets_") {
 				finds = "TestPermissionSets"
 			}
-			cmd := exec.Command("go", "test", "-vet=off", "-tags", "planted", "-run", "^"+finds+"$", ".")
+			cmd := exec.Command(planted, "-test.run", "^"+finds+"$")
 			if bug == "sets_kept" { // one world in some thousand shows it, and 2761 does
 				cmd.Args = append(cmd.Args, "-seed", "2700", "-setworlds", "100")
 			}

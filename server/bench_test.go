@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
@@ -37,6 +38,8 @@ const (
 	bulkItems = 100
 )
 
+var scale = flag.Int("scale", 1, "multiplies the companies of the benchmarks of checks, and the size of an import")
+
 // benchSchema is the portal's, and a type with one relation.
 func benchSchema(b *testing.B) string {
 	return portalFile(b, "schema.zed") + "\ndefinition document {\n\trelation viewer: user\n\tpermission view = viewer\n}\n"
@@ -50,7 +53,7 @@ type bench struct {
 	trailers v1.PermissionsServiceClient // the same handlers, with the trailers of a real check
 }
 
-func startBench(b *testing.B) *bench { return startBenchOf(b, companies) }
+func startBench(b *testing.B) *bench { return startBenchOf(b, companies**scale) }
 
 func startBenchOf(b *testing.B, companies int) *bench {
 	b.Helper()
@@ -238,7 +241,7 @@ var modes = map[string]*v1.Consistency{
 // portalQuestion returns a check on a diagram for a user of the same company, the
 // most common kind.
 func portalQuestion(random *rand.Rand, user int) (*v1.ObjectReference, string, *v1.SubjectReference) {
-	company := random.IntN(companies)
+	company := random.IntN(companies * *scale)
 	diagram := &v1.ObjectReference{ObjectType: "diagram", ObjectId: fmt.Sprintf("c%d_diagram_%d", company, random.IntN(1200))}
 	permission := [...]string{"view", "view", "comment", "save"}[random.IntN(4)]
 	who := &v1.ObjectReference{ObjectType: "user", ObjectId: fmt.Sprintf("c%d_user_%d", company, user)}
@@ -291,7 +294,7 @@ func BenchmarkCheck(b *testing.B) {
 		check("empty", s.empty, full), check("full", s.permissions, full), check("minimal", s.permissions, minimal),
 		check("direct", s.permissions, direct), first, check("trailers", s.trailers, full),
 	}
-	contenders = append(contenders, peerContender(b, companies, func(name string, peer v1.PermissionsServiceClient) contender {
+	contenders = append(contenders, peerContender(b, companies**scale, func(name string, peer v1.PermissionsServiceClient) contender {
 		return check(name, peer, full)
 	})...)
 	for _, r := range slices.Concat(full, minimal, direct) { // fill the cache
@@ -355,7 +358,7 @@ func BenchmarkBulkCheck(b *testing.B) {
 	contenders := []contender{
 		check("empty", s.empty, mixed), check("same", s.permissions, same), check("mixed", s.permissions, mixed), first,
 	}
-	contenders = append(contenders, peerContender(b, companies, func(name string, peer v1.PermissionsServiceClient) contender {
+	contenders = append(contenders, peerContender(b, companies**scale, func(name string, peer v1.PermissionsServiceClient) contender {
 		return check(name, peer, mixed)
 	})...)
 	for _, r := range slices.Concat(same, mixed) { // fill the cache

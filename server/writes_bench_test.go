@@ -139,7 +139,7 @@ func BenchmarkWrite(b *testing.B) {
 func BenchmarkImportBulk(b *testing.B) {
 	names, clients := writers(b)
 	var messages []*v1.ImportBulkRelationshipsRequest
-	const size = 200_000
+	size := 200_000 * *scale
 	for i := range size {
 		if i%1000 == 0 {
 			messages = append(messages, &v1.ImportBulkRelationshipsRequest{})

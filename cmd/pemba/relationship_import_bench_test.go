@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -11,10 +12,12 @@ import (
 	"time"
 )
 
+var benchScale = flag.Int("scale", 1, "multiplies the size of the file of BenchmarkImportFile")
+
 // BenchmarkImportFile imports a file of 200,000 relationships into a new directory, and
 // again, saves a backup and restores it.
 func BenchmarkImportFile(b *testing.B) {
-	const size = 200_000
+	size := 200_000 * *benchScale
 	dir := b.TempDir()
 	file, schema, saved := filepath.Join(dir, "relationships.txt"), filepath.Join(dir, "schema.zed"), filepath.Join(dir, "saved.backup")
 	f, err := os.Create(file)

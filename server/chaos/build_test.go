@@ -116,7 +116,7 @@ func compile(dir, name string, patched []patch, tags string) (string, error) {
 		return "", err
 	}
 	path := filepath.Join(dir, name)
-	args := []string{"build", "-tags", tags, "-o", path}
+	args := []string{"build", "-ldflags=-w", "-tags", tags, "-o", path}
 	if len(patched) > 0 {
 		overlay, err := overlayOf(path+".d", root, patched)
 		if err != nil {

@@ -31,6 +31,9 @@ func TestPlanted(t *testing.T) {
 				setting: setting{nodes: c.nodes, bug: c.bug, args: stallArgs, stale: staleLimit}, seed: seedOf(t), course: c.course,
 				writers: 6, readers: 6, operations: 8_000, streams: 15, limit: 2 * time.Minute,
 			}
+			if c.course != nil {
+				r.operations = 500 // the fault shows the bug, not the work after it
+			}
 			h, _ := r.play(t, newCluster(t, r.setting))
 			o := h.check()
 			for _, checker := range c.checkers {

@@ -18,14 +18,17 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-var growth = flag.Int("grow", 1_000_000, "relationships that BenchmarkGrowth stores")
+var (
+	growth     = flag.Int("grow", 1_000_000, "relationships that BenchmarkGrowth stores")
+	growthPart = flag.Int("part", 10_000, "relationships in each of its imports")
+)
 
-// BenchmarkGrowth fills a store with imports of 10,000 relationships each, with ids
+// BenchmarkGrowth fills a store with many imports of relationships, with ids
 // that are spread over the existing ones. At the same time, single relationships
 // are written. It reports the speed of each tenth of the imports, the duration of
 // single writes, and the state of the node after a restart.
 func BenchmarkGrowth(b *testing.B) {
-	const size = 10_000
+	size := *growthPart
 	for b.Loop() {
 		config := Config{Dir: b.TempDir(), Store: store.Config{CacheBytes: 256 << 20}}
 		r := open(b, config)
