@@ -98,7 +98,7 @@ type lookupKey struct {
 	subject engine.Subject
 }
 
-// cached is a set or the result of a single lookup. It is immutable.
+// cached is a set, the result of a single lookup, or a page of cache_holders.go. It is immutable.
 type cached struct {
 	key  lookupKey
 	from Revision // the revision from which on it is true

@@ -49,15 +49,11 @@ func (sn *Snapshot) Tells(k *Kinds) bool { return k != nil && k.cache == sn.db.c
 // Unchanged reports whether it is certain that between a revision and the snapshot's no
 // relationship of the kinds was written, deleted or removed, nor any with the subject.
 func (sn *Snapshot) Unchanged(since Revision, k *Kinds, subject *engine.Subject) bool {
-	if !sn.Tells(k) || since > sn.rev || since < k.cache.answers.from {
-		return false
-	}
-	a := k.cache.answers
-	if a.changedAfter(k.cache.mark(subject), since) {
+	if !sn.Tells(k) || since > sn.rev || !k.cache.untouched(subject, since) {
 		return false
 	}
 	for _, m := range k.marks {
-		if a.changedAfter(m, since) {
+		if k.cache.answers.changedAfter(m, since) {
 			return false
 		}
 	}

@@ -81,8 +81,29 @@ func raceReader(ctx context.Context, t *testing.T, s *Store, r *rand.Rand) {
 			if page, more, err := sn.First(want.Resource, "viewer", "user", "", mostFirst); !slices.Equal(page, stored) || more || err != nil {
 				t.Errorf("%s at %d: all of it is %v (%v, %v), the backend has %v", want.Resource, sn.Revision(), page, more, err, stored)
 			}
+			compareHolders(t, sn, r.IntN(8))
 		}
 		sn.Close()
+	}
+}
+
+// compareHolders reads the documents of three users, together and one by one. Some of the
+// pages are in the cache and others are not.
+func compareHolders(t *testing.T, sn *Snapshot, first int) {
+	ids := []string{fmt.Sprint(first), fmt.Sprint(first + 1), fmt.Sprint(first + 2)}
+	pages, err := sn.Holders("user", "", ids, "document", "viewer")
+	if err != nil || len(pages) != len(ids) {
+		t.Errorf("%d pages for %v: %v", len(pages), ids, err)
+	}
+	for i, together := range pages {
+		user := engine.Subject{Object: engine.Object{Type: "user", ID: ids[i]}}
+		for _, after := range []string{"", "1"} {
+			page, _, err := sn.Resources(user, "document", "viewer", after)
+			stored, _, uncachedErr := built(sn.view.page(holdersPrefix(nil, user, "document", "viewer"), after, pageSize))
+			if !slices.Equal(page, stored) || after == "" && !slices.Equal(together.Entries, stored) || err != nil || uncachedErr != nil {
+				t.Errorf("%s after %q at %d: the cache says %v and %v, the backend %v (%v, %v)", user, after, sn.Revision(), page, together, stored, err, uncachedErr)
+			}
+		}
 	}
 }
 

@@ -70,10 +70,10 @@ func (r stateReader) Find(resource engine.Object, relation string, subject engin
 
 // Subjects implements engine.Reader.
 func (r stateReader) Subjects(resource engine.Object, relation, subjectType, subjectRelation, after string) ([]engine.Entry, bool, error) {
-	return r.view.page(sectionPrefix(nil, resource, relation, subjectType, subjectRelation), after)
+	return built(r.view.page(sectionPrefix(nil, resource, relation, subjectType, subjectRelation), after, pageSize))
 }
 
 // Resources implements engine.Reader.
 func (r stateReader) Resources(subject engine.Subject, resourceType, relation, after string) ([]engine.Entry, bool, error) {
-	return r.view.page(holdersPrefix(nil, subject, resourceType, relation), after)
+	return built(r.view.page(holdersPrefix(nil, subject, resourceType, relation), after, pageSize))
 }

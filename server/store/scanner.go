@@ -23,8 +23,7 @@ func (sn *Snapshot) First(resource engine.Object, relation, subjectType, subject
 		k := lookupKey{setKey{resource, relation}, kindOf(engine.Subject{Object: engine.Object{Type: subjectType}, Relation: subjectRelation})}
 		return c.first(sn, &k, prefix, most)
 	}
-	b, more, err := sn.view.first(prefix, most)
-	return b.build(), more, err
+	return built(sn.view.page(prefix, "", most))
 }
 
 // kindOf returns the cache key for all subjects of this kind. No subject has an
@@ -43,31 +42,13 @@ func (c *cache) first(sn *Snapshot, k *lookupKey, prefix []byte, most int) ([]en
 	if v, ok := c.held.GetIfPresent(hash); ok && v.from <= sn.rev && v.key == *k {
 		return v.set.Sections[0].Entries, false, nil
 	}
-	b, more, err := sn.view.first(prefix, most)
+	b, more, err := sn.view.page(prefix, "", most)
 	if err != nil || more {
 		return b.build(), more, err
 	}
 	section := engine.Section{Type: k.subject.Type, Relation: k.subject.Relation, Whole: true, Entries: b.build()}
 	c.put(set, hash, *k, sn.rev, &cached{traits: b.weight, set: engine.Set{Sections: []engine.Section{section}}})
 	return section.Entries, false, nil
-}
-
-// first reads at most most of the ids that follow a prefix.
-func (v view) first(prefix []byte, most int) (b entriesBuilder, more bool, err error) {
-	if most <= 0 {
-		return b, true, nil
-	}
-	s := v.scan(prefix)
-	defer s.close()
-	for s.seek(nil); s.valid(); s.next() {
-		if len(b.ends) == most {
-			return b, true, nil
-		}
-		if err := b.add(s.key()[len(prefix):], s); err != nil {
-			return b, false, err
-		}
-	}
-	return b, false, v.fault()
 }
 
 // mostHolders is the number of entries after which Holders leaves the remaining
@@ -82,29 +63,23 @@ func (sn *Snapshot) Holders(subjectType, subjectRelation string, ids []string, r
 	s := sn.view.scan(appendParts([]byte{tableReverse}, subjectType))
 	defer s.close()
 	var b entriesBuilder
-	pages, ends := make([]engine.Page, 0, len(ids)), make([]int, 0, len(ids))
-	prefix := make([]byte, 0, 128)
-	for i := 0; i < len(ids) && len(b.ends) < mostHolders; i++ {
+	var prefix []byte // nil until the scan has a position
+	pages, entries := make([]engine.Page, 0, len(ids)), 0
+	for i := 0; i < len(ids) && entries < mostHolders; i++ {
 		subject := engine.Subject{Object: engine.Object{Type: subjectType, ID: ids[i]}, Relation: subjectRelation}
-		prefix = holdersPrefix(prefix[:0], subject, resourceType, relation)
-		if i == 0 || s.valid() && bytes.Compare(s.key(), prefix) < 0 {
-			s.seek(prefix)
-		}
-		from := len(b.ends)
-		for s.valid() && len(b.ends) < from+pageSize && bytes.HasPrefix(s.key(), prefix) {
-			if err := b.add(s.key()[len(prefix):], s); err != nil {
-				return nil, err
+		page, err := sn.db.cache.holders(sn.rev, holdersKey(subject, resourceType, relation, ""), func() (entriesBuilder, bool, error) {
+			first := prefix == nil
+			prefix = holdersPrefix(prefix[:0], subject, resourceType, relation)
+			if first || s.valid() && bytes.Compare(s.key(), prefix) < 0 {
+				s.seek(prefix)
 			}
-			s.next()
+			more, err := sn.view.collect(&b, s, prefix, pageSize)
+			return b, more, err
+		})
+		if err != nil {
+			return nil, err
 		}
-		ends = append(ends, len(b.ends))
-		pages = append(pages, engine.Page{More: s.valid() && bytes.HasPrefix(s.key(), prefix)})
+		pages, entries = append(pages, page), entries+len(page.Entries)
 	}
-	entries := b.build()
-	from := 0
-	for i, end := range ends {
-		pages[i].Entries = entries[from:end:end]
-		from = end
-	}
-	return pages, sn.view.fault()
+	return pages, nil
 }

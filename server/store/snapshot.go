@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"iter"
@@ -126,7 +127,10 @@ func (sn *Snapshot) Resources(subject engine.Subject, resourceType, relation, af
 	if err := sn.usable(); err != nil {
 		return nil, false, err
 	}
-	return sn.view.page(holdersPrefix(nil, subject, resourceType, relation), after)
+	page, err := sn.db.cache.holders(sn.rev, holdersKey(subject, resourceType, relation, after), func() (entriesBuilder, bool, error) {
+		return sn.view.page(holdersPrefix(nil, subject, resourceType, relation), after, pageSize)
+	})
+	return page.Entries, page.More, err
 }
 
 // find reads one relationship from the database.
@@ -143,11 +147,14 @@ func (v view) find(resource engine.Object, relation string, subject engine.Subje
 
 // subjects reads a page from the database.
 func (sn *Snapshot) subjects(resource engine.Object, relation, subjectType, subjectRelation, after string) ([]engine.Entry, bool, error) {
-	return sn.view.page(sectionPrefix(nil, resource, relation, subjectType, subjectRelation), after)
+	return built(sn.view.page(sectionPrefix(nil, resource, relation, subjectType, subjectRelation), after, pageSize))
 }
 
-// page reads the ids that follow a prefix, after the given one.
-func (v view) page(prefix []byte, after string) (page []engine.Entry, more bool, err error) {
+// page reads at most most of the ids that follow a prefix, after the given one.
+func (v view) page(prefix []byte, after string, most int) (b entriesBuilder, more bool, err error) {
+	if most <= 0 {
+		return b, true, nil
+	}
 	s := v.scan(prefix)
 	defer s.close()
 	if after == "" {
@@ -155,16 +162,28 @@ func (v view) page(prefix []byte, after string) (page []engine.Entry, more bool,
 	} else {
 		s.seek(afterKey(append(prefix[:len(prefix):len(prefix)], after...)))
 	}
-	var b entriesBuilder
-	for ; s.valid(); s.next() {
-		if len(b.ends) == pageSize {
-			return b.build(), true, nil
+	more, err = v.collect(&b, s, prefix, most)
+	return b, more, err
+}
+
+// built turns the results of page into those of an engine.Reader.
+func built(b entriesBuilder, more bool, err error) ([]engine.Entry, bool, error) {
+	return b.build(), more, err
+}
+
+// collect replaces the entries of b by at most most of the ids that follow a prefix, from
+// the position of a scan on.
+func (v view) collect(b *entriesBuilder, s *scan, prefix []byte, most int) (more bool, err error) {
+	*b = entriesBuilder{ids: b.ids[:0], ends: b.ends[:0]}
+	for ; s.valid() && bytes.HasPrefix(s.key(), prefix); s.next() {
+		if len(b.ends) == most {
+			return true, v.fault()
 		}
 		if err := b.add(s.key()[len(prefix):], s); err != nil {
-			return nil, false, err
+			return false, err
 		}
 	}
-	return b.build(), false, v.fault()
+	return false, v.fault()
 }
 
 // entriesBuilder collects entries whose ids share one string.
