@@ -38,7 +38,7 @@ export const log = () => company(async ({ d, browser, as }) => {
   await page.getByRole('button', { name: 'More filters' }).click()
   await page.getByRole('combobox', { name: 'Result' }).click()
   await page.getByRole('option', { name: 'refused' }).click()
-  await page.getByText('No record fits the filter').waitFor()
+  await page.getByText('No record matches the filter').waitFor()
   await audit(page, 'audit-no-match')
   await page.getByRole('button', { name: 'Clear the filter' }).click()
   await page.getByRole('row').nth(1).waitFor()

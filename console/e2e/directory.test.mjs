@@ -5,7 +5,7 @@ import { audit } from './harness.mjs'
 /** directory: a token is made, the company's directory brings somebody by it, and it is revoked. */
 export const directory = () => company(async ({ d, as }) => {
   const page = await as(d.admin, '/settings?tab=directory')
-  await page.getByText('No directory keeps people here').waitFor()
+  await page.getByText('No directory is connected').waitFor()
   await audit(page, 'directory-none')
   await page.getByRole('button', { name: 'Create token' }).click()
   const dialog = page.getByRole('dialog')
@@ -31,7 +31,7 @@ export const directory = () => company(async ({ d, as }) => {
   await page.getByRole('button', { name: /^Actions for/ }).click()
   await page.getByRole('menuitem', { name: 'Revoke' }).click()
   await dialog.getByRole('button', { name: 'Revoke' }).click()
-  await page.getByText('No directory keeps people here').waitFor()
+  await page.getByText('No directory is connected').waitFor()
   assert.equal((await ask('GET', '/Users')).status, 401)
 
   await page.getByRole('tab', { name: 'Mail' }).click()

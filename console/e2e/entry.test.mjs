@@ -48,7 +48,7 @@ export const firstRun = async ({ server, browser, page }) => {
   await other.getByLabel('New password').first().fill('short')
   await other.getByText('easy to guess', { exact: false }).waitFor()
   await other.getByLabel('Repeat password').first().fill('shor')
-  await other.getByText('The two are not the same').waitFor()
+  await other.getByText('The passwords do not match').waitFor()
   await audit(other, 'invite')
   await other.getByLabel('New password').first().fill(ben.password)
   await other.getByLabel('Repeat password').first().fill(ben.password)
@@ -59,7 +59,7 @@ export const firstRun = async ({ server, browser, page }) => {
 
   // A link is good once.
   await other.goto(link)
-  await titled(other, 'This link is no longer good')
+  await titled(other, 'This link is no longer valid')
   await audit(other, 'invite-gone')
   await other.getByLabel('E-mail').fill(ben.email)
   await other.getByRole('button', { name: 'Send me a new link' }).click()

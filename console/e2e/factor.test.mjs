@@ -63,7 +63,7 @@ export const factor = async () => {
 
       await go(page, '/me?tab=factors')
       await add()
-      await dialog.getByRole('button', { name: 'Codes of an app' }).click()
+      await dialog.getByRole('button', { name: 'Authenticator app' }).click()
       const secret = await dialog.locator('[data-secret]').textContent()
       await audit(page, 'factors-codes')
       await dialog.getByLabel('Code', { exact: false }).fill(code(secret))
@@ -86,7 +86,7 @@ export const factor = async () => {
 
       // The company can demand one.
       await go(page, '/settings')
-      await page.getByLabel('Demand a second factor').click()
+      await page.getByLabel('Require a second factor').click()
       await page.getByRole('button', { name: 'Save', exact: true }).click()
       await page.getByText('The policies were saved').first().waitFor()
     })

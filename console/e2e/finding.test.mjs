@@ -69,7 +69,7 @@ export const groups = async ({ d, as }) => {
   await audit(page, 'person-group-leave')
   assert.equal(await page.evaluate(() => document.activeElement.textContent), 'Cancel')
   await dialog.getByRole('button', { name: 'Remove from the group' }).click()
-  await page.getByText('In no group').waitFor()
+  await page.getByText('Not in any group').waitFor()
   await audit(page, 'person-no-groups')
 }
 

@@ -38,12 +38,12 @@ export const provider = async () => {
       await page.getByLabel('Client id').fill(registered.id)
       await page.getByLabel('Client secret').first().fill('wrong')
       browser.expect(/400 .*\/first-run\/begin\)/)
-      await page.getByRole('button', { name: 'Go on to the provider' }).click()
+      await page.getByRole('button', { name: 'Continue to the provider' }).click()
       await page.getByText('does not answer as one', { exact: false }).waitFor()
       await audit(page, 'first-run-provider')
 
       await page.getByLabel('Issuer').fill(registered.issuer)
-      await page.getByRole('button', { name: 'Go on to the provider' }).click()
+      await page.getByRole('button', { name: 'Continue to the provider' }).click()
       await page.waitForURL(other.base + '/console/sign-in**')
       await signIn(page, ada)
       await page.waitForURL(server.base + '/console/first-run?failed=proof')
@@ -54,7 +54,7 @@ export const provider = async () => {
 
       await page.getByLabel('Code').fill(await oneTimeCode(server))
       await page.getByLabel('Client secret').first().fill(registered.secret)
-      await page.getByRole('button', { name: 'Go on to the provider' }).click()
+      await page.getByRole('button', { name: 'Continue to the provider' }).click()
       await page.getByRole('heading', { level: 1, name: 'Home' }).waitFor()
       assert.ok(page.url().startsWith(server.base), page.url())
       await page.getByText('First steps').waitFor()

@@ -83,7 +83,7 @@ export async function explanation() {
       const decided = `group:g${groups - 1}#member@user:last`
       await items.filter({ hasText: decided }).waitFor()
       await page.getByRole('tab', { name: 'Graph' }).click()
-      await page.getByRole('switch', { name: 'Show what was tried in vain' }).click()
+      await page.getByRole('switch', { name: 'Show paths that led nowhere' }).click()
       await page.locator(`.react-flow__node[aria-label*="${decided}"]`).waitFor()
       await bounded(page, 'the graph of a grant')
     })

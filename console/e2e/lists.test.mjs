@@ -36,7 +36,7 @@ export const imports = async ({ d, as }) => {
     await field.click()
     await page.getByRole('option', { name: target, exact: true }).click()
   }
-  await page.getByLabel('Change people who are registered already').check()
+  await page.getByLabel('Change people who are already registered').check()
   await audit(page, 'import-columns')
   await page.getByRole('button', { name: 'See what would happen' }).click()
   await step(page, 3)

@@ -15,7 +15,7 @@ export const merge = () => scenario(fixture, async ({ page, server }) => {
   await editor.fill('// mine\n' + schemaText + '\ndefinition moon {}\n')
   await server.api('/v1/schema/write', { schema: '// of the other\n' + schemaText + '\ndefinition planet {}\n' })
   await page.getByRole('button', { name: 'Put both together' }).click({ timeout: 30_000 })
-  const dialog = page.getByRole('dialog', { name: 'Put both changes together' })
+  const dialog = page.getByRole('dialog', { name: 'Merge both changes' })
   const apply = dialog.getByRole('button', { name: 'Take the result into the editor' })
   await dialog.getByText('both changed it').first().waitFor()
   assert.ok(await apply.isDisabled())

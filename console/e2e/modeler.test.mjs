@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
+import { violations } from './axe.mjs'
 import { caller, inCompany as world, signIn } from './demo.mjs'
 import { audit } from './harness.mjs'
 
@@ -44,6 +45,10 @@ export const drawing = async (world) => {
   await step(page, 'Start event').focus()
   for (const key of ['Enter', 'Tab', 'Enter']) await page.keyboard.press(key)
   await page.keyboard.type('Call Jörg')
+  await page.getByTitle('Change element').click()
+  await page.getByRole('heading', { name: 'Change element' }).waitFor()
+  assert.deepEqual(await violations(page, 'light'), [])
+  await page.keyboard.press('Escape')
   await page.getByTitle('Append task').click()
   await page.keyboard.type('Repair') // the label is still being edited on the canvas
   await press(page, 'Publish')

@@ -46,7 +46,7 @@ export const node = () => scenario([], async ({ page, browser, server }) => {
   assert.match((await loading).suggestedFilename(), /goroutine/)
   browser.expect(/400/)
   await go(page, '/ops/nodes/another', /^Node/)
-  await page.getByText('told by that node alone').waitFor()
+  await page.getByText('Only the node itself').waitFor()
   await audit(page, 'node-elsewhere')
 })
 
@@ -83,7 +83,7 @@ export const backups = async () => {
       await audit(page, 'backups')
       await page.getByRole('row').nth(1).focus()
       await page.keyboard.press('Enter')
-      await page.getByText('a store would take it', { exact: false }).waitFor()
+      await page.getByText('can be restored', { exact: false }).waitFor()
       await audit(page, 'backups-verified')
     })
   } finally {

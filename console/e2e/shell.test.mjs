@@ -19,7 +19,7 @@ export const shell = () => scenario([], async ({ page, browser }) => {
   await page.keyboard.press('?')
   await page.getByRole('dialog', { name: 'Keyboard shortcuts' }).waitFor()
   await audit(page, 'shortcuts')
-  await page.getByLabel('Single keys are shortcuts').click()
+  await page.getByLabel('Single-key shortcuts').click()
   await page.keyboard.press('Escape')
   await page.keyboard.press('?')
   assert.equal(await page.getByRole('dialog').count(), 0)

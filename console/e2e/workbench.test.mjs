@@ -101,7 +101,7 @@ export const markup = async ({ page, browser }) => {
   await plain('the assertions')
   await page.getByRole('button', { name: 'Delete' }).click()
   await page.getByRole('dialog', { name: 'Delete the set checks?' }).getByRole('button', { name: 'Delete' }).click()
-  await page.getByText('No assertions are kept').waitFor()
+  await page.getByText('No saved assertions').waitFor()
   await page.getByRole('button', { name: 'Discard changes' }).click()
   await page.getByRole('dialog').getByRole('button', { name: 'Discard changes' }).click()
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { importAll, readLines } from './importer'
 
-test('comments and empty lines are passed over, faults are told by line', () => {
+test('comments and empty lines are skipped, faults are told by line', () => {
   const { lines, faults } = readLines('// one\nmodel:a#editor@user:x\r\n\n# two\nmodel:b\n')
   expect(lines.map((l) => [l.number, l.text])).toEqual([[2, 'model:a#editor@user:x']])
   expect(faults).toHaveLength(1)

@@ -19,7 +19,7 @@ test('a list stays when it cannot be read again, and goes when it is refused', a
 
   server.use(answer(groups, refused(13, 'the disk is on fire'), 500))
   lookAgain()
-  expect(await screen.findByText(/What you see may be old.*the disk is on fire/)).toBeVisible()
+  expect(await screen.findByText(/What you see may be out of date.*the disk is on fire/)).toBeVisible()
   expect(screen.getByText('Night shift')).toBeVisible()
 
   const details = [{ '@type': 'type.googleapis.com/google.rpc.ErrorInfo', reason: 'NOT_ALLOWED', metadata: { permission: 'manage_groups', grantors: 'Ben (ben@acme.example); Cai (cai@acme.example)' } }]
@@ -81,7 +81,7 @@ test('a list of people does not open by itself over what stands below', async ()
 test('who filters people is told how many fit', async () => {
   server.use(answer('/portal/v1/me', { ...me, companyPermissions: ['list_users'] }), answer('/portal/v1/subscriptions', {}), answer('/portal/v1/users', { users: [{ id: 'b', givenName: 'Ben' }], page: { total: '1' } }))
   visit('/people?search=ben')
-  expect(await screen.findByText('1 person fits the filter.')).toBeVisible()
+  expect(await screen.findByText('1 person matches the filter.')).toBeVisible()
 })
 
 test('who has no mail server gets the link, and is not told that a mail was sent', async () => {

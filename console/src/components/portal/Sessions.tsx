@@ -1,6 +1,7 @@
 import { useState } from 'react'
 import { Badge, Group, Text } from '@mantine/core'
 import type { SessionJson } from '../../api/gen/pemba/portal/v1/session_pb'
+import { agentName } from '../../lib/agent'
 import { texts } from '../../lib/texts'
 import { saved } from '../Announcer'
 import { Confirm } from '../Confirm'
@@ -13,7 +14,7 @@ const t = texts.company.sessions
 const columns: Column<SessionJson>[] = [
   { id: 'seen', header: t.seen, width: '164px', cell: (s) => <Group gap={6}><When at={s.seenAt} />{s.current && <Badge size="sm" variant="light">{t.current}</Badge>}</Group> },
   { id: 'address', header: t.address, width: '116px', cell: (s) => <span style={{ overflowWrap: 'anywhere' }}>{s.address}</span> },
-  { id: 'agent', header: t.agent, width: 'minmax(140px, 2fr)', cell: (s) => <span title={s.agent}>{s.agent}</span> },
+  { id: 'agent', header: t.agent, width: 'minmax(140px, 2fr)', cell: (s) => <span title={s.agent}>{agentName(s.agent)}</span> },
   { id: 'by', header: t.by, width: '100px', cell: (s) => t.ways[s.by ?? ''] ?? s.by },
   { id: 'begun', header: t.begun, width: '164px', cell: (s) => <When at={s.begunAt} /> },
   { id: 'expires', header: t.expires, width: '164px', cell: (s) => <When at={s.expiresAt} /> },
@@ -42,7 +43,7 @@ export function Sessions({ sessions, onEnd, all, mayEnd }: Props) {
       <DataTable label={t.label} columns={columns} rows={[...sessions]} rowKey={(s) => s.id ?? ''} rowName={(s) => `${t.address} ${s.address}`}
         {...(mayEnd ? { actions: (s: SessionJson) => (s.current ? [] : [{ label: t.end, danger: true, onClick: () => setEnding(s.id) }]) } : {})} />
       <Confirm opened={ending !== undefined} onClose={() => setEnding(undefined)} title={ending ? t.endTitle : t.endAllTitle} action={ending ? t.end : (all ?? t.end)} onConfirm={end}>
-        {ending && <Text size="sm" mb="xs">{t.which(one?.address ?? '', one?.agent ?? '')}</Text>}
+        {ending && <Text size="sm" mb="xs">{t.which(one?.address ?? '', agentName(one?.agent))}</Text>}
         <Text size="sm">{t.endAbout}</Text>
       </Confirm>
     </>

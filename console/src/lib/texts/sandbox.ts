@@ -1,5 +1,5 @@
 export const sandbox = {
-  about: 'Try a schema on relationships that are nowhere stored. Nothing here touches the live store.',
+  about: 'Try a schema on relationships that are not stored anywhere. Nothing here touches the live store.',
   files: { schema: 'Schema', relationships: 'Relationships', assertions: 'Assertions', expected: 'Expected relations' },
   filesLabel: 'Files of the sandbox',
   run: 'Run',
@@ -12,7 +12,7 @@ export const sandbox = {
   failed: 'The sandbox',
   running: 'Running',
   never: 'Nothing was run yet',
-  neverHint: 'Run asks every assertion and works out every expected relation.',
+  neverHint: 'Run checks every assertion and works out every expected relation.',
   problems: 'Problems',
   results: 'Results',
   counts: (passed: string, failed: string) => `${passed} hold, ${failed} do not`,

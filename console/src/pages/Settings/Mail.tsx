@@ -3,6 +3,7 @@ import { post } from '../../api/client'
 import type { SendTestMailResponseJson } from '../../api/gen/pemba/portal/v1/mail_pb'
 import { path, useChange } from '../../api/portal/lists'
 import { useMail } from '../../api/portal/settings'
+import { Empty } from '../../components/Empty'
 import { Failure, Refused } from '../../components/Failure'
 import { Loading } from '../../components/Loading'
 import { Terms } from '../../components/Terms'
@@ -21,7 +22,7 @@ export function Mail() {
   const { configured = false, waiting = 0, oldestAt, problem } = mail.data
   return (
     <Stack maw={860}>
-      <Text size="sm">{configured ? t.about : t.without}</Text>
+      {configured ? <Text size="sm">{t.about}</Text> : <Empty kind="nothing" title={t.without}>{t.withoutHint}</Empty>}
       {waiting > 0 && <Terms of={[[t.waiting, String(waiting)], [t.oldest, <When key="at" at={oldestAt} />], [t.problem, problem]]} />}
       {configured && <Group><WriteButton loading={test.isPending} onClick={() => test.mutate()}>{t.test}</WriteButton></Group>}
       {test.data && (test.data.problem
