@@ -130,6 +130,7 @@ const (
 	union operator = iota
 	intersection
 	exclusion
+	restriction // keeps the verdicts of the first set, for ids that the second may hold
 )
 
 func (op operator) verdict(a, b *verdict) *verdict {
@@ -138,9 +139,14 @@ func (op operator) verdict(a, b *verdict) *verdict {
 		return eitherOf(a, b)
 	case intersection:
 		return bothOf(a, b)
-	default:
+	case exclusion:
 		return bothOf(a, b.opposite())
+	case restriction:
+		if b == outside {
+			return outside
+		}
 	}
+	return a
 }
 
 // of combines two sets in linear time. It is faster if one of them is small and no
@@ -149,7 +155,7 @@ func (op operator) of(a, b *idSet) *idSet {
 	switch {
 	case op == union && a.empty(), op == intersection && a == everybody:
 		return b
-	case a.empty(), b.empty() && (op == union || op == exclusion), b == everybody && op == intersection:
+	case a.empty(), b.empty() && (op == union || op == exclusion), b == everybody && op != exclusion && op != union:
 		return a
 	}
 	if op == intersection && b.finite() && (!a.finite() || len(b.list) < len(a.list)) {

@@ -1,5 +1,11 @@
 package engine
 
+import (
+	"slices"
+
+	"github.com/pemba-authz/pemba/schema"
+)
+
 // Relations in lookups of whole sets: they are read completely or, if only a few ids
 // matter, asked for these.
 
@@ -15,7 +21,12 @@ const (
 
 // mostCopied is how many ids a lookup copies from lists in memory of which it needs only a
 // few. Answers that rest on whole lists are found once, not within each other set.
+// Lists with caveats are not copied, as each would have to be evaluated.
 const mostCopied = 4096
+
+func allowsCaveat(r *schema.Relation) bool {
+	return slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool { return a.Caveat != nil })
+}
 
 // plain returns the subjects without a relation that a relation names.
 func (s *subjectSets) plain(from *source, within *idSet) (*idSet, error) {
@@ -40,7 +51,7 @@ func (s *subjectSets) plain(from *source, within *idSet) (*idSet, error) {
 	case more && within != nil:
 		return s.lookUp(from, within)
 	case !more && within != nil && len(page) > sparse*len(within.list):
-		if s.copied+len(page) > mostCopied {
+		if s.copied+len(page) > mostCopied || allowsCaveat(from.relation) {
 			return s.search(from, page, within)
 		}
 		s.copied += len(page)

@@ -213,10 +213,13 @@ func (s *subjectSets) expr(x schema.Expr, r *schema.Relation, id string, hops in
 
 // narrower returns the set within which the next operand has to be right.
 func narrower(within, found *idSet) *idSet {
-	if found.finite() && (within == nil || len(found.list) <= len(within.list)) {
+	switch {
+	case !found.finite():
+		return within
+	case within == nil || len(found.list) <= len(within.list):
 		return found
 	}
-	return within
+	return restriction.of(found, within)
 }
 
 // nearestFirst orders operands by the number of subjects that they are likely to
