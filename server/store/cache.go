@@ -65,6 +65,8 @@ type cache struct {
 	seed    maphash.Seed
 	stripes [stripes]stripe
 
+	read [1 << 15]atomic.Uint32 // counts reads of pages; see popular
+
 	answers *answers // nil if the cache is too small
 
 	hits, misses atomic.Uint64

@@ -20,10 +20,28 @@ func (c *cache) untouched(subject *engine.Subject, since Revision) bool {
 	return c.answers != nil && since >= c.answers.from && !c.answers.changedAfter(c.mark(subject), since)
 }
 
+// readsBefore is how often a page is read before it is kept. Keeping a small page costs
+// as much as several reads, and a single lookup may read it more than once.
+const readsBefore = 3
+
+// popular counts a read of a page, and reports whether the page is worth keeping. A slot has
+// a part of the hash and, in its lowest byte, the count. Concurrent reads may count as one.
+func (c *cache) popular(hash uint64) bool {
+	slot, unread := &c.read[hash%uint64(len(c.read))], uint32(hash>>32)&^0xff
+	reads := slot.Load() - unread
+	if reads > readsBefore { // the slot is another page's
+		reads = 0
+	}
+	slot.Store(unread + (reads+1)%(readsBefore+1))
+	return reads == readsBefore
+}
+
 // holders returns a page at a revision, from the cache or else from read.
 func (c *cache) holders(rev Revision, k lookupKey, read func() (entriesBuilder, bool, error)) (engine.Page, error) {
+	var hash uint64
 	if c != nil {
-		v, ok := c.held.GetIfPresent(c.holdersHash(&k))
+		hash = c.holdersHash(&k)
+		v, ok := c.held.GetIfPresent(hash)
 		if ok && v.from <= rev && v.key == k && c.untouched(&k.subject, v.from) {
 			return engine.Page{Entries: v.set.Sections[0].Entries, More: !v.set.Sections[0].Whole}, nil
 		}
@@ -33,9 +51,9 @@ func (c *cache) holders(rev Revision, k lookupKey, read func() (entriesBuilder, 
 		return engine.Page{}, err
 	}
 	page := engine.Page{Entries: b.build(), More: more}
-	if c != nil && c.untouched(&k.subject, rev) {
+	if c != nil && c.popular(hash) && c.untouched(&k.subject, rev) {
 		set := engine.Set{Sections: []engine.Section{{Whole: !more, Entries: page.Entries}}}
-		c.held.Set(c.holdersHash(&k), &cached{key: k.clone(), from: rev, set: set, traits: b.weight})
+		c.held.Set(hash, &cached{key: k.clone(), from: rev, set: set, traits: b.weight})
 	}
 	return page, nil
 }
