@@ -206,7 +206,9 @@ func (h *Held) follow(ctx context.Context) (bool, error) {
 			if rows.mostlyGone() {
 				return true, nil
 			}
-			h.linger(ctx, rows, step.took)
+			if len(f.finder.types) == 0 { // until then, the time between steps is for its search
+				h.linger(ctx, rows, step.took)
+			}
 		}
 	}
 }
