@@ -45,6 +45,7 @@ export const drawing = async (world) => {
   await step(page, 'Start event').focus()
   for (const key of ['Enter', 'Tab', 'Enter']) await page.keyboard.press(key)
   await page.keyboard.type('Call Jörg')
+  world.browser.expect(/getPad is deprecated/) // bpmn-js warns about its own call
   await page.getByTitle('Change element').click()
   await page.getByRole('heading', { name: 'Change element' }).waitFor()
   assert.deepEqual(await violations(page, 'light'), [])

@@ -21,7 +21,7 @@ export const people = async ({ d, as }) => {
   await dialog.getByText('Somebody with this address is already registered.').waitFor()
   await audit(page, 'person-add')
   await dialog.getByRole('textbox', { name: 'E-mail', exact: true }).fill('new@elsewhere.example')
-  await dialog.getByText('Nobody in the list has an address of elsewhere.example', { exact: false }).waitFor()
+  await dialog.getByText('Nobody in the list has an address at elsewhere.example', { exact: false }).waitFor()
   await dialog.getByRole('button', { name: 'Add', exact: true }).click()
   await dialog.waitFor({ state: 'detached' })
   // What is typed before the focus is back where it was would go there.

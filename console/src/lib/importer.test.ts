@@ -41,5 +41,5 @@ test('one wrong line among many is found with few requests', async () => {
   const { lines } = readLines(Array.from({ length: 256 }, (_, i) => `model:m#editor@user:u${i}`).join('\n'))
   let sent = 0
   const got = await importAll(lines, 256, async (batch) => { sent++; if (batch.some((l) => l.number === 100)) throw new Error('no') }, () => undefined, new AbortController().signal)
-  expect([got.done, sent]).toEqual([255, 1 + 2 * 8])
+  expect([got.done, sent]).toEqual([255, 1 + 16 + 16])
 })

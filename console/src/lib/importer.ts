@@ -20,11 +20,14 @@ export function readLines(text: string): { lines: Line[]; faults: Fault[] } {
   return { lines, faults }
 }
 
+// Halves would need twice as many requests as lines when every line is refused.
+const parts = 16
+
 type Send = (lines: Line[]) => Promise<unknown>
 
 /**
  * importAll sends lines in batches. A batch that is refused is sent again in
- * halves, so that only the lines that are at fault stay behind, with the reason. When
+ * parts, so that only the lines that are at fault stay behind, with the reason. When
  * the signal is aborted nothing more is sent.
  */
 export async function importAll(lines: Line[], size: number, send: Send, onProgress: (done: number) => void, signal: AbortSignal): Promise<{ done: number; failed: Fault[] }> {
@@ -40,9 +43,8 @@ export async function importAll(lines: Line[], size: number, send: Send, onProgr
         failed.push(...batch.map((line) => ({ item: line.text, reason: e instanceof Error ? e.message : String(e) })))
         return
       }
-      const half = Math.ceil(batch.length / 2)
-      await write(batch.slice(0, half))
-      await write(batch.slice(half))
+      const part = Math.ceil(batch.length / parts)
+      for (let i = 0; i < batch.length; i += part) await write(batch.slice(i, i + part))
     }
   }
   for (let i = 0; i < lines.length && !signal.aborted; i += size) {
