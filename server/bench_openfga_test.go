@@ -96,7 +96,7 @@ func newOpenFGADoor(b *testing.B, client fga.OpenFGAServiceClient) openFGADoor {
 		}
 	})
 	_, err = client.WriteAuthorizationModel(b.Context(), &fga.WriteAuthorizationModelRequest{StoreId: store.Id, SchemaVersion: "1.1", TypeDefinitions: portalModel(b).TypeDefinitions})
-	for part := range slices.Chunk(slices.Collect(enginetest.Companies(companies * *scale)), 100) {
+	for part := range slices.Chunk(slices.Collect(enginetest.Companies(companies**scale)), 100) {
 		writes := &fga.WriteRequestWrites{}
 		for _, r := range part {
 			writes.TupleKeys = append(writes.TupleKeys, &fga.TupleKey{Object: r.Resource.String(), Relation: r.Relation, User: r.Subject.String()})
@@ -148,7 +148,7 @@ func BenchmarkOpenFGA(b *testing.B) {
 	both, alone := startNode(b), startNode(b)
 	for _, n := range []*node{both, alone} {
 		n.writeSchema(b, benchSchema(b))
-		n.load(b, slices.Collect(enginetest.Companies(companies * *scale)))
+		n.load(b, slices.Collect(enginetest.Companies(companies**scale)))
 	}
 	newOpenFGADoor(b, fga.NewOpenFGAServiceClient(both.conn))
 	doors := []door{spiceDBDoor{both.permissions}, newOpenFGADoor(b, fga.NewOpenFGAServiceClient(startNode(b).conn)), spiceDBDoor{alone.permissions}}

@@ -118,7 +118,9 @@ func BenchmarkFollowedLookups(b *testing.B) {
 // BenchmarkFollowedWrites writes memberships to clusters of three members. Two clusters
 // follow nothing, which shows the noise. One has a watch on a follower, and in one every
 // member keeps the rows. All members share the processors here, so the work of a watch
-// counts against the writes, which it would not on a machine of its own.
+// counts against the writes, which it would not on a machine of its own. Members update
+// their rows up to two seconds later, in the turns of others, so the ratio understates that
+// work: look at permsets.(*Held).run in a -cpuprofile.
 func BenchmarkFollowedWrites(b *testing.B) {
 	var contenders []contender
 	var joined atomic.Int64

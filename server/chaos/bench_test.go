@@ -254,7 +254,8 @@ func BenchmarkInstall(b *testing.B) {
 // fill imports so many relationships and returns the token of the last.
 func (c *cluster) fill(b *testing.B, count int) string {
 	b.Helper()
-	const one, message = 200_000, 250 // relationships of an import, and of a message
+	const message = 250
+	one := max(count/(5*logKept)/message, 1) * message // imports so small that the log is cut
 	for from := 0; from < count; from += one {
 		stream, err := c.clients[0].ImportBulkRelationships(b.Context())
 		if err != nil {
