@@ -20,8 +20,8 @@ func (c *cache) untouched(subject *engine.Subject, since Revision) bool {
 	return c.answers != nil && since >= c.answers.from && !c.answers.changedAfter(c.mark(subject), since)
 }
 
-// readsBefore is how often a page is read before it is kept. Keeping a small page costs
-// as much as several reads, and a single lookup may read it more than once.
+// readsBefore is how often a page is read before it is kept, so that lookups that are
+// asked only once do not fill the cache. A single lookup may read a page more than once.
 const readsBefore = 3
 
 // popular counts a read of a page, and reports whether the page is worth keeping. A slot has
