@@ -174,13 +174,11 @@ func (s *syncer) session(ctx context.Context) (err error) {
 	if s.flags.print {
 		return s.printQueries()
 	}
-	waited := false
-	s.target, err = s.keeper.open(ctx, func() {
-		waited = true
-		s.app.note("another process writes these tables; waiting to take over")
-	})
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	waited, err := s.open(ctx, cancel)
 	if err != nil {
-		return fmt.Errorf("the database: %w", err)
+		return err
 	}
 	defer func() { err = errors.Join(err, s.target.Close()) }()
 	if waited { // the schema may be another one by now
@@ -205,6 +203,31 @@ func (s *syncer) session(ctx context.Context) (err error) {
 		s.rebuild = ""
 	}
 	return s.watch(ctx, at)
+}
+
+// verifyPatience is how long --verify waits for a writer, which may just be ending.
+const verifyPatience = 5 * time.Second
+
+var errWritten = errors.New("another process writes these tables, so they cannot be compared at one revision; stop it, verify, and start it again")
+
+// open waits until no other process writes the tables. giveUp ends ctx.
+func (s *syncer) open(ctx context.Context, giveUp context.CancelCauseFunc) (waited bool, err error) {
+	var patience *time.Timer
+	s.target, err = s.keeper.open(ctx, func() {
+		if !s.flags.verify {
+			s.app.note("another process writes these tables; waiting to take over")
+		} else if !waited {
+			patience = time.AfterFunc(verifyPatience, func() { giveUp(errWritten) })
+		}
+		waited = true
+	})
+	if patience != nil && !patience.Stop() && err != nil {
+		return waited, errWritten
+	}
+	if err != nil {
+		return waited, fmt.Errorf("the database: %w", err)
+	}
+	return waited, nil
 }
 
 // plan finds out what is followed, and which tables that takes.

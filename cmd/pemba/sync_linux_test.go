@@ -261,6 +261,9 @@ func TestSyncPostgres(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if out, err := s.pemba(append(sync, "--verify")...).CombinedOutput(); err == nil || !strings.Contains(string(out), "stop it, verify") {
+		t.Errorf("--verify beside a writer: %v\n%s", err, out)
+	}
 	s.lastRowCounts(tables)
 	s.everyBranch(tables)
 	if err := tables.Close(); err != nil {
