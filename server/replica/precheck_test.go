@@ -87,10 +87,13 @@ func TestNoStaleRefusal(t *testing.T) {
 		all := g.found(3)
 		propose(t, all[0], Proposal{Tx: schemaOf(testSchema)})
 		leader, stale := g.leader(), 0
-		for i := 0; i < 30 || stale == 0 && i < 3000; i++ { // on a busy machine, followers are rarely behind
+		for i := range 30 {
 			text := fmt.Sprintf("document:d%d#viewer@user:anne", i)
 			wrote := propose(t, leader, Proposal{Tx: touch(t, text)})
 			for _, r := range all {
+				if r == leader { // another write of the leader would let the followers catch up
+					continue
+				}
 				if r.Head() < wrote.Revision {
 					stale++
 				}
