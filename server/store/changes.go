@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"time"
 
@@ -194,11 +195,20 @@ func appendChunks(entries []entry, table byte, rev Revision, value []byte) []ent
 func (v view) chunks(table byte, rev Revision) (value []byte, ok bool, err error) {
 	s := v.scan(revisionPrefix(table, rev))
 	defer s.close()
+	s.seek(nil)
+	return s.chunks(rev)
+}
+
+// chunks joins the chunks of a revision at the position of the scan, and moves past them.
+func (s *scan) chunks(rev Revision) (value []byte, ok bool, err error) {
 	next := 0
-	for s.seek(nil); s.valid(); s.next() {
-		_, _, chunk, err := splitChunk(s.key())
+	for ; s.valid(); s.next() {
+		_, of, chunk, err := splitChunk(s.key())
 		if err != nil {
 			return nil, false, err
+		}
+		if of != rev {
+			break
 		}
 		if chunk != next {
 			return nil, false, fmt.Errorf("chunk %d of revision %d is missing", next, rev)
@@ -232,6 +242,34 @@ func (v view) revisions(table byte, after, to Revision, yield func(Revision) boo
 		after = rev
 	}
 	return nil
+}
+
+// records yields the records of the revisions in (after, to] in ascending order. An error
+// ends it.
+func (v view) records(after, to Revision) iter.Seq2[*Record, error] {
+	return func(yield func(*Record, error) bool) {
+		s := v.scan([]byte{tableChanges})
+		defer s.close()
+		for s.seek(revisionPrefix(tableChanges, after+1)); s.valid(); {
+			r, err := s.record(to)
+			if r == nil && err == nil || !yield(r, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// record reads the record at the position of the scan; nil if it is after a revision.
+func (s *scan) record(last Revision) (*Record, error) {
+	_, rev, _, err := splitChunk(s.key())
+	if err != nil || rev > last {
+		return nil, err
+	}
+	value, _, err := s.chunks(rev)
+	if err != nil {
+		return nil, err
+	}
+	return decodeRecord(rev, value)
 }
 
 // newest returns the greatest revision that has chunks in a table, 0 if there is

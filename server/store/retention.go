@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,17 +47,14 @@ func (sn *Snapshot) Changes(ctx context.Context, from Revision) iter.Seq2[*Recor
 			yield(nil, &ExpiredRevisionError{Revision: from, Floor: floor})
 			return
 		}
-		from = max(from, floor)
-		var fault error
-		err := sn.view.revisions(tableChanges, from, sn.rev, func(rev Revision) bool {
-			var r *Record
-			if r, fault = sn.view.record(rev); fault == nil {
-				fault = ctx.Err()
+		for r, err := range sn.view.records(max(from, floor), sn.rev) {
+			if err := cmp.Or(err, ctx.Err()); err != nil {
+				yield(nil, err)
+				return
 			}
-			return fault == nil && yield(r, nil)
-		})
-		if err := errors.Join(err, fault); err != nil {
-			yield(nil, err)
+			if !yield(r, nil) {
+				return
+			}
 		}
 	}
 }

@@ -93,23 +93,16 @@ func (j *judge) changedSince(judged Revision, constraints []*schema.Constraint) 
 			resources = append(resources, r.Resource)
 		}
 	}
-	var fault error
-	err = j.view.revisions(tableChanges, judged, j.record.Previous, func(rev Revision) bool {
-		var r *Record
-		if r, fault = j.view.record(rev); fault != nil {
-			fault = &StorageError{Op: "reading", Err: fault} // not a refusal, because other nodes can read it
-			return false
+	for r, err := range j.view.records(judged, j.record.Previous) {
+		if err != nil {
+			return nil, false, &StorageError{Op: "reading", Err: err} // not a refusal, because other nodes can read it
 		}
 		for i := range r.Changes {
 			see(&r.Changes[i].Relationship)
 		}
-		return n <= maxSince
-	})
-	if err == nil {
-		err = fault
-	}
-	if err != nil || n > maxSince {
-		return nil, false, err
+		if n > maxSince {
+			return nil, false, nil
+		}
 	}
 	for _, c := range j.changes {
 		see(&c.Relationship)

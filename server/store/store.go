@@ -215,25 +215,20 @@ func (s *Store) load() error {
 		}
 	}
 	s.saved = s.state.head
-	var fault error
 	touched := map[string]bool{} // chains
-	err = v.revisions(tableChanges, s.state.head, ^Revision(0), func(rev Revision) bool {
-		var r *Record
-		if r, fault = v.record(rev); fault == nil && r.Previous != s.state.head {
-			fault = fmt.Errorf("the record of revision %d follows revision %d, but the one before it is %d", rev, r.Previous, s.state.head)
+	for r, err := range v.records(s.state.head, ^Revision(0)) {
+		if err == nil && r.Previous != s.state.head {
+			err = fmt.Errorf("the record of revision %d follows revision %d, but the one before it is %d", r.Revision, r.Previous, s.state.head)
 		}
-		if fault == nil {
-			s.state.advance(r)
-			for _, d := range r.Documents {
-				if d.Chained {
-					touched[chainOf(d.Key)] = true
-				}
+		if err != nil {
+			return s.corrupt("the records of changes do not fit together", err)
+		}
+		s.state.advance(r)
+		for _, d := range r.Documents {
+			if d.Chained {
+				touched[chainOf(d.Key)] = true
 			}
 		}
-		return fault == nil
-	})
-	if err := errors.Join(err, fault); err != nil {
-		return s.corrupt("the records of changes do not fit together", err)
 	}
 	for name := range touched {
 		c, _, err := v.chain(name, s.state.chains[name].First)
