@@ -121,6 +121,14 @@ func (r *SetReader) walk(s Subject) *walk {
 	return w
 }
 
+// done ends the questions about a subject, so that the memory of its walk serves the next.
+func (r *SetReader) done(s Subject) {
+	if w := r.walks[s]; w != nil {
+		delete(r.walks, s)
+		w.release()
+	}
+}
+
 // anyone returns a walk for what is asked of an object's relationships themselves,
 // for any subject.
 func (r *SetReader) anyone() *walk {

@@ -245,6 +245,8 @@ func (d *differ) compare() error {
 				d.changes.Members[MemberRow{n.ref(), o}] = RowChange{before != rest, after != rest, before, after}
 			}
 		}
+		d.before.done(Subject{Object: o})
+		d.after.done(Subject{Object: o})
 	}
 	return d.within()
 }

@@ -233,23 +233,26 @@ func (f *Follower) diff(ctx context.Context) (engine.SetChanges, error) {
 // changed returns the relationships that were written or deleted, or that expired.
 func (f *Follower) changed(ctx context.Context) ([]engine.Relationship, error) {
 	most := cmp.Or(f.source.MostChanged, mostChanged)
-	changed := map[engine.Relationship]bool{}
+	written := delta{}
 	for record, err := range f.view.snap.Changes(ctx, f.before.Revision()) {
 		if err != nil {
 			return nil, err
 		}
 		for _, c := range record.Changes {
-			changed[c.Relationship.Key()] = true
+			written.add(&c)
 			if c.Op != store.Delete {
 				f.expiries.add(&c.Relationship)
 			}
 		}
-		if len(changed) > most {
+		if len(written) > most {
 			return nil, &engine.LimitError{What: "changed relationships that are compared at once", Limit: int64(most)}
 		}
 	}
-	f.expiries.pass(f.view.Time, func(r engine.Relationship) { changed[r] = true })
-	return slices.SortedFunc(maps.Keys(changed), engine.Relationship.Compare), nil
+	f.view.snap.succeed(f.before.snap, written)
+	changed := slices.AppendSeq(make([]engine.Relationship, 0, len(written)), maps.Keys(written))
+	f.expiries.pass(f.view.Time, func(r engine.Relationship) { changed = append(changed, r) })
+	slices.SortFunc(changed, engine.Relationship.Compare)
+	return slices.Compact(changed), nil
 }
 
 // differing returns the permissions that are in only one of two lists, or that differ

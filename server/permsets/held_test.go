@@ -38,35 +38,43 @@ func TestHeld(t *testing.T) {
 	}
 }
 
-func holdWorld(t *testing.T, w enginetest.World, seen map[engine.State]int) (changed, late int) {
+// followWorld starts a node with the first half of a world's relationships, and follows all
+// of its permissions.
+func followWorld(t *testing.T, w enginetest.World) (f *Follower, write func(store.Transaction), end func()) {
 	t.Helper()
 	r, err := replica.Open(t.Context(), replica.Config{InMemory: true, Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return w.Now }})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() {
-		if err := r.Close(); err != nil {
-			t.Error(err)
-		}
-	}()
-	write := func(tx store.Transaction) {
+	write = func(tx store.Transaction) {
 		t.Helper()
 		if _, err := r.Propose(t.Context(), replica.Proposal{Tx: tx}); err != nil {
 			t.Fatalf("%v\n%s", err, w)
 		}
 	}
 	write(store.Transaction{Schema: &w.Schema})
-	half := len(w.Relationships) / 2
-	write(store.Transaction{Updates: updates(store.Touch, w.Relationships[:half])})
+	write(store.Transaction{Updates: updates(store.Touch, w.Relationships[:len(w.Relationships)/2])})
 	s := &Source{
 		Replica: r, Now: func() time.Time { return time.Time{} },
 		Work: func(context.Context) (func(), error) { return func() {}, nil },
 	}
-	f, err := s.Follow(t.Context(), everything(t, r), "")
+	f, err = s.Follow(t.Context(), everything(t, r), "")
 	if err != nil {
 		t.Fatalf("%v\n%s", err, w)
 	}
-	defer f.Close()
+	return f, write, func() {
+		f.Close()
+		if err := r.Close(); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func holdWorld(t *testing.T, w enginetest.World, seen map[engine.State]int) (changed, late int) {
+	t.Helper()
+	f, write, end := followWorld(t, w)
+	defer end()
+	r, half := f.source.Replica, len(w.Relationships)/2
 	held, err := f.View().held(t.Context())
 	random := rand.New(rand.NewPCG(w.Seed, 1))
 	for i := 0; err == nil; i++ {

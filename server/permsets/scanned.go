@@ -22,24 +22,19 @@ type scanned struct {
 	current []engine.Relationship // all of one resource, in the order of the index; or none
 
 	sets       map[engine.SetRef]*engine.Set // nil for one that is too large
-	holders    map[holdersKey]engine.Page
-	remembered int // roughly the entries in both
+	remembered int                           // roughly the entries in sets
+	objects    pages                         // of relationships whose subjects have no relation
+	usersets   *pages                        // of the others; shared by revisions at which these are the same
+
+	changed delta                 // by the current step
+	side    int                   // of that step: 0 before it, 1 after it
+	unread  map[engine.SetRef]int // the changed sets, with what is left of singleReads
 }
 
-type holdersKey struct {
-	subject                       engine.Subject
-	resourceType, relation, after string
-}
-
-// mostRemembered is the number of entries after which all are forgotten.
-const mostRemembered = 200_000
-
-func (s *scanned) makeRoom(entries int) {
-	if s.sets == nil || s.remembered > mostRemembered {
-		s.sets, s.holders, s.remembered = map[engine.SetRef]*engine.Set{}, map[holdersKey]engine.Page{}, 0
-	}
-	s.remembered += entries + 4 // for the key
-}
+const (
+	mostRemembered = 200_000 // entries after which all are forgotten
+	keyWeight      = 4       // entries that take as much memory as a key
+)
 
 // mostScanned is the largest number of relationships of one object that a scan keeps.
 const mostScanned = 1000
@@ -89,7 +84,7 @@ func (s *scanned) Set(resource engine.Object, relation string) (*engine.Set, eng
 	}
 	ref := engine.SetRef{Object: resource, Relation: relation}
 	set, known := s.sets[ref]
-	if known {
+	if known || s.unread[ref] > 0 {
 		return set, 0, nil
 	}
 	if cache := s.Snapshot.Keeper(); cache != nil {
@@ -110,24 +105,12 @@ func (s *scanned) Set(resource engine.Object, relation string) (*engine.Set, eng
 	if len(read) <= mostScanned {
 		set = setOf(read, relation)
 	}
-	s.makeRoom(len(read))
+	if s.sets == nil || s.remembered > mostRemembered {
+		s.sets, s.remembered = map[engine.SetRef]*engine.Set{}, 0
+	}
+	s.remembered += len(read) + keyWeight
 	s.sets[ref] = set
 	return set, 0, nil
-}
-
-// Resources implements engine.Reader.
-func (s *scanned) Resources(subject engine.Subject, resourceType, relation, after string) ([]engine.Entry, bool, error) {
-	key := holdersKey{subject, resourceType, relation, after}
-	page, known := s.holders[key]
-	if !known {
-		var err error
-		if page.Entries, page.More, err = s.Snapshot.Resources(subject, resourceType, relation, after); err != nil {
-			return nil, false, err
-		}
-		s.makeRoom(len(page.Entries))
-		s.holders[key] = page
-	}
-	return page.Entries, page.More, nil
 }
 
 // setOf returns one relation among the sorted relationships of a resource.

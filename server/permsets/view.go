@@ -88,7 +88,7 @@ func newView(snap *replica.Snapshot, list List) (v *View, err error) {
 			return nil, err
 		}
 	}
-	v = &View{List: list, snap: &scanned{Snapshot: snap}}
+	v = &View{List: list, snap: &scanned{Snapshot: snap, usersets: &pages{}}}
 	if v.Time, err = snap.Time(); err != nil {
 		return nil, err
 	}
