@@ -131,6 +131,7 @@ const (
 	intersection
 	exclusion
 	restriction // keeps the verdicts of the first set, for ids that the second may hold
+	remainder   // the same, for ids that the second does not hold for certain
 )
 
 func (op operator) verdict(a, b *verdict) *verdict {
@@ -145,9 +146,16 @@ func (op operator) verdict(a, b *verdict) *verdict {
 		if b == outside {
 			return outside
 		}
+	case remainder:
+		if b == nil {
+			return outside
+		}
 	}
 	return a
 }
+
+// subtracts reports whether the ids of the second set are those that the operator takes away.
+func (op operator) subtracts() bool { return op == exclusion || op == remainder }
 
 // of combines two sets in linear time. It is faster if one of them is small and no
 // id outside it matters.
@@ -155,7 +163,7 @@ func (op operator) of(a, b *idSet) *idSet {
 	switch {
 	case op == union && a.empty(), op == intersection && a == everybody:
 		return b
-	case a.empty(), b.empty() && (op == union || op == exclusion), b == everybody && op != exclusion && op != union:
+	case a.empty(), b.empty() && (op == union || op.subtracts()), b == everybody && !op.subtracts() && op != union:
 		return a
 	}
 	if op == intersection && b.finite() && (!a.finite() || len(b.list) < len(a.list)) {
@@ -195,7 +203,7 @@ const sparse = 16
 // operator changes it, which it often does not.
 func (op operator) narrow(list []listed, b *idSet) []listed {
 	most := len(list)
-	if op != exclusion && b.finite() {
+	if !op.subtracts() && b.finite() {
 		most = min(most, len(b.list))
 	}
 	var out []listed

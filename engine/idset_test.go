@@ -26,7 +26,7 @@ func TestIDSets(t *testing.T) {
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := set(t, "a"), set(t, "b")
-		for _, op := range []operator{union, intersection, exclusion, restriction} {
+		for _, op := range []operator{union, intersection, exclusion, restriction, remainder} {
 			got := op.of(a, b)
 			if !slices.IsSortedFunc(got.list, func(x, y listed) int { return compareListed(x, y.id) }) {
 				t.Fatalf("operator %d: not in order: %v", op, got.list)

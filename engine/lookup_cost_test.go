@@ -3,6 +3,7 @@ package engine_test
 import (
 	"context"
 	"errors"
+	"strconv"
 	"testing"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -59,5 +60,35 @@ definition document {
 	_, err := e.SubjectCandidates(context.Background(), engine.Object{Type: "document", ID: "b"}, "read", "user", "")
 	if limit := (*engine.LimitError)(nil); !errors.As(err, &limit) || cost.Finding == 0 {
 		t.Errorf("a search that ends at a limit: %v, %+v", err, cost)
+	}
+}
+
+// TestLookupSkipsWhatIsCertain: a document that somebody owns is in the result whether or not
+// it is published, so nobody has to look that up.
+func TestLookupSkipsWhatIsCertain(t *testing.T) {
+	const owned = 100
+	for _, view := range []string{"owner + (published & reader)", "(published & reader) + owner", "(reader - published) + owner"} {
+		sch := compile(t, "definition user {}\ndefinition document {\nrelation owner: user\nrelation reader: user\nrelation published: user:*\npermission view = "+view+"\n}")
+		user := func(id string) engine.Subject { return engine.Subject{Object: engine.Object{Type: "user", ID: id}} }
+		var stored []engine.Relationship
+		for i := range 20 * owned {
+			document := engine.Object{Type: "document", ID: strconv.Itoa(i)}
+			stored = append(stored, engine.Relationship{Resource: document, Relation: "published", Subject: user(engine.Wildcard)})
+			for _, relation := range []string{"owner", "reader"} {
+				if i < owned {
+					stored = append(stored, engine.Relationship{Resource: document, Relation: relation, Subject: user("anne")})
+				}
+			}
+		}
+		var cost engine.LookupCost
+		e := engine.Engine{Schema: sch, Reader: engine.NewMemory(stored...), Cost: &cost}
+		for _, err := range e.LookupResources(t.Context(), "document", "view", user("anne"), "") {
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		if cost.Candidates != owned || cost.Finding+cost.Checking >= owned {
+			t.Errorf("%s: %+v", view, cost)
+		}
 	}
 }

@@ -85,33 +85,62 @@ func (s *resourceSets) expr(x schema.Expr, r *schema.Relation) (*idSet, error) {
 		}
 	case *schema.Union:
 		parts := make([]*idSet, len(x.Of))
-		for i, operand := range x.Of {
+		for i, operand := range operatorsLast(x.Of) {
 			var err error
-			if parts[i], err = s.expr(operand, r); err != nil {
+			if parts[i], err = s.beyond(parts[:i], operand, r); err != nil {
 				return nil, err
 			}
 		}
 		return allOf(parts), nil
-	case *schema.Intersection:
-		of := s.fewestFirst(x.Of, r)
-		acc, err := s.expr(of[0], r)
-		for _, operand := range of[1:] {
-			if err != nil || acc.empty() {
-				break
-			}
-			acc, err = s.narrow(intersection, acc, operand, r)
-		}
-		return acc, err
-	case *schema.Exclusion:
-		base, err := s.expr(x.Base, r)
-		if err != nil || base.empty() {
-			return base, err
-		}
-		return s.narrow(exclusion, base, x.Minus, r)
+	case *schema.Intersection, *schema.Exclusion:
+		return s.beyond(nil, x, r)
 	case *schema.ArrowExpr:
 		return s.arrow(x)
 	}
 	return nobody, nil
+}
+
+// operatorsLast moves intersections and exclusions behind the other operands of a union.
+func operatorsLast(of []schema.Expr) []schema.Expr {
+	var others, operators []schema.Expr
+	for _, x := range of {
+		switch x.(type) {
+		case *schema.Intersection, *schema.Exclusion:
+			operators = append(operators, x)
+		default:
+			others = append(others, x)
+		}
+	}
+	return append(others, operators...)
+}
+
+// beyond is expr for an operand of a union. It may leave out the resources that earlier
+// operands hold for certain, which saves looking them up on the other side of an operator.
+func (s *resourceSets) beyond(earlier []*idSet, x schema.Expr, r *schema.Relation) (*idSet, error) {
+	var op operator
+	var operands []schema.Expr
+	switch x := x.(type) {
+	case *schema.Intersection:
+		op, operands = intersection, s.fewestFirst(x.Of, r)
+	case *schema.Exclusion:
+		op, operands = exclusion, []schema.Expr{x.Base, x.Minus}
+	default:
+		return s.expr(x, r)
+	}
+	acc, err := s.expr(operands[0], r)
+	if err != nil {
+		return nil, err
+	}
+	for _, found := range earlier {
+		acc = remainder.of(acc, found)
+	}
+	for _, operand := range operands[1:] {
+		if err != nil || acc.empty() {
+			break
+		}
+		acc, err = s.narrow(op, acc, operand, r)
+	}
+	return acc, err
 }
 
 // fewestFirst orders the operands of an intersection by the number of resources
