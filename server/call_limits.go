@@ -256,6 +256,14 @@ func (s *Server) tap(ctx context.Context, info *tap.Info) (context.Context, erro
 // calls. When all are busy, a call gets a new goroutine.
 const workersPerCore = 16
 
+// How many bytes a client may send ahead, for one call and on one connection. Without fixed
+// windows, gRPC measures the connection by answering requests with pings, which costs a small
+// call more than its check. Windows do not limit the size of a message.
+const (
+	callWindow   = 1 << 20
+	clientWindow = 16 << 20
+)
+
 // limitOptions returns the limits that gRPC enforces.
 func (s *Server) limitOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
@@ -263,6 +271,7 @@ func (s *Server) limitOptions() []grpc.ServerOption {
 		grpc.MaxRecvMsgSize(s.limits.Message),
 		grpc.MaxConcurrentStreams(uint32(s.limits.ConnectionStreams)),
 		grpc.MaxHeaderListSize(64 << 10),
+		grpc.StaticStreamWindowSize(callWindow), grpc.StaticConnWindowSize(clientWindow),
 		// A check can need a deep stack. A new goroutine would have to grow its
 		// stack, by copying, for every call; workers keep theirs.
 		grpc.NumStreamWorkers(uint32(workersPerCore * runtime.GOMAXPROCS(0))),

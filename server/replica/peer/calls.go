@@ -21,6 +21,10 @@ import (
 const (
 	callTimeout = 10 * time.Second // for calls without a deadline
 	maxMessage  = 8 << 20          // bytes of a request or response
+
+	// window is how many bytes may be sent ahead. If it is not fixed, gRPC measures the
+	// connection with a ping for nearly every small call.
+	window = maxMessage
 )
 
 // newServer returns the server for calls. The connections already have TLS, if it
@@ -29,6 +33,7 @@ func newServer(t *times) *grpc.Server {
 	return grpc.NewServer(
 		grpc.MaxRecvMsgSize(maxMessage),
 		grpc.MaxSendMsgSize(maxMessage),
+		grpc.StaticStreamWindowSize(window), grpc.StaticConnWindowSize(window),
 		grpc.ConnectionTimeout(t.hello),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: t.ping, Timeout: t.silence - t.ping}),
 		grpc.WaitForHandlers(true),
@@ -175,6 +180,7 @@ func (n *Network) newConn(address string, failed *atomic.Pointer[error]) (*grpc.
 			MinConnectTimeout: n.config.times.dial,
 		}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage), grpc.MaxCallSendMsgSize(maxMessage)),
+		grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window),
 		grpc.WithIdleTimeout(n.config.times.idle),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithNoProxy(),
