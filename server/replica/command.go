@@ -117,7 +117,8 @@ func (c *command) encode() ([]byte, error) {
 	if len(c.tx.Tuples) > 0 && (c.kind != kindTransaction || c.tx.SchemaSeen != nil) {
 		return nil, errors.New("tuples cannot be part of an import, or rely on a schema")
 	}
-	e := &encoder{buf: make([]byte, 0, 256)}
+	const usualRelationship = 64 // bytes
+	e := &encoder{buf: make([]byte, 0, 256+usualRelationship*(len(c.updates)+len(c.tx.Updates)))}
 	format := c.format()
 	e.byte(format)
 	e.byte(byte(c.written()))

@@ -123,6 +123,11 @@ func (r *Replica) readIndex(ctx context.Context) (store.Revision, error) {
 	if bugReadStale {
 		return r.Head(), nil
 	}
+	if r.node.only() { // nothing to wait for, so no timer is needed
+		if rev, err := r.node.lead(); err == nil {
+			return rev, nil
+		}
+	}
 	bounded, cancel := context.WithTimeout(ctx, min(r.leaderPatience(), r.config.MaxTokenWait))
 	defer cancel()
 	last := errNoLeader(nil) // the latest reason why there is no answer
@@ -152,7 +157,7 @@ func (r *Replica) readIndex(ctx context.Context) (store.Revision, error) {
 
 // askIndex asks once for such a revision.
 func (r *Replica) askIndex(ctx context.Context) (store.Revision, error) {
-	if r.node.alone() && len(r.node.servers()) == 1 {
+	if r.node.only() {
 		// This is the only member, so nobody else can have become leader or have
 		// shown a newer revision to readers.
 		return r.node.lead()

@@ -297,6 +297,12 @@ func (n *node) alone() bool {
 	return ok && mine.Suffrage == raft.Voter && n.voters() == 1
 }
 
+// only reports whether this node is a voter, and there is no other member.
+func (n *node) only() bool {
+	all := n.servers()
+	return len(all) == 1 && all[0].ID == n.id && all[0].Suffrage == raft.Voter
+}
+
 // errNoLeader is the error for reads and writes while there is no leader.
 func errNoLeader(err error) *UnavailableError {
 	return &UnavailableError{Msg: "the cluster has no leader at the moment", RetryAfter: 100 * time.Millisecond, Err: err}

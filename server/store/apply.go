@@ -233,7 +233,7 @@ func (s *Store) maintain(j *judge) error {
 // write. The keys of each index are sorted, because Badger writes these much
 // faster.
 func (j *judge) finish() error {
-	j.entries = slices.Grow(j.entries, 2*len(j.changes)+2)
+	j.entries = slices.Grow(j.entries, 2*len(j.changes)+len(j.changes)/64+2) // the rest is for the chunks of the record
 	for _, c := range j.changes {
 		j.entries = append(j.entries, entry{key: c.key, value: c.after, remove: !c.has})
 	}
