@@ -126,7 +126,10 @@ func TestImportOpenFGAFollows(t *testing.T) {
 	})
 	run.prints("0 behind; 5 applied")
 	m.serves(oldID(1)+"/authorization-models", oldID(14), oldID(13), oldID(12), oldID(11))
-	m.change(func() { m.stores = m.stores[:1] })
+	m.intercept(oldID(2)+"/changes", func(int, http.ResponseWriter, *http.Request) bool {
+		m.stores = m.stores[:1] // after the store was listed, and before it is read
+		return false
+	})
 	run.prints("was deleted at the source")
 	run.interrupt()
 	run.ends(exitOK, "2 models, 8 changes applied\nverified: 4 tuples", "the source had no answer", "no type, such as page:old#reader@ana")

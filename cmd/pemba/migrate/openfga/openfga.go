@@ -118,6 +118,9 @@ func (m *Import) Follow(ctx context.Context, interval time.Duration) error {
 			s.Changes = 0
 			err := s.sync(ctx)
 			applied.Add(int64(s.Changes))
+			if _, refused := errors.AsType[*SourceError](err); refused && s.deleted(ctx) {
+				return nil // the next round reports it
+			}
 			return err
 		})
 		if err != nil {
@@ -131,6 +134,12 @@ func (m *Import) Follow(ctx context.Context, interval time.Duration) error {
 			return err
 		}
 	}
+}
+
+// deleted reports whether the source has certainly stopped listing the store.
+func (s *store) deleted(ctx context.Context) bool {
+	listed, err := s.sourceStores(ctx)
+	return err == nil && !slices.ContainsFunc(listed, func(l *fga.Store) bool { return l.GetId() == s.ID })
 }
 
 // eachStore finds out which stores the source has now, and calls f for each.
