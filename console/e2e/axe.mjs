@@ -16,14 +16,14 @@ export async function violations(page, view) {
     await session.send('Runtime.evaluate', { expression: axe })
     await session.detach()
   }
-  const { found, parts } = await page.evaluate(judge, [asked[view], [...sound[view]]])
+  const { found, parts } = await page.evaluate(judge, [asked[view], [...sound[view]].join()]) // one string travels much faster than thousands
   if (found.length === 0) for (const p of parts) sound[view].add(p)
   return found
 }
 
 /** judge runs in the page. */
 async function judge([options, sound]) {
-  const known = new Set(sound)
+  const known = new Set(sound.split(','))
   const parts = []
   const exclude = []
   const small = 10 // elements, below which it costs more to leave a part out than to judge it
@@ -36,18 +36,35 @@ async function judge([options, sound]) {
     }
     return `${a}.${b}`
   }
-  const look = (element, above) => {
-    if (element.getElementsByTagName('*').length < small) return
-    const part = hash(above + element.outerHTML.replace(made, ''))
+  // A part's hash is made of those of its children, so each element is read once.
+  const read = (element, above) => {
+    let tag = element.localName
+    for (const name of element.getAttributeNames()) tag += ` ${name}="${element.getAttribute(name)}"`
+    const place = hash(above + tag.replace(made, ''))
+    const children = []
+    let [content, size] = [place, 0]
+    for (let node = element.firstChild; node; node = node.nextSibling) {
+      if (node.nodeType === Node.ELEMENT_NODE) {
+        const child = read(node, place)
+        children.push(child)
+        content += `<${child.part}>`
+        size += child.size + 1
+      } else {
+        content += node.data.replace(made, '')
+      }
+    }
+    return { element, children, size, part: hash(content) }
+  }
+  const look = ({ element, children, size, part }) => {
+    if (size < small) return
     if (known.has(part)) {
       exclude.push(element)
       return
     }
     parts.push(part)
-    const within = above + element.cloneNode(false).outerHTML.replace(made, '')
-    for (const child of element.children) look(child, within)
+    children.forEach(look)
   }
-  for (const element of document.body.children) look(element, '')
+  for (const element of document.body.children) look(read(element, ''))
   const { violations } = await window.axe.run({ include: document, exclude }, { ...options, resultTypes: ['violations'], preload: false })
   return { parts, found: violations.map((v) => `${v.id} (${v.impact}) ×${v.nodes.length}: ${v.nodes[0].html.slice(0, 240)} ${v.nodes[0].failureSummary.slice(0, 300)}`) }
 }
