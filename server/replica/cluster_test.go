@@ -36,6 +36,10 @@ type group struct {
 	log    *slog.Logger
 }
 
+// rareCommits is a group's commit delay for tests in which minutes pass. With the default, an
+// idle leader sends each follower over a hundred messages in each simulated second.
+const rareCommits = 200 * time.Millisecond
+
 // grouped runs a test of a cluster with a fake clock, and closes all members that
 // it leaves open.
 func grouped(t *testing.T, test func(*testing.T, *group)) {
