@@ -31,19 +31,21 @@ type leadership struct {
 }
 
 func watchGauges(t testing.TB, c *cluster) *gauges {
-	g := &gauges{client: &http.Client{Timeout: time.Second}, leaders: map[leadership]bool{}, received: map[int]float64{}}
+	client := &http.Client{Timeout: time.Second, Transport: &http.Transport{DisableCompression: true}}
+	g := &gauges{client: client, leaders: map[leadership]bool{}, received: map[int]float64{}}
 	ctx, cancel := context.WithCancel(context.Background())
 	for i := range c.nodes {
 		g.running.Go(func() {
 			for ctx.Err() == nil {
 				g.look(ctx, c, i)
-				_ = wait(ctx, 100*time.Millisecond)
+				_ = wait(ctx, 200*time.Millisecond)
 			}
 		})
 	}
 	t.Cleanup(func() {
 		cancel()
 		g.running.Wait()
+		client.CloseIdleConnections()
 	})
 	return g
 }

@@ -4,6 +4,8 @@ package chaos
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 )
@@ -29,18 +31,20 @@ func TestPlanted(t *testing.T) {
 		t.Run(c.bug, func(t *testing.T) {
 			r := round{
 				setting: setting{nodes: c.nodes, bug: c.bug, args: stallArgs, stale: staleLimit}, seed: seedOf(t), course: c.course,
-				writers: 6, readers: 6, operations: 8_000, streams: 15, limit: 2 * time.Minute,
+				writers: 6, readers: 6, streams: 15, limit: 2 * time.Minute,
 			}
-			if c.course != nil {
-				r.operations = 500 // the fault shows the bug, not the work after it
-			}
-			h, _ := r.play(t, newCluster(t, r.setting))
-			o := h.check()
-			for _, checker := range c.checkers {
-				if !o.of(checker) {
-					t.Errorf("with %s, %q does not object; all objections:\n%v", c.bug, checker, o)
+			// A short round shows most bugs. Only when it does not, a long one has to.
+			var o objections
+			for _, r.operations = range []int64{500, 8_000} {
+				t.Run(fmt.Sprint(r.operations), func(t *testing.T) {
+					h, _ := r.play(t, newCluster(t, r.setting))
+					o = h.check()
+				})
+				if !slices.ContainsFunc(c.checkers, func(checker string) bool { return !o.of(checker) }) {
+					return
 				}
 			}
+			t.Errorf("with %s, not all of %q object; all objections:\n%v", c.bug, c.checkers, o)
 		})
 	}
 }
