@@ -3,7 +3,9 @@ package store_test
 import (
 	"os"
 	"os/exec"
-	"strings"
+	"path/filepath"
+	"regexp"
+	"runtime"
 	"testing"
 )
 
@@ -11,35 +13,30 @@ import (
 // it for the tests that it starts.
 const inPlanted = "PEMBA_PLANTED_BUG"
 
-// TestPlantedBugs proves that TestWorlds finds two bugs: a cache that is outdated
-// after a delete, and cached answers without all of their dependencies. TestWorlds
-// must also shrink the world that shows the bug.
+// TestPlantedBugs proves that the tests find bugs. It runs them with one planted bug at a
+// time; each time, they must fail and say what shows the bug.
 func TestPlantedBugs(t *testing.T) {
 	if bug := os.Getenv(inPlanted); bug != "" {
 		t.Fatalf("started by itself, for %s", bug)
 	}
-	for _, bug := range []string{"stale_cache", "stale_answer"} {
+	planted := filepath.Join(t.TempDir(), "planted.test")
+	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-w", "-tags", "planted", "-o", planted).CombinedOutput(); err != nil {
+		t.Fatalf("building the tests with planted bugs: %v\n%s", err, out)
+	}
+	finds := func(bug, test, prints string) {
 		t.Run(bug, func(t *testing.T) {
-			cmd := exec.Command("go", "test", "-vet=off", "-tags", "planted", "-run", "^TestWorlds$", ".")
+			cmd := exec.CommandContext(t.Context(), planted, "-test.run", test)
 			cmd.Env = append(os.Environ(), inPlanted+"="+bug, "PEMBA_SOAK=")
-			out, err := cmd.CombinedOutput()
-			switch {
-			case err == nil:
-				t.Errorf("TestWorlds passes in spite of %s", bug)
-			case !strings.Contains(string(out), "--- FAIL: TestWorlds") || !strings.Contains(string(out), "# World "):
-				t.Errorf("with %s TestWorlds does not print a world:\n%s", bug, out)
+			if out, err := cmd.CombinedOutput(); err == nil || !regexp.MustCompile(prints).Match(out) {
+				t.Errorf("%s should fail and print %q (%v):\n%s", test, prints, err, out)
 			}
 		})
 	}
-}
-
-// TestPlantedBlindVerify proves that the tests of damage fail if a verification
-// does not compare the state hash.
-func TestPlantedBlindVerify(t *testing.T) {
-	cmd := exec.Command("go", "test", "-vet=off", "-tags", "planted", "-run", "^TestVerifyFinds$", ".")
-	cmd.Env = append(os.Environ(), inPlanted+"=blind_verify")
-	out, err := cmd.CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "--- FAIL: TestVerifyFinds/a_document") {
-		t.Errorf("a pass that does not compare the state hash is not noticed (%v):\n%s", err, out)
+	const world = `(?s)--- FAIL: TestWorlds.*# World `
+	finds("stale_cache", "^TestWorlds$", world)                                        // the cache is outdated after a delete
+	finds("stale_answer", "^TestWorlds$", world)                                       // a cached answer lacks some of its dependencies
+	finds("blind_verify", "^TestVerifyFinds$", "--- FAIL: TestVerifyFinds/a_document") // the state hash is not compared
+	if runtime.GOOS == "linux" {
+		finds("lost_table", "^TestShortage$/^msync$", "LOST: ") // nobody notices that a compaction lost data
 	}
 }

@@ -248,13 +248,3 @@ func shortageMissing(t *testing.T, s *Store, round string, acknowledged int) int
 	}
 	return missing
 }
-
-// TestPlantedLostTable proves that TestShortage finds the data that a compaction
-// lost if the watch does not.
-func TestPlantedLostTable(t *testing.T) {
-	cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-tags", "planted", "-run", "^TestShortage$/^msync$", ".")
-	cmd.Env = append(os.Environ(), "PEMBA_PLANTED_BUG=lost_table", "PEMBA_SOAK=")
-	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), "LOST: ") {
-		t.Errorf("TestShortage does not find what was lost (%v):\n%s", err, out)
-	}
-}
