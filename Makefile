@@ -29,6 +29,10 @@ ALONE    := ./server/chaos ./cmd/... ./server/store ./engine/... ./schema/...
 # compiled, and so do all checkouts on a machine. Builds that tests start inherit them.
 TRIMMED  := GOFLAGS='$(GOFLAGS) -trimpath'
 STATIC   := CGO_ENABLED=0 $(TRIMMED)
+lint test-deploy bench: export CGO_ENABLED := 0
+lint test-deploy bench: export GOFLAGS += -trimpath
+# These mostly compile, link and analyze, which takes less time with more memory.
+build lint fuzz test-deploy: export GOGC ?= 300
 
 .DEFAULT_GOAL := help
 .PHONY: help build console console-test console-e2e vscode demo test lint fmt gen fuzz soak chaos bench dist clean
@@ -41,7 +45,7 @@ build: ## build bin/pemba
 
 # npm installs when the lock file is newer than what it installed.
 console/node_modules/.package-lock.json: console/package-lock.json
-	cd console && npm ci --no-audit --no-fund && touch node_modules/.package-lock.json
+	cd console && npm ci --prefer-offline --no-audit --no-fund && touch node_modules/.package-lock.json
 
 console: console/node_modules/.package-lock.json ## build the web console into console/pages.zip, which is in every build; needs Node.js 20.19 or newer
 	cd console && npm run --silent build
@@ -58,7 +62,7 @@ chromium:
 	@test -x /usr/bin/chromium-headless-shell || { apt-get update && apt-get install -y chromium-headless-shell; } || test -x /usr/bin/chromium
 
 editors/vscode/node_modules/.package-lock.json: editors/vscode/package-lock.json
-	cd editors/vscode && npm ci --no-audit --no-fund && touch node_modules/.package-lock.json
+	cd editors/vscode && npm ci --prefer-offline --no-audit --no-fund && touch node_modules/.package-lock.json
 
 vscode: editors/vscode/node_modules/.package-lock.json ## build the extension for VS Code, bin/pemba.vsix; needs Node.js
 	mkdir -p bin && cd editors/vscode && npm run --silent build && node pack.js ../../bin/pemba.vsix $(VERSION)

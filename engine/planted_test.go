@@ -20,7 +20,7 @@ func TestPlantedBugs(t *testing.T) {
 		t.Fatalf("started by itself, for %s", bug)
 	}
 	planted := filepath.Join(t.TempDir(), "planted.test")
-	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-tags", "planted", "-o", planted).CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-w", "-tags", "planted", "-o", planted).CombinedOutput(); err != nil {
 		t.Fatalf("building the tests with planted bugs: %v\n%s", err, out)
 	}
 	for _, bug := range []string{

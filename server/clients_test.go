@@ -342,6 +342,6 @@ func nodeProgram(t *testing.T, name string) func(command string, args ...string)
 		}
 		t.Logf("%s", out)
 	}
-	run("npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund")
+	run("npm", "ci", "--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund")
 	return run
 }

@@ -274,7 +274,7 @@ func TestSyncPostgres(t *testing.T) {
 // example runs examples/documents. Its two pages show the same, which is what lookups say.
 func (s *synced) example(sync []string) {
 	program := filepath.Join(s.TempDir(), "documents")
-	if out, err := exec.Command("go", "build", "-o", program, "../../examples/documents").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-ldflags=-w", "-o", program, "../../examples/documents").CombinedOutput(); err != nil {
 		s.Fatalf("%v\n%s", err, out)
 	}
 	s.run("relationship", "bulk-delete", "document", "--force")
