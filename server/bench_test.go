@@ -23,6 +23,8 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/enginetest"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
 )
 
 // The benchmarks in this file use real connections and all interceptors. They also
@@ -36,6 +38,8 @@ const (
 	turn      = time.Second / 4 // of one contender in one round
 	variety   = 4096            // different requests
 	bulkItems = 100
+
+	companyCache = 64 << 20 / companies // bytes of cache for each company
 )
 
 var scale = flag.Int("scale", 1, "multiplies the companies of the benchmarks of checks, and the size of an import")
@@ -57,7 +61,7 @@ func startBench(b *testing.B) *bench { return startBenchOf(b, companies**scale) 
 
 func startBenchOf(b *testing.B, companies int) *bench {
 	b.Helper()
-	s := &bench{node: startNode(b)}
+	s := &bench{node: startNodeWith(b, replica.Config{Store: store.Config{CacheBytes: int64(companies) * companyCache}})}
 	s.writeSchema(b, benchSchema(b))
 	var rels []engine.Relationship
 	rels = slices.AppendSeq(rels, enginetest.Companies(companies))
@@ -260,6 +264,7 @@ func wideQuestion(random *rand.Rand) (*v1.ObjectReference, string, *v1.SubjectRe
 // sends request IDs and costs with its answers.
 func BenchmarkCheck(b *testing.B) {
 	s := startBench(b)
+	s.warm(b)
 	random := rand.New(rand.NewPCG(1, 2))
 	make := func(mode string, ask func() (*v1.ObjectReference, string, *v1.SubjectReference)) []*v1.CheckPermissionRequest {
 		var all []*v1.CheckPermissionRequest
@@ -319,10 +324,21 @@ func firstBulk(seed uint64) *v1.CheckBulkPermissionsRequest {
 	return r
 }
 
+// warm asks 50,000 checks in each company, other ones than the benchmarks ask. Otherwise a
+// larger world would seem slower only because the node has read less of it.
+func (s *bench) warm(b *testing.B) {
+	for i := range uint64(companies * *scale * 50_000 / bulkItems) {
+		if _, err := s.permissions.CheckBulkPermissions(b.Context(), firstBulk(^i)); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
+
 // BenchmarkBulkCheck measures requests about a single user, requests about random
 // users, and requests about random users that are made for the first time.
 func BenchmarkBulkCheck(b *testing.B) {
 	s := startBench(b)
+	s.warm(b)
 	random := rand.New(rand.NewPCG(1, 2))
 	make := func(user func() int) []*v1.CheckBulkPermissionsRequest {
 		var all []*v1.CheckBulkPermissionsRequest

@@ -38,9 +38,15 @@ type node struct {
 
 func startNode(t testing.TB) *node {
 	t.Helper()
+	return startNodeWith(t, replica.Config{})
+}
+
+func startNodeWith(t testing.TB, c replica.Config) *node {
+	t.Helper()
 	n := &node{log: &log{}}
 	logger := slog.New(slog.NewTextHandler(n.log, nil))
-	r, err := replica.Open(t.Context(), replica.Config{Dir: t.TempDir(), Logger: logger})
+	c.Dir, c.Logger = t.TempDir(), logger
+	r, err := replica.Open(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
 	}
