@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"unique"
 
 	"github.com/maypok86/otter/v2"
 	"github.com/maypok86/otter/v2/stats"
@@ -103,6 +104,7 @@ type lookupKey struct {
 // cached is a set, the result of a single lookup, or a page of cache_holders.go. It is immutable.
 type cached struct {
 	key  lookupKey
+	text [56]byte // see copyStrings
 	from Revision // the revision from which on it is true
 
 	set    engine.Set // sections sorted by type and relation
@@ -202,7 +204,7 @@ func (c *cache) fresh(set uint64, rev Revision) bool {
 // put keeps an entry that was loaded at a revision, unless the set may have changed
 // since.
 func (c *cache) put(set, hash uint64, k lookupKey, rev Revision, v *cached) {
-	v.key = k.clone()
+	v.setKey(k)
 	st := &c.stripes[set%stripes]
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -210,23 +212,6 @@ func (c *cache) put(set, hash uint64, k lookupKey, rev Revision, v *cached) {
 		v.from = st.changed
 		c.held.Set(hash, v)
 	}
-}
-
-// clone returns a key that does not refer to memory of the caller.
-func (k lookupKey) clone() lookupKey {
-	parts := []*string{
-		&k.set.resource.Type, &k.set.resource.ID, &k.set.relation,
-		&k.subject.Type, &k.subject.ID, &k.subject.Relation,
-	}
-	var b strings.Builder
-	for _, p := range parts {
-		b.WriteString(*p)
-	}
-	all := b.String()
-	for _, p := range parts {
-		*p, all = all[:len(*p)], all[len(*p):]
-	}
-	return k
 }
 
 // changed drops what a revision changes, and all answers if the revision has a new
@@ -344,7 +329,8 @@ func (v view) loadSet(k setKey) (*cached, error) {
 		if err != nil {
 			return nil, err
 		}
-		sec := engine.Section{Type: string(subjectType), Relation: string(subjectRelation)}
+		// Sets share these names, which keeps them in the processor's cache.
+		sec := engine.Section{Type: unique.Make(string(subjectType)).Value(), Relation: unique.Make(string(subjectRelation)).Value()}
 		traits, err := loadSection(&sec, s, sectionPrefix(nil, k.resource, k.relation, sec.Type, sec.Relation))
 		if err != nil {
 			return nil, err

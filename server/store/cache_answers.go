@@ -3,7 +3,6 @@ package store
 import (
 	"hash/maphash"
 	"math/bits"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -42,6 +41,7 @@ type answers struct {
 	seed    maphash.Seed
 	from    Revision        // earlier changes are not recorded, so older answers are not kept
 	noted   []atomic.Uint64 // by mark: the last revision that changed something under it
+	newest  atomic.Uint64   // the last revision that changed anything
 	buckets []bucket
 	shards  [answerShards]answerShard
 	most    int64 // bytes of answers in one shard
@@ -75,6 +75,7 @@ type answer struct {
 	relation *schema.Relation
 	id       string
 	subject  engine.Subject
+	text     [48]byte // see copyStrings
 	kept     engine.Kept
 	found    Revision
 
@@ -111,12 +112,16 @@ func floorPower(n int64) int64 {
 // change records that a revision changes something under a mark. Revisions come in
 // order, from one goroutine.
 func (a *answers) change(m engine.Mark, rev Revision) {
+	if a.newest.Load() < uint64(rev) {
+		a.newest.Store(uint64(rev))
+	}
 	a.noted[int(m)&(len(a.noted)-1)].Store(uint64(rev))
 }
 
 // changedAfter reports whether anything under a mark may have changed after a revision.
+// For the head it does not read noted, which is too large for the processor's cache.
 func (a *answers) changedAfter(m engine.Mark, rev Revision) bool {
-	return a.noted[int(m)&(len(a.noted)-1)].Load() > uint64(rev)
+	return a.newest.Load() > uint64(rev) && a.noted[int(m)&(len(a.noted)-1)].Load() > uint64(rev)
 }
 
 // holds reports whether an answer is valid at a revision.
@@ -203,7 +208,7 @@ func (a *answers) put(rev Revision, r *schema.Relation, id string, subject *engi
 	}
 	x := &answer{hash: a.hash(r, id, mark), relation: r, found: rev, kept: kept}
 	x.kept.Marks = append(make([]engine.Mark, 0, len(kept.Marks)), kept.Marks...)
-	x.copyStrings(id, subject)
+	x.setKey(id, subject)
 	x.known.Store(uint64(rev))
 	n, tag := a.place(x.hash)
 	b, shard := &a.buckets[n], n%answerShards
@@ -218,18 +223,6 @@ func (a *answers) put(rev Revision, r *schema.Relation, id string, subject *engi
 	for swept := 0; sh.bytes.Load() > a.most && swept < len(a.buckets); swept++ {
 		a.sweep(shard, b)
 	}
-}
-
-// copyStrings copies the strings into one, because they refer to memory of a
-// request.
-func (x *answer) copyStrings(id string, subject *engine.Subject) {
-	all := strings.Join([]string{id, subject.Type, subject.ID, subject.Relation}, "")
-	cut := func(n int) (s string) {
-		s, all = all[:n], all[n:]
-		return s
-	}
-	x.id = cut(len(id))
-	x.subject.Type, x.subject.ID, x.subject.Relation = cut(len(subject.Type)), cut(len(subject.ID)), all
 }
 
 func (x *answer) weight() int64 {

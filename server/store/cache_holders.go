@@ -53,7 +53,9 @@ func (c *cache) holders(rev Revision, k lookupKey, read func() (entriesBuilder, 
 	page := engine.Page{Entries: b.build(), More: more}
 	if c != nil && c.popular(hash) && c.untouched(&k.subject, rev) {
 		set := engine.Set{Sections: []engine.Section{{Whole: !more, Entries: page.Entries}}}
-		c.held.Set(hash, &cached{key: k.clone(), from: rev, set: set, traits: b.weight})
+		v := &cached{from: rev, set: set, traits: b.weight}
+		v.setKey(k)
+		c.held.Set(hash, v)
 	}
 	return page, nil
 }
