@@ -77,7 +77,7 @@ demo: build ## serve a made-up company with its console and a service's portal; 
 # Whatever installs something or writes into the tree comes first. Then two parts run at a
 # time, as each waits now and then; the longest begin. Fuzzers get a number of inputs: with a
 # duration, Go's fuzzer now and then reports its own deadline as a failure.
-PARTS := test-browser test-alone test-race test-deploy test-requests lint fuzz test-node
+PARTS := test-browser test-alone test-race test-requests lint test-deploy test-node fuzz
 .PHONY: $(PARTS) chromium
 
 test: console/node_modules/.package-lock.json chromium /usr/lib/postgresql ## everything that has to pass before a change lands
