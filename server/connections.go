@@ -74,8 +74,8 @@ func (l *boundedListener) Accept() (net.Conn, error) {
 }
 
 func (c *Connections) refuse(conn net.Conn) {
-	_ = conn.Close() // nobody needs the error
 	c.refused.Inc()
+	_ = conn.Close() // nobody needs the error
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if now := time.Now(); now.Sub(c.told) >= tellEvery {
