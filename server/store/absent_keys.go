@@ -72,7 +72,10 @@ func (g *gaps) look(key []byte) bool {
 		return false
 	}
 	if g.walk == nil {
-		g.walk = g.all.scanVersions([]byte{tableForward})
+		var err error
+		if g.walk, err = g.all.scanVersions([]byte{tableForward}); err != nil {
+			return false // the caller reads the key, and gets the error
+		}
 	}
 	g.seeks++
 	g.known, g.from, g.to = true, append(g.from[:0], key...), g.walk.present(key, g.rev, gapsVersion)

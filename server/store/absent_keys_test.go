@@ -66,7 +66,10 @@ func TestGaps(t *testing.T) {
 			if !g.freePrefix([]byte(prefix)) {
 				continue
 			}
-			s := v.scan([]byte(prefix))
+			s, err := v.scan([]byte(prefix))
+			if err != nil {
+				rt.Fatal(err)
+			}
 			if s.seek(nil); s.valid() {
 				rt.Fatalf("%s is stored, and nothing with %s was said to be", s.key(), prefix)
 			}

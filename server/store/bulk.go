@@ -18,7 +18,10 @@ type version struct {
 // floor to the view's: keys in order, the newest version of each first. The
 // argument of visit is valid until it returns.
 func (v view) versions(floor func() Revision, visit func(*version) error) error {
-	s := v.scanVersions(nil)
+	s, err := v.scanVersions(nil)
+	if err != nil {
+		return err
+	}
 	defer s.close()
 	// From here on the scan sees a fixed set of versions, so a floor that rises
 	// later does not matter.

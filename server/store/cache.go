@@ -321,7 +321,10 @@ func (c *cache) set(sn *Snapshot, hash uint64, k *lookupKey) (*cached, error) {
 // loadSet reads a set from the database.
 func (v view) loadSet(k setKey) (*cached, error) {
 	prefix := setPrefix(nil, k.resource, k.relation)
-	s := v.scan(prefix)
+	s, err := v.scan(prefix)
+	if err != nil {
+		return nil, err
+	}
 	defer s.close()
 	set := &cached{}
 	for s.seek(nil); s.valid(); {

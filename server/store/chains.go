@@ -53,7 +53,11 @@ func (sn *Snapshot) Chain(name string) (c ChainState, ok bool, err error) {
 // probably is: a scan from the start would have to skip all removed records.
 func (v view) chain(name string, first uint64) (c ChainState, ok bool, err error) {
 	oldest, newest, err := Link{}, Link{}, error(nil)
-	read := func(s *scan, from []byte, to *Link) bool {
+	read := func(open func([]byte) (*scan, error), from []byte, to *Link) bool {
+		var s *scan
+		if s, err = open(documentKey(name + "/")); err != nil {
+			return false
+		}
 		defer s.close()
 		if s.it.Seek(from); !s.valid() {
 			return false
@@ -61,8 +65,7 @@ func (v view) chain(name string, first uint64) (c ChainState, ok bool, err error
 		*to, err = s.link(name)
 		return err == nil
 	}
-	prefix := documentKey(name + "/")
-	if !read(v.scanBack(prefix), documentKey(recordKey(name, 1<<64-1)), &newest) {
+	if !read(v.scanBack, documentKey(recordKey(name, 1<<64-1)), &newest) {
 		return ChainState{}, false, err
 	}
 	later := first > newest.Number // the records before first were removed after this revision
@@ -74,7 +77,7 @@ func (v view) chain(name string, first uint64) (c ChainState, ok bool, err error
 	if later {
 		first = 0
 	}
-	if !read(v.scan(prefix), documentKey(recordKey(name, first)), &oldest) {
+	if !read(v.scan, documentKey(recordKey(name, first)), &oldest) {
 		return ChainState{}, false, err
 	}
 	return chainState(&oldest, &newest), true, nil
@@ -207,7 +210,10 @@ func (j *judge) newChain(name string) error {
 			return &ChainError{Chain: name, Msg: fmt.Sprintf("would hold the chain %q; choose another name", other)}
 		}
 	}
-	s := j.view.scan(documentKey(name + "/"))
+	s, err := j.view.scan(documentKey(name + "/"))
+	if err != nil {
+		return err
+	}
 	defer s.close()
 	if s.seek(nil); s.valid() {
 		key, err := splitDocument(s.key())

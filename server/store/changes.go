@@ -193,7 +193,10 @@ func appendChunks(entries []entry, table byte, rev Revision, value []byte) []ent
 
 // chunks reads what appendChunks wrote; ok is false if there is nothing.
 func (v view) chunks(table byte, rev Revision) (value []byte, ok bool, err error) {
-	s := v.scan(revisionPrefix(table, rev))
+	s, err := v.scan(revisionPrefix(table, rev))
+	if err != nil {
+		return nil, false, err
+	}
 	defer s.close()
 	s.seek(nil)
 	return s.chunks(rev)
@@ -226,7 +229,10 @@ func (s *scan) chunks(rev Revision) (value []byte, ok bool, err error) {
 // revisions yields the revisions in (after, to] that have chunks in a table, in
 // ascending order, until yield returns false.
 func (v view) revisions(table byte, after, to Revision, yield func(Revision) bool) error {
-	s := v.scan([]byte{table})
+	s, err := v.scan([]byte{table})
+	if err != nil {
+		return err
+	}
 	defer s.close()
 	for s.seek(revisionPrefix(table, after+1)); s.valid(); s.next() {
 		_, rev, _, err := splitChunk(s.key())
@@ -248,7 +254,11 @@ func (v view) revisions(table byte, after, to Revision, yield func(Revision) boo
 // ends it.
 func (v view) records(after, to Revision) iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) {
-		s := v.scan([]byte{tableChanges})
+		s, err := v.scan([]byte{tableChanges})
+		if err != nil {
+			yield(nil, err)
+			return
+		}
 		defer s.close()
 		for s.seek(revisionPrefix(tableChanges, after+1)); s.valid(); {
 			r, err := s.record(to)
@@ -275,7 +285,10 @@ func (s *scan) record(last Revision) (*Record, error) {
 // newest returns the greatest revision that has chunks in a table, 0 if there is
 // none.
 func (v view) newest(table byte) (Revision, error) {
-	s := v.scanBack([]byte{table})
+	s, err := v.scanBack([]byte{table})
+	if err != nil {
+		return 0, err
+	}
 	defer s.close()
 	// Badger's reverse iterators seek to the last key at or before the given one.
 	s.it.Seek(chunkKey(table, v.revision(), 1<<31))

@@ -164,7 +164,10 @@ func (j *judge) walkAfter(prefix []byte, visit func(engine.Relationship) bool) e
 	layers = append(layers, withPrefix(j.changes, prefix))
 	var s *scan
 	if !j.bare {
-		s = j.view.scan(prefix)
+		var err error
+		if s, err = j.view.scan(prefix); err != nil {
+			return err
+		}
 		defer s.close()
 		s.seek(nil)
 	}

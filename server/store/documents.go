@@ -71,7 +71,11 @@ func (sn *Snapshot) Documents(ctx context.Context, prefix, after string) iter.Se
 			yield(Document{}, err)
 			return
 		}
-		s := sn.view.scan(documentKey(prefix))
+		s, err := sn.view.scan(documentKey(prefix))
+		if err != nil {
+			yield(Document{}, err)
+			return
+		}
 		defer s.close()
 		var from []byte
 		if after != "" {
@@ -99,7 +103,11 @@ func (sn *Snapshot) DocumentsBackward(ctx context.Context, prefix, before string
 			yield(Document{}, err)
 			return
 		}
-		s := sn.view.scanBack(documentKey(prefix))
+		s, err := sn.view.scanBack(documentKey(prefix))
+		if err != nil {
+			yield(Document{}, err)
+			return
+		}
 		defer s.close()
 		from := documentKey(before)
 		if before == "" || before > prefix && !strings.HasPrefix(before, prefix) {

@@ -79,7 +79,10 @@ func (g *gate) newWaiting(t *schema.Type, resource engine.Object) (*waiting, err
 			w.missing = append(w.missing, c)
 			continue
 		}
-		s := g.sn.view.scan(setPrefix(nil, resource, c.Relations[0].Name))
+		s, err := g.sn.view.scan(setPrefix(nil, resource, c.Relations[0].Name))
+		if err != nil {
+			return nil, err
+		}
 		s.seek(nil)
 		if !s.valid() {
 			w.missing = append(w.missing, c)

@@ -71,7 +71,10 @@ func historyPrefix(f *Filter) []byte {
 
 // read reads all versions, for each key the newest first.
 func (h *historian) read(ctx context.Context, v view, f *Filter) error {
-	s := v.scanVersions(historyPrefix(f))
+	s, err := v.scanVersions(historyPrefix(f))
+	if err != nil {
+		return err
+	}
 	defer s.close()
 	var key []byte
 	var one versions

@@ -120,7 +120,10 @@ func (s *Store) prune() error {
 		return nil
 	}
 	v := s.db().backend.view(s.state.head)
-	walk := v.scan([]byte{tableChanges})
+	walk, err := v.scan([]byte{tableChanges})
+	if err != nil {
+		return err
+	}
 	defer walk.close()
 	var entries []entry
 	done := false

@@ -60,7 +60,10 @@ func (sn *Snapshot) Holders(subjectType, subjectRelation string, ids []string, r
 	if err := sn.usable(); err != nil {
 		return nil, err
 	}
-	s := sn.view.scan(appendParts([]byte{tableReverse}, subjectType))
+	s, err := sn.view.scan(appendParts([]byte{tableReverse}, subjectType))
+	if err != nil {
+		return nil, err
+	}
 	defer s.close()
 	var b entriesBuilder
 	var prefix []byte // nil until the scan has a position

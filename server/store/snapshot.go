@@ -155,7 +155,10 @@ func (v view) page(prefix []byte, after string, most int) (b entriesBuilder, mor
 	if most <= 0 {
 		return b, true, nil
 	}
-	s := v.scan(prefix)
+	s, err := v.scan(prefix)
+	if err != nil {
+		return b, false, err
+	}
 	defer s.close()
 	if after == "" {
 		s.seek(nil)
@@ -300,7 +303,10 @@ func (v view) walk(ctx context.Context, f *Filter, after *engine.Relationship, v
 
 // walkFrom is walk, starting at a key of the plan; nil for the beginning.
 func (v view) walkFrom(ctx context.Context, f *Filter, plan *filterPlan, from []byte, visit func(engine.Relationship, *scan) (bool, error)) error {
-	s := v.scan(plan.prefix)
+	s, err := v.scan(plan.prefix)
+	if err != nil {
+		return err
+	}
 	defer s.close()
 	s.seek(from)
 	for n := 1; s.valid(); n++ {

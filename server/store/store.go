@@ -286,7 +286,10 @@ func (s *Store) saveState() error {
 	}
 	head := s.state.head
 	entries := appendChunks(nil, tableStates, head, s.state.encode())
-	old := s.db().backend.view(head).scan([]byte{tableStates})
+	old, err := s.db().backend.view(head).scan([]byte{tableStates})
+	if err != nil {
+		return err
+	}
 	for old.seek(nil); old.valid(); old.next() {
 		entries = append(entries, entry{key: append([]byte(nil), old.key()...), remove: true})
 	}

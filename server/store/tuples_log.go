@@ -146,7 +146,10 @@ func (j *judge) logTuples(effective []bool) error {
 
 // lastPage returns the number and the latest time of a log's last page; zeros if it has none.
 func (v view) lastPage(log string) (number uint64, latest int64, err error) {
-	s := v.scanBack(documentKey(log + "/"))
+	s, err := v.scanBack(documentKey(log + "/"))
+	if err != nil {
+		return 0, 0, err
+	}
 	defer s.close()
 	if s.it.Seek(documentKey(recordKey(log, 1<<64-1))); !s.valid() {
 		return 0, 0, v.fault()

@@ -200,7 +200,10 @@ func (v *verifier) each(prefix []byte, visit func(key, value []byte, s *scan) bo
 // stretch visits some keys, starting at from, and returns the next one, nil if
 // there is none.
 func (v *verifier) stretch(prefix, from []byte, visit func(key, value []byte, s *scan) bool) []byte {
-	s := v.sn.view.scan(prefix)
+	s, err := v.sn.view.scan(prefix)
+	if err != nil {
+		return nil // the database has stopped, which the verification reports
+	}
 	defer s.close()
 	s.seek(from)
 	for n := 0; s.valid(); s.next() {
