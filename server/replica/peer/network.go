@@ -139,6 +139,9 @@ type Network struct {
 // The error names all faults of the configuration, or is one of the files or the
 // network.
 func Listen(ctx context.Context, c Config) (*Network, error) {
+	if err := ctx.Err(); err != nil { // package net notices this only if resolving the host takes long enough
+		return nil, err
+	}
 	n, err := listen(ctx, c)
 	if err != nil {
 		return nil, fmt.Errorf("listening for the other members: %w", err)
