@@ -87,7 +87,8 @@ func (m *machine) apply(l *raft.Log) any {
 	m.bytes.Add(int64(len(l.Data)))
 	c, err := decodeCommand(l.Data)
 	var a *applied
-	if err == nil && bugLostEntry && len(c.tx.Updates) > 0 && time.Now().UnixNano()%64 == 0 {
+	// The planted bug spares the first entries, which set a test up.
+	if err == nil && bugLostEntry && l.Index > 30 && len(c.tx.Updates) > 0 && time.Now().UnixNano()%64 == 0 {
 		return &applied{outcome: store.Outcome{Revision: m.store.Head()}}
 	}
 	if err == nil {
