@@ -34,8 +34,12 @@ func TestPlanted(t *testing.T) {
 				writers: 6, readers: 6, streams: 15, limit: 2 * time.Minute,
 			}
 			// A short round shows most bugs. Only when it does not, a long one has to.
+			lengths := []int64{500, 8_000}
+			if c.course != nil {
+				lengths = lengths[:1] // the fault shows the bug, not the work after it
+			}
 			var o objections
-			for _, r.operations = range []int64{500, 8_000} {
+			for _, r.operations = range lengths {
 				t.Run(fmt.Sprint(r.operations), func(t *testing.T) {
 					h, _ := r.play(t, newCluster(t, r.setting))
 					o = h.check()

@@ -192,7 +192,6 @@ func TestDirectoryInUse(t *testing.T) {
 // been elected.
 func TestVerifyingAfterHandingOver(t *testing.T) {
 	grouped(t, func(t *testing.T, g *group) {
-		g.commit = rareCommits
 		g.found(3)
 		leader := g.leader()
 		read := func() (entries uint64) {
