@@ -160,13 +160,9 @@ func (b *basis) collect(m Mark) bool {
 // cachedAnswer returns the cached answer for a set, if it is still valid.
 func (w *walk) cachedAnswer(r *schema.Relation, id string, hops int) (value, bool) {
 	kept, ok := w.cache.Recall(r, id, &w.subject, w.mark)
-	if !ok || hops+kept.Height > w.limits.Depth {
+	if !ok || !w.recall(hops, kept.Height) {
 		return value{}, false
 	}
-	w.reads++
-	w.recalls++
-	w.reusedEarlier = true
-	w.deepest, w.furthest = max(w.deepest, hops+kept.Height), max(w.furthest, hops+kept.Height)
 	if hops > 0 { // otherwise it is the whole answer, and nothing else depends on it
 		w.log.recalled(kept.Marks)
 	}
@@ -174,6 +170,19 @@ func (w *walk) cachedAnswer(r *schema.Relation, id string, hops int) (value, boo
 		return valueYes, true
 	}
 	return valueNo, true
+}
+
+// recall counts the use of something cached that rests on objects up to height hops away.
+// It reports false if these lie beyond the depth limit.
+func (w *walk) recall(hops, height int) bool {
+	if hops+height > w.limits.Depth {
+		return false
+	}
+	w.reads++
+	w.recalls++
+	w.reusedEarlier = true
+	w.deepest, w.furthest = max(w.deepest, hops+height), max(w.furthest, hops+height)
+	return true
 }
 
 // fewestNotes is the least number of notes that make it worthwhile to cache the

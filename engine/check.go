@@ -76,11 +76,12 @@ type walk struct {
 	recalls int
 	deepest int // hops to the furthest set that was read
 
-	cache              Keeper // nil if the Reader has none
-	caching            bool   // cached answers are used, and new ones are cached
-	log                *basis // of what the walk uses; nil until the first one that caches
-	mark, everyoneMark Mark   // of subject and everyone, if caching
-	furthest           int    // hops to the furthest object that the current set depends on
+	cache              Keeper     // nil if the Reader has none
+	lists              ListKeeper // nil if there is none, or none for this subject
+	caching            bool       // cached answers are used, and new ones are cached
+	log                *basis     // of what the walk uses; nil until the first one that caches
+	mark, everyoneMark Mark       // of subject and everyone, if caching
+	furthest           int        // hops to the furthest object that the current set depends on
 
 	independent   bool   // each question gets the answer that it would get in a walk of its own
 	question      uint32 // counts the questions of the walk
@@ -88,6 +89,7 @@ type walk struct {
 	hitDepthLimit bool   // the walk reached the depth limit
 	reachUnsure   bool   // the reach of the current set depends on which sets are open
 	failed        bool   // a caveat could not be evaluated
+	traits        int    // relationships with a caveat or an expiration that were met
 
 	record *recorder // nil unless the answer is to be explained
 	ground *ground   // what leadsBack has read; nil before
@@ -109,6 +111,9 @@ func (e *Engine) walk(ctx context.Context, subject Subject) *walk {
 	w.everyone = Subject{Object: Object{Type: subject.Type, ID: Wildcard}}
 	if keeping, ok := e.Reader.(Keeping); ok {
 		w.cache = keeping.Keeper()
+	}
+	if w.plain != nil && !subject.IsWildcard() && !e.Strict {
+		w.lists, _ = w.cache.(ListKeeper)
 	}
 	return w
 }
@@ -242,6 +247,9 @@ func (w *walk) setValue(r *schema.Relation, id string, hops int, keep bool) (val
 		}
 	} else {
 		if keep {
+			if v, ok := w.listedAnswer(r, id, hops); ok {
+				return v, nil
+			}
 			if v, ok := w.cachedAnswer(r, id, hops); ok {
 				return v, nil
 			}
@@ -249,7 +257,7 @@ func (w *walk) setValue(r *schema.Relation, id string, hops int, keep bool) (val
 		known = w.newEntry()
 		w.memo[n] = known
 	}
-	outer, depth, unsure := w.furthest, w.depth, w.reachUnsure
+	outer, depth, unsure, reads := w.furthest, w.depth, w.reachUnsure, w.reads
 	w.furthest, w.reachUnsure, known.basisFrom = hops, false, w.log.length()
 	known.question = w.question
 	v, err := w.answerSet(n, known, hops)
@@ -258,6 +266,7 @@ func (w *walk) setValue(r *schema.Relation, id string, hops int, keep bool) (val
 	w.furthest, w.reachUnsure = max(w.furthest, outer), w.reachUnsure || unsure
 	if keep && err == nil {
 		w.cacheAnswer(n, known, hops, depth)
+		err = w.walked(n, w.reads-reads)
 	}
 	return v, err
 }

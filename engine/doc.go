@@ -11,7 +11,8 @@
 //     depend on themselves, stratify.go refuses cycles through an exclusion, and value.go
 //     combines answers.
 //   - cache.go is what the engine needs of a cache. cache_basis.go decides which answers
-//     may be cached, and finds what they depend on.
+//     may be cached, and finds what they depend on. cache_lists.go does so for all members
+//     of a set.
 //   - lookup_*.go finds resources and subjects, sets_*.go does so for whole sets.
 //   - trace.go, reasons.go and remedies.go explain an answer. expand.go shows the parts of
 //     a permission.

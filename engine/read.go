@@ -171,6 +171,7 @@ func (w *walk) held(t *Trait, s *source, subject *Subject) (value, error) {
 	if t == nil {
 		return valueYes, nil
 	}
+	w.traits++
 	if w.caching {
 		w.log.bar()
 	}

@@ -59,6 +59,7 @@ func (s *subjectSets) plain(from *source, within *idSet) (*idSet, error) {
 	found := &idSet{outside, make([]listed, 0, len(page))}
 	subject := s.everyone
 	for {
+		s.ids += len(page)
 		for i := range page {
 			subject.ID = page[i].ID
 			if err := s.add(found, from, &subject, page[i].Trait); err != nil {

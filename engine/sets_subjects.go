@@ -39,6 +39,13 @@ type subjectSets struct {
 	copied   int // see mostCopied
 	searched map[node]*searched
 	budget   int64 // bytes of ids that may still be kept
+
+	// For member lists; see cache_lists.go.
+	uses      *uses   // of the current set; nil if lists are neither used nor made
+	level     int     // hops to the current set
+	ids       int     // that were read or combined
+	asker     Subject // for which lists must be right; without an id, for all of its type
+	askerMark Mark
 }
 
 // part is a set, answered for the ids that matter within another set; for all ids
@@ -51,6 +58,7 @@ type part struct {
 type wholeSet struct {
 	*idSet
 	height int // hops to the furthest object that was read
+	uses   *uses
 }
 
 // mostAgain limits how often a set is answered on average: within other sets, it
@@ -70,10 +78,14 @@ func (w *walk) subjectsOf(n node) (*idSet, error) {
 }
 
 func (w *walk) subjectSets() *subjectSets {
-	return &subjectSets{
+	s := &subjectSets{
 		walk: w, known: map[part]wholeSet{}, places: map[node]int{}, low: closed, searched: map[node]*searched{},
-		budget: w.limits.CandidateBytes,
+		budget: w.limits.CandidateBytes, level: -1, asker: Subject{Object: Object{Type: w.subject.Type}},
 	}
+	if w.lists != nil {
+		s.uses, w.everyoneMark = &uses{}, w.cache.Mark(&w.everyone)
+	}
+	return s
 }
 
 // spend subtracts the ids of a list from a budget in bytes. If the budget is
@@ -106,7 +118,11 @@ func (s *subjectSets) set(r *schema.Relation, id string, hops int, within *idSet
 			s.partial++
 		}
 	}
+	if !ok {
+		known, ok = s.cachedSet(n, hops)
+	}
 	if ok {
+		s.use(known.uses)
 		if hops+known.height > s.limits.Depth {
 			return nil, errUnclear
 		}
@@ -132,7 +148,8 @@ func (s *subjectSets) answer(n node, hops int, within *idSet) (*idSet, error) {
 	s.places[n] = place
 	s.stack = append(s.stack, n)
 	s.low, s.furthest = closed, hops
-	found, err := s.members(n.relation, n.id, hops, within)
+	work := s.work()
+	found, err := s.withUses(n, hops, within)
 	if err != nil {
 		return nil, err
 	}
@@ -141,14 +158,39 @@ func (s *subjectSets) answer(n node, hops int, within *idSet) (*idSet, error) {
 			within = nil
 		}
 		same := s.stack[place:]
-		height := s.furthest - hops + len(same) - 1 // from each of them
+		found.height = s.furthest - hops + len(same) - 1 // from each of them
+		if within == nil && hops > s.level {
+			s.keepList(n, &found, s.work()-work)
+		}
 		for _, m := range same {
 			s.places[m] = closed
-			s.known[part{m, within}] = wholeSet{found, height}
+			s.known[part{m, within}] = found
 		}
 		s.stack, s.low = s.stack[:place], closed
 	}
 	s.low, s.furthest = min(s.low, low), max(s.furthest, outer)
+	return found.idSet, nil
+}
+
+// withUses answers a set from its parts, and records what it uses.
+func (s *subjectSets) withUses(n node, hops int, within *idSet) (found wholeSet, err error) {
+	outer, level, traits := s.uses, s.level, s.traits
+	if outer != nil && s.answered <= mostListReads {
+		found.uses = &uses{}
+	}
+	s.uses, s.level = found.uses, hops
+	if found.idSet, err = s.members(n.relation, n.id, hops, within); err != nil {
+		return found, err
+	}
+	s.ids += len(found.list)
+	if s.level = level; s.uses != nil { // it stays nil once there are too many sets
+		found.uses.barred = found.uses.barred || s.traits > traits
+		s.uses = outer
+		s.use(found.uses)
+	}
+	if s.forCheck() && (s.traits > 0 || s.ids > mostListIDs || s.uses == nil) {
+		return found, errUnclear
+	}
 	return found, nil
 }
 
@@ -242,6 +284,7 @@ func (s *subjectSets) arrow(x *schema.ArrowExpr, id string, hops int, within *id
 		if !firstOfKind(x.Left.Allowed, i) || !x.All && (target == nil || !s.reachable(target)) {
 			continue
 		}
+		s.useShape(&from, a)
 		err := s.eachOf(&from, a, func(held value, subjectID string) (bool, error) {
 			found, err := nobody, error(nil)
 			if target != nil && held.most != no {
@@ -301,6 +344,7 @@ func (s *subjectSets) stored(r *schema.Relation, id string, hops int, within *id
 		if !firstOfKind(r.Allowed, i) || !s.reachable(a.Relation) {
 			continue
 		}
+		s.useShape(&from, a)
 		err := s.eachOf(&from, a, func(held value, subjectID string) (bool, error) {
 			if held.most == no {
 				return false, nil
@@ -317,6 +361,7 @@ func (s *subjectSets) stored(r *schema.Relation, id string, hops int, within *id
 		}
 	}
 	if plain {
+		s.useMembers(&from)
 		found, err := s.plain(&from, within)
 		if err != nil {
 			return nil, err

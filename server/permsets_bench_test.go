@@ -32,11 +32,22 @@ func (s *bench) follow(b *testing.B, permissions ...string) {
 	}
 }
 
-// BenchmarkFollowed measures new checks in the portal while the cluster follows these
-// permissions, first alone and then while others change the members of the widest sets.
+// BenchmarkFirst measures new checks in the portal, first alone and then while others
+// change the members of the widest sets.
+func BenchmarkFirst(b *testing.B) {
+	s := startBench(b)
+	s.warm(b)
+	s.askFirst(b)
+}
+
+// BenchmarkFollowed is BenchmarkFirst while the cluster follows these permissions.
 func BenchmarkFollowed(b *testing.B) {
 	s := startBench(b)
 	s.follow(b, "view", "comment", "save")
+	s.askFirst(b)
+}
+
+func (s *bench) askFirst(b *testing.B) {
 	var asked atomic.Uint64
 	check := func(name string, client v1.PermissionsServiceClient) contender {
 		return contender{name, func(*rand.Rand) (int, error) {

@@ -45,7 +45,7 @@ const stripes = 1024
 type CacheStats struct {
 	Hits, Misses, Evictions uint64 // of sets
 	Entries                 int    // sets
-	Bytes, MaxBytes         uint64 // of sets and answers
+	Bytes, MaxBytes         uint64 // of sets, answers and member lists
 	Answers                 AnswerStats
 }
 
@@ -68,7 +68,9 @@ type cache struct {
 
 	read [1 << 15]atomic.Uint32 // counts reads of pages; see popular
 
-	answers *answers // nil if the cache is too small
+	answers *answers      // nil if the cache is too small
+	lists   *lists        // nil without answers
+	marks   []engine.Mark // of the changes of one revision; kept for the next
 
 	hits, misses atomic.Uint64
 	evictions    evictions
@@ -133,6 +135,9 @@ func newCache(maxBytes int64, head Revision) (*cache, error) {
 		Weigher:       func(_ uint64, v *cached) uint32 { return uint32(min(v.weight(), 1<<31)) },
 		StatsRecorder: &c.evictions,
 	})
+	if c.answers != nil {
+		c.lists = newLists(c.answers, maxBytes, func(taken int64) { c.held.SetMaximum(uint64(forSets - taken)) })
+	}
 	return c, err
 }
 
@@ -164,7 +169,7 @@ func (c *cache) stats() CacheStats {
 	}
 	if c.answers != nil {
 		st.Answers = c.answers.stats()
-		st.Bytes += st.Answers.Bytes
+		st.Bytes += st.Answers.Bytes + uint64(c.lists.bytes.Load())
 	}
 	return st
 }
@@ -222,10 +227,15 @@ func (c *cache) changed(rev Revision, changes []*change, schema bool) {
 	}
 	if schema && c.answers != nil {
 		c.answers.clear()
+		c.lists.clear()
+	}
+	if len(changes) >= manyChanges && c.empty() && c.changedAll(rev) {
+		return
 	}
 	if c.answers != nil {
 		c.noteKinds(rev, changes)
 	}
+	marks := c.marks[:0]
 	for _, ch := range changes {
 		if bugStaleCache && ch.Op == Delete {
 			continue
@@ -234,8 +244,12 @@ func (c *cache) changed(rev Revision, changes []*change, schema bool) {
 		set := c.hash(setKey{ch.Relationship.Resource, ch.Relationship.Relation})
 		if c.answers != nil {
 			mark := engine.Mark(set)
-			c.answers.change(mark.Of(c.mark(&subject)), rev)
-			c.answers.change(mark.All(subject.Relation != ""), rev)
+			one, all := mark.Of(c.mark(&subject)), mark.All(subject.Relation != "")
+			c.answers.change(one, rev)
+			c.answers.change(all, rev)
+			if marks = append(marks, all); subject.IsWildcard() {
+				marks = append(marks, one)
+			}
 		}
 		st := &c.stripes[set%stripes]
 		st.mu.Lock()
@@ -250,6 +264,32 @@ func (c *cache) changed(rev Revision, changes []*change, schema bool) {
 		c.held.Invalidate(c.lookupHash(set, kindOf(subject)))
 		st.mu.Unlock()
 	}
+	if c.marks = marks; c.lists != nil {
+		c.lists.changed(rev, marks)
+	}
+}
+
+// manyChanges is the size of a transaction from which an empty cache does not look at each
+// change. Nobody reads during most imports.
+const manyChanges = 2000
+
+func (c *cache) empty() bool {
+	return c.held.EstimatedSize() == 0 && (c.lists == nil || c.lists.empty())
+}
+
+// changedAll records that a revision may have changed anything. That is enough if the cache
+// is still empty afterwards, which it reports.
+func (c *cache) changedAll(rev Revision) bool {
+	if c.answers != nil {
+		c.answers.changeAll(rev)
+	}
+	for i := range c.stripes {
+		st := &c.stripes[i]
+		st.mu.Lock()
+		st.changed = rev
+		st.mu.Unlock()
+	}
+	return c.empty()
 }
 
 // find answers Snapshot.Find.

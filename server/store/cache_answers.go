@@ -42,6 +42,7 @@ type answers struct {
 	from    Revision        // earlier changes are not recorded, so older answers are not kept
 	noted   []atomic.Uint64 // by mark: the last revision that changed something under it
 	newest  atomic.Uint64   // the last revision that changed anything
+	all     atomic.Uint64   // the last revision that counts as a change under every mark
 	buckets []bucket
 	shards  [answerShards]answerShard
 	most    int64 // bytes of answers in one shard
@@ -118,10 +119,16 @@ func (a *answers) change(m engine.Mark, rev Revision) {
 	a.noted[int(m)&(len(a.noted)-1)].Store(uint64(rev))
 }
 
+// changeAll is change for every mark.
+func (a *answers) changeAll(rev Revision) {
+	a.all.Store(uint64(rev))
+	a.newest.Store(uint64(rev))
+}
+
 // changedAfter reports whether anything under a mark may have changed after a revision.
 // For the head it does not read noted, which is too large for the processor's cache.
 func (a *answers) changedAfter(m engine.Mark, rev Revision) bool {
-	return a.newest.Load() > uint64(rev) && a.noted[int(m)&(len(a.noted)-1)].Load() > uint64(rev)
+	return a.newest.Load() > uint64(rev) && (a.all.Load() > uint64(rev) || a.noted[int(m)&(len(a.noted)-1)].Load() > uint64(rev))
 }
 
 // holds reports whether an answer is valid at a revision.

@@ -42,8 +42,16 @@ func engineAt(t testing.TB, s *Store, rev Revision) (*engine.Engine, *Snapshot) 
 // TestAnswersRace compares cached answers with answers that do not use any cache,
 // at the head and before it. At the same time, a writer changes the relationships
 // that the answers depend on.
-func TestAnswersRace(t *testing.T) {
+func TestAnswersRace(t *testing.T) { raceAnswers(t, open(t, Config{InMemory: true})) }
+
+// TestListsRace is TestAnswersRace with a member list for every set.
+func TestListsRace(t *testing.T) {
 	s := open(t, Config{InMemory: true})
+	s.ListAtOnce()
+	raceAnswers(t, s)
+}
+
+func raceAnswers(t *testing.T, s *Store) {
 	text := answersSchema
 	apply(t, s, &Transaction{Schema: &text})
 	apply(t, s, &Transaction{Updates: updates(t, Create,

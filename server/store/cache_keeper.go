@@ -18,8 +18,10 @@ func (sn *Snapshot) Keeper() engine.Keeper {
 // keeper is the Keeper of a snapshot.
 type keeper Snapshot
 
-// recalls counts the answers that a snapshot took from the cache.
-type recalls struct{ hits, misses, stale atomic.Uint64 }
+var _ engine.ListKeeper = (*keeper)(nil)
+
+// recalls counts the answers and member lists that a snapshot took from the cache.
+type recalls struct{ hits, misses, stale, listed atomic.Uint64 }
 
 // Set implements engine.Keeper.
 func (k *keeper) Set(resource engine.Object, relation string) (*engine.Set, engine.Mark, error) {
@@ -56,5 +58,50 @@ func (k *keeper) Recall(r *schema.Relation, id string, subject *engine.Subject, 
 func (k *keeper) Keep(r *schema.Relation, id string, subject *engine.Subject, mark engine.Mark, answer engine.Kept) {
 	if a := k.db.cache.answers; a != nil && !k.closed.Load() {
 		a.put(k.rev, r, id, subject, mark, answer)
+	}
+}
+
+// lists returns the cache of member lists, nil if there is none.
+func (k *keeper) lists() *lists {
+	if k.closed.Load() {
+		return nil
+	}
+	return k.db.cache.lists
+}
+
+// List implements engine.ListKeeper.
+func (k *keeper) List(r *schema.Relation, id string, subject *engine.Subject, mark engine.Mark) engine.CachedList {
+	t := k.lists()
+	if t == nil {
+		return nil
+	}
+	l := t.find(listKey{r, id, subject.Type})
+	if l == nil || !t.right(l, k.rev, subject, mark) {
+		return nil
+	}
+	k.recalls.listed.Add(1)
+	return l
+}
+
+// Walked implements engine.ListKeeper.
+func (k *keeper) Walked(r *schema.Relation, id, subjectType string, reads int) bool {
+	t := k.lists()
+	return t != nil && t.walked(k.rev, listKey{r, id, subjectType}, reads)
+}
+
+// KeepList implements engine.ListKeeper.
+func (k *keeper) KeepList(r *schema.Relation, id, subjectType string, members engine.List, basis *engine.ListBasis) engine.CachedList {
+	if t := k.lists(); t != nil {
+		if l := t.put(k.rev, listKey{r, id, subjectType}, members, basis); l != nil {
+			return l
+		}
+	}
+	return nil
+}
+
+// Listed implements engine.ListKeeper.
+func (k *keeper) Listed(r *schema.Relation, id, subjectType string, reads int, failed bool) {
+	if t := k.lists(); t != nil {
+		t.listed(listKey{r, id, subjectType}, reads, failed)
 	}
 }

@@ -35,6 +35,7 @@ func TestPlantedBugs(t *testing.T) {
 	const world = `(?s)--- FAIL: TestWorlds.*# World `
 	finds("stale_cache", "^TestWorlds$", world)                                        // the cache is outdated after a delete
 	finds("stale_answer", "^TestWorlds$", world)                                       // a cached answer lacks some of its dependencies
+	finds("stale_list", "^TestWorlds$", world)                                         // a member list answers for a subject that has changed
 	finds("blind_verify", "^TestVerifyFinds$", "--- FAIL: TestVerifyFinds/a_document") // the state hash is not compared
 	if runtime.GOOS == "linux" {
 		finds("lost_table", "^TestShortage$/^msync$", "LOST: ") // nobody notices that a compaction lost data

@@ -60,6 +60,8 @@ func (sn *Snapshot) Close() {
 				flush(&a.hits, &sn.recalls.hits)
 				flush(&a.misses, &sn.recalls.misses)
 				flush(&a.stale, &sn.recalls.stale)
+				flush(&a.hits, &sn.recalls.listed)
+				c.lists.earn(savedByHit * int64(sn.recalls.listed.Load()))
 			}
 		}
 		sn.db.readers.leave(sn.rev, sn.db.backend)

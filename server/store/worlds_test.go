@@ -1,6 +1,7 @@
 package store_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -21,8 +22,8 @@ var (
 	seed   = flag.Uint64("seed", 1, "the seed of the first of them; the others follow")
 )
 
-// TestWorlds writes random worlds, one after the other, into two stores with and
-// without a cache. It compares both with the reference evaluator: with a cold and a
+// TestWorlds writes random worlds, one after the other, into stores with and
+// without a cache. It compares each with the reference evaluator: with a cold and a
 // warm cache, after a part of a world is deleted, after it is written again, and at
 // the revisions of earlier worlds. If PEMBA_SOAK is set to a duration, the test
 // runs that long, with a new seed.
@@ -86,30 +87,34 @@ func (e *wrongError) Error() string {
 	return fmt.Sprintf("%s, %s: %s: %s, want %s", e.store, e.moment, e.question, e.got, e.want)
 }
 
-// stores are two stores that get the same transactions.
+// stores are stores that get the same transactions.
 type stores struct {
 	named map[string]*store.Store
 	past  []moment // to repeat their questions later
 	lived int
 }
 
-// moment is a world and its revision, which is the same in both stores.
+// moment is a world and its revision, which is the same in all stores.
 type moment struct {
 	world    enginetest.World
 	ref      *enginetest.Reference
 	revision store.Revision
 }
 
+// listing is the name of the store in which every set gets a member list.
+const listing = "with member lists"
+
 func openStores(t *testing.T) *stores {
 	t.Helper()
 	s := &stores{named: map[string]*store.Store{}}
-	for name, bytes := range map[string]int64{"with a cache": 0, "without a cache": -1} {
+	for name, bytes := range map[string]int64{"with a cache": 0, "without a cache": -1, listing: 0} {
 		opened, err := store.Open(store.Config{InMemory: true, CacheBytes: bytes})
 		if err != nil {
 			t.Fatal(err)
 		}
 		s.named[name] = opened
 	}
+	s.named[listing].ListAtOnce()
 	t.Cleanup(func() { s.close(t) })
 	return s
 }
@@ -132,7 +137,7 @@ func (s *stores) verify() error {
 	return nil
 }
 
-// apply applies a transaction to both stores.
+// apply applies a transaction to all stores.
 func (s *stores) apply(tx store.Transaction) error {
 	tx.Time = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC) // before anything expires
 	for name, opened := range s.named {
@@ -144,7 +149,7 @@ func (s *stores) apply(tx store.Transaction) error {
 	return nil
 }
 
-// write writes relationships to both stores.
+// write writes relationships to all stores.
 func (s *stores) write(op store.Op, rels []engine.Relationship) error {
 	var tx store.Transaction
 	for _, r := range rels {
@@ -183,10 +188,41 @@ func (s *stores) live(w enginetest.World) error {
 			return err
 		}
 	}
+	if err := s.shallow(w); err != nil {
+		return err
+	}
 	if err := s.flicker(w); err != nil {
 		return err
 	}
 	return s.lookBack()
+}
+
+// shallow checks that the caches do not answer what is beyond a low depth limit.
+func (s *stores) shallow(w enginetest.World) error {
+	outcomes := map[string][]string{}
+	m := moment{world: w}
+	for name, opened := range s.named {
+		snapshot, err := opened.Snapshot(0)
+		if err != nil {
+			return err
+		}
+		defer snapshot.Close()
+		e, err := m.engine(snapshot)
+		if err != nil {
+			return err
+		}
+		for i, q := range m.questions() {
+			e.Limits.Depth = 1 + i%4
+			a, err := e.Check(context.Background(), q.Resource, q.Relation, q.Subject)
+			outcomes[name] = append(outcomes[name], fmt.Sprintf("%s within %d hops: %s, %v", q, e.Limits.Depth, a.State, err))
+		}
+	}
+	for i, want := range outcomes["without a cache"] {
+		if got := outcomes[listing][i]; got != want {
+			return fmt.Errorf("%s: %s; without a cache: %s", listing, got, want)
+		}
+	}
+	return nil
 }
 
 // flicker deletes some relationships one at a time, and writes each again. Most
@@ -233,7 +269,7 @@ func split(w enginetest.World) (part, rest []engine.Relationship) {
 	return part, rest
 }
 
-// ask asks both stores at their heads, twice, and remembers the moment.
+// ask asks all stores at their heads, twice, and remembers the moment.
 func (s *stores) ask(what string, w enginetest.World) error {
 	ref, err := w.Reference()
 	if err != nil {
@@ -285,7 +321,7 @@ func (m moment) ask(name, what string, from *store.Store) error {
 			return err
 		}
 		if i < 10 && wrong.want <= enginetest.Yes {
-			if err := m.lookUp(e, wrong); err != nil {
+			if err := cmp.Or(m.lookUp(e, wrong), m.lookUpSubjects(e, *wrong)); err != nil {
 				return err
 			}
 		}
@@ -310,8 +346,13 @@ func (m moment) askTogether(name, what string, from *store.Store) error {
 			c.Release()
 		}
 	}()
-	for _, q := range m.questions() {
+	for i, q := range m.questions() {
 		wrong := &wrongError{store: name, moment: what, question: q, want: m.ref.Check(q.Resource, q.Relation, q.Subject)}
+		if i%8 == 0 && wrong.want <= enginetest.Yes {
+			if err := m.lookUpSubjects(e, *wrong); err != nil {
+				return err
+			}
+		}
 		c := checkers[q.Subject]
 		if c == nil {
 			c = e.Checker(context.Background(), q.Subject)
@@ -364,6 +405,32 @@ func (m moment) lookUp(e *engine.Engine, wrong *wrongError) error {
 	if listed != wrong.want.String() {
 		wrong.got = listed + " by LookupResources"
 		return wrong
+	}
+	return nil
+}
+
+// lookUpSubjects checks that the lookup of subjects finds the subject of a question if the
+// check does, and nobody whom a check denies.
+func (m moment) lookUpSubjects(e *engine.Engine, wrong wrongError) error {
+	q, found := wrong.question, false
+	for r, err := range e.LookupSubjects(context.Background(), q.Resource, q.Relation, q.Subject.Type, q.Subject.Relation, "") {
+		if err != nil {
+			_, err := enginetest.Answered(r.State, err) // another subject has no answer
+			return err
+		}
+		if found = found || r.ID == q.Subject.ID || r.ID == engine.Wildcard; r.ID == engine.Wildcard {
+			continue
+		}
+		one := wrong
+		one.question.Subject.ID = r.ID
+		if one.want = m.ref.Check(q.Resource, q.Relation, one.question.Subject); one.want.String() != r.State.String() {
+			one.got = r.State.String() + " by LookupSubjects"
+			return &one
+		}
+	}
+	if !found && wrong.want != enginetest.No {
+		wrong.got = "no by LookupSubjects"
+		return &wrong
 	}
 	return nil
 }
