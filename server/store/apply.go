@@ -129,7 +129,7 @@ func (s *Store) judge(rev Revision, tx *Transaction, ready *prepared) (*judge, e
 		return nil, err
 	}
 	j := s.newJudge(rev, tx)
-	j.prepared = ready
+	j.prepared, j.filter = ready, s.filterFor(j)
 	for _, step := range []func() error{
 		j.readSchema, j.preconditions, j.documentPreconditions, j.guards, j.filterDeletes, j.expired, j.updates, j.tuples,
 		j.settle, j.schemaChange, j.constraints, j.documents, j.chains, j.counters, j.finish,
@@ -167,6 +167,7 @@ func (s *Store) startWriting(j *judge) {
 	}
 	s.flights = append(s.flights, &flight{j, start(j.record.Revision, j.entries)})
 	s.sweeps.follow(j)
+	j.filter.addAll(j.changes)
 	s.state.countChanges(j.changes)
 	s.state.updateCounters(j.registered)
 	maps.Copy(s.state.chains, j.heads)

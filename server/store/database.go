@@ -16,6 +16,10 @@ type database struct {
 	cache   *cache // nil if there is no cache
 	readers readers
 
+	// Guarded by the store's mu.
+	filter     *keyFilter // nil unless an import is under way
+	unfiltered bool       // too much is stored to make one
+
 	// head is the revision that readers see. It is set after everything of the
 	// revision was written, and the cache has dropped what it changed.
 	head atomic.Uint64

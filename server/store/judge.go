@@ -23,7 +23,8 @@ type judge struct {
 	previous *schema.Schema
 	schema   *schema.Schema // after the transaction; nil if there is none
 
-	prepared *prepared // the prepared updates, if there are any
+	prepared *prepared  // the prepared updates, if there are any
+	filter   *keyFilter // nil if there is none
 
 	bare    bool               // the resource that is being checked is known to have nothing stored
 	byKey   map[string]*change // relationships that are removed before the updates, by forward key
@@ -205,7 +206,7 @@ func (j *judge) updates() error {
 			if c == nil {
 				c = &all[n]
 				c.key = keys[i]
-				if err := j.stored(c, g.free(c.key)); err != nil {
+				if err := j.stored(c, j.filter.lacks(c.key) || g.free(c.key)); err != nil {
 					return refusal{-1, err}
 				}
 				if u.Op == Create && c.had && c.Before.Alive(j.now) {
