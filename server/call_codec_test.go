@@ -2,6 +2,8 @@ package server
 
 import (
 	"encoding/json"
+	"errors"
+	"strings"
 	"testing"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -75,5 +77,40 @@ func fill(t *testing.T, m protoreflect.Message, variant, depth int) {
 		case f.Message() != nil:
 			fill(t, m.Mutable(f).Message(), variant, depth+1)
 		}
+	}
+}
+
+// TestPlainWrite checks that no write skips the rules of its definition that these would refuse.
+func TestPlainWrite(t *testing.T) {
+	long := strings.Repeat("a", 63)
+	words := []string{
+		"", "*", "ab", "a_", "abc_", "_abc", "1abc", "Abc", "a/b", "abc/def", "abc/", "/abc", "a b", "abä", "abc\n", "a-b|c=d+e", "a.b", "...",
+		long, long + "a", long + "aa", long + "/abc", long + "a/abc", long + "/" + long + "a", long + "/abc/" + long,
+		strings.Repeat("a", 1024), strings.Repeat("a", 1025),
+	}
+	plain := 0
+	for field := range 6 {
+		for _, word := range words {
+			for op := range v1.RelationshipUpdate_Operation(5) {
+				for _, subject := range []string{"anne", "*"} {
+					p := []string{"doc", "plan", "viewer", "user", subject, ""}
+					p[field] = word
+					r := &v1.WriteRelationshipsRequest{Updates: []*v1.RelationshipUpdate{{Operation: op, Relationship: &v1.Relationship{
+						Resource: &v1.ObjectReference{ObjectType: p[0], ObjectId: p[1]}, Relation: p[2],
+						Subject: &v1.SubjectReference{Object: &v1.ObjectReference{ObjectType: p[3], ObjectId: p[4]}, OptionalRelation: p[5]},
+					}}}}
+					if !plainWrite(r) {
+						continue
+					}
+					plain++
+					if err := errors.Join(r.Validate(), r.HandwrittenValidate()); err != nil {
+						t.Errorf("%s %q: %v", op, p, err)
+					}
+				}
+			}
+		}
+	}
+	if plain == 0 || plainWrite(&v1.WriteRelationshipsRequest{Updates: []*v1.RelationshipUpdate{nil}}) {
+		t.Errorf("%d writes are plain, or one without an update is", plain)
 	}
 }
