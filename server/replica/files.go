@@ -78,7 +78,7 @@ func openFiles(c *Config) (*files, error) {
 	}
 	dir := filepath.Join(c.Dir, raftDir)
 	file := filepath.Join(dir, logFile)
-	if err := store.Resync(dir, logFile); err != nil {
+	if err := store.Resync(dir, logFile, journalName); err != nil {
 		return nil, fmt.Errorf("writing the log again, which the disk did not accept: %w", err)
 	}
 	b, err := openLog(raftboltdb.Options{
@@ -90,9 +90,19 @@ func openFiles(c *Config) (*files, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the log %s: %w", file, err)
 	}
-	last, err := b.LastIndex()
+	l, err := openJournal(c.Dir, b)
+	if err == nil {
+		err = l.settle()
+	}
+	var last uint64
+	if err == nil {
+		last, err = l.LastIndex()
+	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("reading the log: %w", err), b.Close())
 	}
-	return &files{logs: &checkedLog{b, file}, stable: b, snapshots: snapshots, durable: true, fresh: last == 0 && len(all) == 0, close: b.Close}, nil
+	if c.unsynced {
+		l.direct = -1
+	}
+	return &files{logs: &checkedLog{l, file}, stable: b, snapshots: snapshots, durable: true, fresh: last == 0 && len(all) == 0, close: l.close}, nil
 }

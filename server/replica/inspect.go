@@ -43,7 +43,7 @@ type Inspection struct {
 //
 // It returns a *store.DirectoryInUseError, or one of the file system.
 func Inspect(dir string) (*Inspection, error) {
-	b, err := openStopped(dir)
+	l, err := openStopped(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return &Inspection{}, nil
 	}
@@ -51,7 +51,7 @@ func Inspect(dir string) (*Inspection, error) {
 		return nil, err
 	}
 	i := &Inspection{}
-	err = errors.Join(i.read(dir, b), b.Close())
+	err = errors.Join(i.read(dir, l), l.bolt.Close())
 	if err != nil {
 		return nil, fmt.Errorf("reading the log in %s: %w", dir, err)
 	}
@@ -61,8 +61,8 @@ func Inspect(dir string) (*Inspection, error) {
 // stopTimeout is how long to wait for a node that is just ending.
 const stopTimeout = time.Second
 
-// openStopped opens the log of a stopped node for reading.
-func openStopped(dir string) (*raftboltdb.BoltStore, error) {
+// openStopped opens the log of a stopped node for reading. The caller must close its bolt.
+func openStopped(dir string) (*journaledLog, error) {
 	name := filepath.Join(dir, raftDir, logFile)
 	if _, err := os.Stat(name); err != nil {
 		return nil, err
@@ -74,23 +74,27 @@ func openStopped(dir string) (*raftboltdb.BoltStore, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the log %s: %w", name, err)
 	}
-	return b, nil
+	l, err := openJournal(dir, b)
+	if err != nil {
+		return nil, errors.Join(err, b.Close())
+	}
+	return l, nil
 }
 
-func (i *Inspection) read(dir string, b *raftboltdb.BoltStore) error {
+func (i *Inspection) read(dir string, l *journaledLog) error {
 	text, err := os.ReadFile(filepath.Join(dir, raftDir, idFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	i.Node = strings.TrimSpace(string(text))
-	h, err := (&files{stable: b}).history()
+	h, err := (&files{stable: l.bolt}).history()
 	if err != nil {
 		return err
 	}
 	if err := i.readSnapshot(dir, &h); err != nil {
 		return err
 	}
-	for e, err := range entries(&checkedLog{b, filepath.Join(dir, raftDir, logFile)}, 0) {
+	for e, err := range entries(&checkedLog{l, filepath.Join(dir, raftDir, logFile)}, 0) {
 		if err != nil {
 			return err
 		}

@@ -20,6 +20,9 @@ const (
 	formatPrefix = "pemba store "
 	formatNumber = 1 // of a store that saves its small state itself
 	formatLogged = 2 // of a store that belongs to a log
+
+	// formatJournaled is formatLogged while the newest entries of that log are in a journal.
+	formatJournaled = 3
 )
 
 // directory is a data directory that this process has locked.
@@ -79,6 +82,7 @@ func (d *directory) checkFormat() error {
 		return &FormatError{Dir: d.path, Msg: fmt.Sprintf("has a %s file with unexpected contents: %.80q", formatFile, text)}
 	}
 	switch {
+	case number == formatJournaled && d.format == formatLogged:
 	case number > d.format:
 		return &FormatError{Dir: d.path, Msg: fmt.Sprintf("has format %d, of a newer version of pemba; this one reads format %d: use the newer one", number, d.format)}
 	case number < d.format:
@@ -111,10 +115,33 @@ func (d *directory) begin() error {
 			return &FormatError{Dir: d.path, Msg: fmt.Sprintf("is not empty and holds no store (it has %s); name an empty or new directory", n.Name())}
 		}
 	}
-	if err := writeFile(filepath.Join(d.path, formatFile), fmt.Sprintf("%s%d\n", formatPrefix, d.format)); err != nil {
+	if err := writeFile(filepath.Join(d.path, formatFile), formatText(d.format)); err != nil {
 		return describe(d.path, err)
 	}
 	return nil
+}
+
+func formatText(format int) string { return fmt.Sprintf("%s%d\n", formatPrefix, format) }
+
+// Journaled reports whether the format of a data directory says that its log has a journal.
+func Journaled(dir string) (bool, error) {
+	text, err := os.ReadFile(filepath.Join(dir, formatFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return string(text) == formatText(formatJournaled), err
+}
+
+// SetJournaled changes the format of a data directory, which this process must have locked.
+func SetJournaled(dir string, journaled bool) error {
+	if now, err := Journaled(dir); err != nil || now == journaled {
+		return err
+	}
+	format := formatLogged
+	if journaled {
+		format = formatJournaled
+	}
+	return writeFile(filepath.Join(dir, formatFile), formatText(format))
 }
 
 // writeFile writes a small file atomically.

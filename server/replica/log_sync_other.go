@@ -1,0 +1,8 @@
+//go:build !linux
+
+package replica
+
+import "os"
+
+// syncData makes the data of a file durable.
+func syncData(f *os.File) error { return f.Sync() }
