@@ -95,6 +95,7 @@ func refused(err error) bool {
 		is[*engine.PermissionWriteError](err) || is[*engine.SubjectTypeError](err) ||
 		is[*engine.DepthError](err) || is[*engine.LimitError](err) || is[*engine.CycleError](err) ||
 		is[*caveat.ParamError](err) || is[*caveat.EvalError](err) ||
+		is[*store.ConstraintError](err) || is[*store.DuplicateUpdateError](err) || is[*store.UpdateError](err) ||
 		is[*store.DiskFullError](err) || is[*backup.KeyError](err) ||
 		is[*replica.MemberError](err) || is[*replica.ClusterError](err)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"math/rand/v2"
 	"os"
 	"strconv"
@@ -14,9 +15,11 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/codes"
 
+	"github.com/pemba-authz/pemba/engine"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/backup"
 	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
 )
 
 // restoreFlags say how a directory is restored.
@@ -57,11 +60,12 @@ member: the other nodes join again with empty directories.`,
 				return err
 			}
 			defer func() { _ = file.Close() }() // it was only read
+			source := &backupSource{file: file, key: k, head: head, end: end}
 			if t.dir != "" {
-				return a.restoreDir(c.Context(), t.dir, &backupSource{file, k, head, end}, f)
+				return a.restoreDir(c.Context(), t.dir, source, f)
 			}
 			return a.withClient(c.Context(), func(cl *client) error {
-				done, err := a.restore(c.Context(), cl, &backupSource{file, k, head, end})
+				done, err := a.restore(c.Context(), cl, source)
 				if err != nil {
 					return err
 				}
@@ -82,6 +86,9 @@ type backupSource struct {
 	key  backup.Key
 	head backup.Head
 	end  backup.End
+
+	// sorted, if not nil, takes the relationships instead of the client, for replica.Fill.
+	sorted *store.Sorted
 }
 
 // restore writes a backup into a store that must be empty.
@@ -115,14 +122,20 @@ func (a *app) load(ctx context.Context, cl *client, b *backupSource) error {
 		}
 		since = " since revision " + cl.number(ctx, r.GetWrittenAt().GetToken())
 	}
-	s, err := compileSchema("", b.head.Schema)
-	if err != nil {
-		return err
-	}
 	bar := a.progress(b.end.Relationships+b.end.Documents, "restoring")
 	defer bar.finish()
 	d := &documentLoader{ctx: ctx, client: cl}
 	lines := &backup.Reader{Key: b.key, Documents: d.add, Each: bar.each}
+	if b.sorted != nil {
+		if err := sortAll(ctx, b.sorted, lines.Relationships(b.file)); err != nil {
+			return err
+		}
+		return d.flush()
+	}
+	s, err := compileSchema("", b.head.Schema)
+	if err != nil {
+		return err
+	}
 	w := newImporter(cl, importFlags{create: true})
 	err = w.write(ctx, gated(s, lines.Relationships(b.file)))
 	if err == nil {
@@ -131,6 +144,18 @@ func (a *app) load(ctx context.Context, cl *client, b *backupSource) error {
 	if err != nil {
 		return fmt.Errorf("stopped after %s, and the store holds a part of the backup%s: restore it into a new one: %w",
 			counted(int(w.done.Relationships), "relationship"), since, err)
+	}
+	return nil
+}
+
+func sortAll(ctx context.Context, to *store.Sorted, all iter.Seq2[engine.Relationship, error]) error {
+	for r, err := range all {
+		if err == nil {
+			err = to.Add(r)
+		}
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -194,12 +219,7 @@ func (a *app) restoreDir(ctx context.Context, dir string, b *backupSource, flags
 	if err != nil {
 		return err
 	}
-	var done backupJSON
-	n, err := a.startNodeOf(ctx, config)
-	if err == nil {
-		done, err = a.restore(ctx, newClient(n.conn), b)
-		err = errors.Join(err, n.stop())
-	}
+	done, err := a.restoreNode(ctx, config, b)
 	if err != nil {
 		return errors.Join(err, s.discard())
 	}
@@ -217,13 +237,35 @@ func (a *app) restoreDir(ctx context.Context, dir string, b *backupSource, flags
 	})
 }
 
+// restoreNode writes a backup into the new directory of a node. If the relationships need more
+// than one transaction, they are written as sorted tables instead, after everything else.
+func (a *app) restoreNode(ctx context.Context, config replica.Config, b *backupSource) (done backupJSON, err error) {
+	if b.end.Relationships > createBatch {
+		s, compileErr := compileSchema("", b.head.Schema)
+		if compileErr != nil {
+			return done, compileErr
+		}
+		b.sorted, config.Store.CacheBytes = store.NewSorted(s, config.Dir), -1 // nothing is read
+		defer func() { err = errors.Join(err, b.sorted.Close()) }()
+	}
+	n, err := a.startNodeOf(ctx, config)
+	if err != nil {
+		return done, err
+	}
+	done, err = a.restore(ctx, newClient(n.conn), b)
+	if err = errors.Join(err, n.stop()); err != nil || b.sorted == nil {
+		return done, err
+	}
+	return done, replica.Fill(ctx, replica.Config{Dir: config.Dir, Store: config.Store, Logger: config.Logger}, b.sorted)
+}
+
 // restoreConfig says of which cluster and history the new store is.
 func (a *app) restoreConfig(dir string, s *swap, head backup.Head, flags restoreFlags) (replica.Config, error) {
-	store, err := a.storeConfig()
+	config, err := a.storeConfig()
 	if err != nil {
 		return replica.Config{}, err
 	}
-	c := replica.Config{Dir: s.next, Store: store, Logger: a.quietLog()}
+	c := replica.Config{Dir: s.next, Store: config, Logger: a.quietLog()}
 	found, err := replica.Inspect(dir)
 	if err != nil {
 		return c, err

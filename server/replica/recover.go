@@ -91,23 +91,31 @@ func (i *Inspection) others() []string {
 	return all
 }
 
-func (r *Replica) rewrite(ctx context.Context, f *files, found *Inspection) error {
+// applyRest applies all entries of the log, committed or not, and returns the last index.
+func (r *Replica) applyRest(ctx context.Context, f *files) (uint64, error) {
 	last, err := f.logs.LastIndex()
 	if err != nil {
-		return err
+		return 0, err
 	}
 	for next := r.machine.index.Load() + 1; next <= last; next++ {
 		entry := &raft.Log{}
 		if err := f.logs.GetLog(next, entry); err != nil {
-			return fmt.Errorf("reading entry %d of the log: %w", next, err)
+			return 0, fmt.Errorf("reading entry %d of the log: %w", next, err)
 		}
 		r.machine.ApplyBatch([]*raft.Log{entry})
 		if err := errors.Join(ctx.Err(), r.up()); err != nil {
-			return err
+			return 0, err
 		}
 	}
-	// The first entry of the new history is only in the snapshot, not in a log.
-	index := max(last, f.snapshots.newest.Load(), r.machine.index.Load()) + 1
+	return max(last, f.snapshots.newest.Load(), r.machine.index.Load()), nil
+}
+
+func (r *Replica) rewrite(ctx context.Context, f *files, found *Inspection) error {
+	last, err := r.applyRest(ctx, f)
+	if err != nil {
+		return err
+	}
+	index := last + 1 // the first entry of the new history is only in the snapshot, not in a log
 	c := &command{kind: kindEpoch, epoch: max(r.machine.state.history.epoch, found.Newest) + 1, time: r.config.Now().UnixMilli()}
 	data, err := c.encode()
 	if err != nil {
@@ -121,18 +129,19 @@ func (r *Replica) rewrite(ctx context.Context, f *files, found *Inspection) erro
 		r.machine.state.history = clusterEpoch{r.config.Cluster, 1}
 		r.machine.moved()
 	}
+	return r.replaceLog(f, index, found.LastTerm)
+}
+
+// replaceLog replaces all entries of the log by a snapshot with an index after them.
+func (r *Replica) replaceLog(f *files, index, lastTerm uint64) error {
 	current, err := f.stable.GetUint64([]byte(raftTerm))
 	if err != nil {
 		return err
 	}
-	if err := r.begin(f, index, max(found.LastTerm, current)); err != nil || last == 0 {
+	if err := r.begin(f, index, max(lastTerm, current)); err != nil {
 		return err
 	}
-	first, err := f.logs.FirstIndex()
-	if err != nil {
-		return err
-	}
-	return f.logs.DeleteRange(first, last)
+	return f.logs.DeleteRange(0, index)
 }
 
 // begin makes a snapshot of the state with this node as the only member.

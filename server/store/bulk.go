@@ -2,6 +2,8 @@ package store
 
 import (
 	"bytes"
+	"cmp"
+	"errors"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/pb"
@@ -56,7 +58,9 @@ const bulkTableSize = 512 << 10
 type bulk struct {
 	backend *backend
 	stream  *badger.StreamWriter
-	buffer  *z.Buffer
+	buffer  *z.Buffer  // being filled
+	other   *z.Buffer  // being written meanwhile
+	writing background // writes other
 	kv      pb.KV
 }
 
@@ -71,7 +75,8 @@ func newBulk(dir string, c *Config) (*bulk, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &bulk{backend: b, stream: b.db.NewStreamWriter(), buffer: z.NewBuffer(bulkBuffer, "bulk")}
+	w := &bulk{backend: b, stream: b.db.NewStreamWriter()}
+	w.buffer, w.other = z.NewBuffer(bulkBuffer, "bulk"), z.NewBuffer(bulkBuffer, "bulk")
 	if err := w.stream.Prepare(); err != nil {
 		return nil, w.cancel(err)
 	}
@@ -96,22 +101,29 @@ func (w *bulk) add(v *version) error {
 	return w.send()
 }
 
+// send starts to write the buffer, once the one before it is written.
 func (w *bulk) send() error {
-	err := w.stream.Write(w.buffer)
+	if err := w.writing.wait(); err != nil {
+		return err
+	}
+	full := w.buffer
+	w.buffer, w.other = w.other, full
 	w.buffer.Reset()
-	return err
+	return w.writing.start(func() error { return w.stream.Write(full) })
 }
+
+func (w *bulk) release() error { return errors.Join(w.buffer.Release(), w.other.Release()) }
 
 // finish makes the database durable and returns it.
 func (w *bulk) finish() (*backend, error) {
-	err := w.send()
+	err := cmp.Or(w.send(), w.writing.wait())
 	if err == nil {
 		err = w.stream.Flush()
 	}
 	if err != nil {
 		return nil, w.cancel(err)
 	}
-	if err := w.buffer.Release(); err != nil {
+	if err := w.release(); err != nil {
 		return nil, err
 	}
 	b := w.backend
@@ -129,10 +141,9 @@ func (w *bulk) finish() (*backend, error) {
 
 // cancel closes the database after an error.
 func (w *bulk) cancel(err error) error {
+	err = cmp.Or(err, w.writing.wait())
 	w.stream.Cancel()
-	if releaseErr := w.buffer.Release(); err == nil {
-		err = releaseErr
-	}
+	err = cmp.Or(err, w.release())
 	_ = w.backend.close() // it is incomplete and will be removed
 	return err
 }

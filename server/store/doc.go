@@ -31,7 +31,7 @@
 //
 //   - transaction.go says what can be written. apply.go writes it, after judge.go,
 //     guards.go, constraints.go, schemas.go, documents.go, chains.go and counters.go have
-//     judged it. changes.go records what changed. absent_keys.go and delete_progress.go
+//     judged it. changes.go records what changed. absent_*.go and delete_progress.go
 //     save large transactions most of their reads.
 //   - tuples*.go keep the relationships of namespaces, which the schema does not apply to.
 //   - snapshot.go reads. With a warm cache (cache*.go), it does not use Badger.
@@ -41,7 +41,8 @@
 //     open_at.go opens a store that a log of transactions feeds. That log then keeps the
 //     small state.
 //   - dump.go writes a revision with its history. load.go replaces the database
-//     (database.go) by such a dump while snapshots are open.
+//     (database.go) by such a dump while snapshots are open. fill*.go restores a backup
+//     that way.
 //   - import.go, retention.go, expired.go and verify.go build on these.
 //
 // The constants bug... are false except in tests, which plant a bug to prove that they

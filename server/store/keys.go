@@ -102,6 +102,9 @@ func splitForward(key []byte) (engine.Relationship, error) {
 	}, nil
 }
 
+// forwardType returns the resource type of a forward key.
+func forwardType(key []byte) []byte { return key[1:max(indexSeparator(key), 1)] }
+
 // splitReverse returns the relationship of a reverse key.
 func splitReverse(key []byte) (engine.Relationship, error) {
 	var p [6]string

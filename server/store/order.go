@@ -25,6 +25,26 @@ func sections[T any](n int, do func(from, to int) T) []T {
 	return results
 }
 
+// background runs one function at a time while its owner goes on. The first error ends it.
+type background struct {
+	running sync.WaitGroup
+	err     error
+}
+
+// start runs f once the function before it has succeeded.
+func (b *background) start(f func() error) error {
+	if err := b.wait(); err != nil {
+		return err
+	}
+	b.running.Go(func() { b.err = f() })
+	return nil
+}
+
+func (b *background) wait() error {
+	b.running.Wait()
+	return b.err
+}
+
 // ascending returns the indexes of the keys in ascending order of the keys. Equal
 // keys keep their order.
 func ascending(keys [][]byte) []int {

@@ -1,0 +1,214 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"sync"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/schema"
+)
+
+// Sorted collects relationships for Fill, and sorts them on disk. It must be closed.
+type Sorted struct {
+	schema           *schema.Schema
+	forward, reverse *sorter
+	added            *state // has their counts and hash
+	tally            tally
+	key              []byte
+
+	batch  []engine.Relationship // being collected, while the one before it is added
+	adding background
+}
+
+// NewSorted returns an empty Sorted, for relationships of a schema. It needs about 100
+// bytes for each in a directory.
+func NewSorted(s *schema.Schema, dir string) *Sorted {
+	added := newState()
+	return &Sorted{schema: s, forward: newSorter(dir), reverse: newSorter(dir), added: added, tally: tally{state: added}}
+}
+
+// Add adds a relationship. It returns an *UpdateError if the schema does not allow an earlier
+// one, or an error of the file system. Fill returns those of the last ones.
+func (s *Sorted) Add(r engine.Relationship) error {
+	if s.batch = append(s.batch, r); len(s.batch) < sectionWorth {
+		return nil
+	}
+	return s.endBatch()
+}
+
+func (s *Sorted) endBatch() error {
+	batch := s.batch
+	s.batch = make([]engine.Relationship, 0, sectionWorth)
+	return s.adding.start(func() error {
+		for _, r := range batch {
+			if err := s.add(r); err != nil {
+				return err
+			}
+		}
+		s.tally.done()
+		return nil
+	})
+}
+
+func (s *Sorted) add(r engine.Relationship) error {
+	u := Update{Op: Create, Relationship: r}
+	value, err := checkUpdate(s.schema, s.schema, &u, false)
+	if err != nil {
+		return &UpdateError{Update: u, Err: err}
+	}
+	s.tally.count(KindOf(&r), 1)
+	s.key = forwardKey(s.key[:0], &r)
+	s.added.hash.add(s.key, value, 0)
+	if err := s.forward.add(s.key, value); err != nil {
+		return err
+	}
+	s.key = reverseKey(s.key[:0], &r)
+	return s.reverse.add(s.key, value)
+}
+
+// Close removes the files.
+func (s *Sorted) Close() error {
+	_ = s.adding.wait() // Add or Fill returns that error
+	return errors.Join(s.forward.close(), s.reverse.close())
+}
+
+// Fill adds relationships to a store that has their schema, and no relationships or counters
+// yet. It writes a new database as sorted tables, several times as fast as transactions. But
+// it is not a transaction: it changes what the head has, and makes the head the floor. So
+// nobody must have read the store, and no transaction may be applied meanwhile.
+//
+// After an error, nothing has changed. The errors are a *DuplicateUpdateError, a
+// *ConstraintError, and those of Add and Load.
+func (s *Store) Fill(ctx context.Context, from *Sorted) error {
+	if err := cmp.Or(from.endBatch(), from.adding.wait()); err != nil {
+		return err
+	}
+	after, err := s.stateWith(from)
+	if err != nil {
+		return err
+	}
+	sn, err := s.Snapshot(after.head)
+	if err != nil {
+		return err
+	}
+	defer sn.Close()
+	in, out := io.Pipe()
+	var dumping sync.WaitGroup
+	var dumpErr error
+	dumping.Go(func() {
+		dumpErr = dumpWith(out, sn.view, from, after)
+		_ = out.CloseWithError(dumpErr) // it never fails
+	})
+	err = s.Load(ctx, after.encode(), in)
+	_ = in.Close() // it never fails
+	dumping.Wait()
+	if dumpErr != nil && !errors.Is(dumpErr, io.ErrClosedPipe) {
+		return dumpErr
+	}
+	return err
+}
+
+// stateWith returns the state after Fill.
+func (s *Store) stateWith(from *Sorted) (*state, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.finishWriting(); err != nil {
+		return nil, err
+	}
+	current, _, err := s.db().schemas.at(s.state.head)
+	if err != nil {
+		return nil, err
+	}
+	unfit := current.Source() != from.schema.Source() || len(s.state.counters) > 0
+	for k := range s.state.counts {
+		unfit = unfit || !inNamespace(k.Type)
+	}
+	if unfit {
+		return nil, errors.New("filling the store: it must have the schema of the relationships, and no relationships or counters yet")
+	}
+	after := *s.state
+	after.floor, after.counts = after.head, maps.Clone(after.counts)
+	maps.Copy(after.counts, from.added.counts)
+	after.hash.join(from.added.hash)
+	return &after, nil
+}
+
+// dumpWith writes the dump of a view with sorted relationships, and with a record that has
+// the state after them.
+func dumpWith(w io.Writer, v view, from *Sorted, after *state) error {
+	d := newDumpWriter(w)
+	d.header(after.head, after.head)
+	record, err := v.record(after.head)
+	if err != nil {
+		return err
+	}
+	record.Floor, record.Hash = after.floor, after.hash
+	encoded, err := encodeRecord(record, nil) // nobody can ask for the changes of the floor
+	if err != nil {
+		return err
+	}
+	for _, e := range appendChunks(nil, tableChanges, after.head, encoded) {
+		if err := d.version(&version{e, after.head}); err != nil {
+			return err
+		}
+	}
+	// The keys of tuples sort after those of all other relationships.
+	pending := []struct {
+		table byte
+		write func() error
+	}{
+		{tableForward, func() error { return from.dumpForward(d, after.head) }},
+		{tableReverse, func() error {
+			return from.reverse.each(func(e entry) error { return d.version(&version{e, after.head}) })
+		}},
+	}
+	return d.finish(v.versions(func() Revision { return after.head }, func(stored *version) error {
+		for ; len(pending) > 0 && pending[0].table <= stored.key[0]; pending = pending[1:] { // the schema comes last
+			if err := pending[0].write(); err != nil {
+				return err
+			}
+		}
+		if stored.key[0] == tableChanges || stored.key[0] == tableStates {
+			return nil
+		}
+		return d.version(stored)
+	}))
+}
+
+// dumpForward writes the forward index, and checks what only shows in its order.
+func (s *Sorted) dumpForward(d *dumpWriter, rev Revision) error {
+	var violated error
+	judge := engine.ConstraintJudge{
+		Constraints: func(t *schema.Type) []*schema.Constraint { return t.Constraints },
+		Violated: func(v engine.Violation) {
+			violated = newConstraintError(v.Constraint, v.Resource, v.Subjects[:min(len(v.Subjects), maxExampleSubjects)])
+		},
+	}
+	err := s.forward.each(func(e entry) error {
+		twice, t := bytes.Equal(e.key, d.key), s.schema.Type(string(forwardType(e.key)))
+		if twice || t != nil && len(t.Constraints) > 0 {
+			r, err := splitForward(e.key)
+			if err != nil {
+				return fmt.Errorf("reading sorted relationships: %w", err)
+			}
+			if twice {
+				return &DuplicateUpdateError{Relationship: r}
+			}
+			if judge.Add(t, r); violated != nil {
+				return violated
+			}
+		}
+		return d.version(&version{e, rev})
+	})
+	if err != nil {
+		return err
+	}
+	judge.Done()
+	return violated
+}
