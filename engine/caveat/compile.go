@@ -3,6 +3,8 @@ package caveat
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 	"sync"
 	"unicode/utf8"
 
@@ -19,20 +21,40 @@ const MaxBody = 100_000
 // Compiler compiles caveats. The zero Compiler builds its CEL environment for each
 // caveat, one from New only once. It is safe for concurrent use.
 type Compiler struct {
-	base func() (*cel.Env, error) // nil for the zero Compiler
+	base   func() (*cel.Env, error) // nil for the zero Compiler
+	recent *recent                  // nil if no programs are kept
 
 	openFGA   bool   // see NewOpenFGA
 	costLimit uint64 // 0 for CostLimit
 }
 
-// New returns a Compiler that is efficient for many caveats.
-func New() Compiler { return Compiler{base: sync.OnceValues(newBase)} }
+// New returns a Compiler that is efficient for many caveats, and for many versions of a
+// schema.
+func New() Compiler { return Compiler{base: sync.OnceValues(newBase), recent: &recent{}} }
 
 var _ schema.CaveatCompiler = Compiler{}
 
 // CompileCaveat implements schema.CaveatCompiler. The program is nil if there are
 // faults, which are sorted by offset.
 func (c Compiler) CompileCaveat(name string, params []schema.Param, body string) (schema.Program, []schema.CaveatFault) {
+	if c.recent == nil {
+		return c.compile(name, params, body)
+	}
+	source := sourceOf(name, params, body)
+	if p := c.recent.find(source); p != nil {
+		return p, nil
+	}
+	// The program must not keep the whole text of the schema in memory.
+	params = slices.Clone(params)
+	for i := range params {
+		params[i].Name = strings.Clone(params[i].Name)
+	}
+	p, faults := c.compile(strings.Clone(name), params, strings.Clone(body))
+	c.recent.add(source, p)
+	return p, faults
+}
+
+func (c Compiler) compile(name string, params []schema.Param, body string) (schema.Program, []schema.CaveatFault) {
 	if faults := checkText(body); faults != nil {
 		return nil, faults
 	}

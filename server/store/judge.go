@@ -77,7 +77,7 @@ func (j *judge) readSchema() error {
 	if len(*j.tx.Schema) > MaxSchema {
 		return fmt.Errorf("the schema has %d bytes; at most %d are allowed", len(*j.tx.Schema), MaxSchema)
 	}
-	j.schema, err = compileSchema(*j.tx.Schema)
+	j.schema, err = j.db.schemas.compile(*j.tx.Schema)
 	j.record.Schema = err == nil
 	return err
 }

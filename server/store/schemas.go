@@ -21,6 +21,7 @@ const cachedSchemas = 8
 // schemas knows which revisions wrote a schema, and caches compiled schemas.
 type schemas struct {
 	backend *backend
+	caveats caveat.Compiler
 
 	mu        sync.Mutex
 	revisions []Revision // ascending
@@ -33,7 +34,7 @@ type compiled struct {
 }
 
 func loadSchemas(b *backend, to Revision) (*schemas, error) {
-	s := &schemas{backend: b}
+	s := &schemas{backend: b, caveats: caveat.New()}
 	err := b.view(to).revisions(tableSchemas, 0, to, func(rev Revision) bool {
 		s.revisions = append(s.revisions, rev)
 		return true
@@ -70,7 +71,7 @@ func (s *schemas) at(rev Revision) (*schema.Schema, Revision, error) {
 	if err != nil {
 		return nil, 0, fmt.Errorf("the schema of revision %d: %w", written, &StorageError{Op: "reading", Err: err})
 	}
-	compiledSchema, err := compileSchema(string(text))
+	compiledSchema, err := s.compile(string(text))
 	if err != nil {
 		return nil, 0, fmt.Errorf("the schema of revision %d: %w", written, &StorageError{Op: "reading", Err: err})
 	}
@@ -93,8 +94,8 @@ func (s *schemas) keep(rev Revision, written *schema.Schema) {
 	}
 }
 
-func compileSchema(text string) (*schema.Schema, error) {
-	return schema.Compile(text, schema.Options{Caveats: caveat.New()})
+func (s *schemas) compile(text string) (*schema.Schema, error) {
+	return schema.Compile(text, schema.Options{Caveats: s.caveats})
 }
 
 // schemaChange checks whether the new schema may replace the old one, given the
