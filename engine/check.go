@@ -230,7 +230,7 @@ func (w *walk) setValue(r *schema.Relation, id string, hops int, keep bool) (val
 	if hops > w.limits.Depth {
 		w.hitDepthLimit = true
 		w.record.because(tooFar)
-		return value{truth: deep, most: deep, low: closed, until: never}, nil
+		return value{standing: standing{deep, deep, closed}, until: never}, nil
 	}
 	if !r.IsPermission() && !cutsCycles(r) {
 		return w.direct(r, id, hops)
@@ -373,7 +373,7 @@ func (w *walk) exclusion(x *schema.Exclusion, r *schema.Relation, id string, hop
 		if back, err := w.leadsBack(x, node{r, id}); back || err != nil {
 			w.failed = true
 			w.record.because(paradox.cause.Error())
-			return and(base, value{truth: no, most: yes, low: closed, until: never, failed: paradox}), err
+			return and(base, value{standing: standing{no, yes, closed}, until: never, failed: paradox}), err
 		}
 	}
 	minus, err := w.expr(x.Minus, r, id, hops)

@@ -184,7 +184,7 @@ func (w *walk) answer(v value) (Answer, error) {
 	case yes:
 		a.State = Yes
 	case conditional:
-		a.State, a.Missing = Conditional, v.missing
+		a.State, a.Missing = Conditional, v.needs()
 	case no, deep:
 	}
 	return a, nil

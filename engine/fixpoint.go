@@ -111,7 +111,7 @@ func (w *walk) fixpoint(n node, known *entry, hops int) (value, error) {
 			// A set that is reached at several depths grants less where the limit
 			// is nearer, and may never become stable. So the limit is why there is
 			// no answer.
-			known.value = value{truth: deep, most: deep, low: v.low, until: v.until}
+			known.value = value{standing: standing{deep, deep, v.low}, until: v.until}
 			w.settle(n, mark)
 			w.changed, w.rose = changedBefore, roseBefore
 			return known.value, nil

@@ -26,7 +26,7 @@ func verdictOf(v *value) *verdict {
 	case v.truth == yes:
 		return nil
 	case v.truth == conditional:
-		return &verdict{v.missing}
+		return &verdict{v.needs()}
 	}
 	return outside
 }

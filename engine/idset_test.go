@@ -46,7 +46,7 @@ func TestIDSets(t *testing.T) {
 func TestVerdicts(t *testing.T) {
 	values := []value{valueNo, valueYes}
 	for _, missing := range [][]string{{"a"}, {"b"}, {"a", "b"}} {
-		values = append(values, value{truth: conditional, most: conditional, low: closed, until: never, missing: missing})
+		values = append(values, value{standing: standing{conditional, conditional, closed}, until: never, missing: &missing})
 	}
 	values = append(values, valueFailed(Relationship{}, fmt.Errorf("no value")))
 	for _, a := range values {

@@ -202,7 +202,7 @@ func (w *walk) held(t *Trait, s *source, subject *Subject) (value, error) {
 	case schema.False:
 		v.truth, v.most = no, no
 	case schema.Unknown:
-		v.truth, v.most, v.missing = conditional, conditional, missing
+		v.truth, v.most, v.missing = conditional, conditional, new(missing)
 	case schema.True:
 	}
 	return v, nil

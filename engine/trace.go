@@ -222,7 +222,7 @@ func (s *Step) conclude(v value) {
 	case yes:
 		s.State = Yes
 	case conditional:
-		s.State, s.Missing = Conditional, v.missing
+		s.State, s.Missing = Conditional, v.needs()
 	case no, deep:
 	}
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 )
@@ -22,14 +23,34 @@ const (
 // were true. If both have the same result, that is the answer, and the caveat did not
 // matter. In the rounds of a cycle both can only rise, so the result depends neither on
 // the order of operands nor on that of ids.
+//
+// A value has no more than four fields and 32 bytes, so that the compiler keeps it in registers.
 type value struct {
+	standing
+	until   int64     // when an expiration may change the value, in Unix microseconds; or never
+	missing *[]string // sorted; for conditional and deep; nil if none
+	failed  *failure  // the first caveat that failed and matters; nil if none
+}
+
+type standing struct {
 	truth truth // if caveats that failed were false
 	most  truth // if caveats that failed were true; without a failure the same as truth
+	low   int32 // the lowest place on the stack of an open set that this depends on; closed if none
+}
 
-	low     int32    // the lowest place on the stack of an open set that this depends on; closed if none
-	until   int64    // when an expiration may change the value, in Unix microseconds; or never
-	missing []string // sorted; for conditional and deep
-	failed  *failure // the first caveat that failed and matters; nil if none
+// needs returns the caveat parameters that are missing.
+func (v *value) needs() []string {
+	if v.missing == nil {
+		return nil
+	}
+	return *v.missing
+}
+
+func mergeMissing(a, b *[]string) *[]string {
+	if a == nil || b == nil || a == b {
+		return cmp.Or(a, b)
+	}
+	return new(merge(*a, *b))
 }
 
 // closed is the low of a value that depends on no open set.
@@ -39,8 +60,8 @@ const closed = math.MaxInt32
 const never = math.MaxInt64
 
 var (
-	valueNo  = value{truth: no, most: no, low: closed, until: never}
-	valueYes = value{truth: yes, most: yes, low: closed, until: never}
+	valueNo  = value{standing: standing{no, no, closed}, until: never}
+	valueYes = value{standing: standing{yes, yes, closed}, until: never}
 )
 
 // undecided reports whether the value depends on a caveat that failed.
@@ -64,12 +85,10 @@ func or(a, b value) value {
 		return b
 	}
 	return value{
-		truth:   max(a.truth, b.truth),
-		most:    max(a.most, b.most),
-		low:     min(a.low, b.low),
-		until:   min(a.until, b.until),
-		missing: merge(a.missing, b.missing),
-		failed:  firstFailure(a.failed, b.failed),
+		standing: standing{max(a.truth, b.truth), max(a.most, b.most), min(a.low, b.low)},
+		until:    min(a.until, b.until),
+		missing:  mergeMissing(a.missing, b.missing),
+		failed:   firstFailure(a.failed, b.failed),
 	}
 }
 
@@ -82,15 +101,13 @@ func and(a, b value) value {
 		return b
 	}
 	if bugCaveatAndOr && (a.truth == conditional || b.truth == conditional) {
-		return value{truth: max(a.truth, b.truth), most: max(a.most, b.most), low: min(a.low, b.low), until: never}
+		return value{standing: standing{max(a.truth, b.truth), max(a.most, b.most), min(a.low, b.low)}, until: never}
 	}
 	return value{
-		truth:   both(a.truth, b.truth),
-		most:    both(a.most, b.most),
-		low:     min(a.low, b.low),
-		until:   min(a.until, b.until),
-		missing: merge(a.missing, b.missing),
-		failed:  firstFailure(a.failed, b.failed),
+		standing: standing{both(a.truth, b.truth), both(a.most, b.most), min(a.low, b.low)},
+		until:    min(a.until, b.until),
+		missing:  mergeMissing(a.missing, b.missing),
+		failed:   firstFailure(a.failed, b.failed),
 	}
 }
 
@@ -126,7 +143,7 @@ type failure struct {
 
 // valueFailed is the value of a relationship whose caveat failed.
 func valueFailed(r Relationship, cause error) value {
-	return value{truth: no, most: yes, low: closed, until: never, failed: &failure{r, cause}}
+	return value{standing: standing{no, yes, closed}, until: never, failed: &failure{r, cause}}
 }
 
 // Error names the relationship and the cause.

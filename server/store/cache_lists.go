@@ -1,7 +1,6 @@
 package store
 
 import (
-	"hash/maphash"
 	"math"
 	"slices"
 	"sync"
@@ -100,12 +99,16 @@ func newLists(a *answers, cacheBytes int64, take func(int64)) *lists {
 }
 
 func (t *lists) slot(k listKey) (slot *listSlot, hash uint64) {
-	hash = t.answers.hash(k.relation, k.id, engine.Mark(maphash.String(t.answers.seed, k.subjectType)))
+	// Few sets are asked about several types, so these may well share a slot.
+	hash = t.answers.hash(k.relation, k.id, engine.Mark(len(k.subjectType)))
 	return &t.slots[hash&uint64(len(t.slots)-1)], hash
 }
 
 // find returns the newest list of a set, nil if there is none.
 func (t *lists) find(k listKey) *list {
+	if t.bytes.Load() == 0 {
+		return nil
+	}
 	slot, _ := t.slot(k)
 	return slot.find(k)
 }
