@@ -73,12 +73,17 @@ func (s *store) write(ctx context.Context, b batch) error {
 		}
 		return s.write(ctx, batch{b.changes[half:], size(b.changes[half:]), b.after})
 	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	b.after.Batch = rand.Text()
 	encoded, err := json.Marshal(b.after)
 	if err != nil {
 		return err
 	}
-	_, err = s.imports.ImportChanges(ctx, &pembav1.ImportChangesRequest{StoreId: s.ID, Changes: b.changes, PreviousProgress: s.saved, Progress: string(encoded)})
+	writing, written := withGrace(ctx)
+	defer written()
+	_, err = s.imports.ImportChanges(writing, &pembav1.ImportChangesRequest{StoreId: s.ID, Changes: b.changes, PreviousProgress: s.saved, Progress: string(encoded)})
 	if status.Code(err) == codes.Aborted {
 		if err = s.loadProgress(ctx); err == nil && s.progress.Batch != b.after.Batch {
 			return migrate.Conflictf("another `pemba import openfga` writes to it; run one at a time")
@@ -91,6 +96,20 @@ func (s *store) write(ctx context.Context, b batch) error {
 	s.Changes += len(b.changes)
 	s.Reporter.Progress("changes applied", len(b.changes))
 	return nil
+}
+
+// grace is how long an interrupted import waits for the write that is under way.
+const grace = 10 * time.Second
+
+// withGrace returns a context that ends some time after ctx. A write that was given up could
+// still be applied after the next run has begun, which would take it for another import's.
+func withGrace(ctx context.Context) (context.Context, func()) {
+	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(grace, cancel) })
+	return longer, func() {
+		stop()
+		cancel()
+	}
 }
 
 func size(changes []*pembav1.TupleChange) (bytes int) {
