@@ -45,6 +45,7 @@ func TestScript(t *testing.T) {
 			e.Setenv("PORTAL", portal)
 			e.Setenv("PEMBA_DATA_DIR", filepath.Join(e.WorkDir, "data"))
 			e.Setenv("PEMBA_CACHE_SIZE", "16MiB")
+			e.Setenv("GOGC", "400") // a short command then ends before its first collection
 			e.Setenv(raceOptions, raceAtOnce)
 			e.Setenv("XDG_CONFIG_HOME", filepath.Join(e.WorkDir, "config"))
 			e.Values[runningServer{}] = new(func())
@@ -254,6 +255,10 @@ func makeFile(ts *testscript.TestScript, neg bool, args []string) {
 		b.WriteString("document:" + strings.Repeat("x", 1025) + "#viewer@user:ana\n")
 	case "huge-line":
 		b.WriteString("document:plan#viewer@user:ana\ndocument:" + strings.Repeat("x", 2<<20) + "#viewer@user:ana\n")
+	case "two-batches":
+		for i := range createBatch + 1 {
+			fmt.Fprintf(&b, "document:d%05d#viewer@user:u%d\n", i, i%100)
+		}
 	case "many":
 		for i := range 9000 {
 			b.WriteString("document:d" + string(rune('a'+i%26)) + strings.Repeat("x", i/26) + "#viewer@user:ana\n")

@@ -30,6 +30,7 @@
 //   - bootstrap.go founds or joins a cluster. members*.go has the members and their state,
 //     autopilot.go changes the membership automatically, and recover.go is for a cluster
 //     that has lost its majority. cluster_epochs.go stops members with an older history.
+//     fill.go completes a node that is restored from a backup.
 //   - leader_tasks.go is what the leader proposes by itself. verify.go looks for damaged
 //     data, and soundness.go keeps a damaged node from answering. disk.go watches for
 //     writes that hang.

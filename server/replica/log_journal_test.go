@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"archive/zip"
 	"bytes"
 	"errors"
 	"fmt"
@@ -221,4 +222,34 @@ func TestJournalFails(t *testing.T) {
 	if got, err := reopened(t, l.dir); err != nil || len(got) != 2 {
 		t.Errorf("%d entries: %v", len(got), err)
 	}
+}
+
+// TestDirectoryOfFormat2 opens a data directory that version 0.1.0 has written. It has format
+// 3 while the node uses a journal, and format 2 again afterwards.
+func TestDirectoryOfFormat2(t *testing.T) {
+	fixture, err := zip.OpenReader("testdata/directory2.zip")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	if err := errors.Join(os.CopyFS(dir, fixture), fixture.Close()); err != nil {
+		t.Fatal(err)
+	}
+	hasFormat := func(want string) {
+		t.Helper()
+		if got, err := os.ReadFile(filepath.Join(dir, "FORMAT")); err != nil || string(got) != "pemba store "+want+"\n" {
+			t.Errorf("%q, want format %s: %v", got, want, err)
+		}
+	}
+	r := open(t, Config{Dir: dir, Store: store.Config{MinFree: 1}})
+	found, err := r.store.VerifyWith(t.Context(), store.VerifyOptions{})
+	if err != nil || found.Relationships != 44 || found.Hash.String() != "3299e45faf2dbaabb3fc58c784818dc8" {
+		t.Errorf("%+v, %v", found, err)
+	}
+	for i := range directAppends {
+		propose(t, r, Proposal{Tx: touch(t, fmt.Sprintf("document:new%d#viewer@user:anne", i))})
+	}
+	hasFormat("3")
+	shut(t, r)
+	hasFormat("2")
 }
