@@ -17,7 +17,9 @@ SCALE    ?= 1
 SIZES    ?= 10000,100000
 # The race detector needs a C compiler; Go says 0 where there is none. Its checks of
 # unsafe pointers are off: they are slow in Badger and protobuf, and find no races.
-RACE     := $(if $(filter 1,$(shell $(GO) env CGO_ENABLED)),-race -gcflags=all=-d=checkptr=0)
+# Nor does it watch the libraries' packages that only work on memory of their own.
+UNWATCHED := $(addprefix github.com/dgraph-io/badger/v4/,skl table y fb) go.etcd.io/bbolt/... golang.org/x/crypto/argon2
+RACE     := $(if $(filter 1,$(shell $(GO) env CGO_ENABLED)),-race -gcflags=all=-d=checkptr=0 $(UNWATCHED:%=-gcflags='%=-race=false'))
 # It also has each process wait for a second before it ends, and there are many.
 export GORACE ?= atexit_sleep_ms=0
 # It makes tests several times as slow, so `make test` runs these packages without it, and
@@ -29,10 +31,12 @@ ALONE    := ./server/chaos ./cmd/... ./server/store ./engine/... ./schema/...
 # compiled, and so do all checkouts on a machine. Builds that tests start inherit them.
 TRIMMED  := GOFLAGS='$(GOFLAGS) -trimpath'
 STATIC   := CGO_ENABLED=0 $(TRIMMED)
+# The race detector's own memory grows with the heap, so only their builds get more.
+RACED     = $(TRIMMED) GOGC=300 $(GO) test -vet=off -exec 'env GOGC=100' $(RACE)
 lint test-deploy bench: export CGO_ENABLED := 0
 lint test-deploy bench: export GOFLAGS += -trimpath
-# These mostly compile, link and analyze, which takes less time with more memory.
-build lint fuzz test-deploy: export GOGC ?= 300
+# Compiling, linking and analyzing take less time with more memory.
+build lint fuzz test-deploy test-alone test-requests: export GOGC ?= 300
 
 .DEFAULT_GOAL := help
 .PHONY: help build console console-test console-e2e vscode demo test lint fmt gen fuzz soak chaos bench dist clean
@@ -102,9 +106,9 @@ test-alone:
 	PEMBA_CLIENTS=1 $(STATIC) $(GO) test -vet=off -timeout 30m $(ALONE)
 
 test-race:
-	PEMBA_CLIENTS=1 $(TRIMMED) $(GO) test -vet=off $(RACE) -timeout 30m $(filter-out $(shell $(GO) list $(ALONE)),$(shell $(GO) list ./...))
-	$(TRIMMED) $(GO) test -vet=off $(RACE) -run '(Race|Beside|InFlight|Hears)$$' ./server/store
-	$(TRIMMED) $(GO) test -vet=off $(RACE) -run '^TestServeScript$$/^(serve|peers|schedule)$$' ./cmd/pemba
+	PEMBA_CLIENTS=1 $(RACED) -timeout 30m $(filter-out $(shell $(GO) list $(ALONE)),$(shell $(GO) list ./...))
+	$(RACED) -run '(Race|Beside|InFlight|Hears)$$' ./server/store
+	$(RACED) -run '^TestServeScript$$/^(serve|peers|schedule)$$' ./cmd/pemba
 
 lint: ## gofmt, go vet, staticcheck, errcheck, ineffassign
 	@bad=$$(gofmt -l .); test -z "$$bad" || { echo "not gofmt-ed: $$bad (make fmt)"; exit 1; }

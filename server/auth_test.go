@@ -58,7 +58,7 @@ func (w *written) text() string {
 // listen starts a server on a port.
 func listen(t *testing.T, change func(*server.Config), options ...grpc.ServerOption) *port {
 	t.Helper()
-	r, err := replica.Open(t.Context(), replica.Config{InMemory: true, Logger: slog.New(slog.DiscardHandler)})
+	r, err := replica.Open(t.Context(), replica.Config{InMemory: true, Store: smallStore, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -35,6 +35,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/server"
 	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
 )
 
 // startOfTime is the time in a test until the test changes it.
@@ -64,7 +65,7 @@ func start(t testing.TB, change func(*server.Config), options ...grpc.ServerOpti
 	h := &harness{TB: t}
 	h.clock.set(startOfTime)
 	r, err := replica.Open(context.Background(), replica.Config{
-		InMemory: true, Logger: slog.New(slog.DiscardHandler), Now: h.clock.now,
+		InMemory: true, Store: smallStore, Logger: slog.New(slog.DiscardHandler), Now: h.clock.now,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -72,6 +73,9 @@ func start(t testing.TB, change func(*server.Config), options ...grpc.ServerOpti
 	h.serve(r, change, options...)
 	return h
 }
+
+// smallStore opens faster than the default.
+var smallStore = store.Config{CacheBytes: 16 << 20}
 
 // serve starts the server for a replica, which it closes at the end.
 func (h *harness) serve(r *replica.Replica, change func(*server.Config), options ...grpc.ServerOption) {

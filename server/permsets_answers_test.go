@@ -154,7 +154,7 @@ func TestWatchPermissionsRefuses(t *testing.T) {
 func TestMaterializeTokens(t *testing.T) {
 	h := &harness{TB: t}
 	h.clock.set(startOfTime)
-	r, err := replica.Open(t.Context(), replica.Config{InMemory: true, Logger: slog.New(slog.DiscardHandler), Now: h.clock.now, MaxTokenWait: 1})
+	r, err := replica.Open(t.Context(), replica.Config{InMemory: true, Store: smallStore, Logger: slog.New(slog.DiscardHandler), Now: h.clock.now, MaxTokenWait: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ func startSmall(t *testing.T, most int, change func(*server.Config)) *harness {
 	h := &harness{TB: t}
 	h.clock.set(startOfTime)
 	r, err := replica.Open(context.Background(), replica.Config{
-		InMemory: true, Logger: slog.New(slog.DiscardHandler), Now: h.clock.now, MaxImport: most,
+		InMemory: true, Store: smallStore, Logger: slog.New(slog.DiscardHandler), Now: h.clock.now, MaxImport: most,
 	})
 	if err != nil {
 		t.Fatal(err)

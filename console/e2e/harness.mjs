@@ -16,8 +16,8 @@ const shots = fileURLToPath(new URL('./shots/', import.meta.url))
 const binary = process.env.PEMBA ?? join(repository, 'bin/pemba')
 // The shell draws pages as Chromium does, and takes half the time.
 const browsers = ['/usr/bin/chromium-headless-shell', '/usr/bin/chromium']
-// Pages of tests are closed before V8's slowest optimizer would pay, and each process less saves messages.
-const flags = ['--js-flags=--max-opt=2', '--in-process-gpu', '--enable-features=NetworkServiceInProcess2', '--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync']
+// Pages of tests are closed before V8's optimizers would pay, and each process less saves messages.
+const flags = ['--js-flags=--max-opt=1', '--in-process-gpu', '--enable-features=NetworkServiceInProcess2', '--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync']
 
 /** free returns a port that nothing listens on. */
 export function free() {

@@ -42,7 +42,7 @@ func TestHeld(t *testing.T) {
 // of its permissions.
 func followWorld(t *testing.T, w enginetest.World) (f *Follower, write func(store.Transaction), end func()) {
 	t.Helper()
-	r, err := replica.Open(t.Context(), replica.Config{InMemory: true, Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return w.Now }})
+	r, err := replica.Open(t.Context(), replica.Config{InMemory: true, Store: store.Config{CacheBytes: 16 << 20}, Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return w.Now }})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,6 +23,9 @@ definition document {
 // open opens a replica and closes it with the test.
 func open(t testing.TB, c Config) *Replica {
 	t.Helper()
+	if _, test := t.(*testing.T); test && c.Store.CacheBytes == 0 {
+		c.Store.CacheBytes = 16 << 20 // it opens faster
+	}
 	r, err := Open(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)

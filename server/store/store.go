@@ -43,7 +43,7 @@ type Config struct {
 	Retention          time.Duration // revisions younger than this are kept; 0 means 24 h
 	RetentionRevisions uint64        // of those, only this many of the newest; 0 means 5,000,000
 
-	memTable int64 // size of a memory table; 0 means memTableSize; smaller in tests
+	memTable int64 // size of a memory table; 0 means the default; set by tests
 }
 
 // DefaultMinFree is the default of Config.MinFree.
@@ -54,12 +54,17 @@ const (
 	defaultRetention          = 24 * time.Hour
 	defaultRetentionRevisions = 5_000_000
 
+	// A store in memory with a cache of at most this size, as tests start many, gets small
+	// memory tables too. Without a log their size would limit that of a transaction, and on
+	// disk they must hold what a crash has left.
+	smallCache = 16 << 20
+
 	// The largest number of records that Open has to apply.
 	stateEvery = 4096
 )
 
 // validate returns all faults of the configuration, and sets the defaults.
-func (c *Config) validate() error {
+func (c *Config) validate(logged bool) error {
 	var errs []error
 	if c.Dir == "" && !c.InMemory {
 		errs = append(errs, errors.New("no data directory is named; name one, or ask for a store in memory"))
@@ -81,6 +86,9 @@ func (c *Config) validate() error {
 	}
 	if c.memTable == 0 {
 		c.memTable = memTableSize
+		if c.InMemory && logged && c.CacheBytes > 0 && c.CacheBytes <= smallCache {
+			c.memTable = min(c.memTable, smallCache/2)
+		}
 	}
 	if c.Retention == 0 {
 		c.Retention = defaultRetention
@@ -126,7 +134,7 @@ func Open(config Config) (*Store, error) {
 }
 
 func openStore(s *Store) (*Store, error) {
-	if err := s.config.validate(); err != nil {
+	if err := s.config.validate(s.logged); err != nil {
 		return nil, fmt.Errorf("opening the store: %w", err)
 	}
 	if err := s.open(); err != nil {

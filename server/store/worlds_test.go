@@ -107,8 +107,8 @@ const listing = "with member lists"
 func openStores(t *testing.T) *stores {
 	t.Helper()
 	s := &stores{named: map[string]*store.Store{}}
-	for name, bytes := range map[string]int64{"with a cache": 0, "without a cache": -1, listing: 0} {
-		opened, err := store.Open(store.Config{InMemory: true, CacheBytes: bytes})
+	for name, bytes := range map[string]int64{"with a cache": 16 << 20, "without a cache": -1, listing: 16 << 20} {
+		opened, err := store.Open(store.Small(store.Config{InMemory: true, CacheBytes: bytes}))
 		if err != nil {
 			t.Fatal(err)
 		}
