@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -28,14 +29,14 @@ type journaledLog struct {
 	direct  int          // appends that are left before the journal is started; negative: it never is
 	journal *journalFile // nil until then
 	last    uint64       // the last index; 0 if it is not known
-	failed  bool         // a write has failed, so that the files must stay as they are
+	failed  error        // of a write; after it nothing is written, because the state of the journal is unknown
 
 	mu   sync.RWMutex
 	tail []raft.Log // the entries that are only in the journal; they follow the last one in bolt
 }
 
 const (
-	// directAppends spares short commands the making of a journal.
+	// directAppends go to bbolt first, so that a process that writes little makes no journal.
 	directAppends = 32
 	// mostInTail bounds how long an append waits for the entries before it to be moved.
 	mostInTail = 1024
@@ -57,8 +58,10 @@ func openJournal(dir string, bolt *raftboltdb.BoltStore) (*journaledLog, error) 
 		return nil, err
 	}
 	l.tail = slices.DeleteFunc(entries, func(e raft.Log) bool { return e.Index <= last }) // the crash came after they were moved
-	if len(l.tail) > 0 && l.tail[0].Index != last+1 {
-		return nil, &DamagedLogError{l.file(), "its entries do not follow those of " + logFile}
+	for _, e := range l.tail {
+		if last++; e.Index != last {
+			return nil, &DamagedLogError{l.file(), fmt.Sprintf("it has entry %d where entry %d should be", e.Index, last)}
+		}
 	}
 	return l, nil
 }
@@ -95,13 +98,20 @@ func (l *journaledLog) GetLog(index uint64, entry *raft.Log) error {
 func (l *journaledLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
 
 // StoreLogs implements raft.LogStore. The entries must have consecutive indexes.
-func (l *journaledLog) StoreLogs(entries []*raft.Log) (err error) {
+func (l *journaledLog) StoreLogs(entries []*raft.Log) error {
 	if len(entries) == 0 {
 		return nil
 	}
 	l.writing.Lock()
 	defer l.writing.Unlock()
-	defer func() { l.failed = l.failed || err != nil }()
+	if l.failed == nil {
+		l.failed = l.append(entries)
+	}
+	return l.failed
+}
+
+// append is StoreLogs for the holder of writing.
+func (l *journaledLog) append(entries []*raft.Log) error {
 	if l.direct > 0 {
 		l.direct--
 	}
@@ -168,11 +178,11 @@ func (l *journaledLog) move(more ...*raft.Log) (err error) {
 func (l *journaledLog) DeleteRange(first, last uint64) (err error) {
 	l.writing.Lock()
 	defer l.writing.Unlock()
-	defer func() { l.failed = l.failed || err != nil }()
-	if len(l.tail) > 0 && last+1 >= l.tail[0].Index { // the entry before the tail must stay in bolt
-		if err := l.move(); err != nil {
-			return err
-		}
+	if l.failed == nil && len(l.tail) > 0 && last+1 >= l.tail[0].Index { // the entry before the tail must stay in bolt
+		l.failed = l.move()
+	}
+	if l.failed != nil {
+		return l.failed
 	}
 	if err := l.bolt.DeleteRange(first, last); err != nil {
 		return err
@@ -201,7 +211,7 @@ func (l *journaledLog) close() (err error) {
 		err = l.journal.close()
 		l.journal = nil
 	}
-	if l.direct = -1; !l.failed {
+	if l.direct = -1; l.failed == nil {
 		err = errors.Join(err, l.settle())
 	}
 	return errors.Join(err, l.bolt.Close())

@@ -17,8 +17,9 @@ import (
 //	checksum 4, round 8, length 4, contents
 //
 // Each starts on a page of its own, so that an interrupted write cannot harm those before.
-// The first has no contents and names the round, a random number. The others have the
-// entries of one append each, and count only if they are of that round.
+// The first has no contents and names the round, a random number; it is short enough for a
+// disk to replace it whole. The others have the entries of one append each, and count only if
+// they are of that round.
 const (
 	journalName   = "log.journal"
 	journalSize   = 1 << 20
@@ -117,8 +118,8 @@ func readJournal(name string) ([]raft.Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	round, _, ok := readRecord(data)
-	if !ok || len(data) != journalSize {
+	round, contents, ok := readRecord(data)
+	if !ok || len(contents) > 0 || len(data) != journalSize {
 		return nil, &DamagedLogError{name, "its first page or its size is wrong"}
 	}
 	var entries []raft.Log

@@ -200,27 +200,36 @@ func TestJournalCrashes(t *testing.T) {
 	}
 }
 
-// TestJournalFails checks that a log which the disk did not accept keeps its journal.
+// TestJournalFails checks that a log takes nothing more once the disk has refused a write to
+// its journal, and that it keeps the journal.
 func TestJournalFails(t *testing.T) {
-	f, l := journaled(t)
-	appendEntries(t, f.logs, 1, 1)
-	appendEntries(t, f.logs, 2, 2)
-	readOnly, err := os.Open(l.file())
-	if err := errors.Join(err, l.journal.close()); err != nil {
-		t.Fatal(err)
-	}
-	l.journal.file = readOnly
-	if err := f.logs.StoreLog(&raft.Log{Index: 3, Term: 1}); err == nil {
-		t.Fatal("an entry was accepted that is not on the disk")
-	}
-	if err := f.close(); err != nil {
-		t.Fatal(err)
-	}
-	if marked, err := store.Journaled(l.dir); !marked || err != nil {
-		t.Errorf("the journal was given up: %v", err)
-	}
-	if got, err := reopened(t, l.dir); err != nil || len(got) != 2 {
-		t.Errorf("%d entries: %v", len(got), err)
+	for what, change := range map[string]func(raft.LogStore) error{
+		"append": func(l raft.LogStore) error { return l.StoreLog(&raft.Log{Index: 3, Term: 1}) },
+		"delete": func(l raft.LogStore) error { return l.DeleteRange(2, 2) },
+	} {
+		f, l := journaled(t)
+		appendEntries(t, f.logs, 1, 1)
+		appendEntries(t, f.logs, 2, 2)
+		readOnly, err := os.Open(l.file())
+		if err != nil {
+			t.Fatal(err)
+		}
+		working := l.journal.file
+		l.journal.file = readOnly
+		refused := change(f.logs)
+		l.journal.file = working
+		if refused == nil || change(f.logs) == nil {
+			t.Errorf("%s: a change was accepted that may not be on the disk", what)
+		}
+		if err := errors.Join(readOnly.Close(), f.close()); err != nil {
+			t.Fatal(err)
+		}
+		if marked, err := store.Journaled(l.dir); !marked || err != nil {
+			t.Errorf("%s: the journal was given up: %v", what, err)
+		}
+		if got, err := reopened(t, l.dir); err != nil || len(got) != 2 {
+			t.Errorf("%s: %d entries: %v", what, len(got), err)
+		}
 	}
 }
 

@@ -6,8 +6,8 @@ import (
 	"syscall"
 )
 
-// syncData makes the data of a file durable. It leaves out the time of the change, for which
-// the disk would be asked once more.
+// syncData makes the data of a file durable. Unlike Sync it does not write the file's mtime,
+// which would take a second write to the disk.
 func syncData(f *os.File) error {
 	for {
 		switch err := syscall.Fdatasync(int(f.Fd())); err {
