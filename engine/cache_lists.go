@@ -16,7 +16,8 @@ import (
 // for everybody else. All others (usersets, arrows, wildcards) are its shape, and any
 // change to these ends the list.
 //
-// Sets that depend on a caveat or an expiration have no lists.
+// Sets that depend on a caveat or an expiration have no lists. Nor have those that lead to a
+// cycle in the data, because only a walk can tell whether it stays within the depth limit.
 
 // ListKeeper is an optional interface of a Keeper that also caches member lists.
 type ListKeeper interface {
@@ -69,22 +70,23 @@ func (l *List) has(id string, mark Mark) bool {
 // ListBasis is what a list depends on.
 type ListBasis struct {
 	Shape   []Mark
-	Members []Mark       // of sets whose single subjects were read
+	Members []Mark       // of the relations whose direct subjects were read
 	Lists   []CachedList // that it was made from
 }
 
 // The limits of making a list, so that the check that makes it is not delayed for long.
 const (
 	mostListed    = 10_000  // members of a list, and of each set below it
-	mostListReads = 4096    // reads of one attempt; also the sets whose basis a lookup records
+	mostListReads = 4096    // reads of one attempt
+	mostListSets  = 4096    // sets after which a lookup neither uses nor makes lists
 	mostListIDs   = 500_000 // ids that one attempt combines
 )
 
-// Other work is counted as reads.
+// Other work is counted as reads too.
 const (
-	idsPerRead   = 16  // that are combined
-	bytesPerRead = 256 // of members that are copied
-	listReads    = 16  // for caching a list
+	idsPerRead   = 16  // combining this many ids takes as long as a read
+	bytesPerRead = 256 // and so does copying this many bytes of members
+	listReads    = 16  // caching a list takes as long as this many reads
 )
 
 // listedAnswer answers from the list of a set, if there is one.
@@ -119,6 +121,7 @@ func (w *walk) walked(n node, reads int) error {
 	maker := w.engine.walk(w.ctx, Subject{Object: Object{Type: w.subject.Type}})
 	defer maker.release()
 	maker.limits.Reads, maker.limits.Candidates = mostListReads, min(mostListed, maker.limits.Candidates)
+	maker.onlyLists = true
 	s := maker.subjectSets()
 	s.asker, s.askerMark = w.subject, w.mark
 	found, err := s.set(n.relation, n.id, 0, nil)
@@ -129,9 +132,6 @@ func (w *walk) walked(n node, reads int) error {
 	return err
 }
 
-// forCheck reports whether the sets are answered only to make lists for a check.
-func (s *subjectSets) forCheck() bool { return s.asker.ID != "" }
-
 // work returns the cost so far, in reads.
 func (s *subjectSets) work() int { return s.reads + s.ids/idsPerRead }
 
@@ -140,8 +140,8 @@ type uses struct {
 	shape, members []Mark
 	below          []*uses    // of other sets
 	list           CachedList // if it is not nil, it stands for all of these
-	barred         bool       // a caveat or an expiration
-	seen           *ListBasis // the last one that it was added to
+	barred         bool       // it rests on something that has no list
+	seen           *ListBasis // the basis that addTo has added this to last
 }
 
 // use records that the current set uses the answer for another.
@@ -192,7 +192,7 @@ func (s *subjectSets) cachedSet(n node, hops int) (wholeSet, bool) {
 		return wholeSet{}, false
 	}
 	cached := s.lists.List(n.relation, n.id, &s.asker, s.askerMark)
-	if cached == nil {
+	if cached == nil || hops+cached.List().height > s.limits.Depth {
 		return wholeSet{}, false
 	}
 	s.reads++
@@ -208,7 +208,7 @@ func (s *subjectSets) keepList(n node, known *wholeSet, work int) {
 	if s.uses == nil || known.uses.barred || len(known.list) > mostListed {
 		return
 	}
-	if !s.forCheck() && !s.lists.Walked(n.relation, n.id, s.subject.Type, work) {
+	if !s.onlyLists && !s.lists.Walked(n.relation, n.id, s.subject.Type, work) {
 		return
 	}
 	basis := &ListBasis{}
@@ -222,7 +222,7 @@ func (s *subjectSets) keepList(n node, known *wholeSet, work int) {
 		known.idSet, known.uses.list = l.set, kept
 	}
 	cost := listReads + l.Bytes/bytesPerRead
-	if s.forCheck() {
+	if s.onlyLists {
 		s.ids += cost * idsPerRead
 	} else {
 		s.lists.Listed(n.relation, n.id, s.subject.Type, cost, false)

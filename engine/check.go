@@ -89,7 +89,8 @@ type walk struct {
 	hitDepthLimit bool   // the walk reached the depth limit
 	reachUnsure   bool   // the reach of the current set depends on which sets are open
 	failed        bool   // a caveat could not be evaluated
-	traits        int    // relationships with a caveat or an expiration that were met
+	unlistable    int    // caveats, expirations and cycles that were met
+	onlyLists     bool   // the walk is there to make member lists, and ends at the first of those
 
 	record *recorder // nil unless the answer is to be explained
 	ground *ground   // what leadsBack has read; nil before

@@ -171,7 +171,9 @@ func (w *walk) held(t *Trait, s *source, subject *Subject) (value, error) {
 	if t == nil {
 		return valueYes, nil
 	}
-	w.traits++
+	if w.unlistable++; w.onlyLists {
+		return value{}, errUnclear
+	}
 	if w.caching {
 		w.log.bar()
 	}

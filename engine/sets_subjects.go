@@ -43,8 +43,8 @@ type subjectSets struct {
 	// For member lists; see cache_lists.go.
 	uses      *uses   // of the current set; nil if lists are neither used nor made
 	level     int     // hops to the current set
-	ids       int     // that were read or combined
-	asker     Subject // for which lists must be right; without an id, for all of its type
+	ids       int     // how many were read or combined
+	asker     Subject // lists must be right for this subject; if it has no id, for all of its type
 	askerMark Mark
 }
 
@@ -130,7 +130,7 @@ func (s *subjectSets) set(r *schema.Relation, id string, hops int, within *idSet
 		return known.idSet, nil
 	}
 	if place, met := s.places[n]; met && place != closed {
-		if !r.JoinsItself {
+		if s.unlistable++; !r.JoinsItself || s.onlyLists {
 			return nil, errUnclear
 		}
 		s.low = min(s.low, place)
@@ -174,8 +174,8 @@ func (s *subjectSets) answer(n node, hops int, within *idSet) (*idSet, error) {
 
 // withUses answers a set from its parts, and records what it uses.
 func (s *subjectSets) withUses(n node, hops int, within *idSet) (found wholeSet, err error) {
-	outer, level, traits := s.uses, s.level, s.traits
-	if outer != nil && s.answered <= mostListReads {
+	outer, level, unlistable := s.uses, s.level, s.unlistable
+	if outer != nil && s.answered <= mostListSets {
 		found.uses = &uses{}
 	}
 	s.uses, s.level = found.uses, hops
@@ -184,11 +184,11 @@ func (s *subjectSets) withUses(n node, hops int, within *idSet) (found wholeSet,
 	}
 	s.ids += len(found.list)
 	if s.level = level; s.uses != nil { // it stays nil once there are too many sets
-		found.uses.barred = found.uses.barred || s.traits > traits
+		found.uses.barred = found.uses.barred || s.unlistable > unlistable
 		s.uses = outer
 		s.use(found.uses)
 	}
-	if s.forCheck() && (s.traits > 0 || s.ids > mostListIDs || s.uses == nil) {
+	if s.onlyLists && (s.ids > mostListIDs || s.uses == nil) {
 		return found, errUnclear
 	}
 	return found, nil

@@ -235,9 +235,9 @@ func validate(m any) error {
 	return nil
 }
 
-// plainWrite reports whether a write has only updates without caveats, and these are valid.
-// The rules in its definition are regular expressions, which cost more than storing the
-// updates. So they are only used for other writes, and to say what is wrong.
+// plainWrite reports whether a write is valid and has no caveats, expirations, preconditions
+// or metadata. The rules in its definition are regular expressions, which cost more than
+// storing the updates. So they are only used for other writes, and to say what is wrong.
 func plainWrite(r *v1.WriteRelationshipsRequest) bool {
 	for _, u := range r.Updates {
 		if op := u.GetOperation(); op < v1.RelationshipUpdate_OPERATION_CREATE || op > v1.RelationshipUpdate_OPERATION_DELETE {

@@ -82,7 +82,8 @@ func (f *keyFilter) grow(words int) bool {
 	return true
 }
 
-// place returns the number from which the word of a key follows, and its bits.
+// place returns the index of a key's word, before it is cut to the size of a layer, and the
+// key's bits in that word.
 func (f *keyFilter) place(key []byte) (word int, bits uint64) {
 	h := maphash.Bytes(f.seed, key)
 	return int(h >> 33), 1<<(h&63) | 1<<(h>>6&63) | 1<<(h>>12&63) | 1<<(h>>18&63)

@@ -269,8 +269,8 @@ func (c *cache) changed(rev Revision, changes []*change, schema bool) {
 	}
 }
 
-// manyChanges is the size of a transaction from which an empty cache does not look at each
-// change. Nobody reads during most imports.
+// With this many changes or more, an empty cache does not look at each of them. Nobody reads
+// during most imports.
 const manyChanges = 2000
 
 func (c *cache) empty() bool {

@@ -17,8 +17,8 @@ import (
 // at r >= c
 //
 //   - for all subjects, if nothing that it depends on has changed up to r;
-//   - otherwise, if its shape has not changed up to r, for the subjects that no relationship
-//     has changed for since the first of those changes.
+//   - otherwise, if its shape is unchanged up to r, for every subject whose own relationships
+//     are unchanged since the list was last right for all.
 //
 // Lists share their members and refer to each other, so they are only dropped all together.
 
@@ -28,7 +28,7 @@ const (
 	bytesASlot    = 256       // bytes of lists for each slot of the table
 	listWeight    = 208       // bytes of a list without its members and watchers
 	watcherWeight = 56
-	listSteps     = 16 // in which the sets give up their share
+	listSteps     = 16 // the cache of sets shrinks in this many steps as the lists grow
 
 	// droppedMark is noted when all lists were dropped. Answers from lists depend on it,
 	// because changes no longer reach these lists.
@@ -141,7 +141,7 @@ func (t *lists) put(rev Revision, k listKey, members engine.List, basis *engine.
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	old := slot.find(k)
-	if old != nil && old.found > rev || !t.date(l, basis) || !t.reserve(l.weight) {
+	if old != nil && old.found > rev || !t.catchUp(l, basis) || !t.reserve(l.weight) {
 		return nil
 	}
 	t.watch(l, basis)
@@ -158,9 +158,9 @@ func (t *lists) put(rev Revision, k listKey, members engine.List, basis *engine.
 	return l
 }
 
-// date tells a new list about the changes that came before it could watch them. It reports
+// catchUp tells a new list about the changes that came before it could watch them. It reports
 // false if the list is of no use. The caller holds mu.
-func (t *lists) date(l *list, basis *engine.ListBasis) bool {
+func (t *lists) catchUp(l *list, basis *engine.ListBasis) bool {
 	since := func(m engine.Mark) bool { return t.answers.changedAfter(m, l.found) }
 	if l.found < t.answers.from || slices.ContainsFunc(basis.Shape, since) {
 		return false

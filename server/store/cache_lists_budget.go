@@ -28,8 +28,8 @@ type listBudget struct {
 	eager  bool // every set gets a list at once; for tests
 }
 
-// walkCount is what the walks of one set have cost. Sets with the same slot take it from each
-// other, so only those that are walked often reach a count that matters. Concurrent walks
+// walkCount is what the walks of one set have cost. Sets that share a slot overwrite each
+// other's count, so only those that are walked often reach a count that matters. Concurrent walks
 // may count as one.
 type walkCount struct {
 	tag    uint32 // of the set's hash

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 
@@ -138,5 +139,41 @@ func TestListsCostLittle(t *testing.T) {
 	}
 	if made == 0 || made > 4 {
 		t.Errorf("lists of %d members were made %d times for 400 checks", size, made)
+	}
+}
+
+// TestListsLeaveCycles checks that a cycle in the data is answered as without lists: a check
+// ends at the depth limit, and a lookup is answered by whole sets however often it is asked.
+func TestListsLeaveCycles(t *testing.T) {
+	s := open(t, Config{InMemory: true})
+	s.ListAtOnce()
+	text := `definition user {}
+definition group {
+	relation member: user | group#view
+	permission view = member
+}
+definition document {
+	relation viewer: group#member
+	permission view = viewer
+}`
+	apply(t, s, &Transaction{Schema: &text})
+	all := []string{"document:d#viewer@group:g0#member", "group:g7#member@user:anne"}
+	const ring = 49
+	for i := range ring {
+		all = append(all, fmt.Sprintf("group:g%d#member@group:g%d#view", i, (i+1)%ring))
+	}
+	apply(t, s, &Transaction{Updates: updates(t, Create, all...)})
+	e, _ := engineAt(t, s, 0)
+	stranger := parse(t, "document:d#view@user:stranger")
+	for range 3 {
+		e.Cost = &engine.LookupCost{}
+		for r, err := range e.LookupSubjects(t.Context(), stranger.Resource, "view", "user", "", "") {
+			if err != nil || r.ID != "anne" || e.Cost.Checks > 0 {
+				t.Errorf("%s after %d checks: %v", r.ID, e.Cost.Checks, err)
+			}
+		}
+		if a, err := e.Check(t.Context(), stranger.Resource, "view", stranger.Subject); !errors.As(err, new(*engine.DepthError)) {
+			t.Errorf("%s, %v", a.State, err)
+		}
 	}
 }

@@ -26,15 +26,15 @@ type Sorted struct {
 	adding background
 }
 
-// NewSorted returns an empty Sorted, for relationships of a schema. It needs about 100
-// bytes for each in a directory.
+// NewSorted returns an empty Sorted, for relationships of a schema. It keeps temporary
+// files in dir, of about 100 bytes for each relationship.
 func NewSorted(s *schema.Schema, dir string) *Sorted {
 	added := newState()
 	return &Sorted{schema: s, forward: newSorter(dir), reverse: newSorter(dir), added: added, tally: tally{state: added}}
 }
 
-// Add adds a relationship. It returns an *UpdateError if the schema does not allow an earlier
-// one, or an error of the file system. Fill returns those of the last ones.
+// Add adds a relationship in the background, so its error comes from a later Add or from Fill:
+// an *UpdateError if the schema does not allow it, or an error of the file system.
 func (s *Sorted) Add(r engine.Relationship) error {
 	if s.batch = append(s.batch, r); len(s.batch) < sectionWorth {
 		return nil
@@ -80,7 +80,7 @@ func (s *Sorted) Close() error {
 
 // Fill adds relationships to a store that has their schema, and no relationships or counters
 // yet. It writes a new database as sorted tables, several times as fast as transactions. But
-// it is not a transaction: it changes what the head has, and makes the head the floor. So
+// it is not a transaction: it rewrites the head revision in place, and makes it the floor. So
 // nobody must have read the store, and no transaction may be applied meanwhile.
 //
 // After an error, nothing has changed. The errors are a *DuplicateUpdateError, a
@@ -181,7 +181,7 @@ func dumpWith(w io.Writer, v view, from *Sorted, after *state) error {
 	}))
 }
 
-// dumpForward writes the forward index, and checks what only shows in its order.
+// dumpForward writes the forward index, and finds duplicates and violated constraints on the way.
 func (s *Sorted) dumpForward(d *dumpWriter, rev Revision) error {
 	var violated error
 	judge := engine.ConstraintJudge{

@@ -54,9 +54,9 @@ const (
 	defaultRetention          = 24 * time.Hour
 	defaultRetentionRevisions = 5_000_000
 
-	// A store in memory with a cache of at most this size, as tests start many, gets small
-	// memory tables too. Without a log their size would limit that of a transaction, and on
-	// disk they must hold what a crash has left.
+	// Tests start many stores in memory. With a cache of at most this size, these get small
+	// memory tables too. Other stores cannot: without a log, the size of a memory table limits
+	// that of a transaction, and on disk it must hold what a crash has left.
 	smallCache = 16 << 20
 
 	// The largest number of records that Open has to apply.

@@ -102,7 +102,7 @@ func (s *store) write(ctx context.Context, b batch) error {
 const grace = 10 * time.Second
 
 // withGrace returns a context that ends some time after ctx. A write that was given up could
-// still be applied after the next run has begun, which would take it for another import's.
+// still be applied after the next run has begun, which would mistake it for another import's.
 func withGrace(ctx context.Context) (context.Context, func()) {
 	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() { time.AfterFunc(grace, cancel) })
