@@ -53,6 +53,12 @@ func (s *Server) status(ctx context.Context, method string, err error) error {
 		return plain(err, inner)
 	}
 	v, known := classify(err)
+	if stopped, ok := errors.AsType[*store.StorageError](err); !known && ok && stopped.Op == "writing" {
+		// A read was under way when the database stopped. Another member can answer it, and
+		// the node logs the reason as it ends.
+		err = &replica.UnavailableError{Msg: "the node stopped", RetryAfter: time.Second}
+		v, known = classify(err)
+	}
 	if !known {
 		s.log.LogAttrs(ctx, slog.LevelError, "request failed",
 			slog.String("request_id", requestID(ctx)), slog.String("method", method), slog.Any("error", err))

@@ -40,6 +40,7 @@ func TestErrors(t *testing.T) {
 		{&replica.UnavailableError{Msg: "m", RetryAfter: second, MayApply: true}, codes.Unavailable, 0, nil},
 		{replica.ErrClosed, codes.Unavailable, 0, nil},
 		{store.ErrClosed, codes.Unavailable, 0, nil},
+		{&store.StorageError{Op: "writing", Err: errors.New("no descriptors")}, codes.Unavailable, 0, &second},
 		{&store.ExpiredRevisionError{Revision: 1, Floor: 2}, codes.OutOfRange, 0, nil},
 		{&store.FutureRevisionError{Revision: 2, Head: 1}, codes.Unavailable, 0, &second},
 		{&replica.TokenError{Fault: replica.TokenGarbage}, codes.InvalidArgument, 0, nil},
