@@ -17,9 +17,7 @@ SCALE    ?= 1
 SIZES    ?= 10000,100000
 # The race detector needs a C compiler; Go says 0 where there is none. Its checks of
 # unsafe pointers are off: they are slow in Badger and protobuf, and find no races.
-# Nor does it watch the libraries' packages that only work on memory of their own.
-UNWATCHED := $(addprefix github.com/dgraph-io/badger/v4/,skl table y fb) go.etcd.io/bbolt/... golang.org/x/crypto/argon2
-RACE     := $(if $(filter 1,$(shell $(GO) env CGO_ENABLED)),-race -gcflags=all=-d=checkptr=0 $(UNWATCHED:%=-gcflags='%=-race=false'))
+RACE     := $(if $(filter 1,$(shell $(GO) env CGO_ENABLED)),-race -gcflags=all=-d=checkptr=0)
 # It also has each process wait for a second before it ends, and there are many.
 export GORACE ?= atexit_sleep_ms=0
 # It makes tests several times as slow, so `make test` runs these packages without it, and
