@@ -40,7 +40,6 @@ func TestErrors(t *testing.T) {
 		{&replica.UnavailableError{Msg: "m", RetryAfter: second, MayApply: true}, codes.Unavailable, 0, nil},
 		{replica.ErrClosed, codes.Unavailable, 0, nil},
 		{store.ErrClosed, codes.Unavailable, 0, nil},
-		{&store.StorageError{Op: "writing", Err: errors.New("no descriptors")}, codes.Unavailable, 0, &second},
 		{&store.ExpiredRevisionError{Revision: 1, Floor: 2}, codes.OutOfRange, 0, nil},
 		{&store.FutureRevisionError{Revision: 2, Head: 1}, codes.Unavailable, 0, &second},
 		{&replica.TokenError{Fault: replica.TokenGarbage}, codes.InvalidArgument, 0, nil},
@@ -123,6 +122,18 @@ func TestUnknownErrors(t *testing.T) {
 	}
 	if line := buf.String(); strings.Count(line, "a secret of the house") != 1 || !strings.Contains(line, "r-1") || !strings.Contains(line, "/service/method") {
 		t.Errorf("the log has %s", line)
+	}
+}
+
+// TestStoppedDatabase checks that a read which the end of the database cuts off can be tried
+// elsewhere, and that the caller does not learn the paths in the reason.
+func TestStoppedDatabase(t *testing.T) {
+	s := &Server{log: slog.New(slog.DiscardHandler)}
+	for op, want := range map[string]codes.Code{"writing": codes.Unavailable, "reading": codes.Internal} {
+		st := status.Convert(s.status(t.Context(), "method", &store.StorageError{Op: op, Err: errors.New("open /secret: too many open files")}))
+		if st.Code() != want || strings.Contains(st.Message(), "secret") {
+			t.Errorf("%s: %s: %s", op, st.Code(), st.Message())
+		}
 	}
 }
 
