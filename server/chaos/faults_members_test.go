@@ -27,11 +27,10 @@ const (
 // replaced takes a node out of the cluster, and has it join again with nothing.
 func replaced(ctx context.Context, n *nemesis, victim int) error {
 	node := n.cluster.nodes[victim]
-	resp, err := n.cluster.status(ctx)
+	member, err := n.cluster.idOf(ctx, node)
 	if err != nil {
 		return err
 	}
-	member := id(resp, node)
 	if err := node.kill(); err != nil {
 		return err
 	}
@@ -47,11 +46,10 @@ func replaced(ctx context.Context, n *nemesis, victim int) error {
 
 // demoted takes a node's vote for a while.
 func demoted(ctx context.Context, n *nemesis, victim int) error {
-	resp, err := n.cluster.status(ctx)
+	member, err := n.cluster.idOf(ctx, n.cluster.nodes[victim])
 	if err != nil {
 		return err
 	}
-	member := id(resp, n.cluster.nodes[victim])
 	err = n.cluster.change(ctx, func(ctx context.Context, c *client) error {
 		_, err := c.Demote(ctx, &pembav1.DemoteRequest{Id: member})
 		return err

@@ -58,14 +58,22 @@ func (c *cluster) nodeOf(resp *pembav1.StatusResponse) (int, bool) {
 	return 0, false
 }
 
-// id is the member's id of a node; "" when it is not a member.
-func id(resp *pembav1.StatusResponse, n *node) string {
-	for _, m := range resp.Members {
-		if m.Name == n.name() {
-			return m.Id
+// idOf waits for the member id of a node. A leader that has just started does not know the
+// names of the others yet.
+func (c *cluster) idOf(ctx context.Context, n *node) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
+	for {
+		resp, statusErr := c.status(ctx)
+		for _, m := range resp.GetMembers() {
+			if m.Name == n.name() {
+				return m.Id, nil
+			}
+		}
+		if err := wait(ctx, 100*time.Millisecond); err != nil {
+			return "", fmt.Errorf("no member is called %s: %w", n.name(), errors.Join(statusErr, err))
 		}
 	}
-	return ""
 }
 
 // transfer asks a node to hand leadership to the member that is most up to date.
