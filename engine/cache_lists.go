@@ -144,9 +144,13 @@ type uses struct {
 	seen           *ListBasis // the basis that addTo has added this to last
 }
 
+// recentUses is how far back use looks for a repetition. Most follow each other closely, and
+// one that is missed only takes a little memory.
+const recentUses = 4
+
 // use records that the current set uses the answer for another.
 func (s *subjectSets) use(below *uses) {
-	if u := s.uses; u != nil && !slices.Contains(u.below[max(len(u.below)-4, 0):], below) {
+	if u := s.uses; u != nil && !slices.Contains(u.below[max(len(u.below)-recentUses, 0):], below) {
 		u.below, u.barred = append(u.below, below), u.barred || below.barred
 	}
 }
