@@ -158,19 +158,20 @@ func dumpWith(w io.Writer, v view, from *Sorted, after *state) error {
 			return err
 		}
 	}
-	// The keys of tuples sort after those of all other relationships.
-	pending := []struct {
-		table byte
-		write func() error
-	}{
-		{tableForward, func() error { return from.dumpForward(d, after.head) }},
-		{tableReverse, func() error {
-			return from.reverse.each(func(e entry) error { return d.version(&version{e, after.head}) })
-		}},
-	}
+	forward := sync.OnceValue(func() error { return from.dumpForward(d, after.head) })
+	reverse := sync.OnceValue(func() error {
+		return from.reverse.each(func(e entry) error { return d.version(&version{e, after.head}) })
+	})
+	// Each index goes before the first stored key of its table or a later one. Stored keys of
+	// an index are those of tuples, which sort last, and a later one exists: the schema's.
 	return d.finish(v.versions(func() Revision { return after.head }, func(stored *version) error {
-		for ; len(pending) > 0 && pending[0].table <= stored.key[0]; pending = pending[1:] { // the schema comes last
-			if err := pending[0].write(); err != nil {
+		if stored.key[0] >= tableForward {
+			if err := forward(); err != nil {
+				return err
+			}
+		}
+		if stored.key[0] >= tableReverse {
+			if err := reverse(); err != nil {
 				return err
 			}
 		}
