@@ -220,6 +220,9 @@ func (a *app) restoreDir(ctx context.Context, dir string, b *backupSource, flags
 		return err
 	}
 	done, err := a.restoreNode(ctx, config, b)
+	if twice, ok := errors.AsType[*store.DuplicateUpdateError](err); ok {
+		err = refusedf("the backup has %s twice; `pemba backup verify` names the line", twice.Relationship.Key())
+	}
 	if err != nil {
 		return errors.Join(err, s.discard())
 	}

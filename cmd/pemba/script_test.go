@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -259,6 +260,12 @@ func makeFile(ts *testscript.TestScript, neg bool, args []string) {
 		for i := range createBatch + 1 {
 			fmt.Fprintf(&b, "document:d%05d#viewer@user:u%d\n", i, i%100)
 		}
+	case "large-backup-with-a-line-twice":
+		b.WriteString(`{"pembaBackup":2,"revision":"AbC","schema":"definition user {} definition document { relation viewer: user }"}` + "\n")
+		for i := range createBatch + 1 {
+			fmt.Fprintf(&b, `{"resource":"document:d%05d","relation":"viewer","subject":"user:ana"}`+"\n", max(i, 1))
+		}
+		fmt.Fprintf(&b, `{"relationships":%d,"sha256":"%x"}`+"\n", createBatch+1, sha256.Sum256([]byte(b.String())))
 	case "many":
 		for i := range 9000 {
 			b.WriteString("document:d" + string(rune('a'+i%26)) + strings.Repeat("x", i/26) + "#viewer@user:ana\n")
