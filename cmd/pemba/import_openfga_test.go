@@ -219,19 +219,24 @@ func (c losingConn) Invoke(ctx context.Context, method string, request, reply an
 	return err
 }
 
+// through returns an import whose calls to Pemba go through a changed connection.
+func (m *openFGAMove) through(change func(grpc.ClientConnInterface) grpc.ClientConnInterface) *openfga.Import {
+	conn, err := dialOne(access{Endpoint: m.to.Address, Insecure: true})
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.t.Cleanup(func() { _ = conn.Close() })
+	source, err := openfga.NewSource(m.t.Context(), openfga.Access{URL: m.URL}, m.Client().Transport)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return openfga.New(openfga.Config{Source: source, Pemba: change(conn), Reporter: (&app{stderr: io.Discard}).migrationReporter()})
+}
+
 // TestImportOpenFGAOnce tells a lost answer from a second import.
 func TestImportOpenFGAOnce(t *testing.T) {
 	m := newOpenFGAMove(t, 5)
-	conn, err := dialOne(access{Endpoint: m.to.Address, Insecure: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = conn.Close() }()
-	source, err := openfga.NewSource(t.Context(), openfga.Access{URL: m.URL}, m.Client().Transport)
-	if err != nil {
-		t.Fatal(err)
-	}
-	first := openfga.New(openfga.Config{Source: source, Pemba: losingConn{conn}, Reporter: (&app{stderr: io.Discard}).migrationReporter()})
+	first := m.through(func(conn grpc.ClientConnInterface) grpc.ClientConnInterface { return losingConn{conn} })
 	if results, err := first.Copy(t.Context()); err != nil || results[0].Changes != 5 || results[0].Tuples != 5 {
 		t.Fatalf("%+v, %v; want 5 changes and tuples", results, err)
 	}
@@ -239,5 +244,34 @@ func TestImportOpenFGAOnce(t *testing.T) {
 	m.start().ends(exitOK)
 	if _, err := first.Copy(t.Context()); exitCode(migrationError(err)) != exitConflict {
 		t.Errorf("after another import: %v, want a conflict", err)
+	}
+}
+
+// interruptingConn interrupts the import when its first write has been sent.
+type interruptingConn struct {
+	grpc.ClientConnInterface
+	interrupt context.CancelFunc
+}
+
+func (c interruptingConn) Invoke(ctx context.Context, method string, request, reply any, _ ...grpc.CallOption) error {
+	if method == pembav1.StoreService_ImportChanges_FullMethodName {
+		c.interrupt()
+	}
+	return c.ClientConnInterface.Invoke(ctx, method, request, reply)
+}
+
+// TestImportOpenFGAFinishesItsWrite: a write that was given up could be applied after the next
+// run has begun, which would take it for that of another import.
+func TestImportOpenFGAFinishesItsWrite(t *testing.T) {
+	m := newOpenFGAMove(t, 5)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	interrupted := m.through(func(conn grpc.ClientConnInterface) grpc.ClientConnInterface { return interruptingConn{conn, cancel} })
+	if _, err := interrupted.Copy(ctx); err == nil {
+		t.Fatal("the import was not interrupted")
+	}
+	next := m.through(func(conn grpc.ClientConnInterface) grpc.ClientConnInterface { return conn })
+	if results, err := next.Copy(t.Context()); err != nil || results[0].Changes != 0 || results[0].Tuples != 5 {
+		t.Errorf("%+v, %v; want 5 tuples that were there already", results, err)
 	}
 }
