@@ -96,20 +96,53 @@ func openSnapshots(c *Config) (*snapshots, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	unfinished, err := filepath.Glob(filepath.Join(dir, "snapshots", "*.tmp"))
-	if err != nil {
-		return nil, err
-	}
-	for _, name := range unfinished { // raft would never remove them
-		if err := os.RemoveAll(name); err != nil {
-			return nil, err
-		}
+	if err := removeLeftovers(filepath.Join(dir, "snapshots")); err != nil {
+		return nil, fmt.Errorf("opening the snapshots of the log: %w", err)
 	}
 	s, err := raft.NewFileSnapshotStore(dir, 1, &logWriter{log: c.Logger, now: time.Now})
 	if err != nil {
 		return nil, fmt.Errorf("opening the snapshots of the log: %w", err)
 	}
 	return &snapshots{SnapshotStore: s}, nil
+}
+
+// removeLeftovers removes the snapshots that a killed process was writing or removing, which
+// raft never would. One without its description is kept if it is the newest, because then it
+// was damaged, not replaced.
+func removeLeftovers(dir string) error {
+	all, err := os.ReadDir(dir)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	var newest uint64
+	undescribed := map[string]uint64{}
+	for _, e := range all {
+		var term, index uint64
+		name := filepath.Join(dir, e.Name())
+		if _, err := fmt.Sscanf(e.Name(), "%d-%d-", &term, &index); err != nil {
+			continue // not raft's
+		}
+		if filepath.Ext(name) == ".tmp" {
+			if err := os.RemoveAll(name); err != nil {
+				return err
+			}
+		} else if _, err := os.Stat(filepath.Join(name, "meta.json")); errors.Is(err, os.ErrNotExist) {
+			undescribed[name] = index
+		} else {
+			newest = max(newest, index)
+		}
+	}
+	for name, index := range undescribed {
+		if index < newest {
+			if err := os.RemoveAll(name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // Create implements raft.SnapshotStore.
