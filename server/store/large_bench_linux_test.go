@@ -121,11 +121,18 @@ func (l *largeStore) measure() {
 	l.must(err)
 	l.ReportMetric(l.check(s), "check-cold-µs")
 	l.ReportMetric(l.check(s), "check-warm-µs")
+	l.grow(s)
+	l.reportProcess()
+	l.must(s.Close())
+}
 
-	const part = 10_000
-	parts := min(max(100*l.stride/part, 1), 200)
-	took, worked = l.spent(func() {
-		for range parts {
+// grow imports up to 10^7 relationships, enough for compaction to reach its steady state. The
+// transactions are small, so a slow one has waited for compaction.
+func (l *largeStore) grow(s *Store) {
+	const part = 1000
+	each := make([]float64, min(max(100*l.stride/part, 10), 10_000)) // milliseconds
+	took, worked := l.spent(func() {
+		for n := range each {
 			tx, near := &Transaction{Updates: make([]Update, part)}, 0
 			for i := range tx.Updates { // new documents all over both indexes
 				if i%10 == 0 {
@@ -135,14 +142,18 @@ func (l *largeStore) measure() {
 				r.Resource.ID += "-" + strconv.Itoa(int(s.Head())*part+i/10)
 				tx.Updates[i] = Update{Op: Create, Relationship: r}
 			}
+			began := time.Now()
 			_, err := s.Apply(s.Head()+1, tx)
+			each[n] = time.Since(began).Seconds() * 1000
 			l.must(err)
 		}
 	})
-	l.ReportMetric(float64(parts*part)/took, "imported/s")
-	l.ReportMetric(worked*1e6/float64(parts*part), "import-cpu-µs")
-	l.reportProcess()
-	l.must(s.Close())
+	l.ReportMetric(float64(len(each)*part)/took, "imported/s")
+	l.ReportMetric(worked*1e6/float64(len(each)*part), "import-cpu-µs")
+	slices.Sort(each)
+	l.ReportMetric(each[len(each)/2], "write-p50-ms")
+	l.ReportMetric(each[len(each)*999/1000], "write-p99.9-ms")
+	l.ReportMetric(each[len(each)-1], "write-max-ms")
 }
 
 // check returns the median of 1,000 checks all over the store, in microseconds.
