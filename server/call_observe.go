@@ -86,7 +86,10 @@ func (s *Server) observe(ctx context.Context, m *methodMetrics, unary bool, resp
 	if c.trace != "" {
 		attrs = append(attrs, slog.String("trace", c.trace))
 	}
-	s.log.LogAttrs(ctx, level, "call", attrs...)
+	// The logger would also look up the place in the source, which no line shows.
+	line := slog.NewRecord(time.Now(), level, "call", 0)
+	line.AddAttrs(attrs...)
+	_ = s.log.Handler().Handle(ctx, line) // a logger ignores this error too
 }
 
 // callLevel returns the log level for a finished call.

@@ -27,7 +27,8 @@ type diskWatch struct {
 	mu      sync.Mutex
 	writes  map[*diskWrite]struct{}
 	stall   *DiskStallError // the current stall; nil if there is none
-	stalled chan struct{}   // closed during a stall
+	stalled chan struct{}   // closed during a stall, and after the end
+	ended   bool
 }
 
 // diskWrite is an unfinished write.
@@ -82,6 +83,7 @@ func (d *diskWatch) look(limit time.Duration) (stall *DiskStallError, changed bo
 		d.stall = &DiskStallError{What: what, Took: took}
 	}
 	switch {
+	case d.ended:
 	case d.stall != nil && !before:
 		close(d.stalled)
 	case d.stall == nil && before:
@@ -105,8 +107,18 @@ func (d *diskWatch) stalledFor() time.Duration {
 	return 0
 }
 
-// hangs returns a channel that is closed when a write stalls.
-func (d *diskWatch) hangs() <-chan struct{} {
+// end says that raft has stopped, so nobody must wait for its writes any more.
+func (d *diskWatch) end() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.stall == nil && !d.ended {
+		close(d.stalled)
+	}
+	d.ended = true
+}
+
+// hangs returns a channel that is closed when a write stalls, or at the end.
+func (d *diskWatch) hangs() chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.stalled

@@ -207,7 +207,7 @@ func (r *Replica) establish() error {
 
 // answer waits for the result of an entry. Raft may never return one for an entry
 // that it accepts while it stops, so the end of the node ends the wait too.
-func (n *node) answer(f raft.Future) error { return n.answerUnless(context.Background(), nil, f) }
+func (n *node) answer(f raft.Future) error { return n.answerUnless(context.Background(), n.stop, f) }
 
 // answerSoon is answer with a limit: it ends with ctx, or if the disk hangs. The
 // entry may still be applied.
@@ -215,24 +215,33 @@ func (n *node) answerSoon(ctx context.Context, f raft.Future) error {
 	return n.answerUnless(ctx, n.disk.hangs(), f)
 }
 
-func (n *node) answerUnless(ctx context.Context, hangs <-chan struct{}, f raft.Future) error {
-	endWith(f, n.stop)
-	answered := make(chan error, 1)
-	go func() { answered <- f.Error() }()
-	select {
-	case err := <-answered:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-hangs:
-		return errDiskHangs
-	case <-n.stop:
+// answerUnless waits until ctx ends or over is closed, which it must be when the node stops.
+func (n *node) answerUnless(ctx context.Context, over chan struct{}, f raft.Future) (err error) {
+	if endWith(f, over) && ctx.Done() == nil { // saves each write a goroutine
+		err = f.Error()
+	} else {
+		answered := make(chan error, 1)
+		go func() { answered <- f.Error() }()
 		select {
-		case err := <-answered:
-			return err
-		default:
-			return raft.ErrRaftShutdown
+		case err = <-answered:
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-over:
+			err = raft.ErrRaftShutdown
 		}
+	}
+	if errors.Is(err, raft.ErrRaftShutdown) && isClosed(over) && !isClosed(n.stop) {
+		return errDiskHangs
+	}
+	return err
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
 	}
 }
 
@@ -260,6 +269,7 @@ func (n *node) shut() error {
 	n.link.hangUp()
 	err := down.Error()
 	close(n.stop)
+	n.disk.end()
 	n.running.Wait()
 	n.link.close()
 	return errors.Join(err, n.files.close())

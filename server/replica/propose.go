@@ -229,13 +229,8 @@ func (r *Replica) appendToLog(ctx context.Context, data []byte) (*applied, error
 	if deadline, ok := ctx.Deadline(); ok {
 		wait = max(min(wait, time.Until(deadline)), time.Millisecond)
 	}
-	bounded, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	if err := r.proposed.Acquire(bounded, int64(len(data))); err != nil {
-		if ctx.Err() != nil {
-			return nil, ctx.Err()
-		}
-		return nil, refusedByLog(raft.ErrEnqueueTimeout)
+	if err := r.awaitRoom(ctx, int64(len(data)), wait); err != nil {
+		return nil, err
 	}
 	defer r.proposed.Release(int64(len(data)))
 	f := r.node.raft.Apply(data, wait)
@@ -247,6 +242,19 @@ func (r *Replica) appendToLog(ctx context.Context, data []byte) (*applied, error
 		return nil, &UnavailableError{Msg: "the node stopped", MayApply: true, Err: a.broken}
 	}
 	return a, nil
+}
+
+// awaitRoom waits until a command fits beside those that are being appended, and takes its room.
+func (r *Replica) awaitRoom(ctx context.Context, size int64, wait time.Duration) error {
+	if ctx.Err() == nil && r.proposed.TryAcquire(size) { // saves a timer
+		return nil
+	}
+	bounded, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	if r.proposed.Acquire(bounded, size) == nil {
+		return nil
+	}
+	return cmp.Or(ctx.Err(), refusedByLog(raft.ErrEnqueueTimeout))
 }
 
 // refusedByLog converts an error of raft for the proposer.

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
+	"time"
 )
 
 // Space returns how many bytes can still be written to the disk, and its size. Both
@@ -15,6 +17,38 @@ func (s *Store) Space() (free, total uint64, err error) {
 		return 0, 0, nil
 	}
 	return s.config.Disk(s.dir.path)
+}
+
+// roomyDisks asks the system for free space, but not again at once where there is plenty.
+// Otherwise each write would ask twice.
+type roomyDisks struct {
+	ask    func(dir string) (free, total uint64, err error)
+	needed uint64
+	known  sync.Map // of *roomyDisk, by directory
+}
+
+type roomyDisk struct {
+	free, total uint64
+	asked       time.Time
+}
+
+// No disk can write that many bytes in that time.
+const (
+	plenty   = 1 << 30
+	roomyFor = 10 * time.Millisecond
+)
+
+func (r *roomyDisks) space(dir string) (free, total uint64, err error) {
+	if known, ok := r.known.Load(dir); ok {
+		if d := known.(*roomyDisk); time.Since(d.asked) < roomyFor {
+			return d.free, d.total, nil
+		}
+	}
+	asked := time.Now()
+	if free, total, err = r.ask(dir); err == nil && free > r.needed && free-r.needed > plenty {
+		r.known.Store(dir, &roomyDisk{free, total, asked})
+	}
+	return free, total, err
 }
 
 // checkSpace returns a *DiskFullError if less than need is free.

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // TestWritable checks that a lack of inodes counts as a lack of space.
@@ -83,4 +85,29 @@ func TestNoRoom(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestRoomyDisks: only plenty of room is remembered, and only for a moment.
+func TestRoomyDisks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const needed = 100
+		var free uint64
+		disks := roomyDisks{needed: needed, ask: func(string) (uint64, uint64, error) { return free, 2 * plenty, nil }}
+		for i, step := range []struct {
+			later      time.Duration
+			free, want uint64
+		}{
+			{0, needed + plenty, needed + plenty},
+			{0, 1, 1},
+			{0, 2 * plenty, 2 * plenty},
+			{roomyFor - 1, 1, 2 * plenty},
+			{1, 1, 1},
+		} {
+			<-time.After(step.later)
+			free = step.free
+			if got, _, err := disks.space("dir"); got != step.want || err != nil {
+				t.Errorf("step %d: %d bytes free, %v; want %d", i, got, err, step.want)
+			}
+		}
+	})
 }

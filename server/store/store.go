@@ -78,11 +78,11 @@ func (c *Config) validate(logged bool) error {
 	if c.CacheBytes == 0 {
 		c.CacheBytes = defaultCacheBytes
 	}
-	if c.Disk == nil {
-		c.Disk = diskOf
-	}
 	if c.MinFree == 0 {
 		c.MinFree = DefaultMinFree
+	}
+	if c.Disk == nil {
+		c.Disk = (&roomyDisks{ask: diskOf, needed: c.MinFree}).space
 	}
 	if c.memTable == 0 {
 		c.memTable = memTableSize
