@@ -63,11 +63,8 @@ func NewAuth(c AuthConfig) (*Auth, error) {
 	if !c.Enabled() {
 		faults = append(faults, errors.New("authentication has neither keys nor an issuer nor certificates"))
 	}
-	a := &Auth{tokens: c.tokens(), keys: c.Keys}
+	a := &Auth{tokens: c.tokens(), keys: c.Keys, peers: newAuthFailures()}
 	var err error
-	if a.peers, err = newAuthFailures(); err != nil {
-		faults = append(faults, err)
-	}
 	if c.KeyFile != "" {
 		load := func() ([]Key, error) { return readKeys(c.KeyFile) }
 		if a.file, err = reload.New(c.Logger, c.Now, load, c.KeyFile); err != nil {

@@ -7,10 +7,11 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/maypok86/otter/v2"
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
+
+	"github.com/pemba-authz/pemba/server/bounded"
 )
 
 const (
@@ -24,7 +25,7 @@ const (
 // the server little. This does not apply to an address that has sent a valid token
 // before: it can be a proxy that many clients share with a broken one.
 type authFailures struct {
-	known *otter.Cache[netip.Addr, *peerRecord]
+	known bounded.Cache[netip.Addr, *peerRecord]
 }
 
 type peerRecord struct {
@@ -32,18 +33,13 @@ type peerRecord struct {
 	right    atomic.Bool // the address has sent a valid token
 }
 
-func newAuthFailures() (*authFailures, error) {
-	known, err := otter.New(&otter.Options[netip.Addr, *peerRecord]{MaximumSize: maxPeers})
-	return &authFailures{known}, err
+func newAuthFailures() *authFailures {
+	return &authFailures{bounded.New[netip.Addr, *peerRecord](maxPeers)}
 }
 
 // record returns the record of an address, and creates it if necessary.
 func (p *authFailures) record(addr netip.Addr) *peerRecord {
-	if r, ok := p.known.GetIfPresent(addr); ok {
-		return r
-	}
-	r, _ := p.known.SetIfAbsent(addr, &peerRecord{failures: rate.NewLimiter(failureSecond, failureBurst)})
-	return r
+	return p.known.GetOrMake(addr, func() *peerRecord { return &peerRecord{failures: rate.NewLimiter(failureSecond, failureBurst)} })
 }
 
 // blocked reports whether to refuse the address without checking its token.

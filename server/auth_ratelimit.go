@@ -6,9 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/maypok86/otter/v2"
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc/codes"
+
+	"github.com/pemba-authz/pemba/server/bounded"
 )
 
 // Limits for calls without authentication: the calls that one address can make in a
@@ -24,12 +25,11 @@ var errTooManyVisits = &denial{codes.ResourceExhausted, "rate_limited",
 // anonymousLimits limits the calls of each address before the caller is known, so
 // that guessing is slow and costs the server little.
 type anonymousLimits struct {
-	known *otter.Cache[netip.Prefix, *rate.Limiter]
+	known bounded.Cache[netip.Prefix, *rate.Limiter]
 }
 
-func newAnonymousLimits() (*anonymousLimits, error) {
-	known, err := otter.New(&otter.Options[netip.Prefix, *rate.Limiter]{MaximumSize: maxPeers})
-	return &anonymousLimits{known}, err
+func newAnonymousLimits() *anonymousLimits {
+	return &anonymousLimits{bounded.New[netip.Prefix, *rate.Limiter](maxPeers)}
 }
 
 // network returns the range of addresses that one visitor can have: in IPv6, 2^64
@@ -48,11 +48,7 @@ func network(from netip.Addr) netip.Prefix {
 
 // admit returns a *denial if too many calls come from an address.
 func (v *anonymousLimits) admit(from netip.Addr, now time.Time) error {
-	of := network(from)
-	limit, ok := v.known.GetIfPresent(of)
-	if !ok {
-		limit, _ = v.known.SetIfAbsent(of, rate.NewLimiter(visitorSecond, visitorBurst))
-	}
+	limit := v.known.GetOrMake(network(from), func() *rate.Limiter { return rate.NewLimiter(visitorSecond, visitorBurst) })
 	if !limit.AllowN(now, 1) {
 		return errTooManyVisits
 	}

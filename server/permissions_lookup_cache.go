@@ -1,8 +1,6 @@
 package server
 
-import (
-	"github.com/maypok86/otter/v2"
-)
+import "github.com/pemba-authz/pemba/server/bounded"
 
 // candidates are the possible results of a lookup, which still have to be checked:
 // *engine.ResourceCandidates or *engine.SubjectCandidates.
@@ -15,20 +13,16 @@ type candidates interface {
 // not every page has to find them again. They are never outdated, because the key
 // contains the request, the revision and the time.
 type candidateCache struct {
-	held *otter.Cache[string, candidates]
+	held bounded.Cache[string, candidates]
 }
 
 // candidateCacheBytes is the largest size of the cache.
 const candidateCacheBytes = 64 << 20
 
-func newCandidateCache() (*candidateCache, error) {
-	held, err := otter.New(&otter.Options[string, candidates]{
-		MaximumWeight: candidateCacheBytes,
-		Weigher: func(_ string, c candidates) uint32 {
-			return uint32(min(c.Bytes()+256, candidateCacheBytes))
-		},
-	})
-	return &candidateCache{held}, err
+func newCandidateCache() *candidateCache {
+	return &candidateCache{bounded.Weighted[string](candidateCacheBytes, func(c candidates) uint32 {
+		return uint32(min(c.Bytes()+256, candidateCacheBytes))
+	})}
 }
 
 // candidatesOf returns the candidates of a lookup: those that an earlier page kept,
@@ -38,7 +32,7 @@ func newCandidateCache() (*candidateCache, error) {
 func candidatesOf[C candidates](l *search, of *cursors, find func() (C, error)) (C, error) {
 	key, resumed := string(of.head), l.request.GetOptionalCursor() != nil
 	if resumed {
-		if held, ok := l.candidates.held.GetIfPresent(key); ok {
+		if held, ok := l.candidates.held.Get(key); ok {
 			if found, ok := held.(C); ok {
 				l.kept, l.cost.Candidates = true, found.Len()
 				return found, nil

@@ -223,17 +223,9 @@ func New(c Config) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("making the server: %w", err)
 	}
-	candidates, err := newCandidateCache()
-	if err != nil {
-		return nil, fmt.Errorf("making the server: %w", err)
-	}
-	visitors, err := newAnonymousLimits()
-	if err != nil {
-		return nil, fmt.Errorf("making the server: %w", err)
-	}
 	s := &Server{
 		config: c, replica: c.Replica, reserved: held, log: c.Logger, limits: c.Limits.withDefaults(),
-		candidates: candidates, metrics: newMetrics(), visitors: visitors,
+		candidates: newCandidateCache(), metrics: newMetrics(), visitors: newAnonymousLimits(),
 		draining: make(chan struct{}), seed: maphash.MakeSeed(),
 	}
 	if c.Portal != nil {

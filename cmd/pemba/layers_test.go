@@ -75,18 +75,18 @@ var layers = map[string]room{
 		ours: []string{
 			"console", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1", "server/decisions", "server/permsets", "server/portal",
 			"server/portal/idp", "server/portal/scim", "server/portal/session", "server/reload", "server/replica", "server/replica/peer",
-			"server/backup", "server/openfga", "server/store", "server/suite", "server/textfile", "server/turns", "engine", "engine/caveat", "schema", "schema/syntax",
+			"server/backup", "server/bounded", "server/openfga", "server/store", "server/suite", "server/textfile", "server/turns", "engine", "engine/caveat", "schema", "schema/syntax",
 		},
 		others: []string{
 			"filippo.io/age", "github.com/RoaringBitmap/roaring/v2", "github.com/authzed/authzed-go", "github.com/coreos/go-oidc/v3", "github.com/grpc-ecosystem/grpc-gateway/v2",
-			"github.com/maypok86/otter/v2", "github.com/openfga/api/proto", "github.com/prometheus/client_golang", "github.com/rs/cors", "go.opentelemetry.io", "golang.org/x/time/rate",
+			"github.com/openfga/api/proto", "github.com/prometheus/client_golang", "github.com/rs/cors", "go.opentelemetry.io", "golang.org/x/time/rate",
 			"google.golang.org/genproto/googleapis/rpc", "google.golang.org/grpc", "google.golang.org/protobuf",
 		},
 	},
 	"server/openfga": {
-		ours: []string{"server/openfga/model", "server/api/pemba/v1", "server/decisions", "server/replica", "server/store", "engine", "engine/caveat"},
+		ours: []string{"server/openfga/model", "server/api/pemba/v1", "server/bounded", "server/decisions", "server/replica", "server/store", "engine", "engine/caveat"},
 		others: []string{
-			"github.com/grpc-ecosystem/grpc-gateway/v2", "github.com/maypok86/otter/v2", "github.com/oklog/ulid/v2", "github.com/openfga/api/proto",
+			"github.com/grpc-ecosystem/grpc-gateway/v2", "github.com/oklog/ulid/v2", "github.com/openfga/api/proto",
 			"google.golang.org/grpc", "google.golang.org/protobuf",
 		},
 	},
@@ -117,6 +117,7 @@ var layers = map[string]room{
 		others: []string{"github.com/hashicorp/raft", "google.golang.org/grpc"},
 	},
 	"server/replica/peer/faulty": {},
+	"server/bounded":             {others: []string{"github.com/maypok86/otter/v2"}},
 	"server/reload":              {},
 	"server/table":               {ours: []string{"server/textfile", "server/typed"}},
 	"server/textfile":            {others: []string{"golang.org/x/text"}},

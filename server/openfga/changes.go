@@ -39,7 +39,7 @@ func (s *Service) ReadChanges(ctx context.Context, r *fga.ReadChangesRequest) (*
 	// A poll that finds nothing gets its own token back. Without the cache, each poll for a
 	// type that rarely changes would read the changes of all other types again.
 	q := changesQuery{v.Space, r.GetType(), from}
-	if later, ok := s.quiet.GetIfPresent(q); ok {
+	if later, ok := s.quiet.Get(q); ok {
 		from = later
 	}
 	done, err := s.host.Work(ctx, false)

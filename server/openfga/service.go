@@ -16,12 +16,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/maypok86/otter/v2"
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/server/bounded"
 	"github.com/pemba-authz/pemba/server/decisions"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -83,9 +83,9 @@ type Service struct {
 	limits     Limits
 	conditions caveat.Compiler
 
-	stores *otter.Cache[string, *knownStore]
-	models *otter.Cache[modelKey, compiledModel]
-	quiet  *otter.Cache[changesQuery, position] // how far the changes after a position are all of other types
+	stores bounded.Cache[string, *knownStore]
+	models bounded.Cache[modelKey, compiledModel]
+	quiet  bounded.Cache[changesQuery, position] // how far the changes after a position are all of other types
 
 	deleted chan struct{} // wakes the purge
 	stop    context.CancelFunc
@@ -105,11 +105,9 @@ func New(c Config) *Service {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Service{
 		config: c, host: c.Host, limits: limits, conditions: caveat.NewOpenFGA(uint64(limits.ConditionCost)),
-		stores: otter.Must(&otter.Options[string, *knownStore]{MaximumSize: cachedStores}),
-		models: otter.Must(&otter.Options[modelKey, compiledModel]{
-			MaximumWeight: cachedModelBytes, Weigher: func(_ modelKey, m compiledModel) uint32 { return m.bytes },
-		}),
-		quiet:   otter.Must(&otter.Options[changesQuery, position]{MaximumSize: cachedPolls}),
+		stores:  bounded.New[string, *knownStore](cachedStores),
+		models:  bounded.Weighted[modelKey](cachedModelBytes, func(m compiledModel) uint32 { return m.bytes }),
+		quiet:   bounded.New[changesQuery, position](cachedPolls),
 		deleted: make(chan struct{}, 1), stop: stop, stopped: make(chan struct{}),
 	}
 	go s.keepPurging(ctx)

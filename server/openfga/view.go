@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/maypok86/otter/v2"
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
@@ -129,7 +128,7 @@ func (s *Service) setHeaders(ctx context.Context, storeID, modelID, token string
 }
 
 func (s *Service) findStore(snap *store.Snapshot, id string) (*knownStore, error) {
-	if known, ok := s.stores.GetIfPresent(id); ok && snap.DocumentUnchanged(known.key, known.seen) {
+	if known, ok := s.stores.Get(id); ok && snap.DocumentUnchanged(known.key, known.seen) {
 		return known, nil
 	}
 	if !IsID(id) {
@@ -169,7 +168,7 @@ const (
 
 func (v *view) findModel(ctx context.Context, id string) (*model.Model, error) {
 	key := modelKey{v.Space, id}
-	if m, ok := v.service.models.GetIfPresent(key); ok {
+	if m, ok := v.service.models.Get(key); ok {
 		return m.Model, nil
 	}
 	source, err := v.readModel(ctx, id)
@@ -177,13 +176,13 @@ func (v *view) findModel(ctx context.Context, id string) (*model.Model, error) {
 		return nil, err
 	}
 	// Callers that miss together share one compilation, and so its cached answers.
-	m, err := v.service.models.Get(ctx, key, otter.LoaderFunc[modelKey, compiledModel](func(context.Context, modelKey) (compiledModel, error) {
+	m, err := v.service.models.Load(ctx, key, func() (compiledModel, error) {
 		m, err := model.Compile(source, v.prefix, v.service.conditions)
 		if err != nil { // only an import stores such a model
 			return compiledModel{}, invalid("authorization model '%s' is not valid: %v", id, err)
 		}
 		return compiledModel{m, uint32(bytesPerByte*proto.Size(source) + bytesPerCondition*len(source.GetConditions()))}, nil
-	}))
+	})
 	return m.Model, err
 }
 

@@ -61,7 +61,7 @@ type cache struct {
 	// held has the hashes of keys as its keys, because these are faster to hash and
 	// compare than six strings. Of two entries with the same hash, the later one
 	// stays.
-	held    *otter.Cache[uint64, *cached]
+	held    heldSets
 	max     int64
 	seed    maphash.Seed
 	stripes [stripes]stripe
@@ -139,6 +139,18 @@ func newCache(maxBytes int64, head Revision) (*cache, error) {
 		c.lists = newLists(c.answers, maxBytes, func(taken int64) { c.held.SetMaximum(uint64(forSets - taken)) })
 	}
 	return c, err
+}
+
+// heldSets is otter's cache. With that generic type in a field, every package that imports
+// the store would compile it again.
+type heldSets interface {
+	GetIfPresent(hash uint64) (*cached, bool)
+	Set(hash uint64, v *cached) (*cached, bool)
+	Invalidate(hash uint64) (*cached, bool)
+	SetMaximum(bytes uint64)
+	EstimatedSize() int
+	WeightedSize() uint64
+	CleanUp()
 }
 
 // weight returns roughly the size of an entry in bytes.

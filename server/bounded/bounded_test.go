@@ -1,0 +1,53 @@
+package bounded
+
+import (
+	"errors"
+	"net/netip"
+	"sync"
+	"testing"
+)
+
+func TestWeightIsBounded(t *testing.T) {
+	c := Weighted[int](100, func(weight uint32) uint32 { return weight })
+	for key := range 1000 {
+		c.Set(key, 10)
+	}
+	c.held.(otterCache).CleanUp()
+	held := 0
+	for key := range 1000 {
+		if _, ok := c.Get(key); ok {
+			held++
+		}
+	}
+	if held == 0 || held > 10 {
+		t.Errorf("it has %d values of weight 10, want 1 to 10", held)
+	}
+}
+
+func TestCallersShareOneValue(t *testing.T) {
+	c := New[netip.Addr, *int](10)
+	var got [8]*int
+	var wg sync.WaitGroup
+	for i := range got {
+		wg.Go(func() { got[i] = c.GetOrMake(netip.MustParseAddr("fe80::1%eth0"), func() *int { return new(int) }) })
+	}
+	wg.Wait()
+	for i := range got {
+		if got[i] == nil || got[i] != got[0] {
+			t.Errorf("caller %d has another value than the first", i)
+		}
+	}
+	if _, ok := c.Get(netip.MustParseAddr("fe80::1%eth1")); ok {
+		t.Error("it has a value for another key")
+	}
+}
+
+func TestErrorsAreNotKept(t *testing.T) {
+	c, broken := New[string, int](10), errors.New("broken")
+	if _, err := c.Load(t.Context(), "key", func() (int, error) { return 0, broken }); !errors.Is(err, broken) {
+		t.Errorf("the first call: %v", err)
+	}
+	if got, err := c.Load(t.Context(), "key", func() (int, error) { return 7, nil }); got != 7 || err != nil {
+		t.Errorf("the second call: %d, %v", got, err)
+	}
+}
