@@ -94,7 +94,7 @@ export async function open(base, ...others) {
 const left = new WeakMap()
 
 async function leave(chrome, context, origins) {
-  const page = await context.newPage()
+  const page = context.pages()[0] ?? await context.newPage() // a new one takes a process
   const session = await context.newCDPSession(page)
   for (const origin of origins) await session.send('Storage.clearDataForOrigin', { origin, storageTypes: 'local_storage,indexeddb' })
   await context.clearCookies()
