@@ -35,7 +35,7 @@ const requestsWanted = "PEMBA_REQUESTS"
 
 const (
 	fewRequests = 3_000 // for each service, by default
-	askers      = 8     // at the same time
+	askers      = 32    // at the same time; with fewer, gRPC sends each request by itself
 	pastShare   = 0.30  // share of the requests that must be well-formed
 	watchTime   = 3 * time.Millisecond
 )
