@@ -80,12 +80,17 @@ demo: build ## serve a made-up company with its console and a service's portal; 
 # time, as each waits now and then; the longest begin. Fuzzers get a number of inputs: with a
 # duration, Go's fuzzer now and then reports its own deadline as a failure.
 PARTS := test-browser test-alone test-race test-requests lint test-deploy test-node fuzz
-.PHONY: $(PARTS) chromium
+.PHONY: $(PARTS) chromium test-tools
 
-test: console/node_modules/.package-lock.json chromium /usr/lib/postgresql ## everything that has to pass before a change lands
+# One after the other, because apt runs once at a time.
+test-tools:
+	$(MAKE) -j 1 console/node_modules/.package-lock.json vscode chromium /usr/lib/postgresql
+
+test: ## everything that has to pass before a change lands
 	@test -n "$(RACE)" || echo "no C compiler: the tests run without the race detector"
+	$(MAKE) -j 2 test-tools build
 	$(GO) test ./console/...
-	$(MAKE) console build vscode
+	$(MAKE) console build
 	$(MAKE) -j 2 $(if $(filter output-sync,$(.FEATURES)),-O) GUIDED= FUZZTIME=20000x $(PARTS)
 
 test-browser:
