@@ -35,7 +35,7 @@ const requestsWanted = "PEMBA_REQUESTS"
 
 const (
 	fewRequests = 3_000 // for each service, by default
-	askers      = 32    // at the same time; with fewer, gRPC sends each request by itself
+	askers      = 32    // at the same time; many, because each waits for its watches to end
 	pastShare   = 0.30  // share of the requests that must be well-formed
 	watchTime   = 3 * time.Millisecond
 )

@@ -247,7 +247,7 @@ func TestImportOpenFGAOnce(t *testing.T) {
 	}
 }
 
-// interruptingConn interrupts the import when its first write has been sent.
+// interruptingConn interrupts the import while it sends its first write.
 type interruptingConn struct {
 	grpc.ClientConnInterface
 	interrupt context.CancelFunc

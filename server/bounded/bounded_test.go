@@ -3,7 +3,6 @@ package bounded
 import (
 	"errors"
 	"net/netip"
-	"sync"
 	"testing"
 )
 
@@ -26,16 +25,13 @@ func TestWeightIsBounded(t *testing.T) {
 
 func TestCallersShareOneValue(t *testing.T) {
 	c := New[netip.Addr, *int](10)
-	var got [8]*int
-	var wg sync.WaitGroup
-	for i := range got {
-		wg.Go(func() { got[i] = c.GetOrMake(netip.MustParseAddr("fe80::1%eth0"), func() *int { return new(int) }) })
-	}
-	wg.Wait()
-	for i := range got {
-		if got[i] == nil || got[i] != got[0] {
-			t.Errorf("caller %d has another value than the first", i)
-		}
+	key, first := netip.MustParseAddr("fe80::1%eth0"), new(int)
+	got := c.GetOrMake(key, func() *int {
+		c.GetOrMake(key, func() *int { return first }) // another caller is faster
+		return new(int)
+	})
+	if kept, _ := c.Get(key); got != first || kept != first {
+		t.Error("the slower caller's value was returned or kept")
 	}
 	if _, ok := c.Get(netip.MustParseAddr("fe80::1%eth1")); ok {
 		t.Error("it has a value for another key")

@@ -126,8 +126,8 @@ func (l *largeStore) measure() {
 	l.must(s.Close())
 }
 
-// grow imports up to 10^7 relationships, enough for compaction to reach its steady state. The
-// transactions are small, so a slow one has waited for compaction.
+// grow imports up to 10^7 relationships, enough for many compactions. The transactions are
+// small, so the slowest shows how long the database can hold up a write.
 func (l *largeStore) grow(s *Store) {
 	const part = 1000
 	each := make([]float64, min(max(100*l.stride/part, 10), 10_000)) // milliseconds

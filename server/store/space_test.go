@@ -94,16 +94,18 @@ func TestRoomyDisks(t *testing.T) {
 		var free uint64
 		disks := roomyDisks{needed: needed, ask: func(string) (uint64, uint64, error) { return free, 2 * plenty, nil }}
 		for i, step := range []struct {
-			later      time.Duration
+			age        time.Duration // of what is remembered
 			free, want uint64
 		}{
 			{0, needed + plenty, needed + plenty},
 			{0, 1, 1},
 			{0, 2 * plenty, 2 * plenty},
 			{roomyFor - 1, 1, 2 * plenty},
-			{1, 1, 1},
+			{roomyFor, 1, 1},
 		} {
-			<-time.After(step.later)
+			if known, ok := disks.known.Load("dir"); ok { // the test's clock stands still
+				known.(*roomyDisk).asked = time.Now().Add(-step.age)
+			}
 			free = step.free
 			if got, _, err := disks.space("dir"); got != step.want || err != nil {
 				t.Errorf("step %d: %d bytes free, %v; want %d", i, got, err, step.want)
