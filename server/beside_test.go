@@ -1,7 +1,6 @@
 package server_test
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/pemba-authz/pemba/server/turns"
 )
@@ -42,40 +43,63 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// heavy are the kinds of load, each with the call that a caller repeats.
-var heavy = map[string]func(ctx context.Context, client v1.PermissionsServiceClient, random *rand.Rand) error{
-	"bulk": func(ctx context.Context, client v1.PermissionsServiceClient, random *rand.Rand) error {
-		r := &v1.CheckBulkPermissionsRequest{}
-		for range 500 {
-			item := &v1.CheckBulkPermissionsRequestItem{}
-			item.Resource, item.Permission, item.Subject = portalQuestion(random, random.IntN(1000))
-			r.Items = append(r.Items, item)
-		}
-		_, err := client.CheckBulkPermissions(ctx, r)
-		return err
+// heavy are the kinds of load. Each returns the call that one caller repeats.
+var heavy = map[string]func(conn *grpc.ClientConn, random *rand.Rand) (func(context.Context) error, error){
+	"bulk": heavyBulk,
+	// Each caller asks once a second, so that a faster server does not get more work.
+	"steady": func(conn *grpc.ClientConn, random *rand.Rand) (func(context.Context) error, error) {
+		call, err := heavyBulk(conn, random)
+		next := time.Now().Add(time.Duration(random.Int64N(int64(time.Second))))
+		return func(ctx context.Context) error {
+			next = next.Add(time.Second)
+			<-time.After(time.Until(next))
+			return call(ctx)
+		}, err
 	},
-	"check": func(ctx context.Context, client v1.PermissionsServiceClient, random *rand.Rand) error {
-		r := &v1.CheckPermissionRequest{}
-		r.Resource, r.Permission, r.Subject = portalQuestion(random, random.IntN(1000))
-		_, err := client.CheckPermission(ctx, r)
-		return err
+	"check": func(conn *grpc.ClientConn, random *rand.Rand) (func(context.Context) error, error) {
+		return func(ctx context.Context) error {
+			r := &v1.CheckPermissionRequest{}
+			r.Resource, r.Permission, r.Subject = portalQuestion(random, random.IntN(1000))
+			_, err := v1.NewPermissionsServiceClient(conn).CheckPermission(ctx, r)
+			return err
+		}, nil
 	},
-	"lookup": func(ctx context.Context, client v1.PermissionsServiceClient, random *rand.Rand) error {
-		stream, err := client.LookupResources(ctx, &v1.LookupResourcesRequest{
-			ResourceObjectType: "document", Permission: "view", Subject: &v1.SubjectReference{Object: &v1.ObjectReference{ObjectType: "user", ObjectId: "everywhere"}},
-		})
-		for err == nil {
-			_, err = stream.Recv()
-		}
-		if err == io.EOF {
-			return nil
-		}
-		return err
+	"lookup": func(conn *grpc.ClientConn, _ *rand.Rand) (func(context.Context) error, error) {
+		return func(ctx context.Context) error {
+			stream, err := v1.NewPermissionsServiceClient(conn).LookupResources(ctx, &v1.LookupResourcesRequest{
+				ResourceObjectType: "document", Permission: "view", Subject: &v1.SubjectReference{Object: &v1.ObjectReference{ObjectType: "user", ObjectId: "everywhere"}},
+			})
+			for err == nil {
+				_, err = stream.Recv()
+			}
+			if err == io.EOF {
+				return nil
+			}
+			return err
+		}, nil
 	},
 }
 
+// heavyBulk returns a bulk check of 500. The request is encoded once, and the answer is not
+// decoded. Otherwise the callers would take as much of the processors as the server.
+func heavyBulk(conn *grpc.ClientConn, random *rand.Rand) (func(context.Context) error, error) {
+	r := &v1.CheckBulkPermissionsRequest{}
+	for range 500 {
+		item := &v1.CheckBulkPermissionsRequestItem{}
+		item.Resource, item.Permission, item.Subject = portalQuestion(random, random.IntN(1000))
+		r.Items = append(r.Items, item)
+	}
+	wire, err := r.MarshalVT()
+	encoded := &emptypb.Empty{}
+	encoded.ProtoReflect().SetUnknown(wire)
+	return func(ctx context.Context) error {
+		return conn.Invoke(ctx, v1.PermissionsService_CheckBulkPermissions_FullMethodName, encoded, &emptypb.Empty{})
+	}, err
+}
+
 // makeLoad makes calls until standard input ends. Each hundred callers share a
-// connection. It prints a line when all of them have had their first answer.
+// connection. It prints a line when all of them have had their first answer, and at the end
+// how many calls a second have succeeded since.
 func makeLoad(text string) error {
 	var address, kind string
 	var callers int
@@ -86,23 +110,28 @@ func makeLoad(text string) error {
 		return probe(address, callers)
 	}
 	var answered sync.WaitGroup
+	var succeeded atomic.Int64
 	for first := 0; first < callers; first += 100 {
 		conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
 		if err != nil {
 			return err
 		}
-		client := v1.NewPermissionsServiceClient(conn)
 		for i := first; i < min(first+100, callers); i++ {
+			call, err := heavy[kind](conn, rand.New(rand.NewPCG(uint64(i), 5)))
+			if err != nil {
+				return err
+			}
 			answered.Add(1)
 			go func() {
-				random := rand.New(rand.NewPCG(uint64(i), 5))
 				for first := true; ; first = false {
-					err := heavy[kind](as(context.Background(), loadKey), client, random)
+					err := call(as(context.Background(), loadKey))
 					if first {
 						answered.Done()
 					}
 					if err != nil {
 						time.Sleep(max(retryDelay(err), 10*time.Millisecond)) // wait as the server asks
+					} else {
+						succeeded.Add(1)
 					}
 				}
 			}()
@@ -110,7 +139,9 @@ func makeLoad(text string) error {
 	}
 	answered.Wait()
 	fmt.Println("ready")
+	began, before := time.Now(), succeeded.Load()
 	_, err := io.Copy(io.Discard, os.Stdin)
+	fmt.Println(float64(succeeded.Load()-before) / time.Since(began).Seconds())
 	return err
 }
 
@@ -148,7 +179,7 @@ func BenchmarkBeside(b *testing.B) {
 		c.Env, c.Stderr = append(os.Environ(), loadVariable+"="+s.address+" "+what), os.Stderr
 		return c
 	}
-	for _, load := range []string{"nothing 0", "bulk 2000", "check 2000", "lookup 200"} {
+	for _, load := range []string{"nothing 0", "steady 150", "bulk 2000", "check 2000", "lookup 200"} {
 		b.Run(strings.ReplaceAll(load, " ", "="), func(b *testing.B) {
 			if load != "nothing 0" {
 				c := callers(b, load)
@@ -158,11 +189,15 @@ func BenchmarkBeside(b *testing.B) {
 					b.Fatal(err)
 				}
 				defer func() {
-					if err := errors.Join(input.Close(), c.Wait()); err != nil {
+					closed := input.Close()
+					var rate float64
+					_, err := fmt.Fscan(output, &rate)
+					if err := errors.Join(closed, err, c.Wait()); err != nil {
 						b.Error(err)
 					}
+					b.ReportMetric(rate, "heavy-calls/s")
 				}()
-				if _, err := bufio.NewReader(output).ReadString('\n'); err != nil {
+				if _, err := fmt.Fscanln(output, new(string)); err != nil {
 					b.Fatal(err)
 				}
 			}
