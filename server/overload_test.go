@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -105,6 +106,25 @@ func TestPlacesForOthers(t *testing.T) {
 	} {
 		if err := open(c.key); status.Code(err) != c.want {
 			t.Errorf("%s: %v, want %s", c.what, err, c.want)
+		}
+	}
+}
+
+// TestBulkCheckPauses checks that a long bulk check gives way to other calls, whether its
+// items are about one subject or about many.
+func TestBulkCheckPauses(t *testing.T) {
+	h := start(t, nil)
+	h.writeSchema("definition user {}\ndefinition document {\n\trelation viewer: user\n}")
+	for _, subjects := range []int{1, 50, 1000} {
+		var items []*v1.CheckBulkPermissionsRequestItem
+		for i := range 1000 {
+			items = append(items, &v1.CheckBulkPermissionsRequestItem{
+				Resource: &v1.ObjectReference{ObjectType: "document", ObjectId: fmt.Sprint(i)}, Permission: "viewer",
+				Subject: subject(t, fmt.Sprintf("user:%d", i%subjects)),
+			})
+		}
+		if pauses, err := h.server.BulkPauses(t.Context(), items); err != nil || pauses < 30 {
+			t.Errorf("1,000 checks for %d subjects pause %d times, with the error %v; want at least 30 times", subjects, pauses, err)
 		}
 	}
 }

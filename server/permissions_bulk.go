@@ -17,10 +17,6 @@ func (p *permissionsService) CheckBulkPermissions(ctx context.Context, r *v1.Che
 	if len(r.Items) > p.limits.Checks {
 		return nil, tooMany(v1.ErrorReason_ERROR_REASON_TOO_MANY_CHECKS_IN_REQUEST, "check", len(r.Items), p.limits.Checks)
 	}
-	b := &bulk{Server: p.Server, traced: r.WithTracing, left: maxTracedReads}
-	if err := b.convert(r.Items); err != nil {
-		return nil, err
-	}
 	a, err := p.newReadView(ctx, r.Consistency, nil)
 	if err != nil {
 		return nil, err
@@ -31,6 +27,10 @@ func (p *permissionsService) CheckBulkPermissions(ctx context.Context, r *v1.Che
 		return nil, err
 	}
 	defer done()
+	b := &bulk{Server: p.Server, traced: r.WithTracing, left: maxTracedReads}
+	if err := b.convert(r.Items); err != nil {
+		return nil, err
+	}
 	ctx, end := p.startSpan(ctx, "engine.Check")
 	err = b.answer(ctx, a)
 	end()
@@ -50,6 +50,7 @@ type bulk struct {
 	*Server
 	traced bool
 	left   int // reads that traced checks may still use
+	begun  int // checks so far
 	schema int // bytes of the schemas in the traces so far
 	items  []bulkItem
 	groups []bulkGroup
@@ -156,12 +157,12 @@ func (b *bulk) answer(ctx context.Context, a *readView) error {
 func (b *bulk) answerGroup(ctx context.Context, a *readView, g *bulkGroup) error {
 	checker := a.engine.Checker(ctx, g.key.subject)
 	defer checker.Release()
-	for i, n := g.first, 0; ; i, n = b.items[i].next, n+1 {
+	for i := g.first; ; i = b.items[i].next {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if n%bulkPause == bulkPause-1 {
-			if err := pause(ctx); err != nil {
+		if b.begun++; b.begun%bulkPause == 0 {
+			if err := a.engine.Pause(ctx); err != nil {
 				return err
 			}
 		}
