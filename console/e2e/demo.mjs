@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
-import { go, judged, launch, repository, until, watch } from './harness.mjs'
+import { go, judged, launch, release, repository, until, watch } from './harness.mjs'
 
 export { signIn } from './harness.mjs'
 
@@ -67,7 +67,7 @@ export async function inCompany(all, options) {
       }
     })
   } finally {
-    await chrome.close()
+    await release(chrome)
     await d.stop()
   }
 }

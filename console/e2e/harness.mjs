@@ -80,13 +80,22 @@ export async function said(server, pattern) {
 /** oneTimeCode is that of the first run. */
 export const oneTimeCode = (server) => said(server, /"one_time_code":"(\w+)"/)
 
-/** launch starts a browser with an empty profile. */
-export const launch = () => chromium.launch({ executablePath: browsers.find(existsSync), headless: true, args: flags })
+const idle = [] // browsers that nobody uses
+
+/** launch returns a browser without windows or profiles, for one user at a time. */
+export const launch = async () => idle.pop() ?? chromium.launch({ executablePath: browsers.find(existsSync), headless: true, args: flags })
+
+/** release removes the profiles of a browser, and keeps it for the next launch. */
+export async function release(chrome) {
+  left.delete(chrome)
+  await Promise.all(chrome.contexts().map((c) => c.close()))
+  if (chrome.isConnected()) idle.push(chrome)
+}
 
 /** open starts a browser for one flow, and looks at it as watch does. */
 export async function open(base, ...others) {
   const chrome = await launch()
-  return { ...watch(chrome, base, ...others), close: () => chrome.close() }
+  return { ...watch(chrome, base, ...others), close: () => release(chrome) }
 }
 
 // What people have left behind who are gone, by browser: the next one finds the files of
@@ -175,7 +184,7 @@ export const inServer = (args) => async (all) => {
       }
     })
   } finally {
-    await chrome.close()
+    await release(chrome)
     await server.stop()
   }
 }
