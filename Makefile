@@ -15,11 +15,14 @@ REQUESTS ?= 100000
 BENCH    ?= .
 SCALE    ?= 1
 SIZES    ?= 10000,100000
+# No debugger looks at what is built here. Without its tables, compiling and linking are faster.
+GCFLAGS  := -gcflags=all=-dwarf=false
 # The race detector needs a C compiler; Go says 0 where there is none. Its checks of
 # unsafe pointers are off: they are slow in Badger and protobuf, and find no races.
-RACE     := $(if $(filter 1,$(shell $(GO) env CGO_ENABLED)),-race -gcflags=all=-d=checkptr=0)
-# It also has each process wait for a second before it ends, and there are many.
-export GORACE ?= atexit_sleep_ms=0
+RACE     := $(if $(filter 1,$(shell $(GO) env CGO_ENABLED)),-race '$(GCFLAGS) -d=checkptr=0')
+# It also has each process wait for a second before it ends, and there are many. Huge pages
+# for its own memory save it an eighth of its time.
+export GORACE ?= atexit_sleep_ms=0 no_huge_pages_for_shadow=0
 # It makes tests several times as slow, so `make test` runs these packages without it, and
 # with it only those of their tests that are there for goroutines that share memory.
 # `go test -race ./...` runs everything with it.
@@ -27,12 +30,13 @@ export GORACE ?= atexit_sleep_ms=0
 ALONE    := ./server/chaos ./cmd/... ./server/store ./engine/... ./schema/...
 # The settings of a release, so that the binary, the tests and the release share what is
 # compiled, and so do all checkouts on a machine. Builds that tests start inherit them.
-TRIMMED  := GOFLAGS='$(GOFLAGS) -trimpath'
+TRIMMED  := GOFLAGS='$(GOFLAGS) -trimpath $(GCFLAGS)'
 STATIC   := CGO_ENABLED=0 $(TRIMMED)
-# The race detector's own memory grows with the heap, so only their builds get more.
-RACED     = $(TRIMMED) GOGC=300 $(GO) test -vet=off -exec 'env GOGC=100' $(RACE)
+# The race detector's own memory grows with the heap, so only their builds get more. Memory
+# that a test frees stays mapped, as the next test needs it again.
+RACED     = $(TRIMMED) GOGC=300 $(GO) test -vet=off -exec 'env GOGC=100 GODEBUG=madvdontneed=0' $(RACE)
 lint test-deploy bench: export CGO_ENABLED := 0
-lint test-deploy bench: export GOFLAGS += -trimpath
+lint test-deploy bench: export GOFLAGS += -trimpath $(GCFLAGS)
 # Compiling, linking and analyzing take less time with more memory.
 build lint fuzz test-deploy test-alone test-requests: export GOGC ?= 300
 
@@ -43,7 +47,7 @@ help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## build bin/pemba
-	$(STATIC) $(GO) build -o bin/pemba ./cmd/pemba
+	$(STATIC) $(GO) build -ldflags=-w -o bin/pemba ./cmd/pemba
 
 # npm installs when the lock file is newer than what it installed.
 console/node_modules/.package-lock.json: console/package-lock.json
@@ -79,7 +83,7 @@ demo: build ## serve a made-up company with its console and a service's portal; 
 # Whatever installs something or writes into the tree comes first. Then two parts run at a
 # time, as each waits now and then; the longest begin. Fuzzers get a number of inputs: with a
 # duration, Go's fuzzer now and then reports its own deadline as a failure.
-PARTS := test-browser test-alone test-race test-requests lint test-deploy test-node fuzz
+PARTS := test-browser test-alone test-race test-requests test-deploy test-node test-race-chosen fuzz lint
 .PHONY: $(PARTS) chromium test-tools
 
 # One after the other, because apt runs once at a time.
@@ -109,7 +113,9 @@ test-alone:
 	PEMBA_CLIENTS=1 $(STATIC) $(GO) test -vet=off -timeout 30m $(ALONE)
 
 test-race:
-	PEMBA_CLIENTS=1 $(RACED) -timeout 30m $(filter-out $(shell $(GO) list $(ALONE)),$(shell $(GO) list ./...))
+	PEMBA_CLIENTS=1 $(RACED) -timeout 30m ./server ./server/replica $(filter-out $(shell $(GO) list $(ALONE) ./server ./server/replica),$(shell $(GO) list ./...))
+
+test-race-chosen:
 	$(RACED) -run '(Race|Beside|InFlight|Hears)$$' ./server/store
 	$(RACED) -run '^TestServeScript$$/^(serve|peers|schedule)$$' ./cmd/pemba
 

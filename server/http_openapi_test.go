@@ -91,6 +91,6 @@ func TestOpenAPIClient(t *testing.T) {
 	file := save("/openapi/v3.1.json", "api.json")
 	run("node", "validate.mjs", file, save("/openapi.json", "old.json"))
 	run("npx", "openapi-typescript", file, "--output", "api.d.ts")
-	run("npx", "tsc", "--strict", "--target", "es2022", "--module", "nodenext", "client.ts")
+	run("npx", "tsc", "--strict", "--skipDefaultLibCheck", "--target", "es2022", "--module", "nodenext", "client.ts")
 	run("node", "client.js", w.url, nodeKey)
 }

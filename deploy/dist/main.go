@@ -224,7 +224,8 @@ func (r *release) build(ctx context.Context) error {
 			return err
 		}
 		link := fmt.Sprintf("-s -w -X main.releaseVersion=v%s -X main.releaseRevision=%s", r.version, r.commit)
-		c := r.goCommand(ctx, p, "build", "-trimpath", "-buildvcs=false", "-ldflags", link, "-o", to, "./cmd/pemba")
+		// The flags for the compiler are those of the Makefile, so that both share what is compiled.
+		c := r.goCommand(ctx, p, "build", "-trimpath", "-gcflags=all=-dwarf=false", "-buildvcs=false", "-ldflags", link, "-o", to, "./cmd/pemba")
 		if out, err := c.CombinedOutput(); err != nil {
 			return fmt.Errorf("building for %s: %w\n%s", p, err, out)
 		}
