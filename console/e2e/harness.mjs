@@ -19,13 +19,15 @@ const browsers = ['/usr/bin/chromium-headless-shell', '/usr/bin/chromium']
 // Pages of tests are closed before V8's optimizers would pay, and each process less saves messages.
 const flags = ['--js-flags=--max-opt=1', '--in-process-gpu', '--enable-features=NetworkServiceInProcess2', '--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync']
 
+// Below the ports that systems give to connections, which could take one while its server is down.
+let nextPort = 24_000 + process.pid % 80 * 100
+
 /** free returns a port that nothing listens on. */
 export function free() {
+  const port = nextPort++
   return new Promise((resolve, reject) => {
-    const s = createServer().once('error', reject).listen(0, '127.0.0.1', () => {
-      const { port } = s.address()
-      s.close(() => resolve(port))
-    })
+    const s = createServer().once('error', (e) => e.code === 'EADDRINUSE' ? resolve(free()) : reject(e))
+    s.listen(port, '127.0.0.1', () => s.close(() => resolve(port)))
   })
 }
 
