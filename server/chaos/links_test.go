@@ -179,11 +179,11 @@ func inodeOf(local, remote *net.TCPAddr) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	for line := range strings.Lines(string(table)) {
-		f := strings.Fields(line)
-		if len(f) > 9 && f[1] == procAddr(local) && f[2] == procAddr(remote) {
-			return f[9], nil
-		}
+	// The table has thousands of lines while other tests run, so only this one is split.
+	_, rest, _ := strings.Cut(string(table), ": "+procAddr(local)+" "+procAddr(remote)+" ")
+	line, _, _ := strings.Cut(rest, "\n")
+	if f := strings.Fields(line); len(f) > 6 {
+		return f[6], nil
 	}
 	return "", fmt.Errorf("no socket from %v to %v", local, remote)
 }

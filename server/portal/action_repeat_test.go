@@ -51,6 +51,14 @@ func contents(t testing.TB, p *Portal) string {
 // away comes last.
 func TestRepeat_EveryMethod(t *testing.T) {
 	f := endpoints(t)
+	var read store.Revision
+	var text string
+	stored := func() string { // most calls write nothing
+		if head := f.portal.replica.Head(); head != read {
+			read, text = head, contents(t, f.portal)
+		}
+		return text
+	}
 	repeated := map[string]bool{}
 	rows := endpointRows(t)
 	slices.SortStableFunc(rows, func(a, b endpointRow) int { return cmp.Compare(a.order(), b.order()) })
@@ -64,9 +72,9 @@ func TestRepeat_EveryMethod(t *testing.T) {
 				ctx = operator(t)
 			}
 			ctx = named(ctx, fmt.Sprint(i, who), row.request)
-			before := contents(t, f.portal)
+			before := stored()
 			first, err := f.call(ctx, row.method, row.request)
-			after := contents(t, f.portal)
+			after := stored()
 			if err != nil || before == after {
 				continue
 			}
@@ -79,7 +87,7 @@ func TestRepeat_EveryMethod(t *testing.T) {
 			case !proto.Equal(withoutLink(first), second):
 				t.Errorf("%s answers\n%v and then\n%v", row.method, first, second)
 			}
-			if now := contents(t, f.portal); now != after {
+			if stored() != after {
 				t.Errorf("%s acts twice", row.method)
 			}
 		}
