@@ -34,7 +34,8 @@ export const firstSchema = () => scenario([], async ({ page, server, browser }) 
   await audit(page, 'schema-history')
 })
 
-export const editor = () => scenario(fixture, async ({ page }) => {
+export const editor = () => scenario(fixture, async ({ page, browser }) => {
+  browser.expect(/400 .*\/describe-relation\)/) // if the cursor rests on a relation of the draft, this is how the inspector learns that it is not written
   await go(page, '/workbench/schema', 'Schema')
   await page.locator('.cm-content').waitFor()
   await page.getByRole('navigation', { name: 'Outline' }).getByRole('button', { name: 'definition model' }).waitFor()
