@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { createHmac } from 'node:crypto'
-import { audit, free, go, judged, oneTimeCode, open, serve, signIn } from './harness.mjs'
+import { audit, go, judged, oneTimeCode, open, serve, signIn } from './harness.mjs'
+import { free } from './ports.mjs'
 
 const ada = { email: 'ada@acme.example', password: 'korrekt Pferd 77 Heftklammer' }
 

@@ -4,7 +4,6 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -18,18 +17,6 @@ const binary = process.env.PEMBA ?? join(repository, 'bin/pemba')
 const browsers = ['/usr/bin/chromium-headless-shell', '/usr/bin/chromium']
 // Pages of tests are closed before V8's optimizers would pay, and each process less saves messages.
 const flags = ['--js-flags=--max-opt=1', '--in-process-gpu', '--enable-features=NetworkServiceInProcess2', '--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync']
-
-// Below the ports that systems give to connections, which could take one while its server is down.
-let nextPort = 24_000 + process.pid % 80 * 100
-
-/** free returns a port that nothing listens on. */
-export function free() {
-  const port = nextPort++
-  return new Promise((resolve, reject) => {
-    const s = createServer().once('error', (e) => e.code === 'EADDRINUSE' ? resolve(free()) : reject(e))
-    s.listen(port, '127.0.0.1', () => s.close(() => resolve(port)))
-  })
-}
 
 /**
  * serve starts `pemba serve` on free ports, in memory unless a --data-dir is

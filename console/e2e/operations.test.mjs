@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
-import { audit, free, go, open, repository, scenario, serve, show, temporary, until } from './harness.mjs'
+import { audit, go, open, repository, scenario, serve, show, temporary, until } from './harness.mjs'
+import { free } from './ports.mjs'
 
 export const cluster = () => scenario([], async ({ page, browser, server }) => {
   browser.expect(/50[13]|404/)

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
-import { free, go, open, serve, temporary, until } from './harness.mjs'
+import { go, open, serve, temporary, until } from './harness.mjs'
+import { free } from './ports.mjs'
 
 /** register adds a person on the page of people. */
 async function register(page, name) {
