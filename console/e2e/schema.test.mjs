@@ -34,8 +34,7 @@ export const firstSchema = () => scenario([], async ({ page, server, browser }) 
   await audit(page, 'schema-history')
 })
 
-export const editor = () => scenario(fixture, async ({ page, browser }) => {
-  browser.expect(/400 .*\/describe-relation\)/) // if the cursor rests on a relation of the draft, this is how the inspector learns that it is not written
+export const editor = () => scenario(fixture, async ({ page }) => {
   await go(page, '/workbench/schema', 'Schema')
   await page.locator('.cm-content').waitFor()
   await page.getByRole('navigation', { name: 'Outline' }).getByRole('button', { name: 'definition model' }).waitFor()
@@ -71,6 +70,10 @@ export const editor = () => scenario(fixture, async ({ page, browser }) => {
   assert.deepEqual((await page.locator('.cm-line').allTextContents()).filter((l) => /relation (none|one):/.test(l)).map((l) => l.trim()), ['relation none: user', 'relation one: user'])
   await page.keyboard.type('\npermission two = nobody')
   await page.getByRole('tabpanel', { name: 'Problems' }).getByText('nobody').first().waitFor()
+  await page.getByRole('searchbox', { name: 'Filter the outline' }).fill('none')
+  await page.getByRole('navigation', { name: 'Outline' }).getByRole('button', { name: 'relation none' }).click()
+  await page.getByText('Not in the live schema.').waitFor()
+  await page.getByRole('searchbox', { name: 'Filter the outline' }).fill('edit_info')
   await audit(page, 'schema-problems')
   await page.locator('.cm-content').focus()
   await page.keyboard.press('F8')

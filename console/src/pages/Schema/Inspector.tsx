@@ -1,6 +1,6 @@
 import { Button, Group, List, Text, Title } from '@mantine/core'
 import type { SymbolJson } from '../../api/gen/pemba/console/v1/schema_tools_pb'
-import { useRelation } from '../../api/schemaTools'
+import { useDiagnosis, useLiveSchema, useRelation } from '../../api/schemaTools'
 import { aside, TextLink } from '../../components/links'
 import { plural } from '../../lib/format'
 import { texts } from '../../lib/texts'
@@ -44,8 +44,11 @@ function Facts({ symbol, parent, onGo }: { symbol: SymbolJson; parent: SymbolJso
 }
 
 function Live({ definition, relation, stored }: { definition: string; relation: string; stored: boolean }) {
-  const r = useRelation(definition, relation)
-  if (r.isError) return <Text size="sm" c="dimmed" mt="xs">{t.notLive}</Text>
+  const live = useDiagnosis(useLiveSchema().data?.text ?? '').data
+  // The server would refuse a question about a relation that only the draft has.
+  const written = live?.symbols?.some((s, _, all) => s.name === relation && parentOf(all, s)?.name === definition)
+  const r = useRelation(written ? definition : '', relation)
+  if (r.isError || (live && !written)) return <Text size="sm" c="dimmed" mt="xs">{t.notLive}</Text>
   if (!r.data) return null
   return (
     <>
