@@ -119,6 +119,7 @@ var layers = map[string]room{
 	"server/replica/peer/faulty": {},
 	"server/bounded":             {others: []string{"github.com/maypok86/otter/v2"}},
 	"server/reload":              {},
+	"server/bubble":              {},
 	"server/table":               {ours: []string{"server/textfile", "server/typed"}},
 	"server/textfile":            {others: []string{"golang.org/x/text"}},
 	"server/typed":               {others: []string{"golang.org/x/text/unicode/norm"}},
@@ -173,7 +174,7 @@ var layers = map[string]room{
 }
 
 // testsOnly may be imported by tests alone.
-var testsOnly = []string{"engine/enginetest"}
+var testsOnly = []string{"engine/enginetest", "server/bubble"}
 
 // listed is what `go list` says of a package.
 type listed struct {

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/bubble"
 	"github.com/pemba-authz/pemba/server/decisions"
 )
 
@@ -47,7 +48,7 @@ func written(t *testing.T, c decisions.Config, records ...decisions.Record) []st
 	t.Helper()
 	var out bytes.Buffer
 	c.To = decisions.ToWriter(&out)
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		l, err := decisions.Open(c)
 		if err != nil {
 			t.Fatal(err)
@@ -196,7 +197,7 @@ func TestLost(t *testing.T) {
 // TestCloseWithoutDisk closes a log that cannot be written. It gives up soon: a collector
 // that is down takes ten seconds to say so, for each batch.
 func TestCloseWithoutDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		const waiting = 16_000
 		disk := &slow{began: make(chan struct{}, waiting), let: make(chan struct{}), full: waiting}
 		l, err := decisions.Open(decisions.Config{To: decisions.ToWriter(disk), Sample: 1})
@@ -222,7 +223,7 @@ func TestCloseWithoutDisk(t *testing.T) {
 }
 
 // TestReopen moves the file away, as logrotate does.
-func TestReopen(t *testing.T) { synctest.Test(t, reopen) }
+func TestReopen(t *testing.T) { bubble.Test(t, reopen) }
 
 func reopen(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "decisions.log")

@@ -2,8 +2,9 @@ package permsets
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/pemba-authz/pemba/server/bubble"
 )
 
 // TestLinger measures, on a simulated clock, how long Held rests after a step.
@@ -20,7 +21,7 @@ func TestLinger(t *testing.T) {
 		"few checks missed":  {time.Minute, mostMissed - 1, 2*time.Second - pace},
 		"many checks missed": {time.Minute, mostMissed, 3 * pace},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			h, rows, began := &Held{source: &Source{Pace: pace}}, &heldRows{}, time.Now()
 			rows.missed.Store(mostMissed) // before the step, so they do not count
 			defer time.AfterFunc(5*pace/2, func() { rows.missed.Add(c.missed) }).Stop()

@@ -12,11 +12,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pemba-authz/pemba/server/bubble"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -44,7 +44,7 @@ const rareCommits = 200 * time.Millisecond
 // it leaves open.
 func grouped(t *testing.T, test func(*testing.T, *group)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		g := &group{t: t, ether: newEther(), nodes: map[string]*Replica{}, dir: t.TempDir(), log: slog.New(slog.DiscardHandler)}
 		if testing.Verbose() && *chatty {
 			g.log = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))

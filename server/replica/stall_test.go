@@ -5,8 +5,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/pemba-authz/pemba/server/bubble"
 )
 
 // brake blocks or slows the disk writes of one member.
@@ -130,7 +131,7 @@ func TestSlowDiskLeads(t *testing.T) {
 // TestLonelyDiskHangs blocks the disk of a single node. No other node can take
 // over, so it must continue to answer reads, and report the problem.
 func TestLonelyDiskHangs(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		b := &brake{}
 		r := open(t, Config{Dir: t.TempDir(), unsynced: true, hold: b.hold})
 		propose(t, r, Proposal{Tx: schemaOf(testSchema)})

@@ -7,8 +7,9 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/pemba-authz/pemba/server/bubble"
 )
 
 // TestWritable checks that a lack of inodes counts as a lack of space.
@@ -89,7 +90,7 @@ func TestNoRoom(t *testing.T) {
 
 // TestRoomyDisks: only plenty of room is remembered, and only for a moment.
 func TestRoomyDisks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		const needed = 100
 		var free uint64
 		disks := roomyDisks{needed: needed, ask: func(string) (uint64, uint64, error) { return free, 2 * plenty, nil }}

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/pemba-authz/pemba/server/bubble"
 )
 
 func address(n int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, byte(n >> 8), byte(n)}) }
@@ -48,7 +50,7 @@ func empty(t *testing.T, q *Queue) {
 // TestOthersGoFirst has one caller with a thousand long calls, and others with a
 // few. The others may wait for a slice or two, but not for the thousand calls.
 func TestOthersGoFirst(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		q := New(Config{Long: 2, Short: 4, MaxWait: time.Hour})
 		for range 1000 {
 			go func() {
@@ -76,7 +78,7 @@ func TestOthersGoFirst(t *testing.T) {
 // equal shares, no matter how many addresses and calls they have. The addresses
 // with the same key must get equal shares too.
 func TestShares(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		q := New(Config{Long: 2, Short: 4, MaxWait: time.Hour})
 		ctx, stop := context.WithTimeout(t.Context(), 20*time.Second)
 		defer stop()
@@ -110,7 +112,7 @@ func TestShares(t *testing.T) {
 // TestFull checks that a call is refused if it would have to wait too long, or past
 // its deadline, and that other callers are accepted.
 func TestFull(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		q := New(Config{Long: 1, Short: 1, MaxWait: 10 * time.Second})
 		heavy := Caller{"heavy", address(1)}
 		if err := work(t.Context(), q, heavy, true, time.Second); err != nil { // so that the queue knows how long calls take
@@ -147,7 +149,7 @@ func TestFull(t *testing.T) {
 // TestAway gives the place of a call that waits for its client to another call, and
 // then back.
 func TestAway(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		q := New(Config{Long: 1, Short: 1})
 		var sends Turn
 		if err := q.Enter(t.Context(), &sends, Caller{Key: "reader"}, true); err != nil {
@@ -182,7 +184,7 @@ func TestAway(t *testing.T) {
 func TestQueueAtRandom(t *testing.T) {
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { atRandom(t, rand.New(rand.NewPCG(seed, 1))) })
+			bubble.Test(t, func(t *testing.T) { atRandom(t, rand.New(rand.NewPCG(seed, 1))) })
 		})
 	}
 }
