@@ -12,33 +12,33 @@ import (
 // everyRevision holds the invariants of the portal to each revision after one.
 func everyRevision(t testing.TB, p *Portal, after store.Revision) {
 	t.Helper()
+	decoded := decodedDocs{}
 	for rev := after + 1; rev <= p.replica.Head(); rev++ {
-		if faults := faultsAt(t, p, rev); len(faults) > 0 {
+		if faults := faultsAt(t, p, rev, decoded); len(faults) > 0 {
 			t.Fatalf("revision %d:\n%s", rev, strings.Join(faults, "\n"))
 		}
 	}
 }
 
 // faultsAt says what breaks a rule at a revision.
-func faultsAt(t testing.TB, p *Portal, rev store.Revision) []string {
+func faultsAt(t testing.TB, p *Portal, rev store.Revision, decoded decodedDocs) []string {
 	t.Helper()
 	snap, err := p.replica.SnapshotAt(rev)
 	done(t, err)
 	defer snap.Close()
 	v := &view{portal: p, snap: snap, caller: &Caller{}}
-	return v.broken(t)
+	return v.broken(t, decoded)
 }
 
 // broken says what in a state breaks a rule. It reads relationships and documents
 // alone, and none of the code that plans changes.
-func (v *view) broken(t testing.TB) []string {
+func (v *view) broken(t testing.TB, decoded decodedDocs) []string {
 	t.Helper()
-	w := &world{view: v, t: t, emails: map[string]string{}}
+	w := &world{view: v, t: t, decoded: decoded, emails: map[string]string{}}
 	for doc, err := range v.snap.Documents(t.Context(), emailKey(""), "") {
 		done(t, err)
 		if address, ok := strings.CutPrefix(doc.Key, DocumentPrefix+"email/"); ok {
-			var d emailDoc
-			done(t, decode(doc, &d))
+			d := docAs[emailDoc](w, doc)
 			w.emails[address] = d.Company + "/" + d.User
 		}
 	}
@@ -55,9 +55,35 @@ func (v *view) broken(t testing.TB) []string {
 
 type world struct {
 	*view
-	t      testing.TB
-	emails map[string]string // by address, whose; those that were not seen at their user
-	faults []string
+	t       testing.TB
+	emails  map[string]string // by address, whose; those that were not seen at their user
+	faults  []string
+	decoded decodedDocs
+}
+
+// decodedDocs are the documents of earlier revisions. Most stay the same, and decoding
+// them again would take longer than all the checks.
+type decodedDocs map[struct{ key, value string }]any
+
+// docAs returns what is in a document.
+func docAs[T any](w *world, doc store.Document) T {
+	key := struct{ key, value string }{doc.Key, string(doc.Value)}
+	d, ok := w.decoded[key].(T)
+	if !ok {
+		done(w.t, decode(doc, &d))
+		w.decoded[key] = d
+	}
+	return d
+}
+
+// docAt returns what is in the document with a key, and whether there is one.
+func docAt[T any](w *world, key string) (d T, ok bool) {
+	doc, ok, err := w.snap.Document(key)
+	done(w.t, err)
+	if ok {
+		d = docAs[T](w, doc)
+	}
+	return d, ok
 }
 
 func (w *world) fault(format string, args ...any) {
@@ -69,8 +95,7 @@ func (w *world) document(doc store.Document, of, kind, id string) {
 	case "company":
 		w.keepsActive(of, company(of).String(), "administrator")
 	case "user":
-		var d userDoc
-		done(w.t, decode(doc, &d))
+		d := docAs[userDoc](w, doc)
 		address := strings.ToLower(d.Email)
 		if w.emails[address] != of+"/"+id {
 			w.fault("the user %s has the address %s, which is %s's", id, address, w.emails[address])
@@ -78,8 +103,7 @@ func (w *world) document(doc store.Document, of, kind, id string) {
 		delete(w.emails, address)
 		w.titled(of, id, d.JobTitle)
 	case "title":
-		var d titleDoc
-		done(w.t, decode(doc, &d))
+		d := docAs[titleDoc](w, doc)
 		holders, err := w.holders(jobTitle(id), "holder")
 		done(w.t, err)
 		if int(d.Holders) != len(holders) {
@@ -87,8 +111,7 @@ func (w *world) document(doc store.Document, of, kind, id string) {
 		}
 		w.named(of, d.Name, groupNameDoc{Title: id})
 	case "group":
-		var d groupDoc
-		done(w.t, decode(doc, &d))
+		d := docAs[groupDoc](w, doc)
 		w.named(of, d.Name, groupNameDoc{Group: id})
 		if w.inside(id)["group:"+id] {
 			w.fault("the group %s is in itself", d.Name)
@@ -124,9 +147,7 @@ func (w *world) titled(of, id, title string) {
 	var has []string
 	for t, err := range w.resources(subject(user(id), ""), "job_title", "holder") {
 		done(w.t, err)
-		var d titleDoc
-		_, err := w.view.document(titleKey(of, t), &d)
-		done(w.t, err)
+		d, _ := docAt[titleDoc](w, titleKey(of, t))
 		has = append(has, d.Name)
 	}
 	if title == "" && len(has) > 0 || title != "" && !slices.Equal(has, []string{title}) {
@@ -136,9 +157,7 @@ func (w *world) titled(of, id, title string) {
 
 // named demands that a name is taken by what has it (rule 10).
 func (w *world) named(of, name string, want groupNameDoc) {
-	var d groupNameDoc
-	_, err := w.view.document(groupNameKey(of, name), &d)
-	done(w.t, err)
+	d, _ := docAt[groupNameDoc](w, groupNameKey(of, name))
 	if d != want {
 		w.fault("the name %s is taken by %+v, and not by %+v", name, d, want)
 	}
@@ -177,11 +196,8 @@ func (w *world) inside(id string) map[string]bool {
 // seated demands that as many licences are used as users are included, and no more
 // than there are (rule 19).
 func (w *world) seated(doc store.Document, of, id string) {
-	var d subscriptionDoc
-	done(w.t, decode(doc, &d))
-	var seats seatsDoc
-	_, err := w.view.document(seatsKey(of, id), &seats)
-	done(w.t, err)
+	d := docAs[subscriptionDoc](w, doc)
+	seats, _ := docAt[seatsDoc](w, seatsKey(of, id))
 	in := map[string]bool{}
 	direct, err := w.holders(subscription(id), "participant")
 	done(w.t, err)

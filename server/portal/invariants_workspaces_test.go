@@ -10,8 +10,7 @@ import (
 // workspace demands an owner (rule 12), one role for each (rule 9), and no group as
 // owner (rule 10).
 func (w *world) workspace(doc store.Document, of, id string) {
-	var d workspaceDoc
-	done(w.t, decode(doc, &d))
+	d := docAs[workspaceDoc](w, doc)
 	on := engine.Object{Type: d.Kind, ID: id}
 	roles := map[string]string{}
 	for _, role := range workspaceRoles[d.Kind] {
@@ -34,9 +33,8 @@ func (w *world) workspace(doc store.Document, of, id string) {
 	}
 	diagrams, err := collect(w.resources(subject(on, ""), "diagram", "model"))
 	done(w.t, err)
-	var counted diagramsDoc
-	if _, err := w.view.document(diagramsKey(of, id), &counted); err != nil || int(counted.Count) != len(diagrams) {
-		w.fault("%s counts %d diagrams and has %d: %v", on, counted.Count, len(diagrams), err)
+	if counted, _ := docAt[diagramsDoc](w, diagramsKey(of, id)); int(counted.Count) != len(diagrams) {
+		w.fault("%s counts %d diagrams and has %d", on, counted.Count, len(diagrams))
 	}
 	if in, err := w.single(on, "subscription", "subscription"); err != nil || in != d.Subscription {
 		w.fault("%s is in %q and not in %q: %v", on, in, d.Subscription, err)
@@ -46,14 +44,12 @@ func (w *world) workspace(doc store.Document, of, id string) {
 // diagram demands that a diagram is in a model that exists, is checked out by one at
 // most, and is not worked on offline while it is published (rule 15).
 func (w *world) diagram(doc store.Document, of, id string) {
-	var d diagramDoc
-	done(w.t, decode(doc, &d))
+	d := docAs[diagramDoc](w, doc)
 	on := diagram(id)
 	model, err := w.single(on, "model", "model")
 	done(w.t, err)
-	var m workspaceDoc
-	if version, err := w.view.document(workspaceKey(of, model), &m); err != nil || version == 0 || model != d.Workspace {
-		w.fault("%s is in the model %q, which is not there, and not in %q: %v", on, model, d.Workspace, err)
+	if _, ok := docAt[workspaceDoc](w, workspaceKey(of, model)); !ok || model != d.Workspace {
+		w.fault("%s is in the model %q, which is not there, and not in %q", on, model, d.Workspace)
 	}
 	holders, err := w.holders(on, "checked_out_by")
 	done(w.t, err)
