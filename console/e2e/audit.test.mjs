@@ -1,16 +1,20 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { caller, company } from './demo.mjs'
-import { audit, go, settled } from './harness.mjs'
+import { audit, go, settled, until } from './harness.mjs'
 
 /** log: found by filters, opened with why it was allowed, verified, exported; not for everybody. */
 export const log = () => company(async ({ d, browser, as }) => {
-  const page = await as(d.admin, '/audit')
+  const call = await caller(d, d.admin)
+  const page = await as(d.admin)
+  // Sign-ins are recorded up to a second later, and would then be new records.
+  await until(async () => (await call('GET audit?action=session.begin')).records?.length === 2, () => 'the two sign-ins are not recorded')
+  await go(page, '/audit')
   await page.getByRole('row').nth(1).waitFor()
   await audit(page, 'audit')
 
   // What others do meanwhile is announced, and comes when it is asked for: each reading is recorded.
-  await (await caller(d, d.admin))('POST groups', { name: 'Night shift' })
+  await call('POST groups', { name: 'Night shift' })
   await page.getByRole('status').filter({ hasText: 'There are new records.' }).getByRole('button', { name: 'Show them' }).click()
   await page.getByRole('row', { name: /created the group “Night shift”/ }).waitFor()
   await page.getByText('There are new records.').waitFor({ state: 'detached' })

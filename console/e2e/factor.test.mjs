@@ -47,6 +47,7 @@ export const factor = async () => {
         await dialog.getByRole('button', { name: 'Add', exact: true }).click()
       }
       const again = async (second) => {
+        await page.goto('about:blank') // an open page would go on asking without its cookie
         await page.context().clearCookies()
         await go(page, '/sign-in')
         await signIn(page, ada)
