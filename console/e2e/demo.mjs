@@ -3,15 +3,16 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
-import { go, judged, launch, release, repository, until, watch } from './harness.mjs'
+import { borrow, giveBack } from './browsers.mjs'
+import { go, judged, repository, until, watch } from './harness.mjs'
 
 export { signIn } from './harness.mjs'
 
 const binary = process.env.PEMBA ?? join(repository, 'bin/pemba')
 
 /** demo starts the company and reads its accounts. It has no past, unless history is set. */
-export async function demo({ history = false } = {}) {
-  const child = spawn(binary, ['demo', `--history=${history}`, '--users', '24', '--models', '3', '--diagrams', '10', '--grpc-addr', '127.0.0.1:0', '--http-addr', '127.0.0.1:0', '--metrics-addr', '127.0.0.1:0', '--modeler-addr', '127.0.0.1:0'], { stdio: ['ignore', 'pipe', 'pipe'] })
+async function demo(address, { history = false } = {}) {
+  const child = spawn(binary, ['demo', `--history=${history}`, '--users', '24', '--models', '3', '--diagrams', '10', '--grpc-addr', '127.0.0.1:0', '--http-addr', address, '--metrics-addr', '127.0.0.1:0', '--modeler-addr', '127.0.0.1:0'], { stdio: ['ignore', 'pipe', 'pipe'] })
   let output = ''
   const exited = new Promise((resolve) => child.once('exit', resolve))
   for (const s of [child.stdout, child.stderr]) s.on('data', (d) => { output += d })
@@ -45,8 +46,8 @@ export const company = (flow) => inCompany((run) => run(flow))
  * another relies on.
  */
 export async function inCompany(all, options) {
-  const d = await demo(options)
-  const chrome = await launch()
+  const chrome = await borrow()
+  const d = await demo(chrome.address, options)
   try {
     await all(async (flow) => {
       const browser = watch(chrome, d.base, d.modeler)
@@ -67,8 +68,8 @@ export async function inCompany(all, options) {
       }
     })
   } finally {
-    await release(chrome)
     await d.stop()
+    await giveBack(chrome)
   }
 }
 

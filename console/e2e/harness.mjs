@@ -3,20 +3,16 @@
 // violation that axe knows of.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { chromium } from 'playwright-core'
 import { violations } from './axe.mjs'
+import { anyProfile, borrow, giveBack, leave, newProfile, windowsOf } from './browsers.mjs'
 
 export const repository = fileURLToPath(new URL('../../', import.meta.url))
 const shots = fileURLToPath(new URL('./shots/', import.meta.url))
 const binary = process.env.PEMBA ?? join(repository, 'bin/pemba')
-// The shell draws pages as Chromium does, and takes half the time.
-const browsers = ['/usr/bin/chromium-headless-shell', '/usr/bin/chromium']
-// Pages of tests are closed before V8's optimizers would pay, and each process less saves messages.
-const flags = ['--js-flags=--max-opt=1', '--in-process-gpu', '--enable-features=NetworkServiceInProcess2', '--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync']
 
 /**
  * serve starts `pemba serve` on free ports, in memory unless a --data-dir is
@@ -69,35 +65,10 @@ export async function said(server, pattern) {
 /** oneTimeCode is that of the first run. */
 export const oneTimeCode = (server) => said(server, /"one_time_code":"(\w+)"/)
 
-const idle = [] // browsers that nobody uses
-
-/** launch returns a browser without windows or profiles, for one user at a time. */
-export const launch = async () => idle.pop() ?? chromium.launch({ executablePath: browsers.find(existsSync), headless: true, args: flags })
-
-/** release removes the profiles of a browser, and keeps it for the next launch. */
-export async function release(chrome) {
-  left.delete(chrome)
-  await Promise.all(chrome.contexts().map((c) => c.close()))
-  if (chrome.isConnected()) idle.push(chrome)
-}
-
 /** open starts a browser for one flow, and looks at it as watch does. */
 export async function open(base, ...others) {
-  const chrome = await launch()
-  return { ...watch(chrome, base, ...others), close: () => release(chrome) }
-}
-
-// What people have left behind who are gone, by browser: the next one finds the files of
-// the console in its cache, and nothing of theirs.
-const left = new WeakMap()
-
-async function leave(chrome, context, origins) {
-  const page = context.pages()[0] ?? await context.newPage() // a new one takes a process
-  const session = await context.newCDPSession(page)
-  for (const origin of origins) await session.send('Storage.clearDataForOrigin', { origin, storageTypes: 'local_storage,indexeddb' })
-  await context.clearCookies()
-  await Promise.all(context.pages().map((p) => p.close()))
-  left.set(chrome, [...left.get(chrome) ?? [], context])
+  const chrome = await borrow()
+  return { ...watch(chrome, base, ...others), close: () => giveBack(chrome) }
 }
 
 /**
@@ -108,11 +79,14 @@ async function leave(chrome, context, origins) {
 export function watch(chrome, base, ...others) {
   const problems = []
   const expected = []
-  const contexts = []
-  async function window({ width = 1280, height = 800, dark = false } = {}) {
-    const context = left.get(chrome)?.pop() ?? await chrome.newContext({ viewport: { width: 1280, height: 800 }, baseURL: base, reducedMotion: 'reduce' })
-    contexts.push(context)
-    const page = await context.newPage()
+  const profiles = new Set()
+  const close = (some) => Promise.all(some.map((p) => profiles.delete(p) && leave(chrome, p, [base, ...others])))
+  /** window has nothing in its cache if it is a stranger's. */
+  async function window({ width = 1280, height = 800, dark = false, stranger = false } = {}) {
+    await close([...profiles].filter((p) => windowsOf(p).length === 0))
+    const profile = await (stranger ? newProfile : anyProfile)(chrome, base)
+    const page = await profile.context.newPage()
+    profiles.add(profile)
     await page.setViewportSize({ width, height })
     if (dark) await page.emulateMedia({ colorScheme: 'dark', reducedMotion: 'reduce' })
     page.setDefaultTimeout(15_000)
@@ -133,8 +107,8 @@ export function watch(chrome, base, ...others) {
     /** expect allows a message on the console, such as of an answer 401 that the test provokes. */
     expect: (pattern) => expected.push(pattern),
     problems: () => [...new Set(problems)],
-    pages: () => contexts.flatMap((c) => c.pages()),
-    close: () => Promise.all(contexts.map((c) => leave(chrome, c, [base, ...others]))),
+    pages: () => [...profiles].flatMap(windowsOf),
+    close: () => close([...profiles]),
   }
 }
 
@@ -159,8 +133,8 @@ export const scenario = (args, flow) => inServer(args)((run) => run(flow))
 
 /** inServer starts a server and a browser for several flows, which `run` runs one after the other. */
 export const inServer = (args) => async (all) => {
-  const server = await serve(args)
-  const chrome = await launch()
+  const chrome = await borrow()
+  const server = await serve(['--http-addr', chrome.address, ...args])
   try {
     await all(async (flow) => {
       const browser = watch(chrome, server.base)
@@ -173,8 +147,8 @@ export const inServer = (args) => async (all) => {
       }
     })
   } finally {
-    await release(chrome)
     await server.stop()
+    await giveBack(chrome)
   }
 }
 

@@ -34,7 +34,8 @@ export const shell = () => scenario([], async ({ page, browser }) => {
   await audit(page, 'not-found')
 })
 
-export const firstVisit = () => scenario([], async ({ page, browser }) => {
+export const firstVisit = () => scenario([], async ({ browser }) => {
+  const page = await browser.window({ stranger: true })
   browser.expect(/404|501 .*first-run/) // a server without the portal
   const sizes = []
   page.on('requestfinished', async (r) => {
