@@ -3,6 +3,7 @@
 package chaos
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -175,15 +176,18 @@ func (l *links) source(conn *net.TCPConn) (node int, ok bool) {
 
 // inodeOf finds the socket of a connection by its addresses.
 func inodeOf(local, remote *net.TCPAddr) (string, error) {
-	table, err := os.ReadFile("/proc/net/tcp")
+	table, err := os.Open("/proc/net/tcp")
 	if err != nil {
 		return "", err
 	}
-	// The table has thousands of lines while other tests run, so only this one is split.
-	_, rest, _ := strings.Cut(string(table), ": "+procAddr(local)+" "+procAddr(remote)+" ")
-	line, _, _ := strings.Cut(rest, "\n")
-	if f := strings.Fields(line); len(f) > 6 {
-		return f[6], nil
+	defer func() { _ = table.Close() }()
+	// The kernel takes long to write the table, so it is read no further than needed.
+	want := ": " + procAddr(local) + " " + procAddr(remote) + " "
+	for lines := bufio.NewScanner(table); lines.Scan(); {
+		_, rest, _ := strings.Cut(lines.Text(), want)
+		if f := strings.Fields(rest); len(f) > 6 {
+			return f[6], nil
+		}
 	}
 	return "", fmt.Errorf("no socket from %v to %v", local, remote)
 }

@@ -33,6 +33,9 @@ func TestPlanted(t *testing.T) {
 				setting: setting{nodes: c.nodes, bug: c.bug, args: stallArgs, stale: staleLimit}, seed: seedOf(t), course: c.course,
 				writers: 6, readers: 6, streams: 15, limit: 2 * time.Minute,
 			}
+			if c.bug == "deaf_disk" {
+				r.readers = 0 // it shows in the writes, and readers would be busy for all of stallLimit
+			}
 			// A short round shows most bugs. Only when it does not, a long one has to.
 			lengths := []int64{500, 8_000}
 			if c.course != nil {
