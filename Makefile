@@ -32,13 +32,14 @@ ALONE    := ./server/chaos ./cmd/... ./server/store ./engine/... ./schema/...
 # compiled, and so do all checkouts on a machine. Builds that tests start inherit them.
 TRIMMED  := GOFLAGS='$(GOFLAGS) -trimpath $(GCFLAGS)'
 STATIC   := CGO_ENABLED=0 $(TRIMMED)
-# The race detector's own memory grows with the heap, so only their builds get more. Memory
-# that a test frees stays mapped, as the next test needs it again.
-RACED     = $(TRIMMED) GOGC=300 $(GO) test -vet=off -exec 'env GOGC=100 GODEBUG=madvdontneed=0' $(RACE)
+# The race detector's own memory grows with the heap, so only their builds get more.
+RACED     = $(TRIMMED) GOGC=300 $(GO) test -vet=off -exec 'env GOGC=100' $(RACE)
 lint test-deploy bench: export CGO_ENABLED := 0
 lint test-deploy bench: export GOFLAGS += -trimpath $(GCFLAGS)
 # Compiling, linking and analyzing take less time with more memory.
 build lint fuzz test-deploy test-alone test-requests: export GOGC ?= 300
+# Memory that a test frees stays mapped, as the next test needs it again.
+lint fuzz test-deploy test-alone test-requests test-race test-race-chosen: export GODEBUG ?= madvdontneed=0
 
 .DEFAULT_GOAL := help
 .PHONY: help build console console-test console-e2e vscode demo test lint fmt gen fuzz soak chaos bench dist clean
