@@ -152,6 +152,10 @@ func probe(address string, calls int) error {
 	if err != nil {
 		return err
 	}
+	// Connecting is not measured. It is one call in a hundred, so it would be the p99.
+	if _, err := healthpb.NewHealthClient(conn).Check(context.Background(), &healthpb.HealthCheckRequest{}); err != nil {
+		return err
+	}
 	client, random := v1.NewPermissionsServiceClient(conn), rand.New(rand.NewPCG(1, 2))
 	for range calls {
 		r := &v1.CheckPermissionRequest{}
