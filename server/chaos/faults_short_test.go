@@ -125,7 +125,12 @@ func starved(ctx context.Context, n *nemesis, victim int) error {
 				return err
 			}
 		}
-		return nil
+		// A compaction that has lost a table stops the node only when it is done.
+		return until(ctx, readyTimeout, func() bool {
+			score, ok := n.cluster.gauges.scrape(ctx, node)[`pemba_badger_compaction_score{level="0"}`]
+			ended, _ := node.ended()
+			return ended || ok && score < 1
+		})
 	})
 }
 
