@@ -12,8 +12,8 @@ import "github.com/pemba-authz/pemba/schema"
 //
 // Some answers must not be cached: those that depend on a caveat or an expiration,
 // and those that depend on an assumption. When the walk comes back to a set that it
-// is still answering, it assumes "no" for it (see walk). A denial that was found
-// this way is only valid within this walk.
+// is still answering, it assumes "no" for it (see walk in check.go). A denial
+// that was found this way is only valid within this walk.
 
 // note is an entry of the log: its kind in the two highest bits, and its content.
 type note uint64

@@ -25,8 +25,9 @@ import (
 // serveFlags are the settings of a server as they are given. To add a flag, add a field
 // here or in the struct of its topic (serve_cluster.go, serve_portal.go, …), declare it in
 // the declare method beside the others, and check and use it in settings. Its PEMBA_ variable
-// and its key in the file of settings follow from its name. List a secret in secretFlags.
-// Test it in testdata/script/serve, and describe it on the page of its topic.
+// and its key in the file of settings follow from its name. List a secret in secretFlags
+// (serve_settings_inforce.go). Test it in testdata/script/serve at the top of the repository.
+// Describe it in docs/ beside the flags of its topic, and add a line to CHANGELOG.md.
 type serveFlags struct {
 	config             string
 	inForce            []server.Setting // the settings, for those who ask
