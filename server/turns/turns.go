@@ -7,7 +7,8 @@
 // another call's turn. While there is room, no call waits.
 //
 // The package does not depend on requests or authentication. Start reading with
-// Queue; shares.go decides whose turn it is.
+// Queue; shares.go decides whose turn it is, and yield.go keeps the operating system
+// from delaying short calls.
 package turns
 
 import (
@@ -33,7 +34,8 @@ type Config struct {
 
 // Queue decides which calls may work. It is safe for concurrent use.
 type Queue struct {
-	config Config
+	config  Config
+	yielder yielder
 
 	mu          sync.Mutex
 	shares      shares
@@ -80,7 +82,7 @@ func New(c Config) *Queue {
 	if c.MaxWait <= 0 {
 		c.MaxWait = 30 * time.Second
 	}
-	return &Queue{config: c, shares: newShares()}
+	return &Queue{config: c, shares: newShares(), yielder: yielder{yield: yieldCore, made: time.Now()}}
 }
 
 // FullError refuses a call that would have to wait too long.
@@ -218,6 +220,7 @@ func (q *Queue) begin(t *Turn) {
 		q.long = append(q.long, t)
 	} else {
 		q.short++
+		q.yielder.expectShort(t.since)
 	}
 }
 
@@ -262,6 +265,9 @@ func (q *Queue) hand() {
 // Entered reports whether the call is in the queue.
 func (t *Turn) Entered() bool { return t.line != nil }
 
+// Short reports whether the call is in the queue as a short one.
+func (t *Turn) Short() bool { return t.line != nil && t.kind == short }
+
 // Leave ends the turn. The call may enter again.
 func (t *Turn) Leave() {
 	if t.line == nil {
@@ -281,10 +287,16 @@ func (t *Turn) Leave() {
 // Pause must be called regularly by a long call. If the call has worked for a slice
 // and it is another call's turn, Pause waits until this call may continue.
 func (t *Turn) Pause(ctx context.Context) error {
-	if t.line == nil || time.Since(t.since) < Slice {
+	if t.line == nil {
 		return ctx.Err()
 	}
-	q := t.queue
+	q, now := t.queue, time.Now()
+	if t.kind == long {
+		q.yielder.offer(now)
+	}
+	if now.Sub(t.since) < Slice {
+		return ctx.Err()
+	}
 	q.mu.Lock()
 	if t.kind == long {
 		q.charge(t)
