@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"math/bits"
 	"slices"
 	"strings"
@@ -74,7 +75,7 @@ type ListBasis struct {
 	Lists   []CachedList // that it was made from
 }
 
-// The limits of making a list, so that the check that makes it is not delayed for long.
+// The limits of making a list, so that a check that makes one itself is not delayed for long.
 const (
 	mostListed    = 10_000  // members of a list, and of each set below it
 	mostListReads = 4096    // reads of one attempt
@@ -113,19 +114,35 @@ func (w *walk) listedAnswer(r *schema.Relation, id string, hops int) (value, boo
 	return valueNo, true
 }
 
-// walked counts the reads for a set, and makes its list once that is worth it.
+// walked counts the reads for a set, and has its list made once that is worth it.
 func (w *walk) walked(n node, reads int) error {
 	if w.lists == nil || n.relation.Unstratified || !w.lists.Walked(n.relation, n.id, w.subject.Type, reads) {
 		return nil
 	}
-	maker := w.engine.walk(w.ctx, Subject{Object: Object{Type: w.subject.Type}})
-	defer maker.release()
-	maker.limits.Reads, maker.limits.Candidates = mostListReads, min(mostListed, maker.limits.Candidates)
-	maker.onlyLists = true
-	s := maker.subjectSets()
-	s.asker, s.askerMark = w.subject, w.mark
+	e, asker, mark := *w.engine, w.subject, w.mark
+	later := func(ctx context.Context, r Reader) {
+		e.Reader = r
+		_ = e.makeList(ctx, n, asker, mark) // checks meet the same error, and report it
+	}
+	if e.Postpone != nil && e.Postpone(w.ctx, e.Reader, later) {
+		return nil
+	}
+	return w.engine.makeList(w.ctx, n, asker, mark)
+}
+
+// makeList makes the list of a set, from lists that are right for the subject who asked.
+func (e *Engine) makeList(ctx context.Context, n node, asker Subject, mark Mark) error {
+	w := e.walk(ctx, Subject{Object: Object{Type: asker.Type}})
+	defer w.release()
+	if w.lists == nil {
+		return nil
+	}
+	w.limits.Reads, w.limits.Candidates = mostListReads, min(mostListed, w.limits.Candidates)
+	w.onlyLists = true
+	s := w.subjectSets()
+	s.asker, s.askerMark = asker, mark
 	found, err := s.set(n.relation, n.id, 0, nil)
-	w.lists.Listed(n.relation, n.id, w.subject.Type, s.work(), err != nil || len(found.list) > mostListed)
+	w.lists.Listed(n.relation, n.id, asker.Type, s.work(), err != nil || len(found.list) > mostListed)
 	if leftToChecks(err) {
 		return nil
 	}

@@ -41,6 +41,12 @@ type Engine struct {
 	// can go first. It gets the context of the question, and its error ends the
 	// question. If it is nil, only the context can end one.
 	Pause func(context.Context) error
+
+	// Postpone is offered work that only helps later checks, so that this one does not
+	// wait for it. It gets the context of the check and its Reader, and reports whether
+	// it takes the work. It may then drop it, or run it at any time with a Reader of the
+	// same revision. If it is nil or declines, the check does the work.
+	Postpone func(ctx context.Context, from Reader, work func(context.Context, Reader)) bool
 }
 
 // pause lets other requests go first, and returns an error if the question has to

@@ -25,6 +25,7 @@ func (s *Server) Drain() { s.drain.Do(func() { close(s.draining) }) }
 func (s *Server) Close() {
 	s.Drain()
 	s.handlers.Wait()
+	s.postponed.close()
 	s.held.Close()
 	if s.openFGA != nil {
 		s.openFGA.Close()

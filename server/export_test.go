@@ -5,12 +5,20 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
+	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
 // HeldRevision returns the revision of the permission sets that checks are answered from, 0
 // if there are none.
 func (s *Server) HeldRevision() store.Revision { return s.held.Revision() }
+
+// AwaitPostponed returns when the work that was postponed so far is done.
+func (s *Server) AwaitPostponed() {
+	done := make(chan struct{})
+	s.postponed.waiting <- postponedWork{s.replica.Head(), func(context.Context, engine.Reader) { close(done) }}
+	<-done
+}
 
 // BulkPauses answers the items of a bulk check, and returns how often it offered to let other
 // calls go first.

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/pemba-authz/pemba/engine"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -34,7 +33,7 @@ func (s *Server) newOpenFGA() *openfga.Service {
 	}
 	return openfga.New(openfga.Config{
 		Host: openFGAHost{s}, Replica: s.replica, Logger: s.log, Now: s.config.Now, Limits: s.config.OpenFGA.Limits,
-		Engine: engine.Engine{Limits: s.limits.Engine, Pause: pause}, Decisions: s.config.Decisions,
+		Engine: s.engine, Decisions: s.config.Decisions,
 	})
 }
 

@@ -84,9 +84,9 @@ func (s *Server) viewOfSnapshot(snap *replica.Snapshot, now time.Time, values ma
 		snap.Close()
 		return nil, err
 	}
-	return &readView{snap, engine.Engine{
-		Schema: current, Reader: snap, Now: now, Context: values, Limits: s.limits.Engine, Pause: pause,
-	}}, nil
+	a := &readView{snap, s.engine}
+	a.engine.Schema, a.engine.Reader, a.engine.Now, a.engine.Context = current, snap, now, values
+	return a, nil
 }
 
 // snapshot returns a snapshot with the requested consistency.

@@ -10,7 +10,8 @@
 // A file's prefix says which part it belongs to:
 //
 //   - call_*.go has the steps that every call passes: limits, logs, metrics, and reading
-//     messages. Start with call_interceptors.go. work.go schedules calls fairly.
+//     messages. Start with call_interceptors.go. work.go schedules calls fairly, and
+//     postponed.go does what they leave to the background.
 //   - auth_*.go identifies callers and checks their roles.
 //   - permissions_*.go, relationships_*.go, schema*.go, watch.go and experimental*.go
 //     answer authzed.api.v1; transactions.go, documents.go, explain.go, backup.go and
@@ -182,6 +183,8 @@ type Server struct {
 	taking     sync.Mutex // held while a backup is made
 	gates      *gates
 	turns      *turns.Queue
+	postponed  *postponed
+	engine     engine.Engine // what the engines of all calls have in common
 	seed       maphash.Seed  // for the hashes of keys in turns
 	provider   *idp.Provider // nil without the portal
 	visitors   *anonymousLimits
@@ -247,6 +250,8 @@ func New(c Config) (*Server, error) {
 	} else {
 		s.sessions = session.Open(session.Config{Replica: c.Replica, Logger: c.Logger, Now: c.Now})
 	}
+	s.postponed = startPostponed(c.Replica)
+	s.engine = engine.Engine{Limits: s.limits.Engine, Pause: pause, Postpone: s.postponed.take}
 	s.openFGA = s.newOpenFGA()
 	s.held = permsets.Hold(s.permissionSets(), c.Logger)
 	s.metrics.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{

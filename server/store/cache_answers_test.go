@@ -83,7 +83,11 @@ func raceAnswers(t *testing.T, s *Store) {
 
 func answersReader(ctx context.Context, t *testing.T, s *Store, random *rand.Rand) {
 	objects := []engine.Object{{Type: "document", ID: "d"}, {Type: "folder", ID: "f"}, {Type: "group", ID: "g0"}, {Type: "group", ID: "g1"}}
+	var later postponed
 	for ctx.Err() == nil {
+		if err := later.run(s); err != nil {
+			t.Error(err)
+		}
 		sn, err := s.Snapshot(max(2, s.Head()) - Revision(random.Uint64N(3)))
 		var future *FutureRevisionError
 		if errors.As(err, &future) {
@@ -100,6 +104,9 @@ func answersReader(ctx context.Context, t *testing.T, s *Store, random *rand.Ran
 		kept := engine.Engine{Schema: compiled, Reader: sn, Now: testTime}
 		walked := kept
 		walked.Reader = stateReader{sn.view}
+		if random.IntN(2) == 0 {
+			kept.Postpone = later.take
+		}
 		for range 6 {
 			resource := objects[random.IntN(len(objects))]
 			permission := "view"

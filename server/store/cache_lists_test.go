@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
@@ -69,6 +70,66 @@ func TestListsOutliveMembers(t *testing.T) {
 	untilListed()
 	apply(t, s, &Transaction{Updates: updates(t, Create, "group:g#direct@user:*")})
 	views(t, s, "d0", "stranger1", true)
+}
+
+// postponed holds the work that checks have left for later.
+type postponed []func(*Store) error
+
+func (p *postponed) take(ctx context.Context, from engine.Reader, work func(context.Context, engine.Reader)) bool {
+	rev := from.(*Snapshot).Revision()
+	*p = append(*p, func(s *Store) error {
+		sn, err := s.Snapshot(rev)
+		if err == nil {
+			work(ctx, sn)
+			sn.Close()
+		}
+		return err
+	})
+	return true
+}
+
+func (p *postponed) run(s *Store) (err error) {
+	for _, work := range *p {
+		err = errors.Join(err, work(s))
+	}
+	*p = nil
+	return err
+}
+
+// TestListsPostponed checks that a check makes no list if the work is taken from it, and that
+// a list made later knows of the writes in between.
+func TestListsPostponed(t *testing.T) {
+	for _, c := range []struct {
+		op        Op
+		between   string
+		listed    bool // a stranger needs no read afterwards
+		user      string
+		permitted bool
+	}{
+		{Create, "group:other#direct@user:u2", true, "u1", true},
+		{Create, "group:k#direct@user:u2", true, "u2", true},
+		{Delete, "group:k#direct@user:u1", true, "u1", false},
+		{Delete, "group:g#direct@group:k#member", false, "u1", false},
+	} {
+		s := listsStore(t, Config{}, 1)
+		s.ListAtOnce()
+		var later postponed
+		e, sn := engineAt(t, s, 0)
+		e.Postpone = later.take
+		_, err := e.Check(t.Context(), engine.Object{Type: "document", ID: "d0"}, "view", engine.Subject{Object: engine.Object{Type: "user", ID: "first"}})
+		sn.Close()
+		if err != nil || !s.db().cache.lists.empty() {
+			t.Fatalf("the check has made a list itself, or failed: %v", err)
+		}
+		apply(t, s, &Transaction{Updates: updates(t, c.op, c.between)})
+		if err := later.run(s); err != nil {
+			t.Fatal(err)
+		}
+		if reads := views(t, s, "d0", "stranger", false); (reads == 0) != c.listed {
+			t.Errorf("after %s: %d reads for a stranger", c.between, reads)
+		}
+		views(t, s, "d0", c.user, c.permitted)
+	}
 }
 
 // TestListsBounded asks about more sets than there is room for. The lists must stay within

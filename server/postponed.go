@@ -1,0 +1,72 @@
+package server
+
+import (
+	"context"
+	"sync"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// mostPostponed is how many lists may wait to be made. Beyond that the server is
+// busy, and calls do the work themselves, within their turns.
+const mostPostponed = 16
+
+// postponed makes member lists in the background, so that short calls can answer without
+// waiting for them; see engine.Engine.Postpone.
+type postponed struct {
+	replica *replica.Replica
+	waiting chan postponedWork
+	stop    context.CancelFunc
+	running sync.WaitGroup
+}
+
+type postponedWork struct {
+	revision store.Revision
+	do       func(context.Context, engine.Reader)
+}
+
+// startPostponed starts the background work. The caller must call close.
+func startPostponed(r *replica.Replica) *postponed {
+	ctx, stop := context.WithCancel(context.Background())
+	p := &postponed{replica: r, waiting: make(chan postponedWork, mostPostponed), stop: stop}
+	p.running.Go(func() { p.run(ctx) })
+	return p
+}
+
+// close drops the work that is left, and returns when no snapshot is open for it.
+func (p *postponed) close() {
+	p.stop()
+	p.running.Wait()
+}
+
+func (p *postponed) run(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case w := <-p.waiting:
+			if snap, err := p.replica.SnapshotAt(w.revision); err == nil { // otherwise the cache does without
+				w.do(ctx, snap)
+				snap.Close()
+			}
+		}
+	}
+}
+
+// take accepts work from a short call. Long calls keep theirs, because it adds little to
+// their time and should count towards their caller's share.
+func (p *postponed) take(ctx context.Context, from engine.Reader, do func(context.Context, engine.Reader)) bool {
+	c := callOf(ctx)
+	snap, ok := from.(*replica.Snapshot)
+	if !ok || c == nil || !c.turn.Short() {
+		return false
+	}
+	select {
+	case p.waiting <- postponedWork{snap.Revision(), do}:
+		return true
+	default:
+		return false
+	}
+}
