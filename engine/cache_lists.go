@@ -27,7 +27,7 @@ type ListKeeper interface {
 	List(r *schema.Relation, id string, subject *Subject, mark Mark) CachedList
 
 	// Walked counts the reads that a set without a list has cost, and reports whether it
-	// is now worth making one.
+	// is now worth making one. The set then counts as failed until Listed is called.
 	Walked(r *schema.Relation, id, subjectType string, reads int) bool
 
 	// KeepList caches a list. It returns nil if there is no room, or if the shape has
@@ -122,7 +122,7 @@ func (w *walk) walked(n node, reads int) error {
 	e, asker, mark := *w.engine, w.subject, w.mark
 	later := func(ctx context.Context, r Reader) {
 		e.Reader = r
-		_ = e.makeList(ctx, n, asker, mark) // checks meet the same error, and report it
+		_ = e.makeList(ctx, n, asker, mark) // no answer depends on it
 	}
 	if e.Postpone != nil && e.Postpone(w.ctx, e.Reader, later) {
 		return nil

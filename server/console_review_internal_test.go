@@ -34,6 +34,7 @@ func TestReviewEnds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer s.Close()
 	text := "use expiration\ndefinition user {}\ndefinition document {\n\trelation owner: user\n\trelation late: user with expiration\n}"
 	tx := store.Transaction{Schema: &text}
 	for _, line := range []string{

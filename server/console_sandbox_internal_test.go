@@ -29,6 +29,7 @@ func TestSandboxesAtOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer server.Close()
 	s := &sandboxService{Server: server}
 	ask := &consolev1.RunSandboxRequest{Files: &consolev1.SandboxFiles{SchemaText: "definition user {}"}}
 	for range maxSandboxes {

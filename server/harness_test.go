@@ -105,6 +105,7 @@ func (h *harness) serve(r *replica.Replica, change func(*server.Config), options
 	h.stop = sync.OnceFunc(func() {
 		g.Stop()
 		serving.Wait()
+		s.Close()
 		if err := r.Close(); err != nil {
 			t.Error(err)
 		}

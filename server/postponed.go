@@ -7,16 +7,18 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
+	"github.com/pemba-authz/pemba/server/turns"
 )
 
-// mostPostponed is how many lists may wait to be made. Beyond that the server is
-// busy, and calls do the work themselves, within their turns.
+// mostPostponed is how many lists may wait to be made, which bounds the work that their
+// budget has not counted yet. Calls make further ones themselves.
 const mostPostponed = 16
 
 // postponed makes member lists in the background, so that short calls can answer without
 // waiting for them; see engine.Engine.Postpone.
 type postponed struct {
 	replica *replica.Replica
+	turns   *turns.Queue
 	waiting chan postponedWork
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -28,9 +30,9 @@ type postponedWork struct {
 }
 
 // startPostponed starts the background work. The caller must call close.
-func startPostponed(r *replica.Replica) *postponed {
+func startPostponed(r *replica.Replica, q *turns.Queue) *postponed {
 	ctx, stop := context.WithCancel(context.Background())
-	p := &postponed{replica: r, waiting: make(chan postponedWork, mostPostponed), stop: stop}
+	p := &postponed{replica: r, turns: q, waiting: make(chan postponedWork, mostPostponed), stop: stop}
 	p.running.Go(func() { p.run(ctx) })
 	return p
 }
@@ -47,11 +49,21 @@ func (p *postponed) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case w := <-p.waiting:
-			if snap, err := p.replica.SnapshotAt(w.revision); err == nil { // otherwise the cache does without
-				w.do(ctx, snap)
-				snap.Close()
-			}
+			p.do(ctx, w)
 		}
+	}
+}
+
+// do works as a long call of a caller of its own. Without a turn or a snapshot, no list is made.
+func (p *postponed) do(ctx context.Context, w postponedWork) {
+	c := &callContext{Context: ctx}
+	if p.turns.Enter(ctx, &c.call.turn, turns.Caller{Key: "(member lists)"}, longWork) != nil {
+		return
+	}
+	defer c.call.turn.Leave()
+	if snap, err := p.replica.SnapshotAt(w.revision); err == nil {
+		defer snap.Close()
+		w.do(c, snap)
 	}
 }
 

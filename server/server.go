@@ -250,7 +250,7 @@ func New(c Config) (*Server, error) {
 	} else {
 		s.sessions = session.Open(session.Config{Replica: c.Replica, Logger: c.Logger, Now: c.Now})
 	}
-	s.postponed = startPostponed(c.Replica)
+	s.postponed = startPostponed(c.Replica, s.turns)
 	s.engine = engine.Engine{Limits: s.limits.Engine, Pause: pause, Postpone: s.postponed.take}
 	s.openFGA = s.newOpenFGA()
 	s.held = permsets.Hold(s.permissionSets(), c.Logger)

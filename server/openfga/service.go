@@ -70,7 +70,7 @@ type Config struct {
 	Logger    *slog.Logger
 	Now       func() time.Time
 	Limits    Limits
-	Engine    engine.Engine // the limits and the Pause of every question
+	Engine    engine.Engine // the Limits, Pause and Postpone of every question
 	Decisions *decisions.Log
 }
 

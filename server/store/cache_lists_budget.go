@@ -33,7 +33,7 @@ type listBudget struct {
 // may count as one.
 type walkCount struct {
 	tag    uint32 // of the set's hash
-	failed bool   // it could not be listed
+	failed bool   // it could not be listed, or its list is still being made
 	walks  uint8  // 7 bits
 	reads  int    // 24 bits
 }
@@ -67,7 +67,11 @@ func (t *lists) walked(rev Revision, k listKey, reads int) bool {
 		}
 		return false
 	}
-	return t.earn(int64(c.reads/walksShare)) > 0 || t.eager
+	if t.earn(int64(c.reads/walksShare)) <= 0 && !t.eager {
+		return false
+	}
+	slot.setCount(walkCount{tag: c.tag, failed: true}) // so that it is not attempted twice at once
+	return true
 }
 
 // due reports whether a set has been walked enough. old is its list, if it has one.
@@ -94,8 +98,6 @@ func (b *listBudget) earn(reads int64) int64 {
 // listed counts an attempt to make the list of a set.
 func (t *lists) listed(k listKey, reads int, failed bool) {
 	t.credit.Add(-int64(reads))
-	if failed {
-		slot, hash := t.slot(k)
-		slot.setCount(walkCount{tag: uint32(hash >> 32), failed: true})
-	}
+	slot, hash := t.slot(k)
+	slot.setCount(walkCount{tag: uint32(hash >> 32), failed: failed})
 }

@@ -132,6 +132,24 @@ func TestListsPostponed(t *testing.T) {
 	}
 }
 
+// TestListsPostponedOnce checks that a set is not offered again while its list waits to be made.
+func TestListsPostponedOnce(t *testing.T) {
+	s := listsStore(t, Config{}, 1)
+	var later postponed
+	e, _ := engineAt(t, s, 0)
+	e.Postpone = later.take
+	for i := range 200 {
+		stranger := engine.Subject{Object: engine.Object{Type: "user", ID: fmt.Sprint("stranger", i)}}
+		if _, err := e.Check(t.Context(), engine.Object{Type: "document", ID: "d0"}, "view", stranger); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const sets = 8 // at most two each for the document, the folder and both groups
+	if len(later) == 0 || len(later) > sets {
+		t.Errorf("%d lists wait to be made", len(later))
+	}
+}
+
 // TestListsBounded asks about more sets than there is room for. The lists must stay within
 // the cache, and in the end be those of the sets that are asked now. Answers that came from
 // lists must not outlive a change that comes after these were dropped.

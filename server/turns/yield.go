@@ -24,8 +24,8 @@ type yielder struct {
 func (y *yielder) expectShort(now time.Time) { y.until.Store(int64(now.Sub(y.made) + shortExpected)) }
 
 // offer lets another thread have the core, if one waits for it. A busy program beside the
-// server would keep the core each time, and long calls would hardly work at all. So after an
-// offer, they work for half as long as it took.
+// server would keep the core each time, and long calls would hardly work at all. So the next
+// offer waits for half of the time that the last one took.
 func (y *yielder) offer(now time.Time) {
 	began := int64(now.Sub(y.made))
 	if began >= y.until.Load() || began < y.next.Load() {
