@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -52,12 +53,15 @@ func empty(t *testing.T, q *Queue) {
 func TestOthersGoFirst(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		q := New(Config{Long: 2, Short: 4, MaxWait: time.Hour})
+		var heavy sync.WaitGroup
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
 		for range 1000 {
-			go func() {
-				if err := work(t.Context(), q, Caller{"heavy", address(1)}, true, 20*time.Millisecond); err != nil {
+			heavy.Go(func() {
+				if err := work(ctx, q, Caller{"heavy", address(1)}, true, 20*time.Millisecond); err != nil {
 					t.Error(err)
 				}
-			}()
+			})
 		}
 		synctest.Wait()
 		for i, who := range []Caller{{"other", address(1)}, {"heavy", address(2)}, {"third", address(3)}} {
@@ -69,7 +73,7 @@ func TestOthersGoFirst(t *testing.T) {
 				t.Errorf("caller %d waited for %v", i, took)
 			}
 		}
-		time.Sleep(time.Minute)
+		heavy.Wait()
 		empty(t, q)
 	})
 }
@@ -82,16 +86,17 @@ func TestShares(t *testing.T) {
 		q := New(Config{Long: 2, Short: 4, MaxWait: time.Hour})
 		ctx, stop := context.WithTimeout(t.Context(), 20*time.Second)
 		defer stop()
+		var calls sync.WaitGroup
 		for _, c := range []struct {
 			who   Caller
 			calls int
 		}{{Caller{"many", address(1)}, 50}, {Caller{"many", address(2)}, 5}, {Caller{"few", address(1)}, 4}} {
 			for range c.calls {
-				go func() {
+				calls.Go(func() {
 					for ctx.Err() == nil {
 						_ = work(ctx, q, c.who, true, 7*time.Millisecond) // fails at the end of the test
 					}
-				}()
+				})
 			}
 		}
 		time.Sleep(19 * time.Second)
@@ -104,7 +109,7 @@ func TestShares(t *testing.T) {
 			t.Errorf("addresses have had %v and %v", a, b)
 		}
 		q.mu.Unlock()
-		time.Sleep(2 * time.Second) // until all calls have ended
+		calls.Wait()
 		empty(t, q)
 	})
 }
@@ -119,15 +124,18 @@ func TestFull(t *testing.T) {
 			t.Fatal(err)
 		}
 		refused := 0
+		var calls sync.WaitGroup
+		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		defer stop()
 		for range 20 {
-			go func() {
-				err := work(t.Context(), q, heavy, true, time.Second)
+			calls.Go(func() {
+				err := work(ctx, q, heavy, true, time.Second)
 				if full, ok := errors.AsType[*FullError](err); ok && full.Wait > 10*time.Second && full.Retry >= full.Wait/2 {
 					refused++
 				} else if err != nil {
 					t.Error(err)
 				}
-			}()
+			})
 			synctest.Wait()
 		}
 		if refused != 8 { // one call works, and eleven wait for at most ten seconds
@@ -141,7 +149,7 @@ func TestFull(t *testing.T) {
 		if err := work(t.Context(), q, Caller{"other", address(1)}, true, time.Millisecond); err != nil {
 			t.Errorf("another caller: %v", err)
 		}
-		time.Sleep(time.Minute)
+		calls.Wait()
 		empty(t, q)
 	})
 }
@@ -192,11 +200,12 @@ func TestQueueAtRandom(t *testing.T) {
 func atRandom(t *testing.T, random *rand.Rand) {
 	c := Config{Long: 1 + random.IntN(3), Short: 1 + random.IntN(3), MaxWait: time.Duration(1+random.IntN(5)) * time.Second}
 	q := New(c)
+	var calls sync.WaitGroup
 	for range 300 {
 		who := Caller{fmt.Sprint(random.IntN(4)), address(random.IntN(3))}
 		isLong, takes := random.IntN(2) == 0, time.Duration(random.IntN(50))*time.Millisecond
 		patience, away := time.Duration(1+random.IntN(2000))*time.Millisecond, random.IntN(3) == 0
-		go func() {
+		calls.Go(func() {
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
 			var turn Turn
@@ -213,7 +222,7 @@ func atRandom(t *testing.T, random *rand.Rand) {
 				_ = turn.Pause(ctx)
 				turn.Leave()
 			}
-		}()
+		})
 		time.Sleep(time.Duration(random.IntN(10)) * time.Millisecond)
 		q.mu.Lock()
 		if q.short > c.Short || len(q.long) > c.Long {
@@ -221,6 +230,6 @@ func atRandom(t *testing.T, random *rand.Rand) {
 		}
 		q.mu.Unlock()
 	}
-	time.Sleep(time.Minute)
+	calls.Wait()
 	empty(t, q)
 }
