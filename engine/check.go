@@ -94,6 +94,7 @@ type walk struct {
 
 	record *recorder // nil unless the answer is to be explained
 	ground *ground   // what leadsBack has read; nil before
+	around around    // for permission sets
 }
 
 // walks holds finished walks for reuse, because their maps are most of what a check
@@ -226,6 +227,11 @@ func (w *walk) setValue(r *schema.Relation, id string, hops int, keep bool) (val
 			w.record.because(w.neverHolds(r))
 		}
 		return valueNo, nil
+	}
+	if w.around.reader != nil {
+		if out, err := w.around.excludes(s.Object, node{r, id}); out || err != nil {
+			return valueNo, err
+		}
 	}
 	w.deepest, w.furthest = max(w.deepest, hops), max(w.furthest, hops)
 	if hops > w.limits.Depth {

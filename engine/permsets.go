@@ -112,6 +112,7 @@ func (r *SetReader) walk(s Subject) *walk {
 			r.walks = map[Subject]*walk{}
 		}
 		w = r.Engine.walk(r.ctx, s)
+		w.around = around{reader: r, next: r.Plan.downFirst}
 		r.walks[s] = w
 	}
 	if len(w.memo) > mostKept {

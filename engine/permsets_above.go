@@ -18,7 +18,7 @@ func (d *differ) linksAbove(todo []node) error {
 			if u.kind != schema.Arrow || len(readers) == 0 || bugSetsArrows {
 				continue
 			}
-			err := d.eachUser(n, &u, func(id string) error {
+			err := eachUser(n, &u, d.after.eachHolder, func(id string) error {
 				for _, k := range readers {
 					if d.plan.kinds[k.Index].root {
 						d.mark(node{k.Relation, id}).links = true
@@ -35,13 +35,16 @@ func (d *differ) linksAbove(todo []node) error {
 	return nil
 }
 
+// holders calls f for the objects that have a holding.
+type holders func(h holding, f func(id string) error) error
+
 // eachUser calls f for the objects on which a set is part of another one.
-func (d *differ) eachUser(n node, u *user, f func(id string) error) error {
+func eachUser(n node, u *user, eachHolder holders, f func(id string) error) error {
 	switch u.kind {
 	case schema.Computed:
 		return f(n.id)
 	case schema.Userset:
-		return d.eachHolder(Subject{n.object(), n.relation.Name}, u.Relation, f)
+		return eachHolder(holding{u.Relation, Subject{n.object(), n.relation.Name}}, f)
 	case schema.Arrow:
 		for i, a := range u.via.Allowed {
 			if a.Type != n.relation.Type || a.Wildcard || !firstOfKind(u.via.Allowed, i) {
@@ -51,7 +54,7 @@ func (d *differ) eachUser(n node, u *user, f func(id string) error) error {
 			if a.Relation != nil {
 				subject.Relation = a.Relation.Name
 			}
-			if err := d.eachHolder(subject, u.via, f); err != nil {
+			if err := eachHolder(holding{u.via, subject}, f); err != nil {
 				return err
 			}
 		}
@@ -59,17 +62,17 @@ func (d *differ) eachUser(n node, u *user, f func(id string) error) error {
 	return nil
 }
 
-// eachHolder calls f for the objects whose relation holds a subject. What was removed
-// does not matter here: the change that removed it marks what lies above it.
-func (d *differ) eachHolder(subject Subject, r *schema.Relation, f func(id string) error) error {
+// eachHolder calls f for the objects whose relation holds a subject. A differ asks the later
+// revision only: the change that removed a relationship marks what lies above it.
+func (r *SetReader) eachHolder(h holding, f func(id string) error) error {
 	after := ""
 	for more := true; more; {
 		var page []Entry
 		var err error
-		if page, more, err = d.after.Engine.Reader.Resources(subject, r.Type.Name, r.Name, after); err != nil {
+		if page, more, err = r.Engine.Reader.Resources(h.subject, h.relation.Type.Name, h.relation.Name, after); err != nil {
 			return err
 		}
-		if err := d.after.Engine.pause(d.after.ctx); err != nil {
+		if err := r.Engine.pause(r.ctx); err != nil {
 			return err
 		}
 		for _, e := range page {
@@ -91,11 +94,10 @@ type ascent struct {
 	who      *subjects // that the change can concern; nil: not yet known
 	seen     map[node]bool
 	todo     []node
-	asked    map[*schema.Relation]bool // those that are made of these
 }
 
 func (d *differ) membersAbove(rel *schema.Relation, change *Relationship) error {
-	c := &ascent{differ: d, relation: rel, change: change, seen: map[node]bool{}, asked: map[*schema.Relation]bool{}}
+	c := &ascent{differ: d, relation: rel, change: change, seen: map[node]bool{}}
 	if err := c.visit(node{rel, change.Resource.ID}); err != nil {
 		return err
 	}
@@ -135,13 +137,19 @@ func (c *ascent) follow(n node, u *user) error {
 	if !k.decides && (!u.closed || len(k.readers) == 0) || u.kind == schema.Userset && bugSetsGroups {
 		return nil
 	}
+	eachHolder := c.after.eachHolder
 	if u.kind != schema.Computed && k.local {
-		// Sets that begin or cease to be resolved were marked on their own object.
-		if done, err := c.ask(u.Relation); done || err != nil {
+		// Only resolved sets can change there. Those that begin or cease to be resolved were
+		// marked on their own object.
+		known, err := c.after.knowsHolders(k.readers)
+		if err != nil {
 			return err
 		}
+		if known {
+			eachHolder = func(h holding, f func(id string) error) error { return c.after.Resolved.eachHolder(k.readers, h, f) }
+		}
 	}
-	return c.eachUser(n, u, func(id string) error { return c.rise(u.Relation, id, u.closed) })
+	return eachUser(n, u, eachHolder, func(id string) error { return c.rise(u.Relation, id, u.closed) })
 }
 
 // rise goes on to a set of one object. Where an operator stands between, the members of
@@ -186,25 +194,6 @@ func (c *ascent) blame(n node) error {
 		m.through = append(m.through, c.who)
 	}
 	return c.within()
-}
-
-// ask marks the resolved sets that are made of something, if they are few, and reports
-// whether it did.
-func (c *ascent) ask(made *schema.Relation) (done bool, err error) {
-	if c.after.Resolved == nil || c.asked[made] {
-		return c.asked[made], nil
-	}
-	if err := c.find(); err != nil || c.who.all {
-		return false, err
-	}
-	sets, few := c.after.Resolved.few(c.plan.kinds[made.Index].readers, len(c.who.some))
-	for _, n := range sets {
-		if err := c.blame(n); err != nil {
-			return false, err
-		}
-	}
-	c.asked[made] = few
-	return few, nil
 }
 
 // find finds the subjects that the change can concern: those that the relationship

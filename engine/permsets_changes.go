@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 )
 
@@ -42,8 +43,8 @@ const (
 	MostChangedRows = 5_000_000
 )
 
-// mostOneByOne is how many members of a set are compared one by one: to list more is
-// cheaper.
+// mostOneByOne is how many members of a set are compared one by one without a try to list it,
+// which is cheaper unless it has many more.
 const mostOneByOne = 100
 
 // differ finds what was changed between two revisions. It marks the sets that may have
@@ -132,6 +133,9 @@ func (d *differ) change(c *Relationship) error {
 	if rel == nil {
 		return nil
 	}
+	if d.after.Resolved != nil && (c.Subject.Relation != "" || d.plan.kinds[rel.Index].leads) {
+		d.after.Resolved.outdate(rel.Type, c.Resource.ID)
+	}
 	if err := d.mentioned(c.Resource); err != nil {
 		return err
 	}
@@ -219,11 +223,9 @@ func (d *differ) compare() error {
 		if err := d.settle(n, m, unnamed); err != nil {
 			return err
 		}
-		if m.members.all || len(m.members.some) > mostOneByOne {
-			if err := d.compareMembers(n); err != nil {
-				return err
-			}
-		} else {
+		if listed, err := d.compareLists(n, &m.members); err != nil {
+			return err
+		} else if !listed {
 			for o := range m.members.some {
 				single[o] = append(single[o], n)
 			}
@@ -300,17 +302,23 @@ func (d *differ) values(n node, o Object) (before, after State, err error) {
 	return before, after, err
 }
 
-func (d *differ) compareMembers(n node) error {
-	before, err := d.before.members(n)
-	if err != nil {
-		return err
+// compareLists compares all members of a set, unless it is cheaper to ask for those who may have
+// come or gone. It reports whether it did.
+func (d *differ) compareLists(n node, who *subjects) (bool, error) {
+	if !who.all && len(who.some) <= d.plan.mostOneByOne {
+		return false, nil
 	}
-	after, err := d.after.members(n)
-	if err != nil {
-		return err
+	var lists [2]map[Object]State
+	for i, r := range []*SetReader{d.before, d.after} {
+		var err error
+		if lists[i], err = r.membersInstead(n, len(who.some)); errors.Is(err, errChecksCheaper) {
+			return false, nil
+		} else if err != nil {
+			return false, err
+		}
 	}
-	eachChange(before, after, func(o Object, c RowChange) { d.changes.Members[MemberRow{n.ref(), o}] = c })
-	return nil
+	eachChange(lists[0], lists[1], func(o Object, c RowChange) { d.changes.Members[MemberRow{n.ref(), o}] = c })
+	return true, nil
 }
 
 func (d *differ) compareLinks(n node) error {

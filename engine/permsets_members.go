@@ -27,14 +27,31 @@ func (r *SetReader) makeup(n node) (s shape, there bool, err error) {
 }
 
 // members returns the members of a set, and the exceptions to its wildcards.
-func (r *SetReader) members(n node) (map[Object]State, error) {
+func (r *SetReader) members(n node) (map[Object]State, error) { return r.membersInstead(n, 0) }
+
+// What listing a set may take for each subject that would be checked instead.
+const (
+	readsInstead = 2
+	idsInstead   = 20
+	bytesInstead = 400
+)
+
+// errChecksCheaper means that listing a set would take longer than checking some subjects.
+var errChecksCheaper = errors.New("checks are cheaper than a list")
+
+// membersInstead is members for a caller who could check some subjects instead, unless their
+// number is 0. Then it may return errChecksCheaper.
+func (r *SetReader) membersInstead(n node, subjects int) (map[Object]State, error) {
 	s, there, err := r.makeup(n)
 	if !there || err != nil {
 		return nil, err
 	}
 	out := map[Object]State{}
 	for _, t := range r.Plan.subjects {
-		set, err := r.setOf(n, &s, t)
+		set, err := r.setOf(n, &s, t, subjects)
+		if subjects > 0 && leftToChecks(err) {
+			return nil, errChecksCheaper
+		}
 		if errors.Is(err, errUnclear) {
 			set, err = r.checkedSet(n, &s, t)
 		}
@@ -70,13 +87,18 @@ func (r *SetReader) state(n node, s *shape, t *schema.Type, id string, v *verdic
 	return state, nil
 }
 
-// setOf finds the members of one type as a whole.
-func (r *SetReader) setOf(n node, s *shape, t *schema.Type) (*idSet, error) {
+// setOf finds the members of one type as a whole, within the limits that a number of subjects
+// sets; see membersInstead.
+func (r *SetReader) setOf(n node, s *shape, t *schema.Type, subjects int) (*idSet, error) {
 	if r.Engine.Strict {
 		return nil, errUnclear
 	}
 	w := r.Engine.walk(r.ctx, Subject{Object: Object{Type: t.Name}})
 	defer w.release()
+	if l := &w.limits; subjects > 0 {
+		l.Reads, l.Candidates = min(l.Reads, readsInstead*subjects), min(l.Candidates, idsInstead*subjects)
+		l.CandidateBytes = min(l.CandidateBytes, bytesInstead*int64(subjects))
+	}
 	sets := w.subjectSets()
 	var parts []*idSet
 	if s.self && t == n.relation.Type {

@@ -32,6 +32,9 @@ type SetPlan struct {
 	subjects []*schema.Type
 	kinds    []setKind // by Relation.Index
 	above    [][]user  // by Relation.Index: which sets are made of it
+	nested   []*schema.Relation
+
+	downFirst, mostOneByOne int // the constants of these names, unless a test lowers them
 }
 
 // setKind is what the plan says of one relation or permission.
@@ -44,6 +47,8 @@ type setKind struct {
 	resolves bool     // a root or part that data can make resolved
 	decides  bool     // who is in it decides who is a member of some set
 	local    bool     // … but only on the same object
+	nested   bool     // a whole or something that it is made of, and data cannot take its answer away
+	leads    bool     // it is the left side of an arrow
 	readers  []reader // the roots and parts that are made of it on the same object
 }
 
@@ -65,6 +70,7 @@ type user struct {
 // types.
 func NewSetPlan(s *schema.Schema, follow []*schema.Relation, subjects []*schema.Type) *SetPlan {
 	p := &SetPlan{schema: s, subjects: subjects, kinds: make([]setKind, len(s.Relations())), above: make([][]user, len(s.Relations()))}
+	p.downFirst, p.mostOneByOne = downFirst, mostOneByOne
 	p.classify(follow)
 	for _, r := range s.Relations() {
 		p.notePartsOf(r)
@@ -74,6 +80,7 @@ func NewSetPlan(s *schema.Schema, follow []*schema.Relation, subjects []*schema.
 		switch {
 		case k.whole:
 			p.decide(r)
+			p.nest(r)
 		case k.root, k.part:
 			p.noteReads(r)
 		default:
@@ -153,6 +160,7 @@ func (p *SetPlan) notePartsOf(r *schema.Relation) {
 		case *schema.Ref:
 			note(x.Relation, user{Relation: r, kind: schema.Computed, closed: at&narrowed != 0})
 		case *schema.ArrowExpr:
+			p.kinds[x.Left.Index].leads = true
 			for _, t := range x.Targets {
 				if t != nil {
 					note(t, user{Relation: r, kind: schema.Arrow, via: x.Left, closed: at&narrowed != 0})
@@ -186,6 +194,18 @@ func (p *SetPlan) decide(r *schema.Relation) {
 			}
 		}
 	})
+}
+
+// nest marks what a whole is made of.
+func (p *SetPlan) nest(whole *schema.Relation) {
+	if p.kinds[whole.Index].nested {
+		return
+	}
+	for _, r := range MadeOf(whole) {
+		if k := &p.kinds[r.Index]; !k.nested && !r.Unstratified {
+			k.nested, p.nested = true, append(p.nested, r)
+		}
+	}
 }
 
 // staysOnObject reports whether it matters for nothing but the members of roots and

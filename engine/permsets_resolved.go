@@ -6,61 +6,171 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 )
 
-// Resolved are the sets whose members are resolved at the moment. A change of who is in a
-// group asks these few, instead of going up to everything that the group can see.
+// Resolved are the sets whose members are resolved at the moment, with the usersets and
+// the targets of arrows that their objects name. A change of who is in a group goes up only
+// to these, instead of to everything that the group can see.
 //
 // A follower of changes has SetReader.FindResolved look at each object once, at the
 // newest revision, and then calls Complete. From an object's turn on DiffSets keeps what
 // was found true.
 type Resolved struct {
-	ids      map[*schema.Relation]map[string]bool
-	many     map[*schema.Relation]bool // more than it is worth asking
+	kinds    map[*schema.Relation]*resolvedKind
+	most     int // size of a kind
 	complete bool
 }
 
-// mostAsked bounds the questions that one change puts to resolved sets that it may have
-// nothing to do with. Beyond it, going up from the change is cheaper.
-const mostAsked = 1000
+// resolvedKind has the resolved sets of one relation or permission.
+type resolvedKind struct {
+	holds   map[string][]holding        // by the id of the object, for every such set
+	holders map[holding]map[string]bool // the same the other way round
+	unread  map[string]bool             // ids whose holdings may be out of date
+	size    int                         // sets and holdings
+	many    bool                        // there were too many, so none are kept
+}
+
+// holding is a relationship without its resource.
+type holding struct {
+	relation *schema.Relation
+	subject  Subject
+}
+
+// mostResolved bounds the size of one kind, and so its memory to some tens of megabytes.
+const mostResolved = 100_000
 
 // NewResolved returns one that knows of no set.
 func NewResolved() *Resolved {
-	return &Resolved{ids: map[*schema.Relation]map[string]bool{}, many: map[*schema.Relation]bool{}}
+	return &Resolved{kinds: map[*schema.Relation]*resolvedKind{}, most: mostResolved}
 }
 
 // Complete says that every object was looked at.
 func (r *Resolved) Complete() { r.complete = true }
 
+// note records whether a set is resolved.
 func (r *Resolved) note(n node, resolved bool) {
-	ids := r.ids[n.relation]
-	switch {
-	case r.many[n.relation] || r.complete && bugSetsKept:
-	case !resolved:
-		delete(ids, n.id)
-	case len(ids) == mostAsked && !ids[n.id]:
-		delete(r.ids, n.relation)
-		r.many[n.relation] = true
-	case ids == nil:
-		r.ids[n.relation] = map[string]bool{n.id: true}
-	default:
-		ids[n.id] = true
+	k := r.kinds[n.relation]
+	if k == nil && resolved {
+		k = &resolvedKind{holds: map[string][]holding{}, holders: map[holding]map[string]bool{}, unread: map[string]bool{}}
+		r.kinds[n.relation] = k
+	}
+	if k == nil || k.many || r.complete && bugSetsKept {
+		return
+	}
+	switch _, known := k.holds[n.id]; {
+	case resolved && !known:
+		k.holds[n.id], k.unread[n.id] = nil, true
+		k.size++
+		k.bound(r.most)
+	case !resolved && known:
+		k.replace(n.id, nil)
+		delete(k.holds, n.id)
+		k.size--
 	}
 }
 
-// few returns the resolved sets of some kinds; ok is false if they are not known, or too
-// many to be asked about so many subjects.
-func (r *Resolved) few(kinds []reader, subjects int) (sets []node, ok bool) {
-	if !r.complete {
-		return nil, false
-	}
-	for _, k := range kinds {
-		if r.many[k.Relation] || len(r.ids[k.Relation])*subjects > mostAsked {
-			return nil, false
-		}
-		for id := range r.ids[k.Relation] {
-			sets = append(sets, node{k.Relation, id})
+// outdate records that an object may name other usersets or targets of arrows than before.
+func (r *Resolved) outdate(t *schema.Type, id string) {
+	for _, q := range t.Members {
+		if k := r.kinds[q]; k != nil {
+			if _, known := k.holds[id]; known {
+				k.unread[id] = true
+			}
 		}
 	}
-	return sets, true
+}
+
+// replace sets the holdings of an object.
+func (k *resolvedKind) replace(id string, holds []holding) {
+	for _, h := range k.holds[id] {
+		if delete(k.holders[h], id); len(k.holders[h]) == 0 {
+			delete(k.holders, h)
+		}
+	}
+	for _, h := range holds {
+		if k.holders[h] == nil {
+			k.holders[h] = map[string]bool{}
+		}
+		k.holders[h][id] = true
+	}
+	k.size += len(holds) - len(k.holds[id])
+	k.holds[id] = holds
+	delete(k.unread, id)
+}
+
+// bound gives the kind up if it is too large.
+func (k *resolvedKind) bound(most int) {
+	if k.size > most {
+		*k = resolvedKind{many: true}
+	}
+}
+
+// knowsHolders reports whether Resolved.eachHolder can answer for some kinds of sets. It reads
+// the holdings that are out of date.
+func (r *SetReader) knowsHolders(kinds []reader) (bool, error) {
+	if r.Resolved == nil || !r.Resolved.complete {
+		return false, nil
+	}
+	for _, kind := range kinds {
+		k := r.Resolved.kinds[kind.Relation]
+		if k == nil {
+			continue
+		}
+		for id := range k.unread {
+			holds, err := r.holdings(kind.Type, id)
+			if err != nil {
+				return false, err
+			}
+			k.replace(id, holds)
+			if k.bound(r.Resolved.most); k.many {
+				break
+			}
+		}
+		if k.many {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// holdings reads the usersets and the targets of arrows that an object names. It stops
+// when these are too many to be kept.
+func (r *SetReader) holdings(t *schema.Type, id string) (all []holding, err error) {
+	for _, q := range t.Members {
+		for i, a := range q.Allowed {
+			if a.Wildcard || a.Relation == nil && !r.Plan.kinds[q.Index].leads || !firstOfKind(q.Allowed, i) {
+				continue
+			}
+			subject := Subject{Object: Object{Type: a.Type.Name}}
+			if a.Relation != nil {
+				subject.Relation = a.Relation.Name
+			}
+			for more := true; more && len(all) <= r.Resolved.most; {
+				var page []Entry
+				if page, more, err = r.Engine.Reader.Subjects(Object{t.Name, id}, q.Name, subject.Type, subject.Relation, subject.ID); err != nil {
+					return nil, err
+				}
+				for _, e := range page {
+					subject.ID = e.ID
+					all = append(all, holding{q, subject})
+				}
+			}
+		}
+	}
+	return all, r.Engine.pause(r.ctx)
+}
+
+// eachHolder calls f for the objects that have a holding and a resolved set of one of
+// some kinds; more than once if they have several.
+func (r *Resolved) eachHolder(kinds []reader, h holding, f func(id string) error) error {
+	for _, kind := range kinds {
+		if k := r.kinds[kind.Relation]; k != nil {
+			for id := range k.holders[h] {
+				if err := f(id); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
 }
 
 // Resolves reports whether objects of a type can have resolved sets.

@@ -96,6 +96,9 @@ func newFollowing(t *trial, random *rand.Rand) *following {
 		return nil
 	}
 	f.plan = engine.NewSetPlan(t.schema, f.follow, f.subjects)
+	if t.Seed%2 == 0 {
+		f.plan.Hurry()
+	}
 	if random.IntN(3) > 0 {
 		f.resolved = engine.NewResolved()
 	}

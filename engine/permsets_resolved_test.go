@@ -1,0 +1,201 @@
+package engine_test
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/schema"
+)
+
+// In this schema a ban makes the sets of a document resolved. Random worlds seldom have such a
+// set together with a change far below it.
+const bansSchema = `use self
+definition user {
+	relation deputy: user
+	permission acts = self + deputy
+}
+definition group {
+	relation member: user | user#acts | group#member
+}
+definition folder {
+	relation parent: folder
+	relation viewer: user | user:* | group#member
+	permission view = viewer + parent->view
+}
+definition document {
+	relation folder: folder
+	relation viewer: user | group#member
+	relation banned: user | group#member
+	permission view = (viewer + folder->view) - banned
+	permission browse = folder.all(view)
+}`
+
+// banning is a world of bansSchema whose rows are followed.
+type banning struct {
+	*following
+	t  *testing.T
+	at moment
+}
+
+func newBanning(t *testing.T, relationships []string) *banning {
+	t.Helper()
+	s := compile(t, bansSchema)
+	follow := []*schema.Relation{s.Relation("document", "view"), s.Relation("document", "browse")}
+	b := &banning{t: t, following: &following{
+		trial: &trial{schema: s}, plan: engine.NewSetPlan(s, follow, []*schema.Type{s.Type("user")}), resolved: engine.NewResolved(),
+	}}
+	b.at, _ = b.toggled(relationships)
+	reader := b.reader(b.at)
+	reader.Resolved = b.resolved
+	for o := range b.at.objects() {
+		if err := reader.FindResolved(t.Context(), o); err != nil {
+			t.Fatal(err)
+		}
+	}
+	b.resolved.Complete()
+	return b
+}
+
+// toggled returns the world without those of some relationships that it has, and with the others.
+func (b *banning) toggled(relationships []string) (next moment, changed []engine.Relationship) {
+	next.relationships = map[engine.Relationship]*engine.Trait{}
+	maps.Copy(next.relationships, b.at.relationships)
+	for _, text := range relationships {
+		r, err := engine.ParseRelationship(text)
+		if err != nil {
+			b.t.Fatal(err)
+		}
+		if _, had := next.relationships[r]; had {
+			delete(next.relationships, r)
+		} else {
+			next.relationships[r] = nil
+		}
+		changed = append(changed, r)
+	}
+	return next, changed
+}
+
+// toggle changes the world. It returns the rows that change, and the reads that it took to find them.
+func (b *banning) toggle(relationships ...string) (changes engine.SetChanges, reads int) {
+	b.t.Helper()
+	next, changed := b.toggled(relationships)
+	before, after := b.reader(b.at), b.reader(next)
+	before.Engine.Reader, after.Engine.Reader = &tallied{before.Engine.Reader, &reads}, &tallied{after.Engine.Reader, &reads}
+	after.Resolved, b.at = b.resolved, next
+	changes, err := engine.DiffSets(b.t.Context(), before, after, changed)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	return changes, reads
+}
+
+// tallied counts reads, and the entries that they return.
+type tallied struct {
+	engine.Reader
+	reads *int
+}
+
+func (c *tallied) Find(resource engine.Object, relation string, subject engine.Subject) (*engine.Trait, bool, error) {
+	*c.reads++
+	return c.Reader.Find(resource, relation, subject)
+}
+
+func (c *tallied) Subjects(resource engine.Object, relation, subjectType, subjectRelation, after string) ([]engine.Entry, bool, error) {
+	page, more, err := c.Reader.Subjects(resource, relation, subjectType, subjectRelation, after)
+	*c.reads += 1 + len(page)
+	return page, more, err
+}
+
+func (c *tallied) Resources(subject engine.Subject, resourceType, relation, after string) ([]engine.Entry, bool, error) {
+	page, more, err := c.Reader.Resources(subject, resourceType, relation, after)
+	*c.reads += 1 + len(page)
+	return page, more, err
+}
+
+// TestResolvedSetsFollowChanges moves, shares and bans at random, and compares the changed rows
+// with rows computed anew. In some worlds the resolved sets become too many to keep.
+func TestResolvedSetsFollowChanges(t *testing.T) {
+	forms := []string{
+		"group:g%d#member@user:u%d", "group:g%d#member@group:g%d#member", "group:g%d#member@user:u%d#acts", "user:u%d#deputy@user:u%d",
+		"folder:f%[1]d#viewer@user:*",
+		"folder:f%d#parent@folder:f%d", "folder:f%d#viewer@group:g%d#member", "folder:f%d#viewer@user:u%d",
+		"document:d%d#folder@folder:f%d", "document:d%d#viewer@group:g%d#member",
+		"document:d%d#banned@group:g%d#member", "document:d%d#banned@user:u%d",
+	}
+	for world := range uint64(40) {
+		random, b := rand.New(rand.NewPCG(*seed, world)), newBanning(t, nil)
+		if world%4 == 0 {
+			b.resolved.KeepAtMost(int(world / 4))
+		}
+		if world%3 == 0 {
+			b.plan.Hurry()
+		}
+		rows := engine.NewSetRows()
+		var written []string
+		for range 60 {
+			var some []string
+			for range 1 + random.IntN(2) {
+				if len(written) < 10 || random.IntN(3) > 0 {
+					written = append(written, fmt.Sprintf(forms[random.IntN(len(forms))], random.IntN(4), random.IntN(4)))
+					some = append(some, written[len(written)-1])
+				} else {
+					some = append(some, written[random.IntN(len(written))])
+				}
+			}
+			changes, _ := b.toggle(some...)
+			if err := b.apply(t.Context(), rows, changes, b.at); err != nil {
+				t.Fatalf("world %d, after %v: %v", world, some, err)
+			}
+		}
+	}
+}
+
+// TestJoiningCostsWhatItChanges has somebody join a group that sees one document with a ban. Other
+// documents must cost nothing: neither those with a ban, nor those that the group sees.
+func TestJoiningCostsWhatItChanges(t *testing.T) {
+	cost := func(others int) int {
+		world := []string{"folder:ours#viewer@group:us#member", "document:it#folder@folder:ours", "document:it#banned@user:mallory"}
+		for i := range others {
+			world = append(world, fmt.Sprintf("document:open%d#folder@folder:ours", i),
+				fmt.Sprintf("document:far%d#folder@folder:theirs", i), fmt.Sprintf("document:far%d#banned@user:mallory", i))
+		}
+		b := newBanning(t, world)
+		b.toggle("group:us#member@user:first") // reads what the resolved sets name
+		changes, reads := b.toggle("group:us#member@user:second")
+		if len(changes.Members) != 2 {
+			t.Errorf("beside %d others, these rows changed: %v", others, changes.Members)
+		}
+		return reads
+	}
+	if few, many := cost(1), cost(2000); few != many {
+		t.Errorf("%d reads beside one other document of each kind, %d beside 2,000", few, many)
+	}
+}
+
+// TestJoiningLargeGroups has people join a group at the bottom of a tree of groups. Neither the
+// number of other groups nor that of their members may matter, for one person or for many.
+func TestJoiningLargeGroups(t *testing.T) {
+	cost := func(groups, people int) int {
+		world := []string{"document:it#viewer@group:g0#member", "document:it#banned@user:mallory"}
+		for g := 1; g < groups; g++ {
+			world = append(world, fmt.Sprintf("group:g%d#member@group:g%d#member", (g-1)/10, g), fmt.Sprintf("group:g%d#member@user:u%[1]d", g))
+		}
+		var joining []string
+		for i := range people {
+			joining = append(joining, fmt.Sprintf("group:g110#member@user:new%d", i))
+		}
+		changes, reads := newBanning(t, world).toggle(joining...)
+		if len(changes.Members) != 4*people { // of three groups and the document
+			t.Errorf("%d people among %d groups changed %d rows", people, groups, len(changes.Members))
+		}
+		return reads
+	}
+	for _, people := range []int{1, 150} {
+		if few, many := cost(1000, people), cost(10_000, people); many > 2*few {
+			t.Errorf("%d people: %d reads among 1,000 groups, %d among 10,000", people, few, many)
+		}
+	}
+}
