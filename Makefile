@@ -14,6 +14,7 @@ CHAOSTIME ?= 10m
 REQUESTS ?= 100000
 BENCH    ?= .
 SCALE    ?= 1
+ROUNDS   ?= 9
 SIZES    ?= 10000,100000
 # No debugger looks at what is built here. Without its tables, compiling and linking are faster.
 GCFLAGS  := -gcflags=all=-dwarf=false
@@ -34,6 +35,7 @@ TRIMMED  := GOFLAGS='$(GOFLAGS) -trimpath $(GCFLAGS)'
 STATIC   := CGO_ENABLED=0 $(TRIMMED)
 # The race detector's own memory grows with the heap, so only their builds get more.
 RACED     = $(TRIMMED) GOGC=300 $(GO) test -vet=off -exec 'env GOGC=100' $(RACE)
+MEASURE   = $(GO) test -p 1 -run '^$$' -bench '$(BENCH)' -timeout 0
 lint test-deploy bench: export CGO_ENABLED := 0
 lint test-deploy bench: export GOFLAGS += -trimpath $(GCFLAGS)
 # Compiling, linking and analyzing take less time with more memory.
@@ -156,14 +158,14 @@ soak: ## random worlds against the reference, kills under load, SOAKTIME=10m
 chaos: ## clusters of real processes under faults, CHAOSTIME=10m
 	PEMBA_CHAOS=$(CHAOSTIME) $(GO) test -v -timeout 0 -count=1 -run '^TestLong$$' ./server/chaos
 
-bench: ## benchmarks, BENCH=regexp, SCALE=times the data, SIZES=relationships in the stores, GROW=relationships that a node imports
-	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./schema/... ./engine/...
-	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem -timeout 0 ./server/store -sizes $(SIZES)
-	$(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 9x -timeout 0 ./server -scale $(SCALE)
-	$(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 9x -timeout 0 ./server/portal
-	$(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 0 ./server/chaos
-	$(GO) test -run '^$$' -bench '$(BENCH)' -timeout 0 ./server/replica $(if $(GROW),-grow $(GROW)) $(if $(PART),-part $(PART))
-	PEMBA_CLIENTS=$(wildcard /usr/lib/postgresql) $(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 3x -timeout 0 ./cmd/pemba -scale $(SCALE)
+bench: ## benchmarks, BENCH=regexp, SCALE=times the data, ROUNDS=turns of each contender, SIZES=relationships in the stores, GROW=relationships that a node imports
+	$(MEASURE) -benchmem ./engine/...
+	$(MEASURE) -benchmem ./schema ./schema/syntax -scale $(SCALE)
+	$(MEASURE) -benchmem ./server/store -scale $(SCALE) -sizes $(SIZES)
+	$(MEASURE) -benchtime $(ROUNDS)x ./server ./server/portal -scale $(SCALE)
+	$(MEASURE) -benchtime 1x ./server/chaos -scale $(SCALE)
+	$(MEASURE) ./server/replica -scale $(SCALE) $(if $(GROW),-grow $(GROW)) $(if $(PART),-part $(PART))
+	PEMBA_CLIENTS=$(wildcard /usr/lib/postgresql) $(MEASURE) -benchtime 3x ./cmd/pemba -scale $(SCALE)
 
 dist: ## the files of a release, in dist/, VERSION=0.2.0
 	cd deploy && $(GO) run ./dist -version '$(VERSION)' -out ../dist

@@ -1,12 +1,16 @@
 package schema_test
 
 import (
+	"flag"
 	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/pemba-authz/pemba/schema"
 )
+
+// At ten times their size, the largest of these schemas are close to the limit of a text.
+var scale = flag.Int("scale", 1, "multiplies the data of the benchmarks")
 
 // worlds are schemas with n definitions, each of which stresses one part of the
 // compiler.
@@ -75,7 +79,7 @@ func starWorld(n int) string {
 
 func BenchmarkCompile(b *testing.B) {
 	for _, w := range worlds {
-		text := w.text(10_000)
+		text := w.text(1000 * *scale)
 		b.Run(w.name, func(b *testing.B) {
 			b.ReportAllocs()
 			b.SetBytes(int64(len(text)))
@@ -89,11 +93,11 @@ func BenchmarkCompile(b *testing.B) {
 }
 
 func BenchmarkReaches(b *testing.B) {
-	s, err := schema.Compile(plainWorld(10_000), schema.Options{})
+	s, err := schema.Compile(plainWorld(1000**scale), schema.Options{})
 	if err != nil {
 		b.Fatal(err)
 	}
-	view := s.Relation("doc9999", "view")
+	view := s.Relation(fmt.Sprint("doc", 1000**scale-1), "view")
 	for _, subject := range []struct{ name, typ, relation string }{
 		{"type", "user", ""}, {"other", "doc0", ""}, {"userset", "group", "member"},
 	} {
@@ -107,7 +111,7 @@ func BenchmarkReaches(b *testing.B) {
 }
 
 func BenchmarkCanonical(b *testing.B) {
-	s, err := schema.Compile(plainWorld(10_000), schema.Options{Caveats: caveats})
+	s, err := schema.Compile(plainWorld(1000**scale), schema.Options{Caveats: caveats})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -145,13 +145,13 @@ func (d openFGADoor) users(q *v1.CheckBulkPermissionsRequestItem) (int, error) {
 // without stores ("alone"), and of the OpenFGA at the gRPC address in PEMBA_BENCH_OPENFGA. Each
 // has its own node, so that they do not evict each other's cached answers.
 func BenchmarkOpenFGA(b *testing.B) {
-	both, alone := startNode(b), startNode(b)
+	both, alone := startCaching(b, companies**scale), startCaching(b, companies**scale)
 	for _, n := range []*node{both, alone} {
 		n.writeSchema(b, benchSchema(b))
 		n.load(b, slices.Collect(enginetest.Companies(companies**scale)))
 	}
 	newOpenFGADoor(b, fga.NewOpenFGAServiceClient(both.conn))
-	doors := []door{spiceDBDoor{both.permissions}, newOpenFGADoor(b, fga.NewOpenFGAServiceClient(startNode(b).conn)), spiceDBDoor{alone.permissions}}
+	doors := []door{spiceDBDoor{both.permissions}, newOpenFGADoor(b, fga.NewOpenFGAServiceClient(startCaching(b, companies**scale).conn)), spiceDBDoor{alone.permissions}}
 	if address := os.Getenv("PEMBA_BENCH_OPENFGA"); address != "" {
 		doors = append(doors, newOpenFGADoor(b, fga.NewOpenFGAServiceClient(dial(b, address))))
 	}
@@ -161,6 +161,25 @@ func BenchmarkOpenFGA(b *testing.B) {
 		return q
 	}
 	var asked atomic.Uint64
+	batch := func(d door) (int, error) {
+		items := make([]*v1.CheckBulkPermissionsRequestItem, 50)
+		for i := range items {
+			items[i] = question(asked.Add(1))
+		}
+		return d.batch(items)
+	}
+	for _, d := range doors[:3] { // Pemba's
+		for range companies * *scale * warmChecks / 50 {
+			if _, err := batch(d); err != nil {
+				b.Fatal(err)
+			}
+		}
+		for n := range uint64(variety) {
+			if _, err := d.check(question(n)); err != nil {
+				b.Fatal(err)
+			}
+		}
+	}
 	run := func(name string, callers int, ask func(door) (int, error)) {
 		var contenders []contender
 		for i, d := range doors {
@@ -170,13 +189,7 @@ func BenchmarkOpenFGA(b *testing.B) {
 	}
 	run("again", 32, func(d door) (int, error) { return d.check(question(asked.Add(1) % variety)) })
 	run("first", 32, func(d door) (int, error) { return d.check(question(asked.Add(1))) })
-	run("batch", 32, func(d door) (int, error) {
-		items := make([]*v1.CheckBulkPermissionsRequestItem, 50)
-		for i := range items {
-			items[i] = question(asked.Add(1))
-		}
-		return d.batch(items)
-	})
+	run("batch", 32, batch)
 	run("objects", 1, func(d door) (int, error) { return d.objects(question(asked.Add(1))) })
 	run("users", 1, func(d door) (int, error) { return d.users(question(asked.Add(1))) })
 }

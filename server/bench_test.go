@@ -33,16 +33,17 @@ import (
 // results are medians over all iterations.
 
 const (
-	companies = 3               // of the portal's world
-	wide      = 100_000         // direct relationships of one relation
-	turn      = time.Second / 4 // of one contender in one round
-	variety   = 4096            // different requests
-	bulkItems = 100
+	companies  = 3               // of the portal's world
+	wide       = 100_000         // direct relationships of one relation
+	turn       = time.Second / 4 // of one contender in one round
+	variety    = 4096            // different requests
+	bulkItems  = 100
+	warmChecks = 50_000 // in each company, before new checks are measured
 
 	companyCache = 64 << 20 / companies // bytes of cache for each company
 )
 
-var scale = flag.Int("scale", 1, "multiplies the companies of the benchmarks of checks, and the size of an import")
+var scale = flag.Int("scale", 1, "multiplies the data of the benchmarks")
 
 // benchSchema is the portal's, and a type with one relation.
 func benchSchema(b *testing.B) string {
@@ -59,15 +60,21 @@ type bench struct {
 
 func startBench(b *testing.B) *bench { return startBenchOf(b, companies**scale) }
 
+// startCaching starts an empty node with a cache for a number of companies.
+func startCaching(b *testing.B, companies int) *node {
+	b.Helper()
+	return startNodeWith(b, replica.Config{Store: store.Config{CacheBytes: int64(companies) * companyCache}})
+}
+
 func startBenchOf(b *testing.B, companies int) *bench {
 	b.Helper()
-	s := &bench{node: startNodeWith(b, replica.Config{Store: store.Config{CacheBytes: int64(companies) * companyCache}})}
+	s := &bench{node: startCaching(b, companies)}
 	s.writeSchema(b, benchSchema(b))
 	var rels []engine.Relationship
 	rels = slices.AppendSeq(rels, enginetest.Companies(companies))
 	s.load(b, rels)
 	rels = rels[:0]
-	for i := range wide {
+	for i := range wide * *scale {
 		rels = append(rels, viewer("wide", fmt.Sprintf("user_%06d", i)), viewer(fmt.Sprintf("document_%06d", i), "everywhere"))
 	}
 	s.load(b, rels)
@@ -253,7 +260,7 @@ func portalQuestion(random *rand.Rand, user int) (*v1.ObjectReference, string, *
 }
 
 func wideQuestion(random *rand.Rand) (*v1.ObjectReference, string, *v1.SubjectReference) {
-	who := &v1.ObjectReference{ObjectType: "user", ObjectId: fmt.Sprintf("user_%06d", random.IntN(2*wide))}
+	who := &v1.ObjectReference{ObjectType: "user", ObjectId: fmt.Sprintf("user_%06d", random.IntN(2*wide**scale))}
 	return &v1.ObjectReference{ObjectType: "document", ObjectId: "wide"}, "view", &v1.SubjectReference{Object: who}
 }
 
@@ -324,10 +331,10 @@ func firstBulk(seed uint64) *v1.CheckBulkPermissionsRequest {
 	return r
 }
 
-// warm asks 50,000 checks in each company, other ones than the benchmarks ask. Otherwise a
+// warm asks checks in each company, other ones than the benchmarks ask. Otherwise a
 // larger world would seem slower only because the node has read less of it.
 func (s *bench) warm(b *testing.B) {
-	for i := range uint64(companies * *scale * 50_000 / bulkItems) {
+	for i := range uint64(companies * *scale * warmChecks / bulkItems) {
 		if _, err := s.permissions.CheckBulkPermissions(b.Context(), firstBulk(^i)); err != nil {
 			b.Fatal(err)
 		}
@@ -390,8 +397,7 @@ func BenchmarkBulkCheck(b *testing.B) {
 // BenchmarkWatch measures the time until a watch has a write, from its start and
 // from its acknowledgement.
 func BenchmarkWatch(b *testing.B) {
-	s := startNode(b)
-	s.writeSchema(b, benchSchema(b))
+	s := startBench(b)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	watch, err := s.watch.Watch(ctx, &v1.WatchRequest{

@@ -3,6 +3,7 @@ package server_test
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -33,6 +34,7 @@ const loadVariable = "PEMBA_BENCH_LOAD"
 
 func TestMain(m *testing.M) {
 	if text := os.Getenv(loadVariable); text != "" {
+		flag.Parse()
 		if err := makeLoad(text); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
@@ -179,7 +181,7 @@ const loadKey = "another-preshared-key-of-tests"
 func BenchmarkBeside(b *testing.B) {
 	s := startBench(b)
 	callers := func(b *testing.B, what string) *exec.Cmd {
-		c := exec.CommandContext(b.Context(), os.Args[0])
+		c := exec.CommandContext(b.Context(), os.Args[0], "-scale", strconv.Itoa(*scale))
 		c.Env, c.Stderr = append(os.Environ(), loadVariable+"="+s.address+" "+what), os.Stderr
 		return c
 	}

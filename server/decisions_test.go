@@ -198,14 +198,14 @@ func BenchmarkDecisionLog(b *testing.B) {
 		}
 		h.writeSchema(decidedSchema)
 		var all []string
-		for i := range variety {
+		for i := range variety * *scale {
 			all = append(all, fmt.Sprintf("document:d%d#viewer@group:g%d#member", i, i%100), fmt.Sprintf("group:g%d#member@user:u%d", i%100, i%1000))
 		}
 		slices.Sort(all)
 		h.write(slices.Compact(all)...)
 		contenders = append(contenders, contender{kind.name, func(random *rand.Rand) (int, error) {
 			_, err := h.permissions.CheckPermission(context.Background(), &v1.CheckPermissionRequest{
-				Resource:   &v1.ObjectReference{ObjectType: "document", ObjectId: fmt.Sprint("d", random.IntN(variety))},
+				Resource:   &v1.ObjectReference{ObjectType: "document", ObjectId: fmt.Sprint("d", random.IntN(variety**scale))},
 				Permission: "view", Subject: &v1.SubjectReference{Object: &v1.ObjectReference{ObjectType: "user", ObjectId: fmt.Sprint("u", random.IntN(1000))}},
 			})
 			return 1, err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -61,15 +62,17 @@ func streamed[M any](stream grpc.ServerStreamingClient[M], err error, results fu
 
 func one[M any](*M) int { return 1 }
 
-// worldSizes are the numbers of companies for lookups. The answers stay the same,
+// worldSizes returns the numbers of companies for lookups. The answers stay the same,
 // but there are more relationships to skip.
-var worldSizes = []int{companies, 10 * companies}
+func worldSizes() []int {
+	return slices.Compact([]int{companies * *scale, companies * max(*scale, 10)})
+}
 
 // BenchmarkLookupResources measures lookups of 100,000 resources with direct
 // relationships, and of resources in the portal, which all need a check; the latter
 // also with many results in each message.
 func BenchmarkLookupResources(b *testing.B) {
-	for _, size := range worldSizes {
+	for _, size := range worldSizes() {
 		b.Run(fmt.Sprintf("companies=%d", size), func(b *testing.B) {
 			s := startBenchOf(b, size)
 			many := pembav1.NewLookupServiceClient(s.conn)
@@ -102,7 +105,7 @@ func BenchmarkLookupResources(b *testing.B) {
 // BenchmarkLookupSubjects measures lookups of the subjects of random diagrams in
 // the portal, with one result and with many in each message.
 func BenchmarkLookupSubjects(b *testing.B) {
-	for _, size := range worldSizes {
+	for _, size := range worldSizes() {
 		b.Run(fmt.Sprintf("companies=%d", size), func(b *testing.B) {
 			s := startBenchOf(b, size)
 			many := pembav1.NewLookupServiceClient(s.conn)

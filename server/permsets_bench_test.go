@@ -135,15 +135,18 @@ func BenchmarkFollowedLookups(b *testing.B) {
 func BenchmarkFollowedWrites(b *testing.B) {
 	var contenders []contender
 	var joined atomic.Int64
+	groups := 100 * *scale
 	follow := []*pembav1.FollowedPermission{followRead}
 	for _, name := range []string{"plain", "same", "watched", "followed"} {
 		all := startCluster(b, 3, func(*server.Config) {})
 		leader := slices.IndexFunc(all, func(h *harness) bool { return h.replica.Status().Leader })
 		all[0], all[leader] = all[leader], all[0]
 		all[0].writeSchema(setsSchema)
-		for d := range 100 {
-			all[0].write(fmt.Sprintf("document:d%d#viewer@group:g%[1]d#member", d))
+		var shared []string
+		for d := range groups {
+			shared = append(shared, fmt.Sprintf("document:d%d#viewer@group:g%[1]d#member", d))
 		}
+		all[0].write(shared...)
 		sets := pembav1.NewPermissionSetsServiceClient(all[1].conn)
 		switch name {
 		case "watched":
@@ -164,7 +167,7 @@ func BenchmarkFollowedWrites(b *testing.B) {
 			}
 		}
 		contenders = append(contenders, contender{name, func(random *rand.Rand) (int, error) {
-			r := relationship(b, fmt.Sprintf("group:g%d#member@user:u%d", random.IntN(100), joined.Add(1)))
+			r := relationship(b, fmt.Sprintf("group:g%d#member@user:u%d", random.IntN(groups), joined.Add(1)))
 			_, err := all[0].permissions.WriteRelationships(b.Context(), &v1.WriteRelationshipsRequest{
 				Updates: []*v1.RelationshipUpdate{{Operation: v1.RelationshipUpdate_OPERATION_TOUCH, Relationship: r}},
 			})

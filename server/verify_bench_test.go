@@ -16,7 +16,8 @@ import (
 // relationships, alternately with and without a running verification. It reports
 // the times of the checks and of the verifications.
 func BenchmarkCheckBesideVerify(b *testing.B) {
-	const documents, each, window = 20_000, 50, 5 * time.Second
+	const each, window = 50, 5 * time.Second
+	documents := 20_000 * *scale
 	n := startNode(b)
 	n.writeSchema(b, "definition user {}\ndefinition document {\n\trelation viewer: user\n\tpermission view = viewer\n}\n")
 	var rels []engine.Relationship

@@ -111,10 +111,16 @@ func (e *emptyHandlers) ImportBulkRelationships(in grpc.ClientStreamingServer[v1
 // on the other server.
 var benchRun = rand.Uint32()
 
-// BenchmarkWrite writes new relationships, one and a thousand in each call. The
-// empty handler appends an entry of about the same size to a log store of raft.
+// BenchmarkWrite writes new relationships, one and a thousand in each call, to stores of
+// 100,000. The empty handler appends an entry of about the same size to a log store of raft.
 func BenchmarkWrite(b *testing.B) {
 	names, clients := writers(b)
+	stored := viewerMessages(b, wide**scale, fmt.Sprintf("earlier_%x_%x", benchRun, rand.Uint32()))
+	for _, client := range clients {
+		if err := importMessages(client, stored); err != nil {
+			b.Fatal(err)
+		}
+	}
 	var next atomic.Int64
 	for _, c := range []struct{ size, callers int }{{1, 1}, {1, 32}, {1, 256}, {1000, 1}, {1000, 4}} {
 		var contenders []contender
@@ -135,18 +141,23 @@ func BenchmarkWrite(b *testing.B) {
 	}
 }
 
-// BenchmarkImportBulk imports streams of 200,000 new relationships.
-func BenchmarkImportBulk(b *testing.B) {
-	names, clients := writers(b)
-	var messages []*v1.ImportBulkRelationshipsRequest
-	size := 200_000 * *scale
-	for i := range size {
+// viewerMessages returns an import that makes a user the viewer of some documents.
+func viewerMessages(b *testing.B, documents int, user string) (messages []*v1.ImportBulkRelationshipsRequest) {
+	for i := range documents {
 		if i%1000 == 0 {
 			messages = append(messages, &v1.ImportBulkRelationshipsRequest{})
 		}
 		m := messages[len(messages)-1]
-		m.Relationships = append(m.Relationships, fromRelationship(b, viewer(fmt.Sprintf("imported_%06d", i), "")))
+		m.Relationships = append(m.Relationships, fromRelationship(b, viewer(fmt.Sprintf("imported_%06d", i), user)))
 	}
+	return messages
+}
+
+// BenchmarkImportBulk imports streams of 200,000 new relationships.
+func BenchmarkImportBulk(b *testing.B) {
+	names, clients := writers(b)
+	size := 200_000 * *scale
+	messages := viewerMessages(b, size, "")
 	round := 0
 	var contenders []contender
 	for i, client := range clients {

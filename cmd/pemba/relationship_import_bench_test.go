@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-var benchScale = flag.Int("scale", 1, "multiplies the size of the file of BenchmarkImportFile")
+var benchScale = flag.Int("scale", 1, "multiplies the data of the benchmarks")
 
 // BenchmarkImportFile imports a file of 200,000 relationships into a new directory, and
 // again, saves a backup and restores it.

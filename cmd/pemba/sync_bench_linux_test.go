@@ -27,14 +27,13 @@ import (
 // The world of BenchmarkSync. Guests are in no group and own some documents each.
 // Managers are in many groups.
 const (
-	benchDocuments = 100_000
-	benchFolders   = 2000
-	benchGroups    = 1000
-	benchPeople    = 10_000
-	benchGuests    = 100
-	benchManagers  = 20
-	guestOwns      = 19
+	benchGuests   = 100
+	benchManagers = 20
+	guestOwns     = 19
 )
+
+// benchWorld has the numbers that grow with -scale.
+type benchWorld struct{ documents, folders, groups, people int }
 
 const benchSyncedSchema = `definition user {}
 
@@ -57,9 +56,9 @@ definition document {
 }
 `
 
-// writeBenchWorld writes the relationships: groups in groups, folders in folders, and a
+// write writes the relationships: groups in groups, folders in folders, and a
 // group that sees each tenth folder.
-func writeBenchWorld(file string) (err error) {
+func (size benchWorld) write(file string) (err error) {
 	f, err := os.Create(file)
 	if err != nil {
 		return err
@@ -67,32 +66,32 @@ func writeBenchWorld(file string) (err error) {
 	w := bufio.NewWriter(f)
 	line := func(format string, args ...any) { _, _ = fmt.Fprintf(w, format+"\n", args...) } // Flush returns the error
 	r := rand.New(rand.NewPCG(1, 2))
-	for g := 1; g < benchGroups; g++ {
+	for g := 1; g < size.groups; g++ {
 		line("group:g%d#member@group:g%d#member", (g-1)/10, g)
 	}
-	for u := range benchPeople {
+	for u := range size.people {
 		for range 3 {
-			line("group:g%d#member@user:u%d", 11+r.IntN(benchGroups-11), u)
+			line("group:g%d#member@user:u%d", 11+r.IntN(size.groups-11), u)
 		}
 	}
-	for f := 1; f < benchFolders; f++ {
+	for f := 1; f < size.folders; f++ {
 		line("folder:f%d#parent@folder:f%d", (f-1)/8, f)
 		if f%4 == 0 {
 			line("folder:f%d#viewer@group:g%d#member", f, 1+r.IntN(110))
 		}
 	}
-	for d := range benchDocuments {
-		line("document:d%d#folder@folder:f%d", d, 1+r.IntN(benchFolders-1))
+	for d := range size.documents {
+		line("document:d%d#folder@folder:f%d", d, 1+r.IntN(size.folders-1))
 		if d < benchGuests*guestOwns {
 			line("document:d%d#owner@user:guest%d", d, d%benchGuests)
 		} else {
-			line("document:d%d#owner@user:u%d", d, r.IntN(benchPeople))
+			line("document:d%d#owner@user:u%d", d, r.IntN(size.people))
 		}
 		switch {
 		case d%5 == 0:
-			line("document:d%d#viewer@group:g%d#member", d, 11+r.IntN(benchGroups-11))
+			line("document:d%d#viewer@group:g%d#member", d, 11+r.IntN(size.groups-11))
 		case d%1000 == 1:
-			line("document:d%d#banned@user:u%d", d, r.IntN(benchPeople))
+			line("document:d%d#banned@user:u%d", d, r.IntN(size.people))
 		}
 	}
 	for m := range benchManagers {
@@ -112,9 +111,10 @@ func BenchmarkSync(b *testing.B) {
 	if url == "" {
 		return
 	}
-	dir := b.TempDir()
+	n, dir := *benchScale, b.TempDir()
+	size := benchWorld{documents: 100_000 * n, folders: 2000 * n, groups: 1000 * n, people: 10_000 * n}
 	file, schema, data := filepath.Join(dir, "relationships.txt"), filepath.Join(dir, "schema.zed"), filepath.Join(dir, "data")
-	if err := errors.Join(writeBenchWorld(file), os.WriteFile(schema, []byte(benchSyncedSchema), 0o600)); err != nil {
+	if err := errors.Join(size.write(file), os.WriteFile(schema, []byte(benchSyncedSchema), 0o600)); err != nil {
 		b.Fatal(err)
 	}
 	for _, args := range [][]string{{"schema", "write", schema, "--data-dir", data}, {"relationship", "import", file, "--data-dir", data}} {
@@ -123,7 +123,7 @@ func BenchmarkSync(b *testing.B) {
 			b.Fatalf("%s: exit code %d: %s", args, code, &stderr)
 		}
 	}
-	s := &benchSynced{synced: newSynced(b, url), measured: map[string][]float64{}}
+	s := &benchSynced{synced: newSynced(b, url), size: size, measured: map[string][]float64{}}
 	s.serve("--data-dir", data, "--raft-addr", "127.0.0.1:0")
 	s.connect()
 	conn, err := grpc.NewClient(s.endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -134,7 +134,7 @@ func BenchmarkSync(b *testing.B) {
 	s.permissions = v1.NewPermissionsServiceClient(conn)
 	for _, statement := range []string{
 		"CREATE TABLE documents (id text PRIMARY KEY, created timestamptz)",
-		"INSERT INTO documents SELECT 'd' || n, now() - (n * 7919 % 100000) * interval '1 minute' FROM generate_series(0, 99999) n",
+		fmt.Sprintf("INSERT INTO documents SELECT 'd' || n, now() - (n * 7919 %% %d) * interval '1 minute' FROM generate_series(0::bigint, %[1]d - 1) n", size.documents),
 		"CREATE INDEX ON documents (created DESC, id)",
 		"VACUUM ANALYZE documents",
 	} {
@@ -159,6 +159,7 @@ func BenchmarkSync(b *testing.B) {
 
 type benchSynced struct {
 	*synced
+	size        benchWorld
 	permissions v1.PermissionsServiceClient
 	measured    map[string][]float64
 	joined      int
@@ -193,7 +194,7 @@ func (s *benchSynced) round() {
 
 	query := pgsync.Query("pemba", &setrows.Root{Set: "document#view"}, "user")
 	for i := range 500 {
-		s.list(query, "person", fmt.Sprintf("u%d", s.rand.IntN(benchPeople)))
+		s.list(query, "person", fmt.Sprintf("u%d", s.rand.IntN(s.size.people)))
 		if i%5 == 0 {
 			s.list(query, "guest", fmt.Sprintf("guest%d", s.rand.IntN(benchGuests)))
 			s.list(query, "manager", fmt.Sprintf("manager%d", s.rand.IntN(benchManagers)))
@@ -226,7 +227,7 @@ func (s *benchSynced) join(n int) time.Time {
 				_, err := s.permissions.WriteRelationships(s.Context(), &v1.WriteRelationshipsRequest{Updates: []*v1.RelationshipUpdate{{
 					Operation: v1.RelationshipUpdate_OPERATION_TOUCH,
 					Relationship: &v1.Relationship{
-						Resource: &v1.ObjectReference{ObjectType: "group", ObjectId: fmt.Sprintf("g%d", groups.IntN(benchGroups))}, Relation: "member",
+						Resource: &v1.ObjectReference{ObjectType: "group", ObjectId: fmt.Sprintf("g%d", groups.IntN(s.size.groups))}, Relation: "member",
 						Subject: &v1.SubjectReference{Object: &v1.ObjectReference{ObjectType: "user", ObjectId: ids[i]}},
 					},
 				}}})

@@ -1,15 +1,18 @@
 package syntax
 
 import (
+	"flag"
 	"fmt"
 	"strings"
 	"testing"
 )
 
-// large is a schema of 10,000 definitions, about 2.5 MiB.
+var scale = flag.Int("scale", 1, "multiplies the data of the benchmarks")
+
+// large is a schema of 1,000 definitions. At ten times that it is close to MaxText.
 func large() string {
 	var b strings.Builder
-	for i := range 10_000 {
+	for i := range 1000 * *scale {
 		fmt.Fprintf(&b, `// documents of kind %[1]d
 definition tenant%[1]d/document {
 	relation parent: tenant%[1]d/document // one above
@@ -54,15 +57,15 @@ func BenchmarkParseErrors(b *testing.B) {
 	b.SetBytes(int64(len(src)))
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, errs := Parse(src); len(errs) < MaxErrors {
+		if _, errs := Parse(src); len(errs) < min(3000**scale, MaxErrors) {
 			b.Fatal(len(errs))
 		}
 	}
 }
 
-// BenchmarkNearest looks for the nearest of 10,000 names.
+// BenchmarkNearest looks for the nearest of 1,000 names.
 func BenchmarkNearest(b *testing.B) {
-	known := make([]string, 10_000)
+	known := make([]string, 1000**scale)
 	for i := range known {
 		known[i] = fmt.Sprintf("tenant%d/document", i)
 	}

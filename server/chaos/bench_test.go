@@ -20,11 +20,13 @@ import (
 var (
 	benchLosses = flag.Int("losses", 30, "deaths and transfers of leaders that BenchmarkUnavailability measures")
 	benchSize   = flag.Int("relationships", 1_000_000, "that BenchmarkInstall has stored")
+	scale       = flag.Int("scale", 1, "multiplies the data of the benchmarks")
 )
 
 const (
 	benchWrites = 4_000
 	benchChecks = 40_000
+	benchStored = 10_000 // relationships
 )
 
 // benchCluster starts a cluster with a schema.
@@ -34,6 +36,14 @@ func benchCluster(b *testing.B, nodes, founded int, plain bool) *cluster {
 	if _, err := c.clients[0].WriteSchema(b.Context(), &v1.WriteSchemaRequest{Schema: schemaOf("first", 0)}); err != nil {
 		b.Fatal(err)
 	}
+	return c
+}
+
+// filledCluster starts a cluster with the default timers and some relationships.
+func filledCluster(b *testing.B, nodes int) *cluster {
+	b.Helper()
+	c := benchCluster(b, nodes, nodes, true)
+	c.fill(b, benchStored**scale)
 	return c
 }
 
@@ -53,7 +63,7 @@ func BenchmarkUnavailability(b *testing.B) {
 	for _, way := range []string{"kill", "transfer"} {
 		b.Run(way, func(b *testing.B) {
 			for b.Loop() {
-				c := benchCluster(b, 3, 3, true)
+				c := filledCluster(b, 3)
 				var gaps []time.Duration
 				for range *benchLosses {
 					gaps = append(gaps, c.lose(b, way == "kill"))
@@ -143,7 +153,7 @@ func BenchmarkWrites(b *testing.B) {
 	for _, nodes := range []int{1, 3} {
 		b.Run(fmt.Sprintf("voters=%d", nodes), func(b *testing.B) {
 			for b.Loop() {
-				c := benchCluster(b, nodes, nodes, true)
+				c := filledCluster(b, nodes)
 				took := share(b, 32, benchWrites, func(ctx context.Context, client, n int) error { return c.touch(ctx, client%nodes, n) })
 				b.ReportMetric(benchWrites/took.Seconds(), "writes/s")
 			}
@@ -157,7 +167,7 @@ func BenchmarkChecks(b *testing.B) {
 	for _, nodes := range []int{1, 3, 5} {
 		b.Run(fmt.Sprintf("nodes=%d", nodes), func(b *testing.B) {
 			for b.Loop() {
-				c := benchCluster(b, nodes, nodes, true)
+				c := filledCluster(b, nodes)
 				for i := range nodes {
 					if err := c.touch(b.Context(), i, i); err != nil {
 						b.Fatal(err)
@@ -165,7 +175,7 @@ func BenchmarkChecks(b *testing.B) {
 				}
 				before := c.processorTime(b)
 				took := share(b, 16, benchChecks, func(ctx context.Context, client, n int) error {
-					o := &operation{Act: actCheck, Key: fmt.Sprintf("flag:%d", n%nodes), New: "p", Mode: modeLatency}
+					o := &operation{Act: actCheck, Key: fmt.Sprintf("flag:%d", n%(benchStored**scale/10)), New: "p", Mode: modeLatency}
 					return c.clients[client%nodes].check(ctx, o)
 				})
 				b.ReportMetric(benchChecks/took.Seconds(), "checks/s")
@@ -223,7 +233,7 @@ func (c *cluster) processorTime(b *testing.B) time.Duration {
 func BenchmarkInstall(b *testing.B) {
 	for b.Loop() {
 		c := benchCluster(b, 2, 1, false) // with a log that is cut: a new node gets the state
-		last := c.fill(b, *benchSize)
+		last := c.fill(b, *benchSize**scale)
 		ctx, cancel := context.WithTimeout(b.Context(), 30*time.Minute)
 		if err := c.nodes[0].stop(ctx); err != nil {
 			b.Fatal(err)

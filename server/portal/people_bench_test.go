@@ -1,6 +1,7 @@
 package portal
 
 import (
+	"flag"
 	"fmt"
 	"testing"
 
@@ -9,18 +10,14 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// Sizes of the company of BenchmarkFirstPage.
-const (
-	benchUsers  = 100_000
-	benchModels = 100_000
-)
+var scale = flag.Int("scale", 1, "multiplies the data of the benchmarks")
 
 // BenchmarkFirstPage measures the first pages of lists of a company of 100,000 users
 // and 100,000 models.
 func BenchmarkFirstPage(b *testing.B) {
-	f := found(b)
-	sub := f.buys(portalv1.Service_SERVICE_MODELER, 2*benchUsers, "admin")
-	f.fill(sub)
+	f, size := found(b), 100_000**scale
+	sub := f.buys(portalv1.Service_SERVICE_MODELER, uint32(2*size), "admin")
+	f.fill(sub, size)
 	ctx := as(b, f.id, f.ada)
 	workspaces := &workspaceService{Portal: f.Portal}
 	subscriptions := &subscriptionService{Portal: f.Portal}
@@ -30,7 +27,7 @@ func BenchmarkFirstPage(b *testing.B) {
 	}{
 		{"users", func() error {
 			resp, err := f.people.ListUsers(ctx, &portalv1.ListUsersRequest{})
-			if err == nil && (len(resp.Users) != defaultPage || resp.Page.Total != benchUsers+1) {
+			if err == nil && (len(resp.Users) != defaultPage || int(resp.Page.Total) != size+1) {
 				return fmt.Errorf("%d of %d users", len(resp.Users), resp.Page.Total)
 			}
 			return err
@@ -49,7 +46,7 @@ func BenchmarkFirstPage(b *testing.B) {
 		}},
 		{"workspaces", func() error {
 			resp, err := workspaces.ListWorkspaces(ctx, &portalv1.ListWorkspacesRequest{SubscriptionId: sub})
-			if err == nil && (len(resp.Workspaces) != defaultPage || resp.Page.Total != benchModels) {
+			if err == nil && (len(resp.Workspaces) != defaultPage || int(resp.Page.Total) != size) {
 				return fmt.Errorf("%d of %d workspaces", len(resp.Workspaces), resp.Page.Total)
 			}
 			return err
@@ -72,8 +69,8 @@ func BenchmarkFirstPage(b *testing.B) {
 	}
 }
 
-// fill puts users and models into the firm, as the portal would have written them.
-func (f *firm) fill(sub string) {
+// fill puts a number of users and as many models into the firm, as the portal would have written them.
+func (f *firm) fill(sub string, size int) {
 	f.t.Helper()
 	const batch = 500
 	var tx store.Transaction
@@ -83,7 +80,7 @@ func (f *firm) fill(sub string) {
 		tx = store.Transaction{}
 	}
 	now := f.now()
-	for i := range benchUsers {
+	for i := range size {
 		a := &action{}
 		id, who := fmt.Sprintf("u%06d", i), subject(user(fmt.Sprintf("u%06d", i)), "")
 		d := userDoc{Email: fmt.Sprintf("user%d@acme.example", i), GivenName: "User", Surname: fmt.Sprint(i), JobTitle: fmt.Sprintf("Title %d", i%50), Created: now}

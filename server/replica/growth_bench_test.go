@@ -28,7 +28,7 @@ var (
 // are written. It reports the speed of each tenth of the imports, the duration of
 // single writes, and the state of the node after a restart.
 func BenchmarkGrowth(b *testing.B) {
-	size := *growthPart
+	size, all := *growthPart, *growth**scale
 	for b.Loop() {
 		config := Config{Dir: b.TempDir(), Store: store.Config{CacheBytes: 256 << 20}}
 		r := open(b, config)
@@ -37,7 +37,7 @@ func BenchmarkGrowth(b *testing.B) {
 		var rates []float64 // of each tenth
 		for from := range 10 {
 			began, worked, written := time.Now(), processorTime(b), 0
-			for n := *growth * from / 10; written < *growth/10; written += size {
+			for n := all * from / 10; written < all/10; written += size {
 				i := r.Import()
 				for at := range size {
 					if err := i.Add(b.Context(), spread(n+written+at)); err != nil {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,6 +16,8 @@ import (
 
 	"github.com/pemba-authz/pemba/server/store"
 )
+
+var scale = flag.Int("scale", 1, "multiplies the data of the benchmarks")
 
 // floors are lower bounds for the time of a write: appending its bytes to a file
 // with a sync, and appending them to a log store of raft.

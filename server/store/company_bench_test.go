@@ -19,7 +19,10 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 )
 
-var benchSizes = flag.String("sizes", "10000,100000", "relationships in the stores that BenchmarkCompany measures")
+var (
+	benchSizes = flag.String("sizes", "10000,100000", "relationships in the stores that BenchmarkCompany measures")
+	scale      = flag.Int("scale", 1, "multiplies the data of the benchmarks")
+)
 
 // BenchmarkCompany measures the customer's schema with stores of several sizes on
 // disk: imports, checks, lookups and memory. Checks run without a cache, while they
@@ -31,7 +34,8 @@ func BenchmarkCompany(b *testing.B) {
 		if err != nil || n < enginetest.PerCompany {
 			b.Fatalf("-sizes: %q is not a number of at least %d", size, enginetest.PerCompany)
 		}
-		b.Run(size, func(b *testing.B) { benchCompanies(b, n/enginetest.PerCompany) })
+		n *= *scale
+		b.Run(strconv.Itoa(n), func(b *testing.B) { benchCompanies(b, n/enginetest.PerCompany) })
 	}
 }
 
@@ -332,7 +336,7 @@ func benchScan(b *testing.B, dir string) {
 // BenchmarkWide measures lookups and checks on a resource with many direct
 // relationships.
 func BenchmarkWide(b *testing.B) {
-	const n = 100_000
+	n := 100_000 * *scale
 	s := open(b, Config{InMemory: true})
 	text := "definition user {}\ndefinition document {\n\trelation viewer: user\n\tpermission view = viewer\n}"
 	apply(b, s, &Transaction{Schema: &text})

@@ -92,7 +92,8 @@ func TestSweepsGoOn(t *testing.T) {
 
 // BenchmarkSweep deletes 100,000 relationships in pages of 1,000.
 func BenchmarkSweep(b *testing.B) {
-	const n, page = 100_000, 1000
+	const page = 1000
+	n := 100_000 * *scale
 	for b.Loop() {
 		b.StopTimer()
 		s := open(b, Config{InMemory: true, CacheBytes: -1})

@@ -256,7 +256,7 @@ func wide(b *testing.B) *Store {
 	apply(b, s, &Transaction{Schema: &text})
 	_, err := s.Import(b.Context(), func(yield func(engine.Relationship, error) bool) {
 		r := engine.Relationship{Relation: "viewer", Subject: engine.Subject{Object: engine.Object{Type: "user"}}}
-		for i := range 500_000 {
+		for i := range 500_000 * *scale {
 			r.Resource = engine.Object{Type: "document", ID: fmt.Sprintf("d%06d", i/10)}
 			r.Subject.ID = fmt.Sprintf("u%04d", i%9973)
 			if !yield(r, nil) {

@@ -28,6 +28,8 @@ func BenchmarkLarge(b *testing.B) {
 		if err != nil || n < 100 {
 			b.Fatalf("-sizes: %q is not a number of at least 100", size)
 		}
+		n *= *scale
+		size = strconv.Itoa(n)
 		b.Run(size, func(b *testing.B) {
 			l := largeStore{b, Config{Dir: b.TempDir() + "/store", CacheBytes: 256 << 20}, n / 100}
 			if *largeDir != "" {

@@ -73,7 +73,7 @@ func BenchmarkApply(b *testing.B) {
 // benchApply writes a relationship at a time, with records of a chain.
 func benchApply(b *testing.B, sync bool, records []ChainRecord) {
 	b.Run(fmt.Sprintf("sync=%v/records=%d", sync, len(records)), func(b *testing.B) {
-		s := benchStore(b, 10_000, 0)
+		s := benchStore(b, 10_000**scale, 0)
 		s.config.Sync = sync
 		next, stop := iter.Pull(viewers(1 << 30))
 		defer stop()
@@ -87,11 +87,11 @@ func benchApply(b *testing.B, sync bool, records []ChainRecord) {
 }
 
 func BenchmarkImport(b *testing.B) {
-	const n = 500_000
+	n := 500_000 * *scale
 	for b.Loop() {
 		start := time.Now()
 		benchStore(b, n, 0)
-		b.ReportMetric(n/time.Since(start).Seconds(), "relationships/s")
+		b.ReportMetric(float64(n)/time.Since(start).Seconds(), "relationships/s")
 	}
 }
 
@@ -164,7 +164,7 @@ func benchCold(b *testing.B, s *Store, documents int) {
 
 // BenchmarkScan reads every relationship of a snapshot.
 func BenchmarkScan(b *testing.B) {
-	const n = 200_000
+	n := 200_000 * *scale
 	s := benchStore(b, n, 0)
 	sn := snapshot(b, s, 0)
 	for b.Loop() {
@@ -179,5 +179,5 @@ func BenchmarkScan(b *testing.B) {
 			b.Fatal(read)
 		}
 	}
-	b.ReportMetric(float64(b.N)*n/b.Elapsed().Seconds(), "relationships/s")
+	b.ReportMetric(float64(b.N*n)/b.Elapsed().Seconds(), "relationships/s")
 }
