@@ -202,9 +202,9 @@ func (s *Server) admitUnary(ctx context.Context, req any, info *grpc.UnaryServer
 	if info.FullMethod == v1.PermissionsService_DeleteRelationships_FullMethodName || info.FullMethod == pembav1.StoreService_DeleteTuples_FullMethodName { // can have much to delete
 		limit = max(limit, s.limits.StreamTimeout)
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	return next(ctx, req)
+	limited := withDeadline(ctx, time.Now().Add(limit))
+	defer limited.end()
+	return next(limited, req)
 }
 
 // admitStream applies the limits to a stream. It ends the stream if it takes too
