@@ -120,7 +120,7 @@ func workspaceOrder(order string) (key func(*workspaceRow) string, backward bool
 	name, backward := strings.CutPrefix(order, "-")
 	switch name {
 	case "", "name":
-		key = func(w *workspaceRow) string { return typed.Fold(w.doc.Name) }
+		key = func(w *workspaceRow) string { return w.name }
 	case "changed":
 		key = func(w *workspaceRow) string { return w.doc.Changed.Format(sortableTime) }
 	case "created":
