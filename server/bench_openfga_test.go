@@ -174,6 +174,11 @@ func BenchmarkOpenFGA(b *testing.B) {
 				b.Fatal(err)
 			}
 		}
+		for range companies * *scale * warmLookups {
+			if _, err := d.objects(question(asked.Add(1))); err != nil {
+				b.Fatal(err)
+			}
+		}
 		for n := range uint64(variety) {
 			if _, err := d.check(question(n)); err != nil {
 				b.Fatal(err)

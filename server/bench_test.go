@@ -33,12 +33,13 @@ import (
 // results are medians over all iterations.
 
 const (
-	companies  = 3               // of the portal's world
-	wide       = 100_000         // direct relationships of one relation
-	turn       = time.Second / 4 // of one contender in one round
-	variety    = 4096            // different requests
-	bulkItems  = 100
-	warmChecks = 50_000 // in each company, before new checks are measured
+	companies   = 3               // of the portal's world
+	wide        = 100_000         // direct relationships of one relation
+	turn        = time.Second / 4 // of one contender in one round
+	variety     = 4096            // different requests
+	bulkItems   = 100
+	warmChecks  = 50_000 // in each company, before new checks are measured
+	warmLookups = 50
 
 	companyCache = 64 << 20 / companies // bytes of cache for each company
 )
