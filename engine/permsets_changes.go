@@ -257,6 +257,13 @@ func (d *differ) compare() error {
 // change above it concerns only where it is resolved, and all where its wildcard came,
 // went or changed.
 func (d *differ) settle(n node, m *mark, unnamed map[MemberRow]State) error {
+	if k := &d.plan.kinds[n.relation.Index]; m.links && k.bare && k.resolves {
+		// "self" can resolve a set before its object has relationships, and the search for
+		// resolved sets does not see such an object. This notes it.
+		if _, _, err := d.after.makeup(n); err != nil {
+			return err
+		}
+	}
 	if len(m.through) > 0 && !m.members.all {
 		resolved, err := d.resolved(n)
 		if err != nil {

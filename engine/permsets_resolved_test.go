@@ -16,6 +16,8 @@ const bansSchema = `use self
 definition user {
 	relation deputy: user
 	permission acts = self + deputy
+	relation friend: group#member
+	permission invite = friend - self
 }
 definition group {
 	relation member: user | user#acts | group#member
@@ -43,15 +45,15 @@ type banning struct {
 func newBanning(t *testing.T, relationships []string) *banning {
 	t.Helper()
 	s := compile(t, bansSchema)
-	follow := []*schema.Relation{s.Relation("document", "view"), s.Relation("document", "browse")}
+	follow := []*schema.Relation{s.Relation("document", "view"), s.Relation("document", "browse"), s.Relation("user", "invite")}
 	b := &banning{t: t, following: &following{
 		trial: &trial{schema: s}, plan: engine.NewSetPlan(s, follow, []*schema.Type{s.Type("user")}), resolved: engine.NewResolved(),
 	}}
 	b.at, _ = b.toggled(relationships)
 	reader := b.reader(b.at)
 	reader.Resolved = b.resolved
-	for o := range b.at.objects() {
-		if err := reader.FindResolved(t.Context(), o); err != nil {
+	for r := range b.at.relationships {
+		if err := reader.FindResolved(t.Context(), r.Resource); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -197,5 +199,17 @@ func TestJoiningLargeGroups(t *testing.T) {
 		if few, many := cost(1000, people), cost(10_000, people); many > 2*few {
 			t.Errorf("%d people: %d reads among 1,000 groups, %d among 10,000", people, few, many)
 		}
+	}
+}
+
+// TestResolvedWithoutRelationships has a set that "self" resolves, of a user who is only a subject
+// at first. The search for resolved sets does not see such objects.
+func TestResolvedWithoutRelationships(t *testing.T) {
+	b := newBanning(t, []string{"folder:f#viewer@user:alice"})
+	b.toggle("user:alice#friend@group:g#member")
+	changes, _ := b.toggle("group:g#member@user:bob")
+	invite := engine.SetRef{Object: engine.Object{Type: "user", ID: "alice"}, Relation: "invite"}
+	if !changes.Members[engine.MemberRow{Set: invite, Member: engine.Object{Type: "user", ID: "bob"}}].Has {
+		t.Errorf("only these rows changed: %v", changes.Members)
 	}
 }
