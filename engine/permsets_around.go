@@ -11,12 +11,12 @@ import "errors"
 type around struct {
 	reader  *SetReader    // nil: the walk leaves out nothing
 	sets    map[node]bool // nil until they are all found
-	entered int           // groups that the walk has gone into
+	entered int           // how often the walk has come to a group
 	next    int           // at so many, the way up is tried again
 }
 
 const (
-	downFirst = 16 // groups that a walk goes into before it tries the way up
+	downFirst = 16 // how often a walk comes to a group before it tries the way up
 	leastUp   = 64 // reads and relationships that one try may take at least
 )
 

@@ -20,7 +20,8 @@ type deadline struct {
 	timing atomic.Bool // timed is set, and may be read without mu
 }
 
-// withDeadline is context.WithDeadline. The caller must call end.
+// withDeadline is like context.WithDeadline, but if the context has several reasons to end before
+// anybody looks, it may name any of them. The caller must call end.
 func withDeadline(parent context.Context, at time.Time) *deadline {
 	if earlier, ok := parent.Deadline(); ok && earlier.Before(at) {
 		at = earlier
