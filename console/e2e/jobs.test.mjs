@@ -2,7 +2,7 @@
 // goes on from the one before.
 import assert from 'node:assert/strict'
 import { caller, company } from './demo.mjs'
-import { audit, go, settled, show } from './harness.mjs'
+import { audit, go, settled, show, until } from './harness.mjs'
 import { keyboard } from './keyboard.mjs'
 
 export const jobs = () => company(async ({ d, as }) => {
@@ -51,7 +51,10 @@ export const jobs = () => company(async ({ d, as }) => {
   await find(the('combobox', 'Subject'), 'lena vogt', /Lena Vogt/)
   await keys.type(the('combobox', 'Permission'), 'edit')
   await keys.type(the('combobox', 'Resource'), 'motor claims')
-  await page.getByRole('option', { name: /Motor claims/ }).waitFor()
+  await until(async () => { // on a busy machine, the list for the first letters comes before
+    const offered = await page.getByRole('option').allInnerTexts()
+    return offered.length === 1 && offered[0].includes('Motor claims')
+  }, () => 'Motor claims is not the only match')
   await settled(page)
   await keys.press(the('button', 'Check')) // the only match need not be picked
   await page.getByText('Lena Vogt is contributor of Motor claims, which is not enough.').waitFor()
