@@ -26,7 +26,7 @@ type patch struct {
 }
 
 // patches give a process a wall clock of its own (intervals are measured with
-// another clock, which has no offset), a disk that hangs while a file is there, have
+// another clock, which has no offset), a disk that hangs while a file is locked, have
 // logs cut so short that a node that was away for a moment takes its state from
 // another, and write out tables so small that they are compacted in every round.
 var patches = []patch{
@@ -50,13 +50,14 @@ const logKept = 200
 const skewedClock = `skew, _ := time.ParseDuration(os.Getenv("` + clockEnv + `"))
 		c.Now = func() time.Time { return time.Now().Add(skew) }`
 
-// hangEnv names a file: while it is there, no write to the disk ends.
+// hangEnv names a file: while it is locked, no write to the disk ends.
 const hangEnv = "PEMBA_CHAOS_HANG"
 
 const hangingDisk = `c.DiskStall = cmp.Or(c.DiskStall, DefaultDiskStall)
 	c.hold = func() {
-		for _, err := os.Stat(os.Getenv("` + hangEnv + `")); err == nil; _, err = os.Stat(os.Getenv("` + hangEnv + `")) {
-			time.Sleep(10 * time.Millisecond)
+		if f, err := os.Open(os.Getenv("` + hangEnv + `")); err == nil {
+			syscall.Flock(int(f.Fd()), syscall.LOCK_SH)
+			f.Close()
 		}
 	}`
 
@@ -180,8 +181,10 @@ func (p patch) apply(root string, texts map[string]string) error {
 		}
 		found = true
 		text = strings.ReplaceAll(text, p.old, p.new)
-		if strings.Contains(p.new, "os.") && !strings.Contains(text, "\t\"os\"\n") {
-			text = strings.Replace(text, "import (\n", "import (\n\t\"os\"\n", 1)
+		for _, name := range []string{"os", "syscall"} {
+			if line := fmt.Sprintf("\t%q\n", name); strings.Contains(p.new, name+".") && !strings.Contains(text, line) {
+				text = strings.Replace(text, "import (\n", "import (\n"+line, 1)
+			}
 		}
 		texts[path] = text
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"syscall"
 	"time"
 )
 
@@ -28,20 +29,24 @@ type stall struct {
 func hung(ctx context.Context, n *nemesis, victim int) error {
 	node := n.cluster.nodes[victim]
 	s := stall{Node: victim, From: time.Since(n.recorder.began)}
-	if err := os.WriteFile(node.hangs(), nil, 0o600); err != nil {
+	lock, err := os.Create(node.hangs())
+	if err != nil {
 		return err
+	}
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return errors.Join(err, lock.Close())
 	}
 	bounded, cancel := context.WithTimeout(ctx, stallLimit)
 	defer cancel()
 	// What was on its way to the disk may be acknowledged yet; more is not, unless
 	// another leads.
-	err := n.writes(bounded, 50)
+	err = n.writes(bounded, 50)
 	s.To, s.WentOn = time.Since(n.recorder.began), err == nil
 	if bounded.Err() != nil && ctx.Err() == nil {
 		err = nil // the checker objects
 	}
 	n.recorder.stalled(s)
-	if err := errors.Join(err, os.Remove(node.hangs())); err != nil {
+	if err := errors.Join(err, lock.Close()); err != nil {
 		return err
 	}
 	ready, end := context.WithTimeout(ctx, readyTimeout)

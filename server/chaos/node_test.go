@@ -47,7 +47,7 @@ func (n *node) http() string    { return n.host + ":8080" }
 func (n *node) metrics() string { return n.host + ":9090" }
 func (n *node) raft() string    { return n.host + ":7000" }
 
-// hangs returns the file that makes the disk of the node hang.
+// hangs returns the file whose lock makes the disk of the node hang.
 func (n *node) hangs() string { return n.dir + ".hangs" }
 
 // start starts the process and does not wait until it serves.

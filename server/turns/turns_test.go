@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -87,6 +88,8 @@ func TestShares(t *testing.T) {
 		ctx, stop := context.WithTimeout(t.Context(), 20*time.Second)
 		defer stop()
 		var calls sync.WaitGroup
+		var answered atomic.Int64
+		enough := make(chan struct{})
 		for _, c := range []struct {
 			who   Caller
 			calls int
@@ -94,12 +97,19 @@ func TestShares(t *testing.T) {
 			for range c.calls {
 				calls.Go(func() {
 					for ctx.Err() == nil {
-						_ = work(ctx, q, c.who, true, 7*time.Millisecond) // fails at the end of the test
+						// It fails at the end of the test.
+						if work(ctx, q, c.who, true, 7*time.Millisecond) == nil && answered.Add(1) == 5400 {
+							close(enough)
+						}
 					}
 				})
 			}
 		}
-		time.Sleep(19 * time.Second)
+		select {
+		case <-enough: // after 19 seconds, if both processors are always in use
+		case <-ctx.Done():
+			t.Fatalf("only %d calls were answered in 20 seconds", answered.Load())
+		}
 		q.mu.Lock()
 		many, few := q.shares.keys["many"], q.shares.keys["few"]
 		if r := float64(many.had) / float64(few.had); r < 0.95 || r > 1.05 {
