@@ -1,9 +1,9 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -16,8 +16,7 @@ type deadline struct {
 	mu     sync.Mutex
 	timed  context.Context // nil until it is needed
 	cancel context.CancelFunc
-	ended  atomic.Bool // end was called
-	timing atomic.Bool // timed is set, and may be read without mu
+	ended  bool // end was called
 }
 
 // withDeadline is like context.WithDeadline, but if the context has several reasons to end before
@@ -31,17 +30,13 @@ func withDeadline(parent context.Context, at time.Time) *deadline {
 
 // start returns the context with the timer.
 func (d *deadline) start() context.Context {
-	if d.timing.Load() {
-		return d.timed
-	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.timed == nil {
 		d.timed, d.cancel = context.WithDeadline(d.parent, d.at)
-		if d.ended.Load() {
+		if d.ended {
 			d.cancel()
 		}
-		d.timing.Store(true)
 	}
 	return d.timed
 }
@@ -50,7 +45,7 @@ func (d *deadline) start() context.Context {
 func (d *deadline) end() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.ended.Store(true); d.cancel != nil {
+	if d.ended = true; d.cancel != nil {
 		d.cancel()
 	}
 }
@@ -63,7 +58,10 @@ func (d *deadline) Done() <-chan struct{} { return d.start().Done() }
 
 // Err implements context.Context.
 func (d *deadline) Err() error {
-	if !d.timing.Load() && !d.ended.Load() && d.parent.Err() == nil && time.Until(d.at) > 0 {
+	d.mu.Lock()
+	untouched := d.timed == nil && !d.ended
+	d.mu.Unlock()
+	if untouched && d.parent.Err() == nil && time.Until(d.at) > 0 {
 		return nil
 	}
 	return d.start().Err()
@@ -72,8 +70,8 @@ func (d *deadline) Err() error {
 // Value implements context.Context. Derived contexts and context.Cause find the context with
 // the timer by a value, after they have called Done or Err.
 func (d *deadline) Value(key any) any {
-	if d.timing.Load() {
-		return d.timed.Value(key)
-	}
-	return d.parent.Value(key)
+	d.mu.Lock()
+	ctx := cmp.Or(d.timed, d.parent)
+	d.mu.Unlock()
+	return ctx.Value(key)
 }

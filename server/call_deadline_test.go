@@ -54,6 +54,17 @@ func TestDeadline(t *testing.T) {
 	}
 }
 
+// TestDeadlineWithoutTimer does what a check does that never waits.
+func TestDeadlineWithoutTimer(t *testing.T) {
+	d := withDeadline(t.Context(), time.Now().Add(time.Hour))
+	if v := viewOfContext(d, false); v.err != nil {
+		t.Errorf("it has ended: %v", v.err)
+	}
+	if d.end(); d.timed != nil {
+		t.Error("a timer was started")
+	}
+}
+
 type contextView struct {
 	err, cause error
 	at         time.Time
