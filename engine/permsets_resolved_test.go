@@ -80,41 +80,20 @@ func (b *banning) toggled(relationships []string) (next moment, changed []engine
 	return next, changed
 }
 
-// toggle changes the world. It returns the rows that change, and the reads that it took to find them.
+// toggle changes the world. It returns the rows that change, and how many reads and entries it
+// took to find them.
 func (b *banning) toggle(relationships ...string) (changes engine.SetChanges, reads int) {
 	b.t.Helper()
 	next, changed := b.toggled(relationships)
 	before, after := b.reader(b.at), b.reader(next)
-	before.Engine.Reader, after.Engine.Reader = &tallied{before.Engine.Reader, &reads}, &tallied{after.Engine.Reader, &reads}
+	earlier, later := &counter{Reader: before.Engine.Reader}, &counter{Reader: after.Engine.Reader}
+	before.Engine.Reader, after.Engine.Reader = earlier, later
 	after.Resolved, b.at = b.resolved, next
 	changes, err := engine.DiffSets(b.t.Context(), before, after, changed)
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	return changes, reads
-}
-
-// tallied counts reads, and the entries that they return.
-type tallied struct {
-	engine.Reader
-	reads *int
-}
-
-func (c *tallied) Find(resource engine.Object, relation string, subject engine.Subject) (*engine.Trait, bool, error) {
-	*c.reads++
-	return c.Reader.Find(resource, relation, subject)
-}
-
-func (c *tallied) Subjects(resource engine.Object, relation, subjectType, subjectRelation, after string) ([]engine.Entry, bool, error) {
-	page, more, err := c.Reader.Subjects(resource, relation, subjectType, subjectRelation, after)
-	*c.reads += 1 + len(page)
-	return page, more, err
-}
-
-func (c *tallied) Resources(subject engine.Subject, resourceType, relation, after string) ([]engine.Entry, bool, error) {
-	page, more, err := c.Reader.Resources(subject, resourceType, relation, after)
-	*c.reads += 1 + len(page)
-	return page, more, err
+	return changes, earlier.reads + earlier.entries + later.reads + later.entries
 }
 
 // TestResolvedSetsFollowChanges moves, shares and bans at random, and compares the changed rows

@@ -274,10 +274,10 @@ func printTree(b *strings.Builder, t *engine.Tree, indent string) {
 	}
 }
 
-// counter is a Reader that counts its reads.
+// counter is a Reader that counts its reads, and the entries that they return.
 type counter struct {
 	engine.Reader
-	reads int
+	reads, entries int
 }
 
 func (c *counter) Find(resource engine.Object, relation string, subject engine.Subject) (*engine.Trait, bool, error) {
@@ -286,11 +286,15 @@ func (c *counter) Find(resource engine.Object, relation string, subject engine.S
 }
 
 func (c *counter) Subjects(resource engine.Object, relation, subjectType, subjectRelation, after string) ([]engine.Entry, bool, error) {
-	c.reads++
-	return c.Reader.Subjects(resource, relation, subjectType, subjectRelation, after)
+	return c.page(c.Reader.Subjects(resource, relation, subjectType, subjectRelation, after))
 }
 
 func (c *counter) Resources(subject engine.Subject, resourceType, relation, after string) ([]engine.Entry, bool, error) {
+	return c.page(c.Reader.Resources(subject, resourceType, relation, after))
+}
+
+func (c *counter) page(page []engine.Entry, more bool, err error) ([]engine.Entry, bool, error) {
 	c.reads++
-	return c.Reader.Resources(subject, resourceType, relation, after)
+	c.entries += len(page)
+	return page, more, err
 }
