@@ -57,7 +57,7 @@ definition document {
 `
 
 // write writes the relationships: groups in groups, folders in folders, and a
-// group that sees each tenth folder.
+// group that sees each fourth folder.
 func (size benchWorld) write(file string) (err error) {
 	f, err := os.Create(file)
 	if err != nil {

@@ -168,14 +168,14 @@ func BenchmarkChecks(b *testing.B) {
 		b.Run(fmt.Sprintf("nodes=%d", nodes), func(b *testing.B) {
 			for b.Loop() {
 				c := filledCluster(b, nodes)
-				for i := range nodes {
+				for i := range nodes { // a node answers a write once it has all before it
 					if err := c.touch(b.Context(), i, i); err != nil {
 						b.Fatal(err)
 					}
 				}
 				before := c.processorTime(b)
 				took := share(b, 16, benchChecks, func(ctx context.Context, client, n int) error {
-					o := &operation{Act: actCheck, Key: fmt.Sprintf("flag:%d", n%(benchStored**scale/10)), New: "p", Mode: modeLatency}
+					o := &operation{Act: actCheck, Key: fmt.Sprintf("flag:%d", n%(benchStored**scale/10)), New: "0", Mode: modeLatency}
 					return c.clients[client%nodes].check(ctx, o)
 				})
 				b.ReportMetric(benchChecks/took.Seconds(), "checks/s")
