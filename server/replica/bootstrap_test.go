@@ -94,7 +94,9 @@ func TestMoreThanExpected(t *testing.T) {
 				}
 				var all []*Replica
 				for _, name := range names[:expect] {
-					all = append(all, g.open(g.config(name, expect, join[:max(expect, 2)]...)))
+					c := g.config(name, expect, join[:max(expect, 2)]...)
+					c.ElectionTimeout = 3 * findEvery // so that the others start before the first election
+					all = append(all, g.open(c))
 				}
 				g.until("they have agreed", func() bool {
 					for _, r := range all {
