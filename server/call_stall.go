@@ -7,6 +7,8 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 )
 
 // stallChecks is how often a stream is checked within the limit SlowReader.
@@ -29,6 +31,16 @@ type supervised struct {
 }
 
 func (s *supervised) Context() context.Context { return s.ctx }
+
+// SendHeader reports a closed connection as a cancellation. gRPC returns an error
+// without a status there, which would count as a failure of the server.
+func (s *supervised) SendHeader(md metadata.MD) error {
+	err := s.ServerStream.SendHeader(md)
+	if _, ok := status.FromError(err); !ok {
+		return status.Error(codes.Canceled, err.Error())
+	}
+	return err
+}
 
 // SendMsg gives up the turn at the processors while the client does not read.
 func (s *supervised) SendMsg(m any) error {
