@@ -104,8 +104,9 @@ func (size benchWorld) write(file string) (err error) {
 
 // BenchmarkSync keeps the documents of 10,000 people in PostgreSQL. It reports the rows
 // of a first load a second, how long after a write a membership is in the table, how long
-// 1,000 of them take together, and what "my newest 50" takes for people of the groups, for managers,
-// and for guests, who see 19 documents. PEMBA_CLIENTS=1 says that PostgreSQL may be started.
+// 1,000 of them take together and how many rows they add a second, and what "my newest 50" takes
+// for people of the groups, for managers, and for guests, who see 19 documents. PEMBA_CLIENTS=1
+// says that PostgreSQL may be started.
 func BenchmarkSync(b *testing.B) {
 	url := startPostgres(b)
 	if url == "" {
@@ -165,8 +166,8 @@ type benchSynced struct {
 	joined      int
 }
 
-func (s *benchSynced) took(name string, since time.Time) {
-	s.measured[name] = append(s.measured[name], float64(time.Since(since).Microseconds())/1000)
+func (s *benchSynced) note(name string, took time.Duration) {
+	s.measured[name] = append(s.measured[name], float64(took.Microseconds())/1000)
 }
 
 var loadedRows = regexp.MustCompile(`(\d+) rows were loaded in (\S+),`)
@@ -188,9 +189,12 @@ func (s *benchSynced) round() {
 	defer s.start(sync...).kill()
 	s.join(1) // it runs
 	for range 50 {
-		s.took("member", s.join(1))
+		_, took := s.join(1)
+		s.note("member", took)
 	}
-	s.took("1000-members", s.join(1000))
+	ids, took := s.join(1000)
+	s.note("1000-members", took)
+	s.measured["member-rows/s"] = append(s.measured["member-rows/s"], float64(s.rowsOf(ids))/took.Seconds())
 
 	query := pgsync.Query("pemba", &setrows.Root{Set: "document#view"}, "user")
 	for i := range 500 {
@@ -205,14 +209,14 @@ func (s *benchSynced) round() {
 func (s *benchSynced) list(query, name, user string) {
 	began := time.Now()
 	found := len(s.visible(query, user))
-	if s.took(name, began); found != 50 && (name != "guest" || found != guestOwns) {
+	if s.note(name, time.Since(began)); found != 50 && (name != "guest" || found != guestOwns) {
 		s.Fatalf("%s sees %d documents", user, found)
 	}
 }
 
 // join puts new people into groups, each in a write of its own, and waits until all are in
-// the table. It returns when it began.
-func (s *benchSynced) join(n int) time.Time {
+// the table. It returns their ids and how long that took.
+func (s *benchSynced) join(n int) ([]string, time.Duration) {
 	s.Helper()
 	began, ids := time.Now(), make([]string, n)
 	for i := range ids {
@@ -240,11 +244,24 @@ func (s *benchSynced) join(n int) time.Time {
 	wg.Wait()
 	poll := time.NewTicker(5 * time.Millisecond) // asking without a pause would take one of two cores
 	defer poll.Stop()
-	for found := 0; found < n && !s.Failed(); {
+	for found, counted := 0, 0; found < n && !s.Failed(); {
 		<-poll.C
-		if err := s.db.QueryRow(s.Context(), "SELECT count(DISTINCT id) FROM pemba.members WHERE type = 'user' AND id = ANY ($1)", ids).Scan(&found); err != nil {
-			s.Fatal(err)
+		if revision := s.number("SELECT revision FROM pemba.sync"); revision != counted { // and so would counting each time
+			found, counted = s.number("SELECT count(DISTINCT id) FROM pemba.members WHERE type = 'user' AND id = ANY ($1)", ids), revision
 		}
 	}
-	return began
+	return ids, time.Since(began)
+}
+
+// rowsOf counts the rows of some people: in groups, and on documents with a ban.
+func (s *benchSynced) rowsOf(ids []string) int {
+	return s.number("SELECT count(*) FROM pemba.members WHERE type = 'user' AND id = ANY ($1)", ids) +
+		s.number("SELECT count(*) FROM pemba.document_view v JOIN pemba.sets s ON s.id = v.set_id WHERE s.type = 'user' AND s.object_id = ANY ($1)", ids)
+}
+
+func (s *benchSynced) number(query string, args ...any) (n int) {
+	if err := s.db.QueryRow(s.Context(), query, args...).Scan(&n); err != nil {
+		s.Fatal(err)
+	}
+	return n
 }
