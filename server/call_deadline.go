@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -12,6 +13,9 @@ import (
 type deadline struct {
 	parent context.Context
 	at     time.Time
+
+	// touched says that timed or ended is set. Until then, Err and Value need no lock.
+	touched atomic.Bool
 
 	mu     sync.Mutex
 	timed  context.Context // nil until it is needed
@@ -33,6 +37,7 @@ func (d *deadline) start() context.Context {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.timed == nil {
+		d.touched.Store(true)
 		d.timed, d.cancel = context.WithDeadline(d.parent, d.at)
 		if d.ended {
 			d.cancel()
@@ -45,6 +50,7 @@ func (d *deadline) start() context.Context {
 func (d *deadline) end() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.touched.Store(true)
 	if d.ended = true; d.cancel != nil {
 		d.cancel()
 	}
@@ -58,10 +64,7 @@ func (d *deadline) Done() <-chan struct{} { return d.start().Done() }
 
 // Err implements context.Context.
 func (d *deadline) Err() error {
-	d.mu.Lock()
-	untouched := d.timed == nil && !d.ended
-	d.mu.Unlock()
-	if untouched && d.parent.Err() == nil && time.Until(d.at) > 0 {
+	if !d.touched.Load() && d.parent.Err() == nil && time.Until(d.at) > 0 {
 		return nil
 	}
 	return d.start().Err()
@@ -70,6 +73,9 @@ func (d *deadline) Err() error {
 // Value implements context.Context. Derived contexts and context.Cause find the context with
 // the timer by a value, after they have called Done or Err.
 func (d *deadline) Value(key any) any {
+	if !d.touched.Load() {
+		return d.parent.Value(key)
+	}
 	d.mu.Lock()
 	ctx := cmp.Or(d.timed, d.parent)
 	d.mu.Unlock()

@@ -85,8 +85,12 @@ func identify(ctx context.Context, method string) (context.Context, *call) {
 func newRequestID() string {
 	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"
 	var text [26]byte
+	var bits uint64
 	for i := range text {
-		text[i] = alphabet[rand.Uint32()%32]
+		if i%12 == 0 {
+			bits = rand.Uint64()
+		}
+		text[i], bits = alphabet[bits%32], bits/32
 	}
 	return string(text[:])
 }

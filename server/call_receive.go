@@ -15,10 +15,11 @@ import (
 
 // envelope holds a message while it is read.
 type envelope struct {
+	server  *Server
+	ctx     context.Context
 	message any
-	fault   error                  // error from parsing the message
-	large   func() (func(), error) // waits for a turn to parse a large message, and returns the function that ends the turn
-	refused error                  // error from large
+	fault   error // error from parsing the message
+	refused error // error from waiting for a turn to parse a large message
 }
 
 // largeMessage is the size in bytes from which parsing a message has to wait for a
@@ -27,7 +28,7 @@ const largeMessage = 16 << 10
 
 // receive reads a message. read is the function of gRPC for this.
 func (s *Server) receive(ctx context.Context, read func(any) error, message any) error {
-	e := envelope{message: message, large: func() (func(), error) { return s.work(ctx, true) }}
+	e := envelope{server: s, ctx: ctx, message: message}
 	if err := read(&e); err != nil {
 		return err
 	}
@@ -49,7 +50,7 @@ func (c envelopeCodec) Unmarshal(data mem.BufferSlice, into any) error {
 		return c.unmarshal(data, into)
 	}
 	if data.Len() >= largeMessage {
-		done, err := e.large()
+		done, err := e.server.work(e.ctx, longWork)
 		if err != nil {
 			e.refused = err
 			return nil
