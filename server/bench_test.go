@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,6 +26,7 @@ import (
 	"github.com/pemba-authz/pemba/engine/enginetest"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
+	"github.com/pemba-authz/pemba/server/turns"
 )
 
 // The benchmarks in this file use real connections and all interceptors. They also
@@ -60,6 +62,13 @@ type bench struct {
 }
 
 func startBench(b *testing.B) *bench { return startBenchOf(b, companies**scale) }
+
+// allowSpare lets long calls add a processor, as pemba serve does. It takes the processor
+// away at the end, which package testing expects.
+func allowSpare(b *testing.B) {
+	turns.Spare()
+	b.Cleanup(func() { runtime.GOMAXPROCS(turns.Processors()) })
+}
 
 // startCaching starts an empty node with a cache for a number of companies.
 func startCaching(b *testing.B, companies int) *node {
@@ -195,6 +204,7 @@ type contender struct {
 // bound. It also reports the CPU time of each operation for client and server
 // together, which is valid even if other processes use the machine.
 func contest(b *testing.B, callers int, contenders ...contender) {
+	allowSpare(b)
 	rates, costs := make([][]float64, len(contenders)), make([][]float64, len(contenders))
 	for b.Loop() {
 		for i, c := range contenders {

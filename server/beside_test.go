@@ -23,8 +23,6 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/protobuf/types/known/emptypb"
-
-	"github.com/pemba-authz/pemba/server/turns"
 )
 
 // loadVariable makes the test binary run the callers of BenchmarkBeside, so that
@@ -41,7 +39,6 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	turns.Spare() // as pemba serve does
 	os.Exit(m.Run())
 }
 

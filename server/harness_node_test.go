@@ -43,6 +43,9 @@ func startNode(t testing.TB) *node {
 
 func startNodeWith(t testing.TB, c replica.Config) *node {
 	t.Helper()
+	if b, ok := t.(*testing.B); ok { // tests with a fake clock need a fixed number of processors
+		allowSpare(b)
+	}
 	n := &node{log: &log{}}
 	logger := slog.New(slog.NewTextHandler(n.log, nil))
 	c.Dir, c.Logger = t.TempDir(), logger

@@ -7,14 +7,13 @@
 // another call's turn. While there is room, no call waits.
 //
 // The package does not depend on requests or authentication. Start reading with
-// Queue; shares.go decides whose turn it is, and yield.go keeps the operating system
-// from delaying short calls.
+// Queue; shares.go decides whose turn it is, and spare.go and yield.go keep Go and the
+// operating system from delaying short calls.
 package turns
 
 import (
 	"context"
 	"fmt"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -36,6 +35,7 @@ type Config struct {
 type Queue struct {
 	config  Config
 	yielder yielder
+	spare   *spare // nil: Spare was not called before New
 
 	mu          sync.Mutex
 	shares      shares
@@ -46,29 +46,6 @@ type Queue struct {
 	long        []*Turn     // working long calls
 	paused      int         // waiting calls that have worked before
 	longWaiting atomic.Bool // long calls are waiting
-}
-
-// spared says that Spare was called.
-var spared atomic.Bool
-
-// Spare gives Go one processor more than the machine has; long calls never use it.
-// Go checks the network when a processor is idle, or else only every 10 ms. So
-// without an idle processor, a new short call would have to wait that long. The
-// operating system shares the real processors much faster. A program must call
-// Spare before New.
-func Spare() {
-	if spared.CompareAndSwap(false, true) {
-		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1)
-	}
-}
-
-// Processors returns the number of processors for calls.
-func Processors() int {
-	n := runtime.GOMAXPROCS(0)
-	if spared.Load() {
-		n = max(n-1, 1)
-	}
-	return n
 }
 
 // New returns an empty Queue.
@@ -82,7 +59,7 @@ func New(c Config) *Queue {
 	if c.MaxWait <= 0 {
 		c.MaxWait = 30 * time.Second
 	}
-	return &Queue{config: c, shares: newShares(), yielder: yielder{yield: yieldCore, made: time.Now()}}
+	return &Queue{config: c, shares: newShares(), yielder: yielder{yield: yieldCore, made: time.Now()}, spare: spared.Load()}
 }
 
 // FullError refuses a call that would have to wait too long.
@@ -218,6 +195,7 @@ func (q *Queue) begin(t *Turn) {
 	q.shares.pick(t.line)
 	if t.kind == long {
 		q.long = append(q.long, t)
+		q.spare.use()
 	} else {
 		q.short++
 		q.yielder.expectShort(t.since)
@@ -300,6 +278,7 @@ func (t *Turn) Pause(ctx context.Context) error {
 	q.mu.Lock()
 	if t.kind == long {
 		q.charge(t)
+		q.spare.use()
 		if q.waits[long] == 0 || q.paused >= maxPaused || !q.next(long).before(t.line) {
 			q.mu.Unlock()
 			return ctx.Err()
