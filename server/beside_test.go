@@ -65,14 +65,13 @@ var heavy = map[string]func(conn *grpc.ClientConn, random *rand.Rand) (func(cont
 	},
 	"lookup": func(conn *grpc.ClientConn, _ *rand.Rand) (func(context.Context) error, error) {
 		return func(ctx context.Context) error {
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
 			stream, err := v1.NewPermissionsServiceClient(conn).LookupResources(ctx, &v1.LookupResourcesRequest{
 				ResourceObjectType: "document", Permission: "view", Subject: &v1.SubjectReference{Object: &v1.ObjectReference{ObjectType: "user", ObjectId: "everywhere"}},
 			})
-			for err == nil {
+			for n := 0; err == nil && n < wide; n++ { // as many at each scale, or the first answers would take half an hour
 				_, err = stream.Recv()
-			}
-			if err == io.EOF {
-				return nil
 			}
 			return err
 		}, nil
@@ -184,6 +183,7 @@ func BenchmarkBeside(b *testing.B) {
 	}
 	for _, load := range []string{"nothing 0", "steady 150", "bulk 2000", "check 2000", "lookup 200"} {
 		b.Run(strings.ReplaceAll(load, " ", "="), func(b *testing.B) {
+			allowSpare(b)
 			if load != "nothing 0" {
 				c := callers(b, load)
 				input, err := c.StdinPipe()

@@ -132,6 +132,12 @@ func BenchmarkLookupSubjects(b *testing.B) {
 					return streamed(stream, err, func(m *pembav1.LookupSubjectsResponse) int { return len(m.Subjects) })
 				}},
 			}
+			random := rand.New(rand.NewPCG(1, 2))
+			for range size * warmLookups { // or a larger world would only have been read less
+				if _, err := contenders[2].do(random); err != nil {
+					b.Fatal(err)
+				}
+			}
 			contest(b, 1, append(contenders, peerContender(b, size, lookup)...)...)
 		})
 	}
