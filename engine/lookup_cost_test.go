@@ -92,3 +92,37 @@ func TestLookupSkipsWhatIsCertain(t *testing.T) {
 		}
 	}
 }
+
+// TestLookupBesideLargeRelation: where most documents are published, a lookup asks that relation
+// for the few that somebody reads, under whichever name. It checks none of them.
+func TestLookupBesideLargeRelation(t *testing.T) {
+	const read = 10
+	user := func(id string) engine.Subject { return engine.Subject{Object: engine.Object{Type: "user", ID: id}} }
+	var stored []engine.Relationship
+	for i := range 2000 {
+		document := engine.Object{Type: "document", ID: strconv.Itoa(i)}
+		if i%5 != 0 {
+			stored = append(stored, engine.Relationship{Resource: document, Relation: "published", Subject: user(engine.Wildcard)})
+		}
+		if i < read {
+			stored = append(stored, engine.Relationship{Resource: document, Relation: "reader", Subject: user("anne")})
+		}
+	}
+	for view, want := range map[string]string{
+		"reader & published": "12346789", "reader & public": "12346789", "reader - published": "05", "reader - public": "05",
+	} {
+		sch := compile(t, "definition user {}\ndefinition document {\nrelation reader: user\nrelation published: user:*\npermission public = published\npermission view = "+view+"\n}")
+		var cost engine.LookupCost
+		e := engine.Engine{Schema: sch, Reader: engine.NewMemory(stored...), Cost: &cost}
+		got := ""
+		for r, err := range e.LookupResources(t.Context(), "document", "view", user("anne"), "") {
+			if err != nil {
+				t.Fatal(err)
+			}
+			got += r.ID
+		}
+		if got != want || cost.Checks != 0 {
+			t.Errorf("%s: found %s, want %s, with %d checks", view, got, want, cost.Checks)
+		}
+	}
+}
