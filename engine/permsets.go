@@ -49,6 +49,10 @@ type SetReader struct {
 	// Resolved, unless nil, is what DiffSets keeps of the newest revision for the next.
 	Resolved *Resolved
 
+	// Search, unless nil, has FindResolved look at about so many more objects. DiffSets
+	// calls it while Resolved is incomplete.
+	Search func(ctx context.Context, objects int) error
+
 	// Unanswered counts the sets that have no answer because of their data. They have no
 	// members.
 	Unanswered int

@@ -54,6 +54,7 @@ type differ struct {
 	plan          *SetPlan
 	before, after *SetReader
 	marks         map[node]*mark
+	paid          int // marks that the search for resolved sets has kept up with
 	changes       SetChanges
 }
 
@@ -95,6 +96,9 @@ func DiffSets(ctx context.Context, before, after *SetReader, changed []Relations
 		changes: SetChanges{Members: map[MemberRow]RowChange{}, Links: map[LinkRow]RowChange{}},
 	}
 	for i := range changed {
+		if err := d.search(); err != nil {
+			return SetChanges{}, err
+		}
 		if err := cmp.Or(d.change(&changed[i]), d.within()); err != nil {
 			return SetChanges{}, err
 		}
@@ -103,6 +107,25 @@ func DiffSets(ctx context.Context, before, after *SetReader, changed []Relations
 		return SetChanges{}, err
 	}
 	return d.changes, nil
+}
+
+// Searching objectsForMark objects takes about as long as comparing one marked set. It waits
+// for leastMarks of them, so that it does not start again for each.
+const (
+	objectsForMark = 8
+	leastMarks     = 100
+)
+
+// search continues the search for resolved sets for as long as the new marks will take. Until
+// it is complete, a membership marks everything that its group can see, so many of them would
+// cost far more than the rest of the search.
+func (d *differ) search() error {
+	r, marks := d.after, len(d.marks)-d.paid
+	if r.Search == nil || r.Resolved.complete || marks < leastMarks {
+		return nil
+	}
+	d.paid += marks
+	return r.Search(r.ctx, objectsForMark*marks)
 }
 
 func (d *differ) mark(n node) *mark {

@@ -217,7 +217,8 @@ func (f *Follower) diff(ctx context.Context) (engine.SetChanges, error) {
 		before = f.source.reader(f.before, f.view.reader.Plan)
 	}
 	if f.view.reader.Plan == f.finder.plan {
-		before.Resolved, f.view.reader.Resolved = nil, f.finder.resolved
+		before.Resolved = nil
+		f.finder.lend(f.view)
 	}
 	longest := cmp.Or(f.source.LongestDiff, longestDiff)
 	ctx, cancel := context.WithTimeoutCause(ctx, longest, &engine.LimitError{What: "seconds to compare two revisions", Limit: int64(longest.Seconds())})

@@ -47,7 +47,22 @@ func (f *finder) find(ctx context.Context, s *Source, v *View, most time.Duratio
 		return false, err
 	}
 	defer done()
-	began, n := time.Now(), 0
+	began := time.Now()
+	return f.search(ctx, v, func(int) bool { return s.Replica.Head() > v.Revision() || time.Since(began) > most })
+}
+
+// lend lets the comparison of a view with the one before use and continue the search.
+func (f *finder) lend(v *View) {
+	v.reader.Resolved = f.resolved
+	v.reader.Search = func(ctx context.Context, objects int) error {
+		_, err := f.search(ctx, v, func(searched int) bool { return searched >= objects })
+		return err
+	}
+}
+
+// search searches objects until it has seen all, which it reports, or until it has seen enough.
+func (f *finder) search(ctx context.Context, v *View, enough func(searched int) bool) (all bool, err error) {
+	n := 0
 	for ; len(f.types) > 0; f.types, f.last = f.types[1:], "" {
 		for o, err := range v.snap.resources(ctx, f.types[0], f.last) {
 			if err == nil {
@@ -57,7 +72,7 @@ func (f *finder) find(ctx context.Context, s *Source, v *View, most time.Duratio
 				return false, err
 			}
 			f.last = o.ID
-			if n++; n%atLeast == 0 && (s.Replica.Head() > v.Revision() || time.Since(began) > most) {
+			if n++; n%atLeast == 0 && enough(n) {
 				return false, nil
 			}
 		}
