@@ -156,6 +156,7 @@ func BenchmarkWrites(b *testing.B) {
 				c := filledCluster(b, nodes)
 				took := share(b, 32, benchWrites, func(ctx context.Context, client, n int) error { return c.touch(ctx, client%nodes, n) })
 				b.ReportMetric(benchWrites/took.Seconds(), "writes/s")
+				c.reportMemory(b)
 			}
 		})
 	}
@@ -180,6 +181,7 @@ func BenchmarkChecks(b *testing.B) {
 				})
 				b.ReportMetric(benchChecks/took.Seconds(), "checks/s")
 				b.ReportMetric(float64((c.processorTime(b)-before).Microseconds())/benchChecks, "cpu-µs/check")
+				c.reportMemory(b)
 			}
 		})
 	}
@@ -228,6 +230,25 @@ func (c *cluster) processorTime(b *testing.B) time.Duration {
 	return time.Duration(ticks) * time.Second / 100 // USER_HZ is 100 wherever Go runs on Linux
 }
 
+// reportMemory reports the most resident memory that any running node has had.
+func (c *cluster) reportMemory(b *testing.B) {
+	b.Helper()
+	var most float64
+	for _, pid := range c.pids() {
+		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+		if err != nil {
+			b.Fatal(err)
+		}
+		var kB float64
+		_, rest, _ := strings.Cut(string(text), "VmHWM:")
+		if _, err := fmt.Sscan(rest, &kB); err != nil {
+			b.Fatal(err)
+		}
+		most = max(most, kB)
+	}
+	b.ReportMetric(most/1024, "node-peak-MB")
+}
+
 // BenchmarkInstall measures how long a node with many relationships takes to
 // serve again after a clean end, and how long a new node takes to have them all.
 func BenchmarkInstall(b *testing.B) {
@@ -253,6 +274,7 @@ func BenchmarkInstall(b *testing.B) {
 		}
 		b.ReportMetric(timed(0).Seconds(), "s/restart")
 		b.ReportMetric(timed(1).Seconds(), "s/install")
+		c.reportMemory(b)
 		c.gauges.look(ctx, c, 1)
 		if c.gauges.installs() == 0 {
 			b.Error("the new node took the state from the log, not from a snapshot: -relationships is too small")
