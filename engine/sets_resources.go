@@ -176,9 +176,12 @@ const (
 // a whole costs too much, a plain relation is asked for each resource. Anything
 // else is left to checks, which are only made for results that the caller reads.
 func (s *resourceSets) narrow(op operator, acc *idSet, x schema.Expr, r *schema.Relation) (*idSet, error) {
-	ref, _ := x.(*schema.Ref)
-	plain := ref != nil && (isPlain(ref) || isPlain(ref.Relation.Plan)) // or another name for one, as in OpenFGA's models
-	single := plain && len(acc.list) <= mostSingle
+	// In OpenFGA's models each relation is another name for a stored one. Only a userset can
+	// tell the two apart, as it is a member of itself.
+	if ref, ok := x.(*schema.Ref); ok && isPlain(ref.Relation.Plan) && s.subject.Relation == "" {
+		x = ref.Relation.Plan
+	}
+	single := isPlain(x) && len(acc.list) <= mostSingle
 	forOne := readForOne
 	if single {
 		forOne = 2
@@ -198,7 +201,7 @@ func (s *resourceSets) narrow(op operator, acc *idSet, x schema.Expr, r *schema.
 	}
 	found = &idSet{outside, make([]listed, 0, len(acc.list))}
 	for _, m := range acc.list {
-		v, err := s.walk.set(ref.Relation, m.id, 0)
+		v, err := s.direct(x.(*schema.Ref).Relation, m.id, 0)
 		if err != nil {
 			return nil, err
 		}
