@@ -35,7 +35,11 @@ var spared atomic.Pointer[spare]
 // Without long calls the processor is taken away again, because its search for work
 // costs short calls about 5 % more processor time. A program must call Spare before New.
 func Spare() {
-	spared.CompareAndSwap(nil, &spare{processors: runtime.GOMAXPROCS(0), set: func(n int) { runtime.GOMAXPROCS(n) }})
+	// With a single processor, any work in the background would keep short calls waiting.
+	s := &spare{processors: runtime.GOMAXPROCS(0), set: func(n int) { runtime.GOMAXPROCS(max(n, 2)) }}
+	if spared.CompareAndSwap(nil, s) {
+		s.set(s.processors) // from now on, Go does not change the number by itself
+	}
 }
 
 // Processors returns the number of processors for calls.
