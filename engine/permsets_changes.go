@@ -177,6 +177,13 @@ func (d *differ) change(c *Relationship) error {
 			m.members.add(everySubject)
 		case c.Subject.Relation != "":
 			d.mark(n).links = true
+			// A set can be resolved before its object has relationships, as by "self". The search
+			// for resolved sets does not see such an object, so this notes it.
+			if d.plan.kinds[k.Index].resolves {
+				if _, _, err := d.after.makeup(n); err != nil {
+					return err
+				}
+			}
 		case d.follows(c.Subject.Type):
 			d.mark(n).members.add(&subjects{all: c.Subject.IsWildcard(), some: map[Object]bool{c.Subject.Object: true}})
 			continue
@@ -280,13 +287,6 @@ func (d *differ) compare() error {
 // change above it concerns only where it is resolved, and all where its wildcard came,
 // went or changed.
 func (d *differ) settle(n node, m *mark, unnamed map[MemberRow]State) error {
-	if k := &d.plan.kinds[n.relation.Index]; m.links && k.bare && k.resolves {
-		// "self" can resolve a set before its object has relationships, and the search for
-		// resolved sets does not see such an object. This notes it.
-		if _, _, err := d.after.makeup(n); err != nil {
-			return err
-		}
-	}
 	if len(m.through) > 0 && !m.members.all {
 		resolved, err := d.resolved(n)
 		if err != nil {

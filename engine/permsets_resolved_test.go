@@ -33,6 +33,12 @@ definition document {
 	relation banned: user | group#member
 	permission view = (viewer + folder->view) - banned
 	permission browse = folder.all(view)
+}
+definition note {
+	relation viewer: group#member
+	relation banned: user
+	permission blocked = banned + blocked
+	permission view = viewer - blocked
 }`
 
 // banning is a world of bansSchema whose rows are followed.
@@ -45,7 +51,7 @@ type banning struct {
 func newBanning(t *testing.T, relationships []string) *banning {
 	t.Helper()
 	s := compile(t, bansSchema)
-	follow := []*schema.Relation{s.Relation("document", "view"), s.Relation("document", "browse"), s.Relation("user", "invite")}
+	follow := []*schema.Relation{s.Relation("document", "view"), s.Relation("document", "browse"), s.Relation("user", "invite"), s.Relation("note", "view")}
 	b := &banning{t: t, following: &following{
 		trial: &trial{schema: s}, plan: engine.NewSetPlan(s, follow, []*schema.Type{s.Type("user")}), resolved: engine.NewResolved(),
 	}}
@@ -181,14 +187,19 @@ func TestJoiningLargeGroups(t *testing.T) {
 	}
 }
 
-// TestResolvedWithoutRelationships has a set that "self" resolves, of a user who is only a subject
-// at first. The search for resolved sets does not see such objects.
+// TestResolvedWithoutRelationships has sets that are resolved before their object has
+// relationships, so that the search for resolved sets does not see them: by "self", and by a
+// permission that refers to itself.
 func TestResolvedWithoutRelationships(t *testing.T) {
-	b := newBanning(t, []string{"folder:f#viewer@user:alice"})
-	b.toggle("user:alice#friend@group:g#member")
-	changes, _ := b.toggle("group:g#member@user:bob")
-	invite := engine.SetRef{Object: engine.Object{Type: "user", ID: "alice"}, Relation: "invite"}
-	if !changes.Members[engine.MemberRow{Set: invite, Member: engine.Object{Type: "user", ID: "bob"}}].Has {
-		t.Errorf("only these rows changed: %v", changes.Members)
+	for first, set := range map[string]engine.SetRef{
+		"user:alice#friend@group:g#member": {Object: engine.Object{Type: "user", ID: "alice"}, Relation: "invite"},
+		"note:n#viewer@group:g#member":     {Object: engine.Object{Type: "note", ID: "n"}, Relation: "view"},
+	} {
+		b := newBanning(t, []string{"folder:f#viewer@user:alice"})
+		b.toggle(first)
+		changes, _ := b.toggle("group:g#member@user:bob")
+		if !changes.Members[engine.MemberRow{Set: set, Member: engine.Object{Type: "user", ID: "bob"}}].Has {
+			t.Errorf("after %s, only these rows changed: %v", first, changes.Members)
+		}
 	}
 }
