@@ -183,6 +183,7 @@ func (c *ascent) blame(n node) error {
 	if err := c.find(); err != nil {
 		return err
 	}
+	c.blamed++
 	m := c.mark(n)
 	switch {
 	case n.relation.Unstratified:

@@ -54,7 +54,7 @@ type differ struct {
 	plan          *SetPlan
 	before, after *SetReader
 	marks         map[node]*mark
-	paid          int // marks that the search for resolved sets has kept up with
+	blamed        int // sets that changes went up to since the last search for resolved sets
 	changes       SetChanges
 }
 
@@ -109,23 +109,24 @@ func DiffSets(ctx context.Context, before, after *SetReader, changed []Relations
 	return d.changes, nil
 }
 
-// Searching objectsForMark objects takes about as long as comparing one marked set. It waits
-// for leastMarks of them, so that it does not start again for each.
+// Searching objectsForBlame objects takes about as long as one set that a membership goes up
+// to. The search waits for leastBlamed of them, so that it does not start again for each.
 const (
-	objectsForMark = 8
-	leastMarks     = 100
+	objectsForBlame = 8
+	leastBlamed     = 100
 )
 
-// search continues the search for resolved sets for as long as the new marks will take. Until
-// it is complete, a membership marks everything that its group can see, so many of them would
+// search continues the search for resolved sets for about as long as it was missed. Until it is
+// complete, a membership goes up to everything that its group can see, so many of them would
 // cost far more than the rest of the search.
 func (d *differ) search() error {
-	r, marks := d.after, len(d.marks)-d.paid
-	if r.Search == nil || r.Resolved.complete || marks < leastMarks {
+	r := d.after
+	if r.Search == nil || r.Resolved == nil || r.Resolved.complete || d.blamed < leastBlamed {
 		return nil
 	}
-	d.paid += marks
-	return r.Search(r.ctx, objectsForMark*marks)
+	objects := objectsForBlame * d.blamed
+	d.blamed = 0
+	return r.Search(r.ctx, objects)
 }
 
 func (d *differ) mark(n node) *mark {

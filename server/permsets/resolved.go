@@ -9,7 +9,7 @@ import (
 )
 
 // finder searches the objects for resolved sets while there is no new revision. It also
-// searches some objects before each revision is compared, so that frequent writes cannot
+// searches before and while revisions are compared, so that frequent writes cannot
 // stop the search. It does not keep a snapshot: an object is read at the current
 // revision, and later changes are followed.
 type finder struct {
