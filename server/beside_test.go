@@ -70,7 +70,7 @@ var heavy = map[string]func(conn *grpc.ClientConn, random *rand.Rand) (func(cont
 			stream, err := v1.NewPermissionsServiceClient(conn).LookupResources(ctx, &v1.LookupResourcesRequest{
 				ResourceObjectType: "document", Permission: "view", Subject: &v1.SubjectReference{Object: &v1.ObjectReference{ObjectType: "user", ObjectId: "everywhere"}},
 			})
-			for n := 0; err == nil && n < wide; n++ { // as many at each scale, or the first answers would take half an hour
+			for n := 0; err == nil && n < wide; n++ { // as many at each scale
 				_, err = stream.Recv()
 			}
 			return err
@@ -241,7 +241,8 @@ func watchHealth(b *testing.B, conn *grpc.ClientConn) func() (time.Duration, uin
 	ctx, cancel := context.WithCancel(b.Context())
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		client := healthpb.NewHealthClient(conn)
+		client, tick := healthpb.NewHealthClient(conn), time.NewTicker(50*time.Millisecond)
+		defer tick.Stop()
 		for ctx.Err() == nil {
 			began := time.Now()
 			answer, err := client.Check(b.Context(), &healthpb.HealthCheckRequest{})
@@ -249,7 +250,10 @@ func watchHealth(b *testing.B, conn *grpc.ClientConn) func() (time.Duration, uin
 				b.Errorf("health: %v, %v", answer, err)
 			}
 			slowest, most = max(slowest, time.Since(began)), max(most, resident())
-			time.Sleep(50 * time.Millisecond)
+			select {
+			case <-tick.C:
+			case <-ctx.Done():
+			}
 		}
 	})
 	return func() (time.Duration, uint64) {
