@@ -268,7 +268,7 @@ func (s *subjectSets) listOf(set *idSet, parts []CachedList) List {
 	}
 	var text strings.Builder
 	text.Grow(size)
-	l := List{set: &idSet{set.rest, make([]listed, len(set.list))}, index: make([]uint32, 1<<bits.Len(uint(len(set.list)*3/2)))}
+	l := List{set: &idSet{rest: set.rest, list: make([]listed, len(set.list))}, index: make([]uint32, 1<<bits.Len(uint(len(set.list)*3/2)))}
 	member, last := s.everyone, len(l.index)-1
 	for n, m := range set.list {
 		text.WriteString(m.id)

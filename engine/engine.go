@@ -47,6 +47,8 @@ type Engine struct {
 	// it takes the work. It may then drop it, or run it at any time with a Reader of the
 	// same revision. If it is nil or declines, the check does the work.
 	Postpone func(ctx context.Context, from Reader, work func(context.Context, Reader)) bool
+
+	longList int // lowers readAtOnce, so that tests can use small worlds
 }
 
 // pause lets other requests go first, and returns an error if the question has to

@@ -92,10 +92,11 @@ func (v *verdict) with(b *verdict) *verdict {
 	return &verdict{missing}
 }
 
-// idSet is a set of ids of one type, with a verdict for every id. It is immutable.
+// idSet is a set of ids of one type, with a verdict for every id. Its verdicts never change.
 type idSet struct {
-	rest *verdict // of all ids that are not listed
-	list []listed // by ascending id
+	rest   *verdict // of all ids that are not listed
+	list   []listed // by ascending id
+	unread *unread  // in place of list, only in lookups of resources; see sets_unread.go
 }
 
 type listed struct {
@@ -106,9 +107,9 @@ type listed struct {
 var nobody, everybody = &idSet{rest: outside}, &idSet{}
 
 // only returns the set of one id.
-func only(id string) *idSet { return &idSet{outside, []listed{{id: id}}} }
+func only(id string) *idSet { return &idSet{rest: outside, list: []listed{{id: id}}} }
 
-func (s *idSet) empty() bool { return s.rest == outside && len(s.list) == 0 }
+func (s *idSet) empty() bool { return s.rest == outside && len(s.list) == 0 && s.unread == nil }
 
 // finite reports whether all ids that may be in the set are listed.
 func (s *idSet) finite() bool { return s.rest == outside }
@@ -165,13 +166,15 @@ func (op operator) of(a, b *idSet) *idSet {
 		return b
 	case a.empty(), b.empty() && (op == union || op.subtracts()), b == everybody && !op.subtracts() && op != union:
 		return a
+	case a.unread != nil || b.unread != nil:
+		return &idSet{rest: op.verdict(a.rest, b.rest), unread: &unread{op: op, a: a, b: b}}
 	}
 	if op == intersection && b.finite() && (!a.finite() || len(b.list) < len(a.list)) {
 		a, b = b, a
 	}
 	rest := op.verdict(a.rest, b.rest)
 	if op != union && a.finite() {
-		return &idSet{rest, op.narrow(a.list, b)}
+		return &idSet{rest: rest, list: op.narrow(a.list, b)}
 	}
 	out := make([]listed, 0, len(a.list)+len(b.list))
 	for x, y := a.list, b.list; len(x) > 0 || len(y) > 0; {
@@ -192,7 +195,7 @@ func (op operator) of(a, b *idSet) *idSet {
 			out = append(out, m)
 		}
 	}
-	return &idSet{rest, out}
+	return &idSet{rest: rest, list: out}
 }
 
 // sparse is how many times longer a list must be than the other before its ids are

@@ -18,6 +18,14 @@ func (c *LookupCost) collected(candidates, reads int) {
 	}
 }
 
+// readOn records a read for further candidates.
+func (c *LookupCost) readOn(candidates int) {
+	if c != nil {
+		c.Candidates += candidates
+		c.Finding++
+	}
+}
+
 // checked records the cost of checking one candidate.
 func (c *LookupCost) checked(id string, reads int) {
 	if c == nil {

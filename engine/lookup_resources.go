@@ -26,9 +26,9 @@ func (r *Resource) Place() string { return placeOf(r.ID, r.passed) }
 // error ends the lookup. If single resources have no answer, the error comes after
 // all results.
 //
-// All candidates are collected before the first result, as whole sets where
-// possible. Those that may not hold the subject are checked one by one as the
-// results are read.
+// Candidates are collected before the first result, as whole sets where possible. Long
+// stored lists are read as the results are, and so are the checks of candidates that
+// may not hold the subject.
 func (e *Engine) LookupResources(ctx context.Context, resourceType, relation string, subject Subject, after string) iter.Seq2[Resource, error] {
 	return func(yield func(Resource, error) bool) {
 		c, err := e.ResourceCandidates(ctx, resourceType, relation, subject)
@@ -45,19 +45,26 @@ func (e *Engine) LookupResources(ctx context.Context, resourceType, relation str
 }
 
 // ResourceCandidates are the resources that may hold a subject, for one question at
-// one revision. They are immutable, and may be kept to resume a lookup.
+// one revision. They are safe for concurrent use, and may be kept to resume a lookup.
 type ResourceCandidates struct {
 	relation *schema.Relation
 	subject  Subject
-	sorted   []listed
+	set      formula
+	known    int
 	bytes    int64
 }
 
-// Len returns the number of candidates.
-func (c *ResourceCandidates) Len() int { return len(c.sorted) }
+func newResourceCandidates(r *schema.Relation, subject Subject, set *idSet) *ResourceCandidates {
+	c := &ResourceCandidates{relation: r, subject: subject, set: formulaOf(set)}
+	c.known, c.bytes = c.set.size()
+	return c
+}
+
+// Len returns the number of candidates, without those of long lists that are read later.
+func (c *ResourceCandidates) Len() int { return c.known }
 
 // Bytes returns roughly how much memory the candidates use.
-func (c *ResourceCandidates) Bytes() int64 { return c.bytes + int64(len(c.sorted))*candidateSize }
+func (c *ResourceCandidates) Bytes() int64 { return c.bytes + int64(c.known)*candidateSize }
 
 // Results checks the candidates after an id or Place, and returns those that hold
 // the subject. An error comes with the id of the candidate that has no answer. The
@@ -68,18 +75,12 @@ func (c *ResourceCandidates) Results(ctx context.Context, e *Engine, after strin
 		w := e.walk(ctx, c.subject)
 		defer w.release()
 		after, passed := resumeAt(after)
-		start, found := slices.BinarySearchFunc(c.sorted, after, compareListed)
-		if found {
-			start++
-		}
-		for i, candidate := range c.sorted[start:] {
-			r := Resource{ID: candidate.id}
-			if i%ctxEvery == 0 {
-				if err := e.pause(ctx); err != nil {
-					yield(Resource{}, err)
-					return
-				}
+		for candidate, err := range c.set.after(w, after) {
+			if err != nil {
+				yield(Resource{}, err)
+				return
 			}
+			r := Resource{ID: candidate.id}
 			if candidate.verdict != unclear {
 				r.State, r.Missing = candidate.state()
 			} else {
@@ -142,28 +143,27 @@ func (e *Engine) ResourceCandidates(ctx context.Context, resourceType, relation 
 	if err := e.checkSubject(subject); err != nil {
 		return nil, err
 	}
-	c := &ResourceCandidates{relation: r, subject: subject}
 	if !r.Reaches(subject.Type, subject.Relation) {
 		e.Cost.collected(0, 0)
-		return c, nil
+		return newResourceCandidates(r, subject, nobody), nil
 	}
 	w := e.walk(ctx, subject)
 	defer w.release()
 	found, err := w.resourcesOf(r)
 	if err == nil {
-		c.sorted = found.list
-		e.Cost.collected(len(c.sorted), w.reads)
-	} else if leftToChecks(err) {
-		w.reads = 0
-		c.sorted, err = w.climb(r)
+		c := newResourceCandidates(r, subject, found)
+		e.Cost.collected(c.known, w.reads)
+		return c, nil
 	}
+	if !leftToChecks(err) {
+		return nil, err
+	}
+	w.reads = 0
+	list, err := w.climb(r)
 	if err != nil {
 		return nil, err
 	}
-	for i := range c.sorted {
-		c.bytes += int64(len(c.sorted[i].id))
-	}
-	return c, nil
+	return newResourceCandidates(r, subject, &idSet{rest: outside, list: list}), nil
 }
 
 // climb finds the resources that may hold the subject, by going up from the subject

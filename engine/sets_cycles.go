@@ -64,7 +64,7 @@ func (g *growth) grow(joins bool) error {
 		if !g.reachable(x) {
 			continue
 		}
-		found, err := g.members(x)
+		found, err := g.whole(g.members(x))
 		if err != nil {
 			return err
 		}
@@ -81,7 +81,7 @@ func (g *growth) grow(joins bool) error {
 			if !g.reachable(x) {
 				continue
 			}
-			found, err := g.more(x)
+			found, err := g.whole(g.more(x))
 			if err != nil {
 				return err
 			}
@@ -103,7 +103,7 @@ func decided(s *idSet) *idSet {
 			list[i].verdict = unclear
 		}
 	}
-	return &idSet{s.rest, list}
+	return &idSet{rest: s.rest, list: list}
 }
 
 // add adds the result of a round, and reports whether anything was new.

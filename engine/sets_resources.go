@@ -23,11 +23,12 @@ type resourceSets struct {
 	size   int                       // of everything in known
 	left   int                       // relationships that may still be read
 	budget int64                     // bytes of ids that may still be kept
+	unread int                       // lists whose rest is not read yet
 	far    bool                      // there are sets beyond the depth limit
 }
 
 // resourcesOf returns the resources that hold the walk's subject in a relation or
-// permission.
+// permission. Some may be unread.
 func (w *walk) resourcesOf(r *schema.Relation) (*idSet, error) {
 	if w.engine.Strict || r.Unstratified {
 		return nil, errUnclear
@@ -132,7 +133,9 @@ func (s *resourceSets) beyond(earlier []*idSet, x schema.Expr, r *schema.Relatio
 		return nil, err
 	}
 	for _, found := range earlier {
-		acc = remainder.of(acc, found)
+		if found.unread == nil {
+			acc = remainder.of(acc, found)
+		}
 	}
 	for _, operand := range operands[1:] {
 		if err != nil || acc.empty() {
@@ -181,25 +184,34 @@ func (s *resourceSets) narrow(op operator, acc *idSet, x schema.Expr, r *schema.
 	if ref, ok := x.(*schema.Ref); ok && isPlain(ref.Relation.Plan) && s.subject.Relation == "" {
 		x = ref.Relation.Plan
 	}
-	single := isPlain(x) && len(acc.list) <= mostSingle
+	size := len(acc.list)
+	if acc.unread != nil {
+		size = s.engine.readAtOnce()
+	}
+	single := isPlain(x) && acc.unread == nil && size <= mostSingle
 	forOne := readForOne
 	if single {
 		forOne = 2
 	}
 	left := s.left
-	allowed := min(left, readAnyway+forOne*len(acc.list))
+	allowed := min(left, readAnyway+forOne*size)
 	s.left = allowed
-	found, err := s.expr(x, r)
+	found, err := s.whole(s.expr(x, r))
 	s.left += left - allowed
 	switch {
 	case err == nil && !s.far:
 		return op.of(acc, found), nil
 	case err != nil && !errors.Is(err, errUnclear) && (!errors.Is(err, errCostly) || s.left <= 0):
 		return nil, err
+	case errors.Is(err, errCostly) && acc.unread != nil: // what is cheapest depends on its size
+		if acc, err = s.whole(acc, nil); err != nil {
+			return nil, err
+		}
+		return s.narrow(op, acc, x, r)
 	case !single || s.far:
 		return intersection.of(acc, &idSet{rest: unclear}), nil
 	}
-	found = &idSet{outside, make([]listed, 0, len(acc.list))}
+	found = &idSet{rest: outside, list: make([]listed, 0, len(acc.list))}
 	for _, m := range acc.list {
 		v, err := s.direct(x.(*schema.Ref).Relation, m.id, 0)
 		if err != nil {
@@ -270,7 +282,7 @@ func (s *resourceSets) across(via *schema.Relation, targets []*schema.Relation, 
 		if targets[i] == nil || a.Wildcard || !firstOfKind(via.Allowed, i) || !s.reachable(targets[i]) {
 			continue
 		}
-		inside, err := of(targets[i])
+		inside, err := s.whole(of(targets[i]))
 		if err != nil {
 			return nil, err
 		}
@@ -285,20 +297,26 @@ func (s *resourceSets) across(via *schema.Relation, targets []*schema.Relation, 
 
 // up returns the resources whose relation via holds one of the objects inside.
 func (s *resourceSets) up(inside *idSet, a *schema.Allowed, via *schema.Relation) (*idSet, error) {
-	subject := Subject{Object: Object{Type: a.Type.Name}}
+	of := reverseList{subject: Subject{Object: Object{Type: a.Type.Name}}, via: via}
 	if a.Relation != nil {
-		subject.Relation = a.Relation.Name
+		of.subject.Relation = a.Relation.Name
 	}
 	var found []listed
+	var rests []*idSet
 	for list := inside.list; len(list) > 0; {
-		pages, err := s.pages(&subject, list[:min(len(list), idsAtOnce)], via)
+		pages, err := s.pages(&of.subject, list[:min(len(list), idsAtOnce)], via)
 		if err != nil {
 			return nil, err
 		}
 		for i := range pages {
-			subject.ID = list[i].id
-			if found, err = s.take(found, &pages[i], &subject, via, list[i].verdict); err != nil {
+			of.subject.ID, of.by = list[i].id, list[i].verdict
+			var rest *listRest
+			if found, rest, err = s.take(found, pages[i], &of, s.unread < mostUnread); err != nil {
 				return nil, err
+			}
+			if rest != nil {
+				rests = append(rests, &idSet{rest: outside, unread: &unread{rest: rest}})
+				s.unread++
 			}
 		}
 		list = list[len(pages):]
@@ -306,7 +324,46 @@ func (s *resourceSets) up(inside *idSet, a *schema.Allowed, via *schema.Relation
 	if len(inside.list) > 1 {
 		found = sorted(found)
 	}
-	return &idSet{outside, found}, spend(&s.budget, found)
+	return union.of(&idSet{rest: outside, list: found}, allOf(rests)), spend(&s.budget, found)
+}
+
+// whole reads what is unread of a set that a function has returned. The set itself is
+// completed, so that others who use it need not read it again.
+func (s *resourceSets) whole(set *idSet, err error) (*idSet, error) {
+	if err != nil || set.unread == nil {
+		return set, err
+	}
+	if u := set.unread; u.rest != nil {
+		page, err := s.pageAfter(&u.rest.reverseList, u.rest.after)
+		if err != nil {
+			return nil, err
+		}
+		found, _, err := s.take(nil, page, &u.rest.reverseList, false)
+		if err == nil {
+			err = spend(&s.budget, found)
+		}
+		if err != nil {
+			return nil, err
+		}
+		*set = idSet{rest: outside, list: found}
+		s.unread--
+	} else {
+		for _, operand := range []*idSet{u.a, u.b} {
+			if _, err := s.whole(operand, nil); err != nil {
+				return nil, err
+			}
+		}
+		*set = *u.op.of(u.a, u.b)
+	}
+	for _, known := range s.known {
+		if known == set {
+			s.size += len(set.list)
+		}
+	}
+	if s.size > MostSets {
+		return nil, errUnclear
+	}
+	return set, nil
 }
 
 // idsAtOnce is the number of objects in one question to the Reader.
@@ -326,40 +383,54 @@ func (s *resourceSets) pages(subject *Subject, list []listed, via *schema.Relati
 	return []Page{{entries, more}}, err
 }
 
-// take adds the resources that hold an object, of which the first page was read. by
-// is the verdict for that object, and limits theirs.
-func (s *resourceSets) take(found []listed, page *Page, subject *Subject, via *schema.Relation, by *verdict) ([]listed, error) {
-	plain := s.plainly(nil, via, subject)
-	for entries, more := page.Entries, page.More; ; {
-		if s.left -= len(entries) + 1; s.left < 0 {
-			return nil, errCostly
+// pageAfter reads a further page of a list.
+func (w *walk) pageAfter(of *reverseList, id string) (Page, error) {
+	entries, more, err := w.engine.Reader.Resources(of.subject, of.via.Type.Name, of.via.Name, id)
+	return Page{entries, more}, err
+}
+
+// take adds the resources of a list, from a page on that was read. With mayStop, it returns
+// the rest of a long list unread.
+func (s *resourceSets) take(found []listed, page Page, of *reverseList, mayStop bool) ([]listed, *listRest, error) {
+	for read := 0; ; {
+		if s.left -= len(page.Entries) + 1; s.left < 0 {
+			return nil, nil, errCostly
 		}
-		if err := s.count(); err != nil {
-			return nil, err
+		err := s.count()
+		if err == nil {
+			found, err = s.holding(found, page.Entries, of)
 		}
-		found = slices.Grow(found, len(entries))
-		for i := range entries {
-			v := by
-			if t := entries[i].Trait; t != nil || !plain {
-				held, err := s.held(t, &source{relation: via, id: entries[i].ID}, subject)
-				if err != nil {
-					return nil, err
-				}
-				if v = bothOf(by, verdictOf(&held)); v == outside {
-					continue
-				}
-			}
-			found = append(found, listed{entries[i].ID, v})
+		if err != nil || !page.More {
+			return found, nil, err
 		}
-		if !more {
-			return found, nil
+		last := page.Entries[len(page.Entries)-1].ID
+		if read += len(page.Entries); mayStop && read >= s.engine.readAtOnce() {
+			return found, &listRest{reverseList: *of, after: last}, nil
 		}
-		var err error
-		entries, more, err = s.engine.Reader.Resources(*subject, via.Type.Name, via.Name, entries[len(entries)-1].ID)
-		if err != nil {
-			return nil, err
+		if page, err = s.pageAfter(of, last); err != nil {
+			return nil, nil, err
 		}
 	}
+}
+
+// holding adds those entries of a list whose relationships may hold.
+func (w *walk) holding(found []listed, entries []Entry, of *reverseList) ([]listed, error) {
+	plain := w.plainly(nil, of.via, &of.subject)
+	found = slices.Grow(found, len(entries))
+	for i := range entries {
+		v := of.by
+		if t := entries[i].Trait; t != nil || !plain {
+			held, err := w.held(t, &source{relation: of.via, id: entries[i].ID}, &of.subject)
+			if err != nil {
+				return nil, err
+			}
+			if v = bothOf(of.by, verdictOf(&held)); v == outside {
+				continue
+			}
+		}
+		found = append(found, listed{entries[i].ID, v})
+	}
+	return found, nil
 }
 
 // sorted sorts ids that were found in several ways, and merges duplicates.

@@ -56,7 +56,7 @@ func (s *subjectSets) plain(from *source, within *idSet) (*idSet, error) {
 		}
 		s.copied += len(page)
 	}
-	found := &idSet{outside, make([]listed, 0, len(page))}
+	found := &idSet{rest: outside, list: make([]listed, 0, len(page))}
 	subject := s.everyone
 	for {
 		s.ids += len(page)
@@ -123,7 +123,7 @@ func (s *idSet) spread() *idSet {
 	if s.rest == outside {
 		return s
 	}
-	return union.of(&idSet{outside, s.list}, &idSet{rest: s.rest})
+	return union.of(&idSet{rest: outside, list: s.list}, &idSet{rest: s.rest})
 }
 
 // search asks a long list in memory for some ids.

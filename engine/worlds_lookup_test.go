@@ -109,6 +109,46 @@ func resourcesAgree(t *trial) error {
 	return nil
 }
 
+// readLate makes every list of a world a long one, whose rest a lookup leaves unread. The
+// results must be the same as without that, down to the missing parameters, also if kept
+// candidates are resumed at any result.
+func readLate(t *trial) error {
+	ctx, late := context.Background(), *t.engine
+	late.Reader = shortPages{late.Reader, 1 + int(t.Seed%2)}
+	late.ReadAtOnce(1)
+	print := func(results iter.Seq2[engine.Resource, error]) (lines []string) {
+		for r, err := range results {
+			lines = append(lines, fmt.Sprintln(r.Place(), r.State, r.Missing, err))
+		}
+		return lines
+	}
+	for _, q := range t.Questions[:min(len(t.Questions), 60)] {
+		kept, err := late.ResourceCandidates(ctx, q.Resource.Type, q.Relation, q.Subject)
+		if err != nil {
+			return err
+		}
+		for _, after := range []string{q.Resource.ID, ""} {
+			got, want := print(kept.Results(ctx, &late, after)), print(t.engine.LookupResources(ctx, q.Resource.Type, q.Relation, q.Subject, after))
+			if !slices.Equal(got, want) {
+				return fmt.Errorf("%s#%s that hold %s, after %q: %q, want %q", q.Resource.Type, q.Relation, q.Subject, after, got, want)
+			}
+		}
+	}
+	return nil
+}
+
+// shortPages returns resources in pages of a length. Like a store, it may promise more after
+// the last one.
+type shortPages struct {
+	engine.Reader
+	length int
+}
+
+func (p shortPages) Resources(subject engine.Subject, resourceType, relation, after string) ([]engine.Entry, bool, error) {
+	page, _, err := p.Reader.Resources(subject, resourceType, relation, after)
+	return page[:min(len(page), p.length)], len(page) >= p.length, err
+}
+
 // onePage checks that a lookup with one result on each page returns the same
 // results and the same final error as a lookup without pages.
 func onePage[R any](t *trial, all []result, from func(after string) iter.Seq2[R, error], place func(R) string, convert func(R) (result, engine.State, []string)) error {

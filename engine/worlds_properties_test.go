@@ -21,6 +21,7 @@ func properties() []property {
 		{"Expand shows the sets", expandAgrees},
 		{"Found lists the subjects", foundAgrees},
 		{"LookupResources lists what Check grants", resourcesAgree},
+		{"lists that are read late give the same results", readLate},
 		{"LookupSubjects lists what Check grants", subjectsAgree},
 		{"a reformatted schema answers the same", reformatted},
 		{"reordered operands answer the same", reordered},

@@ -1,0 +1,174 @@
+package engine_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/pemba-authz/pemba/engine"
+)
+
+// longLists is a world with long lists: anne administers the organization of all documents,
+// every third is published, and anne is banned from every thousandth.
+type longLists struct {
+	engine.Engine
+	anne engine.Subject
+}
+
+const longList = 30_000
+
+func documentID(i int) string { return fmt.Sprintf("%05d", i) }
+
+func newLongLists(t *testing.T) *longLists {
+	w := &longLists{anne: engine.Subject{Object: engine.Object{Type: "user", ID: "anne"}}}
+	w.Schema = compile(t, `
+definition user {}
+definition organization {
+	relation admin: user
+}
+definition document {
+	relation organization: organization
+	relation published: user:*
+	relation banned: user
+	permission edit = organization->admin
+	permission view = (edit + published) - banned
+	permission publish = edit - published
+}`)
+	acme := engine.Object{Type: "organization", ID: "acme"}
+	stored := []engine.Relationship{{Resource: acme, Relation: "admin", Subject: w.anne}}
+	for i := range longList {
+		add := func(relation string, subject engine.Object) {
+			stored = append(stored, engine.Relationship{Resource: engine.Object{Type: "document", ID: documentID(i)}, Relation: relation, Subject: engine.Subject{Object: subject}})
+		}
+		add("organization", acme)
+		if i%3 == 0 {
+			add("published", engine.Object{Type: "user", ID: engine.Wildcard})
+		}
+		if i%1000 == 0 {
+			add("banned", w.anne.Object)
+		}
+	}
+	w.Reader = shortPages{engine.NewMemory(stored...), 100}
+	w.ReadAtOnce(200)
+	return w
+}
+
+// lookUp returns the results up to a number, and the error that ends them.
+func (w *longLists) lookUp(ctx context.Context, permission, after string, most int) (ids []string, _ error) {
+	for r, err := range w.LookupResources(ctx, "document", permission, w.anne, after) {
+		if err != nil {
+			return ids, err
+		}
+		if ids = append(ids, r.ID); len(ids) == most {
+			break
+		}
+	}
+	return ids, nil
+}
+
+// allBut returns the documents whose number is no multiple of n.
+func allBut(n int) (ids []string) {
+	for i := range longList {
+		if i%n != 0 {
+			ids = append(ids, documentID(i))
+		}
+	}
+	return ids
+}
+
+// TestPageOfLongLists: a page takes a few reads, wherever it starts.
+func TestPageOfLongLists(t *testing.T) {
+	w, want := newLongLists(t), allBut(1000)
+	for _, start := range []int{0, 150, 20_000} {
+		w.Cost = &engine.LookupCost{}
+		got, err := w.lookUp(t.Context(), "view", want[start], 100)
+		if err != nil || !slices.Equal(got, want[start+1:][:100]) {
+			t.Errorf("after %s: %v, %v", want[start], got, err)
+		}
+		if w.Cost.Finding > 12 || w.Cost.Checks > 0 {
+			t.Errorf("after %s: %+v", want[start], *w.Cost)
+		}
+	}
+}
+
+// TestLongListsOnBothSides: reading both sides is still cheaper than a check for each.
+func TestLongListsOnBothSides(t *testing.T) {
+	w := newLongLists(t)
+	w.Cost = &engine.LookupCost{}
+	got, err := w.lookUp(t.Context(), "publish", "", longList)
+	if err != nil || !slices.Equal(got, allBut(3)) || w.Cost.Checks > 0 {
+		t.Errorf("%d results, %v, %+v", len(got), err, *w.Cost)
+	}
+}
+
+// TestLongListsAreShared: lookups that resume at different places may use the same candidates.
+func TestLongListsAreShared(t *testing.T) {
+	w, want := newLongLists(t), allBut(1000)
+	kept, err := w.ResourceCandidates(t.Context(), "document", "view", w.anne)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var lookups sync.WaitGroup
+	for start := 0; start < len(want); start += 7001 {
+		lookups.Go(func() {
+			var got []string
+			for r, err := range kept.Results(t.Context(), &w.Engine, want[start]) {
+				if err != nil {
+					t.Error(err)
+				}
+				got = append(got, r.ID)
+			}
+			if !slices.Equal(got, want[start+1:]) {
+				t.Errorf("after %s: %d results, want %d", want[start], len(got), len(want)-start-1)
+			}
+		})
+	}
+	lookups.Wait()
+}
+
+// failingFrom cannot read the resources from an id on.
+type failingFrom struct {
+	engine.Reader
+	id string
+}
+
+var errUnreadable = errors.New("unreadable")
+
+func (f failingFrom) Resources(subject engine.Subject, resourceType, relation, after string) ([]engine.Entry, bool, error) {
+	if after >= f.id {
+		return nil, false, errUnreadable
+	}
+	return f.Reader.Resources(subject, resourceType, relation, after)
+}
+
+// TestLongListsEndWithErrors: what stops a lookup half way is an error, never a short list.
+func TestLongListsEndWithErrors(t *testing.T) {
+	world := newLongLists(t)
+	for _, permission := range []string{"view", "publish"} {
+		w := *world
+		w.Reader = failingFrom{w.Reader, documentID(9000)}
+		if _, err := w.lookUp(t.Context(), permission, "", longList); !errors.Is(err, errUnreadable) {
+			t.Errorf("%s with a failing Reader: %v", permission, err)
+		}
+
+		w = *world
+		w.Limits.Candidates = 5000
+		got, err := w.lookUp(t.Context(), permission, "", longList)
+		if limit, ok := errors.AsType[*engine.LimitError](err); !ok || limit.Limit != 5000 || len(got) > 5000 {
+			t.Errorf("%s with a limit: %d results, %v", permission, len(got), err)
+		}
+	}
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var last error
+	for _, last = range world.LookupResources(ctx, "document", "view", world.anne, "") {
+		cancel()
+	}
+	if !errors.Is(last, context.Canceled) {
+		t.Errorf("a cancelled lookup ends with %v", last)
+	}
+}
