@@ -70,7 +70,7 @@ var heavy = map[string]func(conn *grpc.ClientConn, random *rand.Rand) (func(cont
 			stream, err := v1.NewPermissionsServiceClient(conn).LookupResources(ctx, &v1.LookupResourcesRequest{
 				ResourceObjectType: "document", Permission: "view", Subject: &v1.SubjectReference{Object: &v1.ObjectReference{ObjectType: "user", ObjectId: "everywhere"}},
 			})
-			for n := 0; err == nil && n < wide; n++ { // as many at each scale
+			for n := 0; err == nil && n < 10_000; n++ { // as many at each scale
 				_, err = stream.Recv()
 			}
 			return err

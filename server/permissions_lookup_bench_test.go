@@ -88,6 +88,9 @@ func BenchmarkLookupResources(b *testing.B) {
 				lookup("direct", s.permissions, &v1.LookupResourcesRequest{
 					ResourceObjectType: "document", Permission: "view", Subject: subject(b, "user:everywhere"),
 				}),
+				lookup("first-page", s.permissions, &v1.LookupResourcesRequest{
+					ResourceObjectType: "document", Permission: "view", Subject: subject(b, "user:everywhere"), OptionalLimit: 100,
+				}),
 				lookup("portal", s.permissions, portal),
 				{"many", func(*rand.Rand) (int, error) {
 					stream, err := many.LookupResources(context.Background(), portal)
