@@ -96,23 +96,30 @@ func spread(n int) engine.Relationship {
 	}
 }
 
-// beginWriting writes single relationships until end is called. end returns the
-// sorted durations.
+// beginWriting starts a write of a single relationship every 10 ms, until end is called. end
+// returns the sorted durations. No write waits for the one before: a caller who did would
+// make many quick writes between two imports and one slow write during each, so that the
+// median would say nothing about the wait.
 func beginWriting(b *testing.B, r *Replica) (end func() []time.Duration) {
 	var took []time.Duration
+	var mu sync.Mutex
+	write := func(n int) {
+		began := time.Now()
+		tx := store.Transaction{Updates: []store.Update{{Op: store.Touch, Relationship: relationship(b, fmt.Sprintf("document:single%d#viewer@user:anne", n))}}}
+		if _, err := r.Propose(b.Context(), Proposal{Tx: tx}); err != nil {
+			b.Error(err)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		took = append(took, time.Since(began))
+	}
 	var wg sync.WaitGroup
 	stop := make(chan struct{})
 	wg.Go(func() {
-		tick := time.NewTicker(5 * time.Millisecond)
+		tick := time.NewTicker(10 * time.Millisecond)
 		defer tick.Stop()
 		for n := 0; ; n++ {
-			began := time.Now()
-			tx := store.Transaction{Updates: []store.Update{{Op: store.Touch, Relationship: relationship(b, fmt.Sprintf("document:single%d#viewer@user:anne", n))}}}
-			if _, err := r.Propose(b.Context(), Proposal{Tx: tx}); err != nil {
-				b.Error(err)
-				return
-			}
-			took = append(took, time.Since(began))
+			wg.Go(func() { write(n) })
 			select {
 			case <-tick.C:
 			case <-stop:
