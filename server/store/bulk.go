@@ -6,8 +6,8 @@ import (
 	"errors"
 
 	"github.com/dgraph-io/badger/v4"
-	"github.com/dgraph-io/badger/v4/pb"
 	"github.com/dgraph-io/ristretto/v2/z"
+	"google.golang.org/protobuf/encoding/protowire"
 )
 
 // version is a version of a key.
@@ -61,7 +61,7 @@ type bulk struct {
 	buffer  *z.Buffer  // being filled
 	other   *z.Buffer  // being written meanwhile
 	writing background // writes other
-	kv      pb.KV
+	kv      []byte
 }
 
 const bulkBuffer = 1 << 20
@@ -86,19 +86,32 @@ func newBulk(dir string, c *Config) (*bulk, error) {
 // add writes the next version. They must be in order, because otherwise Badger ends
 // the process.
 func (w *bulk) add(v *version) error {
-	w.kv.Key, w.kv.Value, w.kv.Version = v.key, v.value, uint64(v.rev)
-	w.kv.Meta, w.kv.UserMeta = nil, nil
-	if v.remove {
-		w.kv.Meta = []byte{badgerDeleted}
-	}
-	if v.mark != 0 {
-		w.kv.UserMeta = []byte{v.mark}
-	}
-	badger.KVToBuffer(&w.kv, w.buffer)
+	w.kv = appendKV(w.kv[:0], v)
+	w.buffer.WriteSlice(w.kv)
 	if w.buffer.LenNoPadding() < bulkBuffer {
 		return nil
 	}
 	return w.send()
+}
+
+// appendKV encodes a version as Badger's message pb.KV. badger.KVToBuffer, which does the
+// same, took a third of the time of a load.
+func appendKV(buf []byte, v *version) []byte {
+	const key, value, userMeta, revision, meta = 1, 2, 3, 4, 6
+	field := func(number protowire.Number, data ...byte) {
+		buf = protowire.AppendBytes(protowire.AppendTag(buf, number, protowire.BytesType), data)
+	}
+	field(key, v.key...)
+	if len(v.value) > 0 {
+		field(value, v.value...)
+	}
+	if v.mark != 0 {
+		field(userMeta, v.mark)
+	}
+	if v.remove {
+		field(meta, badgerDeleted)
+	}
+	return protowire.AppendVarint(protowire.AppendTag(buf, revision, protowire.VarintType), uint64(v.rev))
 }
 
 // send starts to write the buffer, once the one before it is written.

@@ -166,12 +166,15 @@ func sharedLength(a, b []byte) int {
 
 // dumpReader decodes a dump, and refuses anything else.
 type dumpReader struct {
-	in         *bufio.Reader
-	sum        hash.Hash
+	in         io.Reader
+	buf        []byte
+	at         int       // bytes of buf that are decoded
+	sum        hash.Hash // of what came before buf
+	read       int64     // bytes that came before buf
 	rev, floor Revision
 	last       version
+	replaced   []byte // the part of the key before last that last does not share
 	count      uint64
-	read       int64 // bytes
 }
 
 // DumpError is a fault of a dump.
@@ -182,7 +185,7 @@ func (e *DumpError) Error() string {
 }
 
 func newDumpReader(r io.Reader) (*dumpReader, error) {
-	d := &dumpReader{in: bufio.NewReaderSize(r, dumpBuffer), sum: sha256.New()}
+	d := &dumpReader{in: r, buf: make([]byte, 0, dumpBuffer), sum: sha256.New()}
 	head, err := d.take(make([]byte, len(dumpMagic)+1))
 	if err != nil {
 		return nil, err
@@ -255,11 +258,11 @@ func (d *dumpReader) readKey() error {
 	if shared > uint64(len(key)) {
 		return &DumpError{"is damaged: a key shares more than there is"}
 	}
-	before := append([]byte(nil), key[shared:]...)
+	d.replaced = append(d.replaced[:0], key[shared:]...)
 	if d.last.key, err = d.bytes(key[:shared], maxKey); err != nil {
 		return err
 	}
-	if rest := d.last.key[shared:]; string(rest) <= string(before) {
+	if rest := d.last.key[shared:]; string(rest) <= string(d.replaced) {
 		return &DumpError{"is damaged: its keys are not in order"}
 	}
 	return nil
@@ -270,6 +273,7 @@ func (d *dumpReader) end() error {
 	if err != nil {
 		return err
 	}
+	_, _ = d.sum.Write(d.buf[:d.at]) // never fails
 	want := d.sum.Sum(nil)
 	got, err := d.take(make([]byte, len(want)))
 	if err != nil {
@@ -281,24 +285,41 @@ func (d *dumpReader) end() error {
 	return nil
 }
 
+// refill replaces the buffer, all of which is decoded. Adding it to the checksum at once is
+// several times as fast as adding each number.
+func (d *dumpReader) refill() error {
+	_, _ = d.sum.Write(d.buf) // never fails
+	d.read += int64(len(d.buf))
+	n, err := io.ReadAtLeast(d.in, d.buf[:cap(d.buf)], 1)
+	d.buf, d.at = d.buf[:n], 0
+	return cut(err)
+}
+
 // ReadByte implements io.ByteReader.
 func (d *dumpReader) ReadByte() (byte, error) {
-	b, err := d.in.ReadByte()
-	if err != nil {
-		return 0, cut(err)
+	if d.at == len(d.buf) {
+		if err := d.refill(); err != nil {
+			return 0, err
+		}
 	}
-	d.read++
-	_, _ = d.sum.Write([]byte{b}) // never fails
-	return b, nil
+	d.at++
+	return d.buf[d.at-1], nil
 }
 
 func (d *dumpReader) uvarint() (uint64, error) { return binary.ReadUvarint(d) }
 
+// take fills buf.
 func (d *dumpReader) take(buf []byte) ([]byte, error) {
-	n, err := io.ReadFull(d.in, buf)
-	d.read += int64(n)
-	_, _ = d.sum.Write(buf[:n]) // never fails
-	return buf, cut(err)
+	for rest := buf; len(rest) > 0; {
+		if d.at == len(d.buf) {
+			if err := d.refill(); err != nil {
+				return buf, err
+			}
+		}
+		n := copy(rest, d.buf[d.at:])
+		d.at, rest = d.at+n, rest[n:]
+	}
+	return buf, nil
 }
 
 // bytes reads a length and appends as many bytes to buf.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +13,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/iotest"
+
+	"github.com/dgraph-io/badger/v4/pb"
+	"google.golang.org/protobuf/proto"
+	"pgregory.net/rapid"
 )
 
 // TestLoadRefuses loads dumps with a damaged byte, and dumps that are cut off.
@@ -53,6 +59,36 @@ func TestLoadRefuses(t *testing.T) {
 	if err := s.Dump(t.Context(), 3, &bytes.Buffer{}); !errors.As(err, &expired) {
 		t.Errorf("a dump below the floor: %v", err)
 	}
+}
+
+// TestLoadInPieces loads a dump as a network may deliver it.
+func TestLoadInPieces(t *testing.T) {
+	state, dump := dumpOf(t, small(t))
+	s := small(t)
+	defer shut(t, s)
+	for name, split := range map[string]func(io.Reader) io.Reader{"single bytes": iotest.OneByteReader, "the end with the data": iotest.DataErrReader} {
+		if err := s.Load(t.Context(), state, split(bytes.NewReader(dump))); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// TestAppendKV decodes versions with Badger's own message.
+func TestAppendKV(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		data := rapid.SliceOfN(rapid.Byte(), 0, 300)
+		v := &version{entry{data.Draw(t, "key"), data.Draw(t, "value"), rapid.Byte().Draw(t, "mark"), rapid.Bool().Draw(t, "remove")}, Revision(rapid.Uint64().Draw(t, "revision"))}
+		got, want := &pb.KV{}, &pb.KV{Key: v.key, Value: v.value, Version: uint64(v.rev)}
+		if v.mark != 0 {
+			want.UserMeta = []byte{v.mark}
+		}
+		if v.remove {
+			want.Meta = []byte{badgerDeleted}
+		}
+		if err := proto.Unmarshal(appendKV(nil, v), got); err != nil || !proto.Equal(got, want) {
+			t.Fatalf("%v, %v; want %v", got, err, want)
+		}
+	})
 }
 
 // TestLoadUnderReaders replaces a database while others read it.
