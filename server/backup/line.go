@@ -58,12 +58,22 @@ func parsePlain(line string) (engine.Relationship, bool) {
 			return engine.Relationship{}, false
 		}
 		fields[i], line, _ = strings.Cut(rest, `"`)
-		if strings.ContainsFunc(fields[i], func(c rune) bool { return c < ' ' || c > '~' || c == '\\' }) {
+		if !isPlain(fields[i]) {
 			return engine.Relationship{}, false
 		}
 	}
 	r, err := Relationship{Resource: fields[0], Relation: fields[1], Subject: fields[2]}.relationship()
 	return r, err == nil && line == "}"
+}
+
+// isPlain reports whether a JSON string means exactly its bytes.
+func isPlain(text string) bool {
+	for _, c := range []byte(text) {
+		if c < ' ' || c > '~' || c == '\\' {
+			return false
+		}
+	}
+	return true
 }
 
 func parseJSON(line string) (engine.Relationship, error) {

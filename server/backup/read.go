@@ -5,11 +5,9 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash"
 	"io"
 	"iter"
 	"os"
@@ -66,7 +64,7 @@ type Reader struct {
 	parts bool // the backup has sealed documents
 	in    *bufio.Scanner
 	text  []byte // of the current line
-	sum   hash.Hash
+	sum   *checksum
 }
 
 func (b *Reader) each() error {
@@ -87,10 +85,7 @@ func (b *Reader) scan() bool {
 }
 
 // take adds the current line to the checksum.
-func (b *Reader) take() {
-	b.sum.Write(b.text)
-	b.sum.Write([]byte{'\n'})
-}
+func (b *Reader) take() { b.sum.addLine(b.text) }
 
 // Relationships returns the relationships of a backup, and calls b.Documents for
 // its documents. At the end, it compares their numbers and the checksum with the
@@ -99,7 +94,7 @@ func (b *Reader) Relationships(f io.Reader) iter.Seq2[engine.Relationship, error
 	return func(yield func(engine.Relationship, error) bool) {
 		b.in = bufio.NewScanner(f)
 		b.in.Buffer(nil, maxLine)
-		b.sum = sha256.New()
+		b.sum = &checksum{hash: sha256.New()}
 		if err := b.begin(); err != nil {
 			yield(engine.Relationship{}, err)
 			return
@@ -199,7 +194,7 @@ func (b *Reader) end(end End) error {
 		return fmt.Errorf("the backup is damaged: it has %s, but its last line says %d", counted(b.Read.Documents, "document"), end.Documents)
 	case !b.Closed && end.Sealed != b.Read.Sealed || b.parts != (end.Sealed > 0):
 		return fmt.Errorf("the backup is damaged: it has %s, but its last line says %d", counted(b.Read.Sealed, "sealed document"), end.Sealed)
-	case end.SHA256 != hex.EncodeToString(b.sum.Sum(nil)):
+	case end.SHA256 != b.sum.String():
 		return errors.New("the backup is damaged: its checksum is wrong")
 	case b.in.Scan():
 		return errors.New("the backup has more data after its last line")
