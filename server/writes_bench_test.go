@@ -115,7 +115,7 @@ var benchRun = rand.Uint32()
 // 100,000. The empty handler appends an entry of about the same size to a log store of raft.
 func BenchmarkWrite(b *testing.B) {
 	names, clients := writers(b)
-	stored := viewerMessages(b, wide**scale, fmt.Sprintf("earlier_%x_%x", benchRun, rand.Uint32()))
+	stored := viewerMessages(wide**scale, fmt.Sprintf("earlier_%x_%x", benchRun, rand.Uint32()))
 	for _, client := range clients {
 		if err := importMessages(client, stored); err != nil {
 			b.Fatal(err)
@@ -130,7 +130,7 @@ func BenchmarkWrite(b *testing.B) {
 				for n := range r.Updates {
 					r.Updates[n] = &v1.RelationshipUpdate{
 						Operation:    v1.RelationshipUpdate_OPERATION_TOUCH,
-						Relationship: fromRelationship(b, viewer(fmt.Sprintf("written_%x_%d", benchRun, next.Add(1)), "anne")),
+						Relationship: wireViewer(fmt.Sprintf("written_%x_%d", benchRun, next.Add(1)), "anne"),
 					}
 				}
 				_, err := client.WriteRelationships(context.Background(), r)
@@ -141,14 +141,23 @@ func BenchmarkWrite(b *testing.B) {
 	}
 }
 
+// wireViewer is viewer as a message. The helpers of tests take too long to be used while the
+// time runs.
+func wireViewer(document, user string) *v1.Relationship {
+	return &v1.Relationship{
+		Resource: &v1.ObjectReference{ObjectType: "document", ObjectId: document}, Relation: "viewer",
+		Subject: &v1.SubjectReference{Object: &v1.ObjectReference{ObjectType: "user", ObjectId: user}},
+	}
+}
+
 // viewerMessages returns an import that makes a user the viewer of some documents.
-func viewerMessages(b *testing.B, documents int, user string) (messages []*v1.ImportBulkRelationshipsRequest) {
+func viewerMessages(documents int, user string) (messages []*v1.ImportBulkRelationshipsRequest) {
 	for i := range documents {
 		if i%1000 == 0 {
 			messages = append(messages, &v1.ImportBulkRelationshipsRequest{})
 		}
 		m := messages[len(messages)-1]
-		m.Relationships = append(m.Relationships, fromRelationship(b, viewer(fmt.Sprintf("imported_%06d", i), user)))
+		m.Relationships = append(m.Relationships, wireViewer(fmt.Sprintf("imported_%06d", i), user))
 	}
 	return messages
 }
@@ -157,7 +166,7 @@ func viewerMessages(b *testing.B, documents int, user string) (messages []*v1.Im
 func BenchmarkImportBulk(b *testing.B) {
 	names, clients := writers(b)
 	size := 200_000 * *scale
-	messages := viewerMessages(b, size, "")
+	messages := viewerMessages(size, "")
 	round := 0
 	var contenders []contender
 	for i, client := range clients {
