@@ -96,7 +96,7 @@ func (v *verdict) with(b *verdict) *verdict {
 type idSet struct {
 	rest   *verdict // of all ids that are not listed
 	list   []listed // by ascending id
-	unread *unread  // in place of list, only in lookups of resources; see sets_unread.go
+	unread *unread  // in place of list, only in lookups; see sets_unread.go
 }
 
 type listed struct {
@@ -162,7 +162,7 @@ func (op operator) subtracts() bool { return op == exclusion || op == remainder 
 // id outside it matters.
 func (op operator) of(a, b *idSet) *idSet {
 	switch {
-	case op == union && a.empty(), op == intersection && a == everybody:
+	case op == union && (a.empty() || a == b), op == intersection && a == everybody:
 		return b
 	case a.empty(), b.empty() && (op == union || op.subtracts()), b == everybody && !op.subtracts() && op != union:
 		return a

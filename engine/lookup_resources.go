@@ -64,7 +64,7 @@ func newResourceCandidates(r *schema.Relation, subject Subject, set *idSet) *Res
 func (c *ResourceCandidates) Len() int { return c.known }
 
 // Bytes returns roughly how much memory the candidates use.
-func (c *ResourceCandidates) Bytes() int64 { return c.bytes + int64(c.known)*candidateSize }
+func (c *ResourceCandidates) Bytes() int64 { return c.bytes }
 
 // Results checks the candidates after an id or Place, and returns those that hold
 // the subject. An error comes with the id of the candidate that has no answer. The

@@ -57,10 +57,10 @@ func (e *Engine) SubjectCandidates(ctx context.Context, resource Object, relatio
 	c := &SubjectCandidates{relation: r, resource: resource.ID, subject: asked}
 	wild := wildcards(r, subjectType, subjectRelation)
 	if !wild[r] {
-		set, err := w.subjectsOf(root)
+		set, err := w.subjectsOf(root, mostUnread)
 		if err == nil {
-			e.Cost.collected(len(set.list), w.reads)
-			c.take(set.list)
+			c.take(set)
+			e.Cost.collected(c.known, w.reads)
 			return c, nil
 		}
 		if !leftToChecks(err) {
@@ -72,7 +72,7 @@ func (e *Engine) SubjectCandidates(ctx context.Context, resource Object, relatio
 	err = d.collect()
 	var set *idSet
 	if err == nil && wild[r] && d.open() > fewOpen {
-		if set, err = w.subjectsOf(root); leftToChecks(err) {
+		if set, err = w.subjectsOf(root, 0); leftToChecks(err) {
 			err = nil
 		}
 	}

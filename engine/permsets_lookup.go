@@ -9,7 +9,7 @@ import (
 // KnownResources returns candidates that need no check, because permission sets say that
 // exactly these resources hold the subject. It sorts the ids.
 func KnownResources(r *schema.Relation, subject Subject, ids []string) *ResourceCandidates {
-	return newResourceCandidates(r, subject, &idSet{rest: outside, list: certainly(ids)})
+	return newResourceCandidates(r, subject, certainly(ids))
 }
 
 // KnownSubjects is KnownResources for the subjects of a resource. None may be a wildcard.
@@ -20,12 +20,12 @@ func KnownSubjects(r *schema.Relation, resourceID, subjectType string, ids []str
 	return c
 }
 
-// certainly sorts ids, and lists them as members of a set.
-func certainly(ids []string) []listed {
+// certainly sorts ids, and returns their set.
+func certainly(ids []string) *idSet {
 	slices.Sort(ids)
 	list := make([]listed, len(ids))
 	for i, id := range ids {
 		list[i].id = id
 	}
-	return list
+	return &idSet{rest: outside, list: list}
 }

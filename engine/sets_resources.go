@@ -297,7 +297,7 @@ func (s *resourceSets) across(via *schema.Relation, targets []*schema.Relation, 
 
 // up returns the resources whose relation via holds one of the objects inside.
 func (s *resourceSets) up(inside *idSet, a *schema.Allowed, via *schema.Relation) (*idSet, error) {
-	of := reverseList{subject: Subject{Object: Object{Type: a.Type.Name}}, via: via}
+	of := &reverseList{subject: Subject{Object: Object{Type: a.Type.Name}}, via: via}
 	if a.Relation != nil {
 		of.subject.Relation = a.Relation.Name
 	}
@@ -310,12 +310,12 @@ func (s *resourceSets) up(inside *idSet, a *schema.Allowed, via *schema.Relation
 		}
 		for i := range pages {
 			of.subject.ID, of.by = list[i].id, list[i].verdict
-			var rest *listRest
-			if found, rest, err = s.take(found, pages[i], &of, s.unread < mostUnread); err != nil {
+			var stopped string
+			if found, stopped, err = s.take(found, pages[i], of, s.unread < mostUnread); err != nil {
 				return nil, err
 			}
-			if rest != nil {
-				rests = append(rests, &idSet{rest: outside, unread: &unread{rest: rest}})
+			if stopped != "" {
+				rests = append(rests, restOf(new(*of), stopped))
 				s.unread++
 			}
 		}
@@ -334,11 +334,11 @@ func (s *resourceSets) whole(set *idSet, err error) (*idSet, error) {
 		return set, err
 	}
 	if u := set.unread; u.rest != nil {
-		page, err := s.pageAfter(&u.rest.reverseList, u.rest.after)
+		page, err := u.rest.pageAfter(s.walk, u.rest.after)
 		if err != nil {
 			return nil, err
 		}
-		found, _, err := s.take(nil, page, &u.rest.reverseList, false)
+		found, _, err := s.take(nil, page, u.rest, false)
 		if err == nil {
 			err = spend(&s.budget, found)
 		}
@@ -383,48 +383,53 @@ func (s *resourceSets) pages(subject *Subject, list []listed, via *schema.Relati
 	return []Page{{entries, more}}, err
 }
 
-// pageAfter reads a further page of a list.
-func (w *walk) pageAfter(of *reverseList, id string) (Page, error) {
-	entries, more, err := w.engine.Reader.Resources(of.subject, of.via.Type.Name, of.via.Name, id)
-	return Page{entries, more}, err
-}
-
-// take adds the resources of a list, from a page on that was read. With mayStop, it returns
-// the rest of a long list unread.
-func (s *resourceSets) take(found []listed, page Page, of *reverseList, mayStop bool) ([]listed, *listRest, error) {
+// take adds the resources of a list, from a page on that was read. With mayStop, it leaves
+// the rest of a long list unread, and returns the id after which it stopped.
+func (s *resourceSets) take(found []listed, page Page, of storedList, mayStop bool) (_ []listed, stopped string, _ error) {
 	for read := 0; ; {
 		if s.left -= len(page.Entries) + 1; s.left < 0 {
-			return nil, nil, errCostly
+			return nil, "", errCostly
 		}
 		err := s.count()
 		if err == nil {
-			found, err = s.holding(found, page.Entries, of)
+			found, err = of.holding(s.walk, found, page.Entries)
 		}
 		if err != nil || !page.More {
-			return found, nil, err
+			return found, "", err
 		}
 		last := page.Entries[len(page.Entries)-1].ID
 		if read += len(page.Entries); mayStop && read >= s.engine.readAtOnce() {
-			return found, &listRest{reverseList: *of, after: last}, nil
+			return found, last, nil
 		}
-		if page, err = s.pageAfter(of, last); err != nil {
-			return nil, nil, err
+		if page, err = of.pageAfter(s.walk, last); err != nil {
+			return nil, "", err
 		}
 	}
 }
 
-// holding adds those entries of a list whose relationships may hold.
-func (w *walk) holding(found []listed, entries []Entry, of *reverseList) ([]listed, error) {
-	plain := w.plainly(nil, of.via, &of.subject)
+// reverseList is the list of the resources whose relation via holds the subject.
+type reverseList struct {
+	subject Subject
+	via     *schema.Relation
+	by      *verdict // of the subject; it limits that of the resources
+}
+
+func (l *reverseList) pageAfter(w *walk, id string) (Page, error) {
+	entries, more, err := w.engine.Reader.Resources(l.subject, l.via.Type.Name, l.via.Name, id)
+	return Page{entries, more}, err
+}
+
+func (l *reverseList) holding(w *walk, found []listed, entries []Entry) ([]listed, error) {
+	plain := w.plainly(nil, l.via, &l.subject)
 	found = slices.Grow(found, len(entries))
 	for i := range entries {
-		v := of.by
+		v := l.by
 		if t := entries[i].Trait; t != nil || !plain {
-			held, err := w.held(t, &source{relation: of.via, id: entries[i].ID}, &of.subject)
+			held, err := w.held(t, &source{relation: l.via, id: entries[i].ID}, &l.subject)
 			if err != nil {
 				return nil, err
 			}
-			if v = bothOf(of.by, verdictOf(&held)); v == outside {
+			if v = bothOf(l.by, verdictOf(&held)); v == outside {
 				continue
 			}
 		}

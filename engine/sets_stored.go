@@ -58,16 +58,20 @@ func (s *subjectSets) plain(from *source, within *idSet) (*idSet, error) {
 	}
 	found := &idSet{rest: outside, list: make([]listed, 0, len(page))}
 	subject := s.everyone
-	for {
+	for read := 0; ; {
 		s.ids += len(page)
 		for i := range page {
 			subject.ID = page[i].ID
-			if err := s.add(found, from, &subject, page[i].Trait); err != nil {
+			if err := s.addSubject(found, from, &subject, page[i].Trait); err != nil {
 				return nil, err
 			}
 		}
 		if !more {
 			return found.spread(), spend(&s.budget, found.list)
+		}
+		if read += len(page); read >= s.engine.readAtOnce() && s.mayLeave > 0 && !allowsWildcard(from.relation, s.walk.plain) {
+			s.mayLeave--
+			return union.of(found, restOf(&forwardList{from.relation, from.id}, subject.ID)), spend(&s.budget, found.list)
 		}
 		if len(found.list) > s.limits.Candidates {
 			return nil, errUnclear
@@ -97,12 +101,12 @@ func (s *subjectSets) first(from *source, most int) (page []Entry, more bool, er
 	return from.page(s.engine.Reader, &all)
 }
 
-// add adds the subject of a relationship to a set. The wildcard's verdict applies
+// addSubject adds the subject of a relationship to a set. The wildcard's verdict applies
 // to all subjects that are not listed.
-func (s *subjectSets) add(to *idSet, from *source, subject *Subject, t *Trait) error {
+func (w *walk) addSubject(to *idSet, from *source, subject *Subject, t *Trait) error {
 	var v *verdict
-	if !s.plainly(t, from.relation, subject) {
-		held, err := s.held(t, from, subject)
+	if !w.plainly(t, from.relation, subject) {
+		held, err := w.held(t, from, subject)
 		if err != nil {
 			return err
 		}
@@ -116,6 +120,27 @@ func (s *subjectSets) add(to *idSet, from *source, subject *Subject, t *Trait) e
 		to.list = append(to.list, listed{subject.ID, v})
 	}
 	return nil
+}
+
+// forwardList is the list of the subjects of the walk's type in a relation that allows no
+// wildcard.
+type forwardList node
+
+func (l *forwardList) pageAfter(w *walk, id string) (Page, error) {
+	entries, more, err := w.engine.Reader.Subjects(node(*l).object(), l.relation.Name, w.subject.Type, "", id)
+	return Page{entries, more}, err
+}
+
+func (l *forwardList) holding(w *walk, found []listed, entries []Entry) ([]listed, error) {
+	set := &idSet{rest: outside, list: slices.Grow(found, len(entries))}
+	from, subject := &source{relation: l.relation, id: l.id}, w.everyone
+	for i := range entries {
+		subject.ID = entries[i].ID
+		if err := w.addSubject(set, from, &subject, entries[i].Trait); err != nil {
+			return nil, err
+		}
+	}
+	return set.list, nil
 }
 
 // spread also gives the wildcard's verdict to every listed subject.
@@ -158,7 +183,7 @@ func (s *subjectSets) pick(from *source, within *idSet, find func(*Subject) (*Tr
 		}
 		t, ok, err := find(&subject)
 		if err == nil && ok {
-			err = s.add(found, from, &subject, t)
+			err = s.addSubject(found, from, &subject, t)
 		}
 		if err != nil {
 			return nil, err

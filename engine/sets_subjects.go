@@ -38,6 +38,7 @@ type subjectSets struct {
 	partial  int // how many answers were used that are right only within another set
 	copied   int // see mostCopied
 	searched map[node]*searched
+	mayLeave int   // how many more lists may be left unread; see sets_unread.go
 	budget   int64 // bytes of ids that may still be kept
 
 	// For member lists; see cache_lists.go.
@@ -65,12 +66,15 @@ type wholeSet struct {
 // could be asked for again and again. Checks remember each set once.
 const mostAgain = 64
 
-// subjectsOf returns the verdicts of a set for all subjects of the walk's kind.
-func (w *walk) subjectsOf(n node) (*idSet, error) {
+// subjectsOf returns the verdicts of a set for all subjects of the walk's kind. It
+// leaves at most mayLeave long lists unread.
+func (w *walk) subjectsOf(n node, mayLeave int) (*idSet, error) {
 	if w.engine.Strict || n.relation.Unstratified {
 		return nil, errUnclear
 	}
-	found, err := w.subjectSets().set(n.relation, n.id, 0, nil)
+	s := w.subjectSets()
+	s.mayLeave = mayLeave
+	found, err := s.set(n.relation, n.id, 0, nil)
 	if err == nil && len(found.list) > w.limits.Candidates {
 		return nil, errUnclear
 	}
@@ -224,19 +228,7 @@ func (s *subjectSets) expr(x schema.Expr, r *schema.Relation, id string, hops in
 		}
 		return allOf(parts), nil
 	case *schema.Intersection:
-		acc := everybody
-		for _, operand := range nearestFirst(x.Of) {
-			within = narrower(within, acc)
-			found, err := s.expr(operand, r, id, hops, within)
-			if err != nil {
-				return nil, err
-			}
-			acc = intersection.of(acc, found)
-			if acc.empty() {
-				return nobody, nil
-			}
-		}
-		return acc, nil
+		return s.common(x, r, id, hops, within)
 	case *schema.Exclusion:
 		base, err := s.expr(x.Base, r, id, hops, within)
 		if err != nil || base.empty() {
@@ -253,10 +245,29 @@ func (s *subjectSets) expr(x schema.Expr, r *schema.Relation, id string, hops in
 	return nobody, nil
 }
 
+// common answers an intersection. It leaves no list unread, because each operand
+// narrows the next.
+func (s *subjectSets) common(x *schema.Intersection, r *schema.Relation, id string, hops int, within *idSet) (*idSet, error) {
+	defer func(before int) { s.mayLeave = before }(s.mayLeave)
+	s.mayLeave = 0
+	acc := everybody
+	for _, operand := range nearestFirst(x.Of) {
+		within = narrower(within, acc)
+		found, err := s.expr(operand, r, id, hops, within)
+		if err != nil {
+			return nil, err
+		}
+		if acc = intersection.of(acc, found); acc.empty() {
+			return nobody, nil
+		}
+	}
+	return acc, nil
+}
+
 // narrower returns the set within which the next operand has to be right.
 func narrower(within, found *idSet) *idSet {
 	switch {
-	case !found.finite():
+	case !found.finite() || found.unread != nil:
 		return within
 	case within == nil || len(found.list) <= len(within.list):
 		return found

@@ -5,15 +5,13 @@ import (
 	"iter"
 	"slices"
 	"sync/atomic"
-
-	"github.com/pemba-authz/pemba/schema"
 )
 
-// One relationship can stand for a million resources: an organization has that many
-// documents, and its administrators see them all. A lookup of resources leaves the rest
-// of such a long list unread, with the operators that apply to it, and reads on as
-// the caller takes results. So a page costs the same however many results follow, and
-// a slow caller holds little memory.
+// One relationship can stand for a million results: an organization has that many
+// documents, or a group that many members. A lookup leaves the rest of such a long list
+// unread, with the operators that apply to it, and reads on as the caller takes
+// results. So a page costs the same however many results follow, and a slow caller
+// holds little memory.
 
 // mostUnread is the number of lists that a lookup leaves unread. Resuming it takes a read
 // in each.
@@ -30,18 +28,25 @@ type unread struct {
 	a, b *idSet
 }
 
-// reverseList is a stored list: the resources whose relation via holds the subject.
-type reverseList struct {
-	subject Subject
-	via     *schema.Relation
-	by      *verdict // of the subject; it limits that of the resources
+// storedList is a list of ids that the Reader has.
+type storedList interface {
+	// pageAfter reads the page after an id.
+	pageAfter(w *walk, id string) (Page, error)
+
+	// holding adds those entries of a page whose relationships may hold.
+	holding(w *walk, found []listed, entries []Entry) ([]listed, error)
 }
 
 // listRest is the part of a stored list after an id.
 type listRest struct {
-	reverseList
+	storedList
 	after  string
 	latest atomic.Pointer[stretch] // the next page of results usually starts in it
+}
+
+// restOf returns the set of the ids of a list after one.
+func restOf(l storedList, after string) *idSet {
+	return &idSet{rest: outside, unread: &unread{rest: &listRest{storedList: l, after: after}}}
 }
 
 // stretch is the part of a list from after one id up to another.
@@ -59,7 +64,7 @@ func (l *listRest) stretchAfter(w *walk, id string) (*stretch, error) {
 	if s := l.latest.Load(); s != nil && s.after <= id && (id < s.last || !s.more) {
 		return s, nil
 	}
-	page, err := w.pageAfter(&l.reverseList, id)
+	page, err := l.pageAfter(w, id)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +72,7 @@ func (l *listRest) stretchAfter(w *walk, id string) (*stretch, error) {
 	if s.more {
 		s.last = page.Entries[len(page.Entries)-1].ID
 	}
-	if s.list, err = w.holding(nil, page.Entries, &l.reverseList); err != nil {
+	if s.list, err = l.holding(w, nil, page.Entries); err != nil {
 		return nil, err
 	}
 	w.engine.Cost.readOn(len(s.list))
@@ -111,7 +116,10 @@ func formulaOf(set *idSet) formula {
 	return f
 }
 
-// size returns the number of ids in the known sets, and their bytes.
+// candidateSize is the memory that a candidate uses besides its id, in bytes.
+const candidateSize = 32
+
+// size returns the number of ids in the known sets, and roughly their memory.
 func (f formula) size() (ids int, bytes int64) {
 	for _, t := range f {
 		if t.known == nil {
@@ -119,7 +127,7 @@ func (f formula) size() (ids int, bytes int64) {
 		}
 		ids += len(t.known.list)
 		for i := range t.known.list {
-			bytes += int64(len(t.known.list[i].id))
+			bytes += int64(len(t.known.list[i].id)) + candidateSize
 		}
 	}
 	return ids, bytes

@@ -20,7 +20,7 @@ type longLists struct {
 
 const longList = 30_000
 
-func documentID(i int) string { return fmt.Sprintf("%05d", i) }
+func numbered(i int) string { return fmt.Sprintf("%05d", i) }
 
 func newLongLists(t *testing.T) *longLists {
 	w := &longLists{anne: engine.Subject{Object: engine.Object{Type: "user", ID: "anne"}}}
@@ -41,7 +41,7 @@ definition document {
 	stored := []engine.Relationship{{Resource: acme, Relation: "admin", Subject: w.anne}}
 	for i := range longList {
 		add := func(relation string, subject engine.Object) {
-			stored = append(stored, engine.Relationship{Resource: engine.Object{Type: "document", ID: documentID(i)}, Relation: relation, Subject: engine.Subject{Object: subject}})
+			stored = append(stored, engine.Relationship{Resource: engine.Object{Type: "document", ID: numbered(i)}, Relation: relation, Subject: engine.Subject{Object: subject}})
 		}
 		add("organization", acme)
 		if i%3 == 0 {
@@ -69,11 +69,11 @@ func (w *longLists) lookUp(ctx context.Context, permission, after string, most i
 	return ids, nil
 }
 
-// allBut returns the documents whose number is no multiple of n.
+// allBut returns the ids whose number is no multiple of n.
 func allBut(n int) (ids []string) {
 	for i := range longList {
 		if i%n != 0 {
-			ids = append(ids, documentID(i))
+			ids = append(ids, numbered(i))
 		}
 	}
 	return ids
@@ -90,6 +90,46 @@ func TestPageOfLongLists(t *testing.T) {
 		}
 		if w.Cost.Finding > 12 || w.Cost.Checks > 0 {
 			t.Errorf("after %s: %+v", want[start], *w.Cost)
+		}
+	}
+}
+
+// TestPageOfLargeGroup is TestPageOfLongLists for subjects.
+func TestPageOfLargeGroup(t *testing.T) {
+	staff, plan := engine.Object{Type: "group", ID: "staff"}, engine.Object{Type: "document", ID: "plan"}
+	stored := []engine.Relationship{{Resource: plan, Relation: "viewer", Subject: engine.Subject{Object: staff, Relation: "member"}}}
+	for i := range longList {
+		user := engine.Subject{Object: engine.Object{Type: "user", ID: numbered(i)}}
+		stored = append(stored, engine.Relationship{Resource: staff, Relation: "member", Subject: user})
+		if i%1000 == 0 {
+			stored = append(stored, engine.Relationship{Resource: plan, Relation: "banned", Subject: user})
+		}
+	}
+	e := engine.Engine{Reader: shortPages{engine.NewMemory(stored...), 100}, Schema: compile(t, `
+definition user {}
+definition group {
+	relation member: user | group#member
+}
+definition document {
+	relation viewer: group#member
+	relation banned: user
+	permission view = viewer - banned
+}`)}
+	e.ReadAtOnce(200)
+	want := allBut(1000)
+	for _, start := range []int{0, 150, 20_000} {
+		e.Cost = &engine.LookupCost{}
+		var got []string
+		for r, err := range e.LookupSubjects(t.Context(), plan, "view", "user", "", want[start]) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got = append(got, r.ID); len(got) == 100 {
+				break
+			}
+		}
+		if !slices.Equal(got, want[start+1:][:100]) || e.Cost.Finding > 12 || e.Cost.Checks > 0 {
+			t.Errorf("after %s: %v, %+v", want[start], got, *e.Cost)
 		}
 	}
 }
@@ -149,7 +189,7 @@ func TestLongListsEndWithErrors(t *testing.T) {
 	world := newLongLists(t)
 	for _, permission := range []string{"view", "publish"} {
 		w := *world
-		w.Reader = failingFrom{w.Reader, documentID(9000)}
+		w.Reader = failingFrom{w.Reader, numbered(9000)}
 		if _, err := w.lookUp(t.Context(), permission, "", longList); !errors.Is(err, errUnreadable) {
 			t.Errorf("%s with a failing Reader: %v", permission, err)
 		}

@@ -4,39 +4,32 @@ import (
 	"context"
 	"iter"
 	"slices"
-	"strings"
 
 	"github.com/pemba-authz/pemba/schema"
 )
 
 // SubjectCandidates are the subjects that a set may hold, for one question at one
-// revision. They are immutable, and may be kept to resume a lookup.
+// revision. They are safe for concurrent use, and may be kept to resume a lookup.
 type SubjectCandidates struct {
 	relation *schema.Relation
 	resource string
 	subject  Subject // its type and relation
-	sorted   []subjectCandidate
+	set      formula
+	named    []listed // for a wildcard: the candidates, and those whom it may not include
+	known    int
 	bytes    int64
 }
 
-type subjectCandidate struct {
-	listed
-	mentioned bool // only on the right of an exclusion: the wildcard may not include it
-}
-
 // take makes candidates of all subjects that a set may hold.
-func (c *SubjectCandidates) take(found []listed) {
-	c.sorted = make([]subjectCandidate, len(found))
-	for i, m := range found {
-		c.sorted[i].listed = m
-		c.bytes += int64(len(m.id))
-	}
+func (c *SubjectCandidates) take(set *idSet) {
+	c.set = formulaOf(set)
+	c.known, c.bytes = c.set.size()
 }
 
 // takeNamed makes candidates of the subjects that were found. set, if it is not
 // nil, answers for those that are not certain, so that they need no check.
 func (c *SubjectCandidates) takeNamed(found map[string]certainty, set *idSet) {
-	c.sorted = make([]subjectCandidate, 0, len(found))
+	c.named = make([]listed, 0, len(found))
 	for id, level := range found {
 		m := listed{id: id}
 		switch {
@@ -46,20 +39,21 @@ func (c *SubjectCandidates) takeNamed(found map[string]certainty, set *idSet) {
 		default:
 			m.verdict = set.of(id)
 		}
-		c.sorted = append(c.sorted, subjectCandidate{m, level == mentioned})
-		c.bytes += int64(len(id))
+		c.named = append(c.named, m)
 	}
-	slices.SortFunc(c.sorted, func(a, b subjectCandidate) int { return strings.Compare(a.id, b.id) })
+	slices.SortFunc(c.named, func(a, b listed) int { return compareListed(a, b.id) })
+	c.take(&idSet{rest: outside, list: c.named})
+	if onlyMentioned := func(m listed) bool { return found[m.id] == mentioned }; slices.ContainsFunc(c.named, onlyMentioned) {
+		c.set = formulaOf(&idSet{rest: outside, list: slices.DeleteFunc(slices.Clone(c.named), onlyMentioned)})
+		c.bytes += int64(c.known) * candidateSize
+	}
 }
 
-// Len returns the number of candidates.
-func (c *SubjectCandidates) Len() int { return len(c.sorted) }
+// Len returns the number of candidates, without those of long lists that are read later.
+func (c *SubjectCandidates) Len() int { return c.known }
 
 // Bytes returns roughly how much memory the candidates use.
-func (c *SubjectCandidates) Bytes() int64 { return c.bytes + int64(len(c.sorted))*candidateSize }
-
-// candidateSize is the memory that a candidate uses besides its id, in bytes.
-const candidateSize = 32
+func (c *SubjectCandidates) Bytes() int64 { return c.bytes }
 
 // Results checks the candidates after an id or Place, and returns those that are in
 // the set. The engine must have the same revision, time and context as the one that
@@ -82,23 +76,12 @@ type subjectResults struct {
 
 func (s *subjectResults) each(after string, yield func(SubjectResult, error) bool) {
 	after, s.passed = resumeAt(after)
-	start, found := slices.BinarySearchFunc(s.sorted, after, func(c subjectCandidate, id string) int {
-		return strings.Compare(c.id, id)
-	})
-	if found {
-		start++
-	}
-	for i, candidate := range s.sorted[start:] {
-		if i%ctxEvery == 0 {
-			if err := s.walk.engine.pause(s.walk.ctx); err != nil {
-				yield(SubjectResult{}, err)
-				return
-			}
+	for candidate, err := range s.set.after(s.walk, after) {
+		if err != nil {
+			yield(SubjectResult{}, err)
+			return
 		}
-		if candidate.mentioned {
-			continue
-		}
-		result, err := s.result(candidate.listed)
+		result, err := s.result(candidate)
 		if err != nil {
 			if s.passed.over(candidate.id, err) {
 				continue
@@ -140,12 +123,12 @@ func (s *subjectResults) result(c listed) (SubjectResult, error) {
 // nobody knows.
 func (s *subjectResults) excluded(unnamed State) ([]SubjectResult, error) {
 	var out []SubjectResult
-	s.checked = make(map[string]SubjectResult, len(s.sorted))
-	for _, c := range s.sorted {
+	s.checked = make(map[string]SubjectResult, len(s.named))
+	for _, c := range s.named {
 		if c.id == Wildcard {
 			continue
 		}
-		result, err := s.check(c.listed)
+		result, err := s.check(c)
 		if err != nil {
 			if !s.passed.over(c.id, err) {
 				return nil, err

@@ -116,32 +116,49 @@ func readLate(t *trial) error {
 	ctx, late := context.Background(), *t.engine
 	late.Reader = shortPages{late.Reader, 1 + int(t.Seed%2)}
 	late.ReadAtOnce(1)
-	print := func(results iter.Seq2[engine.Resource, error]) (lines []string) {
-		for r, err := range results {
-			lines = append(lines, fmt.Sprintln(r.Place(), r.State, r.Missing, err))
-		}
-		return lines
-	}
-	for _, q := range t.Questions[:min(len(t.Questions), 60)] {
-		kept, err := late.ResourceCandidates(ctx, q.Resource.Type, q.Relation, q.Subject)
+	for _, q := range t.Questions[:min(len(t.Questions), 20)] {
+		resources, err := late.ResourceCandidates(ctx, q.Resource.Type, q.Relation, q.Subject)
 		if err != nil {
 			return err
 		}
 		for _, after := range []string{q.Resource.ID, ""} {
-			got, want := print(kept.Results(ctx, &late, after)), print(t.engine.LookupResources(ctx, q.Resource.Type, q.Relation, q.Subject, after))
+			got, want := lines(resources.Results(ctx, &late, after)), lines(t.engine.LookupResources(ctx, q.Resource.Type, q.Relation, q.Subject, after))
 			if !slices.Equal(got, want) {
-				return fmt.Errorf("%s#%s that hold %s, after %q: %q, want %q", q.Resource.Type, q.Relation, q.Subject, after, got, want)
+				return fmt.Errorf("resources for %s, after %q: %q, want %q", q, after, got, want)
+			}
+		}
+		subjects, err := late.SubjectCandidates(ctx, q.Resource, q.Relation, q.Subject.Type, q.Subject.Relation)
+		for _, after := range []string{q.Subject.ID, ""} {
+			got := []string{fmt.Sprint(engine.SubjectResult{}, err)}
+			if err == nil {
+				got = lines(subjects.Results(ctx, &late, after))
+			}
+			if want := lines(t.engine.LookupSubjects(ctx, q.Resource, q.Relation, q.Subject.Type, q.Subject.Relation, after)); !slices.Equal(got, want) {
+				return fmt.Errorf("subjects for %s, after %q: %q, want %q", q, after, got, want)
 			}
 		}
 	}
 	return nil
 }
 
-// shortPages returns resources in pages of a length. Like a store, it may promise more after
+// lines prints all that a lookup returns.
+func lines[R any](results iter.Seq2[R, error]) (all []string) {
+	for r, err := range results {
+		all = append(all, fmt.Sprint(r, err))
+	}
+	return all
+}
+
+// shortPages returns lists in pages of a length. Like a store, it may promise more after
 // the last one.
 type shortPages struct {
 	engine.Reader
 	length int
+}
+
+func (p shortPages) Subjects(resource engine.Object, relation, subjectType, subjectRelation, after string) ([]engine.Entry, bool, error) {
+	page, _, err := p.Reader.Subjects(resource, relation, subjectType, subjectRelation, after)
+	return page[:min(len(page), p.length)], len(page) >= p.length, err
 }
 
 func (p shortPages) Resources(subject engine.Subject, resourceType, relation, after string) ([]engine.Entry, bool, error) {

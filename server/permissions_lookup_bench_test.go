@@ -69,8 +69,8 @@ func worldSizes() []int {
 }
 
 // BenchmarkLookupResources measures lookups of 100,000 resources with direct
-// relationships, and of resources in the portal, which all need a check; the latter
-// also with many results in each message.
+// relationships and of their first page, and of resources in the portal, which all need
+// a check; the latter also with many results in each message.
 func BenchmarkLookupResources(b *testing.B) {
 	for _, size := range worldSizes() {
 		b.Run(fmt.Sprintf("companies=%d", size), func(b *testing.B) {
@@ -106,7 +106,8 @@ func BenchmarkLookupResources(b *testing.B) {
 }
 
 // BenchmarkLookupSubjects measures lookups of the subjects of random diagrams in
-// the portal, with one result and with many in each message.
+// the portal, with one result and with many in each message, and the first page of
+// 100,000 subjects.
 func BenchmarkLookupSubjects(b *testing.B) {
 	for _, size := range worldSizes() {
 		b.Run(fmt.Sprintf("companies=%d", size), func(b *testing.B) {
@@ -133,6 +134,12 @@ func BenchmarkLookupSubjects(b *testing.B) {
 				{"many", func(random *rand.Rand) (int, error) {
 					stream, err := many.LookupSubjects(context.Background(), portal(random))
 					return streamed(stream, err, func(m *pembav1.LookupSubjectsResponse) int { return len(m.Subjects) })
+				}},
+				{"first-page", func(*rand.Rand) (int, error) {
+					stream, err := s.permissions.LookupSubjects(context.Background(), &v1.LookupSubjectsRequest{
+						Resource: &v1.ObjectReference{ObjectType: "document", ObjectId: "wide"}, Permission: "view", SubjectObjectType: "user", OptionalConcreteLimit: 100,
+					})
+					return streamed(stream, err, one)
 				}},
 			}
 			random := rand.New(rand.NewPCG(1, 2))
