@@ -134,6 +134,26 @@ definition document {
 	}
 }
 
+// TestWildcardLateInList: OpenFGA allows ids that sort before the wildcard. A ban of
+// everybody applies to them too.
+func TestWildcardLateInList(t *testing.T) {
+	plan := engine.Object{Type: "document", ID: "plan"}
+	var stored []engine.Relationship
+	for relation, users := range map[string][]string{"viewer": {"!a", "!c", "anne"}, "banned": {"!b", "!d", engine.Wildcard}} {
+		for _, id := range users {
+			stored = append(stored, engine.Relationship{Resource: plan, Relation: relation, Subject: engine.Subject{Object: engine.Object{Type: "user", ID: id}}})
+		}
+	}
+	e := engine.Engine{
+		Schema: compile(t, "definition user {}\ndefinition document {\nrelation viewer: user\nrelation banned: user | user:*\npermission view = viewer - banned\n}"),
+		Reader: shortPages{engine.NewMemory(stored...), 1}, OpenFGA: true,
+	}
+	e.ReadAtOnce(1)
+	if got := lines(e.LookupSubjects(t.Context(), plan, "view", "user", "", "")); len(got) > 0 {
+		t.Errorf("%q", got)
+	}
+}
+
 // TestLongListsOnBothSides: reading both sides is still cheaper than a check for each.
 func TestLongListsOnBothSides(t *testing.T) {
 	w := newLongLists(t)
