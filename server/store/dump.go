@@ -167,6 +167,7 @@ func sharedLength(a, b []byte) int {
 // dumpReader decodes a dump, and refuses anything else.
 type dumpReader struct {
 	in         io.Reader
+	failed     error // of reading, after the bytes in buf
 	buf        []byte
 	at         int       // bytes of buf that are decoded
 	sum        hash.Hash // of what came before buf
@@ -290,9 +291,14 @@ func (d *dumpReader) end() error {
 func (d *dumpReader) refill() error {
 	_, _ = d.sum.Write(d.buf) // never fails
 	d.read += int64(len(d.buf))
-	n, err := io.ReadAtLeast(d.in, d.buf[:cap(d.buf)], 1)
-	d.buf, d.at = d.buf[:n], 0
-	return cut(err)
+	n := 0
+	for n == 0 && d.failed == nil {
+		n, d.failed = d.in.Read(d.buf[:cap(d.buf)])
+	}
+	if d.buf, d.at = d.buf[:n], 0; n == 0 {
+		return cut(d.failed)
+	}
+	return nil
 }
 
 // ReadByte implements io.ByteReader.
