@@ -226,7 +226,7 @@ func (s *subjectSets) cachedSet(n node, hops int) (wholeSet, bool) {
 // keepList caches the answer for a set as a list, if it can be one and is worth it. work is
 // what the answer has cost.
 func (s *subjectSets) keepList(n node, known *wholeSet, work int) {
-	if s.uses == nil || known.uses.barred || known.unread != nil || len(known.list) > mostListed {
+	if s.uses == nil || known.uses.barred || len(known.list) > mostListed {
 		return
 	}
 	if !s.onlyLists && !s.lists.Walked(n.relation, n.id, s.subject.Type, work) {

@@ -92,11 +92,12 @@ func (v *verdict) with(b *verdict) *verdict {
 	return &verdict{missing}
 }
 
-// idSet is a set of ids of one type, with a verdict for every id. Its verdicts never change.
+// idSet is a set of ids of one type, with a verdict for every id. It is immutable, unless it is
+// unread. Such a set can only be combined with others; see sets_unread.go.
 type idSet struct {
 	rest   *verdict // of all ids that are not listed
 	list   []listed // by ascending id
-	unread *unread  // in place of list, only in lookups; see sets_unread.go
+	unread *unread  // in place of list, only in lookups
 }
 
 type listed struct {

@@ -26,9 +26,9 @@ func (r *Resource) Place() string { return placeOf(r.ID, r.passed) }
 // error ends the lookup. If single resources have no answer, the error comes after
 // all results.
 //
-// Candidates are collected before the first result, as whole sets where possible. Long
-// stored lists are read as the results are, and so are the checks of candidates that
-// may not hold the subject.
+// Candidates are collected before the first result, as whole sets where possible. Two
+// things wait until results are taken: reading the rest of long stored lists, and checking
+// candidates that may not hold the subject.
 func (e *Engine) LookupResources(ctx context.Context, resourceType, relation string, subject Subject, after string) iter.Seq2[Resource, error] {
 	return func(yield func(Resource, error) bool) {
 		c, err := e.ResourceCandidates(ctx, resourceType, relation, subject)
@@ -60,7 +60,8 @@ func newResourceCandidates(r *schema.Relation, subject Subject, set *idSet) *Res
 	return c
 }
 
-// Len returns the number of candidates, without those of long lists that are read later.
+// Len returns the number of candidates. If long lists are still unread, it is the number of
+// ids that were read so far.
 func (c *ResourceCandidates) Len() int { return c.known }
 
 // Bytes returns roughly how much memory the candidates use.
@@ -75,6 +76,7 @@ func (c *ResourceCandidates) Results(ctx context.Context, e *Engine, after strin
 		w := e.walk(ctx, c.subject)
 		defer w.release()
 		after, passed := resumeAt(after)
+		left := c.set.mostResults(&w.limits)
 		for candidate, err := range c.set.after(w, after) {
 			if err != nil {
 				yield(Resource{}, err)
@@ -96,6 +98,10 @@ func (c *ResourceCandidates) Results(ctx context.Context, e *Engine, after strin
 				if r.State, r.Missing = a.State, a.Missing; r.State == No {
 					continue
 				}
+			}
+			if left--; left < 0 {
+				yield(Resource{}, tooManyResults(&w.limits))
+				return
 			}
 			r.passed = passed.id
 			if !yield(r, nil) {

@@ -203,7 +203,8 @@ func (s *resourceSets) narrow(op operator, acc *idSet, x schema.Expr, r *schema.
 		return op.of(acc, found), nil
 	case err != nil && !errors.Is(err, errUnclear) && (!errors.Is(err, errCostly) || s.left <= 0):
 		return nil, err
-	case errors.Is(err, errCostly) && acc.unread != nil: // what is cheapest depends on its size
+	case errors.Is(err, errCostly) && acc.unread != nil:
+		// Try again with the real number of resources, which allows more reads.
 		if acc, err = s.whole(acc, nil); err != nil {
 			return nil, err
 		}
@@ -327,43 +328,35 @@ func (s *resourceSets) up(inside *idSet, a *schema.Allowed, via *schema.Relation
 	return union.of(&idSet{rest: outside, list: found}, allOf(rests)), spend(&s.budget, found)
 }
 
-// whole reads what is unread of a set that a function has returned. The set itself is
-// completed, so that others who use it need not read it again.
+// whole wraps a call that returns a set, and reads what is unread of that.
 func (s *resourceSets) whole(set *idSet, err error) (*idSet, error) {
-	if err != nil || set.unread == nil {
-		return set, err
+	if err != nil {
+		return nil, err
 	}
-	if u := set.unread; u.rest != nil {
-		page, err := u.rest.pageAfter(s.walk, u.rest.after)
-		if err != nil {
-			return nil, err
-		}
-		found, _, err := s.take(nil, page, u.rest, false)
-		if err == nil {
-			err = spend(&s.budget, found)
-		}
-		if err != nil {
-			return nil, err
-		}
-		*set = idSet{rest: outside, list: found}
-		s.unread--
-	} else {
-		for _, operand := range []*idSet{u.a, u.b} {
-			if _, err := s.whole(operand, nil); err != nil {
-				return nil, err
+	return set, set.readAll(s.readRest, func(read *idSet) error {
+		for _, known := range s.known {
+			if known == read {
+				s.size += len(read.list)
 			}
 		}
-		*set = *u.op.of(u.a, u.b)
-	}
-	for _, known := range s.known {
-		if known == set {
-			s.size += len(set.list)
+		if s.size > MostSets {
+			return errUnclear
 		}
+		return nil
+	})
+}
+
+func (s *resourceSets) readRest(l *listRest) ([]listed, error) {
+	page, err := l.pageAfter(s.walk, l.after)
+	if err != nil {
+		return nil, err
 	}
-	if s.size > MostSets {
-		return nil, errUnclear
+	found, _, err := s.take(nil, page, l, false)
+	if err != nil {
+		return nil, err
 	}
-	return set, nil
+	s.unread--
+	return found, spend(&s.budget, found)
 }
 
 // idsAtOnce is the number of objects in one question to the Reader.
@@ -383,8 +376,8 @@ func (s *resourceSets) pages(subject *Subject, list []listed, via *schema.Relati
 	return []Page{{entries, more}}, err
 }
 
-// take adds the resources of a list, from a page on that was read. With mayStop, it leaves
-// the rest of a long list unread, and returns the id after which it stopped.
+// take adds the resources of a page and of those that follow it in a list. With mayStop, it
+// leaves the rest of a long list unread, and returns the id after which it stopped.
 func (s *resourceSets) take(found []listed, page Page, of storedList, mayStop bool) (_ []listed, stopped string, _ error) {
 	for read := 0; ; {
 		if s.left -= len(page.Entries) + 1; s.left < 0 {

@@ -71,6 +71,7 @@ func (s *subjectSets) plain(from *source, within *idSet) (*idSet, error) {
 		}
 		if read += len(page); read >= s.engine.readAtOnce() && s.mayLeave > 0 && !allowsWildcard(from.relation, s.walk.plain) {
 			s.mayLeave--
+			s.unlistable++ // the rest may have caveats
 			return union.of(found, restOf(&forwardList{from.relation, from.id}, subject.ID)), spend(&s.budget, found.list)
 		}
 		if len(found.list) > s.limits.Candidates {
@@ -83,6 +84,25 @@ func (s *subjectSets) plain(from *source, within *idSet) (*idSet, error) {
 			return nil, err
 		}
 	}
+}
+
+// readRest reads the subjects that plain has left unread.
+func (s *subjectSets) readRest(l *listRest) (found []listed, err error) {
+	for page := (Page{Entries: []Entry{{ID: l.after}}, More: true}); page.More; {
+		if len(found) > s.limits.Candidates {
+			return nil, errUnclear
+		}
+		if err := s.count(); err != nil {
+			return nil, err
+		}
+		if page, err = l.pageAfter(s.walk, page.Entries[len(page.Entries)-1].ID); err != nil {
+			return nil, err
+		}
+		if found, err = l.holding(s.walk, found, page.Entries); err != nil {
+			return nil, err
+		}
+	}
+	return found, spend(&s.budget, found)
 }
 
 // first reads the first plain subjects of a relation: all of them if they are in

@@ -230,15 +230,7 @@ func (s *subjectSets) expr(x schema.Expr, r *schema.Relation, id string, hops in
 	case *schema.Intersection:
 		return s.common(x, r, id, hops, within)
 	case *schema.Exclusion:
-		base, err := s.expr(x.Base, r, id, hops, within)
-		if err != nil || base.empty() {
-			return base, err
-		}
-		minus, err := s.expr(x.Minus, r, id, hops, narrower(within, base))
-		if err != nil {
-			return nil, err
-		}
-		return exclusion.of(base, minus), nil
+		return s.without(x, r, id, hops, within)
 	case *schema.ArrowExpr:
 		return s.arrow(x, id, hops, within)
 	}
@@ -262,6 +254,33 @@ func (s *subjectSets) common(x *schema.Intersection, r *schema.Relation, id stri
 		}
 	}
 	return acc, nil
+}
+
+// without answers an exclusion. Its base stays unread only if the other side is known as a
+// whole without reading a long list. Asking that side within an empty set finds out.
+func (s *subjectSets) without(x *schema.Exclusion, r *schema.Relation, id string, hops int, within *idSet) (*idSet, error) {
+	base, err := s.expr(x.Base, r, id, hops, within)
+	if err != nil || base.empty() {
+		return base, err
+	}
+	if partial := s.partial; base.unread != nil && within == nil {
+		minus, err := s.expr(x.Minus, r, id, hops, nobody)
+		if err != nil {
+			return nil, err
+		}
+		if s.partial == partial {
+			return exclusion.of(base, minus), nil
+		}
+		s.partial = partial // that answer is not used
+		if err := base.readAll(s.readRest, func(*idSet) error { return nil }); err != nil {
+			return nil, err
+		}
+	}
+	minus, err := s.expr(x.Minus, r, id, hops, narrower(within, base))
+	if err != nil {
+		return nil, err
+	}
+	return exclusion.of(base, minus), nil
 }
 
 // narrower returns the set within which the next operand has to be right.

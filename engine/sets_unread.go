@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"iter"
+	"math"
 	"slices"
 	"sync/atomic"
 )
@@ -63,6 +64,9 @@ func (l *listRest) stretchAfter(w *walk, id string) (*stretch, error) {
 	}
 	if s := l.latest.Load(); s != nil && s.after <= id && (id < s.last || !s.more) {
 		return s, nil
+	}
+	if err := w.count(); err != nil {
+		return nil, err
 	}
 	page, err := l.pageAfter(w, id)
 	if err != nil {
@@ -136,7 +140,6 @@ func (f formula) size() (ids int, bytes int64) {
 // after returns the listed ids of the set that follow an id. An error ends them.
 func (f formula) after(w *walk, id string) iter.Seq2[listed, error] {
 	return func(yield func(listed, error) bool) {
-		count, collected := 0, f[len(f)-1].known != nil // then the limit was applied before
 		for s := (&stretch{last: id, more: true}); s.more; {
 			var err error
 			if s, err = f.stretchAfter(w, s.last); err != nil {
@@ -144,12 +147,7 @@ func (f formula) after(w *walk, id string) iter.Seq2[listed, error] {
 				return
 			}
 			for _, m := range s.list {
-				if count++; count > w.limits.Candidates && !collected {
-					err = tooManyResults(&w.limits)
-				} else if count%ctxEvery == 0 {
-					err = w.engine.pause(w.ctx)
-				}
-				if !yield(m, err) || err != nil {
+				if !yield(m, nil) {
 					return
 				}
 			}
@@ -157,39 +155,82 @@ func (f formula) after(w *walk, id string) iter.Seq2[listed, error] {
 	}
 }
 
-// stretchAfter computes the set from after an id, as far as a page of each unread list
-// reaches.
+// mostResults returns how many results a lookup may have. The limit on candidates cannot be
+// applied to a set that is partly unread, so it is applied to the results.
+func (f formula) mostResults(l *Limits) int {
+	if f[len(f)-1].known != nil {
+		return math.MaxInt
+	}
+	return l.Candidates
+}
+
+// stretchAfter computes the set from after an id, as far as the shortest stretch of its
+// operands reaches.
 func (f formula) stretchAfter(w *walk, id string) (*stretch, error) {
 	if err := w.engine.pause(w.ctx); err != nil {
 		return nil, err
 	}
-	out, values := &stretch{after: id}, make([]*idSet, len(f))
+	type operand struct {
+		idSet
+		more bool // it may list ids after the stretch
+	}
+	last, values := "", make([]operand, len(f))
 	for i, t := range f {
-		if values[i] = t.known; t.rest == nil {
-			continue
+		v := &values[i]
+		var end string
+		switch {
+		case t.rest != nil:
+			s, err := t.rest.stretchAfter(w, id)
+			if err != nil {
+				return nil, err
+			}
+			v.rest, v.list, v.more, end = outside, s.list[upTo(s.list, id):], s.more, s.last
+		case t.known != nil:
+			v.rest, v.list = t.known.rest, t.known.list[upTo(t.known.list, id):]
+			if n := min(w.engine.readAtOnce(), ctxEvery); len(v.list) > n {
+				v.more, end = true, v.list[n-1].id
+			}
 		}
-		s, err := t.rest.stretchAfter(w, id)
+		if v.more && (last == "" || end < last) {
+			last = end
+		}
+	}
+	for i, t := range f {
+		v := &values[i]
+		if t.rest == nil && t.known == nil {
+			a, b := &values[t.a], &values[t.b]
+			ended := t.op != union && a.finite() && !a.more || t.op == intersection && b.finite() && !b.more
+			*v = operand{*t.op.of(&a.idSet, &b.idSet), !ended && (a.more || b.more)}
+		} else if last != "" {
+			n := upTo(v.list, last)
+			v.list, v.more = v.list[:n], v.more || n < len(v.list)
+		}
+	}
+	set := &values[len(f)-1]
+	return &stretch{after: id, last: last, more: set.more, list: set.list}, nil
+}
+
+// readAll reads what is unread of a set. It overwrites the set and its operands, so that
+// others who use them need not read them again, and calls done for each.
+func (s *idSet) readAll(read func(*listRest) ([]listed, error), done func(*idSet) error) error {
+	switch u := s.unread; {
+	case u == nil:
+		return nil
+	case u.rest != nil:
+		found, err := read(u.rest)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		if s.more && (!out.more || s.last < out.last) {
-			out.last, out.more = s.last, true
+		*s = idSet{rest: outside, list: found}
+	default:
+		for _, operand := range []*idSet{u.a, u.b} {
+			if err := operand.readAll(read, done); err != nil {
+				return err
+			}
 		}
-		values[i] = &idSet{rest: outside, list: s.list}
+		*s = *u.op.of(u.a, u.b)
 	}
-	for i, t := range f {
-		if values[i] == nil {
-			values[i] = t.op.of(values[t.a], values[t.b])
-			continue
-		}
-		list := values[i].list
-		if list = list[upTo(list, id):]; out.more {
-			list = list[:upTo(list, out.last)]
-		}
-		values[i] = &idSet{rest: values[i].rest, list: list}
-	}
-	out.list = values[len(f)-1].list
-	return out, nil
+	return done(s)
 }
 
 // upTo returns how many ids of a list do not come after the given one.

@@ -12,7 +12,7 @@ import (
 )
 
 // longLists is a world with long lists: anne administers the organization of all documents,
-// every third is published, and anne is banned from every thousandth.
+// every third is published, one is a draft, and anne is banned from every thousandth.
 type longLists struct {
 	engine.Engine
 	anne engine.Subject
@@ -35,6 +35,8 @@ definition document {
 	relation banned: user
 	permission edit = organization->admin
 	permission view = (edit + published) - banned
+	relation draft: user:*
+	permission delete = edit & draft
 	permission publish = edit - published
 }`)
 	acme := engine.Object{Type: "organization", ID: "acme"}
@@ -46,6 +48,9 @@ definition document {
 		add("organization", acme)
 		if i%3 == 0 {
 			add("published", engine.Object{Type: "user", ID: engine.Wildcard})
+		}
+		if i == 300 {
+			add("draft", engine.Object{Type: "user", ID: engine.Wildcard})
 		}
 		if i%1000 == 0 {
 			add("banned", w.anne.Object)
@@ -104,6 +109,9 @@ func TestPageOfLargeGroup(t *testing.T) {
 		if i%1000 == 0 {
 			stored = append(stored, engine.Relationship{Resource: plan, Relation: "banned", Subject: user})
 		}
+		if i%100 == 0 {
+			stored = append(stored, engine.Relationship{Resource: plan, Relation: "guest", Subject: user})
+		}
 	}
 	e := engine.Engine{Reader: shortPages{engine.NewMemory(stored...), 100}, Schema: compile(t, `
 definition user {}
@@ -113,7 +121,9 @@ definition group {
 definition document {
 	relation viewer: group#member
 	relation banned: user
+	relation guest: user
 	permission view = viewer - banned
+	permission visit = guest - viewer
 }`)}
 	e.ReadAtOnce(200)
 	want := allBut(1000)
@@ -131,6 +141,13 @@ definition document {
 		if !slices.Equal(got, want[start+1:][:100]) || e.Cost.Finding > 12 || e.Cost.Checks > 0 {
 			t.Errorf("after %s: %v, %+v", want[start], got, *e.Cost)
 		}
+	}
+
+	// The guests are a long list too, but far fewer than the group, which is asked for each.
+	reader := &counter{Reader: e.Reader}
+	e.Reader = reader
+	if got := lines(e.LookupSubjects(t.Context(), plan, "visit", "user", "", "")); len(got) > 0 || reader.entries > longList/10 {
+		t.Errorf("visitors: %q after reading %d relationships", got, reader.entries)
 	}
 }
 
@@ -161,6 +178,17 @@ func TestLongListsOnBothSides(t *testing.T) {
 	got, err := w.lookUp(t.Context(), "publish", "", longList)
 	if err != nil || !slices.Equal(got, allBut(3)) || w.Cost.Checks > 0 {
 		t.Errorf("%d results, %v, %+v", len(got), err, *w.Cost)
+	}
+}
+
+// TestLongListEndsWithItsFilter: after the last id of a short list, nothing can be in both.
+func TestLongListEndsWithItsFilter(t *testing.T) {
+	w := newLongLists(t)
+	reader := &counter{Reader: w.Reader}
+	w.Reader = reader
+	got, err := w.lookUp(t.Context(), "delete", "", longList)
+	if err != nil || !slices.Equal(got, []string{numbered(300)}) || reader.entries > longList/10 {
+		t.Errorf("%v, %v after reading %d relationships", got, err, reader.entries)
 	}
 }
 

@@ -15,7 +15,7 @@ type SubjectCandidates struct {
 	resource string
 	subject  Subject // its type and relation
 	set      formula
-	named    []listed // for a wildcard: the candidates, and those whom it may not include
+	named    []listed // the candidates, and the subjects that a wildcard might exclude
 	known    int
 	bytes    int64
 }
@@ -49,7 +49,8 @@ func (c *SubjectCandidates) takeNamed(found map[string]certainty, set *idSet) {
 	}
 }
 
-// Len returns the number of candidates, without those of long lists that are read later.
+// Len returns the number of candidates. If long lists are still unread, it is the number of
+// ids that were read so far.
 func (c *SubjectCandidates) Len() int { return c.known }
 
 // Bytes returns roughly how much memory the candidates use.
@@ -76,6 +77,7 @@ type subjectResults struct {
 
 func (s *subjectResults) each(after string, yield func(SubjectResult, error) bool) {
 	after, s.passed = resumeAt(after)
+	left := s.set.mostResults(&s.walk.limits)
 	for candidate, err := range s.set.after(s.walk, after) {
 		if err != nil {
 			yield(SubjectResult{}, err)
@@ -89,8 +91,14 @@ func (s *subjectResults) each(after string, yield func(SubjectResult, error) boo
 			yield(SubjectResult{}, err)
 			return
 		}
-		result.passed = s.passed.id
-		if result.State != No && !yield(result, nil) {
+		if result.State == No {
+			continue
+		}
+		if left--; left < 0 {
+			yield(SubjectResult{}, tooManyResults(&s.walk.limits))
+			return
+		}
+		if result.passed = s.passed.id; !yield(result, nil) {
 			return
 		}
 	}
