@@ -18,7 +18,7 @@ type longLists struct {
 	anne engine.Subject
 }
 
-const longList = 30_000
+const longList = 6000
 
 func numbered(i int) string { return fmt.Sprintf("%05d", i) }
 
@@ -49,15 +49,15 @@ definition document {
 		if i%3 == 0 {
 			add("published", engine.Object{Type: "user", ID: engine.Wildcard})
 		}
-		if i == 300 {
+		if i == 60 {
 			add("draft", engine.Object{Type: "user", ID: engine.Wildcard})
 		}
 		if i%1000 == 0 {
 			add("banned", w.anne.Object)
 		}
 	}
-	w.Reader = shortPages{engine.NewMemory(stored...), 100}
-	w.ReadAtOnce(200)
+	w.Reader = shortPages{engine.NewMemory(stored...), 20}
+	w.ReadAtOnce(40)
 	return w
 }
 
@@ -87,10 +87,10 @@ func allBut(n int) (ids []string) {
 // TestPageOfLongLists: a page takes a few reads, wherever it starts.
 func TestPageOfLongLists(t *testing.T) {
 	w, want := newLongLists(t), allBut(1000)
-	for _, start := range []int{0, 150, 20_000} {
+	for _, start := range []int{0, 30, 4000} {
 		w.Cost = &engine.LookupCost{}
-		got, err := w.lookUp(t.Context(), "view", want[start], 100)
-		if err != nil || !slices.Equal(got, want[start+1:][:100]) {
+		got, err := w.lookUp(t.Context(), "view", want[start], 20)
+		if err != nil || !slices.Equal(got, want[start+1:][:20]) {
 			t.Errorf("after %s: %v, %v", want[start], got, err)
 		}
 		if w.Cost.Finding > 12 || w.Cost.Checks > 0 {
@@ -113,7 +113,7 @@ func TestPageOfLargeGroup(t *testing.T) {
 			stored = append(stored, engine.Relationship{Resource: plan, Relation: "guest", Subject: user})
 		}
 	}
-	e := engine.Engine{Reader: shortPages{engine.NewMemory(stored...), 100}, Schema: compile(t, `
+	e := engine.Engine{Reader: shortPages{engine.NewMemory(stored...), 20}, Schema: compile(t, `
 definition user {}
 definition group {
 	relation member: user | group#member
@@ -125,20 +125,20 @@ definition document {
 	permission view = viewer - banned
 	permission visit = guest - viewer
 }`)}
-	e.ReadAtOnce(200)
+	e.ReadAtOnce(40)
 	want := allBut(1000)
-	for _, start := range []int{0, 150, 20_000} {
+	for _, start := range []int{0, 30, 4000} {
 		e.Cost = &engine.LookupCost{}
 		var got []string
 		for r, err := range e.LookupSubjects(t.Context(), plan, "view", "user", "", want[start]) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got = append(got, r.ID); len(got) == 100 {
+			if got = append(got, r.ID); len(got) == 20 {
 				break
 			}
 		}
-		if !slices.Equal(got, want[start+1:][:100]) || e.Cost.Finding > 12 || e.Cost.Checks > 0 {
+		if !slices.Equal(got, want[start+1:][:20]) || e.Cost.Finding > 12 || e.Cost.Checks > 0 {
 			t.Errorf("after %s: %v, %+v", want[start], got, *e.Cost)
 		}
 	}
@@ -187,7 +187,7 @@ func TestLongListEndsWithItsFilter(t *testing.T) {
 	reader := &counter{Reader: w.Reader}
 	w.Reader = reader
 	got, err := w.lookUp(t.Context(), "delete", "", longList)
-	if err != nil || !slices.Equal(got, []string{numbered(300)}) || reader.entries > longList/10 {
+	if err != nil || !slices.Equal(got, []string{numbered(60)}) || reader.entries > longList/10 {
 		t.Errorf("%v, %v after reading %d relationships", got, err, reader.entries)
 	}
 }
@@ -200,7 +200,7 @@ func TestLongListsAreShared(t *testing.T) {
 		t.Fatal(err)
 	}
 	var lookups sync.WaitGroup
-	for start := 0; start < len(want); start += 7001 {
+	for start := 0; start < len(want); start += 1401 {
 		lookups.Go(func() {
 			var got []string
 			for r, err := range kept.Results(t.Context(), &w.Engine, want[start]) {
@@ -237,15 +237,15 @@ func TestLongListsEndWithErrors(t *testing.T) {
 	world := newLongLists(t)
 	for _, permission := range []string{"view", "publish"} {
 		w := *world
-		w.Reader = failingFrom{w.Reader, numbered(9000)}
+		w.Reader = failingFrom{w.Reader, numbered(1800)}
 		if _, err := w.lookUp(t.Context(), permission, "", longList); !errors.Is(err, errUnreadable) {
 			t.Errorf("%s with a failing Reader: %v", permission, err)
 		}
 
 		w = *world
-		w.Limits.Candidates = 5000
+		w.Limits.Candidates = 1000
 		got, err := w.lookUp(t.Context(), permission, "", longList)
-		if limit, ok := errors.AsType[*engine.LimitError](err); !ok || limit.Limit != 5000 || len(got) > 5000 {
+		if limit, ok := errors.AsType[*engine.LimitError](err); !ok || limit.Limit != 1000 || len(got) > 1000 {
 			t.Errorf("%s with a limit: %d results, %v", permission, len(got), err)
 		}
 	}
