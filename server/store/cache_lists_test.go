@@ -72,6 +72,37 @@ func TestListsOutliveMembers(t *testing.T) {
 	views(t, s, "d0", "stranger1", true)
 }
 
+// TestNoListOfUnreadSet: a lookup reads only the start of a very large group. However often
+// that is asked, it must not become the list from which later checks are answered.
+func TestNoListOfUnreadSet(t *testing.T) {
+	s := open(t, Config{InMemory: true})
+	text := `definition user {}
+definition group { relation member: user | group#member }
+definition document {
+	relation viewer: group#member
+	permission view = viewer
+}`
+	apply(t, s, &Transaction{Schema: &text})
+	all := []string{"document:d0#viewer@group:staff#member"}
+	for i := range mostFirst + 1 {
+		all = append(all, fmt.Sprintf("group:staff#member@user:u%05d", i))
+	}
+	apply(t, s, &Transaction{Updates: updates(t, Create, all...)})
+	for range 4 * fewestWalks {
+		e, sn := engineAt(t, s, 0)
+		found, err := e.SubjectCandidates(t.Context(), engine.Object{Type: "document", ID: "d0"}, "view", "user", "")
+		sn.Close()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if found.Len() != mostFirst {
+			t.Fatalf("%d members were read, want the first %d", found.Len(), mostFirst)
+		}
+	}
+	views(t, s, "d0", "u00000", true)
+	views(t, s, "d0", fmt.Sprintf("u%05d", mostFirst), true)
+}
+
 // postponed holds the work that checks have left for later.
 type postponed []func(*Store) error
 
