@@ -231,7 +231,7 @@ func TestDiskFull(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	apply(t, s, &Transaction{Updates: updates(t, Delete, "document:a#viewer@user:anne")})
-	s.config.MinFree = 8 * free
+	s.config.MinFree = 6 * free // too little to delete, enough to close even if others use the disk
 	if _, err := s.Apply(4, &Transaction{Updates: updates(t, Delete, "document:a#viewer@user:anne")}); !errors.As(err, &full) {
 		t.Errorf("got %v", err)
 	}
