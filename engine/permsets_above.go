@@ -1,6 +1,10 @@
 package engine
 
-import "github.com/pemba-authz/pemba/schema"
+import (
+	"iter"
+
+	"github.com/pemba-authz/pemba/schema"
+)
 
 // linksAbove marks the roots that take their links from some sets through arrows. It
 // never goes up through usersets: roots name those, and copy nothing of them.
@@ -40,12 +44,24 @@ type holders func(h holding, f func(id string) error) error
 
 // eachUser calls f for the objects on which a set is part of another one.
 func eachUser(n node, u *user, eachHolder holders, f func(id string) error) error {
-	switch u.kind {
-	case schema.Computed:
+	if u.kind == schema.Computed {
 		return f(n.id)
-	case schema.Userset:
-		return eachHolder(holding{u.Relation, Subject{n.object(), n.relation.Name}}, f)
-	case schema.Arrow:
+	}
+	for h := range u.holdings(n) {
+		if err := eachHolder(h, f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// holdings yields the holdings by which other objects take a set into u.
+func (u *user) holdings(n node) iter.Seq[holding] {
+	return func(yield func(holding) bool) {
+		if u.kind == schema.Userset {
+			yield(holding{u.via, Subject{n.object(), n.relation.Name}})
+			return
+		}
 		for i, a := range u.via.Allowed {
 			if a.Type != n.relation.Type || a.Wildcard || !firstOfKind(u.via.Allowed, i) {
 				continue
@@ -54,12 +70,11 @@ func eachUser(n node, u *user, eachHolder holders, f func(id string) error) erro
 			if a.Relation != nil {
 				subject.Relation = a.Relation.Name
 			}
-			if err := eachHolder(holding{u.via, subject}, f); err != nil {
-				return err
+			if !yield(holding{u.via, subject}) {
+				return
 			}
 		}
 	}
-	return nil
 }
 
 // eachHolder calls f for the objects whose relation holds a subject. A differ asks the later

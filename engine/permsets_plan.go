@@ -32,9 +32,11 @@ type SetPlan struct {
 	subjects []*schema.Type
 	kinds    []setKind // by Relation.Index
 	above    [][]user  // by Relation.Index: which sets are made of it
-	nested   []*schema.Relation
+	tiered   []*schema.Relation
 
-	downFirst, mostOneByOne int // the constants of these names, unless a test lowers them
+	// The package's values of these names, unless a test lowers them.
+	paces        [tiers]pace
+	mostOneByOne int
 }
 
 // setKind is what the plan says of one relation or permission.
@@ -47,7 +49,7 @@ type setKind struct {
 	resolves bool     // a root or part that data can make resolved
 	decides  bool     // who is in it decides who is a member of some set
 	local    bool     // … but only on the same object
-	nested   bool     // a whole or something that it is made of, and data cannot take its answer away
+	tier     tier     // noTier also where data can take its answer away
 	leads    bool     // it is the left side of an arrow
 	readers  []reader // the roots and parts that are made of it on the same object
 }
@@ -70,7 +72,7 @@ type user struct {
 // types.
 func NewSetPlan(s *schema.Schema, follow []*schema.Relation, subjects []*schema.Type) *SetPlan {
 	p := &SetPlan{schema: s, subjects: subjects, kinds: make([]setKind, len(s.Relations())), above: make([][]user, len(s.Relations()))}
-	p.downFirst, p.mostOneByOne = downFirst, mostOneByOne
+	p.paces, p.mostOneByOne = paces, mostOneByOne
 	p.classify(follow)
 	for _, r := range s.Relations() {
 		p.notePartsOf(r)
@@ -80,7 +82,7 @@ func NewSetPlan(s *schema.Schema, follow []*schema.Relation, subjects []*schema.
 		switch {
 		case k.whole:
 			p.decide(r)
-			p.nest(r)
+			p.assign(r, groupTier)
 		case k.root, k.part:
 			p.noteReads(r)
 		default:
@@ -92,7 +94,11 @@ func NewSetPlan(s *schema.Schema, follow []*schema.Relation, subjects []*schema.
 		}
 	}
 	for _, r := range s.Relations() {
-		p.kinds[r.Index].local = p.staysOnObject(r, map[*schema.Relation]bool{})
+		k := &p.kinds[r.Index]
+		k.local = p.staysOnObject(r, map[*schema.Relation]bool{})
+		if k.part && k.decides {
+			p.assign(r, partTier)
+		}
 	}
 	return p
 }
@@ -196,14 +202,15 @@ func (p *SetPlan) decide(r *schema.Relation) {
 	})
 }
 
-// nest marks what a whole is made of.
-func (p *SetPlan) nest(whole *schema.Relation) {
-	if p.kinds[whole.Index].nested {
+// assign puts a set and what it is made of into a tier, unless they are in one. Lower tiers
+// must be assigned first.
+func (p *SetPlan) assign(set *schema.Relation, t tier) {
+	if p.kinds[set.Index].tier != noTier {
 		return
 	}
-	for _, r := range MadeOf(whole) {
-		if k := &p.kinds[r.Index]; !k.nested && !r.Unstratified {
-			k.nested, p.nested = true, append(p.nested, r)
+	for _, r := range MadeOf(set) {
+		if k := &p.kinds[r.Index]; k.tier == noTier && !r.Unstratified {
+			k.tier, p.tiered = t, append(p.tiered, r)
 		}
 	}
 }

@@ -118,7 +118,8 @@ func TestResolvedSetsFollowChanges(t *testing.T) {
 			b.resolved.KeepAtMost(int(world / 4))
 		}
 		if world%3 == 0 {
-			b.plan.Hurry()
+			b.plan.Hurry([]int{64, 0, 2}[world/3%3])
+			b.page = int(world % 2)
 		}
 		rows := engine.NewSetRows()
 		var written []string
@@ -184,6 +185,92 @@ func TestJoiningLargeGroups(t *testing.T) {
 		if few, many := cost(1000, people), cost(10_000, people); many > 2*few {
 			t.Errorf("%d people: %d reads among 1,000 groups, %d among 10,000", people, few, many)
 		}
+	}
+}
+
+// manyParents is a world whose one document has a ban, and lies below so many folders, each with
+// eight parents. The group "us" sees the last folder that a walk comes to.
+func manyParents(folders int) []string {
+	world := []string{"document:it#folder@folder:f0", "document:it#banned@user:mallory", "folder:f0#parent@folder:last", "folder:last#viewer@group:us#member"}
+	for f := 1; f < folders; f++ {
+		world = append(world, fmt.Sprintf("folder:f%d#parent@folder:f%d", (f-1)/8, f))
+	}
+	return world
+}
+
+// sharedFolders lets the group "us" see so many more folders.
+func sharedFolders(n int) (world []string) {
+	for f := range n {
+		world = append(world, fmt.Sprintf("folder:also%d#viewer@group:us#member", f))
+	}
+	return world
+}
+
+// TestJoiningBelowManyFolders has somebody join and leave a group that sees one of a document's
+// many folders. The other folders must cost nothing, however many the group sees elsewhere.
+func TestJoiningBelowManyFolders(t *testing.T) {
+	cost := func(folders, shared int) (total int) {
+		b := newBanning(t, append(manyParents(folders), sharedFolders(shared)...))
+		for _, joins := range []bool{true, false} {
+			changes, reads := b.toggle("group:us#member@user:new")
+			row := engine.MemberRow{Set: engine.SetRef{Object: engine.Object{Type: "document", ID: "it"}, Relation: "view"}, Member: engine.Object{Type: "user", ID: "new"}}
+			if c := changes.Members[row]; c.Has != joins || c.Had == joins {
+				t.Errorf("below %d folders, the row of the document changed by %+v", folders, c)
+			}
+			total += reads
+		}
+		return total
+	}
+	for _, shared := range []int{0, 600} { // the way up ends with its first credit, or long after
+		if few, many := cost(2000, shared), cost(8000, shared); many > few+few/10 {
+			t.Errorf("with %d shared folders: %d reads below 2,000 folders, %d below 8,000", shared, few, many)
+		}
+	}
+}
+
+// TestShortWalksDoNotGoUp has somebody who sees many folders join a group that sees documents with
+// a ban, each in a folder of its own. What else they see must cost nothing.
+func TestShortWalksDoNotGoUp(t *testing.T) {
+	cost := func(shared int) int {
+		world := append(sharedFolders(shared), "group:us#member@user:manager")
+		for d := range 400 {
+			world = append(world, fmt.Sprintf("document:d%d#folder@folder:f%[1]d", d), fmt.Sprintf("document:d%d#banned@user:mallory", d),
+				fmt.Sprintf("folder:f%d#parent@folder:top", d))
+		}
+		changes, reads := newBanning(t, append(world, "folder:top#viewer@group:they#member")).toggle("group:they#member@user:manager")
+		if len(changes.Members) != 401 {
+			t.Errorf("beside %d folders, %d rows changed", shared, len(changes.Members))
+		}
+		return reads
+	}
+	if few, many := cost(100), cost(2000); few != many {
+		t.Errorf("%d reads for somebody who sees 100 other folders, %d for 2,000", few, many)
+	}
+}
+
+// TestFoldersWaitForGroups has folders that only groups see. Until the way up has found a person's
+// groups, it knows of no folder to read, which does not mean that they see none.
+func TestFoldersWaitForGroups(t *testing.T) {
+	s := compile(t, `definition user {}
+definition group {
+	relation member: user | group#member
+	relation owner: user
+}
+definition folder {
+	relation viewer: group#member | group#owner
+}
+definition document {
+	relation folder: folder
+	relation banned: user
+	permission view = folder->viewer - banned
+}`)
+	b := &banning{t: t, following: &following{
+		trial: &trial{schema: s}, plan: engine.NewSetPlan(s, []*schema.Relation{s.Relation("document", "view")}, []*schema.Type{s.Type("user")}),
+	}}
+	b.plan.Hurry(0)
+	b.toggle("document:it#folder@folder:f", "document:it#banned@user:mallory", "folder:f#viewer@group:all#member", "group:all#member@group:us#member")
+	if changes, _ := b.toggle("group:us#member@user:new"); len(changes.Members) != 3 { // of both groups and the document
+		t.Errorf("these rows changed: %v", changes.Members)
 	}
 }
 

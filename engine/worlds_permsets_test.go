@@ -74,6 +74,7 @@ type following struct {
 	follow   []*schema.Relation
 	subjects []*schema.Type
 	plan     *engine.SetPlan
+	page     int                 // the length of the reader's pages; 0: lists are whole
 	resolved *engine.Resolved    // nil: not kept
 	found    engine.Relationship // up to whose resource resolved sets were looked for
 	all      bool                // … and everywhere
@@ -97,7 +98,8 @@ func newFollowing(t *trial, random *rand.Rand) *following {
 	}
 	f.plan = engine.NewSetPlan(t.schema, f.follow, f.subjects)
 	if t.Seed%2 == 0 {
-		f.plan.Hurry()
+		f.plan.Hurry([]int{64, 0, 2}[t.Seed%3])
+		f.page = int(t.Seed / 6 % 2)
 	}
 	if random.IntN(3) > 0 {
 		f.resolved = engine.NewResolved()
@@ -107,10 +109,14 @@ func newFollowing(t *trial, random *rand.Rand) *following {
 
 func (f *following) reader(m moment) *engine.SetReader {
 	objects := m.objects()
+	var reader engine.Reader = engine.NewMemory(m.list()...)
+	if f.page > 0 {
+		reader = shortPages{reader, f.page}
+	}
 	return &engine.SetReader{
 		Plan: f.plan,
 		Engine: &engine.Engine{
-			Schema: f.schema, Reader: engine.NewMemory(m.list()...), Now: m.now, Context: f.Context,
+			Schema: f.schema, Reader: reader, Now: m.now, Context: f.Context,
 			Limits: engine.Limits{Depth: 1000},
 		},
 		Mentioned: func(o engine.Object) (bool, error) { return objects[o], nil },
