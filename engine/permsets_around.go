@@ -11,8 +11,8 @@ import (
 // folder. There may be thousands, while the way up often has a dozen. So a walk that takes long
 // also goes up, step by step, and once it has found all sets of a tier it leaves out the others.
 type around struct {
-	reader *SetReader    // nil: the walk leaves out nothing
-	found  map[node]bool // nil until the way up has begun
+	reader *SetReader // nil: the walk leaves out nothing
+	begun  bool
 	ways   [tiers]wayUp
 }
 
@@ -21,7 +21,7 @@ type around struct {
 type tier uint8
 
 const (
-	noTier    tier = iota // never left out
+	noTier    tier = iota // never left out, like all sets whose answer data can take away
 	groupTier             // wholes and what they are made of
 	partTier              // parts that resolved sets are made of, and what they are made of
 	tiers
@@ -29,30 +29,34 @@ const (
 
 // wayUp is the way up to the sets of one tier.
 type wayUp struct {
-	todo    []unreadHolders
+	found   map[node]bool // nil before it has begun, and after it was given up
+	todo    []holderList
 	entered int // how often the walk has come to such a set
-	credit  int // reads and relationships that may still be spent
+	credit  int // steps that may still be taken; a step is a read or a relationship
 }
 
-// unreadHolders are the objects after an id that have a holding, and their set that it leads to.
-type unreadHolders struct {
+// holderList is what is left of the objects that have a holding.
+type holderList struct {
 	holding
-	after string
-	set   *schema.Relation
+	set   *schema.Relation // of these objects, which the holding leads to
+	page  []Entry          // read, but not visited
+	after string           // the last id that was visited
+	more  bool
 }
 
-// pace says how many reads and relationships a walk spends on the way up.
+// pace says how many steps a walk takes on the way up to a tier.
 type pace struct {
-	after, credit       int // once it has come to the tier's sets so often, it spends so much
-	steadyAfter, steady int // and once it has come so often, so much more each time
-	mostFound           int // it gives up when it has found so many sets
+	after, credit       int // when it has come to the tier's sets so often, it takes so many, once
+	steadyAfter, steady int // and when it has come so often, so many more each time
+	mostFound           int // it gives up beyond so many sets
 }
 
-// Parts are counted for each question, and the walk waits longer for them: most people see many
-// folders, and most questions end after a few.
+// The walk waits longer before it goes up to parts, and counts them anew for each question: most
+// people see many folders, and most questions end after a few. The way to groups is never given
+// up, because that to parts depends on it.
 var paces = [tiers]pace{
 	groupTier: {after: 16, credit: 64, steadyAfter: 64, steady: 1, mostFound: math.MaxInt},
-	partTier:  {after: 64, credit: 64, steadyAfter: 512, steady: 4, mostFound: 20_000},
+	partTier:  {after: 64, credit: 16, steadyAfter: 512, steady: 4, mostFound: 2 * mostKept},
 }
 
 // nextQuestion tells a that the walk is asked about another set.
@@ -67,24 +71,25 @@ func (a *around) excludes(subject Object, n node) (bool, error) {
 	}
 	way, pace := &a.ways[t], &plan.paces[t]
 	if way.entered++; way.entered > pace.after {
-		if a.found == nil {
+		if !a.begun {
 			a.begin(subject)
 		}
 		if way.entered > pace.steadyAfter {
 			way.credit += pace.steady
 		}
-		for way.credit > 0 && len(a.found) < pace.mostFound && a.unfinished(t) != nil {
-			cost, err := a.read(a.unfinished(t))
-			if err != nil {
+		for ; way.credit > 0 && way.found != nil && a.unfinished(t) != nil; way.credit-- {
+			if err := a.step(a.unfinished(t)); err != nil {
 				return false, err
 			}
-			way.credit -= cost
+			if len(way.found) > pace.mostFound {
+				*way = wayUp{}
+			}
 		}
 	}
-	return a.found != nil && a.unfinished(t) == nil && !a.found[n], nil
+	return way.found != nil && a.unfinished(t) == nil && !way.found[n], nil
 }
 
-// unfinished returns the lowest way up to a tier that has something left to read, or nil.
+// unfinished returns the lowest way up to a tier that has steps left, or nil.
 func (a *around) unfinished(to tier) *wayUp {
 	for t := groupTier; t <= to; t++ {
 		if len(a.ways[t].todo) > 0 {
@@ -97,9 +102,9 @@ func (a *around) unfinished(to tier) *wayUp {
 // begin starts with the sets that may hold a subject or its wildcard without another set between.
 func (a *around) begin(subject Object) {
 	plan := a.reader.Plan
-	a.found = map[node]bool{}
-	for t := range a.ways {
-		a.ways[t].credit = plan.paces[t].credit
+	a.begun = true
+	for t := groupTier; t < tiers; t++ {
+		a.ways[t].found, a.ways[t].credit = map[node]bool{}, plan.paces[t].credit
 	}
 	for _, q := range plan.tiered {
 		if q.IsPermission() && q.Type.Name == subject.Type { // by "self"
@@ -113,57 +118,61 @@ func (a *around) begin(subject Object) {
 			if allowed.Wildcard {
 				named.ID = Wildcard
 			}
-			a.later(holding{q, named}, q)
+			a.wayTo(q).add(holding{q, named}, q)
 		}
 	}
 }
 
+func (a *around) wayTo(r *schema.Relation) *wayUp { return &a.ways[a.reader.Plan.kinds[r.Index].tier] }
+
 // visit notes that the subject may be in a set, and so in all that are made of it, whatever the
 // caveats and the operators on the way say.
 func (a *around) visit(n node) {
-	if a.found[n] {
+	found := a.wayTo(n.relation).found
+	if found[n] {
 		return
 	}
-	a.found[n] = true
-	plan := a.reader.Plan
-	for _, u := range plan.above[n.relation.Index] {
-		switch {
-		case plan.kinds[u.Index].tier == noTier:
+	found[n] = true
+	for _, u := range a.reader.Plan.above[n.relation.Index] {
+		switch way := a.wayTo(u.Relation); {
+		case way.found == nil:
 		case u.kind == schema.Computed:
 			a.visit(node{u.Relation, n.id})
 		default:
 			for h := range u.holdings(n) {
-				a.later(h, u.Relation)
+				way.add(h, u.Relation)
 			}
 		}
 	}
 }
 
-// later notes that the subject may be in a set of every object that has a holding.
-func (a *around) later(h holding, set *schema.Relation) {
-	way := &a.ways[a.reader.Plan.kinds[set.Index].tier]
-	way.todo = append(way.todo, unreadHolders{holding: h, set: set})
+// add notes that the subject may be in a set of every object that has a holding.
+func (way *wayUp) add(h holding, set *schema.Relation) {
+	way.todo = append(way.todo, holderList{holding: h, set: set, more: true})
 }
 
-// read reads the next page of a way up, and returns what that cost. After an error, the page is
-// still to be read.
-func (a *around) read(way *wayUp) (cost int, err error) {
-	e, last := a.reader.Engine, len(way.todo)-1
-	next := way.todo[last]
-	if err := e.pause(a.reader.ctx); err != nil {
-		return 0, err
-	}
-	page, more, err := e.Reader.Resources(next.subject, next.relation.Type.Name, next.relation.Name, next.after)
-	if err != nil {
-		return 0, err
-	}
-	if more && len(page) > 0 {
-		way.todo[last].after = page[len(page)-1].ID
+// step visits the next holder, or reads the next page of them. An error changes nothing.
+func (a *around) step(way *wayUp) error {
+	last := len(way.todo) - 1
+	list := way.todo[last]
+	visits := len(list.page) > 0
+	if visits {
+		list.after, list.page = list.page[0].ID, list.page[1:]
 	} else {
+		e := a.reader.Engine
+		err := e.pause(a.reader.ctx)
+		if err == nil {
+			list.page, list.more, err = e.Reader.Resources(list.subject, list.relation.Type.Name, list.relation.Name, list.after)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if way.todo[last] = list; len(list.page) == 0 && !list.more {
 		way.todo = way.todo[:last]
 	}
-	for _, holder := range page {
-		a.visit(node{next.set, holder.ID})
+	if visits {
+		a.visit(node{list.set, list.after})
 	}
-	return 1 + len(page), nil
+	return nil
 }

@@ -49,7 +49,7 @@ type setKind struct {
 	resolves bool     // a root or part that data can make resolved
 	decides  bool     // who is in it decides who is a member of some set
 	local    bool     // … but only on the same object
-	tier     tier     // noTier also where data can take its answer away
+	tier     tier     // from when on a walk can leave out such sets
 	leads    bool     // it is the left side of an arrow
 	readers  []reader // the roots and parts that are made of it on the same object
 }

@@ -207,7 +207,7 @@ func sharedFolders(n int) (world []string) {
 }
 
 // TestJoiningBelowManyFolders has somebody join and leave a group that sees one of a document's
-// many folders. The other folders must cost nothing, however many the group sees elsewhere.
+// many folders. The number of the others must not matter, also if the group sees hundreds elsewhere.
 func TestJoiningBelowManyFolders(t *testing.T) {
 	cost := func(folders, shared int) (total int) {
 		b := newBanning(t, append(manyParents(folders), sharedFolders(shared)...))
@@ -220,6 +220,9 @@ func TestJoiningBelowManyFolders(t *testing.T) {
 			total += reads
 		}
 		return total
+	}
+	if cost(8000, 5000) < 8000 {
+		t.Error("the way up was not given up at 5,000 shared folders")
 	}
 	for _, shared := range []int{0, 600} { // the way up ends with its first credit, or long after
 		if few, many := cost(2000, shared), cost(8000, shared); many > few+few/10 {
@@ -261,16 +264,17 @@ definition folder {
 }
 definition document {
 	relation folder: folder
+	relation reader: user
 	relation banned: user
-	permission view = folder->viewer - banned
+	permission view = (reader + folder->viewer) - banned
 }`)
 	b := &banning{t: t, following: &following{
 		trial: &trial{schema: s}, plan: engine.NewSetPlan(s, []*schema.Relation{s.Relation("document", "view")}, []*schema.Type{s.Type("user")}),
 	}}
 	b.plan.Hurry(0)
-	b.toggle("document:it#folder@folder:f", "document:it#banned@user:mallory", "folder:f#viewer@group:all#member", "group:all#member@group:us#member")
-	if changes, _ := b.toggle("group:us#member@user:new"); len(changes.Members) != 3 { // of both groups and the document
-		t.Errorf("these rows changed: %v", changes.Members)
+	b.toggle("document:it#folder@folder:f", "document:it#banned@user:mallory", "folder:f#viewer@group:us#member", "group:us#member@user:alice")
+	if changes, _ := b.toggle("document:it#reader@user:alice"); changes.Len() > 0 {
+		t.Errorf("alice saw the document before, but these rows changed: %v", changes.Members)
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 // Most steps of a follower are people who join or leave groups. To compare two revisions
 // then, the engine asks for the changed relationships themselves, and for the usersets around
 // them. The records of the changes answer the first, and the second is as in the step
-// before. So such a step reads nothing else from the database, except the groups of those
-// people where groups are nested widely.
+// before. So such a step reads nothing else from the database, except the groups and folders
+// of those people where these are nested widely.
 
 // stored is a relationship at one revision.
 type stored struct {
