@@ -86,7 +86,9 @@ func (s *Server) supervise(srv any, ss grpc.ServerStream, next grpc.StreamHandle
 	defer cancel()
 	stream := &supervised{ServerStream: ss, ctx: ctx, call: callOf(ctx), began: time.Now()}
 	done := make(chan error, 1)
-	s.handlers.Go(func() { done <- next(srv, stream) })
+	if err := s.handlers.start(func() { done <- next(srv, stream) }); err != nil {
+		return err
+	}
 	tick := time.NewTicker(max(s.limits.SlowReader/stallChecks, time.Millisecond))
 	defer tick.Stop()
 	var end <-chan time.Time

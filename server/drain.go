@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"errors"
+	"sync"
 
 	"google.golang.org/grpc/codes"
 )
@@ -20,11 +21,11 @@ var (
 // other calls continue. Further calls of Drain do nothing.
 func (s *Server) Drain() { s.drain.Do(func() { close(s.draining) }) }
 
-// Close drains the server, and returns when all handlers have finished. The gRPC
-// servers must have been stopped before.
+// Close drains the server, and returns when the handlers of all streams have finished.
+// The gRPC servers must have been stopped before.
 func (s *Server) Close() {
 	s.Drain()
-	s.handlers.Wait()
+	s.handlers.close()
 	s.postponed.close()
 	s.held.Close()
 	if s.openFGA != nil {
@@ -33,6 +34,32 @@ func (s *Server) Close() {
 	if s.config.Portal == nil { // the portal closes its own sessions
 		s.sessions.Close()
 	}
+}
+
+// streamHandlers runs the handlers of streams. A gRPC server that was stopped can still deliver a
+// stream that it had accepted, so a handler may want to start while the others are awaited.
+type streamHandlers struct {
+	mu      sync.Mutex
+	closed  bool
+	running sync.WaitGroup
+}
+
+// start runs a handler in a goroutine of its own. It returns errDraining after close.
+func (h *streamHandlers) start(handler func()) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.closed {
+		return errDraining
+	}
+	h.running.Go(handler)
+	return nil
+}
+
+func (h *streamHandlers) close() {
+	h.mu.Lock()
+	h.closed = true
+	h.mu.Unlock()
+	h.running.Wait()
 }
 
 // drains returns errDraining if the server is draining, otherwise nil.

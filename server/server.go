@@ -193,7 +193,7 @@ type Server struct {
 	tracer     trace.Tracer
 	held       *permsets.Held   // answers checks of permissions that the cluster follows
 	openFGA    *openfga.Service // nil if that API is off
-	handlers   sync.WaitGroup   // of streams
+	handlers   streamHandlers
 	inside     inside
 	retired    atomic.Bool // set by Retire
 	drained    atomic.Bool // set by the command Drain

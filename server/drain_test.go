@@ -1,0 +1,28 @@
+package server_test
+
+import (
+	"testing"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// TestStreamAfterClose has a stream arrive as late as a stopped gRPC server can deliver one. Its
+// handler must not run, because the store is closed next. A server that only drains still answers.
+func TestStreamAfterClose(t *testing.T) {
+	h := start(t, nil)
+	h.writeSchema("definition user {}")
+	export := func() error {
+		_, _, err := h.call(t.Context(), "ExportBulkRelationships", &v1.ExportBulkRelationshipsRequest{})
+		return err
+	}
+	h.server.Drain()
+	if err := export(); err != nil {
+		t.Errorf("while the server drains: %v", err)
+	}
+	h.server.Close()
+	if err := export(); status.Code(err) != codes.Unavailable {
+		t.Errorf("after it was closed: %v", err)
+	}
+}
