@@ -22,7 +22,8 @@ const (
 
 // notes collects entries for audit logs.
 type notes struct {
-	portal *Portal
+	portal   *Portal
+	flushing chan struct{} // held during a flush; a channel, so that waiting ends with a context
 
 	mu      sync.Mutex
 	pending []pendingNote
@@ -46,7 +47,7 @@ type noteCount struct {
 }
 
 func newNotes(p *Portal) *notes {
-	return &notes{portal: p, seen: map[noteKey]*noteCount{}, minute: p.now()}
+	return &notes{portal: p, flushing: make(chan struct{}, 1), seen: map[noteKey]*noteCount{}, minute: p.now()}
 }
 
 // refused notes that the caller of ctx was refused an action.
@@ -190,8 +191,15 @@ func (n *notes) closeMinute() {
 // FlushAudit writes the audit records that wait for the next batch, such as sign-ins.
 func (p *Portal) FlushAudit(ctx context.Context) { p.notes.flush(ctx) }
 
-// flush writes the notes. If that fails, they are kept for the next time.
+// flush writes the notes. If that fails, they are kept for the next time. It first waits for
+// a flush in progress, which may have taken notes that the caller expects to be written.
 func (n *notes) flush(ctx context.Context) {
+	select {
+	case n.flushing <- struct{}{}:
+		defer func() { <-n.flushing }()
+	case <-ctx.Done():
+		return
+	}
 	rest, size := n.take(), notesBatch
 	for len(rest) > 0 {
 		part := rest[:min(len(rest), size)]

@@ -15,6 +15,7 @@ func noted(t *testing.T) (*firm, *clock) {
 	t.Helper()
 	c := &clock{at: time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)}
 	p := openAt(t, c.now)
+	p.notes = newNotes(p) // the portal's ticker keeps the original, which stays empty
 	return &firm{p, t, "acme", acme(t, p, "acme"), &peopleService{Portal: p}}, c
 }
 
@@ -147,6 +148,29 @@ func TestNotes_AreKept(t *testing.T) {
 	n.flush(t.Context())
 	if got := len(f.log("sign_in")); got != 1 {
 		t.Errorf("%d are recorded", got)
+	}
+}
+
+// TestFlushAudit_Concurrent checks that a note is in the log when FlushAudit returns, even
+// if another caller took it to write it.
+func TestFlushAudit_Concurrent(t *testing.T) {
+	f, _ := noted(t)
+	for round := range 10 {
+		action := fmt.Sprintf("round.%d", round)
+		f.notes.add("acme", &entryDoc{Action: action})
+		returned := make(chan struct{})
+		for range 2 {
+			go func() {
+				f.FlushAudit(t.Context())
+				returned <- struct{}{}
+			}()
+		}
+		<-returned
+		got := len(f.log(action))
+		<-returned
+		if got != 1 {
+			t.Fatalf("round %d: %d are recorded when the first caller returns", round, got)
+		}
 	}
 }
 
