@@ -39,7 +39,7 @@ func (f *firm) log(action string) []*entryDoc {
 func TestNotes_TenAMinuteAreRecorded(t *testing.T) {
 	f, c := noted(t)
 	bea := f.hire("Bea", "")
-	n := newNotes(f.Portal)
+	n := f.notes
 	try := func(times int) {
 		for range times {
 			n.refused(as(t, "acme", bea), &action{name: "user.create", on: company("acme"), sentence: "created somebody"},
@@ -74,7 +74,7 @@ func TestNotes_TenAMinuteAreRecorded(t *testing.T) {
 // TestNotes_NamesMakeNoDifference refuses by one rule with other names each time.
 func TestNotes_NamesMakeNoDifference(t *testing.T) {
 	f, c := noted(t)
-	n := newNotes(f.Portal)
+	n := f.notes
 	for i := range 30 {
 		n.refused(as(t, "acme", f.ada), &action{name: "administrator.remove", on: company("acme")}, ruleViolation("12", "user %d is the last", i))
 	}
@@ -89,7 +89,7 @@ func TestNotes_NamesMakeNoDifference(t *testing.T) {
 func TestNotes_OthersAreNotCrowdedOut(t *testing.T) {
 	f, _ := noted(t)
 	bea := f.hire("Bea", "")
-	n := newNotes(f.Portal)
+	n := f.notes
 	for _, who := range []string{f.ada, bea} {
 		for range 12 {
 			n.refused(as(t, "acme", who), &action{name: "user.edit", on: company("acme")}, ruleViolation("5", "no"))
@@ -104,7 +104,7 @@ func TestNotes_OthersAreNotCrowdedOut(t *testing.T) {
 // TestNotes_WhatIsNoRefusalIsNotNoted lists what the log does not get.
 func TestNotes_WhatIsNoRefusalIsNotNoted(t *testing.T) {
 	f, _ := noted(t)
-	n := newNotes(f.Portal)
+	n := f.notes
 	a := &action{name: "user.edit", on: company("acme")}
 	n.refused(as(t, "acme", f.ada), a, invalid("email", "no"))
 	n.refused(as(t, "acme", f.ada), a, notFound("user", "x"))
@@ -120,7 +120,7 @@ func TestNotes_WhatIsNoRefusalIsNotNoted(t *testing.T) {
 // with texts that no log takes between them.
 func TestNotes_AreBounded(t *testing.T) {
 	f, _ := noted(t)
-	n := newNotes(f.Portal)
+	n := f.notes
 	n.add("acme", &entryDoc{Action: "sign_in", Sentence: strings.Repeat("x", 64<<10)})
 	for i := range notesKeys + 10 {
 		n.add("acme", &entryDoc{Action: "sign_in", Address: fmt.Sprintf("192.0.2.%d", i)})
@@ -134,16 +134,23 @@ func TestNotes_AreBounded(t *testing.T) {
 	}
 }
 
-// TestNotes_AreKept has the log refuse to be written: what was noted waits.
+// TestNotes_AreKept checks that notes wait for the next flush if the context ends during
+// one, or before it.
 func TestNotes_AreKept(t *testing.T) {
-	f, _ := noted(t)
-	n := newNotes(f.Portal)
+	f, c := noted(t)
+	n := f.notes
 	n.add("acme", &entryDoc{Action: "sign_in"})
-	over, end := context.WithCancel(t.Context())
-	end()
-	n.flush(over)
-	if got := len(f.log("sign_in")); got != 0 || len(n.pending) != 1 {
-		t.Errorf("%d are recorded, %d wait", got, len(n.pending))
+	ctx, end := context.WithCancel(t.Context())
+	// A flush reads the clock when it takes the notes, so the context ends just before the write.
+	n.portal = &Portal{replica: f.replica, log: f.Portal.log, config: Config{Now: func() time.Time {
+		end()
+		return c.now()
+	}}}
+	for _, when := range []string{"during", "before"} {
+		n.flush(ctx)
+		if got := len(f.log("sign_in")); got != 0 || len(n.pending) != 1 {
+			t.Errorf("ended %s the flush: %d are recorded, %d wait", when, got, len(n.pending))
+		}
 	}
 	n.flush(t.Context())
 	if got := len(f.log("sign_in")); got != 1 {
