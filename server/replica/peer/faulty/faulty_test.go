@@ -252,14 +252,15 @@ func TestSlow(t *testing.T) {
 	} {
 		p.Set(rules)
 		c := dial(t, p.Addr(), "127.0.0.1")
-		say(t, c, "x")
-		hear(t, c, "x")
-		began := time.Now()
 		text := string(bytes.Repeat([]byte("x"), 50))
-		say(t, c, text)
-		hear(t, c, text)
-		if took := time.Since(began); took < 49*time.Millisecond {
-			t.Errorf("%+v: the answer came after %v", rules, took)
+		for _, message := range []string{"first", "second"} {
+			began := time.Now()
+			say(t, c, text)
+			hear(t, c, text)
+			// A busy machine can only make this longer.
+			if took := time.Since(began); took < 50*time.Millisecond {
+				t.Errorf("%+v: the answer to the %s message came after %v", rules, message, took)
+			}
 		}
 	}
 	p.Set(faulty.Rules{To: faulty.Way{Delay: time.Hour}})

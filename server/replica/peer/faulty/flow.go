@@ -98,6 +98,11 @@ func (f *flow) write(pieces <-chan piece) {
 // ended.
 func (f *flow) await(p piece, last time.Time) bool {
 	luck, lost := rand.Float64(), rand.Float64()
+	// Time in which there was nothing to send does not count toward the rate.
+	start := last
+	if p.read.After(last) {
+		start = p.read
+	}
 	for {
 		r, change := f.link.current()
 		w := f.way(r)
@@ -107,7 +112,7 @@ func (f *flow) await(p piece, last time.Time) bool {
 		}
 		due := p.read.Add(delay)
 		if w.Rate > 0 {
-			if paced := last.Add(time.Duration(len(p.data)) * time.Second / time.Duration(w.Rate)); paced.After(due) {
+			if paced := start.Add(time.Duration(len(p.data)) * time.Second / time.Duration(w.Rate)); paced.After(due) {
 				due = paced
 			}
 		}
