@@ -245,14 +245,14 @@ func TestSources(t *testing.T) {
 func TestSlow(t *testing.T) {
 	target, _ := echo(t)
 	p := proxy(t, target)
+	text := string(bytes.Repeat([]byte("x"), 50_000)) // several pieces, which share the rate
 	for _, rules := range []faulty.Rules{
 		{To: faulty.Way{Delay: 20 * time.Millisecond}, From: faulty.Way{Delay: 30 * time.Millisecond}},
-		{To: faulty.Way{Rate: 1000}},
+		{To: faulty.Way{Rate: 1_000_000}},
 		{From: faulty.Way{Loss: 1}},
 	} {
 		p.Set(rules)
 		c := dial(t, p.Addr(), "127.0.0.1")
-		text := string(bytes.Repeat([]byte("x"), 50))
 		for _, message := range []string{"first", "second"} {
 			began := time.Now()
 			say(t, c, text)
