@@ -37,7 +37,6 @@ const (
 	maxSandboxRelationships = 20_000
 	maxSandboxClaims        = 2_000 // assertions and expected relations together
 	sandboxReads            = 1_000_000
-	sandboxExplainReads     = 10_000
 	sandboxCandidates       = 100_000
 )
 
@@ -71,7 +70,7 @@ func (s *sandboxService) RunSandbox(ctx context.Context, r *consolev1.RunSandbox
 		if !b.sound() {
 			return nil
 		}
-		e := b.engine(s.Server, sandboxReads)
+		e := b.engine(s.Server)
 		room := lineRoom{maxSandboxLines, maxSandboxBytes}
 		for o, err := range b.Run(ctx, e) {
 			if err != nil {
@@ -112,7 +111,7 @@ func (s *sandboxService) CheckSandbox(ctx context.Context, r *consolev1.CheckSan
 			resp.Problems = b.problems()
 			return nil
 		}
-		e := b.engine(s.Server, sandboxExplainReads)
+		e := b.engine(s.Server)
 		e.Context = values
 		resp.Explanation, err = explained(ctx, &e, q, int(r.Remedies))
 		return err
@@ -144,11 +143,10 @@ type sandbox struct {
 // sound reports whether the files have no errors, so that checks are possible.
 func (b *sandbox) sound() bool { return len(b.faults) == 0 && len(b.Errors) == 0 }
 
-// engine returns an engine that answers from the files. reads is the limit for each
-// check.
-func (b *sandbox) engine(s *Server, reads int) engine.Engine {
+// engine returns an engine that answers from the files.
+func (b *sandbox) engine(s *Server) engine.Engine {
 	e := b.Engine(s.now())
-	e.Limits = engine.Limits{Reads: reads, Candidates: sandboxCandidates}
+	e.Limits = engine.Limits{Reads: sandboxReads, Candidates: sandboxCandidates}
 	return e
 }
 

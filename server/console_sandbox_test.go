@@ -9,6 +9,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+
 	"github.com/pemba-authz/pemba/server"
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
 )
@@ -49,8 +51,7 @@ func TestSandboxTime(t *testing.T) {
 	}
 }
 
-// TestSandboxReads explains a check that needs more reads than an explanation may
-// use, and then runs it without an explanation, which has a higher limit.
+// TestSandboxReads explains a check that is wide on both sides.
 func TestSandboxReads(t *testing.T) {
 	h := start(t, func(c *server.Config) { c.Limits.Sandbox = time.Minute })
 	c := consolev1.NewSandboxServiceClient(h.conn)
@@ -63,7 +64,7 @@ func TestSandboxReads(t *testing.T) {
 	}
 	files := &consolev1.SandboxFiles{SchemaText: sandboxSchema, Relationships: b.String(), Assertions: "assertFalse:\n- document:a#viewer@user:anne\n"}
 	explained, err := c.CheckSandbox(t.Context(), &consolev1.CheckSandboxRequest{Files: files, Text: "document:a#viewer@user:anne"})
-	if err != nil || !strings.Contains(explained.GetExplanation().GetUndecided(), "more than 10000") {
+	if err != nil || explained.GetExplanation().GetPermissionship() != v1.CheckPermissionResponse_PERMISSIONSHIP_NO_PERMISSION {
 		t.Errorf("%v, %v", explained.GetExplanation().GetUndecided(), err)
 	}
 	ran, err := c.RunSandbox(t.Context(), &consolev1.RunSandboxRequest{Files: files})
