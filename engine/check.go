@@ -94,6 +94,8 @@ type walk struct {
 	record *recorder // nil unless the answer is to be explained
 	ground *ground   // what leadsBack has read; nil before
 
+	scan *orderedScan // takes turns with this walk; nil if there is none
+
 	side       subjectSide
 	pacing     *pacing
 	pruneAfter int        // reads before the walk prunes
@@ -145,6 +147,9 @@ func (e *Engine) cachingWalk(ctx context.Context, subject Subject) *walk {
 
 // release returns the walk to the pool. It must not be used afterwards.
 func (w *walk) release() {
+	if w.scan != nil {
+		w.scan.release()
+	}
 	if len(w.memo) > mostKept {
 		return
 	}
@@ -231,7 +236,7 @@ func (w *walk) setValue(r *schema.Relation, id string, hops int, keep bool) (val
 	if !r.IsPermission() && !cutsCycles(r) {
 		return w.direct(r, id, hops)
 	}
-	if w.engine.OpenFGA && w.record == nil && isPlain(r.Plan) { // most relations of a model; not worth remembering
+	if w.engine.OpenFGA && w.record == nil && s.Relation == "" && isPlain(r.Plan) { // most relations of a model; not worth remembering
 		return w.direct(r.Plan.(*schema.Ref).Relation, id, hops)
 	}
 	n := node{r, id}

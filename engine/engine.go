@@ -25,6 +25,7 @@ type Engine struct {
 
 	Limits Limits
 	Cost   *LookupCost // filled in by lookups, if not nil
+	Page   PageHint    // for lookups
 
 	// Strict applies the rules of clusters before version 4: a question fails at
 	// the first caveat that cannot be evaluated. Without Strict it only fails if
@@ -52,8 +53,9 @@ type Engine struct {
 	// same revision. If it is nil or declines, the check does the work.
 	Postpone func(ctx context.Context, from Reader, work func(context.Context, Reader)) bool
 
-	longList int     // lowers readAtOnce, so that tests can use small worlds
-	pacing   *pacing // replaces defaultPacing, for the same reason
+	longList   int     // lowers readAtOnce, so that tests can use small worlds
+	pacing     *pacing // replaces defaultPacing, for the same reason
+	smallPages bool    // every paginated lookup counts as wide, for the same reason
 }
 
 // pause lets other requests go first, and returns an error if the question has to

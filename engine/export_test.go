@@ -17,3 +17,6 @@ func (e *Engine) PruneEarly(variant uint64) {
 		e.pacing.maxFound = 3
 	}
 }
+
+// SmallPages makes every paginated lookup scan first, and then collect in the smallest window.
+func (e *Engine) SmallPages() { e.smallPages = true }

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"slices"
 
@@ -52,6 +53,7 @@ type ResourceCandidates struct {
 	set      formula
 	known    int
 	bytes    int64
+	covers   idRange
 }
 
 func newResourceCandidates(r *schema.Relation, subject Subject, set *idSet) *ResourceCandidates {
@@ -67,6 +69,10 @@ func (c *ResourceCandidates) Len() int { return c.known }
 // Bytes returns roughly how much memory the candidates use.
 func (c *ResourceCandidates) Bytes() int64 { return c.bytes }
 
+// Covers reports whether the candidates are enough for a page. With Engine.Page they may be only
+// the first ones, and Results has to collect again to go beyond them.
+func (c *ResourceCandidates) Covers(page PageHint) bool { return c.covers.hasPage(c.set, page) }
+
 // Results checks the candidates after an id or Place, and returns those that hold
 // the subject. An error comes with the id of the candidate that has no answer. The
 // engine must have the same revision, time and context as the one that collected
@@ -76,6 +82,13 @@ func (c *ResourceCandidates) Results(ctx context.Context, e *Engine, after strin
 		w := e.walk(ctx, c.subject)
 		defer w.release()
 		after, passed := resumeAt(after)
+		collectFrom := func(id string) {
+			e.withoutHint().LookupResources(ctx, c.relation.Type.Name, c.relation.Name, c.subject, placeOf(id, passed.id))(yield)
+		}
+		if after < c.covers.from {
+			collectFrom(after)
+			return
+		}
 		left := c.set.mostResults(&w.limits)
 		for candidate, err := range c.set.after(w, after) {
 			if err != nil {
@@ -107,6 +120,10 @@ func (c *ResourceCandidates) Results(ctx context.Context, e *Engine, after strin
 			if !yield(r, nil) {
 				return
 			}
+		}
+		if c.covers.to != "" {
+			collectFrom(max(after, c.covers.to))
+			return
 		}
 		err := passed.end(node{c.relation, passed.id}.String(), func(id string) error {
 			_, err := w.next(c.relation, id)
@@ -155,10 +172,21 @@ func (e *Engine) ResourceCandidates(ctx context.Context, resourceType, relation 
 	}
 	w := e.walk(ctx, subject)
 	defer w.release()
+	w.scanResources(r)
+	c, err := w.collectResources(r)
+	if errors.Is(err, errPageFound) {
+		found, covers := w.scan.page()
+		c, err = newResourceCandidates(r, subject, found), nil
+		c.covers = covers
+	}
+	return c, err
+}
+
+func (w *walk) collectResources(r *schema.Relation) (*ResourceCandidates, error) {
 	found, err := w.resourcesOf(r)
 	if err == nil {
-		c := newResourceCandidates(r, subject, found)
-		e.Cost.collected(c.known, w.reads)
+		c := newResourceCandidates(r, w.subject, found)
+		w.engine.Cost.collected(c.known, w.reads)
 		return c, nil
 	}
 	if !leftToChecks(err) {
@@ -169,7 +197,7 @@ func (e *Engine) ResourceCandidates(ctx context.Context, resourceType, relation 
 	if err != nil {
 		return nil, err
 	}
-	return newResourceCandidates(r, subject, &idSet{rest: outside, list: list}), nil
+	return newResourceCandidates(r, w.subject, &idSet{rest: outside, list: list}), nil
 }
 
 // climb finds the resources that may hold the subject, by going up from the subject

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"slices"
 
@@ -56,32 +57,49 @@ func (e *Engine) SubjectCandidates(ctx context.Context, resource Object, relatio
 	root := node{r, resource.ID}
 	c := &SubjectCandidates{relation: r, resource: resource.ID, subject: asked}
 	wild := wildcards(r, subjectType, subjectRelation)
-	if !wild[r] {
-		set, err := w.subjectsOf(root, mostUnread)
+	w.scanSubjects(root, wild[r])
+	switch err := c.collect(w, root, wild); {
+	case errors.Is(err, errPageFound):
+		var found *idSet
+		found, c.covers = w.scan.page()
+		c.take(found)
+	case err != nil:
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *SubjectCandidates) collect(w *walk, root node, wild map[*schema.Relation]bool) error {
+	if !wild[root.relation] {
+		window := w.engine.window()
+		set, err := w.subjectsOf(root, mostUnread, window)
 		if err == nil {
+			if window != nil && window.used {
+				c.covers = window.idRange
+			}
 			c.take(set)
-			e.Cost.collected(c.known, w.reads)
-			return c, nil
+			w.engine.Cost.collected(c.known, w.reads)
+			return nil
 		}
 		if !leftToChecks(err) {
-			return nil, err
+			return err
 		}
 		w.reads = 0
 	}
 	d := &descent{walk: w, root: root, seen: map[node]uint8{}, found: map[string]certainty{}, wild: wild}
-	err = d.collect()
+	err := d.collect()
 	var set *idSet
-	if err == nil && wild[r] && d.open() > fewOpen {
-		if set, err = w.subjectsOf(root, 0); leftToChecks(err) {
+	if err == nil && wild[root.relation] && d.open() > fewOpen {
+		if set, err = w.subjectsOf(root, 0, nil); leftToChecks(err) {
 			err = nil
 		}
 	}
-	e.Cost.collected(len(d.found), w.reads)
+	w.engine.Cost.collected(len(d.found), w.reads)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	c.takeNamed(d.found, set)
-	return c, nil
+	return nil
 }
 
 // fewOpen is the number of uncertain candidates up to which checks are cheaper than

@@ -271,5 +271,8 @@ func (w *walk) count() error {
 	if w.reads%ctxEvery == 0 {
 		return w.engine.pause(w.ctx)
 	}
+	if w.scan != nil {
+		return w.scan.advance()
+	}
 	return nil
 }

@@ -42,6 +42,15 @@ type Scanner interface {
 	Holders(subjectType, subjectRelation string, ids []string, resourceType, relation string) ([]Page, error)
 }
 
+// Enumerator is an optional interface of a Reader that can list the objects of a type, which
+// makes pages of wide lookups faster.
+type Enumerator interface {
+	// IDs returns, in ascending order, the ids after the given one that relationships have as
+	// their resource or, with asSubject, as their subject. It may include other ids. It returns
+	// limit ids, and fewer only at the end. The caller may change the slice.
+	IDs(objectType string, asSubject bool, after string, limit int) ([]string, error)
+}
+
 // Page is a page of a list.
 type Page struct {
 	Entries []Entry

@@ -383,6 +383,7 @@ func (s *resourceSets) take(found []listed, page Page, of storedList, mayStop bo
 		if s.left -= len(page.Entries) + 1; s.left < 0 {
 			return nil, "", errCostly
 		}
+		s.scan.charge(len(page.Entries))
 		err := s.count()
 		if err == nil {
 			found, err = of.holding(s.walk, found, page.Entries)

@@ -31,6 +31,11 @@ func allowsCaveat(r *schema.Relation) bool {
 // plain returns the subjects without a relation that a relation names.
 func (s *subjectSets) plain(from *source, within *idSet) (*idSet, error) {
 	most := s.limits.Candidates
+	clip := s.window != nil && s.ids >= s.window.threshold && within == nil && !allowsWildcard(from.relation, s.walk.plain)
+	if clip {
+		most = idsAtOnce
+		s.unlistable++
+	}
 	if within != nil {
 		n := node{from.relation, from.id}
 		search := s.searched[n]
@@ -60,6 +65,11 @@ func (s *subjectSets) plain(from *source, within *idSet) (*idSet, error) {
 	subject := s.everyone
 	for read := 0; ; {
 		s.ids += len(page)
+		s.scan.charge(len(page))
+		if clip {
+			page, more = s.window.clip(page, more)
+			subject.ID = s.window.from // where to go on if the whole page is before it
+		}
 		for i := range page {
 			subject.ID = page[i].ID
 			if err := s.addSubject(found, from, &subject, page[i].Trait); err != nil {

@@ -38,8 +38,9 @@ type subjectSets struct {
 	partial  int // how many answers were used that are right only within another set
 	copied   int // see mostCopied
 	searched map[node]*searched
-	mayLeave int   // how many more lists may be left unread; see sets_unread.go
-	budget   int64 // bytes of ids that may still be kept
+	mayLeave int     // how many more lists may be left unread; see sets_unread.go
+	budget   int64   // bytes of ids that may still be kept
+	window   *window // nil if all ids matter
 
 	// For member lists; see cache_lists.go.
 	uses      *uses   // of the current set; nil if lists are neither used nor made
@@ -68,12 +69,12 @@ const mostAgain = 64
 
 // subjectsOf returns the verdicts of a set for all subjects of the walk's kind. It
 // leaves at most mayLeave long lists unread.
-func (w *walk) subjectsOf(n node, mayLeave int) (*idSet, error) {
+func (w *walk) subjectsOf(n node, mayLeave int, window *window) (*idSet, error) {
 	if w.engine.Strict || n.relation.Unstratified {
 		return nil, errUnclear
 	}
 	s := w.subjectSets()
-	s.mayLeave = mayLeave
+	s.mayLeave, s.window = mayLeave, window
 	found, err := s.set(n.relation, n.id, 0, nil)
 	if err == nil && len(found.list) > w.limits.Candidates {
 		return nil, errUnclear

@@ -18,6 +18,7 @@ type SubjectCandidates struct {
 	named    []listed // the candidates, and the subjects that a wildcard might exclude
 	known    int
 	bytes    int64
+	covers   idRange
 }
 
 // take makes candidates of all subjects that a set may hold.
@@ -56,6 +57,10 @@ func (c *SubjectCandidates) Len() int { return c.known }
 // Bytes returns roughly how much memory the candidates use.
 func (c *SubjectCandidates) Bytes() int64 { return c.bytes }
 
+// Covers reports whether the candidates are enough for a page. With Engine.Page they may be only
+// the first ones, and Results has to collect again to go beyond them.
+func (c *SubjectCandidates) Covers(page PageHint) bool { return c.covers.hasPage(c.set, page) }
+
 // Results checks the candidates after an id or Place, and returns those that are in
 // the set. The engine must have the same revision, time and context as the one that
 // collected them.
@@ -77,11 +82,22 @@ type subjectResults struct {
 
 func (s *subjectResults) each(after string, yield func(SubjectResult, error) bool) {
 	after, s.passed = resumeAt(after)
+	collectFrom := func(id string) {
+		e, resource := s.walk.engine.withoutHint(), Object{s.relation.Type.Name, s.resource}
+		e.LookupSubjects(s.walk.ctx, resource, s.relation.Name, s.subject.Type, s.subject.Relation, placeOf(id, s.passed.id))(yield)
+	}
+	if after < s.covers.from {
+		collectFrom(after)
+		return
+	}
 	left := s.set.mostResults(&s.walk.limits)
 	for candidate, err := range s.set.after(s.walk, after) {
 		if err != nil {
 			yield(SubjectResult{}, err)
 			return
+		}
+		if s.covers.endsBefore(candidate.id) {
+			break
 		}
 		result, err := s.result(candidate)
 		if err != nil {
@@ -101,6 +117,10 @@ func (s *subjectResults) each(after string, yield func(SubjectResult, error) boo
 		if result.passed = s.passed.id; !yield(result, nil) {
 			return
 		}
+	}
+	if s.covers.to != "" {
+		collectFrom(max(after, s.covers.to))
+		return
 	}
 	name := Subject{Object{s.subject.Type, s.passed.id}, s.subject.Relation}
 	err := s.passed.end(name.String(), func(id string) error {
@@ -159,16 +179,20 @@ func (s *subjectResults) check(c listed) (SubjectResult, error) {
 		r.State, r.Missing = c.state()
 		return r, nil
 	}
-	w := s.walk
+	a, err := s.walk.nextSubject(node{s.relation, s.resource}, c.id)
+	s.walk.engine.Cost.checked(c.id, s.walk.reads)
+	return SubjectResult{ID: c.id, State: a.State, Missing: a.Missing}, err
+}
+
+// nextSubject answers one of many questions about the same set.
+func (w *walk) nextSubject(root node, id string) (Answer, error) {
 	w.restart()
 	w.reads, w.deepest = 0, 0
-	w.subject.ID = c.id
+	w.subject.ID = id
 	w.side.reset()
-	v, err := w.evaluateRoot(operation{nil, s.relation}, s.resource)
-	w.engine.Cost.checked(c.id, w.reads)
+	v, err := w.evaluateRoot(operation{nil, root.relation}, root.id)
 	if err != nil {
-		return SubjectResult{}, err
+		return Answer{}, err
 	}
-	a, err := w.answer(v)
-	return SubjectResult{ID: c.id, State: a.State, Missing: a.Missing}, err
+	return w.answer(v)
 }

@@ -51,7 +51,7 @@ func (p *permissionsService) lookUpResources(ctx context.Context, r *v1.LookupRe
 		return checkQuestion{engine.Object{Type: r.ResourceObjectType, ID: slowest}, r.Permission, subject}
 	})
 	defer l.end(ctx)
-	found, err := findIn(ctx, l, cursors, func(ctx context.Context) (*engine.ResourceCandidates, error) {
+	found, err := findIn(ctx, l, cursors, after, func(ctx context.Context) (*engine.ResourceCandidates, error) {
 		if len(a.engine.Context) == 0 {
 			if known := p.held.Resources(a.snap, a.engine.Schema, r.ResourceObjectType, r.Permission, subject); known != nil {
 				l.cost.Candidates = known.Len()
@@ -123,7 +123,7 @@ func (p *permissionsService) lookUpSubjects(ctx context.Context, r *v1.LookupSub
 		}}
 	})
 	defer l.end(ctx)
-	found, err := findIn(ctx, l, cursors, func(ctx context.Context) (*engine.SubjectCandidates, error) {
+	found, err := findIn(ctx, l, cursors, after, func(ctx context.Context) (*engine.SubjectCandidates, error) {
 		if len(a.engine.Context) == 0 && r.OptionalSubjectRelation == "" {
 			if known := p.held.Subjects(a.snap, a.engine.Schema, resource, r.Permission, r.SubjectObjectType); known != nil {
 				l.cost.Candidates = known.Len()

@@ -59,11 +59,11 @@ func (l *search) count() error {
 }
 
 // findIn returns the candidates of a lookup.
-func findIn[C candidates](ctx context.Context, l *search, of *cursors, find func(context.Context) (C, error)) (C, error) {
+func findIn[C candidates](ctx context.Context, l *search, of *cursors, after string, find func(context.Context) (C, error)) (C, error) {
 	ctx, end := l.startSpan(ctx, "engine.Candidates")
 	defer end()
 	start := time.Now()
-	found, err := candidatesOf(l, of, func() (C, error) { return find(ctx) })
+	found, err := candidatesOf(l, of, after, func() (C, error) { return find(ctx) })
 	l.finding = time.Since(start)
 	trace.SpanFromContext(ctx).SetAttributes(
 		attribute.Int("pemba.candidates", l.cost.Candidates), attribute.Int("pemba.reads", l.cost.Finding), attribute.Bool("pemba.kept", l.kept))

@@ -131,8 +131,9 @@ func readFirstPage[M any](stream interface{ Recv() (M, error) }, err error) erro
 	return err
 }
 
-func spiceDBTarget(b *testing.B, name string, c v1.PermissionsServiceClient) shapeTarget {
+func spiceDBTarget(b testing.TB, name string, c v1.PermissionsServiceClient) shapeTarget {
 	full := modes["fully_consistent"]
+	subjectLimit := map[string]uint32{"pemba": firstPage}[name] // SpiceDB refuses one
 	ref := func(o engine.Object) *v1.ObjectReference {
 		return &v1.ObjectReference{ObjectType: o.Type, ObjectId: o.ID}
 	}
@@ -161,9 +162,9 @@ func spiceDBTarget(b *testing.B, name string, c v1.PermissionsServiceClient) sha
 				Consistency: full, Context: inOffice, ResourceObjectType: page.Type, Permission: "view", Subject: &v1.SubjectReference{Object: ref(user.Object)}, OptionalLimit: firstPage,
 			}))
 		},
-		"subjects": func(ctx context.Context, page engine.Object, user engine.Subject) error { // SpiceDB refuses a limit here
+		"subjects": func(ctx context.Context, page engine.Object, user engine.Subject) error {
 			return readFirstPage(c.LookupSubjects(ctx, &v1.LookupSubjectsRequest{
-				Consistency: full, Context: inOffice, Resource: ref(page), Permission: "view", SubjectObjectType: user.Type,
+				Consistency: full, Context: inOffice, Resource: ref(page), Permission: "view", SubjectObjectType: user.Type, OptionalConcreteLimit: subjectLimit,
 			}))
 		},
 	}}

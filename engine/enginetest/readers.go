@@ -24,6 +24,9 @@ func TestReader(t *testing.T, open func(t *testing.T, rels []engine.Relationship
 			if scanner, ok := c.r.(engine.Scanner); ok {
 				c.scans(scanner)
 			}
+			if index, ok := c.r.(engine.Enumerator); ok {
+				enumerates(t, index, rels)
+			}
 		})
 	}
 }
@@ -320,4 +323,38 @@ func entriesText(entries []engine.Entry) string {
 		s = append(s, e.ID+" "+traitText(e.Trait))
 	}
 	return fmt.Sprintf("%d entries %q", len(entries), s)
+}
+
+// enumerates checks that IDs lists every stored object once, in order.
+func enumerates(t *testing.T, index engine.Enumerator, rels []engine.Relationship) {
+	const limit = 3
+	for _, asSubject := range []bool{false, true} {
+		stored := map[string][]string{}
+		for _, r := range rels {
+			o := r.Resource
+			if asSubject {
+				o = r.Subject.Object
+			}
+			stored[o.Type] = append(stored[o.Type], o.ID)
+		}
+		for objectType, want := range stored {
+			listed := map[string]bool{}
+			for after, more := "", true; more; {
+				ids, err := index.IDs(objectType, asSubject, after, limit)
+				if err != nil {
+					t.Fatal(err)
+				}
+				for _, id := range ids {
+					if id <= after {
+						t.Fatalf("IDs of %s: %q follows %q", objectType, id, after)
+					}
+					listed[id], after = true, id
+				}
+				more = len(ids) == limit
+			}
+			if missing := slices.DeleteFunc(want, func(id string) bool { return listed[id] }); len(missing) > 0 {
+				t.Errorf("IDs of %s leaves out %q", objectType, missing)
+			}
+		}
+	}
 }

@@ -1,0 +1,145 @@
+package engine_test
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"iter"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/shapes"
+	"github.com/pemba-authz/pemba/internal/testenv"
+)
+
+var scannedWorlds = flag.Int("scannedworlds", 1000, "how many random worlds TestScannedWorlds asks")
+
+type indexKey struct {
+	objectType string
+	asSubject  bool
+}
+
+// indexed makes a Reader an engine.Enumerator.
+type indexed struct {
+	engine.Reader
+	ids map[indexKey][]string
+}
+
+func withIndex(r engine.Reader, relationships []engine.Relationship) indexed {
+	ids := map[indexKey][]string{}
+	for _, r := range relationships {
+		resources, subjects := indexKey{r.Resource.Type, false}, indexKey{r.Subject.Type, true}
+		ids[resources], ids[subjects] = append(ids[resources], r.Resource.ID), append(ids[subjects], r.Subject.ID)
+	}
+	for key, list := range ids {
+		slices.Sort(list)
+		ids[key] = slices.Compact(list)
+	}
+	return indexed{r, ids}
+}
+
+func (x indexed) IDs(objectType string, asSubject bool, after string, limit int) ([]string, error) {
+	ids := x.ids[indexKey{objectType, asSubject}]
+	from, _ := slices.BinarySearch(ids, after+"\x00")
+	return slices.Clone(ids[from:min(from+limit, len(ids))]), nil
+}
+
+// lookUpBoth prints both lookups that a question stands for.
+func lookUpBoth(e *engine.Engine, resource engine.Object, relation string, subject engine.Subject, after string) []string {
+	return slices.Concat(
+		lines(e.LookupResources(context.Background(), resource.Type, relation, subject, after)),
+		lines(e.LookupSubjects(context.Background(), resource, relation, subject.Type, subject.Relation, after)))
+}
+
+// TestScannedWorlds: with the scan or the window forced on, a hint changes no result and no
+// error, even if the caller reads another page than it announced.
+func TestScannedWorlds(t *testing.T) {
+	caveats := &cachedCaveats{compiler: caveat.New()}
+	same := property{"a page hint changes no result", func(t *trial) error {
+		plain := *t.engine
+		plain.OpenFGA = t.Seed%4 == 0
+		hinted := plain
+		hinted.SmallPages()
+		hinted.ReadAtOnce(int(t.Seed % 3))
+		readers := []engine.Reader{withIndex(plain.Reader, t.Relationships), shortPages{plain.Reader, 1 + int(t.Seed%5)}}
+		for i, q := range t.Questions[:min(len(t.Questions), 24)] {
+			hinted.Reader = readers[i/4%2]
+			places := []string{"", q.Resource.ID}
+			hinted.Page = engine.PageHint{After: places[i%2], Size: []int{1, 2, 100}[i%3]}
+			after := places[i/2%2]
+			if got, want := lookUpBoth(&hinted, q.Resource, q.Relation, q.Subject, after), lookUpBoth(&plain, q.Resource, q.Relation, q.Subject, after); !slices.Equal(got, want) {
+				return fmt.Errorf("%s after %q, with %+v: %q, want %q", q, after, hinted.Page, got, want)
+			}
+		}
+		return nil
+	}}
+	for i := range testenv.Size(*scannedWorlds/10, *scannedWorlds) {
+		w := newWorld(*seed + uint64(i))
+		opened, err := open(w, caveats)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if same.fault(opened) != nil {
+			report(t, w, same, caveats)
+		}
+	}
+}
+
+func firstOf[R any](n int, results iter.Seq2[R, error]) (page []string) {
+	for r, err := range results {
+		if page = append(page, fmt.Sprint(r, err)); len(page) == n {
+			break
+		}
+	}
+	return page
+}
+
+// pageReads returns the reads for the first page of both lookups, with a hint and without.
+func pageReads(t *testing.T, shape *shapes.Shape, others []engine.Relationship) (hinted, plain int) {
+	t.Helper()
+	const size = 20
+	all := slices.Concat(shape.Relationships, others)
+	e, random := shapeEngine(t, all), rand.New(rand.NewPCG(1, 0))
+	e.Reader = withIndex(e.Reader, all)
+	for range 5 {
+		page, user := shape.Question(random)
+		ask := func(hint int, reads *int) []string {
+			var resources, subjects engine.LookupCost
+			e.Page.Size, e.Cost = hint, &resources
+			found := firstOf(size, e.LookupResources(t.Context(), page.Type, "view", user, ""))
+			e.Cost = &subjects
+			found = append(found, firstOf(size, e.LookupSubjects(t.Context(), page, "view", user.Type, "", ""))...)
+			*reads += resources.Finding + resources.Checking + subjects.Finding + subjects.Checking
+			return found
+		}
+		if got, want := ask(size, &hinted), ask(0, &plain); !slices.Equal(got, want) {
+			t.Fatalf("%s and %s: %q, want %q", page, user, got, want)
+		}
+	}
+	return hinted, plain
+}
+
+// TestFirstPageCost: with ten times the data, a first page takes at most twice the reads.
+func TestFirstPageCost(t *testing.T) {
+	testenv.Long(t, "it generates two million relationships")
+	for _, name := range shapes.Names() {
+		small, _ := pageReads(t, shapes.New(name, 1500), nil)
+		large, plain := pageReads(t, shapes.New(name, 15000), nil)
+		t.Logf("%s: %d reads; with ten times the data %d, and %d without a hint", name, small, large, plain)
+		// In these two, results are a small share of all ids, so the scan wins only at larger sizes.
+		if sparse := name == "drive" || name == "joiners"; sparse && large > plain || !sparse && large > 2*small {
+			t.Errorf("%s: the cost grows with the data", name)
+		}
+	}
+}
+
+// TestFruitlessScanIsCheap: the ids of another tenant come first.
+func TestFruitlessScanIsCheap(t *testing.T) {
+	hinted, plain := pageReads(t, shapes.New("teams", 3000), shapes.New("company", 1000).Relationships)
+	if hinted <= plain || hinted > plain+plain/5 {
+		t.Errorf("%d reads with a hint, %d without", hinted, plain)
+	}
+}
