@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/pagesize"
 )
 
 // found is the answer to a search.
@@ -93,7 +94,7 @@ func (z *authZEN) searchResource(ctx context.Context, r *authZENRequest) (any, e
 	if err != nil {
 		return z.searchError(ctx, err)
 	}
-	ctx, cancel := context.WithCancel(ctx) // ends the stream when the page is full
+	ctx, cancel := context.WithCancel(pagesize.Expect(ctx, p.limit)) // ends the stream when the page is full
 	defer cancel()
 	stream, err := z.permissions.LookupResources(ctx, request)
 	if err != nil {
@@ -144,7 +145,7 @@ func (z *authZEN) searchSubject(ctx context.Context, r *authZENRequest) (any, er
 	if err != nil {
 		return z.searchError(ctx, err)
 	}
-	ctx, cancel := context.WithCancel(ctx) // ends the stream when the page is full
+	ctx, cancel := context.WithCancel(pagesize.Expect(ctx, p.limit)) // ends the stream when the page is full
 	defer cancel()
 	stream, err := z.permissions.LookupSubjects(ctx, request)
 	if err != nil {

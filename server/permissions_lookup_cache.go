@@ -1,7 +1,11 @@
 package server
 
 import (
+	"cmp"
+	"context"
+
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/pagesize"
 	"github.com/pemba-authz/pemba/server/bounded"
 )
 
@@ -43,9 +47,9 @@ func newCandidateCache() *candidateCache {
 // or else those that find returns. It keeps them if there are more than fit on this
 // page. Without a limit in the request, it is not known yet whether the caller will
 // read all results; then l.keep keeps them if the caller stops early.
-func candidatesOf[C candidates](l *search, of *cursors, after string, find func() (C, error)) (C, error) {
+func candidatesOf[C candidates](ctx context.Context, l *search, of *cursors, after string, find func() (C, error)) (C, error) {
 	key, resumed := string(of.head), l.request.GetOptionalCursor() != nil
-	page, searches := engine.PageHint{After: after, Size: int(l.limit)}, 0
+	page, searches := engine.PageHint{After: after, Size: cmp.Or(int(l.limit), pagesize.Expected(ctx))}, 0
 	if resumed {
 		held, _ := l.candidates.held.Get(key)
 		if found, ok := held.candidates.(C); ok && found.Covers(page) {

@@ -63,7 +63,7 @@ func findIn[C candidates](ctx context.Context, l *search, of *cursors, after str
 	ctx, end := l.startSpan(ctx, "engine.Candidates")
 	defer end()
 	start := time.Now()
-	found, err := candidatesOf(l, of, after, func() (C, error) { return find(ctx) })
+	found, err := candidatesOf(ctx, l, of, after, func() (C, error) { return find(ctx) })
 	l.finding = time.Since(start)
 	trace.SpanFromContext(ctx).SetAttributes(
 		attribute.Int("pemba.candidates", l.cost.Candidates), attribute.Int("pemba.reads", l.cost.Finding), attribute.Bool("pemba.kept", l.kept))

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/pagesize"
 	"github.com/pemba-authz/pemba/server/suite"
 )
 
@@ -181,7 +182,7 @@ func (a *app) lookup(ctx context.Context, f *lookupFlags, open func(ctx context.
 		return usagef("--cursor goes on at the revision it came from: leave --at out")
 	}
 	return a.withClientAt(ctx, f.at, func(cl *client, at string) error {
-		ctx, cancel := context.WithCancel(ctx)
+		ctx, cancel := context.WithCancel(pagesize.Expect(ctx, f.limit))
 		defer cancel() // ends a stream that the limit cuts off
 		next, err := open(ctx, cl, at)
 		if err != nil {
