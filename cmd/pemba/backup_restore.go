@@ -7,9 +7,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"math/rand/v2"
 	"os"
-	"strconv"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
@@ -22,12 +20,6 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// restoreFlags say how a directory is restored.
-type restoreFlags struct {
-	replace, newCluster bool
-	epoch               uint64
-}
-
 func backupRestoreCommand(a *app) *cobra.Command {
 	var f restoreFlags
 	var key func() (backup.Key, error)
@@ -36,11 +28,7 @@ func backupRestoreCommand(a *app) *cobra.Command {
 		Short: "Restore a backup into a directory or an empty store",
 		Long: `Checks a backup to its last line, then writes it into an empty store.
 
-With --data-dir it creates the store of a stopped node; with --replace it replaces the
-data in the directory, which is kept until the new data is complete. The new store belongs
-to the same cluster (that of the directory, or else of the backup), in its next epoch, so
-that servers recognize older tokens as those of another history. The node is then the only
-member: the other nodes join again with empty directories.`,
+` + restoreHistoryHelp,
 		Example: "  pemba backup restore monday.backup --data-dir new\n  pemba backup restore monday.backup --data-dir /var/lib/pemba --replace",
 		Args:    exactly(1, "FILE"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -48,8 +36,8 @@ member: the other nodes join again with empty directories.`,
 			if err != nil {
 				return err
 			}
-			if t.dir == "" && (f.replace || f.newCluster || f.epoch > 0) {
-				return usagef("--replace, --new-cluster and --epoch are for a directory: give --data-dir DIR")
+			if err := f.check(t.dir); err != nil {
+				return err
 			}
 			k, err := key()
 			if err != nil {
@@ -74,9 +62,7 @@ member: the other nodes join again with empty directories.`,
 		},
 	}
 	key = backupKeyOf(c, "file with the key that opens sealed documents")
-	c.Flags().BoolVar(&f.replace, "replace", false, "replace the data in the directory")
-	c.Flags().BoolVar(&f.newCluster, "new-cluster", false, "make it an independent cluster, for a copy that runs beside the original")
-	c.Flags().Uint64Var(&f.epoch, "epoch", 0, "number of the new history, higher than any the cluster has had (default: the one after those of the directory and the backup)")
+	f.register(c)
 	return c
 }
 
@@ -230,9 +216,7 @@ func (a *app) restoreDir(ctx context.Context, dir string, b *backupSource, flags
 		return fmt.Errorf("the backup is restored into %s and could not be put in its place: %w", s.next, err)
 	}
 	d := restoredJSON{done, fmt.Sprintf("%016x", config.Cluster), config.Epoch}
-	if d.Epoch > 1 {
-		a.note("the directory is of the only member of cluster %s, epoch %d: other nodes join it with empty directories", d.Cluster, d.Epoch)
-	}
+	a.noteRestored(config)
 	return a.one([]string{"revision", "relationships", "documents", "sealed", "cluster", "epoch"}, item{
 		text:  done.text("restored"),
 		cells: []string{d.Revision, fmt.Sprint(d.Relationships), fmt.Sprint(d.Documents), fmt.Sprint(d.Sealed), d.Cluster, fmt.Sprint(d.Epoch)},
@@ -260,51 +244,6 @@ func (a *app) restoreNode(ctx context.Context, config replica.Config, b *backupS
 		return done, err
 	}
 	return done, replica.Fill(ctx, replica.Config{Dir: config.Dir, Store: config.Store, Logger: config.Logger}, b.sorted)
-}
-
-// restoreConfig says of which cluster and history the new store is.
-func (a *app) restoreConfig(dir string, s *swap, head backup.Head, flags restoreFlags) (replica.Config, error) {
-	config, err := a.storeConfig()
-	if err != nil {
-		return replica.Config{}, err
-	}
-	c := replica.Config{Dir: s.next, Store: config, Logger: a.quietLog()}
-	found, err := replica.Inspect(dir)
-	if err != nil {
-		return c, err
-	}
-	saved := uint64(0)
-	if head.Cluster != "" {
-		if saved, err = strconv.ParseUint(head.Cluster, 16, 64); err != nil {
-			return c, fmt.Errorf("the backup names the cluster %q, which is not the id of a cluster", head.Cluster)
-		}
-	}
-	last := uint64(0) // epoch of the cluster so far
-	if found.Cluster != 0 {
-		last = max(found.Epoch, found.Newest)
-	}
-	if saved != 0 && (saved == found.Cluster || found.Cluster == 0) {
-		last = max(last, head.Epoch)
-	}
-	c.Cluster, c.Epoch = cmp.Or(found.Cluster, saved), last+1
-	switch {
-	case flags.newCluster && flags.epoch > 0:
-		return c, usagef("--epoch is for the same cluster, and --new-cluster makes another: give one of them")
-	case flags.newCluster || c.Cluster == 0:
-		c.Cluster, c.Epoch = max(rand.Uint64(), 1), 1
-	case flags.epoch > 0 && flags.epoch <= last:
-		return c, usagef("--epoch %d: the cluster has had epoch %d; a new history needs a greater number", flags.epoch, last)
-	case flags.epoch > 0:
-		c.Epoch = flags.epoch
-	}
-	if c.Cluster == found.Cluster {
-		for _, m := range found.Members {
-			if m.ID != found.Node {
-				c.Former = append(c.Former, m.Address)
-			}
-		}
-	}
-	return c, nil
 }
 
 // isStore reports whether a directory holds anything but what every disk has.
