@@ -362,10 +362,16 @@ type Member struct {
 	// check_p50 and check_p99 are the median and the 99th percentile of the member's
 	// response times for CheckPermission in the last minute, accurate to 10%. They are not
 	// set if it answered no checks.
-	CheckP50      *durationpb.Duration `protobuf:"bytes,30,opt,name=check_p50,json=checkP50,proto3" json:"check_p50,omitempty"`
-	CheckP99      *durationpb.Duration `protobuf:"bytes,31,opt,name=check_p99,json=checkP99,proto3" json:"check_p99,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	CheckP50 *durationpb.Duration `protobuf:"bytes,30,opt,name=check_p50,json=checkP50,proto3" json:"check_p50,omitempty"`
+	CheckP99 *durationpb.Duration `protobuf:"bytes,31,opt,name=check_p99,json=checkP99,proto3" json:"check_p99,omitempty"`
+	// version_limit is the member's --max-cluster-version: the cluster version does not rise
+	// above it. It is 0 if the member sets no limit.
+	VersionLimit uint32 `protobuf:"varint,50,opt,name=version_limit,json=versionLimit,proto3" json:"version_limit,omitempty"`
+	// certificate_expiries says when the certificates that the member uses expire. Its keys
+	// are "api", "client_ca", "peer" and "peer_ca".
+	CertificateExpiries map[string]*timestamppb.Timestamp `protobuf:"bytes,51,rep,name=certificate_expiries,json=certificateExpiries,proto3" json:"certificate_expiries,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *Member) Reset() {
@@ -611,6 +617,20 @@ func (x *Member) GetCheckP50() *durationpb.Duration {
 func (x *Member) GetCheckP99() *durationpb.Duration {
 	if x != nil {
 		return x.CheckP99
+	}
+	return nil
+}
+
+func (x *Member) GetVersionLimit() uint32 {
+	if x != nil {
+		return x.VersionLimit
+	}
+	return 0
+}
+
+func (x *Member) GetCertificateExpiries() map[string]*timestamppb.Timestamp {
+	if x != nil {
+		return x.CertificateExpiries
 	}
 	return nil
 }
@@ -1593,7 +1613,8 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\acluster\x18\x04 \x01(\tR\acluster\x12\x14\n" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06leader\x18\x06 \x01(\tR\x06leader\x12\x18\n" +
-	"\astopped\x18\a \x01(\bR\astopped\"\xd5\b\n" +
+	"\astopped\x18\a \x01(\bR\astopped\"\xbc\n" +
+	"\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1634,10 +1655,15 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\tlog_write\x18\x1c \x01(\v2\x19.google.protobuf.DurationR\blogWrite\x12\x12\n" +
 	"\x04term\x18\x1d \x01(\x04R\x04term\x126\n" +
 	"\tcheck_p50\x18\x1e \x01(\v2\x19.google.protobuf.DurationR\bcheckP50\x126\n" +
-	"\tcheck_p99\x18\x1f \x01(\v2\x19.google.protobuf.DurationR\bcheckP99\x1a9\n" +
+	"\tcheck_p99\x18\x1f \x01(\v2\x19.google.protobuf.DurationR\bcheckP99\x12#\n" +
+	"\rversion_limit\x182 \x01(\rR\fversionLimit\x12\\\n" +
+	"\x14certificate_expiries\x183 \x03(\v2).pemba.v1.Member.CertificateExpiriesEntryR\x13certificateExpiries\x1a9\n" +
 	"\vServesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9c\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1ab\n" +
+	"\x18CertificateExpiriesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x120\n" +
+	"\x05value\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05value:\x028\x01\"\x9c\x02\n" +
 	"\tAutopilot\x12G\n" +
 	"\x12cleanup_dead_after\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x10cleanupDeadAfter\x12\x1d\n" +
 	"\n" +
@@ -1711,7 +1737,7 @@ func file_pemba_v1_cluster_proto_rawDescGZIP() []byte {
 	return file_pemba_v1_cluster_proto_rawDescData
 }
 
-var file_pemba_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_pemba_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_pemba_v1_cluster_proto_goTypes = []any{
 	(*StatusRequest)(nil),          // 0: pemba.v1.StatusRequest
 	(*StatusResponse)(nil),         // 1: pemba.v1.StatusResponse
@@ -1738,53 +1764,56 @@ var file_pemba_v1_cluster_proto_goTypes = []any{
 	(*StateHashResponse)(nil),      // 22: pemba.v1.StateHashResponse
 	(*MemberHash)(nil),             // 23: pemba.v1.MemberHash
 	nil,                            // 24: pemba.v1.Member.ServesEntry
-	(*durationpb.Duration)(nil),    // 25: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),  // 26: google.protobuf.Timestamp
+	nil,                            // 25: pemba.v1.Member.CertificateExpiriesEntry
+	(*durationpb.Duration)(nil),    // 26: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),  // 27: google.protobuf.Timestamp
 }
 var file_pemba_v1_cluster_proto_depIdxs = []int32{
 	3,  // 0: pemba.v1.StatusResponse.members:type_name -> pemba.v1.Member
 	4,  // 1: pemba.v1.StatusResponse.autopilot:type_name -> pemba.v1.Autopilot
 	2,  // 2: pemba.v1.StatusResponse.strangers:type_name -> pemba.v1.Stranger
 	24, // 3: pemba.v1.Member.serves:type_name -> pemba.v1.Member.ServesEntry
-	25, // 4: pemba.v1.Member.last_contact:type_name -> google.protobuf.Duration
-	25, // 5: pemba.v1.Member.clock_skew:type_name -> google.protobuf.Duration
-	25, // 6: pemba.v1.Member.round_trip:type_name -> google.protobuf.Duration
-	26, // 7: pemba.v1.Member.since:type_name -> google.protobuf.Timestamp
-	25, // 8: pemba.v1.Member.log_write:type_name -> google.protobuf.Duration
-	25, // 9: pemba.v1.Member.check_p50:type_name -> google.protobuf.Duration
-	25, // 10: pemba.v1.Member.check_p99:type_name -> google.protobuf.Duration
-	25, // 11: pemba.v1.Autopilot.cleanup_dead_after:type_name -> google.protobuf.Duration
-	25, // 12: pemba.v1.Autopilot.stabilization:type_name -> google.protobuf.Duration
-	25, // 13: pemba.v1.Autopilot.max_last_contact:type_name -> google.protobuf.Duration
-	4,  // 14: pemba.v1.GetAutopilotResponse.autopilot:type_name -> pemba.v1.Autopilot
-	4,  // 15: pemba.v1.SetAutopilotRequest.autopilot:type_name -> pemba.v1.Autopilot
-	4,  // 16: pemba.v1.SetAutopilotResponse.autopilot:type_name -> pemba.v1.Autopilot
-	23, // 17: pemba.v1.StateHashResponse.hashes:type_name -> pemba.v1.MemberHash
-	0,  // 18: pemba.v1.ClusterService.Status:input_type -> pemba.v1.StatusRequest
-	5,  // 19: pemba.v1.ClusterService.Remove:input_type -> pemba.v1.RemoveRequest
-	7,  // 20: pemba.v1.ClusterService.Promote:input_type -> pemba.v1.PromoteRequest
-	9,  // 21: pemba.v1.ClusterService.Demote:input_type -> pemba.v1.DemoteRequest
-	11, // 22: pemba.v1.ClusterService.TransferLeader:input_type -> pemba.v1.TransferLeaderRequest
-	13, // 23: pemba.v1.ClusterService.Drain:input_type -> pemba.v1.DrainRequest
-	15, // 24: pemba.v1.ClusterService.Join:input_type -> pemba.v1.JoinRequest
-	17, // 25: pemba.v1.ClusterService.GetAutopilot:input_type -> pemba.v1.GetAutopilotRequest
-	19, // 26: pemba.v1.ClusterService.SetAutopilot:input_type -> pemba.v1.SetAutopilotRequest
-	21, // 27: pemba.v1.ClusterService.StateHash:input_type -> pemba.v1.StateHashRequest
-	1,  // 28: pemba.v1.ClusterService.Status:output_type -> pemba.v1.StatusResponse
-	6,  // 29: pemba.v1.ClusterService.Remove:output_type -> pemba.v1.RemoveResponse
-	8,  // 30: pemba.v1.ClusterService.Promote:output_type -> pemba.v1.PromoteResponse
-	10, // 31: pemba.v1.ClusterService.Demote:output_type -> pemba.v1.DemoteResponse
-	12, // 32: pemba.v1.ClusterService.TransferLeader:output_type -> pemba.v1.TransferLeaderResponse
-	14, // 33: pemba.v1.ClusterService.Drain:output_type -> pemba.v1.DrainResponse
-	16, // 34: pemba.v1.ClusterService.Join:output_type -> pemba.v1.JoinResponse
-	18, // 35: pemba.v1.ClusterService.GetAutopilot:output_type -> pemba.v1.GetAutopilotResponse
-	20, // 36: pemba.v1.ClusterService.SetAutopilot:output_type -> pemba.v1.SetAutopilotResponse
-	22, // 37: pemba.v1.ClusterService.StateHash:output_type -> pemba.v1.StateHashResponse
-	28, // [28:38] is the sub-list for method output_type
-	18, // [18:28] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	26, // 4: pemba.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	26, // 5: pemba.v1.Member.clock_skew:type_name -> google.protobuf.Duration
+	26, // 6: pemba.v1.Member.round_trip:type_name -> google.protobuf.Duration
+	27, // 7: pemba.v1.Member.since:type_name -> google.protobuf.Timestamp
+	26, // 8: pemba.v1.Member.log_write:type_name -> google.protobuf.Duration
+	26, // 9: pemba.v1.Member.check_p50:type_name -> google.protobuf.Duration
+	26, // 10: pemba.v1.Member.check_p99:type_name -> google.protobuf.Duration
+	25, // 11: pemba.v1.Member.certificate_expiries:type_name -> pemba.v1.Member.CertificateExpiriesEntry
+	26, // 12: pemba.v1.Autopilot.cleanup_dead_after:type_name -> google.protobuf.Duration
+	26, // 13: pemba.v1.Autopilot.stabilization:type_name -> google.protobuf.Duration
+	26, // 14: pemba.v1.Autopilot.max_last_contact:type_name -> google.protobuf.Duration
+	4,  // 15: pemba.v1.GetAutopilotResponse.autopilot:type_name -> pemba.v1.Autopilot
+	4,  // 16: pemba.v1.SetAutopilotRequest.autopilot:type_name -> pemba.v1.Autopilot
+	4,  // 17: pemba.v1.SetAutopilotResponse.autopilot:type_name -> pemba.v1.Autopilot
+	23, // 18: pemba.v1.StateHashResponse.hashes:type_name -> pemba.v1.MemberHash
+	27, // 19: pemba.v1.Member.CertificateExpiriesEntry.value:type_name -> google.protobuf.Timestamp
+	0,  // 20: pemba.v1.ClusterService.Status:input_type -> pemba.v1.StatusRequest
+	5,  // 21: pemba.v1.ClusterService.Remove:input_type -> pemba.v1.RemoveRequest
+	7,  // 22: pemba.v1.ClusterService.Promote:input_type -> pemba.v1.PromoteRequest
+	9,  // 23: pemba.v1.ClusterService.Demote:input_type -> pemba.v1.DemoteRequest
+	11, // 24: pemba.v1.ClusterService.TransferLeader:input_type -> pemba.v1.TransferLeaderRequest
+	13, // 25: pemba.v1.ClusterService.Drain:input_type -> pemba.v1.DrainRequest
+	15, // 26: pemba.v1.ClusterService.Join:input_type -> pemba.v1.JoinRequest
+	17, // 27: pemba.v1.ClusterService.GetAutopilot:input_type -> pemba.v1.GetAutopilotRequest
+	19, // 28: pemba.v1.ClusterService.SetAutopilot:input_type -> pemba.v1.SetAutopilotRequest
+	21, // 29: pemba.v1.ClusterService.StateHash:input_type -> pemba.v1.StateHashRequest
+	1,  // 30: pemba.v1.ClusterService.Status:output_type -> pemba.v1.StatusResponse
+	6,  // 31: pemba.v1.ClusterService.Remove:output_type -> pemba.v1.RemoveResponse
+	8,  // 32: pemba.v1.ClusterService.Promote:output_type -> pemba.v1.PromoteResponse
+	10, // 33: pemba.v1.ClusterService.Demote:output_type -> pemba.v1.DemoteResponse
+	12, // 34: pemba.v1.ClusterService.TransferLeader:output_type -> pemba.v1.TransferLeaderResponse
+	14, // 35: pemba.v1.ClusterService.Drain:output_type -> pemba.v1.DrainResponse
+	16, // 36: pemba.v1.ClusterService.Join:output_type -> pemba.v1.JoinResponse
+	18, // 37: pemba.v1.ClusterService.GetAutopilot:output_type -> pemba.v1.GetAutopilotResponse
+	20, // 38: pemba.v1.ClusterService.SetAutopilot:output_type -> pemba.v1.SetAutopilotResponse
+	22, // 39: pemba.v1.ClusterService.StateHash:output_type -> pemba.v1.StateHashResponse
+	30, // [30:40] is the sub-list for method output_type
+	20, // [20:30] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_cluster_proto_init() }
@@ -1798,7 +1827,7 @@ func file_pemba_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_cluster_proto_rawDesc), len(file_pemba_v1_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   25,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -202,45 +202,47 @@ func (x *Beat) GetCommit() uint64 {
 }
 
 type StateResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`       // for people
-	Address       string                 `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"` // at which other members reach it
-	Roster        map[string]string      `protobuf:"bytes,4,rep,name=roster,proto3" json:"roster,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Build         string                 `protobuf:"bytes,5,opt,name=build,proto3" json:"build,omitempty"`
-	MinFormat     uint32                 `protobuf:"varint,6,opt,name=min_format,json=minFormat,proto3" json:"min_format,omitempty"` // formats of commands that it can apply
-	MaxFormat     uint32                 `protobuf:"varint,7,opt,name=max_format,json=maxFormat,proto3" json:"max_format,omitempty"`
-	SinceUnixMs   int64                  `protobuf:"varint,8,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"` // when the process started
-	NowUnixMs     int64                  `protobuf:"varint,9,opt,name=now_unix_ms,json=nowUnixMs,proto3" json:"now_unix_ms,omitempty"`       // its clock
-	Cluster       uint64                 `protobuf:"varint,10,opt,name=cluster,proto3" json:"cluster,omitempty"`                             // 0 if it has none yet
-	Epoch         uint64                 `protobuf:"varint,11,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Version       uint32                 `protobuf:"varint,12,opt,name=version,proto3" json:"version,omitempty"` // log format of the cluster
-	Leader        string                 `protobuf:"bytes,13,opt,name=leader,proto3" json:"leader,omitempty"`    // id; empty if none is known
-	LeaderAddress string                 `protobuf:"bytes,14,opt,name=leader_address,json=leaderAddress,proto3" json:"leader_address,omitempty"`
-	Term          uint64                 `protobuf:"varint,15,opt,name=term,proto3" json:"term,omitempty"`
-	Servers       []*Server              `protobuf:"bytes,16,rep,name=servers,proto3" json:"servers,omitempty"` // the membership, as far as this node knows it
-	Head          uint64                 `protobuf:"varint,17,opt,name=head,proto3" json:"head,omitempty"`      // the newest revision that it has
-	Floor         uint64                 `protobuf:"varint,18,opt,name=floor,proto3" json:"floor,omitempty"`    // the oldest
-	Applied       uint64                 `protobuf:"varint,19,opt,name=applied,proto3" json:"applied,omitempty"`
-	LastIndex     uint64                 `protobuf:"varint,20,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
-	Snapshot      uint64                 `protobuf:"varint,21,opt,name=snapshot,proto3" json:"snapshot,omitempty"`                                  // index of its newest snapshot of the log
-	LastContactMs int64                  `protobuf:"varint,22,opt,name=last_contact_ms,json=lastContactMs,proto3" json:"last_contact_ms,omitempty"` // since it last heard from a leader; -1 if it never has
-	FreeBytes     uint64                 `protobuf:"varint,23,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
-	TotalBytes    uint64                 `protobuf:"varint,24,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
-	NearlyFull    bool                   `protobuf:"varint,25,opt,name=nearly_full,json=nearlyFull,proto3" json:"nearly_full,omitempty"` // too little disk space for writes
-	VeryFull      bool                   `protobuf:"varint,26,opt,name=very_full,json=veryFull,proto3" json:"very_full,omitempty"`       // too little disk space even for deletes
-	Draining      bool                   `protobuf:"varint,27,opt,name=draining,proto3" json:"draining,omitempty"`
-	Stopped       string                 `protobuf:"bytes,28,opt,name=stopped,proto3" json:"stopped,omitempty"`                               // why the node has stopped; empty if it runs
-	Pledge        *Founding              `protobuf:"bytes,29,opt,name=pledge,proto3" json:"pledge,omitempty"`                                 // what it has agreed to
-	Expect        uint32                 `protobuf:"varint,30,opt,name=expect,proto3" json:"expect,omitempty"`                                // number of nodes that it waits for to found a cluster
-	NonVoter      bool                   `protobuf:"varint,31,opt,name=non_voter,json=nonVoter,proto3" json:"non_voter,omitempty"`            // it does not want a vote
-	LogWriteUs    int64                  `protobuf:"varint,32,opt,name=log_write_us,json=logWriteUs,proto3" json:"log_write_us,omitempty"`    // recent time to write log entries durably; 0 if none
-	DiskStallMs   int64                  `protobuf:"varint,33,opt,name=disk_stall_ms,json=diskStallMs,proto3" json:"disk_stall_ms,omitempty"` // how long a write to its disk has been hanging; 0 if none is
-	FewInodes     bool                   `protobuf:"varint,34,opt,name=few_inodes,json=fewInodes,proto3" json:"few_inodes,omitempty"`         // the disk is full because of a lack of inodes
-	CheckP50Us    int64                  `protobuf:"varint,35,opt,name=check_p50_us,json=checkP50Us,proto3" json:"check_p50_us,omitempty"`    // median response time of recent checks; 0 if there were none
-	CheckP99Us    int64                  `protobuf:"varint,36,opt,name=check_p99_us,json=checkP99Us,proto3" json:"check_p99_us,omitempty"`    // their 99th percentile
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state               protoimpl.MessageState `protogen:"open.v1"`
+	Id                  string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Name                string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`       // for people
+	Address             string                 `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"` // at which other members reach it
+	Roster              map[string]string      `protobuf:"bytes,4,rep,name=roster,proto3" json:"roster,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Build               string                 `protobuf:"bytes,5,opt,name=build,proto3" json:"build,omitempty"`
+	MinFormat           uint32                 `protobuf:"varint,6,opt,name=min_format,json=minFormat,proto3" json:"min_format,omitempty"` // formats of commands that it can apply
+	MaxFormat           uint32                 `protobuf:"varint,7,opt,name=max_format,json=maxFormat,proto3" json:"max_format,omitempty"`
+	SinceUnixMs         int64                  `protobuf:"varint,8,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"` // when the process started
+	NowUnixMs           int64                  `protobuf:"varint,9,opt,name=now_unix_ms,json=nowUnixMs,proto3" json:"now_unix_ms,omitempty"`       // its clock
+	Cluster             uint64                 `protobuf:"varint,10,opt,name=cluster,proto3" json:"cluster,omitempty"`                             // 0 if it has none yet
+	Epoch               uint64                 `protobuf:"varint,11,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Version             uint32                 `protobuf:"varint,12,opt,name=version,proto3" json:"version,omitempty"` // log format of the cluster
+	Leader              string                 `protobuf:"bytes,13,opt,name=leader,proto3" json:"leader,omitempty"`    // id; empty if none is known
+	LeaderAddress       string                 `protobuf:"bytes,14,opt,name=leader_address,json=leaderAddress,proto3" json:"leader_address,omitempty"`
+	Term                uint64                 `protobuf:"varint,15,opt,name=term,proto3" json:"term,omitempty"`
+	Servers             []*Server              `protobuf:"bytes,16,rep,name=servers,proto3" json:"servers,omitempty"` // the membership, as far as this node knows it
+	Head                uint64                 `protobuf:"varint,17,opt,name=head,proto3" json:"head,omitempty"`      // the newest revision that it has
+	Floor               uint64                 `protobuf:"varint,18,opt,name=floor,proto3" json:"floor,omitempty"`    // the oldest
+	Applied             uint64                 `protobuf:"varint,19,opt,name=applied,proto3" json:"applied,omitempty"`
+	LastIndex           uint64                 `protobuf:"varint,20,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
+	Snapshot            uint64                 `protobuf:"varint,21,opt,name=snapshot,proto3" json:"snapshot,omitempty"`                                  // index of its newest snapshot of the log
+	LastContactMs       int64                  `protobuf:"varint,22,opt,name=last_contact_ms,json=lastContactMs,proto3" json:"last_contact_ms,omitempty"` // since it last heard from a leader; -1 if it never has
+	FreeBytes           uint64                 `protobuf:"varint,23,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
+	TotalBytes          uint64                 `protobuf:"varint,24,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
+	NearlyFull          bool                   `protobuf:"varint,25,opt,name=nearly_full,json=nearlyFull,proto3" json:"nearly_full,omitempty"` // too little disk space for writes
+	VeryFull            bool                   `protobuf:"varint,26,opt,name=very_full,json=veryFull,proto3" json:"very_full,omitempty"`       // too little disk space even for deletes
+	Draining            bool                   `protobuf:"varint,27,opt,name=draining,proto3" json:"draining,omitempty"`
+	Stopped             string                 `protobuf:"bytes,28,opt,name=stopped,proto3" json:"stopped,omitempty"`                                                                                                                               // why the node has stopped; empty if it runs
+	Pledge              *Founding              `protobuf:"bytes,29,opt,name=pledge,proto3" json:"pledge,omitempty"`                                                                                                                                 // what it has agreed to
+	Expect              uint32                 `protobuf:"varint,30,opt,name=expect,proto3" json:"expect,omitempty"`                                                                                                                                // number of nodes that it waits for to found a cluster
+	NonVoter            bool                   `protobuf:"varint,31,opt,name=non_voter,json=nonVoter,proto3" json:"non_voter,omitempty"`                                                                                                            // it does not want a vote
+	LogWriteUs          int64                  `protobuf:"varint,32,opt,name=log_write_us,json=logWriteUs,proto3" json:"log_write_us,omitempty"`                                                                                                    // recent time to write log entries durably; 0 if none
+	DiskStallMs         int64                  `protobuf:"varint,33,opt,name=disk_stall_ms,json=diskStallMs,proto3" json:"disk_stall_ms,omitempty"`                                                                                                 // how long a write to its disk has been hanging; 0 if none is
+	FewInodes           bool                   `protobuf:"varint,34,opt,name=few_inodes,json=fewInodes,proto3" json:"few_inodes,omitempty"`                                                                                                         // the disk is full because of a lack of inodes
+	CheckP50Us          int64                  `protobuf:"varint,35,opt,name=check_p50_us,json=checkP50Us,proto3" json:"check_p50_us,omitempty"`                                                                                                    // median response time of recent checks; 0 if there were none
+	CheckP99Us          int64                  `protobuf:"varint,36,opt,name=check_p99_us,json=checkP99Us,proto3" json:"check_p99_us,omitempty"`                                                                                                    // their 99th percentile
+	VersionLimit        uint32                 `protobuf:"varint,50,opt,name=version_limit,json=versionLimit,proto3" json:"version_limit,omitempty"`                                                                                                // highest cluster version that it allows; 0 if it sets no limit
+	CertificateExpiries map[string]int64       `protobuf:"bytes,51,rep,name=certificate_expiries,json=certificateExpiries,proto3" json:"certificate_expiries,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by kind, in seconds since 1970
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *StateResponse) Reset() {
@@ -523,6 +525,20 @@ func (x *StateResponse) GetCheckP99Us() int64 {
 		return x.CheckP99Us
 	}
 	return 0
+}
+
+func (x *StateResponse) GetVersionLimit() uint32 {
+	if x != nil {
+		return x.VersionLimit
+	}
+	return 0
+}
+
+func (x *StateResponse) GetCertificateExpiries() map[string]int64 {
+	if x != nil {
+		return x.CertificateExpiries
+	}
+	return nil
 }
 
 type Server struct {
@@ -1579,7 +1595,8 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\acluster\x18\x02 \x01(\x04R\acluster\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x16\n" +
-	"\x06commit\x18\x05 \x01(\x04R\x06commit\"\x9a\t\n" +
+	"\x06commit\x18\x05 \x01(\x04R\x06commit\"\xf1\n" +
+	"\n" +
 	"\rStateResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1627,10 +1644,15 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\fcheck_p50_us\x18# \x01(\x03R\n" +
 	"checkP50Us\x12 \n" +
 	"\fcheck_p99_us\x18$ \x01(\x03R\n" +
-	"checkP99Us\x1a9\n" +
+	"checkP99Us\x12#\n" +
+	"\rversion_limit\x182 \x01(\rR\fversionLimit\x12h\n" +
+	"\x14certificate_expiries\x183 \x03(\v25.pemba.peer.v1.StateResponse.CertificateExpiriesEntryR\x13certificateExpiries\x1a9\n" +
 	"\vRosterEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"H\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aF\n" +
+	"\x18CertificateExpiriesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"H\n" +
 	"\x06Server\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
@@ -1732,7 +1754,7 @@ func file_pemba_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pemba_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_pemba_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_pemba_peer_v1_peer_proto_goTypes = []any{
 	(Fault_Kind)(0),           // 0: pemba.peer.v1.Fault.Kind
 	(*StateRequest)(nil),      // 1: pemba.peer.v1.StateRequest
@@ -1755,42 +1777,44 @@ var file_pemba_peer_v1_peer_proto_goTypes = []any{
 	(*StateHashRequest)(nil),  // 18: pemba.peer.v1.StateHashRequest
 	(*StateHashResponse)(nil), // 19: pemba.peer.v1.StateHashResponse
 	nil,                       // 20: pemba.peer.v1.StateResponse.RosterEntry
+	nil,                       // 21: pemba.peer.v1.StateResponse.CertificateExpiriesEntry
 }
 var file_pemba_peer_v1_peer_proto_depIdxs = []int32{
 	2,  // 0: pemba.peer.v1.StateRequest.beat:type_name -> pemba.peer.v1.Beat
 	20, // 1: pemba.peer.v1.StateResponse.roster:type_name -> pemba.peer.v1.StateResponse.RosterEntry
 	4,  // 2: pemba.peer.v1.StateResponse.servers:type_name -> pemba.peer.v1.Server
 	5,  // 3: pemba.peer.v1.StateResponse.pledge:type_name -> pemba.peer.v1.Founding
-	4,  // 4: pemba.peer.v1.Founding.servers:type_name -> pemba.peer.v1.Server
-	5,  // 5: pemba.peer.v1.PledgeRequest.founding:type_name -> pemba.peer.v1.Founding
-	5,  // 6: pemba.peer.v1.PledgeResponse.other:type_name -> pemba.peer.v1.Founding
-	4,  // 7: pemba.peer.v1.JoinRequest.server:type_name -> pemba.peer.v1.Server
-	10, // 8: pemba.peer.v1.ChangeRequest.remove:type_name -> pemba.peer.v1.Remove
-	11, // 9: pemba.peer.v1.ChangeRequest.autopilot:type_name -> pemba.peer.v1.Autopilot
-	13, // 10: pemba.peer.v1.ChangeResponse.fault:type_name -> pemba.peer.v1.Fault
-	0,  // 11: pemba.peer.v1.Fault.kind:type_name -> pemba.peer.v1.Fault.Kind
-	13, // 12: pemba.peer.v1.ProposeResponse.fault:type_name -> pemba.peer.v1.Fault
-	13, // 13: pemba.peer.v1.ReadIndexResponse.fault:type_name -> pemba.peer.v1.Fault
-	13, // 14: pemba.peer.v1.StateHashResponse.fault:type_name -> pemba.peer.v1.Fault
-	1,  // 15: pemba.peer.v1.PeerService.State:input_type -> pemba.peer.v1.StateRequest
-	6,  // 16: pemba.peer.v1.PeerService.Pledge:input_type -> pemba.peer.v1.PledgeRequest
-	8,  // 17: pemba.peer.v1.PeerService.Join:input_type -> pemba.peer.v1.JoinRequest
-	9,  // 18: pemba.peer.v1.PeerService.Change:input_type -> pemba.peer.v1.ChangeRequest
-	14, // 19: pemba.peer.v1.PeerService.Propose:input_type -> pemba.peer.v1.ProposeRequest
-	16, // 20: pemba.peer.v1.PeerService.ReadIndex:input_type -> pemba.peer.v1.ReadIndexRequest
-	18, // 21: pemba.peer.v1.PeerService.StateHash:input_type -> pemba.peer.v1.StateHashRequest
-	3,  // 22: pemba.peer.v1.PeerService.State:output_type -> pemba.peer.v1.StateResponse
-	7,  // 23: pemba.peer.v1.PeerService.Pledge:output_type -> pemba.peer.v1.PledgeResponse
-	12, // 24: pemba.peer.v1.PeerService.Join:output_type -> pemba.peer.v1.ChangeResponse
-	12, // 25: pemba.peer.v1.PeerService.Change:output_type -> pemba.peer.v1.ChangeResponse
-	15, // 26: pemba.peer.v1.PeerService.Propose:output_type -> pemba.peer.v1.ProposeResponse
-	17, // 27: pemba.peer.v1.PeerService.ReadIndex:output_type -> pemba.peer.v1.ReadIndexResponse
-	19, // 28: pemba.peer.v1.PeerService.StateHash:output_type -> pemba.peer.v1.StateHashResponse
-	22, // [22:29] is the sub-list for method output_type
-	15, // [15:22] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	21, // 4: pemba.peer.v1.StateResponse.certificate_expiries:type_name -> pemba.peer.v1.StateResponse.CertificateExpiriesEntry
+	4,  // 5: pemba.peer.v1.Founding.servers:type_name -> pemba.peer.v1.Server
+	5,  // 6: pemba.peer.v1.PledgeRequest.founding:type_name -> pemba.peer.v1.Founding
+	5,  // 7: pemba.peer.v1.PledgeResponse.other:type_name -> pemba.peer.v1.Founding
+	4,  // 8: pemba.peer.v1.JoinRequest.server:type_name -> pemba.peer.v1.Server
+	10, // 9: pemba.peer.v1.ChangeRequest.remove:type_name -> pemba.peer.v1.Remove
+	11, // 10: pemba.peer.v1.ChangeRequest.autopilot:type_name -> pemba.peer.v1.Autopilot
+	13, // 11: pemba.peer.v1.ChangeResponse.fault:type_name -> pemba.peer.v1.Fault
+	0,  // 12: pemba.peer.v1.Fault.kind:type_name -> pemba.peer.v1.Fault.Kind
+	13, // 13: pemba.peer.v1.ProposeResponse.fault:type_name -> pemba.peer.v1.Fault
+	13, // 14: pemba.peer.v1.ReadIndexResponse.fault:type_name -> pemba.peer.v1.Fault
+	13, // 15: pemba.peer.v1.StateHashResponse.fault:type_name -> pemba.peer.v1.Fault
+	1,  // 16: pemba.peer.v1.PeerService.State:input_type -> pemba.peer.v1.StateRequest
+	6,  // 17: pemba.peer.v1.PeerService.Pledge:input_type -> pemba.peer.v1.PledgeRequest
+	8,  // 18: pemba.peer.v1.PeerService.Join:input_type -> pemba.peer.v1.JoinRequest
+	9,  // 19: pemba.peer.v1.PeerService.Change:input_type -> pemba.peer.v1.ChangeRequest
+	14, // 20: pemba.peer.v1.PeerService.Propose:input_type -> pemba.peer.v1.ProposeRequest
+	16, // 21: pemba.peer.v1.PeerService.ReadIndex:input_type -> pemba.peer.v1.ReadIndexRequest
+	18, // 22: pemba.peer.v1.PeerService.StateHash:input_type -> pemba.peer.v1.StateHashRequest
+	3,  // 23: pemba.peer.v1.PeerService.State:output_type -> pemba.peer.v1.StateResponse
+	7,  // 24: pemba.peer.v1.PeerService.Pledge:output_type -> pemba.peer.v1.PledgeResponse
+	12, // 25: pemba.peer.v1.PeerService.Join:output_type -> pemba.peer.v1.ChangeResponse
+	12, // 26: pemba.peer.v1.PeerService.Change:output_type -> pemba.peer.v1.ChangeResponse
+	15, // 27: pemba.peer.v1.PeerService.Propose:output_type -> pemba.peer.v1.ProposeResponse
+	17, // 28: pemba.peer.v1.PeerService.ReadIndex:output_type -> pemba.peer.v1.ReadIndexResponse
+	19, // 29: pemba.peer.v1.PeerService.StateHash:output_type -> pemba.peer.v1.StateHashResponse
+	23, // [23:30] is the sub-list for method output_type
+	16, // [16:23] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_pemba_peer_v1_peer_proto_init() }
@@ -1811,7 +1835,7 @@ func file_pemba_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_peer_v1_peer_proto_rawDesc), len(file_pemba_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
