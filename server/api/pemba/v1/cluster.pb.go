@@ -89,7 +89,10 @@ type StatusResponse struct {
 	// strangers are nodes that this node has seen but that belong to another cluster, or to
 	// another epoch of this one. Data written to them is not in this cluster. They are
 	// ordered by id, and their status may be some seconds old.
-	Strangers     []*Stranger `protobuf:"bytes,11,rep,name=strangers,proto3" json:"strangers,omitempty"`
+	Strangers []*Stranger `protobuf:"bytes,11,rep,name=strangers,proto3" json:"strangers,omitempty"`
+	// history is the random id of the last restore or recovery, 16 hexadecimal digits. It is
+	// empty if there was none since version 0.3.0.
+	History       string `protobuf:"bytes,60,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -201,6 +204,13 @@ func (x *StatusResponse) GetStrangers() []*Stranger {
 	return nil
 }
 
+func (x *StatusResponse) GetHistory() string {
+	if x != nil {
+		return x.History
+	}
+	return ""
+}
+
 // Stranger is a node of another cluster, or of another epoch of this one.
 type Stranger struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -214,7 +224,11 @@ type Stranger struct {
 	// leader is the id of the leader that the node knows. It is empty if it knows none.
 	Leader string `protobuf:"bytes,6,opt,name=leader,proto3" json:"leader,omitempty"`
 	// stopped is true if the node no longer serves requests.
-	Stopped       bool `protobuf:"varint,7,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	Stopped bool `protobuf:"varint,7,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	// history is the id of the node's history, as in StatusResponse.
+	History string `protobuf:"bytes,8,opt,name=history,proto3" json:"history,omitempty"`
+	// superseded is true if this cluster's history has explicitly replaced that of the node.
+	Superseded    bool `protobuf:"varint,9,opt,name=superseded,proto3" json:"superseded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -294,6 +308,20 @@ func (x *Stranger) GetLeader() string {
 func (x *Stranger) GetStopped() bool {
 	if x != nil {
 		return x.Stopped
+	}
+	return false
+}
+
+func (x *Stranger) GetHistory() string {
+	if x != nil {
+		return x.History
+	}
+	return ""
+}
+
+func (x *Stranger) GetSuperseded() bool {
+	if x != nil {
+		return x.Superseded
 	}
 	return false
 }
@@ -1591,7 +1619,7 @@ var File_pemba_v1_cluster_proto protoreflect.FileDescriptor
 const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"\x16pemba/v1/cluster.proto\x12\bpemba.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x0f\n" +
-	"\rStatusRequest\"\xfd\x02\n" +
+	"\rStatusRequest\"\x97\x03\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1f\n" +
 	"\vnot_serving\x18\x02 \x01(\tR\n" +
@@ -1605,7 +1633,8 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\amembers\x18\t \x03(\v2\x10.pemba.v1.MemberR\amembers\x121\n" +
 	"\tautopilot\x18\n" +
 	" \x01(\v2\x13.pemba.v1.AutopilotR\tautopilot\x120\n" +
-	"\tstrangers\x18\v \x03(\v2\x12.pemba.v1.StrangerR\tstrangers\"\xaa\x01\n" +
+	"\tstrangers\x18\v \x03(\v2\x12.pemba.v1.StrangerR\tstrangers\x12\x18\n" +
+	"\ahistory\x18< \x01(\tR\ahistory\"\xe4\x01\n" +
 	"\bStranger\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1613,7 +1642,11 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\acluster\x18\x04 \x01(\tR\acluster\x12\x14\n" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06leader\x18\x06 \x01(\tR\x06leader\x12\x18\n" +
-	"\astopped\x18\a \x01(\bR\astopped\"\xbc\n" +
+	"\astopped\x18\a \x01(\bR\astopped\x12\x18\n" +
+	"\ahistory\x18\b \x01(\tR\ahistory\x12\x1e\n" +
+	"\n" +
+	"superseded\x18\t \x01(\bR\n" +
+	"superseded\"\xbc\n" +
 	"\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +

@@ -75,7 +75,7 @@ func (x Fault_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Fault_Kind.Descriptor instead.
 func (Fault_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{12, 0}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{15, 0}
 }
 
 type StateRequest struct {
@@ -132,6 +132,8 @@ type Beat struct {
 	Epoch         uint64                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Term          uint64                 `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
 	Commit        uint64                 `protobuf:"varint,5,opt,name=commit,proto3" json:"commit,omitempty"` // index of the newest committed entry
+	History       *History               `protobuf:"bytes,60,opt,name=history,proto3" json:"history,omitempty"`
+	Standing      *Standing              `protobuf:"bytes,61,opt,name=standing,proto3" json:"standing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -201,6 +203,20 @@ func (x *Beat) GetCommit() uint64 {
 	return 0
 }
 
+func (x *Beat) GetHistory() *History {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
+func (x *Beat) GetStanding() *Standing {
+	if x != nil {
+		return x.Standing
+	}
+	return nil
+}
+
 type StateResponse struct {
 	state               protoimpl.MessageState `protogen:"open.v1"`
 	Id                  string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -241,6 +257,8 @@ type StateResponse struct {
 	CheckP99Us          int64                  `protobuf:"varint,36,opt,name=check_p99_us,json=checkP99Us,proto3" json:"check_p99_us,omitempty"`                                                                                                    // their 99th percentile
 	VersionLimit        uint32                 `protobuf:"varint,50,opt,name=version_limit,json=versionLimit,proto3" json:"version_limit,omitempty"`                                                                                                // highest cluster version that it allows; 0 if it sets no limit
 	CertificateExpiries map[string]int64       `protobuf:"bytes,51,rep,name=certificate_expiries,json=certificateExpiries,proto3" json:"certificate_expiries,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by kind, in seconds since 1970
+	History             *History               `protobuf:"bytes,60,opt,name=history,proto3" json:"history,omitempty"`
+	Standing            *Standing              `protobuf:"bytes,61,opt,name=standing,proto3" json:"standing,omitempty"`
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -541,6 +559,262 @@ func (x *StateResponse) GetCertificateExpiries() map[string]int64 {
 	return nil
 }
 
+func (x *StateResponse) GetHistory() *History {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
+func (x *StateResponse) GetStanding() *Standing {
+	if x != nil {
+		return x.Standing
+	}
+	return nil
+}
+
+// History identifies the history that a restore or recovery began. It is missing if there
+// was none since 0.3.0. Where it is set, the epoch beside it is only for earlier versions,
+// which stop for any greater epoch: it is 0 for a copy, and otherwise supersedes + 1.
+type History struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`                 // random
+	Supersedes    uint64                 `protobuf:"varint,3,opt,name=supersedes,proto3" json:"supersedes,omitempty"` // the last epoch that it replaces
+	Parent        uint64                 `protobuf:"varint,4,opt,name=parent,proto3" json:"parent,omitempty"`         // the only id that it replaces in that epoch; 0 for any
+	Copy          uint64                 `protobuf:"varint,5,opt,name=copy,proto3" json:"copy,omitempty"`             // id of the restored copy that it descends from; 0 for none
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *History) Reset() {
+	*x = History{}
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *History) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*History) ProtoMessage() {}
+
+func (x *History) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use History.ProtoReflect.Descriptor instead.
+func (*History) Descriptor() ([]byte, []int) {
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *History) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *History) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *History) GetSupersedes() uint64 {
+	if x != nil {
+		return x.Supersedes
+	}
+	return 0
+}
+
+func (x *History) GetParent() uint64 {
+	if x != nil {
+		return x.Parent
+	}
+	return 0
+}
+
+func (x *History) GetCopy() uint64 {
+	if x != nil {
+		return x.Copy
+	}
+	return 0
+}
+
+// Standing is what decides which of two histories goes on serving.
+type Standing struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Address    string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	Serving    bool                   `protobuf:"varint,2,opt,name=serving,proto3" json:"serving,omitempty"`       // it has a leader and accepts requests
+	Unused     bool                   `protobuf:"varint,3,opt,name=unused,proto3" json:"unused,omitempty"`         // it has not served since its restore or recovery
+	Replicated bool                   `protobuf:"varint,4,opt,name=replicated,proto3" json:"replicated,omitempty"` // its cluster has several voters
+	Stopped    bool                   `protobuf:"varint,5,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	Conflict   *Conflict              `protobuf:"bytes,6,opt,name=conflict,proto3" json:"conflict,omitempty"`
+	// The last entry that it had applied when it started; index 0 for none.
+	StartIndex    uint64 `protobuf:"varint,7,opt,name=start_index,json=startIndex,proto3" json:"start_index,omitempty"`
+	StartChecksum uint32 `protobuf:"varint,8,opt,name=start_checksum,json=startChecksum,proto3" json:"start_checksum,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Standing) Reset() {
+	*x = Standing{}
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Standing) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Standing) ProtoMessage() {}
+
+func (x *Standing) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Standing.ProtoReflect.Descriptor instead.
+func (*Standing) Descriptor() ([]byte, []int) {
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Standing) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *Standing) GetServing() bool {
+	if x != nil {
+		return x.Serving
+	}
+	return false
+}
+
+func (x *Standing) GetUnused() bool {
+	if x != nil {
+		return x.Unused
+	}
+	return false
+}
+
+func (x *Standing) GetReplicated() bool {
+	if x != nil {
+		return x.Replicated
+	}
+	return false
+}
+
+func (x *Standing) GetStopped() bool {
+	if x != nil {
+		return x.Stopped
+	}
+	return false
+}
+
+func (x *Standing) GetConflict() *Conflict {
+	if x != nil {
+		return x.Conflict
+	}
+	return nil
+}
+
+func (x *Standing) GetStartIndex() uint64 {
+	if x != nil {
+		return x.StartIndex
+	}
+	return 0
+}
+
+func (x *Standing) GetStartChecksum() uint32 {
+	if x != nil {
+		return x.StartChecksum
+	}
+	return 0
+}
+
+// Conflict describes the rival history for which a node stopped serving.
+type Conflict struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	History       *History               `protobuf:"bytes,1,opt,name=history,proto3" json:"history,omitempty"`   // always set; its id may be 0
+	Standing      *Standing              `protobuf:"bytes,2,opt,name=standing,proto3" json:"standing,omitempty"` // of the rival's node when they met, without its own conflict
+	Fork          uint64                 `protobuf:"varint,3,opt,name=fork,proto3" json:"fork,omitempty"`        // for logs of one history that have diverged: an entry that differs
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Conflict) Reset() {
+	*x = Conflict{}
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Conflict) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Conflict) ProtoMessage() {}
+
+func (x *Conflict) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
+func (*Conflict) Descriptor() ([]byte, []int) {
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Conflict) GetHistory() *History {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
+func (x *Conflict) GetStanding() *Standing {
+	if x != nil {
+		return x.Standing
+	}
+	return nil
+}
+
+func (x *Conflict) GetFork() uint64 {
+	if x != nil {
+		return x.Fork
+	}
+	return 0
+}
+
 type Server struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -552,7 +826,7 @@ type Server struct {
 
 func (x *Server) Reset() {
 	*x = Server{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -564,7 +838,7 @@ func (x *Server) String() string {
 func (*Server) ProtoMessage() {}
 
 func (x *Server) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -577,7 +851,7 @@ func (x *Server) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Server.ProtoReflect.Descriptor instead.
 func (*Server) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{3}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Server) GetId() string {
@@ -614,7 +888,7 @@ type Founding struct {
 
 func (x *Founding) Reset() {
 	*x = Founding{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -626,7 +900,7 @@ func (x *Founding) String() string {
 func (*Founding) ProtoMessage() {}
 
 func (x *Founding) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -639,7 +913,7 @@ func (x *Founding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Founding.ProtoReflect.Descriptor instead.
 func (*Founding) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{4}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Founding) GetFounder() string {
@@ -673,7 +947,7 @@ type PledgeRequest struct {
 
 func (x *PledgeRequest) Reset() {
 	*x = PledgeRequest{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -685,7 +959,7 @@ func (x *PledgeRequest) String() string {
 func (*PledgeRequest) ProtoMessage() {}
 
 func (x *PledgeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -698,7 +972,7 @@ func (x *PledgeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PledgeRequest.ProtoReflect.Descriptor instead.
 func (*PledgeRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PledgeRequest) GetFounding() *Founding {
@@ -726,7 +1000,7 @@ type PledgeResponse struct {
 
 func (x *PledgeResponse) Reset() {
 	*x = PledgeResponse{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -738,7 +1012,7 @@ func (x *PledgeResponse) String() string {
 func (*PledgeResponse) ProtoMessage() {}
 
 func (x *PledgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -751,7 +1025,7 @@ func (x *PledgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PledgeResponse.ProtoReflect.Descriptor instead.
 func (*PledgeResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PledgeResponse) GetAgreed() bool {
@@ -783,13 +1057,14 @@ type JoinRequest struct {
 	Cluster       uint64                 `protobuf:"varint,4,opt,name=cluster,proto3" json:"cluster,omitempty"` // that it belongs to; 0 if none yet
 	Epoch         uint64                 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	PassedOn      bool                   `protobuf:"varint,6,opt,name=passed_on,json=passedOn,proto3" json:"passed_on,omitempty"` // by a follower; the receiver must not forward it again
+	History       *History               `protobuf:"bytes,60,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -801,7 +1076,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -814,7 +1089,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *JoinRequest) GetServer() *Server {
@@ -859,6 +1134,13 @@ func (x *JoinRequest) GetPassedOn() bool {
 	return false
 }
 
+func (x *JoinRequest) GetHistory() *History {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
 type ChangeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to What:
@@ -875,7 +1157,7 @@ type ChangeRequest struct {
 
 func (x *ChangeRequest) Reset() {
 	*x = ChangeRequest{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -887,7 +1169,7 @@ func (x *ChangeRequest) String() string {
 func (*ChangeRequest) ProtoMessage() {}
 
 func (x *ChangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -900,7 +1182,7 @@ func (x *ChangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRequest.ProtoReflect.Descriptor instead.
 func (*ChangeRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ChangeRequest) GetWhat() isChangeRequest_What {
@@ -999,7 +1281,7 @@ type Remove struct {
 
 func (x *Remove) Reset() {
 	*x = Remove{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1011,7 +1293,7 @@ func (x *Remove) String() string {
 func (*Remove) ProtoMessage() {}
 
 func (x *Remove) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1024,7 +1306,7 @@ func (x *Remove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Remove.ProtoReflect.Descriptor instead.
 func (*Remove) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Remove) GetId() string {
@@ -1055,7 +1337,7 @@ type Autopilot struct {
 
 func (x *Autopilot) Reset() {
 	*x = Autopilot{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1067,7 +1349,7 @@ func (x *Autopilot) String() string {
 func (*Autopilot) ProtoMessage() {}
 
 func (x *Autopilot) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1080,7 +1362,7 @@ func (x *Autopilot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Autopilot.ProtoReflect.Descriptor instead.
 func (*Autopilot) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Autopilot) GetCleanupDeadAfter() int64 {
@@ -1127,7 +1409,7 @@ type ChangeResponse struct {
 
 func (x *ChangeResponse) Reset() {
 	*x = ChangeResponse{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1139,7 +1421,7 @@ func (x *ChangeResponse) String() string {
 func (*ChangeResponse) ProtoMessage() {}
 
 func (x *ChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1152,7 +1434,7 @@ func (x *ChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeResponse.ProtoReflect.Descriptor instead.
 func (*ChangeResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ChangeResponse) GetFault() *Fault {
@@ -1178,7 +1460,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1190,7 +1472,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1203,7 +1485,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Fault) GetKind() Fault_Kind {
@@ -1261,13 +1543,14 @@ type ProposeRequest struct {
 	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Command       []byte                 `protobuf:"bytes,3,opt,name=command,proto3" json:"command,omitempty"`
 	RequestId     string                 `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	History       *History               `protobuf:"bytes,60,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1279,7 +1562,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1292,7 +1575,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ProposeRequest) GetCluster() uint64 {
@@ -1323,6 +1606,13 @@ func (x *ProposeRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *ProposeRequest) GetHistory() *History {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
 type ProposeResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Applied       []byte                 `protobuf:"bytes,1,opt,name=applied,proto3" json:"applied,omitempty"` // the result of the command; empty if there is a fault
@@ -1333,7 +1623,7 @@ type ProposeResponse struct {
 
 func (x *ProposeResponse) Reset() {
 	*x = ProposeResponse{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1345,7 +1635,7 @@ func (x *ProposeResponse) String() string {
 func (*ProposeResponse) ProtoMessage() {}
 
 func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1358,7 +1648,7 @@ func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeResponse.ProtoReflect.Descriptor instead.
 func (*ProposeResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ProposeResponse) GetApplied() []byte {
@@ -1379,13 +1669,14 @@ type ReadIndexRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Cluster       uint64                 `protobuf:"varint,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	History       *History               `protobuf:"bytes,60,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReadIndexRequest) Reset() {
 	*x = ReadIndexRequest{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1397,7 +1688,7 @@ func (x *ReadIndexRequest) String() string {
 func (*ReadIndexRequest) ProtoMessage() {}
 
 func (x *ReadIndexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1410,7 +1701,7 @@ func (x *ReadIndexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexRequest.ProtoReflect.Descriptor instead.
 func (*ReadIndexRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReadIndexRequest) GetCluster() uint64 {
@@ -1427,6 +1718,13 @@ func (x *ReadIndexRequest) GetEpoch() uint64 {
 	return 0
 }
 
+func (x *ReadIndexRequest) GetHistory() *History {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
 type ReadIndexResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
@@ -1437,7 +1735,7 @@ type ReadIndexResponse struct {
 
 func (x *ReadIndexResponse) Reset() {
 	*x = ReadIndexResponse{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1449,7 +1747,7 @@ func (x *ReadIndexResponse) String() string {
 func (*ReadIndexResponse) ProtoMessage() {}
 
 func (x *ReadIndexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1462,7 +1760,7 @@ func (x *ReadIndexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexResponse.ProtoReflect.Descriptor instead.
 func (*ReadIndexResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReadIndexResponse) GetRevision() uint64 {
@@ -1488,7 +1786,7 @@ type StateHashRequest struct {
 
 func (x *StateHashRequest) Reset() {
 	*x = StateHashRequest{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1500,7 +1798,7 @@ func (x *StateHashRequest) String() string {
 func (*StateHashRequest) ProtoMessage() {}
 
 func (x *StateHashRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1513,7 +1811,7 @@ func (x *StateHashRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateHashRequest.ProtoReflect.Descriptor instead.
 func (*StateHashRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *StateHashRequest) GetRevision() uint64 {
@@ -1534,7 +1832,7 @@ type StateHashResponse struct {
 
 func (x *StateHashResponse) Reset() {
 	*x = StateHashResponse{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1546,7 +1844,7 @@ func (x *StateHashResponse) String() string {
 func (*StateHashResponse) ProtoMessage() {}
 
 func (x *StateHashResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1559,7 +1857,7 @@ func (x *StateHashResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateHashResponse.ProtoReflect.Descriptor instead.
 func (*StateHashResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *StateHashResponse) GetRevision() uint64 {
@@ -1589,14 +1887,15 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"\x18pemba/peer/v1/peer.proto\x12\rpemba.peer.v1\"7\n" +
 	"\fStateRequest\x12'\n" +
-	"\x04beat\x18\x01 \x01(\v2\x13.pemba.peer.v1.BeatR\x04beat\"z\n" +
+	"\x04beat\x18\x01 \x01(\v2\x13.pemba.peer.v1.BeatR\x04beat\"\xe1\x01\n" +
 	"\x04Beat\x12\x16\n" +
 	"\x06leader\x18\x01 \x01(\tR\x06leader\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\x04R\acluster\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x16\n" +
-	"\x06commit\x18\x05 \x01(\x04R\x06commit\"\xf1\n" +
-	"\n" +
+	"\x06commit\x18\x05 \x01(\x04R\x06commit\x120\n" +
+	"\ahistory\x18< \x01(\v2\x16.pemba.peer.v1.HistoryR\ahistory\x123\n" +
+	"\bstanding\x18= \x01(\v2\x17.pemba.peer.v1.StandingR\bstanding\"\xd8\v\n" +
 	"\rStateResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1646,13 +1945,39 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\fcheck_p99_us\x18$ \x01(\x03R\n" +
 	"checkP99Us\x12#\n" +
 	"\rversion_limit\x182 \x01(\rR\fversionLimit\x12h\n" +
-	"\x14certificate_expiries\x183 \x03(\v25.pemba.peer.v1.StateResponse.CertificateExpiriesEntryR\x13certificateExpiries\x1a9\n" +
+	"\x14certificate_expiries\x183 \x03(\v25.pemba.peer.v1.StateResponse.CertificateExpiriesEntryR\x13certificateExpiries\x120\n" +
+	"\ahistory\x18< \x01(\v2\x16.pemba.peer.v1.HistoryR\ahistory\x123\n" +
+	"\bstanding\x18= \x01(\v2\x17.pemba.peer.v1.StandingR\bstanding\x1a9\n" +
 	"\vRosterEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aF\n" +
 	"\x18CertificateExpiriesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"H\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"{\n" +
+	"\aHistory\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1e\n" +
+	"\n" +
+	"supersedes\x18\x03 \x01(\x04R\n" +
+	"supersedes\x12\x16\n" +
+	"\x06parent\x18\x04 \x01(\x04R\x06parent\x12\x12\n" +
+	"\x04copy\x18\x05 \x01(\x04R\x04copy\"\x8d\x02\n" +
+	"\bStanding\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x18\n" +
+	"\aserving\x18\x02 \x01(\bR\aserving\x12\x16\n" +
+	"\x06unused\x18\x03 \x01(\bR\x06unused\x12\x1e\n" +
+	"\n" +
+	"replicated\x18\x04 \x01(\bR\n" +
+	"replicated\x12\x18\n" +
+	"\astopped\x18\x05 \x01(\bR\astopped\x123\n" +
+	"\bconflict\x18\x06 \x01(\v2\x17.pemba.peer.v1.ConflictR\bconflict\x12\x1f\n" +
+	"\vstart_index\x18\a \x01(\x04R\n" +
+	"startIndex\x12%\n" +
+	"\x0estart_checksum\x18\b \x01(\rR\rstartChecksum\"\x85\x01\n" +
+	"\bConflict\x120\n" +
+	"\ahistory\x18\x01 \x01(\v2\x16.pemba.peer.v1.HistoryR\ahistory\x123\n" +
+	"\bstanding\x18\x02 \x01(\v2\x17.pemba.peer.v1.StandingR\bstanding\x12\x12\n" +
+	"\x04fork\x18\x03 \x01(\x04R\x04fork\"H\n" +
 	"\x06Server\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
@@ -1667,7 +1992,7 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\x0ePledgeResponse\x12\x16\n" +
 	"\x06agreed\x18\x01 \x01(\bR\x06agreed\x12-\n" +
 	"\x05other\x18\x02 \x01(\v2\x17.pemba.peer.v1.FoundingR\x05other\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"\xc7\x01\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"\xf9\x01\n" +
 	"\vJoinRequest\x12-\n" +
 	"\x06server\x18\x01 \x01(\v2\x15.pemba.peer.v1.ServerR\x06server\x12\x1d\n" +
 	"\n" +
@@ -1676,7 +2001,8 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"max_format\x18\x03 \x01(\rR\tmaxFormat\x12\x18\n" +
 	"\acluster\x18\x04 \x01(\x04R\acluster\x12\x14\n" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x1b\n" +
-	"\tpassed_on\x18\x06 \x01(\bR\bpassedOn\"\xd6\x01\n" +
+	"\tpassed_on\x18\x06 \x01(\bR\bpassedOn\x120\n" +
+	"\ahistory\x18< \x01(\v2\x16.pemba.peer.v1.HistoryR\ahistory\"\xd6\x01\n" +
 	"\rChangeRequest\x12/\n" +
 	"\x06remove\x18\x01 \x01(\v2\x15.pemba.peer.v1.RemoveH\x00R\x06remove\x12\x1a\n" +
 	"\apromote\x18\x02 \x01(\tH\x00R\apromote\x12\x18\n" +
@@ -1710,19 +2036,21 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"NOT_LEADER\x10\x01\x12\x0f\n" +
 	"\vUNAVAILABLE\x10\x02\x12\v\n" +
 	"\aREFUSED\x10\x03\x12\v\n" +
-	"\aREFUSAL\x10\x04\"y\n" +
+	"\aREFUSAL\x10\x04\"\xab\x01\n" +
 	"\x0eProposeRequest\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\x04R\acluster\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
 	"\acommand\x18\x03 \x01(\fR\acommand\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x04 \x01(\tR\trequestId\"W\n" +
+	"request_id\x18\x04 \x01(\tR\trequestId\x120\n" +
+	"\ahistory\x18< \x01(\v2\x16.pemba.peer.v1.HistoryR\ahistory\"W\n" +
 	"\x0fProposeResponse\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\fR\aapplied\x12*\n" +
-	"\x05fault\x18\x02 \x01(\v2\x14.pemba.peer.v1.FaultR\x05fault\"B\n" +
+	"\x05fault\x18\x02 \x01(\v2\x14.pemba.peer.v1.FaultR\x05fault\"t\n" +
 	"\x10ReadIndexRequest\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\x04R\acluster\x12\x14\n" +
-	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"[\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x120\n" +
+	"\ahistory\x18< \x01(\v2\x16.pemba.peer.v1.HistoryR\ahistory\"[\n" +
 	"\x11ReadIndexResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12*\n" +
 	"\x05fault\x18\x02 \x01(\v2\x14.pemba.peer.v1.FaultR\x05fault\".\n" +
@@ -1754,67 +2082,80 @@ func file_pemba_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pemba_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_pemba_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_pemba_peer_v1_peer_proto_goTypes = []any{
 	(Fault_Kind)(0),           // 0: pemba.peer.v1.Fault.Kind
 	(*StateRequest)(nil),      // 1: pemba.peer.v1.StateRequest
 	(*Beat)(nil),              // 2: pemba.peer.v1.Beat
 	(*StateResponse)(nil),     // 3: pemba.peer.v1.StateResponse
-	(*Server)(nil),            // 4: pemba.peer.v1.Server
-	(*Founding)(nil),          // 5: pemba.peer.v1.Founding
-	(*PledgeRequest)(nil),     // 6: pemba.peer.v1.PledgeRequest
-	(*PledgeResponse)(nil),    // 7: pemba.peer.v1.PledgeResponse
-	(*JoinRequest)(nil),       // 8: pemba.peer.v1.JoinRequest
-	(*ChangeRequest)(nil),     // 9: pemba.peer.v1.ChangeRequest
-	(*Remove)(nil),            // 10: pemba.peer.v1.Remove
-	(*Autopilot)(nil),         // 11: pemba.peer.v1.Autopilot
-	(*ChangeResponse)(nil),    // 12: pemba.peer.v1.ChangeResponse
-	(*Fault)(nil),             // 13: pemba.peer.v1.Fault
-	(*ProposeRequest)(nil),    // 14: pemba.peer.v1.ProposeRequest
-	(*ProposeResponse)(nil),   // 15: pemba.peer.v1.ProposeResponse
-	(*ReadIndexRequest)(nil),  // 16: pemba.peer.v1.ReadIndexRequest
-	(*ReadIndexResponse)(nil), // 17: pemba.peer.v1.ReadIndexResponse
-	(*StateHashRequest)(nil),  // 18: pemba.peer.v1.StateHashRequest
-	(*StateHashResponse)(nil), // 19: pemba.peer.v1.StateHashResponse
-	nil,                       // 20: pemba.peer.v1.StateResponse.RosterEntry
-	nil,                       // 21: pemba.peer.v1.StateResponse.CertificateExpiriesEntry
+	(*History)(nil),           // 4: pemba.peer.v1.History
+	(*Standing)(nil),          // 5: pemba.peer.v1.Standing
+	(*Conflict)(nil),          // 6: pemba.peer.v1.Conflict
+	(*Server)(nil),            // 7: pemba.peer.v1.Server
+	(*Founding)(nil),          // 8: pemba.peer.v1.Founding
+	(*PledgeRequest)(nil),     // 9: pemba.peer.v1.PledgeRequest
+	(*PledgeResponse)(nil),    // 10: pemba.peer.v1.PledgeResponse
+	(*JoinRequest)(nil),       // 11: pemba.peer.v1.JoinRequest
+	(*ChangeRequest)(nil),     // 12: pemba.peer.v1.ChangeRequest
+	(*Remove)(nil),            // 13: pemba.peer.v1.Remove
+	(*Autopilot)(nil),         // 14: pemba.peer.v1.Autopilot
+	(*ChangeResponse)(nil),    // 15: pemba.peer.v1.ChangeResponse
+	(*Fault)(nil),             // 16: pemba.peer.v1.Fault
+	(*ProposeRequest)(nil),    // 17: pemba.peer.v1.ProposeRequest
+	(*ProposeResponse)(nil),   // 18: pemba.peer.v1.ProposeResponse
+	(*ReadIndexRequest)(nil),  // 19: pemba.peer.v1.ReadIndexRequest
+	(*ReadIndexResponse)(nil), // 20: pemba.peer.v1.ReadIndexResponse
+	(*StateHashRequest)(nil),  // 21: pemba.peer.v1.StateHashRequest
+	(*StateHashResponse)(nil), // 22: pemba.peer.v1.StateHashResponse
+	nil,                       // 23: pemba.peer.v1.StateResponse.RosterEntry
+	nil,                       // 24: pemba.peer.v1.StateResponse.CertificateExpiriesEntry
 }
 var file_pemba_peer_v1_peer_proto_depIdxs = []int32{
 	2,  // 0: pemba.peer.v1.StateRequest.beat:type_name -> pemba.peer.v1.Beat
-	20, // 1: pemba.peer.v1.StateResponse.roster:type_name -> pemba.peer.v1.StateResponse.RosterEntry
-	4,  // 2: pemba.peer.v1.StateResponse.servers:type_name -> pemba.peer.v1.Server
-	5,  // 3: pemba.peer.v1.StateResponse.pledge:type_name -> pemba.peer.v1.Founding
-	21, // 4: pemba.peer.v1.StateResponse.certificate_expiries:type_name -> pemba.peer.v1.StateResponse.CertificateExpiriesEntry
-	4,  // 5: pemba.peer.v1.Founding.servers:type_name -> pemba.peer.v1.Server
-	5,  // 6: pemba.peer.v1.PledgeRequest.founding:type_name -> pemba.peer.v1.Founding
-	5,  // 7: pemba.peer.v1.PledgeResponse.other:type_name -> pemba.peer.v1.Founding
-	4,  // 8: pemba.peer.v1.JoinRequest.server:type_name -> pemba.peer.v1.Server
-	10, // 9: pemba.peer.v1.ChangeRequest.remove:type_name -> pemba.peer.v1.Remove
-	11, // 10: pemba.peer.v1.ChangeRequest.autopilot:type_name -> pemba.peer.v1.Autopilot
-	13, // 11: pemba.peer.v1.ChangeResponse.fault:type_name -> pemba.peer.v1.Fault
-	0,  // 12: pemba.peer.v1.Fault.kind:type_name -> pemba.peer.v1.Fault.Kind
-	13, // 13: pemba.peer.v1.ProposeResponse.fault:type_name -> pemba.peer.v1.Fault
-	13, // 14: pemba.peer.v1.ReadIndexResponse.fault:type_name -> pemba.peer.v1.Fault
-	13, // 15: pemba.peer.v1.StateHashResponse.fault:type_name -> pemba.peer.v1.Fault
-	1,  // 16: pemba.peer.v1.PeerService.State:input_type -> pemba.peer.v1.StateRequest
-	6,  // 17: pemba.peer.v1.PeerService.Pledge:input_type -> pemba.peer.v1.PledgeRequest
-	8,  // 18: pemba.peer.v1.PeerService.Join:input_type -> pemba.peer.v1.JoinRequest
-	9,  // 19: pemba.peer.v1.PeerService.Change:input_type -> pemba.peer.v1.ChangeRequest
-	14, // 20: pemba.peer.v1.PeerService.Propose:input_type -> pemba.peer.v1.ProposeRequest
-	16, // 21: pemba.peer.v1.PeerService.ReadIndex:input_type -> pemba.peer.v1.ReadIndexRequest
-	18, // 22: pemba.peer.v1.PeerService.StateHash:input_type -> pemba.peer.v1.StateHashRequest
-	3,  // 23: pemba.peer.v1.PeerService.State:output_type -> pemba.peer.v1.StateResponse
-	7,  // 24: pemba.peer.v1.PeerService.Pledge:output_type -> pemba.peer.v1.PledgeResponse
-	12, // 25: pemba.peer.v1.PeerService.Join:output_type -> pemba.peer.v1.ChangeResponse
-	12, // 26: pemba.peer.v1.PeerService.Change:output_type -> pemba.peer.v1.ChangeResponse
-	15, // 27: pemba.peer.v1.PeerService.Propose:output_type -> pemba.peer.v1.ProposeResponse
-	17, // 28: pemba.peer.v1.PeerService.ReadIndex:output_type -> pemba.peer.v1.ReadIndexResponse
-	19, // 29: pemba.peer.v1.PeerService.StateHash:output_type -> pemba.peer.v1.StateHashResponse
-	23, // [23:30] is the sub-list for method output_type
-	16, // [16:23] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	4,  // 1: pemba.peer.v1.Beat.history:type_name -> pemba.peer.v1.History
+	5,  // 2: pemba.peer.v1.Beat.standing:type_name -> pemba.peer.v1.Standing
+	23, // 3: pemba.peer.v1.StateResponse.roster:type_name -> pemba.peer.v1.StateResponse.RosterEntry
+	7,  // 4: pemba.peer.v1.StateResponse.servers:type_name -> pemba.peer.v1.Server
+	8,  // 5: pemba.peer.v1.StateResponse.pledge:type_name -> pemba.peer.v1.Founding
+	24, // 6: pemba.peer.v1.StateResponse.certificate_expiries:type_name -> pemba.peer.v1.StateResponse.CertificateExpiriesEntry
+	4,  // 7: pemba.peer.v1.StateResponse.history:type_name -> pemba.peer.v1.History
+	5,  // 8: pemba.peer.v1.StateResponse.standing:type_name -> pemba.peer.v1.Standing
+	6,  // 9: pemba.peer.v1.Standing.conflict:type_name -> pemba.peer.v1.Conflict
+	4,  // 10: pemba.peer.v1.Conflict.history:type_name -> pemba.peer.v1.History
+	5,  // 11: pemba.peer.v1.Conflict.standing:type_name -> pemba.peer.v1.Standing
+	7,  // 12: pemba.peer.v1.Founding.servers:type_name -> pemba.peer.v1.Server
+	8,  // 13: pemba.peer.v1.PledgeRequest.founding:type_name -> pemba.peer.v1.Founding
+	8,  // 14: pemba.peer.v1.PledgeResponse.other:type_name -> pemba.peer.v1.Founding
+	7,  // 15: pemba.peer.v1.JoinRequest.server:type_name -> pemba.peer.v1.Server
+	4,  // 16: pemba.peer.v1.JoinRequest.history:type_name -> pemba.peer.v1.History
+	13, // 17: pemba.peer.v1.ChangeRequest.remove:type_name -> pemba.peer.v1.Remove
+	14, // 18: pemba.peer.v1.ChangeRequest.autopilot:type_name -> pemba.peer.v1.Autopilot
+	16, // 19: pemba.peer.v1.ChangeResponse.fault:type_name -> pemba.peer.v1.Fault
+	0,  // 20: pemba.peer.v1.Fault.kind:type_name -> pemba.peer.v1.Fault.Kind
+	4,  // 21: pemba.peer.v1.ProposeRequest.history:type_name -> pemba.peer.v1.History
+	16, // 22: pemba.peer.v1.ProposeResponse.fault:type_name -> pemba.peer.v1.Fault
+	4,  // 23: pemba.peer.v1.ReadIndexRequest.history:type_name -> pemba.peer.v1.History
+	16, // 24: pemba.peer.v1.ReadIndexResponse.fault:type_name -> pemba.peer.v1.Fault
+	16, // 25: pemba.peer.v1.StateHashResponse.fault:type_name -> pemba.peer.v1.Fault
+	1,  // 26: pemba.peer.v1.PeerService.State:input_type -> pemba.peer.v1.StateRequest
+	9,  // 27: pemba.peer.v1.PeerService.Pledge:input_type -> pemba.peer.v1.PledgeRequest
+	11, // 28: pemba.peer.v1.PeerService.Join:input_type -> pemba.peer.v1.JoinRequest
+	12, // 29: pemba.peer.v1.PeerService.Change:input_type -> pemba.peer.v1.ChangeRequest
+	17, // 30: pemba.peer.v1.PeerService.Propose:input_type -> pemba.peer.v1.ProposeRequest
+	19, // 31: pemba.peer.v1.PeerService.ReadIndex:input_type -> pemba.peer.v1.ReadIndexRequest
+	21, // 32: pemba.peer.v1.PeerService.StateHash:input_type -> pemba.peer.v1.StateHashRequest
+	3,  // 33: pemba.peer.v1.PeerService.State:output_type -> pemba.peer.v1.StateResponse
+	10, // 34: pemba.peer.v1.PeerService.Pledge:output_type -> pemba.peer.v1.PledgeResponse
+	15, // 35: pemba.peer.v1.PeerService.Join:output_type -> pemba.peer.v1.ChangeResponse
+	15, // 36: pemba.peer.v1.PeerService.Change:output_type -> pemba.peer.v1.ChangeResponse
+	18, // 37: pemba.peer.v1.PeerService.Propose:output_type -> pemba.peer.v1.ProposeResponse
+	20, // 38: pemba.peer.v1.PeerService.ReadIndex:output_type -> pemba.peer.v1.ReadIndexResponse
+	22, // 39: pemba.peer.v1.PeerService.StateHash:output_type -> pemba.peer.v1.StateHashResponse
+	33, // [33:40] is the sub-list for method output_type
+	26, // [26:33] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_pemba_peer_v1_peer_proto_init() }
@@ -1822,7 +2163,7 @@ func file_pemba_peer_v1_peer_proto_init() {
 	if File_pemba_peer_v1_peer_proto != nil {
 		return
 	}
-	file_pemba_peer_v1_peer_proto_msgTypes[8].OneofWrappers = []any{
+	file_pemba_peer_v1_peer_proto_msgTypes[11].OneofWrappers = []any{
 		(*ChangeRequest_Remove)(nil),
 		(*ChangeRequest_Promote)(nil),
 		(*ChangeRequest_Demote)(nil),
@@ -1835,7 +2176,7 @@ func file_pemba_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_peer_v1_peer_proto_rawDesc), len(file_pemba_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   21,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
