@@ -68,6 +68,10 @@ func memberMessage(m *replica.Member) *pembav1.Member {
 	if !m.Reachable {
 		return to
 	}
+	to.VersionLimit, to.CertificateExpiries = uint32(m.VersionLimit), map[string]*timestamppb.Timestamp{}
+	for kind, seconds := range m.Certificates {
+		to.CertificateExpiries[kind] = &timestamppb.Timestamp{Seconds: seconds}
+	}
 	if m.LastContact >= 0 {
 		to.LastContact = durationpb.New(m.LastContact)
 	}

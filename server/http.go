@@ -104,7 +104,7 @@ func (s *Server) NewHTTP(c HTTPConfig) (*HTTP, error) {
 	go func() { h.served <- h.inner.Serve(listener) }()
 	var err error
 	h.conn, err = grpc.NewClient("passthrough:///pemba", append(s.checkMessages(),
-		grpc.WithChainUnaryInterceptor(direct.invoke),
+		grpc.WithChainUnaryInterceptor(direct.invoke), grpc.WithChainStreamInterceptor(unbuffered),
 		grpc.WithTransportCredentials(insecure.NewCredentials()), // the connection never leaves the process
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return listener.DialContext(ctx) }),
 		// This limits how much of a stream is buffered while nobody reads it. By

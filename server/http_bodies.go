@@ -86,6 +86,15 @@ func limitBody(limit int64, next http.Handler) http.Handler {
 // answerKey is the context key for the header of the response.
 type answerKey struct{}
 
+// unbuffered tells nginx to pass each message of a stream on at once. By default it waits
+// for a full buffer, which delays the changes of a watch indefinitely.
+func unbuffered(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, next grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
+	if h, ok := ctx.Value(answerKey{}).(http.Header); ok && d.ServerStreams {
+		h.Set("X-Accel-Buffering", "no")
+	}
+	return next(ctx, d, conn, method, options...)
+}
+
 // checkMessages refuses misspelt query parameters, and messages that are too large. For
 // those, gRPC would answer with RESOURCE_EXHAUSTED, which tells clients to retry.
 func (s *Server) checkMessages() []grpc.DialOption {

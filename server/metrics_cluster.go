@@ -75,6 +75,11 @@ func (c *clusterCollector) describeWhole() {
 		{"healthy_voters", "Members that vote and are healthy.", func(k *replica.Cluster) float64 {
 			return count(k, func(m *replica.Member) bool { return m.Voter && m.Healthy })
 		}},
+		{"version_holders", "Members whose --max-cluster-version is below the version that they support.", func(k *replica.Cluster) float64 {
+			return count(k, func(m *replica.Member) bool {
+				return m.VersionLimit > 0 && max(m.VersionLimit, k.Version) < m.MaxFormat
+			})
+		}},
 		{"quorum", "Voters that must agree.", func(k *replica.Cluster) float64 { return float64(k.Quorum) }},
 		{"failure_tolerance", "Healthy voters that can fail without losing the quorum.", func(k *replica.Cluster) float64 { return float64(k.FailureTolerance) }},
 	} {

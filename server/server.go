@@ -78,6 +78,7 @@ type Config struct {
 	MaxStaleness time.Duration
 
 	Network *peer.Network // network of the replica, for metrics; nil if there is none
+	TLS     *TLS          // of the listeners, for metrics; nil for plain text
 
 	Portal   *portal.Portal // nil: the Customer Portal is off
 	Reserved *Reserved      // names that only the portal may write; nil if there are none
@@ -249,6 +250,7 @@ func New(c Config) (*Server, error) {
 	if c.Decisions != nil {
 		s.metrics.registry.MustRegister(newDecisionCollector(c.Decisions.Counts))
 	}
+	s.metrics.registry.MustRegister(newCertificateCollector(Certificates{c.TLS, c.Network}))
 	if c.Network != nil {
 		s.metrics.registry.MustRegister(newPeerCollector(c.Network.Stats))
 	}

@@ -24,8 +24,28 @@ type TLSConfig struct {
 	Now    func() time.Time // nil: time.Now
 }
 
-// NewTLS reads the files and reports all faults.
+// TLS is the configuration of a listener that follows its files.
+type TLS struct {
+	Config  *tls.Config
+	current *reload.Value[loadedTLS]
+}
+
+type loadedTLS struct {
+	*tls.Config
+	expires, clientCAExpires time.Time
+}
+
+// NewTLS is LoadTLS for callers that do not monitor the certificates.
 func NewTLS(c TLSConfig) (*tls.Config, error) {
+	t, err := LoadTLS(c)
+	if err != nil {
+		return nil, err
+	}
+	return t.Config, nil
+}
+
+// LoadTLS reads the files and reports all faults.
+func LoadTLS(c TLSConfig) (*TLS, error) {
 	if c.Cert == "" || c.Key == "" {
 		return nil, errors.New("TLS needs a certificate and its key")
 	}
@@ -47,7 +67,7 @@ func NewTLS(c TLSConfig) (*tls.Config, error) {
 	roots := func() *x509.CertPool { return current.Get().ClientCAs }
 	base.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		if c.ClientCA == "" {
-			return current.Get(), nil
+			return current.Get().Config, nil
 		}
 		socket, config := hello.Conn, current.Get().Clone()
 		if counted, ok := socket.(*countedConn); ok {
@@ -59,17 +79,17 @@ func NewTLS(c TLSConfig) (*tls.Config, error) {
 		}
 		return config, nil
 	}
-	return base, nil
+	return &TLS{base, current}, nil
 }
 
-func (c TLSConfig) load() (*tls.Config, error) {
-	config := &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"}}
+func (c TLSConfig) load() (loadedTLS, error) {
+	config := loadedTLS{Config: &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"}}}
 	var faults []error
 	cert, err := textfile.KeyPair(c.Cert, c.Key)
 	if err != nil {
 		faults = append(faults, fmt.Errorf("TLS certificate %s with key %s: %w", c.Cert, c.Key, err))
 	}
-	config.Certificates = []tls.Certificate{cert}
+	config.Certificates, config.expires = []tls.Certificate{cert}, certwatch.ChainExpiry(cert)
 	if c.ClientCA != "" {
 		config.ClientAuth = tls.RequireAndVerifyClientCert
 		config.ClientCAs = x509.NewCertPool()
@@ -80,6 +100,7 @@ func (c TLSConfig) load() (*tls.Config, error) {
 		case !config.ClientCAs.AppendCertsFromPEM(pem):
 			faults = append(faults, fmt.Errorf("TLS client CA %s: the file has no certificate in PEM format", c.ClientCA))
 		}
+		config.clientCAExpires = certwatch.AuthorityExpiry(pem, nil)
 	}
 	return config, errors.Join(faults...)
 }

@@ -69,6 +69,9 @@ type memberJSON struct {
 	MinVersion uint32 `json:"minVersion,omitempty"`
 	MaxVersion uint32 `json:"maxVersion,omitempty"`
 	Since      string `json:"since,omitempty"`
+
+	VersionLimit        uint32               `json:"versionLimit,omitempty"`
+	CertificateExpiries map[string]time.Time `json:"certificateExpiries,omitempty"`
 }
 
 func memberRole(m *pembav1.Member) string {
@@ -96,6 +99,8 @@ func memberHealth(m *pembav1.Member) string {
 		return "draining"
 	case !m.GetHealthy():
 		return strings.TrimSuffix("unhealthy: "+reason, ": ")
+	case certificateExpired(m):
+		return "certificate expired"
 	case m.GetNearlyFull():
 		return "disk nearly full"
 	}
@@ -109,6 +114,7 @@ func memberData(m *pembav1.Member) memberJSON {
 		Oldest: m.GetFloor(), Newest: m.GetHead(), Applied: m.GetApplied(), LastIndex: m.GetLastIndex(), Snapshot: m.GetSnapshot(),
 		FreeBytes: m.GetFreeBytes(), TotalBytes: m.GetTotalBytes(), NearlyFull: m.GetNearlyFull(),
 		Build: m.GetBuild(), MinVersion: m.GetMinVersion(), MaxVersion: m.GetMaxVersion(),
+		VersionLimit: m.GetVersionLimit(), CertificateExpiries: certificateExpiries(m),
 	}
 	if c := m.GetLastContact(); c != nil {
 		d.LastContactSeconds = new(c.AsDuration().Seconds())
@@ -239,6 +245,9 @@ func statusText(s *pembav1.StatusResponse) string {
 	for _, x := range s.GetStrangers() {
 		line("warning  %s", strangerText(s, x))
 	}
+	for _, text := range append(holdLines(s), certificateLines(members)...) {
+		line("%s", text)
+	}
 	line("")
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	row := func(cells []string) { _, _ = fmt.Fprintln(t, strings.Join(cells, "\t")) } // into memory
@@ -361,7 +370,7 @@ func wellStatus(s *pembav1.StatusResponse) bool {
 		return false
 	}
 	for _, m := range s.GetMembers() {
-		if !m.GetHealthy() || m.GetNearlyFull() {
+		if !m.GetHealthy() || m.GetNearlyFull() || certificateExpired(m) {
 			return false
 		}
 	}

@@ -25,7 +25,7 @@ var layers = map[string]room{
 	"cmd/pemba": {
 		ours: []string{
 			"cmd/pemba/fgafile", "cmd/pemba/migrate", "cmd/pemba/migrate/openfga", "cmd/pemba/migrate/spicedb", "cmd/pemba/migrate/zedbackup",
-			"cmd/pemba/modeler", "cmd/pemba/modeler/bpmn", "cmd/pemba/ossync", "cmd/pemba/pgsync", "cmd/pemba/setrows", "internal/xmlfile",
+			"cmd/pemba/modeler", "cmd/pemba/modeler/bpmn", "cmd/pemba/ossync", "cmd/pemba/pgsync", "cmd/pemba/setrows", "internal/certwatch", "internal/xmlfile",
 			"server", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1", "server/backup", "server/decisions", "server/lsp", "server/permsets", "server/portal", "server/portal/mail", "server/replica", "server/replica/peer",
 			"server/openfga", "server/openfga/model", "server/store", "server/suite", "server/textfile", "server/turns", "engine", "engine/caveat", "schema", "schema/syntax",
 		},

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -88,12 +87,12 @@ func (f *serveFlags) auth(log *slog.Logger) (*server.Auth, error) {
 }
 
 // tls returns nil without certificates.
-func (f *serveFlags) tls(log *slog.Logger) (*tls.Config, error) {
+func (f *serveFlags) tls(log *slog.Logger) (*server.TLS, error) {
 	switch {
 	case f.tlsCert == "" && f.tlsKey == "" && f.tlsClientCA == "":
 		return nil, nil
 	case f.tlsCert == "" || f.tlsKey == "":
 		return nil, errors.New("--tls-cert, --tls-key: TLS needs both")
 	}
-	return server.NewTLS(server.TLSConfig{Cert: f.tlsCert, Key: f.tlsKey, ClientCA: f.tlsClientCA, Logger: log})
+	return server.LoadTLS(server.TLSConfig{Cert: f.tlsCert, Key: f.tlsKey, ClientCA: f.tlsClientCA, Logger: log})
 }

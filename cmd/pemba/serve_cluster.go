@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,7 @@ type clusterFlags struct {
 	join            []string
 	nonVoter        bool
 	name            string
+	maxVersion      int
 
 	peerCert, peerKey, peerCA string
 	peerInsecure              bool
@@ -47,6 +49,7 @@ func (f *clusterFlags) declare(flags *pflag.FlagSet) {
 	flags.StringSliceVar(&f.join, "join", nil, "raft address of another node, or dns:///NAME:PORT for all addresses of a name; may be repeated")
 	flags.BoolVar(&f.nonVoter, "non-voter", false, "be a read replica, without a vote")
 	flags.StringVar(&f.name, "node-name", "", "name of this node in lists and logs (default: the host name)")
+	flags.IntVar(&f.maxVersion, "max-cluster-version", 0, "hold the cluster at this version during an upgrade, so that a rollback stays possible (default: it rises when all members are upgraded)")
 	flags.StringVar(&f.peerCert, "peer-cert", "", "PEM file of the certificate that this node presents to the others; read again when it changes")
 	flags.StringVar(&f.peerKey, "peer-key", "", "PEM file of its private key")
 	flags.StringVar(&f.peerCA, "peer-ca", "", "PEM file of the authorities that sign the nodes' certificates; they must sign nothing else")
@@ -147,6 +150,9 @@ func (f *clusterFlags) faults(inMemory, begun bool) []error {
 	if f.verifyEvery < 0 || f.verifyEvery > 0 && f.verifyEvery < minVerify {
 		fault("--verify-every %v: it is 0, for never, or at least %v", f.verifyEvery, minVerify)
 	}
+	if err := replica.CheckMaxVersion(f.maxVersion); err != nil && f.maxVersion != 0 {
+		fault("--max-cluster-version %d: %w", f.maxVersion, err)
+	}
 	if f.drain < 0 {
 		fault("--drain %v: it cannot be negative", f.drain)
 	}
@@ -211,6 +217,7 @@ func anyHost(addr string) bool {
 func (f *clusterFlags) settle(c *replica.Config) error {
 	c.MaxStaleness, c.DiskStall, c.DiskStallExit = f.maxStaleness, f.diskStall, f.diskStallExit
 	c.RaftAddr, c.Join, c.Expect, c.NonVoter, c.ElectionTimeout = f.raft, f.join, f.expect, f.nonVoter, f.electionTimeout
+	c.MaxVersion = cmp.Or(f.maxVersion, -1)
 	c.Name, c.BuildVersion = f.nodeName(), buildVersion().Version
 	free, err := parseSize("min-free-disk", f.minFree)
 	if err != nil || f.minFree == "" {

@@ -36,6 +36,8 @@ type daemon struct {
 	drain     time.Duration    // between "not ready" and handing leadership over
 	grace     graceTime
 
+	certificates server.Certificates
+
 	bootstrapping sync.WaitGroup
 	endBootstrap  context.CancelFunc
 	sampling      sync.WaitGroup
@@ -49,6 +51,7 @@ func (n *daemon) start(ctx context.Context, f *serveFlags, s *settings) error {
 	if err := n.listen(ctx, f.grpcAddr, f.httpAddr, f.metricsAddr); err != nil {
 		return err
 	}
+	n.certificates.API = s.server.TLS
 	if s.server.Network, err = n.open(ctx, f, &s.replica); err != nil {
 		return err
 	}
@@ -89,6 +92,7 @@ func (n *daemon) start(ctx context.Context, f *serveFlags, s *settings) error {
 // sample has the server note what it does, until stop.
 func (n *daemon) sample(ctx context.Context) {
 	ctx, n.endSampling = context.WithCancel(ctx)
+	n.sampling.Go(func() { n.certificates.LogExpiries(ctx, n.log) })
 	n.sampling.Go(func() {
 		tick := time.NewTicker(server.SeriesInterval)
 		defer tick.Stop()
@@ -113,6 +117,7 @@ func (n *daemon) surface(f *serveFlags, s *settings) []server.Surface {
 // open opens the node. One that keeps its log listens for others from the
 // beginning, so that they can join it at any time.
 func (n *daemon) open(ctx context.Context, f *serveFlags, c *replica.Config) (*peer.Network, error) {
+	c.Certificates = func() map[string]time.Time { return n.certificates.Expiries() } // the network is added below
 	if f.inMemory {
 		var err error
 		n.replica, err = replica.Open(ctx, *c)
@@ -122,7 +127,7 @@ func (n *daemon) open(ctx context.Context, f *serveFlags, c *replica.Config) (*p
 	if err != nil {
 		return nil, fmt.Errorf("--raft-addr %s: %w", f.cluster.raft, err)
 	}
-	n.raft, n.network = network.Address(), network
+	n.raft, n.network, n.certificates.Network = network.Address(), network, network
 	c.Network, c.Roster = network, roster(&n.listeners, n.raft)
 	n.replica, err = replica.Open(ctx, *c) // it closes the network, whatever happens
 	return network, err

@@ -174,8 +174,10 @@ func (f *serveFlags) settings(ctx context.Context, log *slog.Logger) (*settings,
 	if s.mailer, err = f.portal.mailer(); err != nil {
 		faults = append(faults, err)
 	}
-	if s.tls, err = f.tls(log); err != nil {
+	if s.server.TLS, err = f.tls(log); err != nil {
 		faults = append(faults, err)
+	} else if s.server.TLS != nil {
+		s.tls = s.server.TLS.Config
 	}
 	if s.first, err = readBootstrap(ctx, f.bootstrap); ctx.Err() != nil {
 		return nil, ctx.Err()

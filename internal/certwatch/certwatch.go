@@ -1,5 +1,6 @@
 // Package certwatch closes TLS connections whose peer is no longer trusted. TLS itself
-// verifies a certificate only during the handshake.
+// verifies a certificate only during the handshake. It also finds when a node's own
+// certificates expire.
 package certwatch
 
 import (

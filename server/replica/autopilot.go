@@ -110,6 +110,7 @@ func (r *Replica) changeMembers(c *Cluster, seen map[string]*watched) error {
 	}
 	now := time.Now()
 	if v := commonFormat(c); v > c.Version {
+		r.config.Logger.Info("raising the cluster version; earlier releases will not open the data directories", "from", c.Version, "to", v)
 		_, err := r.propose(r.ctx, &command{kind: kindVersion, version: v})
 		return err
 	}
@@ -150,19 +151,6 @@ func (r *Replica) reloaded(members int) raft.ReloadableConfig {
 	c := r.node.raft.ReloadableConfig()
 	c.TrailingLogs = r.config.trailing(members)
 	return c
-}
-
-// commonFormat returns the newest format that every member knows; 0 unless all
-// members answer.
-func commonFormat(c *Cluster) int {
-	newest := maxFormat
-	for _, m := range c.Members {
-		if !m.Reachable {
-			return 0
-		}
-		newest = min(newest, m.MaxFormat)
-	}
-	return newest
 }
 
 // due returns a member that may get a vote now. A voter whose disk is nearly full

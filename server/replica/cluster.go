@@ -68,6 +68,9 @@ type Member struct {
 	Build                string // version of its program
 	MinFormat, MaxFormat int    // of commands that it can apply
 	Since                time.Time
+
+	VersionLimit int              // the highest cluster version that it allows; 0 if it sets no limit
+	Certificates map[string]int64 // when they expire, by kind, in seconds since 1970
 }
 
 // Autopilot are the settings for what the leader does with members automatically.

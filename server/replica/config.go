@@ -47,6 +47,14 @@ type Config struct {
 	Former          []string          // addresses of members with an earlier history of the cluster, to tell them that it is over
 	Roster          map[string]string // the public addresses of this node, shown to others: {"grpc": address, "http": address}
 
+	// MaxVersion holds the cluster at that version, so that the previous release can still run
+	// it. 0 keeps the limit that the directory last had; a negative number removes it.
+	MaxVersion int
+
+	// Certificates returns when this node's certificates expire, by kind, to show to others.
+	// It may be nil.
+	Certificates func() map[string]time.Time
+
 	snapshotInterval time.Duration // time between two checks of SnapshotEvery; 0 means 10 s
 	commitTimeout    time.Duration // after which followers learn what is committed; 0 means 5 ms
 	unsynced         bool          // the log may be lost if the machine crashes; for tests
@@ -131,6 +139,9 @@ func (c *Config) checkCluster() []error {
 	}
 	if c.Network == nil && (len(c.Join) > 0 || c.Expect > 1 || c.NonVoter) {
 		errs = append(errs, errors.New("the node is configured as one of several, but has no network to reach the others"))
+	}
+	if err := CheckMaxVersion(c.versionLimit()); err != nil {
+		errs = append(errs, fmt.Errorf("the version limit is %d; it %w", c.MaxVersion, err))
 	}
 	if !c.begun() {
 		errs = append(errs, c.checkFounding()...)

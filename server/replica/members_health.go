@@ -158,6 +158,7 @@ func (m *Member) fillFrom(s *peerv1.StateResponse) {
 	m.Reachable = true
 	m.Name, m.Roster, m.Build = s.GetName(), s.GetRoster(), s.GetBuild()
 	m.MinFormat, m.MaxFormat = int(s.GetMinFormat()), int(s.GetMaxFormat())
+	m.VersionLimit, m.Certificates = int(s.GetVersionLimit()), s.GetCertificateExpiries()
 	m.Since = time.UnixMilli(s.GetSinceUnixMs())
 	m.Head, m.Floor = store.Revision(s.GetHead()), store.Revision(s.GetFloor())
 	m.Applied, m.LastIndex, m.Snapshot = s.GetApplied(), s.GetLastIndex(), s.GetSnapshot()

@@ -185,7 +185,7 @@ func (r *Replica) boot(ctx context.Context) (*files, error) {
 	if err != nil {
 		return nil, errors.Join(err, r.store.Close())
 	}
-	if err := errors.Join(r.identify(f), r.loadPledge(), r.loadVerdict()); err != nil {
+	if err := errors.Join(r.identify(f), r.loadPledge(), r.loadVerdict(), r.config.loadVersionLimit()); err != nil {
 		return nil, errors.Join(err, f.close(), r.store.Close())
 	}
 	m.moved = func() {

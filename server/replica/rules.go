@@ -33,7 +33,7 @@ func (r *Replica) requireVersion(ctx context.Context, need int) error {
 	if version >= need {
 		return nil
 	}
-	if len(r.node.servers()) > 1 {
+	if len(r.node.servers()) > 1 || need > r.config.versionLimit() {
 		return needsVersion(need, version)
 	}
 	_, err := r.propose(ctx, &command{kind: kindVersion, version: need}) // a single node can raise the version itself
@@ -48,5 +48,5 @@ func newerSchema(text string) bool {
 }
 
 func needsVersion(need, has int) error {
-	return refuse(ClusterState, "this needs version %d of the cluster, which has version %d: upgrade all members first", need, has)
+	return refuse(ClusterState, "this needs version %d of the cluster, which has version %d: upgrade all members first, and remove --max-cluster-version where it is set", need, has)
 }

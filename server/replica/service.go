@@ -139,6 +139,13 @@ func (r *Replica) self() *peerv1.StateResponse {
 		Pledge:        r.pledged.Load(), Expect: uint32(c.Expect), NonVoter: c.NonVoter,
 	}
 	s.CheckP50Us, s.CheckP99Us = r.meters.checkP50.Load(), r.meters.checkP99.Load()
+	s.VersionLimit = uint32(max(c.MaxVersion, 0))
+	if c.Certificates != nil {
+		s.CertificateExpiries = map[string]int64{}
+		for kind, at := range c.Certificates() {
+			s.CertificateExpiries[kind] = at.Unix()
+		}
+	}
 	space := r.space()
 	s.FreeBytes, s.TotalBytes = space.free, space.total
 	s.NearlyFull, s.VeryFull = space.below(c.minFree()), space.below(c.minFree()/deletingNeeds)

@@ -37,6 +37,8 @@ type Stats struct {
 	Failures map[string]uint64
 
 	CertificateExpires time.Time // of this member; zero without TLS
+	AuthorityExpires   time.Time // of the authority that issued it
+	FilesInvalid       bool      // the TLS files cannot be loaded, and earlier ones are in use
 }
 
 // Traffic counts the connections of one kind and their bytes.
@@ -50,7 +52,8 @@ type Traffic struct {
 func (n *Network) Stats() Stats {
 	s := Stats{Log: n.log.traffic(), Calls: n.calls.traffic(), Failures: map[string]uint64{}}
 	if n.trust != nil {
-		s.CertificateExpires = n.trust.expires()
+		loaded := n.trust.current.Get()
+		s.CertificateExpires, s.AuthorityExpires, s.FilesInvalid = loaded.expires, loaded.authorityExpires, !n.trust.current.Valid()
 	}
 	n.failures.mu.Lock()
 	defer n.failures.mu.Unlock()

@@ -17,12 +17,17 @@ import (
 const protocol = "pemba-peer"
 
 // trust is the certificate of this member with the authority that it trusts.
-type trust struct{ current *reload.Value[*tls.Config] }
+type trust struct{ current *reload.Value[loadedTrust] }
+
+type loadedTrust struct {
+	*tls.Config
+	expires, authorityExpires time.Time
+}
 
 // newTrust reads the files. The error names every fault.
 func newTrust(c *Config) (*trust, error) {
 	cert, key, ca := c.Cert, c.Key, c.CA
-	load := func() (*tls.Config, error) { return loadTrust(cert, key, ca) }
+	load := func() (loadedTrust, error) { return loadTrust(cert, key, ca) }
 	current, err := reload.New(c.Logger, c.Now, load, cert, key, ca)
 	if err != nil {
 		return nil, err
@@ -30,7 +35,7 @@ func newTrust(c *Config) (*trust, error) {
 	return &trust{current}, nil
 }
 
-func loadTrust(certFile, keyFile, caFile string) (*tls.Config, error) {
+func loadTrust(certFile, keyFile, caFile string) (loadedTrust, error) {
 	var faults []error
 	cert, err := textfile.KeyPair(certFile, keyFile)
 	if err != nil {
@@ -44,7 +49,7 @@ func loadTrust(certFile, keyFile, caFile string) (*tls.Config, error) {
 	case !authorities.AppendCertsFromPEM(pem):
 		faults = append(faults, fmt.Errorf("authority %s: the file has no certificate in PEM format", caFile))
 	}
-	return &tls.Config{
+	config := &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		NextProtos:             []string{protocol},
 		Certificates:           []tls.Certificate{cert},
@@ -52,11 +57,12 @@ func loadTrust(certFile, keyFile, caFile string) (*tls.Config, error) {
 		ClientCAs:              authorities,
 		ClientAuth:             tls.RequireAndVerifyClientCert,
 		SessionTicketsDisabled: true, // every connection must show its certificate
-	}, errors.Join(faults...)
+	}
+	return loadedTrust{config, certwatch.ChainExpiry(cert), certwatch.AuthorityExpiry(pem, cert.Certificate)}, errors.Join(faults...)
 }
 
 // server returns the listening side of a connection.
-func (t *trust) server(raw net.Conn) *tls.Conn { return tls.Server(raw, t.current.Get()) }
+func (t *trust) server(raw net.Conn) *tls.Conn { return tls.Server(raw, t.current.Get().Config) }
 
 // client returns the dialing side of a connection to a host.
 func (t *trust) client(raw net.Conn, host string) *tls.Conn {
@@ -69,9 +75,4 @@ func (t *trust) client(raw net.Conn, host string) *tls.Conn {
 func (n *Network) watchPeer(c *tls.Conn, usage x509.ExtKeyUsage) {
 	roots := func() *x509.CertPool { return n.trust.current.Get().RootCAs }
 	certwatch.Watch(c.NetConn(), certwatch.Peer{Chain: c.ConnectionState().PeerCertificates, Usage: usage, Roots: roots}, n.config.Logger)
-}
-
-// expires returns when the certificate of this member expires.
-func (t *trust) expires() time.Time {
-	return t.current.Get().Certificates[0].Leaf.NotAfter
 }

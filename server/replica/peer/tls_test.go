@@ -106,7 +106,8 @@ func TestOldTLS(t *testing.T) {
 		func(c *tls.Config) { c.MinVersion, c.MaxVersion = tls.VersionTLS12, tls.VersionTLS12 },
 		func(c *tls.Config) { c.NextProtos = []string{"h2"} },
 	} {
-		config, err := loadTrust(c.Cert, c.Key, c.CA)
+		loaded, err := loadTrust(c.Cert, c.Key, c.CA)
+		config := loaded.Config
 		if err != nil {
 			t.Fatal(err)
 		}

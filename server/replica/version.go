@@ -1,0 +1,73 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+)
+
+// The version limit is a setting of each member and not an entry of the log: it must be in
+// force when the first member is upgraded, while the others cannot apply a new command.
+
+// versionLimitFile records the limit, so that a command that opens the directory without
+// the server's settings does not raise the version.
+const versionLimitFile = "max-version"
+
+// CheckMaxVersion returns an error unless a cluster can be held at the version.
+func CheckMaxVersion(version int) error {
+	const oldest = formatTuples // a 0.2.0 leader knows no limit, and raises the version this far
+	if version < oldest || version > maxFormat {
+		return fmt.Errorf("must be a cluster version from %d to %d, as `pemba cluster status` shows it", oldest, maxFormat)
+	}
+	return nil
+}
+
+// versionLimit returns the highest cluster version that this member allows.
+func (c *Config) versionLimit() int { return cmp.Or(max(c.MaxVersion, 0), maxFormat) }
+
+// loadVersionLimit records the configured limit in the directory, or adopts the recorded one.
+func (c *Config) loadVersionLimit() error {
+	name := filepath.Join(c.Dir, raftDir, versionLimitFile)
+	var err error
+	switch {
+	case c.InMemory:
+	case c.MaxVersion > 0:
+		err = writeFile(name, fmt.Appendln(nil, c.MaxVersion))
+	case c.MaxVersion < 0:
+		err = os.Remove(name)
+	default:
+		var text []byte
+		if text, err = os.ReadFile(name); err == nil {
+			c.MaxVersion, err = strconv.Atoi(strings.TrimSpace(string(text)))
+		}
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("the limit of the cluster version in %s: %w", name, err)
+	}
+	c.foundVersion = min(c.foundVersion, c.versionLimit())
+	return nil
+}
+
+// commonFormat returns the newest format that every member supports and allows; 0 unless
+// all members answer.
+func commonFormat(c *Cluster) int {
+	newest := maxFormat
+	for _, m := range c.Members {
+		if !m.Reachable {
+			return 0
+		}
+		newest = min(newest, m.MaxFormat, cmp.Or(m.VersionLimit, maxFormat))
+	}
+	return newest
+}
+
+// RequireVersion returns a *ClusterError unless the cluster has at least the version.
+func (r *Replica) RequireVersion(ctx context.Context, need int) error {
+	return r.requireVersion(ctx, need)
+}
