@@ -398,8 +398,11 @@ type Member struct {
 	// certificate_expiries says when the certificates that the member uses expire. Its keys
 	// are "api", "client_ca", "peer" and "peer_ca".
 	CertificateExpiries map[string]*timestamppb.Timestamp `protobuf:"bytes,51,rep,name=certificate_expiries,json=certificateExpiries,proto3" json:"certificate_expiries,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// clock_warning describes a problem with time that does not stop the member, such as a
+	// log time that is ahead of its clock. It is empty if there is none.
+	ClockWarning  string `protobuf:"bytes,70,opt,name=clock_warning,json=clockWarning,proto3" json:"clock_warning,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Member) Reset() {
@@ -661,6 +664,13 @@ func (x *Member) GetCertificateExpiries() map[string]*timestamppb.Timestamp {
 		return x.CertificateExpiries
 	}
 	return nil
+}
+
+func (x *Member) GetClockWarning() string {
+	if x != nil {
+		return x.ClockWarning
+	}
+	return ""
 }
 
 // Autopilot has the settings for what the leader does with members automatically. They
@@ -1646,7 +1656,7 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\ahistory\x18\b \x01(\tR\ahistory\x12\x1e\n" +
 	"\n" +
 	"superseded\x18\t \x01(\bR\n" +
-	"superseded\"\xbc\n" +
+	"superseded\"\xe1\n" +
 	"\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
@@ -1690,7 +1700,8 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\tcheck_p50\x18\x1e \x01(\v2\x19.google.protobuf.DurationR\bcheckP50\x126\n" +
 	"\tcheck_p99\x18\x1f \x01(\v2\x19.google.protobuf.DurationR\bcheckP99\x12#\n" +
 	"\rversion_limit\x182 \x01(\rR\fversionLimit\x12\\\n" +
-	"\x14certificate_expiries\x183 \x03(\v2).pemba.v1.Member.CertificateExpiriesEntryR\x13certificateExpiries\x1a9\n" +
+	"\x14certificate_expiries\x183 \x03(\v2).pemba.v1.Member.CertificateExpiriesEntryR\x13certificateExpiries\x12#\n" +
+	"\rclock_warning\x18F \x01(\tR\fclockWarning\x1a9\n" +
 	"\vServesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1ab\n" +

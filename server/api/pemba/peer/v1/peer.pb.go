@@ -259,6 +259,9 @@ type StateResponse struct {
 	CertificateExpiries map[string]int64       `protobuf:"bytes,51,rep,name=certificate_expiries,json=certificateExpiries,proto3" json:"certificate_expiries,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by kind, in seconds since 1970
 	History             *History               `protobuf:"bytes,60,opt,name=history,proto3" json:"history,omitempty"`
 	Standing            *Standing              `protobuf:"bytes,61,opt,name=standing,proto3" json:"standing,omitempty"`
+	ClockFault          string                 `protobuf:"bytes,70,opt,name=clock_fault,json=clockFault,proto3" json:"clock_fault,omitempty"`                            // why it refuses requests because of its clock; empty if it does not
+	ClockWarning        string                 `protobuf:"bytes,71,opt,name=clock_warning,json=clockWarning,proto3" json:"clock_warning,omitempty"`                      // a problem with time that does not stop it
+	ClockDeviationMs    *int64                 `protobuf:"varint,72,opt,name=clock_deviation_ms,json=clockDeviationMs,proto3,oneof" json:"clock_deviation_ms,omitempty"` // its clock minus the time that a majority last agreed on, continued
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -571,6 +574,27 @@ func (x *StateResponse) GetStanding() *Standing {
 		return x.Standing
 	}
 	return nil
+}
+
+func (x *StateResponse) GetClockFault() string {
+	if x != nil {
+		return x.ClockFault
+	}
+	return ""
+}
+
+func (x *StateResponse) GetClockWarning() string {
+	if x != nil {
+		return x.ClockWarning
+	}
+	return ""
+}
+
+func (x *StateResponse) GetClockDeviationMs() int64 {
+	if x != nil && x.ClockDeviationMs != nil {
+		return *x.ClockDeviationMs
+	}
+	return 0
 }
 
 // History identifies the history that a restore or recovery began. It is missing if there
@@ -1895,7 +1919,7 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x16\n" +
 	"\x06commit\x18\x05 \x01(\x04R\x06commit\x120\n" +
 	"\ahistory\x18< \x01(\v2\x16.pemba.peer.v1.HistoryR\ahistory\x123\n" +
-	"\bstanding\x18= \x01(\v2\x17.pemba.peer.v1.StandingR\bstanding\"\xd8\v\n" +
+	"\bstanding\x18= \x01(\v2\x17.pemba.peer.v1.StandingR\bstanding\"\xe8\f\n" +
 	"\rStateResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1947,13 +1971,18 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\rversion_limit\x182 \x01(\rR\fversionLimit\x12h\n" +
 	"\x14certificate_expiries\x183 \x03(\v25.pemba.peer.v1.StateResponse.CertificateExpiriesEntryR\x13certificateExpiries\x120\n" +
 	"\ahistory\x18< \x01(\v2\x16.pemba.peer.v1.HistoryR\ahistory\x123\n" +
-	"\bstanding\x18= \x01(\v2\x17.pemba.peer.v1.StandingR\bstanding\x1a9\n" +
+	"\bstanding\x18= \x01(\v2\x17.pemba.peer.v1.StandingR\bstanding\x12\x1f\n" +
+	"\vclock_fault\x18F \x01(\tR\n" +
+	"clockFault\x12#\n" +
+	"\rclock_warning\x18G \x01(\tR\fclockWarning\x121\n" +
+	"\x12clock_deviation_ms\x18H \x01(\x03H\x00R\x10clockDeviationMs\x88\x01\x01\x1a9\n" +
 	"\vRosterEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aF\n" +
 	"\x18CertificateExpiriesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"{\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\x15\n" +
+	"\x13_clock_deviation_ms\"{\n" +
 	"\aHistory\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1e\n" +
@@ -2163,6 +2192,7 @@ func file_pemba_peer_v1_peer_proto_init() {
 	if File_pemba_peer_v1_peer_proto != nil {
 		return
 	}
+	file_pemba_peer_v1_peer_proto_msgTypes[2].OneofWrappers = []any{}
 	file_pemba_peer_v1_peer_proto_msgTypes[11].OneofWrappers = []any{
 		(*ChangeRequest_Remove)(nil),
 		(*ChangeRequest_Promote)(nil),
