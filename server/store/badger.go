@@ -266,6 +266,36 @@ func (b *backend) load(rev Revision, entries []entry) error {
 	return loader.Finish()
 }
 
+// copySince writes the versions after a revision that a view of another database has, and
+// returns their number. An error of step, which is told the size of each, ends it.
+func (b *backend) copySince(from view, since Revision, step func(int) error) (int, error) {
+	s, err := from.newScan(badger.IteratorOptions{AllVersions: true, SinceTs: uint64(since)})
+	if err != nil {
+		return 0, err
+	}
+	n, ended := 0, make(chan error, 1)
+	go func() {
+		loader := b.db.NewKVLoader(partsAhead)
+		var err error
+		for s.seek(nil); s.valid() && err == nil; s.next() {
+			kv := pb.KV{Key: s.key(), Version: uint64(s.version()), UserMeta: []byte{s.mark()}}
+			if s.removed() {
+				kv.Meta = []byte{badgerDeleted}
+			}
+			if kv.Value, err = s.it.Item().ValueCopy(nil); err == nil {
+				err = errors.Join(loader.Set(&kv), step(int(s.size())))
+			}
+			n++
+		}
+		s.close()
+		ended <- errors.Join(err, loader.Finish(), from.fault())
+	}()
+	if err := b.await(ended); err != nil {
+		return 0, err
+	}
+	return n, nil
+}
+
 // setFloor allows Badger to drop versions that no reader at rev or later can see.
 func (b *backend) setFloor(rev Revision) { b.db.SetDiscardTs(uint64(rev)) }
 

@@ -137,6 +137,9 @@ func (s *scan) version() Revision { return Revision(s.it.Item().Version()) }
 // removed reports whether the current version removes its key.
 func (s *scan) removed() bool { return s.it.Item().IsDeletedOrExpired() }
 
+// size returns roughly the stored size of the current entry in bytes.
+func (s *scan) size() int64 { return s.it.Item().EstimatedSize() + entryOverhead }
+
 // mark returns the user byte of the current entry.
 func (s *scan) mark() byte { return s.it.Item().UserMeta() }
 

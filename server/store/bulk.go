@@ -71,7 +71,11 @@ const badgerDeleted = 1
 
 // newBulk creates a database that openBackend can open afterwards.
 func newBulk(dir string, c *Config) (*bulk, error) {
-	b, err := openWith(backendOptions(dir, c.memTable).WithBaseTableSize(bulkTableSize), c)
+	tableSize := int64(bulkTableSize)
+	if c.MemoryLimit > 0 {
+		tableSize = tableSize * c.memTable / memTableSize
+	}
+	b, err := openWith(backendOptions(dir, c.memTable).WithBaseTableSize(tableSize), c)
 	if err != nil {
 		return nil, err
 	}

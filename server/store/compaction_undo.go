@@ -31,7 +31,10 @@ func undoCompactions(dir string) error {
 		if !c.compaction() {
 			continue
 		}
-		from, whole := list.whole(&c, dir, kept)
+		from, whole, err := list.whole(&c, dir, kept)
+		if err != nil {
+			return errors.Join(err, list.close())
+		}
 		if !whole {
 			break
 		}
@@ -73,6 +76,9 @@ func readTableList(dir string) (*tableList, []tableChange, error) {
 		if err == nil {
 			return list, changes, nil
 		}
+		if Remedy(dir, err) != "" {
+			return nil, nil, errors.Join(err, list.close())
+		}
 		if err := list.close(); err != nil {
 			return nil, nil, err
 		}
@@ -91,21 +97,28 @@ func begin(name string) (frame [listFrame]byte) {
 
 // whole reports whether every table that a compaction read still exists, and
 // returns the names of those that only exist as copies.
-func (l *tableList) whole(c *tableChange, dir, kept string) (copies []string, whole bool) {
+func (l *tableList) whole(c *tableChange, dir, kept string) (copies []string, whole bool, err error) {
 	for _, t := range c.removed {
 		name := table.IDToFilename(t.Id)
 		if l.tables[t.Id] != nil { // the number has been used for another table
-			return nil, false
+			return nil, false, nil
 		}
-		if checkTable(filepath.Join(dir, name)) == nil {
+		err := checkTable(filepath.Join(dir, name))
+		if err == nil {
 			continue
 		}
-		if checkTable(filepath.Join(kept, name)) != nil {
-			return nil, false
+		if Remedy(dir, err) == "" {
+			err = checkTable(filepath.Join(kept, name))
+		}
+		if Remedy(dir, err) != "" { // the table may be whole, and the only copy of its data
+			return nil, false, err
+		}
+		if err != nil {
+			return nil, false, nil
 		}
 		copies = append(copies, name)
 	}
-	return copies, true
+	return copies, true, nil
 }
 
 // restore writes the list, after restoring the tables that only exist as copies.

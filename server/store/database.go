@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 )
 
-// database is what snapshots read from. Load replaces it, but open snapshots keep
+// database is what snapshots read from. Load and Compact replace it, but open snapshots keep
 // theirs.
 type database struct {
 	store   *Store
@@ -15,6 +15,7 @@ type database struct {
 	schemas *schemas
 	cache   *cache // nil if there is no cache
 	readers readers
+	loads   int // how many Loads came before it
 
 	// Guarded by the store's mu.
 	filter     *keyFilter // nil unless an import is under way
@@ -37,6 +38,9 @@ func (s *Store) openDatabase(o origin) (*database, error) {
 	path := ""
 	if s.dir != nil {
 		path = s.dir.database(o)
+	}
+	if err := flushOtherLogs(path, &s.config); err != nil {
+		return nil, err
 	}
 	b, err := openBackend(path, &s.config)
 	if err != nil {

@@ -55,10 +55,12 @@ func openDirectory(path string, format int) (*directory, error) {
 // describe adds advice to an error of the file system.
 func describe(path string, err error) error {
 	switch {
-	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
+	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("data directory %s: %w; give this user the right to write to it", path, err)
 	case errors.Is(err, syscall.ENOTDIR), errors.Is(err, fs.ErrExist):
 		return fmt.Errorf("data directory %s: %w; name a directory, not a file", path, err)
+	case Remedy(path, err) != "":
+		return fmt.Errorf("data directory %s: %w; %s", path, err, Remedy(path, err))
 	}
 	return fmt.Errorf("data directory %s: %w", path, err)
 }
@@ -87,6 +89,13 @@ func (d *directory) checkFormat() error {
 		return &FormatError{Dir: d.path, Msg: fmt.Sprintf("has format %d, of a newer version of pemba; this one reads format %d: use the newer one", number, d.format)}
 	case number < d.format:
 		return &FormatError{Dir: d.path, Msg: fmt.Sprintf("has format %d, of an older version of pemba; this one reads format %d: carry it over with `pemba debug export-old DIR FILE` and `pemba backup restore FILE --data-dir NEW`", number, d.format)}
+	}
+	durable, err := d.durable()
+	if err != nil {
+		return err
+	}
+	if err := d.removeLeftovers(durable); err != nil {
+		return describe(d.path, err)
 	}
 	if _, err := os.Stat(filepath.Join(d.database(d.origin), badgerManifest)); errors.Is(err, fs.ErrNotExist) && !d.fresh() {
 		return &CorruptError{Dir: d.path, Msg: "the database has no " + badgerManifest}

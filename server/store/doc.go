@@ -42,7 +42,7 @@
 //     small state.
 //   - dump.go writes a revision with its history. load.go replaces the database
 //     (database.go) by such a dump while snapshots are open. fill*.go restores a backup
-//     that way.
+//     that way. rewrite*.go replaces it by a copy without obsolete versions.
 //   - import.go, retention.go, expired.go and verify.go build on these.
 //
 // The constants bug... are false except in tests, which plant a bug to prove that they

@@ -22,7 +22,7 @@ const spaceEvery = 16 << 20
 // are *DumpError (the dump is incomplete, or does not belong to the state),
 // *DiskFullError, ErrClosed, a *StorageError, or the error of ctx or r.
 func (s *Store) Load(ctx context.Context, stored []byte, r io.Reader) error {
-	s.loading.Lock()
+	s.lockLoading()
 	defer s.loading.Unlock()
 	if err := s.takesLoads(); err != nil {
 		return err
@@ -225,25 +225,35 @@ func (s *Store) replace(d *database, at *state) error {
 	defer s.mu.Unlock()
 	_ = s.finishWriting() // transactions in flight, and an earlier failure, no longer matter
 	if s.dir != nil {
-		err := s.dir.switchTo(d.origin)
-		s.reached("switched")
-		if err == nil {
-			err = s.dir.checkpoint(d.origin, at.head)
+		if err := s.switchTo(d.origin, at.head); err != nil {
+			return errors.Join(err, d.backend.close())
 		}
-		if err != nil { // either may be the current one; both stay until the store is opened again
-			s.failed = s.synced(err)
-			return errors.Join(&StorageError{Op: "writing", Err: err}, d.backend.close())
-		}
-		s.reached("noted")
 	}
 	old := s.db()
+	d.loads = old.loads + 1
 	s.state, s.saved, s.pruned, s.failed, s.sweeps = at, at.head, 0, nil, nil
 	s.current.Store(d)
 	s.retire(old)
 	return nil
 }
 
-// reached tells a test how far a Load has come.
+// switchTo records in the directory that a durable database is the current one. The caller
+// holds mu.
+func (s *Store) switchTo(o origin, head Revision) error {
+	err := s.dir.switchTo(o)
+	s.reached("switched")
+	if err == nil {
+		err = s.dir.checkpoint(o, head)
+	}
+	if err != nil { // either may be the current one; both stay until the store is opened again
+		s.failed = s.synced(err)
+		return &StorageError{Op: "writing", Err: err}
+	}
+	s.reached("noted")
+	return nil
+}
+
+// reached tells a test how far a Load or Compact has come.
 func (s *Store) reached(step string) {
 	if s.step != nil {
 		s.step(step)

@@ -111,6 +111,13 @@ func (r *readers) oldest() Revision {
 	return r.floor
 }
 
+// settled returns the oldest revision that future readers may need.
+func (r *readers) settled() Revision {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return min(r.floor, r.kept)
+}
+
 // forgotten returns the revision below which versions may be gone.
 func (r *readers) forgotten() Revision {
 	r.mu.Lock()

@@ -16,6 +16,10 @@ type Config struct {
 
 	CacheBytes int64 // size of the cache; 0 means 64 MiB, a negative number no cache
 
+	// MemoryLimit is the memory limit of the process in bytes; 0 means none. A store that
+	// OpenAt opens sizes its write buffers by it.
+	MemoryLimit int64
+
 	// Sync makes every Apply durable before it returns. Without it, a crash of the
 	// machine, though not of the process, may lose the newest revisions as a whole.
 	Sync bool
@@ -55,9 +59,13 @@ const (
 	defaultRetentionRevisions = 5_000_000
 
 	// Tests start many stores in memory. With a cache of at most this size, these get small
-	// memory tables too. Other stores cannot: without a log, the size of a memory table limits
-	// that of a transaction, and on disk it must hold what a crash has left.
+	// memory tables too. A store without a log cannot, because there the size of a memory
+	// table limits that of a transaction.
 	smallCache = 16 << 20
+
+	// Memory tables and the buffers that write them take up to twenty times the size of one.
+	memTableShare = 64
+	minMemTable   = 2 << 20
 
 	// The largest number of records that Open has to apply.
 	stateEvery = 4096
@@ -86,6 +94,9 @@ func (c *Config) validate(logged bool) error {
 	}
 	if c.memTable == 0 {
 		c.memTable = memTableSize
+		if logged && c.MemoryLimit > 0 {
+			c.memTable = min(max(c.MemoryLimit/memTableShare, minMemTable), memTableSize)
+		}
 		if c.InMemory && logged && c.CacheBytes > 0 && c.CacheBytes <= smallCache {
 			c.memTable = min(c.memTable, smallCache/2)
 		}
@@ -111,7 +122,8 @@ type Store struct {
 	opened  atomic.Int64 // number of open snapshots
 
 	step     func(string)   // called with each step of Load in tests; else nil
-	loading  sync.Mutex     // held by Load
+	loading  sync.Mutex     // held by Load and Compact
+	urgent   atomic.Int32   // callers of lockLoading that wait
 	retiring sync.WaitGroup // databases that were replaced and still have readers
 
 	mu      sync.Mutex // held while a transaction is applied; guards the fields below
@@ -252,13 +264,13 @@ func (s *Store) load() error {
 }
 
 func (s *Store) corrupt(msg string, err error) error {
-	return &CorruptError{Dir: s.config.Dir, Msg: msg, Err: err}
+	return openError(s.config.Dir, msg, err)
 }
 
 // Close saves the small state and closes the store. It waits for a Load and for
 // open snapshots, and refuses new ones.
 func (s *Store) Close() error {
-	s.loading.Lock()
+	s.lockLoading()
 	defer s.loading.Unlock()
 	s.mu.Lock()
 	if s.stopped {

@@ -18,7 +18,7 @@ func (d *directory) checkTables() error {
 	for _, name := range listedTables(d.database(d.origin)) {
 		err := checkTable(filepath.Join(d.database(d.origin), name))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return &CorruptError{Dir: d.path, Msg: fmt.Sprintf("table %s is damaged", name), Err: err}
+			return openError(d.path, fmt.Sprintf("table %s is damaged", name), err)
 		}
 	}
 	return nil

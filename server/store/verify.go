@@ -151,7 +151,7 @@ func (v *verifier) rest() error {
 	if err := v.sn.view.fault(); err != nil {
 		return err
 	}
-	if v.sn.db.store.db() != v.sn.db {
+	if v.sn.db.store.db().loads != v.sn.db.loads {
 		return ErrReplaced
 	}
 	read := v.read
