@@ -189,7 +189,7 @@ func (t *backupTake) write(f io.Writer) error {
 	if err := t.documents(); err != nil {
 		return err
 	}
-	now := t.now()
+	now := t.replica.ConfirmedTime(t.now())
 	return t.w.Finish(func(yield func(engine.Relationship, error) bool) {
 		for r, err := range t.snap.Relationships(t.out.Context(), store.Filter{}, nil) {
 			if (err != nil || r.Trait.Alive(now)) && !yield(r, err) {

@@ -65,7 +65,7 @@ func start(t testing.TB, change func(*server.Config), options ...grpc.ServerOpti
 	h := &harness{TB: t}
 	h.clock.set(startOfTime)
 	r, err := replica.Open(context.Background(), replica.Config{
-		InMemory: true, Store: smallStore, Logger: slog.New(slog.DiscardHandler), Now: h.clock.now,
+		InMemory: true, MaxClockSkew: -1, Store: smallStore, Logger: slog.New(slog.DiscardHandler), Now: h.clock.now,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -53,6 +53,7 @@ func newReplicaCollector(status func() replica.Status) *replicaCollector {
 		})
 	}
 	c.describeCluster(add)
+	describeClock(add)
 	add(g, "pemba_revision_head", "The newest revision that can be read.", func(s replica.Status) float64 { return float64(s.Head) })
 	add(g, "pemba_revision_floor", "The oldest revision that can be read.", func(s replica.Status) float64 { return float64(s.Floor) })
 	add(g, "pemba_last_write_timestamp_seconds", "Time of the newest entry.", func(s replica.Status) float64 {

@@ -77,7 +77,7 @@ func openEmpty(t *testing.T, mail bool) *front {
 	f.log.level.Set(slog.LevelDebug)
 	logger := slog.New(slog.NewTextHandler(&f.log, &slog.HandlerOptions{Level: &f.log.level}))
 	var err error
-	if f.replica, err = replica.Open(t.Context(), replica.Config{InMemory: true, Store: smallStore, Logger: logger, Now: f.clock.now}); err != nil {
+	if f.replica, err = replica.Open(t.Context(), replica.Config{InMemory: true, MaxClockSkew: -1, Store: smallStore, Logger: logger, Now: f.clock.now}); err != nil {
 		t.Fatal(err)
 	}
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")

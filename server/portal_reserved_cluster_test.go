@@ -39,7 +39,7 @@ func startCluster(t testing.TB, members int, change func(*server.Config)) []*har
 		h := &harness{TB: t}
 		h.clock.set(startOfTime)
 		r, err := replica.Open(t.Context(), replica.Config{
-			InMemory: true, Name: fmt.Sprint(i), Network: n, Join: join, Expect: members, Now: h.clock.now,
+			InMemory: true, MaxClockSkew: -1, Name: fmt.Sprint(i), Network: n, Join: join, Expect: members, Now: h.clock.now,
 			Logger: slog.New(slog.DiscardHandler), Store: store.Config{MinFree: 1, CacheBytes: 1 << 20}, Roster: map[string]string{},
 		})
 		if err != nil {

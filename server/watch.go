@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"iter"
-	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
@@ -239,10 +238,13 @@ func inParts(updates []*v1.RelationshipUpdate) iter.Seq[[]*v1.RelationshipUpdate
 
 // updates converts the changes that the request selects.
 func (w *watcher) updates(record *store.Record) ([]*v1.RelationshipUpdate, error) {
+	if record.Expiry { // watches do not report expirations
+		return nil, nil
+	}
 	var updates []*v1.RelationshipUpdate
 	for i := range record.Changes {
 		c := &record.Changes[i]
-		if !w.selects(c) || c.Op == store.Delete && expired(c, record.Time) {
+		if !w.selects(c) {
 			continue
 		}
 		r, err := fromRelationship(c.Relationship)
@@ -256,12 +258,6 @@ func (w *watcher) updates(record *store.Record) ([]*v1.RelationshipUpdate, error
 		updates = append(updates, &v1.RelationshipUpdate{Operation: op, Relationship: r})
 	}
 	return updates, nil
-}
-
-// expired reports whether a deleted relationship had expired before. It ended at
-// that time, and watches do not report expirations.
-func expired(c *store.Change, at time.Time) bool {
-	return c.Before != nil && !c.Before.Expires.IsZero() && !c.Before.Expires.After(at)
 }
 
 func (w *watcher) selects(c *store.Change) bool {

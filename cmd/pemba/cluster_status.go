@@ -53,6 +53,7 @@ type memberJSON struct {
 	Behind             uint64   `json:"behind"` // entries of the log
 	LastContactSeconds *float64 `json:"lastContactSeconds,omitempty"`
 	ClockSkewSeconds   *float64 `json:"clockSkewSeconds,omitempty"`
+	ClockWarning       string   `json:"clockWarning,omitempty"`
 	RoundTripSeconds   *float64 `json:"roundTripSeconds,omitempty"`
 	LogWriteSeconds    *float64 `json:"logWriteSeconds,omitempty"`
 
@@ -110,7 +111,7 @@ func memberHealth(m *pembav1.Member) string {
 func memberData(m *pembav1.Member) memberJSON {
 	d := memberJSON{
 		ID: m.GetId(), Name: m.GetName(), Role: memberRole(m), Health: memberHealth(m), Healthy: m.GetHealthy(),
-		Raft: m.GetAddress(), Serves: m.GetServes(), Term: m.GetTerm(), Behind: m.GetLag(),
+		Raft: m.GetAddress(), Serves: m.GetServes(), Term: m.GetTerm(), Behind: m.GetLag(), ClockWarning: m.GetClockWarning(),
 		Oldest: m.GetFloor(), Newest: m.GetHead(), Applied: m.GetApplied(), LastIndex: m.GetLastIndex(), Snapshot: m.GetSnapshot(),
 		FreeBytes: m.GetFreeBytes(), TotalBytes: m.GetTotalBytes(), NearlyFull: m.GetNearlyFull(),
 		Build: m.GetBuild(), MinVersion: m.GetMinVersion(), MaxVersion: m.GetMaxVersion(),
@@ -242,6 +243,11 @@ func statusText(s *pembav1.StatusResponse) string {
 	if s.GetCluster() != "" && !slices.ContainsFunc(members, func(m *pembav1.Member) bool { return m.GetId() == s.GetNode() }) {
 		line("warning  the server that answers (%s) is not a member: it was removed", s.GetNode())
 	}
+	for _, m := range members {
+		if w := m.GetClockWarning(); w != "" {
+			line("warning  %s: %s", memberName(m), w)
+		}
+	}
 	for _, x := range s.GetStrangers() {
 		line("warning  %s", strangerText(s, x))
 	}
@@ -301,7 +307,7 @@ func machineNotes(m *pembav1.Member) []string {
 	if w := m.GetLogWrite().AsDuration(); w >= slowLogWrite {
 		notes = append(notes, fmt.Sprintf("the disk of %s is slow: entries of the log take %s to be durable", memberName(m), shortDuration(w)))
 	}
-	if skew := m.GetClockSkew().AsDuration(); skew.Abs() >= muchSkew {
+	if skew := m.GetClockSkew().AsDuration(); skew.Abs()-m.GetRoundTrip().AsDuration()/2 >= muchSkew {
 		notes = append(notes, fmt.Sprintf("the clock of %s is off by %s", memberName(m), signedDuration(skew)))
 	}
 	return notes

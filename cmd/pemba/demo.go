@@ -103,6 +103,7 @@ func (a *app) demo(ctx context.Context, f *demoFlags) (err error) {
 		clock.behind.Store(int64(demoDays * demoDay))
 	}
 	s.replica.Now, s.server.Now = clock.now, clock.now
+	s.replica.MaxClockSkew = -1 // the demo's clock jumps on purpose
 	n := &daemon{log: log, grace: serve.grace}
 	if err := n.start(ctx, &serve, s); err != nil {
 		return errors.Join(err, n.stop())

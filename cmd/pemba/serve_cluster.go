@@ -34,6 +34,7 @@ type clusterFlags struct {
 	electionTimeout time.Duration
 	minFree         string
 	drain           time.Duration
+	maxClockSkew    time.Duration // negative: off
 	maxStaleness    time.Duration // negative: off
 	diskStall       time.Duration
 	diskStallExit   time.Duration // negative: off
@@ -57,6 +58,8 @@ func (f *clusterFlags) declare(flags *pflag.FlagSet) {
 	flags.DurationVar(&f.electionTimeout, "election-timeout", 750*time.Millisecond, "how long the leader can be silent before it is replaced; the same on all nodes")
 	flags.StringVar(&f.minFree, "min-free-disk", "256MiB", "free space below which only deletes are accepted")
 	f.maxStaleness, f.diskStallExit = replica.DefaultMaxStaleness, replica.DefaultDiskStallExit
+	f.maxClockSkew = replica.DefaultMaxClockSkew
+	flags.Var((*durationOrOff)(&f.maxClockSkew), "max-clock-skew", "how far this node's clock may be from the majority's before it refuses requests and leadership; off: trust the clock, also for deleting expired data")
 	flags.Var((*durationOrOff)(&f.maxStaleness), "max-staleness", "how old an answer may be, unless the request names an exact revision; a node with nothing newer waits a moment, then refuses, and is not ready; off: any age")
 	flags.DurationVar(&f.diskStall, "disk-stall-timeout", replica.DefaultDiskStall, "hand over leadership and become not ready when a write to disk takes longer than this")
 	flags.Var((*durationOrOff)(&f.diskStallExit), "disk-stall-exit", "exit when a write to disk takes longer than this, unless the node is the only voter; off: never")
@@ -138,6 +141,9 @@ func (f *clusterFlags) faults(inMemory, begun bool) []error {
 	if f.electionTimeout < minElection || f.electionTimeout > maxElection {
 		fault("--election-timeout %v: it is between %v and %v", f.electionTimeout, minElection, maxElection)
 	}
+	if f.maxClockSkew >= 0 && f.maxClockSkew < time.Second {
+		fault("--max-clock-skew: it must be at least 1s, or off")
+	}
 	if f.maxStaleness == 0 {
 		fault("--max-staleness: it must be above 0; off is any age")
 	}
@@ -215,6 +221,7 @@ func anyHost(addr string) bool {
 
 // settle tells the replica what the flags say.
 func (f *clusterFlags) settle(c *replica.Config) error {
+	c.MaxClockSkew = f.maxClockSkew
 	c.MaxStaleness, c.DiskStall, c.DiskStallExit = f.maxStaleness, f.diskStall, f.diskStallExit
 	c.RaftAddr, c.Join, c.Expect, c.NonVoter, c.ElectionTimeout = f.raft, f.join, f.expect, f.nonVoter, f.electionTimeout
 	c.MaxVersion = cmp.Or(f.maxVersion, -1)

@@ -236,6 +236,23 @@ func TestImportedModels(t *testing.T) {
 	n.wantHTTP(t, 200, "false", "/stores/"+importedID+"/check", checkBody)
 }
 
+func TestChangesAfterClockAhead(t *testing.T) {
+	n := start(t, server.Config{})
+	r := &pembav1.ImportChangesRequest{StoreId: n.newStore(t, pages), Progress: "done"}
+	for i, text := range manyPages(250) {
+		r.Changes = append(r.Changes, &pembav1.TupleChange{Tuple: change(t, text).GetTuple(), Time: timestamppb.New(time.Unix(1e9+int64(i), 0))})
+	}
+	r.Changes[5].Time = timestamppb.New(time.Now().AddDate(0, 1, 0))
+	_, err := n.ImportChanges(t.Context(), r)
+	must(t, err)
+	for from, first := range map[int]int{2: 2, 6: 5, 7: 7, 200: 200, 249: 249} {
+		page, err := n.ReadChanges(t.Context(), &fga.ReadChangesRequest{StoreId: r.StoreId, StartTime: r.Changes[from].Time})
+		if len(page.GetChanges()) == 0 || !proto.Equal(page.GetChanges()[0].GetTimestamp(), r.Changes[first].Time) {
+			t.Errorf("from %d on: %v, %v", from, page, err)
+		}
+	}
+}
+
 func TestChangesByTime(t *testing.T) {
 	n := start(t, server.Config{})
 	r := &pembav1.ImportChangesRequest{StoreId: n.newStore(t, pages), Progress: "done"}

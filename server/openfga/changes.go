@@ -1,6 +1,7 @@
 package openfga
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -32,7 +33,7 @@ func (s *Service) ReadChanges(ctx context.Context, r *fga.ReadChangesRequest) (*
 		return nil, err
 	}
 	defer v.close(ctx)
-	from, err := v.firstChange(r)
+	from, err := v.firstChange(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -57,13 +58,13 @@ func (s *Service) ReadChanges(ctx context.Context, r *fga.ReadChangesRequest) (*
 }
 
 // firstChange returns where a request begins.
-func (v *view) firstChange(r *fga.ReadChangesRequest) (position, error) {
+func (v *view) firstChange(ctx context.Context, r *fga.ReadChangesRequest) (position, error) {
 	pages, err := v.snap.TuplePages(v.Space.changes())
 	switch {
 	case err != nil, r.GetContinuationToken() == "" && r.GetStartTime() == nil:
 		return position{page: 1}, err
 	case r.GetContinuationToken() == "":
-		return v.changeAt(r.GetStartTime().AsTime(), pages)
+		return v.changeAt(ctx, r.GetStartTime().AsTime(), pages)
 	}
 	parts, err := parseToken(r.GetContinuationToken(), "changes", 4)
 	if err != nil {
@@ -81,7 +82,7 @@ func (v *view) firstChange(r *fga.ReadChangesRequest) (position, error) {
 }
 
 // changeAt returns the position of the first change at or after a time.
-func (v *view) changeAt(start time.Time, pages uint64) (position, error) {
+func (v *view) changeAt(ctx context.Context, start time.Time, pages uint64) (position, error) {
 	if start.Unix() < 0 && !start.IsZero() {
 		return position{}, refuse(fga.ErrorCode_invalid_start_time, "start_time is before 1970")
 	}
@@ -99,7 +100,29 @@ func (v *view) changeAt(start time.Time, pages uint64) (position, error) {
 			first = position{middle, max(0, slices.IndexFunc(page.Updates, func(u store.TupleUpdate) bool { return !u.Time.Before(start) }))}
 		}
 	}
-	return first, nil
+	return v.skipMisdated(ctx, first, start, pages)
+}
+
+// skipMisdated corrects the result of a search by time that ended at a change dated in the
+// future. A wrong clock wrote that, and TuplePage.Latest says nothing about later pages. So
+// it searches backward for the last change before start.
+func (v *view) skipMisdated(ctx context.Context, found position, start time.Time, pages uint64) (position, error) {
+	page, ok, err := v.snap.TuplePage(v.Space.changes(), found.page)
+	if !ok || len(page.Updates) == 0 || page.Updates[found.index].Time.Sub(v.service.config.Now()) < time.Minute {
+		return found, err
+	}
+	for n := pages; n >= found.page; n-- {
+		page, _, err := v.snap.TuplePage(v.Space.changes(), n)
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return found, err
+		}
+		for i, u := range slices.Backward(page.Updates) {
+			if u.Time.Before(start) {
+				return position{n, i + 1}, nil
+			}
+		}
+	}
+	return found, nil
 }
 
 // changes returns up to most changes of a type, and the position up to which it has read.

@@ -251,6 +251,16 @@ func (f *Follower) changed(ctx context.Context) ([]engine.Relationship, error) {
 	}
 	f.view.snap.succeed(f.before.snap, written)
 	changed := slices.AppendSeq(make([]engine.Relationship, 0, len(written)), maps.Keys(written))
+	if f.view.Time.Before(f.before.Time) { // the log's time was reset, which revives relationships
+		if err := f.expiries.fill(ctx, f.view); err != nil {
+			return nil, err
+		}
+		for _, e := range f.expiries.queue {
+			if !e.at.After(f.before.Time) {
+				changed = append(changed, e.relationship)
+			}
+		}
+	}
 	f.expiries.pass(f.view.Time, func(r engine.Relationship) { changed = append(changed, r) })
 	slices.SortFunc(changed, engine.Relationship.Compare)
 	return slices.Compact(changed), nil

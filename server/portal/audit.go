@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -71,9 +70,9 @@ func readEntry(doc store.Document) (*auditEntry, error) {
 }
 
 // auditPage returns a page of the records that fit, newest first. Without a cursor it
-// begins before the given number (0: with the newest). Records older than since never
+// begins before the given number (0: with the newest). Records before first never
 // fit.
-func (v *view) auditPage(ctx context.Context, p *portalv1.Paging, before uint64, since time.Time, fits func(*auditEntry) bool) ([]*portalv1.AuditRecord, *portalv1.Page, error) {
+func (v *view) auditPage(ctx context.Context, p *portalv1.Paging, before, first uint64, fits func(*auditEntry) bool) ([]*portalv1.AuditRecord, *portalv1.Page, error) {
 	size, err := pageSize(p)
 	if err != nil {
 		return nil, nil, err
@@ -92,7 +91,7 @@ func (v *view) auditPage(ctx context.Context, p *portalv1.Paging, before uint64,
 	var next string
 	seen, last := 0, uint64(0)
 	err = v.auditEntries(ctx, before, func(e *auditEntry) bool {
-		past := e.Time.Before(since)
+		past := e.Number < first
 		switch {
 		case past && (len(out) > 0 || goesOn || seen == auditScan):
 			return false // the first page still looks at older ones, to know which filter excludes most
@@ -154,12 +153,12 @@ func (s *auditService) ListAuditRecords(ctx context.Context, r *portalv1.ListAud
 	if err := s.openAudit(ctx, v, "audit.open", "opened the audit log", r.GetPaging().GetCursor() == ""); err != nil {
 		return nil, err
 	}
-	before, err := filter.before(v)
+	before, err := filter.locate(ctx, v)
 	if err != nil {
 		return nil, err
 	}
 	resp := &portalv1.ListAuditRecordsResponse{}
-	if resp.Records, resp.Page, err = v.auditPage(ctx, r.Paging, before, filter.since, filter.fits); err != nil {
+	if resp.Records, resp.Page, err = v.auditPage(ctx, r.Paging, before, filter.first, filter.fits); err != nil {
 		return nil, err
 	}
 	if len(resp.Records) == 0 && resp.Page.Next == "" {

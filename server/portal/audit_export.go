@@ -80,7 +80,7 @@ func (x *auditExport) page(ctx context.Context, first bool) (lines []string, err
 		return nil, err
 	}
 	if first {
-		if x.before, err = x.filter.before(v); err != nil {
+		if x.before, err = x.filter.locate(ctx, v); err != nil {
 			return nil, err
 		}
 	}
@@ -88,7 +88,7 @@ func (x *auditExport) page(ctx context.Context, first bool) (lines []string, err
 	seen := 0
 	var fault error
 	err = v.auditEntries(ctx, x.before, func(e *auditEntry) bool {
-		if x.done = e.Time.Before(x.filter.since); x.done {
+		if x.done = e.Number < x.filter.first; x.done {
 			return false
 		}
 		if len(lines) == exportLines || seen == exportRecords {
@@ -218,7 +218,7 @@ func (v *view) expired(ctx context.Context) (uint64, error) {
 	if err != nil || !ok {
 		return 0, err
 	}
-	limit := v.engine.Now.AddDate(0, 0, -int(days))
+	limit := v.portal.ConfirmedTime(v.engine.Now).AddDate(0, 0, -int(days))
 	var through uint64
 	for doc, err := range v.snap.Documents(ctx, chain+"/", auditKey(chain, state.First-1)) {
 		if err != nil {
@@ -228,7 +228,10 @@ func (v *view) expired(ctx context.Context) (uint64, error) {
 		if err != nil {
 			return 0, err
 		}
-		if !link.Time.Before(limit) || link.Number == state.Next-1 || link.Number >= state.First+retainBatch {
+		if link.Time.After(v.engine.Now) { // dated by a wrong clock: it is removed with the next record
+			continue
+		}
+		if !link.Time.Before(limit) || link.Number == state.Next-1 || through > 0 && link.Number >= state.First+retainBatch {
 			break
 		}
 		through = link.Number

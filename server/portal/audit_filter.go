@@ -14,6 +14,7 @@ type auditFilter struct {
 	excluded []int
 	since    time.Time // zero: any
 	until    time.Time // zero: any
+	first    uint64    // no earlier record fits; set by locate
 }
 
 type auditPart struct {

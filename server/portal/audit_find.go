@@ -7,7 +7,7 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// The numbers, revisions and times of records all increase, so that a binary search finds
+// The numbers and revisions of records increase, so that a binary search finds
 // a record in a log of any size.
 
 // recordOf returns the number of the first record that a revision wrote to the audit log
@@ -28,13 +28,17 @@ func (v *view) firstRecord(of string, holds func(*auditEntry) bool) (*auditEntry
 	if err != nil || !ok {
 		return nil, err
 	}
-	var first *auditEntry
-	sort.Search(int(state.Next-state.First), func(i int) bool {
+	return v.firstRecordIn(chain, state.First, state.Next, holds)
+}
+
+// firstRecordIn is firstRecord for the numbers in [from, to).
+func (v *view) firstRecordIn(chain string, from, to uint64, holds func(*auditEntry) bool) (first *auditEntry, err error) {
+	sort.Search(int(to-from), func(i int) bool {
 		if err != nil {
 			return true
 		}
 		var e *auditEntry
-		if e, err = v.auditEntry(chain, state.First+uint64(i)); err != nil || !holds(e) {
+		if e, err = v.auditEntry(chain, from+uint64(i)); err != nil || !holds(e) {
 			return false
 		}
 		first = e
@@ -54,22 +58,4 @@ func (v *view) auditEntry(chain string, number uint64) (*auditEntry, error) {
 		return nil, fmt.Errorf("audit record %q is missing", key)
 	}
 	return readEntry(doc)
-}
-
-// before returns the number before which the selected records begin, newest first; 0:
-// with the newest. It finds it without reading the records after until.
-func (f *auditFilter) before(v *view) (uint64, error) {
-	if f.until.IsZero() {
-		return 0, nil
-	}
-	of := v.caller.Company
-	e, err := v.firstRecord(of, func(e *auditEntry) bool { return !e.Time.Before(f.until) })
-	if err != nil || e == nil {
-		return 0, err
-	}
-	state, _, err := v.snap.Chain(auditChain(of))
-	if err == nil {
-		f.skip("until", state.Next-e.Number)
-	}
-	return e.Number, err
 }

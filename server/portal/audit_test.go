@@ -156,10 +156,10 @@ func TestAuditList_UntilIsFoundDirectly(t *testing.T) {
 	for back, want := range map[int]int{0: 41, 1: 40, 20: 21, 39: 2, 40: 0, 60: 0} {
 		filter, err := newAuditFilter(&portalv1.ListAuditRecordsRequest{Until: timestamppb.New(c.now().AddDate(0, 0, -back))})
 		done(t, err)
-		before, err := filter.before(v)
+		before, err := filter.locate(t.Context(), v)
 		done(t, err)
 		looked := 0
-		got, page, err := v.auditPage(t.Context(), nil, before, filter.since, func(e *auditEntry) bool {
+		got, page, err := v.auditPage(t.Context(), nil, before, filter.first, func(e *auditEntry) bool {
 			looked++
 			return filter.fits(e)
 		})

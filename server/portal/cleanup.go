@@ -47,3 +47,7 @@ func (p *Portal) retainAll(ctx context.Context) {
 		}
 	}
 }
+
+// ConfirmedTime returns the time by which expired data may be deleted; see
+// replica.Replica.ConfirmedTime.
+func (p *Portal) ConfirmedTime(now time.Time) time.Time { return p.replica.ConfirmedTime(now) }

@@ -64,6 +64,7 @@ func (p *Portal) Sweep(ctx context.Context) error {
 		return err
 	}
 	defer v.close()
+	v.engine.Now = p.ConfirmedTime(v.engine.Now)
 	var gone []store.DocumentUpdate
 	for _, kind := range over {
 		for doc, err := range v.snap.Documents(ctx, kind.prefix, "") {

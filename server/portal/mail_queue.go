@@ -133,7 +133,7 @@ func (p *Portal) takeMail(ctx context.Context, key string) (*outgoing, error) {
 			a.document(at(version, drop(key)))
 			return err
 		}
-		if v.engine.Now.Sub(d.Made) > mailKept {
+		if v.portal.ConfirmedTime(v.engine.Now).Sub(d.Made) > mailKept {
 			v.portal.log.Error("a mail is given up: the mail server did not take it for too long", "user", d.User, "tries", d.Tries, "problem", d.Problem)
 			a.document(at(version, drop(key)), d.undelivered(v.engine.Now, cmp.Or(d.Problem, "it expired in the queue")))
 			return nil

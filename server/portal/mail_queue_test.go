@@ -56,7 +56,7 @@ type station struct {
 func newStation(t *testing.T) *station {
 	t.Helper()
 	s := &station{T: t, clock: &clock{at: time.Now()}}
-	r, err := replica.Open(t.Context(), replica.Config{InMemory: true, Now: s.clock.now, Logger: slog.New(slog.DiscardHandler)})
+	r, err := replica.Open(t.Context(), replica.Config{InMemory: true, MaxClockSkew: -1, Now: s.clock.now, Logger: slog.New(slog.DiscardHandler)})
 	done(t, err)
 	t.Cleanup(func() { done(t, r.Close()) })
 	s.replica = r

@@ -64,6 +64,7 @@ type Portal struct {
 	left      chan string // users who have signed out
 
 	deletionsDue atomic.Bool // a deletion may be unfinished
+	auditTimes   sync.Map    // *auditTimes by chain
 
 	ctx     context.Context // ends with Close
 	end     context.CancelFunc

@@ -46,8 +46,14 @@ func open(t testing.TB) *Portal {
 // openAt is open with a clock, which the node's log reads too.
 func openAt(t testing.TB, now func() time.Time) *Portal {
 	t.Helper()
+	return openWithSkew(t, now, -1)
+}
+
+// openWithSkew is openAt with a replica.Config.MaxClockSkew.
+func openWithSkew(t testing.TB, now func() time.Time, skew time.Duration) *Portal {
+	t.Helper()
 	log := slog.New(slog.NewTextHandler(testWriter{t}, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	r, err := replica.Open(t.Context(), replica.Config{InMemory: true, Logger: log, Now: now, Store: store.Config{CacheBytes: 16 << 20}})
+	r, err := replica.Open(t.Context(), replica.Config{InMemory: true, Logger: log, Now: now, MaxClockSkew: skew, Store: store.Config{CacheBytes: 16 << 20}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,6 +28,7 @@ const (
 	formatTuples     = 5 // tuples of namespaces
 	formatRedactions = 6 // redacted records of chains
 	formatGuards     = 6 // guards are evaluated from the cheaper side
+	formatClocks     = 6 // kindTime; filter deletes remove expired relationships
 )
 
 // maxCommand is the largest encoded command, in bytes.
@@ -50,6 +51,7 @@ const (
 	kindSeen                        // the encoding of a kindTransaction with SchemaSeen
 	kindTuples                      // the encoding of a kindTransaction with tuples
 	kindRedacting                   // the encoding of a kindTransaction that redacts records
+	kindTime                        // sets the log's time back to that of the command
 )
 
 // command is an entry of the log. Its encoding has the format, the kind, the time,
@@ -89,6 +91,8 @@ func stamp(data []byte, now time.Time) {
 // format returns the oldest format that can express the command.
 func (c *command) format() byte {
 	switch {
+	case c.kind == kindTime:
+		return formatClocks
 	case c.tx.UsesRedaction():
 		return formatRedactions
 	case c.written() == kindTuples:
@@ -187,6 +191,7 @@ func (c *command) encode() ([]byte, error) {
 		e.uvarint(c.epoch)
 	case kindSettings:
 		e.settings(&c.settings)
+	case kindTime:
 	default:
 		return nil, fmt.Errorf("command kind %d is unknown", c.kind)
 	}
@@ -215,7 +220,7 @@ func decodeCommand(data []byte) (*command, error) {
 		judged: store.Revision(binary.BigEndian.Uint64(data[10:])),
 	}
 	d := &decoder{rest: data[commandHeader:]}
-	if last := newestKind(format); c.kind > last && c.kind <= kindRedacting {
+	if last := newestKind(format); c.kind > last && c.kind <= kindTime {
 		return nil, fmt.Errorf("a command has kind %d, which its format %d does not have", c.kind, format)
 	}
 	if format >= formatOrigins {
@@ -270,6 +275,7 @@ func decodeCommand(data []byte) (*command, error) {
 		c.epoch = d.uvarint()
 	case kindSettings:
 		c.settings = d.settings()
+	case kindTime:
 	default:
 		return nil, fmt.Errorf("a command has kind %d, which this version does not know: run the newer version", data[1])
 	}
@@ -285,8 +291,8 @@ func decodeCommand(data []byte) (*command, error) {
 // newestKind returns the last kind of command in a format.
 func newestKind(format byte) kind {
 	switch {
-	case format >= formatRedactions:
-		return kindRedacting
+	case format >= formatClocks:
+		return kindTime
 	case format >= formatTuples:
 		return kindTuples
 	case format >= formatChains:

@@ -33,6 +33,10 @@ type Config struct {
 	MaxImport     int           // relationships in one import; 0 means 250,000
 	SnapshotEvery uint64        // entries of the log; 0 means 16,384
 
+	// MaxClockSkew is how far Now may be from the other voters' clocks before the node refuses
+	// requests; 0 means 5 s. A negative number trusts Now, also in ConfirmedTime.
+	MaxClockSkew time.Duration
+
 	VerifyEvery time.Duration // time between two verifications of the data; 0 means 24 h, a negative number no automatic ones
 	VerifyRate  int64         // bytes per second that a verification may read; 0 means 16 MiB, a negative number no limit
 
@@ -101,6 +105,7 @@ func (c Config) withDefaults() (Config, error) {
 	if c.MaxTokenWait == 0 {
 		c.MaxTokenWait = 5 * time.Second
 	}
+	c.MaxClockSkew = cmp.Or(c.MaxClockSkew, DefaultMaxClockSkew)
 	c.MaxStaleness = cmp.Or(c.MaxStaleness, DefaultMaxStaleness)
 	c.DiskStall = cmp.Or(c.DiskStall, DefaultDiskStall)
 	c.DiskStallExit = cmp.Or(c.DiskStallExit, DefaultDiskStallExit)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -36,6 +35,7 @@ const (
 type leaderTasks struct {
 	floor, expiry, compared time.Time
 	same                    store.Revision // the last revision at which all members had the same hash
+	ages                    revisionAges
 }
 
 // runLeaderTasks does the tasks at intervals until the replica is closed.
@@ -68,7 +68,7 @@ func (r *Replica) doLeaderTasks(ctx context.Context, done *leaderTasks) error {
 // compare compares the hashes of all members. Each reads its own from the record of
 // one revision. StateHash reports members that differ.
 func (r *Replica) compare(ctx context.Context, now time.Time, done *leaderTasks) error {
-	if now.Sub(done.compared) < compareEvery || r.Head() == done.same || len(r.node.servers()) < 2 {
+	if now.Sub(done.compared).Abs() < compareEvery || r.Head() == done.same || len(r.node.servers()) < 2 {
 		return nil
 	}
 	done.compared = now
@@ -101,12 +101,14 @@ func (r *Replica) proposeOwn(ctx context.Context, tx store.Transaction) error {
 
 // moveFloor raises the floor above revisions that the retention does not require.
 func (r *Replica) moveFloor(ctx context.Context, now time.Time, done *leaderTasks) error {
-	target, err := r.store.RetentionFloor(now)
+	target, err := r.store.RetentionFloor(r.ConfirmedTime(now))
 	if err != nil {
 		return err
 	}
+	head := r.Head()
+	target = max(target, done.ages.floor(r.wall.uptime(), head, r.store.Retention()))
 	floor := r.store.Floor()
-	if target <= floor || target-floor < floorStep && now.Sub(done.floor) < floorRest {
+	if target <= floor || target-floor < floorStep && now.Sub(done.floor).Abs() < floorRest {
 		return nil
 	}
 	done.floor = now
@@ -116,40 +118,11 @@ func (r *Replica) moveFloor(ctx context.Context, now time.Time, done *leaderTask
 // removeExpired removes relationships that expired some time ago. Each is checked
 // again when the entry is applied, because it may have been rewritten.
 func (r *Replica) removeExpired(ctx context.Context, now time.Time, done *leaderTasks) error {
-	if now.Sub(done.expiry) < expiryEvery {
+	if now.Sub(done.expiry).Abs() < expiryEvery {
 		return nil
 	}
 	done.expiry = now
-	return r.sweep(ctx, now.Add(-expiryGrace))
-}
-
-// sweep removes the relationships that had expired at a time.
-func (r *Replica) sweep(ctx context.Context, at time.Time) error {
-	sn, err := r.store.Snapshot(0)
-	if err != nil {
-		return err
-	}
-	defer sn.Close()
-	var batch []engine.Relationship
-	for rel, err := range sn.Expired(ctx, at) {
-		if err == nil {
-			batch = append(batch, rel)
-			if len(batch) == expiryBatch {
-				err = r.proposeOwn(ctx, store.Transaction{Expired: batch})
-				batch = nil
-			}
-		}
-		if err == nil {
-			err = r.usable()
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if len(batch) == 0 {
-		return nil
-	}
-	return r.proposeOwn(ctx, store.Transaction{Expired: batch})
+	return r.sweep(ctx, r.ConfirmedTime(now).Add(-expiryGrace), nil)
 }
 
 // dropStages drops abandoned imports.

@@ -59,7 +59,7 @@ func (c *clock) pass(d time.Duration) { c.ms.Add(d.Milliseconds()) }
 
 func TestFloorMoves(t *testing.T) {
 	c := newClock()
-	r := open(t, Config{InMemory: true, Now: c.now, Store: store.Config{Retention: 24 * time.Hour}})
+	r := open(t, Config{InMemory: true, Now: c.now, MaxClockSkew: -1, Store: store.Config{Retention: 24 * time.Hour}})
 	propose(t, r, Proposal{Tx: schemaOf(testSchema)})
 	old := propose(t, r, Proposal{Tx: touch(t, "document:a#viewer@user:anne")})
 	last := propose(t, r, Proposal{Tx: touch(t, "document:b#viewer@user:anne")})
@@ -91,7 +91,7 @@ func TestFloorMoves(t *testing.T) {
 
 func TestExpiredAreFound(t *testing.T) {
 	c := newClock()
-	r := open(t, Config{InMemory: true, Now: c.now})
+	r := open(t, Config{InMemory: true, Now: c.now, MaxClockSkew: -1})
 	propose(t, r, Proposal{Tx: schemaOf(testSchema)})
 	var tx store.Transaction
 	for i := range expiryBatch + 10 {

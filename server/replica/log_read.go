@@ -110,6 +110,9 @@ func (e *Entry) command(c *command) {
 	case kindEpoch:
 		e.Kind = "epoch"
 		e.say("begin history %d", c.epoch)
+	case kindTime:
+		e.Kind = "time"
+		e.say("reset the log's time")
 	case kindSettings:
 		e.Kind = "settings"
 		e.say("autopilot %+v, without a vote %v, removed %v", c.settings.autopilot, c.settings.held, c.settings.removed)

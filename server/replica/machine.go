@@ -151,6 +151,9 @@ func (m *machine) applyCommand(rev store.Revision, c *command, data []byte) (*ap
 	case kindEpoch:
 		m.state.history.epoch = max(m.state.history.epoch, c.epoch)
 		return m.writeToStore(rev, &store.Transaction{})
+	case kindTime:
+		m.state.resetTime(c.time)
+		return m.writeToStore(rev, &store.Transaction{ResetTime: true})
 	case kindSettings:
 		m.state.settings = c.settings
 		return &applied{}, nil
@@ -231,6 +234,7 @@ func (m *machine) applyTransaction(rev store.Revision, c *command) (*applied, er
 func (m *machine) writeToStore(rev store.Revision, tx *store.Transaction) (*applied, error) {
 	tx.Time, tx.OldRules = time.UnixMilli(m.state.time), m.state.version < formatRules
 	tx.OldGuards = m.state.version < formatGuards
+	tx.DeleteExpired = m.state.version >= formatClocks
 	outcome, err := m.store.Take(rev, tx)
 	switch {
 	case err == nil:

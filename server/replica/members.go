@@ -289,6 +289,9 @@ func (r *Replica) transfer(ctx context.Context, to raft.ServerID) error {
 	case server.Suffrage != raft.Voter:
 		return refuse(ClusterState, "%s does not vote, so it cannot lead; promote it first", to)
 	}
+	if err := r.checkSuccessorClock(ctx, server); err != nil {
+		return err
+	}
 	return r.transferred(r.node.raft.LeadershipTransferToServer(to, server.Address))
 }
 
@@ -302,7 +305,7 @@ func (r *Replica) bestSuccessor(ctx context.Context) (raft.Server, error) {
 	var best *Member
 	for i := range seen.Members {
 		m := &seen.Members[i]
-		if m.Self || !m.Voter || !m.Reachable || m.Stopped || m.Draining {
+		if m.Self || !m.Voter || !m.Reachable || m.Stopped || m.Draining || m.clockFault != "" {
 			continue
 		}
 		if best == nil || m.Healthy && !best.Healthy || m.Healthy == best.Healthy && m.LastIndex > best.LastIndex {

@@ -134,6 +134,7 @@ func (r *Replica) askMember(ctx context.Context, s raft.Server, beat *peerv1.Bea
 	m.fillFrom(answer)
 	if !m.Self {
 		m.ClockSkew = time.UnixMilli(answer.GetNowUnixMs()).Sub(asked.Add(m.RoundTrip / 2))
+		r.judgeOlderClock(&m)
 	}
 	return m, ""
 }
@@ -169,6 +170,7 @@ func (m *Member) fillFrom(s *peerv1.StateResponse) {
 	m.DiskStall = time.Duration(s.GetDiskStallMs()) * time.Millisecond
 	m.FreeBytes, m.TotalBytes = s.GetFreeBytes(), s.GetTotalBytes()
 	m.NearlyFull, m.veryFull, m.fewInodes = s.GetNearlyFull(), s.GetVeryFull(), s.GetFewInodes()
+	m.clockFault, m.ClockWarning = s.GetClockFault(), s.GetClockWarning()
 	m.Draining, m.nonVoter = s.GetDraining(), s.GetNonVoter()
 	m.Stopped, m.stoppedBy = s.GetStopped() != "", s.GetStopped()
 	m.hears, m.Term = s.GetLeader(), s.GetTerm()
@@ -179,6 +181,8 @@ func (m *Member) whyUnhealthy(c *Cluster) string {
 	switch {
 	case m.Stopped:
 		return "it stopped: " + m.stoppedBy
+	case m.clockFault != "":
+		return m.clockFault
 	case m.DiskStall > 0:
 		return fmt.Sprintf("its disk hangs: a write has not ended for %v", m.DiskStall.Round(time.Second))
 	case c.Leader == "" && c.ID != 0:

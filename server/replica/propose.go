@@ -54,6 +54,12 @@ func (r *Replica) Propose(ctx context.Context, p Proposal) (Result, error) {
 	if err := r.checkSpace(c); err != nil {
 		return Result{}, err
 	}
+	if err := r.ClockFault(); err != nil {
+		return Result{}, err
+	}
+	if err := r.checkLogTime(ctx, &c.tx); err != nil {
+		return Result{}, err
+	}
 	if err := r.precheck(ctx, c); err != nil {
 		return Result{}, err
 	}
@@ -87,7 +93,7 @@ func (r *Replica) proposeSchema(ctx context.Context, c *command) (a *applied, er
 		})
 		if inUse := (*store.SchemaInUseError)(nil); errors.As(refusal, &inUse) && inUse.Expiring() && !swept {
 			swept = true
-			if err := r.sweep(ctx, r.config.Now()); err != nil {
+			if err := r.sweepForSchema(ctx, *c.tx.Schema); err != nil {
 				return nil, err
 			}
 			continue
@@ -212,8 +218,7 @@ func inDoubt(err error) error {
 func (r *Replica) proposeOnce(ctx context.Context, data []byte) (*applied, error) {
 	if r.node.established.Load() {
 		data = bytes.Clone(data) // the log may still hold the data of an earlier try
-		stamp(data, r.config.Now())
-		return r.appendToLog(ctx, data)
+		return r.appendStamped(ctx, data)
 	}
 	return r.forward(ctx, data)
 }

@@ -86,12 +86,17 @@ func (r *Replica) Snapshot(ctx context.Context, c Consistency) (*Snapshot, error
 	if err := r.await(ctx, named); err != nil {
 		return nil, err
 	}
+	var age time.Duration
+	if c.Mode != AtExactSnapshot {
+		if age, err = r.bounded(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if err := r.awaitClockSample(ctx); err != nil {
+		return nil, err
+	}
 	if c.Mode == AtExactSnapshot {
 		return r.SnapshotAt(named)
-	}
-	age, err := r.bounded(ctx)
-	if err != nil {
-		return nil, err
 	}
 	if bugOldSnapshot && c.Mode == MinimizeLatency {
 		return r.SnapshotAt(r.Head() - min(r.Head()-1, store.Revision(time.Now().UnixNano()%8)))
@@ -112,7 +117,7 @@ func (r *Replica) SnapshotAt(rev store.Revision) (*Snapshot, error) {
 }
 
 func (r *Replica) snapshot(rev store.Revision, age time.Duration) (*Snapshot, error) {
-	if err := r.Damaged(); err != nil {
+	if err := cmp.Or(r.Damaged(), r.ClockFault()); err != nil {
 		return nil, err
 	}
 	sn, err := r.store.Snapshot(rev)

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,6 +33,8 @@ type Replica struct {
 	history     atomic.Pointer[clusterEpoch]
 	known       atomic.Int64 // version of the cluster
 	clock       *elapsedClock
+	wall        *wallClock
+	logTime     atomic.Int64 // the machine's, in milliseconds since 1970
 	watchdog    *watchdog
 	disk        *diskWatch
 	fresh       *freshness
@@ -110,7 +113,7 @@ func newReplica(c Config) *Replica {
 		config: c, since: c.Now(), headWaiters: newHeadWaiters(), proposed: semaphore.NewWeighted(maxProposed),
 		origins: newOrigins(), changing: make(chan struct{}, 1), verifying: verifying{asked: make(chan struct{}, 1)}, meters: newMeters(), failed: make(chan struct{}),
 	}
-	r.clock = newElapsedClock()
+	r.clock, r.wall = newElapsedClock(), newWallClock(&c)
 	r.watchdog, r.fresh = newWatchdog(r.clock.now), newFreshness(r.clock)
 	r.disk = newDiskWatch(r.watchdog.ran, c.hold)
 	r.meters.ran = r.watchdog.ran
@@ -134,6 +137,7 @@ func (r *Replica) open(ctx context.Context) error {
 		err = errors.Join(r.config.checkFounding()...)
 	}
 	if err == nil {
+		r.loadClock(f)
 		err = r.startNode(f)
 	}
 	if err != nil {
@@ -146,6 +150,8 @@ func (r *Replica) open(ctx context.Context) error {
 	r.config.Network.Serve(service{r: r})
 	r.running.Go(r.runLeaderTasks)
 	r.running.Go(r.keepFresh)
+	r.running.Go(r.watchClock)
+	r.running.Go(r.keepClockSaved)
 	r.running.Go(r.runAutopilot)
 	r.running.Go(r.maintainMembership)
 	r.running.Go(r.patrol)
@@ -231,6 +237,7 @@ func (r *Replica) openStore(ctx context.Context, m *machine) error {
 // history is also stored outside of the log, because a restarted member has to know
 // it before it applies entries.
 func (r *Replica) remember(f *files) {
+	r.logTime.Store(r.machine.state.time)
 	r.known.Store(int64(r.machine.state.version))
 	h := r.machine.state.history
 	if old := r.history.Load(); h.cluster == 0 || h == *old {
@@ -325,7 +332,7 @@ func (r *Replica) shut(node func(*node) error) error {
 // Serving returns why the node cannot serve requests at the moment, nil if it can.
 // It never blocks.
 func (r *Replica) Serving() error {
-	if err := r.usable(); err != nil {
+	if err := cmp.Or(r.usable(), r.ClockFault()); err != nil {
 		return err
 	}
 	if _, err := r.node.lead(); err == nil {

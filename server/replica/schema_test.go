@@ -110,7 +110,7 @@ func TestSchemaIsRefusedBeforeTheLog(t *testing.T) {
 // but still exist.
 func TestExpiredDoNotHoldSchemas(t *testing.T) {
 	c := newClock()
-	r := open(t, Config{InMemory: true, Now: c.now})
+	r := open(t, Config{InMemory: true, Now: c.now, MaxClockSkew: -1})
 	propose(t, r, Proposal{Tx: schemaOf(testSchema)})
 	expiring := func(name string, in time.Duration) {
 		t.Helper()

@@ -71,8 +71,7 @@ func (s service) propose(ctx context.Context, req *peerv1.ProposeRequest) (*appl
 		return nil, err
 	}
 	s.r.config.Logger.DebugContext(ctx, "a write that another member hands on", "request_id", req.GetRequestId())
-	stamp(data, s.r.config.Now())
-	return s.r.appendToLog(ctx, data)
+	return s.r.appendStamped(ctx, data)
 }
 
 // ReadIndex implements peerv1.PeerServiceServer.
@@ -127,7 +126,7 @@ func (r *Replica) self() *peerv1.StateResponse {
 	leader, leaderAddress := r.leader()
 	s := &peerv1.StateResponse{
 		Id: string(r.id), Name: c.Name, Address: c.Network.Address(), Roster: c.Roster, Build: c.BuildVersion,
-		MinFormat: minFormat, MaxFormat: maxFormat, SinceUnixMs: r.since.UnixMilli(), NowUnixMs: c.Now().UnixMilli(),
+		MinFormat: minFormat, MaxFormat: maxFormat, SinceUnixMs: r.since.UnixMilli(),
 		Cluster: h.cluster, Epoch: h.epoch, Version: uint32(r.version()),
 		Leader: leader, LeaderAddress: leaderAddress, Term: r.node.raft.CurrentTerm(),
 		Head: uint64(r.Head()), Floor: uint64(r.store.Floor()),
@@ -146,6 +145,7 @@ func (r *Replica) self() *peerv1.StateResponse {
 			s.CertificateExpiries[kind] = at.Unix()
 		}
 	}
+	r.describeClock(s)
 	space := r.space()
 	s.FreeBytes, s.TotalBytes = space.free, space.total
 	s.NearlyFull, s.VeryFull = space.below(c.minFree()), space.below(c.minFree()/deletingNeeds)

@@ -45,6 +45,7 @@ type Status struct {
 	DiskPending time.Duration // how long the oldest unfinished write to the disk has taken; 0 for none
 
 	Verification Verification
+	Clock        ClockStatus
 
 	Measures Measures
 }
@@ -69,7 +70,7 @@ func (r *Replica) Status() Status {
 		Applied: r.node.raft.AppliedIndex(), LastIndex: r.node.raft.LastIndex(),
 		Store: r.store.Stats(), Raft: r.node.raft.Stats(), Measures: r.meters.measures(), Verification: r.Verification(),
 	}
-	s.Ready = s.Err == nil
+	s.Ready, s.Clock = s.Err == nil, r.clockStatus()
 	_, s.DiskPending = r.disk.pending()
 	if s.Staleness = r.fresh.age(); s.Staleness == unknownAge {
 		s.Staleness = -1

@@ -20,6 +20,8 @@ type sweep struct {
 	filter Filter
 	plan   filterPlan
 	next   []byte // key to continue from
+
+	skipped bool // expired relationships may remain before next
 }
 
 // maxSweeps is how many deletes are remembered.
@@ -32,7 +34,7 @@ func newSweep(f Filter, to *engine.Relationship) sweep {
 		f.Subject = &subject
 	}
 	plan := planFilter(&f)
-	return sweep{f, plan, plan.key(nil, to)}
+	return sweep{filter: f, plan: plan, next: plan.key(nil, to)}
 }
 
 // from returns where to start a scan for a filter; nil for the beginning.

@@ -15,6 +15,17 @@ import (
 // relationships with an expiration. An error ends it.
 func (sn *Snapshot) Expired(ctx context.Context, at time.Time) iter.Seq2[engine.Relationship, error] {
 	return func(yield func(engine.Relationship, error) bool) {
+		for r, err := range sn.Expiring(ctx) {
+			if (err != nil || !r.Trait.Alive(at)) && !yield(r.Key(), err) {
+				return
+			}
+		}
+	}
+}
+
+// Expiring yields the relationships that have an expiration, past or future. An error ends it.
+func (sn *Snapshot) Expiring(ctx context.Context) iter.Seq2[engine.Relationship, error] {
+	return func(yield func(engine.Relationship, error) bool) {
 		on := true
 		for _, f := range sn.db.store.expiring() {
 			err := sn.walk(ctx, &f, nil, func(r engine.Relationship, s *scan) (bool, error) {
@@ -22,8 +33,8 @@ func (sn *Snapshot) Expired(ctx context.Context, at time.Time) iter.Seq2[engine.
 				if err != nil {
 					return false, err
 				}
-				trait, err := decodeTrait(value)
-				if err == nil && !trait.Alive(at) {
+				r.Trait, err = decodeTrait(value)
+				if err == nil && r.Trait != nil && !r.Trait.Expires.IsZero() {
 					on = yield(r, nil)
 				}
 				return on && err == nil, err
@@ -52,3 +63,6 @@ func (s *Store) expiring() []Filter {
 	}
 	return filters
 }
+
+// Retention returns how long revisions are kept.
+func (s *Store) Retention() time.Duration { return s.config.Retention }

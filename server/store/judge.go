@@ -46,8 +46,16 @@ type judge struct {
 	outcome Outcome
 }
 
+// timeOf returns the time at which a transaction is judged, in milliseconds. The caller holds mu.
+func (s *Store) timeOf(tx *Transaction) int64 {
+	if tx.ResetTime {
+		return tx.Time.UnixMilli()
+	}
+	return max(tx.Time.UnixMilli(), s.state.time)
+}
+
 func (s *Store) newJudge(rev Revision, tx *Transaction) *judge {
-	ms := max(tx.Time.UnixMilli(), s.state.time)
+	ms := s.timeOf(tx)
 	j := &judge{
 		store: s, db: s.db(), tx: tx, view: s.db().backend.view(s.Head()), in: s.flights, now: fromMillis(ms), sweeps: s.sweeps,
 		byKey: map[string]*change{},
@@ -86,7 +94,7 @@ func (j *judge) readSchema() error {
 func (j *judge) preconditions() error {
 	for _, p := range j.tx.Preconditions {
 		matched := false
-		err := j.alive(&p.Filter, func(engine.Relationship, []byte) bool {
+		err := j.matching(&p.Filter, false, func(engine.Relationship, []byte) bool {
 			matched = true
 			return false
 		})
@@ -100,14 +108,16 @@ func (j *judge) preconditions() error {
 	return nil
 }
 
-// alive visits the relationships that match a filter and have not expired, with
-// their encoded traits.
-func (j *judge) alive(f *Filter, visit func(r engine.Relationship, value []byte) bool) error {
+// matching visits the relationships that match a filter, with their encoded traits.
+func (j *judge) matching(f *Filter, withExpired bool, visit func(r engine.Relationship, value []byte) bool) error {
 	if err := f.validate(); err != nil {
 		return err
 	}
 	plan := planFilter(f)
 	from := j.sweeps.from(f)
+	if from != nil && j.tx.DeleteExpired && j.sweeps[j.sweeps.index(f)].skipped {
+		from = nil
+	}
 	return j.view.walkFrom(context.Background(), f, &plan, from, func(r engine.Relationship, s *scan) (bool, error) {
 		value, err := s.value()
 		if err != nil {
@@ -116,7 +126,7 @@ func (j *judge) alive(f *Filter, visit func(r engine.Relationship, value []byte)
 		if r.Trait, err = decodeTrait(value); err != nil {
 			return false, err
 		}
-		return !r.Trait.Alive(j.now) || visit(r, value), nil
+		return !withExpired && !r.Trait.Alive(j.now) || visit(r, value), nil
 	})
 }
 
@@ -128,8 +138,14 @@ func (j *judge) filterDeletes() error {
 		}
 		n := 0
 		var rest *engine.Relationship
-		err := j.alive(&d.Filter, func(r engine.Relationship, value []byte) bool {
-			if n++; (d.Limit > 0 || j.store.logged) && n > d.Limit {
+		err := j.matching(&d.Filter, j.tx.DeleteExpired, func(r engine.Relationship, value []byte) bool {
+			switch {
+			case j.tx.DeleteExpired && j.store.logged && len(j.byKey) >= MaxDelete:
+				n = d.Limit + 1
+			case d.Partial || r.Trait.Alive(j.now): // what the caller cannot see must not refuse the delete
+				n++
+			}
+			if (d.Limit > 0 || j.store.logged) && n > d.Limit {
 				rest = &r
 				return false
 			}
@@ -151,7 +167,9 @@ func (j *judge) filterDeletes() error {
 				return &DeleteLimitError{Filter: d.Filter, Limit: d.Limit}
 			}
 			j.outcome.More = true
-			j.swept = append(j.swept, newSweep(d.Filter, rest))
+			progress := newSweep(d.Filter, rest)
+			progress.skipped = !j.tx.DeleteExpired
+			j.swept = append(j.swept, progress)
 		}
 	}
 	return nil
@@ -168,7 +186,11 @@ func (j *judge) expired() error {
 		if err := j.stored(c, false); err != nil {
 			return err
 		}
-		if c.had && !c.Before.Alive(j.now) {
+		cutoff := j.now
+		if t := j.tx.Expired[i].Trait; j.tx.DeleteExpired && t != nil && !t.Expires.IsZero() && t.Expires.Before(cutoff) {
+			cutoff = t.Expires
+		}
+		if c.had && !c.Before.Alive(cutoff) {
 			c.Relationship = j.tx.Expired[i]
 			j.byKey[string(c.key)] = c
 		}

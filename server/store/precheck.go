@@ -23,8 +23,8 @@ func (s *Store) Precheck(tx *Transaction) error {
 		record: Record{Previous: sn.rev},
 	}
 	if len(tx.Preconditions)+len(tx.Guards) > 0 {
-		s.mu.Lock() // the time of a transaction is never before that of the previous one
-		j.now = fromMillis(max(tx.Time.UnixMilli(), s.state.time))
+		s.mu.Lock()
+		j.now = fromMillis(s.timeOf(tx))
 		s.mu.Unlock()
 	}
 	for _, step := range []func() error{j.readSchema, j.preconditions, j.documentPreconditions, func() error { return j.precheckGuards(sn) }, j.precheckUpdates} {

@@ -227,8 +227,10 @@ type CounterUpdate struct {
 // Transaction is a set of changes that are applied completely or not at all.
 type Transaction struct {
 	// Time is when the transaction was made. The store rounds it down to
-	// milliseconds, and never uses a time before that of the previous transaction.
-	Time time.Time
+	// milliseconds, and never uses a time before that of the previous transaction,
+	// unless ResetTime is set.
+	Time      time.Time
+	ResetTime bool
 
 	Schema        *string   // replaces the schema text
 	Judged        Revision  // the revision at which JudgeSchema accepted the schema; 0 to check everything that is stored
@@ -258,6 +260,11 @@ type Transaction struct {
 
 	// OldGuards evaluates guards as clusters before version 6 do: see engine.Engine.TopDown.
 	OldGuards bool
+
+	// DeleteExpired selects the rules of cluster version 6, which do not rely on Time being
+	// right: Deletes also remove expired relationships, and an entry of Expired that has an
+	// expiration spares a stored relationship that expires later.
+	DeleteExpired bool
 
 	Actor    string         // who made the transaction; kept in the record of the revision
 	Metadata map[string]any // JSON values of the caller; kept in the record of the revision

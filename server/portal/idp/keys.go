@@ -83,7 +83,8 @@ func (s *storage) keys(ctx context.Context, of jose.SignatureAlgorithm) (*signin
 		if err != nil {
 			return nil, err
 		}
-		changed, err := all.advance(of, s.now())
+		now := s.now()
+		changed, err := all.advance(of, now, s.config.Portal.ConfirmedTime(now))
 		if err != nil {
 			return nil, err
 		}
@@ -102,7 +103,7 @@ func (s *storage) keys(ctx context.Context, of jose.SignatureAlgorithm) (*signin
 
 // advance creates and deletes the keys that are due at a time, and reports whether any
 // changed.
-func (a *signingKeys) advance(of jose.SignatureAlgorithm, now time.Time) (changed bool, err error) {
+func (a *signingKeys) advance(of jose.SignatureAlgorithm, now, confirmed time.Time) (changed bool, err error) {
 	add := func(from time.Time) error {
 		k, err := newKey(of, from)
 		a.Keys = append(a.Keys, k)
@@ -115,7 +116,7 @@ func (a *signingKeys) advance(of jose.SignatureAlgorithm, now time.Time) (change
 	if last := a.Keys[len(a.Keys)-1].From; err == nil && now.After(last.Add(keyTime-keyNotice)) {
 		err = add(later(last.Add(keyTime), now.Add(keyNotice)))
 	}
-	for a.retired(0, now, hintTime) {
+	for a.retired(0, confirmed, hintTime) {
 		a.Keys, changed = slices.Delete(a.Keys, 0, 1), true
 	}
 	return changed, err

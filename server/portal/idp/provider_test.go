@@ -104,7 +104,7 @@ func (h *house) session(r *http.Request) (*portal.Caller, time.Time, error) {
 func newHouse(t *testing.T) *house {
 	h := &house{t: t, now: time.Now(), over: map[int]bool{}}
 	log := slog.New(slog.NewTextHandler(io.Discard, nil))
-	r, err := replica.Open(t.Context(), replica.Config{InMemory: true, Logger: log, Store: store.Config{CacheBytes: 1 << 20}})
+	r, err := replica.Open(t.Context(), replica.Config{InMemory: true, MaxClockSkew: -1, Logger: log, Store: store.Config{CacheBytes: 1 << 20}})
 	if err != nil {
 		t.Fatal(err)
 	}

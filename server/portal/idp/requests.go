@@ -121,7 +121,7 @@ func (s *storage) CreateAuthRequest(ctx context.Context, r *oidc.AuthRequest, ex
 	if err := s.keepRequest(ctx, request); err != nil {
 		return nil, err
 	}
-	if now, last := s.now().UnixMilli(), s.swept.Load(); now-last > sweepEvery.Milliseconds() && s.swept.CompareAndSwap(last, now) {
+	if now, last := s.now().UnixMilli(), s.swept.Load(); max(now-last, last-now) > sweepEvery.Milliseconds() && s.swept.CompareAndSwap(last, now) {
 		if err := s.sweep(ctx); err != nil {
 			s.config.Logger.Warn("expired authorization requests could not be deleted", "error", err)
 		}
@@ -223,6 +223,7 @@ func (s *storage) DeleteAuthRequest(ctx context.Context, id string) error {
 // sweep deletes expired requests, codes and families of refresh tokens. Any member may
 // call it at any time.
 func (s *storage) sweep(ctx context.Context) error {
+	now := s.config.Portal.ConfirmedTime(s.now())
 	for _, kind := range []struct {
 		prefix string
 		over   func(k portal.Kept) (bool, error)
@@ -230,22 +231,22 @@ func (s *storage) sweep(ctx context.Context) error {
 		{"request/", func(k portal.Kept) (bool, error) {
 			var r authRequest
 			err := k.Read(&r)
-			return s.now().Sub(r.Begun) > requestTime, err
+			return now.Sub(r.Begun) > requestTime, err
 		}},
 		{"code/", func(k portal.Kept) (bool, error) {
 			var c code
 			err := k.Read(&c)
-			return s.now().Sub(c.Made) > codeTime, err
+			return now.Sub(c.Made) > codeTime, err
 		}},
 		{revokedPrefix, func(k portal.Kept) (bool, error) {
 			var r revokedToken
 			err := k.Read(&r)
-			return s.now().Sub(r.At) > 2*tokenTime, err // twice, for members whose clocks are behind
+			return now.Sub(r.At) > 2*tokenTime, err // twice, for members whose clocks are behind
 		}},
 		{"family/", func(k portal.Kept) (bool, error) {
 			var f family
 			err := k.Read(&f)
-			return s.now().Sub(f.Begun) > refreshTime, err
+			return now.Sub(f.Begun) > refreshTime, err
 		}},
 	} {
 		var gone []portal.Kept

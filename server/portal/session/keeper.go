@@ -166,7 +166,7 @@ func (k *Keeper) Sweep(ctx context.Context) error {
 	}
 	defer snap.Close()
 	var updates []store.DocumentUpdate
-	now := k.now()
+	now := k.config.Replica.ConfirmedTime(k.now())
 	for doc, err := range snap.Documents(ctx, prefix, "") {
 		if err != nil {
 			return err

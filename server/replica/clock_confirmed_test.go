@@ -1,0 +1,156 @@
+package replica
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// single opens a node with a guest whose access lasts a week.
+func (g *group) single(change func(*Config)) (*Replica, *skewedClock) {
+	c, wall := g.config("n1", 1), &skewedClock{}
+	c.Now = wall.now
+	change(&c)
+	r := g.open(c)
+	propose(g.t, r, Proposal{Tx: schemaOf(testSchema)})
+	propose(g.t, r, Proposal{Tx: touch(g.t, expiringIn(guest, week))})
+	return r, wall
+}
+
+func deleteDocuments() Proposal {
+	return Proposal{Tx: store.Transaction{Deletes: []store.FilterDelete{{Filter: store.Filter{ResourceType: "document"}}}}}
+}
+
+func TestSingleClockDestroysNothing(t *testing.T) {
+	for _, skew := range []time.Duration{month, -month} {
+		grouped(t, func(t *testing.T, g *group) {
+			r, wall := g.single(func(*Config) {})
+			for _, skew := range []time.Duration{skew, skew, 0} {
+				wall.set(skew)
+				if at := propose(t, r, Proposal{}).Time; (time.Until(at) - skew).Abs() > time.Second {
+					t.Errorf("at %v a write is dated %v", skew, at)
+				}
+				pause(t.Context(), 2*expiryEvery)
+				if !readable(t, r, guest) || r.store.Floor() != 0 {
+					t.Fatalf("at %v the relationship or its history is gone", skew)
+				}
+				if skew >= 0 && r.self().GetClockWarning() == "" {
+					t.Errorf("no warning at %v", skew)
+				}
+				g.shut(r)
+				r = g.again(r)
+			}
+			tx := touch(t, guest)
+			tx.Updates[0].Op = store.Create
+			tx.Preconditions = []store.Precondition{{Filter: store.Filter{ResourceType: "document"}, MustMatch: true}}
+			var exists *store.AlreadyExistsError
+			if _, err := r.Propose(t.Context(), Proposal{Tx: tx}); !errors.As(err, &exists) {
+				t.Errorf("creating it again: %v", err)
+			}
+		})
+	}
+}
+
+func TestLongDowntime(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		r, wall := g.single(func(c *Config) { c.Store.Retention = time.Minute })
+		g.shut(r)
+		wall.set(month)
+		r = g.again(r)
+		wrote := propose(t, r, Proposal{Tx: schemaOf("definition user {}")})
+		var done leaderTasks
+		for range 2 {
+			done.floor = time.Time{}
+			if err := r.doLeaderTasks(t.Context(), &done); err != nil {
+				t.Fatal(err)
+			}
+			pause(t.Context(), time.Minute)
+		}
+		if floor := r.store.Floor(); floor < wrote.Revision {
+			t.Errorf("the floor is %d, but revision %d is older than the retention", floor, wrote.Revision)
+		}
+	})
+}
+
+func TestClockProbation(t *testing.T) {
+	start := time.Unix(1e9, 0)
+	c := confirmedClock{base: start}
+	for _, s := range []struct{ uptime, skew, confirmed time.Duration }{
+		{0, time.Hour, 0},
+		{59 * time.Minute, month, 0},
+		{time.Hour, month, time.Hour},
+		{week, month, time.Hour},
+		{week + time.Hour, month, month},
+		{2 * week, 0, 0},
+		{2 * week, harmlessStep, harmlessStep},
+	} {
+		c.advance(clockReading{start.Add(s.uptime + s.skew), s.uptime})
+		if got := c.base.Sub(start); got != s.confirmed {
+			t.Errorf("%+v: %v is confirmed", s, got)
+		}
+	}
+}
+
+func TestDeleteWithClockAhead(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		r, wall := g.single(func(*Config) {})
+		propose(t, r, Proposal{Tx: touch(t, expiringIn("document:z#viewer@user:anne", 2*month))})
+		wall.set(month)
+		if _, err := r.Propose(t.Context(), Proposal{Tx: schemaOf("definition user {}")}); err == nil || !readable(t, r, guest) {
+			t.Errorf("a schema that must be refused removed a relationship: %v", err)
+		}
+		renewed := []engine.Relationship{relationship(t, expiringIn(guest, -time.Hour))}
+		if n := propose(t, r, Proposal{Tx: store.Transaction{Expired: renewed}}).Deleted; n != 0 {
+			t.Error("a relationship was collected after its renewal")
+		}
+		p := deleteDocuments()
+		p.Tx.Deletes[0].Limit = 1 // the expired one does not count
+		if n := propose(t, r, p).Deleted; n != 2 {
+			t.Errorf("%d of 2 were deleted", n)
+		}
+	})
+}
+
+func TestOldLogTimeAhead(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		r, wall := g.single(func(c *Config) { c.foundVersion, c.MaxVersion = formatTuples, formatTuples })
+		wall.set(month)
+		if n := propose(t, r, deleteDocuments()).Deleted; n != 0 {
+			t.Error("version 5 deleted an expired relationship")
+		}
+		wall.set(0)
+		if _, err := r.Propose(t.Context(), deleteDocuments()); err == nil || !strings.Contains(err.Error(), "ahead of the clock") {
+			t.Errorf("a delete that would miss: %v", err)
+		}
+		propose(t, r, Proposal{Tx: touch(t, "document:z#viewer@user:anne")})
+		if w := r.self().GetClockWarning(); !strings.Contains(w, "720h0m0s ahead") {
+			t.Errorf("warning %q", w)
+		}
+		g.shut(r)
+		r.config.MaxVersion = 0
+		r = g.again(r)
+		g.until("the log's time is reset", func() bool { return r.logAhead() == 0 })
+		if n := propose(t, r, deleteDocuments()).Deleted; n != 2 {
+			t.Errorf("%d of 2 were deleted", n)
+		}
+	})
+}
+
+// The progress of a paged delete is local to a process, so it must not decide a result.
+func TestPagedDeleteAcrossUpgrade(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		r, _ := g.single(func(c *Config) { c.foundVersion = formatTuples })
+		propose(t, r, Proposal{Tx: touch(t, expiringIn("document:a#viewer@user:anne", -time.Second), "document:b#viewer@user:anne")})
+		page := deleteDocuments()
+		page.Tx.Deletes[0].Limit, page.Tx.Deletes[0].Partial = 1, true
+		propose(t, r, page)
+		g.until("the version is raised", func() bool { return r.version() >= formatClocks })
+		if n := propose(t, r, deleteDocuments()).Deleted; n != 2 {
+			t.Errorf("%d of 2 were deleted", n)
+		}
+	})
+}

@@ -1,0 +1,124 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// Writes judge expirations by the log's time, which is the latest stamp of any entry, and
+// checks by the clock. To keep the two together, a leader that finds the log's time ahead
+// of its clock sets it back with a kindTime entry.
+
+// logAhead returns how far the log's time is ahead of the clock.
+func (r *Replica) logAhead() time.Duration {
+	logged := time.UnixMilli(r.logTime.Load()) // first, so that a delay cannot add to the result
+	return max(logged.Sub(r.config.Now()), 0)
+}
+
+// appendStamped sets the time of an encoded command and appends it on the leader.
+func (r *Replica) appendStamped(ctx context.Context, data []byte) (*applied, error) {
+	now, err := r.entryTime(ctx)
+	if err != nil {
+		return nil, err
+	}
+	stamp(data, now)
+	return r.appendToLog(ctx, data)
+}
+
+// entryTime returns the time for the leader's next entry, after resetting the log's if needed.
+func (r *Replica) entryTime(ctx context.Context) (time.Time, error) {
+	if err := r.awaitClockSample(ctx); err != nil {
+		return time.Time{}, err
+	}
+	if r.version() >= formatClocks && r.logAhead() > r.wall.tolerance() {
+		if err := r.resetLogTime(ctx); err != nil {
+			return time.Time{}, err
+		}
+	}
+	at := r.wall.read()
+	return at.wall, r.wall.fault(at)
+}
+
+func (r *Replica) resetLogTime(ctx context.Context) error {
+	w := r.wall
+	select {
+	case w.resetting <- struct{}{}:
+		defer func() { <-w.resetting }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	ahead, at := r.logAhead(), w.read()
+	if err := w.fault(at); err != nil || ahead <= w.tolerance() {
+		return err
+	}
+	data, err := (&command{kind: kindTime, time: at.wall.UnixMilli()}).encode()
+	if err != nil {
+		return err
+	}
+	a, err := r.appendToLog(ctx, data)
+	if err != nil {
+		return &UnavailableError{Msg: "the log's time is ahead of the clock and could not be reset", RetryAfter: 100 * time.Millisecond, Err: err}
+	}
+	r.config.Logger.Warn("the log's time was ahead of the clock and has been reset", "by", ahead.String(), "revision", a.outcome.Revision)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.setBack, w.setBackAt = ahead, at.uptime
+	return nil
+}
+
+// resetTime sets the log's time, and limits the times by which remembered state ages.
+func (s *state) resetTime(ms int64) {
+	s.time = ms
+	for _, m := range s.retries.queue {
+		m.time = min(m.time, ms)
+	}
+	for _, known := range s.sessions {
+		known.time = min(known.time, ms)
+	}
+	for _, st := range s.stages.byID {
+		st.time = min(st.time, ms)
+	}
+}
+
+// checkLogTime covers cluster versions that cannot reset the log's time. It refuses a
+// transaction that depends on a relationship which has expired for the log but not for checks.
+func (r *Replica) checkLogTime(ctx context.Context, tx *store.Transaction) error {
+	if r.version() >= formatClocks {
+		return nil
+	}
+	ahead := r.logAhead()
+	if ahead <= r.wall.tolerance() {
+		return nil
+	}
+	creates := map[engine.Relationship]bool{}
+	for i := range tx.Updates {
+		if u := &tx.Updates[i]; u.Op == store.Create {
+			creates[u.Relationship.Key()] = true
+		}
+	}
+	if len(creates)+len(tx.Guards)+len(tx.Deletes)+len(tx.Preconditions) == 0 {
+		return nil
+	}
+	if err := r.newest(ctx); err != nil {
+		return err
+	}
+	now := r.config.Now()
+	disputed, err := r.anyExpiring(ctx, func(rel *engine.Relationship) bool {
+		return rel.Trait.Alive(now) && !rel.Trait.Alive(now.Add(ahead)) && (len(tx.Guards) > 0 || creates[rel.Key()] ||
+			slices.ContainsFunc(tx.Deletes, func(d store.FilterDelete) bool { return d.Filter.Matches(rel) }) ||
+			slices.ContainsFunc(tx.Preconditions, func(p store.Precondition) bool { return p.Filter.Matches(rel) }))
+	})
+	if err != nil || !disputed {
+		return err
+	}
+	err = r.requireVersion(ctx, formatClocks)
+	if refusal, ok := errors.AsType[*ClusterError](err); ok {
+		return refuse(refusal.Fault, "the log's time is %v ahead of the clock, so this write would treat unexpired relationships as expired; %s", ahead.Round(time.Second), refusal.Msg)
+	}
+	return err
+}
