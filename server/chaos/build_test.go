@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -37,11 +36,6 @@ var patches = []patch{
 	{"server/store", "WithNumCompactors(compactors)", "WithNumCompactors(compactors).WithNumLevelZeroTables(1)"},
 	{"server/replica", "c.SnapshotEvery = 16_384", fmt.Sprintf("c.SnapshotEvery, c.snapshotInterval, c.trailingLogs = %d, time.Second, %[1]d", logKept)},
 }
-
-// former makes the program one of before the newest format of commands: it neither
-// writes nor knows it. (The rest of it is of now; a program that was released is
-// another thing, when there is one.)
-var former = patch{"server/replica", "maxFormat = 6", "maxFormat = 5"}
 
 // logKept is how many entries are kept at least, and when there are as many more
 // they are cut.
@@ -95,7 +89,7 @@ func build(t testing.TB, s setting) string {
 	case s.plain:
 		name, patched, tags = name+"-plain", nil, ""
 	case s.former:
-		name, patched = name+"-former", append(slices.Clone(patches), former)
+		return released(t)
 	}
 	pemba.mu.Lock()
 	once, ok := pemba.built[name]

@@ -41,7 +41,7 @@ type setting struct {
 	nodes   int
 	bug     string        // that is planted; empty: none
 	plain   bool          // the program without patches
-	former  bool          // the program of before the newest format of commands
+	former  bool          // the program of the last release
 	args    []string      // of serve
 	skewed  bool          // the clocks of all nodes but the first are wrong
 	disks   bool          // each node has a disk of its own, where the machine allows it

@@ -7,6 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,58 +18,135 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// TestUpgrade replaces the program of three nodes by the newer one, a node at a time
-// while clients work, as docs/runbook.md says. The cluster gets the newer version when the
-// last node has it and not before; a node that goes back to the older program then
-// stops, says why, and serves again with the newer one.
+// releasedVersion is the cluster version of the last release.
+const releasedVersion = 5
+
+// TestUpgrade upgrades three nodes from the last release while clients work, as
+// docs/clusters.md says, and rolls back wherever that is promised.
 func TestUpgrade(t *testing.T) {
-	testenv.Long(t, "builds a patched server and injects faults")
+	testenv.Long(t, "builds the last release and restarts nodes")
+	older, newer := released(t), build(t, setting{})
 	play(t, round{
 		setting: setting{nodes: 3, former: true}, seed: seedOf(t),
-		writers: 4, readers: 4, operations: 500, limit: 5 * time.Minute,
-		course: func(ctx context.Context, n *nemesis) error { return upgrade(ctx, t, n) },
+		writers: 4, readers: 4, operations: 500, limit: 10 * time.Minute,
+		course: func(ctx context.Context, n *nemesis) error {
+			u := upgrade{n, older, newer}
+			for _, step := range []struct {
+				name string
+				run  func() error
+			}{
+				{"upgrading two nodes", func() error { return u.roll(ctx, newer, false, 0, 1) }},
+				{"replacing the old node from a snapshot", func() error { return u.reinstall(ctx, 2) }},
+				{"going back from halfway", func() error { return u.roll(ctx, older, false, 1, 0) }},
+				{"upgrading with the version held", func() error { return u.roll(ctx, newer, true, 0, 1, 2) }},
+				{"killing the leader", func() error { return killed(ctx, n, 2) }},
+				{"restoring a backup with the old release", func() error { return u.restoreOnOlder(ctx) }},
+				{"going back while held", func() error { return u.roll(ctx, older, false, 2, 1, 0) }},
+				{"upgrading one node with the version held", func() error { return u.roll(ctx, newer, true, 0) }},
+				{"upgrading the others without", func() error { return u.roll(ctx, newer, false, 1, 2) }},
+				{"finishing", func() error { return u.finish(ctx) }},
+			} {
+				t.Log(step.name)
+				if err := step.run(); err != nil {
+					return fmt.Errorf("%s: %w", step.name, err)
+				}
+			}
+			return nil
+		},
 	})
 }
 
-func upgrade(ctx context.Context, t *testing.T, n *nemesis) error {
-	c := n.cluster
-	older, newer := c.setting, c.setting
-	newer.former = false
-	before := uint32(0)
-	for i, node := range c.nodes {
+type upgrade struct {
+	*nemesis
+	older, newer string // programs
+}
+
+// replace restarts a node with a program, holding the version or not.
+func (u upgrade) replace(ctx context.Context, n *node, program string, held bool) error {
+	hold := fmt.Sprint("--max-cluster-version=", releasedVersion)
+	n.args = slices.DeleteFunc(n.args, func(arg string) bool { return arg == hold })
+	if held {
+		n.args = append(n.args, hold)
+	}
+	return u.cluster.restart(ctx, n, program)
+}
+
+// roll replaces nodes in turn. Each then leads, and must leave the version as it is.
+func (u upgrade) roll(ctx context.Context, program string, held bool, nodes ...int) error {
+	c := u.cluster
+	for _, i := range nodes {
+		if err := u.replace(ctx, c.nodes[i], program, held); err != nil {
+			return err
+		}
+		id, err := c.idOf(ctx, c.nodes[i])
+		if err != nil {
+			return err
+		}
+		err = c.change(ctx, func(ctx context.Context, client *client) error {
+			_, err := client.TransferLeader(ctx, &pembav1.TransferLeaderRequest{OptionalId: id})
+			return err
+		})
+		const survey = 1200 * time.Millisecond // a leader considers the version once a second
+		if err := errors.Join(err, wait(ctx, survey), u.writes(ctx, 30)); err != nil {
+			return err
+		}
 		resp, err := c.status(ctx)
 		if err != nil {
 			return err
 		}
-		if before = max(before, resp.Version); resp.Version != before || before == 0 {
-			return fmt.Errorf("the cluster has version %d with %d of its nodes upgraded, and had %d", resp.Version, i, before)
-		}
-		if err := errors.Join(n.operations(ctx, 500), c.restart(ctx, node, build(t, newer))); err != nil {
-			return err
+		if resp.Version != releasedVersion {
+			return fmt.Errorf("the cluster has version %d after node %d", resp.Version, i+1)
 		}
 	}
-	if err := c.versioned(ctx, before+1); err != nil {
+	return nil
+}
+
+// reinstall replaces a node by an empty one after the leader has truncated its log.
+func (u upgrade) reinstall(ctx context.Context, victim int) error {
+	if err := errors.Join(u.writes(ctx, 3*logKept), replaced(ctx, u.nemesis, victim)); err != nil {
 		return err
 	}
-	if err := n.operations(ctx, 500); err != nil {
+	return until(ctx, readyTimeout, func() bool { return u.cluster.gauges.installs() > 0 })
+}
+
+func (u upgrade) restoreOnOlder(ctx context.Context) error {
+	file, dir := filepath.Join(u.cluster.dir, "held.backup"), filepath.Join(u.cluster.dir, "restored")
+	for _, args := range [][]string{
+		{u.newer, "backup", "create", file, "--endpoint", u.cluster.nodes[0].grpc(), "--insecure"},
+		{u.older, "backup", "restore", file, "--data-dir", dir, "--new-cluster"},
+		{u.older, "debug", "verify", "--data-dir", dir},
+	} {
+		if out, err := exec.CommandContext(ctx, args[0], args[1:]...).CombinedOutput(); err != nil {
+			return fmt.Errorf("%s: %w\n%s", args, err, out)
+		}
+	}
+	return nil
+}
+
+// finish releases the hold. The old release then stops, says why, and damages nothing.
+func (u upgrade) finish(ctx context.Context) error {
+	c, n := u.cluster, u.cluster.nodes[0]
+	if err := u.replace(ctx, n, u.newer, false); err != nil {
 		return err
 	}
-	last := c.nodes[len(c.nodes)-1]
-	if err := c.restart(ctx, last, build(t, older)); err == nil {
+	if err := errors.Join(c.versioned(ctx, releasedVersion+1), u.operations(ctx, 500)); err != nil {
+		return err
+	}
+	if err := c.restart(ctx, n, u.older); err == nil {
 		return errors.New("a node serves with a program that is older than the version of the cluster")
 	}
-	log, err := os.ReadFile(last.logPath)
+	log, err := os.ReadFile(n.logPath)
 	if err != nil {
 		return err
 	}
 	if !strings.Contains(string(log), "run the newer version") {
-		return fmt.Errorf("a node with the older program stopped without saying why: see %s", last.logPath)
+		return fmt.Errorf("a node with the older program stopped without saying why: see %s", n.logPath)
 	}
-	if err := last.kill(); err != nil {
+	if err := n.kill(); err != nil {
 		return err
 	}
-	last.program = build(t, newer)
-	return errors.Join(last.start(), last.ready(ctx))
+	n.program = u.newer
+	return errors.Join(n.start(), n.ready(ctx))
 }
 
 // restart ends a node and starts it with a program.
