@@ -125,7 +125,7 @@ var layers = map[string]room{
 	"internal/xmlfile":           {others: []string{"golang.org/x/text"}},
 	"server/typed":               {others: []string{"golang.org/x/text/unicode/norm"}},
 	"server/lsp":                 {ours: []string{"schema", "schema/syntax", "server/suite"}, others: []string{"go.lsp.dev/jsonrpc2"}},
-	"server/decisions":           {ours: []string{"engine"}, others: []string{"go.opentelemetry.io"}},
+	"server/decisions":           {ours: []string{"engine"}, others: []string{"go.opentelemetry.io", "google.golang.org/grpc", "google.golang.org/genproto"}},
 	"server/permsets":            {ours: []string{"server/replica", "server/store", "engine", "schema"}},
 	"server/turns":               {},
 	"server/chaos":               {}, // tests alone

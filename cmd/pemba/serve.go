@@ -66,6 +66,8 @@ have open (ulimit -n) as connections. docs/limits.md lists them all.`,
 // serve runs a node until ctx ends or the node fails.
 func (a *app) serve(ctx context.Context, f *serveFlags) error {
 	turns.Spare()
+	stdout := a.stdout // the decision log counts its own losses
+	a.guardOutput(f.decisions.to)
 	ring := server.NewLogRing()
 	log := slog.New(ring.Handler(newLogger(a.stderr, f.logLevel, f.logFormat).Handler()))
 	s, err := f.settings(ctx, log)
@@ -76,7 +78,7 @@ func (a *app) serve(ctx context.Context, f *serveFlags) error {
 	for _, w := range f.warnings() {
 		log.Warn(w)
 	}
-	n := &daemon{log: log, stdout: a.stdout, grace: f.grace, drain: f.cluster.drain}
+	n := &daemon{log: log, stdout: stdout, grace: f.grace, drain: f.cluster.drain}
 	err = n.start(ctx, f, s)
 	if err == nil {
 		more := ""

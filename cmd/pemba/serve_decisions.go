@@ -69,7 +69,13 @@ func (f *serveFlags) openDecisions(ctx context.Context, node string, stdout io.W
 		return nil, nil
 	}
 	c := decisionlog.Config{Node: node, Denied: d.denied, Sample: d.sample, Paths: d.paths, Hide: d.hide}
-	c.Failing = func(err error) { logger.Warn("decisions cannot be logged and are dropped", "to", d.to, "error", err) }
+	c.Failing = func(err error) { logger.Warn("decisions cannot be logged", "to", d.to, "error", err) }
+	c.Dropped = func(n uint64) {
+		logger.Warn("decisions were dropped: the sink of the decision log fails or is too slow", "to", d.to, "dropped", n)
+	}
+	c.ReopenFailed = func(err error) {
+		logger.Warn("the decision log could not be reopened; the old file stays in use", "to", d.to, "error", err)
+	}
 	var err error
 	if d.keyFile != "" {
 		if c.Key, err = textfile.ReadFile(d.keyFile); err != nil {

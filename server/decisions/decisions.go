@@ -55,6 +55,11 @@ type Config struct {
 
 	// Failing, if not nil, is called with the reason when writes begin to fail.
 	Failing func(error)
+	// ReopenFailed, if not nil, is called when Reopen fails. The old file stays in use.
+	ReopenFailed func(error)
+	// Dropped, if not nil, is called with the number of records that were lost since its last
+	// call, at most once a minute.
+	Dropped func(n uint64)
 }
 
 // DefaultQueue is the default size of the queue in records. A full queue takes about four

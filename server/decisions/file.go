@@ -7,21 +7,28 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"syscall"
 )
 
 // file is a sink that writes JSON lines.
 type file struct {
-	name   string // "" for a writer that the caller opened
-	to     io.WriteCloser
+	name   string         // "" for a writer that the caller opened
+	to     io.WriteCloser // nil until a named pipe has had a reader
 	buffer bytes.Buffer
 	torn   bool // the last write failed, so the last line may be incomplete
 }
 
 // ToFile returns a sink that appends to a file. It creates the file if necessary. Only
-// the owner and the group can read it.
+// the owner and the group can read it. A named pipe need not have a reader yet.
 func ToFile(name string) (Sink, error) {
 	f := &file{name: name}
-	return f, f.reopen()
+	err := f.reopen()
+	if errors.Is(err, syscall.ENXIO) {
+		if info, err := os.Stat(name); err == nil && info.Mode()&os.ModeNamedPipe != 0 {
+			return f, nil
+		}
+	}
+	return f, err
 }
 
 // ToWriter returns a sink for an open writer, such as stdout. It does not close the
@@ -36,7 +43,8 @@ func (f *file) reopen() error {
 	if f.name == "" {
 		return nil
 	}
-	next, err := os.OpenFile(f.name, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o640)
+	// Without O_NONBLOCK, opening a named pipe waits for a reader.
+	next, err := os.OpenFile(f.name, os.O_APPEND|os.O_CREATE|os.O_WRONLY|syscall.O_NONBLOCK, 0o640)
 	if err != nil {
 		return fmt.Errorf("opening the decision log: %w", err) // the old file stays in use
 	}
@@ -50,6 +58,11 @@ func (f *file) reopen() error {
 // write writes all lines with one system call, so that the lines of several processes do
 // not mix.
 func (f *file) write(lines []line) error {
+	if f.to == nil {
+		if err := f.reopen(); err != nil {
+			return temporaryError{err}
+		}
+	}
 	f.buffer.Reset()
 	if f.torn {
 		f.buffer.WriteByte('\n')
@@ -68,7 +81,7 @@ func (f *file) write(lines []line) error {
 
 func (f *file) close() error {
 	if f.to == nil {
-		return errors.New("the decision log is not open")
+		return nil
 	}
 	return f.to.Close()
 }

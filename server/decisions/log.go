@@ -5,34 +5,47 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // Sink is a destination for records. Its methods are called one at a time.
 type Sink interface {
-	// write writes all lines. If it returns an error, all of them count as lost.
+	// write writes all lines. If it returns an error, all of them count as lost, unless it is
+	// a temporaryError.
 	write(lines []line) error
 	// reopen starts a new file if the sink is a file.
 	reopen() error
 	close() error
 }
 
+// temporaryError means that the same lines should be written again later.
+type temporaryError struct{ error }
+
 // Log writes decisions to a sink. It is safe for concurrent use.
 type Log struct {
-	config  Config
-	hider   *hider // nil: nothing is hidden
-	queue   chan Record
-	again   chan struct{} // requests to reopen the sink
-	stop    chan struct{}
-	closing sync.Once
-	running sync.WaitGroup
-	err     error // result of Close
-	failing bool  // the last write failed
+	config    Config
+	hider     *hider // nil: nothing is hidden
+	queue     chan Record
+	again     chan struct{} // requests to reopen the sink
+	stop      chan struct{}
+	closing   sync.Once
+	ended     chan error // receives the result of the writer
+	reporting sync.WaitGroup
+	err       error // result of Close
+	failing   bool  // the last write failed
 
 	written, full, failed atomic.Uint64
+	writing               atomic.Uint64 // records that have left the queue and are not counted yet
 }
 
 // most is the largest number of records in one write.
 const most = 512
+
+const (
+	closeTime = 5 * time.Second // how long Close waits for the sink
+	minRetry  = 100 * time.Millisecond
+	maxRetry  = 2 * time.Second
+)
 
 // Open starts a log. The log closes the sink at its end.
 func Open(c Config) (*Log, error) {
@@ -42,11 +55,14 @@ func Open(c Config) (*Log, error) {
 	if c.Queue <= 0 {
 		c.Queue = DefaultQueue
 	}
-	l := &Log{config: c, queue: make(chan Record, c.Queue), again: make(chan struct{}, 1), stop: make(chan struct{})}
+	l := &Log{config: c, queue: make(chan Record, c.Queue), again: make(chan struct{}, 1), stop: make(chan struct{}), ended: make(chan error, 1)}
 	if len(c.Hide) > 0 {
 		l.hider = newHider(c.Hide, c.Key)
 	}
-	l.running.Go(l.run)
+	go func() { l.ended <- errors.Join(l.run(), c.To.close()) }()
+	if c.Dropped != nil {
+		l.reporting.Go(l.report)
+	}
 	return l, nil
 }
 
@@ -74,57 +90,120 @@ func (l *Log) Counts() (written, full, failed uint64) {
 	return l.written.Load(), l.full.Load(), l.failed.Load()
 }
 
-// Close writes the records in the queue and closes the sink. It stops at the first write
-// that fails. Add must not be called after Close.
+// Close writes the records in the queue and closes the sink. It gives up at the first write
+// that fails, or after five seconds. Add must not be called after Close.
 func (l *Log) Close() error {
 	l.closing.Do(func() {
 		close(l.stop)
-		l.running.Wait()
-		l.err = errors.Join(l.err, l.config.To.close())
+		l.reporting.Wait()
+		select {
+		case l.err = <-l.ended:
+		case <-time.After(closeTime): // a blocked write cannot be cancelled
+			l.err = fmt.Errorf("the sink did not finish within %v: %d that waited were lost", closeTime, l.dropWaiting())
+		}
 	})
 	return l.err
 }
 
-func (l *Log) run() {
-	lines := make([]line, 0, most)
+// dropWaiting counts all records that are not written yet as lost, and returns their number.
+func (l *Log) dropWaiting() (n uint64) {
 	for {
 		select {
-		case r := <-l.queue:
-			lines = l.take(append(lines[:0], l.line(&r, l.config.Paths)), l.config.Paths)
-		case <-l.again:
-			if err := l.config.To.reopen(); err != nil {
-				l.failed.Add(1)
-			}
-		case <-l.stop:
-			// The process should end quickly. So leave out the paths, which take a while
-			// to find, and stop at the first failure, because a collector may be down.
-			before := l.failed.Load()
-			for len(l.queue) > 0 && l.failed.Load() == before {
-				lines = l.take(lines[:0], false)
-			}
-			l.failed.Add(uint64(len(l.queue)))
-			if lost := l.failed.Load() - before; lost > 0 {
-				l.err = fmt.Errorf("%d that waited were lost", lost)
-			}
-			return
+		case <-l.queue:
+			n++
+		default:
+			n += l.writing.Swap(0)
+			l.failed.Add(n)
+			return n
 		}
 	}
 }
 
-// take adds records from the queue to lines, up to the limit most, and writes the lines.
+// report calls Config.Dropped. The writer cannot, because it may be blocked.
+func (l *Log) report() {
+	var reported uint64
+	for pause, open := time.Second, true; open; {
+		open, pause = l.pause(pause), time.Second
+		if lost := l.full.Load() + l.failed.Load(); lost > reported {
+			l.config.Dropped(lost - reported)
+			reported, pause = lost, time.Minute
+		}
+	}
+}
+
+// pause waits, and returns false if the log is closed first.
+func (l *Log) pause(d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-l.stop:
+		return false
+	}
+}
+
+// run writes records until the log is closed. Its error says how many were lost at the end.
+func (l *Log) run() error {
+	lines := make([]line, 0, most)
+	for {
+		select {
+		case r := <-l.queue:
+			l.writing.Add(1)
+			if kept := l.take(append(lines, l.line(&r, l.config.Paths)), l.config.Paths); !l.write(kept) {
+				return l.finish(kept)
+			}
+		case <-l.again:
+			if err := l.config.To.reopen(); err != nil && l.config.ReopenFailed != nil {
+				l.config.ReopenFailed(err)
+			}
+		case <-l.stop:
+			return l.finish(lines)
+		}
+	}
+}
+
+// finish writes lines and the queue. The process should end quickly, so it leaves out the paths,
+// which take a while to find, and stops at the first failure.
+func (l *Log) finish(lines []line) error {
+	for lines = l.take(lines, false); len(lines) > 0; lines = l.take(lines[:0], false) {
+		if err := l.config.To.write(lines); err != nil {
+			return fmt.Errorf("%d that waited were lost: %w", l.dropWaiting(), err)
+		}
+		l.written.Add(l.writing.Swap(0))
+	}
+	return nil
+}
+
+// take adds records from the queue to lines, up to the limit most.
 func (l *Log) take(lines []line, paths bool) []line {
-	for len(lines) < most && len(l.queue) > 0 { // safe, because only this goroutine receives from the queue
-		r := <-l.queue
-		lines = append(lines, l.line(&r, paths))
-	}
-	err := l.config.To.write(lines)
-	if err != nil && !l.failing && l.config.Failing != nil {
-		l.config.Failing(err)
-	}
-	if l.failing = err != nil; l.failing {
-		l.failed.Add(uint64(len(lines)))
-	} else {
-		l.written.Add(uint64(len(lines)))
+	for len(lines) < most {
+		select {
+		case r := <-l.queue:
+			l.writing.Add(1)
+			lines = append(lines, l.line(&r, paths))
+		default:
+			return lines
+		}
 	}
 	return lines
+}
+
+// write writes lines or counts them as lost. It retries after a temporary error, and returns
+// false if the log is closed meanwhile.
+func (l *Log) write(lines []line) bool {
+	for pause := minRetry; ; pause = min(2*pause, maxRetry) {
+		err := l.config.To.write(lines)
+		if err != nil && !l.failing && l.config.Failing != nil {
+			l.config.Failing(err)
+		}
+		switch l.failing = err != nil; {
+		case err == nil:
+			l.written.Add(l.writing.Swap(0))
+			return true
+		case !errors.As(err, new(temporaryError)):
+			l.failed.Add(l.writing.Swap(0))
+			return true
+		case !l.pause(pause):
+			return false
+		}
+	}
 }

@@ -11,6 +11,11 @@ import (
 	"go.opentelemetry.io/otel/log"
 	sdklog "go.opentelemetry.io/otel/sdk/log"
 	"go.opentelemetry.io/otel/sdk/resource"
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // OTLPConfig describes the OpenTelemetry collector that receives the decisions.
@@ -32,10 +37,16 @@ type otlp struct {
 // otlpTime is the timeout for sending a batch.
 const otlpTime = 10 * time.Second
 
-// ToOTLP returns a sink that sends to a collector. Batches that cannot be sent while the
-// collector is down are lost. Later ones are sent once it is up again.
+// ToOTLP returns a sink that sends to a collector. While the collector is down or
+// overloaded, records wait in the queue.
 func ToOTLP(ctx context.Context, c OTLPConfig) (Sink, error) {
-	options := []otlploggrpc.Option{otlploggrpc.WithEndpoint(c.Endpoint), otlploggrpc.WithTimeout(otlpTime)}
+	reconnect := backoff.DefaultConfig
+	reconnect.MaxDelay = maxRetry
+	options := []otlploggrpc.Option{
+		otlploggrpc.WithEndpoint(c.Endpoint), otlploggrpc.WithTimeout(otlpTime),
+		otlploggrpc.WithRetry(otlploggrpc.RetryConfig{}), // the Log retries
+		otlploggrpc.WithDialOption(grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnect, MinConnectTimeout: otlpTime})),
+	}
 	if c.Insecure {
 		options = append(options, otlploggrpc.WithInsecure())
 	}
@@ -67,7 +78,18 @@ func (o *otlp) write(lines []line) error {
 	for i := range lines {
 		o.logger.Emit(ctx, lines[i].record())
 	}
-	return o.exporter.Export(ctx, o.batch)
+	err := o.exporter.Export(ctx, o.batch)
+	switch s := status.Convert(err); s.Code() { // those that OTLP calls retryable
+	case codes.Canceled, codes.DeadlineExceeded, codes.Aborted, codes.OutOfRange, codes.Unavailable, codes.DataLoss:
+		return temporaryError{err}
+	case codes.ResourceExhausted:
+		for _, detail := range s.Details() {
+			if _, ok := detail.(*errdetails.RetryInfo); ok {
+				return temporaryError{err}
+			}
+		}
+	}
+	return err
 }
 
 // record returns the line as an OpenTelemetry log record.
