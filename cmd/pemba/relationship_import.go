@@ -36,7 +36,8 @@ func importCommand(a *app) *cobra.Command {
 		Long: fmt.Sprintf(`Reads one relationship per line, in the text form or as NDJSON, or those of a validation
 file (YAML), and writes them in many transactions. If it stops early, it prints how much was
 written. --resume then continues, and accepts relationships that are already stored. A
-transaction has %d relationships, or %d where some of them exist and are replaced.`, createBatch, touchBatch),
+transaction has %d relationships, or %d where some of them exist and are replaced.
+If the server is overloaded or short of memory, each one is retried for two minutes.`, createBatch, touchBatch),
 		Example: "  pemba relationship import relationships.txt\n  pemba relationship import big.ndjson --resume",
 		Args:    exactly(1, "FILE or -"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -62,7 +63,11 @@ func (a *app) importFrom(ctx context.Context, cl *client, name string, f importF
 		return err
 	}
 	defer func() { _ = in.Close() }() // it was only read
-	s, err := cl.schema(ctx)
+	var s *schema.Schema
+	err = whileOverloaded(ctx, func() (err error) {
+		s, err = cl.schema(ctx)
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -91,11 +96,16 @@ func (a *app) importFrom(ctx context.Context, cl *client, name string, f importF
 		return refusedf("%s is empty: it holds no relationship", displayName(name))
 	}
 	if w.done.Revision == "" { // bulk imports do not tell theirs
-		stored, err := cl.schemaText(ctx, "")
+		err := whileOverloaded(ctx, func() error {
+			stored, err := cl.schemaText(ctx, "")
+			if err == nil {
+				w.done.Revision = stored.readAt
+			}
+			return err
+		})
 		if err != nil {
 			return err
 		}
-		w.done.Revision = stored.readAt
 	}
 	w.done.Revision = cl.number(ctx, w.done.Revision)
 	return a.printImported(w.done)

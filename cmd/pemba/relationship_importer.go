@@ -105,9 +105,8 @@ func (w *importer) flush(ctx context.Context, b *batch) error {
 		if !w.create && (w.touches > 0 || len(b.all) <= touchBatch) {
 			return w.touchAll(ctx, b)
 		}
-		b.sent = w.send(ctx, b.all)
 	}
-	err := b.sent.commit()
+	err := w.load(ctx, b.all, b.sent)
 	switch {
 	case err == nil:
 		w.found, w.smooth = 0, true
@@ -129,7 +128,7 @@ func (w *importer) createAll(ctx context.Context, all []engine.Relationship) err
 	if len(all) == 0 {
 		return nil
 	}
-	if err := w.send(ctx, all).commit(); err != nil {
+	if err := w.load(ctx, all, nil); err != nil {
 		return w.createRefused(ctx, all, err)
 	}
 	w.wrote("", all)
@@ -175,7 +174,11 @@ func (w *importer) touch(ctx context.Context, all []engine.Relationship) error {
 	if err != nil {
 		return err
 	}
-	r, err := w.client.permissions.WriteRelationships(ctx, &v1.WriteRelationshipsRequest{Updates: updates})
+	var r *v1.WriteRelationshipsResponse
+	err = whileOverloaded(ctx, func() (err error) {
+		r, err = w.client.permissions.WriteRelationships(ctx, &v1.WriteRelationshipsRequest{Updates: updates})
+		return err
+	})
 	if tooLarge(err) && len(all) > 1 {
 		return halves(all, func(half []engine.Relationship) error { return w.touch(ctx, half) })
 	}
@@ -248,6 +251,18 @@ func (w *importer) send(ctx context.Context, all []engine.Relationship) *bulkLoa
 	return l
 }
 
+// load creates relationships in one transaction. sent is nil unless they were sent ahead.
+func (w *importer) load(ctx context.Context, all []engine.Relationship, sent *bulkLoad) error {
+	return whileOverloaded(ctx, func() error {
+		if sent == nil {
+			sent = w.send(ctx, all)
+		}
+		err := sent.commit()
+		sent = nil
+		return err
+	})
+}
+
 func (l *bulkLoad) commit() error {
 	defer l.cancel()
 	if l.err != nil && !errors.Is(l.err, io.EOF) { // after io.EOF the reason comes with the answer
@@ -262,11 +277,17 @@ func (w *importer) missing(ctx context.Context, batch []engine.Relationship) ([]
 	var out []engine.Relationship
 	for _, r := range batch {
 		stored := false
-		for found, err := range w.client.matching(ctx, filterFor(r), "") {
-			if err != nil {
-				return nil, err
+		err := whileOverloaded(ctx, func() error {
+			for found, err := range w.client.matching(ctx, filterFor(r), "") {
+				if err != nil {
+					return err
+				}
+				stored = stored || found.String() == r.String()
 			}
-			stored = stored || found.String() == r.String()
+			return nil
+		})
+		if err != nil {
+			return nil, err
 		}
 		if !stored {
 			out = append(out, r)
