@@ -32,6 +32,8 @@ func newReplicaCollector(status func() replica.Status) *replicaCollector {
 	add(g, "pemba_ready", "1 when the node serves.", func(s replica.Status) float64 { return flag(s.Ready) })
 	add(g, "pemba_raft_leader", "1 when the node leads its cluster.", func(s replica.Status) float64 { return flag(s.Leader) })
 	add(g, "pemba_raft_last_index", "The newest entry of the log on this node.", func(s replica.Status) float64 { return float64(s.LastIndex) })
+	add(g, "pemba_raft_log_bytes", "Size of the entries in the log on this node.", func(s replica.Status) float64 { return float64(s.LogBytes) })
+	add(g, "pemba_raft_log_max_bytes", "The bound of pemba_raft_log_bytes (--max-log-size).", func(s replica.Status) float64 { return float64(s.MaxLogBytes) })
 	add(n, "pemba_raft_applied_index", "The newest entry of the log that was applied; the same as pemba_raft_applied_entries_total, whose name is the one for a counter.", func(s replica.Status) float64 { return float64(s.Applied) })
 	add(n, "pemba_raft_applied_entries_total", "Entries of the log that were applied, by the number of the newest.", func(s replica.Status) float64 { return float64(s.Applied) })
 	add(g, "pemba_raft_apply_lag", "Entries of the log that are not applied yet.", func(s replica.Status) float64 {

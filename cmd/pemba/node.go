@@ -16,7 +16,7 @@ import (
 )
 
 func nodeCommands(a *app) *cobra.Command {
-	return group("node", "Show build, settings and log of a node, and verify its data", "", nodeFactsCommand(a), nodeSettingsCommand(a), nodeLogCommand(a), nodeVerifyCommand(a))
+	return group("node", "Show build, settings and log of a node, and verify or compact its data", "", nodeFactsCommand(a), nodeSettingsCommand(a), nodeLogCommand(a), nodeVerifyCommand(a), nodeCompactCommand(a))
 }
 
 // nodeAnswer prints an answer of a node: for people by text, else as it is.

@@ -59,6 +59,7 @@ type serveFlags struct {
 	logLevel, logFormat string
 
 	memory       string
+	maxLog       string
 	maxTokenWait time.Duration
 	mismatch     string
 	grace        time.Duration
@@ -144,7 +145,7 @@ func (f *serveFlags) settings(ctx context.Context, log *slog.Logger) (*settings,
 	s := &settings{
 		replica: replica.Config{
 			Dir: f.dataDir, InMemory: f.inMemory, Logger: log, MaxTokenWait: f.maxTokenWait, MaxImport: f.maxImport,
-			Store: store.Config{CacheBytes: cache, Retention: f.retention, RetentionRevisions: f.retentionRevisions},
+			Store: store.Config{CacheBytes: cache, MemoryLimit: f.limits.Memory, Retention: f.retention, RetentionRevisions: f.retentionRevisions},
 		},
 		server: server.Config{
 			Logger: log, Limits: f.limits, MismatchedToken: server.MismatchedToken(max(mismatch, 0)),
@@ -153,6 +154,9 @@ func (f *serveFlags) settings(ctx context.Context, log *slog.Logger) (*settings,
 	}
 	if f.inMemory {
 		s.replica.Dir = ""
+	}
+	if s.replica.MaxLogBytes, err = parseSize("max-log-size", f.maxLog); err != nil || f.maxLog == "" || s.replica.MaxLogBytes < 1<<20 {
+		fault("--max-log-size %q: it is a size of at least 1MiB, such as 128MiB", f.maxLog)
 	}
 	if err := f.cluster.settle(&s.replica); err != nil {
 		faults = append(faults, err)

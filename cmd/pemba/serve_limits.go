@@ -28,6 +28,7 @@ func (f *serveFlags) declareLimits(flags *pflag.FlagSet) {
 	flags.DurationVar(&f.limits.SlowReader, "stream-idle-timeout", 30*time.Second, "how long a stream waits for its caller to read or to send")
 	flags.DurationVar(&f.limits.ConnectionAge, "max-connection-age", 0, "age of a connection at which its client is asked to connect again (default: never)")
 	flags.StringVar(&f.memory, "memory-limit", "", "memory near which calls are refused, such as 4GiB; 0 is no limit (default: nine tenths of the memory there is)")
+	flags.StringVar(&f.maxLog, "max-log-size", "128MiB", "size of the entries in the raft log; a member that lags by more than half of it is sent all data")
 	flags.DurationVar(&f.maxTokenWait, "max-token-wait", 5*time.Second, "how long a read waits for the revision of its token")
 	flags.StringVar(&f.mismatch, "mismatch-zed-token-behavior", "full-consistency", "what a token of another history means to at_least_as_fresh: full-consistency, min-latency or error")
 	flags.DurationVar(&f.grace, "shutdown-grace-period", 30*time.Second, "when stopping, how long to wait for running calls")

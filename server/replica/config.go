@@ -32,6 +32,7 @@ type Config struct {
 	DiskStallExit time.Duration // how long it may take before the node ends, if there are other voters; 0 means 30 s, a negative number never
 	MaxImport     int           // relationships in one import; 0 means 250,000
 	SnapshotEvery uint64        // entries of the log; 0 means 16,384
+	MaxLogBytes   int64         // size of the entries in the log; 0 means 128 MiB
 
 	// MaxClockSkew is how far Now may be from the other voters' clocks before the node refuses
 	// requests; 0 means 5 s. A negative number trusts Now, also in ConfirmedTime.
@@ -83,6 +84,9 @@ func (c Config) withDefaults() (Config, error) {
 	var errs []error
 	if c.MaxTokenWait < 0 {
 		errs = append(errs, fmt.Errorf("the wait for a token is %v; it must not be negative", c.MaxTokenWait))
+	}
+	if c.MaxLogBytes < 0 {
+		errs = append(errs, fmt.Errorf("the size of the log is limited to %d bytes; it must not be negative", c.MaxLogBytes))
 	}
 	if c.DiskStall < 0 {
 		errs = append(errs, fmt.Errorf("the bound for a write to the disk is %v; it must not be negative", c.DiskStall))

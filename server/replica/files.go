@@ -22,6 +22,8 @@ const (
 // files are raft's log, votes and snapshots.
 type files struct {
 	logs      raft.LogStore
+	sized     *sizedLog // logs, once a replica uses them
+	found     logSizes  // the entries of the log file, until then
 	stable    raft.StableStore
 	snapshots *snapshots
 	durable   bool // they survive the process
@@ -29,13 +31,15 @@ type files struct {
 	close     func() error
 }
 
-// cachedEntries is the number of entries in memory, for members that follow
-// closely.
-const cachedEntries = 512
-
 // openFiles opens the files, or creates them.
 func (r *Replica) openFiles() (*files, error) {
 	f, err := openFiles(&r.config)
+	if err != nil && r.removeUnusedLog(err) {
+		f, err = openFiles(&r.config)
+	}
+	if remedy := store.Remedy(r.config.Dir, err); remedy != "" {
+		err = fmt.Errorf("%w; %s, then start again", err, remedy)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -55,8 +59,11 @@ func (r *Replica) openFiles() (*files, error) {
 			r.fail(err)
 		}}
 	}
-	f.logs, err = raft.NewLogCache(cachedEntries, stamped)
-	return f, err
+	if f.sized, err = newSizedLog(stamped, f.found, r.config.maxLogBytes()/16); err != nil {
+		return nil, errors.Join(err, f.close())
+	}
+	f.logs, f.found = f.sized, nil
+	return f, nil
 }
 
 func openFiles(c *Config) (*files, error) {
@@ -81,11 +88,15 @@ func openFiles(c *Config) (*files, error) {
 	if err := store.Resync(dir, logFile, journalName); err != nil {
 		return nil, fmt.Errorf("writing the log again, which the disk did not accept: %w", err)
 	}
-	b, err := openLog(raftboltdb.Options{
+	var found logSizes
+	b, err := openLogAfter(raftboltdb.Options{
 		Path:                    file,
 		BoltOptions:             &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: time.Second},
 		MsgpackUseNewTimeFormat: true,
 		NoSync:                  c.unsynced,
+	}, func(sizes logSizes) error {
+		found = sizes
+		return shrinkLog(c, file, sizes.bytes())
 	})
 	if err != nil {
 		return nil, fmt.Errorf("opening the log %s: %w", file, err)
@@ -104,5 +115,5 @@ func openFiles(c *Config) (*files, error) {
 	if c.unsynced {
 		l.direct = -1
 	}
-	return &files{logs: &checkedLog{l, file}, stable: b, snapshots: snapshots, durable: true, fresh: last == 0 && len(all) == 0, close: l.close}, nil
+	return &files{logs: &checkedLog{l, file}, found: found, stable: b, snapshots: snapshots, durable: true, fresh: last == 0 && len(all) == 0, close: l.close}, nil
 }

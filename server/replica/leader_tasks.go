@@ -13,14 +13,11 @@ import (
 const (
 	choresEvery = 10 * time.Second
 
-	// The floor is raised by at least floorStep revisions, or once in floorRest,
-	// because raising it takes a revision too.
-	floorStep = 1000
-	floorRest = time.Hour
-
-	// After this many bytes there is a snapshot of the log, because the next start
-	// has to apply again what comes after the last snapshot.
-	snapshotBytes = 64 << 20
+	// The floor is raised by at least floorStep revisions or floorBytes of history, or once
+	// in floorRest, because raising it takes a revision too.
+	floorStep  = 1000
+	floorBytes = 64 << 10
+	floorRest  = time.Hour
 
 	expiryEvery = time.Minute
 	expiryGrace = 10 * time.Minute // after the expiration, before a relationship is removed
@@ -62,7 +59,7 @@ func (r *Replica) runLeaderTasks() {
 // doLeaderTasks does the tasks that are due.
 func (r *Replica) doLeaderTasks(ctx context.Context, done *leaderTasks) error {
 	now := r.config.Now()
-	return errors.Join(r.moveFloor(ctx, now, done), r.removeExpired(ctx, now, done), r.dropStages(ctx, now), r.shortenLog(), r.compare(ctx, now, done))
+	return errors.Join(r.moveFloor(ctx, now, done), r.removeExpired(ctx, now, done), r.dropStages(ctx, now), r.compare(ctx, now, done))
 }
 
 // compare compares the hashes of all members. Each reads its own from the record of
@@ -80,14 +77,6 @@ func (r *Replica) compare(ctx context.Context, now time.Time, done *leaderTasks)
 		done.same = hashes[0].Revision
 	}
 	return nil
-}
-
-// shortenLog makes a snapshot of the log if the log is long.
-func (r *Replica) shortenLog() error {
-	if r.machine.bytes.Load() < snapshotBytes {
-		return nil
-	}
-	return r.node.raft.Snapshot().Error()
 }
 
 // proposeOwn proposes a transaction of the leader.
@@ -108,7 +97,7 @@ func (r *Replica) moveFloor(ctx context.Context, now time.Time, done *leaderTask
 	head := r.Head()
 	target = max(target, done.ages.floor(r.wall.uptime(), head, r.store.Retention()))
 	floor := r.store.Floor()
-	if target <= floor || target-floor < floorStep && now.Sub(done.floor).Abs() < floorRest {
+	if target <= floor || target-floor < floorStep && now.Sub(done.floor).Abs() < floorRest && r.store.HistoryBytes(floor, target) < floorBytes {
 		return nil
 	}
 	done.floor = now

@@ -13,6 +13,9 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
+
+	"github.com/pemba-authz/pemba/server/store"
 )
 
 // DamagedLogError means that the file of the log is damaged. The node does not
@@ -23,7 +26,7 @@ type DamagedLogError struct {
 }
 
 func (e *DamagedLogError) Error() string {
-	return fmt.Sprintf("the log %s is damaged: %s; restore the node from a backup, or remove its directory and let it join the cluster again", e.File, e.Msg)
+	return fmt.Sprintf("the log %s is damaged: %s; keep the directory, which may hold the only copy of recent writes; if other members have a leader, move it aside and let the node join them, otherwise restore a backup into a new directory", e.File, e.Msg)
 }
 
 // checkedLog adds checksums to the entries. Otherwise, a disk that returns wrong
@@ -72,7 +75,7 @@ func (l *checkedLog) StoreLogs(entries []*raft.Log) error {
 func (l *checkedLog) GetLog(index uint64, entry *raft.Log) error {
 	*entry = raft.Log{}
 	err := l.LogStore.GetLog(index, entry)
-	if errors.Is(err, raft.ErrLogNotFound) {
+	if errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, bolterrors.ErrDatabaseNotOpen) {
 		return err
 	}
 	if err != nil {
@@ -99,14 +102,23 @@ func (l *checkedLog) damaged(index uint64, msg string) error {
 
 // openLog opens the file of a log after checking it, because the library would
 // crash on a damaged file.
-func openLog(options raftboltdb.Options) (b *raftboltdb.BoltStore, err error) {
+func openLog(options raftboltdb.Options) (*raftboltdb.BoltStore, error) {
+	return openLogAfter(options, func(logSizes) error { return nil })
+}
+
+// openLogAfter is openLog that calls prepare between checking the file and opening it.
+func openLogAfter(options raftboltdb.Options, prepare func(logSizes) error) (b *raftboltdb.BoltStore, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = &DamagedLogError{options.Path, fmt.Sprint(p)}
 		}
 	}()
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // the file is mapped into memory
-	if err := walkLog(options.Path); err != nil {
+	var sizes logSizes
+	if err := walkLog(options.Path, &sizes); err != nil {
+		return nil, err
+	}
+	if err := prepare(sizes); err != nil {
 		return nil, err
 	}
 	return raftboltdb.New(options)
@@ -118,14 +130,14 @@ func checkPages(file string, size int) error {
 	if err != nil {
 		return err
 	}
-	if err = (&logPages{file: f, size: size}).check(); err != nil {
+	if err = (&logPages{file: f, size: size}).check(); err != nil && store.Remedy(file, err) == "" {
 		err = &DamagedLogError{file, err.Error()}
 	}
 	return errors.Join(err, f.Close())
 }
 
-// walkLog reads every page of a log file, if the file exists.
-func walkLog(file string) error {
+// walkLog reads every page of a log file, if the file exists, and adds its entries to sizes.
+func walkLog(file string, sizes *logSizes) error {
 	info, err := os.Stat(file)
 	if errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
 		return nil
@@ -134,6 +146,9 @@ func walkLog(file string) error {
 		return err
 	}
 	db, err := bbolt.Open(file, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
+	if errors.Is(err, bolterrors.ErrInvalid) || errors.Is(err, bolterrors.ErrChecksum) {
+		return &DamagedLogError{file, err.Error()}
+	}
 	if err != nil {
 		return err
 	}
@@ -147,7 +162,10 @@ func walkLog(file string) error {
 		found := map[string]bool{}
 		err := tx.ForEach(func(name []byte, bucket *bbolt.Bucket) error {
 			found[string(name)] = true
-			return bucket.ForEach(func(_, _ []byte) error { return nil })
+			return bucket.ForEach(func(key, value []byte) error {
+				sizes.addStored(name, key, value)
+				return nil
+			})
 		})
 		if err == nil && len(found) > 0 && !(found["logs"] && found["conf"]) { // otherwise the library would create the missing table
 			err = &DamagedLogError{file, "it lacks a table"}

@@ -33,7 +33,6 @@ type machine struct {
 
 	mu    sync.Mutex    // held while entries are applied
 	index atomic.Uint64 // of the newest entry that was applied
-	bytes atomic.Int64  // of the entries since the last snapshot of the log
 }
 
 var _ raft.BatchingFSM = (*machine)(nil)
@@ -84,7 +83,6 @@ func (m *machine) apply(l *raft.Log) any {
 	if l.Type != raft.LogCommand {
 		return nil
 	}
-	m.bytes.Add(int64(len(l.Data)))
 	c, err := decodeCommand(l.Data)
 	var a *applied
 	// The planted bug spares the first entries, which set a test up.
@@ -272,7 +270,6 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	if m.broken != nil {
 		return nil, m.broken
 	}
-	m.bytes.Store(0)
 	data, err := m.state.encode(m.store.State())
 	return &snapshot{store: m.store, frame: frame{head: m.store.Head(), index: m.index.Load(), state: data}}, err
 }

@@ -25,21 +25,22 @@ const (
 	closingEntries   = 32 // entries since the last snapshot that make one worthwhile at the end, because the next start has to apply them again
 
 	// Entries that are kept after a snapshot. A member that is further behind needs
-	// a copy of all data. Alone, no member needs them.
+	// a copy of all data. Alone, no member needs them. log_bound.go limits their bytes.
 	trailingAlone   = 1024
 	trailingCluster = 100_000
 )
 
 // node is all that the package uses of raft.
 type node struct {
-	raft     *raft.Raft
-	id       raft.ServerID
-	link     *raftTransport
-	files    *files
-	lease    time.Duration
-	head     func() store.Revision
-	watchdog *watchdog
-	disk     *diskWatch
+	raft      *raft.Raft
+	id        raft.ServerID
+	link      *raftTransport
+	transfers *transfers
+	files     *files
+	lease     time.Duration
+	head      func() store.Revision
+	watchdog  *watchdog
+	disk      *diskWatch
 
 	// established is whether this node is the leader and has applied everything
 	// that was in the log when it became the leader.
@@ -93,7 +94,7 @@ func (r *Replica) startNode(f *files) error {
 	l.refused.Store(new(r.checkEpochSoon))
 	f.snapshots.loop, f.snapshots.disk = l.loop, r.disk
 	n := &node{
-		id: r.id, link: l, files: f, lease: config.LeaderLeaseTimeout, head: r.store.Head,
+		id: r.id, link: l, transfers: newTransfers(l), files: f, lease: config.LeaderLeaseTimeout, head: r.store.Head,
 		watchdog: r.watchdog, disk: r.disk,
 		first: make(chan struct{}), stop: make(chan struct{}),
 	}
@@ -103,7 +104,7 @@ func (r *Replica) startNode(f *files) error {
 	}
 	if err == nil {
 		machine := &waitedMachine{&measuredMachine{r.machine, r.meters}, l.loop}
-		n.raft, err = raft.NewRaft(config, machine, &waitedLog{&measuredLog{&watchedLog{f.logs, r.disk}, r.meters}, l.loop}, &watchedStable{f.stable, r.disk}, f.snapshots, l)
+		n.raft, err = raft.NewRaft(config, machine, &waitedLog{&measuredLog{&watchedLog{f.logs, r.disk}, r.meters}, l.loop}, &watchedStable{f.stable, r.disk}, f.snapshots, n.transfers)
 		l.raft.Store(n.raft)
 	}
 	if err != nil {

@@ -58,6 +58,8 @@ type Replica struct {
 	verdict   atomic.Pointer[verdict] // result of the last verification
 	verifying verifying
 
+	compactions compactions
+
 	complained atomic.Int64 // when complain last logged, by clock; 0 for never
 	counts
 
@@ -155,6 +157,8 @@ func (r *Replica) open(ctx context.Context) error {
 	r.running.Go(r.runAutopilot)
 	r.running.Go(r.maintainMembership)
 	r.running.Go(r.patrol)
+	r.running.Go(r.boundLog)
+	r.running.Go(r.reclaim)
 	if !r.node.alone() {
 		return nil
 	}

@@ -129,8 +129,10 @@ func removeLeftovers(dir string) error {
 			if err := os.RemoveAll(name); err != nil {
 				return err
 			}
-		} else if _, err := os.Stat(filepath.Join(name, "meta.json")); errors.Is(err, os.ErrNotExist) {
+		} else if _, err := os.ReadFile(filepath.Join(name, "meta.json")); errors.Is(err, os.ErrNotExist) {
 			undescribed[name] = index
+		} else if err != nil { // raft would start without the snapshot
+			return err
 		} else {
 			newest = max(newest, index)
 		}
@@ -190,7 +192,7 @@ func (k *sink) Close() (err error) {
 }
 
 // Open implements raft.SnapshotStore. The snapshot that it returns includes the
-// stored data.
+// stored data, or is a pendingDump.
 func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, r, err := s.SnapshotStore.Open(id)
 	if err != nil {
@@ -209,13 +211,7 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if f.index == 0 {
 		f.head, f.index = s.first, meta.Index
 	}
-	whole, size, err := s.complete(f)
-	if err != nil {
-		return nil, nil, fmt.Errorf("writing all that is stored for another member: %w", err)
-	}
-	whose := *meta
-	whose.Size = size
-	return &whose, whole, nil
+	return meta, pendingDump(func() (io.ReadCloser, int64, error) { return s.complete(f) }), nil
 }
 
 type prefixed struct {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"math"
 	"time"
 
 	"github.com/pemba-authz/pemba/server/store"
@@ -40,6 +41,7 @@ type Status struct {
 	LastContact           time.Duration // since it heard from the leader; negative for never
 	CensusAge             time.Duration // since this leader asked all members; negative for never
 	FreeBytes, TotalBytes uint64        // of its disk
+	LogBytes, MaxLogBytes int64         // size of the entries in its log, and their bound
 
 	Staleness   time.Duration // how old the state of this node may be; negative if unknown
 	DiskPending time.Duration // how long the oldest unfinished write to the disk has taken; 0 for none
@@ -66,6 +68,7 @@ func (r *Replica) Status() Status {
 		HashMismatches: r.mismatches.Load(), SnapshotInstalls: r.installs.Load(), SnapshotDumps: r.dumps.Load(), SnapshotDump: time.Duration(r.dumped.Load()),
 		Snapshot: r.node.files.snapshots.newest.Load(), LastContact: r.lastContact(), CensusAge: -1,
 		FreeBytes: free.free, TotalBytes: free.total,
+		LogBytes: r.node.files.sized.bytes(0, math.MaxUint64), MaxLogBytes: r.config.maxLogBytes(),
 		Head: r.Head(), Floor: r.store.Floor(),
 		Applied: r.node.raft.AppliedIndex(), LastIndex: r.node.raft.LastIndex(),
 		Store: r.store.Stats(), Raft: r.node.raft.Stats(), Measures: r.meters.measures(), Verification: r.Verification(),

@@ -359,7 +359,7 @@ func (e *CorruptError) Error() string {
 	if e.Dir == "" {
 		return "the store is corrupt: " + what
 	}
-	return fmt.Sprintf("data directory %s is corrupt: %s; restore it from a backup", e.Dir, what)
+	return fmt.Sprintf("data directory %s is corrupt: %s; keep the directory, which may hold the only copy of recent writes; if other members have a leader, move it aside and let the node join them, otherwise restore a backup into a new directory", e.Dir, what)
 }
 
 func (e *CorruptError) Unwrap() error { return e.Err }

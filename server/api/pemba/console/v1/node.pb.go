@@ -2107,6 +2107,164 @@ func (x *VerifyResponse) GetFault() string {
 	return ""
 }
 
+type CompactRequest struct {
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	OptionalNode string                 `protobuf:"bytes,1,opt,name=optional_node,json=optionalNode,proto3" json:"optional_node,omitempty"`
+	// start starts a compaction, unless one is running.
+	Start         bool `protobuf:"varint,2,opt,name=start,proto3" json:"start,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompactRequest) Reset() {
+	*x = CompactRequest{}
+	mi := &file_pemba_console_v1_node_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompactRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompactRequest) ProtoMessage() {}
+
+func (x *CompactRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_console_v1_node_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompactRequest.ProtoReflect.Descriptor instead.
+func (*CompactRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_console_v1_node_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *CompactRequest) GetOptionalNode() string {
+	if x != nil {
+		return x.OptionalNode
+	}
+	return ""
+}
+
+func (x *CompactRequest) GetStart() bool {
+	if x != nil {
+		return x.Start
+	}
+	return false
+}
+
+type CompactResponse struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Node    string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Running bool                   `protobuf:"varint,2,opt,name=running,proto3" json:"running,omitempty"`
+	// runs counts the compactions that have ended since the node started. The remaining
+	// fields describe the last one.
+	Runs uint64 `protobuf:"varint,3,opt,name=runs,proto3" json:"runs,omitempty"`
+	// error is empty if it succeeded.
+	Error string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	// bytes_before and bytes_after are the disk space of the database; 0 in memory.
+	BytesBefore uint64 `protobuf:"varint,5,opt,name=bytes_before,json=bytesBefore,proto3" json:"bytes_before,omitempty"`
+	BytesAfter  uint64 `protobuf:"varint,6,opt,name=bytes_after,json=bytesAfter,proto3" json:"bytes_after,omitempty"`
+	// oldest_revision is where the retained history began.
+	OldestRevision uint64               `protobuf:"varint,7,opt,name=oldest_revision,json=oldestRevision,proto3" json:"oldest_revision,omitempty"`
+	Took           *durationpb.Duration `protobuf:"bytes,8,opt,name=took,proto3" json:"took,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *CompactResponse) Reset() {
+	*x = CompactResponse{}
+	mi := &file_pemba_console_v1_node_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompactResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompactResponse) ProtoMessage() {}
+
+func (x *CompactResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_console_v1_node_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompactResponse.ProtoReflect.Descriptor instead.
+func (*CompactResponse) Descriptor() ([]byte, []int) {
+	return file_pemba_console_v1_node_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *CompactResponse) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *CompactResponse) GetRunning() bool {
+	if x != nil {
+		return x.Running
+	}
+	return false
+}
+
+func (x *CompactResponse) GetRuns() uint64 {
+	if x != nil {
+		return x.Runs
+	}
+	return 0
+}
+
+func (x *CompactResponse) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *CompactResponse) GetBytesBefore() uint64 {
+	if x != nil {
+		return x.BytesBefore
+	}
+	return 0
+}
+
+func (x *CompactResponse) GetBytesAfter() uint64 {
+	if x != nil {
+		return x.BytesAfter
+	}
+	return 0
+}
+
+func (x *CompactResponse) GetOldestRevision() uint64 {
+	if x != nil {
+		return x.OldestRevision
+	}
+	return 0
+}
+
+func (x *CompactResponse) GetTook() *durationpb.Duration {
+	if x != nil {
+		return x.Took
+	}
+	return nil
+}
+
 var File_pemba_console_v1_node_proto protoreflect.FileDescriptor
 
 const file_pemba_console_v1_node_proto_rawDesc = "" +
@@ -2304,7 +2462,20 @@ const file_pemba_console_v1_node_proto_rawDesc = "" +
 	"\rrelationships\x18\n" +
 	" \x01(\x04R\rrelationships\x12\x16\n" +
 	"\x06damage\x18\v \x01(\tR\x06damage\x12\x14\n" +
-	"\x05fault\x18\f \x01(\tR\x05fault2\x92\x06\n" +
+	"\x05fault\x18\f \x01(\tR\x05fault\"K\n" +
+	"\x0eCompactRequest\x12#\n" +
+	"\roptional_node\x18\x01 \x01(\tR\foptionalNode\x12\x14\n" +
+	"\x05start\x18\x02 \x01(\bR\x05start\"\x85\x02\n" +
+	"\x0fCompactResponse\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
+	"\arunning\x18\x02 \x01(\bR\arunning\x12\x12\n" +
+	"\x04runs\x18\x03 \x01(\x04R\x04runs\x12\x14\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\x12!\n" +
+	"\fbytes_before\x18\x05 \x01(\x04R\vbytesBefore\x12\x1f\n" +
+	"\vbytes_after\x18\x06 \x01(\x04R\n" +
+	"bytesAfter\x12'\n" +
+	"\x0foldest_revision\x18\a \x01(\x04R\x0eoldestRevision\x12-\n" +
+	"\x04took\x18\b \x01(\v2\x19.google.protobuf.DurationR\x04took2\x8d\a\n" +
 	"\vNodeService\x12\x81\x01\n" +
 	"\n" +
 	"ReadSeries\x12#.pemba.console.v1.ReadSeriesRequest\x1a$.pemba.console.v1.ReadSeriesResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/console/v1/node/series\x12\x89\x01\n" +
@@ -2312,7 +2483,8 @@ const file_pemba_console_v1_node_proto_rawDesc = "" +
 	"\fReadSettings\x12%.pemba.console.v1.ReadSettingsRequest\x1a&.pemba.console.v1.ReadSettingsResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\"\x1f/pemba/console/v1/node/settings\x12u\n" +
 	"\aReadLog\x12 .pemba.console.v1.ReadLogRequest\x1a!.pemba.console.v1.ReadLogResponse\"%\x82\xd3\xe4\x93\x02\x1f:\x01*\"\x1a/pemba/console/v1/node/log\x12y\n" +
 	"\aProfile\x12 .pemba.console.v1.ProfileRequest\x1a!.pemba.console.v1.ProfileResponse\")\x82\xd3\xe4\x93\x02#:\x01*\"\x1e/pemba/console/v1/node/profile\x12u\n" +
-	"\x06Verify\x12\x1f.pemba.console.v1.VerifyRequest\x1a .pemba.console.v1.VerifyResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/console/v1/node/verifyBDZBgithub.com/pemba-authz/pemba/server/api/pemba/console/v1;consolev1b\x06proto3"
+	"\x06Verify\x12\x1f.pemba.console.v1.VerifyRequest\x1a .pemba.console.v1.VerifyResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/console/v1/node/verify\x12y\n" +
+	"\aCompact\x12 .pemba.console.v1.CompactRequest\x1a!.pemba.console.v1.CompactResponse\")\x82\xd3\xe4\x93\x02#:\x01*\"\x1e/pemba/console/v1/node/compactBDZBgithub.com/pemba-authz/pemba/server/api/pemba/console/v1;consolev1b\x06proto3"
 
 var (
 	file_pemba_console_v1_node_proto_rawDescOnce sync.Once
@@ -2327,7 +2499,7 @@ func file_pemba_console_v1_node_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_console_v1_node_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_pemba_console_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_pemba_console_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_pemba_console_v1_node_proto_goTypes = []any{
 	(Setting_Source)(0),           // 0: pemba.console.v1.Setting.Source
 	(ProfileRequest_Kind)(0),      // 1: pemba.console.v1.ProfileRequest.Kind
@@ -2354,56 +2526,61 @@ var file_pemba_console_v1_node_proto_goTypes = []any{
 	(*ProfileResponse)(nil),       // 22: pemba.console.v1.ProfileResponse
 	(*VerifyRequest)(nil),         // 23: pemba.console.v1.VerifyRequest
 	(*VerifyResponse)(nil),        // 24: pemba.console.v1.VerifyResponse
-	(*durationpb.Duration)(nil),   // 25: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 26: google.protobuf.Timestamp
+	(*CompactRequest)(nil),        // 25: pemba.console.v1.CompactRequest
+	(*CompactResponse)(nil),       // 26: pemba.console.v1.CompactResponse
+	(*durationpb.Duration)(nil),   // 27: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 28: google.protobuf.Timestamp
 }
 var file_pemba_console_v1_node_proto_depIdxs = []int32{
-	25, // 0: pemba.console.v1.ReadSeriesResponse.interval:type_name -> google.protobuf.Duration
+	27, // 0: pemba.console.v1.ReadSeriesResponse.interval:type_name -> google.protobuf.Duration
 	4,  // 1: pemba.console.v1.ReadSeriesResponse.points:type_name -> pemba.console.v1.SeriesPoint
-	26, // 2: pemba.console.v1.SeriesPoint.time:type_name -> google.protobuf.Timestamp
-	25, // 3: pemba.console.v1.SeriesPoint.check_p50:type_name -> google.protobuf.Duration
-	25, // 4: pemba.console.v1.SeriesPoint.check_p99:type_name -> google.protobuf.Duration
-	26, // 5: pemba.console.v1.DescribeNodeResponse.time:type_name -> google.protobuf.Timestamp
+	28, // 2: pemba.console.v1.SeriesPoint.time:type_name -> google.protobuf.Timestamp
+	27, // 3: pemba.console.v1.SeriesPoint.check_p50:type_name -> google.protobuf.Duration
+	27, // 4: pemba.console.v1.SeriesPoint.check_p99:type_name -> google.protobuf.Duration
+	28, // 5: pemba.console.v1.DescribeNodeResponse.time:type_name -> google.protobuf.Timestamp
 	7,  // 6: pemba.console.v1.DescribeNodeResponse.build:type_name -> pemba.console.v1.Build
 	8,  // 7: pemba.console.v1.DescribeNodeResponse.runtime:type_name -> pemba.console.v1.Runtime
 	9,  // 8: pemba.console.v1.DescribeNodeResponse.raft:type_name -> pemba.console.v1.Raft
 	10, // 9: pemba.console.v1.DescribeNodeResponse.database:type_name -> pemba.console.v1.Database
 	12, // 10: pemba.console.v1.DescribeNodeResponse.cache:type_name -> pemba.console.v1.Cache
-	26, // 11: pemba.console.v1.Runtime.started:type_name -> google.protobuf.Timestamp
-	25, // 12: pemba.console.v1.Runtime.last_pause:type_name -> google.protobuf.Duration
-	25, // 13: pemba.console.v1.Runtime.total_pause:type_name -> google.protobuf.Duration
-	25, // 14: pemba.console.v1.Raft.last_contact:type_name -> google.protobuf.Duration
-	25, // 15: pemba.console.v1.Raft.log_write:type_name -> google.protobuf.Duration
-	25, // 16: pemba.console.v1.Raft.apply:type_name -> google.protobuf.Duration
-	26, // 17: pemba.console.v1.Database.last_write:type_name -> google.protobuf.Timestamp
+	28, // 11: pemba.console.v1.Runtime.started:type_name -> google.protobuf.Timestamp
+	27, // 12: pemba.console.v1.Runtime.last_pause:type_name -> google.protobuf.Duration
+	27, // 13: pemba.console.v1.Runtime.total_pause:type_name -> google.protobuf.Duration
+	27, // 14: pemba.console.v1.Raft.last_contact:type_name -> google.protobuf.Duration
+	27, // 15: pemba.console.v1.Raft.log_write:type_name -> google.protobuf.Duration
+	27, // 16: pemba.console.v1.Raft.apply:type_name -> google.protobuf.Duration
+	28, // 17: pemba.console.v1.Database.last_write:type_name -> google.protobuf.Timestamp
 	11, // 18: pemba.console.v1.Database.levels:type_name -> pemba.console.v1.Level
 	15, // 19: pemba.console.v1.ReadSettingsResponse.settings:type_name -> pemba.console.v1.Setting
 	16, // 20: pemba.console.v1.ReadSettingsResponse.surface:type_name -> pemba.console.v1.Surface
 	0,  // 21: pemba.console.v1.Setting.source:type_name -> pemba.console.v1.Setting.Source
 	19, // 22: pemba.console.v1.ReadLogResponse.lines:type_name -> pemba.console.v1.LogLine
-	26, // 23: pemba.console.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	28, // 23: pemba.console.v1.LogLine.time:type_name -> google.protobuf.Timestamp
 	20, // 24: pemba.console.v1.LogLine.fields:type_name -> pemba.console.v1.LogField
 	1,  // 25: pemba.console.v1.ProfileRequest.kind:type_name -> pemba.console.v1.ProfileRequest.Kind
-	25, // 26: pemba.console.v1.VerifyResponse.every:type_name -> google.protobuf.Duration
-	26, // 27: pemba.console.v1.VerifyResponse.finished:type_name -> google.protobuf.Timestamp
-	25, // 28: pemba.console.v1.VerifyResponse.took:type_name -> google.protobuf.Duration
-	2,  // 29: pemba.console.v1.NodeService.ReadSeries:input_type -> pemba.console.v1.ReadSeriesRequest
-	5,  // 30: pemba.console.v1.NodeService.DescribeNode:input_type -> pemba.console.v1.DescribeNodeRequest
-	13, // 31: pemba.console.v1.NodeService.ReadSettings:input_type -> pemba.console.v1.ReadSettingsRequest
-	17, // 32: pemba.console.v1.NodeService.ReadLog:input_type -> pemba.console.v1.ReadLogRequest
-	21, // 33: pemba.console.v1.NodeService.Profile:input_type -> pemba.console.v1.ProfileRequest
-	23, // 34: pemba.console.v1.NodeService.Verify:input_type -> pemba.console.v1.VerifyRequest
-	3,  // 35: pemba.console.v1.NodeService.ReadSeries:output_type -> pemba.console.v1.ReadSeriesResponse
-	6,  // 36: pemba.console.v1.NodeService.DescribeNode:output_type -> pemba.console.v1.DescribeNodeResponse
-	14, // 37: pemba.console.v1.NodeService.ReadSettings:output_type -> pemba.console.v1.ReadSettingsResponse
-	18, // 38: pemba.console.v1.NodeService.ReadLog:output_type -> pemba.console.v1.ReadLogResponse
-	22, // 39: pemba.console.v1.NodeService.Profile:output_type -> pemba.console.v1.ProfileResponse
-	24, // 40: pemba.console.v1.NodeService.Verify:output_type -> pemba.console.v1.VerifyResponse
-	35, // [35:41] is the sub-list for method output_type
-	29, // [29:35] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	27, // 26: pemba.console.v1.VerifyResponse.every:type_name -> google.protobuf.Duration
+	28, // 27: pemba.console.v1.VerifyResponse.finished:type_name -> google.protobuf.Timestamp
+	27, // 28: pemba.console.v1.VerifyResponse.took:type_name -> google.protobuf.Duration
+	27, // 29: pemba.console.v1.CompactResponse.took:type_name -> google.protobuf.Duration
+	2,  // 30: pemba.console.v1.NodeService.ReadSeries:input_type -> pemba.console.v1.ReadSeriesRequest
+	5,  // 31: pemba.console.v1.NodeService.DescribeNode:input_type -> pemba.console.v1.DescribeNodeRequest
+	13, // 32: pemba.console.v1.NodeService.ReadSettings:input_type -> pemba.console.v1.ReadSettingsRequest
+	17, // 33: pemba.console.v1.NodeService.ReadLog:input_type -> pemba.console.v1.ReadLogRequest
+	21, // 34: pemba.console.v1.NodeService.Profile:input_type -> pemba.console.v1.ProfileRequest
+	23, // 35: pemba.console.v1.NodeService.Verify:input_type -> pemba.console.v1.VerifyRequest
+	25, // 36: pemba.console.v1.NodeService.Compact:input_type -> pemba.console.v1.CompactRequest
+	3,  // 37: pemba.console.v1.NodeService.ReadSeries:output_type -> pemba.console.v1.ReadSeriesResponse
+	6,  // 38: pemba.console.v1.NodeService.DescribeNode:output_type -> pemba.console.v1.DescribeNodeResponse
+	14, // 39: pemba.console.v1.NodeService.ReadSettings:output_type -> pemba.console.v1.ReadSettingsResponse
+	18, // 40: pemba.console.v1.NodeService.ReadLog:output_type -> pemba.console.v1.ReadLogResponse
+	22, // 41: pemba.console.v1.NodeService.Profile:output_type -> pemba.console.v1.ProfileResponse
+	24, // 42: pemba.console.v1.NodeService.Verify:output_type -> pemba.console.v1.VerifyResponse
+	26, // 43: pemba.console.v1.NodeService.Compact:output_type -> pemba.console.v1.CompactResponse
+	37, // [37:44] is the sub-list for method output_type
+	30, // [30:37] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_pemba_console_v1_node_proto_init() }
@@ -2418,7 +2595,7 @@ func file_pemba_console_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_console_v1_node_proto_rawDesc), len(file_pemba_console_v1_node_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   23,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

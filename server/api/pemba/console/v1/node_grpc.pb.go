@@ -27,6 +27,7 @@ const (
 	NodeService_ReadLog_FullMethodName      = "/pemba.console.v1.NodeService/ReadLog"
 	NodeService_Profile_FullMethodName      = "/pemba.console.v1.NodeService/Profile"
 	NodeService_Verify_FullMethodName       = "/pemba.console.v1.NodeService/Verify"
+	NodeService_Compact_FullMethodName      = "/pemba.console.v1.NodeService/Compact"
 )
 
 // NodeServiceClient is the client API for NodeService service.
@@ -54,6 +55,9 @@ type NodeServiceClient interface {
 	// consistent, and starts one on request. If a pass has found damage, no other can start
 	// (FAILED_PRECONDITION) until the node is restarted, which verifies the data.
 	Verify(ctx context.Context, in *VerifyRequest, opts ...grpc.CallOption) (*VerifyResponse, error)
+	// Compact reports the compactions, which rewrite the database without the history that is
+	// no longer retained, and starts one on request.
+	Compact(ctx context.Context, in *CompactRequest, opts ...grpc.CallOption) (*CompactResponse, error)
 }
 
 type nodeServiceClient struct {
@@ -124,6 +128,16 @@ func (c *nodeServiceClient) Verify(ctx context.Context, in *VerifyRequest, opts 
 	return out, nil
 }
 
+func (c *nodeServiceClient) Compact(ctx context.Context, in *CompactRequest, opts ...grpc.CallOption) (*CompactResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CompactResponse)
+	err := c.cc.Invoke(ctx, NodeService_Compact_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // NodeServiceServer is the server API for NodeService service.
 // All implementations must embed UnimplementedNodeServiceServer
 // for forward compatibility.
@@ -149,6 +163,9 @@ type NodeServiceServer interface {
 	// consistent, and starts one on request. If a pass has found damage, no other can start
 	// (FAILED_PRECONDITION) until the node is restarted, which verifies the data.
 	Verify(context.Context, *VerifyRequest) (*VerifyResponse, error)
+	// Compact reports the compactions, which rewrite the database without the history that is
+	// no longer retained, and starts one on request.
+	Compact(context.Context, *CompactRequest) (*CompactResponse, error)
 	mustEmbedUnimplementedNodeServiceServer()
 }
 
@@ -176,6 +193,9 @@ func (UnimplementedNodeServiceServer) Profile(context.Context, *ProfileRequest) 
 }
 func (UnimplementedNodeServiceServer) Verify(context.Context, *VerifyRequest) (*VerifyResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Verify not implemented")
+}
+func (UnimplementedNodeServiceServer) Compact(context.Context, *CompactRequest) (*CompactResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Compact not implemented")
 }
 func (UnimplementedNodeServiceServer) mustEmbedUnimplementedNodeServiceServer() {}
 func (UnimplementedNodeServiceServer) testEmbeddedByValue()                     {}
@@ -306,6 +326,24 @@ func _NodeService_Verify_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _NodeService_Compact_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CompactRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(NodeServiceServer).Compact(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: NodeService_Compact_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(NodeServiceServer).Compact(ctx, req.(*CompactRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // NodeService_ServiceDesc is the grpc.ServiceDesc for NodeService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -336,6 +374,10 @@ var NodeService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Verify",
 			Handler:    _NodeService_Verify_Handler,
+		},
+		{
+			MethodName: "Compact",
+			Handler:    _NodeService_Compact_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

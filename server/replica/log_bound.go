@@ -1,0 +1,83 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// DefaultMaxLogBytes is the default of Config.MaxLogBytes.
+const DefaultMaxLogBytes = 128 << 20
+
+const (
+	// maxReplayBytes bounds what a start has to apply again, however large the log may be.
+	maxReplayBytes = 64 << 20
+	// catchUpFactor is how many times its bound the log may hold for a member that is catching up.
+	catchUpFactor = 8
+)
+
+func (c *Config) maxLogBytes() int64 {
+	return min(cmp.Or(c.MaxLogBytes, DefaultMaxLogBytes), math.MaxInt64/catchUpFactor)
+}
+
+// boundLog keeps the log of this member within its size until the replica is closed. Raft itself
+// counts only entries.
+func (r *Replica) boundLog() {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+		case <-r.node.files.sized.grown:
+		case <-r.stop:
+			return
+		}
+		if r.up() != nil {
+			continue
+		}
+		if err := r.truncateLog(); err != nil {
+			r.complain("the raft log could not be truncated; trying again", "error", err)
+		}
+	}
+}
+
+// truncateLog takes a snapshot after a quarter of the bound, and keeps half of the bound for
+// members that lag. The rest is room for what arrives meanwhile.
+func (r *Replica) truncateLog() error {
+	n, limit := r.node, r.config.maxLogBytes()
+	log, snapshot := n.files.sized, &n.files.snapshots.newest
+	applied := func() uint64 { return min(n.raft.AppliedIndex(), r.machine.index.Load()) }
+	if log.bytes(snapshot.Load(), applied()) >= min(limit/4, maxReplayBytes) {
+		if err := n.snapshot(); err != nil {
+			return err
+		}
+	}
+	keep := limit / 2
+	if n.only() {
+		keep = limit / 16
+	}
+	needed := max(n.transfers.oldestNeeded(), log.firstWithin(catchUpFactor*limit))
+	first := min(log.firstWithin(keep), needed, snapshot.Load(), applied())
+	if first == 0 || log.bytes(0, first-1) < log.step { // not worth a write to the disk
+		return nil
+	}
+	oldest, err := log.FirstIndex()
+	if err != nil {
+		return err
+	}
+	return log.DeleteRange(oldest, first-1)
+}
+
+// snapshot takes a snapshot of the log, unless the newest one is current.
+func (n *node) snapshot() error {
+	if n.raft.AppliedIndex() <= n.files.snapshots.newest.Load() {
+		return nil
+	}
+	if err := n.raft.Snapshot().Error(); !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		return err
+	}
+	return nil
+}

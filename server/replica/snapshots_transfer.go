@@ -1,0 +1,108 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// transfers is the transport that sends snapshots. It remembers which entries their receivers
+// need next: if those were truncated meanwhile, a member would get one snapshot after another.
+type transfers struct {
+	*raftTransport
+
+	mu          sync.Mutex
+	unreachable map[raft.ServerID]error
+	receivers   map[raft.ServerID]receiver
+}
+
+// receiver is a member that is catching up from a snapshot.
+type receiver struct {
+	index uint64    // it needs the entries from this one on
+	moved time.Time // its last progress; zero while the snapshot is being sent
+}
+
+// receiverIdle is how long entries are kept for a receiver after its last progress. One that has
+// caught up shows none here, because raft then uses a pipeline.
+const receiverIdle = 10 * time.Second
+
+func newTransfers(t *raftTransport) *transfers {
+	return &transfers{raftTransport: t, unreachable: map[raft.ServerID]error{}, receivers: map[raft.ServerID]receiver{}}
+}
+
+// AppendEntries implements raft.Transport.
+func (t *transfers) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	err := t.raftTransport.AppendEntries(id, target, args, resp)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err != nil {
+		t.unreachable[id] = err
+		return err
+	}
+	delete(t.unreachable, id)
+	if _, ok := t.receivers[id]; ok && resp.Success && len(args.Entries) > 0 {
+		t.receivers[id] = receiver{args.PrevLogEntry + uint64(len(args.Entries)), time.Now()}
+	}
+	return nil
+}
+
+// InstallSnapshot implements raft.Transport. Raft retries it for as long as a member is down,
+// so the data is dumped only for one that answers heartbeats.
+func (t *transfers) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) (err error) {
+	t.mu.Lock()
+	if err = t.unreachable[id]; err == nil {
+		t.receivers[id] = receiver{index: args.LastLogIndex}
+	}
+	t.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	defer func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		delete(t.receivers, id)
+		if err == nil && resp.Success {
+			t.receivers[id] = receiver{args.LastLogIndex, time.Now()}
+		}
+	}()
+	request := *args
+	if dump, ok := data.(pendingDump); ok {
+		whole, size, err := dump()
+		if err != nil {
+			return fmt.Errorf("writing all that is stored for another member: %w", err)
+		}
+		defer func() { _ = whole.Close() }() // a temporary file
+		data, request.Size = whole, size
+	}
+	return t.raftTransport.InstallSnapshot(id, target, &request, resp, data)
+}
+
+// oldestNeeded returns the oldest index that a receiver needs, or the largest number.
+func (t *transfers) oldestNeeded() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	oldest := uint64(math.MaxUint64)
+	for id, r := range t.receivers {
+		if r.moved.IsZero() || time.Since(r.moved) < receiverIdle {
+			oldest = min(oldest, r.index)
+		} else {
+			delete(t.receivers, id)
+		}
+	}
+	return oldest
+}
+
+// pendingDump is a snapshot whose data has not been dumped yet. Calling it returns the complete
+// snapshot and its size.
+type pendingDump func() (io.ReadCloser, int64, error)
+
+func (pendingDump) Read([]byte) (int, error) {
+	return 0, errors.New("a snapshot without the stored data can only be sent to another member")
+}
+
+func (pendingDump) Close() error { return nil }
