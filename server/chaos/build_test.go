@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// clockEnv says how far ahead the wall clock of a process is; a duration.
+// clockEnv names the clockLink of a process.
 const clockEnv = "PEMBA_CHAOS_CLOCK"
 
 // patch is a change of the program for the tests: what a machine of its own
@@ -41,8 +41,11 @@ var patches = []patch{
 // they are cut.
 const logKept = 200
 
-const skewedClock = `skew, _ := time.ParseDuration(os.Getenv("` + clockEnv + `"))
-		c.Now = func() time.Time { return time.Now().Add(skew) }`
+const skewedClock = `c.Now = func() time.Time {
+		offset, _ := os.Readlink(os.Getenv("` + clockEnv + `"))
+		skew, _ := time.ParseDuration(offset)
+		return time.Now().Add(skew)
+	}`
 
 // hangEnv names a file: while it is locked, no write to the disk ends.
 const hangEnv = "PEMBA_CHAOS_HANG"

@@ -37,6 +37,7 @@ var slots = map[string]slot{
 // schemaOf is the schema in one of its variants, which differ in one permission.
 func schemaOf(variant string, id int64) string {
 	return fmt.Sprintf(`// Written by operation %d.
+use expiration
 definition person {}
 definition value {}
 definition register { relation holds: value }
@@ -54,6 +55,7 @@ definition secret {
 }
 definition variant {
 	relation first: person
+	relation guest: person with expiration
 	relation other: person
 	permission now = %s
 }
@@ -129,7 +131,7 @@ func (c *client) send(ctx context.Context, o *operation, keyed bool) error {
 func (c *client) variants(ctx context.Context) (token string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	var updates []*v1.RelationshipUpdate
+	updates := []*v1.RelationshipUpdate{{Operation: v1.RelationshipUpdate_OPERATION_TOUCH, Relationship: weekPass()}}
 	for _, name := range []string{"first", "other"} {
 		updates = append(updates, &v1.RelationshipUpdate{Operation: v1.RelationshipUpdate_OPERATION_TOUCH, Relationship: &v1.Relationship{
 			Resource: &v1.ObjectReference{ObjectType: "variant", ObjectId: "x"}, Relation: name,

@@ -58,9 +58,9 @@ func (h *history) checkAcknowledged(o *objections, log []*change) {
 }
 
 // fixture reports whether a change is of the relationships that tell variants of
-// the schema apart.
+// the schema apart, and weekPass.
 func (c *change) fixture() bool {
-	return c.ID == 0 && len(c.Updates) == 2 && c.Updates[0].Relationship == "variant:x#first@person:first"
+	return c.ID == 0 && len(c.Updates) == 3 && c.Updates[0].Relationship == "variant:x#first@person:first"
 }
 
 // explains reports whether an operation may make a change.

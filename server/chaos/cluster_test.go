@@ -43,7 +43,7 @@ type setting struct {
 	plain   bool          // the program without patches
 	former  bool          // the program of the last release
 	args    []string      // of serve
-	skewed  bool          // the clocks of all nodes but the first are wrong
+	skewed  bool          // the clocks of all nodes but the first are wrong, within --max-clock-skew
 	disks   bool          // each node has a disk of its own, where the machine allows it
 	founded int           // how many of the nodes found the cluster; 0: all
 	stale   time.Duration // --max-staleness; 0: what the program has
@@ -143,7 +143,10 @@ func (c *cluster) add(t testing.TB, program, host string) {
 		})
 	}
 	if c.setting.skewed && i > 0 {
-		n.ahead = []time.Duration{3 * time.Minute, -3 * time.Minute}[i%2]
+		n.ahead = []time.Duration{2 * time.Second, -2 * time.Second}[i%2]
+		if err := n.setClock(n.ahead); err != nil {
+			t.Fatal(err)
+		}
 	}
 	conn, err := dial(n.grpc())
 	if err != nil {

@@ -38,6 +38,7 @@ var faults = []fault{
 	{kind: "demote and promote", needs: 3, lonely: true, do: demoted},
 	{kind: "hanging disk", needs: 3, lonely: true, do: hung},
 	{kind: "lag", needs: 3, lonely: true, do: lagged},
+	{kind: "wrong clock", needs: 1, lonely: true, do: wrongClock},
 	{kind: "full disk", needs: 1, lonely: true, disk: true, do: filled},
 	{kind: "no inodes", needs: 1, lonely: true, disk: true, do: crowded},
 	{kind: "few descriptors", needs: 1, lonely: true, do: starved},

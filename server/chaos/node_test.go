@@ -25,7 +25,7 @@ type node struct {
 	bug     string   // that is planted in it
 	args    []string // of serve, besides the addresses and the directory
 	logPath string
-	ahead   time.Duration // of its wall clock
+	ahead   time.Duration // of its wall clock, outside of faults
 	lives   atomic.Int64  // how often it was started with no data
 
 	mu       sync.Mutex
@@ -65,7 +65,7 @@ func (n *node) start() error {
 	args := append([]string{"serve", "--data-dir", n.dir, "--grpc-addr", n.grpc(), "--http-addr", n.http(),
 		"--metrics-addr", n.metrics(), "--raft-addr", n.raft(), "--log-format", "json"}, n.args...)
 	cmd := exec.Command(n.program, args...)
-	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%v", clockEnv, n.ahead), "PEMBA_PLANTED_BUG="+n.bug, hangEnv+"="+n.hangs(), "GOMAXPROCS=2")
+	cmd.Env = append(os.Environ(), clockEnv+"="+n.clockLink(), "PEMBA_PLANTED_BUG="+n.bug, hangEnv+"="+n.hangs(), "GOMAXPROCS=2")
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // with the tests
 	if _, err := fmt.Fprintf(log, "=== %s start\n", time.Now().Format(time.StampMilli)); err != nil {

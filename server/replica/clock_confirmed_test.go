@@ -131,7 +131,7 @@ func TestOldLogTimeAhead(t *testing.T) {
 			t.Errorf("warning %q", w)
 		}
 		g.shut(r)
-		r.config.MaxVersion = 0
+		r.config.MaxVersion = -1
 		r = g.again(r)
 		g.until("the log's time is reset", func() bool { return r.logAhead() == 0 })
 		if n := propose(t, r, deleteDocuments()).Deleted; n != 2 {
