@@ -31,7 +31,7 @@ func (s *clusterService) Status(ctx context.Context, _ *pembav1.StatusRequest) (
 		return nil, err
 	}
 	resp := &pembav1.StatusResponse{
-		Node: s.replica.Status().ID, Cluster: clusterName(c.ID), Epoch: c.Epoch, Version: uint32(c.Version), Leader: c.Leader,
+		Node: s.replica.Status().ID, Cluster: clusterName(c.ID), Epoch: c.Epoch, History: clusterName(c.History), Version: uint32(c.Version), Leader: c.Leader,
 		Quorum: uint32(c.Quorum), FailureTolerance: uint32(c.FailureTolerance), Autopilot: autopilotMessage(c.Autopilot),
 	}
 	for i := range c.Members {
@@ -40,6 +40,7 @@ func (s *clusterService) Status(ctx context.Context, _ *pembav1.StatusRequest) (
 	for _, o := range c.Strangers {
 		resp.Strangers = append(resp.Strangers, &pembav1.Stranger{
 			Id: o.ID, Name: o.Name, Address: o.Address, Cluster: clusterName(o.Cluster), Epoch: o.Epoch, Leader: o.Leader, Stopped: o.Stopped,
+			History: clusterName(o.History), Superseded: o.Superseded,
 		})
 	}
 	if err := s.replica.Serving(); err != nil {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -43,10 +44,10 @@ func (s *Server) readiness() []check {
 	}
 }
 
-// sound refuses calls when the stored data are damaged. It still allows calls that
-// show the state of the node or the cluster, or change the membership.
+// sound refuses calls when the stored data are damaged or in conflict. It still allows
+// calls that show the state of the node or the cluster, or change the membership.
 func (s *Server) sound(method string) error {
-	err := s.replica.Damaged()
+	err := cmp.Or(s.replica.Damaged(), s.replica.Conflict())
 	if err == nil || needs(method) == RoleNone {
 		return nil
 	}

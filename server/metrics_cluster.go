@@ -52,7 +52,7 @@ func newClusterCollector(s *Server) *clusterCollector {
 		server: s,
 		checks: prometheus.NewDesc("pemba_readyz", "1 when a check of /readyz passes.", []string{"check"}, nil),
 		node:   prometheus.NewDesc("pemba_node_info", "This node: its id, its name for people and the version of its program; always 1.", []string{"node", "name", "version"}, nil),
-		name:   prometheus.NewDesc("pemba_cluster_info", "The cluster that the node belongs to, and the epoch of its history; always 1.", []string{"cluster", "epoch"}, nil),
+		name:   prometheus.NewDesc("pemba_cluster_info", "The cluster that the node belongs to, and the epoch and id of its history; always 1.", []string{"cluster", "epoch", "history"}, nil),
 		state:  prometheus.NewDesc("pemba_raft_state", "1 for the state that this node is in.", []string{"state"}, nil),
 		full:   prometheus.NewDesc("pemba_store_nearly_full", "1 when this node's disk has so little room that writes are refused.", nil, nil),
 		age:    prometheus.NewDesc("pemba_cluster_status_age_seconds", "Age of the values about members.", nil, nil),
@@ -185,7 +185,7 @@ func (c *clusterCollector) collectNode(cluster *replica.Cluster, gauge func(*pro
 	}
 	gauge(c.node, 1, status.ID, status.Name, c.server.config.Version)
 	if status.Cluster != 0 {
-		gauge(c.name, 1, clusterName(status.Cluster), strconv.FormatUint(status.Epoch, 10))
+		gauge(c.name, 1, clusterName(status.Cluster), strconv.FormatUint(status.Epoch, 10), clusterName(status.History))
 	}
 	for _, state := range raftStates {
 		gauge(c.state, flag(status.Raft["state"] == state), strings.ToLower(state))

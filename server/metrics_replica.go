@@ -81,6 +81,7 @@ func newReplicaCollector(status func() replica.Status) *replicaCollector {
 // asking others.
 func (c *replicaCollector) describeCluster(add func(kind prometheus.ValueType, name, help string, value func(replica.Status) float64)) {
 	const g, n = prometheus.GaugeValue, prometheus.CounterValue
+	add(g, "pemba_history_conflict", "1 when the node serves nothing because it has met a rival history of its cluster.", func(s replica.Status) float64 { return flag(s.Conflict) })
 	add(g, "pemba_cluster_epoch", "Counts the restores and recoveries of the cluster, from 1; 0: no cluster yet.", func(s replica.Status) float64 { return float64(s.Epoch) })
 	add(g, "pemba_cluster_version", "The newest format of entries that may be written.", func(s replica.Status) float64 { return float64(s.Version) })
 	add(g, "pemba_raft_has_leader", "1 when the node leads or knows who does.", func(s replica.Status) float64 { return flag(s.Leader || s.Ready) })

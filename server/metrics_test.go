@@ -33,7 +33,7 @@ func scrape(t *testing.T, p *port) map[string]*dto.MetricFamily {
 var allowedLabels = map[string]bool{
 	"grpc_type": true, "grpc_service": true, "grpc_method": true, "grpc_code": true,
 	"result": true, "reason": true, "kind": true, "version": true, "quantile": true,
-	"check": true, "cause": true, "member": true, "node": true, "name": true, "cluster": true, "epoch": true, "state": true, "level": true,
+	"check": true, "cause": true, "member": true, "node": true, "name": true, "cluster": true, "epoch": true, "history": true, "state": true, "level": true,
 	"method": true, "permissionship": true,
 }
 

@@ -2,9 +2,11 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -12,21 +14,25 @@ import (
 	"github.com/pemba-authz/pemba/server/replica"
 )
 
-const restoreHistoryHelp = `With --data-dir it creates the store of a stopped node; with --replace it replaces the
-data in the directory, which is kept until the new data is complete. The new store belongs
-to the same cluster (that of the directory, or else of the backup), in its next epoch, so
-that servers recognize older tokens as those of another history. The node is then the only
-member: the other nodes join again with empty directories.`
+const restoreHistoryHelp = `With --data-dir it creates the store of a stopped node, which is the only member of a new
+history of the cluster: older tokens are refused. Restore on ONE node; the others join it
+after their directories were moved aside.
+
+In an empty directory the result is a copy, which never stops the original cluster, and stops
+serving if it meets it. Give --new-cluster for a drill, and --supersede to replace the
+cluster. --replace deletes the data in the directory once the new data is complete, and
+supersedes the history that the directory had.`
 
 // restoreFlags say how a directory is restored.
 type restoreFlags struct {
-	replace, newCluster bool
-	epoch               uint64
+	replace, newCluster, supersede bool
+	epoch                          uint64
 }
 
 func (f *restoreFlags) register(c *cobra.Command) {
 	c.Flags().BoolVar(&f.replace, "replace", false, "replace the data in the directory")
 	c.Flags().BoolVar(&f.newCluster, "new-cluster", false, "make it an independent cluster, for a copy that runs beside the original")
+	c.Flags().BoolVar(&f.supersede, "supersede", false, "replace the cluster of the backup: its members stop when they hear of this node, even if they have a quorum")
 	c.Flags().Uint64Var(&f.epoch, "epoch", 0, "number of the new history, higher than any the cluster has had (default: the one after those of the directory and the backup)")
 }
 
@@ -34,6 +40,12 @@ func (f *restoreFlags) register(c *cobra.Command) {
 func (f *restoreFlags) check(dir string) error {
 	if dir == "" && (f.replace || f.newCluster || f.epoch > 0) {
 		return usagef("--replace, --new-cluster and --epoch are for a directory: give --data-dir DIR")
+	}
+	if dir == "" && f.supersede {
+		return usagef("--supersede is for a directory: give --data-dir DIR")
+	}
+	if f.supersede && f.newCluster {
+		return errSupersedeOrNew()
 	}
 	return nil
 }
@@ -57,35 +69,48 @@ func (a *app) restoreConfig(dir string, s *swap, head backup.Head, flags restore
 	}
 	last := uint64(0) // epoch of the cluster so far
 	if found.Cluster != 0 {
-		last = max(found.Epoch, found.Newest)
+		last = max(found.Epoch, found.Newest, found.Rival)
 	}
 	if saved != 0 && (saved == found.Cluster || found.Cluster == 0) {
 		last = max(last, head.Epoch)
 	}
-	c.Cluster, c.Epoch = cmp.Or(found.Cluster, saved), last+1
+	c.Cluster = cmp.Or(found.Cluster, saved)
 	switch {
 	case flags.newCluster && flags.epoch > 0:
 		return c, usagef("--epoch is for the same cluster, and --new-cluster makes another: give one of them")
 	case flags.newCluster || c.Cluster == 0:
 		c.Cluster, c.Epoch = max(rand.Uint64(), 1), 1
+		return c, nil
 	case flags.epoch > 0 && flags.epoch <= last:
 		return c, usagef("--epoch %d: the cluster has had epoch %d; a new history needs a greater number", flags.epoch, last)
 	case flags.epoch > 0:
-		c.Epoch = flags.epoch
+		last = flags.epoch - 1
 	}
-	if c.Cluster == found.Cluster {
-		for _, m := range found.Members {
-			if m.ID != found.Node {
-				c.Former = append(c.Former, m.Address)
-			}
-		}
+	c.Epoch, c.Lineage = found.Successor(last, flags.supersede)
+	if c.Former = found.Others(); flags.supersede || c.Lineage.Copy != 0 && len(found.Members) < 2 {
+		return c, nil
+	}
+	if running := whoAnswers(context.Background(), c.Former); len(running) > 0 {
+		return c, refusedf("nothing was changed: the cluster may still run, because something answers at %s, and a restore would discard all its writes since the backup. "+
+			"To repair only this node, move its directory aside and let it join. To restore the whole cluster, stop all nodes first, or give --supersede", strings.Join(running, ", "))
 	}
 	return c, nil
+}
+
+func errSupersedeOrNew() error {
+	return usagef("--supersede replaces the cluster, and --new-cluster makes another: give one of them")
 }
 
 // noteRestored says what a restored directory means for the other nodes.
 func (a *app) noteRestored(c replica.Config) {
 	if c.Epoch > 1 {
-		a.note("the directory is of the only member of cluster %016x, epoch %d: other nodes join it with empty directories", c.Cluster, c.Epoch)
+		a.note("the directory is the only member of cluster %016x, epoch %d, history %016x: do not restore on the other nodes; move their directories aside and let them join", c.Cluster, c.Epoch, c.Lineage.ID)
+	}
+	a.noteCopy(c.Lineage)
+}
+
+func (a *app) noteCopy(l replica.Lineage) {
+	if l.Copy != 0 {
+		a.note("it is a restored copy, and stops serving if it meets the original cluster: --supersede replaces that cluster, --new-cluster makes an independent one")
 	}
 }

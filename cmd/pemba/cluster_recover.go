@@ -22,30 +22,37 @@ type recoveredJSON struct {
 	Node    string `json:"node"`
 	Cluster string `json:"cluster"`
 	Epoch   uint64 `json:"epoch"` // the new one
+	History string `json:"history,omitempty"`
 }
 
 func clusterRecoverCommand(a *app) *cobra.Command {
-	var yes, force, newCluster bool
+	var yes, force, newCluster, supersede bool
 	c := &cobra.Command{
 		Use:   "recover --data-dir DIR",
 		Short: "Recover a cluster from one member, when most voters are permanently lost",
 		Long: `For a cluster that has permanently lost most of its voters. The member whose directory is
 named must be stopped. It becomes the only member of its cluster, and begins a new history.
 Writes that only lost members had acknowledged are lost, and older tokens are refused. The
-other members must never run again with their data: empty their directories and let them
-join. If one does run, it stops as soon as it hears of the new history, and what was written
-to it is lost.
+other members must never run again with their data: move their directories aside and let them
+join. If one does run, it stops as soon as it hears of the new history. Recover ONE member:
+two that were recovered separately are in conflict.
 
 Choose the survivor with the newest last entry: without --yes the command prints it and
 changes nothing. The command tries the addresses of the other members, and refuses if
 something answers there, because a cluster whose members run needs no recovery. Use
 --force if the addresses now belong to something else.
 
+The command also resolves a history conflict in favor of the directory. A restored copy
+remains a copy, which yields to the original cluster, unless you give --supersede.
+
 --new-cluster is for a copy of a directory that you want to inspect or experiment with. It
 becomes a cluster of its own, independent of the original.`,
 		Example: "  pemba cluster recover --data-dir /var/lib/pemba\n  pemba cluster recover --data-dir /var/lib/pemba --yes",
 		Args:    exactly(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
+			if supersede && newCluster {
+				return errSupersedeOrNew()
+			}
 			dir, err := a.directory("cluster recover works on the directory of a stopped node")
 			if err != nil {
 				return err
@@ -57,7 +64,7 @@ becomes a cluster of its own, independent of the original.`,
 			if found.Cluster == 0 {
 				return refusedf("%s holds no member of a cluster: there is nothing to recover", dir)
 			}
-			config := replica.Config{Dir: dir, Logger: a.quietLog()}
+			config := replica.Config{Dir: dir, Logger: a.quietLog(), Supersede: supersede}
 			if newCluster {
 				config.Cluster = max(rand.Uint64(), 1)
 				a.note("%s is of node %s of cluster %016x, epoch %d. It becomes the only member of another cluster, %016x.", dir, found.Node, found.Cluster, found.Epoch, config.Cluster)
@@ -72,6 +79,7 @@ becomes a cluster of its own, independent of the original.`,
 	}
 	c.Flags().BoolVar(&yes, "yes", false, "do it")
 	c.Flags().BoolVar(&newCluster, "new-cluster", false, "make it an independent cluster, for a copy that runs beside the original")
+	c.Flags().BoolVar(&supersede, "supersede", false, "replace every earlier history of the cluster, even if the directory is a restored copy")
 	c.Flags().BoolVar(&force, "force", false, "even if something answers at the addresses of the other members")
 	return c
 }
@@ -80,9 +88,9 @@ becomes a cluster of its own, independent of the original.`,
 // something answers at their addresses, unless it is forced.
 func (a *app) warnOfOthers(ctx context.Context, dir string, found *replica.Inspection, force bool) error {
 	a.note("%s", recoverWarning(dir, found))
-	answer := whoAnswers(ctx, found)
-	for _, m := range answer {
-		a.note("ATTENTION: something answers at %s, the address of %s.", m.Address, m.ID)
+	answer := whoAnswers(ctx, found.Others())
+	for _, address := range answer {
+		a.note("ATTENTION: something answers at %s, the address of another node.", address)
 	}
 	if len(answer) == 0 || force {
 		return nil
@@ -103,9 +111,13 @@ func (a *app) recover(ctx context.Context, config replica.Config, found *replica
 	if err != nil {
 		return err
 	}
-	d := recoveredJSON{found.Node, fmt.Sprintf("%016x", after.Cluster), after.Epoch}
+	d := recoveredJSON{found.Node, fmt.Sprintf("%016x", after.Cluster), after.Epoch, ""}
+	if after.Lineage.ID != 0 {
+		d.History = fmt.Sprintf("%016x", after.Lineage.ID)
+	}
+	a.noteCopy(after.Lineage)
 	return a.one([]string{"node", "cluster", "epoch"}, item{
-		text:  fmt.Sprintf("node %s is cluster %s, epoch %d: start it, and let the others join with empty directories", d.Node, d.Cluster, d.Epoch),
+		text:  fmt.Sprintf("node %s is cluster %s, epoch %d: start it; move the directories of the others aside and let them join", d.Node, d.Cluster, d.Epoch),
 		cells: []string{d.Node, d.Cluster, fmt.Sprint(d.Epoch)},
 		value: d,
 	})
@@ -114,28 +126,25 @@ func (a *app) recover(ctx context.Context, config replica.Config, found *replica
 // answerTimeout is how long an address may take to answer.
 const answerTimeout = 2 * time.Second
 
-// whoAnswers returns the other members at whose addresses something listens. Whether it
-// is they cannot be asked without the certificates of a node.
-func whoAnswers(ctx context.Context, found *replica.Inspection) []replica.Server {
-	answers := make([]bool, len(found.Members))
+// whoAnswers returns the addresses at which something listens. Whether that is a member
+// cannot be asked without the certificates of a node.
+func whoAnswers(ctx context.Context, addresses []string) []string {
+	answers := make([]bool, len(addresses))
 	var asked sync.WaitGroup
-	for i, m := range found.Members {
-		if m.ID == found.Node {
-			continue
-		}
+	for i, address := range addresses {
 		asked.Go(func() {
 			dialer := net.Dialer{Timeout: answerTimeout}
-			conn, err := dialer.DialContext(ctx, "tcp", m.Address)
+			conn, err := dialer.DialContext(ctx, "tcp", address)
 			if answers[i] = err == nil; err == nil {
 				_ = conn.Close() // nothing was said
 			}
 		})
 	}
 	asked.Wait()
-	var all []replica.Server
-	for i, m := range found.Members {
+	var all []string
+	for i, address := range addresses {
 		if answers[i] {
-			all = append(all, m)
+			all = append(all, address)
 		}
 	}
 	return all
@@ -156,6 +165,9 @@ func recoverWarning(dir string, found *replica.Inspection) string {
 	line("%s is of node %s of cluster %016x, epoch %d.", dir, found.Node, found.Cluster, found.Epoch)
 	if found.Newest > found.Epoch {
 		line("ATTENTION: the cluster was recovered or restored elsewhere and has epoch %d: this member was left behind. To recover it ends that history, with all that was written since.", found.Newest)
+	}
+	if found.Rival > 0 {
+		line("ATTENTION: this member is in conflict with another history, of epoch %d. What was written only there is not in this directory.", found.Rival)
 	}
 	last := fmt.Sprintf("Its last entry is %d of term %d", found.Last, found.LastTerm)
 	if !found.LastTime.IsZero() {

@@ -18,6 +18,7 @@ type statusJSON struct {
 	NotServing       string         `json:"notServing,omitempty"` // why it serves nothing
 	Cluster          string         `json:"cluster"`              // "" while it has none
 	Epoch            uint64         `json:"epoch"`
+	History          string         `json:"history,omitempty"`
 	Version          uint32         `json:"version"`
 	Leader           string         `json:"leader"`
 	Quorum           uint32         `json:"quorum"`
@@ -35,6 +36,7 @@ type strangerJSON struct {
 	Raft    string `json:"raft"`
 	Cluster string `json:"cluster"`
 	Epoch   uint64 `json:"epoch"`
+	History string `json:"history,omitempty"`
 	Leader  string `json:"leader,omitempty"`
 	Stopped bool   `json:"stopped,omitempty"`
 }
@@ -137,7 +139,7 @@ func memberData(m *pembav1.Member) memberJSON {
 
 func statusData(s *pembav1.StatusResponse) statusJSON {
 	d := statusJSON{
-		Node: s.GetNode(), NotServing: s.GetNotServing(), Cluster: s.GetCluster(), Epoch: s.GetEpoch(), Version: s.GetVersion(), Leader: s.GetLeader(),
+		Node: s.GetNode(), NotServing: s.GetNotServing(), Cluster: s.GetCluster(), Epoch: s.GetEpoch(), History: s.GetHistory(), Version: s.GetVersion(), Leader: s.GetLeader(),
 		Quorum: s.GetQuorum(), FailureTolerance: s.GetFailureTolerance(), Members: []memberJSON{}, Autopilot: autopilotData(s.GetAutopilot()),
 	}
 	for _, m := range sortedMembers(s.GetMembers()) {
@@ -146,7 +148,7 @@ func statusData(s *pembav1.StatusResponse) statusJSON {
 	voters, answer := countVoters(s)
 	d.QuorumLost = voters > 0 && answer < int(s.GetQuorum())
 	for _, x := range s.GetStrangers() {
-		d.Strangers = append(d.Strangers, strangerJSON{x.GetId(), x.GetName(), x.GetAddress(), x.GetCluster(), x.GetEpoch(), x.GetLeader(), x.GetStopped()})
+		d.Strangers = append(d.Strangers, strangerJSON{x.GetId(), x.GetName(), x.GetAddress(), x.GetCluster(), x.GetEpoch(), x.GetHistory(), x.GetLeader(), x.GetStopped()})
 	}
 	return d
 }
@@ -228,6 +230,9 @@ func statusText(s *pembav1.StatusResponse) string {
 		line("cluster  none yet: %s", s.GetNotServing())
 	} else {
 		line("cluster  %s, epoch %d, version %d", s.GetCluster(), s.GetEpoch(), s.GetVersion())
+		if s.GetHistory() != "" {
+			line("history  %s", s.GetHistory())
+		}
 		leader := "none is known"
 		for _, m := range members {
 			if m.GetId() == s.GetLeader() {
@@ -289,8 +294,10 @@ func strangerText(s *pembav1.StatusResponse, x *pembav1.Stranger) string {
 	switch {
 	case x.GetCluster() != s.GetCluster():
 		return fmt.Sprintf("%s is of another cluster, %s: one of the two runs with a directory that is not its own", who, x.GetCluster())
+	case !x.GetSuperseded() && x.GetHistory()+s.GetHistory() != "":
+		return fmt.Sprintf("%s has another history of this cluster (epoch %d), and %s: keep its data directory, which may hold the only copy of some writes", who, x.GetEpoch(), does)
 	case x.GetEpoch() < s.GetEpoch():
-		return fmt.Sprintf("%s is of epoch %d, which is over, and %s: stop it, and start it with an empty data directory", who, x.GetEpoch(), does)
+		return fmt.Sprintf("%s is of epoch %d, which is over, and %s: stop it, and move its data directory aside to let it join; that may hold the only copy of some writes", who, x.GetEpoch(), does)
 	}
 	return fmt.Sprintf("%s is of epoch %d: the cluster was recovered or restored there, and epoch %d, which you see here, is over", who, x.GetEpoch(), s.GetEpoch())
 }

@@ -67,7 +67,7 @@ func (a *app) printHashes(r *pembav1.StateHashResponse) error {
 	}
 	switch {
 	case d.Differ:
-		a.note("the members hold different states: stop the ones that differ from most, and let them join with empty directories")
+		a.note("the members hold different states: keep every data directory, because the majority may be the side that lacks writes. Compare `pemba relationship export` of each member before you replace one")
 		return errNegative
 	case missing > 0:
 		return &coded{exitUnavailable, fmt.Errorf("%s gave no hash", counted(missing, "member"))}

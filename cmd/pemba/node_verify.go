@@ -100,7 +100,7 @@ func (a *app) printVerification(r *consolev1.VerifyResponse, last bool) error {
 		text = fmt.Sprintf("node %s is whole: %s at revision %d, state hash %s\nverified %s in %s", d.Node, counted(int(d.Relationships), "relationship"), d.Revision, d.StateHash, d.Finished, d.Took)
 	}
 	if d.Damage != "" {
-		text = fmt.Sprintf("node %s is DAMAGED and answers nothing: replace it\n%s", d.Node, d.Damage)
+		text = fmt.Sprintf("node %s is DAMAGED and answers nothing: replace it, and keep its data directory\n%s", d.Node, d.Damage)
 	}
 	err := a.one([]string{"node", "whole", "damage", "finished", "revision", "relationships", "state_hash"}, item{
 		text:  text,

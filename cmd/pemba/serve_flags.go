@@ -231,7 +231,7 @@ func (f *serveFlags) warnings() []string {
 		warnings = append(warnings, "--peer-insecure: anyone who reaches --raft-addr controls the cluster; let only nodes reach it")
 	}
 	if f.cluster.lonely() && !f.inMemory && !replica.Begun(f.dataDir) {
-		warnings = append(warnings, "the data directory is empty and --join names no other node: this node founds a cluster of its own. Should it belong to another, stop it, empty its data directory, and start it with --join; --bootstrap-expect 1 says that it is meant")
+		warnings = append(warnings, "the data directory is empty and --join names no other node: this node founds a cluster of its own. Should it belong to another, stop it, move its data directory aside, and start it with --join; --bootstrap-expect 1 says that it is meant")
 	}
 	if f.portal.rawWrites {
 		warnings = append(warnings, "--portal-raw-writes: what is written past the portal is in no audit log; serve without it when the repair is done")

@@ -56,7 +56,7 @@ func (r *Replica) maintainMembership() {
 				r.config.Logger.Warn("a node named by --join belongs to another cluster: one of the two runs with the wrong data directory", "found", found)
 			}
 			if found := r.leftBehind(); former.news(found, time.Now()) {
-				r.config.Logger.Warn("a node runs with data from before this cluster was recovered or restored, and this cluster does not get what is written there: stop it, and empty its data directory to let it join", "found", found)
+				r.config.Logger.Warn("a node has another history of this cluster, and may hold the only copy of what was written there; see `pemba cluster status`", "found", found)
 			}
 		}
 		select {
@@ -79,7 +79,7 @@ func (r *Replica) strangers(ctx context.Context) string {
 	return ""
 }
 
-// leftBehind returns a description of a known node with an older history of this
+// leftBehind returns a description of a known node with another history of this
 // cluster, "" if there is none.
 func (r *Replica) leftBehind() string {
 	ours, met := *r.history.Load(), r.strange.Load()
@@ -87,8 +87,8 @@ func (r *Replica) leftBehind() string {
 		return ""
 	}
 	for _, s := range *met {
-		if s.Cluster == ours.cluster && s.Epoch < ours.epoch {
-			return fmt.Sprintf("%s has history %d, and this node %d", s.Address, s.Epoch, ours.epoch)
+		if s.Cluster == ours.cluster {
+			return fmt.Sprintf("%s has epoch %d, history %016x, and this node %v", s.Address, s.Epoch, s.History, ours)
 		}
 	}
 	return ""
@@ -124,6 +124,9 @@ func (r *Replica) findCluster(ctx context.Context) string {
 	if o := memberToAsk(others); o != nil {
 		return r.requestMembership(ctx, o)
 	}
+	if slices.ContainsFunc(others, func(o *peerv1.StateResponse) bool { return o.GetCluster() != 0 }) {
+		return "the node waits to join: the nodes named by --join have stopped or serve rival histories; see `pemba cluster status` on them"
+	}
 	reason := fmt.Sprintf("the node waits for a cluster to join; none of %s has one yet", strings.Join(*r.join.Load(), ", "))
 	if r.config.Expect > 0 {
 		reason = r.foundWithOthers(ctx, others)
@@ -136,18 +139,20 @@ func (r *Replica) findCluster(ctx context.Context) string {
 
 // memberToAsk returns the member to ask for admission, nil if there is none. It
 // prefers one that knows the leader to one that may be cut off or removed.
+// It does not choose between rival histories.
 func memberToAsk(others []*peerv1.StateResponse) *peerv1.StateResponse {
-	var first *peerv1.StateResponse
+	var best *peerv1.StateResponse
 	for _, o := range others {
+		superseded := slices.ContainsFunc(others, func(by *peerv1.StateResponse) bool { return historyOf(by).supersedes(historyOf(o)) })
 		switch {
-		case o.GetCluster() == 0:
-		case o.GetLeader() != "":
-			return o
-		case first == nil:
-			first = o
+		case o.GetCluster() == 0 || o.GetStopped() != "" || o.GetStanding().GetUnused() || superseded:
+		case best == nil || best.GetLeader() == "" && o.GetLeader() != "":
+			best = o
+		case o.GetLeader() != "" && o.GetCluster() == best.GetCluster() && historyOf(o) != historyOf(best):
+			return nil
 		}
 	}
-	return first
+	return best
 }
 
 // addresses returns the addresses of the configuration, with names resolved, and
@@ -176,12 +181,15 @@ func (r *Replica) addresses(ctx context.Context) (all, unknown []string) {
 	return slices.Compact(all), unknown
 }
 
-// otherAddresses returns the addresses of the configuration and of the other members.
+// otherAddresses returns the addresses of the configuration and of the other members, and
+// the previous address of this one, where the original of a copied directory would run.
 func (r *Replica) otherAddresses(ctx context.Context) []string {
 	addresses, _ := r.addresses(ctx)
 	for _, s := range r.node.servers() {
 		if s.ID != r.id {
 			addresses = append(addresses, string(r.node.link.places.of(s.ID, s.Address)))
+		} else if at := string(s.Address); at != r.config.Network.Address() && at != defaultRaftAddr && !nowhere(s.Address) {
+			addresses = append(addresses, at)
 		}
 	}
 	return addresses
@@ -214,7 +222,9 @@ func (r *Replica) ask(ctx context.Context, addresses []string) (all []*peerv1.St
 			silent = append(silent, errs[i].Error())
 		case s.GetId() != string(r.id):
 			byID[s.GetId()] = s
-			r.noteAnswer(s)
+			if ours := *r.history.Load(); ours.cluster != 0 && historyOf(s) == ours {
+				r.node.link.places.heard(raft.ServerID(s.GetId()), raft.ServerAddress(s.GetAddress()))
+			}
 		}
 	}
 	for _, s := range byID {
@@ -224,17 +234,16 @@ func (r *Replica) ask(ctx context.Context, addresses []string) (all []*peerv1.St
 	return all, silent
 }
 
-// noteAnswer learns from an answer of newer histories and of the addresses of
-// members.
+// noteAnswer checks the history of a node that has answered.
 func (r *Replica) noteAnswer(s *peerv1.StateResponse) {
-	theirs := clusterEpoch{s.GetCluster(), s.GetEpoch()}
-	r.stopIfOlder(theirs)
-	if ours := *r.history.Load(); ours.cluster != 0 && theirs == ours {
-		r.node.link.places.heard(raft.ServerID(s.GetId()), raft.ServerAddress(s.GetAddress()))
+	theirs := historyOf(s)
+	r.meet(s.GetId(), side{theirs, standingOf(s)}, r.arriving())
+	if theirs.cluster != 0 && theirs == *r.history.Load() {
+		r.noteProgress(s)
 	}
 }
 
-// askOne asks the node at one address.
+// askOne asks the node at one address. A beat gets the lineage and standing of this node.
 func (r *Replica) askOne(ctx context.Context, address string, beat *peerv1.Beat) (*peerv1.StateResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
@@ -242,7 +251,15 @@ func (r *Replica) askOne(ctx context.Context, address string, beat *peerv1.Beat)
 	if err != nil {
 		return nil, err
 	}
+	if beat != nil {
+		h := r.history.Load()
+		beat = proto.CloneOf(beat) // several calls share it
+		beat.Epoch, beat.History, beat.Standing = h.legacyEpoch(), h.message(), r.standing()
+	}
 	answer, err := peer.State(ctx, &peerv1.StateRequest{Beat: beat})
+	if err == nil {
+		r.noteAnswer(answer)
+	}
 	return answer, plainly(err, address, findTimeout)
 }
 
@@ -419,14 +436,14 @@ func (r *Replica) loadPledge() error {
 // pledgeText says what a pledge commits this node to.
 func (r *Replica) pledgeText(p *peerv1.Founding) string {
 	if p.GetCluster() != 0 {
-		return fmt.Sprintf("the node has asked to join cluster %016x and waits for it; if that is gone for good, empty the data directory", p.GetCluster())
+		return fmt.Sprintf("the node has asked to join cluster %016x and waits for it; it holds no data yet, so if that is gone for good, start it with a new data directory", p.GetCluster())
 	}
 	at := slices.IndexFunc(p.GetServers(), func(s *peerv1.Server) bool { return s.GetId() == p.GetFounder() })
 	where := p.GetFounder()
 	if at >= 0 {
 		where = p.GetServers()[at].GetAddress()
 	}
-	return fmt.Sprintf("the node has agreed that %s founds the cluster, and waits for it; if that is gone for good, empty the data directory", where)
+	return fmt.Sprintf("the node has agreed that %s founds the cluster, and waits for it; it holds no data yet, so if that is gone for good, start it with a new data directory", where)
 }
 
 // writeFile writes a small file atomically.

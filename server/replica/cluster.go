@@ -10,6 +10,7 @@ import (
 type Cluster struct {
 	ID      uint64 // 0 if this node has no cluster yet
 	Epoch   uint64
+	History uint64 // see Lineage.ID
 	Version int    // the newest format of commands that may be proposed
 	Leader  string // id; "" if none is known
 
@@ -29,6 +30,8 @@ type Stranger struct {
 	Cluster, Epoch    uint64
 	Leader            string // id, as far as it knows; "" for none
 	Stopped           bool   // it does not serve requests any more
+	History           uint64 // see Lineage.ID
+	Superseded        bool   // by the history of this node
 }
 
 // Member is the state of a member. If it does not answer, only its id, address,

@@ -17,9 +17,8 @@ import (
 
 // A cluster has one history at a time. A recovery, or the restore of a backup,
 // starts a new one on a single node. That node cannot ask the earlier members,
-// which may be gone, cut off, or about to start. If they continued, they would
-// serve the old history beside the new one. So a node that learns of a newer
-// history of its cluster stops at once, and stays stopped. And every node tells its
+// which may be gone, cut off, or about to start. So a node that learns that its
+// history was superseded stops at once, and stays stopped. And every node tells its
 // history to all nodes that it knows of, including those that were left behind.
 
 const (
@@ -33,19 +32,21 @@ const (
 
 // errNewerEpoch is the reason why a node with an old history stops.
 func errNewerEpoch(ours, newest uint64) error {
-	return refuse(ClusterState, "the cluster was recovered without this node, or restored from a backup: this node has history %d, and the cluster has history %d now: empty the data directory to let it join again", ours, newest)
+	return refuse(ClusterState, "the cluster was recovered without this node, or restored from a backup: this node has epoch %d, which epoch %d supersedes. "+
+		"Keep the data directory: it may hold the only copy of later writes. To join the new history, move it aside. "+
+		"To go back to this node's data, stop all nodes and run `pemba cluster recover` on it", ours, newest)
 }
 
-// stopIfOlder stops this node if another node has a newer history of the same
-// cluster, and reports whether it did.
+// stopIfOlder stops this node if the history of another node supersedes its
+// own, and reports whether it did.
 func (r *Replica) stopIfOlder(theirs clusterEpoch) bool {
 	ours := *r.history.Load()
-	if bugTwoHistories || ours.cluster == 0 || theirs.cluster != ours.cluster || theirs.epoch <= ours.epoch {
+	if bugTwoHistories || !theirs.supersedes(ours) {
 		return false
 	}
 	r.noting.Lock() // Close waits for it
 	defer r.noting.Unlock()
-	if r.usable() != nil {
+	if isClosed(r.stop) || r.failure.Load() != nil {
 		return true
 	}
 	r.fail(errNewerEpoch(ours.epoch, theirs.epoch))
@@ -65,9 +66,11 @@ func (r *Replica) checkEpochSoon() { r.doubted.Store(true) }
 
 // noteBeat checks the history of a node that asked for the state of this one.
 func (r *Replica) noteBeat(b *peerv1.Beat) {
-	theirs, ours := clusterEpoch{b.GetCluster(), b.GetEpoch()}, *r.history.Load()
-	if !r.stopIfOlder(theirs) && theirs != ours && theirs.cluster == ours.cluster {
-		r.checkEpochSoon() // to tell it, and to show it in the state of the cluster
+	theirs, ours := historyOf(b), *r.history.Load()
+	standing := cmp.Or(b.GetStanding(), &peerv1.Standing{Serving: b.GetTerm() > 0}) // before 0.3.0
+	r.meet(b.GetLeader(), side{theirs, standing}, false)
+	if theirs.cluster == ours.cluster && !standing.GetStopped() && (theirs != ours || !standing.GetServing()) {
+		r.checkEpochSoon() // to show a stranger, or to compare logs with a member that has started
 	}
 }
 
@@ -155,13 +158,19 @@ func (r *Replica) askEveryone(ctx context.Context) []Stranger {
 	others, _ := r.ask(ctx, slices.Compact(addresses))
 	var strangers []Stranger
 	for _, o := range others {
-		theirs := clusterEpoch{o.GetCluster(), o.GetEpoch()}
+		theirs := historyOf(o)
+		if theirs == ours && r.up() == nil {
+			r.compareLogs(ctx, o)
+		}
 		if theirs.cluster == 0 || theirs == ours {
 			continue
 		}
+		if theirs.cluster == ours.cluster && o.GetStopped() == "" {
+			r.checkEpochSoon() // it may elect a leader at any moment
+		}
 		strangers = append(strangers, Stranger{
 			ID: o.GetId(), Name: o.GetName(), Address: o.GetAddress(), Cluster: theirs.cluster, Epoch: theirs.epoch,
-			Leader: o.GetLeader(), Stopped: o.GetStopped() != "",
+			Leader: o.GetLeader(), Stopped: o.GetStopped() != "", History: theirs.ID, Superseded: ours.supersedes(theirs),
 		})
 	}
 	slices.SortFunc(strangers, func(a, b Stranger) int { return cmp.Compare(a.ID, b.ID) })

@@ -44,7 +44,7 @@ func (g *group) over(r *Replica) {
 	if again, err := Open(g.t.Context(), c); err == nil {
 		g.nodes[c.Name] = again
 		g.t.Errorf("%s is served again", r.config.Name)
-	} else if !strings.Contains(err.Error(), "empty the data directory") {
+	} else if !strings.Contains(err.Error(), "run `pemba cluster recover` on it") {
 		g.t.Errorf("%s is not served again because %v", r.config.Name, err)
 	}
 }
@@ -137,7 +137,7 @@ func TestHeed(t *testing.T) {
 				r := g.open(g.config("n1", 0))
 				propose(t, r, Proposal{Tx: schemaOf(testSchema)})
 				ours := *r.history.Load()
-				for _, other := range []clusterEpoch{ours, {ours.cluster + 1, 9}, {ours.cluster, 0}, {}} {
+				for _, other := range []clusterEpoch{ours, {cluster: ours.cluster + 1, epoch: 9}, {cluster: ours.cluster}, {}} {
 					if err := tell(t.Context(), r, other); err != nil && way != "a message of the log" {
 						t.Fatal(err)
 					}
@@ -145,7 +145,7 @@ func TestHeed(t *testing.T) {
 						t.Fatalf("it stopped for %+v: %v", other, err)
 					}
 				}
-				newer := clusterEpoch{ours.cluster, ours.epoch + 3}
+				newer := clusterEpoch{cluster: ours.cluster, epoch: ours.epoch + 3}
 				if _, err := r.ParseToken(newer.token(1)); err == nil {
 					t.Error("the token of another history is taken")
 				}
@@ -264,7 +264,7 @@ func TestRecoverCopy(t *testing.T) {
 		}
 		copied := g.again(gone)
 		pause(t.Context(), time.Minute)
-		if h := *copied.history.Load(); h != (clusterEpoch{7, 1}) || copied.Head() < wrote.Revision {
+		if h := *copied.history.Load(); h != (clusterEpoch{cluster: 7, epoch: 1}) || copied.Head() < wrote.Revision {
 			t.Errorf("the copy has history %+v and head %d; %d was written", h, copied.Head(), wrote.Revision)
 		}
 		for _, r := range g.nodes {

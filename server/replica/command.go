@@ -64,7 +64,8 @@ type command struct {
 
 	cluster  uint64   // found
 	version  int      // found, version: of the cluster; 0 means 1
-	epoch    uint64   // epoch: number of the new history
+	epoch    uint64   // epoch, and found with a lineage: number of the new history
+	lineage  Lineage  // found, epoch; encoded last, if it is not zero
 	settings settings // settings
 
 	tx  store.Transaction // transaction, import; its Time is not encoded
@@ -93,6 +94,8 @@ func (c *command) format() byte {
 	switch {
 	case c.kind == kindTime:
 		return formatClocks
+	case c.lineage.ID != 0:
+		return formatLineage
 	case c.tx.UsesRedaction():
 		return formatRedactions
 	case c.written() == kindTuples:
@@ -195,6 +198,7 @@ func (c *command) encode() ([]byte, error) {
 	default:
 		return nil, fmt.Errorf("command kind %d is unknown", c.kind)
 	}
+	e.lineage(c.epoch, c.lineage)
 	return e.buf, e.err
 }
 
@@ -278,6 +282,9 @@ func decodeCommand(data []byte) (*command, error) {
 	case kindTime:
 	default:
 		return nil, fmt.Errorf("a command has kind %d, which this version does not know: run the newer version", data[1])
+	}
+	if format >= formatLineage && (c.kind == kindFound || c.kind == kindEpoch) && len(d.rest) > 0 {
+		c.epoch, c.lineage = d.lineage()
 	}
 	if d.err == nil && len(d.rest) > 0 {
 		d.fail("%d bytes follow it", len(d.rest))

@@ -49,6 +49,8 @@ type Config struct {
 	ElectionTimeout time.Duration     // after which a silent leader is replaced; 0 means 750 ms
 	BuildVersion    string            // version of the program, shown to others
 	Cluster, Epoch  uint64            // for a cluster that is founded; 0 means a random number, and 1
+	Lineage         Lineage           // for an Epoch above 1; zero means a new history that supersedes all earlier epochs
+	Supersede       bool              // for Recover: see Inspection.Successor
 	Former          []string          // addresses of members with an earlier history of the cluster, to tell them that it is over
 	Roster          map[string]string // the public addresses of this node, shown to others: {"grpc": address, "http": address}
 
@@ -76,6 +78,9 @@ const (
 	DefaultDiskStallExit = 30 * time.Second
 )
 
+// defaultRaftAddr is also what a directory records that was made without a network.
+const defaultRaftAddr = "127.0.0.1:7000"
+
 // minFree returns the number of bytes that must stay free.
 func (c *Config) minFree() uint64 { return cmp.Or(c.Store.MinFree, store.DefaultMinFree) }
 
@@ -98,7 +103,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.Store.Dir, c.Store.InMemory = c.Dir, c.InMemory
 	c.verifyDefaults()
 	if c.RaftAddr == "" {
-		c.RaftAddr = "127.0.0.1:7000"
+		c.RaftAddr = defaultRaftAddr
 	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()

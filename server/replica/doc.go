@@ -29,7 +29,8 @@
 //     hashicorp/raft.
 //   - bootstrap.go founds or joins a cluster. members*.go has the members and their state,
 //     autopilot.go changes the membership automatically, and recover.go is for a cluster
-//     that has lost its majority. cluster_epochs.go stops members with an older history.
+//     that has lost its majority. history*.go identifies histories and stops rivals,
+//     cluster_epochs.go stops members of one that was superseded.
 //     fill.go completes a node that is restored from a backup.
 //   - leader_tasks.go is what the leader proposes by itself. verify.go looks for damaged
 //     data, and soundness.go keeps a damaged node from answering. disk.go watches for

@@ -60,7 +60,7 @@ func (r *Replica) forward(ctx context.Context, data []byte) (*applied, error) {
 	}
 	r.forwarded.Add(1)
 	h := r.history.Load()
-	answer, err := peer.Propose(ctx, &peerv1.ProposeRequest{Cluster: h.cluster, Epoch: h.epoch, Command: data, RequestId: requestIDOf(ctx)})
+	answer, err := peer.Propose(ctx, &peerv1.ProposeRequest{Cluster: h.cluster, Epoch: h.legacyEpoch(), History: h.message(), Command: data, RequestId: requestIDOf(ctx)})
 	if err == nil {
 		err = faultError(answer.GetFault())
 	} else {
@@ -177,7 +177,7 @@ func (r *Replica) confirm() (store.Revision, error) {
 		return 0, err
 	}
 	h := r.history.Load()
-	answer, err := peer.ReadIndex(ctx, &peerv1.ReadIndexRequest{Cluster: h.cluster, Epoch: h.epoch})
+	answer, err := peer.ReadIndex(ctx, &peerv1.ReadIndexRequest{Cluster: h.cluster, Epoch: h.legacyEpoch(), History: h.message()})
 	if err != nil {
 		return 0, unreachable(r.ctx, err, false)
 	}

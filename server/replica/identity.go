@@ -62,6 +62,9 @@ func (c *Config) founding() []*command {
 	now := c.Now().UnixMilli()
 	all := []*command{{kind: kindFound, cluster: cmp.Or(c.Cluster, randomID()), version: c.foundVersion, time: now}}
 	if c.Epoch > 1 {
+		// The first entry has the whole identity, so that no member ever takes itself for epoch 1.
+		all[0].epoch, all[0].lineage = c.Epoch, cmp.Or(c.Lineage, Lineage{ID: randomID(), Supersedes: c.Epoch - 1})
+		all[0].version = max(all[0].version, formatLineage)
 		all = append(all, &command{kind: kindEpoch, epoch: c.Epoch, time: now})
 	}
 	return all
@@ -75,13 +78,19 @@ func (f *files) history() (h clusterEpoch, err error) {
 	if err != nil && err.Error() != "not found" {
 		return h, fmt.Errorf("reading the name of the cluster: %w", err)
 	}
-	if len(data) == 16 {
-		h = clusterEpoch{binary.BigEndian.Uint64(data), binary.BigEndian.Uint64(data[8:])}
+	if len(data) < 16 {
+		return h, nil
 	}
-	return h, nil
+	d := &decoder{rest: data}
+	if h = (clusterEpoch{cluster: d.uint64(), epoch: d.uint64()}); len(d.rest) > 0 {
+		h.epoch, h.Lineage = d.lineage()
+	}
+	return h, d.err
 }
 
 // keepHistory stores the history that this node belongs to.
 func (f *files) keepHistory(h clusterEpoch) error {
-	return f.stable.Set([]byte(historyKey), binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, h.cluster), h.epoch))
+	e := &encoder{buf: binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, h.cluster), h.epoch)}
+	e.lineage(h.epoch, h.Lineage)
+	return f.stable.Set([]byte(historyKey), e.buf)
 }

@@ -36,6 +36,12 @@ type Inspection struct {
 	LastTerm       uint64
 	LastTime       time.Time // when the last entry was appended here
 	Snapshot       uint64    // index of its newest snapshot of the log; 0 for none
+
+	Lineage Lineage
+	Rival   uint64 // epoch of the history that it is in conflict with; 0 for none
+
+	unused bool
+	former []string
 }
 
 // Inspect reads the directory of a stopped node without changing it. Without a log, it
@@ -110,11 +116,14 @@ func (i *Inspection) read(dir string, l *journaledLog) error {
 				continue
 			}
 			if c, err := decodeCommand(e.Data); err == nil && c.kind == kindFound { // written by a version that did not store the history
-				h = clusterEpoch{c.cluster, 1}
+				h = c.founded()
 			}
 		}
 	}
-	i.Cluster, i.Epoch = h.cluster, h.epoch
+	i.Cluster, i.Epoch, i.Lineage = h.cluster, h.epoch, h.Lineage
+	if err := i.readRivals(dir); err != nil {
+		return err
+	}
 	if i.Newest, err = newerHistory(dir); err != nil {
 		return err
 	}
@@ -122,6 +131,20 @@ func (i *Inspection) read(dir string, l *journaledLog) error {
 		i.Node = firstID
 	}
 	return nil
+}
+
+// readRivals reads what the node knows of other histories.
+func (i *Inspection) readRivals(dir string) error {
+	conflict, unused, err := readRivalry(dir)
+	if err != nil {
+		return err
+	}
+	i.Rival, i.unused = conflict.GetHistory().GetEpoch(), unused
+	i.former, err = readFormer(dir)
+	if address := conflict.GetStanding().GetAddress(); address != "" {
+		i.former = append(i.former, address)
+	}
+	return err
 }
 
 // readSnapshot reads the newest snapshot of the log.

@@ -147,7 +147,7 @@ func (m *machine) applyCommand(rev store.Revision, c *command, data []byte) (*ap
 		m.state.version = max(m.state.version, c.version)
 		return &applied{}, nil
 	case kindEpoch:
-		m.state.history.epoch = max(m.state.history.epoch, c.epoch)
+		m.state.beginEpoch(c)
 		return m.writeToStore(rev, &store.Transaction{})
 	case kindTime:
 		m.state.resetTime(c.time)
@@ -211,7 +211,7 @@ func (m *machine) nameCluster(rev store.Revision, c *command) (*applied, error) 
 	if m.state.history.cluster != 0 {
 		return &applied{}, nil
 	}
-	m.state.history = clusterEpoch{cluster: c.cluster, epoch: 1}
+	m.state.history = c.founded()
 	m.state.version = max(m.state.version, c.version)
 	return m.writeToStore(rev, &store.Transaction{})
 }

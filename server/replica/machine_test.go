@@ -113,7 +113,7 @@ func (b *bench) has(text string) bool {
 func TestRevisionsAreIndexes(t *testing.T) {
 	b := newBench(t)
 	b.enter(&command{kind: kindFound, cluster: 7})
-	if b.m.state.history != (clusterEpoch{7, 1}) || b.m.store.Head() != 1 {
+	if b.m.state.history != (clusterEpoch{cluster: 7, epoch: 1}) || b.m.store.Head() != 1 {
 		t.Fatalf("history %+v, head %d", b.m.state.history, b.m.store.Head())
 	}
 	b.enter(&command{kind: kindFound, cluster: 8}) // two leaders may both try to found the cluster

@@ -103,10 +103,7 @@ func (r *Replica) Join(ctx context.Context, addresses []string) error {
 	for {
 		known, _ := r.addresses(ctx)
 		others, _ := r.ask(ctx, known)
-		for _, o := range others {
-			if o.GetCluster() == 0 {
-				continue
-			}
+		if o := memberToAsk(others); o != nil {
 			if err := r.storePledge(&peerv1.Founding{Cluster: o.GetCluster()}); err != nil {
 				return refuse(ClusterState, "%v", err)
 			}
@@ -124,7 +121,7 @@ func (r *Replica) Join(ctx context.Context, addresses []string) error {
 
 func (r *Replica) joinRequest() *peerv1.JoinRequest {
 	h := r.history.Load()
-	return &peerv1.JoinRequest{Server: r.me(), MinFormat: minFormat, MaxFormat: maxFormat, Cluster: h.cluster, Epoch: h.epoch}
+	return &peerv1.JoinRequest{Server: r.me(), MinFormat: minFormat, MaxFormat: maxFormat, Cluster: h.cluster, Epoch: h.legacyEpoch(), History: h.message()}
 }
 
 // request makes the leader carry out a change. It can be called on any member.

@@ -37,7 +37,7 @@ func (r *Replica) admit(ctx context.Context, req *peerv1.JoinRequest) error {
 
 func (r *Replica) add(ctx context.Context, req *peerv1.JoinRequest) error {
 	id, address := raft.ServerID(req.GetServer().GetId()), raft.ServerAddress(req.GetServer().GetAddress())
-	ours, theirs := *r.history.Load(), clusterEpoch{req.GetCluster(), req.GetEpoch()}
+	ours, theirs := *r.history.Load(), historyOf(req)
 	version := r.version()
 	switch {
 	case id == "" || address == "":
@@ -48,7 +48,7 @@ func (r *Replica) add(ctx context.Context, req *peerv1.JoinRequest) error {
 	case int(req.GetMaxFormat()) < version || int(req.GetMinFormat()) > version:
 		return refuse(ClusterState, "the cluster has version %d, and the node knows %d to %d: run a version of pemba that fits", version, req.GetMinFormat(), req.GetMaxFormat())
 	case slices.Contains(r.machine.settings().removed, string(id)):
-		return refuse(ClusterRemoved, "the node was removed from the cluster; empty its data directory to let it join again")
+		return refuse(ClusterRemoved, "the node was removed from the cluster; move its data directory aside to let it join again")
 	}
 	known, ok := r.node.server(id)
 	if ok && known.Address == address {
@@ -104,8 +104,11 @@ func (r *Replica) rejoin(ctx context.Context) string {
 	if err := r.failure.Load(); err != nil { // for example because there is a newer history
 		return (*err).Error()
 	}
+	if r.Conflict() != nil {
+		return ""
+	}
 	for _, o := range others {
-		if (clusterEpoch{o.GetCluster(), o.GetEpoch()}) != ours {
+		if historyOf(o) != ours {
 			continue
 		}
 		if o.GetLeader() == "" || o.GetLeader() == string(r.id) || fits(o, r.me()) {

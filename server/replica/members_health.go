@@ -47,7 +47,7 @@ func (r *Replica) Cluster(ctx context.Context) (*Cluster, error) {
 func (r *Replica) askMembers(ctx context.Context, beat *peerv1.Beat) *Cluster {
 	h := r.history.Load()
 	leader, _ := r.leader()
-	c := &Cluster{ID: h.cluster, Epoch: h.epoch, Version: r.version(), Leader: leader, Autopilot: r.machine.settings().autopilot.withDefaults()}
+	c := &Cluster{ID: h.cluster, Epoch: h.epoch, History: h.ID, Version: r.version(), Leader: leader, Autopilot: r.machine.settings().autopilot.withDefaults()}
 	servers := r.node.servers()
 	if len(servers) == 0 { // this node has no cluster yet
 		servers = []raft.Server{{ID: r.id, Address: raft.ServerAddress(r.config.Network.Address()), Suffrage: raft.Nonvoter}}
@@ -127,9 +127,8 @@ func (r *Replica) askMember(ctx context.Context, s raft.Server, beat *peerv1.Bea
 		return m, err.Error()
 	case answer.GetId() != m.ID:
 		return m, fmt.Sprintf("at its address is %s", answer.GetId())
-	case answer.GetCluster() != 0 && (clusterEpoch{answer.GetCluster(), answer.GetEpoch()}) != *ours:
-		r.stopIfOlder(clusterEpoch{answer.GetCluster(), answer.GetEpoch()})
-		return m, fmt.Sprintf("it belongs to cluster %016x, history %d", answer.GetCluster(), answer.GetEpoch())
+	case answer.GetCluster() != 0 && historyOf(answer) != *ours:
+		return m, fmt.Sprintf("it belongs to %v", historyOf(answer))
 	}
 	m.fillFrom(answer)
 	if !m.Self {

@@ -384,7 +384,7 @@ func TestRecover(t *testing.T) {
 			t.Fatal(err)
 		}
 		first := g.again(all[0])
-		if h := *first.history.Load(); h != (clusterEpoch{cluster, 3}) || first.Head() <= wrote.Revision || first.node.voters() != 1 {
+		if h := *first.history.Load(); h.cluster != cluster || h.epoch != 3 || h.ID == 0 || first.Head() <= wrote.Revision || first.node.voters() != 1 {
 			t.Errorf("history %+v, head %d, %d voters", h, first.Head(), first.node.voters())
 		}
 		var token *TokenError
@@ -480,7 +480,7 @@ func TestVersionTooOld(t *testing.T) {
 		for want, req := range map[string]*peerv1.JoinRequest{
 			"run a version of pemba that fits": {Server: node, MinFormat: 1, MaxFormat: 1},
 			"the leader cannot reach the node": {Server: node, MinFormat: 1, MaxFormat: maxFormat},
-			"empty its data directory":         {Server: node, MinFormat: 1, MaxFormat: maxFormat, Cluster: 1, Epoch: 1},
+			"move its data directory aside":    {Server: node, MinFormat: 1, MaxFormat: maxFormat, Cluster: 1, Epoch: 1},
 			"must have an id and an address":   {MinFormat: 1, MaxFormat: maxFormat},
 		} {
 			var refused *ClusterError

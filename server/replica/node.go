@@ -92,6 +92,7 @@ func (r *Replica) startNode(f *files) error {
 	l := newRaftTransport(&quietTransport{c.Network.Transport(), r.hushed}, r.id, func() clusterEpoch { return *r.history.Load() })
 	l.heed.Store(new(func(h clusterEpoch) { r.stopIfOlder(h) }))
 	l.refused.Store(new(r.checkEpochSoon))
+	r.guardLog(l, f)
 	f.snapshots.loop, f.snapshots.disk = l.loop, r.disk
 	n := &node{
 		id: r.id, link: l, transfers: newTransfers(l), files: f, lease: config.LeaderLeaseTimeout, head: r.store.Head,

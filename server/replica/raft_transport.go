@@ -28,6 +28,10 @@ type raftTransport struct {
 	places  places                             // of the other members
 	heed    atomic.Pointer[func(clusterEpoch)] // called with the history of each message
 	refused atomic.Pointer[func()]             // called when a member with another history refused a message
+	guard   atomic.Pointer[func(any) error]    // may refuse a message of this member's history
+
+	joined    atomic.Pointer[clusterEpoch] // the first history that reached this member while it had none
+	committed atomic.Uint64                // an entry that another member has applied
 
 	calls   chan raft.RPC             // messages for this member
 	handed  atomic.Pointer[time.Time] // when this member last told another one to take over; nil for never
@@ -102,6 +106,9 @@ func (l *raftTransport) admit(call raft.RPC) bool {
 		return true
 	}
 	sender, err := l.unwrap(header.ID)
+	if guard := l.guard.Load(); err == nil && guard != nil {
+		err = (*guard)(call.Command)
+	}
 	if err != nil {
 		if call.Reader != nil {
 			_, _ = io.Copy(io.Discard, call.Reader) // otherwise the sender would wait
@@ -111,10 +118,30 @@ func (l *raftTransport) admit(call raft.RPC) bool {
 	}
 	header.ID = sender
 	l.places.heard(raft.ServerID(sender), l.DecodePeer(header.Addr))
-	if a, ok := call.Command.(*raft.AppendEntriesRequest); ok {
-		boundCommit(a)
+	switch c := call.Command.(type) {
+	case *raft.AppendEntriesRequest:
+		boundCommit(c)
+	case *raft.RequestVoteRequest:
+		l.disqualify(&c.LastLogIndex, &c.LastLogTerm)
+	case *raft.RequestPreVoteRequest:
+		l.disqualify(&c.LastLogIndex, &c.LastLogTerm)
 	}
 	return true
+}
+
+// noteCommitted records that an entry is committed.
+func (l *raftTransport) noteCommitted(index uint64) {
+	for old := l.committed.Load(); old < index && !l.committed.CompareAndSwap(old, index); {
+		old = l.committed.Load()
+	}
+}
+
+// disqualify makes raft deny its vote to a candidate that lacks a committed entry, even
+// if this member lacks it too.
+func (l *raftTransport) disqualify(lastIndex, lastTerm *uint64) {
+	if *lastIndex < l.committed.Load() {
+		*lastIndex, *lastTerm = 0, 0
+	}
 }
 
 // boundCommit lowers the leader's commit index to the last entry that this message
@@ -132,16 +159,26 @@ func (l *raftTransport) unwrap(envelope []byte) ([]byte, error) {
 		return nil, errors.New("the message does not say whom it is for")
 	}
 	theirs := clusterEpoch{cluster: binary.BigEndian.Uint64(rest), epoch: binary.BigEndian.Uint64(rest[8:])}
+	to, lineage, ok := bytes.Cut(rest[16:], []byte{0})
+	if ok {
+		d := &decoder{rest: lineage}
+		if theirs.epoch, theirs.Lineage = d.lineage(); d.err != nil {
+			return nil, fmt.Errorf("the history of the message is malformed: %w", d.err)
+		}
+	}
 	if heed := l.heed.Load(); heed != nil { // even if the message is for another member
 		(*heed)(theirs)
 	}
-	if to := string(rest[16:]); to != string(l.self) {
+	if string(to) != string(l.self) {
 		return nil, fmt.Errorf("the message is for member %s, and this is %s", to, l.self)
 	}
 	ours := l.history()
-	if theirs.cluster != 0 && ours.cluster != 0 && theirs != ours {
-		return nil, fmt.Errorf("the message is from cluster %016x, history %d, and member %s %s %016x, history %d",
-			theirs.cluster, theirs.epoch, l.self, belongs, ours.cluster, ours.epoch)
+	if ours.cluster == 0 && theirs.cluster != 0 { // two rivals may both have added a new node
+		l.joined.CompareAndSwap(nil, new(theirs))
+		ours = *l.joined.Load()
+	}
+	if theirs.cluster != 0 && theirs != ours {
+		return nil, fmt.Errorf("the message is from %v, and member %s belongs to %v", theirs, l.self, ours)
 	}
 	return sender, nil
 }
@@ -163,13 +200,19 @@ func (l *raftTransport) answered(err error) error {
 }
 
 // wrap returns the header of a message with its envelope: sender, history,
-// receiver.
+// receiver, and the lineage if there is one. Versions before 0.3.0 take that for a part
+// of the receiver, and refuse the message.
 func (l *raftTransport) wrap(h raft.RPCHeader, to raft.ServerID) raft.RPCHeader {
 	ours := l.history()
 	envelope := append(bytes.Clone(h.ID), 0)
 	envelope = binary.BigEndian.AppendUint64(envelope, ours.cluster)
-	envelope = binary.BigEndian.AppendUint64(envelope, ours.epoch)
+	envelope = binary.BigEndian.AppendUint64(envelope, ours.legacyEpoch())
 	h.ID = append(envelope, to...)
+	if ours.ID != 0 {
+		e := &encoder{buf: append(h.ID, 0)}
+		e.lineage(ours.epoch, ours.Lineage)
+		h.ID = e.buf
+	}
 	return h
 }
 

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/hashicorp/raft"
 )
@@ -20,8 +21,8 @@ const recoverFile = "recovering"
 // other members must join again with empty directories. It is for a cluster that
 // has permanently lost most of its voters. Writes that only they had are lost.
 //
-// Of the configuration it uses the directory, the network's address, the logger and
-// Cluster. If Cluster is set, the directory becomes the first node of a new cluster
+// Of the configuration it uses the directory, the network's address, the logger,
+// Supersede and Cluster. If Cluster is set, the directory becomes the first node of a new cluster
 // with that id, and the members of the old one are not affected.
 //
 // If confirm does not name the cluster and node of the directory, the error is a
@@ -69,26 +70,28 @@ func (r *Replica) recover(ctx context.Context, found *Inspection) error {
 		err = r.rewrite(ctx, f, found)
 	}
 	if err == nil && r.config.Cluster == 0 {
-		_, err = keepFormer(r.config.Dir, found.others())
+		_, err = keepFormer(r.config.Dir, found.Others())
 	}
 	if err := errors.Join(err, f.close(), r.store.Close()); err != nil {
 		return err
 	}
-	if err := os.Remove(filepath.Join(r.config.Dir, raftDir, surpassedFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := errors.Join(markUnused(r.config.Dir), removeFiles(filepath.Join(r.config.Dir, raftDir), surpassedFile, conflictFile)); err != nil {
 		return err
 	}
 	return os.Remove(marker)
 }
 
-// others returns the addresses of the other members.
-func (i *Inspection) others() []string {
-	var all []string
+// Others returns the addresses of the other members, and of nodes that the history has
+// left behind or is in conflict with.
+func (i *Inspection) Others() []string {
+	all := slices.Clone(i.former)
 	for _, m := range i.Members {
 		if m.ID != i.Node {
 			all = append(all, m.Address)
 		}
 	}
-	return all
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // applyRest applies all entries of the log, committed or not, and returns the last index.
@@ -116,7 +119,10 @@ func (r *Replica) rewrite(ctx context.Context, f *files, found *Inspection) erro
 		return err
 	}
 	index := last + 1 // the first entry of the new history is only in the snapshot, not in a log
-	c := &command{kind: kindEpoch, epoch: max(r.machine.state.history.epoch, found.Newest) + 1, time: r.config.Now().UnixMilli()}
+	c := &command{kind: kindEpoch, time: r.config.Now().UnixMilli()}
+	if c.epoch, c.lineage = found.Successor(r.machine.state.history.epoch, r.config.Supersede); r.config.Cluster != 0 {
+		c.lineage = Lineage{} // the id of the new cluster is random already
+	}
 	data, err := c.encode()
 	if err != nil {
 		return err
@@ -126,7 +132,7 @@ func (r *Replica) rewrite(ctx context.Context, f *files, found *Inspection) erro
 		return err
 	}
 	if r.config.Cluster != 0 {
-		r.machine.state.history = clusterEpoch{r.config.Cluster, 1}
+		r.machine.state.history = clusterEpoch{cluster: r.config.Cluster, epoch: 1}
 		r.machine.moved()
 	}
 	return r.replaceLog(f, index, found.LastTerm)

@@ -53,6 +53,7 @@ type Replica struct {
 	doubted atomic.Bool                // there may be a newer history
 	strange atomic.Pointer[[]Stranger] // nodes that had another history when this node last asked
 	noting  sync.Mutex                 // held while a newer history is being recorded
+	rivalry rivalry
 
 	judging   sync.Mutex              // held while verdict is being changed
 	verdict   atomic.Pointer[verdict] // result of the last verification
@@ -135,7 +136,7 @@ func (r *Replica) open(ctx context.Context) error {
 		r.cancel()
 		return errors.Join(err, r.config.Network.Close())
 	}
-	if err = errors.Join(f.current(&r.config), r.loadFormer()); err == nil && f.fresh {
+	if err = errors.Join(f.current(&r.config), r.loadFormer(), r.loadRivalry(f)); err == nil && f.fresh {
 		err = errors.Join(r.config.checkFounding()...)
 	}
 	if err == nil {
@@ -150,6 +151,9 @@ func (r *Replica) open(ctx context.Context) error {
 		return errors.Join(&MemberError{Dir: r.config.Dir, Members: len(r.node.servers())}, r.Close())
 	}
 	r.config.Network.Serve(service{r: r})
+	if err := r.lookForRivals(ctx); err != nil {
+		return errors.Join(err, r.Close())
+	}
 	r.running.Go(r.runLeaderTasks)
 	r.running.Go(r.keepFresh)
 	r.running.Go(r.watchClock)
@@ -159,12 +163,12 @@ func (r *Replica) open(ctx context.Context) error {
 	r.running.Go(r.patrol)
 	r.running.Go(r.boundLog)
 	r.running.Go(r.reclaim)
-	if !r.node.alone() {
+	if !r.node.alone() || r.Conflict() != nil {
 		return nil
 	}
 	select {
 	case <-r.node.first:
-		if err = r.up(); err == nil {
+		if err = r.up(); err == nil || r.Conflict() != nil {
 			return nil
 		}
 	case <-r.failed:
@@ -301,7 +305,7 @@ func (r *Replica) up() error {
 	if err := r.expelled.Load(); err != nil {
 		return err
 	}
-	return nil
+	return r.Conflict()
 }
 
 // Close transfers leadership and stops the member. It waits for open snapshots, and

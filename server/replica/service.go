@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -21,8 +22,8 @@ type service struct {
 
 // ours refuses a call from a node with another history. That node has mistaken this
 // one for an earlier owner of the address.
-func (s service) ours(cluster, epoch uint64) error {
-	if theirs, ours := (clusterEpoch{cluster, epoch}), *s.r.history.Load(); theirs != ours && theirs.cluster != 0 {
+func (s service) ours(req historyMessage) error {
+	if theirs, ours := historyOf(req), *s.r.history.Load(); theirs != ours && theirs.cluster != 0 {
 		s.r.stopIfOlder(theirs)
 		return refusedByLog(raft.ErrNotLeader)
 	}
@@ -30,8 +31,7 @@ func (s service) ours(cluster, epoch uint64) error {
 }
 
 func otherHistory(theirs, ours clusterEpoch) error {
-	return &ClusterError{Fault: ClusterState, Msg: fmt.Sprintf("the node that asks belongs to cluster %016x, history %d, and this is cluster %016x, history %d: empty its data directory to let it join",
-		theirs.cluster, theirs.epoch, ours.cluster, ours.epoch)}
+	return refuse(ClusterState, "the node that asks belongs to %v, and this is %v: to let it join, move its data directory aside, and keep that", theirs, ours)
 }
 
 // Propose implements peerv1.PeerServiceServer.
@@ -50,7 +50,7 @@ func (s service) Propose(ctx context.Context, req *peerv1.ProposeRequest) (*peer
 // propose accepts a command from another member. It must be one that every member
 // can apply, because a command that they do not know would stop them all.
 func (s service) propose(ctx context.Context, req *peerv1.ProposeRequest) (*applied, error) {
-	if err := s.ours(req.GetCluster(), req.GetEpoch()); err != nil {
+	if err := s.ours(req); err != nil {
 		return nil, err
 	}
 	if !s.r.node.established.Load() {
@@ -76,7 +76,7 @@ func (s service) propose(ctx context.Context, req *peerv1.ProposeRequest) (*appl
 
 // ReadIndex implements peerv1.PeerServiceServer.
 func (s service) ReadIndex(ctx context.Context, req *peerv1.ReadIndexRequest) (*peerv1.ReadIndexResponse, error) {
-	err := s.ours(req.GetCluster(), req.GetEpoch())
+	err := s.ours(req)
 	if err == nil && !s.r.node.established.Load() {
 		err = refusedByLog(raft.ErrNotLeader)
 	}
@@ -127,7 +127,7 @@ func (r *Replica) self() *peerv1.StateResponse {
 	s := &peerv1.StateResponse{
 		Id: string(r.id), Name: c.Name, Address: c.Network.Address(), Roster: c.Roster, Build: c.BuildVersion,
 		MinFormat: minFormat, MaxFormat: maxFormat, SinceUnixMs: r.since.UnixMilli(),
-		Cluster: h.cluster, Epoch: h.epoch, Version: uint32(r.version()),
+		Cluster: h.cluster, Epoch: h.legacyEpoch(), History: h.message(), Standing: r.standing(), Version: uint32(r.version()),
 		Leader: leader, LeaderAddress: leaderAddress, Term: r.node.raft.CurrentTerm(),
 		Head: uint64(r.Head()), Floor: uint64(r.store.Floor()),
 		Applied: r.node.raft.AppliedIndex(), LastIndex: r.node.raft.LastIndex(), Snapshot: r.node.files.snapshots.newest.Load(),
@@ -152,7 +152,7 @@ func (r *Replica) self() *peerv1.StateResponse {
 	s.FewInodes = s.NearlyFull && store.FewInodes(c.Dir, c.minFree())
 	if err := r.failure.Load(); err != nil {
 		s.Stopped = (*err).Error()
-	} else if err := r.Damaged(); err != nil {
+	} else if err := cmp.Or(r.Conflict(), r.Damaged()); err != nil {
 		s.Stopped = err.Error()
 	}
 	for _, server := range r.node.servers() {

@@ -98,7 +98,7 @@ func (r *Replica) condemn(damage string, outvoted bool) {
 	if v := r.verdict.Load(); v.Damage != "" && v.Outvoted == outvoted {
 		return
 	}
-	r.config.Logger.Error("what this node stores is damaged; it stops answering: replace it", "fault", damage)
+	r.config.Logger.Error("what this node stores is damaged; it stops answering: keep its data directory, and replace it", "fault", damage)
 	r.yield()
 	r.judge(func(v *verdict) { v.Damage, v.Outvoted = damage, outvoted })
 }

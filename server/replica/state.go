@@ -57,8 +57,7 @@ func (s *state) encode(stored []byte) ([]byte, error) {
 	e := &encoder{buf: make([]byte, 0, 1024+len(stored)+64*len(s.retries.queue))}
 	format := s.format()
 	e.byte(format)
-	e.uvarint(s.history.cluster)
-	e.uvarint(s.history.epoch)
+	e.history(s.history)
 	e.varint(s.time)
 	e.bytes(stored)
 	e.count(len(s.retries.queue))
@@ -86,7 +85,7 @@ func decodeState(data []byte) (s *state, stored []byte, err error) {
 		return nil, nil, fmt.Errorf("the snapshot of the log has format %d, and this version knows formats %d to %d: run the newer version", format, minStateFormat, maxStateFormat)
 	}
 	s = newState()
-	s.history = clusterEpoch{cluster: d.uvarint(), epoch: d.uvarint()}
+	s.history = d.history(format)
 	s.time = d.varint()
 	stored = d.bytes()
 	for _, m := range list(d, d.remembered) {

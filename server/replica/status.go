@@ -13,6 +13,8 @@ type Status struct {
 	Err    error // why it serves no requests; nil if it does
 	Leader bool
 
+	Conflict bool // it has met a rival history
+
 	LeaderID  string        // the leader, as far as this node knows; "" for none
 	LogRecent time.Duration // recent time to make entries durable in the log of this member; 0 if there were none
 
@@ -21,7 +23,8 @@ type Status struct {
 	Since   time.Time // when it was opened
 	Cluster uint64    // of its tokens
 	Epoch   uint64
-	Version int // of the cluster
+	History uint64 // see Lineage.ID
+	Version int    // of the cluster
 
 	Head, Floor store.Revision
 	Applied     uint64 // the last entry of the log that the machine has received
@@ -62,7 +65,7 @@ func (r *Replica) Status() Status {
 	h, free := r.history.Load(), r.space()
 	s := Status{
 		Err: r.Serving(), Leader: r.node.established.Load(), LogRecent: time.Duration(r.meters.logRecent.Load()),
-		ID: string(r.id), Name: r.config.Name, Since: r.since, Cluster: h.cluster, Epoch: h.epoch, Version: r.version(),
+		ID: string(r.id), Name: r.config.Name, Since: r.since, Cluster: h.cluster, Epoch: h.epoch, History: h.ID, Version: r.version(),
 		Members: len(r.node.servers()), Voters: r.node.voters(), Draining: r.draining.Load(),
 		LeaderChanges: r.leaderChanges.Load(), Forwarded: r.forwarded.Load(),
 		HashMismatches: r.mismatches.Load(), SnapshotInstalls: r.installs.Load(), SnapshotDumps: r.dumps.Load(), SnapshotDump: time.Duration(r.dumped.Load()),
@@ -74,6 +77,7 @@ func (r *Replica) Status() Status {
 		Store: r.store.Stats(), Raft: r.node.raft.Stats(), Measures: r.meters.measures(), Verification: r.Verification(),
 	}
 	s.Ready, s.Clock = s.Err == nil, r.clockStatus()
+	s.Conflict = r.Conflict() != nil
 	_, s.DiskPending = r.disk.pending()
 	if s.Staleness = r.fresh.age(); s.Staleness == unknownAge {
 		s.Staleness = -1

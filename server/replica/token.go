@@ -9,29 +9,27 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// clusterEpoch identifies one history of a cluster. Revisions of different
-// histories cannot be compared.
-type clusterEpoch struct {
-	cluster uint64 // a random number from when the cluster was founded; never 0
-	epoch   uint64 // counts restores and recoveries, from 1
-}
-
 const (
 	tokenFormat   = 1
+	tokenLineage  = 2 // the format for a history with an id, which follows the revision
 	tokenChecksum = 4 // bytes
 	tokenHeader   = 1 + 8
 )
 
 var checksums = crc32.MakeTable(crc32.Castagnoli)
 
-// token returns the text form of a revision: format, cluster, epoch, revision and a
-// checksum, at most 44 characters.
+// token returns the text form of a revision: format, cluster, epoch, revision, the id of
+// the history if it has one, and a checksum; at most 55 characters.
 func (h clusterEpoch) token(rev store.Revision) string {
-	buf := make([]byte, 0, 40)
+	buf := make([]byte, 0, 48)
 	buf = append(buf, tokenFormat)
 	buf = binary.BigEndian.AppendUint64(buf, h.cluster)
 	buf = binary.AppendUvarint(buf, h.epoch)
 	buf = binary.AppendUvarint(buf, uint64(rev))
+	if h.ID != 0 {
+		buf[0] = tokenLineage
+		buf = binary.BigEndian.AppendUint64(buf, h.ID)
+	}
 	buf = binary.BigEndian.AppendUint32(buf, crc32.Checksum(buf, checksums))
 	return base64.RawURLEncoding.EncodeToString(buf)
 }
@@ -49,7 +47,7 @@ func (h clusterEpoch) parse(token string) (store.Revision, error) {
 func (h clusterEpoch) read(token string) (store.Revision, error) {
 	garbage := &TokenError{Fault: TokenGarbage}
 	buf, err := base64.RawURLEncoding.Strict().DecodeString(token)
-	if err != nil || len(buf) < tokenHeader+2+tokenChecksum || buf[0] != tokenFormat {
+	if err != nil || len(buf) < tokenHeader+2+tokenChecksum || buf[0] != tokenFormat && buf[0] != tokenLineage {
 		return 0, garbage
 	}
 	if base64.RawURLEncoding.EncodeToString(buf) != token { // for example line ends, which decoding ignores
@@ -58,6 +56,14 @@ func (h clusterEpoch) read(token string) (store.Revision, error) {
 	body, sum := buf[:len(buf)-tokenChecksum], buf[len(buf)-tokenChecksum:]
 	if crc32.Checksum(body, checksums) != binary.BigEndian.Uint32(sum) {
 		return 0, garbage
+	}
+	var id uint64
+	if body[0] == tokenLineage {
+		end := len(body) - 8
+		if id = binary.BigEndian.Uint64(body[end:]); id == 0 || end < tokenHeader {
+			return 0, garbage
+		}
+		body = body[:end]
 	}
 	cluster := binary.BigEndian.Uint64(body[1:])
 	epoch, n := binary.Uvarint(body[tokenHeader:])
@@ -71,19 +77,19 @@ func (h clusterEpoch) read(token string) (store.Revision, error) {
 	switch {
 	case cluster != h.cluster:
 		return 0, &TokenError{Fault: TokenOtherCluster}
-	case epoch != h.epoch:
+	case epoch != h.epoch || id != h.ID:
 		return 0, &TokenError{Fault: TokenOtherHistory}
 	}
 	return store.Revision(rev), nil
 }
 
-// precedes reports whether a token seems to come from a newer history of the same
-// cluster. Anyone can make such a token, so it proves nothing.
+// precedes reports whether a token seems to come from a newer or rival history of the
+// same cluster. Anyone can make such a token, so it proves nothing.
 func (h clusterEpoch) precedes(token string) bool {
 	buf, err := base64.RawURLEncoding.DecodeString(token)
-	if err != nil || len(buf) <= tokenHeader || buf[0] != tokenFormat || binary.BigEndian.Uint64(buf[1:]) != h.cluster {
+	if err != nil || len(buf) <= tokenHeader || buf[0] != tokenFormat && buf[0] != tokenLineage || binary.BigEndian.Uint64(buf[1:]) != h.cluster {
 		return false
 	}
 	epoch, n := binary.Uvarint(buf[tokenHeader:])
-	return n > 0 && epoch > h.epoch
+	return n > 0 && epoch >= h.epoch
 }

@@ -76,7 +76,7 @@ func (r *Replica) Verification() Verification {
 // caches cannot be trusted either.
 func (r *Replica) StartVerification() error {
 	if r.Damaged() != nil && !r.verifying.running.Load() {
-		return refuse(ClusterState, "this node was found damaged: replace it, or restart it, which verifies before it serves")
+		return refuse(ClusterState, "this node was found damaged: restart it, which verifies before it serves, or keep its data directory and replace it")
 	}
 	if r.verifying.running.Load() {
 		return nil

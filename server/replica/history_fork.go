@@ -1,0 +1,155 @@
+package replica
+
+import (
+	"context"
+
+	"github.com/hashicorp/raft"
+
+	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
+)
+
+// Raft assumes that a member exists once and never loses an entry. A copied or outdated
+// data directory breaks that without beginning a new history: a majority of outdated
+// members could elect a leader that overwrites committed entries. This file prevents
+// that if a member with those entries is reachable, and detects it when one returns.
+
+// startPosition is where the log of a node was when it started.
+type startPosition struct {
+	last            uint64
+	committed, term uint64 // the last entry that was applied
+	applied         uint64 // the same index; 0 if that entry is not in the log
+	checksum        uint32 // of that entry
+}
+
+func (p *startPosition) read(f *files, applied uint64) error {
+	snapshots, err := f.snapshots.List()
+	if err != nil {
+		return err
+	}
+	if len(snapshots) > 0 {
+		p.committed, p.term = snapshots[0].Index, snapshots[0].Term
+	}
+	var e raft.Log
+	if applied > 0 && f.logs.GetLog(applied, &e) == nil && (applied > p.committed || applied == p.committed && e.Term == p.term) {
+		p.committed, p.term, p.applied, p.checksum = applied, e.Term, applied, checksum(&e, nil)
+	}
+	last, err := f.logs.LastIndex()
+	p.last = max(last, applied)
+	return err
+}
+
+// contradicts reports whether a log with an entry of this index and term cannot have the
+// committed one, because terms never decrease.
+func (p *startPosition) contradicts(index, term uint64) bool {
+	return index <= p.committed && term > p.term || index >= p.committed && term < p.term
+}
+
+// appliedOther reports whether this node has applied an entry with another checksum. Entries
+// under a snapshot prove nothing: installing one leaves uncommitted entries in the log.
+func (r *Replica) appliedOther(f *files, index uint64, sum func() uint32) bool {
+	if index > r.machine.index.Load() || index <= f.snapshots.newest.Load() {
+		return false
+	}
+	var e raft.Log
+	return f.logs.GetLog(index, &e) == nil && checksum(&e, nil) != sum()
+}
+
+// overwritten returns an applied entry that the sender's log does not have; 0 for none.
+func (r *Replica) overwritten(f *files, a *raft.AppendEntriesRequest) uint64 {
+	start := &r.rivalry.start
+	if start.contradicts(a.PrevLogEntry, a.PrevLogTerm) {
+		return start.committed
+	}
+	for _, e := range a.Entries {
+		if start.contradicts(e.Index, e.Term) {
+			return start.committed
+		}
+		if r.appliedOther(f, e.Index, func() uint32 { return checksum(e, nil) }) {
+			return e.Index
+		}
+	}
+	return 0
+}
+
+// listed reports whether the membership has a node at this address.
+func (r *Replica) listed(id, address string) bool {
+	s, ok := r.node.server(raft.ServerID(id))
+	return ok && string(s.Address) == address
+}
+
+// noteFork stops this node, whose log differs from that of the node at an address.
+func (r *Replica) noteFork(index uint64, address string) {
+	r.fence(&peerv1.Conflict{
+		Fork: index, History: &peerv1.History{Epoch: r.history.Load().epoch},
+		Standing: &peerv1.Standing{Address: address, Serving: r.rivalry.opened.Load()},
+	})
+}
+
+// meetForked stops this node too if a member that reports a fork may have acknowledged
+// writes on its side. A single voter that found the fork before it served has none.
+func (r *Replica) meetForked(id string, s *peerv1.Standing) {
+	if c := s.GetConflict(); r.listed(id, s.GetAddress()) && (s.GetReplicated() || c.GetStanding().GetServing()) {
+		r.noteFork(c.GetFork(), s.GetAddress())
+	}
+}
+
+// guardLog makes the transport refuse a leader that would overwrite applied entries.
+func (r *Replica) guardLog(l *raftTransport, f *files) {
+	l.guard.Store(new(func(command any) error {
+		if a, ok := command.(*raft.AppendEntriesRequest); ok {
+			switch index, running := r.overwritten(f, a), l.raft.Load(); {
+			case index == 0:
+			case running == nil:
+				return errNoLeader(nil)
+			case a.Term >= running.CurrentTerm(): // a deposed leader may have other entries
+				r.noteFork(index, string(l.DecodePeer(a.Addr)))
+			}
+		}
+		if r.rivalry.conflict.Load().GetFork() != 0 {
+			return r.Conflict()
+		}
+		return nil
+	}))
+}
+
+// noteProgress learns how far another node of the same history is.
+func (r *Replica) noteProgress(s *peerv1.StateResponse) {
+	committed := min(s.GetHead(), s.GetLastIndex())
+	switch {
+	case s.GetId() == string(r.id):
+		r.stopIfDuplicate(s)
+	case !r.rivalry.opened.Load() && r.node.alone() && s.GetStanding().GetReplicated() && committed > r.rivalry.start.last:
+		r.noteFork(r.rivalry.start.last+1, s.GetAddress()) // the directory is from before the cluster grew
+	case s.GetStopped() == "" && r.listed(s.GetId(), s.GetAddress()):
+		r.node.link.noteCommitted(committed)
+	}
+}
+
+// stopIfDuplicate ends this process if another one already runs as the same member.
+func (r *Replica) stopIfDuplicate(s *peerv1.StateResponse) {
+	self := s.GetAddress() == r.config.Network.Address() && s.GetSinceUnixMs() == r.since.UnixMilli()
+	if self || s.GetStopped() != "" || !r.arriving() {
+		return
+	}
+	if standingOf(s).GetServing() || s.GetSinceUnixMs() <= r.since.UnixMilli() {
+		r.fail(refuse(ClusterState, "member %s already runs at %s, so one of the two data directories is a copy: to move the member, stop it there first; to use a copy beside it, run `pemba cluster recover --new-cluster` on the copy", r.id, s.GetAddress()))
+		r.end()
+	}
+}
+
+// compareLogs checks that this node has the entry that a member had applied when it
+// started. Raft compares only terms, which both sides of a fork may have used.
+func (r *Replica) compareLogs(ctx context.Context, s *peerv1.StateResponse) {
+	index := s.GetStanding().GetStartIndex()
+	if s.GetStopped() != "" || !r.listed(s.GetId(), s.GetAddress()) {
+		return
+	}
+	forked := r.appliedOther(r.node.files, index, s.GetStanding().GetStartChecksum)
+	if term := r.node.raft.CurrentTerm(); r.node.raft.State() == raft.Leader && r.node.raft.LastIndex() < index {
+		// A deposed leader may lack a committed entry, but cannot commit another.
+		forked = r.node.answerSoon(ctx, r.node.raft.Barrier(changeTimeout)) == nil && r.node.raft.CurrentTerm() == term
+	}
+	if forked {
+		r.noteFork(index, s.GetAddress())
+	}
+}
