@@ -3,8 +3,11 @@ package openfga
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"hash/crc32"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
@@ -53,8 +56,42 @@ func (s *Service) ReadChanges(ctx context.Context, r *fga.ReadChangesRequest) (*
 		s.quiet.Set(q, next)
 		return &fga.ReadChangesResponse{ContinuationToken: r.GetContinuationToken()}, err
 	}
-	token := newToken("changes", string(v.Space), q.typeName, strconv.FormatUint(next.page, 10), strconv.Itoa(next.index))
+	if err != nil {
+		return nil, err
+	}
+	token, err := v.changesToken(q.typeName, next)
 	return &fga.ReadChangesResponse{Changes: changes, ContinuationToken: token}, err
+}
+
+// sealedTokens is the first cluster version whose members all accept a token with a seal.
+const sealedTokens = 6
+
+func (v *view) changesToken(typeName string, at position) (string, error) {
+	index := strconv.Itoa(at.index)
+	if v.snap.ClusterVersion() >= sealedTokens {
+		seal, err := v.seal(at)
+		if err != nil {
+			return "", err
+		}
+		index += "." + seal
+	}
+	return newToken("changes", string(v.Space), typeName, strconv.FormatUint(at.page, 10), index), nil
+}
+
+// seal identifies the page of the last change before a position. After a restore, other
+// changes take the positions of those that were lost; their tokens must not skip them.
+// Tokens from before the backup stay valid.
+func (v *view) seal(at position) (string, error) {
+	if at.index == 0 {
+		at.page--
+	}
+	page, _, err := v.snap.TuplePage(v.Space.changes(), at.page)
+	var text []byte
+	for i := range page.Updates {
+		u := &page.Updates[i]
+		text = fmt.Appendln(text, u.Time.UnixNano(), u.Op == store.Delete, u.Relationship.Resource.ID, u.Relationship.Subject.ID)
+	}
+	return strconv.FormatUint(uint64(crc32.ChecksumIEEE(text)), 36), err
 }
 
 // firstChange returns where a request begins.
@@ -71,14 +108,23 @@ func (v *view) firstChange(ctx context.Context, r *fga.ReadChangesRequest) (posi
 		return position{}, err
 	}
 	page, badPage := strconv.ParseUint(parts[2], 10, 64)
-	index, badIndex := strconv.ParseUint(parts[3], 10, 16)
+	number, seal, sealed := strings.Cut(parts[3], ".")
+	index, badIndex := strconv.ParseUint(number, 10, 16)
 	switch {
 	case badPage != nil || badIndex != nil || page == 0 || page > pages+1 || space(parts[0]) != v.Space:
 		return position{}, errToken
 	case parts[1] != r.GetType():
 		return position{}, refuse(fga.ErrorCode_query_string_type_continuation_token_mismatch, "the continuation token is for type %q, but the request asks for %q", parts[1], r.GetType())
 	}
-	return position{page, int(index)}, nil
+	at := position{page, int(index)}
+	if !sealed {
+		return at, nil
+	}
+	want, err := v.seal(at)
+	if err == nil && seal != want {
+		err = refuse(fga.ErrorCode_invalid_continuation_token, "the continuation token follows changes that this store does not have, for example after a restore: read the changes again without a token")
+	}
+	return at, err
 }
 
 // changeAt returns the position of the first change at or after a time.

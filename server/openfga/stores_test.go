@@ -101,4 +101,24 @@ func TestRestartAndRestore(t *testing.T) {
 			t.Errorf("the changes do not go on: %s", got)
 		}
 	}
+	(&script{node: from, t: t, store: id}).run("write -page:2#reader@user:jo")
+	(&script{node: to, t: t, store: id}).run("write -page:3#reader@user:jo")
+	tokens := changeTokens(t, from, id)
+	for token, shared := range map[string]bool{tokens[0]: true, tokens[len(tokens)-1]: false} {
+		if _, err := to.ReadChanges(t.Context(), &fga.ReadChangesRequest{StoreId: id, ContinuationToken: token}); (err == nil) != shared {
+			t.Errorf("a token of the original (from before the backup: %v): %v", shared, err)
+		}
+	}
+}
+
+// changeTokens returns the token after each page of changes.
+func changeTokens(t *testing.T, n *node, id string) (all []string) {
+	t.Helper()
+	for token := ""; ; all = append(all, token) {
+		page, err := n.ReadChanges(t.Context(), &fga.ReadChangesRequest{StoreId: id, ContinuationToken: token})
+		must(t, err)
+		if token = page.GetContinuationToken(); len(page.GetChanges()) == 0 {
+			return all
+		}
+	}
 }

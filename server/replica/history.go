@@ -34,6 +34,9 @@ func (r *Replica) History() History {
 	return History{h.cluster, h.epoch, h.Lineage}
 }
 
+// ClusterVersion returns the current version of the cluster.
+func (s *Snapshot) ClusterVersion() int { return s.replica.version() }
+
 // clusterEpoch identifies one history of a cluster. Revisions of different
 // histories cannot be compared.
 type clusterEpoch struct {
