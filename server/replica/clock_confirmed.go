@@ -76,7 +76,7 @@ type savedClock struct {
 	Agreed    time.Time     `json:"agreed,omitzero"`
 }
 
-// loadClock continues from the saved times, or else from the log's time.
+// loadClock continues from the saved times, or else from that of the log or the backup.
 func (r *Replica) loadClock(f *files) {
 	var s savedClock
 	data, err := f.stable.Get([]byte(clockKey))
@@ -85,6 +85,8 @@ func (r *Replica) loadClock(f *files) {
 		s = savedClock{Confirmed: r.wall.read().base()}
 		if ms := r.logTime.Load(); ms != 0 {
 			s.Confirmed = time.UnixMilli(ms)
+		} else if !r.config.BackupTime.IsZero() {
+			s.Confirmed = r.config.BackupTime
 		}
 	}
 	r.wall.update(func(p *peerClocks) {

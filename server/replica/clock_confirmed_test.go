@@ -76,6 +76,18 @@ func TestLongDowntime(t *testing.T) {
 	})
 }
 
+func TestRestoreWithClockAhead(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		r, _ := g.single(func(c *Config) {
+			c.BackupTime, c.Now = time.Now(), func() time.Time { return time.Now().Add(month) }
+		})
+		pause(t.Context(), 2*expiryEvery)
+		if !readable(t, r, guest) {
+			t.Error("the restored relationship is gone")
+		}
+	})
+}
+
 func TestClockProbation(t *testing.T) {
 	start := time.Unix(1e9, 0)
 	c := confirmedClock{base: start}

@@ -37,6 +37,7 @@ type Config struct {
 	// MaxClockSkew is how far Now may be from the other voters' clocks before the node refuses
 	// requests; 0 means 5 s. A negative number trusts Now, also in ConfirmedTime.
 	MaxClockSkew time.Duration
+	BackupTime   time.Time // of the backup that a new directory is restored from; the time since counts as downtime
 
 	VerifyEvery time.Duration // time between two verifications of the data; 0 means 24 h, a negative number no automatic ones
 	VerifyRate  int64         // bytes per second that a verification may read; 0 means 16 MiB, a negative number no limit
