@@ -102,6 +102,7 @@ func (c *Counter) change(ch *Change) {
 // unregistered.
 func (s *state) updateCounters(registered map[string]*Counter) {
 	for name, c := range registered {
+		s.noteCounter(name)
 		if c == nil {
 			delete(s.counters, name)
 		} else {

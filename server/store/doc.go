@@ -43,6 +43,7 @@
 //   - dump.go writes a revision with its history. load.go replaces the database
 //     (database.go) by such a dump while snapshots are open. fill*.go restores a backup
 //     that way. rewrite*.go replaces it by a copy without obsolete versions.
+//   - ship*.go read and replay revisions for continuous backup.
 //   - import.go, retention.go, expired.go and verify.go build on these.
 //
 // The constants bug... are false except in tests, which plant a bug to prove that they

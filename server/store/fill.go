@@ -42,6 +42,11 @@ func (s *Sorted) Add(r engine.Relationship) error {
 	return s.endBatch()
 }
 
+// Count announces a counter that the store has registered. It must be called before Add.
+func (s *Sorted) Count(name string, f Filter) {
+	s.added.counters[name] = &Counter{Name: name, Filter: f}
+}
+
 func (s *Sorted) endBatch() error {
 	batch := s.batch
 	s.batch = make([]engine.Relationship, 0, sectionWorth)
@@ -63,6 +68,9 @@ func (s *Sorted) add(r engine.Relationship) error {
 		return &UpdateError{Update: u, Err: err}
 	}
 	s.tally.count(KindOf(&r), 1)
+	for _, c := range s.added.counters {
+		c.change(&Change{Op: Create, Relationship: r})
+	}
 	s.key = forwardKey(s.key[:0], &r)
 	s.added.hash.add(s.key, value, 0)
 	if err := s.forward.add(s.key, value); err != nil {
@@ -78,8 +86,10 @@ func (s *Sorted) Close() error {
 	return errors.Join(s.forward.close(), s.reverse.close())
 }
 
-// Fill adds relationships to a store that has their schema, and no relationships or counters
-// yet. It writes a new database as sorted tables, several times as fast as transactions. But
+// Fill adds relationships to a store that has their schema, no relationships, and only the
+// counters of Sorted.Count.
+//
+// It writes a new database as sorted tables, several times as fast as transactions. But
 // it is not a transaction: it rewrites the head revision in place, and makes it the floor. So
 // nobody must have read the store, and no transaction may be applied meanwhile.
 //
@@ -125,7 +135,7 @@ func (s *Store) stateWith(from *Sorted) (*state, error) {
 	if err != nil {
 		return nil, err
 	}
-	unfit := current.Source() != from.schema.Source() || len(s.state.counters) > 0
+	unfit := current.Source() != from.schema.Source() || len(s.state.counters) != len(from.added.counters)
 	for k := range s.state.counts {
 		unfit = unfit || !inNamespace(k.Type)
 	}
@@ -135,6 +145,7 @@ func (s *Store) stateWith(from *Sorted) (*state, error) {
 	after := *s.state
 	after.floor, after.counts = after.head, maps.Clone(after.counts)
 	maps.Copy(after.counts, from.added.counts)
+	after.counters = from.added.counters
 	after.hash.join(from.added.hash)
 	return &after, nil
 }

@@ -104,6 +104,8 @@ type state struct {
 
 	counters map[string]*Counter // that were registered
 	chains   map[string]ChainState
+
+	counterUndos []counterUndo // not encoded
 }
 
 func newState() *state {

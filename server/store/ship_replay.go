@@ -1,0 +1,185 @@
+package store
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// OpenScratch opens an empty store for LoadImage and Replay. It is only good for reading
+// snapshots of its head, and cannot be opened again.
+func OpenScratch(dir string) (*Store, error) {
+	return OpenAt(Config{Dir: dir, CacheBytes: -1}, func() ([]byte, error) { return nil, nil })
+}
+
+// LoadImage is Load for what Image.Write wrote.
+func (s *Store) LoadImage(ctx context.Context, r *bufio.Reader) error {
+	n, err := binary.ReadUvarint(r)
+	if err != nil {
+		return cut(err)
+	}
+	state, err := io.ReadAll(io.LimitReader(r, int64(min(n, 1<<30))))
+	if err != nil {
+		return err
+	}
+	return s.Load(ctx, state, r)
+}
+
+var errDelta = errors.New("its changes are malformed")
+
+// delta is a decoded delta.
+type delta struct {
+	Point
+	previous  Revision
+	entries   []entry // of relationships
+	change    Hash    // that they make to the state hash
+	documents []entry
+	schema    []byte // nil if unchanged
+	counters  []byte
+}
+
+// Replay applies the deltas after the head to a scratch store, while accept returns true. Each
+// must lead to the state hash that the original had. It returns the point of the last one that
+// it applied, also after an error; the zero value for none.
+func (s *Store) Replay(deltas []byte, accept func(Point) bool) (last Point, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var counters []byte
+	for in := (decoder{rest: deltas}); len(in.rest) > 0; {
+		d, err := in.delta()
+		if err != nil {
+			return last, err
+		}
+		if len(d.counters) > 0 {
+			counters = d.counters
+		}
+		switch {
+		case d.Revision <= s.state.head:
+			continue
+		case d.previous != s.state.head:
+			return last, fmt.Errorf("revision %d follows revision %d, not %d", d.Revision, d.previous, s.state.head)
+		case !accept(d.Point):
+			return last, nil
+		}
+		d.counters, counters = counters, nil
+		if err := s.replay(d); err != nil {
+			return last, err
+		}
+		last = d.Point
+	}
+	return last, nil
+}
+
+func (d *decoder) delta() (*delta, error) {
+	rev, record, out := Revision(d.uvarint()), decoder{rest: d.bytes()}, &delta{}
+	var schema bool
+	out.Point, out.previous, schema = record.recordStart(rev)
+	documents := record.recordRest(func(op Op, key, before, after []byte) {
+		r, err := splitForward(key)
+		record.bad = record.bad || err != nil
+		if op != Create {
+			out.change.remove(key, before, 0)
+		}
+		if op != Delete {
+			out.change.add(key, after, 0)
+		}
+		out.entries = append(out.entries,
+			entry{key: key, value: after, remove: op == Delete}, entry{key: reverseKey(nil, &r), value: after, remove: op == Delete})
+	})
+	if schema {
+		out.schema = append([]byte{}, d.bytes()...)
+	}
+	for _, c := range documents {
+		e := entry{key: documentKey(c.Key), remove: c.Op == Delete}
+		if !e.remove {
+			e.value, e.mark = d.bytes(), documentMark(c.Class, c.Chained)
+		}
+		out.documents = append(out.documents, e)
+	}
+	if out.counters = d.bytes(); d.bad || record.bad || len(record.rest) > 0 {
+		return nil, errDelta
+	}
+	return out, nil
+}
+
+// hashAfter returns the state hash that a delta leads to.
+func (s *Store) hashAfter(d *delta) (Hash, error) {
+	hash := s.state.hash
+	hash.join(d.change)
+	for _, e := range d.documents {
+		old, had, err := s.db().backend.view(s.state.head).get(e.key)
+		if err != nil {
+			return hash, err
+		}
+		if had {
+			hash.remove(e.key, old.value, old.mark)
+		}
+		if !e.remove {
+			hash.add(e.key, e.value, e.mark)
+		}
+	}
+	if d.schema == nil {
+		return hash, nil
+	}
+	if old, _, err := s.db().schemas.at(s.state.head); err == nil {
+		hash.remove([]byte{tableSchemas}, []byte(old.Source()), 0)
+	} else if !errors.Is(err, ErrNoSchema) {
+		return hash, err
+	}
+	hash.add([]byte{tableSchemas}, d.schema, 0)
+	return hash, nil
+}
+
+// replay writes at the original revision: the portal compares the versions of documents to
+// decide which credentials are revoked.
+func (s *Store) replay(d *delta) error {
+	hash, err := s.hashAfter(d)
+	if err != nil {
+		return err
+	}
+	if hash != d.Hash {
+		return fmt.Errorf("revision %d leads to state hash %s instead of %s", d.Revision, hash, d.Hash)
+	}
+	db, entries := s.db(), append(d.entries, d.documents...)
+	if d.schema != nil {
+		compiled, err := db.schemas.compile(string(d.schema))
+		if err != nil {
+			return fmt.Errorf("the schema of revision %d: %w", d.Revision, err)
+		}
+		db.schemas.add(d.Revision, compiled)
+		entries = appendChunks(entries, tableSchemas, d.Revision, d.schema)
+	}
+	if len(entries) > 0 {
+		if err := db.backend.await(db.backend.startParts(d.Revision, entries)); err != nil {
+			return &StorageError{Op: "writing", Err: err}
+		}
+	}
+	s.state.head, s.state.hash = d.Revision, hash
+	db.head.Store(uint64(d.Revision))
+	return s.state.replayNames(d)
+}
+
+// replayNames records which chains and counters exist after a delta.
+func (s *state) replayNames(d *delta) error {
+	for _, e := range d.documents {
+		if e.mark&chainedMark != 0 {
+			s.chains[chainOf(string(e.key[1:]))] = ChainState{} // Snapshot.Chain reads the rest from the records
+		}
+	}
+	if len(d.counters) == 0 {
+		return nil
+	}
+	clear(s.counters)
+	in := decoder{rest: d.counters}
+	for n := in.count(); n > 0 && !in.bad; n-- {
+		c := in.counter()
+		s.counters[c.Name] = c
+	}
+	if in.bad {
+		return errDelta
+	}
+	return nil
+}
