@@ -1,0 +1,83 @@
+package testenv
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+const s3Identities = `{"identities":[{"name":"test","credentials":[{"accessKey":"test-id","secretKey":"test-secret"}],"actions":["Read","Write","List"]}]}`
+
+// S3 starts SeaweedFS on loopback, puts its endpoint and credentials into the environment, and
+// returns the URL of an empty bucket.
+func S3(t testing.TB) string {
+	t.Helper()
+	Long(t, "starts an S3 server")
+	Tool(t, "weed", "SeaweedFS (the package seaweedfs of conda-forge)")
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "s3.json"), []byte(s3Identities), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	args := []string{
+		"-logtostderr", "server", "-s3", "-dir=.", "-s3.config=s3.json", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-s3.ip.bind=127.0.0.1",
+		"-master.peers=none", "-master.telemetry=false", "-master.volumeSizeLimitMB=64", "-volume.max=32", "-volume.minFreeSpace=0",
+		"-s3.port.iceberg=0", "-filer.localSocket=filer.sock", "-s3.localSocket=s3.sock",
+	}
+	ports, urls := freePorts(t, 8), map[string]string{}
+	for i, part := range []string{"master", "volume", "filer", "s3"} {
+		args = append(args, fmt.Sprintf("-%s.port=%d", part, ports[2*i]), fmt.Sprintf("-%s.port.grpc=%d", part, ports[2*i+1]))
+		urls[part] = fmt.Sprintf("http://127.0.0.1:%d", ports[2*i])
+	}
+	var log strings.Builder
+	weed := exec.CommandContext(t.Context(), "weed", args...)
+	weed.Dir, weed.Env, weed.Stderr = dir, []string{"HOME=" + dir}, &log
+	if err := weed.Start(); err != nil {
+		t.Fatal(err)
+	}
+	ready := false
+	t.Cleanup(func() {
+		if err := weed.Wait(); !ready {
+			t.Logf("weed: %v\n%s", err, &log)
+		}
+	})
+	Eventually(t, "the bucket is created", func() bool { return succeeds(t, http.MethodPost, urls["filer"]+"/buckets/backups/") })
+	Eventually(t, "the bucket has a volume", func() bool { return succeeds(t, http.MethodGet, urls["master"]+"/dir/assign?collection=backups") })
+	Eventually(t, "the S3 server answers", func() bool { return succeeds(t, http.MethodGet, urls["s3"]+"/status") })
+	ready = true
+	for name, value := range map[string]string{
+		"AWS_ACCESS_KEY_ID": "test-id", "AWS_SECRET_ACCESS_KEY": "test-secret", "AWS_SESSION_TOKEN": "", "AWS_REGION": "us-east-1", "AWS_ENDPOINT_URL_S3": urls["s3"],
+	} {
+		t.Setenv(name, value)
+	}
+	return "s3://backups"
+}
+
+func freePorts(t testing.TB, n int) (ports []int) {
+	for range n {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = l.Close() }() // only at the end, so that the ports differ
+		ports = append(ports, l.Addr().(*net.TCPAddr).Port)
+	}
+	return ports
+}
+
+func succeeds(t testing.TB, method, url string) bool {
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, method, url, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp, err := http.DefaultClient.Do(req)
+	return err == nil && resp.Body.Close() == nil && resp.StatusCode < 300
+}
