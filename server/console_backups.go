@@ -17,20 +17,31 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/pemba-authz/pemba/engine"
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
-	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/backup"
 	"github.com/pemba-authz/pemba/server/openfga"
-	"github.com/pemba-authz/pemba/server/portal"
 	"github.com/pemba-authz/pemba/server/replica"
-	"github.com/pemba-authz/pemba/server/store"
 )
 
 // Backups says where this node keeps backups. With the zero value it keeps none.
 type Backups struct {
 	Dir string     // must exist
 	Key backup.Key // sealed documents are encrypted to it; its secret half is needed to verify them
+
+	Packing backup.Packing // of the backups in Dir
+
+	// Continuous provides the metrics of continuous backup; nil if that is off.
+	Continuous interface{ Status() backup.Status }
+}
+
+func (b Backups) status() backup.Status {
+	switch {
+	case b.Continuous != nil:
+		return b.Continuous.Status()
+	case b.Dir != "":
+		return backup.ScheduleStatus(b.Dir)
+	}
+	return backup.Status{}
 }
 
 // backupDirectory is pemba.console.v1.BackupService, which keeps backups on this
@@ -117,15 +128,16 @@ func (b *backupDirectory) TakeBackup(_ *consolev1.TakeBackupRequest, out grpc.Se
 	defer snap.Close()
 	t := &backupTake{Server: b.Server, snap: snap, out: out}
 	name := backup.NewName(dir, b.config.Now())
-	if err := backup.Whole(name, t.write); err != nil {
+	key := b.config.Backups.Key
+	fault, err := b.config.Backups.Packing.Save(name, &backup.Reader{Key: key, Closed: key.Secret == nil, Each: out.Context().Err}, t.write)
+	if err != nil {
 		return fileError(err)
 	}
-	key := b.config.Backups.Key
-	if _, _, err := backup.Verify(name, &backup.Reader{Key: key, Closed: key.Secret == nil, Each: out.Context().Err}); err != nil {
+	if fault != nil {
 		if out.Context().Err() != nil {
 			return out.Context().Err()
 		}
-		return errors.Join(status.Errorf(codes.DataLoss, "the backup was written, but it failed verification, so it is marked as suspect: %v", err), backup.Suspect(name))
+		return errors.Join(status.Errorf(codes.DataLoss, "the backup was written, but it failed verification, so it is marked as suspect: %v", fault), backup.Suspect(name))
 	}
 	made, err := backup.Look(dir, filepath.Base(name))
 	if err != nil {
@@ -166,60 +178,15 @@ func (t *backupTake) write(f io.Writer) error {
 	if err != nil {
 		return err
 	}
-	text := ""
-	if current, err := t.snap.Schema(); err == nil {
-		text = current.Source()
-	} else if !stores || !errors.Is(err, store.ErrNoSchema) {
+	if _, err := t.snap.Schema(); err != nil && !stores {
 		return err
 	}
 	st := t.replica.Status()
 	head := backup.Head{
-		Format: backup.FormatFor(stores), Revision: t.snap.Token(), Number: fmt.Sprint(t.snap.Revision()), Cluster: clusterName(st.Cluster), Epoch: st.Epoch,
-		Time: t.config.Now().UTC().Format(time.RFC3339), Schema: text, BackupKey: t.config.Backups.Key.Public,
+		Revision: t.snap.Token(), Number: fmt.Sprint(t.snap.Revision()), Cluster: clusterName(st.Cluster), Epoch: st.Epoch,
+		Time: t.config.Now().UTC().Format(time.RFC3339), BackupKey: t.config.Backups.Key.Public,
 	}
-	for _, err := range t.snap.Documents(t.out.Context(), portal.ErasedPrefix, "") {
-		if err != nil {
-			return err
-		}
-		head.Format = backup.FormatRedactions
-	}
-	if err := t.w.Begin(head); err != nil {
-		return err
-	}
-	if err := t.documents(); err != nil {
-		return err
-	}
-	now := t.replica.ConfirmedTime(t.now())
-	return t.w.Finish(func(yield func(engine.Relationship, error) bool) {
-		for r, err := range t.snap.Relationships(t.out.Context(), store.Filter{}, nil) {
-			if (err != nil || r.Trait.Alive(now)) && !yield(r, err) {
-				return
-			}
-		}
-	})
-}
-
-// documents writes the sealed documents, encrypted, and then the open ones.
-func (t *backupTake) documents() error {
-	to, err := recipient(t.config.Backups.Key.Public)
-	if err != nil {
-		return err
-	}
-	e := &documentExport{ctx: t.out.Context(), snap: t.snap, send: func(page *pembav1.ExportDocumentsResponse) error {
-		if err := t.w.Document(&backup.Line{Sealed: page.Sealed, Count: int64(page.SealedDocuments)}); err != nil {
-			return err
-		}
-		for _, d := range page.Documents {
-			if err := t.w.Document(&backup.Line{Document: &backup.Document{Key: d.Key, Chain: d.Chain, Value: d.Value}}); err != nil {
-				return err
-			}
-		}
-		return nil
-	}}
-	if err := e.sealed(to); err != nil {
-		return err
-	}
-	return e.open()
+	return WriteBackup(t.out.Context(), t.w, t.snap.Snapshot, head, t.replica.ConfirmedTime(t.now()))
 }
 
 // VerifyBackup reads a backup to its end and reports its faults.

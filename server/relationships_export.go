@@ -3,6 +3,7 @@ package server
 import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -32,6 +33,9 @@ func (p *permissionsService) ExportBulkRelationships(r *v1.ExportBulkRelationshi
 		return err
 	}
 	defer a.Close()
+	if len(metadata.ValueFromIncomingContext(ctx, BackupHeader)) > 0 {
+		a.engine.Now = p.replica.ConfirmedTime(a.engine.Now)
+	}
 	done, err := p.work(ctx, longWork)
 	if err != nil {
 		return err

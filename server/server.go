@@ -50,6 +50,7 @@ import (
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/backup"
 	"github.com/pemba-authz/pemba/server/decisions"
 	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/permsets"
@@ -246,6 +247,7 @@ func New(c Config) (*Server, error) {
 		s.metrics.registry.MustRegister(newKeyCollector(c.Auth))
 	}
 	s.tracer = tracerOf(c.Tracing)
+	s.metrics.registry.MustRegister(backup.Collector(c.Backups.status))
 	s.metrics.registry.MustRegister(newReplicaCollector(c.Replica.Status), newClusterCollector(s))
 	if c.Decisions != nil {
 		s.metrics.registry.MustRegister(newDecisionCollector(c.Decisions.Counts))

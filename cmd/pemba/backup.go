@@ -12,8 +12,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/pemba-authz/pemba/internal/objects"
+	"github.com/pemba-authz/pemba/server"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/backup"
 	"github.com/pemba-authz/pemba/server/openfga"
@@ -26,7 +29,9 @@ revision. It is text: a line with the schema and where it comes from, a line for
 document and each relationship as NDJSON, and a line with their numbers and the SHA-256
 of all lines before. Sealed documents are encrypted to a key (`+"`pemba backup key`"+`) before they
 leave the server: a store that has some is backed up with --backup-key, and the backup is
-restored with it.`,
+restored with it.
+
+A server with --backup-to LOCATION backs up continuously. list, verify and restore take that location.`,
 		backupCreateCommand(a), backupVerifyCommand(a), backupRestoreCommand(a), backupScheduleCommand(a), backupKeyCommand(a),
 		backupListCommand(a), backupTakeCommand(a))
 }
@@ -64,39 +69,39 @@ func (a *app) printBackup(did string, b backupJSON) error {
 
 func backupCreateCommand(a *app) *cobra.Command {
 	var at string
+	var packing backup.Packing
 	var key func() (backup.Key, error)
 	c := &cobra.Command{
 		Use:   "create FILE",
 		Short: "Write a backup of one revision into a file",
 		Long: `Writes a backup. The file appears under its name when it is complete, and only its owner can
-read it.
+read it. FILE may be a named pipe, or - for standard output.
 
 Sealed documents, in which the Customer Portal keeps accounts and sessions, are encrypted to
 the key of --backup-key; its public half is enough. If the store has any, the flag is
-required.`,
+required. Everything else is plain text without --encrypt.`,
 		Example: "  pemba backup create monday.backup\n  pemba backup create monday.backup --backup-key backup.key",
 		Args:    exactly(1, "FILE"),
 		RunE: func(c *cobra.Command, args []string) error {
+			if objects.IsURL(args[0]) {
+				return usagef("backup create writes a file, or to standard output with -; `pemba serve --backup-to` writes to a bucket")
+			}
 			k, err := key()
 			if err != nil {
 				return err
 			}
 			return a.withClientAt(c.Context(), at, func(cl *client, at string) error {
-				done, err := a.createBackup(c.Context(), cl, args[0], at, k)
-				if err != nil {
-					return err
-				}
-				return a.printBackup("saved", done)
+				return a.saveBackup(c.Context(), cl, args[0], at, k, packing)
 			})
 		},
 	}
-	key = backupKeyOf(c, "file with the key, or its public half, that sealed documents are encrypted to")
+	key = packingFlags(c, &packing)
 	atFlag(c, &at)
 	return c
 }
 
-// createBackup writes a backup of a revision, "" meaning the newest.
-func (a *app) createBackup(ctx context.Context, cl *client, name, at string, key backup.Key) (backupJSON, error) {
+// writeBackup writes a backup of a revision, "" meaning the newest.
+func (a *app) writeBackup(ctx context.Context, cl *client, f io.Writer, at string, key backup.Key) (backupJSON, error) {
 	page, err := cl.documents.ListDocuments(ctx, &pembav1.ListDocumentsRequest{Consistency: consistencyAt(at), Prefix: openfga.StoresPrefix, OptionalLimit: 1})
 	if err != nil && !isCode(err, codes.Unimplemented) { // by a server that has no documents
 		return backupJSON{}, err
@@ -125,26 +130,21 @@ func (a *app) createBackup(ctx context.Context, cl *client, name, at string, key
 	head.Cluster, head.Epoch = status.GetCluster(), status.GetEpoch()
 	bar := a.progress(-1, "exporting")
 	defer bar.finish()
-	done := backupJSON{Revision: head.Name()}
-	err = backup.Whole(name, func(f io.Writer) error {
-		w := backup.NewWriter(f)
-		w.Each = bar.each
-		if err := w.Begin(head); err != nil {
-			return err
+	w := backup.NewWriter(f)
+	w.Each = bar.each
+	if err := w.Begin(head); err != nil {
+		return backupJSON{}, err
+	}
+	for l, err := range cl.documentsAt(ctx, stored.readAt, key) { // first, as they may be refused
+		if err == nil {
+			err = w.Document(l)
 		}
-		for l, err := range cl.documentsAt(ctx, stored.readAt, key) { // first, as they may be refused
-			if err == nil {
-				err = w.Document(l)
-			}
-			if err != nil {
-				return err
-			}
+		if err != nil {
+			return backupJSON{}, err
 		}
-		err := w.Finish(cl.exported(ctx, stored.readAt))
-		done.Relationships, done.Documents, done.Sealed = w.End.Relationships, w.End.Documents, w.End.Sealed
-		return err
-	})
-	return done, err
+	}
+	err = w.Finish(cl.exported(metadata.AppendToOutgoingContext(ctx, server.BackupHeader, "true"), stored.readAt))
+	return backupJSON{head.Name(), w.End.Relationships, w.End.Documents, w.End.Sealed}, err
 }
 
 // backupFormat returns the oldest format that can hold a revision.

@@ -21,7 +21,7 @@ type backupKeyJSON struct {
 func backupKeyCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "key",
-		Short: "Create a key for the sealed documents in backups",
+		Short: "Create a key for encrypted backups and sealed documents",
 		Long: `Makes a random key and prints it as a file of keys: a comment with its public half, and
 the key. Keep it away from the backups: anyone who has both can read the sealed documents,
 and nobody can without the key. The public half, alone in a file, is enough to make backups.`,

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/objects"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/backup"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -22,15 +23,18 @@ import (
 
 func backupRestoreCommand(a *app) *cobra.Command {
 	var f restoreFlags
+	var point pointFlags
 	var key func() (backup.Key, error)
 	c := &cobra.Command{
-		Use:   "restore FILE",
+		Use:   "restore FILE|LOCATION",
 		Short: "Restore a backup into a directory or an empty store",
-		Long: `Checks a backup to its last line, then writes it into an empty store.
+		Long: `Checks a backup to its last line, then writes it into an empty store. FILE may be
+compressed or encrypted; - is standard input. LOCATION is the --backup-to of a cluster: it is
+restored to its end, or to the revision or time of --at.
 
 ` + restoreHistoryHelp,
-		Example: "  pemba backup restore monday.backup --data-dir new\n  pemba backup restore monday.backup --data-dir /var/lib/pemba --replace",
-		Args:    exactly(1, "FILE"),
+		Example: "  pemba backup restore monday.backup --data-dir new\n  pemba backup restore s3://backups/pemba --at 2026-03-01T14:30:00Z --data-dir new\n  pemba backup restore monday.backup --data-dir /var/lib/pemba --replace",
+		Args:    exactly(1, "FILE|LOCATION"),
 		RunE: func(c *cobra.Command, args []string) error {
 			t, err := a.target()
 			if err != nil {
@@ -43,35 +47,54 @@ func backupRestoreCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			file, head, end, err := backup.Open(args[0], k)
+			if isLocation(args[0]) && !objects.IsURL(args[0]) && isInside(args[0], t.dir) {
+				return usagef("%s is inside the data directory, whose content a restore replaces: move it elsewhere first", args[0])
+			}
+			open, err := a.backupOpener(c, args[0], k, point)
 			if err != nil {
 				return err
 			}
-			defer func() { _ = file.Close() }() // it was only read
-			source := &backupSource{file: file, key: k, head: head, end: end}
 			if t.dir != "" {
-				return a.restoreDir(c.Context(), t.dir, source, f)
+				return a.restoreDir(c.Context(), t.dir, open, f)
 			}
-			return a.withClient(c.Context(), func(cl *client) error {
-				done, err := a.restore(c.Context(), cl, source)
-				if err != nil {
-					return err
-				}
-				return a.printBackup("restored", done)
-			})
+			return a.restoreServer(c.Context(), open)
 		},
 	}
-	key = backupKeyOf(c, "file with the key that opens sealed documents")
+	key = backupKeyOf(c, "file with the key that opens encrypted backups and sealed documents")
+	point.register(c)
 	f.register(c)
 	return c
 }
 
+// restoreServer restores into the empty store of a server.
+func (a *app) restoreServer(ctx context.Context, open backupOpener) (err error) {
+	work := ""
+	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
+	b, err := open(func() (_ string, err error) {
+		work, err = os.MkdirTemp("", "pemba-restore-")
+		return work, err
+	})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = b.file.Close() }() // it was only read
+	return a.withClient(ctx, func(cl *client) error {
+		done, err := a.restore(ctx, cl, b)
+		if err != nil {
+			return err
+		}
+		return a.printBackup("restored", done)
+	})
+}
+
 // backupSource is a backup that was checked.
 type backupSource struct {
-	file io.Reader
+	file io.ReadCloser
 	key  backup.Key
 	head backup.Head
 	end  backup.End
+
+	counters []store.Counter // only a continuous backup has them
 
 	// sorted, if not nil, takes the relationships instead of the client, for replica.Fill.
 	sorted *store.Sorted
@@ -107,6 +130,9 @@ func (a *app) load(ctx context.Context, cl *client, b *backupSource) error {
 			return err
 		}
 		since = " since revision " + cl.number(ctx, r.GetWrittenAt().GetToken())
+	}
+	if err := a.restoreCounters(ctx, cl, b); err != nil {
+		return err
 	}
 	bar := a.progress(b.end.Relationships+b.end.Documents, "restoring")
 	defer bar.finish()
@@ -186,10 +212,11 @@ type restoredJSON struct {
 	backupJSON
 	Cluster string `json:"cluster"`
 	Epoch   uint64 `json:"epoch"`
+	History string `json:"history"`
 }
 
 // restoreDir makes the directory of a stopped node of a backup.
-func (a *app) restoreDir(ctx context.Context, dir string, b *backupSource, flags restoreFlags) (err error) {
+func (a *app) restoreDir(ctx context.Context, dir string, open backupOpener, flags restoreFlags) (err error) {
 	s, err := openSwap(dir)
 	if err != nil {
 		return err
@@ -201,11 +228,16 @@ func (a *app) restoreDir(ctx context.Context, dir string, b *backupSource, flags
 	if s.held && !flags.replace {
 		return &coded{exitConflict, fmt.Errorf("the store in %s is not empty: --replace puts the backup in its place, or restore into a new directory", dir)}
 	}
-	config, err := a.restoreConfig(dir, s, b.head, flags)
+	b, err := open(s.work)
 	if err != nil {
-		return err
+		return errors.Join(err, s.discard())
 	}
-	done, err := a.restoreNode(ctx, config, b)
+	var done backupJSON
+	config, err := a.restoreConfig(dir, s, b.head, flags)
+	if err == nil {
+		done, err = a.restoreNode(ctx, config, b)
+	}
+	_ = b.file.Close() // it was only read
 	if twice, ok := errors.AsType[*store.DuplicateUpdateError](err); ok {
 		err = refusedf("the backup has %s twice; `pemba backup verify` names the line", twice.Relationship.Key())
 	}
@@ -215,7 +247,7 @@ func (a *app) restoreDir(ctx context.Context, dir string, b *backupSource, flags
 	if err := s.swap(); err != nil {
 		return fmt.Errorf("the backup is restored into %s and could not be put in its place: %w", s.next, err)
 	}
-	d := restoredJSON{done, fmt.Sprintf("%016x", config.Cluster), config.Epoch}
+	d := restoredJSON{done, fmt.Sprintf("%016x", config.Cluster), config.Epoch, fmt.Sprintf("%016x", config.Lineage.ID)}
 	a.noteRestored(config)
 	return a.one([]string{"revision", "relationships", "documents", "sealed", "cluster", "epoch"}, item{
 		text:  done.text("restored"),

@@ -5,10 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
+	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/server/backup"
@@ -20,6 +23,8 @@ const minEvery = time.Second
 func backupScheduleCommand(a *app) *cobra.Command {
 	var every time.Duration
 	var keep int
+	var packing backup.Packing
+	var metricsAddr string
 	var key func() (backup.Key, error)
 	c := &cobra.Command{
 		Use:   "schedule DIR",
@@ -50,23 +55,45 @@ Exit codes: 0 the last run succeeded, 1 it failed.`,
 			if err != nil {
 				return err
 			}
-			s := &backupSchedule{app: a, key: k, dir: args[0], keep: keep, log: newLogger(a.stderr, "info", "auto")}
+			s := &backupSchedule{app: a, key: k, packing: packing, dir: args[0], keep: keep, log: newLogger(a.stderr, "info", "auto")}
+			s.status = backup.ScheduleStatus(s.dir)
+			s.status.FullEvery = every
+			if metricsAddr != "" {
+				registry := prometheus.NewRegistry()
+				registry.MustRegister(backup.Collector(s.currentStatus))
+				stop, err := a.serveMetrics(registry, metricsAddr)
+				if err != nil {
+					return err
+				}
+				defer stop()
+			}
 			return s.run(c.Context(), every)
 		},
 	}
 	c.Flags().DurationVar(&every, "every", 24*time.Hour, "time from the start of one backup to the start of the next")
-	key = backupKeyOf(c, "file with the key, or its public half, that sealed documents are encrypted to")
+	key = packingFlags(c, &packing)
+	c.Flags().StringVar(&metricsAddr, "metrics-addr", "", "address of Prometheus metrics, such as 127.0.0.1:9091 (default: none)")
 	c.Flags().IntVar(&keep, "keep", 7, "how many backups to keep")
 	return c
 }
 
 // backupSchedule makes backups in one directory.
 type backupSchedule struct {
-	app  *app
-	dir  string
-	key  backup.Key
-	keep int
-	log  *slog.Logger
+	app     *app
+	dir     string
+	key     backup.Key
+	keep    int
+	log     *slog.Logger
+	packing backup.Packing
+
+	mu     sync.Mutex
+	status backup.Status
+}
+
+func (s *backupSchedule) currentStatus() backup.Status {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.status
 }
 
 // run makes backups until ctx ends, and returns how the last one went.
@@ -94,9 +121,15 @@ func (s *backupSchedule) run(ctx context.Context, every time.Duration) error {
 // note writes beside the backups how the schedule goes.
 func (s *backupSchedule) note(began time.Time, every time.Duration, failed error) {
 	said := backup.Schedule{Every: every.String(), Keep: s.keep, LastRun: began.UTC()}
+	s.mu.Lock()
 	if failed != nil {
 		said.LastError = failed.Error()
+		s.status.Failures++
+	} else {
+		s.status.LastFull = said.LastRun
 	}
+	said.LastSuccess, said.Failures = s.status.LastFull, s.status.Failures
+	s.mu.Unlock()
 	if err := backup.WriteSchedule(s.dir, said); err != nil {
 		s.log.Warn("the state of the schedule could not be written", "error", err)
 	}
@@ -106,19 +139,18 @@ func (s *backupSchedule) note(began time.Time, every time.Duration, failed error
 func (s *backupSchedule) once(ctx context.Context, now time.Time) error {
 	name := backup.NewName(s.dir, now)
 	var done backupJSON
-	err := s.app.withClient(ctx, func(cl *client) error {
-		var err error
-		done, err = s.app.createBackup(ctx, cl, name, "", s.key)
-		return err
+	fault, err := s.packing.Save(name, &backup.Reader{Key: s.key, Closed: s.key.Secret == nil}, func(w io.Writer) error {
+		return s.app.withClient(ctx, func(cl *client) (err error) {
+			done, err = s.app.writeBackup(ctx, cl, w, "", s.key)
+			return err
+		})
 	})
-	if err == nil {
-		if _, _, err = backup.Verify(name, &backup.Reader{Key: s.key, Closed: s.key.Secret == nil}); err != nil {
-			err = errors.Join(fmt.Errorf("it does not verify: %w", err), backup.Suspect(name))
-		}
+	if err == nil && fault != nil {
+		err = errors.Join(fmt.Errorf("it does not verify: %w", fault), backup.Suspect(name))
 	}
 	removed := 0
 	if err == nil {
-		removed, err = backup.Prune(s.dir, s.keep)
+		removed, err = backup.PruneThrough(s.dir, s.keep, name)
 	}
 	if err != nil {
 		if ctx.Err() == nil {

@@ -33,11 +33,17 @@ var keptColumns = []string{"name", "time", "revision", "bytes", "suspect", "faul
 
 func backupListCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "list",
-		Short: "List the backups in the server's directory, newest first",
-		Long:  `Lists the backups in the --backup-dir of the node that answers, and the state of a schedule there.`,
-		Args:  exactly(0, ""),
-		RunE: func(c *cobra.Command, _ []string) error {
+		Use:   "list [LOCATION]",
+		Short: "List the server's backups, or what a location can restore",
+		Long: `Lists the backups in the --backup-dir of the node that answers, and the state of a schedule there.
+
+With the LOCATION of a continuous backup, it lists the restorable revisions and times of each
+history. That needs no server and no key, and finds gaps but not damage.`,
+		Args: func(c *cobra.Command, args []string) error { return exactly(min(len(args), 1), "[LOCATION]")(c, args) },
+		RunE: func(c *cobra.Command, args []string) error {
+			if len(args) == 1 {
+				return a.listLocation(c.Context(), args[0])
+			}
 			return a.withClient(c.Context(), func(cl *client) error {
 				r, err := cl.kept.ListBackups(c.Context(), &consolev1.ListBackupsRequest{})
 				if err != nil {

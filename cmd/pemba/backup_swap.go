@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/pemba-authz/pemba/internal/durable"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -14,6 +15,7 @@ import (
 // inside the directory, as that may be where a disk is mounted.
 const (
 	restoringDir = "restoring"
+	replayingDir = "replaying" // temporary files
 	replacedDir  = "replaced"
 	restoredFile = "restored" // in restoring: it is whole
 
@@ -79,14 +81,22 @@ func (s *swap) resume() error {
 }
 
 // discard removes what a restore has made.
-func (s *swap) discard() error { return errors.Join(os.RemoveAll(s.next), os.RemoveAll(s.old)) }
+func (s *swap) discard() error {
+	return errors.Join(os.RemoveAll(filepath.Join(s.dir, replayingDir)), os.RemoveAll(s.next), os.RemoveAll(s.old))
+}
+
+// work creates the directory for temporary files.
+func (s *swap) work() (string, error) {
+	dir := filepath.Join(s.dir, replayingDir)
+	return dir, os.Mkdir(dir, 0o700)
+}
 
 // swap puts the new data, which is closed, in the place of the old.
 func (s *swap) swap() error {
 	if err := os.WriteFile(filepath.Join(s.next, restoredFile), nil, 0o600); err != nil {
 		return err
 	}
-	if err := errors.Join(syncDir(s.next), os.Mkdir(s.old, 0o700)); err != nil {
+	if err := errors.Join(durable.SyncDir(s.next), os.Mkdir(s.old, 0o700)); err != nil {
 		return err
 	}
 	return s.exchange()
@@ -123,7 +133,7 @@ func (s *swap) exchange() error {
 
 // spared reports whether an entry of a data directory is not data.
 func spared(name string) bool {
-	return slices.Contains([]string{storeLock, "lost+found", restoringDir, replacedDir, restoredFile}, name)
+	return slices.Contains([]string{storeLock, "lost+found", restoringDir, replayingDir, replacedDir, restoredFile}, name)
 }
 
 // moveAll moves the data of a directory into another, but for some entries.
@@ -157,7 +167,7 @@ func (s *swap) move(from, to, name string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(syncDir(to), syncDir(from))
+	return errors.Join(durable.SyncDir(to), durable.SyncDir(from))
 }
 
 func exists(name string) (bool, error) {
@@ -166,13 +176,4 @@ func exists(name string) (bool, error) {
 		return false, nil
 	}
 	return err == nil, err
-}
-
-// syncDir makes the names in a directory durable.
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

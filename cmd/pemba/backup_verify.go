@@ -1,25 +1,33 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/server/backup"
+	"github.com/pemba-authz/pemba/server/store"
 )
 
 func backupVerifyCommand(a *app) *cobra.Command {
 	var key func() (backup.Key, error)
 	var there bool
+	var history string
 	c := &cobra.Command{
 		Use:   "verify FILE…",
 		Short: "Check that backups are complete and can be restored",
 		Long: `Reads backups to their last line: compares counts and checksum, compiles the schema, and
 checks every relationship, constraint and record of a chain against it, as a store does. It
 needs no store, but it needs the key if there are sealed documents. With --on-server the
-server reads them from its directory (pemba backup list).
+server reads them from its directory (pemba backup list). - is standard input.
+
+Given the location of a continuous backup, it loads every full backup and replays all changes
+in a temporary directory (TMPDIR), and compares the state hash of each revision.
 
 Exit codes: 0 all are good, 3 one is not.`,
 		Example: "  pemba backup verify backups/*.backup",
@@ -32,42 +40,72 @@ Exit codes: 0 all are good, 3 one is not.`,
 			if err != nil {
 				return err
 			}
-			out := a.list("file", "revision", "relationships", "documents", "sealed", "error")
-			bad := false
-			for _, name := range matched(args) {
-				head, end, err := backup.Verify(name, &backup.Reader{Key: k})
-				d := verifiedBackupJSON{File: name, Revision: head.Name(), Relationships: end.Relationships, Documents: end.Documents, Sealed: end.Sealed}
-				text := backupJSON{d.Revision, d.Relationships, d.Documents, d.Sealed}.text(name + " holds")
-				if err != nil {
-					if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) {
-						return errors.Join(err, out.close())
-					}
-					bad = true
-					d.Error = err.Error()
-					text = name + ": " + d.Error
-				}
-				cells := []string{name, d.Revision, fmt.Sprint(d.Relationships), fmt.Sprint(d.Documents), fmt.Sprint(d.Sealed), d.Error}
-				if err := out.add(item{text: text, cells: cells, value: d}); err != nil {
-					return err
-				}
-			}
-			if err := out.close(); err != nil {
-				return err
-			}
-			if bad {
-				return errNegative
-			}
-			return nil
+			return a.verifyBackups(c.Context(), matched(args), history, k)
 		},
 	}
-	key = backupKeyOf(c, "file with the key that opens sealed documents")
+	key = backupKeyOf(c, "file with the key that opens encrypted backups and sealed documents")
+	c.Flags().StringVar(&history, "history", "", "verify only this history of a location")
 	c.Flags().BoolVar(&there, "on-server", false, "have the server verify backups in its directory")
 	return c
+}
+
+func (a *app) verifyBackups(ctx context.Context, names []string, history string, key backup.Key) error {
+	out := a.list("file", "revision", "relationships", "documents", "sealed", "error")
+	var verdict error
+	for _, name := range names {
+		results, err := a.verifyBackup(ctx, name, history, key)
+		if err != nil {
+			return errors.Join(err, out.close())
+		}
+		for _, d := range results {
+			label := words(name, d.History)
+			text := backupJSON{d.Revision, d.Relationships, d.Documents, d.Sealed}.text(label + " holds")
+			if d.Error != "" {
+				verdict, text = errNegative, label+": "+d.Error
+			}
+			cells := []string{label, d.Revision, fmt.Sprint(d.Relationships), fmt.Sprint(d.Documents), fmt.Sprint(d.Sealed), d.Error}
+			if err := out.add(item{text: text, cells: cells, value: d}); err != nil {
+				return err
+			}
+		}
+	}
+	return cmp.Or(out.close(), verdict)
+}
+
+func (a *app) verifyBackup(ctx context.Context, name, history string, key backup.Key) ([]verifiedBackupJSON, error) {
+	if isLocation(name) {
+		return verifyLocation(ctx, name, history, key)
+	}
+	if history != "" {
+		return nil, usagef("--history needs the location of a continuous backup, and %s is neither a directory nor an s3:// URL", name)
+	}
+	d := verifiedBackupJSON{File: name}
+	err := a.readStream(ctx, name, func(r io.Reader) error {
+		head, end, err := backup.VerifyStream(r, &backup.Reader{Key: key})
+		d.Revision, d.Relationships, d.Documents, d.Sealed = head.Name(), end.Relationships, end.Documents, end.Sealed
+		return err
+	})
+	if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) || errors.Is(err, context.Canceled) {
+		return nil, err
+	}
+	if err != nil {
+		d.Error = err.Error()
+	}
+	return []verifiedBackupJSON{d}, nil
+}
+
+// count records what a restore of a replayed store would hold.
+func (d *verifiedBackupJSON) count(ctx context.Context, scratch *store.Store) error {
+	w := backup.NewWriter(io.Discard)
+	_, err := exportScratch(ctx, w, scratch, backup.Head{})
+	d.Revision, d.Relationships, d.Documents, d.Sealed = fmt.Sprint(scratch.Head()), w.End.Relationships, w.End.Documents, w.End.Sealed
+	return err
 }
 
 // verifiedBackupJSON is what was found out about a backup.
 type verifiedBackupJSON struct {
 	File          string `json:"file"`
+	History       string `json:"history,omitempty"`
 	Revision      string `json:"revision"`
 	Relationships int64  `json:"relationships"`
 	Documents     int64  `json:"documents"`

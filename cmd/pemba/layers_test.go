@@ -26,6 +26,7 @@ var layers = map[string]room{
 		ours: []string{
 			"cmd/pemba/fgafile", "cmd/pemba/migrate", "cmd/pemba/migrate/openfga", "cmd/pemba/migrate/spicedb", "cmd/pemba/migrate/zedbackup",
 			"cmd/pemba/modeler", "cmd/pemba/modeler/bpmn", "cmd/pemba/ossync", "cmd/pemba/pgsync", "cmd/pemba/setrows", "internal/certwatch", "internal/xmlfile",
+			"internal/archive", "internal/durable", "internal/objects",
 			"server", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1", "server/backup", "server/decisions", "server/lsp", "server/permsets", "server/portal", "server/portal/mail", "server/replica", "server/replica/peer",
 			"server/openfga", "server/openfga/model", "server/store", "server/suite", "server/textfile", "server/turns", "engine", "engine/caveat", "schema", "schema/syntax",
 		},
@@ -160,9 +161,12 @@ var layers = map[string]room{
 	},
 	// Records of chains follow each other as the store says.
 	"server/backup": {
-		ours:   []string{"server/store", "engine", "engine/caveat", "schema"},
-		others: []string{"filippo.io/age"},
+		ours:   []string{"internal/durable", "server/store", "engine", "engine/caveat", "schema"},
+		others: []string{"filippo.io/age", "github.com/klauspost/compress/zstd", "github.com/prometheus/client_golang"},
 	},
+	"internal/archive": {ours: []string{"internal/objects", "server/backup", "server/replica", "server/store"}},
+	"internal/durable": {},
+	"internal/objects": {ours: []string{"internal/durable"}, others: []string{"github.com/minio/minio-go/v7"}},
 	"server/suite": {
 		ours:   []string{"engine", "schema", "schema/syntax", "server/table", "server/textfile", "server/typed"},
 		others: []string{"go.yaml.in/yaml/v3", "go.yaml.in/yaml/v4"},

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/archive"
 	"github.com/pemba-authz/pemba/server"
 	decisionlog "github.com/pemba-authz/pemba/server/decisions"
 	"github.com/pemba-authz/pemba/server/portal"
@@ -30,6 +31,7 @@ type daemon struct {
 	portal    *portal.Portal // nil: it is off
 	codes     chan string    // the one-time code of the first run, once it is known; nil: there is no portal
 	server    *server.Server
+	shipper   *archive.Shipper // nil: no continuous backup
 	tracing   *server.Tracing
 	decisions *decisionlog.Log // nil: there is none
 	stdout    io.Writer        // of the program
@@ -75,6 +77,10 @@ func (n *daemon) start(ctx context.Context, f *serveFlags, s *settings) error {
 		if err := n.openPortal(f, s); err != nil {
 			return err
 		}
+	}
+	if s.archive != nil {
+		n.shipper = archive.Start(n.replica, *s.archive)
+		s.server.Backups.Continuous = n.shipper
 	}
 	s.server.Surface = n.surface(f, s)
 	if n.server, err = server.New(s.server); err != nil {
@@ -231,6 +237,9 @@ func (n *daemon) stop() error {
 		if err := n.decisions.Close(); err != nil {
 			n.log.Warn("some decisions were not written down", "error", err)
 		}
+	}
+	if n.shipper != nil {
+		n.shipper.Close()
 	}
 	if n.replica != nil {
 		faults = append(faults, within(closeTime, n.abandon, n.replica.Close))

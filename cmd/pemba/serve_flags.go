@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/archive"
 	"github.com/pemba-authz/pemba/server"
 	"github.com/pemba-authz/pemba/server/portal"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -35,7 +36,7 @@ type serveFlags struct {
 	retention          time.Duration
 	retentionRevisions uint64
 
-	backupDir, backupKey            string
+	backup                          backupFlags
 	inMemory                        bool
 	bootstrap                       []string
 	grpcAddr, httpAddr, metricsAddr string
@@ -75,7 +76,8 @@ type settings struct {
 	tls     *tls.Config // nil: plain text
 	authZEN server.AuthZENConfig
 	first   first
-	mailer  portal.Mailer // nil: one-time links are written to the log
+	archive *archive.Config // nil: no continuous backup
+	mailer  portal.Mailer   // nil: one-time links are written to the log
 }
 
 func (f *serveFlags) declare(flags *pflag.FlagSet) {
@@ -85,8 +87,7 @@ func (f *serveFlags) declare(flags *pflag.FlagSet) {
 	flags.StringVar(&f.grpcAddr, "grpc-addr", "127.0.0.1:50051", "address of gRPC")
 	flags.StringVar(&f.httpAddr, "http-addr", "127.0.0.1:8080", "address of the JSON gateway, AuthZEN and health")
 	flags.StringVar(&f.metricsAddr, "metrics-addr", "127.0.0.1:9090", "address of Prometheus metrics and pprof, which need no key")
-	flags.StringVar(&f.backupDir, "backup-dir", "", "directory for backups that are made through the API or by its schedule")
-	flags.StringVar(&f.backupKey, "backup-key", "", "file with the key, or its public half, that sealed documents of those backups are encrypted to")
+	f.backup.declare(flags)
 	flags.StringVar(&f.public, "public-url", "", "URL at which clients reach HTTP (default: --http-addr)")
 	flags.StringSliceVar(&f.origins, "cors-origin", nil, "origin whose pages may call the JSON gateway and AuthZEN from a browser, with a token, such as https://app.example.com; * is any; may be repeated")
 	f.authZEN.declare(flags)
@@ -161,7 +162,7 @@ func (f *serveFlags) settings(ctx context.Context, log *slog.Logger) (*settings,
 	if err := f.cluster.settle(&s.replica); err != nil {
 		faults = append(faults, err)
 	}
-	if s.server.Backups, err = f.backups(); err != nil {
+	if s.server.Backups, s.archive, err = f.backups(log); err != nil {
 		faults = append(faults, err)
 	}
 	if s.server.Auth, err = f.auth(log); err != nil {
@@ -236,8 +237,8 @@ func (f *serveFlags) warnings() []string {
 	if f.portal.rawWrites {
 		warnings = append(warnings, "--portal-raw-writes: what is written past the portal is in no audit log; serve without it when the repair is done")
 	}
-	if f.backupKey != "" && f.backupDir == "" {
-		warnings = append(warnings, "--backup-key is for backups in --backup-dir, which is not given: it has no effect")
+	if f.backup.key != "" && f.backup.dir == "" && f.backup.to == "" {
+		warnings = append(warnings, "--backup-key has no effect without --backup-to or --backup-dir")
 	}
 	if !loopback(f.metricsAddr) {
 		warnings = append(warnings, "metrics and profiles ask for no key: let only operators reach --metrics-addr")

@@ -139,7 +139,7 @@ func (s *syncer) run(ctx context.Context) (err error) {
 		s.rebuild = "--rebuild"
 	}
 	if s.flags.metricsAddr != "" {
-		stop, err := s.metrics.serve(s.app, s.flags.metricsAddr)
+		stop, err := s.app.serveMetrics(s.metrics.registry, s.flags.metricsAddr)
 		if err != nil {
 			return err
 		}

@@ -45,14 +45,14 @@ func (m *syncMetrics) applied(at setrows.Position, rows int) {
 	m.fresh.Store(time.Now().UnixNano())
 }
 
-// serve answers at an address until stop.
-func (m *syncMetrics) serve(a *app, address string) (stop func(), err error) {
+// serveMetrics answers at an address until stop.
+func (a *app) serveMetrics(registry *prometheus.Registry, address string) (stop func(), err error) {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("--metrics-addr: %w", err)
 	}
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{}))
+	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: time.Minute}
 	go func() { _ = server.Serve(listener) }() // it ends with stop
 	a.note("metrics are at http://%s/metrics", listener.Addr())

@@ -51,7 +51,11 @@ func Suspect(name string) error { return os.Rename(name, name+suspectEnd) }
 // Prune removes old backups from a directory: all except the newest keep ones, all
 // suspect ones except the newest, and all unfinished ones. It returns how many it
 // removed. It ignores files with other names.
-func Prune(dir string, keep int) (int, error) {
+func Prune(dir string, keep int) (int, error) { return PruneThrough(dir, keep, "") }
+
+// PruneThrough is Prune after the backup latest was written. Unless that is "", it neither counts
+// nor removes backups with a later date: after a clock error, they would displace every new one.
+func PruneThrough(dir string, keep int, latest string) (int, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return 0, err
@@ -59,7 +63,7 @@ func Prune(dir string, keep int) (int, error) {
 	var good, suspect, old []string
 	for _, e := range entries {
 		switch name := e.Name(); {
-		case !named.MatchString(name):
+		case !named.MatchString(name), latest != "" && name > filepath.Base(latest):
 		case strings.HasSuffix(name, ending):
 			good = append(good, name)
 		case strings.HasSuffix(name, suspectEnd):
@@ -155,8 +159,14 @@ func readHead(name string) (Head, error) {
 		return Head{}, err
 	}
 	defer func() { _ = f.Close() }() // the file was only read
-	const most = 4 << 10             // bytes before the schema
-	dec := json.NewDecoder(bufio.NewReader(io.LimitReader(f, most)))
+	text, err := Unpack(f, Key{})
+	if _, encrypted := errors.AsType[*KeyError](err); encrypted {
+		return Head{Number: "unknown"}, nil
+	} else if err != nil {
+		return Head{}, err
+	}
+	const most = 4 << 10 // bytes before the schema
+	dec := json.NewDecoder(bufio.NewReader(io.LimitReader(text, most)))
 	var h Head
 	fields := map[string]any{
 		"pembaBackup": &h.Format, "revision": &h.Revision, "number": &h.Number, "cluster": &h.Cluster, "epoch": &h.Epoch, "time": &h.Time,
@@ -189,6 +199,9 @@ type Schedule struct {
 	Keep      int       `json:"keep"`
 	LastRun   time.Time `json:"lastRun"`             // start of the last run
 	LastError string    `json:"lastError,omitempty"` // "" if the last run succeeded
+
+	LastSuccess time.Time `json:"lastSuccess,omitzero"` // start of the last run that succeeded
+	Failures    uint64    `json:"failures,omitempty"`
 }
 
 const scheduleFile = "pemba-schedule.json"

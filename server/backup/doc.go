@@ -9,5 +9,5 @@
 //
 // Start with format.go. write.go and read.go convert in both directions, verify.go
 // checks whether a store would accept a backup, and directory.go handles
-// directories of backups.
+// directories of backups. pack.go compresses and encrypts.
 package backup

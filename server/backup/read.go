@@ -80,7 +80,7 @@ func (b *Reader) each() error {
 
 // scan reads the next line, and reports whether there is one.
 func (b *Reader) scan() bool {
-	if !b.in.Scan() {
+	if !b.in.Scan() || b.in.Err() != nil { // after an error, the line may be incomplete
 		return false
 	}
 	b.Line++
@@ -96,7 +96,12 @@ func (b *Reader) take() { b.sum.addLine(b.text) }
 // last line.
 func (b *Reader) Relationships(f io.Reader) iter.Seq2[engine.Relationship, error] {
 	return func(yield func(engine.Relationship, error) bool) {
-		b.in = bufio.NewScanner(f)
+		text, err := Unpack(f, b.Key)
+		if err != nil {
+			yield(engine.Relationship{}, err)
+			return
+		}
+		b.in = bufio.NewScanner(text)
 		b.in.Buffer(nil, maxLine)
 		b.sum = &checksum{hash: sha256.New()}
 		if err := b.begin(); err != nil {
@@ -129,7 +134,7 @@ func (b *Reader) Relationships(f io.Reader) iter.Seq2[engine.Relationship, error
 			}
 			more = b.scan()
 		}
-		yield(engine.Relationship{}, cmp.Or(b.in.Err(), errCutShort))
+		yield(engine.Relationship{}, cmp.Or(b.readError(), errCutShort))
 	}
 }
 
@@ -170,7 +175,7 @@ func (b *Reader) document(line []byte) error {
 // begin reads the first line.
 func (b *Reader) begin() error {
 	if !b.scan() {
-		return cmp.Or(b.in.Err(), errors.New("the file is empty: this is not a backup"))
+		return cmp.Or(b.readError(), errors.New("the file is empty: this is not a backup"))
 	}
 	switch err := json.Unmarshal(b.text, &b.Head); {
 	case err != nil || b.Head.Format == 0:
@@ -204,5 +209,12 @@ func (b *Reader) end(end End) error {
 		return errors.New("the backup has more data after its last line")
 	}
 	b.Read.Sealed = end.Sealed
+	return b.readError()
+}
+
+func (b *Reader) readError() error {
+	if errors.Is(b.in.Err(), io.ErrUnexpectedEOF) {
+		return errCutShort
+	}
 	return b.in.Err()
 }

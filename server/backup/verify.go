@@ -3,6 +3,7 @@ package backup
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -19,6 +20,11 @@ func Verify(name string, lines *Reader) (Head, End, error) {
 		return Head{}, End{}, err
 	}
 	defer func() { _ = f.Close() }() // the file was only read
+	return VerifyStream(f, lines)
+}
+
+// VerifyStream is Verify for an open backup.
+func VerifyStream(f io.Reader, lines *Reader) (Head, End, error) {
 	j, records := &judge{lines: lines}, chains{}
 	lines.Documents = records.add
 	head, end, err := check(f, lines, j.add)

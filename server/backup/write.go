@@ -12,6 +12,7 @@ import (
 	"os"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/durable"
 )
 
 // Writer writes the lines of a backup.
@@ -87,26 +88,19 @@ func (w *Writer) Finish(relationships iter.Seq2[engine.Relationship, error]) err
 	return w.out.Flush()
 }
 
-// Whole writes a file under a temporary name, and renames it when it is complete.
-// Only the owner can read the file.
+// Whole writes a file under a temporary name, and renames it durably when it is complete.
+// Only the owner can read the file. A named pipe or a device is written directly.
 func Whole(name string, write func(io.Writer) error) error {
-	if info, err := os.Stat(name); err == nil && info.IsDir() {
+	info, err := os.Stat(name)
+	switch {
+	case err != nil || info.Mode().IsRegular():
+		return durable.Write(name, name+unfinishedEnd, write)
+	case info.IsDir():
 		return fmt.Errorf("%s is a directory: give a file in it", name)
 	}
-	next := name + unfinishedEnd
-	f, err := os.OpenFile(next, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	f, err := os.OpenFile(name, os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
-	err = write(f)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return errors.Join(err, os.Remove(next))
-	}
-	if err := os.Rename(next, name); err != nil {
-		return errors.Join(err, os.Remove(next))
-	}
-	return nil
+	return errors.Join(write(f), f.Close())
 }

@@ -1,0 +1,266 @@
+package archive
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"path"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pemba-authz/pemba/server/backup"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+const (
+	prefetch        = 16      // segments that are downloaded at once
+	maxSegmentBytes = 2 << 30 // after decompression; above the largest transaction
+)
+
+// Restored describes the state that Restore has built.
+type Restored struct {
+	store.Point
+	Header  Header    // of the full backup
+	Until   time.Time // the revision was the newest at least until then
+	Skipped []error   // damaged objects that others replaced
+}
+
+// replay rebuilds a state in a scratch store.
+type replay struct {
+	Restored
+	catalog *Catalog
+	into    *store.Store
+	key     backup.Key
+
+	include store.Revision // all revisions up to this one are applied
+	time    time.Time      // unless it is zero, so are the next ones up to this time
+	next    store.Point    // the first revision after the target, once it is found
+	written time.Time      // of the last segment that was read
+}
+
+// Restore builds the state at a target in a store from store.OpenScratch. It never settles for an
+// earlier state: if the backup does not reach the target, it returns an *Error.
+func (c *Catalog) Restore(ctx context.Context, into *store.Store, key backup.Key, t Target) (Restored, error) {
+	include, err := c.resolve(t, time.Now())
+	if err != nil {
+		return Restored{}, err
+	}
+	r := &replay{catalog: c, into: into, key: key, include: include, time: t.Time}
+	for _, full := range slices.Backward(c.fulls) {
+		if full.Revision > include {
+			continue
+		}
+		if err = r.load(ctx, full); err == nil || fatal(ctx, err) {
+			break
+		}
+		r.Skipped = append(r.Skipped, err)
+	}
+	if err == nil {
+		err = r.advance(ctx)
+	} else if !fatal(ctx, err) {
+		err = &Error{Reason: fmt.Errorf("%w; no earlier point is restorable", errors.Join(r.Skipped...))}
+	}
+	if err == nil && t == (Target{}) && c.endFault != nil {
+		err = &Error{c.endFault, r.Point}
+	}
+	r.Until = c.until(r.Point)
+	return r.Restored, err
+}
+
+// Verify loads every full backup, and replays the segments up to the next. It returns the faults
+// of the backup; err means that the verification could not be completed.
+func (c *Catalog) Verify(ctx context.Context, into *store.Store, key backup.Key) (faults []error, err error) {
+	if len(c.fulls) == 0 || c.endFault != nil {
+		faults = append(faults, c.Incomplete())
+	}
+	for i, full := range c.fulls {
+		r := &replay{catalog: c, into: into, key: key, include: c.end.Revision}
+		if i+1 < len(c.fulls) {
+			r.include = c.fulls[i+1].Revision
+		}
+		if i+1 < len(c.fulls) && r.include == c.end.Revision && c.marked < r.include {
+			r.include = c.marked // the segments up to the newest full backup are still to come
+		}
+		err := r.load(ctx, full)
+		if err == nil {
+			err = r.advance(ctx)
+		}
+		switch {
+		case err == nil:
+			faults = append(faults, r.Skipped...)
+		case local(ctx, err):
+			return nil, err
+		default:
+			faults = append(faults, err)
+		}
+	}
+	return faults, nil
+}
+
+// local reports whether an error is one of this machine, not of the backup.
+func local(ctx context.Context, err error) bool {
+	_, storage := errors.AsType[*store.StorageError](err)
+	_, full := errors.AsType[*store.DiskFullError](err)
+	return storage || full || ctx.Err() != nil
+}
+
+// fatal reports whether trying an older full backup is pointless.
+func fatal(ctx context.Context, err error) bool { return wrongKey(err) || local(ctx, err) }
+
+func wrongKey(err error) bool {
+	_, ok := errors.AsType[*backup.KeyError](err)
+	return ok
+}
+
+func (r *replay) path(o object) string { return path.Join(r.catalog.History, o.name()) }
+
+// fault names the object of an error.
+func (r *replay) fault(ctx context.Context, o object, err error) error {
+	if fatal(ctx, err) {
+		return fmt.Errorf("%s: %w", r.path(o), err)
+	}
+	return fmt.Errorf("%s is damaged: %w", r.path(o), err)
+}
+
+// transfer remembers a read error, which must not be reported as damage.
+type transfer struct {
+	io.ReadCloser
+	err error
+}
+
+func (t *transfer) Read(p []byte) (int, error) {
+	n, err := t.ReadCloser.Read(p)
+	if err != io.EOF {
+		t.err = cmp.Or(t.err, err)
+	}
+	return n, err
+}
+
+func (r *replay) load(ctx context.Context, full object) error {
+	file, err := r.catalog.in.Get(ctx, r.path(full))
+	if err != nil {
+		return err
+	}
+	in := &transfer{ReadCloser: file}
+	defer func() { _ = in.Close() }() // it was only read
+	header, body, err := full.unpack(in, r.key)
+	if err == nil {
+		err = r.into.LoadImage(ctx, body)
+	}
+	if err == nil {
+		_, err = io.Copy(io.Discard, body) // the checksum at the end also covers the header
+	}
+	if in.err != nil {
+		return fmt.Errorf("reading %s: %w", r.path(full), in.err)
+	}
+	if err != nil {
+		return r.fault(ctx, full, err)
+	}
+	r.Point, r.Header = full.Point, header
+	return nil
+}
+
+func (r *replay) reached() bool {
+	return r.next.Revision > 0 || r.time.IsZero() && r.Revision >= r.include
+}
+
+// advance applies segments up to the target.
+func (r *replay) advance(ctx context.Context) error {
+	var blocked error // by the segment that should come next
+	for d := range r.downloads(ctx) {
+		if d.err != nil {
+			return d.err
+		}
+		if blocked = r.apply(d); blocked != nil {
+			if blocked = r.fault(ctx, d.object, blocked); local(ctx, blocked) {
+				return blocked
+			}
+			r.Skipped = append(r.Skipped, blocked)
+		}
+	}
+	c := r.catalog
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case r.Revision == c.end.Revision && r.Point != c.end.Point:
+		return &Error{Reason: fmt.Errorf("two copies of a cluster have written different states as revision %d; give --at an earlier revision", r.Revision)}
+	case !r.time.IsZero() && r.next.Revision > 0 && r.misdated():
+		return &Error{Reason: fmt.Errorf("the time is ambiguous, because %s was dated by a clock that was ahead; give --at a revision, such as %d", describe(r.next), r.Revision)}
+	case r.reached(), !r.time.IsZero() && r.Revision >= r.include && !r.time.After(c.until(r.Point)):
+		return nil
+	case blocked != nil:
+		return &Error{errors.Join(r.Skipped...), r.Point}
+	case r.Revision < c.end.Revision:
+		return &Error{errors.Join(append(r.Skipped, c.gapAfter(r.Revision))...), r.Point}
+	}
+	return &Error{fmt.Errorf("the target is after the end of the backup, which is complete up to %s", Stamp(c.end.until())), r.Point}
+}
+
+// misdated reports whether the revision after the target was certainly written before its date.
+func (r *replay) misdated() bool {
+	earliest := r.next.Time().Add(-clockTolerance)
+	return earliest.After(r.written) || earliest.After(time.Now())
+}
+
+// apply reads a segment to its checksum before it applies any of it.
+func (r *replay) apply(d download) error {
+	header, body, err := d.unpack(bytes.NewReader(d.data), r.key)
+	if err != nil {
+		return err
+	}
+	deltas, err := io.ReadAll(io.LimitReader(body, maxSegmentBytes))
+	if err != nil {
+		return err
+	}
+	last, err := r.into.Replay(deltas, func(p store.Point) bool {
+		if p.Revision > r.include && p.Time().After(r.time) {
+			r.next = p
+		}
+		return r.next.Revision == 0
+	})
+	r.Point, r.written = cmp.Or(last, r.Point), header.Written
+	if err == nil && r.next.Revision == 0 && r.Point != d.Point {
+		err = fmt.Errorf("it ends with revision %d", r.Revision)
+	}
+	return err
+}
+
+type download struct {
+	object
+	data []byte
+	err  error
+}
+
+// downloads yields each segment that continues the state as it is then, until the target is reached.
+func (r *replay) downloads(ctx context.Context) iter.Seq[download] {
+	continues := func(o object, rev store.Revision) bool { return o.from <= rev && rev < o.Revision }
+	return func(yield func(download) bool) {
+		segments, ready := r.catalog.segments, map[int]*download{}
+		for i, o := range segments {
+			if r.reached() || ctx.Err() != nil {
+				return
+			}
+			if !continues(o, r.Revision) {
+				continue
+			}
+			if ready[i] == nil {
+				clear(ready)
+				var all sync.WaitGroup
+				for j := i; j < min(i+prefetch, len(segments)); j++ {
+					d := &download{object: segments[j]}
+					ready[j] = d
+					all.Go(func() { d.data, d.err = readAll(ctx, r.catalog.in, r.path(d.object)) })
+				}
+				all.Wait()
+			}
+			if !yield(*ready[i]) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,222 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/pemba-authz/pemba/internal/objects"
+	"github.com/pemba-authz/pemba/server/backup"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// Config configures continuous backup. Only Key is optional.
+type Config struct {
+	To        objects.Store
+	Key       backup.Key
+	Interval  time.Duration // between segments
+	FullEvery time.Duration
+	Retention time.Duration
+	Logger    *slog.Logger
+	Now       func() time.Time
+}
+
+// Periods, in multiples of Config.Interval.
+const (
+	heartbeatIntervals = 3  // an idle member rewrites its marker
+	surveyIntervals    = 6  // a member reads the markers of the others
+	auditIntervals     = 30 // the chain from the newest full backup is checked for gaps
+)
+
+const (
+	leaderPoll = 250 * time.Millisecond
+	closeTime  = 10 * time.Second
+)
+
+// Shipper runs continuous backup on one member. One goroutine ships segments and another takes
+// full backups, so that neither delays the other.
+type Shipper struct {
+	Config
+	replica *replica.Replica
+	node    string
+
+	cancel context.CancelFunc
+	stop   chan struct{}
+	done   chan struct{}
+	audit  chan struct{} // requests an audit
+	tail   tail
+
+	mu       sync.Mutex
+	active   bool   // this member ships
+	chain    *chain // nil until it has found where to continue
+	status   backup.Status
+	safe     time.Time // when the location last had everything
+	reported time.Time // when a failure was last logged
+}
+
+// chain is an unbroken series of segments. Its fields are changed under Shipper.mu.
+type chain struct {
+	history    string
+	end        store.Point
+	restorable bool // a full backup leads to it
+}
+
+// Start starts continuous backup. Close must be called before the replica is closed.
+func Start(r *replica.Replica, c Config) *Shipper {
+	s := newShipper(r, c)
+	ctx, cancel := context.WithCancel(context.Background())
+	s.cancel = cancel
+	go func() {
+		defer close(s.done)
+		var full sync.WaitGroup
+		full.Go(func() { s.runFull(ctx) })
+		s.runChanges(ctx)
+		s.finish(ctx)
+		cancel()
+		full.Wait()
+	}()
+	return s
+}
+
+func newShipper(r *replica.Replica, c Config) *Shipper {
+	return &Shipper{
+		Config: c, replica: r, node: r.Status().ID, status: backup.Status{Continuous: true, FullEvery: c.FullEvery},
+		stop: make(chan struct{}), done: make(chan struct{}), audit: make(chan struct{}, 1),
+	}
+}
+
+// Close ships the remaining changes, for at most closeTime.
+func (s *Shipper) Close() {
+	close(s.stop)
+	select {
+	case <-s.done:
+	case <-time.After(closeTime): // a write to a directory cannot be cancelled
+		s.Logger.Error("continuous backup did not finish before shutdown; the location may lack the newest writes", "waited", closeTime.String())
+	}
+	s.cancel()
+}
+
+func (s *Shipper) runChanges(ctx context.Context) {
+	for {
+		began, pause := time.Now(), min(s.Interval, leaderPoll)
+		if s.replica.Leading() {
+			s.setActive(true)
+		}
+		if s.active {
+			s.report(ctx, s.ship(ctx, false))
+			pause = s.Interval
+		}
+		if time.Since(s.tail.surveyed) >= surveyIntervals*s.Interval {
+			s.report(ctx, s.survey(ctx))
+		}
+		select {
+		case <-time.After(pause - time.Since(began)):
+		case <-s.stop:
+			return
+		}
+	}
+}
+
+// finish also runs on a standby, which may be the last member to stop.
+func (s *Shipper) finish(ctx context.Context) {
+	s.setActive(true)
+	failures := s.Status().Failures
+	if err := s.ship(ctx, true); err != nil {
+		s.Logger.Error("continuous backup failed at shutdown; the location may lack the newest writes", "error", err)
+		return
+	}
+	s.requestAudit()
+	for ctx.Err() == nil && s.Status().Failures == failures {
+		if c, now := s.current(); c == nil || now.restorable {
+			return
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+func (s *Shipper) runFull(ctx context.Context) {
+	for pause := s.Interval; ; {
+		select {
+		case <-time.After(pause):
+		case <-s.audit:
+		case <-ctx.Done():
+			return
+		}
+		began := time.Now()
+		pause = min(auditIntervals*s.Interval, s.FullEvery)
+		if err := s.maintain(ctx); err != nil {
+			s.report(ctx, err)
+			pause = max(s.Interval, 4*time.Since(began)) // limits the load of attempts that fail late
+		}
+	}
+}
+
+func (s *Shipper) requestAudit() {
+	select {
+	case s.audit <- struct{}{}:
+	default:
+	}
+}
+
+func (s *Shipper) update(change func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change()
+}
+
+// current returns the chain, if there is one, and a copy of it.
+func (s *Shipper) current() (*chain, chain) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.chain == nil {
+		return nil, chain{}
+	}
+	return s.chain, *s.chain
+}
+
+func (s *Shipper) setActive(active bool) {
+	if s.active != active {
+		s.update(func() { s.active, s.chain, s.safe = active, nil, time.Now() })
+	}
+}
+
+// report counts a failure, and logs at most one a minute.
+func (s *Shipper) report(ctx context.Context, err error) {
+	if err == nil || ctx.Err() != nil {
+		return
+	}
+	if errors.Is(err, store.ErrSealed) {
+		err = fmt.Errorf("%w: give --backup-key FILE, with a key from `pemba backup key`", err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.status.Failures++; time.Since(s.reported) >= time.Minute {
+		s.reported = time.Now()
+		s.Logger.Error("continuous backup failed; retrying", "error", err, "failures", s.status.Failures)
+	}
+}
+
+// Status returns the state for metrics.
+func (s *Shipper) Status() backup.Status {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	status := s.status
+	if s.active {
+		status.Lag = time.Since(s.safe)
+	}
+	return status
+}
+
+func (s *Shipper) source() (store.Shipping, error) { return s.replica.Shipping(s.Key.Public != "") }
+
+func (s *Shipper) header(o object) Header {
+	h := s.replica.History()
+	return Header{
+		Format: format, Name: o.name(), Written: s.Now().UTC(),
+		Cluster: fmt.Sprintf("%016x", h.Cluster), Epoch: h.Epoch, Token: s.replica.Token(o.Revision),
+	}
+}

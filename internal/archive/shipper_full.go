@@ -1,0 +1,162 @@
+package archive
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/pemba-authz/pemba/internal/objects"
+)
+
+const (
+	// A full backup is taken early when the segments after the last one are larger than it and
+	// than replayBytes. That bounds the time of a restore.
+	replayBytes = 64 << 20
+
+	clockTolerance = time.Minute
+)
+
+// maintain takes a full backup if one is needed, and only then prunes.
+func (s *Shipper) maintain(ctx context.Context) error {
+	c, now := s.current()
+	if c == nil {
+		return nil
+	}
+	base, replay, err := s.baseOf(ctx, now)
+	if err != nil {
+		return err
+	}
+	s.noteBase(c, base)
+	if base != nil && s.Now().Sub(base.taken) < s.FullEvery && replay < max(base.bytes, replayBytes) {
+		return nil
+	}
+	began := time.Now()
+	full, err := s.takeFull(ctx, now.history)
+	if err != nil {
+		return fmt.Errorf("taking a full backup: %w", err)
+	}
+	s.noteBase(c, &full)
+	s.Logger.Info("full backup", "history", now.history, "revision", full.Revision, "bytes", full.bytes, "took", time.Since(began).Round(time.Millisecond).String())
+	if err := s.prune(ctx, now.history, full); err != nil {
+		return fmt.Errorf("removing old backups: %w", err)
+	}
+	return nil
+}
+
+func (s *Shipper) noteBase(c *chain, base *object) {
+	s.update(func() {
+		if c.restorable = base != nil; c.restorable {
+			s.status.LastFull = base.taken
+		}
+	})
+}
+
+// baseOf returns the newest full backup and the size of the segments after it, or nil if they do
+// not reach the end of the chain with the current key.
+func (s *Shipper) baseOf(ctx context.Context, c chain) (base *object, replay int64, err error) {
+	ending, latest := endingFor(s.Key), s.Now().Add(clockTolerance)
+	unusable := func(o object) bool { return o.ending != ending || o.bytes == 0 || o.taken.After(latest) }
+	fulls, err := listObjects(ctx, s.To, c.history, fullDir, 0)
+	if fulls = slices.DeleteFunc(fulls, unusable); err != nil || len(fulls) == 0 {
+		return nil, 0, err
+	}
+	base = &fulls[len(fulls)-1]
+	segments, err := listObjects(ctx, s.To, c.history, changesDir, base.Revision)
+	if segments = slices.DeleteFunc(segments, unusable); err != nil || reach(base.Point, segments).Revision < c.end.Revision {
+		return nil, 0, err
+	}
+	for _, o := range segments {
+		replay += o.bytes
+	}
+	return base, replay, nil
+}
+
+// takeFull streams a full backup to the location, and reads it back.
+func (s *Shipper) takeFull(ctx context.Context, history string) (object, error) {
+	source, err := s.source()
+	if err != nil {
+		return object{}, err
+	}
+	image, err := source.Image(ctx)
+	if err != nil {
+		return object{}, err
+	}
+	o := object{Point: image.Point, dir: fullDir, taken: s.Now(), ending: endingFor(s.Key)}
+	name, header, sum := path.Join(history, o.name()), s.header(o), sha256.New()
+	in, out := io.Pipe()
+	defer context.AfterFunc(ctx, func() { _ = in.Close() })() // releases the image if Put hangs
+	var writing sync.WaitGroup
+	writing.Go(func() {
+		defer image.Close()
+		_ = out.CloseWithError(pack(io.MultiWriter(out, sum), s.Key, header, func(w io.Writer) error { return image.Write(ctx, w) }))
+	})
+	err = s.To.Put(ctx, name, in, -1)
+	_ = in.Close() // it never fails
+	if writing.Wait(); err == nil {
+		o.bytes, err = s.readBack(ctx, name, sum.Sum(nil))
+	}
+	return o, err
+}
+
+func (s *Shipper) readBack(ctx context.Context, name string, want []byte) (int64, error) {
+	r, err := s.To.Get(ctx, name)
+	if err != nil {
+		return 0, err
+	}
+	sum := sha256.New()
+	n, err := io.Copy(sum, r)
+	if err = errors.Join(err, r.Close()); err == nil && !bytes.Equal(sum.Sum(nil), want) {
+		err = errors.Join(fmt.Errorf("%s differs from what was written", name), s.To.Remove(ctx, name))
+	}
+	return n, err
+}
+
+// prune removes what is not needed to restore to any time within the retention. It keeps as many
+// full backups as the retention takes on schedule, so a clock that jumps ahead expires at most
+// one of those early.
+func (s *Shipper) prune(ctx context.Context, history string, verified object) error {
+	fulls, err := listObjects(ctx, s.To, history, fullDir, 0)
+	if err != nil || len(fulls) == 0 {
+		return err
+	}
+	keep, now := int((s.Retention-1)/s.FullEvery)+2, s.Now()
+	oldest := fulls[0]
+	for _, o := range fulls[:max(len(fulls)-keep+1, 0)] {
+		if o.taken.After(now.Add(clockTolerance)) {
+			continue // a wrong date must not stop pruning
+		}
+		if o.name() > verified.name() || s.replica.ConfirmedTime(now).Sub(o.taken) < s.Retention {
+			break
+		}
+		oldest = o
+	}
+	// Full backups go first, so that an interruption leaves no gap.
+	if err := s.removeBefore(ctx, history, fullDir, path.Base(oldest.name()), verified); err != nil {
+		return err
+	}
+	return s.removeBefore(ctx, history, changesDir, fmt.Sprintf("%020d", oldest.Revision+1), verified)
+}
+
+// removeBefore removes the objects that sort before a name, and unfinished files that are a
+// period older than the verified backup.
+func (s *Shipper) removeBefore(ctx context.Context, history, dir, first string, verified object) error {
+	entries, err := s.To.List(ctx, path.Join(history, dir), "")
+	for _, e := range entries {
+		name, _, unfinished := strings.Cut(e.Name, objects.Unfinished)
+		o, ours := parseObject(dir, name)
+		abandoned := unfinished && verified.Time().Sub(o.Time()) > s.FullEvery
+		if err == nil && ours && (name < first || abandoned) {
+			err = cmp.Or(ctx.Err(), s.To.Remove(ctx, path.Join(history, dir, e.Name)))
+		}
+	}
+	return err
+}
