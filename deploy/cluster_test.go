@@ -88,6 +88,7 @@ func startThree(t *testing.T) []*process {
 		for name, value := range s.Environment {
 			env = append(env, name+"="+fix(*value))
 		}
+		args = append(args, "--backup-to", filepath.Join(dir, "backups"), "--decision-log", filepath.Join(dir, n+".decisions"))
 		nodes = append(nodes, start(t, append(args, "-o", "jsonl", "--key-file", keys, "--max-watches", "1", "--log-level", "warn"), env))
 	}
 	for _, n := range nodes {

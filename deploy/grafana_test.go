@@ -100,8 +100,8 @@ func TestDashboard(t *testing.T) {
 			t.Errorf("panel %d (%s) lacks title, description or query", p.ID, p.Title)
 		}
 		for _, target := range p.Targets {
-			if !strings.Contains(target.Expr, "$job") {
-				t.Errorf("%s: %s looks at every job", p.Title, target.Expr)
+			if !strings.Contains(target.Expr, `job="$job",namespace="$namespace"`) {
+				t.Errorf("%s: %s looks at other clusters", p.Title, target.Expr)
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -16,6 +17,7 @@ import (
 	"helm.sh/helm/v3/pkg/chartutil"
 	"helm.sh/helm/v3/pkg/engine"
 	apps "k8s.io/api/apps/v1"
+	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
 	networking "k8s.io/api/networking/v1"
 	policy "k8s.io/api/policy/v1"
@@ -30,6 +32,10 @@ const namespace = "pemba"
 
 // render renders the chart as `helm template` does: file of the chart → text.
 func render(values string) (map[string]string, error) {
+	return renderRelease(values, chartutil.ReleaseOptions{Name: "pemba", Namespace: namespace, Revision: 1, IsInstall: true}, nil)
+}
+
+func renderRelease(values string, release chartutil.ReleaseOptions, existing liveObjects) (map[string]string, error) {
 	chart, err := loader.LoadDir("helm/pemba")
 	if err != nil {
 		return nil, err
@@ -39,11 +45,11 @@ func render(values string) (map[string]string, error) {
 		return nil, err
 	}
 	capabilities := chartutil.DefaultCapabilities.Copy()
-	all, err := chartutil.ToRenderValues(chart, given, chartutil.ReleaseOptions{Name: "pemba", Namespace: namespace, Revision: 1, IsInstall: true}, capabilities)
+	all, err := chartutil.ToRenderValues(chart, given, release, capabilities)
 	if err != nil {
 		return nil, err
 	}
-	files, err := engine.Render(chart, all)
+	files, err := engine.RenderWithClientProvider(chart, all, existing)
 	if err != nil {
 		return nil, err
 	}
@@ -68,6 +74,9 @@ type objects struct {
 	monitors     []*monitoring.ServiceMonitor
 	rules        []*monitoring.PrometheusRule
 	maps         []*core.ConfigMap
+	ingress      networking.Ingress
+	job          batch.Job
+	claim        core.PersistentVolumeClaim
 }
 
 // decode reads documents of YAML into the types of Kubernetes; a field that they
@@ -122,6 +131,12 @@ func (o *objects) add(kind string, doc []byte) error {
 	case "monitoring.coreos.com/v1 PrometheusRule":
 		o.rules = append(o.rules, new(monitoring.PrometheusRule))
 		return yaml.UnmarshalStrict(doc, o.rules[len(o.rules)-1])
+	case "networking.k8s.io/v1 Ingress":
+		return yaml.UnmarshalStrict(doc, &o.ingress)
+	case "batch/v1 Job":
+		return yaml.UnmarshalStrict(doc, &o.job)
+	case "v1 PersistentVolumeClaim":
+		return yaml.UnmarshalStrict(doc, &o.claim)
 	case "v1 ConfigMap":
 		o.maps = append(o.maps, new(core.ConfigMap))
 		return yaml.UnmarshalStrict(doc, o.maps[len(o.maps)-1])
@@ -143,6 +158,8 @@ func TestChart(t *testing.T) {
 				t.Error("a budget for one node lets no machine be drained")
 			}
 		}},
+		{"usual values", usualValues, 0, checkUsualValues},
+		{"backup to a bucket", bucketValues, 0, checkBucket},
 		{"five nodes", "replicas: 5", 0, nil},
 		{"peers without TLS", "peerTLS: {enabled: false}", 0, func(t *testing.T, o *objects) {
 			if !slices.Contains(o.pod().Args, "--peer-insecure") {
@@ -180,13 +197,20 @@ func TestChart(t *testing.T) {
 // TestChartRefuses gives the chart values that make no cluster.
 func TestChartRefuses(t *testing.T) {
 	for values, want := range map[string]string{
-		"replicas: 2":         "replicas",
-		"replica: 3":          "replica",
-		"drain: soon":         "drain",
-		"antiAffinity: never": "antiAffinity",
-		"peerTLS: {certManager: {enabled: true}}":    "name an issuer",
-		"image: {tag: 1}":                            "tag",
-		"tls: {enabled: true, certificate: web-tls}": "certificate",
+		"replicas: 2":                                    "replicas",
+		"backup: {to: /var/lib/pemba/backups}":           "existingClaim",
+		"backup: {to: bucket}":                           "backup",
+		"backup: {credentialsSecret: s3}":                "nothing is backed up",
+		"image: {digest: latest}":                        "digest",
+		"ingress: {enabled: true}":                       "name a host",
+		"maxClusterVersion: 2":                           "maxClusterVersion",
+		"prometheusRule: {enabled: true, disabled: [X]}": "no alert X",
+		"replica: 3":                                     "replica",
+		"drain: soon":                                    "drain",
+		"antiAffinity: never":                            "antiAffinity",
+		"peerTLS: {certManager: {enabled: true}}":        "name an issuer",
+		"image: {tag: 1}":                                "tag",
+		"tls: {enabled: true, certificate: web-tls}":     "certificate",
 	} {
 		if _, err := render(values); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want an error about %s", values, err, want)
@@ -341,11 +365,14 @@ func (o *objects) serves(t *testing.T) {
 		t.Errorf("%s: %v\n%s", args, err, out)
 	}
 	replicas := int(*o.set.Spec.Replicas)
-	join := strings.Split(flags["--join"], ",")
+	join := strings.Split(cmp.Or(flags["--join"], flags["--raft-advertise"]), ",")
 	if len(join) != replicas || flags["--bootstrap-expect"] != fmt.Sprint(replicas) || join[0] != flags["--raft-advertise"] {
 		t.Errorf("%d replicas expect %s, join %s, and the first is at %s", replicas, flags["--bootstrap-expect"], join, flags["--raft-advertise"])
 	}
 	for _, v := range o.set.Spec.Template.Spec.Volumes {
+		if v.Secret == nil {
+			continue
+		}
 		if c := o.certificates[v.Secret.SecretName]; c != nil && v.Name == "peer-tls" {
 			host, _, _ := strings.Cut(join[0], ":")
 			_, domain, _ := strings.Cut(host, ".")

@@ -94,11 +94,12 @@ func (test *ruleTest) run(t *testing.T, file ruleTests) {
 		}
 	}()
 	samples.SubqueryInterval = time.Duration(file.Every)
-	manager := rules.NewManager(&rules.ManagerOptions{
+	options := &rules.ManagerOptions{
 		QueryFunc:  rules.EngineQueryFunc(samples.QueryEngine(), samples.Storage()),
 		Appendable: samples.Storage(), Context: t.Context(), Logger: promslog.NewNopLogger(),
 		NotifyFunc: func(context.Context, string, ...*rules.Alert) {}, Parser: parser.NewParser(parser.Options{}),
-	})
+	}
+	manager := rules.NewManager(options)
 	var paths []string
 	for _, name := range file.RuleFiles {
 		paths = append(paths, filepath.Join("prometheus", name))
@@ -108,6 +109,14 @@ func (test *ruleTest) run(t *testing.T, file ruleTests) {
 		t.Fatal(faults)
 	}
 	slices.SortFunc(test.Alerts, func(a, b alertTest) int { return int(a.At - b.At) })
+	if time.Duration(test.Alerts[len(test.Alerts)-1].At) > 2*time.Hour { // too long to evaluate every rule
+		for name, g := range groups {
+			tested := slices.DeleteFunc(g.Rules(), func(r rules.Rule) bool {
+				return !slices.ContainsFunc(test.Alerts, func(a alertTest) bool { return a.Alert == r.Name() })
+			})
+			groups[name] = rules.NewGroup(rules.GroupOptions{Name: g.Name(), Interval: g.Interval(), Rules: tested, Opts: options})
+		}
+	}
 	next := 0
 	for now := time.Unix(0, 0).UTC(); next < len(test.Alerts); now = now.Add(time.Duration(file.Every)) {
 		samples.WithSamplesTill(now, func(err error) {

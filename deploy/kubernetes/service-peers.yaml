@@ -9,6 +9,7 @@ metadata:
     app.kubernetes.io/instance: pemba
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/component: peers
+    prometheus-job: pemba
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

@@ -10,6 +10,7 @@ metadata:
     app.kubernetes.io/instance: pemba
     app.kubernetes.io/version: "0.1.0"
 spec:
+  type: ClusterIP
   selector:
     app.kubernetes.io/name: pemba
     app.kubernetes.io/instance: pemba

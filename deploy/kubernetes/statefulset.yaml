@@ -16,6 +16,7 @@ spec:
   updateStrategy:
     type: RollingUpdate
   minReadySeconds: 10
+  # Not Delete: a restore or a recovery begins by scaling to zero.
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain
     whenScaled: Retain
@@ -33,16 +34,15 @@ spec:
       serviceAccountName: pemba
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # --drain, then leadership is handed over, then calls that run have 30 s.
-      terminationGracePeriodSeconds: 90
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
+      terminationGracePeriodSeconds: 90
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -64,6 +64,18 @@ spec:
         - name: pemba
           image: "pemba:0.1.0"
           imagePullPolicy: IfNotPresent
+          resources:
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: "1"
+              memory: 2Gi
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
           args:
             - serve
             - --data-dir=/var/lib/pemba/data
@@ -133,17 +145,6 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
-          resources:
-            limits:
-              memory: 2Gi
-            requests:
-              cpu: "1"
-              memory: 2Gi
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
           volumeMounts:
             - name: data
               mountPath: /var/lib/pemba

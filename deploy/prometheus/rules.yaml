@@ -1,6 +1,7 @@
 # What to be woken for, and what to look at in the morning. Every alert has a
 # section in docs/runbook.md with its name. Scrape the nodes of one cluster, the metrics
-# port, as one job whose name begins with "pemba".
+# port, as one job whose name begins with "pemba". Clusters are told apart by the labels
+# job and, where it exists, namespace.
 groups:
   - name: pemba-cluster
     rules:
@@ -11,22 +12,59 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           description: The node, its machine or the way to it is gone. The others serve as long as a majority of the voters is left.
+      - alert: PembaClusterDown
+        expr: max by (namespace, job) (up{job=~"pemba.*"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: all nodes are down"
+          description: No node answers Prometheus, so the other alerts cannot fire.
+      - alert: PembaTargetsMissing
+        # absent() alone stays silent while any other cluster has a target.
+        expr: >-
+          (group by (namespace, job) (last_over_time(up{job=~"pemba.*"}[1d])) unless group by (namespace, job) (up{job=~"pemba.*"}))
+          or on () absent(up{job=~"pemba.*"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ or $labels.job \"Pemba\" }}: Prometheus has no targets"
+          description: The pods or the scrape configuration are gone, so the other alerts cannot fire.
+      - alert: PembaNoNodeReady
+        expr: max by (namespace, job) (min by (namespace, job, instance) (pemba_readyz)) == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: no node is ready"
+          description: The nodes run, but load balancers send them no requests.
+      - alert: PembaTwoLeaders
+        expr: sum by (namespace, job) (pemba_raft_leader) > 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: {{ $value }} nodes lead at once"
+          description: Each may acknowledge writes that the others lack. Stop writes and keep every data directory.
+      - alert: PembaHistoryConflict
+        expr: pemba_history_conflict == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} met another history of its cluster and serves nothing"
+          description: A restore or recovery ran on several nodes, or a restored copy met the original. Keep every data directory.
       - alert: PembaNoLeader
-        expr: max by (job) (pemba_raft_leader) == 0
+        expr: max by (namespace, job) (pemba_raft_leader) == 0
         for: 20s
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }}: no node leads, writes and fully consistent reads fail"
           description: No voter finds a majority. Reads of bounded staleness go on where nodes are up.
       - alert: PembaQuorumLost
-        expr: max by (job) (pemba_cluster_healthy_voters - pemba_cluster_quorum) < 0
+        expr: max by (namespace, job) (pemba_cluster_healthy_voters - pemba_cluster_quorum) < 0
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }}: fewer healthy voters than a majority"
           description: Writes fail until voters come back. Do not wipe any node; recover only when they never will.
       - alert: PembaQuorumAtRisk
-        expr: min by (job) (pemba_cluster_failure_tolerance) == 0 and max by (job) (pemba_cluster_voters) >= 2
+        expr: min by (namespace, job) (pemba_cluster_failure_tolerance) == 0 and max by (namespace, job) (pemba_cluster_voters) >= 2
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -36,11 +74,11 @@ groups:
         # Nodes of two clusters; or of one cluster and two of its epochs, by either metric:
         # older nodes have the epoch in pemba_cluster_epoch alone.
         expr: |-
-          count by (job) (count by (job, cluster) (pemba_cluster_info)) > 1
+          count by (namespace, job) (count by (namespace, job, cluster) (pemba_cluster_info)) > 1
           or label_replace(
-            max by (job) (count by (job, cluster) (count by (job, cluster, epoch) (pemba_cluster_info{epoch!=""}))) > 1
-            or max by (job) (count by (job, cluster) (count_values by (job, cluster) ("epoch",
-              pemba_cluster_epoch * on (job, instance) group_left (cluster) max by (job, instance, cluster) (pemba_cluster_info)))) > 1,
+            max by (namespace, job) (count by (namespace, job, cluster) (count by (namespace, job, cluster, epoch, history) (pemba_cluster_info{epoch!=""}))) > 1
+            or max by (namespace, job) (count by (namespace, job, cluster) (count_values by (namespace, job, cluster) ("epoch",
+              pemba_cluster_epoch * on (namespace, job, instance) group_left (cluster) max by (namespace, job, instance, cluster) (pemba_cluster_info)))) > 1,
             "differ", "histories of one cluster", "", "")
         for: 1m
         labels: {severity: critical}
@@ -64,20 +102,20 @@ groups:
           summary: "{{ $labels.instance }} is not ready: {{ $labels.check }}"
           description: It gets no requests. /readyz?verbose on its metrics port says why.
       - alert: PembaMemberUnhealthy
-        expr: max by (job, member) (pemba_cluster_member_healthy) == 0
+        expr: max by (namespace, job, member) (pemba_cluster_member_healthy) == 0
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }}: no node finds member {{ $labels.member }} healthy"
           description: It is not reached, is behind, or has heard of no leader. `pemba cluster status` gives the reason.
       - alert: PembaLeaderChanges
-        expr: max by (job) (increase(pemba_raft_leader_changes_total[15m])) > 4
+        expr: max by (namespace, job) (increase(pemba_raft_leader_changes_total[15m])) > 4
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }}: leadership moved {{ $value | humanize }} times in 15 minutes"
           description: Each time writes stop for a moment. A slow disk, a starved processor, or a network that loses packets.
       - alert: PembaMemberLags
-        expr: min by (job, member) (pemba_cluster_member_lag_entries) > 5000
+        expr: min by (namespace, job, member) (pemba_cluster_member_lag_entries) > 5000
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -97,21 +135,57 @@ groups:
           summary: "{{ $labels.instance }} was sent the whole state {{ $value | humanize }} times in an hour"
           description: It falls behind again as soon as it has caught up.
       - alert: PembaClockSkew
-        expr: max by (job) (abs(pemba_cluster_member_clock_skew_seconds) - pemba_cluster_member_round_trip_seconds / 2) > 0.5
+        expr: >-
+          max by (namespace, job) (abs(pemba_cluster_member_clock_skew_seconds) - pemba_cluster_member_round_trip_seconds / 2) > 0.5
+          or max by (namespace, job) (abs(pemba_clock_skew_seconds)) > 0.5
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }}: clocks differ by {{ $value | humanizeDuration }}"
-          description: Answers stay right, except that relationships expire by the clock of the node that is asked or that leads.
+          description: A member whose clock is off by more than --max-clock-skew stops serving. Check NTP.
+      - alert: PembaClockRejected
+        expr: pemba_clock_rejected == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses requests because of its clock"
+          description: It resumes when its clock agrees with the majority.
+      - alert: PembaLogTimeAhead
+        expr: min by (namespace, job) (pemba_log_time_ahead_seconds) > 60
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: the time of the log is {{ $value | humanizeDuration }} ahead"
+          description: Writes and checks may disagree on which relationships have expired.
+      - alert: PembaClockSetBack
+        expr: max by (namespace, job) (pemba_clock_set_back_seconds) > 60
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: time went back by {{ $value | humanizeDuration }}"
+          description: A clock was wrong, or is wrong now.
+      - alert: PembaClockUnconfirmed
+        expr: pemba_clock_unconfirmed_seconds > 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: no other voter confirms a clock step of {{ $value | humanizeDuration }}"
+          description: Check the clock. Expired data is deleted that much later.
       - alert: PembaVersionSkew
-        expr: count by (job) (count by (job, version) (pemba_node_info)) > 1
+        expr: count by (namespace, job) (count by (namespace, job, version) (pemba_node_info)) > 1
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }}: nodes run {{ $value }} different versions"
           description: An upgrade was not finished. What only the new version can do stays off until it is.
+      - alert: PembaVersionHeld
+        expr: max by (namespace, job) (pemba_cluster_version_holders) > 0
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: the cluster version has been held for a day"
+          description: Features and fixes of the new version stay off until --max-cluster-version is removed.
       - alert: PembaStateMismatch
-        expr: max by (job) (increase(pemba_cluster_state_hash_mismatches_total[1h])) > 0
+        expr: max by (namespace, job) (increase(pemba_cluster_state_hash_mismatches_total[1h])) > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }}: nodes hold different data at one revision"
@@ -154,8 +228,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the disk is nearly full, or will be within a day"
           description: Enlarge it before writes are refused.
+      - alert: PembaLogTooLarge
+        expr: pemba_raft_log_bytes > pemba_raft_log_max_bytes
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: the raft log exceeds --max-log-size"
+          description: The node cannot take a snapshot, so its log keeps growing.
       - alert: PembaSlowDisk
-        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(pemba_raft_log_seconds_bucket[5m]))) > 0.1
+        expr: histogram_quantile(0.99, sum by (namespace, job, instance, le) (rate(pemba_raft_log_seconds_bucket[5m]))) > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -191,7 +272,7 @@ groups:
   - name: pemba-requests
     rules:
       - alert: PembaErrors
-        expr: sum by (job, instance) (rate(grpc_server_handled_total{job=~"pemba.*",grpc_code=~"Internal|Unknown|DataLoss"}[5m])) > 0.01
+        expr: sum by (namespace, job, instance) (rate(grpc_server_handled_total{job=~"pemba.*",grpc_code=~"Internal|Unknown|DataLoss"}[5m])) > 0.01
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -199,8 +280,8 @@ groups:
           description: Each is in the log once, with its request id.
       - alert: PembaUnavailable
         expr: >-
-          sum by (job) (rate(grpc_server_handled_total{job=~"pemba.*",grpc_code=~"Unavailable|DeadlineExceeded"}[5m]))
-          / sum by (job) (rate(grpc_server_handled_total{job=~"pemba.*"}[5m])) > 0.05
+          sum by (namespace, job) (rate(grpc_server_handled_total{job=~"pemba.*",grpc_code=~"Unavailable|DeadlineExceeded"}[5m]))
+          / sum by (namespace, job) (rate(grpc_server_handled_total{job=~"pemba.*"}[5m])) > 0.05
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -208,7 +289,7 @@ groups:
           description: No leader, a node that waits for revisions, or calls that are too heavy.
       - alert: PembaSlowChecks
         expr: >-
-          histogram_quantile(0.99, sum by (job, instance, le)
+          histogram_quantile(0.99, sum by (namespace, job, instance, le)
           (rate(grpc_server_handling_seconds_bucket{job=~"pemba.*",grpc_method="CheckPermission"}[5m]))) > 0.1
         for: 10m
         labels: {severity: warning}
@@ -217,7 +298,7 @@ groups:
           description: The log has slow requests with the trace of the walk.
       - alert: PembaSlowWrites
         expr: >-
-          histogram_quantile(0.99, sum by (job, instance, le)
+          histogram_quantile(0.99, sum by (namespace, job, instance, le)
           (rate(grpc_server_handling_seconds_bucket{job=~"pemba.*",grpc_method=~"WriteRelationships|WriteTransaction"}[5m]))) > 0.5
         for: 10m
         labels: {severity: warning}
@@ -225,12 +306,18 @@ groups:
           summary: "{{ $labels.instance }}: one write of a hundred takes longer than {{ $value | humanizeDuration }}"
           description: The disk of the leader, or those of a majority, are slow, or the network between nodes is.
       - alert: PembaOverload
-        expr: sum by (job, instance, kind) (rate(pemba_overload_refused_total[5m])) > 0.1
+        expr: sum by (namespace, job, instance, kind) (rate(pemba_overload_refused_total[5m])) > 0.1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refuses {{ $value | humanize }} calls a second: {{ $labels.kind }}"
           description: More than it may take at once.
+      - alert: PembaDecisionsDropped
+        expr: increase(pemba_decisions_dropped_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} drops entries of the decision log: {{ $labels.cause }}"
+          description: The sink fails or is too slow. Requests are not affected.
       - alert: PembaKeyFileInvalid
         expr: pemba_key_file_valid == 0
         for: 1m
@@ -239,16 +326,71 @@ groups:
           summary: "{{ $labels.instance }} cannot use its key file"
           description: The previous keys stay valid, including any that were removed. The log names the line.
       - alert: PembaKeyExpires
-        expr: min by (job, key) (pemba_key_expiry_timestamp_seconds) - time() < 14 * 86400
+        expr: min by (namespace, job, key) (pemba_key_expiry_timestamp_seconds) - time() < 14 * 86400
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }}: the key {{ $labels.key }} expires within 14 days, or has expired"
           description: Give its client a new key, and remove its line from the key file.
       - alert: PembaAuthFailures
-        expr: sum by (job, reason) (rate(pemba_auth_failures_total[5m])) > 1
+        expr: sum by (namespace, job, reason) (rate(pemba_auth_failures_total[5m])) > 1
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }}: {{ $value | humanize }} calls a second are refused for who made them: {{ $labels.reason }}"
           description: A client with an old key, or somebody who guesses.
+
+  - name: pemba-certificates
+    rules:
+      - alert: PembaCertificateExpires
+        # Nodes before 0.3.0 export only the second metric.
+        expr: >-
+          (pemba_certificate_expiry_timestamp_seconds
+          or label_replace(pemba_peer_certificate_expiry_timestamp_seconds, "certificate", "peer", "", "")) - time() < 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: the {{ $labels.certificate }} certificate expires within 14 days"
+          description: Renew it. The node reloads the files without a restart.
+      - alert: PembaCertificateExpiryImminent
+        expr: >-
+          (pemba_certificate_expiry_timestamp_seconds
+          or label_replace(pemba_peer_certificate_expiry_timestamp_seconds, "certificate", "peer", "", "")) - time() < 86400
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }}: the {{ $labels.certificate }} certificate expires within a day, or has expired"
+          description: Connections that depend on it fail from then on.
+      - alert: PembaCertificateFilesInvalid
+        expr: pemba_certificate_files_valid == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot load its {{ $labels.listener }} TLS files"
+          description: The previous certificate and authorities stay in force, and the node would not restart.
+
+  - name: pemba-backups
+    rules:
+      - alert: PembaBackupLags
+        expr: max by (namespace, job) (pemba_backup_lag_seconds) > 60
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: the continuous backup is {{ $value | humanizeDuration }} behind"
+          description: Later writes would be lost with the disks.
+      - alert: PembaBackupOverdue
+        expr: >-
+          time() - max by (namespace, job) (pemba_backup_last_success_timestamp_seconds{kind="full"})
+          > 1.5 * max by (namespace, job) (pemba_backup_full_interval_seconds)
+        for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: the full backup is overdue"
+          description: None has succeeded for one and a half intervals.
+      - alert: PembaBackupFails
+        expr: sum by (namespace, job) (increase(pemba_backup_failures_total[15m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: a backup attempt failed"
+          description: The log has the cause.

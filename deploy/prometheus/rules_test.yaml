@@ -359,8 +359,7 @@ tests:
         severity: warning
       exp_annotations:
         summary: 'pemba: clocks differ by 1.5s'
-        description: Answers stay right, except that relationships expire by the clock of the node that is asked
-          or that leads.
+        description: A member whose clock is off by more than --max-clock-skew stops serving. Check NTP.
 - name: an upgrade stays half done
   interval: 1m
   input_series:
@@ -756,3 +755,538 @@ tests:
       exp_annotations:
         summary: "pemba: the key ci expires within 14 days, or has expired"
         description: Give its client a new key, and remove its line from the key file.
+- name: all nodes go down beside healthy clusters
+  interval: 1m
+  input_series:
+  - series: up{namespace="prod",job="pemba",instance="n1"}
+    values: '0x10'
+  - series: up{namespace="prod",job="pemba",instance="n2"}
+    values: 1x4 0x5
+  - series: up{namespace="staging",job="pemba",instance="s1"}
+    values: 1x10
+  - series: up{namespace="prod",job="pemba-test",instance="t1"}
+    values: 1x10
+  alert_rule_test:
+  - eval_time: 4m
+    alertname: PembaClusterDown
+    exp_alerts: []
+  - eval_time: 7m
+    alertname: PembaClusterDown
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        severity: critical
+      exp_annotations:
+        summary: 'pemba: all nodes are down'
+        description: No node answers Prometheus, so the other alerts cannot fire.
+  - eval_time: 7m
+    alertname: PembaTargetsMissing
+    exp_alerts: []
+- name: the targets of one cluster disappear
+  interval: 1m
+  input_series:
+  - series: up{namespace="prod",job="pemba",instance="n1"}
+    values: 1x3 stale
+  - series: up{namespace="staging",job="pemba",instance="s1"}
+    values: 1x10
+  - series: up{namespace="prod",job="pemba-test",instance="t1"}
+    values: 1x10
+  alert_rule_test:
+  - eval_time: 3m
+    alertname: PembaTargetsMissing
+    exp_alerts: []
+  - eval_time: 8m
+    alertname: PembaTargetsMissing
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        severity: critical
+      exp_annotations:
+        summary: 'pemba: Prometheus has no targets'
+        description: The pods or the scrape configuration are gone, so the other alerts cannot fire.
+- name: the targets of the only cluster disappear
+  interval: 1m
+  input_series:
+  - series: up{namespace="prod",job="pemba",instance="n1"}
+    values: 1x3 stale
+  alert_rule_test:
+  - eval_time: 8m
+    alertname: PembaTargetsMissing
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        severity: critical
+      exp_annotations:
+        summary: 'pemba: Prometheus has no targets'
+        description: The pods or the scrape configuration are gone, so the other alerts cannot fire.
+- name: there never were targets
+  interval: 1m
+  input_series:
+  - series: up{namespace="prod",job="other",instance="n1"}
+    values: 1x5
+  alert_rule_test:
+  - eval_time: 4m
+    alertname: PembaTargetsMissing
+    exp_alerts:
+    - exp_labels:
+        severity: critical
+      exp_annotations:
+        summary: 'Pemba: Prometheus has no targets'
+        description: The pods or the scrape configuration are gone, so the other alerts cannot fire.
+- name: no node is ready
+  interval: 1m
+  input_series:
+  - series: pemba_readyz{namespace="prod",job="pemba",instance="n1",check="disk"}
+    values: '0x10'
+  - series: pemba_readyz{namespace="prod",job="pemba",instance="n1",check="node"}
+    values: 1x10
+  - series: pemba_readyz{namespace="prod",job="pemba",instance="n2",check="node"}
+    values: 1x4 0x5
+  alert_rule_test:
+  - eval_time: 4m
+    alertname: PembaNoNodeReady
+    exp_alerts: []
+  - eval_time: 8m
+    alertname: PembaNoNodeReady
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        severity: critical
+      exp_annotations:
+        summary: 'pemba: no node is ready'
+        description: The nodes run, but load balancers send them no requests.
+- name: a handover, then two leaders
+  interval: 1m
+  input_series:
+  - series: pemba_raft_leader{namespace="prod",job="pemba",instance="n1"}
+    values: 1 1 0 0 1x5
+  - series: pemba_raft_leader{namespace="prod",job="pemba",instance="n2"}
+    values: 0 1x8
+  - series: pemba_raft_leader{namespace="staging",job="pemba",instance="s1"}
+    values: 1x10
+  - series: pemba_raft_leader{namespace="prod",job="pemba-test",instance="t1"}
+    values: 1x10
+  alert_rule_test:
+  - eval_time: 1m
+    alertname: PembaTwoLeaders
+    exp_alerts: []
+  - eval_time: 3m
+    alertname: PembaTwoLeaders
+    exp_alerts: []
+  - eval_time: 6m
+    alertname: PembaTwoLeaders
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        severity: critical
+      exp_annotations:
+        summary: 'pemba: 2 nodes lead at once'
+        description: Each may acknowledge writes that the others lack. Stop writes and keep every data directory.
+- name: other releases neither mask nor raise alerts
+  interval: 1m
+  input_series:
+  - series: pemba_raft_leader{namespace="prod",job="pemba",instance="n1"}
+    values: '0x5'
+  - series: pemba_cluster_healthy_voters{namespace="prod",job="pemba",instance="n1"}
+    values: 1x5
+  - series: pemba_cluster_quorum{namespace="prod",job="pemba",instance="n1"}
+    values: 2x5
+  - series: pemba_cluster_info{namespace="prod",job="pemba",instance="n1",cluster="a"}
+    values: 1x5
+  - series: pemba_raft_leader{namespace="staging",job="pemba",instance="s1"}
+    values: 1x5
+  - series: pemba_raft_leader{namespace="prod",job="pemba-test",instance="t1"}
+    values: 1x5
+  - series: pemba_cluster_healthy_voters{namespace="staging",job="pemba",instance="s1"}
+    values: 3x5
+  - series: pemba_cluster_healthy_voters{namespace="prod",job="pemba-test",instance="t1"}
+    values: 3x5
+  - series: pemba_cluster_quorum{namespace="staging",job="pemba",instance="s1"}
+    values: 2x5
+  - series: pemba_cluster_quorum{namespace="prod",job="pemba-test",instance="t1"}
+    values: 2x5
+  - series: pemba_cluster_info{namespace="staging",job="pemba",instance="s1",cluster="b"}
+    values: 1x5
+  - series: pemba_cluster_info{namespace="prod",job="pemba-test",instance="t1",cluster="b"}
+    values: 1x5
+  alert_rule_test:
+  - eval_time: 3m
+    alertname: PembaNoLeader
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        severity: critical
+      exp_annotations:
+        summary: 'pemba: no node leads, writes and fully consistent reads fail'
+        description: No voter finds a majority. Reads of bounded staleness go on where nodes are up.
+  - eval_time: 3m
+    alertname: PembaQuorumLost
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        severity: critical
+      exp_annotations:
+        summary: 'pemba: fewer healthy voters than a majority'
+        description: Writes fail until voters come back. Do not wipe any node; recover only when they never will.
+  - eval_time: 3m
+    alertname: PembaTwoClusters
+    exp_alerts: []
+- name: two restores with the same epoch
+  interval: 1m
+  input_series:
+  - series: pemba_cluster_info{namespace="prod",job="pemba",instance="n1",cluster="a",epoch="2",history="b"}
+    values: 1x5
+  - series: pemba_cluster_info{namespace="prod",job="pemba",instance="n2",cluster="a",epoch="2",history="c"}
+    values: 1x5
+  alert_rule_test:
+  - eval_time: 3m
+    alertname: PembaTwoClusters
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        differ: histories of one cluster
+        severity: critical
+      exp_annotations:
+        summary: 'pemba: nodes belong to 2 different histories of one cluster'
+        description: Writes to one are not seen by the other. The cluster was recovered or restored, and a node of before still runs with its
+          old data.
+- name: histories conflict
+  interval: 1m
+  input_series:
+  - series: pemba_history_conflict{namespace="prod",job="pemba",instance="n1"}
+    values: 0x7 1x8
+  alert_rule_test:
+  - eval_time: 7m
+    alertname: PembaHistoryConflict
+    exp_alerts: []
+  - eval_time: 14m
+    alertname: PembaHistoryConflict
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        instance: n1
+        severity: critical
+      exp_annotations:
+        summary: n1 met another history of its cluster and serves nothing
+        description: A restore or recovery ran on several nodes, or a restored copy met the original. Keep every data directory.
+- name: a clock is behind the majority
+  interval: 1m
+  input_series:
+  - series: pemba_clock_skew_seconds{namespace="prod",job="pemba",instance="n1"}
+    values: 0.1x7 -3x8
+  alert_rule_test:
+  - eval_time: 7m
+    alertname: PembaClockSkew
+    exp_alerts: []
+  - eval_time: 14m
+    alertname: PembaClockSkew
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        severity: warning
+      exp_annotations:
+        summary: 'pemba: clocks differ by 3s'
+        description: A member whose clock is off by more than --max-clock-skew stops serving. Check NTP.
+- name: a clock is rejected
+  interval: 1m
+  input_series:
+  - series: pemba_clock_rejected{namespace="prod",job="pemba",instance="n1"}
+    values: 0x7 1x8
+  alert_rule_test:
+  - eval_time: 7m
+    alertname: PembaClockRejected
+    exp_alerts: []
+  - eval_time: 14m
+    alertname: PembaClockRejected
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        instance: n1
+        severity: critical
+      exp_annotations:
+        summary: n1 refuses requests because of its clock
+        description: It resumes when its clock agrees with the majority.
+- name: the time of the log is ahead
+  interval: 1m
+  input_series:
+  - series: pemba_log_time_ahead_seconds{namespace="prod",job="pemba",instance="n1"}
+    values: 1x7 120x8
+  alert_rule_test:
+  - eval_time: 7m
+    alertname: PembaLogTimeAhead
+    exp_alerts: []
+  - eval_time: 14m
+    alertname: PembaLogTimeAhead
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        severity: critical
+      exp_annotations:
+        summary: 'pemba: the time of the log is 2m 0s ahead'
+        description: Writes and checks may disagree on which relationships have expired.
+- name: time goes back
+  interval: 1m
+  input_series:
+  - series: pemba_clock_set_back_seconds{namespace="prod",job="pemba",instance="n1"}
+    values: 1x7 120x8
+  alert_rule_test:
+  - eval_time: 7m
+    alertname: PembaClockSetBack
+    exp_alerts: []
+  - eval_time: 14m
+    alertname: PembaClockSetBack
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        severity: warning
+      exp_annotations:
+        summary: 'pemba: time went back by 2m 0s'
+        description: A clock was wrong, or is wrong now.
+- name: the clock of a single node jumps
+  interval: 1m
+  input_series:
+  - series: pemba_clock_unconfirmed_seconds{namespace="prod",job="pemba",instance="n1"}
+    values: 60x7 7200x8
+  alert_rule_test:
+  - eval_time: 7m
+    alertname: PembaClockUnconfirmed
+    exp_alerts: []
+  - eval_time: 14m
+    alertname: PembaClockUnconfirmed
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        instance: n1
+        severity: warning
+      exp_annotations:
+        summary: 'n1: no other voter confirms a clock step of 2h 0m 0s'
+        description: Check the clock. Expired data is deleted that much later.
+- name: decisions are dropped
+  interval: 1m
+  input_series:
+  - series: pemba_decisions_dropped_total{namespace="prod",job="pemba",instance="n1",cause="write_failed"}
+    values: 3x7 9x8
+  alert_rule_test:
+  - eval_time: 7m
+    alertname: PembaDecisionsDropped
+    exp_alerts: []
+  - eval_time: 14m
+    alertname: PembaDecisionsDropped
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        instance: n1
+        cause: write_failed
+        severity: warning
+      exp_annotations:
+        summary: 'n1 drops entries of the decision log: write_failed'
+        description: The sink fails or is too slow. Requests are not affected.
+- name: TLS files break
+  interval: 1m
+  input_series:
+  - series: pemba_certificate_files_valid{namespace="prod",job="pemba",instance="n1",listener="peer"}
+    values: 1x7 0x8
+  alert_rule_test:
+  - eval_time: 7m
+    alertname: PembaCertificateFilesInvalid
+    exp_alerts: []
+  - eval_time: 14m
+    alertname: PembaCertificateFilesInvalid
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        instance: n1
+        listener: peer
+        severity: critical
+      exp_annotations:
+        summary: n1 cannot load its peer TLS files
+        description: The previous certificate and authorities stay in force, and the node would not restart.
+- name: the continuous backup falls behind
+  interval: 1m
+  input_series:
+  - series: pemba_backup_lag_seconds{namespace="prod",job="pemba",instance="n1"}
+    values: 4x7 120x8
+  alert_rule_test:
+  - eval_time: 7m
+    alertname: PembaBackupLags
+    exp_alerts: []
+  - eval_time: 14m
+    alertname: PembaBackupLags
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        severity: critical
+      exp_annotations:
+        summary: 'pemba: the continuous backup is 2m 0s behind'
+        description: Later writes would be lost with the disks.
+- name: a backup fails
+  interval: 1m
+  input_series:
+  - series: pemba_backup_failures_total{namespace="prod",job="pemba",instance="n1"}
+    values: 2x7 3x8
+  alert_rule_test:
+  - eval_time: 7m
+    alertname: PembaBackupFails
+    exp_alerts: []
+  - eval_time: 14m
+    alertname: PembaBackupFails
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        severity: warning
+      exp_annotations:
+        summary: 'pemba: a backup attempt failed'
+        description: The log has the cause.
+- name: the log is not truncated
+  interval: 1m
+  input_series:
+  - series: pemba_raft_log_bytes{namespace="prod",job="pemba",instance="n1"}
+    values: 100 300x20
+  - series: pemba_raft_log_max_bytes{namespace="prod",job="pemba",instance="n1"}
+    values: 256x21
+  alert_rule_test:
+  - eval_time: 10m
+    alertname: PembaLogTooLarge
+    exp_alerts: []
+  - eval_time: 18m
+    alertname: PembaLogTooLarge
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        instance: n1
+        severity: warning
+      exp_annotations:
+        summary: 'n1: the raft log exceeds --max-log-size'
+        description: The node cannot take a snapshot, so its log keeps growing.
+- name: a peer certificate nears its end
+  interval: 1m
+  input_series:
+  - series: pemba_certificate_expiry_timestamp_seconds{namespace="prod",job="pemba",instance="n1",certificate="peer"}
+    values: 1210200x20
+  - series: pemba_peer_certificate_expiry_timestamp_seconds{namespace="prod",job="pemba",instance="n1"}
+    values: 1210200x20
+  alert_rule_test:
+  - eval_time: 9m
+    alertname: PembaCertificateExpires
+    exp_alerts: []
+  - eval_time: 18m
+    alertname: PembaCertificateExpires
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        certificate: peer
+        instance: n1
+        severity: warning
+      exp_annotations:
+        summary: 'n1: the peer certificate expires within 14 days'
+        description: Renew it. The node reloads the files without a restart.
+  - eval_time: 18m
+    alertname: PembaCertificateExpiryImminent
+    exp_alerts: []
+- name: the certificate of an older node has expired
+  interval: 1m
+  input_series:
+  - series: pemba_peer_certificate_expiry_timestamp_seconds{namespace="prod",job="pemba",instance="n1"}
+    values: 1x5
+  alert_rule_test:
+  - eval_time: 3m
+    alertname: PembaCertificateExpiryImminent
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        certificate: peer
+        instance: n1
+        severity: critical
+      exp_annotations:
+        summary: 'n1: the peer certificate expires within a day, or has expired'
+        description: Connections that depend on it fail from then on.
+- name: an authority is renewed on its last day
+  interval: 1m
+  input_series:
+  - series: pemba_certificate_expiry_timestamp_seconds{namespace="prod",job="pemba",instance="n1",certificate="client_ca"}
+    values: 80000x4 9000000x4
+  alert_rule_test:
+  - eval_time: 3m
+    alertname: PembaCertificateExpiryImminent
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        certificate: client_ca
+        instance: n1
+        severity: critical
+      exp_annotations:
+        summary: 'n1: the client_ca certificate expires within a day, or has expired'
+        description: Connections that depend on it fail from then on.
+  - eval_time: 6m
+    alertname: PembaCertificateExpiryImminent
+    exp_alerts: []
+- name: full backups stop while changes go on
+  interval: 1m
+  input_series:
+  - series: pemba_backup_last_success_timestamp_seconds{namespace="prod",job="pemba",instance="n1",kind="full"}
+    values: 600x60
+  - series: pemba_backup_last_success_timestamp_seconds{namespace="prod",job="pemba",instance="n2",kind="full"}
+    values: '0x60'
+  - series: pemba_backup_last_success_timestamp_seconds{namespace="prod",job="pemba",instance="n1",kind="changes"}
+    values: 0+60x60
+  - series: pemba_backup_full_interval_seconds{namespace="prod",job="pemba",instance="n1"}
+    values: 600x60
+  - series: pemba_backup_last_success_timestamp_seconds{namespace="staging",job="pemba",instance="s1",kind="full"}
+    values: 0+60x60
+  - series: pemba_backup_last_success_timestamp_seconds{namespace="prod",job="pemba-test",instance="t1",kind="full"}
+    values: 0+60x60
+  alert_rule_test:
+  - eval_time: 50m
+    alertname: PembaBackupOverdue
+    exp_alerts: []
+  - eval_time: 58m
+    alertname: PembaBackupOverdue
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        severity: critical
+      exp_annotations:
+        summary: 'pemba: the full backup is overdue'
+        description: None has succeeded for one and a half intervals.
+- name: the version stays held
+  interval: 1m
+  input_series:
+  - series: pemba_cluster_version_holders{namespace="prod",job="pemba",instance="n1"}
+    values: 3x1450
+  alert_rule_test:
+  - eval_time: 23h
+    alertname: PembaVersionHeld
+    exp_alerts: []
+  - eval_time: 24h5m
+    alertname: PembaVersionHeld
+    exp_alerts:
+    - exp_labels:
+        namespace: prod
+        job: pemba
+        severity: warning
+      exp_annotations:
+        summary: 'pemba: the cluster version has been held for a day'
+        description: Features and fixes of the new version stay off until --max-cluster-version is removed.

@@ -6,8 +6,14 @@ image:
   repository: pemba
   # Empty: the version of the application that the chart names.
   tag: ""
+  # sha256:…; takes precedence over the tag.
+  digest: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
+
+# Holds the cluster version during an upgrade, so that a rollback stays possible: set it to
+# the version in `pemba cluster status`. 0: it rises when all pods are upgraded.
+maxClusterVersion: 0
 
 # Lines of `pemba key create`, in the key "keys" of a Secret. Its key "admin-token", if
 # there is one, is what `kubectl exec … pemba` calls with.
@@ -37,6 +43,9 @@ tls:
   existingSecret: ""
   # Demand client certificates that ca.crt signed.
   clientCertificates: false
+  # A Secret with the tls.crt and tls.key that `kubectl exec … pemba` then presents.
+  # Empty: the server's certificate, which must allow client authentication.
+  clientSecret: ""
   certManager:
     enabled: false
     issuerRef:
@@ -49,6 +58,34 @@ persistence:
   size: 20Gi
   # Empty: the default class. Fast fsync matters more than size.
   storageClass: ""
+  # Allow growing onto volume claims that an earlier scale-down left behind.
+  reuseClaims: false
+
+# Continuous backup: see docs/backups.md.
+backup:
+  # s3://BUCKET/PREFIX, or the path at which existingClaim is mounted. Empty: no backups.
+  to: ""
+  # A ReadWriteMany claim, for backups to a directory.
+  existingClaim: ""
+  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  credentialsSecret: ""
+  # A Secret with the public half of `pemba backup key` in "backup.pub". The portal needs it.
+  keySecret: ""
+  interval: 2s
+  fullEvery: 24h
+  retention: 168h
+
+# A Job that runs one command on the volume of a stopped pod, for a restore or a recovery.
+# Only for `helm template`: see "Restore" in deploy/README.md.
+maintenance:
+  # Arguments of pemba, without --data-dir.
+  args: []
+  # The ordinal of the pod.
+  member: 0
+  # Create its volume claim, if that is lost.
+  createClaim: false
+  # A Secret with the private backup key in "backup.key".
+  keySecret: ""
 
 # Pemba takes nine tenths of the memory limit, a quarter of it for the cache.
 resources:
@@ -67,14 +104,65 @@ logLevel: info
 extraArgs: []
 # More environment variables.
 extraEnv: []
+extraEnvFrom: []
+# Files for flags such as --smtp-password-file and --decision-log-key.
+extraVolumes: []
+extraVolumeMounts: []
+initContainers: []
+extraContainers: []
+
+# Set the three ids to null where the platform assigns them, as OpenShift does.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+
+serviceAccount:
+  create: true
+  # Empty: the full name of the release.
+  name: ""
+  annotations: {}
+
+service:
+  type: ClusterIP
+  annotations: {}
+  loadBalancerSourceRanges: []
+
+# For the HTTP port. docs/proxies.md says what the controller must allow.
+ingress:
+  enabled: false
+  className: ""
+  annotations: {}
+  # Such as [{host: authz.example.com}]; paths default to [{path: /, pathType: Prefix}].
+  hosts: []
+  tls: []
+
+# Covers the drain, the handover of leadership, running calls and the last backup.
+terminationGracePeriodSeconds: 90
+# Labels of every object.
+commonLabels: {}
 
 # required: never two nodes of the cluster on one machine. preferred: if there is another.
 antiAffinity: required
+# Added to that; a podAntiAffinity here replaces it.
+affinity: {}
+# Empty: spread over zones where possible.
+topologySpreadConstraints: []
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 podAnnotations: {}
 podLabels: {}
+# Merged with service.annotations.
 serviceAnnotations: {}
 
 # Voluntary disruptions take one node at a time. Only with 3 or more.
@@ -98,6 +186,8 @@ serviceMonitor:
   labels: {}
 prometheusRule:
   enabled: false
+  # Names of alerts to leave out.
+  disabled: []
   labels: {}
 # A ConfigMap for Grafana's sidecar.
 dashboard:

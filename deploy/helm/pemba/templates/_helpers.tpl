@@ -14,6 +14,9 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- define "pemba.labels" -}}
 {{ include "pemba.selector" . }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+{{- with .Values.commonLabels }}
+{{- toYaml . | nindent 0 }}
+{{- end }}
 {{- end }}
 
 {{- define "pemba.keysSecret" -}}{{ .Values.keys.existingSecret | default (printf "%s-keys" (include "pemba.fullname" .)) }}{{- end }}
@@ -24,4 +27,34 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 {{- define "pemba.join" -}}
 {{- $full := include "pemba.fullname" . }}{{- $peers := include "pemba.peers" . }}
 {{- range $i := until (int .Values.replicas) }}{{ if $i }},{{ end }}{{ $full }}-{{ $i }}.{{ $peers }}.$(NAMESPACE).svc:7000{{ end }}
+{{- end }}
+
+{{- define "pemba.serviceAccount" -}}
+{{ .Values.serviceAccount.name | default (ternary (include "pemba.fullname" .) "default" .Values.serviceAccount.create) }}
+{{- end }}
+
+{{/* The Prometheus job: unique in the namespace, and beginning with "pemba" for the rules. */}}
+{{- define "pemba.job" -}}pemba{{ if ne .Release.Name "pemba" }}-{{ .Release.Name }}{{ end }}{{- end }}
+
+{{/*
+The alert rules. With the chart's ServiceMonitor the labels are known, and every selector is
+limited to this release, so that several releases do not raise each other's alerts.
+*/}}
+{{- define "pemba.rules" -}}
+{{- $file := .Files.Get "files/rules.yaml" | fromYaml }}
+{{- $scope := printf "job=%q,namespace=%q" (include "pemba.job" .) .Release.Namespace }}
+{{- $unknown := .Values.prometheusRule.disabled }}
+{{- range $group := $file.groups }}
+{{- $kept := list }}
+{{- range .rules }}
+{{- if $.Values.serviceMonitor.enabled }}
+{{- $expr := regexReplaceAll `\b(pemba_\w+)(?:\{([^}]*)\})?` .expr (printf "${1}{%s,${2}}" $scope) }}
+{{- $_ := set . "expr" ($expr | replace ",}" "}" | replace `job=~"pemba.*"` $scope) }}
+{{- end }}
+{{- if has .alert $unknown }}{{ $unknown = without $unknown .alert }}{{ else }}{{ $kept = append $kept . }}{{ end }}
+{{- end }}
+{{- $_ := set $group "rules" $kept }}
+{{- end }}
+{{- with $unknown }}{{ fail (printf "prometheusRule.disabled: there is no alert %s" (join ", " .)) }}{{ end }}
+{{- toYaml $file }}
 {{- end }}

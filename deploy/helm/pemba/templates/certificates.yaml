@@ -39,7 +39,7 @@ spec:
     {{- range .Values.tls.certManager.dnsNames }}
     - {{ . | quote }}
     {{- end }}
-  usages: [digital signature, server auth]
+  usages: [digital signature, server auth{{ if and .Values.tls.clientCertificates (not .Values.tls.clientSecret) }}, client auth{{ end }}]
   privateKey:
     algorithm: ECDSA
     size: 256

@@ -10,8 +10,7 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
-  # The rules look at one job.
-  jobLabel: app.kubernetes.io/name
+  jobLabel: prometheus-job
   selector:
     matchLabels:
       {{- include "pemba.selector" . | nindent 6 }}
@@ -32,7 +31,7 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
-  {{- .Files.Get "files/rules.yaml" | nindent 2 }}
+  {{- include "pemba.rules" . | nindent 2 }}
 {{- end }}
 {{- if .Values.dashboard.enabled }}
 ---

@@ -6,6 +6,7 @@ metadata:
   labels:
     {{- include "pemba.labels" . | nindent 4 }}
     app.kubernetes.io/component: peers
+    prometheus-job: {{ include "pemba.job" . }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

@@ -6,11 +6,16 @@ metadata:
   name: {{ include "pemba.fullname" . }}
   labels:
     {{- include "pemba.labels" . | nindent 4 }}
-  {{- with .Values.serviceAnnotations }}
+  {{- with merge dict .Values.service.annotations .Values.serviceAnnotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
+  type: {{ .Values.service.type }}
+  {{- with .Values.service.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
   selector:
     {{- include "pemba.selector" . | nindent 4 }}
   ports:

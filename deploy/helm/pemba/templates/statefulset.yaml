@@ -1,3 +1,6 @@
+{{- if not .Values.maintenance }}
+{{- fail "the defaults of this chart version are missing: upgrade with --reset-then-reuse-values instead of --reuse-values" }}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -13,6 +16,7 @@ spec:
   updateStrategy:
     type: RollingUpdate
   minReadySeconds: 10
+  # Not Delete: a restore or a recovery begins by scaling to zero.
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain
     whenScaled: Retain
@@ -31,35 +35,13 @@ spec:
         {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      serviceAccountName: {{ include "pemba.fullname" . }}
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      # --drain, then leadership is handed over, then calls that run have 30 s.
-      terminationGracePeriodSeconds: 90
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile:
-          type: RuntimeDefault
-      {{- with .Values.imagePullSecrets }}
-      imagePullSecrets:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ . }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- with include "pemba.pod" . | trim }}{{ . | nindent 6 }}{{ end }}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       affinity:
+        {{- with .Values.affinity }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        {{- if not (hasKey .Values.affinity "podAntiAffinity") }}
         podAntiAffinity:
           {{- if eq .Values.antiAffinity "required" }}
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -76,18 +58,26 @@ spec:
                   matchLabels:
                     {{- include "pemba.selector" . | nindent 20 }}
           {{- end }}
+        {{- end }}
       # As even as it goes: a zone that is lost should not take the majority along.
       topologySpreadConstraints:
+        {{- with .Values.topologySpreadConstraints }}
+        {{- toYaml . | nindent 8 }}
+        {{- else }}
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels:
               {{- include "pemba.selector" . | nindent 14 }}
+        {{- end }}
+      {{- with .Values.initContainers }}
+      initContainers:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
       containers:
         - name: pemba
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- with include "pemba.container" . | trim }}{{ . | nindent 10 }}{{ end }}
           args:
             - serve
             - --data-dir=/var/lib/pemba/data
@@ -95,7 +85,9 @@ spec:
             - --raft-addr=0.0.0.0:7000
             - --raft-advertise=$(POD_NAME).{{ include "pemba.peers" . }}.$(NAMESPACE).svc:7000
             - --bootstrap-expect={{ .Values.replicas }}
+            {{- if gt (int .Values.replicas) 1 }}
             - --join={{ include "pemba.join" . }}
+            {{- end }}
             {{- if .Values.peerTLS.enabled }}
             - --peer-cert=/etc/pemba/peer/tls.crt
             - --peer-key=/etc/pemba/peer/tls.key
@@ -112,6 +104,14 @@ spec:
             - --tls-key=/etc/pemba/tls/tls.key
             {{- if .Values.tls.clientCertificates }}
             - --tls-client-ca=/etc/pemba/tls/ca.crt
+            {{- end }}
+            {{- end }}
+            {{- with .Values.backup }}
+            {{- if .to }}
+            - {{ printf "--backup-to=%s" .to | quote }}
+            - --backup-interval={{ .interval }}
+            - --backup-full-every={{ .fullEvery }}
+            - --backup-retention={{ .retention }}
             {{- end }}
             {{- end }}
             - --retention={{ .Values.retention }}
@@ -135,6 +135,13 @@ spec:
               value: $(POD_NAME).{{ include "pemba.peers" . }}.$(NAMESPACE).svc:50051
             - name: PEMBA_CA
               value: /etc/pemba/tls/ca.crt
+            {{- if .Values.tls.clientCertificates }}
+            {{- $client := ternary "tls" "client" (empty .Values.tls.clientSecret) }}
+            - name: PEMBA_CERT
+              value: /etc/pemba/{{ $client }}/tls.crt
+            - name: PEMBA_KEY
+              value: /etc/pemba/{{ $client }}/tls.key
+            {{- end }}
             {{- else }}
             - name: PEMBA_ENDPOINT
               value: 127.0.0.1:50051
@@ -147,6 +154,15 @@ spec:
                   name: {{ include "pemba.keysSecret" . }}
                   key: admin-token
                   optional: true
+            {{- if .Values.backup.keySecret }}
+            - name: PEMBA_BACKUP_KEY
+              value: /etc/pemba/backup/backup.pub
+            {{- end }}
+            {{- with .Values.maxClusterVersion }}
+            # A variable, because the previous release would refuse an unknown flag.
+            - name: PEMBA_MAX_CLUSTER_VERSION
+              value: {{ . | quote }}
+            {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -181,13 +197,6 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
-          resources:
-            {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
           volumeMounts:
             - name: data
               mountPath: /var/lib/pemba
@@ -204,6 +213,20 @@ spec:
               mountPath: /etc/pemba/tls
               readOnly: true
             {{- end }}
+            {{- if .Values.tls.clientSecret }}
+            - name: client-tls
+              mountPath: /etc/pemba/client
+              readOnly: true
+            {{- end }}
+            {{- if .Values.backup.keySecret }}
+            - name: backup-public-key
+              mountPath: /etc/pemba/backup
+              readOnly: true
+            {{- end }}
+            {{- with include "pemba.mounts" . | trim }}{{ . | nindent 12 }}{{ end }}
+        {{- with .Values.extraContainers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       volumes:
         - name: keys
           secret:
@@ -224,14 +247,24 @@ spec:
             secretName: {{ include "pemba.tlsSecret" . }}
             defaultMode: 0440
         {{- end }}
+        {{- with .Values.tls.clientSecret }}
+        - name: client-tls
+          secret:
+            secretName: {{ . }}
+            defaultMode: 0440
+        {{- end }}
+        {{- with .Values.backup.keySecret }}
+        - name: backup-public-key
+          secret:
+            secretName: {{ . }}
+            defaultMode: 0440
+            items:
+              - key: backup.pub
+                path: backup.pub
+        {{- end }}
+        {{- with include "pemba.volumes" . | trim }}{{ . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
     - metadata:
         name: data
       spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .Values.persistence.storageClass }}
-        storageClassName: {{ . }}
-        {{- end }}
-        resources:
-          requests:
-            storage: {{ .Values.persistence.size }}
+        {{- with include "pemba.claim" . | trim }}{{ . | nindent 8 }}{{ end }}

@@ -1,0 +1,31 @@
+{{- /* Mistakes that the schema cannot express. This file renders nothing. */}}
+{{- with .Values.backup }}
+{{- $mounted := .existingClaim }}
+{{- $directory := printf "%s/" (clean .to) }}
+{{- range $.Values.extraVolumeMounts }}
+{{- $mounted = or $mounted (hasPrefix (printf "%s/" (clean .mountPath)) $directory) }}
+{{- end }}
+{{- if and (hasPrefix "/" .to) (not $mounted) }}
+{{- fail "backup.to is a directory: set backup.existingClaim to a ReadWriteMany claim, or mount a shared volume there" }}
+{{- end }}
+{{- if and .existingClaim (not (hasPrefix "/" .to)) }}
+{{- fail "backup.existingClaim needs a path in backup.to, such as /var/backups/pemba" }}
+{{- end }}
+{{- if and .credentialsSecret (not .to) }}
+{{- fail "backup.credentialsSecret is set, but without backup.to nothing is backed up" }}
+{{- end }}
+{{- end }}
+
+{{- /* A removed member that starts with its old volume never becomes ready. */}}
+{{- if and .Release.IsUpgrade (not .Values.persistence.reuseClaims) }}
+{{- $full := include "pemba.fullname" . }}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $full | dig "spec" "replicas" 0 | int }}
+{{- if $running }}
+{{- range untilStep $running (int .Values.replicas) 1 }}
+{{- $claim := printf "data-%s-%d" $full . }}
+{{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim }}
+{{- fail (printf "the volume claim %s is left from a scale-down. If `pemba cluster status` shows a healthy cluster without %s-%d, delete the claim; otherwise set persistence.reuseClaims=true" $claim $full .) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
