@@ -43,8 +43,8 @@ func (a *app) awaitCompaction(ctx context.Context, cl *client) (*consolev1.Compa
 	bar := a.progress(-1, "compacting")
 	defer bar.finish()
 	r, err := cl.nodes.Compact(ctx, &consolev1.CompactRequest{Start: true})
-	for err == nil && r.GetRunning() {
-		if err = migrate.Pause(ctx, 200*time.Millisecond); err == nil {
+	for pause := 300 * time.Millisecond; err == nil && r.GetRunning(); pause = min(pause*3/2, 5*time.Second) { // the node logs each call
+		if err = migrate.Pause(ctx, pause); err == nil {
 			r, err = cl.nodes.Compact(ctx, &consolev1.CompactRequest{OptionalNode: r.GetNode()})
 		}
 	}

@@ -45,7 +45,13 @@ const (
 
 // openBackend opens the database of a directory, or one in memory for "".
 func openBackend(dir string, c *Config) (*backend, error) {
-	return openWith(backendOptions(dir, c.memTable), c)
+	o := backendOptions(dir, c.memTable)
+	if c.MemoryLimit > 0 && c.memTable <= memTableSize/4 {
+		// Compactions hold over a dozen buffers of twice the size of a table, which otherwise
+		// doubles with each level.
+		o.TableSizeMultiplier = 1
+	}
+	return openWith(o, c)
 }
 
 func openWith(o badger.Options, c *Config) (*backend, error) {

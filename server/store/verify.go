@@ -143,7 +143,8 @@ func (v *verifier) try(step func() error) (err error) {
 	return step()
 }
 
-// rest lets others work. After a fault it does not, so that the result comes soon.
+// rest lets others work. After a fault it does not, so that the result comes soon, nor after
+// Compact, because it keeps the old database on the disk.
 func (v *verifier) rest() error {
 	if v.options.Progress != nil {
 		v.options.Progress(v.done, max(v.done, 2*v.want.relationships()))
@@ -156,7 +157,7 @@ func (v *verifier) rest() error {
 	}
 	read := v.read
 	v.read = 0
-	if v.options.Rest == nil || len(v.faults) > 0 {
+	if v.options.Rest == nil || len(v.faults) > 0 || v.sn.db.store.db() != v.sn.db {
 		return v.ctx.Err()
 	}
 	return errors.Join(v.options.Rest(v.ctx, read), v.ctx.Err())
