@@ -35,8 +35,9 @@ func TestUpgrade(t *testing.T) {
 				name string
 				run  func() error
 			}{
-				{"upgrading two nodes", func() error { return u.roll(ctx, newer, false, 0, 1) }},
-				{"replacing the old node from a snapshot", func() error { return u.reinstall(ctx, 2) }},
+				{"upgrading one node", func() error { return u.roll(ctx, newer, false, 0) }},
+				{"replacing an old node from a snapshot", func() error { return u.reinstall(ctx, 2) }},
+				{"upgrading a second node", func() error { return u.roll(ctx, newer, false, 1) }},
 				{"going back from halfway", func() error { return u.roll(ctx, older, false, 1, 0) }},
 				{"upgrading with the version held", func() error { return u.roll(ctx, newer, true, 0, 1, 2) }},
 				{"killing the leader", func() error { return killed(ctx, n, 2) }},
