@@ -36,12 +36,13 @@ func tempFile(t *testing.T, name, text string) string {
 }
 
 // startNginx runs nginx/pemba.conf in front of a node, and returns its address and CA file.
-func startNginx(t *testing.T, n *process) (address, ca string) {
+func startNginx(t *testing.T, n *process, bodyLimit string) (address, ca string) {
 	t.Helper()
 	dir, address, probe := t.TempDir(), freeAddress(t), freeAddress(t)
 	host, _, _ := net.SplitHostPort(address)
 	must(t, "sh", "compose/peer-certs.sh", dir, host)
 	site := strings.NewReplacer("127.0.0.1:8080", strings.TrimPrefix(n.HTTP, "http://"), "127.0.0.1:50051", n.GRPC,
+		"client_max_body_size 0", "client_max_body_size "+bodyLimit,
 		"listen 443", "listen "+address, "/etc/nginx/pemba", filepath.Join(dir, host)).Replace(read(t, "deploy/nginx/pemba.conf"))
 	for _, module := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
 		site += fmt.Sprintf("%s_temp_path %[1]s;\n", module)
@@ -62,10 +63,11 @@ func TestNginx(t *testing.T) {
 	if _, err := exec.LookPath("nginx"); err != nil {
 		t.Skip("nginx is not on PATH: install nginx")
 	}
-	address, ca := startNginx(t, start(t, []string{
+	node := start(t, []string{
 		"serve", "--in-memory", "-o", "jsonl", "--grpc-preshared-key", testKey, "--bootstrap", tempFile(t, "schema.zed", viewerSchema),
 		"--grpc-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0", "--metrics-addr", "127.0.0.1:0",
-	}, nil))
+	}, nil)
+	address, ca := startNginx(t, node, "0")
 	cli := func(args ...string) string {
 		return must(t, pemba, append(args, "--endpoint", address, "--ca", ca, "--token", testKey)...)
 	}
@@ -105,7 +107,10 @@ func TestNginx(t *testing.T) {
 	}
 	cli("relationship", "import", tempFile(t, "import.txt", lines.String()))
 	firstLine("/v1/relationships/importbulk", messages.String(), fmt.Sprintf(`"numLoaded":"%d"`, count))
-	if got := strings.Count(cli("relationship", "export"), "#viewer@"); got != 2*count+1 {
-		t.Errorf("the export has %d relationships, want %d", got, 2*count+1)
+
+	address, ca = startNginx(t, node, "1m") // the command splits its batches
+	cli("relationship", "import", tempFile(t, "import.txt", strings.ReplaceAll(lines.String(), "grpc", "split")))
+	if got := strings.Count(cli("relationship", "export"), "#viewer@"); got != 3*count+1 {
+		t.Errorf("the export has %d relationships, want %d", got, 3*count+1)
 	}
 }

@@ -44,6 +44,9 @@ func (e *serverError) Error() string {
 	if e.ofPortal() {
 		return msg
 	}
+	if e.tooLargeForProxy() {
+		return fmt.Sprintf("the proxy at %s refuses the size of the request (HTTP 413): raise its limit, in nginx client_max_body_size", e.where)
+	}
 	switch e.status.Code() {
 	case codes.Unavailable:
 		if detail, ok := transportFault(msg); ok {
@@ -59,6 +62,11 @@ func (e *serverError) Error() string {
 		return fmt.Sprintf("the server at %s did not answer in time: %s", e.where, msg)
 	}
 	return msg
+}
+
+// tooLargeForProxy recognizes HTTP status 413, which gRPC reports only as text.
+func (e *serverError) tooLargeForProxy() bool {
+	return strings.HasPrefix(e.status.Message(), "unexpected HTTP status code received from server: 413")
 }
 
 // transportFault finds out whether it was the connection that failed and not
@@ -164,7 +172,7 @@ func tooLarge(err error) bool {
 			return true
 		}
 	}
-	return e.status.Code() == codes.ResourceExhausted && !e.retryable()
+	return e.tooLargeForProxy() || e.status.Code() == codes.ResourceExhausted && !e.retryable()
 }
 
 // isCode reports whether a server answered with a code.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -31,6 +32,8 @@ func quorumText(s *pembav1.StatusResponse) string {
 		return text + fmt.Sprintf("%s and there is NO LEADER: nothing can be written until one is elected", answering(answer))
 	case len(s.GetMembers()) == 1:
 		return text + "a cluster of one: when it is lost, all is"
+	case slices.ContainsFunc(s.GetMembers(), voterCannotReconnect):
+		return text + "RESTART NO MEMBER until the expired peer certificates are renewed"
 	case n == 0:
 		return text + "NO MORE MAY BE LOST"
 	default:

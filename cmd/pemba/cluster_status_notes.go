@@ -54,10 +54,17 @@ func certificateExpiries(m *pembav1.Member) map[string]time.Time {
 // certificateExpired reports whether new connections to a member fail. An expired client CA
 // does not count: its file may have others.
 func certificateExpired(m *pembav1.Member) bool {
-	for kind, at := range certificateExpiries(m) {
-		if kind != certwatch.KindClientCA && time.Now().After(at) {
-			return true
-		}
-	}
-	return false
+	return anyExpired(m, certwatch.KindAPI, certwatch.KindPeer, certwatch.KindPeerCA)
+}
+
+// voterCannotReconnect reports whether a voter depends on its open connections to the others.
+func voterCannotReconnect(m *pembav1.Member) bool {
+	return m.GetVoter() && anyExpired(m, certwatch.KindPeer, certwatch.KindPeerCA)
+}
+
+func anyExpired(m *pembav1.Member, kinds ...string) bool {
+	return slices.ContainsFunc(kinds, func(kind string) bool {
+		at := m.GetCertificateExpiries()[kind]
+		return at != nil && time.Now().After(at.AsTime())
+	})
 }
