@@ -121,8 +121,8 @@ func TestDeleteWithClockAhead(t *testing.T) {
 		}
 		p := deleteDocuments()
 		p.Tx.Deletes[0].Limit = 1 // the expired one does not count
-		if n := propose(t, r, p).Deleted; n != 2 {
-			t.Errorf("%d of 2 were deleted", n)
+		if n := propose(t, r, p).Deleted; n != 1 || readable(t, r, guest) {
+			t.Errorf("%d were counted, and %d are left", n, r.store.Stats().Relationships)
 		}
 	})
 }
@@ -131,7 +131,7 @@ func TestOldLogTimeAhead(t *testing.T) {
 	grouped(t, func(t *testing.T, g *group) {
 		r, wall := g.single(func(c *Config) { c.foundVersion, c.MaxVersion = formatTuples, formatTuples })
 		wall.set(month)
-		if n := propose(t, r, deleteDocuments()).Deleted; n != 0 {
+		if propose(t, r, deleteDocuments()); !readable(t, r, guest) {
 			t.Error("version 5 deleted an expired relationship")
 		}
 		wall.set(0)
@@ -161,8 +161,9 @@ func TestPagedDeleteAcrossUpgrade(t *testing.T) {
 		page.Tx.Deletes[0].Limit, page.Tx.Deletes[0].Partial = 1, true
 		propose(t, r, page)
 		g.until("the version is raised", func() bool { return r.version() >= formatClocks })
-		if n := propose(t, r, deleteDocuments()).Deleted; n != 2 {
-			t.Errorf("%d of 2 were deleted", n)
+		propose(t, r, deleteDocuments())
+		if n := r.store.Stats().Relationships; n != 0 {
+			t.Errorf("%d relationships are left", n)
 		}
 	})
 }

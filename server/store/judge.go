@@ -142,7 +142,7 @@ func (j *judge) filterDeletes() error {
 			switch {
 			case j.tx.DeleteExpired && j.store.logged && len(j.byKey) >= MaxDelete:
 				n = d.Limit + 1
-			case d.Partial || r.Trait.Alive(j.now): // what the caller cannot see must not refuse the delete
+			case r.Trait.Alive(j.now): // the limit and the count are about what the caller can see
 				n++
 			}
 			if (d.Limit > 0 || j.store.logged) && n > d.Limit {
@@ -376,7 +376,9 @@ func (j *judge) settle() error {
 		switch {
 		case !c.has:
 			c.Op, c.Relationship.Trait = Delete, c.Before
-			j.outcome.Deleted++
+			if c.stamped || j.record.Expiry || c.Before.Alive(j.now) { // see filterDeletes
+				j.outcome.Deleted++
+			}
 		case c.had:
 			c.Op = Touch
 			j.outcome.Touched++
