@@ -20,6 +20,9 @@
 //   - histories: after a recovery beside members that live on, a client that has met the
 //     newer history acknowledges nothing in the older one.
 //
+// operator_test.go restores and recovers several members, and starts copied and outdated
+// directories: a node that is ready has every acknowledged write.
+//
 // A checker that cannot object proves nothing: planted_test.go builds the program
 // with bugs, one at a time, and demands that each checker finds its own.
 //

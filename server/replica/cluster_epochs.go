@@ -34,7 +34,7 @@ const (
 func errNewerEpoch(ours, newest uint64) error {
 	return refuse(ClusterState, "the cluster was recovered without this node, or restored from a backup: this node has epoch %d, which epoch %d supersedes. "+
 		"Keep the data directory: it may hold the only copy of later writes. To join the new history, move it aside. "+
-		"To go back to this node's data, stop all nodes and run `pemba cluster recover` on it", ours, newest)
+		"To go back to this node's data, stop all nodes and run `pemba cluster recover --supersede` on it", ours, newest)
 }
 
 // stopIfOlder stops this node if the history of another node supersedes its

@@ -44,7 +44,7 @@ func (g *group) over(r *Replica) {
 	if again, err := Open(g.t.Context(), c); err == nil {
 		g.nodes[c.Name] = again
 		g.t.Errorf("%s is served again", r.config.Name)
-	} else if !strings.Contains(err.Error(), "run `pemba cluster recover` on it") {
+	} else if !strings.Contains(err.Error(), "run `pemba cluster recover --supersede` on it") {
 		g.t.Errorf("%s is not served again because %v", r.config.Name, err)
 	}
 }

@@ -74,7 +74,7 @@ func (i *Inspection) Successor(after uint64, supersede bool) (epoch uint64, l Li
 	switch {
 	case supersede:
 		l.Copy = 0
-	case i.Cluster == 0:
+	case i.Cluster == 0 || i.possibleDrill():
 		l.Supersedes, l.Copy = 0, l.ID
 	case last > i.Epoch || i.Rival > 0: // the operator has chosen among several histories
 	case i.unused: // repeating a command must not outrank the same command on another node
@@ -83,6 +83,12 @@ func (i *Inspection) Successor(after uint64, supersede bool) (epoch uint64, l Li
 		l.Parent = i.Lineage.ID
 	}
 	return last + 1, l
+}
+
+// possibleDrill reports whether a version before 0.3.0 restored the directory, and it has
+// known no other node since.
+func (i *Inspection) possibleDrill() bool {
+	return i.Epoch > 1 && i.Lineage.ID == 0 && i.Newest == 0 && len(i.Others()) == 0
 }
 
 // legacyEpoch is the epoch for versions before 0.3.0, which stop for any greater one.

@@ -29,14 +29,15 @@ func TestSupersedes(t *testing.T) {
 		h    clusterEpoch
 		want []clusterEpoch
 	}{
-		"a restore in place":   {a, []clusterEpoch{original}},
-		"repeated before use":  {next(in(a, true, 0), false), []clusterEpoch{original}},
-		"repeated after use":   {next(in(a, false, 0), false), []clusterEpoch{original, a}},
-		"after a conflict":     {next(in(a, false, 2), false), []clusterEpoch{original, a, b, drill}},
-		"a drill":              {drill, nil},
-		"a drill over a drill": {next(in(drill, false, 1), false), []clusterEpoch{drill}},
-		"a promoted drill":     {next(in(drill, false, 0), true), []clusterEpoch{original, a, b, drill}},
-		"on a new disk":        {next(Inspection{}, true), []clusterEpoch{original}},
+		"a restore in place":    {a, []clusterEpoch{original}},
+		"repeated before use":   {next(in(a, true, 0), false), []clusterEpoch{original}},
+		"repeated after use":    {next(in(a, false, 0), false), []clusterEpoch{original, a}},
+		"after a conflict":      {next(in(a, false, 2), false), []clusterEpoch{original, a, b, drill}},
+		"a drill":               {drill, nil},
+		"a drill over a drill":  {next(in(drill, false, 1), false), []clusterEpoch{drill}},
+		"over a drill of 0.2.0": {next(Inspection{Cluster: 7, Epoch: 2}, false), nil},
+		"a promoted drill":      {next(in(drill, false, 0), true), []clusterEpoch{original, a, b, drill}},
+		"on a new disk":         {next(Inspection{}, true), []clusterEpoch{original}},
 	} {
 		for _, other := range []clusterEpoch{original, a, b, drill} {
 			if got := c.h.supersedes(other); got != slices.Contains(c.want, other) {
