@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -57,6 +58,7 @@ func (a *app) restoreConfig(dir string, s *swap, head backup.Head, flags restore
 		return replica.Config{}, err
 	}
 	c := replica.Config{Dir: s.next, Store: config, Logger: a.quietLog()}
+	c.BackupTime, _ = time.Parse(time.RFC3339, head.Time) // zero if the backup has no time
 	found, err := replica.Inspect(dir)
 	if err != nil {
 		return c, err
@@ -104,7 +106,7 @@ func errSupersedeOrNew() error {
 // noteRestored says what a restored directory means for the other nodes.
 func (a *app) noteRestored(c replica.Config) {
 	if c.Epoch > 1 {
-		a.note("the directory is the only member of cluster %016x, epoch %d, history %016x: do not restore on the other nodes; move their directories aside and let them join", c.Cluster, c.Epoch, c.Lineage.ID)
+		a.note("the directory is the only member of cluster %016x, epoch %d, history %016x: do not restore on the other nodes, which get the data by joining this one", c.Cluster, c.Epoch, c.Lineage.ID)
 	}
 	a.noteCopy(c.Lineage)
 }

@@ -116,8 +116,12 @@ func (a *app) recover(ctx context.Context, config replica.Config, found *replica
 		d.History = fmt.Sprintf("%016x", after.Lineage.ID)
 	}
 	a.noteCopy(after.Lineage)
+	next := "start it; move the directories of the others aside and let them join"
+	if config.Cluster != 0 {
+		next = "it is independent of the original"
+	}
 	return a.one([]string{"node", "cluster", "epoch"}, item{
-		text:  fmt.Sprintf("node %s is cluster %s, epoch %d: start it; move the directories of the others aside and let them join", d.Node, d.Cluster, d.Epoch),
+		text:  fmt.Sprintf("node %s is cluster %s, epoch %d: %s", d.Node, d.Cluster, d.Epoch, next),
 		cells: []string{d.Node, d.Cluster, fmt.Sprint(d.Epoch)},
 		value: d,
 	})

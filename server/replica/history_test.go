@@ -238,6 +238,7 @@ func TestOutdatedMajority(t *testing.T) {
 					g.copyDir(r.config.Name, "old-"+r.config.Name)
 					all[i] = g.again(r)
 				}
+				g.keepServing(all...)
 				wrote := propose(t, g.leader(), Proposal{Tx: touch(t, "document:a#viewer@user:anne")})
 				g.same()
 				g.killAll()
