@@ -195,7 +195,7 @@ func (r *Replica) establish() error {
 	if r.store.Head() > 0 {
 		return nil
 	}
-	for _, c := range r.config.founding() {
+	for _, c := range r.config.founding(r.foundersVersion()) {
 		data, err := c.encode()
 		if err != nil {
 			return err

@@ -67,6 +67,20 @@ func commonFormat(c *Cluster) int {
 	return newest
 }
 
+// foundersVersion returns the version for a new cluster: the highest that the founders allow.
+func (r *Replica) foundersVersion() int {
+	version := r.config.foundVersion
+	for _, s := range r.node.servers() {
+		if s.ID == r.id {
+			continue
+		}
+		if state, err := r.askOne(r.ctx, string(s.Address), nil); err == nil {
+			version = min(version, int(state.GetMaxFormat()), cmp.Or(int(state.GetVersionLimit()), maxFormat))
+		}
+	}
+	return version
+}
+
 // RequireVersion returns a *ClusterError unless the cluster has at least the version.
 func (r *Replica) RequireVersion(ctx context.Context, need int) error {
 	return r.requireVersion(ctx, need)

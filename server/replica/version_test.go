@@ -69,3 +69,20 @@ func TestDirectoryRemembersTheVersionLimit(t *testing.T) {
 		}
 	})
 }
+
+func TestOneFounderHoldsTheVersion(t *testing.T) {
+	names := []string{"n1", "n2", "n3"}
+	for _, holder := range names {
+		grouped(t, func(t *testing.T, g *group) {
+			g.commit = rareCommits
+			for _, name := range names {
+				c := g.config(name, 3, "n1:1", "n2:1", "n3:1")
+				if name == holder {
+					c.MaxVersion = formatTuples
+				}
+				g.open(c)
+			}
+			g.staysHeld()
+		})
+	}
+}
