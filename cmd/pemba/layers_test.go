@@ -26,7 +26,7 @@ var layers = map[string]room{
 		ours: []string{
 			"cmd/pemba/fgafile", "cmd/pemba/migrate", "cmd/pemba/migrate/openfga", "cmd/pemba/migrate/spicedb", "cmd/pemba/migrate/zedbackup",
 			"cmd/pemba/modeler", "cmd/pemba/modeler/bpmn", "cmd/pemba/ossync", "cmd/pemba/pgsync", "cmd/pemba/setrows", "internal/certwatch", "internal/xmlfile",
-			"internal/archive", "internal/durable", "internal/objects",
+			"internal/archive", "internal/durable", "internal/objects", "internal/pagesize",
 			"server", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1", "server/backup", "server/decisions", "server/lsp", "server/permsets", "server/portal", "server/portal/mail", "server/replica", "server/replica/peer",
 			"server/openfga", "server/openfga/model", "server/store", "server/suite", "server/textfile", "server/turns", "engine", "engine/caveat", "schema", "schema/syntax",
 		},
@@ -74,7 +74,7 @@ var layers = map[string]room{
 	},
 	"server": {
 		ours: []string{
-			"console", "internal/certwatch", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1", "server/decisions", "server/permsets", "server/portal",
+			"console", "internal/certwatch", "internal/pagesize", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1", "server/decisions", "server/permsets", "server/portal",
 			"server/portal/idp", "server/portal/scim", "server/portal/session", "server/reload", "server/replica", "server/replica/peer",
 			"server/backup", "server/bounded", "server/openfga", "server/store", "server/suite", "server/textfile", "server/turns", "engine", "engine/caveat", "schema", "schema/syntax",
 		},
@@ -131,6 +131,7 @@ var layers = map[string]room{
 	"server/turns":               {},
 	"server/chaos":               {}, // tests alone
 	"internal/certwatch":         {},
+	"internal/pagesize":          {others: []string{"google.golang.org/grpc"}},
 	"internal/shapes":            {ours: []string{"engine"}},
 	"internal/testenv":           {},
 	"server/api/pemba/peer/v1": {
