@@ -103,7 +103,7 @@ func (a *app) replayBackup(ctx context.Context, c *archive.Catalog, target archi
 		a.note("replayed history %s to revision %d, the state as of %s", c.History, r.Revision, archive.Stamp(r.Until))
 		counters = scratch.RegisteredCounters()
 		// The token of the full backup only identifies the history.
-		head := backup.Head{Revision: r.Header.Token, Number: fmt.Sprint(r.Revision), Cluster: r.Header.Cluster, Epoch: max(epoch, r.Header.Epoch)}
+		head := backup.Head{Revision: r.Header.Token, Number: fmt.Sprint(r.Revision), Time: archive.Stamp(r.Until), Cluster: r.Header.Cluster, Epoch: max(epoch, r.Header.Epoch)}
 		return backup.Whole(name, func(f io.Writer) error {
 			return backup.Packing{Compress: true}.Pack(f, backup.Key{}, func(w io.Writer) (err error) {
 				temporary, err = exportScratch(ctx, backup.NewWriter(w), scratch, head)

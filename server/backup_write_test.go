@@ -1,0 +1,39 @@
+package server_test
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/pemba-authz/pemba/server"
+	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
+	"github.com/pemba-authz/pemba/server/replica"
+)
+
+func TestBackupKeepsWhatOnlyAWrongClockExpires(t *testing.T) {
+	h := &harness{TB: t}
+	h.clock.set(startOfTime)
+	r, err := replica.Open(t.Context(), replica.Config{InMemory: true, Store: smallStore, Logger: slog.New(slog.DiscardHandler), Now: h.clock.now})
+	if err != nil {
+		t.Fatal(err)
+	}
+	h.serve(r, func(c *server.Config) { c.Backups.Dir = t.TempDir() })
+	h.writeSchema("use expiration\ndefinition user {}\ndefinition document {\n\trelation banned: user with expiration\n}")
+	h.write("document:a#banned@user:carl[expiration:2026-01-09T00:00:00Z]")
+	h.clock.set(startOfTime.Add(30 * 24 * time.Hour))
+	if made, err := take(t.Context(), t, consolev1.NewBackupServiceClient(h.conn)); err != nil || made.GetRelationships() != 1 {
+		t.Errorf("the server's backup: %v, %v", made, err)
+	}
+	for header, want := range map[string]int{server.BackupHeader: 1, "other": 0} {
+		stream, err := h.permissions.ExportBulkRelationships(metadata.AppendToOutgoingContext(t.Context(), header, "true"), &v1.ExportBulkRelationshipsRequest{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if page, err := final(stream); err != nil || len(page.GetRelationships()) != want {
+			t.Errorf("an export with the header %s: %v, %v", header, page, err)
+		}
+	}
+}
