@@ -140,6 +140,9 @@ func (r *Replica) watchClock() {
 // leadByClock hands over leadership if the clock is rejected. Such a member may still win an
 // election, because it may be the only one with the whole log, but it stamps no entry.
 func (r *Replica) leadByClock(s ClockStatus) error {
+	if w := r.wall; w.limit >= 0 && !w.peers.Load().alone && !isClosed(w.sampled) {
+		return nil // entryTime would wait for a sample, which only this goroutine takes
+	}
 	if !s.Rejected {
 		_, err := r.entryTime(r.ctx) // resets the time of an idle log
 		return err

@@ -65,7 +65,7 @@ func TestLeftBehind(t *testing.T) {
 				g.recovered(all[0])
 				open := func() {
 					all[1], all[2] = g.again(all[1]), g.again(all[2])
-					g.until("the others serve", func() bool { return all[1].Lagging(0) == nil && all[2].Lagging(0) == nil })
+					g.until("the others serve", func() bool { return all[1].Serving() == nil && all[2].Serving() == nil })
 					propose(t, all[1], Proposal{Tx: touch(t, "document:a#viewer@user:anne")})
 				}
 				apart := func(closed bool) {
