@@ -26,6 +26,8 @@ func quorumText(s *pembav1.StatusResponse) string {
 	voters, answer := countVoters(s)
 	text := fmt.Sprintf("%d of %s; ", s.GetQuorum(), counted(voters, "voter"))
 	switch n := s.GetFailureTolerance(); {
+	case answer < int(s.GetQuorum()) && slices.ContainsFunc(s.GetMembers(), voterStopped):
+		return text + fmt.Sprintf("IT IS LOST: %d in service, and nothing can be written; see below why a voter has stopped", answer)
 	case answer < int(s.GetQuorum()):
 		return text + fmt.Sprintf("IT IS LOST: %s, and nothing can be written", answering(answer))
 	case s.GetLeader() == "":
@@ -40,6 +42,8 @@ func quorumText(s *pembav1.StatusResponse) string {
 		return text + fmt.Sprintf("%d more may be lost", n)
 	}
 }
+
+func voterStopped(m *pembav1.Member) bool { return m.GetVoter() && m.GetStopped() }
 
 func answering(voters int) string {
 	switch voters {

@@ -177,7 +177,11 @@ func recoverWarning(dir string, found *replica.Inspection) string {
 	if !found.LastTime.IsZero() {
 		last += ", of " + found.LastTime.UTC().Format(time.RFC3339)
 	}
-	line("%s: compare the others, and recover the newest (by term, then by entry).", last)
+	if found.Rival > 0 {
+		line("%s, but a newer entry does not include the writes of another history: compare exports of the directories (docs/histories.md), and repeat the missing writes and deletions.", last)
+	} else {
+		line("%s: compare the others, and recover the newest (by term, then by entry).", last)
+	}
 	line("It becomes the only member; these do not belong to the cluster any more:")
 	others := 0
 	for _, m := range found.Members {

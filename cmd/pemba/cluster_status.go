@@ -268,7 +268,7 @@ func statusText(s *pembav1.StatusResponse) string {
 		cells := statusCells(m, true)
 		if word, reason, ok := strings.Cut(cells[3], ": "); ok { // too long for a table
 			cells[3] = word
-			notes = append(notes, fmt.Sprintf("%s is %s: %s", memberName(m), word, reason))
+			notes = append(notes, fmt.Sprintf("%s is %s: %s", memberName(m), word, strings.TrimPrefix(reason, "it stopped: ")))
 		}
 		notes = append(notes, machineNotes(m)...)
 		row(cells)

@@ -161,7 +161,7 @@ func (s ClockStatus) warning(tolerance time.Duration) string {
 	case s.LogAhead > 2*tolerance: // two accepted clocks can differ by that much
 		return fmt.Sprintf("the log's time is %v ahead of the clock; the leader resets it once the cluster has version %d", s.LogAhead.Round(time.Second), formatClocks)
 	case s.Unconfirmed > unconfirmedShown:
-		return fmt.Sprintf("%v of downtime or clock change is not confirmed, so expired data is deleted that much later; check the clock", s.Unconfirmed.Round(time.Second))
+		return fmt.Sprintf("%v of downtime or clock change is not confirmed, so expired data is deleted that much later; check the clock: if it is ahead, checks treat relationships as expired too early", s.Unconfirmed.Round(time.Second))
 	case s.SetBack > 0:
 		return fmt.Sprintf("time went back by %v within the last day; check the clock", s.SetBack.Round(time.Second))
 	}
