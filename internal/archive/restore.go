@@ -51,11 +51,15 @@ func (c *Catalog) Restore(ctx context.Context, into *store.Store, key backup.Key
 		return Restored{}, err
 	}
 	r := &replay{catalog: c, into: into, key: key, include: include, time: t.Time}
-	for _, full := range slices.Backward(c.fulls) {
+	for i, full := range slices.Backward(c.fulls) {
 		if full.Revision > include {
 			continue
 		}
-		if err = r.load(ctx, full); err == nil || fatal(ctx, err) {
+		err = r.load(ctx, full)
+		if wrongKey(err) && t.Time.IsZero() && full.Revision == include && i > 0 && c.fulls[i-1].Point == full.Point {
+			continue // a change of the key stores the same revision again
+		}
+		if err == nil || fatal(ctx, err) {
 			break
 		}
 		r.Skipped = append(r.Skipped, err)
@@ -89,6 +93,10 @@ func (c *Catalog) Verify(ctx context.Context, into *store.Store, key backup.Key)
 		err := r.load(ctx, full)
 		if err == nil {
 			err = r.advance(ctx)
+		}
+		if e, ok := errors.AsType[*Error](err); ok && e.Last.Revision > 0 && i+1 < len(c.fulls) {
+			// The usual advice, to restore e.Last, would discard the later revisions.
+			err = fmt.Errorf("%w; the backup is interrupted after %s and continues with the full backup of %s", e.Reason, describe(e.Last), describe(c.fulls[i+1].Point))
 		}
 		switch {
 		case err == nil:

@@ -161,6 +161,34 @@ func TestDamagedFullBackup(t *testing.T) {
 	h.refuses(Target{}, "damaged", "no earlier point")
 }
 
+func TestVerifyAfterRepair(t *testing.T) {
+	h := start(t)
+	h.step()
+	h.step()
+	must(t, os.Remove(h.file(h.catalog().segments[0])))
+	full, last := h.step(), h.step()
+	h.restores(Target{}, last)
+	withScratch(t, func(s *store.Store) {
+		faults, err := h.catalog().Verify(t.Context(), s, h.Key)
+		must(t, err)
+		if got := fmt.Sprint(faults); strings.Contains(got, "--at") || !strings.Contains(got, "full backup of "+describe(full)) {
+			t.Errorf("%s, want the later full backup and no advice to restore an earlier point", got)
+		}
+	})
+}
+
+func TestSameRevisionWithTwoKeys(t *testing.T) {
+	h, old := start(t), newKey(t)
+	h.Key = old
+	shared := h.step()
+	h.Key, h.ahead = newKey(t), time.Second
+	must(t, h.maintain(t.Context()))
+	h.step()
+	h.Key = old
+	h.restores(Target{Revision: shared.Revision}, shared)
+	h.refuses(Target{}, fullDir+"/", "another key")
+}
+
 func TestDamagedMarker(t *testing.T) {
 	h := start(t)
 	last, name := h.step(), filepath.Join(h.dir, markerName(h.history(), h.node))
