@@ -161,7 +161,7 @@ var wantedRoles = map[string]string{
 		WriteDocument DeleteDocument WriteTransaction SaveAssertions DeleteAssertions DeleteTuples`,
 	"admin": `WriteFollowed WriteSchema Remove Promote Demote TransferLeader Drain Join SetAutopilot
 		ExportDocuments RestoreDocuments ImportStore ImportModel ImportChanges
-		ListBackups TakeBackup VerifyBackup DescribeNode ReadSettings ReadLog Profile Verify`,
+		ListBackups TakeBackup VerifyBackup DescribeNode ReadSettings ReadLog Profile Verify Compact`,
 }
 
 func wantedRole(method string) string {

@@ -80,7 +80,7 @@ func TestDamagedNodeAnswersNothing(t *testing.T) {
 	h.clock.set(startOfTime)
 	h.serve(r, nil)
 
-	says := strings.Fields("Status GetAutopilot StateHash Drain DescribeNode ReadSettings ReadLog ReadSeries Verify")
+	says := strings.Fields("Status GetAutopilot StateHash Drain DescribeNode ReadSettings ReadLog ReadSeries Verify Compact")
 	for _, m := range methods() {
 		err := invoke(t.Context(), h.conn, m)
 		if err == nil && !slices.Contains(says, string(m.Name())) {

@@ -60,7 +60,9 @@ func TestReopenFails(t *testing.T) {
 	must(t, os.Rename(name, name+".1"))
 	must(t, os.Mkdir(name, 0o700))
 	l.Reopen()
-	<-reported
+	if <-reported == nil {
+		t.Error("the report has no error")
+	}
 	l.Add(record("plan"))
 	must(t, l.Close())
 	if written, _, failed := l.Counts(); written != 1 || failed != 0 {
