@@ -114,6 +114,14 @@ export declare type StatusResponse = Message<"pemba.v1.StatusResponse"> & {
    * @generated from field: repeated pemba.v1.Stranger strangers = 11;
    */
   strangers: Stranger[];
+
+  /**
+   * history is the random id of the last restore or recovery, 16 hexadecimal digits. It is
+   * empty if there was none since version 0.3.0.
+   *
+   * @generated from field: string history = 60;
+   */
+  history: string;
 };
 
 /**
@@ -199,6 +207,14 @@ export declare type StatusResponseJson = {
    * @generated from field: repeated pemba.v1.Stranger strangers = 11;
    */
   strangers?: StrangerJson[];
+
+  /**
+   * history is the random id of the last restore or recovery, 16 hexadecimal digits. It is
+   * empty if there was none since version 0.3.0.
+   *
+   * @generated from field: string history = 60;
+   */
+  history?: string;
 };
 
 /**
@@ -255,6 +271,20 @@ export declare type Stranger = Message<"pemba.v1.Stranger"> & {
    * @generated from field: bool stopped = 7;
    */
   stopped: boolean;
+
+  /**
+   * history is the id of the node's history, as in StatusResponse.
+   *
+   * @generated from field: string history = 8;
+   */
+  history: string;
+
+  /**
+   * superseded is true if this cluster's history has explicitly replaced that of the node.
+   *
+   * @generated from field: bool superseded = 9;
+   */
+  superseded: boolean;
 };
 
 /**
@@ -305,6 +335,20 @@ export declare type StrangerJson = {
    * @generated from field: bool stopped = 7;
    */
   stopped?: boolean;
+
+  /**
+   * history is the id of the node's history, as in StatusResponse.
+   *
+   * @generated from field: string history = 8;
+   */
+  history?: string;
+
+  /**
+   * superseded is true if this cluster's history has explicitly replaced that of the node.
+   *
+   * @generated from field: bool superseded = 9;
+   */
+  superseded?: boolean;
 };
 
 /**
@@ -524,6 +568,30 @@ export declare type Member = Message<"pemba.v1.Member"> & {
    * @generated from field: google.protobuf.Duration check_p99 = 31;
    */
   checkP99?: Duration;
+
+  /**
+   * version_limit is the member's --max-cluster-version: the cluster version does not rise
+   * above it. It is 0 if the member sets no limit.
+   *
+   * @generated from field: uint32 version_limit = 50;
+   */
+  versionLimit: number;
+
+  /**
+   * certificate_expiries says when the certificates that the member uses expire. Its keys
+   * are "api", "client_ca", "peer" and "peer_ca".
+   *
+   * @generated from field: map<string, google.protobuf.Timestamp> certificate_expiries = 51;
+   */
+  certificateExpiries: { [key: string]: Timestamp };
+
+  /**
+   * clock_warning describes a problem with time that does not stop the member, such as a
+   * log time that is ahead of its clock. It is empty if there is none.
+   *
+   * @generated from field: string clock_warning = 70;
+   */
+  clockWarning: string;
 };
 
 /**
@@ -737,6 +805,30 @@ export declare type MemberJson = {
    * @generated from field: google.protobuf.Duration check_p99 = 31;
    */
   checkP99?: DurationJson;
+
+  /**
+   * version_limit is the member's --max-cluster-version: the cluster version does not rise
+   * above it. It is 0 if the member sets no limit.
+   *
+   * @generated from field: uint32 version_limit = 50;
+   */
+  versionLimit?: number;
+
+  /**
+   * certificate_expiries says when the certificates that the member uses expire. Its keys
+   * are "api", "client_ca", "peer" and "peer_ca".
+   *
+   * @generated from field: map<string, google.protobuf.Timestamp> certificate_expiries = 51;
+   */
+  certificateExpiries?: { [key: string]: TimestampJson };
+
+  /**
+   * clock_warning describes a problem with time that does not stop the member, such as a
+   * log time that is ahead of its clock. It is empty if there is none.
+   *
+   * @generated from field: string clock_warning = 70;
+   */
+  clockWarning?: string;
 };
 
 /**

@@ -2104,6 +2104,160 @@ export declare type VerifyResponseJson = {
 export declare const VerifyResponseSchema: GenMessage<VerifyResponse, {jsonType: VerifyResponseJson}>;
 
 /**
+ * @generated from message pemba.console.v1.CompactRequest
+ */
+export declare type CompactRequest = Message<"pemba.console.v1.CompactRequest"> & {
+  /**
+   * @generated from field: string optional_node = 1;
+   */
+  optionalNode: string;
+
+  /**
+   * start starts a compaction, unless one is running.
+   *
+   * @generated from field: bool start = 2;
+   */
+  start: boolean;
+};
+
+/**
+ * @generated from message pemba.console.v1.CompactRequest
+ */
+export declare type CompactRequestJson = {
+  /**
+   * @generated from field: string optional_node = 1;
+   */
+  optionalNode?: string;
+
+  /**
+   * start starts a compaction, unless one is running.
+   *
+   * @generated from field: bool start = 2;
+   */
+  start?: boolean;
+};
+
+/**
+ * Describes the message pemba.console.v1.CompactRequest.
+ * Use `create(CompactRequestSchema)` to create a new message.
+ */
+export declare const CompactRequestSchema: GenMessage<CompactRequest, {jsonType: CompactRequestJson}>;
+
+/**
+ * @generated from message pemba.console.v1.CompactResponse
+ */
+export declare type CompactResponse = Message<"pemba.console.v1.CompactResponse"> & {
+  /**
+   * @generated from field: string node = 1;
+   */
+  node: string;
+
+  /**
+   * @generated from field: bool running = 2;
+   */
+  running: boolean;
+
+  /**
+   * runs counts the compactions that have ended since the node started. The remaining
+   * fields describe the last one.
+   *
+   * @generated from field: uint64 runs = 3;
+   */
+  runs: bigint;
+
+  /**
+   * error is empty if it succeeded.
+   *
+   * @generated from field: string error = 4;
+   */
+  error: string;
+
+  /**
+   * bytes_before and bytes_after are the disk space of the database; 0 in memory.
+   *
+   * @generated from field: uint64 bytes_before = 5;
+   */
+  bytesBefore: bigint;
+
+  /**
+   * @generated from field: uint64 bytes_after = 6;
+   */
+  bytesAfter: bigint;
+
+  /**
+   * oldest_revision is where the retained history began.
+   *
+   * @generated from field: uint64 oldest_revision = 7;
+   */
+  oldestRevision: bigint;
+
+  /**
+   * @generated from field: google.protobuf.Duration took = 8;
+   */
+  took?: Duration;
+};
+
+/**
+ * @generated from message pemba.console.v1.CompactResponse
+ */
+export declare type CompactResponseJson = {
+  /**
+   * @generated from field: string node = 1;
+   */
+  node?: string;
+
+  /**
+   * @generated from field: bool running = 2;
+   */
+  running?: boolean;
+
+  /**
+   * runs counts the compactions that have ended since the node started. The remaining
+   * fields describe the last one.
+   *
+   * @generated from field: uint64 runs = 3;
+   */
+  runs?: string;
+
+  /**
+   * error is empty if it succeeded.
+   *
+   * @generated from field: string error = 4;
+   */
+  error?: string;
+
+  /**
+   * bytes_before and bytes_after are the disk space of the database; 0 in memory.
+   *
+   * @generated from field: uint64 bytes_before = 5;
+   */
+  bytesBefore?: string;
+
+  /**
+   * @generated from field: uint64 bytes_after = 6;
+   */
+  bytesAfter?: string;
+
+  /**
+   * oldest_revision is where the retained history began.
+   *
+   * @generated from field: uint64 oldest_revision = 7;
+   */
+  oldestRevision?: string;
+
+  /**
+   * @generated from field: google.protobuf.Duration took = 8;
+   */
+  took?: DurationJson;
+};
+
+/**
+ * Describes the message pemba.console.v1.CompactResponse.
+ * Use `create(CompactResponseSchema)` to create a new message.
+ */
+export declare const CompactResponseSchema: GenMessage<CompactResponse, {jsonType: CompactResponseJson}>;
+
+/**
  * NodeService returns information about the node that receives the call; every response
  * has its id. If optional_node names another node, the call fails with
  * FAILED_PRECONDITION and the address of that node. pemba.v1.ClusterService shows all
@@ -2175,6 +2329,17 @@ export declare const NodeService: GenService<{
     methodKind: "unary";
     input: typeof VerifyRequestSchema;
     output: typeof VerifyResponseSchema;
+  },
+  /**
+   * Compact reports the compactions, which rewrite the database without the history that is
+   * no longer retained, and starts one on request.
+   *
+   * @generated from rpc pemba.console.v1.NodeService.Compact
+   */
+  compact: {
+    methodKind: "unary";
+    input: typeof CompactRequestSchema;
+    output: typeof CompactResponseSchema;
   },
 }>;
 
