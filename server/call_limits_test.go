@@ -98,7 +98,7 @@ func TestLimits(t *testing.T) {
 			"InvalidArgument TOO_MANY_PRECONDITIONS_IN_REQUEST"},
 		{"metadata", "WriteRelationships", write(1, 0, one("n", 65_000-8)), write(1, 0, one("n", 65_000-7)),
 			"InvalidArgument TRANSACTION_METADATA_TOO_LARGE"},
-		{"stored context", "WriteRelationships", stored(25_000 - 11), stored(25_000 - 10),
+		{"stored context", "WriteRelationships", stored(64_000 - 11), stored(64_000 - 10),
 			"InvalidArgument MAX_RELATIONSHIP_CONTEXT_SIZE"},
 		{"request context", "CheckPermission", check(contextOf(server.DefaultContext)), check(one("n", server.DefaultContext)),
 			"InvalidArgument: the request's caveat context has"},

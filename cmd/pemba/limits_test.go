@@ -24,7 +24,7 @@ func TestStatedLimits(t *testing.T) {
 	constants := map[string]int{
 		"text of a schema": syntax.MaxText, "operands of": syntax.MaxOperands, "parentheses": syntax.MaxParens,
 		"body of a caveat": syntax.MaxCEL, "name of a definition": engine.MaxTypeName, "id of an object": engine.MaxObjectID,
-		"caveat context of a relationship": store.MaxContext, "line of an imported": maxLine,
+		"caveat context of a relationship": store.MaxStoredContext, "line of an imported": maxLine,
 		"file of users": portal.MaxImport, "rows of a file": portal.MaxImportRows,
 	}
 	var f serveFlags

@@ -28,6 +28,7 @@ const (
 	formatTuples     = 5 // tuples of namespaces
 	formatRedactions = 6 // redacted records of chains
 	formatGuards     = 6 // guards are evaluated from the cheaper side
+	formatContexts   = 6 // stored contexts up to store.MaxStoredContext
 	formatClocks     = 6 // kindTime; filter deletes remove expired relationships
 )
 

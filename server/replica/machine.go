@@ -232,6 +232,7 @@ func (m *machine) applyTransaction(rev store.Revision, c *command) (*applied, er
 func (m *machine) writeToStore(rev store.Revision, tx *store.Transaction) (*applied, error) {
 	tx.Time, tx.OldRules = time.UnixMilli(m.state.time), m.state.version < formatRules
 	tx.OldGuards = m.state.version < formatGuards
+	tx.SmallContexts = m.state.version < formatContexts
 	tx.DeleteExpired = m.state.version >= formatClocks
 	outcome, err := m.store.Take(rev, tx)
 	switch {

@@ -16,6 +16,7 @@ func (r *Replica) precheck(ctx context.Context, c *command) error {
 	}
 	tx := c.tx
 	tx.OldRules, tx.OldGuards = r.version() < formatRules, r.version() < formatGuards
+	tx.SmallContexts = r.version() < formatContexts
 	tx.Time, tx.ResetTime = r.config.Now(), r.logAhead() > r.wall.tolerance() // as the leader will
 	refusal, _ := r.refused(ctx, func() error { return r.store.Precheck(&tx) })
 	return refusal

@@ -63,7 +63,7 @@ func (s *Sorted) endBatch() error {
 
 func (s *Sorted) add(r engine.Relationship) error {
 	u := Update{Op: Create, Relationship: r}
-	value, err := checkUpdate(s.schema, s.schema, &u, false)
+	value, err := checkUpdate(s.schema, s.schema, &u, updateRules{})
 	if err != nil {
 		return &UpdateError{Update: u, Err: err}
 	}

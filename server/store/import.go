@@ -268,7 +268,7 @@ func (p *importer) send() error {
 // Touch replaces it, and Create is an error.
 func (p *importer) add(r engine.Relationship) error {
 	u := Update{Op: p.options.Op, Relationship: r}
-	value, err := checkUpdate(p.schema, p.schema, &u, false)
+	value, err := checkUpdate(p.schema, p.schema, &u, updateRules{})
 	if err != nil {
 		return &UpdateError{Update: u, Err: err}
 	}

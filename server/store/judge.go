@@ -284,7 +284,7 @@ func (j *judge) prepare() (keys, values [][]byte, refused refusal) {
 		keysOf(keys[from:to], func(i int) *engine.Relationship { return &updates[from+i].Relationship }, forwardKey)
 		for i := from; i < to; i++ {
 			var err error
-			if values[i], err = checkUpdate(before, j.schema, &updates[i], j.tx.OldRules); err != nil {
+			if values[i], err = checkUpdate(before, j.schema, &updates[i], j.tx.updateRules()); err != nil {
 				return refusal{i, &UpdateError{Update: updates[i], Err: err}}
 			}
 		}
@@ -299,8 +299,13 @@ func (j *judge) prepare() (keys, values [][]byte, refused refusal) {
 	return keys, values, refused
 }
 
+// updateRules selects the rules of older cluster versions; the zero value is the newest.
+type updateRules struct{ oldValues, smallContexts bool }
+
+func (tx *Transaction) updateRules() updateRules { return updateRules{tx.OldRules, tx.SmallContexts} }
+
 // checkUpdate validates an update and returns the encoded trait.
-func checkUpdate(before, after *schema.Schema, u *Update, oldRules bool) ([]byte, error) {
+func checkUpdate(before, after *schema.Schema, u *Update, rules updateRules) ([]byte, error) {
 	r := &u.Relationship
 	if err := engine.CheckObjectID(r.Resource.ID); err != nil {
 		return nil, err
@@ -313,11 +318,14 @@ func checkUpdate(before, after *schema.Schema, u *Update, oldRules bool) ([]byte
 	switch u.Op {
 	case Create, Touch:
 		validate := engine.Validate
-		if oldRules {
+		if rules.oldValues {
 			validate = engine.ValidateOld
 		}
 		if err := validate(after, *r); err != nil {
 			return nil, err
+		}
+		if rules.smallContexts {
+			return encodeTraitUpTo(r.Trait, MaxContext)
 		}
 		return encodeTrait(r.Trait)
 	case Delete:

@@ -60,7 +60,7 @@ func (j *judge) precheckUpdates() error {
 	}
 	for i := range j.tx.Updates {
 		if j.schema != nil {
-			if _, err := checkUpdate(j.schema, j.schema, &j.tx.Updates[i], j.tx.OldRules); err == nil {
+			if _, err := checkUpdate(j.schema, j.schema, &j.tx.Updates[i], j.tx.updateRules()); err == nil {
 				continue
 			}
 		}

@@ -259,9 +259,12 @@ func TestLimits(t *testing.T) {
 	context := func(n int) []Update {
 		return updates(t, Touch, `document:d#viewer@user:u[on_day:{"day":"`+strings.Repeat("é", n)+`"}]`)
 	}
-	apply(t, s, &Transaction{Updates: context((MaxContext - 10) / 2)})
+	apply(t, s, &Transaction{Updates: context((MaxStoredContext - 10) / 2)})
 	var tooLarge *ContextTooLargeError
-	if _, err := s.Apply(4, &Transaction{Updates: context(MaxContext/2 - 4)}); !errors.As(err, &tooLarge) {
+	if _, err := s.Apply(4, &Transaction{Updates: context(MaxContext/2 - 4), SmallContexts: true}); !errors.As(err, &tooLarge) {
+		t.Errorf("context above the limit of older clusters: %v", err)
+	}
+	if _, err := s.Apply(5, &Transaction{Updates: context(MaxStoredContext/2 - 4)}); !errors.As(err, &tooLarge) {
 		t.Errorf("context above the limit: %v", err)
 	}
 }

@@ -261,6 +261,9 @@ type Transaction struct {
 	// OldGuards evaluates guards as clusters before version 6 do: see engine.Engine.TopDown.
 	OldGuards bool
 
+	// SmallContexts limits stored contexts to MaxContext, as clusters before version 6 do.
+	SmallContexts bool
+
 	// DeleteExpired selects the rules of cluster version 6, which do not rely on Time being
 	// right: Deletes also remove expired relationships, and an entry of Expired that has an
 	// expiration spares a stored relationship that expires later.

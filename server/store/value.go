@@ -12,9 +12,13 @@ import (
 
 // Limits of stored values, in bytes.
 const (
-	MaxContext  = 25_000   // a stored caveat context as JSON
+	MaxContext  = 25_000   // a stored caveat context as JSON, before cluster version 6
 	MaxDocument = 48 << 10 // a document
-	maxChunk    = 48 << 10 // any value in the database
+	maxChunk    = 48 << 10 // one part of a longer value
+
+	// MaxStoredContext is the largest stored caveat context as JSON. It holds the numbers
+	// that fit into SpiceDB's 25,000 bytes of protobuf, and stays below valueThreshold.
+	MaxStoredContext = 64_000
 )
 
 // The first byte of an encoded trait says which of these fields follow, in this
@@ -35,7 +39,7 @@ var errTrait = errors.New("malformed trait")
 
 // encodeTrait returns the stored form of a trait, nil if it is nil or empty. Equal
 // traits have equal forms.
-func encodeTrait(t *engine.Trait) ([]byte, error) { return encodeTraitUpTo(t, MaxContext) }
+func encodeTrait(t *engine.Trait) ([]byte, error) { return encodeTraitUpTo(t, MaxStoredContext) }
 
 // encodeTuple returns the stored value of a tuple.
 func encodeTuple(t *engine.Trait, written time.Time) ([]byte, error) {
