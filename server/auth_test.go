@@ -160,7 +160,7 @@ var wantedRoles = map[string]string{
 		ExperimentalRegisterRelationshipCounter ExperimentalUnregisterRelationshipCounter
 		WriteDocument DeleteDocument WriteTransaction SaveAssertions DeleteAssertions DeleteTuples`,
 	"admin": `WriteFollowed WriteSchema Remove Promote Demote TransferLeader Drain Join SetAutopilot
-		ExportDocuments RestoreDocuments ImportStore ImportModel ImportChanges
+		ExportDocuments RestoreDocuments ImportTransaction ImportStore ImportModel ImportChanges
 		ListBackups TakeBackup VerifyBackup DescribeNode ReadSettings ReadLog Profile Verify Compact`,
 }
 

@@ -38,7 +38,12 @@ func (s *Server) newReadView(ctx context.Context, consistency *v1.Consistency, c
 	if err != nil {
 		return nil, err
 	}
-	return s.viewOfSnapshot(snap, s.now(), values)
+	a, err := s.viewOfSnapshot(snap, s.now(), values)
+	if err == nil && suspended(ctx, a.engine.Schema) {
+		a.Close()
+		return nil, errSuspended
+	}
+	return a, err
 }
 
 // resumeReadView is newReadView for a request that can have a cursor. With a

@@ -57,6 +57,9 @@ type Suite struct {
 	// CompileSchema compiles a schema text. Imports are relative to file.
 	CompileSchema func(file, text string) (*schema.Schema, error)
 
+	// AnyContext leaves the validation of stored contexts to the caller.
+	AnyContext bool
+
 	Schema        *schema.Schema // nil until a schema was compiled
 	Relationships []engine.Relationship
 	Claims        []Claim
@@ -129,7 +132,11 @@ func (s *Suite) Add(at Place, r engine.Relationship) {
 	}
 	s.seen[r.Key()] = at
 	if s.Schema != nil {
-		if err := engine.Validate(s.Schema, r); err != nil {
+		checked := r
+		if s.AnyContext && r.Trait != nil {
+			checked.Trait = &engine.Trait{Caveat: r.Trait.Caveat, Expires: r.Trait.Expires}
+		}
+		if err := engine.Validate(s.Schema, checked); err != nil {
 			s.Fail(at, "%s: %v", r.Key(), err)
 			return
 		}

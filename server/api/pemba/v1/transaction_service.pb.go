@@ -126,7 +126,7 @@ func (x PermissionGuard_Requirement) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PermissionGuard_Requirement.Descriptor instead.
 func (PermissionGuard_Requirement) EnumDescriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{3, 0}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{5, 0}
 }
 
 type DocumentUpdate_Operation int32
@@ -175,7 +175,134 @@ func (x DocumentUpdate_Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DocumentUpdate_Operation.Descriptor instead.
 func (DocumentUpdate_Operation) EnumDescriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{4, 0}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{6, 0}
+}
+
+type ImportTransactionRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// schema, if set, replaces the schema. Deletes must fit the old schema, and all
+	// relationships that remain must fit the new one.
+	Schema *string `protobuf:"bytes,1,opt,name=schema,proto3,oneof" json:"schema,omitempty"`
+	// updates are the relationships to write and delete. Each may appear once.
+	Updates []*v1.RelationshipUpdate `protobuf:"bytes,2,rep,name=updates,proto3" json:"updates,omitempty"`
+	// progress is required. Its if_version keeps two imports from interleaving.
+	Progress *DocumentUpdate `protobuf:"bytes,3,opt,name=progress,proto3" json:"progress,omitempty"`
+	// idempotency_key makes retries safe, as in WriteTransactionRequest.
+	IdempotencyKey string `protobuf:"bytes,4,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *ImportTransactionRequest) Reset() {
+	*x = ImportTransactionRequest{}
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportTransactionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportTransactionRequest) ProtoMessage() {}
+
+func (x *ImportTransactionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportTransactionRequest.ProtoReflect.Descriptor instead.
+func (*ImportTransactionRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *ImportTransactionRequest) GetSchema() string {
+	if x != nil && x.Schema != nil {
+		return *x.Schema
+	}
+	return ""
+}
+
+func (x *ImportTransactionRequest) GetUpdates() []*v1.RelationshipUpdate {
+	if x != nil {
+		return x.Updates
+	}
+	return nil
+}
+
+func (x *ImportTransactionRequest) GetProgress() *DocumentUpdate {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
+func (x *ImportTransactionRequest) GetIdempotencyKey() string {
+	if x != nil {
+		return x.IdempotencyKey
+	}
+	return ""
+}
+
+type ImportTransactionResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// written_at is the revision of the transaction.
+	WrittenAt *v1.ZedToken `protobuf:"bytes,1,opt,name=written_at,json=writtenAt,proto3" json:"written_at,omitempty"`
+	// document_version is the new version of the progress document.
+	DocumentVersion uint64 `protobuf:"varint,2,opt,name=document_version,json=documentVersion,proto3" json:"document_version,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *ImportTransactionResponse) Reset() {
+	*x = ImportTransactionResponse{}
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportTransactionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportTransactionResponse) ProtoMessage() {}
+
+func (x *ImportTransactionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportTransactionResponse.ProtoReflect.Descriptor instead.
+func (*ImportTransactionResponse) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ImportTransactionResponse) GetWrittenAt() *v1.ZedToken {
+	if x != nil {
+		return x.WrittenAt
+	}
+	return nil
+}
+
+func (x *ImportTransactionResponse) GetDocumentVersion() uint64 {
+	if x != nil {
+		return x.DocumentVersion
+	}
+	return 0
 }
 
 type WriteTransactionRequest struct {
@@ -207,7 +334,7 @@ type WriteTransactionRequest struct {
 
 func (x *WriteTransactionRequest) Reset() {
 	*x = WriteTransactionRequest{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[0]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -219,7 +346,7 @@ func (x *WriteTransactionRequest) String() string {
 func (*WriteTransactionRequest) ProtoMessage() {}
 
 func (x *WriteTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[0]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -232,7 +359,7 @@ func (x *WriteTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteTransactionRequest.ProtoReflect.Descriptor instead.
 func (*WriteTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{0}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *WriteTransactionRequest) GetPreconditions() []*v1.Precondition {
@@ -300,7 +427,7 @@ type WriteTransactionResponse struct {
 
 func (x *WriteTransactionResponse) Reset() {
 	*x = WriteTransactionResponse{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[1]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -312,7 +439,7 @@ func (x *WriteTransactionResponse) String() string {
 func (*WriteTransactionResponse) ProtoMessage() {}
 
 func (x *WriteTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[1]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -325,7 +452,7 @@ func (x *WriteTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteTransactionResponse.ProtoReflect.Descriptor instead.
 func (*WriteTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{1}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *WriteTransactionResponse) GetWrittenAt() *v1.ZedToken {
@@ -362,7 +489,7 @@ type DocumentPrecondition struct {
 
 func (x *DocumentPrecondition) Reset() {
 	*x = DocumentPrecondition{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[2]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -374,7 +501,7 @@ func (x *DocumentPrecondition) String() string {
 func (*DocumentPrecondition) ProtoMessage() {}
 
 func (x *DocumentPrecondition) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[2]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -387,7 +514,7 @@ func (x *DocumentPrecondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentPrecondition.ProtoReflect.Descriptor instead.
 func (*DocumentPrecondition) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{2}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *DocumentPrecondition) GetKey() string {
@@ -420,7 +547,7 @@ type PermissionGuard struct {
 
 func (x *PermissionGuard) Reset() {
 	*x = PermissionGuard{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[3]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -432,7 +559,7 @@ func (x *PermissionGuard) String() string {
 func (*PermissionGuard) ProtoMessage() {}
 
 func (x *PermissionGuard) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[3]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -445,7 +572,7 @@ func (x *PermissionGuard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PermissionGuard.ProtoReflect.Descriptor instead.
 func (*PermissionGuard) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{3}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PermissionGuard) GetRequirement() PermissionGuard_Requirement {
@@ -502,7 +629,7 @@ type DocumentUpdate struct {
 
 func (x *DocumentUpdate) Reset() {
 	*x = DocumentUpdate{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[4]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -514,7 +641,7 @@ func (x *DocumentUpdate) String() string {
 func (*DocumentUpdate) ProtoMessage() {}
 
 func (x *DocumentUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[4]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -527,7 +654,7 @@ func (x *DocumentUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentUpdate.ProtoReflect.Descriptor instead.
 func (*DocumentUpdate) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{4}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *DocumentUpdate) GetOperation() DocumentUpdate_Operation {
@@ -569,7 +696,17 @@ var File_pemba_v1_transaction_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\n" +
-	"\"pemba/v1/transaction_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\"\xf0\x03\n" +
+	"\"pemba/v1/transaction_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\"\xdf\x01\n" +
+	"\x18ImportTransactionRequest\x12\x1b\n" +
+	"\x06schema\x18\x01 \x01(\tH\x00R\x06schema\x88\x01\x01\x12<\n" +
+	"\aupdates\x18\x02 \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\x124\n" +
+	"\bprogress\x18\x03 \x01(\v2\x18.pemba.v1.DocumentUpdateR\bprogress\x12'\n" +
+	"\x0fidempotency_key\x18\x04 \x01(\tR\x0eidempotencyKeyB\t\n" +
+	"\a_schema\"\x7f\n" +
+	"\x19ImportTransactionResponse\x127\n" +
+	"\n" +
+	"written_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x12)\n" +
+	"\x10document_version\x18\x02 \x01(\x04R\x0fdocumentVersion\"\xf0\x03\n" +
 	"\x17WriteTransactionRequest\x12B\n" +
 	"\rpreconditions\x18\x01 \x03(\v2\x1c.authzed.api.v1.PreconditionR\rpreconditions\x121\n" +
 	"\x06guards\x18\x02 \x03(\v2\x19.pemba.v1.PermissionGuardR\x06guards\x12<\n" +
@@ -615,9 +752,10 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\rDocumentClass\x12\x1e\n" +
 	"\x1aDOCUMENT_CLASS_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13DOCUMENT_CLASS_OPEN\x10\x01\x12\x19\n" +
-	"\x15DOCUMENT_CLASS_SEALED\x10\x022\x99\x01\n" +
+	"\x15DOCUMENT_CLASS_SEALED\x10\x022\xa2\x02\n" +
 	"\x12TransactionService\x12\x82\x01\n" +
-	"\x10WriteTransaction\x12!.pemba.v1.WriteTransactionRequest\x1a\".pemba.v1.WriteTransactionResponse\"'\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/pemba/v1/transactions/writeB:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
+	"\x10WriteTransaction\x12!.pemba.v1.WriteTransactionRequest\x1a\".pemba.v1.WriteTransactionResponse\"'\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/pemba/v1/transactions/write\x12\x86\x01\n" +
+	"\x11ImportTransaction\x12\".pemba.v1.ImportTransactionRequest\x1a#.pemba.v1.ImportTransactionResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/transactions/importB:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
 
 var (
 	file_pemba_v1_transaction_service_proto_rawDescOnce sync.Once
@@ -632,46 +770,53 @@ func file_pemba_v1_transaction_service_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_v1_transaction_service_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_pemba_v1_transaction_service_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_pemba_v1_transaction_service_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_pemba_v1_transaction_service_proto_goTypes = []any{
-	(DocumentClass)(0),               // 0: pemba.v1.DocumentClass
-	(PermissionGuard_Requirement)(0), // 1: pemba.v1.PermissionGuard.Requirement
-	(DocumentUpdate_Operation)(0),    // 2: pemba.v1.DocumentUpdate.Operation
-	(*WriteTransactionRequest)(nil),  // 3: pemba.v1.WriteTransactionRequest
-	(*WriteTransactionResponse)(nil), // 4: pemba.v1.WriteTransactionResponse
-	(*DocumentPrecondition)(nil),     // 5: pemba.v1.DocumentPrecondition
-	(*PermissionGuard)(nil),          // 6: pemba.v1.PermissionGuard
-	(*DocumentUpdate)(nil),           // 7: pemba.v1.DocumentUpdate
-	(*v1.Precondition)(nil),          // 8: authzed.api.v1.Precondition
-	(*v1.RelationshipUpdate)(nil),    // 9: authzed.api.v1.RelationshipUpdate
-	(*structpb.Struct)(nil),          // 10: google.protobuf.Struct
-	(*v1.ZedToken)(nil),              // 11: authzed.api.v1.ZedToken
-	(*v1.ObjectReference)(nil),       // 12: authzed.api.v1.ObjectReference
-	(*v1.SubjectReference)(nil),      // 13: authzed.api.v1.SubjectReference
-	(*structpb.Value)(nil),           // 14: google.protobuf.Value
+	(DocumentClass)(0),                // 0: pemba.v1.DocumentClass
+	(PermissionGuard_Requirement)(0),  // 1: pemba.v1.PermissionGuard.Requirement
+	(DocumentUpdate_Operation)(0),     // 2: pemba.v1.DocumentUpdate.Operation
+	(*ImportTransactionRequest)(nil),  // 3: pemba.v1.ImportTransactionRequest
+	(*ImportTransactionResponse)(nil), // 4: pemba.v1.ImportTransactionResponse
+	(*WriteTransactionRequest)(nil),   // 5: pemba.v1.WriteTransactionRequest
+	(*WriteTransactionResponse)(nil),  // 6: pemba.v1.WriteTransactionResponse
+	(*DocumentPrecondition)(nil),      // 7: pemba.v1.DocumentPrecondition
+	(*PermissionGuard)(nil),           // 8: pemba.v1.PermissionGuard
+	(*DocumentUpdate)(nil),            // 9: pemba.v1.DocumentUpdate
+	(*v1.RelationshipUpdate)(nil),     // 10: authzed.api.v1.RelationshipUpdate
+	(*v1.ZedToken)(nil),               // 11: authzed.api.v1.ZedToken
+	(*v1.Precondition)(nil),           // 12: authzed.api.v1.Precondition
+	(*structpb.Struct)(nil),           // 13: google.protobuf.Struct
+	(*v1.ObjectReference)(nil),        // 14: authzed.api.v1.ObjectReference
+	(*v1.SubjectReference)(nil),       // 15: authzed.api.v1.SubjectReference
+	(*structpb.Value)(nil),            // 16: google.protobuf.Value
 }
 var file_pemba_v1_transaction_service_proto_depIdxs = []int32{
-	8,  // 0: pemba.v1.WriteTransactionRequest.preconditions:type_name -> authzed.api.v1.Precondition
-	6,  // 1: pemba.v1.WriteTransactionRequest.guards:type_name -> pemba.v1.PermissionGuard
-	9,  // 2: pemba.v1.WriteTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	7,  // 3: pemba.v1.WriteTransactionRequest.document_updates:type_name -> pemba.v1.DocumentUpdate
-	10, // 4: pemba.v1.WriteTransactionRequest.optional_transaction_metadata:type_name -> google.protobuf.Struct
-	5,  // 5: pemba.v1.WriteTransactionRequest.document_preconditions:type_name -> pemba.v1.DocumentPrecondition
-	11, // 6: pemba.v1.WriteTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	1,  // 7: pemba.v1.PermissionGuard.requirement:type_name -> pemba.v1.PermissionGuard.Requirement
-	12, // 8: pemba.v1.PermissionGuard.resource:type_name -> authzed.api.v1.ObjectReference
-	13, // 9: pemba.v1.PermissionGuard.subject:type_name -> authzed.api.v1.SubjectReference
-	10, // 10: pemba.v1.PermissionGuard.context:type_name -> google.protobuf.Struct
-	2,  // 11: pemba.v1.DocumentUpdate.operation:type_name -> pemba.v1.DocumentUpdate.Operation
-	0,  // 12: pemba.v1.DocumentUpdate.document_class:type_name -> pemba.v1.DocumentClass
-	14, // 13: pemba.v1.DocumentUpdate.value:type_name -> google.protobuf.Value
-	3,  // 14: pemba.v1.TransactionService.WriteTransaction:input_type -> pemba.v1.WriteTransactionRequest
-	4,  // 15: pemba.v1.TransactionService.WriteTransaction:output_type -> pemba.v1.WriteTransactionResponse
-	15, // [15:16] is the sub-list for method output_type
-	14, // [14:15] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	10, // 0: pemba.v1.ImportTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	9,  // 1: pemba.v1.ImportTransactionRequest.progress:type_name -> pemba.v1.DocumentUpdate
+	11, // 2: pemba.v1.ImportTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	12, // 3: pemba.v1.WriteTransactionRequest.preconditions:type_name -> authzed.api.v1.Precondition
+	8,  // 4: pemba.v1.WriteTransactionRequest.guards:type_name -> pemba.v1.PermissionGuard
+	10, // 5: pemba.v1.WriteTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	9,  // 6: pemba.v1.WriteTransactionRequest.document_updates:type_name -> pemba.v1.DocumentUpdate
+	13, // 7: pemba.v1.WriteTransactionRequest.optional_transaction_metadata:type_name -> google.protobuf.Struct
+	7,  // 8: pemba.v1.WriteTransactionRequest.document_preconditions:type_name -> pemba.v1.DocumentPrecondition
+	11, // 9: pemba.v1.WriteTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	1,  // 10: pemba.v1.PermissionGuard.requirement:type_name -> pemba.v1.PermissionGuard.Requirement
+	14, // 11: pemba.v1.PermissionGuard.resource:type_name -> authzed.api.v1.ObjectReference
+	15, // 12: pemba.v1.PermissionGuard.subject:type_name -> authzed.api.v1.SubjectReference
+	13, // 13: pemba.v1.PermissionGuard.context:type_name -> google.protobuf.Struct
+	2,  // 14: pemba.v1.DocumentUpdate.operation:type_name -> pemba.v1.DocumentUpdate.Operation
+	0,  // 15: pemba.v1.DocumentUpdate.document_class:type_name -> pemba.v1.DocumentClass
+	16, // 16: pemba.v1.DocumentUpdate.value:type_name -> google.protobuf.Value
+	5,  // 17: pemba.v1.TransactionService.WriteTransaction:input_type -> pemba.v1.WriteTransactionRequest
+	3,  // 18: pemba.v1.TransactionService.ImportTransaction:input_type -> pemba.v1.ImportTransactionRequest
+	6,  // 19: pemba.v1.TransactionService.WriteTransaction:output_type -> pemba.v1.WriteTransactionResponse
+	4,  // 20: pemba.v1.TransactionService.ImportTransaction:output_type -> pemba.v1.ImportTransactionResponse
+	19, // [19:21] is the sub-list for method output_type
+	17, // [17:19] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_transaction_service_proto_init() }
@@ -679,15 +824,16 @@ func file_pemba_v1_transaction_service_proto_init() {
 	if File_pemba_v1_transaction_service_proto != nil {
 		return
 	}
-	file_pemba_v1_transaction_service_proto_msgTypes[2].OneofWrappers = []any{}
+	file_pemba_v1_transaction_service_proto_msgTypes[0].OneofWrappers = []any{}
 	file_pemba_v1_transaction_service_proto_msgTypes[4].OneofWrappers = []any{}
+	file_pemba_v1_transaction_service_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_transaction_service_proto_rawDesc), len(file_pemba_v1_transaction_service_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   5,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

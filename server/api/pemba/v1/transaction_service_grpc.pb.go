@@ -22,7 +22,8 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	TransactionService_WriteTransaction_FullMethodName = "/pemba.v1.TransactionService/WriteTransaction"
+	TransactionService_WriteTransaction_FullMethodName  = "/pemba.v1.TransactionService/WriteTransaction"
+	TransactionService_ImportTransaction_FullMethodName = "/pemba.v1.TransactionService/ImportTransaction"
 )
 
 // TransactionServiceClient is the client API for TransactionService service.
@@ -35,6 +36,10 @@ type TransactionServiceClient interface {
 	// WriteTransaction evaluates all preconditions and guards on the state before the
 	// transaction. Then it writes everything or nothing.
 	WriteTransaction(ctx context.Context, in *WriteTransactionRequest, opts ...grpc.CallOption) (*WriteTransactionResponse, error)
+	// ImportTransaction writes a schema, relationships and the progress of an import at one
+	// revision. Only its size limits the number of updates: a transaction that is too large
+	// for the log fails with OUT_OF_RANGE. It needs the role admin.
+	ImportTransaction(ctx context.Context, in *ImportTransactionRequest, opts ...grpc.CallOption) (*ImportTransactionResponse, error)
 }
 
 type transactionServiceClient struct {
@@ -55,6 +60,16 @@ func (c *transactionServiceClient) WriteTransaction(ctx context.Context, in *Wri
 	return out, nil
 }
 
+func (c *transactionServiceClient) ImportTransaction(ctx context.Context, in *ImportTransactionRequest, opts ...grpc.CallOption) (*ImportTransactionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ImportTransactionResponse)
+	err := c.cc.Invoke(ctx, TransactionService_ImportTransaction_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // TransactionServiceServer is the server API for TransactionService service.
 // All implementations must embed UnimplementedTransactionServiceServer
 // for forward compatibility.
@@ -65,6 +80,10 @@ type TransactionServiceServer interface {
 	// WriteTransaction evaluates all preconditions and guards on the state before the
 	// transaction. Then it writes everything or nothing.
 	WriteTransaction(context.Context, *WriteTransactionRequest) (*WriteTransactionResponse, error)
+	// ImportTransaction writes a schema, relationships and the progress of an import at one
+	// revision. Only its size limits the number of updates: a transaction that is too large
+	// for the log fails with OUT_OF_RANGE. It needs the role admin.
+	ImportTransaction(context.Context, *ImportTransactionRequest) (*ImportTransactionResponse, error)
 	mustEmbedUnimplementedTransactionServiceServer()
 }
 
@@ -77,6 +96,9 @@ type UnimplementedTransactionServiceServer struct{}
 
 func (UnimplementedTransactionServiceServer) WriteTransaction(context.Context, *WriteTransactionRequest) (*WriteTransactionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method WriteTransaction not implemented")
+}
+func (UnimplementedTransactionServiceServer) ImportTransaction(context.Context, *ImportTransactionRequest) (*ImportTransactionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ImportTransaction not implemented")
 }
 func (UnimplementedTransactionServiceServer) mustEmbedUnimplementedTransactionServiceServer() {}
 func (UnimplementedTransactionServiceServer) testEmbeddedByValue()                            {}
@@ -117,6 +139,24 @@ func _TransactionService_WriteTransaction_Handler(srv interface{}, ctx context.C
 	return interceptor(ctx, in, info, handler)
 }
 
+func _TransactionService_ImportTransaction_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ImportTransactionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionServiceServer).ImportTransaction(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TransactionService_ImportTransaction_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionServiceServer).ImportTransaction(ctx, req.(*ImportTransactionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // TransactionService_ServiceDesc is the grpc.ServiceDesc for TransactionService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -127,6 +167,10 @@ var TransactionService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "WriteTransaction",
 			Handler:    _TransactionService_WriteTransaction_Handler,
+		},
+		{
+			MethodName: "ImportTransaction",
+			Handler:    _TransactionService_ImportTransaction_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
