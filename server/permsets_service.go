@@ -219,6 +219,9 @@ func (s *permissionSetsService) WatchRows(r *pembav1.WatchRowsRequest, out grpc.
 		if err != nil {
 			return err
 		}
+		if step == nil && f.Overdue() { // an idle message would confirm rows that have expired
+			continue
+		}
 		view := f.View()
 		if step != nil && step.Rebuild != "" {
 			if err := s.check(view, own); err != nil {

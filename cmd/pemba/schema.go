@@ -100,6 +100,7 @@ replaced the schema in the meantime.`,
 				text = compiled.Canonical()
 			}
 			return a.withNewClient(c.Context(), func(cl *client) error {
+				a.warnOfFollowed(c.Context(), cl, compiled)
 				if reason != "" {
 					written, err := cl.writeSchemaFor(c.Context(), text, reason)
 					if err != nil {

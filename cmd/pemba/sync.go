@@ -5,17 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/pgsync"
 	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
-	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/schema"
-	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 func syncCommands(a *app) *cobra.Command {
@@ -34,33 +29,6 @@ type syncFlags struct {
 	metricsAddr string
 
 	once, rebuild, verify, print bool
-}
-
-func syncPostgresCommand(a *app) *cobra.Command {
-	f := syncFlags{}
-	url, schema := "", "pemba"
-	c := f.command(a, &keeper{
-		open: func(ctx context.Context, waiting func()) (setrows.Target, error) {
-			return pgsync.Open(ctx, url, schema, waiting)
-		},
-		lost: pgsync.Lost,
-		query: func(root *setrows.Root, subjectType string) (string, error) {
-			return pgsync.Query(schema, root, subjectType), nil
-		},
-	}, "print-sql")
-	c.Use, c.Short = "postgres", "Keep permission sets in PostgreSQL"
-	c.Long = `Creates tables of permission sets in a PostgreSQL database, fills them, and then applies
-every change, until Ctrl-C. After a crash it continues where it was. When everything has to
-be read again, it fills new tables, and the old ones stay in use until the new ones are
-ready. If several processes run for the same tables, one writes and the others wait to take
-over.
-
-Without --url it uses the environment variables of PostgreSQL's own tools: PGHOST, PGUSER,
-PGSERVICE and the others.`
-	c.Example = "  pemba sync postgres --url postgres://app@db/app --follow document#view@user\n  pemba sync postgres --follow document#view@user --print-sql"
-	c.Flags().StringVar(&url, "url", "", "address of the database, as postgres://USER:PASSWORD@HOST/DATABASE")
-	c.Flags().StringVar(&schema, "schema", schema, "schema of the tables")
-	return c
 }
 
 // command makes the command of a keeper, with the flags that all of them have.
@@ -88,26 +56,35 @@ type keeper struct {
 	open  func(ctx context.Context, waiting func()) (setrows.Target, error)
 	lost  func(error) bool // it may be there again soon
 	query func(root *setrows.Root, subjectType string) (string, error)
+
+	attach func(*syncer) // unless nil, called before all else
+
+	// repairable, unless nil, accepts errors that end the command at its start, but are
+	// retried once it has worked: an exit would leave revoked rows visible.
+	repairable func(error) bool
 }
 
 // syncer keeps the rows of one list of permissions.
 type syncer struct {
-	app    *app
-	cl     *client
-	flags  *syncFlags
-	follow []*pembav1.FollowedPermission
+	app   *app
+	cl    *client
+	flags *syncFlags
+	syncPlan
 
-	keeper   *keeper
-	followed setrows.Followed
-	target   setrows.Target
-	rebuild  string // why the tables have to be filled anew; "": they need not be
-	reached  bool   // the tables were brought to a revision since the last failure
-	metrics  *syncMetrics
+	keeper  *keeper
+	target  setrows.Target
+	rebuild string // why the tables have to be filled anew; "": they need not be
+	reached bool   // the tables were brought to a revision since the last failure
+	started bool   // they were at least once
+	metrics *syncMetrics
 }
 
 // run goes on after either side was gone for a while.
 func (s *syncer) run(ctx context.Context) (err error) {
 	s.metrics = newSyncMetrics()
+	if s.keeper.attach != nil {
+		s.keeper.attach(s)
+	}
 	if s.flags.print || s.flags.verify {
 		return s.session(ctx)
 	}
@@ -123,13 +100,14 @@ func (s *syncer) run(ctx context.Context) (err error) {
 	}
 	for pause := firstPause; ; pause = min(2*pause, mostPause) {
 		err := s.session(ctx)
+		s.started = s.started || s.reached
 		switch {
 		case ctx.Err() != nil:
 			return nil
 		case errors.Is(err, setrows.ErrAgain):
-			pause = firstPause
+			pause, s.rebuild = firstPause, cmp.Or(s.rebuild, "the database requires it")
 			continue
-		case err == nil, !lost(err) && !s.keeper.lost(err):
+		case err == nil, !s.retries(err):
 			return err
 		case s.reached:
 			pause, s.reached = firstPause, false
@@ -142,25 +120,50 @@ func (s *syncer) run(ctx context.Context) (err error) {
 	}
 }
 
+func (s *syncer) retries(err error) bool {
+	return lost(err) || s.keeper.lost(err) || s.started && !s.flags.once && s.keeper.repairable != nil && s.keeper.repairable(err)
+}
+
 // session is one connection to each side.
 func (s *syncer) session(ctx context.Context) (err error) {
 	if err := s.plan(ctx); err != nil {
 		return err
 	}
+	if s.fault != nil && (s.flags.print || s.flags.verify) {
+		return s.fault
+	}
 	if s.flags.print {
 		return s.printQueries()
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	waited, err := s.open(ctx, cancel)
-	if err != nil {
-		return err
+	waited := false
+	waiting := func() {
+		if !waited && !s.flags.verify {
+			s.app.note("another process writes these tables; waiting to take over")
+		}
+		waited = true
+	}
+	if s.target, err = s.keeper.open(ctx, waiting); err != nil {
+		return fmt.Errorf("the database: %w", err)
 	}
 	defer func() { err = errors.Join(err, s.target.Close()) }()
+	if err := s.acquire(ctx, waiting); err != nil {
+		return err
+	}
 	if waited { // the schema may be another one by now
 		if err := s.plan(ctx); err != nil {
 			return err
 		}
+	}
+	return s.write(ctx)
+}
+
+// write loads the rows if necessary, and follows their changes.
+func (s *syncer) write(ctx context.Context) error {
+	if t, ok := s.target.(setrows.Skipper); ok {
+		t.OnSkip(func(what string) {
+			s.metrics.skipped.Inc()
+			s.app.note("skipped: %s", what)
+		})
 	}
 	s.target.Keep(s.followed)
 	at, ok, err := s.target.Position(ctx)
@@ -171,92 +174,87 @@ func (s *syncer) session(ctx context.Context) (err error) {
 		return fmt.Errorf("there are no rows of %s", s.followed.Follow)
 	case s.flags.verify:
 		return s.verify(ctx, at)
-	case !ok || s.rebuild != "":
+	case s.fault != nil && !ok && at.Token == "" && !s.started: // probably a typing error
+		return s.fault
+	case s.fault != nil:
+		s.app.note("warning: the schema lacks %s, which grants nothing until it is defined again or no longer followed", strings.Join(s.followed.Missing, ", "))
+	}
+	s.metrics.missing.Set(float64(len(s.followed.Missing)))
+	if err := s.readLag(ctx); err != nil {
+		return err
+	}
+	if ok && s.rebuild == "" {
+		if err := s.checkResumable(ctx, at); err != nil {
+			return err
+		}
+	} else {
 		if at, err = s.load(ctx); err != nil {
 			return err
 		}
 		s.metrics.loads.WithLabelValues(cmp.Or(s.rebuild, "there were no tables of what is followed")).Inc()
 		s.rebuild = ""
 	}
-	return s.watch(ctx, at)
+	return cmp.Or(s.watch(ctx, at), s.fault)
 }
 
-// verifyPatience is how long --verify waits for a writer, which may just be ending.
-const verifyPatience = 5 * time.Second
+// sharedTarget is a target for which several processes compete.
+type sharedTarget interface {
+	TryAcquire(ctx context.Context) (bool, error)
+	Abandoned(ctx context.Context, follow string) ([]string, error)
+}
+
+const (
+	// verifyPatience is how long --verify waits for a writer, which may just have died.
+	verifyPatience = 6 * time.Second
+	acquireEvery   = 500 * time.Millisecond
+)
 
 var errWritten = errors.New("another process writes these tables, so they cannot be compared at one revision; stop it, verify, and start it again")
 
-// open waits until no other process writes the tables. giveUp ends ctx.
-func (s *syncer) open(ctx context.Context, giveUp context.CancelCauseFunc) (waited bool, err error) {
-	var patience *time.Timer
-	s.target, err = s.keeper.open(ctx, func() {
-		if !s.flags.verify {
-			s.app.note("another process writes these tables; waiting to take over")
-		} else if !waited {
-			patience = time.AfterFunc(verifyPatience, func() { giveUp(errWritten) })
+// acquire waits until no other process writes the tables.
+func (s *syncer) acquire(ctx context.Context, waiting func()) error {
+	t, shared := s.target.(sharedTarget)
+	if !shared {
+		return nil
+	}
+	for began := time.Now(); ; {
+		acquired, err := t.TryAcquire(ctx)
+		if err != nil {
+			return fmt.Errorf("the database: %w", err)
 		}
-		waited = true
-	})
-	if patience != nil && !patience.Stop() && err != nil {
-		return waited, errWritten
+		switch abandoned, err := t.Abandoned(ctx, s.followed.Follow); {
+		case err != nil:
+			return err
+		case len(abandoned) > 0 && s.rebuild != "--rebuild" && !s.flags.verify:
+			return refusedf("the tables hold %s, which this process does not follow: add it with --follow, use another --schema, or give --rebuild to delete its rows", strings.Join(abandoned, ", "))
+		case acquired:
+			return nil
+		case s.flags.verify && time.Since(began) > verifyPatience:
+			return errWritten
+		}
+		if err := s.readLag(ctx); err != nil {
+			return err
+		}
+		waiting()
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(acquireEvery):
+		}
 	}
-	if err != nil {
-		return waited, fmt.Errorf("the database: %w", err)
-	}
-	return waited, nil
 }
 
-// plan finds out what is followed, and which tables that takes.
-func (s *syncer) plan(ctx context.Context) (err error) {
-	if s.follow, err = toFollowed(s.flags.follow); err != nil {
-		return err
+// readLag sets the lag metric from the stored heartbeat.
+func (s *syncer) readLag(ctx context.Context) error {
+	t, ok := s.target.(setrows.Heartbeater)
+	if !ok {
+		return nil
 	}
-	if len(s.follow) == 0 {
-		r, err := s.cl.sets.ReadFollowed(ctx, &pembav1.ReadFollowedRequest{Consistency: consistencyAt("")})
-		if err != nil {
-			return err
-		}
-		for _, f := range r.GetFollowed() {
-			s.follow = append(s.follow, f.GetPermission())
-		}
+	age, ok, err := t.Age(ctx)
+	if ok && err == nil {
+		s.metrics.fresh.Store(new(time.Now().Add(-age)))
 	}
-	if len(s.follow) == 0 {
-		return usagef("nothing is followed: give --follow document#view@user, or `pemba sets follow` it for the cluster")
-	}
-	compiled, err := s.cl.schema(ctx)
-	if err != nil {
-		return err
-	}
-	s.followed = setrows.Followed{Linked: map[string]bool{}}
-	var roots []*schema.Relation
-	var subjects []*schema.Type
-	names := make([]string, 0, len(s.follow))
-	for _, f := range s.follow {
-		f.Wildcards = true // the queries know them
-		r, err := engine.Resolve(compiled, f.GetResourceType(), f.GetPermission())
-		if err != nil {
-			return err
-		}
-		t := compiled.Type(f.GetSubjectType())
-		if t == nil {
-			return &engine.UnknownTypeError{Type: f.GetSubjectType()}
-		}
-		names, roots, subjects = append(names, followedName(f)), append(roots, r), append(subjects, t)
-		i := slices.IndexFunc(s.followed.Roots, func(root setrows.Root) bool { return root.Set == r.String() })
-		if i < 0 {
-			i = len(s.followed.Roots)
-			s.followed.Roots = append(s.followed.Roots, setrows.Root{Set: r.String()})
-		}
-		root := &s.followed.Roots[i]
-		root.Subjects, root.Wild = append(root.Subjects, t.Name), root.Wild || engine.WildcardSource(r, t) != nil
-	}
-	slices.Sort(names)
-	s.followed.Follow = strings.Join(names, " ")
-	plan := engine.NewSetPlan(compiled, roots, subjects)
-	for _, r := range compiled.Relations() {
-		s.followed.Linked[r.String()] = plan.Linked(r)
-	}
-	return nil
+	return err
 }
 
 func (s *syncer) printQueries() error {

@@ -192,7 +192,7 @@ func startSynced(t testing.TB, url string) *synced {
 }
 
 // serve starts the server.
-func (s *synced) serve(args ...string) {
+func (s *synced) serve(args ...string) *background {
 	s.Helper()
 	server := s.pemba(append([]string{"serve", "-o", "jsonl", "--grpc-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0", "--metrics-addr", "127.0.0.1:0"}, args...)...)
 	b := &background{cmd: server}
@@ -210,6 +210,7 @@ func (s *synced) serve(args ...string) {
 		s.Fatalf("%v\n%s", err, &b.stderr)
 	}
 	s.endpoint = at.GRPC
+	return b
 }
 
 // connect connects to the database.

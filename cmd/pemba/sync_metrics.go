@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"math"
 	"net"
 	"net/http"
 	"sync/atomic"
@@ -19,8 +20,10 @@ type syncMetrics struct {
 	revision prometheus.Gauge
 	rows     prometheus.Counter
 	loads    *prometheus.CounterVec
+	skipped  prometheus.Counter
+	missing  prometheus.Gauge
 
-	fresh atomic.Int64 // when the tables last had all that the server said, in nanoseconds
+	fresh atomic.Pointer[time.Time] // the heartbeat; nil while it is unknown
 }
 
 func newSyncMetrics() *syncMetrics {
@@ -29,12 +32,18 @@ func newSyncMetrics() *syncMetrics {
 		revision: prometheus.NewGauge(prometheus.GaugeOpts{Name: "pemba_sync_revision", Help: "Revision of the tables."}),
 		rows:     prometheus.NewCounter(prometheus.CounterOpts{Name: "pemba_sync_rows_total", Help: "Rows that were written or removed."}),
 		loads:    prometheus.NewCounterVec(prometheus.CounterOpts{Name: "pemba_sync_loads_total", Help: "How often all rows were read, by reason."}, []string{"reason"}),
+		skipped:  prometheus.NewCounter(prometheus.CounterOpts{Name: "pemba_sync_skipped_total", Help: "Items that the database cannot store."}),
+		missing:  prometheus.NewGauge(prometheus.GaugeOpts{Name: "pemba_sync_missing_permissions", Help: "Followed permissions that the schema lacks."}),
 	}
-	m.fresh.Store(time.Now().UnixNano())
 	lag := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "pemba_sync_lag_seconds", Help: "Time since the tables had everything that the server knew. Up to two seconds are usual.",
-	}, func() float64 { return time.Since(time.Unix(0, m.fresh.Load())).Seconds() })
-	m.registry.MustRegister(m.revision, m.rows, m.loads, lag)
+		Name: "pemba_sync_lag_seconds", Help: "Time since the tables had everything that the cluster had committed; +Inf while unknown. Up to two seconds are usual.",
+	}, func() float64 {
+		if at := m.fresh.Load(); at != nil {
+			return time.Since(*at).Seconds()
+		}
+		return math.Inf(1)
+	})
+	m.registry.MustRegister(m.revision, m.rows, m.loads, m.skipped, m.missing, lag)
 	return m
 }
 
@@ -42,7 +51,6 @@ func newSyncMetrics() *syncMetrics {
 func (m *syncMetrics) applied(at setrows.Position, rows int) {
 	m.revision.Set(float64(at.Revision))
 	m.rows.Add(float64(rows))
-	m.fresh.Store(time.Now().UnixNano())
 }
 
 // serveMetrics answers at an address until stop.

@@ -20,7 +20,7 @@ func viewRow(document, user string, state engine.State) setrows.Row {
 // load replaces all rows of a database.
 func (s *synced) load(to setrows.Target, rows []setrows.Row) {
 	s.Helper()
-	to.Keep(setrows.Followed{Roots: []setrows.Root{*documentView}})
+	to.Keep(setrows.Followed{Follow: "document#view@user", Roots: []setrows.Root{*documentView}})
 	load, err := to.Load(s.Context())
 	if err == nil {
 		err = load.Add(s.Context(), rows)

@@ -6,21 +6,17 @@ CREATE INDEX ON documents (title, id);
 -- What a user sees, for pages of a sorted list. The body is that of `pemba sync postgres --follow document#view@user
 -- --print-sql`, without its order and limit: PostgreSQL puts it into the query that calls it.
 CREATE FUNCTION visible_documents(who text) RETURNS SETOF documents LANGUAGE sql STABLE AS $$
-WITH mine AS NOT MATERIALIZED (
-	SELECT v.id FROM pemba.document_view v
-	WHERE v.state = 2 AND v.set_id = ANY ((SELECT pemba.sets_of('user', who))::int[])
-)
+WITH mine AS MATERIALIZED (SELECT * FROM pemba.document_view_page('user', who))
 SELECT d.id, d.title, d.created FROM (
-	SELECT o.*, true AS few FROM unnest((SELECT pemba.document_view_few('user', who))::text[]) f (id) JOIN documents o ON o.id = f.id
+	SELECT o.*, true AS few FROM unnest((SELECT few FROM mine)) f (id) JOIN documents o ON o.id = f.id
 	UNION ALL SELECT o.*, false FROM documents o
 ) d
-WHERE (d.few OR (SELECT pemba.document_view_many('user', who)) AND CASE
-	WHEN EXISTS (SELECT FROM mine OFFSET 10000) THEN EXISTS (SELECT FROM mine WHERE id = d.id OFFSET 0)
-	ELSE d.id IN (SELECT id FROM mine LIMIT 10000) END)
+WHERE (d.few OR (SELECT few IS NULL FROM mine) AND CASE
+	WHEN (SELECT many IS NULL FROM mine) THEN EXISTS (SELECT FROM pemba.document_view_rows('user', who) r (id) WHERE r.id = d.id OFFSET 0)
+	ELSE d.id IN (SELECT unnest(many) FROM mine) END)
 $$;
 
 -- The same, to count or to export all of it.
 CREATE FUNCTION all_visible_documents(who text) RETURNS SETOF documents LANGUAGE sql STABLE AS $$
-SELECT d.* FROM documents d WHERE d.id IN (
-	SELECT v.id FROM pemba.document_view v WHERE v.state = 2 AND v.set_id = ANY ((SELECT pemba.sets_of('user', who))::int[]))
+SELECT d.* FROM documents d WHERE d.id IN (SELECT pemba.document_view_ids('user', who))
 $$;

@@ -105,6 +105,9 @@ func IsGone(err error) bool {
 // View returns the view of the newest revision that was compared. The follower closes it.
 func (f *Follower) View() *View { return f.view }
 
+// Overdue reports whether a relationship has expired that the view still contains.
+func (f *Follower) Overdue() bool { return f.expiries.due(f.source.Now()) }
+
 // Close closes the views of the follower.
 func (f *Follower) Close() {
 	for _, v := range []*View{f.before, f.view} {

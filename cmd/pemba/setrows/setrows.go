@@ -17,6 +17,9 @@ type Followed struct {
 	Follow string // as text: other tables are made for another list
 	Roots  []Root
 	Linked map[string]bool // sets that others may link to, as "group#member"
+
+	// Missing are the entries of Follow that the schema lacks. They have no rows.
+	Missing []string
 }
 
 // Root is a followed permission.

@@ -1,0 +1,75 @@
+-- The functions of one permission. t and i are the type and id of a subject. A suffix is
+-- one word of at most seven letters, so that names neither collide nor are truncated.
+
+-- The objects on which the wildcard does not apply to the subject.
+CREATE OR REPLACE FUNCTION {schema}."{prefix}_except"(t text, i text) RETURNS SETOF text LANGUAGE plpgsql STABLE ROWS 10 AS $$
+DECLARE own int := {schema}.subject_number(t, i);
+BEGIN
+	RETURN QUERY SELECT id FROM {schema}."{table}" WHERE set_id = own AND state < 2;
+END $$;
+
+-- An id for each way in which the subject has the permission. The planner inlines this.
+CREATE OR REPLACE FUNCTION {schema}."{prefix}_rows"(t text, i text) RETURNS SETOF text LANGUAGE sql STABLE AS $$
+	SELECT v.id FROM {schema}."{table}" v
+	WHERE v.state = 2 AND v.set_id = ANY ((SELECT {schema}.subject_sets('{permission}', t, i))::int[])
+		AND (v.set_id <> (SELECT {schema}.subject_number(t, '*')) OR v.id NOT IN (SELECT {schema}."{prefix}_except"(t, i)))
+$$;
+GRANT EXECUTE ON FUNCTION {schema}."{prefix}_except"(text, text), {schema}."{prefix}_rows"(text, text) TO PUBLIC;
+
+CREATE OR REPLACE FUNCTION {schema}."{prefix}_ids"(t text, i text) RETURNS SETOF text
+LANGUAGE plpgsql STABLE ROWS 100 SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+	PERFORM {schema}.assert_fresh('{permission}@' || t); -- the scan of an empty table would not
+	RETURN QUERY SELECT DISTINCT id FROM {schema}."{prefix}_rows"(t, i) id;
+END $$;
+
+CREATE OR REPLACE FUNCTION {schema}."{prefix}_uuids"(t text, i text) RETURNS SETOF uuid LANGUAGE sql STABLE AS $$
+	SELECT k FROM (SELECT {schema}.to_uuid(id) AS k FROM {schema}."{prefix}_ids"(t, i) id OFFSET 0) q WHERE k IS NOT NULL
+$$;
+
+CREATE OR REPLACE FUNCTION {schema}."{prefix}_bigints"(t text, i text) RETURNS SETOF bigint LANGUAGE sql STABLE AS $$
+	SELECT k FROM (SELECT {schema}.to_bigint(id) AS k FROM {schema}."{prefix}_ids"(t, i) id OFFSET 0) q WHERE k IS NOT NULL
+$$;
+
+CREATE OR REPLACE FUNCTION {schema}."{prefix}_check"(t text, i text, k text) RETURNS bool
+LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+	PERFORM {schema}.assert_fresh('{permission}@' || t);
+	RETURN EXISTS (SELECT FROM {schema}."{prefix}_rows"(t, i) id WHERE id = k COLLATE "default");
+END $$;
+
+CREATE OR REPLACE FUNCTION {schema}."{prefix}_check"(t text, i text, k uuid) RETURNS bool LANGUAGE sql STABLE AS $$
+	SELECT {schema}."{prefix}_check"(t, i, k::text)
+$$;
+
+CREATE OR REPLACE FUNCTION {schema}."{prefix}_check"(t text, i text, k bigint) RETURNS bool LANGUAGE sql STABLE AS $$
+	SELECT {schema}."{prefix}_check"(t, i, k::text)
+$$;
+
+-- The ids for the query in query.go: few to fetch by key, many to hash, or neither.
+CREATE OR REPLACE FUNCTION {schema}."{prefix}_page"(t text, i text, OUT few text[], OUT many text[])
+LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan AS $$
+DECLARE ids text[];
+BEGIN
+	PERFORM {schema}.assert_fresh('{permission}@' || t);
+	ids := ARRAY (SELECT id FROM {schema}."{prefix}_rows"(t, i) id LIMIT 10001);
+	IF cardinality(ids) <= least({few}, 10000) THEN
+		few := ARRAY (SELECT DISTINCT unnest(ids));
+	ELSIF cardinality(ids) <= 10000 THEN
+		many := ids;
+	END IF;
+END $$;
+
+-- For queries of release 0.2.0. Their branch for many objects may ignore exceptions, so an
+-- excepted subject always takes the other. Without an id they list the public objects.
+CREATE OR REPLACE FUNCTION {schema}."{table}_many"(t text, i text) RETURNS bool
+LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+	RETURN EXISTS (SELECT FROM {schema}."{prefix}_rows"(t, coalesce(nullif(i, ''), '*')) OFFSET {few}) AND NOT {schema}.is_excepted(t, i);
+END $$;
+
+CREATE OR REPLACE FUNCTION {schema}."{table}_few"(t text, i text) RETURNS text[]
+LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+	RETURN CASE WHEN NOT {schema}."{table}_many"(t, i) THEN ARRAY (SELECT DISTINCT id FROM {schema}."{prefix}_rows"(t, coalesce(nullif(i, ''), '*')) id) END;
+END $$;

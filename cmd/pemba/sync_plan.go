@@ -1,0 +1,152 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"reflect"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/schema"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/permsets"
+)
+
+// syncPlan is what a list of permissions means under the schema of one revision.
+type syncPlan struct {
+	head     clusterHead
+	wanted   []*pembav1.FollowedPermission
+	follow   []*pembav1.FollowedPermission // those of wanted that the schema has
+	fault    error                         // why it lacks one
+	followed setrows.Followed
+}
+
+// plan finds out what is followed, and which tables that takes.
+func (s *syncer) plan(ctx context.Context) error {
+	wanted, err := toFollowed(s.flags.follow)
+	if err != nil {
+		return err
+	}
+	head, err := s.cl.clusterHead(ctx)
+	if err != nil {
+		return err
+	}
+	if len(wanted) == 0 {
+		for _, f := range head.followed {
+			wanted = append(wanted, f.GetPermission())
+		}
+	}
+	if len(wanted) == 0 { // tables that are in use must not be left behind
+		wanted = s.wanted
+	}
+	if len(wanted) == 0 {
+		return usagef("nothing is followed: give --follow document#view@user, or `pemba sets follow` it for the cluster")
+	}
+	s.wanted = wanted
+	plan, err := s.planAt(ctx, head.Token)
+	if err == nil {
+		plan.head = head
+		s.syncPlan = plan
+	}
+	return err
+}
+
+func (s *syncer) planAt(ctx context.Context, token string) (syncPlan, error) {
+	p := syncPlan{wanted: s.wanted, followed: setrows.Followed{Linked: map[string]bool{}}}
+	stored, err := s.cl.schemaText(ctx, token)
+	if isCode(err, codes.NotFound) {
+		p.fault = err
+	} else if err != nil {
+		return p, err
+	}
+	compiled, err := stored.compile()
+	if err != nil {
+		return p, err
+	}
+	var roots []*schema.Relation
+	var subjects []*schema.Type
+	names := make([]string, 0, len(p.wanted))
+	for _, f := range p.wanted {
+		f.Wildcards = true // the queries know them
+		root := p.root(f.GetResourceType() + "#" + f.GetPermission())
+		names, root.Subjects = append(names, followedName(f)), append(root.Subjects, f.GetSubjectType())
+		r, t, err := resolveFollowed(compiled, f)
+		if err != nil {
+			p.fault, p.followed.Missing = cmp.Or(p.fault, err), append(p.followed.Missing, followedName(f))
+			continue
+		}
+		p.follow, roots, subjects = append(p.follow, f), append(roots, r), append(subjects, t)
+		root.Wild = root.Wild || engine.WildcardSource(r, t) != nil
+	}
+	slices.Sort(names)
+	p.followed.Follow = strings.Join(names, " ")
+	sets := engine.NewSetPlan(compiled, roots, subjects)
+	for _, r := range compiled.Relations() {
+		if sets.Linked(r) {
+			p.followed.Linked[r.String()] = true
+		}
+	}
+	return p, nil
+}
+
+// root finds or adds a root.
+func (p *syncPlan) root(set string) *setrows.Root {
+	i := slices.IndexFunc(p.followed.Roots, func(root setrows.Root) bool { return root.Set == set })
+	if i < 0 {
+		i, p.followed.Roots = len(p.followed.Roots), append(p.followed.Roots, setrows.Root{Set: set})
+	}
+	return &p.followed.Roots[i]
+}
+
+func resolveFollowed(compiled *schema.Schema, f *pembav1.FollowedPermission) (*schema.Relation, *schema.Type, error) {
+	r, err := engine.Resolve(compiled, f.GetResourceType(), f.GetPermission())
+	t := compiled.Type(f.GetSubjectType())
+	if err == nil && t == nil {
+		err = &engine.UnknownTypeError{Type: f.GetSubjectType()}
+	}
+	return r, t, err
+}
+
+// otherHistory is a reason to read all rows again.
+const otherHistory = "the cluster was restored or replaced"
+
+// checkResumable returns setrows.ErrAgain if changes cannot be applied to the stored rows.
+func (s *syncer) checkResumable(ctx context.Context, at setrows.Position) error {
+	head, err := s.cl.clusterHead(ctx) // the previous writer may have passed the head of the plan
+	if err != nil {
+		return err
+	}
+	if !sameHistory(at.Token, head.Token) || at.Revision > head.Revision {
+		return s.again(ctx, otherHistory)
+	}
+	return s.checkPlan(ctx, at.Token)
+}
+
+// checkPlan returns setrows.ErrAgain if the plan does not fit the schema of a revision.
+func (s *syncer) checkPlan(ctx context.Context, token string) error {
+	then, err := s.planAt(ctx, token)
+	switch {
+	case isCode(err, codes.FailedPrecondition), isCode(err, codes.OutOfRange):
+		return s.again(ctx, string(permsets.TokenTooOld))
+	case err == nil && !reflect.DeepEqual(then.followed, s.followed):
+		return s.again(ctx, string(permsets.SchemaChanged))
+	}
+	return err
+}
+
+// warnOfFollowed names the followed permissions that a schema lacks.
+func (a *app) warnOfFollowed(ctx context.Context, cl *client, compiled *schema.Schema) {
+	r, err := cl.sets.ReadFollowed(ctx, &pembav1.ReadFollowedRequest{})
+	if err != nil { // other servers lack the call, and the write reports any real failure
+		return
+	}
+	for _, f := range r.GetFollowed() {
+		if _, _, err := resolveFollowed(compiled, f.GetPermission()); err != nil {
+			a.note("warning: the cluster follows %s, which this schema lacks: its copies will grant nothing", followedName(f.GetPermission()))
+		}
+	}
+}

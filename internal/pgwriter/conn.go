@@ -1,0 +1,135 @@
+// Package pgwriter connects a long-running process to an application's PostgreSQL
+// database as the only writer of something. Every transaction checks a lease (lease.go)
+// and sets its own timeouts, so it also works through a pooler in transaction mode.
+package pgwriter
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// responseTimeout limits steps that do no work, to detect a server that has vanished.
+const responseTimeout = 15 * time.Second
+
+// begin overrides the application's defaults. The idle timeout releases the locks of a
+// frozen writer. Without row_security a policy raises an error instead of hiding rows
+// from a DELETE.
+const begin = `BEGIN ISOLATION LEVEL READ COMMITTED;
+SET LOCAL statement_timeout = 0; SET LOCAL lock_timeout = '5s'; SET LOCAL row_security = off;
+SET LOCAL idle_in_transaction_session_timeout = '30s';
+SELECT set_config('transaction_timeout', '0', true) WHERE current_setting('transaction_timeout', true) IS NOT NULL`
+
+// Conn is a connection to a primary server. After an error, close it and connect again.
+type Conn struct {
+	schema, name string
+
+	mu      sync.Mutex // the lease is renewed in the background
+	conn    *pgx.Conn
+	owner   string // of the lease; "" until it is acquired
+	renewed time.Time
+	failed  error  // of a renewal
+	stop    func() // ends the renewals
+}
+
+// Connect connects to a database. Processes with the same schema and name exclude each
+// other. The name is also the application_name.
+func Connect(ctx context.Context, url, schema, name string) (*Conn, error) {
+	if schema == "" || len(schema) > 63 {
+		return nil, fmt.Errorf("the schema name %q must have 1 to 63 bytes", schema)
+	}
+	config, err := pgx.ParseConfig(url)
+	if err != nil {
+		return nil, fmt.Errorf("the address of the database: %w", err)
+	}
+	config.RuntimeParams["application_name"] = name
+	config.DefaultQueryExecMode = pgx.QueryExecModeExec // prepared statements would stay in a pool
+	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, responseTimeout)
+	if config.ValidateConnect == nil {
+		config.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
+	}
+	conn, err := pgx.ConnectConfig(ctx, config)
+	if err != nil {
+		return nil, err
+	}
+	return &Conn{schema: schema, name: name, conn: conn}, nil
+}
+
+// Read runs f in a transaction that does not require the lease.
+func (c *Conn) Read(ctx context.Context, f func(pgx.Tx) error) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.transact(ctx, f)
+}
+
+func (c *Conn) transact(ctx context.Context, f func(pgx.Tx) error) error {
+	if c.failed != nil {
+		return c.failed
+	}
+	starting, cancel := context.WithTimeout(ctx, responseTimeout)
+	defer cancel()
+	tx, err := c.conn.BeginTx(starting, pgx.TxOptions{BeginQuery: begin})
+	if Code(err) == "08P01" && strings.Contains(err.Error(), "statement pooling") {
+		return errors.New("the pooler does not allow transactions: set its pool_mode to transaction or session")
+	}
+	if err != nil {
+		return err
+	}
+	if err := f(tx); err != nil {
+		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+		defer cancel()
+		_ = tx.Rollback(ending) // a failure closes the connection
+		return err
+	}
+	return tx.Commit(ctx)
+}
+
+// Maintain runs a statement such as VACUUM, which is not allowed in a transaction. The
+// database's own timeouts apply.
+func (c *Conn) Maintain(ctx context.Context, statement string) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, err := c.conn.Exec(ctx, statement)
+	return err
+}
+
+// Close releases the lease and disconnects.
+func (c *Conn) Close() error {
+	c.release()
+	return c.conn.Close(context.Background())
+}
+
+// Code returns the SQLSTATE of an error, or "" if it does not come from the server.
+func Code(err error) string {
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return e.Code
+	}
+	return ""
+}
+
+// Transient reports whether a new connection may succeed without a change of settings.
+func Transient(err error) bool {
+	if code := Code(err); code != "" {
+		// Connection, read-only or idle transaction, rollback, resources, lock timeout,
+		// cancellation or shutdown, I/O.
+		for _, prefix := range []string{"08", "25", "40", "53", "55P03", "57", "58"} {
+			if strings.HasPrefix(code, prefix) {
+				return true
+			}
+		}
+		return false
+	}
+	_, connecting := errors.AsType[*pgconn.ConnectError](err)
+	_, network := errors.AsType[*net.OpError](err)
+	return connecting || network || pgconn.SafeToRetry(err) || pgconn.Timeout(err) || errors.Is(err, ErrDisplaced) ||
+		errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed)
+}

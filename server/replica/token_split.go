@@ -1,0 +1,25 @@
+package replica
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+)
+
+// SplitToken returns the revision of a token that a server issued, and a value that is
+// equal for all tokens of one history. Both are zero if the token is malformed.
+func SplitToken(token string) (history string, revision uint64) {
+	buf, err := base64.RawURLEncoding.DecodeString(token)
+	if err != nil || len(buf) < tokenHeader+2+tokenChecksum {
+		return "", 0
+	}
+	body := buf[:len(buf)-tokenChecksum]
+	_, n := binary.Uvarint(body[tokenHeader:])
+	if n <= 0 {
+		return "", 0
+	}
+	revision, m := binary.Uvarint(body[tokenHeader+n:])
+	if m <= 0 {
+		return "", 0
+	}
+	return string(body[:tokenHeader+n]) + string(body[tokenHeader+n+m:]), revision
+}
