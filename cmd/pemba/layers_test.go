@@ -26,7 +26,7 @@ var layers = map[string]room{
 		ours: []string{
 			"cmd/pemba/fgafile", "cmd/pemba/migrate", "cmd/pemba/migrate/openfga", "cmd/pemba/migrate/spicedb", "cmd/pemba/migrate/zedbackup",
 			"cmd/pemba/modeler", "cmd/pemba/modeler/bpmn", "cmd/pemba/ossync", "cmd/pemba/pgsync", "cmd/pemba/setrows", "internal/certwatch", "internal/xmlfile",
-			"internal/archive", "internal/durable", "internal/objects", "internal/pagesize",
+			"internal/archive", "internal/durable", "internal/objects", "internal/pagesize", "internal/pgwriter",
 			"server", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1", "server/backup", "server/decisions", "server/lsp", "server/permsets", "server/portal", "server/portal/mail", "server/replica", "server/replica/peer",
 			"server/openfga", "server/openfga/model", "server/store", "server/suite", "server/textfile", "server/turns", "engine", "engine/caveat", "schema", "schema/syntax",
 		},
@@ -44,7 +44,8 @@ var layers = map[string]room{
 	},
 	"cmd/pemba/ossync":  {ours: []string{"cmd/pemba/setrows", "engine"}},
 	"cmd/pemba/setrows": {ours: []string{"engine"}},
-	"cmd/pemba/pgsync":  {ours: []string{"cmd/pemba/setrows", "engine"}, others: []string{"github.com/jackc/pgx/v5"}},
+	"cmd/pemba/pgsync":  {ours: []string{"cmd/pemba/setrows", "engine", "internal/pgwriter"}, others: []string{"github.com/jackc/pgx/v5"}},
+	"internal/pgwriter": {others: []string{"github.com/jackc/pgx/v5"}},
 	"cmd/pemba/fgafile": {
 		ours:   []string{"server/suite", "server/table", "server/textfile"},
 		others: []string{"github.com/openfga/api/proto", "github.com/openfga/language/pkg/go", "go.yaml.in/yaml/v3", "google.golang.org/protobuf"},
