@@ -130,7 +130,9 @@ func (c *compiler) declareCaveat(u *unit, d *syntax.Caveat) {
 }
 
 func (c *compiler) compileBody(u *unit, d *syntax.Caveat, cav *Caveat) {
-	program, faults := c.o.Caveats.CompileCaveat(cav.Name, cav.Params, cav.Body)
+	body := d.CEL()
+	c.s.caveatComments = c.s.caveatComments || body != d.Body
+	program, faults := c.o.Caveats.CompileCaveat(cav.Name, cav.Params, body)
 	for _, f := range faults {
 		at := d.BodyPos.After(cav.Body[:min(max(f.Offset, 0), len(cav.Body))])
 		c.parseFault(place{u, at}, "caveat %s: %s", syntax.Quote(cav.Name), f.Msg)
@@ -145,6 +147,10 @@ func (c *compiler) compileBody(u *unit, d *syntax.Caveat, cav *Caveat) {
 		}
 	}
 }
+
+// CaveatComments reports whether the body of a caveat has a block comment, which clusters
+// before version 6 refuse.
+func (s *Schema) CaveatComments() bool { return s.caveatComments }
 
 // paramTypes are the types of caveat parameters, with the number of their
 // arguments.

@@ -84,8 +84,13 @@ func merge[T any](old, new []T, name func(T) string, pair func(old, new T)) {
 	}
 }
 
-// sameDoc reports whether two docs are equal once they are laid out.
-func sameDoc(a, b string) bool { return a == b || slices.Equal(docLines(a), docLines(b)) }
+// sameDoc reports whether two docs are equal once they are laid out. "/*" equals "/**",
+// because version 0.2.0 printed one for the other.
+func sameDoc(a, b string) bool {
+	return a == b || slices.EqualFunc(docLines(a), docLines(b), func(x, y string) bool {
+		return strings.Replace(x, "/**", "/*", 1) == strings.Replace(y, "/**", "/*", 1)
+	})
+}
 
 func (d *differ) types(old, new *Type) {
 	switch {

@@ -44,6 +44,10 @@ func docLines(doc string) []string {
 // blockLines lays out the inside of a block comment.
 func blockLines(body string) []string {
 	body = strings.ReplaceAll(strings.ReplaceAll(body, "\r\n", "\n"), "\r", "\n")
+	open := "/*"
+	if strings.HasPrefix(body, "*") {
+		open = "/**"
+	}
 	broken := strings.Contains(body, "\n")
 	lines := strings.Split(strings.TrimSpace(strings.TrimPrefix(body, "*")), "\n")
 	for i, l := range lines {
@@ -55,11 +59,11 @@ func blockLines(body string) []string {
 	lines = strings.Split(strings.TrimSpace(strings.Join(lines, "\n")), "\n")
 	if len(lines) == 1 && len([]rune(lines[0])) <= maxOneLine {
 		if lines[0] == "" {
-			return []string{"/* */"}
+			return []string{open + " */"}
 		}
-		return []string{"/* " + lines[0] + " */"}
+		return []string{open + " " + lines[0] + " */"}
 	}
-	out := []string{"/**"}
+	out := []string{open}
 	for _, l := range lines {
 		out = append(out, strings.TrimRight(" * "+l, " "))
 	}

@@ -20,6 +20,8 @@ type Schema struct {
 	warnings  syntax.ErrorList
 
 	ownWildcards bool
+
+	caveatComments bool
 }
 
 // Source returns the text that was compiled, to the byte.

@@ -12,7 +12,7 @@ func (s *scanner) scanCEL() token {
 	t := token{kind: tCEL, pos: s.pos}
 	var lone []int // offsets of lone carriage returns
 	depth := 0
-	s.long = false
+	s.long, s.celComments = false, nil
 loop:
 	for !s.eof() {
 		switch c := s.src[s.pos.Offset]; {
@@ -32,6 +32,8 @@ loop:
 			for !s.eof() && s.src[s.pos.Offset] != '\n' && s.src[s.pos.Offset] != '\r' {
 				s.pos.step(s.src)
 			}
+		case s.has("/*"):
+			s.celComment()
 		case c == '"' || c == '\'':
 			s.celString(false)
 		case c == '`':
@@ -52,6 +54,33 @@ loop:
 	}
 	s.last, s.lastLine, s.blank = tCEL, s.pos.Line, false
 	return t
+}
+
+// celComment reads a block comment, which a schema may have and CEL may not.
+func (s *scanner) celComment() {
+	start := s.pos
+	n := strings.Index(s.src[start.Offset+2:], "*/")
+	if n < 0 {
+		s.report(start, `this comment is not closed: "*/" is missing`)
+		s.pos = start.After(s.src[start.Offset:])
+		return
+	}
+	s.pos = start.After(s.src[start.Offset : start.Offset+n+len("/**/")])
+	s.celComments = append(s.celComments, [2]int{start.Offset, s.pos.Offset})
+}
+
+// CEL returns Body with spaces in place of its block comments, so that offsets stay the same.
+func (c *Caveat) CEL() string {
+	if len(c.comments) == 0 {
+		return c.Body
+	}
+	body := []byte(c.Body)
+	for _, span := range c.comments {
+		for i := span[0] - c.BodyPos.Offset; i < min(span[1]-c.BodyPos.Offset, len(body)); i++ {
+			body[i] = ' '
+		}
+	}
+	return string(body)
 }
 
 // giveUp ends the body of an unclosed caveat at the next line that begins a

@@ -20,6 +20,8 @@ type scanner struct {
 	long     bool // the last caveat body has a string literal over several lines
 	stopped  bool
 	report   func(Pos, string)
+
+	celComments [][2]int // offsets of the block comments in the last caveat body
 }
 
 func newScanner(src string, report func(Pos, string)) scanner {

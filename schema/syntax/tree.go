@@ -65,6 +65,8 @@ type Caveat struct {
 	Body    string // the CEL text between the braces, as written
 	BodyPos Pos    // of the first byte of Body
 	Close   Pos    // of the }
+
+	comments [][2]int // offsets in the text of the block comments in Body
 }
 
 // Param is one parameter of a caveat.

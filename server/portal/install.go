@@ -96,7 +96,10 @@ func (p *Portal) installOnce(ctx context.Context) error {
 // of the same name. ok is false if there is nothing to change.
 func merged(present, ours *schema.Schema) (text string, ok bool) {
 	have, want := blocks(present), blocks(ours)
-	missing := slices.ContainsFunc(want, func(b string) bool { return !slices.Contains(have, b) })
+	plain := strings.NewReplacer("/**", "/*").Replace // version 0.2.0 stored one for the other
+	missing := slices.ContainsFunc(want, func(b string) bool {
+		return !slices.ContainsFunc(have, func(h string) bool { return plain(h) == plain(b) })
+	})
 	if !missing {
 		return "", false
 	}

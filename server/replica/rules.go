@@ -15,9 +15,11 @@ func (r *Replica) checkRules(ctx context.Context, c *command) error {
 	switch version := r.version(); {
 	case version < formatRedactions && c.tx.UsesRedaction():
 		return r.requireVersion(ctx, formatRedactions)
+	case version < formatGuards && c.tx.Schema != nil && schemaHas(*c.tx.Schema, (*schema.Schema).CaveatComments):
+		return r.requireVersion(ctx, formatGuards)
 	case version < formatTuples && len(c.tx.Tuples) > 0:
 		return r.requireVersion(ctx, formatTuples)
-	case version < formatRules && c.tx.Schema != nil && newerSchema(*c.tx.Schema):
+	case version < formatRules && c.tx.Schema != nil && schemaHas(*c.tx.Schema, (*schema.Schema).OwnWildcards):
 		return r.requireVersion(ctx, formatRules)
 	}
 	return nil
@@ -40,11 +42,10 @@ func (r *Replica) requireVersion(ctx context.Context, need int) error {
 	return err
 }
 
-// newerSchema reports whether members before formatRules refuse a schema that this
-// version accepts.
-func newerSchema(text string) bool {
+// schemaHas reports whether a text is a valid schema with a feature.
+func schemaHas(text string, feature func(*schema.Schema) bool) bool {
 	s, err := schema.Compile(text, schema.Options{Caveats: caveat.New()})
-	return err == nil && s.OwnWildcards()
+	return err == nil && feature(s)
 }
 
 func needsVersion(need, has int) error {

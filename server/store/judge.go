@@ -87,6 +87,9 @@ func (j *judge) readSchema() error {
 		return fmt.Errorf("the schema has %d bytes; at most %d are allowed", len(*j.tx.Schema), MaxSchema)
 	}
 	j.schema, err = j.db.schemas.compile(*j.tx.Schema)
+	if err == nil && j.tx.OldGuards && j.schema.CaveatComments() {
+		err = errCaveatComments
+	}
 	j.record.Schema = err == nil
 	return err
 }

@@ -54,3 +54,13 @@ func TestOldRules(t *testing.T) {
 		}
 	}
 }
+
+// TestCaveatComments replays a schema that version 0.2.0 refused: it must stay refused.
+func TestCaveatComments(t *testing.T) {
+	s := open(t, Config{InMemory: true})
+	text := `caveat open(hour int) { /* by day */ hour < 18 }`
+	if _, err := s.Apply(s.Head()+1, &Transaction{Schema: &text, OldGuards: true, Time: testTime}); !IsRefusal(err) {
+		t.Errorf("before version 6: %v", err)
+	}
+	apply(t, s, &Transaction{Schema: &text})
+}

@@ -259,6 +259,7 @@ type Transaction struct {
 	OldRules bool
 
 	// OldGuards evaluates guards as clusters before version 6 do: see engine.Engine.TopDown.
+	// Like them, it refuses block comments in caveats.
 	OldGuards bool
 
 	// SmallContexts limits stored contexts to MaxContext, as clusters before version 6 do.
