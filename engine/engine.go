@@ -74,10 +74,11 @@ type Limits struct {
 	Reads          int   // questions to the Reader; default 10,000,000
 	Candidates     int   // candidates of a lookup, or nodes of an expansion; default 1,000,000
 	CandidateBytes int64 // bytes of ids that a lookup keeps; default 256 MiB
+	CaveatCost     int   // of one evaluation of a caveat, in CEL's units; default: the limit that it was compiled with
 
 	// The names of the settings behind these limits, for error messages; "" if
 	// there is none.
-	DepthSetting, CandidatesSetting string
+	DepthSetting, CandidatesSetting, CaveatCostSetting string
 }
 
 // DefaultCandidates is the default of Limits.Candidates.

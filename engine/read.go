@@ -224,6 +224,9 @@ func (w *walk) held(t *Trait, s *source, subject *Subject) (value, error) {
 	if c == nil {
 		return value{}, fmt.Errorf("%s#%s@%s has the caveat %q, which the schema does not define", s.resource(), s.relation.Name, *subject, t.Caveat)
 	}
+	if err := w.ctx.Err(); err != nil { // one evaluation can take longer than all reads between two pauses
+		return value{}, err
+	}
 	verdict, missing, err := w.evaluate(c, t)
 	if err != nil {
 		failed := valueFailed(Relationship{Resource: s.resource(), Relation: s.relation.Name, Subject: *subject}, err)
@@ -256,7 +259,18 @@ func (w *walk) evaluate(c *schema.Caveat, t *Trait) (schema.Verdict, []string, e
 			return schema.False, nil, err
 		}
 	}
-	return c.Program.Evaluate(t.Context, w.engine.Context)
+	return w.engine.Evaluate(c, t.Context)
+}
+
+// Evaluate decides a caveat with stored values and the engine's Context, within its Limits.
+func (e *Engine) Evaluate(c *schema.Caveat, stored map[string]any) (schema.Verdict, []string, error) {
+	p, ok := c.Program.(interface {
+		EvaluateWithin(cost uint64, setting string, stored, request map[string]any) (schema.Verdict, []string, error)
+	})
+	if !ok || e.OpenFGA || e.Limits.CaveatCost <= 0 {
+		return c.Program.Evaluate(stored, e.Context)
+	}
+	return p.EvaluateWithin(uint64(e.Limits.CaveatCost), e.Limits.CaveatCostSetting, stored, e.Context)
 }
 
 // ctxEvery is the number of reads between two pauses.

@@ -148,7 +148,9 @@ func (p *program) inspect(env *cel.Env, checked *cel.Ast, body string) []schema.
 	if p.canonical, err = canonical(checked); err != nil {
 		return []schema.CaveatFault{{Msg: fmt.Sprintf("the body cannot be printed: %v", err)}}
 	}
-	if p.prog, err = newProgram(env, checked, w.builds, p.costLimit); err != nil {
+	builds := w.builds
+	p.prepare = func(cost uint64) (cel.Program, error) { return newProgram(env, checked, builds, cost) }
+	if p.prog, err = p.prepare(p.costLimit); err != nil {
 		return []schema.CaveatFault{{Msg: fmt.Sprintf("the body cannot be evaluated: %v", err)}}
 	}
 	return nil

@@ -41,12 +41,15 @@ func (e *EvalError) Error() string {
 func (e *EvalError) Unwrap() error { return e.Err }
 
 // evalError explains which limit was reached when CEL cancels an evaluation.
-func (p *program) evalError(err error) error {
+func (p *program) evalError(with plan, err error) error {
 	var cancelled interpreter.EvalCancelledError
 	if errors.As(err, &cancelled) {
 		switch cancelled.Cause {
 		case interpreter.CostLimitExceeded:
-			err = fmt.Errorf("it costs more than %d units under this context", p.costLimit)
+			err = fmt.Errorf("it costs more than %d units under this context", with.cost)
+			if with.setting != "" {
+				err = fmt.Errorf("%w (set by %s)", err, with.setting)
+			}
 		case interpreter.MemoryLimitExceeded:
 			err = fmt.Errorf("it makes a value of more than %d items and characters", ValueLimit)
 		}

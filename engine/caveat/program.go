@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"cel.dev/cel-go/cel"
 	"cel.dev/cel-go/common/types"
@@ -20,6 +21,9 @@ type program struct {
 	prog      cel.Program
 	canonical string
 	costLimit uint64
+
+	prepare func(cost uint64) (cel.Program, error)
+	other   atomic.Pointer[plan] // the last one of EvaluateWithin
 }
 
 var _ schema.Program = (*program)(nil)
@@ -38,6 +42,10 @@ func newParameter(index int, name string, t *paramType) *parameter {
 
 // Evaluate implements schema.Program. Its errors are *ParamError and *EvalError.
 func (p *program) Evaluate(stored, request map[string]any) (schema.Verdict, []string, error) {
+	return p.evaluate(plan{prog: p.prog, cost: p.costLimit}, stored, request)
+}
+
+func (p *program) evaluate(with plan, stored, request map[string]any) (schema.Verdict, []string, error) {
 	vars := activation{program: p, vals: make([]ref.Val, len(p.params))}
 	for i, param := range p.params {
 		v, ok := stored[param.name]
@@ -54,9 +62,9 @@ func (p *program) Evaluate(stored, request map[string]any) (schema.Verdict, []st
 		}
 		vars.vals[i] = val
 	}
-	out, _, err := p.prog.Eval(&vars)
+	out, _, err := with.prog.Eval(&vars)
 	if err != nil {
-		return schema.False, nil, p.evalError(err)
+		return schema.False, nil, p.evalError(with, err)
 	}
 	switch out := out.(type) {
 	case types.Bool:
@@ -67,7 +75,7 @@ func (p *program) Evaluate(stored, request map[string]any) (schema.Verdict, []st
 	case *types.Unknown:
 		return schema.Unknown, missing(out), nil
 	}
-	return schema.False, nil, p.evalError(fmt.Errorf("the result is %s, not bool", out.Type().TypeName()))
+	return schema.False, nil, p.evalError(with, fmt.Errorf("the result is %s, not bool", out.Type().TypeName()))
 }
 
 // missing returns the sorted names of the parameters that u stands for.

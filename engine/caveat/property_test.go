@@ -217,7 +217,7 @@ func celPartial(t *rapid.T, c Compiler, p *program, body string, known map[strin
 
 func celResult(p *program, out ref.Val, err error) result {
 	if err != nil {
-		return result{err: p.evalError(err).Error()}
+		return result{err: p.evalError(plan{cost: p.costLimit}, err).Error()}
 	}
 	if u, ok := out.(*types.Unknown); ok {
 		return result{verdict: schema.Unknown, missing: missing(u)}
