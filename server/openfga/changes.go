@@ -11,6 +11,7 @@ import (
 	"time"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/pemba-authz/pemba/server/store"
@@ -31,6 +32,9 @@ type changesQuery struct {
 
 // ReadChanges lists the changes to the tuples of a store, the oldest first.
 func (s *Service) ReadChanges(ctx context.Context, r *fga.ReadChangesRequest) (*fga.ReadChangesResponse, error) {
+	if n := int(r.GetPageSize().GetValue()); n < 0 || n > s.limits.ChangesPage {
+		return nil, refuse(codes.InvalidArgument, "invalid ReadChangesRequest.PageSize: value must be inside range [1, %d] (--openfga-max-changes-page-size)", s.limits.ChangesPage)
+	}
 	v, err := s.openStore(ctx, r.GetStoreId())
 	if err != nil {
 		return nil, err
@@ -51,7 +55,7 @@ func (s *Service) ReadChanges(ctx context.Context, r *fga.ReadChangesRequest) (*
 		return nil, err
 	}
 	defer done()
-	changes, next, err := v.changes(ctx, q.typeName, from, pageSize(r.GetPageSize()))
+	changes, next, err := v.changes(ctx, q.typeName, from, min(pageSize(r.GetPageSize()), s.limits.ChangesPage))
 	if len(changes) == 0 {
 		s.quiet.Set(q, next)
 		return &fga.ReadChangesResponse{ContinuationToken: r.GetContinuationToken()}, err

@@ -32,7 +32,7 @@ type checkRequest interface {
 func (v *view) newQuestion(relation string, contextual []*fga.TupleKey, values *structpb.Struct) (question, error) {
 	q := question{relation: relation, values: model.Values(values)}
 	for _, key := range contextual {
-		r, err := v.model.Tuple(key)
+		r, err := v.model.ContextualTuple(key)
 		if err != nil {
 			return q, refuse(fga.ErrorCode_invalid_tuple, "%v", err)
 		}

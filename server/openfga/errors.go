@@ -46,20 +46,33 @@ func invalid(format string, args ...any) error {
 }
 
 func storeNotFound(id string) error {
-	return refuse(fga.NotFoundErrorCode_store_id_not_found, "store '%s' not found", id)
+	return refuse(fga.NotFoundErrorCode_store_id_not_found, "Store ID not found: '%s'", id)
 }
 
 // isNotFound reports whether a store or a model is missing.
 func isNotFound(err error) bool { return status.Code(err) == codes.NotFound }
 
-func refusedTuple(tuple string, fault store.TupleFault) error {
+// tupleFields names a tuple as OpenFGA's errors do. Clients match the words of those errors, so
+// Pemba's advice only follows them.
+func tupleFields(key model.Key) string {
+	return fmt.Sprintf("user: '%s', relation: '%s', object: '%s'", key.GetUser(), key.GetRelation(), key.GetObject())
+}
+
+func (v *view) keyOf(stored engine.Relationship) model.Key {
+	r := v.prefix.Plain(stored.Key())
+	return &fga.TupleKey{Object: r.Resource.String(), Relation: r.Relation, User: r.Subject.String()}
+}
+
+func refusedTuple(key model.Key, fault store.TupleFault) error {
+	const cause = "tuple to be written already existed or the tuple to be deleted did not exist"
+	tuple := model.KeyText(key)
 	switch fault {
-	case store.TupleExists: // programs look for the first words of these two
-		return refuse(fga.ErrorCode_write_failed_due_to_invalid_input, "cannot write a tuple which already exists: '%s'; on_duplicate: ignore skips it", tuple)
+	case store.TupleExists:
+		return refuse(fga.ErrorCode_write_failed_due_to_invalid_input, "cannot write a tuple which already exists: %s: %s; on_duplicate: ignore skips '%s'", tupleFields(key), cause, tuple)
 	case store.TupleMissing:
-		return refuse(fga.ErrorCode_write_failed_due_to_invalid_input, "cannot delete a tuple which does not exist: '%s'; on_missing: ignore skips it", tuple)
+		return refuse(fga.ErrorCode_write_failed_due_to_invalid_input, "cannot delete a tuple which does not exist: %s: %s; on_missing: ignore skips '%s'", tupleFields(key), cause, tuple)
 	case store.TupleDiffers:
-		return refuse(codes.Aborted, "the tuple '%s' %s: delete it first", tuple, fault)
+		return refuse(codes.Aborted, "transactional write failed due to conflict: the tuple '%s' %s: delete it first", tuple, fault)
 	}
 	return invalid("the tuple '%s' %s", tuple, fault)
 }
@@ -84,7 +97,7 @@ func missingValues(about string, names []string) error {
 func (v *view) unanswered(err error) error {
 	switch {
 	case is[*engine.DepthError](err):
-		return refuse(fga.ErrorCode_authorization_model_resolution_too_complex, "%s", v.prefix.Reword(err.Error()))
+		return refuse(fga.ErrorCode_authorization_model_resolution_too_complex, "Authorization Model resolution required too many rewrite rules to be resolved: %s", v.prefix.Reword(err.Error()))
 	case is[*engine.LimitError](err):
 		return refuse(fga.InternalErrorCode_resource_exhausted, "%s", v.prefix.Reword(err.Error()))
 	case is[*caveat.ParamError](err), is[*caveat.EvalError](err):

@@ -17,7 +17,7 @@ func newToken(kind string, parts ...string) string {
 	return base64.URLEncoding.EncodeToString([]byte(kind + " " + strings.Join(parts, " ")))
 }
 
-var errToken = refuse(fga.ErrorCode_invalid_continuation_token, "the continuation token is not valid: send the one from the previous page of this list, or none")
+var errToken = refuse(fga.ErrorCode_invalid_continuation_token, "Invalid continuation token: send the one from the previous page of this list, or none")
 
 // parseToken returns the n parts of a token, which are empty if there is no token.
 func parseToken(token, kind string, n int) ([]string, error) {

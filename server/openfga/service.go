@@ -53,6 +53,7 @@ type Limits struct {
 	TypesPerModel  int
 	ModelBytes     int
 	ConditionCost  int // of one evaluation, in CEL's units
+	ChangesPage    int // largest page_size of ReadChanges
 }
 
 // WithDefaults returns the limits with a value in every field.
@@ -60,6 +61,7 @@ func (l Limits) WithDefaults() Limits {
 	return Limits{
 		TuplesPerWrite: cmp.Or(l.TuplesPerWrite, 100), ChecksPerBatch: cmp.Or(l.ChecksPerBatch, 50),
 		TypesPerModel: cmp.Or(l.TypesPerModel, 100), ModelBytes: cmp.Or(l.ModelBytes, 256<<10), ConditionCost: cmp.Or(l.ConditionCost, 100),
+		ChangesPage: cmp.Or(l.ChangesPage, 100),
 	}
 }
 

@@ -35,15 +35,15 @@ func (s *Service) Write(ctx context.Context, r *fga.WriteRequest) (*fga.WriteRes
 	for i := range updates {
 		key := updates[i].Relationship.Key()
 		if seen[key] {
-			return nil, refuse(fga.ErrorCode_cannot_allow_duplicate_tuples_in_one_request, "the tuple '%s' is in the request twice", v.prefix.Plain(key))
+			return nil, refuse(fga.ErrorCode_cannot_allow_duplicate_tuples_in_one_request, "duplicate tuple in write: %s", tupleFields(v.keyOf(key)))
 		}
 		seen[key] = true
 	}
 	switch n := len(writes) + len(r.GetDeletes().GetTupleKeys()); {
 	case n == 0:
-		return nil, refuse(fga.ErrorCode_invalid_write_input, "the request changes nothing: give writes, deletes or both")
+		return nil, refuse(fga.ErrorCode_invalid_write_input, "Invalid input. Make sure you provide at least one write, or at least one delete")
 	case n > s.limits.TuplesPerWrite:
-		return nil, refuse(fga.ErrorCode_exceeded_entity_limit, "the request has %d tuples; at most %d are allowed (--openfga-max-tuples-per-write)", n, s.limits.TuplesPerWrite)
+		return nil, refuse(fga.ErrorCode_exceeded_entity_limit, "The number of write operations exceeds the allowed limit of %d: the request has %d tuples (--openfga-max-tuples-per-write)", s.limits.TuplesPerWrite, n)
 	}
 	if err := v.checkLenientDeletes(ctx, deletes); err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ func (v *view) writes(w *fga.WriteRequestWrites) (updates []store.TupleUpdate, e
 			return nil, invalid("%v", err)
 		}
 		if n := proto.Size(key.GetCondition().GetContext()); n > maxContext {
-			return nil, invalid("the context of tuple '%s' has %d bytes; at most %d are allowed", model.KeyText(key), n, maxContext)
+			return nil, invalid("Invalid tuple '%s'. Reason: its context has %d bytes; at most %d are allowed", model.KeyText(key), n, maxContext)
 		}
 		updates = append(updates, store.TupleUpdate{Op: store.Create, Relationship: r, Lenient: lenient})
 	}
@@ -92,7 +92,7 @@ func (v *view) deletes(d *fga.WriteRequestDeletes) (updates []store.TupleUpdate,
 		case !couldBeUser(key.GetUser()):
 			return nil, invalid("%v", err)
 		case !lenient: // a malformed tuple cannot exist
-			return nil, refusedTuple(model.KeyText(key), store.TupleMissing)
+			return nil, refusedTuple(key, store.TupleMissing)
 		}
 	}
 	return updates, nil
@@ -112,6 +112,9 @@ func (s *Service) Read(ctx context.Context, r *fga.ReadRequest) (*fga.ReadRespon
 	}
 	defer v.close(ctx)
 	filter, err := v.filter(r.GetTupleKey())
+	if is[impossibleUser](err) {
+		return &fga.ReadResponse{}, nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -151,6 +154,10 @@ func (v *view) lastRead(token string, f *store.Filter) (*engine.Relationship, er
 	return &last, nil
 }
 
+// impossibleUser is the error for a filter whose user has a type, but is in no tuple because
+// it is malformed. Read finds nothing, as in OpenFGA; a delete is refused.
+type impossibleUser struct{ *refusal }
+
 // filter reads a filter in which each part may be empty, and object and user may be "type:".
 func (v *view) filter(key model.Key) (f store.Filter, err error) {
 	if strings.ContainsRune(model.KeyText(key), 0) {
@@ -173,6 +180,9 @@ func (v *view) filter(key model.Key) (f store.Filter, err error) {
 		f.Subject = &store.SubjectFilter{Type: string(v.prefix) + typeName}
 	} else if key.GetUser() != "" {
 		user, err := model.ParseUser(key.GetUser())
+		if err != nil && ok {
+			return f, impossibleUser{&refusal{code(fga.ErrorCode_validation_error), err.Error()}}
+		}
 		if err != nil {
 			return f, invalid("%v", err)
 		}

@@ -189,7 +189,7 @@ func (v *view) findModel(ctx context.Context, id string) (*model.Model, error) {
 // readModel returns a model as it was written. The id is "" in a store that has none.
 func (v *view) readModel(ctx context.Context, id string) (*fga.AuthorizationModel, error) {
 	if id == "" {
-		return nil, refuse(fga.ErrorCode_latest_authorization_model_not_found, "store '%s' has no authorization model: write one first", v.id)
+		return nil, refuse(fga.ErrorCode_latest_authorization_model_not_found, "No authorization models found for store '%s': write one first", v.id)
 	}
 	if !IsID(id) {
 		return nil, invalid("the model id %.40q is not a ULID", id)
@@ -197,7 +197,7 @@ func (v *view) readModel(ctx context.Context, id string) (*fga.AuthorizationMode
 	source := &fga.AuthorizationModel{}
 	found, err := getParts(ctx, v.snap.Snapshot, v.Space.model(id), source)
 	if !found && err == nil {
-		err = refuse(fga.ErrorCode_authorization_model_not_found, "authorization model '%s' not found in store '%s'", id, v.id)
+		err = refuse(fga.ErrorCode_authorization_model_not_found, "Authorization Model '%s' not found in store '%s'", id, v.id)
 	}
 	return source, err
 }
@@ -211,7 +211,7 @@ func (v *view) propose(ctx context.Context, tx store.Transaction) (replica.Resul
 		return result, storeNotFound(v.id)
 	}
 	if e, ok := errors.AsType[*store.TupleError](err); ok {
-		return result, refusedTuple(v.prefix.Plain(e.Relationship).String(), e.Fault)
+		return result, refusedTuple(v.keyOf(e.Relationship), e.Fault)
 	}
 	v.written = result.Token
 	return result, err

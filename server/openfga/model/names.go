@@ -83,7 +83,8 @@ type Key interface {
 func KeyText(key Key) string { return key.GetObject() + "#" + key.GetRelation() + "@" + key.GetUser() }
 
 func invalidTuple(key Key, reason error) error {
-	return fmt.Errorf("invalid tuple '%.900s': %w", KeyText(key), reason)
+	const phrase = "Invalid tuple" // clients match OpenFGA's words
+	return fmt.Errorf("%s '%.900s'. Reason: %w", phrase, KeyText(key), reason)
 }
 
 // Relationship returns a tuple as it is stored. It validates only its form.
