@@ -218,8 +218,7 @@ func agent(ctx context.Context) string {
 	return header(ctx, "user-agent")
 }
 
-// local is the name of the caller on a server without authentication. Such a server
-// accepts connections from its own machine only.
+// local is the name of the caller on a server without authentication.
 const local = "local"
 
 // portalCaller returns the caller of a portal method. Sessions and tokens of

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -23,6 +24,10 @@ type OIDCConfig struct {
 	// "roles".
 	Claim string
 	Roles map[string]Role // word in the claim → role; the highest role counts
+
+	// Aliases are further values of the claim "iss". They are never contacted: such
+	// tokens must be signed with the keys of Issuer.
+	Aliases []string
 
 	Client *http.Client // nil: a client with a timeout of 10 s
 }
@@ -46,6 +51,9 @@ func (c *OIDCConfig) validate() error {
 	}
 	if len(c.Roles) == 0 {
 		faults = append(faults, errors.New("OIDC roles are missing: without them, no token would have a role"))
+	}
+	if slices.Contains(c.Aliases, "") {
+		faults = append(faults, errors.New("an OIDC issuer alias is empty: it would match tokens without an issuer"))
 	}
 	if c.Claim == "" {
 		c.Claim = "roles"
@@ -89,13 +97,17 @@ func (i *issuer) discover(ctx context.Context) (*oidc.IDTokenVerifier, error) {
 	ctx, cancel := context.WithTimeout(oidc.ClientContext(ctx, i.config.Client), oidcTimeout)
 	defer cancel()
 	provider, err := oidc.NewProvider(ctx, i.config.Issuer)
+	if other, ok := errors.AsType[*oidc.IssuerMismatchError](err); ok && slices.Contains(i.config.Aliases, other.Discovered) {
+		// An issuer that is reached by an internal name reports its public one.
+		provider, err = oidc.NewProvider(oidc.InsecureIssuerURLContext(ctx, other.Discovered), i.config.Issuer)
+	}
 	if err != nil {
 		i.fault = &denial{codes.Unavailable, "issuer_unavailable",
 			"the token cannot be verified now: the issuer does not answer", oidcRetry}
 		i.retry = i.now().Add(oidcRetry)
 		return nil, i.fault
 	}
-	i.verifier = provider.Verifier(&oidc.Config{ClientID: i.config.Audience, Now: i.now})
+	i.verifier = provider.Verifier(&oidc.Config{ClientID: i.config.Audience, Now: i.now, SkipIssuerCheck: len(i.config.Aliases) > 0})
 	return i.verifier, nil
 }
 
@@ -108,6 +120,9 @@ func (i *issuer) identify(ctx context.Context, token string) (Identity, error) {
 	verified, err := verifier.Verify(oidc.ClientContext(ctx, i.config.Client), token)
 	if err != nil {
 		return Identity{}, notVerified(err)
+	}
+	if aliases := i.config.Aliases; len(aliases) > 0 && verified.Issuer != i.config.Issuer && !slices.Contains(aliases, verified.Issuer) {
+		return Identity{}, errWrongToken
 	}
 	var claims map[string]any
 	if err := verified.Claims(&claims); err != nil {

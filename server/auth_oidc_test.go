@@ -219,3 +219,29 @@ func TestExpiredTokenOverHTTP(t *testing.T) {
 		}
 	}
 }
+
+func TestOIDCAliases(t *testing.T) {
+	issuer := newTestIssuer(t)
+	internal := httptest.NewServer(issuer.Config.Handler) // its discovery document names issuer.URL
+	t.Cleanup(internal.Close)
+	p := listen(t, func(c *server.Config) {
+		c.Auth = mustAuth(t, server.AuthConfig{OIDC: &server.OIDCConfig{
+			Issuer: internal.URL, Aliases: []string{issuer.URL, "alias"},
+			Audience: "pemba", Claim: "aud", Roles: map[string]server.Role{"pemba": server.RoleAdmin},
+		}})
+	})
+	client := v1.NewSchemaServiceClient(p.dial(t))
+	for _, c := range []struct {
+		iss  string
+		key  *ecdsa.PrivateKey
+		want codes.Code
+	}{
+		{internal.URL, issuer.key, codes.NotFound}, {issuer.URL, issuer.key, codes.NotFound}, {"alias", issuer.key, codes.NotFound},
+		{"alias/", issuer.key, codes.PermissionDenied}, {"", issuer.key, codes.PermissionDenied}, {"alias", newECDSA(t), codes.PermissionDenied},
+	} {
+		token := sign(t, c.key, map[string]any{"iss": c.iss, "aud": "pemba", "sub": "ana", "exp": time.Now().Add(time.Hour).Unix()})
+		if _, err := client.ReadSchema(as(t.Context(), token), &v1.ReadSchemaRequest{}); status.Code(err) != c.want {
+			t.Errorf("iss %q: %v, want %v", c.iss, err, c.want)
+		}
+	}
+}

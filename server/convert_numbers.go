@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/types/known/structpb"
 
@@ -67,10 +68,10 @@ func numberOf(v *structpb.Value) (any, error) {
 }
 
 // stringOf returns the string s of a value, or a number if the string was made from
-// one by readable.
+// one by readable or integerValue.
 func stringOf(v *structpb.Value, s string) any {
 	if text := exactText(v); text != "" && text == s {
-		if _, err := strconv.ParseInt(text, 10, 64); err == nil {
+		if _, err := strconv.ParseFloat(text, 64); err == nil && json.Valid([]byte(text)) {
 			return json.Number(text)
 		}
 	}
@@ -127,6 +128,42 @@ func readable(n json.Number) (*structpb.Value, error) {
 	text := structpb.NewStringValue(string(n))
 	text.ProtoReflect().SetUnknown(exact.ProtoReflect().GetUnknown())
 	return text, nil
+}
+
+// writable converts a stored relationship so that a client without the extra field can write
+// it back with the same meaning. That depends on the parameter: a large integer must be
+// text, and a number of the type any must not.
+func writable(s *schema.Schema, r engine.Relationship) (*v1.Relationship, error) {
+	out, err := fromRelationship(r)
+	fields := out.GetOptionalCaveat().GetContext().GetFields()
+	if err != nil || len(fields) == 0 || s.Caveat(r.Trait.Caveat) == nil {
+		return out, err
+	}
+	for _, p := range s.Caveat(r.Trait.Caveat).Params {
+		item := p.Type
+		for item.Arg != nil {
+			item = *item.Arg
+		}
+		switch v, stored := r.Trait.Context[p.Name]; {
+		case stored && (item.Name == "int" || item.Name == "uint"):
+			fields[p.Name], err = structValue(v, integerValue)
+		case stored && item.Name == "any":
+			fields[p.Name], err = structValue(v, numberValue)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// integerValue converts an integer, as text if it is beyond 2^53.
+func integerValue(n json.Number) (*structpb.Value, error) {
+	v, err := numberValue(n)
+	if math.Abs(v.GetNumberValue()) > largestExact {
+		v.Kind = &structpb.Value_StringValue{StringValue: string(n)}
+	}
+	return v, err
 }
 
 // ValuesOf converts a struct to a map. Numbers stay exact, as with UseNumber of

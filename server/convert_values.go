@@ -14,6 +14,9 @@ import (
 // bytes. The evaluation of caveats has its own limit.
 const DefaultContext = 64 << 10
 
+// DefaultCaveatCost is the default limit for one evaluation of a caveat, in CEL's units.
+const DefaultCaveatCost = 10_000_000
+
 // toContext converts the caveat context of a request. limit is its largest size in
 // bytes.
 func toContext(s *structpb.Struct, limit int) (map[string]any, error) {

@@ -56,7 +56,7 @@ func (s *Server) explain(ctx context.Context, a *readView, q checkQuestion) (eng
 	if err != nil {
 		return engine.Answer{}, nil, withChain(err, step, q.subject)
 	}
-	t := &tracer{engine: &a.engine, subject: q.subject, ids: map[*engine.Step]string{}}
+	t := &tracer{engine: &a.engine, subject: q.subject, ids: map[*engine.Step]string{}, open: map[string]*v1.CaveatEvalInfo{}}
 	check := t.set(step)
 	check.Duration = durationpb.New(time.Since(start))
 	check.OptionalExpiresAt = fromTime(answer.Until)
@@ -73,8 +73,9 @@ func (s *Server) explain(ctx context.Context, a *readView, q checkQuestion) (eng
 type tracer struct {
 	engine  *engine.Engine
 	subject engine.Subject
-	ids     map[*engine.Step]string // operation id of each set, to refer to it when it occurs again
-	err     error                   // first error
+	ids     map[*engine.Step]string       // operation id of each set, to refer to it when it occurs again
+	open    map[string]*v1.CaveatEvalInfo // caveat of each conditional set, by operation id
+	err     error                         // first error
 }
 
 func (t *tracer) set(s *engine.Step) *v1.CheckDebugTrace {
@@ -83,21 +84,45 @@ func (t *tracer) set(s *engine.Step) *v1.CheckDebugTrace {
 		PermissionType: t.permissionType(s), Result: fromTraceState(s.State),
 		Duration: durationpb.New(0), Source: traceSource,
 	}
+	// A leaf has no list of sub-problems: zed prints the subject only there.
+	out.Resolution = &v1.CheckDebugTrace_WasCachedResult{WasCachedResult: s.Repeated}
 	if s.Repeated {
 		out.TraceOperationId = t.id(s.Elsewhere)
-		out.Resolution = &v1.CheckDebugTrace_WasCachedResult{WasCachedResult: true}
-		return out
-	}
-	out.TraceOperationId = t.id(s)
-	sub := &v1.CheckDebugTrace_SubProblems{}
-	out.Resolution = &v1.CheckDebugTrace_SubProblems_{SubProblems: sub}
-	t.steps(out, sub, s.Steps)
-	if s.State == engine.Conditional && out.CaveatEvaluationInfo == nil {
-		out.CaveatEvaluationInfo = &v1.CaveatEvalInfo{
-			Result: v1.CaveatEvalInfo_RESULT_MISSING_SOME_CONTEXT, PartialCaveatInfo: fromMissing(s.Missing),
+	} else {
+		out.TraceOperationId = t.id(s)
+		sub := &v1.CheckDebugTrace_SubProblems{}
+		if t.steps(out, sub, s.Steps); len(sub.Traces) > 0 {
+			out.Resolution = &v1.CheckDebugTrace_SubProblems_{SubProblems: sub}
 		}
 	}
+	if s.State == engine.Conditional && !undecided(out.CaveatEvaluationInfo) {
+		out.CaveatEvaluationInfo = t.inherited(out, s.Missing)
+	}
+	if s.State == engine.Conditional && !s.Repeated {
+		t.open[out.TraceOperationId] = out.CaveatEvaluationInfo
+	}
 	return out
+}
+
+func undecided(info *v1.CaveatEvalInfo) bool {
+	return info.GetResult() == v1.CaveatEvalInfo_RESULT_MISSING_SOME_CONTEXT
+}
+
+// inherited names an undecided caveat below a conditional set. zed requires one on each.
+func (t *tracer) inherited(set *v1.CheckDebugTrace, missing []string) *v1.CaveatEvalInfo {
+	from := t.open[set.TraceOperationId]
+	for _, sub := range set.GetSubProblems().GetTraces() {
+		if from == nil && sub.Result == set.Result {
+			from = sub.CaveatEvaluationInfo
+		}
+	}
+	if len(missing) == 0 {
+		missing = from.GetPartialCaveatInfo().GetMissingRequiredContext()
+	}
+	return &v1.CaveatEvalInfo{
+		Expression: from.GetExpression(), CaveatName: from.GetCaveatName(),
+		Result: v1.CaveatEvalInfo_RESULT_MISSING_SOME_CONTEXT, PartialCaveatInfo: &v1.PartialCaveatInfo{MissingRequiredContext: missing},
+	}
 }
 
 // steps adds the steps below a set, skipping operators.
@@ -122,7 +147,11 @@ func (t *tracer) relationship(out *v1.CheckDebugTrace, s *engine.Step) {
 	if !s.Stored || r.Trait == nil || r.Trait.Caveat == "" || !r.Trait.Alive(t.engine.Now) {
 		return
 	}
-	if out.CaveatEvaluationInfo != nil && s.State != engine.Yes {
+	decides := s.State == engine.Yes
+	if out.Result == v1.CheckDebugTrace_PERMISSIONSHIP_CONDITIONAL_PERMISSION {
+		decides = s.State == engine.Conditional && !undecided(out.CaveatEvaluationInfo)
+	}
+	if out.CaveatEvaluationInfo != nil && !decides {
 		return
 	}
 	if info := t.caveat(r.Trait); info != nil {
@@ -135,7 +164,7 @@ func (t *tracer) caveat(trait *engine.Trait) *v1.CaveatEvalInfo {
 	if c == nil {
 		return nil
 	}
-	verdict, missing, err := c.Program.Evaluate(trait.Context, t.engine.Context)
+	verdict, missing, err := t.engine.Evaluate(c, trait.Context)
 	if err != nil { // the answer did not depend on this caveat
 		return &v1.CaveatEvalInfo{Expression: c.Program.Canonical(), CaveatName: c.Name}
 	}

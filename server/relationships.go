@@ -136,7 +136,7 @@ func (p *permissionsService) ReadRelationships(r *v1.ReadRelationshipsRequest, o
 	}
 	sent, token := uint32(0), a.token()
 	return a.relationships(out.Context(), filter, place, func(found engine.Relationship) (bool, error) {
-		relationship, err := fromRelationship(found)
+		relationship, err := writable(a.engine.Schema, found)
 		if err != nil {
 			return false, err
 		}

@@ -62,7 +62,7 @@ func (p *permissionsService) ExportBulkRelationships(r *v1.ExportBulkRelationshi
 		return err
 	}
 	err = a.relationships(ctx, filter, place, func(found engine.Relationship) (bool, error) {
-		relationship, err := fromRelationship(found)
+		relationship, err := writable(a.engine.Schema, found)
 		if err != nil {
 			return false, err
 		}

@@ -27,6 +27,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/maphash"
@@ -168,6 +169,7 @@ func (l Limits) withDefaults() Limits {
 			*field.limit = field.value
 		}
 	}
+	l.Engine.CaveatCost, l.Engine.CaveatCostSetting = cmp.Or(l.Engine.CaveatCost, DefaultCaveatCost), "--max-caveat-cost"
 	l.Engine.DepthSetting, l.Engine.CandidatesSetting = "--max-depth", "--max-lookup-candidates"
 	return l
 }

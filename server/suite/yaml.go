@@ -58,14 +58,25 @@ func (s *Suite) OpenValidation(data []byte) (v *Validation, ok bool) {
 		if v.keys = v.mapping(root, Keys...); len(v.keys) == 0 && len(s.Errors) == before {
 			v.Fail(v.at(root), "this is not a validation file: it has none of the keys %s", strings.Join(Keys, ", "))
 		}
+		v.dropBlank("schemaFile", "schema")
+		v.dropBlank("relationshipsFile", "relationships")
 	}
 	return v, ok
+}
+
+// dropBlank removes one of two alternative keys if it is "", as programs write the unused one.
+func (v *Validation) dropBlank(a, b string) {
+	for _, key := range []string{a, b} {
+		if n := v.keys[key]; !empty(v.keys[a]) && !empty(v.keys[b]) && n.Kind == yaml.ScalarNode && n.Value == "" {
+			delete(v.keys, key)
+		}
+	}
 }
 
 // document returns the top node of the only YAML document.
 func (v *Validation) document(data []byte) (*yaml.Node, bool) {
 	dec := yaml.NewDecoder(bytes.NewReader(data))
-	var doc, second yaml.Node
+	var doc yaml.Node
 	if err := dec.Decode(&doc); err != nil {
 		if errors.Is(err, io.EOF) {
 			v.Fail(Place{v.File, 1, 0}, "the file is empty: a validation file has schema, relationships, assertions and validation")
@@ -74,14 +85,19 @@ func (v *Validation) document(data []byte) (*yaml.Node, bool) {
 		}
 		return nil, false
 	}
-	if err := dec.Decode(&second); err == nil {
-		v.Fail(v.at(&second), "there is a second YAML document: a validation file must have only one")
-		return nil, false
-	} else if !errors.Is(err, io.EOF) {
-		v.syntaxFault(data, err)
-		return nil, false
+	for {
+		var next yaml.Node
+		switch err := dec.Decode(&next); {
+		case errors.Is(err, io.EOF):
+			return doc.Content[0], true
+		case err != nil:
+			v.syntaxFault(data, err)
+			return nil, false
+		case !empty(next.Content[0]): // a final "---" begins an empty one
+			v.Fail(v.at(&next), "there is a second YAML document: a validation file must have only one")
+			return nil, false
+		}
 	}
-	return doc.Content[0], true
 }
 
 func (v *Validation) syntaxFault(data []byte, err error) {
