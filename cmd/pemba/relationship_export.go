@@ -18,8 +18,8 @@ func exportCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "export [FILE]",
 		Short: "Print all relationships of a revision",
-		Long: `Prints every stored relationship that has not expired, in the text form, or as NDJSON with
--o jsonl; import reads both. A FILE is written completely or not at all.`,
+		Long: `Prints every stored relationship that has not expired, in the text form, or in the format
+of -o; import reads them all. A FILE is written completely or not at all.`,
 		Example: "  pemba relationship export relationships.txt\n  pemba relationship export -o jsonl",
 		Args:    between(0, 1, "at most one FILE"),
 		RunE: func(c *cobra.Command, args []string) error {

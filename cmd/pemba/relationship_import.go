@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -32,8 +31,8 @@ func importCommand(a *app) *cobra.Command {
 	var f importFlags
 	c := &cobra.Command{
 		Use:   "import FILE|-",
-		Short: "Write many relationships, from text, NDJSON or a validation file",
-		Long: fmt.Sprintf(`Reads one relationship per line, in the text form or as NDJSON, or those of a validation
+		Short: "Write many relationships, from an export or a validation file",
+		Long: fmt.Sprintf(`Reads relationships in the text form, in any other format of export, or from a validation
 file (YAML), and writes them in many transactions. If it stops early, it prints how much was
 written. --resume then continues, and accepts relationships that are already stored. A
 transaction has %d relationships, or %d where some of them exist and are replaced.
@@ -135,23 +134,19 @@ func (a *app) printImported(done importedJSON) error {
 // source gives the relationships of an input, each checked, so that a fault
 // names its line.
 type source struct {
-	in     io.Reader
+	in     *bufio.Reader
 	schema *schema.Schema
 	lines  int64 // that held a relationship
 }
 
 func (s *source) relationships() iter.Seq2[engine.Relationship, error] {
 	return func(yield func(engine.Relationship, error) bool) {
-		for l, err := range readLines(s.in) {
+		for l, err := range readRecords(s.in) {
 			if err != nil {
 				yield(engine.Relationship{}, err)
 				return
 			}
 			s.lines++
-			if strings.HasPrefix(l.text, "[") {
-				yield(engine.Relationship{}, refusedf("%w", l.fault(errors.New("it begins a JSON array; NDJSON has one object a line, as `jq -c '.[]'` writes it"))))
-				return
-			}
 			if strings.HasPrefix(l.text, "{") { // which may have been cut out of an array
 				l.text = strings.TrimSuffix(l.text, ",")
 			}

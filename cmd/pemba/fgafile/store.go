@@ -23,6 +23,7 @@ type Store struct {
 	Checks []*fga.Assertion
 	Lists  []List
 
+	Unnamed    bool     // the file gives no name, so Name is that of the file
 	Tests      []*Test  // Checks and Lists again, by test
 	TupleFiles []string // paths of the files that it includes
 }
@@ -113,7 +114,7 @@ func ReadStore(path string) (*Store, error) {
 	if err := decodeYAML(path, data, &file); err != nil {
 		return nil, err
 	}
-	s := &Store{Name: cmp.Or(file.Name, filepath.Base(path))}
+	s := &Store{Name: cmp.Or(file.Name, filepath.Base(path)), Unnamed: file.Name == ""}
 	switch inline := file.Model.Tag == "!!str" && file.Model.Value != ""; {
 	case inline == (file.ModelFile != ""):
 		return nil, fmt.Errorf("%s needs either model or model_file", path)

@@ -30,7 +30,7 @@ const (
 // files, so everything goes through the calls that validate it.
 func (m *Import) File(ctx context.Context, file *fgafile.Store) (Result, error) {
 	s := &store{Import: m, Result: Result{Name: file.Name, Models: 1}}
-	created, err := s.openForFile(ctx)
+	created, err := s.openForFile(ctx, file.Unnamed)
 	if err != nil {
 		return Result{}, err
 	}
@@ -52,8 +52,8 @@ func (m *Import) File(ctx context.Context, file *fgafile.Store) (Result, error) 
 }
 
 // openForFile finds the store that was named, or the one of this name that a file has made.
-// Otherwise it creates one.
-func (s *store) openForFile(ctx context.Context) (created bool, err error) {
+// Otherwise it creates one. Files without a name never share a store: they may be unrelated.
+func (s *store) openForFile(ctx context.Context, unnamed bool) (created bool, err error) {
 	if len(s.Stores) > 0 {
 		s.ID = s.Stores[0]
 	} else {
@@ -64,6 +64,10 @@ func (s *store) openForFile(ctx context.Context) (created bool, err error) {
 		for _, other := range all {
 			if other.GetName() != s.Name {
 				continue
+			}
+			if unnamed {
+				s.Reporter.Note("warning: the file has no name, so it gets a new store; --store %s would update the existing store %q", other.GetId(), s.Name)
+				break
 			}
 			s.ID = other.GetId()
 			if err := s.loadProgress(ctx); err != nil || s.progress.File {
@@ -141,6 +145,9 @@ func (s *store) writeModel(ctx context.Context, m *fga.AuthorizationModel) (id s
 	written, err := s.to.WriteAuthorizationModel(ctx, &fga.WriteAuthorizationModelRequest{
 		StoreId: s.ID, SchemaVersion: m.SchemaVersion, TypeDefinitions: m.TypeDefinitions, Conditions: m.Conditions,
 	})
+	if err == nil && id != "" {
+		s.Reporter.Note("the existing store %s has a new model: %s follows %s, and the stored tuples stay", s.ID, written.GetAuthorizationModelId(), id)
+	}
 	return written.GetAuthorizationModelId(), err
 }
 
