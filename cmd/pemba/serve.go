@@ -26,7 +26,8 @@ the file.
 Without flags, it serves this machine only, keeps its data in $XDG_DATA_HOME/pemba/data
 (~/.local/share without it), and prints how to begin.
 
-Without keys, an issuer or client certificates it listens on loopback addresses only.
+Without keys, an issuer or client certificates it listens on loopback addresses only,
+unless it has --allow-unauthenticated.
 
 A node with an empty directory starts a cluster of one. With --join it joins the cluster of
 the nodes named there. With --bootstrap-expect N as well, N such nodes form a cluster
@@ -34,10 +35,9 @@ together. Nodes reach each other at --raft-addr, which needs certificates unless
 loopback address (--peer-cert, --peer-key, --peer-ca).
 
 Limits without a flag: 8 MiB for a body over HTTP (512 MiB for a bulk import), 10,000
-checks in a bulk check, 1,000 preconditions in a write, 25,000 bytes of caveat context
-in a relationship, 65,000 bytes of transaction metadata, 1,000 results a page (10,000
-for exports), 1,024 bytes for an object id, and half of the files that the process may
-have open (ulimit -n) as connections. docs/limits.md lists them all.`,
+checks in a bulk check, 64,000 bytes of stored caveat context, 65,000 bytes of transaction
+metadata, 1,024 bytes for an object id, and half of the files that the process may have
+open (ulimit -n) as connections. docs/limits.md lists them all.`,
 		Example: "  pemba serve\n  pemba serve --in-memory\n  pemba serve --data-dir /var/lib/pemba --grpc-preshared-key \"$KEY\" --grpc-addr :50051 --tls-cert tls.crt --tls-key tls.key\n" +
 			"  pemba serve --data-dir /var/lib/pemba --key-file keys --raft-addr 10.0.0.1:7000 --bootstrap-expect 3 --join 10.0.0.2:7000,10.0.0.3:7000 --peer-cert peer.crt --peer-key peer.key --peer-ca ca.crt",
 		Args: exactly(0, ""),
@@ -60,6 +60,7 @@ have open (ulimit -n) as connections. docs/limits.md lists them all.`,
 		},
 	}
 	f.declare(c.Flags())
+	acceptSpiceDBFlags(c)
 	return withoutClientFlags(c)
 }
 
@@ -70,6 +71,7 @@ func (a *app) serve(ctx context.Context, f *serveFlags) error {
 	a.guardOutput(f.decisions.to)
 	ring := server.NewLogRing()
 	log := slog.New(ring.Handler(newLogger(a.stderr, f.logLevel, f.logFormat).Handler()))
+	warnOfForeignSettings(log, a.running, os.Environ())
 	s, err := f.settings(ctx, log)
 	if err != nil {
 		return err
@@ -81,6 +83,7 @@ func (a *app) serve(ctx context.Context, f *serveFlags) error {
 	n := &daemon{log: log, stdout: stdout, grace: f.grace, drain: f.cluster.drain}
 	err = n.start(ctx, f, s)
 	if err == nil {
+		logServing(log, n.grpc.Addr())
 		more := ""
 		if a.format == "auto" { // programs do not wait for it
 			more = n.advice(ctx, f)

@@ -27,6 +27,7 @@ type first struct {
 	schema        string
 	relationships []engine.Relationship
 	stores        []*fgafile.Store
+	update        bool // the schema also replaces a stored one
 }
 
 func (f first) empty() bool { return f.schema == "" && len(f.stores) == 0 }
@@ -48,11 +49,7 @@ func readFirst(ctx context.Context, files []string) (first, error) {
 		}
 	}
 	s := r.Suite
-	text := strings.Join(r.schemas, "\n")
-	if len(s.Errors) == 0 {
-		s.Schema = nil
-		compileFile(s, "the schemas together", text)
-	}
+	text := r.compileSchemas()
 	if s.Schema != nil {
 		for _, read := range r.later {
 			read()
@@ -63,13 +60,13 @@ func readFirst(ctx context.Context, files []string) (first, error) {
 	for i, p := range s.Errors {
 		faults[i] = errors.New(p.String())
 	}
-	return first{text, s.Relationships, r.stores}, errors.Join(faults...)
+	return first{schema: text, relationships: s.Relationships, stores: r.stores}, errors.Join(faults...)
 }
 
 // bootstrapReader reads the schemas of all files, and then their relationships.
 type bootstrapReader struct {
 	*suite.Suite
-	schemas []string
+	schemas []schemaPart
 	later   []func()
 	stores  []*fgafile.Store
 }
@@ -87,17 +84,13 @@ func (r *bootstrapReader) read(name string) {
 		if !ok {
 			return
 		}
-		r.Schema = nil
-		v.ReadSchema()
-		r.takeSchema()
+		r.addSchema(name, v.ReadSchema)
 		r.later = append(r.later, func() {
 			v.File = name
 			v.ReadRelationships()
 		})
 	case ".zed":
-		r.Schema = nil
-		compileFile(r.Suite, name, string(data))
-		r.takeSchema()
+		r.addSchema(name, func() { compileFile(r.Suite, name, string(data)) })
 	case ".txt":
 		r.later = append(r.later, func() { r.Files.ReadRelationships(r.Suite, name, data) })
 	default:
@@ -105,17 +98,24 @@ func (r *bootstrapReader) read(name string) {
 	}
 }
 
-// takeSchema keeps the text of the schema that was read last, as a store takes
-// it.
-func (r *bootstrapReader) takeSchema() {
-	s := r.Schema
-	switch {
-	case s == nil:
-	case hasImports(s.Source()):
-		r.schemas = append(r.schemas, s.Canonical())
-	default:
-		r.schemas = append(r.schemas, s.Source())
+// updateSchema replaces the stored schema if its text differs.
+func (n *daemon) updateSchema(ctx context.Context, text string) error {
+	ctx, cancel := context.WithTimeout(ctx, bootstrapTime)
+	defer cancel()
+	snap, err := n.replica.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
+	if err != nil {
+		return err
 	}
+	stored, err := snap.Schema()
+	snap.Close()
+	if err != nil || stored.Source() == text {
+		return err
+	}
+	if _, err := n.replica.Propose(ctx, replica.Proposal{Tx: store.Transaction{Schema: &text, Actor: "bootstrap"}}); err != nil {
+		return fmt.Errorf("--bootstrap-update-schema: %w", err)
+	}
+	n.log.Info("--bootstrap-update-schema: the stored schema was replaced")
+	return nil
 }
 
 // bootstrap writes what a new store begins with. It reports false, and writes

@@ -287,6 +287,11 @@ func (n *daemon) bootstrapLater(ctx context.Context, f first) {
 	defer tick.Stop()
 	for {
 		written, err := n.bootstrapNow(ctx, f)
+		if err == nil && f.update {
+			if err = n.updateSchema(ctx, f.schema); is[*replica.UnavailableError](err) {
+				err = errNotYet
+			}
+		}
 		switch {
 		case errors.Is(err, errNotYet):
 		case err != nil && ctx.Err() == nil:

@@ -154,8 +154,11 @@ func (n *daemon) begin(ctx context.Context, f *serveFlags, begin first) error {
 		return nil
 	}
 	written, err := bootstrap(ctx, n.replica, begin)
+	if err == nil && begin.update {
+		return n.updateSchema(ctx, begin.schema)
+	}
 	if err == nil && !written && begin.schema != "" {
-		n.log.Warn("there is a schema already; --bootstrap was skipped", "files", f.bootstrap)
+		n.log.Warn("there is a schema already; --bootstrap was skipped (--bootstrap-update-schema replaces the schema)", "files", f.bootstrap)
 	}
 	return err
 }

@@ -39,6 +39,7 @@ type serveFlags struct {
 	backup                          backupFlags
 	inMemory                        bool
 	bootstrap                       []string
+	updateSchema                    bool
 	grpcAddr, httpAddr, metricsAddr string
 	public                          string
 	origins                         []string
@@ -51,7 +52,8 @@ type serveFlags struct {
 	keys                                []string
 	keyFile                             string
 	oidcIssuer, oidcAudience, oidcClaim string
-	oidcRoles                           []string
+	unauthenticated                     bool
+	oidcRoles, oidcAliases              []string
 	tlsCert, tlsKey, tlsClientCA        string
 
 	otlpEndpoint        string
@@ -84,6 +86,7 @@ func (f *serveFlags) declare(flags *pflag.FlagSet) {
 	flags.StringVar(&f.config, configFlag, "", "YAML file with settings")
 	flags.BoolVar(&f.inMemory, "in-memory", false, "keep everything in memory and nothing on disk; --data-dir is ignored")
 	flags.StringArrayVar(&f.bootstrap, "bootstrap", nil, "validation file, OpenFGA store file, schema (.zed) or relationships (.txt) that a new store begins with; may be repeated")
+	flags.BoolVar(&f.updateSchema, "bootstrap-update-schema", false, "at every start, replace the stored schema by that of --bootstrap; relationships are loaded at the first start only")
 	flags.StringVar(&f.grpcAddr, "grpc-addr", "127.0.0.1:50051", "address of gRPC")
 	flags.StringVar(&f.httpAddr, "http-addr", "127.0.0.1:8080", "address of the JSON gateway, AuthZEN and health")
 	flags.StringVar(&f.metricsAddr, "metrics-addr", "127.0.0.1:9090", "address of Prometheus metrics and pprof, which need no key")
@@ -190,7 +193,12 @@ func (f *serveFlags) settings(ctx context.Context, log *slog.Logger) (*settings,
 		faults = append(faults, err)
 	} else if len(s.first.stores) > 0 && s.server.OpenFGA.Off {
 		faults = append(faults, errors.New("--bootstrap has an OpenFGA store file, but --openfga=false turns that API off"))
+	} else if f.updateSchema && strings.TrimSpace(s.first.schema) == "" {
+		fault("--bootstrap-update-schema needs --bootstrap with a schema")
+	} else if f.updateSchema && f.portal.on {
+		fault("--bootstrap-update-schema would remove the definitions of --portal: use pemba schema write")
 	}
+	s.first.update = f.updateSchema
 	if err := errors.Join(faults...); err != nil {
 		return nil, usagef("%w", err)
 	}
@@ -227,6 +235,9 @@ func (f *serveFlags) warnings() []string {
 	var warnings []string
 	if f.tlsCert == "" && (!loopback(f.grpcAddr) || !loopback(f.httpAddr)) {
 		warnings = append(warnings, "without --tls-cert and --tls-key, keys and answers cross the network in plain text")
+	}
+	if f.unauthenticated {
+		warnings = append(warnings, "--allow-unauthenticated: anyone who reaches --grpc-addr or --http-addr can read and change everything")
 	}
 	if f.cluster.peerInsecure {
 		warnings = append(warnings, "--peer-insecure: anyone who reaches --raft-addr controls the cluster; let only nodes reach it")

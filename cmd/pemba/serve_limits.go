@@ -9,16 +9,50 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/server"
 )
 
+// requestLimits are the limits that serve and serve-testing share.
+func requestLimits(l *server.Limits, e *engine.Limits) []limitFlag {
+	return []limitFlag{
+		{&l.Updates, "write-relationships-max-updates-per-call", "updates in one write"},
+		{&l.Preconditions, "update-relationships-max-preconditions-per-call", "preconditions in one write or delete"},
+		{&l.PageLimit, "max-page-size", "largest optional_limit of reads, deletes and lookups"},
+		{&l.ExportPage, "max-bulk-export-relationships-limit", "largest optional_limit of exports"},
+		{&l.Context, "max-caveat-context-size", "bytes of caveat context in a request"},
+		{&e.CaveatCost, "max-caveat-cost", "cost of one evaluation of a caveat, in CEL's units"},
+		{&e.Depth, "max-depth", "hops from object to object that an answer may take"},
+	}
+}
+
+// minPageSize is the page size that Pemba's own commands rely on.
+const minPageSize = 1_000
+
+func declareRequestLimits(flags *pflag.FlagSet, l *server.Limits, e *engine.Limits) {
+	l.Updates, l.Preconditions, l.PageLimit, l.ExportPage, l.Context = 1_000, 1_000, minPageSize, 10_000, server.DefaultContext
+	e.CaveatCost, e.Depth = server.DefaultCaveatCost, 50
+	for _, f := range requestLimits(l, e) {
+		flags.IntVar(f.value, f.name, *f.value, f.usage)
+	}
+}
+
+func requestLimitFaults(l *server.Limits, e *engine.Limits) (faults []error) {
+	for _, f := range requestLimits(l, e) {
+		if f.value == &l.PageLimit && *f.value < minPageSize {
+			faults = append(faults, fmt.Errorf("--%s: it must be at least %d", f.name, minPageSize))
+		} else if *f.value <= 0 {
+			faults = append(faults, fmt.Errorf("--%s: it must be above 0", f.name))
+		}
+	}
+	return faults
+}
+
 func (f *serveFlags) declareLimits(flags *pflag.FlagSet) {
-	flags.IntVar(&f.limits.Updates, "write-relationships-max-updates-per-call", 1_000, "updates in one write")
-	flags.IntVar(&f.engine.Depth, "max-depth", 50, "hops from object to object that an answer may take")
+	declareRequestLimits(flags, &f.limits, &f.engine)
 	flags.IntVar(&f.engine.Candidates, "max-lookup-candidates", 1_000_000, "results of a lookup that asks for all at once; a lookup in pages has no limit")
 	flags.IntVar(&f.maxImport, "max-import-relationships", 0, "relationships in one import stream, which is then one transaction (default: any number; more than 250,000 are several transactions)")
 	flags.IntVar(&f.limits.Message, "max-message-bytes", 4<<20, "bytes of one request message")
-	flags.IntVar(&f.limits.Context, "max-caveat-context-size", server.DefaultContext, "bytes of caveat context in a request")
 	flags.IntVar(&f.limits.Calls, "max-calls", 4_096, "calls at the same time that are not streams")
 	flags.IntVar(&f.limits.Streams, "max-streams", 1_024, "lookups, reads, exports and imports at the same time")
 	flags.IntVar(&f.limits.Watches, "max-watches", 4_096, "watches at the same time")
@@ -36,13 +70,12 @@ func (f *serveFlags) declareLimits(flags *pflag.FlagSet) {
 
 // positive names the limits that are not above 0.
 func (f *serveFlags) positive() error {
-	var faults []error
+	faults := requestLimitFaults(&f.limits, &f.engine)
 	for _, n := range []struct {
 		flag  string
 		value int64
 	}{
-		{"write-relationships-max-updates-per-call", int64(f.limits.Updates)}, {"max-depth", int64(f.engine.Depth)},
-		{"max-lookup-candidates", int64(f.engine.Candidates)}, {"max-caveat-context-size", int64(f.limits.Context)},
+		{"max-lookup-candidates", int64(f.engine.Candidates)},
 		{"max-message-bytes", int64(f.limits.Message)}, {"max-calls", int64(f.limits.Calls)},
 		{"max-streams", int64(f.limits.Streams)}, {"max-watches", int64(f.limits.Watches)},
 		{"max-connection-streams", int64(f.limits.ConnectionStreams)}, {"request-timeout", int64(f.limits.Timeout)},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -36,15 +37,19 @@ func (f *serveFlags) checkObservation() []error {
 	if f.traceRatio < 0 || f.traceRatio > 1 {
 		faults = append(faults, fmt.Errorf("--trace-ratio %v: it is between 0 and 1", f.traceRatio))
 	}
-	if err := checkLevel(f.logLevel); err != nil {
-		faults = append(faults, err)
+	return append(faults, checkLevel(f.logLevel), checkLogFormat(f.logFormat))
+}
+
+func checkLogFormat(text string) error {
+	if text != "auto" && text != "text" && text != "json" {
+		return fmt.Errorf("--log-format %q: it is one of auto, text, json", text)
 	}
-	switch f.logFormat {
-	case "auto", "text", "json":
-	default:
-		faults = append(faults, fmt.Errorf("--log-format %q: it is one of auto, text, json", f.logFormat))
-	}
-	return faults
+	return nil
+}
+
+// logServing writes the line that test containers for SpiceDB wait for.
+func logServing(log *slog.Logger, addr net.Addr) {
+	log.Info("grpc server started serving", "addr", addr.String())
 }
 
 func checkLevel(text string) error {

@@ -27,11 +27,16 @@ func (f *openFGAFlags) limitFlags() []limitFlag {
 		{&f.limits.TypesPerModel, "openfga-max-types-per-model", "types of a new authorization model"},
 		{&f.limits.ModelBytes, "openfga-max-model-bytes", "bytes of a new authorization model, as protobuf"},
 		{&f.limits.ConditionCost, "openfga-max-condition-cost", "cost of one evaluation of a model's condition, in CEL's units"},
+		{&f.limits.ChangesPage, "openfga-max-changes-page-size", "changes in one page of ReadChanges of OpenFGA's API"},
 	}
 }
 
 func (f *openFGAFlags) declare(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.on, "openfga", true, "serve OpenFGA's API too, on the same addresses")
+	f.declareLimits(flags)
+}
+
+func (f *openFGAFlags) declareLimits(flags *pflag.FlagSet) {
 	f.limits = f.limits.WithDefaults()
 	for _, l := range f.limitFlags() {
 		flags.IntVar(l.value, l.name, *l.value, l.usage)

@@ -105,7 +105,9 @@ func settleOne(flags *pflag.FlagSet, given map[string]origin, key string, value 
 		var known []string
 		flags.VisitAll(func(f *pflag.Flag) { known = append(known, f.Name) })
 		hint := ""
-		if near := syntax.Nearest(key, known); near != "" {
+		if advice := foreignAdvice(key); advice != "" {
+			hint = ": " + advice
+		} else if near := syntax.Nearest(key, known); near != "" {
 			hint = fmt.Sprintf(", did you mean %q?", near)
 		}
 		return false, fmt.Errorf("%q is not a setting%s", key, hint)

@@ -51,6 +51,8 @@ func (n *daemon) advice(ctx context.Context, f *serveFlags) string {
 	fmt.Fprintf(&b, "\n  console  %s://%s/console/\n  data     %s\n  keys     ", scheme, fromHere(n.http.Addr().String()), data)
 	open := !f.authConfig(nil).Enabled()
 	switch {
+	case f.unauthenticated:
+		b.WriteString("none is needed; anyone who reaches the server has full access")
 	case open:
 		b.WriteString("none is needed; only this machine reaches the server")
 	case f.keyFile != "":

@@ -110,7 +110,7 @@ func up(ts *testscript.TestScript, neg bool, args []string) {
 	b.cmd.Dir, b.cmd.Stderr = ts.MkAbs("."), &b.stderr
 	for _, name := range []string{
 		"PATH", "HOME", "XDG_DATA_HOME", "PORTAL", "PEMBA_CACHE_SIZE", "PEMBA_GRPC_ADDR", "PEMBA_HTTP_ADDR", "PEMBA_METRICS_ADDR", "PEMBA_RAFT_ADDR", "PEMBA_DATA_DIR",
-		"PEMBA_GRPC_PRESHARED_KEY", raceOptions,
+		"PEMBA_GRPC_PRESHARED_KEY", "SPICEDB_GRPC_PRESHARED_KEY", raceOptions,
 	} {
 		b.cmd.Env = append(b.cmd.Env, name+"="+ts.Getenv(name))
 	}

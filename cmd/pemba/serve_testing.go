@@ -12,15 +12,20 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/pemba-authz/pemba/server"
 )
 
 // testingFlags are the settings of serve-testing.
 type testingFlags struct {
-	config             string
-	grpcAddr, httpAddr string
-	bootstrap          []string
-	stores             int
-	logLevel           string
+	config              string
+	grpcAddr, httpAddr  string
+	bootstrap           []string
+	stores              int
+	logLevel, logFormat string
+	limits              server.Limits
+	openFGA             openFGAFlags
+	configs             []string // SpiceDB's --load-configs
 
 	readGRPC, readHTTP readFlags
 }
@@ -64,6 +69,9 @@ func (f *testingFlags) declare(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&f.bootstrap, "bootstrap", nil, "validation file, OpenFGA store file, schema (.zed) or relationships (.txt) that every store begins with; may be repeated")
 	flags.IntVar(&f.stores, "max-stores", 500, "how many stores to keep; above that, the least recently used is dropped")
 	flags.StringVar(&f.logLevel, "log-level", "warn", "debug, info, warn or error")
+	flags.StringVar(&f.logFormat, "log-format", "auto", "text, json, or auto: text on a terminal")
+	declareRequestLimits(flags, &f.limits, &f.limits.Engine)
+	f.openFGA.declareLimits(flags)
 }
 
 func serveTestingCommand(a *app) *cobra.Command {
@@ -88,12 +96,15 @@ which refuse writes with SERVICE_READ_ONLY.`,
 		},
 	}
 	f.declare(c.Flags())
+	c.PersistentFlags().StringSliceVar(&f.configs, "load-configs", nil, "")
+	acceptSpiceDBFlags(c)
 	return withoutClientFlags(c)
 }
 
 // settings understands the flags, and names every fault.
 func (f *testingFlags) settings(ctx context.Context) (first, error) {
-	var faults []error
+	_, faults := f.openFGA.config()
+	faults = append(faults, requestLimitFaults(&f.limits, &f.limits.Engine)...)
 	for _, addr := range []struct{ flag, value string }{
 		{"grpc-addr", f.grpcAddr}, {"http-addr", f.httpAddr},
 		{"readonly-grpc-addr", f.readGRPC.addr}, {"readonly-http-addr", f.readHTTP.addr},
@@ -105,10 +116,8 @@ func (f *testingFlags) settings(ctx context.Context) (first, error) {
 	if f.stores <= 0 {
 		faults = append(faults, errors.New("--max-stores: it must be above 0"))
 	}
-	if err := checkLevel(f.logLevel); err != nil {
-		faults = append(faults, err)
-	}
-	begin, err := readBootstrap(ctx, f.bootstrap)
+	faults = append(faults, checkLevel(f.logLevel), checkLogFormat(f.logFormat))
+	begin, err := readBootstrap(ctx, append(f.bootstrap, f.configs...))
 	if ctx.Err() != nil {
 		return first{}, ctx.Err()
 	}
@@ -127,7 +136,8 @@ func (a *app) serveTesting(ctx context.Context, f *testingFlags) error {
 	if err != nil {
 		return err
 	}
-	log := newLogger(a.stderr, f.logLevel, "auto")
+	log := newLogger(a.stderr, f.logLevel, f.logFormat)
+	warnOfForeignSettings(log, a.running, os.Environ())
 	for _, addr := range []string{f.grpcAddr, f.httpAddr, f.readGRPC.addr, f.readHTTP.addr} {
 		if !loopback(addr) {
 			log.Warn("anyone who reaches this address has full access: use it for tests only", "address", addr)
@@ -138,6 +148,7 @@ func (a *app) serveTesting(ctx context.Context, f *testingFlags) error {
 		return errors.Join(err, l.close(0))
 	}
 	w := newWorlds(log, begin, f.stores, l.url(l.http), urlOf(l.readHTTP))
+	w.limits, w.openFGA.Limits = f.limits, f.openFGA.limits
 	var servers []*http.Server
 	l.failed = make(chan error, 4)
 	for _, s := range []struct {
@@ -153,6 +164,9 @@ func (a *app) serveTesting(ctx context.Context, f *testingFlags) error {
 			servers = append(servers, one)
 			l.run(s.what, func() error { return one.Serve(s.on) })
 		}
+	}
+	if a.format == "auto" { // at every log level
+		logServing(newLogger(a.stderr, "info", f.logFormat), l.grpc.Addr())
 	}
 	err = a.printTesting(l)
 	if err == nil {

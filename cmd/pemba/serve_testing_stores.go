@@ -29,6 +29,9 @@ type worlds struct {
 
 	publicRead string // and the HTTP that refuses writes
 
+	limits  server.Limits
+	openFGA server.OpenFGAConfig
+
 	mu     sync.Mutex
 	byName map[string]*world
 	uses   uint64
@@ -132,7 +135,7 @@ func (v *world) start(w *worlds) error {
 			return err
 		}
 	}
-	if v.server, err = server.New(server.Config{Replica: v.replica, Logger: w.log}); err != nil {
+	if v.server, err = server.New(server.Config{Replica: v.replica, Logger: w.log, Limits: w.limits, OpenFGA: w.openFGA}); err != nil {
 		return err
 	}
 	v.grpc = grpc.NewServer(v.server.Options()...)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server"
 	"github.com/pemba-authz/pemba/server/backup"
 	"github.com/pemba-authz/pemba/server/suite"
 	"github.com/pemba-authz/pemba/server/textfile"
@@ -57,6 +58,7 @@ func compileFile(s *suite.Suite, name, text string) {
 // do not hold.
 func runSuite(ctx context.Context, s *suite.Suite, now time.Time) ([]outcome, error) {
 	e := s.Engine(now)
+	e.Limits.CaveatCost = server.DefaultCaveatCost
 	outcomes := make([]outcome, 0, len(s.Claims)+len(s.Sets))
 	for o, err := range s.Run(ctx, e) {
 		if err != nil {
