@@ -16,14 +16,18 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate/spicedb"
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate/zedbackup"
+	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/suite"
 )
 
 // spiceDBFlags are the flags of pemba import spicedb.
 type spiceDBFlags struct {
 	migrationFlags
-	source  access
-	replace bool
+	source     access
+	replace    bool
+	quarantine bool
+	schemaFile string
+	schema     *schema.Schema // of schemaFile
 }
 
 func importSpiceDBCommand(a *app) *cobra.Command {
@@ -33,6 +37,8 @@ func importSpiceDBCommand(a *app) *cobra.Command {
 		Short: "Copy a running SpiceDB, a backup of zed, or a validation file",
 		Long: `Copies the schema and all relationships, with caveats and expirations, into an empty Pemba.
 Then it compares every relationship and a sample of checks, and exits with 3 if any differ.
+Before it writes, it lists what Pemba cannot store. Readers never see a partial change: while
+one that is too large for a transaction is written, checks and lookups fail.
 
 If it is interrupted, the same command continues. Once the copy is complete, the same command
 only compares; --follow applies the changes since the copy, and --replace copies again.`,
@@ -42,12 +48,18 @@ only compares; --follow applies the changes since the copy, and --replace copies
 			if err := f.check(c, args, "source", f.source.Endpoint); err != nil {
 				return err
 			}
+			if f.schemaFile != "" {
+				var err error
+				if f.schema, _, err = a.schemaFromFile(f.schemaFile); err != nil {
+					return err
+				}
+			}
 			reporter := a.migrationReporter()
 			defer reporter.finish()
 			if len(args) == 0 {
 				return migrationError(a.importSpiceDBServer(c.Context(), f, reporter))
 			}
-			source, err := a.spiceDBFile(c.Context(), filepath.Clean(args[0]), reporter)
+			source, err := a.spiceDBFile(c.Context(), filepath.Clean(args[0]), f.schema, reporter)
 			if err == nil {
 				err = a.importSpiceDB(c.Context(), source, f, reporter)
 			}
@@ -62,6 +74,8 @@ only compares; --follow applies the changes since the copy, and --replace copies
 	c.Flags().StringVar(&f.source.Cert, "source-cert", "", "PEM file of a client certificate for it")
 	c.Flags().StringVar(&f.source.Key, "source-key", "", "PEM file of that certificate's private key")
 	c.Flags().BoolVar(&f.replace, "replace", false, "copy although Pemba has data: replaces its schema, and deletes the relationships that the source does not have")
+	c.Flags().StringVar(&f.schemaFile, "schema", "", "use the schema of this file instead of the source's text")
+	c.Flags().BoolVar(&f.quarantine, "quarantine", false, "copy although some relationships cannot be stored; checks that depend on them fail")
 	return c
 }
 
@@ -93,7 +107,7 @@ func withSourceFlags(err error) error {
 }
 
 // spiceDBFile reads a backup of zed or a validation file, whatever its name.
-func (a *app) spiceDBFile(ctx context.Context, name string, reporter migrate.Reporter) (*spicedb.Source, error) {
+func (a *app) spiceDBFile(ctx context.Context, name string, instead *schema.Schema, reporter migrate.Reporter) (*spicedb.Source, error) {
 	file, size, err := a.openInput(name)
 	if err != nil {
 		return nil, err
@@ -107,15 +121,22 @@ func (a *app) spiceDBFile(ctx context.Context, name string, reporter migrate.Rep
 	case string(start) == zedbackup.Magic:
 		return spicedb.Backup(ctx, name, reporter)
 	}
-	return untilDone(ctx, func() (*spicedb.Source, error) { return a.validationSource(name) })
+	return untilDone(ctx, func() (*spicedb.Source, error) { return a.validationSource(name, instead) })
 }
 
-func (a *app) validationSource(name string) (*spicedb.Source, error) {
+func (a *app) validationSource(name string, instead *schema.Schema) (*spicedb.Source, error) {
 	text, err := a.readInput(name)
 	if err != nil {
 		return nil, err
 	}
 	s := newSuite(name)
+	s.AnyContext = true
+	s.CompileSchema = func(file, text string) (*schema.Schema, error) {
+		if instead != nil {
+			return instead, nil
+		}
+		return compileSchema(file, spicedb.RepairSchema(text))
+	}
 	s.ReadValidation([]byte(text))
 	if err := a.refuseFile(s); err != nil {
 		if yes, _ := isValidation(text); !yes {
@@ -129,10 +150,7 @@ func (a *app) validationSource(name string) (*spicedb.Source, error) {
 			return nil, err
 		}
 	}
-	source := spicedb.List(name, s.Schema.Source(), relationships)
-	if hasImports(source.Schema) {
-		source.Schema = s.Schema.Canonical()
-	}
+	source := spicedb.List(name, selfContained(s.Schema), relationships)
 	for _, c := range s.Claims {
 		check := &v1.CheckPermissionRequest{Resource: wireObject(c.Resource), Permission: c.Permission, Subject: wireSubject(c.Subject)}
 		if check.Context, err = structOf(c.Context); err != nil {
@@ -143,21 +161,45 @@ func (a *app) validationSource(name string) (*spicedb.Source, error) {
 	return source, nil
 }
 
+// selfContained returns the text of a schema, with its imports expanded.
+func selfContained(s *schema.Schema) string {
+	if hasImports(s.Source()) {
+		return s.Canonical()
+	}
+	return s.Source()
+}
+
 func (a *app) importSpiceDB(ctx context.Context, source *spicedb.Source, f spiceDBFlags, reporter *migrationReporter) error {
 	return a.withNewClient(ctx, func(cl *client) error {
-		m := &spicedb.Import{Source: source, Pemba: cl.conn, Reporter: reporter, Replace: f.replace, Forever: f.follow}
-		m.Explain = func(ctx context.Context, q *v1.CheckPermissionRequest) string {
-			return explanationText(cl.explain(ctx, question{objectOf(q.Resource), q.Permission, subjectOf(q.Subject)}, "", q.Context))
+		m := &spicedb.Import{Source: source, Pemba: cl.conn, Replace: f.replace, Quarantine: f.quarantine}
+		if f.schema != nil {
+			m.Schema = selfContained(f.schema)
 		}
-		complete, err := m.Begin(ctx)
-		if err == nil && (!complete || !f.follow) {
-			err = a.copySpiceDB(ctx, m, complete, f.verify, reporter)
-		}
-		if err != nil || !f.follow {
-			return err
-		}
-		return followed(ctx, m.Follow(ctx, f.interval))
+		return a.moveSpiceDB(ctx, cl, m, f.migrationFlags, reporter)
 	})
+}
+
+// moveSpiceDB copies, verifies and follows, in either direction.
+func (a *app) moveSpiceDB(ctx context.Context, cl *client, m *spicedb.Import, f migrationFlags, reporter *migrationReporter) error {
+	m.Reporter, m.Forever = reporter, f.follow
+	m.Explain = func(ctx context.Context, q *v1.CheckPermissionRequest) string {
+		return explanationText(cl.explain(ctx, question{objectOf(q.Resource), q.Permission, subjectOf(q.Subject)}, "", q.Context))
+	}
+	complete, err := m.Begin(ctx)
+	if err == nil && (!complete || !f.follow) {
+		err = a.copySpiceDB(ctx, m, complete, f.verify, reporter)
+	}
+	switch {
+	case errors.Is(err, spicedb.ErrObstacles):
+		return &coded{code: exitRefused, err: err}
+	case err != nil:
+		return err
+	case f.follow:
+		return followed(ctx, m.Follow(ctx, f.interval))
+	case m.Quarantined() > 0:
+		return errNegative
+	}
+	return nil
 }
 
 // spiceDBJSON is what pemba import spicedb answers with.
@@ -165,6 +207,7 @@ type spiceDBJSON struct {
 	Written       int              `json:"written"`
 	Deleted       int              `json:"deleted"`
 	Relationships int              `json:"relationships,omitempty"` // in Pemba, as the verification counts them
+	Quarantined   int              `json:"quarantined,omitempty"`
 	Verification  *migrate.Verdict `json:"verification,omitempty"`
 }
 
@@ -185,9 +228,17 @@ func (a *app) copySpiceDB(ctx context.Context, m *spicedb.Import, complete bool,
 		}
 		reporter.finish()
 	}
+	verdict, cell := verdictText(done.Verification, counted(done.Relationships, "relationship")), verdictCell(done.Verification)
+	if done.Quarantined = m.Quarantined(); done.Quarantined > 0 {
+		verdict = strings.NewReplacer("verified:", "otherwise equal:", "the source had no answer", "one side had no answer").Replace(verdict)
+		verdict, cell = fmt.Sprintf("INCOMPLETE: %s quarantined; %s", counted(done.Quarantined, "relationship"), verdict), "different"
+	}
+	if m.Back {
+		verdict = strings.NewReplacer(" only in Pemba", " only in SpiceDB", ", Pemba says ", ", SpiceDB says ").Replace(verdict)
+	}
 	err = a.one([]string{"written", "deleted", "verification"}, item{
-		text:  text + "\n" + verdictText(done.Verification, counted(done.Relationships, "relationship")),
-		cells: []string{fmt.Sprint(done.Written), fmt.Sprint(done.Deleted), verdictCell(done.Verification)},
+		text:  text + "\n" + verdict,
+		cells: []string{fmt.Sprint(done.Written), fmt.Sprint(done.Deleted), cell},
 		value: done,
 	})
 	if err == nil && checks > 0 && !done.Verification.Same() {

@@ -38,7 +38,7 @@ definition page {
 }`
 
 // spiceDBMove is a move from a server that has only the reading calls of an older SpiceDB:
-// its export is experimental, and its watch has neither checkpoints nor schema changes. A
+// its export is experimental, and it cannot compare schemas. A
 // Pemba behind it keeps the data.
 type spiceDBMove struct {
 	v1.UnimplementedSchemaServiceServer
@@ -86,7 +86,7 @@ func (m *spiceDBMove) CheckPermission(ctx context.Context, r *v1.CheckPermission
 }
 
 func (m *spiceDBMove) Watch(r *v1.WatchRequest, out grpc.ServerStreamingServer[v1.WatchResponse]) error {
-	in, err := m.from.Client().Watch(out.Context(), &v1.WatchRequest{OptionalStartCursor: r.OptionalStartCursor})
+	in, err := m.from.Client().Watch(out.Context(), r)
 	return m.relay(in, err, out, &v1.WatchResponse{})
 }
 
@@ -154,11 +154,11 @@ func TestImportSpiceDBResumes(t *testing.T) {
 	m.fail(12, codes.PermissionDenied)
 	m.start().ends(exitRefused, "the copy is not complete")
 
-	// What was copied changes before the import continues, and then its stream breaks.
+	// Nothing was written. The source changes before the next run, and then its stream breaks.
 	m.at(m.from, "relationship", "delete", "page:2", "reader", "user:*").ends(exitOK)
 	m.from.Load("", "page:4#reader@user:cy")
 	m.fail(12, codes.Internal)
-	m.start().ends(exitOK, "trying again", "2006 relationships written, 1 deleted", "verified: 12004 relationships, 50 checks")
+	m.start().ends(exitOK, "trying again", "12004 relationships written, 0 deleted", "verified: 12004 relationships, 50 checks")
 	m.same()
 
 	ofSpiceDB := &v1.ZedToken{Token: base64.StdEncoding.EncodeToString([]byte("\x1a\x06\x0a\x041234"))}
@@ -180,7 +180,7 @@ func TestImportSpiceDBFollows(t *testing.T) {
 	m.addReaders(1500)
 	m.from.Load("", "page:5#guest@user:di[below]")
 	m.at(m.from, "relationship", "delete", "page:3", "guest", "user:bo").ends(exitOK)
-	run.prints("; 2502 applied")
+	run.prints("; 1502 applied")
 	run.interrupt()
 	run.ends(exitOK)
 	m.same()
@@ -190,7 +190,7 @@ func TestImportSpiceDBFollows(t *testing.T) {
 	m.at(m.from, "relationship", "bulk-delete", "page", "guest", "--force").ends(exitOK)
 	m.from.Load(strings.ReplaceAll(movedSchema, "guest", "visitor"), "page:6#visitor@user:di[below]")
 	run = m.start("--follow")
-	run.prints("; 5 applied")
+	run.prints("waiting for changes")
 	m.same()
 
 	m.start("--replace").ends(exitOK)
@@ -199,6 +199,24 @@ func TestImportSpiceDBFollows(t *testing.T) {
 
 	m.fail(1, codes.FailedPrecondition)
 	m.start("--follow").ends(exitRefused, "--replace catches up without a watch")
+}
+
+func TestExportSpiceDB(t *testing.T) {
+	m := newSpiceDBMove(t)
+	back := func(to *pembatest.Server, args ...string) *importRun {
+		return m.at(m.from, append([]string{"export", "spicedb", "--target", to.Address, "--target-insecure", "--interval=5ms", "--verify=20"}, args...)...)
+	}
+	m.from.Load("", `page:3#guest@user:bo[below:{"most":9}]`)
+	m.to.Load(movedSchema, "page:9#reader@user:eve")
+	back(m.from, "--replace").ends(exitConflict, "--target names the Pemba")
+	back(m.to).ends(exitConflict, "SpiceDB has a schema already")
+	run := back(m.to, "--replace", "--follow")
+	run.prints("5 relationships written, 1 deleted\nverified")
+	m.at(m.from, "relationship", "delete", "page:2", "reader", "user:*").ends(exitOK)
+	run.prints("; 1 applied")
+	run.interrupt()
+	run.ends(exitOK)
+	m.same()
 }
 
 func TestImportSpiceDBVerifies(t *testing.T) {

@@ -56,7 +56,7 @@ var layers = map[string]room{
 		others: []string{"github.com/oklog/ulid/v2", "github.com/openfga/api/proto", "golang.org/x/oauth2", "golang.org/x/sync/errgroup", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},
 	"cmd/pemba/migrate/spicedb": {
-		ours:   []string{"cmd/pemba/migrate", "cmd/pemba/migrate/zedbackup", "server", "server/api/pemba/v1", "engine", "engine/caveat", "schema"},
+		ours:   []string{"cmd/pemba/migrate", "cmd/pemba/migrate/zedbackup", "server", "server/api/pemba/v1", "server/store", "engine", "engine/caveat", "schema"},
 		others: []string{"github.com/authzed/authzed-go", "golang.org/x/sync/errgroup", "google.golang.org/genproto/googleapis/rpc", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},
 	"cmd/pemba/migrate/zedbackup": {

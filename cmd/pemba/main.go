@@ -93,7 +93,7 @@ func (a *app) addCommands(root *cobra.Command) {
 		}},
 		{"Server and cluster:", []*cobra.Command{
 			serveCommand(a), serveTestingCommand(a), healthCommand(a), keyCommands(a), nodeCommands(a), clusterCommands(a),
-			backupCommands(a), importCommands(a), debugCommands(a),
+			backupCommands(a), importCommands(a), exportCommands(a), debugCommands(a),
 		}},
 		{"Customer Portal:", []*cobra.Command{
 			loginCommand(a), logoutCommand(a), whoamiCommand(a), meCommands(a), tokenCommands(a), companyCommands(a),

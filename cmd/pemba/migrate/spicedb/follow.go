@@ -1,10 +1,11 @@
 package spicedb
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"slices"
 	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -15,136 +16,258 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
 )
 
-// idleSave is how often the revision of a source without changes is saved. It must be
-// saved at all, or it would leave the source's garbage collection window.
-const idleSave = time.Minute
+const (
+	// idleSave is how often the state is saved without changes, so that its revision stays
+	// within the source's garbage collection window and its time shows that the import runs.
+	idleSave = 10 * time.Second
+	// staleAfter is the lag that is reported. SpiceDB's heartbeat comes every 5 s.
+	staleAfter = 15 * time.Second
+	// announceWithin is how long a quiet watch may take to announce a schema that can be read.
+	announceWithin = 3 * time.Second
+	// mostGoals bounds the revisions that are remembered while the copy is behind.
+	mostGoals = 1_000
+)
 
-// change is updates of the source, and the revision to resume from once they are written.
-type change struct {
-	updates  []*v1.RelationshipUpdate
-	revision string
+// recopy is a reason why the watch alone cannot lead to a state that the source had.
+type recopy string
+
+func (r recopy) Error() string { return string(r) }
+
+// goal is the source's newest revision at some time.
+type goal struct {
+	position position
+	at       time.Time
+	applied  int  // changes until then
+	passed   bool // the watch has sent its token
 }
 
-// Follow applies the changes of a running source after a complete copy, those of each
-// interval together, until ctx ends.
+// follower is the state of Follow.
+type follower struct {
+	*Import
+	interval time.Duration
+
+	next      state // to be saved
+	goals     []goal
+	postponed chan transaction // one that did not fit into the last write to SpiceDB
+	announces bool             // the watch has checkpoints, and so reports schema changes too
+
+	applied, told            int
+	saved, changed, reported time.Time
+}
+
+// Follow applies the changes of a running source after a complete copy, whole transactions
+// of each interval together, until ctx ends.
 func (m *Import) Follow(ctx context.Context, interval time.Duration) error {
-	changes, from := make(chan change, 64), m.state.revision
-	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return m.watch(ctx, from, changes) })
-	group.Go(func() error {
-		applied, told, saved := 0, -1, time.Now()
-		for revision := from; ; {
-			c := gather(ctx, changes, revision, interval)
-			if revision = c.revision; len(c.updates) == 0 && applied == told && time.Since(saved) < idleSave {
-				c.revision = m.state.revision
-			} else {
-				saved = time.Now()
-			}
-			if err := m.apply(ctx, c); err != nil {
-				return err
-			}
-			if applied += len(c.updates); len(c.updates) > 0 {
-				m.Reporter.Progress("changes applied", len(c.updates))
-			} else if told != applied {
-				told = applied
-				m.Reporter.Note("waiting for changes; %d applied so far", applied)
-			}
+	f := &follower{Import: m, interval: interval, told: -1}
+	for err := f.resume(); ; {
+		if err == nil {
+			err = f.follow(ctx)
 		}
-	})
-	return group.Wait()
-}
-
-// gather joins the changes that arrive within an interval, up to a batch.
-func gather(ctx context.Context, changes <-chan change, revision string, interval time.Duration) change {
-	ctx, cancel := context.WithTimeout(ctx, interval)
-	defer cancel()
-	all := change{revision: revision}
-	for len(all.updates) < batchUpdates && ctx.Err() == nil {
-		select {
-		case c := <-changes:
-			all = change{append(all.updates, c.updates...), c.revision}
-		case <-ctx.Done():
+		reason, ok := errors.AsType[recopy](err)
+		if !ok {
+			return fmt.Errorf("%s is stale, and lacks changes since %s: %w", m.target(), timeText(m.state.current), err)
 		}
+		m.Reporter.Note("%s; comparing all relationships", reason)
+		err = f.copyAgain(ctx)
 	}
-	return all
 }
 
-// watch sends the changes after a revision. A revision may take several responses, so it
-// is complete only at a checkpoint, or when the next one begins. To repeat it does no harm.
-func (m *Import) watch(ctx context.Context, complete string, changes chan<- change) error {
-	b := m.backoff()
-	err := b.Do(ctx, func() error {
-		stream, err := v1.NewWatchServiceClient(m.Source.conn).Watch(ctx, &v1.WatchRequest{
-			OptionalStartCursor: &v1.ZedToken{Token: complete},
-			OptionalUpdateKinds: []v1.WatchKind{v1.WatchKind_WATCH_KIND_INCLUDE_RELATIONSHIP_UPDATES, v1.WatchKind_WATCH_KIND_INCLUDE_CHECKPOINTS},
-		})
-		if err != nil {
-			return err
-		}
-		for last := complete; ; {
-			r, err := stream.Recv()
-			if errors.Is(err, io.EOF) || status.Code(err) == codes.Canceled {
-				return status.Error(codes.Unavailable, "the source has ended the watch")
-			} else if err != nil {
-				return err
-			}
-			b.Reset()
-			if token := r.GetChangesThrough().GetToken(); r.GetIsCheckpoint() {
-				complete, last = token, token
-			} else if token != last {
-				complete, last = last, token
-			}
-			select {
-			case changes <- change{r.GetUpdates(), complete}:
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		}
-	})
-	if ctx.Err() != nil || migrate.Transient(err) {
+// resume recovers the schema and the placeholders at the position of an earlier run.
+func (f *follower) resume() error {
+	if f.held != nil { // this run has copied
+		return nil
+	}
+	plain, err := withoutCaveats(f.stored, quarantineCaveat)
+	switch same := f.state.schema == digest(f.Source.Schema); {
+	case err != nil:
 		return err
+	case f.state.current.IsZero():
+		return recopy("the copy was made by an older version")
+	case same && len(differences(plain, f.schema)) > 0:
+		return migrate.Conflictf("Pemba's schema is not the one to import; check --schema, or give --replace to copy again")
+	case !same && f.Schema != "":
+		return migrate.Conflictf("the source's schema has changed since the copy; omit --schema, or update the file and give --replace")
+	case plain != f.stored:
+		return recopy("the copy has quarantined relationships")
 	}
-	return fmt.Errorf("the source cannot be watched from where the copy stands: %w; --replace catches up without a watch", err)
+	f.schema, f.held = plain, map[string]*v1.Relationship{}
+	return nil
 }
 
-// apply writes changes under the source's newest schema, the only one that can be read.
-// That schema is at least as new as the changes. If it does not allow a relationship, a
-// later change deletes or replaces that relationship.
-func (m *Import) apply(ctx context.Context, c change) error {
-	err := m.backoff().Do(ctx, func() error {
-		now, err := Server(ctx, m.Source.Name, m.Source.conn)
-		if err != nil {
-			return err
+// head reads the source's newest revision and schema.
+func (f *follower) head(ctx context.Context) (now *Source, err error) {
+	err = f.backoff().Do(ctx, func() error {
+		ctx, cancel := context.WithTimeout(ctx, staleAfter)
+		defer cancel()
+		if now, err = Server(ctx, f.Source.Name, f.Source.conn); err != nil {
+			f.reportStale()
 		}
-		return m.compile(now.Schema)
+		if status.Code(err) == codes.Unknown { // its datastore is away
+			return status.Error(codes.Unavailable, err.Error())
+		}
+		return err
 	})
+	return now, err
+}
+
+// adopt switches to the schema of a later revision. If that is impossible, no further
+// revocation can arrive, so it suspends the target.
+func (f *follower) adopt(ctx context.Context, now *Source) error {
+	if f.Schema != "" && now.Schema != f.Source.Schema {
+		f.Schema = ""
+		f.Reporter.Note("warning: the source's schema has changed, so --schema no longer applies")
+	}
+	err := f.useSchema(cmp.Or(f.Schema, now.Schema))
+	if err != nil {
+		f.Reporter.Note("%s grants no permission until the copy has a usable schema", f.target())
+		return errors.Join(err, f.suspend(ctx, f.stored))
+	}
+	return nil
+}
+
+func (f *follower) copyAgain(ctx context.Context) error {
+	now, err := f.head(ctx)
+	if err == nil {
+		err = f.adopt(ctx, now)
+	}
 	if err != nil {
 		return err
 	}
-	next := m.state
-	if next.revision, next.schema = c.revision, digest(m.schema.Source()); next.schema != m.state.schema {
-		if _, err := m.writeSchema(ctx); err != nil {
-			return err
-		}
-		m.Reporter.Note("the source has a new schema, and so has Pemba")
-	}
-	w := m.newWriter(ctx)
-	for _, u := range c.updates {
-		r := u.GetRelationship()
-		if err := normalize(r); err != nil {
-			return fmt.Errorf("%s: %w", key(r), err)
-		}
-		if asItIs, byKey := fits(m.schema, r); asItIs && u.GetOperation() != v1.RelationshipUpdate_OPERATION_DELETE {
-			err = w.touch(r)
-		} else if byKey {
-			err = w.delete(r)
-		}
-		if err != nil {
-			break
-		}
-	}
-	if err := w.close(err); err != nil || next == m.state {
+	f.Source, f.Quarantine = now, true
+	written, deleted, err := f.Copy(ctx)
+	if err != nil {
 		return err
 	}
-	return m.saveState(ctx, next)
+	if f.applied += written + deleted; written+deleted > 0 {
+		return nil
+	}
+	f.reportWaiting(now.readAt)
+	return migrate.Pause(ctx, f.interval)
+}
+
+func (f *follower) follow(ctx context.Context) error {
+	f.next, f.goals, f.saved, f.changed = f.state, nil, time.Now(), time.Now()
+	f.postponed = make(chan transaction, 1)
+	transactions := make(chan transaction, 256)
+	w := &watcher{f.Source, f.backoff(), f.state.position, transactions}
+	watching, stop := context.WithCancel(ctx)
+	defer stop()
+	group, watching := errgroup.WithContext(watching)
+	group.Go(func() error { return w.run(watching) })
+	for {
+		changes, schemaAt := f.gather(watching, transactions)
+		if watching.Err() != nil {
+			return group.Wait()
+		}
+		// A failing watch must not cancel a write, whose outcome would be unknown.
+		if err := f.step(ctx, changes, schemaAt); err != nil {
+			stop()
+			_ = group.Wait() // it was canceled
+			return err
+		}
+	}
+}
+
+// gather joins the transactions of an interval, up to a batch, and returns the token of the
+// last that changed the schema.
+func (f *follower) gather(ctx context.Context, transactions <-chan transaction) (changes batch, schemaAt string) {
+	ctx, cancel := context.WithTimeout(ctx, f.interval)
+	defer cancel()
+	for !changes.full() && ctx.Err() == nil {
+		from := transactions
+		if len(f.postponed) > 0 {
+			from = f.postponed
+		}
+		select {
+		case t := <-from:
+			if n := len(changes.updates); f.Back && n > 0 && (t.newSchema || n+len(t.updates) > spiceDBUpdates) {
+				f.postponed <- t
+				return changes, schemaAt
+			}
+			for _, u := range t.updates {
+				plainSubject(u.GetRelationship())
+				changes.add(u)
+			}
+			if t.newSchema {
+				schemaAt = t.position.token
+			}
+			for i, g := range f.goals {
+				f.goals[i].passed = g.passed || g.position.token == t.position.token
+			}
+			f.next.position, f.announces = t.position, f.announces || t.checkpoint
+			f.applied += len(t.updates)
+			if f.Back && t.newSchema {
+				return changes, schemaAt
+			}
+		case <-ctx.Done():
+		}
+	}
+	return changes, schemaAt
+}
+
+// step writes what was gathered, and reports how current the copy is.
+func (f *follower) step(ctx context.Context, changes batch, schemaAt string) error {
+	now, err := f.head(ctx)
+	if err != nil {
+		return err
+	}
+	idle := len(changes.updates) == 0 && schemaAt == ""
+	if !idle {
+		if err := f.chooseSchema(ctx, now, schemaAt); err != nil {
+			return err
+		}
+	}
+	sameSchema := digest(now.Schema) == f.next.schema
+	caughtUp := sameSchema && f.reach(now)
+	switch quiet, patience := time.Since(f.changed), max(staleAfter, 10*f.scanTime)+2*f.interval; {
+	case !idle:
+		err = f.apply(ctx, changes, schemaAt != "")
+		f.saved, f.changed = time.Now(), time.Now()
+	case !sameSchema && min(quiet, time.Since(f.next.current)) > announceWithin+2*f.interval:
+		return recopy("the watch did not report the source's new schema")
+	case min(quiet, time.Since(f.next.current)) > patience:
+		return recopy("the watch does not reach the source's newest revision")
+	case time.Since(f.saved) >= idleSave:
+		f.saved, err = time.Now(), f.commit(ctx, f.stored, nil, f.next)
+	}
+	if err != nil {
+		return err
+	}
+	if idle && caughtUp {
+		f.reportWaiting(f.next.current)
+	} else {
+		f.reportStale()
+	}
+	return nil
+}
+
+// reach notes the source's newest revision as a goal, and reports whether a goal is reached
+// after which no change has arrived.
+func (f *follower) reach(now *Source) bool {
+	f.goals = append(f.goals[:min(len(f.goals), mostGoals)], goal{position: positionOf(now.revision.GetToken()), at: now.readAt, applied: f.applied})
+	for i, g := range slices.Backward(f.goals) {
+		if g.passed || f.next.position.includes(g.position) {
+			f.next.current, f.goals = g.at, f.goals[i+1:]
+			return g.applied == f.applied
+		}
+	}
+	return false
+}
+
+func (f *follower) reportWaiting(current time.Time) {
+	if f.told == f.applied {
+		return
+	}
+	line := fmt.Sprintf("waiting for changes; %d applied so far; current as of %s", f.applied, timeText(current))
+	if f.told = f.applied; len(f.held) > 0 {
+		line += fmt.Sprintf("; %d quarantined", len(f.held))
+	}
+	f.Reporter.Note("%s", line)
+}
+
+func (f *follower) reportStale() {
+	if at := f.next.current; !at.IsZero() && time.Since(at) > staleAfter+2*f.interval && time.Since(f.reported) > staleAfter {
+		f.told, f.reported = -1, time.Now()
+		f.Reporter.Note("%s is stale: it may lack changes since %s", f.target(), timeText(at))
+	}
 }

@@ -30,7 +30,7 @@ func text(r *v1.Relationship) string {
 	t := key(r)
 	if c := r.GetOptionalCaveat(); c.GetCaveatName() != "" {
 		t += "[" + c.GetCaveatName()
-		if values, _ := server.ValuesOf(c.GetContext()); len(values) > 0 { // normalize reports the error
+		if values, _ := server.ValuesOf(c.GetContext()); len(values) > 0 { // admit reports the error
 			encoded, _ := json.Marshal(values)
 			t += ":" + string(encoded)
 		}
@@ -46,38 +46,23 @@ func expired(r *v1.Relationship) bool {
 	return r.GetOptionalExpiresAt() != nil && !r.GetOptionalExpiresAt().AsTime().After(time.Now())
 }
 
-// normalize rewrites what SpiceDB may return and Pemba's API does not accept.
-func normalize(r *v1.Relationship) error {
-	if r.GetSubject().GetOptionalRelation() == "..." {
-		r.Subject.OptionalRelation = ""
-	}
-	if len(r.GetOptionalCaveat().GetContext().GetFields()) == 0 {
-		return nil
-	}
-	values, err := server.ValuesOf(r.OptionalCaveat.Context)
-	if err == nil {
-		exactNumbers(values)
-		r.OptionalCaveat.Context, err = server.StructOf(values)
-	}
-	return err
-}
-
 // exactNumbers marks doubles beyond 2^53 as exact. Pemba refuses them as integers, because
 // they may have been rounded on the way; but this is the value that SpiceDB decides by.
-func exactNumbers(value any) any {
+func exactNumbers(value any, found *bool) any {
 	switch v := value.(type) {
 	case caveat.Rounded:
+		*found = true
 		if math.Abs(float64(v)) < math.MaxInt64 {
 			return json.Number(strconv.FormatInt(int64(v), 10))
 		}
 		return json.Number(strconv.FormatFloat(float64(v), 'g', -1, 64))
 	case map[string]any:
 		for name := range v {
-			v[name] = exactNumbers(v[name])
+			v[name] = exactNumbers(v[name], found)
 		}
 	case []any:
 		for i := range v {
-			v[i] = exactNumbers(v[i])
+			v[i] = exactNumbers(v[i], found)
 		}
 	}
 	return value

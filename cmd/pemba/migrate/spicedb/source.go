@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
@@ -28,6 +29,7 @@ type Source struct {
 	each     func(context.Context, *migrate.Backoff, visitor) error
 	conn     grpc.ClientConnInterface // nil for a file
 	revision *v1.ZedToken             // nil for a file
+	readAt   time.Time                // just before revision was read
 
 	noExpirations bool // the format of the file has none
 }
@@ -40,6 +42,7 @@ type Assertion struct {
 
 // Server returns the newest revision of a running SpiceDB.
 func Server(ctx context.Context, name string, conn grpc.ClientConnInterface) (*Source, error) {
+	began := time.Now()
 	read, err := v1.NewSchemaServiceClient(conn).ReadSchema(ctx, &v1.ReadSchemaRequest{})
 	if err != nil {
 		return nil, fmt.Errorf("reading the schema of the source: %w", err)
@@ -47,7 +50,7 @@ func Server(ctx context.Context, name string, conn grpc.ClientConnInterface) (*S
 	if read.GetReadAt() == nil {
 		return nil, fmt.Errorf("%s does not say at which revision it reads its schema, so it is too old to export relationships: upgrade it first", name)
 	}
-	s := &Source{Name: name, Schema: read.GetSchemaText(), conn: conn, revision: read.GetReadAt()}
+	s := &Source{Name: name, Schema: read.GetSchemaText(), conn: conn, revision: read.GetReadAt(), readAt: began}
 	s.each = func(ctx context.Context, b *migrate.Backoff, f visitor) error {
 		return export(ctx, conn, s.snapshot(), b, f)
 	}
@@ -100,8 +103,10 @@ func (s *Source) readBackup(ctx context.Context, _ *migrate.Backoff, f visitor) 
 	return ctx.Err()
 }
 
-func (s *Source) snapshot() *v1.Consistency {
-	return &v1.Consistency{Requirement: &v1.Consistency_AtExactSnapshot{AtExactSnapshot: s.revision}}
+func (s *Source) snapshot() *v1.Consistency { return exactly(s.revision.GetToken()) }
+
+func exactly(token string) *v1.Consistency {
+	return &v1.Consistency{Requirement: &v1.Consistency_AtExactSnapshot{AtExactSnapshot: &v1.ZedToken{Token: token}}}
 }
 
 func newest() *v1.Consistency {

@@ -5,17 +5,21 @@
 // that cannot be watched is caught up with by copying again. A document in Pemba says
 // where the copy comes from, and from which revision to follow.
 //
-// source.go reads, target.go writes, follow.go applies changes, verify.go compares.
+// Every revision of the target either is a state that the source had, or is suspended and
+// grants nothing. A change, its schema and the document are one transaction; a change that
+// is too large for that is written under a suspended schema.
+//
+// source.go and watch.go read; admit.go and schemas.go adapt what was read; copy.go and
+// follow.go decide what to write; target.go and back.go write; verify.go compares.
 package spicedb
 
 import (
 	"context"
-	"fmt"
+	"errors"
+	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
 	"github.com/pemba-authz/pemba/schema"
@@ -30,27 +34,41 @@ type Import struct {
 	Replace  bool // copy although Pemba has data of its own, or a complete copy
 	Forever  bool // keep trying while a server is away
 
+	// Schema, if set, is used instead of the text that the source has at the start.
+	Schema string
+	// Quarantine lets a copy go on despite relationships that Pemba cannot store.
+	Quarantine bool
+	// Back reverses the direction: Source is a Pemba, and the connection Pemba leads to a SpiceDB.
+	Back bool
+
 	// Explain says how Pemba comes to its answer.
 	Explain func(context.Context, *v1.CheckPermissionRequest) string
 
-	state  state
-	schema *schema.Schema // of the source
+	state     state
+	schema    *schema.Schema              // of the source
+	stored    *schema.Schema              // of the target
+	held      map[string]*v1.Relationship // placeholders in the target, by key
+	obstacles int                         // found by the last full read of the source
+	warned    map[string]bool
+	scanTime  time.Duration // of the last comparison of both sides
 }
 
 // Begin checks that the import may write to Pemba, and reports whether an earlier run has
 // completed the copy. It is called before the other methods.
 func (m *Import) Begin(ctx context.Context) (complete bool, err error) {
-	if err := m.compile(m.Source.Schema); err != nil {
-		return false, err
+	if err := m.firstSchema(); err != nil {
+		return false, errors.Join(err, m.listOversized(ctx))
 	}
-	if err := m.loadState(ctx); err != nil {
+	if err := m.loadTarget(ctx); err != nil {
 		return false, err
 	}
 	if m.Source.conn != nil {
 		_, err := pembav1.NewRevisionServiceClient(m.Pemba).ResolveRevision(ctx, &pembav1.ResolveRevisionRequest{
 			Of: &pembav1.ResolveRevisionRequest_Token{Token: m.Source.revision},
 		})
-		if err == nil {
+		if err == nil && m.Back {
+			return false, migrate.Conflictf("--target names the Pemba that is exported; give the address of SpiceDB")
+		} else if err == nil {
 			return false, migrate.Conflictf("%s is the Pemba that is imported into: --source names SpiceDB, and --endpoint names Pemba", m.Source.Name)
 		}
 	}
@@ -62,48 +80,36 @@ func (m *Import) Begin(ctx context.Context) (complete bool, err error) {
 		return m.state.complete, nil
 	case m.state.source != "":
 		return false, migrate.Conflictf("Pemba has an import from %s; "+hint, m.state.source, m.Source.Name)
+	case len(m.stored.Types())+len(m.stored.Caveats()) > 0:
+		return false, migrate.Conflictf("%s has a schema already; "+hint, m.target(), m.Source.Name)
 	}
-	switch _, err := v1.NewSchemaServiceClient(m.Pemba).ReadSchema(ctx, &v1.ReadSchemaRequest{}); status.Code(err) {
-	case codes.OK:
-		return false, migrate.Conflictf("Pemba has a schema already; "+hint, m.Source.Name)
-	case codes.NotFound:
-		return false, nil
-	default:
-		return false, err
-	}
+	return false, nil
 }
 
-// Copy makes Pemba's schema and relationships those of the source. It returns how many
-// relationships it wrote and deleted.
-func (m *Import) Copy(ctx context.Context) (written, deleted int, err error) {
-	if err := m.saveState(ctx, state{source: m.Source.Name}); err != nil {
-		return 0, 0, err
+// Quarantined returns how many relationships the last Copy or Verify found that Pemba cannot store.
+func (m *Import) Quarantined() int { return m.obstacles }
+
+func (m *Import) target() string {
+	if m.Back {
+		return "SpiceDB"
 	}
-	if deleted, err = m.writeSchema(ctx); err != nil {
-		return 0, 0, err
+	return "Pemba"
+}
+
+// storedText is the text of a relationship of the target. If its caveat is retyped, it
+// matches nothing at the source, so that the relationship is deleted and written again.
+func (m *Import) storedText(r *v1.Relationship) string {
+	if retyped(m.stored, m.schema, r.GetOptionalCaveat().GetCaveatName()) {
+		return text(r) + " (retyped)"
 	}
-	stored, _, err := m.inventory(ctx, func(*v1.Relationship) {})
-	if err != nil {
-		return 0, 0, err
-	}
-	writes := m.newWriter(ctx)
-	err = m.eachMissing(ctx, stored, "relationships copied", writes.touch)
-	if err = writes.close(err); err != nil {
-		return 0, 0, err
-	}
-	deletes := m.newWriter(ctx)
-	if err := deletes.close(m.eachSurplus(ctx, stored, deletes.delete)); err != nil {
-		return 0, 0, err
-	}
-	done := state{source: m.Source.Name, complete: true, revision: m.Source.revision.GetToken(), schema: digest(m.Source.Schema)}
-	return writes.count, deleted + deletes.count, m.saveState(ctx, done)
+	return text(r)
 }
 
 // inventory reads all relationships of Pemba, and returns their number too.
 func (m *Import) inventory(ctx context.Context, each func(*v1.Relationship)) (*migrate.Inventory, int, error) {
 	stored := migrate.NewInventory()
 	err := m.eachStored(ctx, func(r *v1.Relationship) error {
-		stored.Add(text(r))
+		stored.Add(m.storedText(r))
 		each(r)
 		return nil
 	})
@@ -111,13 +117,10 @@ func (m *Import) inventory(ctx context.Context, each func(*v1.Relationship)) (*m
 }
 
 // eachMissing reads the source, and calls f for what Pemba does not have just so.
-func (m *Import) eachMissing(ctx context.Context, stored *migrate.Inventory, progress string, f visitor) error {
+func (m *Import) eachMissing(ctx context.Context, stored *migrate.Inventory, progress string, found *findings, f visitor) error {
 	return m.Source.each(ctx, m.backoff(), func(r *v1.Relationship) error {
 		m.Reporter.Progress(progress, 1)
-		if err := normalize(r); err != nil {
-			return fmt.Errorf("%s: %w", key(r), err)
-		}
-		if stored.Tick(text(r)) || expired(r) {
+		if r = m.admit(r, found); r == nil || stored.Tick(text(r)) {
 			return nil
 		}
 		return f(r)
@@ -131,7 +134,7 @@ func (m *Import) eachSurplus(ctx context.Context, stored *migrate.Inventory, f v
 		return nil
 	}
 	return m.eachStored(ctx, func(r *v1.Relationship) error {
-		if stored.Left(text(r)) {
+		if stored.Left(m.storedText(r)) {
 			return f(r)
 		}
 		return nil
@@ -140,7 +143,7 @@ func (m *Import) eachSurplus(ctx context.Context, stored *migrate.Inventory, f v
 
 func (m *Import) eachStored(ctx context.Context, f visitor) error {
 	return export(ctx, m.Pemba, newest(), m.backoff(), func(r *v1.Relationship) error {
-		m.Reporter.Progress("relationships read from Pemba", 1)
+		m.Reporter.Progress("relationships read from "+m.target(), 1)
 		return f(r)
 	})
 }

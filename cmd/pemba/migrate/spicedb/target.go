@@ -4,8 +4,12 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
@@ -15,7 +19,6 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
-	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -26,94 +29,112 @@ const stateKey = "pemba-import/spicedb"
 // state is how far the import has come.
 type state struct {
 	source   string
-	complete bool   // the copy has ended
-	revision string // the source's ZedToken up to which Pemba has all changes
-	schema   string // digest of the source's schema that was written last
-	version  uint64 // of the document; writes depend on it, so that two runs do not mix
+	complete bool      // the target equals the source at position
+	position position  // up to which the target has all changes
+	schema   string    // digest of the source's schema at position
+	current  time.Time // the target has everything that the source had then; zero in a state of 0.2.0
+	version  uint64    // of the document; writes depend on it, so that two runs do not mix
 }
 
 func digest(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
 
-func (m *Import) loadState(ctx context.Context) error {
+// loadTarget reads the state and the schema of the target.
+func (m *Import) loadTarget(ctx context.Context) error {
+	if m.Back {
+		return m.loadSchema(ctx)
+	}
 	read, err := pembav1.NewDocumentServiceClient(m.Pemba).GetDocument(ctx, &pembav1.GetDocumentRequest{Consistency: newest(), Key: stateKey})
 	if err != nil && status.Code(err) != codes.NotFound {
 		return err
 	}
 	f := read.GetDocument().GetValue().GetStructValue().GetFields()
-	m.state = state{f["source"].GetStringValue(), f["complete"].GetBoolValue(), f["revision"].GetStringValue(), f["schema"].GetStringValue(), read.GetDocument().GetVersion()}
-	return nil
+	m.state = state{
+		source: f["source"].GetStringValue(), complete: f["complete"].GetBoolValue(), schema: f["schema"].GetStringValue(),
+		position: position{token: f["revision"].GetStringValue()}, version: read.GetDocument().GetVersion(),
+	}
+	if at := f["current_as_of"].GetStringValue(); at != "" {
+		err := errors.Join(m.state.current.UnmarshalText([]byte(at)), json.Unmarshal([]byte(f["seen"].GetStringValue()), &m.state.position.seen))
+		if err != nil && !m.Replace {
+			return fmt.Errorf("the document %s is damaged: %w; --replace copies again", stateKey, err)
+		}
+	}
+	return m.loadSchema(ctx)
 }
 
-func (m *Import) saveState(ctx context.Context, s state) error {
-	value, err := structpb.NewValue(map[string]any{"source": s.source, "complete": s.complete, "revision": s.revision, "schema": s.schema})
-	if err != nil {
-		return err
-	}
-	s.version, err = m.transact(ctx, &pembav1.WriteTransactionRequest{DocumentUpdates: []*pembav1.DocumentUpdate{{
-		Operation: pembav1.DocumentUpdate_OPERATION_WRITE, Key: stateKey, DocumentClass: pembav1.DocumentClass_DOCUMENT_CLASS_OPEN, Value: value,
-	}}})
-	if err == nil {
-		m.state = s
+func (m *Import) loadSchema(ctx context.Context) error {
+	read, err := v1.NewSchemaServiceClient(m.Pemba).ReadSchema(ctx, &v1.ReadSchemaRequest{})
+	if status.Code(err) == codes.NotFound {
+		m.stored, err = &schema.Schema{}, nil
+	} else if err == nil {
+		m.stored, err = compile(RepairSchema(read.GetSchemaText()))
 	}
 	return err
 }
 
-// transact writes a transaction, unless another run has taken over. It returns the version
-// of the documents that it wrote.
-func (m *Import) transact(ctx context.Context, tx *pembav1.WriteTransactionRequest) (version uint64, err error) {
+// errNotAtomic says that the target cannot make a change in one transaction.
+var errNotAtomic = errors.New("the change does not fit into one transaction")
+
+// commit writes a schema, updates and the state at one revision, or nothing.
+func (m *Import) commit(ctx context.Context, s *schema.Schema, updates []*v1.RelationshipUpdate, next state) (err error) {
+	var text *string
+	if s != m.stored && s.Canonical() != m.stored.Canonical() {
+		text = proto.String(s.Source())
+	}
+	if m.Back {
+		err = m.writeBack(ctx, text, updates)
+	} else {
+		next.version, err = m.transact(ctx, &pembav1.ImportTransactionRequest{Schema: text, Updates: updates}, next)
+	}
+	if err == nil {
+		m.state, m.stored = next, s
+	}
+	return err
+}
+
+// transact writes a transaction to Pemba, unless another run has taken over. It returns the
+// new version of the state.
+func (m *Import) transact(ctx context.Context, tx *pembav1.ImportTransactionRequest, s state) (version uint64, err error) {
+	seen, err := json.Marshal(s.position.seen)
+	if err != nil {
+		return 0, err
+	}
+	value, err := structpb.NewValue(map[string]any{
+		"source": s.source, "complete": s.complete, "revision": s.position.token, "seen": string(seen),
+		"schema": s.schema, "current_as_of": timeText(s.current), "quarantined": len(m.held),
+	})
+	if err != nil {
+		return 0, err
+	}
 	mine := m.state.version
 	tx.IdempotencyKey = rand.Text()
-	tx.DocumentPreconditions = []*pembav1.DocumentPrecondition{{Key: stateKey, Version: &mine}}
+	tx.Progress = &pembav1.DocumentUpdate{
+		Operation: pembav1.DocumentUpdate_OPERATION_WRITE, Key: stateKey, DocumentClass: pembav1.DocumentClass_DOCUMENT_CLASS_OPEN, Value: value, IfVersion: &mine,
+	}
 	err = m.backoff().Do(ctx, func() error {
-		written, err := pembav1.NewTransactionServiceClient(m.Pemba).WriteTransaction(ctx, tx)
+		written, err := pembav1.NewTransactionServiceClient(m.Pemba).ImportTransaction(ctx, tx)
 		version = written.GetDocumentVersion()
-		return err
+		return notAtomic(err)
 	})
-	if status.Code(err) == codes.FailedPrecondition && m.loadState(ctx) == nil && m.state.version != mine {
+	switch code := status.Code(err); {
+	case code == codes.Unimplemented:
+		return 0, fmt.Errorf("this import needs a Pemba of version 0.3.0 or later; upgrade the server: %w", err)
+	case code == codes.FailedPrecondition && m.loadTarget(ctx) == nil && m.state.version != mine:
 		return 0, migrate.Conflictf("another `pemba import spicedb` writes to this Pemba; run one at a time")
 	}
 	return version, err
 }
 
-// compile makes a text the schema that the import works with.
-func (m *Import) compile(text string) error {
-	if m.schema != nil && m.schema.Source() == text {
-		return nil
-	}
-	compiled, err := schema.Compile(text, schema.Options{Caveats: caveat.New()})
-	if err != nil {
-		return fmt.Errorf("the schema of %s: %w", m.Source.Name, err)
-	}
-	for _, r := range compiled.Relations() {
-		if m.Source.noExpirations && slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool { return a.Expiration }) {
-			return fmt.Errorf("the zed that wrote %s left out expirations, so relationships of %s would never expire: make the backup with a newer zed, or import from the running SpiceDB", m.Source.Name, r)
-		}
-	}
-	m.schema = compiled
-	return nil
-}
+func timeText(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-// writeSchema writes the schema. If relationships are in its way, it deletes and counts
-// them: the source has accepted the schema, so it no longer has them.
-func (m *Import) writeSchema(ctx context.Context) (deleted int, err error) {
-	write := func() error {
-		_, err := v1.NewSchemaServiceClient(m.Pemba).WriteSchema(ctx, &v1.WriteSchemaRequest{Schema: m.schema.Source()})
-		return err
+// notAtomic converts the refusals that smaller steps avoid: of a size, and of a schema that
+// stored relationships are in the way of. It drops their code, so that they are not retried.
+func notAtomic(err error) error {
+	code := status.Code(err)
+	if code == codes.OutOfRange || code == codes.ResourceExhausted && strings.Contains(err.Error(), "larger than max") ||
+		hasReason(err, v1.ErrorReason_ERROR_REASON_TOO_MANY_UPDATES_IN_REQUEST) || hasReason(err, v1.ErrorReason_ERROR_REASON_SCHEMA_TYPE_ERROR) {
+		return fmt.Errorf("%w: %s", errNotAtomic, err.Error())
 	}
-	if err := m.backoff().Do(ctx, write); !hasReason(err, v1.ErrorReason_ERROR_REASON_SCHEMA_TYPE_ERROR) {
-		return 0, err
-	}
-	w := m.newWriter(ctx)
-	err = m.eachStored(ctx, func(r *v1.Relationship) error {
-		if ok, _ := fits(m.schema, r); ok {
-			return nil
-		}
-		return w.delete(r)
-	})
-	if err := w.close(err); err != nil {
-		return 0, err
-	}
-	return w.count, m.backoff().Do(ctx, write)
+	return err
 }
 
 func hasReason(err error, reason v1.ErrorReason) bool {
@@ -124,100 +145,39 @@ func hasReason(err error, reason v1.ErrorReason) bool {
 }
 
 const (
-	batchUpdates       = 10_000
-	batchBytes         = 1 << 20
-	transactionUpdates = 1_000 // Pemba's default limit
+	batchUpdates = 10_000
+	batchBytes   = 1 << 20
 )
 
-// writer writes updates in batches. Of several updates of one relationship the last counts.
-type writer struct {
-	write func([]*v1.RelationshipUpdate) error
-	count int // updates written
-
-	batch  []*v1.RelationshipUpdate
-	places map[string]int // in batch, by key
-	bytes  int
+// batch is a set of updates. Of several updates of one relationship the last counts.
+type batch struct {
+	updates []*v1.RelationshipUpdate
+	places  map[string]int // in updates, by key
+	bytes   int
 }
 
-func (m *Import) newWriter(ctx context.Context) *writer {
-	return &writer{places: map[string]int{}, write: func(batch []*v1.RelationshipUpdate) error {
-		// Only a copy may use bulk imports: a follower must notice when another run takes over.
-		if !m.state.complete && m.create(ctx, batch) {
-			return nil
-		}
-		return m.update(ctx, batch, transactionUpdates)
-	}}
-}
-
-func (w *writer) touch(r *v1.Relationship) error {
-	return w.add(v1.RelationshipUpdate_OPERATION_TOUCH, r)
-}
-
-func (w *writer) delete(r *v1.Relationship) error {
-	return w.add(v1.RelationshipUpdate_OPERATION_DELETE, &v1.Relationship{Resource: r.Resource, Relation: r.Relation, Subject: r.Subject})
-}
-
-func (w *writer) add(op v1.RelationshipUpdate_Operation, r *v1.Relationship) error {
-	u, k := &v1.RelationshipUpdate{Operation: op, Relationship: r}, key(r)
-	if i, ok := w.places[k]; ok {
-		w.batch[i] = u
+func (b *batch) add(u *v1.RelationshipUpdate) {
+	if b.places == nil {
+		b.places = map[string]int{}
+	}
+	k := key(u.GetRelationship())
+	if i, ok := b.places[k]; ok {
+		b.updates[i] = u
 	} else {
-		w.places[k], w.batch = len(w.batch), append(w.batch, u)
+		b.places[k], b.updates = len(b.updates), append(b.updates, u)
 	}
-	if w.bytes += proto.Size(u); w.bytes < batchBytes && len(w.batch) < batchUpdates {
-		return nil
-	}
-	return w.flush()
+	b.bytes += proto.Size(u)
 }
 
-func (w *writer) flush() error {
-	batch := w.batch
-	w.batch, w.bytes, w.count = nil, 0, w.count+len(batch)
-	clear(w.places)
-	return w.write(batch)
+func (b *batch) full() bool { return b.bytes >= batchBytes || len(b.updates) >= batchUpdates }
+
+func touch(r *v1.Relationship) *v1.RelationshipUpdate {
+	return &v1.RelationshipUpdate{Operation: v1.RelationshipUpdate_OPERATION_TOUCH, Relationship: r}
 }
 
-// close writes the rest, unless the reading that fed the writer has failed with err.
-func (w *writer) close(err error) error {
-	if err != nil || len(w.batch) == 0 {
-		return err
+func remove(r *v1.Relationship) *v1.RelationshipUpdate {
+	return &v1.RelationshipUpdate{
+		Operation:    v1.RelationshipUpdate_OPERATION_DELETE,
+		Relationship: &v1.Relationship{Resource: r.GetResource(), Relation: r.GetRelation(), Subject: r.GetSubject()},
 	}
-	return w.flush()
-}
-
-// create tries a batch as a bulk import, which is several times as fast as updates, but
-// takes only new relationships. If it fails, update finds out why.
-func (m *Import) create(ctx context.Context, batch []*v1.RelationshipUpdate) bool {
-	request := &v1.ImportBulkRelationshipsRequest{}
-	for _, u := range batch {
-		if u.Operation == v1.RelationshipUpdate_OPERATION_DELETE {
-			return false
-		}
-		request.Relationships = append(request.Relationships, u.Relationship)
-	}
-	stream, err := v1.NewPermissionsServiceClient(m.Pemba).ImportBulkRelationships(ctx)
-	if err != nil {
-		return false
-	}
-	sent := stream.Send(request)
-	_, err = stream.CloseAndRecv()
-	return sent == nil && err == nil
-}
-
-// update writes transactions of up to size updates. One that is refused is halved, until it
-// is within the server's limits or the error can name the relationship.
-func (m *Import) update(ctx context.Context, updates []*v1.RelationshipUpdate, size int) error {
-	for part := range slices.Chunk(updates, size) {
-		_, err := m.transact(ctx, &pembav1.WriteTransactionRequest{Updates: part})
-		if code := status.Code(err); code == codes.InvalidArgument || code == codes.FailedPrecondition {
-			if len(part) == 1 {
-				return fmt.Errorf("%s is refused: %w", key(part[0].Relationship), err)
-			}
-			err = m.update(ctx, part, (len(part)+1)/2)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }

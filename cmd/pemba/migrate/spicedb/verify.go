@@ -1,8 +1,13 @@
 package spicedb
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
 	"slices"
+	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
@@ -19,16 +24,25 @@ import (
 // checks with a running source. It also returns the number of relationships in Pemba.
 func (m *Import) Verify(ctx context.Context, n int) (*migrate.Verdict, int, error) {
 	v, sample := &migrate.Verdict{}, &migrate.Sample[*v1.Relationship]{Size: n}
-	read, err := v1.NewSchemaServiceClient(m.Pemba).ReadSchema(ctx, &v1.ReadSchemaRequest{})
+	caveated, found := &migrate.Sample[*v1.Relationship]{Size: n/8 + 1}, m.newFindings(m.obstacles == 0)
+	if err := m.loadSchema(ctx); err != nil {
+		return nil, 0, err
+	}
+	plain, err := withoutCaveats(m.stored, quarantineCaveat)
 	if err != nil {
 		return nil, 0, err
 	}
-	if read.GetSchemaText() != m.schema.Canonical() {
+	if len(differences(plain, m.schema)) > 0 {
 		v.AddMissing("its schema; `pemba schema diff` compares it with Pemba's")
 	}
-	stored, count, err := m.inventory(ctx, sample.Add)
+	stored, count, err := m.inventory(ctx, func(r *v1.Relationship) {
+		if sample.Add(r); r.GetOptionalCaveat() != nil {
+			caveated.Add(r)
+		}
+	})
 	if err == nil {
-		err = m.eachMissing(ctx, stored, "relationships compared", func(r *v1.Relationship) error { v.AddMissing(text(r)); return nil })
+		err = m.eachMissing(ctx, stored, "relationships compared", found, func(r *v1.Relationship) error { v.AddMissing(text(r)); return nil })
+		m.obstacles = found.obstacles
 	}
 	if err == nil {
 		err = m.eachSurplus(ctx, stored, func(r *v1.Relationship) error { v.AddSurplus(text(r)); return nil })
@@ -38,10 +52,10 @@ func (m *Import) Verify(ctx context.Context, n int) (*migrate.Verdict, int, erro
 	}
 	var checks []migrate.Check
 	for _, a := range m.Source.Assertions {
-		checks = append(checks, m.check(a))
+		checks = append(checks, m.check(a, nil))
 	}
 	if m.Source.conn != nil {
-		checks = m.draw(ctx, sample.Items, n)
+		checks = m.draw(ctx, append(caveated.Items, sample.Items...), n)
 	}
 	return v, count, v.Ask(ctx, m.Reporter, checks, nil)
 }
@@ -60,7 +74,7 @@ func (m *Import) draw(ctx context.Context, sample []*v1.Relationship, n int) []m
 				permissions = append(permissions, member.Name)
 			}
 		}
-		return m.check(Assertion{Check: &v1.CheckPermissionRequest{Resource: r.Resource, Permission: migrate.Pick(permissions), Subject: &v1.SubjectReference{Object: subject}}})
+		return m.check(Assertion{Check: &v1.CheckPermissionRequest{Resource: r.Resource, Permission: migrate.Pick(permissions), Subject: &v1.SubjectReference{Object: subject}}}, r)
 	})
 }
 
@@ -98,42 +112,75 @@ func (m *Import) descend(ctx context.Context, s *v1.SubjectReference) *v1.Object
 }
 
 // check compares Pemba's answer with the one that is wanted, or else with the source's.
-func (m *Import) check(a Assertion) migrate.Check {
-	q := a.Check
+// Where both are conditional, it asks again with contexts derived from a relationship.
+func (m *Import) check(a Assertion, from *v1.Relationship) migrate.Check {
+	q, seed := proto.CloneOf(a.Check), rand.Uint64()
 	return migrate.Check{
 		Text:    key(&v1.Relationship{Resource: q.Resource, Relation: q.Permission, Subject: q.Subject}),
 		Explain: func(ctx context.Context) string { return m.Explain(ctx, q) },
-		Ask: func(ctx context.Context) (source, pemba string, err error) {
-			if source = a.Want; source == "" {
-				if source, err = m.ask(ctx, m.Source.conn, m.Source.snapshot(), q); source == "" {
+		Ask: func(ctx context.Context) (string, string, error) {
+			q.Context = a.Check.Context
+			source, target, err := m.askBoth(ctx, q, a.Want)
+			if err != nil || len(source.missing) == 0 || source.word != target.word {
+				return source.word, target.word, err
+			}
+			for _, values := range sampleContexts(m.schema, from, source.missing, seed) {
+				q.Context = values
+				s, t, err := m.askBoth(ctx, q, "")
+				if err != nil {
 					return "", "", err
 				}
+				// A made-up value can fail in an operand that only one side evaluates.
+				if s.word != "" && s.word != t.word && (t.failure == "" || strings.Contains(t.failure, "costs more than")) {
+					shown, err := json.Marshal(values.AsMap())
+					return fmt.Sprintf("%s with the context %.200s", s.word, shown), t.word, err
+				}
 			}
-			if pemba, err = m.ask(ctx, m.Pemba, newest(), q); pemba == "" {
-				pemba = "that it has no answer"
-			}
-			return source, pemba, err
+			return source.word, target.word, nil
 		},
 	}
 }
 
+// reply is a server's answer to a check.
+type reply struct {
+	word    string
+	missing []string // parameters, if the answer is conditional
+	failure string   // why there is no answer
+}
+
+func (m *Import) askBoth(ctx context.Context, q *v1.CheckPermissionRequest, want string) (source, target reply, err error) {
+	if source.word = want; want == "" {
+		if source, err = m.ask(ctx, m.Source.conn, m.Source.snapshot(), q); source.word == "" {
+			return source, target, err
+		}
+	}
+	target, err = m.ask(ctx, m.Pemba, newest(), q)
+	if strings.Contains(target.failure, quarantineCaveat) { // reported as quarantined
+		return reply{}, target, err
+	}
+	target.word = cmp.Or(target.word, "that it has no answer")
+	return source, target, err
+}
+
 // ask returns a server's answer, or "" if it has none for this question, as SpiceDB has
 // none where relationships form a cycle.
-func (m *Import) ask(ctx context.Context, conn grpc.ClientConnInterface, at *v1.Consistency, q *v1.CheckPermissionRequest) (answer string, err error) {
+func (m *Import) ask(ctx context.Context, conn grpc.ClientConnInterface, at *v1.Consistency, q *v1.CheckPermissionRequest) (answer reply, err error) {
 	q = proto.CloneOf(q)
 	q.Consistency = at
 	err = m.backoff().Do(ctx, func() error {
 		r, err := v1.NewPermissionsServiceClient(conn).CheckPermission(ctx, q)
 		switch r.GetPermissionship() {
 		case v1.CheckPermissionResponse_PERMISSIONSHIP_HAS_PERMISSION:
-			answer = migrate.Allow
+			answer.word = migrate.Allow
 		case v1.CheckPermissionResponse_PERMISSIONSHIP_NO_PERMISSION:
-			answer = migrate.Deny
+			answer.word = migrate.Deny
 		case v1.CheckPermissionResponse_PERMISSIONSHIP_CONDITIONAL_PERMISSION:
-			answer = "conditional"
+			answer.word = "conditional"
+			answer.missing = r.GetPartialCaveatInfo().GetMissingRequiredContext()
 		}
 		if slices.Contains([]codes.Code{codes.InvalidArgument, codes.FailedPrecondition, codes.Unknown}, status.Code(err)) ||
 			hasReason(err, v1.ErrorReason_ERROR_REASON_MAXIMUM_DEPTH_EXCEEDED) { // RESOURCE_EXHAUSTED in older versions
+			answer.failure = err.Error()
 			return nil
 		}
 		return err
