@@ -26,6 +26,7 @@ func newBase() (*cel.Env, error) {
 			cel.ValidateTimestampLiterals(),
 			cel.ValidateRegexLiterals(),
 		),
+		inCIDRFunction(true),
 		isSubtreeOfFunction(),
 	)...)
 }
@@ -40,7 +41,6 @@ func commonOptions() []cel.EnvOption {
 		cel.ParserExpressionSizeLimit(MaxBody),
 		cel.ParserRecursionLimit(maxNesting),
 		cel.RegexProgramSizeLimit(maxRegexProgram),
-		inCIDRFunction(),
 	)
 }
 

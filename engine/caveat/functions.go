@@ -69,7 +69,7 @@ func (ip ipAddress) Type() ref.Type { return ipType() }
 func (ip ipAddress) Value() any { return ip.addr }
 
 // inCIDRFunction declares ip.in_cidr(string).
-func inCIDRFunction() cel.EnvOption {
+func inCIDRFunction(ignoreZone bool) cel.EnvOption {
 	return cel.Function(inCIDR, cel.MemberOverload(inCIDROverload,
 		[]*cel.Type{ipType(), cel.StringType}, cel.BoolType,
 		cel.BinaryBinding(func(ip, cidr ref.Val) ref.Val {
@@ -82,9 +82,10 @@ func inCIDRFunction() cel.EnvOption {
 			if err != nil {
 				return types.WrapErr(err)
 			}
-			// A zone names the link of an address, and does not matter to its
-			// network.
-			return types.Bool(prefix.Contains(addr.addr.WithZone("")))
+			if ignoreZone { // it names the link of an address, not its network
+				addr.addr = addr.addr.WithZone("")
+			}
+			return types.Bool(prefix.Contains(addr.addr))
 		})))
 }
 

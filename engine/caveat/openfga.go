@@ -1,9 +1,7 @@
 package caveat
 
 import (
-	"math"
 	"slices"
-	"strconv"
 	"sync"
 
 	"cel.dev/cel-go/cel"
@@ -17,11 +15,12 @@ import (
 // cost at most costLimit. They differ from caveats in this:
 //
 //   - A condition is unknown while any parameter has no value, even if the others decide it.
-//   - uint is CEL's uint, and any can be null.
+//   - uint is CEL's uint, and any can be null. openfga_values.go has the other conversions.
+//   - An address with a zone is in no network.
 //   - ipaddress("10.0.0.1") makes an address. Optional values and isSubtreeOf do not exist.
 func NewOpenFGA(costLimit uint64) Compiler {
 	return Compiler{openFGA: true, costLimit: costLimit, base: sync.OnceValues(func() (*cel.Env, error) {
-		return cel.NewEnv(append(commonOptions(), ipAddressFunction())...)
+		return cel.NewEnv(append(commonOptions(), inCIDRFunction(false), ipAddressFunction())...)
 	})}
 }
 
@@ -46,22 +45,6 @@ func (c condition) Evaluate(stored, request map[string]any) (schema.Verdict, []s
 
 // Uses implements schema.Program. A condition needs all its parameters.
 func (c condition) Uses(name string) bool { return c.param(name) != nil }
-
-// toCELUint converts to CEL's uint, whose range is twice that of toUint.
-func toCELUint(v any) (ref.Val, *mismatch) {
-	val, bad := toUint(v)
-	if bad == nil {
-		return types.Uint(val.(types.Int)), nil
-	}
-	if f, ok := v.(float64); ok && f >= math.MaxInt64 && f < math.MaxUint64 {
-		return types.Uint(f), nil
-	}
-	text, _ := numeric(v)
-	if n, err := strconv.ParseUint(text, 10, 64); err == nil {
-		return types.Uint(n), nil
-	}
-	return nil, &mismatch{want: "uint", got: describe(v)}
-}
 
 // ipAddressFunction declares ipaddress(string).
 func ipAddressFunction() cel.EnvOption {

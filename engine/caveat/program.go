@@ -21,6 +21,7 @@ type program struct {
 	prog      cel.Program
 	canonical string
 	costLimit uint64
+	costHint  string // how to raise the limit
 
 	prepare func(cost uint64) (cel.Program, error)
 	other   atomic.Pointer[plan] // the last one of EvaluateWithin

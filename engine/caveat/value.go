@@ -60,9 +60,6 @@ func (c Compiler) newParamType(t schema.ParamType) (*paramType, error) {
 	switch t.Name {
 	case "any":
 		p.cel, p.coerce, p.item = cel.DynType, toAny, toAnyOrNull
-		if c.openFGA {
-			p.coerce = toAnyOrNull
-		}
 	case "bool":
 		p.cel, p.coerce = cel.BoolType, toBool
 	case "string":
@@ -71,9 +68,6 @@ func (c Compiler) newParamType(t schema.ParamType) (*paramType, error) {
 		p.cel, p.coerce = cel.IntType, toInt
 	case "uint":
 		p.cel, p.coerce = cel.IntType, toUint // not CEL's uint, which could not be compared with 42, only with 42u
-		if c.openFGA {
-			p.cel, p.coerce = cel.UintType, toCELUint
-		}
 	case "double":
 		p.cel, p.coerce = cel.DoubleType, toDouble
 	case "bytes":
@@ -86,6 +80,9 @@ func (c Compiler) newParamType(t schema.ParamType) (*paramType, error) {
 		p.cel, p.coerce = ipType(), text("ipaddress", parseIP)
 	default:
 		return nil, fmt.Errorf("unknown type %q", t.Name)
+	}
+	if c.openFGA {
+		p.useOpenFGARules()
 	}
 	return p, nil
 }

@@ -70,7 +70,8 @@ func (f *reference) allows(k *fga.TupleKey) bool {
 	for _, a := range f.node.GetMetadata().GetRelations()[k.GetRelation()].GetDirectlyRelatedUserTypes() {
 		same := a.GetType() == typeName && a.GetRelation() == relation && (a.GetWildcard() != nil) == (id == "*")
 		kind = kind || same
-		condition = condition || a.GetCondition() == k.GetCondition().GetName() && (same || a.GetCondition() != "" && a.GetType() == typeName)
+		coversUserset := a.GetRelation() == "" && a.GetWildcard() == nil && strings.Contains(k.GetUser(), "#")
+		condition = condition || a.GetCondition() == k.GetCondition().GetName() && (same || (a.GetCondition() != "" || coversUserset) && a.GetType() == typeName)
 	}
 	return kind && condition
 }
