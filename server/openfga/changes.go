@@ -107,6 +107,9 @@ func (v *view) firstChange(ctx context.Context, r *fga.ReadChangesRequest) (posi
 	case r.GetContinuationToken() == "":
 		return v.changeAt(ctx, r.GetStartTime().AsTime(), pages)
 	}
+	if start, ok := sourceTokenTime(r.GetContinuationToken(), r.GetType()); ok {
+		return v.changeAt(ctx, start, pages)
+	}
 	parts, err := parseToken(r.GetContinuationToken(), "changes", 4)
 	if err != nil {
 		return position{}, err

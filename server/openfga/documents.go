@@ -92,6 +92,11 @@ type storeDocument struct {
 	Updated time.Time `json:"updated"`
 	Space   space     `json:"space"`
 	Newest  string    `json:"newest,omitempty"` // the greatest id of its models
+
+	// Set by imports; see import_state.go.
+	Suspended string    `json:"suspended,omitempty"`
+	StaleAt   time.Time `json:"stale_at,omitzero"`
+	Mirror    bool      `json:"mirror,omitempty"`
 }
 
 // put returns the update that writes a value as JSON, if the document has that version.

@@ -60,24 +60,39 @@ func timeOr(t *timestamppb.Timestamp, other time.Time) (time.Time, error) {
 // ImportModel adds a model with its id, unless the store has it. It keeps a model that is not
 // valid today, as OpenFGA does.
 func (s *Service) ImportModel(ctx context.Context, r *pembav1.ImportModelRequest) (*pembav1.ImportModelResponse, error) {
-	m := &fga.AuthorizationModel{}
-	if err := proto.Unmarshal(r.GetModel(), m); err != nil || !IsID(m.GetId()) {
-		return nil, invalid("model is not an openfga.v1.AuthorizationModel with a ULID as its id")
+	m, err := decodeModel(r.GetModel())
+	if err != nil {
+		return nil, err
 	}
 	resp := &pembav1.ImportModelResponse{}
 	if err := s.checkModel(m); err != nil {
 		resp.Invalid = err.Error()
 	}
 	return resp, s.update(ctx, r.GetStoreId(), func(v *view) error {
-		stored, err := v.readModel(ctx, m.GetId())
-		switch {
-		case isNotFound(err):
-			return v.addModel(ctx, m)
-		case err == nil && !proto.Equal(stored, m):
-			return invalid("store '%s' has a different model with the id '%s', and models never change", v.id, m.GetId())
+		if has, err := v.hasModel(ctx, m); has || err != nil {
+			return err
 		}
-		return err
+		return v.addModel(ctx, m)
 	})
+}
+
+func decodeModel(encoded []byte) (*fga.AuthorizationModel, error) {
+	m := &fga.AuthorizationModel{}
+	if err := proto.Unmarshal(encoded, m); err != nil || !IsID(m.GetId()) {
+		return nil, invalid("model is not an openfga.v1.AuthorizationModel with a ULID as its id")
+	}
+	return m, nil
+}
+
+func (v *view) hasModel(ctx context.Context, m *fga.AuthorizationModel) (bool, error) {
+	stored, err := v.readModel(ctx, m.GetId())
+	switch {
+	case isNotFound(err):
+		return false, nil
+	case err == nil && !proto.Equal(stored, m):
+		return false, invalid("store '%s' has a different model with the id '%s', and models never change", v.id, m.GetId())
+	}
+	return true, err
 }
 
 // ImportChanges applies changes and notes the progress of the import, in one transaction.
@@ -99,8 +114,9 @@ func (s *Service) ImportChanges(ctx context.Context, r *pembav1.ImportChangesReq
 		}
 		tuples, badChange := v.imported(r.GetChanges())
 		note, err := put(v.Space.progress(), r.GetProgress(), version)
-		if err = cmp.Or(badChange, err); err == nil {
-			_, err = v.propose(ctx, store.Transaction{Tuples: tuples, Documents: []store.DocumentUpdate{note}})
+		documents, badState := v.importedDocuments(ctx, r)
+		if err = cmp.Or(badChange, badState, err); err == nil {
+			_, err = v.commit(ctx, store.Transaction{Tuples: tuples, Documents: append(documents, note)})
 		}
 		return err
 	})

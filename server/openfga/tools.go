@@ -22,7 +22,12 @@ func (s *Service) DescribeStore(ctx context.Context, r *pembav1.DescribeStoreReq
 	}
 	defer v.close(ctx)
 	resp := &pembav1.DescribeStoreResponse{Name: v.Name, Tuples: uint64(v.snap.CountTuples(v.Space.namespace())), ModelId: cmp.Or(r.GetModelId(), v.Newest)}
-	if resp.ModelId != "" {
+	resp.ImportState, resp.Mirror = v.importState(), v.Mirror
+	if len(r.GetInspect()) > 0 {
+		if resp.Reports, err = v.inspect(ctx, resp.ModelId, r); err != nil {
+			return nil, err
+		}
+	} else if resp.ModelId != "" {
 		m, err := v.readModel(ctx, resp.ModelId)
 		if err != nil {
 			return nil, err
@@ -84,7 +89,7 @@ func (s *Service) Explain(ctx context.Context, r *pembav1.ExplainCheckRequest) (
 	if err := Validate(contextual); err != nil {
 		return nil, err
 	}
-	v, err := s.openModel(ctx, r.GetStoreId(), r.GetModelId())
+	v, err := s.openAnswering(ctx, scope{r.GetStoreId(), true, r.GetModelId(), true})
 	if err != nil {
 		return nil, err
 	}

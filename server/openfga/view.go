@@ -67,7 +67,7 @@ type query interface {
 }
 
 func (s *Service) openQuery(ctx context.Context, r query) (*view, error) {
-	return s.open(ctx, scope{r.GetStoreId(), true, r.GetAuthorizationModelId(), r.GetConsistency() == fga.ConsistencyPreference_HIGHER_CONSISTENCY})
+	return s.openAnswering(ctx, scope{r.GetStoreId(), true, r.GetAuthorizationModelId(), r.GetConsistency() == fga.ConsistencyPreference_HIGHER_CONSISTENCY})
 }
 
 // openStore and openModel are for calls whose clients cannot ask for consistency.
@@ -202,8 +202,18 @@ func (v *view) readModel(ctx context.Context, id string) (*fga.AuthorizationMode
 	return source, err
 }
 
-// propose writes a transaction, unless the store has been deleted meanwhile.
+// propose is commit for every writer but an import.
 func (v *view) propose(ctx context.Context, tx store.Transaction) (replica.Result, error) {
+	if v.Mirror && len(tx.Tuples) > 0 {
+		if err := v.service.endMirror(ctx, v.id); err != nil {
+			return replica.Result{}, err
+		}
+	}
+	return v.commit(ctx, tx)
+}
+
+// commit writes a transaction, unless the store has been deleted meanwhile.
+func (v *view) commit(ctx context.Context, tx store.Transaction) (replica.Result, error) {
 	tx.DocumentPreconditions = []store.DocumentPrecondition{{Key: v.Space.alive(), Version: v.alive}}
 	tx.TupleLog = v.Space.changes()
 	result, err := v.service.host.Propose(ctx, tx)

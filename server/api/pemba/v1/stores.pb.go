@@ -104,9 +104,12 @@ func (x *Tuple) GetContext() *structpb.Struct {
 }
 
 type DescribeStoreRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	StoreId       string                 `protobuf:"bytes,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
-	ModelId       string                 `protobuf:"bytes,2,opt,name=model_id,json=modelId,proto3" json:"model_id,omitempty"` // empty for the newest
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	StoreId string                 `protobuf:"bytes,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	ModelId string                 `protobuf:"bytes,2,opt,name=model_id,json=modelId,proto3" json:"model_id,omitempty"` // empty for the newest
+	// inspect lists up to 10,000 tuples to report on. If it is set, model_text is omitted.
+	Inspect       []*Tuple `protobuf:"bytes,3,rep,name=inspect,proto3" json:"inspect,omitempty"`
+	FindStored    bool     `protobuf:"varint,4,opt,name=find_stored,json=findStored,proto3" json:"find_stored,omitempty"` // also look up whether they are stored
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -155,6 +158,135 @@ func (x *DescribeStoreRequest) GetModelId() string {
 	return ""
 }
 
+func (x *DescribeStoreRequest) GetInspect() []*Tuple {
+	if x != nil {
+		return x.Inspect
+	}
+	return nil
+}
+
+func (x *DescribeStoreRequest) GetFindStored() bool {
+	if x != nil {
+		return x.FindStored
+	}
+	return false
+}
+
+// TupleReport says how a store would treat a tuple.
+type TupleReport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Unstorable    string                 `protobuf:"bytes,1,opt,name=unstorable,proto3" json:"unstorable,omitempty"` // why ImportChanges would refuse it; empty if it would not
+	Ignored       string                 `protobuf:"bytes,2,opt,name=ignored,proto3" json:"ignored,omitempty"`       // why the model does not count it; empty if it does, or is not valid
+	Stored        bool                   `protobuf:"varint,3,opt,name=stored,proto3" json:"stored,omitempty"`        // a tuple with its key exists; only with find_stored
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TupleReport) Reset() {
+	*x = TupleReport{}
+	mi := &file_pemba_v1_stores_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TupleReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TupleReport) ProtoMessage() {}
+
+func (x *TupleReport) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_stores_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TupleReport.ProtoReflect.Descriptor instead.
+func (*TupleReport) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *TupleReport) GetUnstorable() string {
+	if x != nil {
+		return x.Unstorable
+	}
+	return ""
+}
+
+func (x *TupleReport) GetIgnored() string {
+	if x != nil {
+		return x.Ignored
+	}
+	return ""
+}
+
+func (x *TupleReport) GetStored() bool {
+	if x != nil {
+		return x.Stored
+	}
+	return false
+}
+
+// ImportState decides whether an imported store answers checks, lists and expansions. If it
+// does not, they fail with UNAVAILABLE.
+type ImportState struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Suspended     string                 `protobuf:"bytes,1,opt,name=suspended,proto3" json:"suspended,omitempty"`            // why it does not answer, in at most 1,000 bytes; empty if it does
+	StaleAt       *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=stale_at,json=staleAt,proto3" json:"stale_at,omitempty"` // when it stops answering; never, if not set
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportState) Reset() {
+	*x = ImportState{}
+	mi := &file_pemba_v1_stores_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportState) ProtoMessage() {}
+
+func (x *ImportState) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_stores_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportState.ProtoReflect.Descriptor instead.
+func (*ImportState) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ImportState) GetSuspended() string {
+	if x != nil {
+		return x.Suspended
+	}
+	return ""
+}
+
+func (x *ImportState) GetStaleAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StaleAt
+	}
+	return nil
+}
+
 type DescribeStoreResponse struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -162,13 +294,16 @@ type DescribeStoreResponse struct {
 	ModelId        string                 `protobuf:"bytes,3,opt,name=model_id,json=modelId,proto3" json:"model_id,omitempty"`                      // empty if the store has no model
 	ModelText      string                 `protobuf:"bytes,4,opt,name=model_text,json=modelText,proto3" json:"model_text,omitempty"`                // in OpenFGA's modelling language, with modules merged
 	ImportProgress string                 `protobuf:"bytes,5,opt,name=import_progress,json=importProgress,proto3" json:"import_progress,omitempty"` // from the last ImportChanges
+	Reports        []*TupleReport         `protobuf:"bytes,6,rep,name=reports,proto3" json:"reports,omitempty"`                                     // one for each tuple of inspect
+	ImportState    *ImportState           `protobuf:"bytes,7,opt,name=import_state,json=importState,proto3" json:"import_state,omitempty"`
+	Mirror         bool                   `protobuf:"varint,8,opt,name=mirror,proto3" json:"mirror,omitempty"` // only imports have changed its tuples since mark_mirror
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DescribeStoreResponse) Reset() {
 	*x = DescribeStoreResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[2]
+	mi := &file_pemba_v1_stores_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -180,7 +315,7 @@ func (x *DescribeStoreResponse) String() string {
 func (*DescribeStoreResponse) ProtoMessage() {}
 
 func (x *DescribeStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[2]
+	mi := &file_pemba_v1_stores_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -193,7 +328,7 @@ func (x *DescribeStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeStoreResponse.ProtoReflect.Descriptor instead.
 func (*DescribeStoreResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{2}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *DescribeStoreResponse) GetName() string {
@@ -231,6 +366,27 @@ func (x *DescribeStoreResponse) GetImportProgress() string {
 	return ""
 }
 
+func (x *DescribeStoreResponse) GetReports() []*TupleReport {
+	if x != nil {
+		return x.Reports
+	}
+	return nil
+}
+
+func (x *DescribeStoreResponse) GetImportState() *ImportState {
+	if x != nil {
+		return x.ImportState
+	}
+	return nil
+}
+
+func (x *DescribeStoreResponse) GetMirror() bool {
+	if x != nil {
+		return x.Mirror
+	}
+	return false
+}
+
 type ExplainCheckRequest struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	StoreId          string                 `protobuf:"bytes,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
@@ -247,7 +403,7 @@ type ExplainCheckRequest struct {
 
 func (x *ExplainCheckRequest) Reset() {
 	*x = ExplainCheckRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[3]
+	mi := &file_pemba_v1_stores_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -259,7 +415,7 @@ func (x *ExplainCheckRequest) String() string {
 func (*ExplainCheckRequest) ProtoMessage() {}
 
 func (x *ExplainCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[3]
+	mi := &file_pemba_v1_stores_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -272,7 +428,7 @@ func (x *ExplainCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainCheckRequest.ProtoReflect.Descriptor instead.
 func (*ExplainCheckRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{3}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ExplainCheckRequest) GetStoreId() string {
@@ -345,7 +501,7 @@ type DeleteTuplesRequest struct {
 
 func (x *DeleteTuplesRequest) Reset() {
 	*x = DeleteTuplesRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[4]
+	mi := &file_pemba_v1_stores_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -357,7 +513,7 @@ func (x *DeleteTuplesRequest) String() string {
 func (*DeleteTuplesRequest) ProtoMessage() {}
 
 func (x *DeleteTuplesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[4]
+	mi := &file_pemba_v1_stores_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -370,7 +526,7 @@ func (x *DeleteTuplesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTuplesRequest.ProtoReflect.Descriptor instead.
 func (*DeleteTuplesRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{4}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *DeleteTuplesRequest) GetStoreId() string {
@@ -417,7 +573,7 @@ type DeleteTuplesResponse struct {
 
 func (x *DeleteTuplesResponse) Reset() {
 	*x = DeleteTuplesResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[5]
+	mi := &file_pemba_v1_stores_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -429,7 +585,7 @@ func (x *DeleteTuplesResponse) String() string {
 func (*DeleteTuplesResponse) ProtoMessage() {}
 
 func (x *DeleteTuplesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[5]
+	mi := &file_pemba_v1_stores_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -442,7 +598,7 @@ func (x *DeleteTuplesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTuplesResponse.ProtoReflect.Descriptor instead.
 func (*DeleteTuplesResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{5}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DeleteTuplesResponse) GetDeleted() uint64 {
@@ -464,7 +620,7 @@ type ImportStoreRequest struct {
 
 func (x *ImportStoreRequest) Reset() {
 	*x = ImportStoreRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[6]
+	mi := &file_pemba_v1_stores_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -476,7 +632,7 @@ func (x *ImportStoreRequest) String() string {
 func (*ImportStoreRequest) ProtoMessage() {}
 
 func (x *ImportStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[6]
+	mi := &file_pemba_v1_stores_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -489,7 +645,7 @@ func (x *ImportStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportStoreRequest.ProtoReflect.Descriptor instead.
 func (*ImportStoreRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{6}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ImportStoreRequest) GetStoreId() string {
@@ -529,7 +685,7 @@ type ImportStoreResponse struct {
 
 func (x *ImportStoreResponse) Reset() {
 	*x = ImportStoreResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[7]
+	mi := &file_pemba_v1_stores_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -541,7 +697,7 @@ func (x *ImportStoreResponse) String() string {
 func (*ImportStoreResponse) ProtoMessage() {}
 
 func (x *ImportStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[7]
+	mi := &file_pemba_v1_stores_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -554,7 +710,7 @@ func (x *ImportStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportStoreResponse.ProtoReflect.Descriptor instead.
 func (*ImportStoreResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{7}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ImportStoreResponse) GetCreated() bool {
@@ -574,7 +730,7 @@ type ImportModelRequest struct {
 
 func (x *ImportModelRequest) Reset() {
 	*x = ImportModelRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[8]
+	mi := &file_pemba_v1_stores_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -586,7 +742,7 @@ func (x *ImportModelRequest) String() string {
 func (*ImportModelRequest) ProtoMessage() {}
 
 func (x *ImportModelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[8]
+	mi := &file_pemba_v1_stores_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -599,7 +755,7 @@ func (x *ImportModelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportModelRequest.ProtoReflect.Descriptor instead.
 func (*ImportModelRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{8}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ImportModelRequest) GetStoreId() string {
@@ -625,7 +781,7 @@ type ImportModelResponse struct {
 
 func (x *ImportModelResponse) Reset() {
 	*x = ImportModelResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[9]
+	mi := &file_pemba_v1_stores_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -637,7 +793,7 @@ func (x *ImportModelResponse) String() string {
 func (*ImportModelResponse) ProtoMessage() {}
 
 func (x *ImportModelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[9]
+	mi := &file_pemba_v1_stores_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -650,7 +806,7 @@ func (x *ImportModelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportModelResponse.ProtoReflect.Descriptor instead.
 func (*ImportModelResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{9}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ImportModelResponse) GetInvalid() string {
@@ -671,7 +827,7 @@ type TupleChange struct {
 
 func (x *TupleChange) Reset() {
 	*x = TupleChange{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[10]
+	mi := &file_pemba_v1_stores_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -683,7 +839,7 @@ func (x *TupleChange) String() string {
 func (*TupleChange) ProtoMessage() {}
 
 func (x *TupleChange) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[10]
+	mi := &file_pemba_v1_stores_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -696,7 +852,7 @@ func (x *TupleChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TupleChange.ProtoReflect.Descriptor instead.
 func (*TupleChange) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{10}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TupleChange) GetTuple() *Tuple {
@@ -728,15 +884,18 @@ type ImportChangesRequest struct {
 	Changes []*TupleChange `protobuf:"bytes,2,rep,name=changes,proto3" json:"changes,omitempty"`
 	// previous_progress must be the progress that the store has, or the call fails with
 	// ABORTED. So a repeated call, or a second importer, never applies changes twice.
-	PreviousProgress string `protobuf:"bytes,3,opt,name=previous_progress,json=previousProgress,proto3" json:"previous_progress,omitempty"`
-	Progress         string `protobuf:"bytes,4,opt,name=progress,proto3" json:"progress,omitempty"` // any text of at most 7,000 bytes
+	PreviousProgress string       `protobuf:"bytes,3,opt,name=previous_progress,json=previousProgress,proto3" json:"previous_progress,omitempty"`
+	Progress         string       `protobuf:"bytes,4,opt,name=progress,proto3" json:"progress,omitempty"`                        // any text of at most 7,000 bytes
+	Models           [][]byte     `protobuf:"bytes,5,rep,name=models,proto3" json:"models,omitempty"`                            // as in ImportModel, but in the transaction of the changes
+	State            *ImportState `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`                              // unchanged if not set
+	MarkMirror       bool         `protobuf:"varint,7,opt,name=mark_mirror,json=markMirror,proto3" json:"mark_mirror,omitempty"` // see DescribeStoreResponse.mirror; ignored before cluster version 6
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ImportChangesRequest) Reset() {
 	*x = ImportChangesRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[11]
+	mi := &file_pemba_v1_stores_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -748,7 +907,7 @@ func (x *ImportChangesRequest) String() string {
 func (*ImportChangesRequest) ProtoMessage() {}
 
 func (x *ImportChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[11]
+	mi := &file_pemba_v1_stores_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -761,7 +920,7 @@ func (x *ImportChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportChangesRequest.ProtoReflect.Descriptor instead.
 func (*ImportChangesRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{11}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ImportChangesRequest) GetStoreId() string {
@@ -792,6 +951,27 @@ func (x *ImportChangesRequest) GetProgress() string {
 	return ""
 }
 
+func (x *ImportChangesRequest) GetModels() [][]byte {
+	if x != nil {
+		return x.Models
+	}
+	return nil
+}
+
+func (x *ImportChangesRequest) GetState() *ImportState {
+	if x != nil {
+		return x.State
+	}
+	return nil
+}
+
+func (x *ImportChangesRequest) GetMarkMirror() bool {
+	if x != nil {
+		return x.MarkMirror
+	}
+	return false
+}
+
 type ImportChangesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -800,7 +980,7 @@ type ImportChangesResponse struct {
 
 func (x *ImportChangesResponse) Reset() {
 	*x = ImportChangesResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[12]
+	mi := &file_pemba_v1_stores_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -812,7 +992,7 @@ func (x *ImportChangesResponse) String() string {
 func (*ImportChangesResponse) ProtoMessage() {}
 
 func (x *ImportChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[12]
+	mi := &file_pemba_v1_stores_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -825,7 +1005,7 @@ func (x *ImportChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportChangesResponse.ProtoReflect.Descriptor instead.
 func (*ImportChangesResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{12}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{14}
 }
 
 var File_pemba_v1_stores_proto protoreflect.FileDescriptor
@@ -838,17 +1018,32 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\brelation\x18\x02 \x01(\tR\brelation\x12\x16\n" +
 	"\x06object\x18\x03 \x01(\tR\x06object\x12\x1c\n" +
 	"\tcondition\x18\x04 \x01(\tR\tcondition\x121\n" +
-	"\acontext\x18\x05 \x01(\v2\x17.google.protobuf.StructR\acontext\"L\n" +
+	"\acontext\x18\x05 \x01(\v2\x17.google.protobuf.StructR\acontext\"\x98\x01\n" +
 	"\x14DescribeStoreRequest\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12\x19\n" +
-	"\bmodel_id\x18\x02 \x01(\tR\amodelId\"\xa6\x01\n" +
+	"\bmodel_id\x18\x02 \x01(\tR\amodelId\x12)\n" +
+	"\ainspect\x18\x03 \x03(\v2\x0f.pemba.v1.TupleR\ainspect\x12\x1f\n" +
+	"\vfind_stored\x18\x04 \x01(\bR\n" +
+	"findStored\"_\n" +
+	"\vTupleReport\x12\x1e\n" +
+	"\n" +
+	"unstorable\x18\x01 \x01(\tR\n" +
+	"unstorable\x12\x18\n" +
+	"\aignored\x18\x02 \x01(\tR\aignored\x12\x16\n" +
+	"\x06stored\x18\x03 \x01(\bR\x06stored\"b\n" +
+	"\vImportState\x12\x1c\n" +
+	"\tsuspended\x18\x01 \x01(\tR\tsuspended\x125\n" +
+	"\bstale_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\astaleAt\"\xa9\x02\n" +
 	"\x15DescribeStoreResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06tuples\x18\x02 \x01(\x04R\x06tuples\x12\x19\n" +
 	"\bmodel_id\x18\x03 \x01(\tR\amodelId\x12\x1d\n" +
 	"\n" +
 	"model_text\x18\x04 \x01(\tR\tmodelText\x12'\n" +
-	"\x0fimport_progress\x18\x05 \x01(\tR\x0eimportProgress\"\xa0\x02\n" +
+	"\x0fimport_progress\x18\x05 \x01(\tR\x0eimportProgress\x12/\n" +
+	"\areports\x18\x06 \x03(\v2\x15.pemba.v1.TupleReportR\areports\x128\n" +
+	"\fimport_state\x18\a \x01(\v2\x15.pemba.v1.ImportStateR\vimportState\x12\x16\n" +
+	"\x06mirror\x18\b \x01(\bR\x06mirror\"\xa0\x02\n" +
 	"\x13ExplainCheckRequest\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12\x19\n" +
 	"\bmodel_id\x18\x02 \x01(\tR\amodelId\x12\x12\n" +
@@ -883,12 +1078,16 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\vTupleChange\x12%\n" +
 	"\x05tuple\x18\x01 \x01(\v2\x0f.pemba.v1.TupleR\x05tuple\x12\x16\n" +
 	"\x06delete\x18\x02 \x01(\bR\x06delete\x12.\n" +
-	"\x04time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\"\xab\x01\n" +
+	"\x04time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\"\x91\x02\n" +
 	"\x14ImportChangesRequest\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12/\n" +
 	"\achanges\x18\x02 \x03(\v2\x15.pemba.v1.TupleChangeR\achanges\x12+\n" +
 	"\x11previous_progress\x18\x03 \x01(\tR\x10previousProgress\x12\x1a\n" +
-	"\bprogress\x18\x04 \x01(\tR\bprogress\"\x17\n" +
+	"\bprogress\x18\x04 \x01(\tR\bprogress\x12\x16\n" +
+	"\x06models\x18\x05 \x03(\fR\x06models\x12+\n" +
+	"\x05state\x18\x06 \x01(\v2\x15.pemba.v1.ImportStateR\x05state\x12\x1f\n" +
+	"\vmark_mirror\x18\a \x01(\bR\n" +
+	"markMirror\"\x17\n" +
 	"\x15ImportChangesResponse2\xd3\x05\n" +
 	"\fStoreService\x12v\n" +
 	"\rDescribeStore\x12\x1e.pemba.v1.DescribeStoreRequest\x1a\x1f.pemba.v1.DescribeStoreResponse\"$\x82\xd3\xe4\x93\x02\x1e:\x01*\"\x19/pemba/v1/stores/describe\x12m\n" +
@@ -910,51 +1109,58 @@ func file_pemba_v1_stores_proto_rawDescGZIP() []byte {
 	return file_pemba_v1_stores_proto_rawDescData
 }
 
-var file_pemba_v1_stores_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_pemba_v1_stores_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_pemba_v1_stores_proto_goTypes = []any{
 	(*Tuple)(nil),                 // 0: pemba.v1.Tuple
 	(*DescribeStoreRequest)(nil),  // 1: pemba.v1.DescribeStoreRequest
-	(*DescribeStoreResponse)(nil), // 2: pemba.v1.DescribeStoreResponse
-	(*ExplainCheckRequest)(nil),   // 3: pemba.v1.ExplainCheckRequest
-	(*DeleteTuplesRequest)(nil),   // 4: pemba.v1.DeleteTuplesRequest
-	(*DeleteTuplesResponse)(nil),  // 5: pemba.v1.DeleteTuplesResponse
-	(*ImportStoreRequest)(nil),    // 6: pemba.v1.ImportStoreRequest
-	(*ImportStoreResponse)(nil),   // 7: pemba.v1.ImportStoreResponse
-	(*ImportModelRequest)(nil),    // 8: pemba.v1.ImportModelRequest
-	(*ImportModelResponse)(nil),   // 9: pemba.v1.ImportModelResponse
-	(*TupleChange)(nil),           // 10: pemba.v1.TupleChange
-	(*ImportChangesRequest)(nil),  // 11: pemba.v1.ImportChangesRequest
-	(*ImportChangesResponse)(nil), // 12: pemba.v1.ImportChangesResponse
-	(*structpb.Struct)(nil),       // 13: google.protobuf.Struct
-	(*timestamppb.Timestamp)(nil), // 14: google.protobuf.Timestamp
-	(*ExplainResponse)(nil),       // 15: pemba.v1.ExplainResponse
+	(*TupleReport)(nil),           // 2: pemba.v1.TupleReport
+	(*ImportState)(nil),           // 3: pemba.v1.ImportState
+	(*DescribeStoreResponse)(nil), // 4: pemba.v1.DescribeStoreResponse
+	(*ExplainCheckRequest)(nil),   // 5: pemba.v1.ExplainCheckRequest
+	(*DeleteTuplesRequest)(nil),   // 6: pemba.v1.DeleteTuplesRequest
+	(*DeleteTuplesResponse)(nil),  // 7: pemba.v1.DeleteTuplesResponse
+	(*ImportStoreRequest)(nil),    // 8: pemba.v1.ImportStoreRequest
+	(*ImportStoreResponse)(nil),   // 9: pemba.v1.ImportStoreResponse
+	(*ImportModelRequest)(nil),    // 10: pemba.v1.ImportModelRequest
+	(*ImportModelResponse)(nil),   // 11: pemba.v1.ImportModelResponse
+	(*TupleChange)(nil),           // 12: pemba.v1.TupleChange
+	(*ImportChangesRequest)(nil),  // 13: pemba.v1.ImportChangesRequest
+	(*ImportChangesResponse)(nil), // 14: pemba.v1.ImportChangesResponse
+	(*structpb.Struct)(nil),       // 15: google.protobuf.Struct
+	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
+	(*ExplainResponse)(nil),       // 17: pemba.v1.ExplainResponse
 }
 var file_pemba_v1_stores_proto_depIdxs = []int32{
-	13, // 0: pemba.v1.Tuple.context:type_name -> google.protobuf.Struct
-	13, // 1: pemba.v1.ExplainCheckRequest.context:type_name -> google.protobuf.Struct
-	0,  // 2: pemba.v1.ExplainCheckRequest.contextual_tuples:type_name -> pemba.v1.Tuple
-	14, // 3: pemba.v1.ImportStoreRequest.created_at:type_name -> google.protobuf.Timestamp
-	14, // 4: pemba.v1.ImportStoreRequest.updated_at:type_name -> google.protobuf.Timestamp
-	0,  // 5: pemba.v1.TupleChange.tuple:type_name -> pemba.v1.Tuple
-	14, // 6: pemba.v1.TupleChange.time:type_name -> google.protobuf.Timestamp
-	10, // 7: pemba.v1.ImportChangesRequest.changes:type_name -> pemba.v1.TupleChange
-	1,  // 8: pemba.v1.StoreService.DescribeStore:input_type -> pemba.v1.DescribeStoreRequest
-	3,  // 9: pemba.v1.StoreService.ExplainCheck:input_type -> pemba.v1.ExplainCheckRequest
-	4,  // 10: pemba.v1.StoreService.DeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
-	6,  // 11: pemba.v1.StoreService.ImportStore:input_type -> pemba.v1.ImportStoreRequest
-	8,  // 12: pemba.v1.StoreService.ImportModel:input_type -> pemba.v1.ImportModelRequest
-	11, // 13: pemba.v1.StoreService.ImportChanges:input_type -> pemba.v1.ImportChangesRequest
-	2,  // 14: pemba.v1.StoreService.DescribeStore:output_type -> pemba.v1.DescribeStoreResponse
-	15, // 15: pemba.v1.StoreService.ExplainCheck:output_type -> pemba.v1.ExplainResponse
-	5,  // 16: pemba.v1.StoreService.DeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
-	7,  // 17: pemba.v1.StoreService.ImportStore:output_type -> pemba.v1.ImportStoreResponse
-	9,  // 18: pemba.v1.StoreService.ImportModel:output_type -> pemba.v1.ImportModelResponse
-	12, // 19: pemba.v1.StoreService.ImportChanges:output_type -> pemba.v1.ImportChangesResponse
-	14, // [14:20] is the sub-list for method output_type
-	8,  // [8:14] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	15, // 0: pemba.v1.Tuple.context:type_name -> google.protobuf.Struct
+	0,  // 1: pemba.v1.DescribeStoreRequest.inspect:type_name -> pemba.v1.Tuple
+	16, // 2: pemba.v1.ImportState.stale_at:type_name -> google.protobuf.Timestamp
+	2,  // 3: pemba.v1.DescribeStoreResponse.reports:type_name -> pemba.v1.TupleReport
+	3,  // 4: pemba.v1.DescribeStoreResponse.import_state:type_name -> pemba.v1.ImportState
+	15, // 5: pemba.v1.ExplainCheckRequest.context:type_name -> google.protobuf.Struct
+	0,  // 6: pemba.v1.ExplainCheckRequest.contextual_tuples:type_name -> pemba.v1.Tuple
+	16, // 7: pemba.v1.ImportStoreRequest.created_at:type_name -> google.protobuf.Timestamp
+	16, // 8: pemba.v1.ImportStoreRequest.updated_at:type_name -> google.protobuf.Timestamp
+	0,  // 9: pemba.v1.TupleChange.tuple:type_name -> pemba.v1.Tuple
+	16, // 10: pemba.v1.TupleChange.time:type_name -> google.protobuf.Timestamp
+	12, // 11: pemba.v1.ImportChangesRequest.changes:type_name -> pemba.v1.TupleChange
+	3,  // 12: pemba.v1.ImportChangesRequest.state:type_name -> pemba.v1.ImportState
+	1,  // 13: pemba.v1.StoreService.DescribeStore:input_type -> pemba.v1.DescribeStoreRequest
+	5,  // 14: pemba.v1.StoreService.ExplainCheck:input_type -> pemba.v1.ExplainCheckRequest
+	6,  // 15: pemba.v1.StoreService.DeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
+	8,  // 16: pemba.v1.StoreService.ImportStore:input_type -> pemba.v1.ImportStoreRequest
+	10, // 17: pemba.v1.StoreService.ImportModel:input_type -> pemba.v1.ImportModelRequest
+	13, // 18: pemba.v1.StoreService.ImportChanges:input_type -> pemba.v1.ImportChangesRequest
+	4,  // 19: pemba.v1.StoreService.DescribeStore:output_type -> pemba.v1.DescribeStoreResponse
+	17, // 20: pemba.v1.StoreService.ExplainCheck:output_type -> pemba.v1.ExplainResponse
+	7,  // 21: pemba.v1.StoreService.DeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
+	9,  // 22: pemba.v1.StoreService.ImportStore:output_type -> pemba.v1.ImportStoreResponse
+	11, // 23: pemba.v1.StoreService.ImportModel:output_type -> pemba.v1.ImportModelResponse
+	14, // 24: pemba.v1.StoreService.ImportChanges:output_type -> pemba.v1.ImportChangesResponse
+	19, // [19:25] is the sub-list for method output_type
+	13, // [13:19] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_stores_proto_init() }
@@ -969,7 +1175,7 @@ func file_pemba_v1_stores_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_stores_proto_rawDesc), len(file_pemba_v1_stores_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,0 +1,104 @@
+package openfga
+
+import (
+	"context"
+	"time"
+
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+const (
+	maxSuspension = 1000 // bytes of its reason
+
+	// mirrorVersion is the first cluster version whose members all call endMirror.
+	mirrorVersion = 6
+)
+
+// openAnswering is open for calls that decide access. A partial copy may have a grant
+// without its ban, so it must not answer them.
+func (s *Service) openAnswering(ctx context.Context, want scope) (*view, error) {
+	v, err := s.open(ctx, want)
+	if err != nil {
+		return nil, err
+	}
+	reason := v.Suspended
+	if reason == "" && !v.StaleAt.IsZero() && s.config.Now().After(v.StaleAt) {
+		reason = "it has been stale since " + v.StaleAt.Format(time.RFC3339) + " (--max-staleness)"
+	}
+	if reason == "" {
+		return v, nil
+	}
+	v.snap.Close()
+	return nil, refuse(fga.InternalErrorCode_unavailable, "store '%s' is suspended until `pemba import openfga` has brought it up to date: %s", v.id, reason)
+}
+
+func (v *view) importState() *pembav1.ImportState {
+	state := &pembav1.ImportState{Suspended: v.Suspended}
+	if !v.StaleAt.IsZero() {
+		state.StaleAt = timestamppb.New(v.StaleAt)
+	}
+	return state
+}
+
+// endMirror records that a store is about to get writes of its own, which an import must
+// not undo.
+func (s *Service) endMirror(ctx context.Context, id string) error {
+	for {
+		v, err := s.openStore(ctx, id)
+		if err != nil {
+			return err
+		}
+		if doc := v.storeDocument; doc.Mirror {
+			doc.Mirror = false
+			err = v.save(ctx, doc)
+		}
+		v.snap.Close() // not v.close: the response carries the token of the write itself
+		if !isConflict(err) {
+			return err
+		}
+	}
+}
+
+// importedDocuments returns the updates for the models and the state in a request.
+func (v *view) importedDocuments(ctx context.Context, r *pembav1.ImportChangesRequest) (updates []store.DocumentUpdate, err error) {
+	doc := v.storeDocument
+	doc.Mirror = doc.Mirror || r.GetMarkMirror() && v.snap.ClusterVersion() >= mirrorVersion
+	if state := r.GetState(); state != nil {
+		if doc.Suspended = state.GetSuspended(); len(doc.Suspended) > maxSuspension {
+			return nil, invalid("state.suspended has %d bytes; at most %d are allowed", len(doc.Suspended), maxSuspension)
+		}
+		if doc.StaleAt, err = timeOr(state.GetStaleAt(), time.Time{}); err != nil {
+			return nil, err
+		}
+	}
+	seen := map[string]bool{}
+	for _, encoded := range r.GetModels() {
+		m, err := decodeModel(encoded)
+		if err != nil {
+			return nil, err
+		}
+		if seen[m.Id] {
+			return nil, invalid("the model '%s' is in the request twice", m.Id)
+		}
+		seen[m.Id] = true
+		if has, err := v.hasModel(ctx, m); err != nil {
+			return nil, err
+		} else if has {
+			continue
+		}
+		parts, err := putParts(v.Space.model(m.Id), m)
+		if err != nil {
+			return nil, err
+		}
+		updates, doc.Newest = append(updates, parts...), max(doc.Newest, m.Id)
+	}
+	if doc == v.storeDocument && updates == nil {
+		return nil, nil
+	}
+	update, err := put(v.key, doc, v.version)
+	return append(updates, update), err
+}
