@@ -39,6 +39,7 @@ func importOpenFGACommand(a *app) *cobra.Command {
 		Long: `Copies stores, models, assertions and the history of tuples, with their ids and times. Then it
 compares every tuple, the assertions and a sample of checks, and exits with 3 if any differ.
 The same command continues an interrupted import, and brings a finished one up to date.
+A store answers no checks until its copy is complete.
 
 FILE is a store file of OpenFGA's command line. Its tests are run, and stored as assertions.`,
 		Example: "  FGA_API_TOKEN=KEY pemba import openfga --api-url http://openfga:8080 --follow\n  pemba import openfga store.fga.yaml",
@@ -69,7 +70,9 @@ FILE is a store file of OpenFGA's command line. Its tests are run, and stored as
 	flags.StringSliceVar(&f.config.Stores, "store", nil, "id of a store to copy instead of all, may be repeated; with FILE, the store to write to")
 	flags.BoolVar(&f.config.FromTuples, "from-tuples", false, "copy the tuples without their history, for a source whose changes were pruned")
 	flags.BoolVar(&f.config.Replace, "replace", false, "copy the tuples again, and delete those that the source does not have")
-	flags.DurationVar(&f.config.Settle, "settle", 3*time.Second, "how old a change must be to be taken: as long as a write at the source can last")
+	flags.DurationVar(&f.config.Settle, "settle", 3*time.Second, "how long a write at the source can take; changes are read again for that long")
+	flags.DurationVar(&f.config.CompareEvery, "compare-every", 10*time.Minute, "how often --follow compares all tuples and repairs differences; 0 for never")
+	flags.DurationVar(&f.config.MaxStaleness, "max-staleness", 0, "with --follow, checks fail in a store that is further behind, even if the import has ended; 0 for no limit")
 	return c
 }
 
@@ -84,6 +87,10 @@ func (f *openFGAImportFlags) checkOwn(files []string) error {
 	switch {
 	case f.config.Settle < 0:
 		return usagef("--settle %v: it cannot be negative", f.config.Settle)
+	case f.config.CompareEvery < 0:
+		return usagef("--compare-every %v: it cannot be negative", f.config.CompareEvery)
+	case f.config.MaxStaleness != 0 && (!f.follow || f.config.MaxStaleness < 4*f.interval):
+		return usagef("--max-staleness %v: it needs --follow, and must be at least four times --interval", f.config.MaxStaleness)
 	case len(files) > 0 && (f.config.FromTuples || f.config.Replace || len(f.config.Stores) > 1):
 		return usagef("--from-tuples, --replace and several --store are for a running source (--api-url), not for a file")
 	}
@@ -130,18 +137,19 @@ func (a *app) importOpenFGA(ctx context.Context, f openFGAImportFlags, files []s
 		reporter := a.migrationReporter()
 		defer reporter.finish()
 		f.config.Pemba, f.config.Reporter, f.config.Checks, f.config.Forever = cl.conn, reporter, f.verify, f.follow
-		f.config.Explain = storeExplanation
+		f.config.Explain, f.config.Interval = storeExplanation, f.interval
 		m, results := openfga.New(f.config), make([]openfga.Result, 1)
 		if file != nil {
 			results[0], err = m.File(ctx, file)
 		} else {
 			results, err = m.Copy(ctx)
 		}
-		if reporter.finish(); err == nil {
-			err = a.printImportedStores(results)
+		if reporter.finish(); ctx.Err() == nil && (err == nil || len(results) > 1) {
+			err = cmp.Or(err, a.printImportedStores(results))
 		}
-		if err != nil || !f.follow {
-			return err
+		sound := func(r openfga.Result) bool { return r.Error == "" && (r.Verification == nil || r.Verification.Same()) }
+		if !f.follow || err != nil && !slices.ContainsFunc(results, sound) {
+			return cmp.Or(err, ctx.Err())
 		}
 		return followed(ctx, m.Follow(ctx, f.interval))
 	})
@@ -150,10 +158,14 @@ func (a *app) importOpenFGA(ctx context.Context, f openFGAImportFlags, files []s
 func (a *app) printImportedStores(results []openfga.Result) error {
 	p := a.list("id", "name", "models", "changes", "tuples", "verification")
 	for _, r := range results {
+		outcome, cell := verdictText(r.Verification, counted(r.Tuples, "tuple")), verdictCell(r.Verification)
+		if r.Error != "" {
+			outcome, cell = "FAILED: "+r.Error, "failed"
+		}
+		outcome += findingsText("left out", r.LeftOut) + findingsText("stored, but ignored by the newest model", r.Ignored)
 		err := p.add(item{
-			text: fmt.Sprintf("store %s %q: %s, %s applied\n%s", r.ID, r.Name, counted(r.Models, "model"), counted(r.Changes, "change"),
-				verdictText(r.Verification, counted(r.Tuples, "tuple"))),
-			cells: []string{r.ID, r.Name, fmt.Sprint(r.Models), fmt.Sprint(r.Changes), fmt.Sprint(r.Tuples), verdictCell(r.Verification)},
+			text:  fmt.Sprintf("store %s %q: %s, %s applied\n%s", r.ID, r.Name, counted(r.Models, "model"), counted(r.Changes, "change"), outcome),
+			cells: []string{r.ID, r.Name, fmt.Sprint(r.Models), fmt.Sprint(r.Changes), fmt.Sprint(r.Tuples), cell},
 			value: r,
 		})
 		if err != nil {
@@ -168,13 +180,17 @@ func (a *app) printImportedStores(results []openfga.Result) error {
 		return err
 	case len(results) == 0:
 		a.note("the source has no stores")
-	case some(func(v *migrate.Verdict) bool { return v.Missing+v.Surplus > 0 }):
-		a.note("If the source's changes were pruned, --from-tuples copies its tuples instead. If it shows them late (--changelog-horizon-offset), run the import again later.")
-		return errNegative
 	case some(func(v *migrate.Verdict) bool { return !v.Same() }):
 		return errNegative
 	}
 	return nil
+}
+
+func findingsText(title string, f *openfga.Findings) string {
+	if f == nil {
+		return ""
+	}
+	return fmt.Sprintf("\n%s: %d\n%s", title, f.Count, indent(strings.Join(f.Examples, "\n"), "  "))
 }
 
 func storeExplanation(r *pembav1.ExplainResponse, err error) string {

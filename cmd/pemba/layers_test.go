@@ -52,7 +52,7 @@ var layers = map[string]room{
 	},
 	"cmd/pemba/migrate": {others: []string{"golang.org/x/sync/errgroup", "google.golang.org/grpc"}},
 	"cmd/pemba/migrate/openfga": {
-		ours:   []string{"cmd/pemba/fgafile", "cmd/pemba/migrate", "server/api/pemba/v1"},
+		ours:   []string{"cmd/pemba/fgafile", "cmd/pemba/migrate", "server/api/pemba/v1", "server/openfga/model"},
 		others: []string{"github.com/oklog/ulid/v2", "github.com/openfga/api/proto", "golang.org/x/oauth2", "golang.org/x/sync/errgroup", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},
 	"cmd/pemba/migrate/spicedb": {

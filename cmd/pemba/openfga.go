@@ -20,7 +20,7 @@ func openFGACommands(a *app) *cobra.Command {
 	return group("openfga", "Work on the stores of OpenFGA's API", `OpenFGA's SDKs and its command line fga work against Pemba as they are. These commands add
 what they lack: explanations, deletes by filter, and counting and renaming stores.`,
 		storeExplainCommand(a),
-		group("store", "List and rename stores", "", storeListCommand(a), storeRenameCommand(a)),
+		group("store", "List, rename and resume stores", "", storeListCommand(a), storeRenameCommand(a), storeResumeCommand(a)),
 		group("tuple", "Delete tuples by a filter", "", tupleDeleteCommand(a)),
 	)
 }
@@ -83,6 +83,7 @@ type storeJSON struct {
 	Tuples  uint64 `json:"tuples"`
 	Model   string `json:"model,omitempty"` // the id of the newest
 	Created string `json:"created"`
+	State   string `json:"import_state,omitempty"` // why or when it stops answering
 }
 
 func storeListCommand(a *app) *cobra.Command {
@@ -102,8 +103,11 @@ func storeListCommand(a *app) *cobra.Command {
 					if err != nil {
 						return err
 					}
-					d := storeJSON{s.GetId(), s.GetName(), r.GetTuples(), r.GetModelId(), s.GetCreatedAt().AsTime().Format(time.RFC3339)}
+					d := storeJSON{s.GetId(), s.GetName(), r.GetTuples(), r.GetModelId(), s.GetCreatedAt().AsTime().Format(time.RFC3339), importStateText(r.GetImportState())}
 					text := fmt.Sprintf("%s %q %s", d.ID, d.Name, counted(int(d.Tuples), "tuple"))
+					if d.State != "" {
+						text += "; " + d.State
+					}
 					if err := out.add(item{text: text, cells: []string{d.ID, d.Name, fmt.Sprint(d.Tuples), d.Model, d.Created}, value: d}); err != nil {
 						return err
 					}

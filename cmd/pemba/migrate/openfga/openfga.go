@@ -1,24 +1,25 @@
 // Package openfga copies the stores of an OpenFGA into Pemba, with their ids and times, and
 // follows them until the switch.
 //
-// A store's changes are its whole history in order, so copying, resuming and following are
-// one loop. Pemba stores the place in that history in the transaction of each batch.
+// A store in Pemba either holds a state that the source had, or is suspended and answers
+// no checks. The first copy replays the history into a suspended store, and compare.go makes
+// its tuples equal to the source's. From then on, step.go moves it from one state of the
+// source to the next: window.go reads such a state from the changes, history.go corrects
+// their order, and write.go stores them together with new models and the progress.
 //
-// client.go calls the source, models.go and changes.go copy a store, verify.go compares it,
-// and file.go imports a store file.
+// run.go schedules the stores, lag.go reports on them, client.go calls the source, verify.go
+// compares answers, and file.go imports a store file.
 package openfga
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -37,9 +38,13 @@ type Config struct {
 	Stores     []string      // ids; none means all
 	FromTuples bool          // copy the tuples instead of their history, unless that was done
 	Replace    bool          // copy the tuples, whatever Pemba's store has
-	Settle     time.Duration // how old a change must be to be taken
+	Settle     time.Duration // how long a write at the source can take
 	Checks     int           // to verify each store by; 0 verifies nothing
-	Forever    bool          // keep trying while a server is away
+	Forever    bool          // Follow comes next, so Copy keeps finished stores up to date
+
+	Interval     time.Duration // between the steps of a store during Copy; 0 means a second
+	CompareEvery time.Duration // how often Follow compares all tuples; 0 means never
+	MaxStaleness time.Duration // after which a store stops answering; 0 means never
 
 	// Explain puts an explanation of Pemba into words.
 	Explain func(*pembav1.ExplainResponse, error) string
@@ -51,13 +56,21 @@ type Import struct {
 	from, to fga.OpenFGAServiceClient
 	imports  pembav1.StoreServiceClient
 	stores   []*store
+	turns    chan struct{} // held by a store that is copied or compared
+	followed atomic.Int64  // changes applied since the copy
 }
 
 // New prepares an import.
 func New(c Config) *Import {
-	backoff := migrate.Backoff{Reporter: c.Reporter, Forever: c.Forever}
-	source, pemba := &patient{ClientConnInterface: c.Source, backoff: backoff}, &patient{ClientConnInterface: c.Pemba, backoff: backoff}
-	return &Import{Config: c, from: fga.NewOpenFGAServiceClient(source), to: fga.NewOpenFGAServiceClient(pemba), imports: pembav1.NewStoreServiceClient(pemba)}
+	retrying := func(conn grpc.ClientConnInterface) *patient {
+		return &patient{ClientConnInterface: conn, backoff: migrate.Backoff{Reporter: c.Reporter}, calls: make(chan struct{}, callsAtOnce)}
+	}
+	source, pemba := retrying(c.Source), retrying(c.Pemba)
+	c.Interval = cmp.Or(c.Interval, time.Second)
+	return &Import{
+		Config: c, from: fga.NewOpenFGAServiceClient(source), to: fga.NewOpenFGAServiceClient(pemba), imports: pembav1.NewStoreServiceClient(pemba),
+		turns: make(chan struct{}, storesAtOnce),
+	}
 }
 
 // Result is what a run did with one store.
@@ -68,6 +81,10 @@ type Result struct {
 	Changes      int              `json:"changes"` // sent to Pemba by this run
 	Tuples       int              `json:"tuples"`  // in Pemba
 	Verification *migrate.Verdict `json:"verification,omitempty"`
+	Repaired     int              `json:"repaired,omitempty"` // tuples on which the history and the source's tuples disagreed
+	LeftOut      *Findings        `json:"left_out,omitempty"` // what was not copied
+	Ignored      *Findings        `json:"ignored,omitempty"`  // tuples that the newest model does not count
+	Error        string           `json:"error,omitempty"`    // why the store failed
 }
 
 // store is the import of one store.
@@ -76,121 +93,50 @@ type store struct {
 	Result
 	original *fga.Store
 
-	models     []*model // oldest first
-	assertedAt time.Time
-	warning    sync.Once // about users without a type
-	opened     bool
-	progress   progress
-	saved      string // the progress as Pemba has it
+	// mu serializes the steps that concurrent checks take. Otherwise one goroutine owns the store.
+	mu sync.Mutex
+
+	// What Pemba has.
+	opened, begun bool // begun outlasts a failed write, so that --replace is done once
+	progress      progress
+	saved         string // the progress as Pemba has it
+	state         *pembav1.ImportState
+	newest        string // the id of a model
+
+	models  []*model                  // oldest first
+	pending []*fga.AuthorizationModel // read, but not yet imported; oldest first
+	roles   roles
+
+	applied map[changeID]int         // the changes after the token; nil until recovered from the progress
+	seen    map[changeID]time.Time   // when each was first read
+	suspect map[string]bool          // keys whose changes did not add up
+	recheck map[string]*fga.TupleKey // keys to read in the next step
+	scan    *comparison              // the one in progress
+
+	steppedAt, comparedAt time.Time
+	differs               bool // the last comparison left differences
+	warned                map[string]bool
+	standing              atomic.Pointer[standing]
+	deleted               atomic.Bool // at the source; only for a store that --store names
 }
 
 const (
 	pageSize     = 100 // the most that OpenFGA allows
-	storesAtOnce = 4
+	storesAtOnce = 4   // that are copied or compared
+	callsAtOnce  = 16  // to each server
 )
 
-// Copy brings every store up to date, and verifies it.
-func (m *Import) Copy(ctx context.Context) ([]Result, error) {
-	err := m.eachStore(ctx, func(ctx context.Context, s *store) error {
-		if err := s.sync(ctx); err != nil {
-			return err
-		}
-		if m.Checks > 0 {
-			if err := s.verify(ctx); err != nil {
-				return fmt.Errorf("it is copied, but not verified: %w", err)
-			}
-		}
-		return s.count(ctx)
-	})
-	results := make([]Result, len(m.stores))
-	for i, s := range m.stores {
-		results[i] = s.Result
+// sourceStore returns a store that --store names.
+func (m *Import) sourceStore(ctx context.Context, id string) (*fga.Store, error) {
+	s, err := m.from.GetStore(ctx, &fga.GetStoreRequest{StoreId: id})
+	if status.Code(err) == codes.PermissionDenied { // the credentials of a hosted store may read its content only
+		s = &fga.GetStoreResponse{Name: id}
+		_, err = m.from.ReadAuthorizationModels(ctx, &fga.ReadAuthorizationModelsRequest{StoreId: id, PageSize: wrapperspb.Int32(1)})
 	}
-	return results, err
-}
-
-// Follow brings every store up to date after each interval, until ctx ends.
-func (m *Import) Follow(ctx context.Context, interval time.Duration) error {
-	var applied atomic.Int64
-	for told := int64(-1); ; {
-		before := applied.Load()
-		err := m.eachStore(ctx, func(ctx context.Context, s *store) error {
-			s.Changes = 0
-			err := s.sync(ctx)
-			applied.Add(int64(s.Changes))
-			if _, refused := errors.AsType[*SourceError](err); refused && s.deleted(ctx) {
-				return nil // the next round reports it
-			}
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		if applied.Load() == before && told != before {
-			told = before
-			m.Reporter.Note("0 behind; %d applied since the copy", told)
-		}
-		if err := migrate.Pause(ctx, interval); err != nil {
-			return err
-		}
-	}
-}
-
-// deleted reports whether the source has certainly stopped listing the store.
-func (s *store) deleted(ctx context.Context) bool {
-	listed, err := s.sourceStores(ctx)
-	return err == nil && !slices.ContainsFunc(listed, func(l *fga.Store) bool { return l.GetId() == s.ID })
-}
-
-// eachStore finds out which stores the source has now, and calls f for each.
-func (m *Import) eachStore(ctx context.Context, f func(context.Context, *store) error) error {
-	listed, err := m.sourceStores(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	known := map[string]*store{}
-	for _, s := range m.stores {
-		known[s.ID] = s
-	}
-	m.stores = nil
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(storesAtOnce)
-	for _, original := range listed {
-		s := known[original.GetId()]
-		if s == nil {
-			s = &store{Import: m, original: original, Result: Result{ID: original.GetId(), Name: original.GetName()}}
-		}
-		delete(known, s.ID)
-		m.stores = append(m.stores, s)
-		group.Go(func() error {
-			if err := f(ctx, s); err != nil {
-				return fmt.Errorf("store %s %q: %w", s.ID, s.Name, err)
-			}
-			return nil
-		})
-	}
-	for _, s := range known {
-		m.Reporter.Note("store %s %q was deleted at the source; Pemba keeps it", s.ID, s.Name)
-	}
-	return group.Wait()
-}
-
-func (m *Import) sourceStores(ctx context.Context) (stores []*fga.Store, err error) {
-	if len(m.Stores) == 0 {
-		return listStores(ctx, m.from)
-	}
-	for _, id := range slices.Compact(slices.Sorted(slices.Values(m.Stores))) {
-		s, err := m.from.GetStore(ctx, &fga.GetStoreRequest{StoreId: id})
-		if status.Code(err) == codes.PermissionDenied { // the credentials of a hosted store may read its content only
-			s = &fga.GetStoreResponse{Name: id}
-			_, err = m.from.ReadAuthorizationModels(ctx, &fga.ReadAuthorizationModelsRequest{StoreId: id, PageSize: wrapperspb.Int32(1)})
-		}
-		if err != nil {
-			return nil, err
-		}
-		stores = append(stores, &fga.Store{Id: id, Name: s.GetName(), CreatedAt: s.GetCreatedAt(), UpdatedAt: s.GetUpdatedAt()})
-	}
-	return stores, nil
+	return &fga.Store{Id: id, Name: s.GetName(), CreatedAt: s.GetCreatedAt(), UpdatedAt: s.GetUpdatedAt()}, nil
 }
 
 func listStores(ctx context.Context, api fga.OpenFGAServiceClient) (stores []*fga.Store, err error) {
@@ -218,37 +164,37 @@ func pages(read func(token string) (next string, err error)) error {
 	}
 }
 
-// sync brings a store up to date.
-func (s *store) sync(ctx context.Context) error {
-	if !s.opened {
-		if err := s.open(ctx); err != nil {
+// open creates the store in Pemba, or finds out how far its import has come.
+func (s *store) open(ctx context.Context) (err error) {
+	if s.opened {
+		return nil
+	}
+	if s.original == nil {
+		if s.original, err = s.sourceStore(ctx, s.ID); err != nil {
 			return err
 		}
-		s.opened = true
 	}
-	if err := s.syncModels(ctx); err != nil {
-		return err
-	}
-	return s.replay(ctx, func(string) {})
-}
-
-// open creates the store in Pemba or finds out how far it has come, and copies the tuples
-// if its history is not to be used.
-func (s *store) open(ctx context.Context) error {
-	_, err := s.imports.ImportStore(ctx, &pembav1.ImportStoreRequest{StoreId: s.ID, Name: s.Name, CreatedAt: s.original.GetCreatedAt(), UpdatedAt: s.original.GetUpdatedAt()})
+	s.Name, s.applied, s.scan = cmp.Or(s.original.GetName(), s.ID), nil, nil
+	_, err = s.imports.ImportStore(ctx, &pembav1.ImportStoreRequest{StoreId: s.ID, Name: s.Name, CreatedAt: s.original.GetCreatedAt(), UpdatedAt: s.original.GetUpdatedAt()})
 	if err == nil {
 		err = s.loadProgress(ctx)
 	}
-	switch {
+	switch first := s.saved == "" || s.progress.File; {
 	case err != nil:
-		return err
-	case !s.Replace && s.Tuples > 0 && (s.saved == "" || s.progress.File):
-		return migrate.Conflictf("Pemba has this store with tuples of its own; --replace makes it a copy of the source, and deletes all other tuples")
-	case s.Replace, s.progress.Copying, s.FromTuples && s.progress.Since.IsZero():
-		return s.copyTuples(ctx)
+	case s.state == nil:
+		err = errOldServer
+	case !s.Replace && s.Tuples > 0 && first:
+		err = migrate.Conflictf("Pemba has this store with tuples of its own; --replace makes it a copy of the source, and deletes all other tuples")
+	case s.Replace && !s.begun, s.progress.Copying, s.FromTuples && s.progress.Since.IsZero():
+		err = s.write(ctx, batch{after: progress{Unchecked: true, Copying: true, Since: time.Now().Add(-maxSkew - s.Settle)}, state: incomplete(), mirror: true})
+	case first:
+		err = s.write(ctx, batch{after: progress{Unchecked: true}, state: incomplete(), mirror: true})
 	}
-	return nil
+	s.opened, s.begun = err == nil, s.begun || err == nil
+	return err
 }
+
+var errOldServer = errors.New("this Pemba server cannot suspend a store during its import: upgrade it to the version of this command")
 
 func (s *store) count(ctx context.Context) error {
 	described, err := s.imports.DescribeStore(ctx, &pembav1.DescribeStoreRequest{StoreId: s.ID})
@@ -262,16 +208,20 @@ type patient struct {
 	grpc.ClientConnInterface
 	backoff migrate.Backoff
 	reached atomic.Bool
+	calls   chan struct{}
 }
 
 func (p *patient) Invoke(ctx context.Context, method string, request, reply any, options ...grpc.CallOption) (last error) {
 	backoff := p.backoff
+	dispensable := method == fga.OpenFGAService_Check_FullMethodName || method == fga.OpenFGAService_ReadAssertions_FullMethodName
 	err := backoff.Do(ctx, func() error {
+		p.calls <- struct{}{}
 		last = p.ClientConnInterface.Invoke(ctx, method, request, reply, options...)
+		<-p.calls
 		if refused, ok := errors.AsType[*SourceError](last); last == nil || ok && (refused.name != "" || refused.pause > 0) {
 			p.reached.Store(true)
 		}
-		if ctx.Err() == nil && (!p.reached.Load() || method == fga.OpenFGAService_Check_FullMethodName && unanswerable(last)) {
+		if ctx.Err() == nil && (!p.reached.Load() || dispensable && unanswerable(last)) {
 			return nil
 		}
 		return last

@@ -11,7 +11,6 @@ import (
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -38,92 +37,63 @@ func text(k *fga.TupleKey) string {
 	return key(k) + " with " + c.GetName() + " " + string(values)
 }
 
-func (s *store) eachTuple(ctx context.Context, api fga.OpenFGAServiceClient, side string, f func(*fga.Tuple) error) error {
-	return pages(func(token string) (string, error) {
-		page, err := api.Read(ctx, &fga.ReadRequest{StoreId: s.ID, PageSize: wrapperspb.Int32(pageSize), ContinuationToken: token, Consistency: consistent})
-		for _, t := range page.GetTuples() {
-			if s.untyped(t.GetKey()) {
-				continue
+// verify adds the stored assertions and a sample of checks to a comparison of the tuples.
+func (s *store) verify(ctx context.Context, c *comparison) error {
+	v := c.verdict(&s.roles)
+	var checks []migrate.Check
+	if n := len(s.models); n > 0 {
+		switch newest := s.models[n-1]; {
+		case newest.invalid == "":
+			var err error
+			if checks, err = s.draw(ctx, newest.id, c); err != nil {
+				return err
 			}
-			if err := f(t); err != nil {
-				return "", err
-			}
+		case !newest.refused:
+			v.Checks, v.Different = 1, 1
+			v.Examples = append(v.Examples, "only the source can use the newest model, "+newest.id+": "+newest.invalid)
 		}
-		s.Reporter.Progress("tuples read from "+side, len(page.GetTuples()))
-		return page.GetContinuationToken(), err
-	})
-}
-
-// eachMissing calls f for the source's tuples that Pemba does not have just so.
-func (s *store) eachMissing(ctx context.Context, sample *migrate.Sample[*fga.TupleKey], f func(*fga.Tuple) error) (*migrate.Inventory, error) {
-	stored := migrate.NewInventory()
-	if err := s.eachTuple(ctx, s.to, "Pemba", func(t *fga.Tuple) error { stored.Add(text(t.GetKey())); return nil }); err != nil {
-		return nil, err
-	}
-	stored.Seal()
-	return stored, s.eachTuple(ctx, s.from, "the source", func(t *fga.Tuple) error {
-		if sample.Add(t.GetKey()); stored.Tick(text(t.GetKey())) {
-			return nil
-		}
-		return f(t)
-	})
-}
-
-// eachSurplus calls f for Pemba's tuples that eachMissing did not find at the source.
-func (s *store) eachSurplus(ctx context.Context, stored *migrate.Inventory, f func(*fga.Tuple) error) error {
-	if !stored.AnyLeft() {
-		return nil
-	}
-	return s.eachTuple(ctx, s.to, "Pemba", func(t *fga.Tuple) error {
-		if stored.Left(text(t.GetKey())) {
-			return f(t)
-		}
-		return nil
-	})
-}
-
-// verify compares all tuples, the stored assertions and a sample of checks. The source has
-// no snapshots, so a tuple that changes meanwhile is not a difference.
-func (s *store) verify(ctx context.Context) error {
-	missing, surplus, sample := map[string]string{}, map[string]string{}, &migrate.Sample[*fga.TupleKey]{Size: s.Checks}
-	into := func(found map[string]string) func(*fga.Tuple) error {
-		return func(t *fga.Tuple) error { found[key(t.GetKey())] = text(t.GetKey()); return nil }
-	}
-	stored, err := s.eachMissing(ctx, sample, into(missing))
-	if err == nil {
-		err = s.eachSurplus(ctx, stored, into(surplus))
-	}
-	if err == nil {
-		err = s.replay(ctx, func(key string) { delete(missing, key); delete(surplus, key) })
-	}
-	if err != nil {
-		return err
-	}
-	s.Verification = &migrate.Verdict{}
-	for _, t := range slices.Sorted(maps.Values(missing)) {
-		s.Verification.AddMissing(t)
-	}
-	for _, t := range slices.Sorted(maps.Values(surplus)) {
-		s.Verification.AddSurplus(t)
-	}
-	checks, err := s.draw(ctx, sample.Items)
-	if err != nil {
-		return err
 	}
 	for _, m := range s.models {
 		for _, a := range m.assertions {
 			checks = append(checks, s.check(m.id, a))
 		}
 	}
-	return s.Verification.Ask(ctx, s.Reporter, checks, func() error { return s.replay(ctx, func(string) {}) })
+	for i := range checks {
+		checks[i] = s.whileFollowing(checks[i])
+	}
+	if err := v.Ask(ctx, s.Reporter, checks, nil); err != nil {
+		return err
+	}
+	s.Verification = v
+	return nil
 }
 
-// draw makes checks under the newest model, each of some relation of the object of a tuple.
-func (s *store) draw(ctx context.Context, sample []*fga.TupleKey) (checks []migrate.Check, err error) {
-	if len(s.models) == 0 {
-		return nil, nil
+// whileFollowing keeps the store up to date during a check, and repeats a check that differs
+// for as long as new changes may be the reason.
+func (s *store) whileFollowing(c migrate.Check) migrate.Check {
+	ask := c.Ask
+	c.Ask = func(ctx context.Context) (source, pemba string, err error) {
+		if err := s.keepUp(ctx); err != nil {
+			return "", "", err
+		}
+		source, pemba, err = ask(ctx)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for try := 0; try < mostTries && err == nil && source != pemba; try++ {
+			before := s.Changes
+			if err = s.advance(ctx); err != nil || s.Changes == before {
+				break
+			}
+			source, pemba, err = ask(ctx)
+		}
+		return source, pemba, err
 	}
-	id := s.models[len(s.models)-1].id
+	return c
+}
+
+// draw makes checks under a model: of the tuples that are most likely to be evaluated
+// differently, and of some relation of the object of each tuple in the sample.
+func (s *store) draw(ctx context.Context, id string, c *comparison) (checks []migrate.Check, err error) {
 	newest, err := s.to.ReadAuthorizationModel(ctx, &fga.ReadAuthorizationModelRequest{StoreId: s.ID, Id: id})
 	if err != nil {
 		return nil, err
@@ -132,15 +102,31 @@ func (s *store) draw(ctx context.Context, sample []*fga.TupleKey) (checks []migr
 	for _, t := range newest.GetAuthorizationModel().GetTypeDefinitions() {
 		relations[t.GetType()] = slices.Collect(maps.Keys(t.GetRelations()))
 	}
-	sample = slices.DeleteFunc(sample, func(k *fga.TupleKey) bool { return len(relations[typeOf(k.GetObject())]) == 0 })
+	contexts := newContexts(newest.GetAuthorizationModel())
+	about := func(k *fga.TupleKey, relation, user string) migrate.Check {
+		a := &fga.Assertion{TupleKey: &fga.AssertionTupleKey{User: user, Relation: relation, Object: k.GetObject()}, Context: contexts.draw(k.GetCondition())}
+		return s.compareCheck(id, a, true)
+	}
+	for _, k := range slices.AppendSeq(c.ignored.Items, maps.Values(c.largest)) {
+		if slices.Contains(relations[typeOf(k.GetObject())], k.GetRelation()) {
+			checks = append(checks, about(k, k.GetRelation(), k.GetUser()))
+			if k.GetCondition().GetName() != "" { // values that match nothing make it search whole lists
+				bare := &fga.TupleKey{Object: k.GetObject(), Condition: &fga.RelationshipCondition{Name: k.GetCondition().GetName()}}
+				checks = append(checks, about(bare, k.GetRelation(), k.GetUser()))
+			}
+		}
+	}
+	sample := slices.DeleteFunc(c.sample.Items, func(k *fga.TupleKey) bool { return len(relations[typeOf(k.GetObject())]) == 0 })
 	users := make([]string, len(sample))
 	for i, k := range sample {
+		if err := s.keepUp(ctx); err != nil {
+			return nil, err
+		}
 		users[i] = s.descend(ctx, k.GetUser(), relations)
 	}
-	return migrate.Draw(s.Checks, users, func(i int, user string) migrate.Check {
-		object := sample[i].GetObject()
-		return s.check(id, &fga.Assertion{TupleKey: &fga.AssertionTupleKey{User: user, Relation: migrate.Pick(relations[typeOf(object)]), Object: object}})
-	}), nil
+	return append(checks, migrate.Draw(s.Checks, users, func(i int, user string) migrate.Check {
+		return about(sample[i], migrate.Pick(relations[typeOf(sample[i].GetObject())]), user)
+	})...), nil
 }
 
 func typeOf(object string) string {
@@ -165,6 +151,11 @@ func (s *store) descend(ctx context.Context, user string, relations map[string][
 
 // check compares Pemba's answer with the source's, or for a file with the expected one.
 func (s *store) check(model string, a *fga.Assertion) migrate.Check {
+	return s.compareCheck(model, a, false)
+}
+
+// compareCheck is check for a context that may have been drawn, and so may not suit a condition.
+func (s *store) compareCheck(model string, a *fga.Assertion, drawn bool) migrate.Check {
 	k := a.GetTupleKey()
 	request := &fga.CheckRequest{
 		StoreId: s.ID, AuthorizationModelId: model, Consistency: consistent, Context: a.GetContext(),
@@ -184,12 +175,26 @@ func (s *store) check(model string, a *fga.Assertion) migrate.Check {
 		switch {
 		case invalid(err) && s.Source != nil && !theirs.Allowed && len(a.GetContext().GetFields()) == 0 && s.conditional(ctx, request):
 			return "", "", nil // OpenFGA may deny where a condition lacks values, although it cannot know
+		case invalid(err) && drawn && !theirs.Allowed && a.Context != nil && unsuitable(err):
+			return "", "", nil // or where its evaluation fails
 		case invalid(err):
 			return word(theirs), err.Error(), nil
 		}
 		return word(theirs), word(ours), err
 	}
-	return migrate.Check{Text: key(k), Ask: ask, Explain: func(ctx context.Context) string { return s.Explain(s.explain(ctx, request)) }}
+	return migrate.Check{Text: key(k), Ask: ask, Explain: func(ctx context.Context) string {
+		explanation := s.Explain(s.explain(ctx, request))
+		if drawn && a.Context != nil {
+			values, _ := json.Marshal(a.Context.AsMap()) // AsMap returns only what JSON allows
+			return "  with the context " + string(values) + "\n" + explanation
+		}
+		return explanation
+	}}
+}
+
+// unsuitable reports whether a condition failed because of its values, and not of a limit.
+func unsuitable(err error) bool {
+	return strings.Contains(err.Error(), "condition ") && !strings.Contains(err.Error(), "--openfga-max-condition-cost")
 }
 
 func (s *store) explain(ctx context.Context, r *fga.CheckRequest) (*pembav1.ExplainResponse, error) {

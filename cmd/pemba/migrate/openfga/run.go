@@ -1,0 +1,232 @@
+package openfga
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	fga "github.com/openfga/api/proto/openfga/v1"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
+)
+
+// Copy brings every store up to date, and verifies it. A store that fails does not stop the
+// others: its result has the error, and the first such error is returned too.
+func (m *Import) Copy(ctx context.Context) ([]Result, error) {
+	if _, err := m.findStores(ctx); err != nil {
+		return nil, err
+	}
+	results, failures := make([]Result, len(m.stores)), make([]error, len(m.stores))
+	var copying, running sync.WaitGroup
+	copied := make(chan struct{})
+	for i, s := range m.stores {
+		copying.Add(1)
+		running.Go(func() {
+			err := s.copy(ctx)
+			if results[i] = s.Result; err != nil {
+				results[i].Error, failures[i] = err.Error(), fmt.Errorf("store %s %q: %w", s.ID, s.Name, err)
+				s.fail(err)
+			}
+			if copying.Done(); m.Forever {
+				s.follow(ctx, copied)
+			}
+		})
+	}
+	copying.Wait()
+	close(copied)
+	running.Wait()
+	return results, cmp.Or(ctx.Err(), cmp.Or(failures...))
+}
+
+func (s *store) copy(ctx context.Context) error {
+	if err := s.open(ctx); err != nil {
+		return err
+	}
+	if err := s.awaitTurn(ctx); err != nil {
+		return err
+	}
+	defer func() { <-s.turns }()
+	var c *comparison
+	err := s.advance(ctx)
+	if err == nil && (s.Checks > 0 || s.progress.Unchecked) {
+		c, err = s.compare(ctx)
+	}
+	if err == nil {
+		err = s.syncAssertions(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	if s.Checks > 0 {
+		if err := s.verify(ctx, c); err != nil {
+			return fmt.Errorf("it is copied, but not verified: %w", err)
+		}
+	}
+	if why := s.state.GetSuspended(); why != "" {
+		return fmt.Errorf("it is suspended: %s; run the import again", why)
+	}
+	return s.count(ctx)
+}
+
+// awaitTurn waits until the store may be copied or compared. A store that has readers
+// already is followed meanwhile.
+func (s *store) awaitTurn(ctx context.Context) error {
+	for {
+		select {
+		case s.turns <- struct{}{}:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(s.Interval):
+		}
+		if s.Forever && !s.progress.Unchecked {
+			if err := s.advance(ctx); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// Follow brings every store up to date after each interval, until ctx ends. Each store has
+// its own goroutine, so that none waits for another.
+func (m *Import) Follow(ctx context.Context, interval time.Duration) error {
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	m.Interval = interval
+	m.followed.Store(0)
+	lag, stops := &lagReport{Import: m}, map[*store]context.CancelFunc{}
+	lag.listed.Store(&listing{time.Now(), m.stores})
+	running.Go(func() { lag.run(ctx) })
+	for {
+		for _, s := range m.stores {
+			if stops[s] == nil {
+				following, stop := context.WithCancel(ctx)
+				stops[s] = stop
+				running.Go(func() { s.follow(following, nil) })
+			}
+		}
+		if err := cmp.Or(migrate.Pause(ctx, interval), m.allEnded()); err != nil {
+			return err
+		}
+		asked := time.Now()
+		deleted, err := m.findStores(ctx)
+		if migrate.Transient(err) {
+			continue
+		} else if err != nil {
+			return err
+		}
+		for _, s := range deleted {
+			m.Reporter.Note("store %s was deleted at the source; Pemba keeps it", s.ID)
+			stops[s]()
+			delete(stops, s)
+		}
+		lag.listed.Store(&listing{asked, m.stores})
+	}
+}
+
+// allEnded returns an error if conflicts have ended the following of every store.
+func (m *Import) allEnded() (err error) {
+	for _, s := range m.stores {
+		st := s.standing.Load()
+		if !st.ended() {
+			return nil
+		}
+		err = fmt.Errorf("store %s: %w", s.ID, st.failure)
+	}
+	return err
+}
+
+// follow repeats rounds until ctx ends, stop is closed, or another import takes the store.
+func (s *store) follow(ctx context.Context, stop <-chan struct{}) {
+	for told := ""; !s.standing.Load().ended(); {
+		select {
+		case <-ctx.Done():
+			return
+		case <-stop:
+			return
+		case <-time.After(s.Interval):
+		}
+		err := s.round(ctx)
+		if err == nil || ctx.Err() != nil {
+			told = ""
+			continue
+		}
+		if s.fail(err); err.Error() != told {
+			told = err.Error()
+			s.Reporter.Note("warning: store %s is not up to date: %v", s.ID, err)
+		}
+	}
+}
+
+func (s *store) round(ctx context.Context) error {
+	if len(s.Stores) > 0 { // OpenFGA goes on serving the changes of a deleted store
+		_, err := s.sourceStore(ctx, s.ID)
+		if refused, ok := errors.AsType[*SourceError](err); ok && refused.name == "store_id_not_found" && s.begun {
+			s.deleted.Store(true)
+			return nil
+		}
+	}
+	if err := s.open(ctx); err != nil {
+		return err
+	}
+	if s.replaying() || s.CompareEvery > 0 && time.Since(s.comparedAt) >= s.CompareEvery {
+		if err := s.awaitTurn(ctx); err != nil {
+			return err
+		}
+		_, err := s.compare(ctx)
+		if <-s.turns; err != nil {
+			return err
+		}
+	}
+	if err := s.advance(ctx); err != nil {
+		return err
+	}
+	return s.syncAssertions(ctx)
+}
+
+// findStores updates the list of stores, and returns those that the source has deleted.
+func (m *Import) findStores(ctx context.Context) (deleted []*store, err error) {
+	known, now := map[string]*store{}, []*store{}
+	for _, s := range m.stores {
+		known[s.ID] = s
+	}
+	keep := func(id string, original *fga.Store) {
+		if known[id] == nil {
+			known[id] = m.newStore(id, original)
+		}
+		now = append(now, known[id])
+		delete(known, id)
+	}
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(m.Stores))) {
+		if m.stores == nil || known[id] != nil && !known[id].deleted.Load() {
+			keep(id, nil)
+		}
+	}
+	if len(m.Stores) == 0 {
+		listed, err := listStores(ctx, m.from)
+		if err != nil {
+			return nil, err
+		}
+		for _, original := range listed {
+			keep(original.GetId(), original)
+		}
+	}
+	m.stores = now
+	return slices.Collect(maps.Values(known)), nil
+}
+
+func (m *Import) newStore(id string, original *fga.Store) *store {
+	s := &store{
+		Import: m, original: original, Result: Result{ID: id}, comparedAt: time.Now(), roles: roles{map[string]bool{}, map[string]bool{}},
+		suspect: map[string]bool{}, recheck: map[string]*fga.TupleKey{}, warned: map[string]bool{},
+	}
+	s.standing.Store(&standing{problem: "it is not copied yet"})
+	return s
+}
