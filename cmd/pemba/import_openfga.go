@@ -147,7 +147,10 @@ func (a *app) importOpenFGA(ctx context.Context, f openFGAImportFlags, files []s
 		if reporter.finish(); ctx.Err() == nil && (err == nil || len(results) > 1) {
 			err = cmp.Or(err, a.printImportedStores(results))
 		}
-		sound := func(r openfga.Result) bool { return r.Error == "" && (r.Verification == nil || r.Verification.Same()) }
+		sound := func(r openfga.Result) bool {
+			away := r.Name != "" && migrate.Transient(err) // after the source had answered
+			return away || r.Error == "" && (r.Verification == nil || r.Verification.Same())
+		}
 		if !f.follow || err != nil && !slices.ContainsFunc(results, sound) {
 			return cmp.Or(err, ctx.Err())
 		}

@@ -27,10 +27,12 @@ type oldOpenFGA struct {
 
 type oldStore struct {
 	id        string
-	models    []string    // ids, newest first
-	generated int         // tuples that come before all others, and are computed instead of kept
-	changes   []oldChange // by their numbers
-	tuples    []oldChange
+	models    []string          // ids, newest first
+	generated int               // tuples that come before all others, and are computed instead of kept
+	changes   []oldChange       // by their numbers
+	tuples    []oldChange       // likewise
+	texts     map[string]string // of models other than oldModel, by id
+	deleted   bool              // GetStore fails, but as in OpenFGA all other calls work
 }
 
 // oldChange makes a user a reader of an object, or takes that back.
@@ -66,7 +68,7 @@ func newOldOpenFGA(t *testing.T, stores ...*oldStore) *oldOpenFGA {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			q, text := parseOldRequest(r), ""
 			switch i := slices.IndexFunc(o.stores, func(s *oldStore) bool { return s.id == cmp.Or(r.PathValue("id"), s.id) }); {
-			case i < 0:
+			case i < 0, o.stores[i].deleted && pattern == "GET /stores/{id}":
 				w.WriteHeader(http.StatusNotFound)
 				text = `{"code":"store_id_not_found","message":"store ID not found"}`
 			case q.Size > 100:
@@ -85,7 +87,12 @@ func newOldOpenFGA(t *testing.T, stores ...*oldStore) *oldOpenFGA {
 	})
 	handle("GET /stores/{id}", (*oldStore).describe)
 	handle("GET /stores/{id}/authorization-models", func(s *oldStore, q oldRequest) string {
-		return q.page("authorization_models", len(s.models), func(i int) string { return `{"id":"` + s.models[i] + `",` + model })
+		return q.page("authorization_models", len(s.models), func(i int) string {
+			if text := s.texts[s.models[i]]; text != "" {
+				return `{"id":"` + s.models[i] + `",` + transformer.MustTransformDSLToJSON(text)[1:]
+			}
+			return `{"id":"` + s.models[i] + `",` + model
+		})
 	})
 	handle("GET /stores/{id}/assertions/{model}", func(*oldStore, oldRequest) string { return `{"assertions":[` + oldAssertion + `]}` })
 	handle("GET /stores/{id}/changes", (*oldStore).readChanges)
@@ -125,11 +132,12 @@ func (o *oldOpenFGA) intercept(path string, f func(nth int, w http.ResponseWrite
 }
 
 type oldRequest struct {
-	Size  int                           `json:"page_size"`
-	Token string                        `json:"continuation_token"`
-	Key   struct{ User, Object string } `json:"tuple_key"`
-	from  int
-	since time.Time
+	Size    int                           `json:"page_size"`
+	Token   string                        `json:"continuation_token"`
+	Key     struct{ User, Object string } `json:"tuple_key"`
+	Context struct{ Now *bool }
+	from    int
+	since   time.Time
 }
 
 // parseOldRequest reads the query and the body. What is absent stays zero.
@@ -171,6 +179,7 @@ func (s *oldStore) write(c oldChange) {
 	slices.SortFunc(s.changes, func(a, b oldChange) int { return a.number - b.number })
 	if s.tuples = slices.DeleteFunc(s.tuples, func(t oldChange) bool { return t.object == c.object && t.user == c.user }); !c.remove {
 		s.tuples = append(s.tuples, c)
+		slices.SortFunc(s.tuples, func(a, b oldChange) int { return a.number - b.number })
 	}
 }
 
@@ -211,13 +220,23 @@ func (s *oldStore) readChanges(q oldRequest) string {
 	return oldPage("changes", items, q.Token)
 }
 
+// read continues after a number, so that writes between two pages hide no other tuple.
 func (s *oldStore) read(q oldRequest) string {
-	return q.page("tuples", s.generated+len(s.tuples), func(i int) string {
-		if i < s.generated {
-			return `{"key":` + generatedChange(i).fields() + `}`
+	var found []oldChange
+	for i := q.from; i < s.generated && (len(found) <= q.Size || q.Key.Object != ""); i++ {
+		found = append(found, generatedChange(i))
+	}
+	var items []string
+	for _, c := range append(found, s.tuples...) {
+		switch {
+		case c.number < q.from, q.Key.Object != "" && (c.object != q.Key.Object || c.user != q.Key.User):
+		case len(items) == q.Size:
+			return oldPage("tuples", items, fmt.Sprint(c.number, "=="))
+		default:
+			items = append(items, `{"key":`+c.fields()+`}`)
 		}
-		return `{"key":` + s.tuples[i-s.generated].fields() + `}`
-	})
+	}
+	return oldPage("tuples", items, "")
 }
 
 func (s *oldStore) check(q oldRequest) string {
@@ -227,6 +246,9 @@ func (s *oldStore) check(q oldRequest) string {
 	}
 	i := slices.IndexFunc(candidates, func(t oldChange) bool { return t.object == q.Key.Object && t.user == q.Key.User })
 	if i >= 0 && candidates[i].context != "" {
+		if q.Context.Now != nil && strings.Contains(candidates[i].context, `"note"`) && !strings.Contains(candidates[i].context, "dropped") {
+			return fmt.Sprintf(`{"allowed":%t}`, *q.Context.Now || strings.Contains(candidates[i].context, "always"))
+		}
 		return `{"code":"validation_error","message":"a parameter is missing"}`
 	}
 	return fmt.Sprintf(`{"allowed":%t,"resolution":""}`, i >= 0)

@@ -77,7 +77,7 @@ func (m *openFGAMove) serves(path string, texts ...string) {
 	}
 }
 
-// TestImportOpenFGAMillion leaves out the verification, which would take as long again.
+// TestImportOpenFGAMillion resumes a long copy.
 func TestImportOpenFGAMillion(t *testing.T) {
 	testenv.Long(t, "imports a million tuples")
 	t.Parallel()
@@ -134,7 +134,7 @@ func TestImportOpenFGAFollows(t *testing.T) {
 	})
 	run.prints("was deleted at the source")
 	run.interrupt()
-	run.ends(exitOK, "2 models, 8 changes applied\nverified: 4 tuples", "the source had no answer", "no type, such as page:old#reader@ana")
+	run.ends(exitOK, "2 models, 8 changes applied\nverified: 4 tuples", "the source had no answer", `"page:old#reader@ana": its user has no type`, "ignored by the newest model: 2")
 
 	m.intercept("/check", func(n int, _ http.ResponseWriter, _ *http.Request) bool {
 		if n == 1 { // the source is ahead when the checks are asked
@@ -150,6 +150,7 @@ func TestImportOpenFGADiffers(t *testing.T) {
 	m.store.write(oldChange{object: "page:a", user: "user:ana"})
 	m.store.write(oldChange{object: "page:b", user: "user:ana"})
 	m.start().ends(exitOK)
+	m.post("/write", `{"writes":{"tuple_keys":[{"object":"page:own","relation":"reader","user":"user:ana"}]}}`, "{}")
 	m.change(func() {
 		m.store.write(oldChange{object: "page:a", user: "user:ana", remove: true})
 		m.store.write(oldChange{object: "page:b", user: "user:ana", context: "{}"})
@@ -157,13 +158,19 @@ func TestImportOpenFGADiffers(t *testing.T) {
 		m.store.changes = nil // pruned
 	})
 	m.start().ends(exitNegative, "only in Pemba: page:a#reader@user:ana", "only at the source: page:b#reader@user:ana with open {}",
-		"the source says allow, Pemba says deny", "no relationship page:c#reader@user:ana", "--from-tuples")
-	m.start("--from-tuples").ends(exitOK, "3 changes applied\nverified: 2 tuples")
+		"the source says allow, Pemba says deny", "no relationship page:c#reader@user:ana", "only in Pemba: page:own", "--replace")
+	m.start("--from-tuples").ends(exitOK, "4 changes applied\nverified: 2 tuples")
 
-	m.change(func() { m.store.generated = 9_500 })
+	m.change(func() {
+		m.store.generated = 9_500
+		for i := range m.store.tuples {
+			m.store.tuples[i].number += m.store.generated
+		}
+	})
 	m.interrupt("/read", 93, "--replace")
+	m.answers("page:c", "is suspended")
 	m.change(func() { m.store.write(oldChange{object: "page:d", user: "user:ana", at: time.Now()}) })
-	m.start().ends(exitOK, " 502 changes applied\nverified: 9503 tuples")
+	m.start().ends(exitOK, " 501 changes applied\nverified: 9503 tuples")
 }
 
 func TestImportOpenFGALargeContexts(t *testing.T) {
@@ -249,14 +256,14 @@ func TestImportOpenFGAOnce(t *testing.T) {
 	}
 }
 
-// interruptingConn interrupts the import while it sends its first write.
+// interruptingConn interrupts the import while it sends its first changes.
 type interruptingConn struct {
 	grpc.ClientConnInterface
 	interrupt context.CancelFunc
 }
 
 func (c interruptingConn) Invoke(ctx context.Context, method string, request, reply any, _ ...grpc.CallOption) error {
-	if method == pembav1.StoreService_ImportChanges_FullMethodName {
+	if r, ok := request.(*pembav1.ImportChangesRequest); ok && len(r.Changes) > 0 {
 		c.interrupt()
 	}
 	return c.ClientConnInterface.Invoke(ctx, method, request, reply)
