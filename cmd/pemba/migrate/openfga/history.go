@@ -13,6 +13,7 @@ import (
 type history struct {
 	key        *fga.TupleKey
 	changes    []*fga.TupleChange
+	latest     []*fga.TupleKey   // the writes of which one committed last
 	stored     bool              // Pemba has the key before them
 	unstorable map[string]string // reasons, by the text of a tuple
 	doubtful   bool              // the key is to be read at the source
@@ -21,12 +22,12 @@ type history struct {
 // reading is a key as the source had it after a window was read. If the next window has no
 // further change of the key, it holds for that window too.
 type reading struct {
-	tuple   *fga.TupleKey      // nil if there is none
-	after   []*fga.TupleChange // the key's changes in the earlier window
-	refused bool               // the source does not accept the key as a filter
+	tuple   *fga.TupleKey // nil if there is none
+	after   int           // the number of the key's changes in the earlier window
+	refused bool          // the source does not accept the key as a filter
 }
 
-func (r *reading) holds(h *history) bool { return r != nil && len(r.after) == len(h.changes) }
+func (r *reading) holds(h *history) bool { return r != nil && r.after == len(h.changes) }
 
 // balance returns the number of writes minus that of deletes.
 func (h *history) balance() (n int) {
@@ -61,24 +62,31 @@ func (h *history) outcome(r *reading) (tuple *fga.TupleKey, ok bool) {
 	if n := h.balance(); n < 0 || n == 0 && !h.stored {
 		return nil, true
 	}
-	earlier := map[changeID]int{}
-	if r != nil && !r.holds(h) {
-		for _, c := range r.after {
-			earlier[idOf(c)]++
-		}
-	}
-	for _, c := range h.changes {
-		switch id := idOf(c); {
-		case removes(c):
-		case earlier[id] > 0:
-			earlier[id]--
-		case tuple != nil && text(tuple) != text(c.GetTupleKey()):
+	for _, k := range h.latest {
+		if tuple != nil && text(tuple) != text(k) {
 			return nil, false
-		default:
-			tuple = c.GetTupleKey()
 		}
+		tuple = k
 	}
 	return tuple, tuple != nil
+}
+
+// findLatest narrows down which write committed last: one that the previous window lacked.
+func (h *history) findLatest(previous *history) {
+	earlier := map[changeID]int{}
+	for _, c := range previous.changes {
+		earlier[idOf(c)]++
+	}
+	for _, c := range h.changes {
+		if id := idOf(c); earlier[id] > 0 {
+			earlier[id]--
+		} else if !removes(c) {
+			h.latest = append(h.latest, c.GetTupleKey())
+		}
+	}
+	if h.latest == nil {
+		h.latest = previous.latest
+	}
 }
 
 // readKeys reads keys at the source, and adds them to readings.
@@ -86,7 +94,7 @@ func (s *store) readKeys(ctx context.Context, histories []*history, readings map
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(callsAtOnce / 2)
 	for _, h := range histories {
-		r := &reading{after: h.changes}
+		r := &reading{after: len(h.changes)}
 		readings[key(h.key)] = r
 		group.Go(func() error {
 			filter := &fga.ReadRequestTupleKey{Object: h.key.GetObject(), Relation: h.key.GetRelation(), User: h.key.GetUser()}

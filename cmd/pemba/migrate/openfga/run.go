@@ -225,7 +225,7 @@ func (m *Import) findStores(ctx context.Context) (deleted []*store, err error) {
 func (m *Import) newStore(id string, original *fga.Store) *store {
 	s := &store{
 		Import: m, original: original, Result: Result{ID: id}, comparedAt: time.Now(), roles: roles{map[string]bool{}, map[string]bool{}},
-		suspect: map[string]bool{}, recheck: map[string]*fga.TupleKey{}, warned: map[string]bool{},
+		seen: map[changeID]time.Time{}, suspect: map[string]bool{}, recheck: map[string]*fga.TupleKey{}, warned: map[string]bool{},
 	}
 	s.standing.Store(&standing{problem: "it is not copied yet"})
 	return s

@@ -25,6 +25,7 @@ type step struct {
 	batch     batch
 	histories map[string]*history
 	readings  map[string]*reading
+	reports   map[string]*pembav1.TupleReport // by the text of a tuple
 }
 
 // replaying reports whether a comparison is still to come, which corrects any wrong order.
@@ -37,7 +38,13 @@ func (s *store) keepUp(ctx context.Context) error {
 	if time.Since(s.steppedAt) < s.Interval {
 		return nil
 	}
-	return s.advance(ctx)
+	scan := s.scan
+	err := s.advance(ctx)
+	if errors.Is(err, errBusy) && s.scan == scan { // the lag shows it, and the work is not lost
+		s.steppedAt = time.Now()
+		return nil
+	}
+	return err
 }
 
 // advance applies everything that the source has now.
@@ -58,9 +65,8 @@ func (s *store) advance(ctx context.Context) error {
 
 // readStep reads changes, models and doubtful keys until all belong to the same moment.
 func (s *store) readStep(ctx context.Context) (*step, error) {
-	const readsOfKey = 2 // before a key that keeps changing is decided by counting
-	st := &step{readings: map[string]*reading{}}
-	for try := range mostTries {
+	st := &step{readings: map[string]*reading{}, reports: map[string]*pembav1.TupleReport{}}
+	for range mostTries {
 		st.at = time.Now()
 		if err := s.readWindow(ctx, &st.window); err != nil {
 			return nil, err
@@ -75,11 +81,15 @@ func (s *store) readStep(ctx context.Context) (*step, error) {
 				continue // the model may rely on tuples that were written after the window
 			}
 		}
+		previous := st.histories
 		if err := s.plan(ctx, st); err != nil {
 			return nil, err
 		}
-		unread, decided := st.unread()
-		if len(unread) == 0 || decided && try >= readsOfKey {
+		for k, h := range st.histories {
+			h.findLatest(cmp.Or(previous[k], &history{}))
+		}
+		unread := st.unread(previous == nil)
+		if len(unread) == 0 {
 			return st, nil
 		}
 		if err := s.readKeys(ctx, unread, st.readings); err != nil {
@@ -123,7 +133,7 @@ func (s *store) plan(ctx context.Context, st *step) error {
 		keys[i] = c.GetTupleKey()
 	}
 	keys = slices.AppendSeq(keys, maps.Values(s.recheck))
-	reports, err := s.inspect(ctx, keys, !s.replaying())
+	reports, err := s.inspectOnce(ctx, st, keys)
 	if err != nil {
 		return err
 	}
@@ -159,16 +169,34 @@ func (s *store) plan(ctx context.Context, st *step) error {
 	return nil
 }
 
-// unread returns the doubtful keys without a reading, and whether counting decides them all.
-func (st *step) unread() (unread []*history, decided bool) {
-	decided = true
+// inspectOnce is inspect for the tuples that no earlier try of the step has asked about.
+func (s *store) inspectOnce(ctx context.Context, st *step, keys []*fga.TupleKey) ([]*pembav1.TupleReport, error) {
+	if s.replaying() {
+		return s.inspect(ctx, keys, false)
+	}
+	unknown := slices.DeleteFunc(slices.Clone(keys), func(k *fga.TupleKey) bool { return st.reports[text(k)] != nil })
+	reports, err := s.inspect(ctx, unknown, true)
+	for i, r := range reports {
+		st.reports[text(unknown[i])] = r
+	}
+	reports = make([]*pembav1.TupleReport, len(keys))
+	for i, k := range keys {
+		reports[i] = st.reports[text(k)]
+	}
+	return reports, err
+}
+
+// unread returns the doubtful keys that need a reading. After the first try, those are only
+// the keys that counting does not decide, so that each try is shorter than the one before.
+func (st *step) unread(first bool) (unread []*history) {
 	for k, h := range st.histories {
-		if h.doubtful && !st.readings[k].holds(h) {
-			_, ok := h.outcome(st.readings[k])
-			unread, decided = append(unread, h), decided && ok
+		if r := st.readings[k]; h.doubtful && !r.holds(h) {
+			if _, decided := h.outcome(r); first || !decided {
+				unread = append(unread, h)
+			}
 		}
 	}
-	return unread, decided
+	return unread
 }
 
 // apply writes a step.
@@ -193,6 +221,7 @@ func (s *store) apply(ctx context.Context, st *step) error {
 		}
 	}
 	s.remember(unsettled)
+	maps.DeleteFunc(s.seen, func(id changeID, _ time.Time) bool { return s.applied[id] == 0 })
 	if s.scan != nil && s.scan.done && !s.progress.Unchecked {
 		s.scan = nil
 	}

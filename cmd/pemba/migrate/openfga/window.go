@@ -108,6 +108,9 @@ func (s *store) extend(ctx context.Context, w *window) error {
 			return err
 		}
 		if w.settled < len(w.pages) || !s.isSettled(page, asked) {
+			for _, id := range page.ids {
+				s.seen[id] = cmp.Or(s.seen[id], time.Now())
+			}
 			if w.pages, w.complete = append(w.pages, page), len(page.ids) < pageSize; w.complete {
 				return nil
 			}
@@ -177,13 +180,10 @@ func (w *window) without(applied map[changeID]int) (fresh []*fga.TupleChange) {
 
 // remember notes that these are the applied changes after the token.
 func (s *store) remember(ids []changeID) {
-	seen, now := make(map[changeID]time.Time, len(ids)), time.Now()
 	s.applied = make(map[changeID]int, len(ids))
 	for _, id := range ids {
 		s.applied[id]++
-		seen[id] = cmp.Or(s.seen[id], now)
 	}
-	s.seen = seen
 }
 
 // ahead identifies the applied changes after the token, in bounded space. The last ones are
