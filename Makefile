@@ -93,7 +93,7 @@ test: ## every package in short form; needs only Go
 	@echo 'Compiling and testing; this takes a few minutes. Each package is listed when it ends.'
 	$(GOTEST) -short -timeout 10m -p 4 ./cmd/pemba ./server ./server/store ./server/replica ./server/portal ./...
 
-PARTS := test-browser test-race test-alone test-chaos test-requests test-deploy test-node test-race-chosen test-inputs lint test-api
+PARTS := test-browser test-race test-alone test-opensearch test-chaos test-requests test-deploy test-node test-race-chosen test-inputs lint test-api
 .PHONY: $(PARTS)
 
 # Whatever writes into the tree comes first. Then two parts run at a time; the longest begin.
@@ -117,7 +117,10 @@ test-requests: ## random requests to every service, REQUESTS=100000 each
 	PEMBA_REQUESTS=$(REQUESTS) $(TEST) -run '^(TestWorlds|TestRandomRequests)$$' ./server
 
 test-alone: ## command line, store, engine and schema; uses PostgreSQL (on PATH, or PEMBA_POSTGRES_BIN)
-	$(TEST) $(ALONE)
+	$(TEST) -skip '^TestRealOpenSearch$$' $(ALONE)
+
+test-opensearch: ## pemba sync against a real OpenSearch, which it starts; needs Linux, and opensearch on PATH
+	$(TEST) -run '^TestRealOpenSearch$$' ./cmd/pemba
 
 test-chaos: ## clusters of real processes under a fixed schedule of faults; needs Linux
 	$(TEST) ./server/chaos
