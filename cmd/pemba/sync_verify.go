@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -14,15 +13,36 @@ import (
 
 // verify compares the tables with what the server says at their revision.
 func (s *syncer) verify(ctx context.Context, at setrows.Position) error {
-	stored, err := s.target.Rows(ctx)
+	compare := s.compareRows
+	if v, ok := s.target.(rowVerifier); ok {
+		compare = v.Verify
+	}
+	differ := 0
+	err := compare(ctx, at, func(row setrows.Key, stored, want string) {
+		if differ++; differ <= 20 {
+			s.app.note("%s in %s: the table has %s, the server %s", setrows.NameOf(row.Subject), row.Set, stored, want)
+		}
+	})
 	if err != nil {
 		return err
 	}
-	differ := 0
-	say := func(row setrows.Key, format string, args ...any) {
-		if differ++; differ <= 20 {
-			s.app.note("%s in %s: %s", setrows.NameOf(row.Subject), row.Set, fmt.Sprintf(format, args...))
-		}
+	if differ > 0 {
+		s.app.note("%d rows differ as of revision %d; --rebuild makes them anew", differ, at.Revision)
+		return errNegative
+	}
+	s.app.note("the tables are right as of revision %d", at.Revision)
+	return nil
+}
+
+// rowVerifier is a target that stores a row in several places, and so compares for itself.
+type rowVerifier interface {
+	Verify(ctx context.Context, at setrows.Position, differs func(row setrows.Key, stored, want string)) error
+}
+
+func (s *syncer) compareRows(ctx context.Context, at setrows.Position, differs func(row setrows.Key, stored, want string)) error {
+	stored, err := s.target.Rows(ctx)
+	if err != nil {
+		return err
 	}
 	_, err = s.rows(ctx, at.Token, func(rows []setrows.Row) error {
 		for i := range rows {
@@ -31,7 +51,7 @@ func (s *syncer) verify(ctx context.Context, at setrows.Position) error {
 				continue
 			}
 			if is, ok := stored[r.Key]; !ok || is != r.State {
-				say(r.Key, "the table has %s, the server %s", orNothing(is, ok), r.State)
+				differs(r.Key, orNothing(is, ok), r.State.String())
 			}
 			delete(stored, r.Key)
 		}
@@ -41,13 +61,8 @@ func (s *syncer) verify(ctx context.Context, at setrows.Position) error {
 		return err
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(stored), setrows.Key.Compare) {
-		say(key, "the table has %s, the server nothing", stored[key])
+		differs(key, stored[key].String(), "nothing")
 	}
-	if differ > 0 {
-		s.app.note("%d rows differ as of revision %d; --rebuild makes them anew", differ, at.Revision)
-		return errNegative
-	}
-	s.app.note("the tables are right as of revision %d", at.Revision)
 	return nil
 }
 

@@ -3,38 +3,116 @@ package ossync
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
-	"slices"
+	"os"
 	"strings"
+	"time"
 )
 
-// responseError is what OpenSearch says when it refuses a request.
+type object = map[string]any
+
+// cause is an error as OpenSearch encodes it.
+type cause struct{ Type, Reason string }
+
+// responseError is the refusal of a request, or of one item in it.
 type responseError struct {
-	status       int
-	kind, reason string
+	status int
+	cause
 }
 
 func (e *responseError) Error() string {
-	return fmt.Sprintf("OpenSearch says %d %s: %s", e.status, e.kind, e.reason)
+	return fmt.Sprintf("OpenSearch says %d %s: %s", e.status, e.Type, e.Reason)
 }
 
-func missing(err error) bool {
-	said, ok := errors.AsType[*responseError](err)
-	return ok && said.status == http.StatusNotFound
-}
-
-// Lost reports whether an error is one that may be over soon.
-func Lost(err error) bool {
-	if said, ok := errors.AsType[*responseError](err); ok {
-		return said.status == http.StatusTooManyRequests || said.status >= http.StatusBadGateway
+// statusOf returns the HTTP status of an error, or 0.
+func statusOf(err error) int {
+	if e, ok := errors.AsType[*responseError](err); ok {
+		return e.status
 	}
-	_, unreached := errors.AsType[*url.Error](err)
-	return unreached
+	return 0
+}
+
+// isMissingIndex does not go by the status, because a proxy without a backend also sends 404.
+func isMissingIndex(err error) bool {
+	e, ok := errors.AsType[*responseError](err)
+	return ok && e.Type == "index_not_found_exception"
+}
+
+// errIncomplete marks a failure inside a successful response.
+var errIncomplete = errors.New("incomplete response from OpenSearch")
+
+// Lost reports whether an error is transient.
+func Lost(err error) bool {
+	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
+		return false
+	}
+	_, unreachable := errors.AsType[*url.Error](err)
+	status := statusOf(err)
+	return unreachable || errors.Is(err, errIncomplete) || errors.Is(err, errDisplaced) || status >= http.StatusInternalServerError ||
+		status == http.StatusTooManyRequests || status == http.StatusConflict || status == http.StatusRequestTimeout
+}
+
+// client sends requests to one cluster.
+type client struct {
+	http         *http.Client
+	base         string // without credentials
+	user         *url.Userinfo
+	passwordFile string
+}
+
+func newClient(c *Config) (*client, error) {
+	u, err := url.Parse(c.URL)
+	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || u.RawQuery != "" || u.Fragment != "" {
+		// The parser's error would quote the password.
+		return nil, errors.New("--url must have the form https://USER:PASSWORD@HOST:PORT, with special characters percent-encoded")
+	}
+	if _, has := u.User.Password(); c.PasswordFile != "" && (has || u.User.Username() == "") {
+		return nil, errors.New("--password-file needs a --url with a user and no password, such as https://pemba@search:9200")
+	}
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}
+	if c.CAFile != "" {
+		if u.Scheme != "https" {
+			return nil, errors.New("--opensearch-ca needs a --url that begins with https://")
+		}
+		pem, err := os.ReadFile(c.CAFile)
+		if err != nil {
+			return nil, fmt.Errorf("--opensearch-ca: %w", err)
+		}
+		transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
+		if !transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
+			return nil, fmt.Errorf("--opensearch-ca: %s contains no PEM certificate", c.CAFile)
+		}
+	}
+	user := u.User
+	u.User = nil
+	return &client{&http.Client{Transport: transport, Timeout: time.Minute}, strings.TrimSuffix(u.String(), "/"), user, c.PasswordFile}, nil
+}
+
+// authorize reads the password file for each request, so that it can be rotated.
+func (c *client) authorize(r *http.Request) error {
+	if c.user == nil {
+		return nil
+	}
+	password, _ := c.user.Password()
+	if c.passwordFile != "" {
+		text, err := os.ReadFile(c.passwordFile)
+		if err != nil {
+			return fmt.Errorf("--password-file: %w", err)
+		}
+		password = strings.TrimRight(strings.TrimPrefix(string(text), "\ufeff"), "\r\n")
+		if password == "" || strings.ContainsAny(password, "\r\n\x00") {
+			return fmt.Errorf("--password-file: %s must contain the password as one line of UTF-8", c.passwordFile)
+		}
+	}
+	r.SetBasicAuth(c.user.Username(), password)
+	return nil
 }
 
 func pathOf(parts ...string) string {
@@ -44,11 +122,36 @@ func pathOf(parts ...string) string {
 	return "/" + strings.Join(parts, "/")
 }
 
-// lines is a body with one JSON value a line.
+// lines is a body with one JSON value per line.
 type lines []any
 
-// call sends a request, and reads the answer if there is a place for it.
-func (x *Indexes) call(ctx context.Context, method, path string, body, to any) error {
+// retries is how often a throttled or conflicting request is repeated before its step fails.
+const retries = 3
+
+func backOff(ctx context.Context, attempt int) error {
+	return sleep(ctx, 25*time.Millisecond<<(2*attempt))
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// call sends a request, repeats it if it is throttled, and decodes the response into to.
+func (c *client) call(ctx context.Context, method, path string, body, to any) error {
+	for attempt := 0; ; attempt++ {
+		err := c.send(ctx, method, path, body, to)
+		if statusOf(err) != http.StatusTooManyRequests || attempt == retries || backOff(ctx, attempt) != nil {
+			return err
+		}
+	}
+}
+
+func (c *client) send(ctx context.Context, method, path string, body, to any) error {
 	var buf bytes.Buffer
 	all, isLines := body.(lines)
 	if !isLines && body != nil {
@@ -59,7 +162,7 @@ func (x *Indexes) call(ctx context.Context, method, path string, body, to any) e
 			return err
 		}
 	}
-	r, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(x.URL, "/")+path, &buf)
+	r, err := http.NewRequestWithContext(ctx, method, c.base+path, &buf)
 	if err != nil {
 		return err
 	}
@@ -67,217 +170,29 @@ func (x *Indexes) call(ctx context.Context, method, path string, body, to any) e
 	if isLines {
 		r.Header.Set("Content-Type", "application/x-ndjson")
 	}
-	resp, err := x.client.Do(r)
+	if err := c.authorize(r); err != nil {
+		return err
+	}
+	resp, err := c.http.Do(r)
 	if err != nil {
 		return err
 	}
-	said, err := io.ReadAll(resp.Body)
+	text, err := io.ReadAll(resp.Body)
 	if err := errors.Join(err, resp.Body.Close()); err != nil {
-		return err
+		return fmt.Errorf("%w: %s: %w", errIncomplete, r.URL.Path, err)
 	}
 	if resp.StatusCode >= http.StatusMultipleChoices {
-		var e struct {
-			Error struct{ Type, Reason string }
+		var e struct{ Error cause }
+		if json.Unmarshal(text, &e) != nil || e.Error.Type == "" { // a proxy's response, or a missing document
+			e.Error.Reason = fmt.Sprintf("%.200s", bytes.TrimSpace(text))
 		}
-		if json.Unmarshal(said, &e) != nil || e.Error.Type == "" { // a proxy's answer, or a document that is not there
-			e.Error.Reason = fmt.Sprintf("%.200s", said)
-		}
-		return &responseError{resp.StatusCode, e.Error.Type, e.Error.Reason}
+		return &responseError{resp.StatusCode, e.Error}
 	}
 	if to == nil {
-		return nil
+		to = &struct{}{}
 	}
-	if err := json.Unmarshal(said, to); err != nil {
-		return fmt.Errorf("%s does not answer like OpenSearch: %w", r.URL.Redacted(), err)
-	}
-	return nil
-}
-
-// makeFields has an index keep fields as whole words, and makes the index if there is
-// none.
-func (x *Indexes) makeFields(ctx context.Context, index string, fields []string) error {
-	properties := map[string]any{}
-	for _, f := range fields {
-		properties[f], properties[notField(f)] = map[string]string{"type": "keyword"}, map[string]string{"type": "keyword"}
-	}
-	if index == x.subjects() {
-		properties[keptField] = map[string]any{"type": "object", "enabled": false}
-	}
-	mapping := map[string]any{"properties": properties}
-	err := x.call(ctx, http.MethodPut, pathOf(index, "_mapping"), mapping, nil)
-	if missing(err) {
-		err = x.call(ctx, http.MethodPut, pathOf(index), map[string]any{"mappings": mapping}, nil)
-	}
-	return err
-}
-
-// refresh lets searches find what was written.
-func (x *Indexes) refresh(ctx context.Context) error {
-	names := []string{x.subjects()}
-	for i := range x.Roots {
-		names = append(names, x.indexOf(x.Roots[i].Object()))
-	}
-	slices.Sort(names)
-	return x.call(ctx, http.MethodPost, pathOf(strings.Join(slices.Compact(names), ","), "_refresh"), nil, nil)
-}
-
-// document is one of the application's, or of a subject.
-type document struct{ index, id string }
-
-// edits say which names fields have to have, or not to have.
-type edits map[document]map[string]map[string]bool
-
-func (e edits) set(at place, name string, has bool) {
-	d := document{at.index, at.id}
-	if e[d] == nil {
-		e[d] = map[string]map[string]bool{}
-	}
-	if e[d][at.field] == nil {
-		e[d][at.field] = map[string]bool{}
-	}
-	e[d][at.field][name] = has
-}
-
-// editedAtOnce is how many documents one request changes.
-const editedAtOnce = 1000
-
-func (x *Indexes) edit(ctx context.Context, e edits) error {
-	all := make([]document, 0, len(e))
-	for d := range e {
-		all = append(all, d)
-	}
-	for part := range slices.Chunk(all, editedAtOnce) {
-		if err := x.editSome(ctx, e, part); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// editSome reads the fields of some documents, and writes those that are to be others. A
-// document that the application has not written yet begins with them.
-func (x *Indexes) editSome(ctx context.Context, e edits, documents []document) error {
-	type wanted struct {
-		Index  string   `json:"_index"`
-		ID     string   `json:"_id"`
-		Source []string `json:"_source"`
-	}
-	var ask struct {
-		Docs []wanted `json:"docs"`
-	}
-	for _, d := range documents {
-		w := wanted{Index: d.index, ID: d.id}
-		for field := range e[d] {
-			w.Source = append(w.Source, field)
-		}
-		ask.Docs = append(ask.Docs, w)
-	}
-	var found struct {
-		Docs []struct {
-			Source map[string][]string `json:"_source"`
-		} `json:"docs"`
-	}
-	if err := x.call(ctx, http.MethodPost, "/_mget", ask, &found); err != nil {
-		return err
-	}
-	if len(found.Docs) != len(documents) {
-		return fmt.Errorf("OpenSearch returned %d documents for %d", len(found.Docs), len(documents))
-	}
-	var body lines
-	for i, d := range documents {
-		fields := map[string][]string{}
-		for field, names := range e[d] {
-			if is := found.Docs[i].Source[field]; !holds(is, names) {
-				fields[field] = edited(is, names)
-			}
-		}
-		if len(fields) > 0 {
-			body = append(body,
-				map[string]any{"update": map[string]any{"_index": d.index, "_id": d.id, "retry_on_conflict": 10}},
-				map[string]any{"doc": fields, "doc_as_upsert": true})
-		}
-	}
-	if len(body) == 0 {
-		return nil
-	}
-	var done struct {
-		Items []map[string]struct {
-			Status int
-			Error  struct{ Type, Reason string }
-		}
-	}
-	if err := x.call(ctx, http.MethodPost, "/_bulk", body, &done); err != nil {
-		return err
-	}
-	for _, item := range done.Items {
-		if u := item["update"]; u.Status >= http.StatusMultipleChoices {
-			return &responseError{u.Status, u.Error.Type, u.Error.Reason}
-		}
-	}
-	return nil
-}
-
-// holds reports whether a field has the names that it has to have, and no other.
-func holds(is []string, names map[string]bool) bool {
-	for name, has := range names {
-		if slices.Contains(is, name) != has {
-			return false
-		}
-	}
-	return true
-}
-
-func edited(is []string, names map[string]bool) []string {
-	out := []string{} // not null
-	for _, name := range is {
-		if _, named := names[name]; !named {
-			out = append(out, name)
-		}
-	}
-	for name, has := range names {
-		if has {
-			out = append(out, name)
-		}
-	}
-	slices.Sort(out)
-	return out
-}
-
-// scan calls f for each document of an index that has a field, or the one beside it.
-func (x *Indexes) scan(ctx context.Context, index, field string, f func(id string, is, not []string) error) (err error) {
-	if err := x.refresh(ctx); err != nil {
-		return err
-	}
-	exists := func(field string) any { return map[string]any{"exists": map[string]string{"field": field}} }
-	var page struct {
-		ScrollID string `json:"_scroll_id"`
-		Hits     struct {
-			Hits []struct {
-				ID     string              `json:"_id"`
-				Source map[string][]string `json:"_source"`
-			}
-		}
-	}
-	err = x.call(ctx, http.MethodPost, pathOf(index, "_search")+"?scroll=1m", map[string]any{
-		"size": editedAtOnce, "sort": []string{"_doc"}, "_source": []string{field, notField(field)},
-		"query": map[string]any{"bool": map[string]any{"should": []any{exists(field), exists(notField(field))}}},
-	}, &page)
-	if err != nil {
-		return err
-	}
-	defer func() {
-		err = errors.Join(err, x.call(ctx, http.MethodDelete, "/_search/scroll", map[string]any{"scroll_id": []string{page.ScrollID}}, nil))
-	}()
-	for len(page.Hits.Hits) > 0 {
-		for _, hit := range page.Hits.Hits {
-			if err := f(hit.ID, hit.Source[field], hit.Source[notField(field)]); err != nil {
-				return err
-			}
-		}
-		page.Hits.Hits = nil
-		if err := x.call(ctx, http.MethodPost, "/_search/scroll", map[string]any{"scroll": "1m", "scroll_id": page.ScrollID}, &page); err != nil {
-			return err
-		}
+	if err := json.Unmarshal(text, to); err != nil {
+		return fmt.Errorf("%s does not answer like OpenSearch: %w", r.URL, err)
 	}
 	return nil
 }

@@ -1,19 +1,25 @@
 // Package ossync keeps the rows of permission sets in OpenSearch, so that searches are
-// filtered by permission. docs/permission-sets.md has the filter.
+// filtered by permission. docs/opensearch.md is the manual.
 //
-// A document of the application has one more field for each followed permission, with the
-// sets and single subjects that are in it. An index of its own says in which sets each
-// subject is. So memberships touch no document, and a terms lookup joins the two.
+// Each document of the application gets a field per followed permission, with the sets and
+// subjects that have it. A separate index lists the sets of each subject, and a terms lookup
+// joins the two.
 //
-// OpenSearch has no transactions. What takes rights away is written, and can be searched,
-// before what gives them: a search between the two finds too little, never too much.
+// OpenSearch has no transactions, and the application writes the same documents, so a stored
+// position proves nothing about them. Instead the rows are held in memory (collection.go),
+// documents that differ are marked dirty (compare.go), and they stay dirty until they are
+// written, revocations before grants (write.go).
 package ossync
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/http"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -26,231 +32,184 @@ import (
 type Config struct {
 	URL    string
 	Prefix string            // of the index of subjects
-	Index  map[string]string // with the documents of a type; others are in an index with the type's name and an s
+	Index  map[string]string // index or alias by object type; the default is the type with an s
+
+	CAFile       string        // PEM certificates to trust instead of the system's
+	PasswordFile string        // for the user in URL
+	NoCreate     bool          // never create the application's indexes or documents
+	CheckEvery   time.Duration // minimum time between checks for documents that others wrote
+	MaxStaleness time.Duration // if positive, Query matches nothing once the heartbeat is older
+
+	// ListRows reads the rows at a token. Verify needs it. A load uses it to tell new objects
+	// from those whose documents were deleted.
+	ListRows func(ctx context.Context, token string, f func([]setrows.Row) error) error
+
+	// Log, if set, receives notices for the operator.
+	Log func(format string, args ...any)
 }
 
-// Fields of the index of subjects.
-const (
-	setsField = "sets"
-	keptField = "kept" // of the one that says what is kept
-)
+// setsField is the field of the index of subjects.
+const setsField = "sets"
 
-// notField is the field beside another one, for whom or what it excepts from everybody.
+// notField returns the field that holds the exceptions to a field's wildcard.
 func notField(field string) string { return field + "_not" }
 
-// Indexes are the indexes of one Config.
+// Indexes are the indexes of one Config. They remain usable after an error and after Close,
+// and then continue without a new load.
 type Indexes struct {
 	setrows.Followed
 	*Config
-	client *http.Client
+	*client
+	writer writer
+	skip   func(what string)
+
+	collections collections // nil until the first load
+	loads       int
+	loaded      setrows.Followed // what they are of
+	at          setrows.Position // of the rows in memory
+	previous    position         // left by the previous process, until forgetDeleted has used it
+	checked     time.Time        // end of the last comparison; zero after a failure
 }
 
-// Open returns indexes that nobody else may write.
+// Open connects to OpenSearch.
 func Open(ctx context.Context, c *Config) (*Indexes, error) {
-	x := &Indexes{Config: c, client: &http.Client{Timeout: time.Minute}}
-	return x, x.call(ctx, http.MethodGet, "/", nil, nil)
+	cl, err := newClient(c)
+	if err != nil {
+		return nil, err
+	}
+	x := &Indexes{Config: c, client: cl, writer: writer{id: rand.Text()}}
+	x.skip = func(what string) { x.log("skipped %s", what) }
+	err = x.call(ctx, http.MethodGet, "/", nil, nil)
+	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
+		err = fmt.Errorf("%w (--opensearch-ca names the certificates to trust)", err)
+	} else if status := statusOf(err); status == http.StatusUnauthorized || status == http.StatusForbidden {
+		err = fmt.Errorf("%w (check the user in --url and its password; AWS request signing is not supported)", err)
+	}
+	return x, err
 }
 
 // Keep implements setrows.Target.
 func (x *Indexes) Keep(f setrows.Followed) { x.Followed = f }
 
+// OnSkip implements setrows.Skipper.
+func (x *Indexes) OnSkip(report func(what string)) { x.skip = report }
+
 // Close implements setrows.Target.
 func (x *Indexes) Close() error {
-	x.client.CloseIdleConnections()
+	x.http.CloseIdleConnections()
 	return nil
 }
 
-// subjects is the index that says in which sets each subject is.
+func (c *Config) log(format string, args ...any) {
+	if c.Log != nil {
+		c.Log(format, args...)
+	}
+}
+
+// subjects returns the index that lists the sets of each subject.
 func (c *Config) subjects() string { return c.Prefix + "-subjects" }
 
 // indexOf returns the index with the documents of a type.
 func (c *Config) indexOf(objects string) string {
-	if index := c.Index[objects]; index != "" {
-		return index
-	}
-	return strings.ReplaceAll(objects, "/", "_") + "s"
+	return cmp.Or(c.Index[objects], strings.ReplaceAll(objects, "/", "_")+"s")
 }
 
 // FieldOf returns the field of a followed set: document_view for document#view.
-func FieldOf(set string) string { return strings.NewReplacer("#", "_", "/", "_").Replace(set) }
+func FieldOf(set string) string {
+	return strings.ReplaceAll(strings.ReplaceAll(set, "#", "_"), "/", "_")
+}
 
-// place is a field of a document.
-type place struct{ index, id, field string }
-
-// places says where a row stands, and under which name.
-func (x *Indexes) places(k *setrows.Key, f func(at place, name string)) {
+// places calls f for each document that stores a row.
+func (x *Indexes) places(k *setrows.Key, f func(index, id string, e entry)) {
 	set := setrows.TypeOf(k.Set)
 	if slices.ContainsFunc(x.Roots, func(r setrows.Root) bool { return r.Set == set }) {
-		f(place{x.indexOf(k.Set.Object.Type), k.Set.Object.ID, FieldOf(set)}, setrows.NameOf(k.Subject))
+		f(x.indexOf(k.Set.Object.Type), k.Set.Object.ID, entry{field: FieldOf(set), name: setrows.NameOf(k.Subject)})
 	}
 	if k.Subject.Relation == "" && x.Linked[set] {
-		f(place{x.subjects(), k.Subject.Object.String(), setsField}, k.Set.String())
+		f(x.subjects(), k.Subject.Object.String(), entry{field: setsField, name: k.Set.String()})
 	}
 }
 
-// Has implements setrows.Target. What depends on a caveat is kept as what is not so.
+// Has implements setrows.Target. A conditional row is stored as a denial.
 func (x *Indexes) Has(r *setrows.Row) bool {
 	has := false
-	x.places(&r.Key, func(place, string) { has = true })
+	x.places(&r.Key, func(_, id string, _ entry) { has = has || len(id) <= maxID })
 	return has && (r.State == engine.Yes || r.Subject.Relation == "")
 }
 
-// position is the document that says what is kept.
-type position struct {
-	Follow   string    `json:"follow"`
-	Revision uint64    `json:"revision"`
-	Token    string    `json:"token"`
-	Time     time.Time `json:"time"`
-}
-
-// positionID is the id of that document. No subject has such a name.
-const positionID = "position"
-
-// Position implements setrows.Target.
+// Position implements setrows.Target. Before the first load it returns the stored position,
+// which Verify compares with, but from which Apply cannot continue.
 func (x *Indexes) Position(ctx context.Context) (p setrows.Position, ok bool, err error) {
-	var found struct {
-		Source struct {
-			Kept position `json:"kept"`
-		} `json:"_source"`
+	if x.collections != nil || x.writer.mustLoad {
+		return x.at, !x.writer.mustLoad && reflect.DeepEqual(x.loaded, x.Followed), nil
 	}
-	err = x.call(ctx, http.MethodGet, pathOf(x.subjects(), "_doc", positionID), nil, &found)
-	if missing(err) {
-		return p, false, nil
-	}
-	at := &found.Source.Kept
-	return setrows.Position{Revision: at.Revision, Token: at.Token, Time: at.Time}, err == nil && at.Follow == x.Follow, err
+	s, err := x.readStatus(ctx)
+	at := &s.Source.Kept
+	return setrows.Position{Revision: at.Revision, Token: at.Token, Time: at.Time}, err == nil && s.Found && at.Follow == x.Follow, err
 }
 
-// Apply implements setrows.Target.
+// Apply implements setrows.Target. Before the first load it returns setrows.ErrAgain.
 func (x *Indexes) Apply(ctx context.Context, rows []setrows.Row, p setrows.Position) error {
+	if x.collections == nil || x.writer.mustLoad {
+		x.writer.mustLoad = true
+		return setrows.ErrAgain
+	}
+	// Removals come last, so that an object whose only row is replaced does not count as new.
 	rows = setrows.Latest(rows)
-	taken, given := edits{}, edits{}
-	for i := range rows {
-		r := &rows[i]
-		yes, not := !r.Gone && r.State == engine.Yes, !r.Gone && r.State != engine.Yes && r.Subject.Relation == ""
-		x.places(&r.Key, func(at place, name string) {
-			except := place{at.index, at.id, notField(at.field)}
-			if yes {
-				given.set(at, name, true)
-			} else {
-				taken.set(at, name, false)
+	for _, gone := range []bool{false, true} {
+		for i := range rows {
+			if rows[i].Gone == gone {
+				x.record(x.collections, &rows[i])
 			}
-			if not {
-				taken.set(except, name, true)
-			} else {
-				given.set(except, name, false)
-			}
-		})
-	}
-	if err := x.edit(ctx, taken); err != nil {
-		return err
-	}
-	if len(taken) > 0 && len(given) > 0 {
-		if err := x.refresh(ctx); err != nil {
-			return err
 		}
 	}
-	if err := x.edit(ctx, given); err != nil {
-		return err
-	}
-	kept := map[string]any{keptField: position{x.Follow, p.Revision, p.Token, p.Time}}
-	return x.call(ctx, http.MethodPut, pathOf(x.subjects(), "_doc", positionID), kept, nil)
+	x.at = p
+	return x.step(ctx, time.Time{})
 }
 
-// load collects all rows, and then changes what differs: the documents are the
-// application's, and answer meanwhile.
-type load struct {
-	*Indexes
-	rows map[setrows.Key]engine.State
+// Heartbeat implements setrows.Heartbeater.
+func (x *Indexes) Heartbeat(ctx context.Context, age time.Duration) error {
+	if x.collections == nil || x.writer.mustLoad {
+		x.writer.mustLoad = true
+		return setrows.ErrAgain
+	}
+	return x.step(ctx, time.Now().Add(-age))
 }
 
-// Load implements setrows.Target.
-func (x *Indexes) Load(ctx context.Context) (setrows.Load, error) {
-	fields := map[string][]string{x.subjects(): {setsField}}
-	for i := range x.Roots {
-		index := x.indexOf(x.Roots[i].Object())
-		fields[index] = append(fields[index], FieldOf(x.Roots[i].Set))
+// Age implements setrows.Heartbeater.
+func (x *Indexes) Age(ctx context.Context) (age time.Duration, ok bool, err error) {
+	s, err := x.readStatus(ctx)
+	if err != nil && x.collections == nil { // later, this must not keep revocations from other indexes
+		return 0, false, err
 	}
-	for index, names := range fields {
-		if err := x.makeFields(ctx, index, names); err != nil {
-			return nil, err
-		}
-	}
-	return &load{x, map[setrows.Key]engine.State{}}, nil
+	return time.Since(s.Source.Heartbeat), !s.Source.Heartbeat.IsZero(), nil
 }
 
-// Add implements setrows.Load.
-func (l *load) Add(_ context.Context, rows []setrows.Row) error {
-	for i := range rows {
-		if l.Has(&rows[i]) {
-			l.rows[rows[i].Key] = rows[i].State
-		}
-	}
-	return nil
-}
-
-// Finish implements setrows.Load.
-func (l *load) Finish(ctx context.Context, p setrows.Position) error {
-	stored, err := l.Rows(ctx)
-	if err != nil {
-		return err
-	}
-	var rows []setrows.Row
-	for k := range stored {
-		if _, still := l.rows[k]; !still {
-			rows = append(rows, setrows.Row{Key: k, Gone: true})
-		}
-	}
-	for k, state := range l.rows {
-		if is, ok := stored[k]; !ok || (is == engine.Yes) != (state == engine.Yes) {
-			rows = append(rows, setrows.Row{Key: k, State: state})
-		}
-	}
-	return l.Apply(ctx, rows, p)
-}
-
-// Rows implements setrows.Target.
-func (x *Indexes) Rows(ctx context.Context) (map[setrows.Key]engine.State, error) {
-	all := map[setrows.Key]engine.State{}
-	read := func(index, field string, key func(id, name string) (setrows.Key, error)) error {
-		return x.scan(ctx, index, field, func(id string, is, not []string) error {
-			for i, name := range slices.Concat(is, not) {
-				k, err := key(id, name)
-				if err != nil {
-					return fmt.Errorf("%s of %s in the index %s: %w", field, id, index, err)
-				}
-				if all[k] = engine.Yes; i >= len(is) {
-					all[k] = engine.No
-				}
-			}
-			return nil
-		})
-	}
-	err := read(x.subjects(), setsField, func(id, name string) (setrows.Key, error) {
-		set, err := parseSet(name)
-		subject, err2 := parseSet(id)
-		return setrows.Key{Set: set, Subject: subject}, errors.Join(err, err2)
-	})
-	for i := range x.Roots {
-		root := &x.Roots[i]
+// step brings the indexes to the rows in memory, and stores the position. Whatever fails,
+// it writes all revocations that it can.
+func (x *Indexes) step(ctx context.Context, heartbeat time.Time) (err error) {
+	defer func() {
 		if err != nil {
-			break
+			x.checked = time.Time{}
 		}
-		err = read(x.indexOf(root.Object()), FieldOf(root.Set), func(id, name string) (setrows.Key, error) {
-			_, relation, _ := strings.Cut(root.Set, "#")
-			subject, err := parseSet(name)
-			return setrows.Key{Set: engine.SetRef{Object: engine.Object{Type: root.Object(), ID: id}, Relation: relation}, Subject: subject}, err
-		})
+	}()
+	due := time.Since(x.checked) >= x.CheckEvery
+	for _, c := range x.collections {
+		c.refreshErr = nil
+		if due {
+			err = cmp.Or(err, x.compare(ctx, c))
+		}
 	}
-	return all, err
-}
-
-// parseSet reads "group:eng#member", or "user:ann".
-func parseSet(name string) (engine.SetRef, error) {
-	object, relation, _ := strings.Cut(name, "#")
-	typ, id, ok := strings.Cut(object, ":")
-	if !ok {
-		return engine.SetRef{}, fmt.Errorf("%q is not a subject or a set", name)
+	if due && err == nil {
+		x.forgetDeleted(ctx)
+		x.checked = time.Now()
 	}
-	return engine.SetRef{Object: engine.Object{Type: typ, ID: id}, Relation: relation}, nil
+	w := &flush{Indexes: x, held: map[string]bool{}, stuck: map[document]bool{}}
+	if err := cmp.Or(err, w.run(ctx, revoking)); err != nil {
+		return err
+	}
+	if err := cmp.Or(w.run(ctx, granting), w.rejected); err != nil {
+		return err
+	}
+	return x.commit(ctx, heartbeat)
 }

@@ -3,8 +3,6 @@ package setrows
 import (
 	"context"
 	"time"
-
-	"github.com/pemba-authz/pemba/engine"
 )
 
 // Heartbeater is a Target that tells its readers how current it is.
@@ -21,10 +19,4 @@ type Heartbeater interface {
 type Skipper interface {
 	// OnSkip sets the function that is told of each skipped item, with the reason.
 	OnSkip(report func(what string))
-}
-
-// Normalizer is a Target that stores fewer states than the server sends.
-type Normalizer interface {
-	// Stored returns the state that Rows reports for a row of the server.
-	Stored(r *Row) engine.State
 }
