@@ -46,7 +46,9 @@ func (m *Import) admit(r *v1.Relationship, found *findings) *v1.Relationship {
 	case expired(r):
 		return nil
 	case m.Back:
-		forSpiceDB(r)
+		if forSpiceDB(r); mayExceedIndex(r) {
+			m.warnOnce(r, "some contexts are large, and %s", indexLimit)
+		}
 		return r
 	}
 	err := m.adapt(r)

@@ -31,7 +31,7 @@ func (f *follower) chooseSchema(ctx context.Context, now *Source, schemaAt strin
 	}
 	same := digest(now.Schema) == f.next.schema
 	switch {
-	case same && f.announces, had(f.next.position.token, f.schema):
+	case same && f.announces, had(f.next.position.exact(), f.schema):
 		return nil
 	case same && !had(now.revision.GetToken(), f.schema): // it cannot compare schemas, so the text is all there is
 		return ctx.Err()

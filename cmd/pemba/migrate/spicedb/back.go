@@ -4,9 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/schema"
@@ -26,15 +31,23 @@ func (m *Import) writeBack(ctx context.Context, text *string, updates []*v1.Rela
 		} else if len(updates) > 0 {
 			_, err = v1.NewPermissionsServiceClient(m.Pemba).WriteRelationships(ctx, &v1.WriteRelationshipsRequest{Updates: updates})
 		}
-		if !hasReason(err, v1.ErrorReason_ERROR_REASON_MAX_RELATIONSHIP_CONTEXT_SIZE) {
-			return notAtomic(err)
+		if hasReason(err, v1.ErrorReason_ERROR_REASON_MAX_RELATIONSHIP_CONTEXT_SIZE) {
+			if len(updates) > 1 || m.state.complete || !isSuspended(m.stored) {
+				return errNotAtomic
+			}
+			err = m.createBack(ctx, updates[0].Relationship)
 		}
-		if len(updates) > 1 || m.state.complete || !isSuspended(m.stored) {
-			return errNotAtomic
+		// Retrying would hold back every later revocation; smaller steps find the relationship.
+		if status.Code(err) == codes.Internal && slices.ContainsFunc(updates, func(u *v1.RelationshipUpdate) bool { return mayExceedIndex(u.Relationship) }) {
+			return fmt.Errorf("%w: %s; %s", errNotAtomic, err.Error(), indexLimit)
 		}
-		return m.createBack(ctx, updates[0].Relationship)
+		return notAtomic(err)
 	})
 }
+
+const indexLimit = "SpiceDB on PostgreSQL cannot store a relationship whose context compresses to more than about 2,600 bytes"
+
+func mayExceedIndex(r *v1.Relationship) bool { return proto.Size(r) > 1_000 }
 
 // createBack writes a new relationship by a bulk import, in which SpiceDB takes a context of any size.
 func (m *Import) createBack(ctx context.Context, r *v1.Relationship) error {

@@ -71,7 +71,7 @@ func (m *Import) Copy(ctx context.Context) (written, deleted int, err error) {
 		position: positionOf(m.Source.revision.GetToken()), current: m.Source.readAt,
 	}
 	if err = m.copyAtOnce(ctx, d, final, done); errors.Is(err, errNotAtomic) {
-		m.Reporter.Note("%d writes and %d deletes cannot be made in one transaction: %s grants no permission until they are complete", d.written, d.deleted, m.target())
+		m.Reporter.Note("the change (%d to write, %d to delete) cannot be one transaction: %s grants no permission until it is complete", d.written, d.deleted, m.target())
 		if err = m.copyInSteps(ctx, d, final, done); err == nil {
 			m.Reporter.Note("%s answers again", m.target())
 		} else if isSuspended(m.stored) {

@@ -31,6 +31,30 @@ func (s *pgSnapshot) has(id uint64) bool {
 	return id < s.Max && !pending
 }
 
+// token encodes the snapshot as SpiceDB does, with the id of its transaction, or 0.
+func (s *pgSnapshot) token(id uint64) string {
+	base := slices.Min(append([]uint64{s.Max}, s.Pending...))
+	var pending []byte
+	for _, p := range s.Pending {
+		pending = binary.AppendUvarint(pending, p-base)
+	}
+	revision := binary.AppendUvarint([]byte{1 << 3}, base)
+	revision = binary.AppendUvarint(append(revision, 2<<3), s.Max-base)
+	revision = protowire.AppendBytes(append(revision, 3<<3|2), pending)
+	revision = binary.AppendUvarint(append(revision, 4<<3), id)
+	inner := protowire.AppendString([]byte{1<<3 | 2}, base64.StdEncoding.EncodeToString(revision))
+	return base64.StdEncoding.EncodeToString(protowire.AppendBytes([]byte{3<<3 | 2}, inner))
+}
+
+// exact returns a token at which the source has everything up to p. The last token of the
+// watch may be that of a repetition, or lack what overlapped it.
+func (p position) exact() string {
+	if p.seen == nil {
+		return p.token
+	}
+	return p.seen.token(0)
+}
+
 func positionOf(token string) position {
 	p, revision := position{token: token}, revisionOf(token)
 	message, err := base64.StdEncoding.DecodeString(revision)

@@ -2,8 +2,6 @@ package spicedb
 
 import (
 	"context"
-	"encoding/base64"
-	"encoding/binary"
 	"errors"
 	"io"
 	"net"
@@ -16,7 +14,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
 	"github.com/pemba-authz/pemba/pembatest"
@@ -61,19 +58,7 @@ func (s *standIn) serve(t *testing.T) string {
 	return listener.Addr().String()
 }
 
-func pgToken(s pgSnapshot, id uint64) *v1.ZedToken {
-	base := slices.Min(append([]uint64{s.Max}, s.Pending...))
-	var pending []byte
-	for _, p := range s.Pending {
-		pending = binary.AppendUvarint(pending, p-base)
-	}
-	revision := binary.AppendUvarint([]byte{1 << 3}, base)
-	revision = binary.AppendUvarint(append(revision, 2<<3), s.Max-base)
-	revision = protowire.AppendBytes(append(revision, 3<<3|2), pending)
-	revision = binary.AppendUvarint(append(revision, 4<<3), id)
-	inner := protowire.AppendString([]byte{1<<3 | 2}, base64.StdEncoding.EncodeToString(revision))
-	return &v1.ZedToken{Token: base64.StdEncoding.EncodeToString(protowire.AppendBytes([]byte{3<<3 | 2}, inner))}
-}
+func pgToken(s pgSnapshot, id uint64) *v1.ZedToken { return &v1.ZedToken{Token: s.token(id)} }
 
 // translate points a consistency at the revision of the Pemba.
 func (s *standIn) translate(c *v1.Consistency) (collected bool) {
