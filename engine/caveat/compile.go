@@ -78,7 +78,7 @@ func (c Compiler) compile(name string, params []schema.Param, body string) (sche
 		return nil, faults
 	}
 	if c.openFGA {
-		p.costHint = " (--openfga-max-condition-cost)"
+		p.setting = "--openfga-max-condition-cost"
 		return condition{p}, nil
 	}
 	return p, nil

@@ -46,7 +46,7 @@ func (p *program) evalError(with plan, err error) error {
 	if errors.As(err, &cancelled) {
 		switch cancelled.Cause {
 		case interpreter.CostLimitExceeded:
-			err = fmt.Errorf("it costs more than %d units under this context%s", with.cost, p.costHint)
+			err = fmt.Errorf("it costs more than %d units under this context", with.cost)
 			if with.setting != "" {
 				err = fmt.Errorf("%w (set by %s)", err, with.setting)
 			}

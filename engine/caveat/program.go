@@ -21,7 +21,7 @@ type program struct {
 	prog      cel.Program
 	canonical string
 	costLimit uint64
-	costHint  string // how to raise the limit
+	setting   string // that sets costLimit; "" if there is none
 
 	prepare func(cost uint64) (cel.Program, error)
 	other   atomic.Pointer[plan] // the last one of EvaluateWithin
@@ -43,7 +43,7 @@ func newParameter(index int, name string, t *paramType) *parameter {
 
 // Evaluate implements schema.Program. Its errors are *ParamError and *EvalError.
 func (p *program) Evaluate(stored, request map[string]any) (schema.Verdict, []string, error) {
-	return p.evaluate(plan{prog: p.prog, cost: p.costLimit}, stored, request)
+	return p.evaluate(plan{prog: p.prog, cost: p.costLimit, setting: p.setting}, stored, request)
 }
 
 func (p *program) evaluate(with plan, stored, request map[string]any) (schema.Verdict, []string, error) {

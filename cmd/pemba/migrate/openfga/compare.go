@@ -24,6 +24,7 @@ type comparison struct {
 	lost             map[string]*fga.TupleKey // the source's tuples that Pemba cannot store
 	changed          map[string]bool          // true once the outcome does not rest on Pemba's earlier tuple
 	repairing        bool                     // the next step removes the differences
+	restEqual        bool                     // all keys that have not changed are equal now
 	done             bool
 
 	// What verify draws its checks from.
@@ -187,7 +188,8 @@ func (s *store) repair(b *batch) {
 		return
 	}
 	b.after.Lossy = slices.ContainsFunc(slices.Collect(maps.Values(c.lost)), typed)
-	equal := c.differences() == 0
+	c.restEqual = c.differences() == 0
+	equal := c.restEqual
 	for k := range s.recheck {
 		equal = equal && c.changed[k]
 	}

@@ -242,7 +242,8 @@ func (s *store) correct(b *batch, h *history, r *reading) {
 		s.suspect[k] = true // the missing change may still appear
 	}
 	if s.scan != nil {
-		s.scan.changed[k] = s.scan.changed[k] || r.holds(h) || h.balance() != 0
+		certain, again := s.scan.changed[k]
+		s.scan.changed[k] = certain || !again && s.scan.restEqual || r.holds(h) || h.balance() != 0
 		delete(s.scan.lost, k)
 	}
 	if tuple != nil && h.unstorable[text(tuple)] != "" {
