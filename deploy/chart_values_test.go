@@ -157,6 +157,10 @@ func TestReleasesWatchOnlyThemselves(t *testing.T) {
 				if err != nil {
 					t.Fatalf("%s: %v", r.Alert, err)
 				}
+				job := job
+				if g.Name == "pemba-sync" {
+					job = strings.Replace(job, `"`, `"sync-`, 1)
+				}
 				for _, matchers := range parser.ExtractSelectors(expr) {
 					if text := fmt.Sprint(matchers); !strings.Contains(text, job) || !strings.Contains(text, space) {
 						t.Errorf("%s selects %s", r.Alert, text)

@@ -221,6 +221,7 @@ func exportedMetrics(t *testing.T) map[string]bool {
 	}
 	nodes[0].overload(t)
 	names := map[string]bool{}
+	nodes[1].addSyncMetrics(t, names)
 	for _, n := range nodes {
 		n.await(t, "/metrics", func(_ int, body string) bool { return strings.Contains(body, "\npemba_cluster_member_healthy{") })
 		_, body, err := n.get(t, "/metrics")

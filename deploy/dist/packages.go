@@ -76,19 +76,20 @@ const debianZsh = "/usr/share/zsh/vendor-completions/_pemba"
 
 // packageFiles are the files of every package but the binary.
 func (r *release) packageFiles(ctx context.Context) (files.Contents, error) {
-	unit, err := os.ReadFile(filepath.Join(r.root, "deploy", "systemd", "pemba.service"))
-	if err != nil {
-		return nil, err
-	}
 	const byHand = "/usr/local/bin/pemba"
-	if strings.Count(string(unit), byHand) != 1 {
-		return nil, fmt.Errorf("deploy/systemd/pemba.service should name %s once", byHand)
-	}
 	docs := "/usr/share/doc/pemba/"
-	made := map[string]string{
-		"/usr/lib/systemd/system/pemba.service": strings.Replace(string(unit), byHand, "/usr/bin/pemba", 1),
-		docs + noticesFile:                      string(r.notices),
+	made := map[string]string{docs + noticesFile: string(r.notices)}
+	for _, name := range []string{"pemba.service", "pemba-sync@.service"} {
+		unit, err := os.ReadFile(filepath.Join(r.root, "deploy", "systemd", name))
+		if err != nil {
+			return nil, err
+		}
+		if strings.Count(string(unit), byHand) != 1 {
+			return nil, fmt.Errorf("deploy/systemd/%s should name %s once", name, byHand)
+		}
+		made["/usr/lib/systemd/system/"+name] = strings.Replace(string(unit), byHand, "/usr/bin/pemba", 1)
 	}
+	var err error
 	for shell, to := range map[string]string{
 		"bash": "/usr/share/bash-completion/completions/pemba",
 		"zsh":  debianZsh,

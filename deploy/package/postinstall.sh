@@ -56,6 +56,10 @@ elif [ -d /run/systemd/system ]; then
 	fi
 fi
 
+if [ -n "$before" ] && [ -d /run/systemd/system ]; then
+	systemctl try-restart 'pemba-sync@*.service' || true
+fi
+
 if [ -z "$before" ]; then
 	cat <<'END'
 Pemba answers on this machine, at 127.0.0.1:50051 (gRPC) and http://127.0.0.1:8080/console/,

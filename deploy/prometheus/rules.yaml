@@ -394,3 +394,36 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: a backup attempt failed"
           description: The log has the cause.
+  # Scrape `pemba sync` as a job whose name begins with "sync-pemba".
+  - name: pemba-sync
+    rules:
+      - alert: PembaSyncStale
+        expr: pemba_sync_lag_seconds > 30
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: the copy of permissions is stale"
+          description: Revocations do not arrive. Queries answer from old rows, or fail.
+      - alert: PembaSyncDown
+        expr: >-
+          up{job=~"sync-pemba.*"} == 0
+          or (group by (namespace, job) (last_over_time(up{job=~"sync-pemba.*"}[1d])) unless group by (namespace, job) (up{job=~"sync-pemba.*"}))
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: a sync process is down"
+          description: Unless another has taken over, revocations do not arrive.
+      - alert: PembaSyncPermissionMissing
+        expr: pemba_sync_missing_permissions > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: the schema lacks a followed permission"
+          description: Its copy grants nothing.
+      - alert: PembaSyncSkips
+        expr: pemba_sync_skipped_total > 0 unless pemba_sync_skipped_total == pemba_sync_skipped_total offset 1h
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: sync skipped items"
+          description: The log names them.

@@ -1290,3 +1290,79 @@ tests:
       exp_annotations:
         summary: 'pemba: the cluster version has been held for a day'
         description: Features and fixes of the new version stay off until --max-cluster-version is removed.
+- name: the copy of permissions is stale
+  interval: 1m
+  input_series:
+  - series: pemba_sync_lag_seconds{job="sync-pemba",instance="s1"}
+    values: 1x5 60+60x10
+  alert_rule_test:
+  - eval_time: 5m
+    alertname: PembaSyncStale
+    exp_alerts: []
+  - eval_time: 9m
+    alertname: PembaSyncStale
+    exp_alerts:
+    - exp_labels:
+        job: sync-pemba
+        instance: s1
+        severity: critical
+      exp_annotations:
+        summary: 'sync-pemba: the copy of permissions is stale'
+        description: Revocations do not arrive. Queries answer from old rows, or fail.
+- name: a sync process is down
+  interval: 1m
+  input_series:
+  - series: up{job="sync-pemba",instance="s1"}
+    values: 1x5 0x10
+  alert_rule_test:
+  - eval_time: 5m
+    alertname: PembaSyncDown
+    exp_alerts: []
+  - eval_time: 9m
+    alertname: PembaSyncDown
+    exp_alerts:
+    - exp_labels:
+        job: sync-pemba
+        instance: s1
+        severity: critical
+      exp_annotations:
+        summary: 'sync-pemba: a sync process is down'
+        description: Unless another has taken over, revocations do not arrive.
+- name: the schema lacks a followed permission
+  interval: 1m
+  input_series:
+  - series: pemba_sync_missing_permissions{job="sync-pemba",instance="s1"}
+    values: 0x5 1x10
+  alert_rule_test:
+  - eval_time: 5m
+    alertname: PembaSyncPermissionMissing
+    exp_alerts: []
+  - eval_time: 9m
+    alertname: PembaSyncPermissionMissing
+    exp_alerts:
+    - exp_labels:
+        job: sync-pemba
+        instance: s1
+        severity: critical
+      exp_annotations:
+        summary: 'sync-pemba: the schema lacks a followed permission'
+        description: Its copy grants nothing.
+- name: sync skipped items
+  interval: 1m
+  input_series:
+  - series: pemba_sync_skipped_total{job="sync-pemba",instance="s1"}
+    values: 0x5 1x10
+  alert_rule_test:
+  - eval_time: 5m
+    alertname: PembaSyncSkips
+    exp_alerts: []
+  - eval_time: 9m
+    alertname: PembaSyncSkips
+    exp_alerts:
+    - exp_labels:
+        job: sync-pemba
+        instance: s1
+        severity: warning
+      exp_annotations:
+        summary: 'sync-pemba: sync skipped items'
+        description: The log names them.

@@ -179,6 +179,10 @@ networkPolicy:
         matchLabels:
           kubernetes.io/metadata.name: monitoring
 
+# Deployments of `pemba sync`, by name. Each has args, an existingSecret with its environment,
+# and optionally replicas, resources, volumes and volumeMounts. See deploy/README.md.
+sync: {}
+
 # For the Prometheus operator.
 serviceMonitor:
   enabled: false

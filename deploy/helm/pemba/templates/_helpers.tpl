@@ -42,14 +42,15 @@ limited to this release, so that several releases do not raise each other's aler
 */}}
 {{- define "pemba.rules" -}}
 {{- $file := .Files.Get "files/rules.yaml" | fromYaml }}
-{{- $scope := printf "job=%q,namespace=%q" (include "pemba.job" .) .Release.Namespace }}
 {{- $unknown := .Values.prometheusRule.disabled }}
 {{- range $group := $file.groups }}
+{{- $prefix := ternary "sync-" "" (eq .name "pemba-sync") }}
+{{- $scope := printf "job=%q,namespace=%q" (print $prefix (include "pemba.job" $)) $.Release.Namespace }}
 {{- $kept := list }}
 {{- range .rules }}
 {{- if $.Values.serviceMonitor.enabled }}
 {{- $expr := regexReplaceAll `\b(pemba_\w+)(?:\{([^}]*)\})?` .expr (printf "${1}{%s,${2}}" $scope) }}
-{{- $_ := set . "expr" ($expr | replace ",}" "}" | replace `job=~"pemba.*"` $scope) }}
+{{- $_ := set . "expr" ($expr | replace ",}" "}" | replace (printf `job=~"%spemba.*"` $prefix) $scope) }}
 {{- end }}
 {{- if has .alert $unknown }}{{ $unknown = without $unknown .alert }}{{ else }}{{ $kept = append $kept . }}{{ end }}
 {{- end }}

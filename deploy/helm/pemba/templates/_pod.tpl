@@ -25,11 +25,15 @@ tolerations:
 {{- end }}
 {{- end }}
 
-{{- define "pemba.container" -}}
+{{- define "pemba.image" -}}
 {{- with .Values.image }}
 image: "{{ .repository }}{{ if .digest }}@{{ .digest }}{{ else }}:{{ .tag | default $.Chart.AppVersion }}{{ end }}"
 imagePullPolicy: {{ .pullPolicy }}
 {{- end }}
+{{- end }}
+
+{{- define "pemba.container" -}}
+{{- include "pemba.image" . }}
 {{- with .Values.resources }}
 resources:
   {{- toYaml . | nindent 2 }}

@@ -25,6 +25,12 @@ spec:
       {{- with .Values.networkPolicy.clientsFrom }}
       from:
         {{- toYaml . | nindent 8 }}
+        {{- if $.Values.sync }}
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: pemba-sync
+              app.kubernetes.io/instance: {{ $.Release.Name }}
+        {{- end }}
       {{- end }}
     # Metrics and profiles ask for no key.
     {{- with .Values.networkPolicy.metricsFrom }}

@@ -1,0 +1,89 @@
+{{- $full := include "pemba.fullname" . }}
+{{- range $name, $sync := .Values.sync }}
+{{- /* Another name than the nodes have, or their services would select these pods. */}}
+{{- $selector := dict "app.kubernetes.io/name" "pemba-sync" "app.kubernetes.io/instance" $.Release.Name "app.kubernetes.io/component" $name }}
+{{- $labels := merge (dict) $selector (include "pemba.labels" $ | fromYaml) }}
+{{- $tls := $.Values.tls }}
+{{- $postgres := eq (first .args) "postgres" }}
+{{- $replicas := int (dig "replicas" 1 $sync) }}
+{{- if and (not $postgres) (gt $replicas 1) }}{{ fail (printf "sync.%s.replicas: only postgres supports more than one" $name) }}{{ end }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ $full }}-sync-{{ $name }}
+  labels: {{ toJson $labels }}
+spec:
+  replicas: {{ $replicas }}
+  strategy:
+    type: {{ ternary "RollingUpdate" "Recreate" $postgres }}
+  selector:
+    matchLabels: {{ toJson $selector }}
+  template:
+    metadata:
+      labels: {{ merge (dict "prometheus-job" (printf "sync-%s" (include "pemba.job" $))) $labels $.Values.podLabels | toJson }}
+      annotations: {{ toJson $.Values.podAnnotations }}
+    spec:
+      {{- with include "pemba.pod" $ | trim }}{{ . | nindent 6 }}{{ end }}
+      containers:
+        - name: sync
+          {{- include "pemba.image" $ | trim | nindent 10 }}
+          securityContext: {{ toJson $.Values.securityContext }}
+          resources: {{ .resources | default dict | toJson }}
+          args:
+            - sync
+            {{- toYaml .args | nindent 12 }}
+            - --metrics-addr=:9091
+            - --endpoint={{ $full }}.{{ $.Release.Namespace }}.svc:50051
+            {{- if not $tls.enabled }}
+            - --insecure
+            {{- else }}
+            - --ca=/etc/pemba/tls/ca.crt
+            {{- if $tls.clientCertificates }}
+            - --cert=/etc/pemba/tls/tls.crt
+            - --key=/etc/pemba/tls/tls.key
+            {{- end }}
+            {{- end }}
+          envFrom:
+            - secretRef:
+                name: {{ .existingSecret | quote }}
+          ports:
+            - name: metrics
+              containerPort: 9091
+          volumeMounts:
+            {{- if $tls.enabled }}
+            - {name: tls, mountPath: /etc/pemba/tls, readOnly: true}
+            {{- end }}
+            {{- with .volumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+      volumes:
+        {{- if $tls.enabled }}
+        - name: tls
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret:
+                  name: {{ include "pemba.tlsSecret" $ }}
+                  items: [{key: ca.crt, path: ca.crt}]
+              {{- if $tls.clientCertificates }}
+              - secret:
+                  name: {{ required "tls.clientSecret: sync needs a client certificate" $tls.clientSecret }}
+                  items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]
+              {{- end }}
+        {{- end }}
+        {{- with .volumes }}{{ toYaml . | nindent 8 }}{{ end }}
+{{- if $.Values.serviceMonitor.enabled }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ $full }}-sync-{{ $name }}
+  labels: {{ merge (dict) $.Values.serviceMonitor.labels $labels | toJson }}
+spec:
+  jobLabel: prometheus-job
+  selector:
+    matchLabels: {{ toJson $selector }}
+  podMetricsEndpoints:
+    - port: metrics
+      interval: {{ $.Values.serviceMonitor.interval }}
+{{- end }}
+{{- end }}
