@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -216,6 +217,12 @@ func (s *syncer) acquire(ctx context.Context, waiting func()) error {
 	t, shared := s.target.(sharedTarget)
 	if !shared {
 		return nil
+	}
+	if s.fault != nil && !s.started && len(s.flags.follow) > 0 { // a typing error must not replace working tables
+		stored, err := t.Abandoned(ctx, "")
+		if err != nil || slices.ContainsFunc(s.followed.Missing, func(p string) bool { return !slices.Contains(stored, p) }) {
+			return cmp.Or(err, s.fault)
+		}
 	}
 	for began := time.Now(); ; {
 		acquired, err := t.TryAcquire(ctx)

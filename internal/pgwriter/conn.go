@@ -75,12 +75,22 @@ func (c *Conn) transact(ctx context.Context, f func(pgx.Tx) error) error {
 	if c.failed != nil {
 		return c.failed
 	}
+	err := c.attempt(ctx, f)
+	switch {
+	case Code(err) == "08P01" && strings.Contains(err.Error(), "statement pooling"):
+		return errors.New("the pooler does not allow transactions: set its pool_mode to transaction or session")
+	case err != nil && c.conn.IsClosed(): // the driver reports that in many ways
+		return fmt.Errorf("%w: %w", errDisconnected, err)
+	}
+	return err
+}
+
+var errDisconnected = errors.New("the connection was lost")
+
+func (c *Conn) attempt(ctx context.Context, f func(pgx.Tx) error) error {
 	starting, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	tx, err := c.conn.BeginTx(starting, pgx.TxOptions{BeginQuery: begin})
-	if Code(err) == "08P01" && strings.Contains(err.Error(), "statement pooling") {
-		return errors.New("the pooler does not allow transactions: set its pool_mode to transaction or session")
-	}
 	if err != nil {
 		return err
 	}
@@ -131,5 +141,5 @@ func Transient(err error) bool {
 	_, connecting := errors.AsType[*pgconn.ConnectError](err)
 	_, network := errors.AsType[*net.OpError](err)
 	return connecting || network || pgconn.SafeToRetry(err) || pgconn.Timeout(err) || errors.Is(err, ErrDisplaced) ||
-		errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed)
+		errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, errDisconnected) || errors.Is(err, net.ErrClosed)
 }

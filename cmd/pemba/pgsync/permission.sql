@@ -49,13 +49,18 @@ $$;
 -- The ids for the query in query.go: few to fetch by key, many to hash, or neither.
 CREATE OR REPLACE FUNCTION {schema}."{prefix}_page"(t text, i text, OUT few text[], OUT many text[])
 LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan AS $$
-DECLARE ids text[];
+DECLARE sets int[] := {schema}.subject_sets('{permission}', t, i); ids text[];
 BEGIN
-	PERFORM {schema}.assert_fresh('{permission}@' || t);
-	ids := ARRAY (SELECT id FROM {schema}."{prefix}_rows"(t, i) id LIMIT 10001);
-	IF cardinality(ids) <= least({few}, 10000) THEN
+	IF EXISTS (SELECT FROM {schema}."{table}" WHERE state = 2 AND set_id = ANY (sets) OFFSET 10000) THEN
+		RETURN;
+	ELSIF EXISTS (SELECT FROM {schema}."{prefix}_except"(t, i)) THEN
+		ids := ARRAY (SELECT id FROM {schema}."{prefix}_rows"(t, i) id);
+	ELSE
+		ids := ARRAY (SELECT id FROM {schema}."{table}" WHERE state = 2 AND set_id = ANY (sets));
+	END IF;
+	IF cardinality(ids) <= {few} THEN
 		few := ARRAY (SELECT DISTINCT unnest(ids));
-	ELSIF cardinality(ids) <= 10000 THEN
+	ELSE
 		many := ids;
 	END IF;
 END $$;
