@@ -3,6 +3,8 @@ package main
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -68,6 +70,9 @@ func (k *searchKeeper) attach(s *syncer) {
 
 func (k *searchKeeper) open(ctx context.Context, _ func()) (setrows.Target, error) {
 	if k.indexes == nil {
+		if err := k.checkIndexTypes(); err != nil {
+			return nil, err
+		}
 		indexes, err := ossync.Open(ctx, &k.config)
 		if err != nil {
 			return nil, err
@@ -76,6 +81,23 @@ func (k *searchKeeper) open(ctx context.Context, _ func()) (setrows.Target, erro
 	}
 	k.loads = k.indexes.Loads()
 	return k.indexes, nil
+}
+
+// checkIndexTypes refuses a misspelled type in --index, which would send revocations to the
+// default index. An unused entry is harmless if every followed type has its own.
+func (k *searchKeeper) checkIndexTypes() error {
+	for _, name := range slices.Sorted(maps.Keys(k.config.Index)) {
+		roots := k.syncer.followed.Roots
+		if k.syncer.schema.Type(name) != nil || slices.ContainsFunc(roots, func(r setrows.Root) bool { return r.Object() == name }) {
+			continue
+		}
+		for _, root := range roots {
+			if k.config.Index[root.Object()] == "" {
+				return usagef("--index names the type %q, which the schema lacks: remove the entry, or name a followed type such as %q", name, root.Object())
+			}
+		}
+	}
+	return nil
 }
 
 // lost retries every error of OpenSearch after the first load: exiting would stop all

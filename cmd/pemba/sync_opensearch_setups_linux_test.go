@@ -270,3 +270,21 @@ func TestOpenSearchConnection(t *testing.T) {
 	}
 	w.contains(w.sync(2, "--max-staleness", "30s"), "--print-query")
 }
+
+func TestOpenSearchMisspelledIndexType(t *testing.T) {
+	w := newSearchWorld(t, startSearchStandIn(t))
+	w.contains(w.sync(2, "--once", "--follow", "folder#view@user", "--index", "fodler=files"), `"fodler", which the schema lacks`)
+	w.sync(0, "--once", "--index", "removed=files")
+}
+
+func TestSyncVerifyReportsLag(t *testing.T) {
+	w := newSearchWorld(t, startSearchStandIn(t))
+	w.write("document:plan#viewer@user:ana")
+	w.sync(0, "--once")
+	const behind = "the cluster is at revision"
+	if out := w.sync(0, "--verify"); strings.Contains(out, behind) {
+		t.Errorf("current indexes are reported as behind:\n%s", out)
+	}
+	w.write("-document:plan#viewer@user:ana")
+	w.contains(w.sync(0, "--verify"), behind)
+}

@@ -19,6 +19,7 @@ import (
 // syncPlan is what a list of permissions means under the schema of one revision.
 type syncPlan struct {
 	head     clusterHead
+	schema   *schema.Schema
 	wanted   []*pembav1.FollowedPermission
 	follow   []*pembav1.FollowedPermission // those of wanted that the schema has
 	fault    error                         // why it lacks one
@@ -67,6 +68,7 @@ func (s *syncer) planAt(ctx context.Context, token string) (syncPlan, error) {
 	if err != nil {
 		return p, err
 	}
+	p.schema = compiled
 	var roots []*schema.Relation
 	var subjects []*schema.Type
 	names := make([]string, 0, len(p.wanted))

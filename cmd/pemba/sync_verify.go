@@ -31,6 +31,9 @@ func (s *syncer) verify(ctx context.Context, at setrows.Position) error {
 		return errNegative
 	}
 	s.app.note("the tables are right as of revision %d", at.Revision)
+	if s.head.Revision > at.Revision {
+		s.app.note("the cluster is at revision %d: later changes, including revocations, take effect when sync runs", s.head.Revision)
+	}
 	return nil
 }
 
