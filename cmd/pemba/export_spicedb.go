@@ -79,7 +79,7 @@ func (a *app) exportSpiceDB(ctx context.Context, target access, f migrationFlags
 		if err != nil {
 			return err
 		}
-		return a.moveSpiceDB(ctx, cl, &spicedb.Import{Source: source, Pemba: conn, Replace: replace, Back: true}, f, reporter)
+		return a.moveSpiceDB(ctx, cl, &spicedb.Import{Source: source, Pemba: conn, Replace: replace, Back: true, BackTo: target.Endpoint}, f, reporter)
 	})
 }
 

@@ -152,6 +152,9 @@ func (a *app) importOpenFGA(ctx context.Context, f openFGAImportFlags, files []s
 			return away || r.Error == "" && (r.Verification == nil || r.Verification.Same())
 		}
 		if !f.follow || err != nil && !slices.ContainsFunc(results, sound) {
+			if f.config.MaxStaleness > 0 && len(results) > 0 {
+				a.note("warning: the import ends, so its stores stop answering within %v (--max-staleness); after the switch, run `pemba openfga store resume`", f.config.MaxStaleness)
+			}
 			return cmp.Or(err, ctx.Err())
 		}
 		return followed(ctx, m.Follow(ctx, f.interval))

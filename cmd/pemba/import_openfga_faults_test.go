@@ -137,6 +137,27 @@ func TestImportOpenFGAMaxStaleness(t *testing.T) {
 	}
 }
 
+func TestImportOpenFGARestartAfterTheSwitch(t *testing.T) {
+	m := newOpenFGAMove(t, 1)
+	m.start().ends(exitOK)
+	m.post("/write", `{"writes":{"tuple_keys":[{"object":"page:own","relation":"reader","user":"user:ana"}]}}`, "{}")
+	m.start("--follow", "--max-staleness=1m").ends(exitNegative, "stop answering within 1m")
+	run := m.start("--follow", "--verify=0")
+	m.change(func() { m.store.write(oldChange{object: "page:late", user: "user:ana"}) })
+	m.answers("page:late", "true")
+	run.prints("0 behind")
+	run.interrupt()
+	run.ends(exitOK)
+	m.answers("page:own", "true")
+}
+
+func TestImportOpenFGAStoreDeletedBetweenRuns(t *testing.T) {
+	m := newOpenFGAMove(t, 1)
+	m.start().ends(exitOK)
+	m.change(func() { m.stores = []*oldStore{{id: oldID(2)}} })
+	m.start().ends(exitOK, "warning: store "+m.store.id, "this source does not have it")
+}
+
 // TestImportOpenFGAManyStores would take hours if a store waited for its changes to settle.
 func TestImportOpenFGAManyStores(t *testing.T) {
 	m := newOpenFGAMove(t, 0)

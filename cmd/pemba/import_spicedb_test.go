@@ -201,6 +201,28 @@ func TestImportSpiceDBFollows(t *testing.T) {
 	m.start("--follow").ends(exitRefused, "--replace catches up without a watch")
 }
 
+func TestExportSpiceDBEndsTheImport(t *testing.T) {
+	m := newSpiceDBMove(t)
+	forth := func(flag string) *importRun {
+		return m.at(m.to, "import", "spicedb", "--source", m.from.Address, "--source-insecure", "--interval=5ms", "--verify=0", flag)
+	}
+	back := func(to *pembatest.Server) *importRun {
+		return m.at(m.to, "export", "spicedb", "--target", to.Address, "--target-insecure", "--verify=0", "--replace")
+	}
+	run := forth("--follow")
+	run.prints("waiting for changes")
+	back(pembatest.New(t)).ends(exitOK, "if that is the same SpiceDB")
+	m.from.Load("", "page:7#reader@user:ed")
+	run.prints("; 1 applied")
+
+	m.to.Load("", "page:8#reader@user:ed")
+	back(m.from).ends(exitOK)
+	run.ends(exitConflict, "has ended this import")
+	forth("--follow").ends(exitConflict, "has ended this import")
+	forth("--replace").ends(exitOK)
+	forth("--follow=false").ends(exitOK, "imported before")
+}
+
 func TestExportSpiceDB(t *testing.T) {
 	m := newSpiceDBMove(t)
 	back := func(to *pembatest.Server, args ...string) *importRun {

@@ -21,6 +21,9 @@ func (m *Import) Copy(ctx context.Context) ([]Result, error) {
 	if _, err := m.findStores(ctx); err != nil {
 		return nil, err
 	}
+	if err := m.reportOrphans(ctx); err != nil {
+		m.Reporter.Note("warning: cannot tell whether the source has deleted stores: %v", err)
+	}
 	results, failures := make([]Result, len(m.stores)), make([]error, len(m.stores))
 	var copying, running sync.WaitGroup
 	copied := make(chan struct{})
@@ -41,6 +44,34 @@ func (m *Import) Copy(ctx context.Context) ([]Result, error) {
 	close(copied)
 	running.Wait()
 	return results, cmp.Or(ctx.Err(), cmp.Or(failures...))
+}
+
+// reportOrphans names the stores of earlier runs that the source does not list.
+func (m *Import) reportOrphans(ctx context.Context) error {
+	if len(m.Stores) > 0 {
+		return nil
+	}
+	listed := map[string]bool{}
+	for _, s := range m.stores {
+		listed[s.ID] = true
+	}
+	stored, err := listStores(ctx, m.to)
+	if err != nil {
+		return err
+	}
+	for _, own := range stored {
+		if listed[own.GetId()] {
+			continue
+		}
+		s := m.newStore(own.GetId(), nil)
+		if err := s.loadProgress(ctx); err != nil {
+			return err
+		}
+		if s.saved != "" && !s.progress.File {
+			m.Reporter.Note("warning: store %s %q was imported, but this source does not have it; Pemba keeps it", s.ID, own.GetName())
+		}
+	}
+	return nil
 }
 
 func (s *store) copy(ctx context.Context) error {

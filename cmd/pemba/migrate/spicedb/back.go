@@ -14,11 +14,39 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
 	"github.com/pemba-authz/pemba/schema"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 // spiceDBUpdates is SpiceDB's default limit on the updates of one write.
 const spiceDBUpdates = 1_000
+
+var errExported = migrate.Conflictf("`pemba export spicedb` has ended this import, which could now undo Pemba's own writes; give --replace only if applications write to SpiceDB again")
+
+// endImport prevents an import from following the SpiceDB that is exported to. It would
+// replay exported grants over later revocations.
+func (m *Import) endImport(ctx context.Context) error {
+	documents := pembav1.NewDocumentServiceClient(m.Source.conn)
+	read, err := documents.GetDocument(ctx, &pembav1.GetDocumentRequest{Consistency: newest(), Key: stateKey})
+	value := read.GetDocument().GetValue()
+	fields := value.GetStructValue().GetFields()
+	switch source := fields["source"].GetStringValue(); {
+	case status.Code(err) == codes.NotFound, fields["exported"].GetBoolValue():
+		return nil
+	case source == "":
+	case source != m.BackTo:
+		m.Reporter.Note("warning: Pemba has an import from %s; if that is the same SpiceDB, the import must not run again", source)
+	default:
+		// The new version of the document also fails the next write of a running import.
+		fields["exported"] = structpb.NewBoolValue(true)
+		_, err = documents.WriteDocument(ctx, &pembav1.WriteDocumentRequest{Key: stateKey, DocumentClass: pembav1.DocumentClass_DOCUMENT_CLASS_OPEN, Value: value})
+	}
+	if err != nil { // going back must work with a Pemba that accepts no writes
+		m.Reporter.Note("warning: an import from this SpiceDB must not run again, and could not be marked as ended: %v", err)
+	}
+	return ctx.Err()
+}
 
 // writeBack writes a schema or updates to SpiceDB, which has no call for both.
 func (m *Import) writeBack(ctx context.Context, text *string, updates []*v1.RelationshipUpdate) error {

@@ -40,6 +40,8 @@ type Import struct {
 	Quarantine bool
 	// Back reverses the direction: Source is a Pemba, and the connection Pemba leads to a SpiceDB.
 	Back bool
+	// BackTo is the address of that SpiceDB.
+	BackTo string
 
 	// Explain says how Pemba comes to its answer.
 	Explain func(context.Context, *v1.CheckPermissionRequest) string
@@ -74,8 +76,12 @@ func (m *Import) Begin(ctx context.Context) (complete bool, err error) {
 	}
 	const hint = "--replace makes it a copy of %s, and deletes all other relationships"
 	switch {
+	case m.Replace && m.Back:
+		return false, m.endImport(ctx)
 	case m.Replace:
 		return false, nil
+	case m.state.exported:
+		return false, errExported
 	case m.state.source == m.Source.Name:
 		return m.state.complete, nil
 	case m.state.source != "":

@@ -33,6 +33,7 @@ type state struct {
 	position position  // up to which the target has all changes
 	schema   string    // digest of the source's schema at position
 	current  time.Time // the target has everything that the source had then; zero in a state of 0.2.0
+	exported bool      // an export has written to the source since
 	version  uint64    // of the document; writes depend on it, so that two runs do not mix
 }
 
@@ -50,7 +51,7 @@ func (m *Import) loadTarget(ctx context.Context) error {
 	f := read.GetDocument().GetValue().GetStructValue().GetFields()
 	m.state = state{
 		source: f["source"].GetStringValue(), complete: f["complete"].GetBoolValue(), schema: f["schema"].GetStringValue(),
-		position: position{token: f["revision"].GetStringValue()}, version: read.GetDocument().GetVersion(),
+		position: position{token: f["revision"].GetStringValue()}, version: read.GetDocument().GetVersion(), exported: f["exported"].GetBoolValue(),
 	}
 	if at := f["current_as_of"].GetStringValue(); at != "" {
 		err := errors.Join(m.state.current.UnmarshalText([]byte(at)), json.Unmarshal([]byte(f["seen"].GetStringValue()), &m.state.position.seen))
@@ -119,6 +120,9 @@ func (m *Import) transact(ctx context.Context, tx *pembav1.ImportTransactionRequ
 	case code == codes.Unimplemented:
 		return 0, fmt.Errorf("this import needs a Pemba of version 0.3.0 or later; upgrade the server: %w", err)
 	case code == codes.FailedPrecondition && m.loadTarget(ctx) == nil && m.state.version != mine:
+		if m.state.exported {
+			return 0, errExported
+		}
 		return 0, migrate.Conflictf("another `pemba import spicedb` writes to this Pemba; run one at a time")
 	}
 	return version, err
