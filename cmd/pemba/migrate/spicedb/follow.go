@@ -24,6 +24,8 @@ const (
 	staleAfter = 15 * time.Second
 	// announceWithin is how long a quiet watch may take to announce a schema that can be read.
 	announceWithin = 3 * time.Second
+	// abandonedAfter is the age from which clients may have switched to a copy.
+	abandonedAfter = time.Hour
 	// mostGoals bounds the revisions that are remembered while the copy is behind.
 	mostGoals = 1_000
 )
@@ -66,6 +68,10 @@ func (m *Import) Follow(ctx context.Context, interval time.Duration) error {
 		reason, ok := errors.AsType[recopy](err)
 		if !ok {
 			return fmt.Errorf("%s is stale, and lacks changes since %s: %w", m.target(), timeText(m.state.current), err)
+		}
+		if !m.Replace && time.Since(m.state.current) > abandonedAfter {
+			return migrate.Conflictf("%s, and copying again would undo what clients have written to %s, including revocations; "+
+				"if they still write to the source, give --replace", reason, m.target())
 		}
 		m.Reporter.Note("%s; comparing all relationships", reason)
 		err = f.copyAgain(ctx)

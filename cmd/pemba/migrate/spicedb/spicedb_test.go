@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc/codes"
@@ -122,6 +123,28 @@ func TestFollowFromCollectedRevision(t *testing.T) {
 	defer r.stop()
 	r.awaits("no longer keeps")
 	testenv.Eventually(t, "the revocation arrives", w.equal)
+}
+
+// TestAbandonedCopyKeepsRevocations restarts a leftover follower after clients have switched.
+func TestAbandonedCopyKeepsRevocations(t *testing.T) {
+	for _, current := range []time.Time{{}, time.Now().Add(-2 * abandonedAfter)} {
+		w := newWorld(t, "postgres")
+		w.write(0, touch(relationship("viewer", 0, "")))
+		m, err := (&run{world: w}).begin(t.Context(), false)
+		must(t, err)
+		m.Pemba, m.state.current = w.target, current
+		must(t, m.commit(t.Context(), m.stored, []*v1.RelationshipUpdate{remove(relationship("viewer", 0, ""))}, m.state))
+		w.write(0, touch(relationship("viewer", 1, "")))
+		w.write(0, touch(relationship("viewer", 2, "")))
+		w.mu.Lock()
+		w.collected = 3
+		w.mu.Unlock()
+		r := (&run{world: w}).start(true)
+		testenv.Eventually(t, "the import ends", r.ended.Load)
+		if !strings.Contains(fmt.Sprint(r.err), "give --replace") || strings.Contains(w.stateOf(w.target), "viewer@user:0") {
+			t.Errorf("after %v:\n%s", r.err, w.stateOf(w.target))
+		}
+	}
 }
 
 func TestFollowPastObstacles(t *testing.T) {
