@@ -52,14 +52,15 @@ func OpenSearch(t testing.TB) string {
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
 	}
-	exited := make(chan error, 1)
-	go func() { exited <- server.Wait(); close(exited) }()
+	var exit error
+	exited := make(chan struct{})
+	go func() { exit = server.Wait(); close(exited) }()
 	t.Cleanup(func() { <-exited })
 	url, deadline := fmt.Sprintf("http://127.0.0.1:%d", ports[0]), time.After(5*waitTimeout)
 	for !succeeds(t, http.MethodGet, url+"/_cluster/health?wait_for_status=yellow") {
 		select {
-		case err := <-exited:
-			t.Fatalf("opensearch: %v\n%s", err, &log)
+		case <-exited:
+			t.Fatalf("opensearch: %v\n%s", exit, &log)
 		case <-deadline:
 			t.Fatal("timed out waiting until OpenSearch answers")
 		case <-time.After(100 * pollInterval):
