@@ -115,6 +115,20 @@ export declare type DescribeStoreRequest = Message<"pemba.v1.DescribeStoreReques
    * @generated from field: string model_id = 2;
    */
   modelId: string;
+
+  /**
+   * inspect lists up to 10,000 tuples to report on. If it is set, model_text is omitted.
+   *
+   * @generated from field: repeated pemba.v1.Tuple inspect = 3;
+   */
+  inspect: Tuple[];
+
+  /**
+   * also look up whether they are stored
+   *
+   * @generated from field: bool find_stored = 4;
+   */
+  findStored: boolean;
 };
 
 /**
@@ -132,6 +146,20 @@ export declare type DescribeStoreRequestJson = {
    * @generated from field: string model_id = 2;
    */
   modelId?: string;
+
+  /**
+   * inspect lists up to 10,000 tuples to report on. If it is set, model_text is omitted.
+   *
+   * @generated from field: repeated pemba.v1.Tuple inspect = 3;
+   */
+  inspect?: TupleJson[];
+
+  /**
+   * also look up whether they are stored
+   *
+   * @generated from field: bool find_stored = 4;
+   */
+  findStored?: boolean;
 };
 
 /**
@@ -139,6 +167,118 @@ export declare type DescribeStoreRequestJson = {
  * Use `create(DescribeStoreRequestSchema)` to create a new message.
  */
 export declare const DescribeStoreRequestSchema: GenMessage<DescribeStoreRequest, {jsonType: DescribeStoreRequestJson}>;
+
+/**
+ * TupleReport says how a store would treat a tuple.
+ *
+ * @generated from message pemba.v1.TupleReport
+ */
+export declare type TupleReport = Message<"pemba.v1.TupleReport"> & {
+  /**
+   * why ImportChanges would refuse it; empty if it would not
+   *
+   * @generated from field: string unstorable = 1;
+   */
+  unstorable: string;
+
+  /**
+   * why the model does not count it; empty if it does, or is not valid
+   *
+   * @generated from field: string ignored = 2;
+   */
+  ignored: string;
+
+  /**
+   * a tuple with its key exists; only with find_stored
+   *
+   * @generated from field: bool stored = 3;
+   */
+  stored: boolean;
+};
+
+/**
+ * TupleReport says how a store would treat a tuple.
+ *
+ * @generated from message pemba.v1.TupleReport
+ */
+export declare type TupleReportJson = {
+  /**
+   * why ImportChanges would refuse it; empty if it would not
+   *
+   * @generated from field: string unstorable = 1;
+   */
+  unstorable?: string;
+
+  /**
+   * why the model does not count it; empty if it does, or is not valid
+   *
+   * @generated from field: string ignored = 2;
+   */
+  ignored?: string;
+
+  /**
+   * a tuple with its key exists; only with find_stored
+   *
+   * @generated from field: bool stored = 3;
+   */
+  stored?: boolean;
+};
+
+/**
+ * Describes the message pemba.v1.TupleReport.
+ * Use `create(TupleReportSchema)` to create a new message.
+ */
+export declare const TupleReportSchema: GenMessage<TupleReport, {jsonType: TupleReportJson}>;
+
+/**
+ * ImportState decides whether an imported store answers checks, lists and expansions. If it
+ * does not, they fail with UNAVAILABLE.
+ *
+ * @generated from message pemba.v1.ImportState
+ */
+export declare type ImportState = Message<"pemba.v1.ImportState"> & {
+  /**
+   * why it does not answer, in at most 1,000 bytes; empty if it does
+   *
+   * @generated from field: string suspended = 1;
+   */
+  suspended: string;
+
+  /**
+   * when it stops answering; never, if not set
+   *
+   * @generated from field: google.protobuf.Timestamp stale_at = 2;
+   */
+  staleAt?: Timestamp;
+};
+
+/**
+ * ImportState decides whether an imported store answers checks, lists and expansions. If it
+ * does not, they fail with UNAVAILABLE.
+ *
+ * @generated from message pemba.v1.ImportState
+ */
+export declare type ImportStateJson = {
+  /**
+   * why it does not answer, in at most 1,000 bytes; empty if it does
+   *
+   * @generated from field: string suspended = 1;
+   */
+  suspended?: string;
+
+  /**
+   * when it stops answering; never, if not set
+   *
+   * @generated from field: google.protobuf.Timestamp stale_at = 2;
+   */
+  staleAt?: TimestampJson;
+};
+
+/**
+ * Describes the message pemba.v1.ImportState.
+ * Use `create(ImportStateSchema)` to create a new message.
+ */
+export declare const ImportStateSchema: GenMessage<ImportState, {jsonType: ImportStateJson}>;
 
 /**
  * @generated from message pemba.v1.DescribeStoreResponse
@@ -174,6 +314,25 @@ export declare type DescribeStoreResponse = Message<"pemba.v1.DescribeStoreRespo
    * @generated from field: string import_progress = 5;
    */
   importProgress: string;
+
+  /**
+   * one for each tuple of inspect
+   *
+   * @generated from field: repeated pemba.v1.TupleReport reports = 6;
+   */
+  reports: TupleReport[];
+
+  /**
+   * @generated from field: pemba.v1.ImportState import_state = 7;
+   */
+  importState?: ImportState;
+
+  /**
+   * only imports have changed its tuples since mark_mirror
+   *
+   * @generated from field: bool mirror = 8;
+   */
+  mirror: boolean;
 };
 
 /**
@@ -210,6 +369,25 @@ export declare type DescribeStoreResponseJson = {
    * @generated from field: string import_progress = 5;
    */
   importProgress?: string;
+
+  /**
+   * one for each tuple of inspect
+   *
+   * @generated from field: repeated pemba.v1.TupleReport reports = 6;
+   */
+  reports?: TupleReportJson[];
+
+  /**
+   * @generated from field: pemba.v1.ImportState import_state = 7;
+   */
+  importState?: ImportStateJson;
+
+  /**
+   * only imports have changed its tuples since mark_mirror
+   *
+   * @generated from field: bool mirror = 8;
+   */
+  mirror?: boolean;
 };
 
 /**
@@ -687,6 +865,27 @@ export declare type ImportChangesRequest = Message<"pemba.v1.ImportChangesReques
    * @generated from field: string progress = 4;
    */
   progress: string;
+
+  /**
+   * as in ImportModel, but in the transaction of the changes
+   *
+   * @generated from field: repeated bytes models = 5;
+   */
+  models: Uint8Array[];
+
+  /**
+   * unchanged if not set
+   *
+   * @generated from field: pemba.v1.ImportState state = 6;
+   */
+  state?: ImportState;
+
+  /**
+   * see DescribeStoreResponse.mirror; ignored before cluster version 6
+   *
+   * @generated from field: bool mark_mirror = 7;
+   */
+  markMirror: boolean;
 };
 
 /**
@@ -720,6 +919,27 @@ export declare type ImportChangesRequestJson = {
    * @generated from field: string progress = 4;
    */
   progress?: string;
+
+  /**
+   * as in ImportModel, but in the transaction of the changes
+   *
+   * @generated from field: repeated bytes models = 5;
+   */
+  models?: string[];
+
+  /**
+   * unchanged if not set
+   *
+   * @generated from field: pemba.v1.ImportState state = 6;
+   */
+  state?: ImportStateJson;
+
+  /**
+   * see DescribeStoreResponse.mirror; ignored before cluster version 6
+   *
+   * @generated from field: bool mark_mirror = 7;
+   */
+  markMirror?: boolean;
 };
 
 /**

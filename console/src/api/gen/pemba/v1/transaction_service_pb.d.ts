@@ -7,14 +7,132 @@
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { JsonObject, Message } from "@bufbuild/protobuf";
-import type { Precondition, PreconditionJson } from "../../authzed/api/v1/permission_service_pb";
 import type { ObjectReference, ObjectReferenceJson, RelationshipUpdate, RelationshipUpdateJson, SubjectReference, SubjectReferenceJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
+import type { Precondition, PreconditionJson } from "../../authzed/api/v1/permission_service_pb";
 import type { StructJson, Value, ValueJson } from "@bufbuild/protobuf/wkt";
 
 /**
  * Describes the file pemba/v1/transaction_service.proto.
  */
 export declare const file_pemba_v1_transaction_service: GenFile;
+
+/**
+ * @generated from message pemba.v1.ImportTransactionRequest
+ */
+export declare type ImportTransactionRequest = Message<"pemba.v1.ImportTransactionRequest"> & {
+  /**
+   * schema, if set, replaces the schema. Deletes must fit the old schema, and all
+   * relationships that remain must fit the new one.
+   *
+   * @generated from field: optional string schema = 1;
+   */
+  schema?: string;
+
+  /**
+   * updates are the relationships to write and delete. Each may appear once.
+   *
+   * @generated from field: repeated authzed.api.v1.RelationshipUpdate updates = 2;
+   */
+  updates: RelationshipUpdate[];
+
+  /**
+   * progress is required. Its if_version keeps two imports from interleaving.
+   *
+   * @generated from field: pemba.v1.DocumentUpdate progress = 3;
+   */
+  progress?: DocumentUpdate;
+
+  /**
+   * idempotency_key makes retries safe, as in WriteTransactionRequest.
+   *
+   * @generated from field: string idempotency_key = 4;
+   */
+  idempotencyKey: string;
+};
+
+/**
+ * @generated from message pemba.v1.ImportTransactionRequest
+ */
+export declare type ImportTransactionRequestJson = {
+  /**
+   * schema, if set, replaces the schema. Deletes must fit the old schema, and all
+   * relationships that remain must fit the new one.
+   *
+   * @generated from field: optional string schema = 1;
+   */
+  schema?: string;
+
+  /**
+   * updates are the relationships to write and delete. Each may appear once.
+   *
+   * @generated from field: repeated authzed.api.v1.RelationshipUpdate updates = 2;
+   */
+  updates?: RelationshipUpdateJson[];
+
+  /**
+   * progress is required. Its if_version keeps two imports from interleaving.
+   *
+   * @generated from field: pemba.v1.DocumentUpdate progress = 3;
+   */
+  progress?: DocumentUpdateJson;
+
+  /**
+   * idempotency_key makes retries safe, as in WriteTransactionRequest.
+   *
+   * @generated from field: string idempotency_key = 4;
+   */
+  idempotencyKey?: string;
+};
+
+/**
+ * Describes the message pemba.v1.ImportTransactionRequest.
+ * Use `create(ImportTransactionRequestSchema)` to create a new message.
+ */
+export declare const ImportTransactionRequestSchema: GenMessage<ImportTransactionRequest, {jsonType: ImportTransactionRequestJson}>;
+
+/**
+ * @generated from message pemba.v1.ImportTransactionResponse
+ */
+export declare type ImportTransactionResponse = Message<"pemba.v1.ImportTransactionResponse"> & {
+  /**
+   * written_at is the revision of the transaction.
+   *
+   * @generated from field: authzed.api.v1.ZedToken written_at = 1;
+   */
+  writtenAt?: ZedToken;
+
+  /**
+   * document_version is the new version of the progress document.
+   *
+   * @generated from field: uint64 document_version = 2;
+   */
+  documentVersion: bigint;
+};
+
+/**
+ * @generated from message pemba.v1.ImportTransactionResponse
+ */
+export declare type ImportTransactionResponseJson = {
+  /**
+   * written_at is the revision of the transaction.
+   *
+   * @generated from field: authzed.api.v1.ZedToken written_at = 1;
+   */
+  writtenAt?: ZedTokenJson;
+
+  /**
+   * document_version is the new version of the progress document.
+   *
+   * @generated from field: uint64 document_version = 2;
+   */
+  documentVersion?: string;
+};
+
+/**
+ * Describes the message pemba.v1.ImportTransactionResponse.
+ * Use `create(ImportTransactionResponseSchema)` to create a new message.
+ */
+export declare const ImportTransactionResponseSchema: GenMessage<ImportTransactionResponse, {jsonType: ImportTransactionResponseJson}>;
 
 /**
  * @generated from message pemba.v1.WriteTransactionRequest
@@ -534,6 +652,18 @@ export declare const TransactionService: GenService<{
     methodKind: "unary";
     input: typeof WriteTransactionRequestSchema;
     output: typeof WriteTransactionResponseSchema;
+  },
+  /**
+   * ImportTransaction writes a schema, relationships and the progress of an import at one
+   * revision. Only its size limits the number of updates: a transaction that is too large
+   * for the log fails with OUT_OF_RANGE. It needs the role admin.
+   *
+   * @generated from rpc pemba.v1.TransactionService.ImportTransaction
+   */
+  importTransaction: {
+    methodKind: "unary";
+    input: typeof ImportTransactionRequestSchema;
+    output: typeof ImportTransactionResponseSchema;
   },
 }>;
 
