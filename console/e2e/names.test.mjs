@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { caller, inCompany as world } from './demo.mjs'
-import { audit, go, settled } from './harness.mjs'
+import { audit, go, settled, until } from './harness.mjs'
 
 export { world }
 
@@ -55,8 +55,12 @@ export const rows = async ({ d, as }) => {
   await go(page, '/workbench/relationships?filter=model', 'Relationships')
   await page.context().grantPermissions(['clipboard-read', 'clipboard-write'])
   const row = page.getByRole('row', { name: /Motor claims.*Marcus Oyelaran/ }).first()
+  await row.waitFor()
+  await settled(page) // rows move as their names arrive
+  // The label changes for two seconds only, which polling can miss.
+  await row.evaluate((r) => new window.MutationObserver(() => { window.sawCopied ||= r.textContent.includes('Copied') }).observe(r, { subtree: true, childList: true, characterData: true }))
   await row.getByRole('button', { name: /^Copy model:/ }).click()
-  await row.getByText('Copied').waitFor()
+  await until(() => page.evaluate(() => window.sawCopied), () => 'the copy was not confirmed')
   assert.match(await page.evaluate(() => navigator.clipboard.readText()), /^model:\w{26}$/)
   await settled(page)
   await audit(page, 'relationships-named')
