@@ -16,14 +16,13 @@ type plan struct {
 // EvaluateWithin is Evaluate with another cost limit, which its error attributes to setting.
 // Requests share a program with the state machine, whose limit must not depend on a flag.
 func (p *program) EvaluateWithin(cost uint64, setting string, stored, request map[string]any) (schema.Verdict, []string, error) {
-	other := p.other.Load()
-	if other == nil || other.cost != cost || other.setting != setting {
-		prog, err := p.prepare(cost)
-		if err != nil {
+	prog, ok := p.byCost.Load(cost)
+	if !ok {
+		var err error
+		if prog, err = p.prepare(cost); err != nil {
 			return schema.False, nil, &EvalError{Caveat: p.name, Err: err}
 		}
-		other = &plan{prog, cost, setting}
-		p.other.Store(other)
+		p.byCost.Store(cost, prog)
 	}
-	return p.evaluate(*other, stored, request)
+	return p.evaluate(plan{prog.(cel.Program), cost, setting}, stored, request)
 }

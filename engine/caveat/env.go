@@ -7,8 +7,8 @@ import (
 )
 
 // CostLimit is the most that one evaluation may cost, in CEL's units: about one for
-// each operation, and a tenth for each character that is read. Guards always have this
-// limit, so it must not change; engine.Limits.CaveatCost sets another for requests.
+// each operation, and a tenth for each character that is read. Guards before cluster
+// version 6 have this limit, so it must not change; engine.Limits.CaveatCost sets another.
 const CostLimit = 1_000_000
 
 // ValueLimit is the largest size of a value during an evaluation: the number of

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync/atomic"
+	"sync"
 
 	"cel.dev/cel-go/cel"
 	"cel.dev/cel-go/common/types"
@@ -24,7 +24,7 @@ type program struct {
 	setting   string // that sets costLimit; "" if there is none
 
 	prepare func(cost uint64) (cel.Program, error)
-	other   atomic.Pointer[plan] // the last one of EvaluateWithin
+	byCost  sync.Map // the programs of EvaluateWithin: guards and requests can differ in their limit
 }
 
 var _ schema.Program = (*program)(nil)

@@ -9,10 +9,11 @@ import (
 // The limits of judging the guards of a transaction. They must not change: all
 // nodes that apply a transaction must come to the same result.
 const (
-	MaxGuards     = 16
-	guardDepth    = 50
-	guardReads    = 1_000_000 // for each guard
-	oldGuardReads = 10_000    // with Transaction.OldGuards
+	MaxGuards       = 16
+	guardDepth      = 50
+	guardReads      = 10_000_000 // for each guard, as for a check
+	guardCaveatCost = 10_000_000 // the default for checks
+	oldGuardReads   = 10_000     // with Transaction.OldGuards
 )
 
 // guards checks the permission guards in the state before the transaction.
@@ -52,10 +53,10 @@ func (j *judge) guard(g *Guard) error {
 func (j *judge) guardEngine(g *Guard, r engine.Reader) engine.Engine {
 	e := engine.Engine{
 		Schema: j.previous, Reader: r, Now: j.now, Context: g.Context,
-		Limits: engine.Limits{Depth: guardDepth, Reads: guardReads}, Strict: j.tx.OldRules,
+		Limits: engine.Limits{Depth: guardDepth, Reads: guardReads, CaveatCost: guardCaveatCost}, Strict: j.tx.OldRules,
 	}
 	if j.tx.OldGuards || j.tx.OldRules {
-		e.TopDown, e.Limits.Reads = true, oldGuardReads
+		e.TopDown, e.Limits.Reads, e.Limits.CaveatCost = true, oldGuardReads, 0
 	}
 	return e
 }

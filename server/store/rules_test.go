@@ -64,3 +64,23 @@ func TestCaveatComments(t *testing.T) {
 	}
 	apply(t, s, &Transaction{Schema: &text})
 }
+
+// TestCostlyGuard: from version 6, a guard evaluates the caveats that a check can.
+func TestCostlyGuard(t *testing.T) {
+	s := open(t, Config{InMemory: true})
+	text := `caveat has(text string, part string) { text.contains(part) }
+		definition user {}
+		definition doc { relation viewer: user with has }`
+	apply(t, s, &Transaction{Schema: &text})
+	r := parse(t, "doc:a#viewer@user:ann[has]")
+	apply(t, s, &Transaction{Updates: []Update{{Touch, r}}})
+	long := strings.Repeat("x", 15_000)
+	tx := &Transaction{OldGuards: true, Time: testTime, Guards: []Guard{{
+		Must: true, Resource: r.Resource, Permission: r.Relation, Subject: r.Subject, Context: map[string]any{"text": long, "part": long},
+	}}}
+	if _, err := s.Apply(s.Head()+1, tx); !IsRefusal(err) || !strings.Contains(err.Error(), "costs more than 1000000 units") {
+		t.Errorf("before version 6: %v", err)
+	}
+	tx.OldGuards = false
+	apply(t, s, tx)
+}
