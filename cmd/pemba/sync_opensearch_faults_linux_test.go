@@ -52,6 +52,9 @@ type searchGate struct {
 	lasts     int // steps that it lasts, if it is transient
 	victim    string
 	states    int
+
+	entries   map[string][]string // as last written, by index, ID and field
+	revokedIn string              // the epoch of the last revocation
 }
 
 func (g *searchGate) locked(f func()) {
@@ -84,6 +87,38 @@ func (g *searchGate) check(after string, exact bool) {
 	}
 	if exact && !maps.Equal(found, g.truth[g.stored]) {
 		g.Errorf("revision %d is stored with %v, want %v; relationships: %v", g.stored, found, g.truth[g.stored], g.present)
+	}
+}
+
+// checkEpoch demands that no grant follows a revocation within one epoch.
+func (g *searchGate) checkEpoch(action, body string) {
+	var u struct {
+		Update  object
+		Doc     map[string][]string
+		Created bool `json:"doc_as_upsert"`
+	}
+	if err := errors.Join(json.Unmarshal([]byte(action), &u), json.Unmarshal([]byte(body), &u)); err != nil {
+		g.Error(err)
+	}
+	if g.entries == nil {
+		g.entries = map[string][]string{}
+	}
+	epoch := g.epoch()
+	exceeds := func(a, b []string) bool {
+		return slices.ContainsFunc(a, func(name string) bool { return !slices.Contains(b, name) })
+	}
+	for field, names := range u.Doc {
+		key := fmt.Sprint(u.Update["_index"], " ", u.Update["_id"], " ", field)
+		grants, revokes := exceeds(names, g.entries[key]), exceeds(g.entries[key], names)
+		if strings.HasSuffix(field, "_not") {
+			grants, revokes = revokes, grants
+		}
+		if g.entries[key] = names; grants && epoch == g.revokedIn {
+			g.Errorf("%s: a grant follows a revocation in epoch %q", key, epoch)
+		}
+		if revokes && (!u.Created || u.Update["_index"] == g.index+"-subjects") {
+			g.revokedIn = epoch
+		}
 	}
 }
 
@@ -160,6 +195,7 @@ func (g *searchGate) bulk(call, body string) object {
 		if fault == "" || fault == searchUnheard {
 			update := strings.Join(updates[i], "")
 			items[i] = g.do(call, update)["items"].([]any)[0]
+			g.checkEpoch(updates[i][0], updates[i][1])
 			if g.rand.IntN(3) == 0 { // a periodic refresh can come at any time, or not at all
 				g.check(update, false)
 				g.do("POST /DOCS/_refresh", "")

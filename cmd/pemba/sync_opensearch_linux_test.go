@@ -103,7 +103,7 @@ func TestSyncOpenSearch(t *testing.T) {
 	search.mu.Lock()
 	search.indexes["files"].put("d2", object{"document_view": []any{"user:mallory"}})
 	search.mu.Unlock()
-	if out, err := s.pemba(append(sync, "--verify")...).CombinedOutput(); err == nil || !strings.Contains(string(out), "user:mallory in document:d2#view: the table has") {
+	if out, err := s.pemba(append(sync, "--verify")...).CombinedOutput(); err == nil || !strings.Contains(string(out), "user:mallory in document:d2#view: the index has") {
 		t.Errorf("%v\n%s", err, out)
 	}
 	s.run(append(sync, "--once", "--rebuild")...)

@@ -21,7 +21,7 @@ func (all searchScenarios) run(t *testing.T, url string) {
 }
 
 func plainSearchScenarios() searchScenarios {
-	return searchScenarios{"long-ids": searchLongIDs, "rewritten": searchRewritten, "deleted": searchDeleted, "upgrade": searchUpgrade}
+	return searchScenarios{"long-ids": searchLongIDs, "rewritten": searchRewritten, "deleted": searchDeleted, "upgrade": searchUpgrade, "epoch": searchEpoch}
 }
 
 func TestOpenSearchStandIn(t *testing.T) {
@@ -105,6 +105,25 @@ func searchUpgrade(w *searchWorld) {
 	w.sync(0, "--once")
 	w.finds("ana", "a")
 	w.finds("eve")
+}
+
+func searchEpoch(w *searchWorld) {
+	w.write("document:a#viewer@group:g#member", "group:g#member@user:eve")
+	log, _ := w.start()
+	w.logs(log, "loaded")
+	before := w.epoch()
+	w.write("document:b#viewer@user:eve")
+	w.soonFinds("eve", "a", "b")
+	w.write("-group:g#member@user:eve")
+	w.soonFinds("eve", "b")
+	if now := w.epoch(); now == "" || now != before {
+		w.Errorf("the epoch went from %q to %q, though no grant followed a revocation", before, now)
+	}
+	w.write("document:secret#viewer@group:g#member", "group:g#member@user:ana")
+	w.soonFinds("ana", "a", "secret")
+	if w.epoch() == before {
+		w.Error("the epoch is unchanged, though eve's earlier sets match the secret")
+	}
 }
 
 func searchRollover(w *searchWorld) {
@@ -287,4 +306,19 @@ func TestSyncVerifyReportsLag(t *testing.T) {
 	}
 	w.write("-document:plan#viewer@user:ana")
 	w.contains(w.sync(0, "--verify"), behind)
+}
+
+func TestOpenSearchOtherIndex(t *testing.T) {
+	testenv.Long(t, "waits until a writer is presumed dead")
+	t.Parallel()
+	w := newSearchWorld(t, startSearchStandIn(t))
+	w.write("document:a#viewer@user:ana")
+	log, stop := w.start()
+	w.logs(log, "loaded")
+	w.contains(w.sync(1, "--once", "--index", "document=documents"), "give --index document="+w.index)
+	w.write("-document:a#viewer@user:ana")
+	w.soonFinds("ana")
+	stop()
+	w.contains(w.sync(0, "--once", "--index", "document=documents"), w.index+" receives no more revocations")
+	w.contains(w.sync(0, "--verify", "--index", "document=documents"), "the indexes are right")
 }

@@ -188,3 +188,12 @@ func (w *searchWorld) soonFinds(user string, want ...string) {
 	w.Helper()
 	testenv.Eventually(w, fmt.Sprint(user, " finds ", want), func() bool { return slices.Equal(w.found(user), want) })
 }
+
+// epoch returns what readers compare before and after a search.
+func (w *searchWorld) epoch() string {
+	_, doc := w.request("GET /DOCS-subjects/_doc/position", "")
+	source, _ := doc["_source"].(object)
+	kept, _ := source["kept"].(object)
+	epoch, _ := kept["epoch"].(string)
+	return epoch
+}

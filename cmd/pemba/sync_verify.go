@@ -11,16 +11,16 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 )
 
-// verify compares the tables with what the server says at their revision.
+// verify compares the copy with what the server says at its revision.
 func (s *syncer) verify(ctx context.Context, at setrows.Position) error {
-	compare := s.compareRows
+	compare, one, all := s.compareRows, "table", "tables"
 	if v, ok := s.target.(rowVerifier); ok {
-		compare = v.Verify
+		compare, one, all = v.Verify, "index", "indexes"
 	}
 	differ := 0
 	err := compare(ctx, at, func(row setrows.Key, stored, want string) {
 		if differ++; differ <= 20 {
-			s.app.note("%s in %s: the table has %s, the server %s", setrows.NameOf(row.Subject), row.Set, stored, want)
+			s.app.note("%s in %s: the %s has %s, the server %s", setrows.NameOf(row.Subject), row.Set, one, stored, want)
 		}
 	})
 	if err != nil {
@@ -30,14 +30,14 @@ func (s *syncer) verify(ctx context.Context, at setrows.Position) error {
 		s.app.note("%d rows differ as of revision %d; --rebuild makes them anew", differ, at.Revision)
 		return errNegative
 	}
-	s.app.note("the tables are right as of revision %d", at.Revision)
+	s.app.note("the %s are right as of revision %d", all, at.Revision)
 	if s.head.Revision > at.Revision {
 		s.app.note("the cluster is at revision %d: later changes, including revocations, take effect when sync runs", s.head.Revision)
 	}
 	return nil
 }
 
-// rowVerifier is a target that stores a row in several places, and so compares for itself.
+// rowVerifier is a search engine: it stores a row in several indexes, and so compares for itself.
 type rowVerifier interface {
 	Verify(ctx context.Context, at setrows.Position, differs func(row setrows.Key, stored, want string)) error
 }

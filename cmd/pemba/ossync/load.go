@@ -73,6 +73,9 @@ func (x *Indexes) Load(ctx context.Context) (setrows.Load, error) {
 			c.retired = append(c.retired, FieldOf(set))
 		}
 	}
+	for _, set := range x.moved(stored) {
+		x.log("warning: %s moves from the index %s to %s; %s receives no more revocations, so check --index if it is still searched", set, written[set], current[set], written[set])
+	}
 	maps.Copy(written, current)
 	if err := x.claim(ctx, written); err != nil {
 		return nil, err

@@ -2,8 +2,10 @@ package ossync
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -26,6 +28,7 @@ type position struct {
 	Token    string            `json:"token"`
 	Time     time.Time         `json:"time"`
 	Writer   string            `json:"writer,omitempty"`
+	Epoch    string            `json:"epoch,omitempty"`  // changes between a revocation and the next grant
 	Fields   map[string]string `json:"fields,omitempty"` // the index of each permission that may have been written
 }
 
@@ -40,7 +43,8 @@ type writer struct {
 	id        string
 	touched   time.Time // last attempt to write the status; zero without a claim
 	mustLoad  bool
-	displaced int // times since the last commit
+	mayGrant  bool // the epoch has changed since the last revocation
+	displaced int  // times since the last commit
 }
 
 var errDisplaced = errors.New("another process has taken over these indexes")
@@ -82,13 +86,40 @@ func (x *Indexes) writeStatus(ctx context.Context, s *storedStatus, refresh bool
 	return x.call(ctx, http.MethodPut, path, s.Source, nil)
 }
 
+// beginGrants changes the epoch if anything may have been revoked in it. Within one epoch access
+// thus grows and then shrinks, and a search cannot join a revoked entry with a later grant.
+func (x *Indexes) beginGrants(ctx context.Context, s *storedStatus) error {
+	if x.writer.mayGrant || !s.Found { // commit must notice a lost status
+		return nil
+	}
+	s.Source.Kept.Epoch = rand.Text()
+	err := x.writeStatus(ctx, s, false)
+	x.writer.mayGrant = err == nil
+	return err
+}
+
+// moved returns the followed permissions that a stored position has in another index.
+func (x *Indexes) moved(stored position) []string {
+	current := x.fieldsOf(x.Follow)
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(stored.Fields)), func(set string) bool {
+		return current[set] == "" || current[set] == stored.Fields[set]
+	})
+}
+
 // awaitTurn returns the stored position once this process may take over. A new process
-// does so at once, unless it would drop permissions that a running one follows.
+// does so at once, unless it would abandon a permission or an index of a running one.
 func (x *Indexes) awaitTurn(ctx context.Context) (position, error) {
 	s, err := x.readStatus(ctx)
 	drops := slices.ContainsFunc(strings.Fields(s.Source.Kept.Follow), func(name string) bool { return !slices.Contains(strings.Fields(x.Follow), name) })
-	if err != nil || s.Source.Kept.Writer == x.writer.id || !drops && x.writer.displaced == 0 {
+	if err != nil || s.Source.Kept.Writer == x.writer.id {
 		return s.Source.Kept, err
+	}
+	moved := x.moved(s.Source.Kept)
+	if !drops && len(moved) == 0 && x.writer.displaced == 0 {
+		if time.Since(s.Source.Heartbeat) < silence {
+			x.log("taking over from a process that wrote %s within the last %v", x.subjects(), silence)
+		}
+		return s.Source.Kept, nil
 	}
 	x.log("another process may be writing these indexes; waiting to take over")
 	// The wait grows, so that two slow processes do not displace each other for ever.
@@ -101,6 +132,11 @@ func (x *Indexes) awaitTurn(ctx context.Context) (position, error) {
 		case err != nil:
 			return position{}, err
 		case now.version == s.version:
+		case x.writer.displaced == 0 && len(moved) > 0:
+			typ, _, _ := strings.Cut(moved[0], "#")
+			index := s.Source.Kept.Fields[moved[0]]
+			return position{}, fmt.Errorf("another process keeps %s in the index %s, not %s; give --index %s=%s, stop that process, or use another --prefix",
+				moved[0], index, x.indexOf(typ), typ, index)
 		case x.writer.displaced == 0:
 			return position{}, fmt.Errorf("another process keeps %s in %s; stop it, or use another --prefix", s.Source.Kept.Follow, x.subjects())
 		default:
@@ -116,7 +152,8 @@ func (x *Indexes) claim(ctx context.Context, fields map[string]string) error {
 	if err != nil {
 		return err
 	}
-	s.Source.Kept.Fields = fields
+	s.Source.Kept.Fields, s.Source.Kept.Epoch = fields, rand.Text()
+	x.writer.mayGrant = false // revocations of the previous writer may not be searchable yet
 	return x.writeStatus(ctx, &s, false)
 }
 
@@ -150,7 +187,7 @@ func (x *Indexes) commit(ctx context.Context, heartbeat time.Time) error {
 		return fmt.Errorf("%w: %s has lost its position, and is compared again", errIncomplete, x.subjects())
 	}
 	x.collections = slices.DeleteFunc(x.collections, func(c *collection) bool { return len(c.fields) == 0 })
-	s.Source.Kept = position{Follow: x.Follow, Revision: x.at.Revision, Token: x.at.Token, Time: x.at.Time, Fields: x.fieldsOf(x.Follow)}
+	s.Source.Kept = position{Follow: x.Follow, Revision: x.at.Revision, Token: x.at.Token, Time: x.at.Time, Epoch: s.Source.Kept.Epoch, Fields: x.fieldsOf(x.Follow)}
 	s.Source.Indexes = nil
 	for _, c := range x.collections {
 		if c.retired = nil; !c.own {

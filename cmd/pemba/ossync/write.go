@@ -82,7 +82,13 @@ func (w *flush) batch(ctx context.Context, c *collection, ids []string, p phase,
 		}
 	}
 	if len(changes) > 0 {
-		if _, err := w.ownStatus(ctx); errors.Is(err, errDisplaced) || err != nil && p == granting {
+		s, err := w.ownStatus(ctx)
+		if p == revoking {
+			w.writer.mayGrant = false
+		} else if err == nil {
+			err = w.beginGrants(ctx, &s)
+		}
+		if errors.Is(err, errDisplaced) || err != nil && p == granting {
 			return err
 		}
 		c.unrefreshed = true
