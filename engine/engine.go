@@ -34,6 +34,7 @@ type Engine struct {
 
 	// TopDown applies the rules of clusters before version 6: a check walks only from the
 	// resource, and the depth limit counts the hops of its path. Strict implies it.
+	// Caveats accept only the values that ValidateBefore6 accepts.
 	TopDown bool
 
 	// OpenFGA applies the rules of OpenFGA's models. A wildcard may be the subject of a

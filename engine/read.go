@@ -259,6 +259,11 @@ func (w *walk) evaluate(c *schema.Caveat, t *Trait) (schema.Verdict, []string, e
 			return schema.False, nil, err
 		}
 	}
+	if w.engine.TopDown && !w.engine.OpenFGA {
+		if err := checkBefore6(c.Program, t.Context, w.engine.Context); err != nil {
+			return schema.False, nil, err
+		}
+	}
 	return w.engine.Evaluate(c, t.Context)
 }
 

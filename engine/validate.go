@@ -92,13 +92,26 @@ func unknownType(s *schema.Schema, name string) error {
 // *UnknownTypeError, *UnknownRelationError, *PermissionWriteError,
 // *SubjectTypeError, or the caveat's own error if the context does not fit its
 // parameters.
-func Validate(s *schema.Schema, r Relationship) error { return validate(s, r, false) }
+func Validate(s *schema.Schema, r Relationship) error { return validate(s, r, currentValues) }
+
+// ValidateBefore6 is Validate by the rules of cluster versions 4 and 5, which refuse null
+// for a parameter of type any, infinities, and times that are not strictly RFC 3339.
+func ValidateBefore6(s *schema.Schema, r Relationship) error { return validate(s, r, valuesBefore6) }
 
 // ValidateOld is Validate by the rules of clusters before version 4, which refuse
 // null among the items of a collection of any.
-func ValidateOld(s *schema.Schema, r Relationship) error { return validate(s, r, true) }
+func ValidateOld(s *schema.Schema, r Relationship) error { return validate(s, r, valuesBefore4) }
 
-func validate(s *schema.Schema, r Relationship, old bool) error {
+// valueRules selects the caveat values that a cluster version accepts.
+type valueRules int
+
+const (
+	currentValues valueRules = iota
+	valuesBefore6
+	valuesBefore4
+)
+
+func validate(s *schema.Schema, r Relationship, rules valueRules) error {
 	relation, err := Resolve(s, r.Resource.Type, r.Relation)
 	if err != nil {
 		return err
@@ -126,8 +139,11 @@ func validate(s *schema.Schema, r Relationship, old bool) error {
 		return nil
 	}
 	program := s.Caveat(caveatName).Program
-	if old {
+	switch rules {
+	case valuesBefore4:
 		err = checkOld(program, r.Trait.Context)
+	case valuesBefore6:
+		err = checkBefore6(program, r.Trait.Context, nil)
 	}
 	if err == nil {
 		err = program.CheckContext(r.Trait.Context, true)
@@ -142,6 +158,16 @@ func validate(s *schema.Schema, r Relationship, old bool) error {
 func checkOld(p schema.Program, values map[string]any) error {
 	if p, ok := p.(interface{ CheckOld(map[string]any) error }); ok {
 		return p.CheckOld(values)
+	}
+	return nil
+}
+
+// checkBefore6 applies the rules of clusters before version 6, if the program has them.
+func checkBefore6(p schema.Program, stored, request map[string]any) error {
+	if p, ok := p.(interface {
+		CheckBefore6(stored, request map[string]any) error
+	}); ok {
+		return p.CheckBefore6(stored, request)
 	}
 	return nil
 }

@@ -92,6 +92,10 @@ func TestCoercions(t *testing.T) {
 		{"double", `1.7976931348623157e308`, `1.7976931348623157e308`},
 		{"double", `1e-999`, `0.0`},
 		{"double", `1e309`, ``},
+		{"double", `"Inf"`, `1.0 / 0.0`},
+		{"double", `"-inf"`, `-1.0 / 0.0`},
+		{"double", `"1e999"`, `1.0 / 0.0`},
+		{"double", `"INF"`, ``},
 		{"double", `"Infinity"`, ``},
 		{"double", `"NaN"`, ``},
 		{"double", `"0x1p4"`, ``},
@@ -115,11 +119,11 @@ func TestCoercions(t *testing.T) {
 		{"timestamp", `"2024-02-29T00:30:00+01:00"`, `timestamp("2024-02-28T23:30:00Z")`},
 		{"timestamp", `"2024-02-29T00:30:00.123456789Z"`, `timestamp("2024-02-29T00:30:00.123456789Z")`},
 		{"timestamp", `"0001-01-01T00:00:00Z"`, `timestamp("0001-01-01T00:00:00Z")`},
-		{"timestamp", `"0001-01-01T00:00:00+01:00"`, ``},
-		{"timestamp", `"9999-12-31T23:59:59-01:00"`, ``},
+		{"timestamp", `"0001-01-01T00:00:00+01:00"`, `p && p < timestamp("0001-01-01T00:00:00Z")`},
+		{"timestamp", `"9999-12-31T23:59:59-01:00"`, `p && p > timestamp("9999-12-31T23:59:59Z")`},
 		{"timestamp", `"2023-02-29T00:00:00Z"`, ``},
-		{"timestamp", `"2024-02-29T1:00:00Z"`, ``},
-		{"timestamp", `"2024-02-29T01:00:00,5Z"`, ``},
+		{"timestamp", `"2024-02-29T1:00:00Z"`, `timestamp("2024-02-29T01:00:00Z")`},
+		{"timestamp", `"2024-02-29T01:00:00,5Z"`, `timestamp("2024-02-29T01:00:00.5Z")`},
 		{"timestamp", `"2024-02-29T01:00:00+25:00"`, ``},
 		{"timestamp", `"2024-02-29T01:00:00"`, ``},
 		{"timestamp", `"2024-02-29"`, ``},
@@ -142,6 +146,7 @@ func TestCoercions(t *testing.T) {
 		{"map<int>", `[1]`, ``},
 		{"map<map<bool>>", `{"a": {"b": true}}`, `{"a": {"b": true}}`},
 
+		{"any", `null`, `null`},
 		{"any", `42`, `42.0`},
 		{"any", `9007199254740993`, `9007199254740992.0`},
 		{"any", `1e400`, ``},
@@ -180,7 +185,7 @@ func checkCoercion(t *testing.T, p schema.Program, typ string, context map[strin
 
 // TestNull checks that null is a value of the wrong type, and not a missing value.
 func TestNull(t *testing.T) {
-	for _, typ := range []string{"any", "bool", "string", "int", "uint", "double", "bytes",
+	for _, typ := range []string{"bool", "string", "int", "uint", "double", "bytes",
 		"duration", "timestamp", "ipaddress", "list<any>", "map<any>"} {
 		checkCoercion(t, compile(t, "c(p "+typ+")", "p == p"), typ, map[string]any{"p": nil}, false)
 	}

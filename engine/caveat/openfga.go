@@ -15,7 +15,7 @@ import (
 // cost at most costLimit. They differ from caveats in this:
 //
 //   - A condition is unknown while any parameter has no value, even if the others decide it.
-//   - uint is CEL's uint, and any can be null. openfga_values.go has the other conversions.
+//   - uint is CEL's uint. openfga_values.go has the other conversions.
 //   - An address with a zone is in no network.
 //   - ipaddress("10.0.0.1") makes an address. Optional values and isSubtreeOf do not exist.
 func NewOpenFGA(costLimit uint64) Compiler {

@@ -41,6 +41,13 @@ func newParameter(index int, name string, t *paramType) *parameter {
 	return &parameter{name: name, typ: t, missing: types.NewUnknown(int64(index), types.NewAttributeTrail(name))}
 }
 
+func (p *parameter) value(stored, request map[string]any) (v any, ok bool) {
+	if v, ok = stored[p.name]; !ok {
+		v, ok = request[p.name]
+	}
+	return v, ok
+}
+
 // Evaluate implements schema.Program. Its errors are *ParamError and *EvalError.
 func (p *program) Evaluate(stored, request map[string]any) (schema.Verdict, []string, error) {
 	return p.evaluate(plan{prog: p.prog, cost: p.costLimit, setting: p.setting}, stored, request)
@@ -49,10 +56,7 @@ func (p *program) Evaluate(stored, request map[string]any) (schema.Verdict, []st
 func (p *program) evaluate(with plan, stored, request map[string]any) (schema.Verdict, []string, error) {
 	vars := activation{program: p, vals: make([]ref.Val, len(p.params))}
 	for i, param := range p.params {
-		v, ok := stored[param.name]
-		if !ok {
-			v, ok = request[param.name]
-		}
+		v, ok := param.value(stored, request)
 		if !ok {
 			vars.vals[i] = param.missing
 			continue
@@ -116,7 +120,7 @@ func (p *program) CheckContext(context map[string]any, strict bool) error {
 func (p *program) CheckOld(context map[string]any) error {
 	for _, param := range p.params {
 		if v, ok := context[param.name]; ok {
-			if _, bad := param.typ.byOldRules()(v); bad != nil {
+			if _, bad := param.typ.before6.byOldRules()(v); bad != nil {
 				return p.paramError(param, bad)
 			}
 		}

@@ -22,6 +22,8 @@ type paramType struct {
 	// item converts items of a collection, and old converts by the rules of
 	// clusters before version 4. Each is nil if it does not differ from coerce.
 	item, old func(v any) (ref.Val, *mismatch)
+
+	before6 *paramType // the same type in clusters before version 6
 }
 
 // ofItem returns the conversion for an item of this type.
@@ -82,7 +84,12 @@ func (c Compiler) newParamType(t schema.ParamType) (*paramType, error) {
 		return nil, fmt.Errorf("unknown type %q", t.Name)
 	}
 	if c.openFGA {
+		p.before6 = p
 		p.useOpenFGARules()
+	} else {
+		strict := *p
+		p.before6 = &strict
+		p.useSpiceDBRules()
 	}
 	return p, nil
 }
@@ -96,13 +103,19 @@ func (c Compiler) newCollection(t schema.ParamType) (*paramType, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &paramType{text: t.Name + "<" + item.text + ">"}
-	if t.Name == "list" {
+	p := collectionOf(t.Name, item)
+	p.before6 = collectionOf(t.Name, item.before6)
+	return p, nil
+}
+
+func collectionOf(kind string, item *paramType) *paramType {
+	p := &paramType{text: kind + "<" + item.text + ">"}
+	if kind == "list" {
 		p.cel, p.coerce, p.old = cel.ListType(item.cel), toList(p.text, item.ofItem()), toList(p.text, item.byOldRules())
 	} else {
 		p.cel, p.coerce, p.old = cel.MapType(cel.StringType, item.cel), toMap(p.text, item.ofItem()), toMap(p.text, item.byOldRules())
 	}
-	return p, nil
+	return p
 }
 
 func toBool(v any) (ref.Val, *mismatch) {

@@ -323,6 +323,8 @@ func checkUpdate(before, after *schema.Schema, u *Update, rules updateRules) ([]
 		validate := engine.Validate
 		if rules.oldValues {
 			validate = engine.ValidateOld
+		} else if rules.smallContexts {
+			validate = engine.ValidateBefore6
 		}
 		if err := validate(after, *r); err != nil {
 			return nil, err

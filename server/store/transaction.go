@@ -262,7 +262,8 @@ type Transaction struct {
 	// Like them, it refuses block comments in caveats.
 	OldGuards bool
 
-	// SmallContexts limits stored contexts to MaxContext, as clusters before version 6 do.
+	// SmallContexts limits stored contexts to MaxContext and to the values of
+	// engine.ValidateBefore6, as clusters before version 6 do.
 	SmallContexts bool
 
 	// DeleteExpired selects the rules of cluster version 6, which do not rely on Time being
