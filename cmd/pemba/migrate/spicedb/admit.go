@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/protobuf/proto"
@@ -138,13 +137,8 @@ func (m *Import) adaptContext(r *v1.Relationship, c *schema.Caveat) error {
 		if values[name] = exactNumbers(v, &large); large && strings.Contains(p.Type.String(), "int") {
 			m.warnOnce(r, "parameter %s of caveat %s has integers beyond 2^53. They are imported, but writes and checks must send them to Pemba as strings", name, c.Name)
 		}
-		if one := map[string]any{name: values[name]}; c.Program.CheckContext(one, true) != nil {
-			one[name] = respell(one[name], p.Type)
-			if err := c.Program.CheckContext(one, true); err != nil {
-				return err
-			}
-			values[name] = one[name]
-			m.warnOnce(r, "parameter %s of caveat %s has values in a non-standard form. They are converted, but Pemba refuses that form in writes and checks", name, c.Name)
+		if err := c.Program.CheckContext(map[string]any{name: values[name]}, true); err != nil {
+			return err
 		}
 	}
 	if err := checkSize(values); err != nil {
@@ -162,27 +156,6 @@ func (m *Import) warnOnce(example *v1.Relationship, format string, args ...any) 
 		m.warned[warning] = true
 		m.Reporter.Note("warning: %s (first in %s)", warning, key(example))
 	}
-}
-
-// respell returns the standard form of the times that SpiceDB parses leniently.
-func respell(value any, t schema.ParamType) any {
-	switch v := value.(type) {
-	case string:
-		if at, err := time.Parse(time.RFC3339, v); err == nil && t.Name == "timestamp" {
-			return at.UTC().Format(time.RFC3339Nano)
-		}
-	case []any:
-		for i := 0; i < len(v) && t.Arg != nil; i++ {
-			v[i] = respell(v[i], *t.Arg)
-		}
-	case map[string]any:
-		for name := range v {
-			if t.Arg != nil {
-				v[name] = respell(v[name], *t.Arg)
-			}
-		}
-	}
-	return value
 }
 
 func checkSize(values map[string]any) error {
