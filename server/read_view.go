@@ -34,6 +34,9 @@ func (s *Server) newReadView(ctx context.Context, consistency *v1.Consistency, c
 	if err != nil {
 		return nil, err
 	}
+	if err := s.refuseStaleImport(ctx, consistency); err != nil {
+		return nil, err
+	}
 	snap, err := s.snapshot(ctx, consistency)
 	if err != nil {
 		return nil, err
@@ -68,6 +71,9 @@ func (s *Server) resumeReadView(ctx context.Context, r pagedRequest, consistency
 	}
 	rev, err := s.replica.ParseToken(c.token)
 	if err != nil {
+		return nil, nil, "", err
+	}
+	if err := s.refuseStaleImport(ctx, nil); err != nil {
 		return nil, nil, "", err
 	}
 	snap, err := s.replica.SnapshotAt(rev)

@@ -205,6 +205,8 @@ type Server struct {
 	drained    atomic.Bool // set by the command Drain
 	drain      sync.Once
 	draining   chan struct{} // closed by Drain
+
+	imported atomic.Pointer[importAt] // see importState
 }
 
 // New returns a server for a replica. The caller must close the replica itself,
@@ -249,6 +251,7 @@ func New(c Config) (*Server, error) {
 		s.metrics.registry.MustRegister(newKeyCollector(c.Auth))
 	}
 	s.tracer = tracerOf(c.Tracing)
+	s.registerImportMetrics()
 	s.metrics.registry.MustRegister(backup.Collector(c.Backups.status))
 	s.metrics.registry.MustRegister(newReplicaCollector(c.Replica.Status), newClusterCollector(s))
 	if c.Decisions != nil {

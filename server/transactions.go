@@ -28,6 +28,11 @@ func (t *transactionService) WriteTransaction(ctx context.Context, r *pembav1.Wr
 	if err != nil {
 		return nil, err
 	}
+	if len(tx.Guards) > 0 {
+		if err := t.importStale(); err != nil {
+			return nil, err
+		}
+	}
 	if err := t.checkFilters(ctx, &tx); err != nil {
 		return nil, err
 	}

@@ -35,6 +35,9 @@ func (t *transactionService) ImportTransaction(ctx context.Context, r *pembav1.I
 			return nil, err
 		}
 	}
+	if err := t.checkSoleWriter(ctx, progress); err != nil {
+		return nil, err
+	}
 	result, err := t.proposeOnce(ctx, tx, r.IdempotencyKey)
 	_, forLog := errors.AsType[*replica.TooLargeError](err)
 	if _, forStore := errors.AsType[*store.TransactionTooBigError](err); forLog || forStore {
@@ -54,9 +57,11 @@ var errSuspended = status.Error(codes.FailedPrecondition,
 
 // suspended reports whether the call of ctx evaluates permissions on an incomplete import.
 func suspended(ctx context.Context, s *schema.Schema) bool {
-	if s.Type(SuspendedDefinition) == nil {
-		return false
-	}
+	return s.Type(SuspendedDefinition) != nil && evaluates(ctx)
+}
+
+// evaluates reports whether the call of ctx evaluates permissions.
+func evaluates(ctx context.Context) bool {
 	c := callOf(ctx)
 	if c == nil {
 		return false

@@ -8,7 +8,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
@@ -28,12 +30,18 @@ type spiceDBFlags struct {
 	quarantine bool
 	schemaFile string
 	schema     *schema.Schema // of schemaFile
+	finish     bool
+	staleness  *time.Duration // nil keeps the stored limit
 }
+
+// leastImportStaleness allows for the time of the copy being stored in whole seconds.
+const leastImportStaleness = 3 * time.Second
 
 func importSpiceDBCommand(a *app) *cobra.Command {
 	var f spiceDBFlags
+	var staleness time.Duration
 	c := &cobra.Command{
-		Use:   "spicedb {--source HOST:PORT | FILE}",
+		Use:   "spicedb {--source HOST:PORT | FILE | --finish}",
 		Short: "Copy a running SpiceDB, a backup of zed, or a validation file",
 		Long: `Copies the schema and all relationships, with caveats and expirations, into an empty Pemba.
 Then it compares every relationship and a sample of checks, and exits with 3 if any differ.
@@ -41,12 +49,22 @@ Before it writes, it lists what Pemba cannot store. Readers never see a partial 
 one that is too large for a transaction is written, checks and lookups fail.
 
 If it is interrupted, the same command continues. Once the copy is complete, the same command
-only compares; --follow applies the changes since the copy, and --replace copies again.`,
+only compares; --follow applies the changes since the copy, and --replace copies again.
+At the switch, --finish ends the migration.`,
 		Example: "  ZED_TOKEN=KEY pemba import spicedb --source spicedb:50051 --follow\n  pemba import spicedb production.zedbackup",
 		Args:    between(0, 1, "either FILE or --source"),
 		RunE: func(c *cobra.Command, args []string) error {
+			if f.finish {
+				return a.finishSpiceDB(c, args)
+			}
 			if err := f.check(c, args, "source", f.source.Endpoint); err != nil {
 				return err
+			}
+			if c.Flags().Changed("max-staleness") {
+				if least := max(leastImportStaleness, 4*f.interval); !f.follow || staleness != 0 && staleness < least {
+					return usagef("--max-staleness %v: it needs --follow, and must be 0 or, with this --interval, at least %v", staleness, least)
+				}
+				f.staleness = &staleness
 			}
 			if f.schemaFile != "" {
 				var err error
@@ -76,7 +94,23 @@ only compares; --follow applies the changes since the copy, and --replace copies
 	c.Flags().BoolVar(&f.replace, "replace", false, "copy although Pemba has data: replaces its schema, and deletes the relationships that the source does not have")
 	c.Flags().StringVar(&f.schemaFile, "schema", "", "use the schema of this file instead of the source's text")
 	c.Flags().BoolVar(&f.quarantine, "quarantine", false, "copy although some relationships cannot be stored; checks that depend on them fail")
+	c.Flags().DurationVar(&staleness, "max-staleness", 0, "with --follow, checks fail while the copy is older, even if the import has ended; 0 removes the limit (default: keep the stored limit)")
+	c.Flags().BoolVar(&f.finish, "finish", false, "end the migration: lifts --max-staleness, and stops every follower")
 	return c
+}
+
+func (a *app) finishSpiceDB(c *cobra.Command, args []string) error {
+	others := []string{"source", "follow", "interval", "verify", "replace", "schema", "quarantine", "max-staleness"}
+	if len(args) > 0 || slices.ContainsFunc(others, c.Flags().Changed) {
+		return usagef("--finish neither copies nor compares: give it without a source and the other flags of the import")
+	}
+	return a.withNewClient(c.Context(), func(cl *client) error {
+		source, err := spicedb.Finish(c.Context(), cl.conn, a.migrationReporter())
+		if err != nil {
+			return migrationError(err)
+		}
+		return a.one([]string{"source"}, item{text: "finished the migration from " + source, cells: []string{source}, value: map[string]string{"source": source}})
+	})
 }
 
 func (a *app) importSpiceDBServer(ctx context.Context, f spiceDBFlags, reporter *migrationReporter) error {
@@ -171,11 +205,15 @@ func selfContained(s *schema.Schema) string {
 
 func (a *app) importSpiceDB(ctx context.Context, source *spicedb.Source, f spiceDBFlags, reporter *migrationReporter) error {
 	return a.withNewClient(ctx, func(cl *client) error {
-		m := &spicedb.Import{Source: source, Pemba: cl.conn, Replace: f.replace, Quarantine: f.quarantine}
+		m := &spicedb.Import{Source: source, Pemba: cl.conn, Replace: f.replace, Quarantine: f.quarantine, MaxStaleness: f.staleness}
 		if f.schema != nil {
 			m.Schema = selfContained(f.schema)
 		}
-		return a.moveSpiceDB(ctx, cl, m, f.migrationFlags, reporter)
+		err := a.moveSpiceDB(ctx, cl, m, f.migrationFlags, reporter)
+		if limit := m.Limit(); limit > 0 {
+			reporter.Note("warning: checks fail once the copy is older than %v (--max-staleness); at the switch, run `pemba import spicedb --finish`", limit)
+		}
+		return err
 	})
 }
 

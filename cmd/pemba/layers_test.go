@@ -56,7 +56,7 @@ var layers = map[string]room{
 		others: []string{"github.com/oklog/ulid/v2", "github.com/openfga/api/proto", "golang.org/x/oauth2", "golang.org/x/sync/errgroup", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},
 	"cmd/pemba/migrate/spicedb": {
-		ours:   []string{"cmd/pemba/migrate", "cmd/pemba/migrate/zedbackup", "server", "server/api/pemba/v1", "server/store", "engine", "engine/caveat", "schema"},
+		ours:   []string{"cmd/pemba/migrate", "cmd/pemba/migrate/zedbackup", "internal/importstate", "server", "server/api/pemba/v1", "server/store", "engine", "engine/caveat", "schema"},
 		others: []string{"github.com/authzed/authzed-go", "golang.org/x/sync/errgroup", "google.golang.org/genproto/googleapis/rpc", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},
 	"cmd/pemba/migrate/zedbackup": {
@@ -75,7 +75,7 @@ var layers = map[string]room{
 	},
 	"server": {
 		ours: []string{
-			"console", "internal/certwatch", "internal/pagesize", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1", "server/decisions", "server/permsets", "server/portal",
+			"console", "internal/certwatch", "internal/importstate", "internal/pagesize", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1", "server/decisions", "server/permsets", "server/portal",
 			"server/portal/idp", "server/portal/scim", "server/portal/session", "server/reload", "server/replica", "server/replica/peer",
 			"server/backup", "server/bounded", "server/openfga", "server/store", "server/suite", "server/textfile", "server/turns", "engine", "engine/caveat", "schema", "schema/syntax",
 		},
@@ -132,6 +132,7 @@ var layers = map[string]room{
 	"server/turns":               {},
 	"server/chaos":               {}, // tests alone
 	"internal/certwatch":         {},
+	"internal/importstate":       {},
 	"internal/pagesize":          {others: []string{"google.golang.org/grpc"}},
 	"internal/shapes":            {ours: []string{"engine"}},
 	"internal/testenv":           {},

@@ -395,6 +395,15 @@ groups:
           summary: "{{ $labels.job }}: a backup attempt failed"
           description: The log has the cause.
   # Scrape `pemba sync` as a job whose name begins with "sync-pemba".
+  - name: pemba-import
+    rules:
+      - alert: PembaImportStale
+        expr: min by (namespace, job) (pemba_import_spicedb_age_seconds and pemba_import_spicedb_follower_expected == 1) > 30
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: the copy of SpiceDB is stale"
+          description: Revocations do not arrive. Checks answer from old data, or fail.
   - name: pemba-sync
     rules:
       - alert: PembaSyncStale

@@ -1366,3 +1366,26 @@ tests:
       exp_annotations:
         summary: 'sync-pemba: sync skipped items'
         description: The log names them.
+- name: the follower of SpiceDB dies, and the migration is finished
+  interval: 1m
+  input_series:
+  - series: pemba_import_spicedb_age_seconds{job="pemba",instance="n1"}
+    values: 5x5 60+60x4 0x5
+  - series: pemba_import_spicedb_follower_expected{job="pemba",instance="n1"}
+    values: 1x10 0x5
+  alert_rule_test:
+  - eval_time: 5m
+    alertname: PembaImportStale
+    exp_alerts: []
+  - eval_time: 9m
+    alertname: PembaImportStale
+    exp_alerts:
+    - exp_labels:
+        job: pemba
+        severity: critical
+      exp_annotations:
+        summary: 'pemba: the copy of SpiceDB is stale'
+        description: Revocations do not arrive. Checks answer from old data, or fail.
+  - eval_time: 13m
+    alertname: PembaImportStale
+    exp_alerts: []

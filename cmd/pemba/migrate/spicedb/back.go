@@ -22,7 +22,7 @@ import (
 // spiceDBUpdates is SpiceDB's default limit on the updates of one write.
 const spiceDBUpdates = 1_000
 
-var errExported = migrate.Conflictf("`pemba export spicedb` has ended this import, which could now undo Pemba's own writes; give --replace only if applications write to SpiceDB again")
+var errExported = migrate.Conflictf("`pemba export spicedb` has ended this import, which could now undo Pemba's own writes; run it with --replace and without --follow only if applications write to SpiceDB again")
 
 // endImport prevents an import from following the SpiceDB that is exported to. It would
 // replay exported grants over later revocations.

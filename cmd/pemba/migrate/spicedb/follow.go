@@ -66,7 +66,9 @@ func (m *Import) Follow(ctx context.Context, interval time.Duration) error {
 			err = f.follow(ctx)
 		}
 		reason, ok := errors.AsType[recopy](err)
-		if !ok {
+		if f.state.ended() != nil {
+			return err
+		} else if !ok {
 			return fmt.Errorf("%s is stale, and lacks changes since %s: %w", m.target(), timeText(m.state.current), err)
 		}
 		if !m.Replace && time.Since(m.state.current) > abandonedAfter {
@@ -152,7 +154,7 @@ func (f *follower) copyAgain(ctx context.Context) error {
 }
 
 func (f *follower) follow(ctx context.Context) error {
-	f.next, f.goals, f.saved, f.changed = f.state, nil, time.Now(), time.Now()
+	f.next, f.goals, f.changed = f.state, nil, time.Now()
 	f.postponed = make(chan transaction, 1)
 	transactions := make(chan transaction, 256)
 	w := &watcher{f.Source, f.backoff(), f.state.position, transactions}
@@ -233,7 +235,7 @@ func (f *follower) step(ctx context.Context, changes batch, schemaAt string) err
 		return recopy("the watch did not report the source's new schema")
 	case min(quiet, time.Since(f.next.current)) > patience:
 		return recopy("the watch does not reach the source's newest revision")
-	case time.Since(f.saved) >= idleSave:
+	case f.saveDue():
 		f.saved, err = time.Now(), f.commit(ctx, f.stored, nil, f.next)
 	}
 	if err != nil {
@@ -245,6 +247,13 @@ func (f *follower) step(ctx context.Context, changes batch, schemaAt string) err
 		f.reportStale()
 	}
 	return nil
+}
+
+// saveDue reports whether the state must be saved without changes: at the start, periodically,
+// and when a stale copy has caught up.
+func (f *follower) saveDue() bool {
+	every := min(idleSave, cmp.Or(f.state.limit/4, idleSave))
+	return time.Since(f.saved) >= every || f.next.current.Sub(f.state.current) >= every
 }
 
 // reach notes the source's newest revision as a goal, and reports whether a goal is reached

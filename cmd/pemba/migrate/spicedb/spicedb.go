@@ -32,10 +32,13 @@ type Import struct {
 	Pemba    grpc.ClientConnInterface
 	Reporter migrate.Reporter
 	Replace  bool // copy although Pemba has data of its own, or a complete copy
-	Forever  bool // keep trying while a server is away
+	Forever  bool // the run follows, so it keeps trying while a server is away
 
 	// Schema, if set, is used instead of the text that the source has at the start.
 	Schema string
+	// MaxStaleness is the age of the copy above which Pemba fails checks. Zero means no limit,
+	// and nil keeps the stored one.
+	MaxStaleness *time.Duration
 	// Quarantine lets a copy go on despite relationships that Pemba cannot store.
 	Quarantine bool
 	// Back reverses the direction: Source is a Pemba, and the connection Pemba leads to a SpiceDB.
@@ -78,6 +81,8 @@ func (m *Import) Begin(ctx context.Context) (complete bool, err error) {
 	switch {
 	case m.Replace && m.Back:
 		return false, m.endImport(ctx)
+	case m.Forever && m.state.ended() != nil:
+		return false, m.state.ended()
 	case m.Replace:
 		return false, nil
 	case m.state.exported:

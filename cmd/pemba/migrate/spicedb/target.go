@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -19,12 +20,13 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
+	"github.com/pemba-authz/pemba/internal/importstate"
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 // stateKey is the document that holds the state.
-const stateKey = "pemba-import/spicedb"
+const stateKey = importstate.Key
 
 // state is how far the import has come.
 type state struct {
@@ -35,6 +37,11 @@ type state struct {
 	current  time.Time // the target has everything that the source had then; zero in a state of 0.2.0
 	exported bool      // an export has written to the source since
 	version  uint64    // of the document; writes depend on it, so that two runs do not mix
+
+	finished  bool          // by Finish
+	following bool          // a follower is expected to keep the copy current
+	limit     time.Duration // see Import.MaxStaleness
+	checked   uint64        // revision of Pemba up to which no other client has written; 0 means version
 }
 
 func digest(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
@@ -52,6 +59,8 @@ func (m *Import) loadTarget(ctx context.Context) error {
 	m.state = state{
 		source: f["source"].GetStringValue(), complete: f["complete"].GetBoolValue(), schema: f["schema"].GetStringValue(),
 		position: position{token: f["revision"].GetStringValue()}, version: read.GetDocument().GetVersion(), exported: f["exported"].GetBoolValue(),
+		finished: f["finished"].GetBoolValue(), following: f["following"].GetBoolValue(), checked: uint64(f["checked"].GetNumberValue()),
+		limit: time.Duration(f["max_staleness_seconds"].GetNumberValue() * float64(time.Second)),
 	}
 	if at := f["current_as_of"].GetStringValue(); at != "" {
 		err := errors.Join(m.state.current.UnmarshalText([]byte(at)), json.Unmarshal([]byte(f["seen"].GetStringValue()), &m.state.position.seen))
@@ -84,7 +93,9 @@ func (m *Import) commit(ctx context.Context, s *schema.Schema, updates []*v1.Rel
 	if m.Back {
 		err = m.writeBack(ctx, text, updates)
 	} else {
-		next.version, err = m.transact(ctx, &pembav1.ImportTransactionRequest{Schema: text, Updates: updates}, next)
+		var since uint64
+		next, since = m.stamped(next)
+		next.version, err = m.transact(ctx, &pembav1.ImportTransactionRequest{Schema: text, Updates: updates}, next, since)
 	}
 	if err == nil {
 		m.state, m.stored = next, s
@@ -94,7 +105,7 @@ func (m *Import) commit(ctx context.Context, s *schema.Schema, updates []*v1.Rel
 
 // transact writes a transaction to Pemba, unless another run has taken over. It returns the
 // new version of the state.
-func (m *Import) transact(ctx context.Context, tx *pembav1.ImportTransactionRequest, s state) (version uint64, err error) {
+func (m *Import) transact(ctx context.Context, tx *pembav1.ImportTransactionRequest, s state, soleWriterSince uint64) (version uint64, err error) {
 	seen, err := json.Marshal(s.position.seen)
 	if err != nil {
 		return 0, err
@@ -102,6 +113,8 @@ func (m *Import) transact(ctx context.Context, tx *pembav1.ImportTransactionRequ
 	value, err := structpb.NewValue(map[string]any{
 		"source": s.source, "complete": s.complete, "revision": s.position.token, "seen": string(seen),
 		"schema": s.schema, "current_as_of": timeText(s.current), "quarantined": len(m.held),
+		"following": s.following, "max_staleness_seconds": s.limit.Seconds(),
+		"checked": s.checked, "sole_writer_since": strconv.FormatUint(soleWriterSince, 10),
 	})
 	if err != nil {
 		return 0, err
@@ -119,9 +132,11 @@ func (m *Import) transact(ctx context.Context, tx *pembav1.ImportTransactionRequ
 	switch code := status.Code(err); {
 	case code == codes.Unimplemented:
 		return 0, fmt.Errorf("this import needs a Pemba of version 0.3.0 or later; upgrade the server: %w", err)
+	case code == codes.FailedPrecondition && strings.Contains(err.Error(), importstate.Diverged):
+		return 0, migrate.Conflictf("%v; if clients have switched, run `pemba import spicedb --finish`; %s", err, startOver)
 	case code == codes.FailedPrecondition && m.loadTarget(ctx) == nil && m.state.version != mine:
-		if m.state.exported {
-			return 0, errExported
+		if err := m.state.ended(); err != nil {
+			return 0, err
 		}
 		return 0, migrate.Conflictf("another `pemba import spicedb` writes to this Pemba; run one at a time")
 	}

@@ -12,17 +12,20 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/importstate"
 	"github.com/pemba-authz/pemba/schema"
 )
 
 // Verify compares the schema, every relationship, the assertions of a file, and up to n
 // checks with a running source. It also returns the number of relationships in Pemba.
 func (m *Import) Verify(ctx context.Context, n int) (*migrate.Verdict, int, error) {
+	ctx = metadata.AppendToOutgoingContext(ctx, importstate.VerifyHeader, "true")
 	v, sample := &migrate.Verdict{}, &migrate.Sample[*v1.Relationship]{Size: n}
 	caveated, found := &migrate.Sample[*v1.Relationship]{Size: n/8 + 1}, m.newFindings(m.obstacles == 0)
 	if err := m.loadSchema(ctx); err != nil {
