@@ -110,9 +110,6 @@ func (w *watcher) start(cursor *v1.ZedToken) error {
 		return err
 	}
 	w.sent = snap.Revision()
-	if bugWatchGap && cursor != nil && w.sent < w.replica.Head() {
-		w.sent++
-	}
 	snap.Close()
 	return nil
 }
