@@ -129,7 +129,7 @@ test-race: need-cc ## all other packages, with the race detector; uses Node.js
 	$(RACED) ./server ./server/replica $(filter-out $(shell $(GO) list $(ALONE) ./server/chaos ./server ./server/replica),$(shell $(GO) list ./...))
 
 test-race-chosen: need-cc ## the concurrent tests of test-alone, with the race detector
-	$(RACED) -run '(Race|Beside|InFlight|Hears)$$' ./server/store
+	$(RACED) -run '(Race|Beside|InFlight)$$' ./server/store
 	$(RACED) -run '^TestServeScript$$/^(serve|peers|schedule)$$' ./cmd/pemba
 
 test-inputs: ## seeded mutations for every fuzz target, MUTATIONS=20000 each

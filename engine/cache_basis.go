@@ -99,7 +99,7 @@ func (b *basis) since(from int, depth int32) ([]Mark, bool) {
 			ok = b.collect(Mark(n))
 		case noteRefer:
 			// What was found later is logged in this part itself.
-			if start, end := n.part(); start < from && !bugStaleAnswer {
+			if start, end := n.part(); start < from {
 				ok = b.follow(start, end)
 			}
 		case noteOpen:

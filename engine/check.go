@@ -371,7 +371,7 @@ func (w *walk) intersection(x *schema.Intersection, r *schema.Relation, id strin
 
 func (w *walk) exclusion(x *schema.Exclusion, r *schema.Relation, id string, hops int) (value, error) {
 	base, err := w.expr(x.Base, r, id, hops)
-	if err != nil || base.most == no || bugLostExclusion {
+	if err != nil || base.most == no {
 		return base, err
 	}
 	if r.Unstratified && w.engine.OpenFGA {

@@ -97,7 +97,7 @@ func (w *walk) fixpoint(n node, known *entry, hops int) (value, error) {
 			known.value.low, known.status = closed, final
 			w.changed, w.rose = changedBefore, roseBefore
 			return known.value, nil
-		case v.low < known.place && (!bugCutDenial || v.most != no):
+		case v.low < known.place:
 			known.status, known.round = assumed, w.round
 			w.lower(mark, v.low)
 			w.below = append(w.below, known)

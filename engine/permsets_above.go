@@ -17,7 +17,7 @@ func (d *differ) linksAbove(todo []node) error {
 		seen[n] = true
 		for _, u := range d.plan.above[n.relation.Index] {
 			readers := d.plan.kinds[u.Index].readers
-			if u.kind != schema.Arrow || len(readers) == 0 || bugSetsArrows {
+			if u.kind != schema.Arrow || len(readers) == 0 {
 				continue
 			}
 			err := eachUser(n, &u, d.after.eachHolder, func(id string) error {
@@ -108,7 +108,7 @@ func arrowsBy(rel *schema.Relation) []user {
 // follow goes from a set up to those that are made of it.
 func (c *ascent) follow(n node, u *user) error {
 	k := &c.plan.kinds[u.Index]
-	if !k.decides && (!u.closed || len(k.readers) == 0) || u.kind == schema.Userset && bugSetsGroups {
+	if !k.decides && (!u.closed || len(k.readers) == 0) {
 		return nil
 	}
 	eachHolder := c.after.eachHolder
@@ -201,9 +201,6 @@ func (c *ascent) find() error {
 		}
 		who.all = set.Unstratified
 		for _, r := range []*SetReader{c.before, c.after} {
-			if r == c.before && bugSetsBefore {
-				continue
-			}
 			for _, s := range c.plan.subjects {
 				found := map[string]bool{}
 				if err := r.candidates(operation{nil, set}, subject.ID, s, found); err != nil {

@@ -172,7 +172,7 @@ func (d *differ) change(c *Relationship) error {
 	for _, k := range d.plan.kinds[rel.Index].readers {
 		n := node{k.Relation, c.Resource.ID}
 		switch {
-		case k.narrows && !bugSetsOperators:
+		case k.narrows:
 			m := d.mark(n)
 			m.links = true
 			m.members.add(everySubject)
@@ -216,7 +216,7 @@ func (d *differ) mentioned(o Object) error {
 		return nil
 	}
 	for _, r := range t.Members {
-		if !d.plan.kinds[r.Index].bare || bugSetsObjects {
+		if !d.plan.kinds[r.Index].bare {
 			continue
 		}
 		before, err := d.before.Mentioned(o)
@@ -294,7 +294,7 @@ func (d *differ) settle(n node, m *mark, unnamed map[MemberRow]State) error {
 			return err
 		}
 		for _, s := range m.through {
-			if resolved && !bugSetsResolved {
+			if resolved {
 				m.members.add(s)
 			}
 		}

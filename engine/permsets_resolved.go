@@ -46,7 +46,7 @@ func (r *Resolved) note(n node, resolved bool) {
 		k = &resolvedKind{holds: map[string][]holding{}, holders: map[holding]map[string]bool{}, unread: map[string]bool{}}
 		r.kinds[n.relation] = k
 	}
-	if k == nil || k.many || r.complete && bugSetsKept {
+	if k == nil || k.many {
 		return
 	}
 	switch _, known := k.holds[n.id]; {

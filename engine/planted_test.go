@@ -3,29 +3,19 @@ package engine_test
 import (
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/pemba-authz/pemba/internal/planted"
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
-
-// inPlanted is the environment variable with the bug to plant. TestPlantedBugs sets
-// it for the tests that it starts.
-const inPlanted = "PEMBA_PLANTED_BUG"
 
 // TestPlantedBugs proves that TestWorlds and TestPermissionSets find bugs. It runs
 // them with one planted bug at a time; each time, they must fail and print a world
 // that shows the bug.
 func TestPlantedBugs(t *testing.T) {
 	testenv.Long(t, "builds the package again")
-	if bug := os.Getenv(inPlanted); bug != "" {
-		t.Fatalf("started by itself, for %s", bug)
-	}
-	planted := filepath.Join(t.TempDir(), "planted.test")
-	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-w", "-tags", "planted", "-o", planted).CombinedOutput(); err != nil {
-		t.Fatalf("building the tests with planted bugs: %v\n%s", err, out)
-	}
+	binary := planted.BuildTests(t, "..")
 	for _, bug := range []string{
 		"cut_denial", "lost_exclusion", "caveat_and_or", "caveat_error",
 		"sets_groups", "sets_arrows", "sets_operators", "sets_resolved", "sets_before", "sets_objects", "sets_kept",
@@ -35,11 +25,11 @@ func TestPlantedBugs(t *testing.T) {
 			if strings.HasPrefix(bug, "sets_") {
 				finds = "TestPermissionSets"
 			}
-			cmd := exec.Command(planted, "-test.run", "^"+finds+"$")
+			cmd := exec.Command(binary, "-test.run", "^"+finds+"$")
 			if bug == "sets_kept" { // one world in some thousand shows it, and 2761 does
 				cmd.Args = append(cmd.Args, "-seed", "2700", "-setworlds", "100")
 			}
-			cmd.Env = append(os.Environ(), inPlanted+"="+bug, "PEMBA_SOAK=")
+			cmd.Env = append(os.Environ(), planted.Env+"="+bug, "PEMBA_SOAK=")
 			out, err := cmd.CombinedOutput()
 			switch {
 			case err == nil:

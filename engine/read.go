@@ -230,7 +230,7 @@ func (w *walk) held(t *Trait, s *source, subject *Subject) (value, error) {
 	verdict, missing, err := w.evaluate(c, t)
 	if err != nil {
 		failed := valueFailed(Relationship{Resource: s.resource(), Relation: s.relation.Name, Subject: *subject}, err)
-		if w.engine.Strict || bugCaveatError {
+		if w.engine.Strict {
 			return value{}, failed.failed
 		}
 		failed.until, w.failed = v.until, true

@@ -100,9 +100,6 @@ func and(a, b value) value {
 	if b.most == no {
 		return b
 	}
-	if bugCaveatAndOr && (a.truth == conditional || b.truth == conditional) {
-		return value{standing: standing{max(a.truth, b.truth), max(a.most, b.most), min(a.low, b.low)}, until: never}
-	}
 	return value{
 		standing: standing{both(a.truth, b.truth), both(a.most, b.most), min(a.low, b.low)},
 		until:    min(a.until, b.until),

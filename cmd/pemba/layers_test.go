@@ -108,12 +108,13 @@ var layers = map[string]room{
 		others: []string{"github.com/go-jose/go-jose/v4", "github.com/rs/cors", "github.com/zitadel/oidc/v3"},
 	},
 	"server/replica": {
-		ours: []string{"server/api/pemba/peer/v1", "server/store", "engine", "engine/caveat", "schema", "schema/syntax"},
+		ours: []string{"server/api/pemba/peer/v1", "server/replica/internal/raftfix", "server/store", "engine", "engine/caveat", "schema", "schema/syntax"},
 		others: []string{
 			"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt", "golang.org/x/sync/semaphore",
 			"google.golang.org/grpc", "google.golang.org/protobuf",
 		},
 	},
+	"server/replica/internal/raftfix": {others: []string{"github.com/hashicorp/raft"}},
 	"server/replica/peer": {
 		ours:   []string{"internal/certwatch", "server/api/pemba/peer/v1", "server/reload", "server/textfile"},
 		others: []string{"github.com/hashicorp/raft", "google.golang.org/grpc"},
@@ -134,6 +135,7 @@ var layers = map[string]room{
 	"internal/certwatch":         {},
 	"internal/importstate":       {},
 	"internal/pagesize":          {others: []string{"google.golang.org/grpc"}},
+	"internal/planted":           {},
 	"internal/shapes":            {ours: []string{"engine"}},
 	"internal/testenv":           {},
 	"server/api/pemba/peer/v1": {
@@ -158,8 +160,13 @@ var layers = map[string]room{
 			"google.golang.org/genproto/googleapis/api", "google.golang.org/grpc", "google.golang.org/protobuf",
 		},
 	},
+	"server/store/internal/fileio": {},
+	"server/store/internal/badgerguard": {
+		ours:   []string{"server/store/internal/fileio"},
+		others: []string{"github.com/dgraph-io/badger/v4", "google.golang.org/protobuf"},
+	},
 	"server/store": {
-		ours:   []string{"engine", "engine/caveat", "schema", "schema/syntax"},
+		ours:   []string{"server/store/internal/badgerguard", "server/store/internal/fileio", "engine", "engine/caveat", "schema", "schema/syntax"},
 		others: []string{"github.com/dgraph-io/badger/v4", "github.com/dgraph-io/ristretto/v2", "github.com/maypok86/otter/v2", "google.golang.org/protobuf"},
 	},
 	// Records of chains follow each other as the store says.
@@ -182,7 +189,7 @@ var layers = map[string]room{
 }
 
 // testsOnly may be imported by tests alone.
-var testsOnly = []string{"engine/enginetest", "internal/shapes", "internal/testenv", "server/bubble"}
+var testsOnly = []string{"engine/enginetest", "internal/planted", "internal/shapes", "internal/testenv", "server/bubble"}
 
 // listed is what `go list` says of a package.
 type listed struct {

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/pemba-authz/pemba/internal/planted"
 )
 
 // node is one process of the cluster, and what is needed to start it again.
@@ -65,7 +67,7 @@ func (n *node) start() error {
 	args := append([]string{"serve", "--data-dir", n.dir, "--grpc-addr", n.grpc(), "--http-addr", n.http(),
 		"--metrics-addr", n.metrics(), "--raft-addr", n.raft(), "--log-format", "json"}, n.args...)
 	cmd := exec.Command(n.program, args...)
-	cmd.Env = append(os.Environ(), clockEnv+"="+n.clockLink(), "PEMBA_PLANTED_BUG="+n.bug, hangEnv+"="+n.hangs(), "GOMAXPROCS=2")
+	cmd.Env = append(os.Environ(), clockEnv+"="+n.clockLink(), planted.Env+"="+n.bug, hangEnv+"="+n.hangs(), "GOMAXPROCS=2")
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // with the tests
 	if _, err := fmt.Fprintf(log, "=== %s start\n", time.Now().Format(time.StampMilli)); err != nil {

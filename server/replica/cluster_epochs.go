@@ -41,7 +41,7 @@ func errNewerEpoch(ours, newest uint64) error {
 // own, and reports whether it did.
 func (r *Replica) stopIfOlder(theirs clusterEpoch) bool {
 	ours := *r.history.Load()
-	if bugTwoHistories || !theirs.supersedes(ours) {
+	if !theirs.supersedes(ours) {
 		return false
 	}
 	r.noting.Lock() // Close waits for it

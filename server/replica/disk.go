@@ -14,7 +14,7 @@ import (
 // follow a leader that can commit nothing. That is why every write to the disk is
 // watched from outside.
 //
-// After Config.DiskStall, this node stops sending to the others (raft_quiet.go), so
+// After Config.DiskStall, this node stops sending to the others (raftfix.Quiet), so
 // that they elect another leader, and is not ready any more. After
 // Config.DiskStallExit the node ends, because such a write cannot be cancelled.
 
@@ -167,9 +167,6 @@ func (r *Replica) stuck() error {
 // watchDisk reacts to a write that does not end. It must not wait for anything that
 // may wait for the disk, such as the program's log.
 func (r *Replica) watchDisk() {
-	if bugDeafDisk {
-		return
-	}
 	n := r.node
 	stall, changed := r.disk.look(r.config.DiskStall)
 	if changed {

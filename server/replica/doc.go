@@ -25,8 +25,8 @@
 //     staleness.go knows how old the state of this member may be.
 //   - log_*.go is the log on disk, snapshots.go its snapshots, which also bring members up
 //     to date that are too far behind.
-//   - raft_*.go is between raft and the network. It also works around defects of
-//     hashicorp/raft.
+//   - transport.go is between raft and the network. internal/raftfix works around defects
+//     of hashicorp/raft.
 //   - bootstrap.go founds or joins a cluster. members*.go has the members and their state,
 //     autopilot.go changes the membership automatically, and recover.go is for a cluster
 //     that has lost its majority. history*.go identifies histories and stops rivals,

@@ -120,9 +120,6 @@ func plainly(err error, address string, within time.Duration) error {
 // readIndex returns a revision that includes everything that any member has
 // acknowledged.
 func (r *Replica) readIndex(ctx context.Context) (store.Revision, error) {
-	if bugReadStale {
-		return r.Head(), nil
-	}
 	if r.node.only() { // nothing to wait for, so no timer is needed
 		if rev, err := r.node.lead(); err == nil {
 			return rev, nil

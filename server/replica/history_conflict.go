@@ -123,7 +123,7 @@ func (r *Replica) fence(c *peerv1.Conflict) {
 	r.noting.Lock() // Close waits for it
 	defer r.noting.Unlock()
 	old := r.rivalry.conflict.Load()
-	if bugTwoHistories || isClosed(r.stop) || old != nil && old.GetHistory().GetEpoch() >= c.GetHistory().GetEpoch() {
+	if isClosed(r.stop) || old != nil && old.GetHistory().GetEpoch() >= c.GetHistory().GetEpoch() {
 		return
 	}
 	r.enterConflict(c)

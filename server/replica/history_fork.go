@@ -97,7 +97,7 @@ func (r *Replica) meetForked(id string, s *peerv1.Standing) {
 func (r *Replica) guardLog(l *raftTransport, f *files) {
 	l.guard.Store(new(func(command any) error {
 		if a, ok := command.(*raft.AppendEntriesRequest); ok {
-			switch index, running := r.overwritten(f, a), l.raft.Load(); {
+			switch index, running := r.overwritten(f, a), l.loop.Raft(); {
 			case index == 0:
 			case running == nil:
 				return errNoLeader(nil)

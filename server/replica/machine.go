@@ -85,10 +85,6 @@ func (m *machine) apply(l *raft.Log) any {
 	}
 	c, err := decodeCommand(l.Data)
 	var a *applied
-	// The planted bug spares the first entries, which set a test up.
-	if err == nil && bugLostEntry && l.Index > 30 && len(c.tx.Updates) > 0 && time.Now().UnixNano()%64 == 0 {
-		return &applied{outcome: store.Outcome{Revision: m.store.Head()}}
-	}
 	if err == nil {
 		a, err = m.applyNew(store.Revision(l.Index), c, l.Data)
 	}
@@ -174,7 +170,7 @@ func (m *machine) applyKeyed(rev store.Revision, c *command, data []byte) (*appl
 	if c.kind == kindImport {
 		sum = m.state.stages.digest(c)
 	}
-	if old := m.state.retries.find(c.key); old != nil && !bugLostRetry {
+	if old := m.state.retries.find(c.key); old != nil {
 		m.state.stages.drop([]uint64{c.stage})
 		if old.digest == sum || c.stage != 0 && old.stage == c.stage {
 			return &applied{outcome: old.outcome, refusal: old.refusal, repeated: true}, nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pemba-authz/pemba/server/replica/internal/raftfix"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -57,7 +58,7 @@ type node struct {
 func raftConfig(c *Config, id raft.ServerID, notify chan bool) *raft.Config {
 	config := raft.DefaultConfig()
 	config.LocalID = id
-	config.LogOutput = &logWriter{log: c.Logger, now: time.Now}
+	config.LogOutput = raftfix.NewLogWriter(c.Logger)
 	config.LogLevel = "WARN"
 	config.NotifyCh = notify
 	config.BatchApplyCh = true
@@ -89,7 +90,7 @@ func (r *Replica) startNode(f *files) error {
 	c := &r.config
 	notify := make(chan bool, 1)
 	config := raftConfig(c, r.id, notify)
-	l := newRaftTransport(&quietTransport{c.Network.Transport(), r.hushed}, r.id, func() clusterEpoch { return *r.history.Load() })
+	l := newRaftTransport(raftfix.Quiet(c.Network.Transport(), r.hushed), r.id, func() clusterEpoch { return *r.history.Load() })
 	l.heed.Store(new(func(h clusterEpoch) { r.stopIfOlder(h) }))
 	l.refused.Store(new(r.checkEpochSoon))
 	r.guardLog(l, f)
@@ -104,9 +105,9 @@ func (r *Replica) startNode(f *files) error {
 		err = raft.BootstrapCluster(config, f.logs, f.stable, f.snapshots, l, only(r.id, c.Network.Address()))
 	}
 	if err == nil {
-		machine := &waitedMachine{&measuredMachine{r.machine, r.meters}, l.loop}
-		n.raft, err = raft.NewRaft(config, machine, &waitedLog{&measuredLog{&watchedLog{f.logs, r.disk}, r.meters}, l.loop}, &watchedStable{f.stable, r.disk}, f.snapshots, n.transfers)
-		l.raft.Store(n.raft)
+		machine := l.loop.Machine(&measuredMachine{r.machine, r.meters})
+		n.raft, err = raft.NewRaft(config, machine, l.loop.Log(&measuredLog{&watchedLog{f.logs, r.disk}, r.meters}), &watchedStable{f.stable, r.disk}, f.snapshots, n.transfers)
+		l.loop.Started(n.raft)
 	}
 	if err != nil {
 		l.close()
@@ -219,7 +220,7 @@ func (n *node) answerSoon(ctx context.Context, f raft.Future) error {
 
 // answerUnless waits until ctx ends or over is closed, which it must be when the node stops.
 func (n *node) answerUnless(ctx context.Context, over chan struct{}, f raft.Future) (err error) {
-	if endWith(f, over) && ctx.Done() == nil { // saves each write a goroutine
+	if raftfix.EndWith(f, over) && ctx.Done() == nil { // saves each write a goroutine
 		err = f.Error()
 	} else {
 		answered := make(chan error, 1)

@@ -98,9 +98,6 @@ func (r *Replica) Snapshot(ctx context.Context, c Consistency) (*Snapshot, error
 	if c.Mode == AtExactSnapshot {
 		return r.SnapshotAt(named)
 	}
-	if bugOldSnapshot && c.Mode == MinimizeLatency {
-		return r.SnapshotAt(r.Head() - min(r.Head()-1, store.Revision(time.Now().UnixNano()%8)))
-	}
 	if reader, ok := ctx.Value(ReaderKey{}).(Reader); ok {
 		reader.Reads(ctx, age)
 	}

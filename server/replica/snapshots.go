@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pemba-authz/pemba/server/replica/internal/raftfix"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -83,7 +84,7 @@ type snapshots struct {
 	raft.SnapshotStore
 	settle func(store.Revision) error
 	newest atomic.Uint64 // index of the newest one; 0 for none
-	loop   *loop         // it waits while snapshots of other members are written; nil until raft starts
+	loop   *raftfix.Loop // it waits while snapshots of other members are written; nil until raft starts
 	disk   *diskWatch    // nil until raft starts
 
 	dump  func(io.Writer, store.Revision) error // writes the stored data at a revision
@@ -99,7 +100,7 @@ func openSnapshots(c *Config) (*snapshots, error) {
 	if err := removeLeftovers(filepath.Join(dir, "snapshots")); err != nil {
 		return nil, fmt.Errorf("opening the snapshots of the log: %w", err)
 	}
-	s, err := raft.NewFileSnapshotStore(dir, 1, &logWriter{log: c.Logger, now: time.Now})
+	s, err := raft.NewFileSnapshotStore(dir, 1, raftfix.NewLogWriter(c.Logger))
 	if err != nil {
 		return nil, fmt.Errorf("opening the snapshots of the log: %w", err)
 	}
@@ -175,7 +176,7 @@ func (k *sink) waiting(f func()) {
 		f()
 		return
 	}
-	k.snapshots.loop.waiting(f)
+	k.snapshots.loop.Waiting(f)
 }
 
 // Close implements raft.SnapshotSink. It makes the snapshot durable.

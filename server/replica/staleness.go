@@ -114,7 +114,7 @@ func (r *Replica) newest(ctx context.Context) error {
 // freshness. If it is above Config.MaxStaleness, it waits for a newer state.
 func (r *Replica) bounded(ctx context.Context) (time.Duration, error) {
 	age, most := r.fresh.age(), r.config.MaxStaleness
-	if most <= 0 || age <= most || bugAnyAge {
+	if most <= 0 || age <= most {
 		return age, nil
 	}
 	if err := r.newest(ctx); err != nil {

@@ -8,7 +8,9 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
 	"github.com/dgraph-io/badger/v4/pb"
-	"github.com/dgraph-io/badger/v4/table"
+
+	"github.com/pemba-authz/pemba/server/store/internal/badgerguard"
+	"github.com/pemba-authz/pemba/server/store/internal/fileio"
 )
 
 // backend is all that the rest of the package uses of Badger: apply at a revision,
@@ -16,8 +18,8 @@ import (
 // keeps versions could replace it.
 type backend struct {
 	db    *badger.DB
-	dir   string // empty in memory
-	watch *watch // nil in memory
+	dir   string             // empty in memory
+	watch *badgerguard.Watch // nil in memory
 
 	config *Config // of the store
 }
@@ -38,7 +40,6 @@ const (
 	memTableSize    = 32 << 20 // 15 % of it is the limit of a transaction: 4.8 MiB, 52,000 keys
 	valueLogSize    = 16 << 20 // no value is large enough to be stored there
 	valueThreshold  = 64 << 10
-	badgerManifest  = "MANIFEST"
 	walPattern      = "*.mem"
 	valueLogPattern = "*.vlog"
 )
@@ -68,7 +69,7 @@ func openWith(o badger.Options, c *Config) (*backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.watch = newWatch(o.Dir, c.Failed, b.requireSpace)
+	b.watch = badgerguard.NewWatch(o.Dir, c.Failed, b.requireSpace, func(err error) error { return &StorageError{Op: "writing", Err: err} })
 	o = o.WithLogger(b.watch).WithNumMemtables(max(o.NumMemtables, len(logs)))
 	opened := make(chan error, 1)
 	go func() {
@@ -78,14 +79,14 @@ func openWith(o badger.Options, c *Config) (*backend, error) {
 	}()
 	select {
 	case err = <-opened:
-	case <-b.watch.broken: // Badger waits for a compaction that will never end
+	case <-b.watch.Broken(): // Badger waits for a compaction that will never end
 		return nil, b.fault()
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err := b.watch.open(b.db); err != nil {
-		b.watch.fail(err)
+	if err := b.watch.Open(b.db); err != nil {
+		b.watch.Fail(err)
 		return nil, err
 	}
 	return b, nil
@@ -96,7 +97,7 @@ func (b *backend) fault() error {
 	if b.watch == nil {
 		return nil
 	}
-	return b.watch.fault()
+	return b.watch.Fault()
 }
 
 func backendOptions(dir string, memTable int64) badger.Options {
@@ -108,32 +109,13 @@ func backendOptions(dir string, memTable int64) badger.Options {
 		WithNumVersionsToKeep(1).   // below the discard timestamp; all versions above it are kept
 		WithMemTableSize(memTable).
 		WithNumMemtables(2).
-		WithNumCompactors(compactors).
+		WithNumCompactors(badgerguard.Compactors).
 		WithCompression(options.None).
 		WithBlockCacheSize(0).
 		WithIndexCacheSize(0).
 		WithChecksumVerificationMode(options.OnTableRead). // otherwise a damaged table returns wrong data or panics
 		WithValueLogFileSize(valueLogSize).
 		WithValueThreshold(valueThreshold)
-}
-
-// listedTables returns the names of the tables in the database of a directory, none
-// if their list cannot be read.
-func listedTables(dir string) []string {
-	f, err := os.Open(filepath.Join(dir, badgerManifest))
-	if err != nil {
-		return nil
-	}
-	defer func() { _ = f.Close() }() // only read
-	m, _, err := badger.ReplayManifestFile(f, 0, badger.DefaultOptions(dir))
-	if err != nil {
-		return nil
-	}
-	var names []string
-	for id := range m.Tables {
-		names = append(names, table.IDToFilename(id))
-	}
-	return names
 }
 
 // close closes the database. After a fault it leaves the files as they are, as if
@@ -143,19 +125,19 @@ func (b *backend) close() error {
 	if b.watch == nil {
 		return b.db.Close()
 	}
-	if err := b.watch.heard(); err != nil {
+	if err := b.watch.Check(); err != nil {
 		return err
 	}
 	if err := b.roomToClose(); err != nil {
 		return err
 	}
-	b.watch.closes()
+	b.watch.Closing()
 	closed := make(chan error, 1)
 	go func() { closed <- b.db.Close() }()
 	select {
 	case err := <-closed:
-		return errors.Join(err, b.watch.closed())
-	case <-b.watch.broken:
+		return errors.Join(err, b.watch.Closed())
+	case <-b.watch.Broken():
 		return b.fault()
 	}
 }
@@ -193,7 +175,7 @@ func (b *backend) await(ended <-chan error) error {
 	select {
 	case err := <-ended:
 		return err
-	case <-b.watch.broken:
+	case <-b.watch.Broken():
 		return b.fault()
 	}
 }
@@ -312,7 +294,7 @@ func (b *backend) barrier() error {
 	if b.dir == "" {
 		return nil
 	}
-	if err := b.watch.heard(); err != nil {
+	if err := b.watch.Check(); err != nil {
 		return err
 	}
 	for _, pattern := range []string{walPattern, valueLogPattern} {
@@ -334,21 +316,12 @@ func (b *backend) sync(name string) error {
 	if b.config.Syncing != nil {
 		defer b.config.Syncing()()
 	}
-	return syncFile(name)
+	return fileio.Sync(name)
 }
 
-// syncFile makes a file or directory durable, including what was written through a
-// memory map.
-func syncFile(name string) error {
-	f, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	err = f.Sync()
-	if err != nil {
-		err = &syncError{err}
-	}
-	return errors.Join(err, f.Close())
+// checkBlocks verifies the checksums of all tables, and calls rest after each block.
+func (b *backend) checkBlocks(rest func(read int) error) error {
+	return badgerguard.CheckBlocks(b.db, b.dir, rest)
 }
 
 // size returns the bytes of the tables. The newest writes are not in a table yet.

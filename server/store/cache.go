@@ -248,9 +248,6 @@ func (c *cache) changed(rev Revision, changes []*change, schema bool) {
 	}
 	marks := c.marks[:0]
 	for _, ch := range changes {
-		if bugStaleCache && ch.Op == Delete {
-			continue
-		}
 		subject := ch.Relationship.Subject
 		set := c.hash(setKey{ch.Relationship.Resource, ch.Relationship.Relation})
 		if c.answers != nil {

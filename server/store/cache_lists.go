@@ -128,7 +128,7 @@ func (t *lists) right(l *list, rev Revision, subject *engine.Subject, mark engin
 		return false
 	}
 	changed := Revision(l.changed.Load())
-	return rev < changed || subject.ID != "" && (bugStaleList || !t.answers.changedAfter(mark, changed-1))
+	return rev < changed || subject.ID != "" && !t.answers.changedAfter(mark, changed-1)
 }
 
 // put keeps a list that was found at a revision. It returns nil if there is no room, if

@@ -7,6 +7,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/pemba-authz/pemba/server/store/internal/badgerguard"
+	"github.com/pemba-authz/pemba/server/store/internal/fileio"
 )
 
 // Badger cannot tell that its list of tables has lost its end. It would take the
@@ -32,7 +35,7 @@ func (d *directory) checkpoint(o origin, rev Revision) error {
 	if o.name == databaseDir {
 		text = strings.TrimSuffix(text, " of "+o.name+"\n") + "\n"
 	}
-	return writeFile(filepath.Join(d.path, checkpointFile), text)
+	return fileio.Write(filepath.Join(d.path, checkpointFile), text)
 }
 
 // durable returns the last recorded revision of the current database, or that of
@@ -66,14 +69,14 @@ func (d *directory) setAside() error {
 		}
 		return describe(d.path, err)
 	}
-	manifest, err := os.ReadFile(filepath.Join(d.database(d.origin), badgerManifest))
+	manifest, err := os.ReadFile(filepath.Join(d.database(d.origin), badgerguard.Manifest))
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
 		return describe(d.path, err)
 	}
-	if err := os.WriteFile(filepath.Join(aside, badgerManifest), manifest, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(aside, badgerguard.Manifest), manifest, 0o600); err != nil {
 		return describe(d.path, err)
 	}
 	tables, err := filepath.Glob(filepath.Join(d.database(d.origin), tablePattern))

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/pemba-authz/pemba/server/store/internal/fileio"
 )
 
 // CURRENT names the database in use. It is replaced atomically, which completes a
@@ -82,10 +84,10 @@ func (d *directory) newName() (string, error) {
 func (d *directory) switchTo(o origin) error {
 	d.noting.Lock()
 	defer d.noting.Unlock()
-	if err := syncFile(d.path); err != nil { // it has the entry of the database's own directory
+	if err := fileio.Sync(d.path); err != nil { // it has the entry of the database's own directory
 		return describe(d.path, err)
 	}
-	if err := writeFile(filepath.Join(d.path, currentFile), fmt.Sprintf(currentFormat, o.name, o.base, o.floor)); err != nil {
+	if err := fileio.Write(filepath.Join(d.path, currentFile), fmt.Sprintf(currentFormat, o.name, o.base, o.floor)); err != nil {
 		return describe(d.path, err)
 	}
 	d.origin = o

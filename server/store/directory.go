@@ -9,6 +9,9 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+
+	"github.com/pemba-authz/pemba/server/store/internal/badgerguard"
+	"github.com/pemba-authz/pemba/server/store/internal/fileio"
 )
 
 // The contents of a data directory besides Badger's own directory. checkpoint.go
@@ -97,8 +100,8 @@ func (d *directory) checkFormat() error {
 	if err := d.removeLeftovers(durable); err != nil {
 		return describe(d.path, err)
 	}
-	if _, err := os.Stat(filepath.Join(d.database(d.origin), badgerManifest)); errors.Is(err, fs.ErrNotExist) && !d.fresh() {
-		return &CorruptError{Dir: d.path, Msg: "the database has no " + badgerManifest}
+	if _, err := os.Stat(filepath.Join(d.database(d.origin), badgerguard.Manifest)); errors.Is(err, fs.ErrNotExist) && !d.fresh() {
+		return &CorruptError{Dir: d.path, Msg: "the database has no " + badgerguard.Manifest}
 	}
 	return nil
 }
@@ -124,7 +127,7 @@ func (d *directory) begin() error {
 			return &FormatError{Dir: d.path, Msg: fmt.Sprintf("is not empty and holds no store (it has %s); name an empty or new directory", n.Name())}
 		}
 	}
-	if err := writeFile(filepath.Join(d.path, formatFile), formatText(d.format)); err != nil {
+	if err := fileio.Write(filepath.Join(d.path, formatFile), formatText(d.format)); err != nil {
 		return describe(d.path, err)
 	}
 	return nil
@@ -150,20 +153,5 @@ func SetJournaled(dir string, journaled bool) error {
 	if journaled {
 		format = formatJournaled
 	}
-	return writeFile(filepath.Join(dir, formatFile), formatText(format))
-}
-
-// writeFile writes a small file atomically.
-func writeFile(name, text string) error {
-	tmp := name + ".tmp"
-	if err := os.WriteFile(tmp, []byte(text), 0o600); err != nil {
-		return err
-	}
-	if err := syncFile(tmp); err != nil {
-		return err
-	}
-	if err := os.Rename(tmp, name); err != nil {
-		return err
-	}
-	return syncFile(filepath.Dir(name))
+	return fileio.Write(filepath.Join(dir, formatFile), formatText(format))
 }

@@ -35,8 +35,8 @@
 //     save large transactions most of their reads.
 //   - tuples*.go keep the relationships of namespaces, which the schema does not apply to.
 //   - snapshot.go reads. With a warm cache (cache*.go), it does not use Badger.
-//   - badger*.go and bulk.go read and write through Badger. compaction_*.go makes sure that
-//     its compactions lose nothing, table_*.go that its tables are complete.
+//   - badger*.go and bulk.go read and write through Badger. internal/badgerguard makes sure
+//     that its compactions lose nothing and that its tables are complete.
 //   - directory.go, current.go and checkpoint.go manage the other files of the directory.
 //     open_at.go opens a store that a log of transactions feeds. That log then keeps the
 //     small state.

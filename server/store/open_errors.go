@@ -3,47 +3,21 @@ package store
 import (
 	"errors"
 	"fmt"
-	"strings"
-	"syscall"
+
+	"github.com/pemba-authz/pemba/server/store/internal/badgerguard"
+	"github.com/pemba-authz/pemba/server/store/internal/fileio"
 )
 
 // Remedy returns what to do about an error that the environment caused, such as a resource
 // limit. It returns "" for other errors, which may mean damage. dir is the data directory.
-func Remedy(dir string, err error) string {
-	if err == nil {
-		return ""
-	}
-	// Badger keeps only the text of the errors that it wraps.
-	text := err.Error()
-	for _, c := range []struct {
-		causes []syscall.Errno
-		remedy string
-	}{
-		{[]syscall.Errno{syscall.EMFILE, syscall.ENFILE}, "raise the limit of open files (ulimit -n, LimitNOFILE)"},
-		{[]syscall.Errno{syscall.EACCES, syscall.EPERM}, "give this user the right to write to the directory and all its files"},
-		{[]syscall.Errno{syscall.EROFS}, "mount the file system read-write"},
-		{[]syscall.Errno{syscall.ENOSPC, syscall.EDQUOT}, "free disk space or inodes"},
-		{[]syscall.Errno{syscall.EFBIG}, "raise the file size limit (ulimit -f)"},
-		{[]syscall.Errno{syscall.ENOMEM}, "allow the process more memory or memory maps (ulimit -v, vm.max_map_count)"},
-		{[]syscall.Errno{syscall.EAGAIN, syscall.EBUSY, syscall.ENOLCK}, "stop other processes that lock its files"},
-		{[]syscall.Errno{syscall.ENODEV, syscall.ENOTSUP}, "use a file system that supports memory maps and locks"},
-		{[]syscall.Errno{syscall.EIO, syscall.ESTALE, syscall.ENOTCONN, syscall.ETIMEDOUT}, "check the disk and its mount"},
-	} {
-		for _, cause := range c.causes {
-			if errors.Is(err, cause) || strings.Contains(text, cause.Error()) && !strings.Contains(dir, cause.Error()) {
-				return c.remedy
-			}
-		}
-	}
-	return ""
-}
+func Remedy(dir string, err error) string { return fileio.Remedy(dir, err) }
 
 // openError returns a *CorruptError, unless err says nothing about the stored data.
 func openError(dir, msg string, err error) error {
 	if remedy := Remedy(dir, err); remedy != "" {
 		return fmt.Errorf("data directory %s cannot be opened: %w; %s, then start again", dir, err, remedy)
 	}
-	if errors.As(err, new(*NoRoomError)) || errors.As(err, new(*lostTableError)) || errors.As(err, new(*syncError)) {
+	if errors.As(err, new(*NoRoomError)) || errors.As(err, new(*badgerguard.LostTableError)) || errors.As(err, new(*fileio.SyncError)) {
 		return err
 	}
 	return &CorruptError{Dir: dir, Msg: msg, Err: err}

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"github.com/pemba-authz/pemba/server/store/internal/badgerguard"
 )
 
 // removeLeftovers removes files without data that a crash has left and Badger would refuse.
@@ -47,7 +49,7 @@ func (d *directory) removeLeftovers(durable Revision) error {
 // mayHoldData is false for the files that Badger creates before its first write-ahead log.
 func mayHoldData(name string) bool {
 	return !slices.Contains([]string{
-		lockFile, badgerManifest, badgerManifest + "-REWRITE", badger.KeyRegistryFileName, badger.KeyRegistryRewriteFileName, "DISCARD",
+		lockFile, badgerguard.Manifest, badgerguard.Manifest + "-REWRITE", badger.KeyRegistryFileName, badger.KeyRegistryRewriteFileName, "DISCARD",
 	}, name)
 }
 

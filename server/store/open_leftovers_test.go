@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/pemba-authz/pemba/server/store/internal/fileio"
 )
 
 func TestOpenWithEmptyLogs(t *testing.T) {
@@ -23,14 +25,14 @@ func TestOpenWithEmptyLogs(t *testing.T) {
 func TestOpenAfterInterruptedCreation(t *testing.T) {
 	for _, names := range [][]string{{"LOCK"}, {"LOCK", "MANIFEST-REWRITE"}, {"MANIFEST", "KEYREGISTRY", "00001.mem"}} {
 		dir := t.TempDir()
-		must(t, writeFile(filepath.Join(dir, formatFile), formatText(formatNumber)))
+		must(t, fileio.Write(filepath.Join(dir, formatFile), formatText(formatNumber)))
 		must(t, os.Mkdir(filepath.Join(dir, databaseDir), 0o700))
 		for _, name := range names {
 			must(t, os.WriteFile(filepath.Join(dir, databaseDir, name), nil, 0o600))
 		}
 		// The same files are damage if something had been stored.
 		c := Config{Dir: dir, memTable: smallMemTable}
-		must(t, writeFile(filepath.Join(dir, checkpointFile), "revision 7\n"))
+		must(t, fileio.Write(filepath.Join(dir, checkpointFile), "revision 7\n"))
 		if _, err := Open(c); !errors.As(err, new(*CorruptError)) {
 			t.Fatalf("%v with a checkpoint: %v", names, err)
 		}

@@ -3,33 +3,23 @@ package store_test
 import (
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"runtime"
 	"testing"
 
+	"github.com/pemba-authz/pemba/internal/planted"
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
-
-// inPlanted is the environment variable with the bug to plant. TestPlantedBugs sets
-// it for the tests that it starts.
-const inPlanted = "PEMBA_PLANTED_BUG"
 
 // TestPlantedBugs proves that the tests find bugs. It runs them with one planted bug at a
 // time; each time, they must fail and say what shows the bug.
 func TestPlantedBugs(t *testing.T) {
 	testenv.Long(t, "builds the package again")
-	if bug := os.Getenv(inPlanted); bug != "" {
-		t.Fatalf("started by itself, for %s", bug)
-	}
-	planted := filepath.Join(t.TempDir(), "planted.test")
-	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-w", "-tags", "planted", "-o", planted).CombinedOutput(); err != nil {
-		t.Fatalf("building the tests with planted bugs: %v\n%s", err, out)
-	}
+	binary := planted.BuildTests(t, "../..")
 	finds := func(bug, test, prints string) {
 		t.Run(bug, func(t *testing.T) {
-			cmd := exec.CommandContext(t.Context(), planted, "-test.run", test)
-			cmd.Env = append(os.Environ(), inPlanted+"="+bug, "PEMBA_SOAK=")
+			cmd := exec.CommandContext(t.Context(), binary, "-test.run", test)
+			cmd.Env = append(os.Environ(), planted.Env+"="+bug, "PEMBA_SOAK=")
 			if out, err := cmd.CombinedOutput(); err == nil || !regexp.MustCompile(prints).Match(out) {
 				t.Errorf("%s should fail and print %q (%v):\n%s", test, prints, err, out)
 			}

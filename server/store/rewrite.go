@@ -193,7 +193,7 @@ func (w *rewrite) install() error {
 	if s.dir != nil {
 		w.path = "" // after an error either may be the current one; the next start removes the other
 		if err := s.switchTo(w.origin, s.state.head); err != nil {
-			old.backend.watch.fail(s.failed)
+			old.backend.watch.Fail(s.failed)
 			return err
 		}
 	}

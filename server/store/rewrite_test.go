@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/server/store/internal/badgerguard"
 )
 
 func must(t *testing.T, err error) {
@@ -141,7 +142,7 @@ func TestCompactFails(t *testing.T) {
 	}
 	p := places(t, s, "u007")[0]
 	rot(t, p.name, p.at, 1)
-	if err := s.Compact(t.Context()); !errors.As(err, new(*damagedError)) {
+	if err := s.Compact(t.Context()); !errors.As(err, new(*badgerguard.DamagedError)) {
 		t.Errorf("with a damaged table: %v", err)
 	}
 	rot(t, p.name, p.at, 1)

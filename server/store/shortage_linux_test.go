@@ -250,3 +250,21 @@ func shortageMissing(t *testing.T, s *Store, round string, acknowledged int) int
 	}
 	return missing
 }
+
+// compactable reports whether there are tables in two levels and no compaction is
+// running, so that Flatten merges them.
+func compactable(s *Store) bool {
+	levels := map[int]bool{}
+	for _, x := range s.db().backend.db.Tables() {
+		levels[x.Level] = true
+	}
+	return len(levels) > 1 && s.db().backend.watch.Idle()
+}
+
+// oneOfMany returns one of many relationships, in no particular order.
+func oneOfMany(n, i int) engine.Relationship {
+	return engine.Relationship{
+		Resource: engine.Object{Type: "document", ID: fmt.Sprintf("%d/%d", (n*7919+i)%1000, n)}, Relation: "viewer",
+		Subject: engine.Subject{Object: engine.Object{Type: "user", ID: fmt.Sprint(i)}},
+	}
+}

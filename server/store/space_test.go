@@ -67,7 +67,7 @@ func TestNoRoom(t *testing.T) {
 			if _, err := s.Apply(3, tx); !errors.As(err, &full) || IsRefusal(err) {
 				t.Errorf("a transaction: %v", err)
 			}
-			if err := s.db().backend.watch.begins(0, true); !errors.As(err, &full) {
+			if err := s.db().backend.watch.BeginTable(0, true); !errors.As(err, &full) {
 				t.Errorf("a table of a compaction: %v", err)
 			}
 			err := s.Close()

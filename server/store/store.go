@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/pemba-authz/pemba/server/store/internal/badgerguard"
 )
 
 // Config is the configuration of a store. Dir or InMemory is required; all other
@@ -176,14 +178,14 @@ func (s *Store) open() error {
 		if durable, err = s.dir.durable(); err != nil {
 			return err
 		}
-		if err := undoCompactions(s.dir.database(from)); err != nil {
+		if err := badgerguard.UndoCompactions(s.dir.database(from)); err != nil {
 			return s.corrupt("the list of tables cannot be repaired", err)
 		}
 		if err := Resync(s.dir.database(from), walPattern, valueLogPattern); err != nil { // tables were checked when they were written
 			return fmt.Errorf("writing files again that the disk did not accept: %w", err)
 		}
-		if err := s.dir.checkTables(); err != nil {
-			return err
+		if name, err := badgerguard.CheckTables(s.dir.database(from)); err != nil {
+			return openError(s.dir.path, fmt.Sprintf("table %s is damaged", name), err)
 		}
 		if err := s.dir.setAside(); err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/store/internal/badgerguard"
 )
 
 // Verify checks what is stored: it recomputes from the relationships at the head
@@ -135,7 +136,7 @@ func (v *verifier) try(step func() error) (err error) {
 			return
 		}
 		err = fmt.Errorf("reading panicked: %.300v", p)
-		if damage := (*damagedError)(nil); errors.As(v.sn.db.backend.checkBlocks(v.steps), &damage) {
+		if damage := (*badgerguard.DamagedError)(nil); errors.As(v.sn.db.backend.checkBlocks(v.steps), &damage) {
 			v.fault("a checksum is wrong: %v", damage)
 			err = nil
 		}
@@ -179,7 +180,7 @@ func (v *verifier) steps(read int) error {
 
 func (v *verifier) blocks() error {
 	err := v.sn.db.backend.checkBlocks(v.steps)
-	if damage := (*damagedError)(nil); errors.As(err, &damage) {
+	if damage := (*badgerguard.DamagedError)(nil); errors.As(err, &damage) {
 		v.fault("a checksum is wrong: %v", err)
 		return nil
 	}
@@ -386,7 +387,7 @@ const recordSize = 100
 
 // compare compares the recomputed state with the one that the transactions kept.
 func (v *verifier) compare() error {
-	if v.got.hash != v.want.hash && !bugBlindVerify {
+	if v.got.hash != v.want.hash {
 		v.fault("the state hash of revision %d is %s, recomputed it is %s", v.want.head, v.want.hash, v.got.hash)
 	}
 	for _, k := range slices.SortedFunc(maps.Keys(v.want.counts), Kind.Compare) {

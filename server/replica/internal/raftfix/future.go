@@ -1,4 +1,4 @@
-package replica
+package raftfix
 
 import (
 	"reflect"
@@ -6,11 +6,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// endWith makes a wait for a future end when stop is closed, and reports whether the
+// EndWith makes a wait for a future end when stop is closed, and reports whether the
 // future can do that. Raft does it for the futures of snapshots. Those of entries have
 // the same field, but raft leaves it empty, so a goroutine that waits for an entry that
 // was accepted while raft stopped would wait for ever.
-func endWith(f raft.Future, stop chan struct{}) bool {
+func EndWith(f raft.Future, stop chan struct{}) bool {
 	v := reflect.ValueOf(f)
 	if v.Kind() != reflect.Pointer {
 		return false // the future has its result

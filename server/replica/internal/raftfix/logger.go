@@ -1,7 +1,8 @@
-package replica
+package raftfix
 
 import (
 	"context"
+	"io"
 	"log/slog"
 	"strings"
 	"sync"
@@ -18,6 +19,9 @@ type logWriter struct {
 	mu   sync.Mutex
 	seen map[string]*repeated // by text and peer
 }
+
+// NewLogWriter returns a writer for raft's log lines.
+func NewLogWriter(log *slog.Logger) io.Writer { return &logWriter{log: log, now: time.Now} }
 
 // repeated is an error that keeps occurring.
 type repeated struct {

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/pemba-authz/pemba/server/replica/internal/raftfix"
 )
 
 // raftTransport is the transport of the log. Raft's messages say neither who they
@@ -20,7 +22,7 @@ import (
 // different histories would be mixed. That is why every message here names its
 // receiver and the sender's history, and is refused if these do not match. The
 // transport also keeps raft from handling some messages in a way that lets logs
-// diverge (raft_heartbeat.go).
+// diverge (package raftfix).
 type raftTransport struct {
 	raft.Transport
 	self    raft.ServerID
@@ -35,8 +37,7 @@ type raftTransport struct {
 
 	calls   chan raft.RPC             // messages for this member
 	handed  atomic.Pointer[time.Time] // when this member last told another one to take over; nil for never
-	raft    atomic.Pointer[raft.Raft] // nil until it has started
-	loop    *loop                     // of raft
+	loop    *raftfix.Loop             // of raft
 	stop    chan struct{}
 	running sync.WaitGroup
 }
@@ -44,7 +45,7 @@ type raftTransport struct {
 var _ raft.WithPreVote = (*raftTransport)(nil)
 
 func newRaftTransport(t raft.Transport, self raft.ServerID, known func() clusterEpoch) *raftTransport {
-	l := &raftTransport{Transport: t, self: self, history: known, calls: make(chan raft.RPC), loop: newLoop(), stop: make(chan struct{})}
+	l := &raftTransport{Transport: t, self: self, history: known, calls: make(chan raft.RPC), loop: raftfix.NewLoop(), stop: make(chan struct{})}
 	l.running.Go(l.receive)
 	return l
 }
@@ -72,7 +73,7 @@ func (l *raftTransport) receive() {
 				continue
 			}
 			if call.Reader != nil {
-				call.Reader = &waitedReader{call.Reader, l.loop}
+				call.Reader = l.loop.Reader(call.Reader)
 			}
 			select {
 			case l.calls <- call:
@@ -120,7 +121,7 @@ func (l *raftTransport) admit(call raft.RPC) bool {
 	l.places.heard(raft.ServerID(sender), l.DecodePeer(header.Addr))
 	switch c := call.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		boundCommit(c)
+		raftfix.BoundCommit(c)
 	case *raft.RequestVoteRequest:
 		l.disqualify(&c.LastLogIndex, &c.LastLogTerm)
 	case *raft.RequestPreVoteRequest:
@@ -142,13 +143,6 @@ func (l *raftTransport) disqualify(lastIndex, lastTerm *uint64) {
 	if *lastIndex < l.committed.Load() {
 		*lastIndex, *lastTerm = 0, 0
 	}
-}
-
-// boundCommit lowers the leader's commit index to the last entry that this message
-// proves the two logs share. Raft would only lower it to the end of this log, which may
-// end with uncommitted entries of an earlier leader: they would be applied.
-func boundCommit(a *raft.AppendEntriesRequest) {
-	a.LeaderCommitIndex = min(a.LeaderCommitIndex, a.PrevLogEntry+uint64(len(a.Entries)))
 }
 
 // unwrap removes the envelope from a sender's id, and returns an error if the
@@ -255,7 +249,7 @@ func (l *raftTransport) Consumer() <-chan raft.RPC { return l.calls }
 func (l *raftTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	l.Transport.SetHeartbeatHandler(func(call raft.RPC) {
 		if l.admit(call) {
-			l.heartbeat(call, handle)
+			l.loop.Heartbeat(call, handle, l.calls, l.stop)
 		}
 	})
 }
@@ -320,5 +314,5 @@ func (l *raftTransport) AppendEntriesPipeline(id raft.ServerID, target raft.Serv
 	if err != nil {
 		return nil, err
 	}
-	return newPipeline(p, l, id), nil
+	return raftfix.NewPipeline(p, func(h raft.RPCHeader) raft.RPCHeader { return l.wrap(h, id) }), nil
 }

@@ -1,4 +1,4 @@
-package store
+package badgerguard
 
 import (
 	"encoding/binary"
@@ -23,29 +23,29 @@ import (
 // panics at some kinds of damage. So the daily verification reads the tables here,
 // block by block, from the files.
 
-// damagedError means that a table does not contain what was written.
-type damagedError struct {
+// DamagedError means that a table does not contain what was written.
+type DamagedError struct {
 	table string
 	err   error
 }
 
-func (e *damagedError) Error() string { return fmt.Sprintf("table %s: %v", e.table, e.err) }
-func (e *damagedError) Unwrap() error { return e.err }
+func (e *DamagedError) Error() string { return fmt.Sprintf("table %s: %v", e.table, e.err) }
+func (e *DamagedError) Unwrap() error { return e.err }
 
-// checkBlocks checks the checksum of every block of every table. It calls rest
-// after each block with the number of bytes read. It returns a *damagedError, or
-// why the tables could not be read.
-func (b *backend) checkBlocks(rest func(read int) error) error {
-	if b.dir == "" {
-		return b.checkMemory()
+// CheckBlocks checks the checksum of every block of every table. It calls rest
+// after each block with the number of bytes read. It returns a *DamagedError, or
+// why the tables could not be read. The tables must not be compressed.
+func CheckBlocks(db *badger.DB, dir string, rest func(read int) error) error {
+	if dir == "" {
+		return checkMemory(db)
 	}
-	for _, t := range b.db.Tables() {
+	for _, t := range db.Tables() {
 		name := table.IDToFilename(t.ID)
-		err := checkFile(filepath.Join(b.dir, name), rest)
-		if damage := (*damagedError)(nil); errors.As(err, &damage) || errors.Is(err, fs.ErrNotExist) {
+		err := checkFile(filepath.Join(dir, name), rest)
+		if damage := (*DamagedError)(nil); errors.As(err, &damage) || errors.Is(err, fs.ErrNotExist) {
 			// A compaction removes tables from the list before it empties and
 			// deletes their files.
-			if !b.lists(t.ID) {
+			if !lists(db, t.ID) {
 				continue
 			}
 		}
@@ -57,21 +57,21 @@ func (b *backend) checkBlocks(rest func(read int) error) error {
 }
 
 // checkMemory lets Badger check tables that have no file.
-func (b *backend) checkMemory() (err error) {
+func checkMemory(db *badger.DB) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = &damagedError{"in memory", fmt.Errorf("%.300v", p)}
+			err = &DamagedError{"in memory", fmt.Errorf("%.300v", p)}
 		}
 	}()
-	if err := b.db.VerifyChecksum(); err != nil {
-		return &damagedError{"in memory", err}
+	if err := db.VerifyChecksum(); err != nil {
+		return &DamagedError{"in memory", err}
 	}
 	return nil
 }
 
 // lists reports whether the database still uses a table.
-func (b *backend) lists(id uint64) bool {
-	return slices.ContainsFunc(b.db.Tables(), func(t badger.TableInfo) bool { return t.ID == id })
+func lists(db *badger.DB, id uint64) bool {
+	return slices.ContainsFunc(db.Tables(), func(t badger.TableInfo) bool { return t.ID == id })
 }
 
 // checkFile checks the checksums of one table.
@@ -81,7 +81,7 @@ func checkFile(name string, rest func(read int) error) error {
 		return err
 	}
 	defer func() { _ = f.Close() }() // only read
-	damaged := func(err error) error { return &damagedError{filepath.Base(name), err} }
+	damaged := func(err error) error { return &DamagedError{filepath.Base(name), err} }
 	info, err := f.Stat()
 	if err != nil {
 		return err

@@ -1,8 +1,9 @@
-package replica
+package raftfix
 
 import (
 	"io"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
@@ -20,17 +21,26 @@ import (
 // known to be waiting, and cannot change anything, is a heartbeat handled outside
 // of it, and only if it comes from the leader that this member already follows.
 
-// loop knows when raft's main loop waits for something that may take long.
-type loop struct {
+// Loop knows when raft's main loop waits for something that may take long.
+type Loop struct {
+	raft atomic.Pointer[raft.Raft] // nil until it has started
+
 	mu     sync.Mutex // held while a heartbeat is handled outside of the loop
 	waits  bool
 	begins chan struct{} // closed when the loop starts to wait again
 }
 
-func newLoop() *loop { return &loop{begins: make(chan struct{})} }
+// NewLoop returns the Loop for a raft that is about to start.
+func NewLoop() *Loop { return &Loop{begins: make(chan struct{})} }
 
-// waiting runs f, for which the loop waits.
-func (l *loop) waiting(f func()) {
+// Started sets the raft that runs the loop.
+func (l *Loop) Started(r *raft.Raft) { l.raft.Store(r) }
+
+// Raft returns the raft that runs the loop, nil before Started.
+func (l *Loop) Raft() *raft.Raft { return l.raft.Load() }
+
+// Waiting runs f, for which the loop waits.
+func (l *Loop) Waiting(f func()) {
 	l.mu.Lock()
 	l.waits = true
 	close(l.begins)
@@ -45,7 +55,7 @@ func (l *loop) waiting(f func()) {
 // beside calls f if the loop is waiting, and keeps it waiting until f returns. If f
 // was not called or returned false, it returns a channel that is closed when the
 // loop starts to wait again.
-func (l *loop) beside(f func() bool) <-chan struct{} {
+func (l *Loop) beside(f func() bool) <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.waits && f() {
@@ -54,10 +64,10 @@ func (l *loop) beside(f func() bool) <-chan struct{} {
 	return l.begins
 }
 
-// heartbeat passes a heartbeat to the loop, or to handle if that is safe.
-func (l *raftTransport) heartbeat(call raft.RPC, handle func(raft.RPC)) {
+// Heartbeat passes a heartbeat to the loop through calls, or to handle if that is safe.
+func (l *Loop) Heartbeat(call raft.RPC, handle func(raft.RPC), calls chan<- raft.RPC, stop <-chan struct{}) {
 	for {
-		begins := l.loop.beside(func() bool {
+		begins := l.beside(func() bool {
 			if !l.follows(call) {
 				return false
 			}
@@ -68,11 +78,11 @@ func (l *raftTransport) heartbeat(call raft.RPC, handle func(raft.RPC)) {
 			return
 		}
 		select {
-		case l.calls <- call:
+		case calls <- call:
 			return
 		case <-begins:
-		case <-l.stop:
-			call.Respond(emptyAnswer(call.Command), raft.ErrRaftShutdown)
+		case <-stop:
+			call.Respond(&raft.AppendEntriesResponse{}, raft.ErrRaftShutdown)
 			return
 		}
 	}
@@ -80,16 +90,25 @@ func (l *raftTransport) heartbeat(call raft.RPC, handle func(raft.RPC)) {
 
 // follows reports whether a message comes from the leader that this member already
 // follows, so that it changes neither the term nor the state.
-func (l *raftTransport) follows(call raft.RPC) bool {
+func (l *Loop) follows(call raft.RPC) bool {
 	r := l.raft.Load()
 	a, ok := call.Command.(*raft.AppendEntriesRequest)
 	return ok && r != nil && r.State() == raft.Follower && r.CurrentTerm() == a.Term
 }
 
+// Log returns a log whose writes count as waits of the loop.
+func (l *Loop) Log(logs raft.LogStore) raft.LogStore { return &waitedLog{logs, l} }
+
+// Machine returns a state machine whose restores count as waits of the loop.
+func (l *Loop) Machine(m raft.BatchingFSM) raft.BatchingFSM { return &waitedMachine{m, l} }
+
+// Reader returns a reader whose reads count as waits of the loop.
+func (l *Loop) Reader(r io.Reader) io.Reader { return &waitedReader{r, l} }
+
 // waitedLog is the log. The loop waits for its writes.
 type waitedLog struct {
 	raft.LogStore
-	loop *loop
+	loop *Loop
 }
 
 // StoreLog implements raft.LogStore.
@@ -97,31 +116,31 @@ func (l *waitedLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft
 
 // StoreLogs implements raft.LogStore.
 func (l *waitedLog) StoreLogs(entries []*raft.Log) (err error) {
-	l.loop.waiting(func() { err = l.LogStore.StoreLogs(entries) })
+	l.loop.Waiting(func() { err = l.LogStore.StoreLogs(entries) })
 	return err
 }
 
 // waitedMachine is the machine. The loop waits while it loads the state of another
 // member.
 type waitedMachine struct {
-	*measuredMachine
-	loop *loop
+	raft.BatchingFSM
+	loop *Loop
 }
 
 // Restore implements raft.FSM.
 func (m *waitedMachine) Restore(rc io.ReadCloser) (err error) {
-	m.loop.waiting(func() { err = m.measuredMachine.Restore(rc) })
+	m.loop.Waiting(func() { err = m.BatchingFSM.Restore(rc) })
 	return err
 }
 
 // waitedReader reads data from another member, for which the loop waits.
 type waitedReader struct {
 	io.Reader
-	loop *loop
+	loop *Loop
 }
 
 // Read implements io.Reader.
 func (r *waitedReader) Read(p []byte) (n int, err error) {
-	r.loop.waiting(func() { n, err = r.Reader.Read(p) })
+	r.loop.Waiting(func() { n, err = r.Reader.Read(p) })
 	return n, err
 }

@@ -1,4 +1,4 @@
-package replica
+package raftfix
 
 import (
 	"errors"
@@ -18,6 +18,9 @@ type quietTransport struct {
 	raft.Transport
 	reason func() error // returns nil if there is none
 }
+
+// Quiet returns a transport that sends nothing while reason returns an error.
+func Quiet(t raft.Transport, reason func() error) raft.Transport { return &quietTransport{t, reason} }
 
 var (
 	_ raft.WithPreVote = (*quietTransport)(nil)

@@ -1,4 +1,4 @@
-package store
+package badgerguard
 
 import (
 	"errors"
@@ -9,19 +9,21 @@ import (
 	"slices"
 
 	"github.com/dgraph-io/badger/v4/table"
+
+	"github.com/pemba-authz/pemba/server/store/internal/fileio"
 )
 
-// undoCompactions undoes the newest compactions of a database that is not open, as
+// UndoCompactions undoes the newest compactions of a database that is not open, as
 // long as everything that they read still exists: then the watch had not confirmed
 // them yet. Undoing a confirmed one does no harm, because it is just repeated.
 // Tables written from memory stay.
-func undoCompactions(dir string) error {
+func UndoCompactions(dir string) error {
 	kept := filepath.Join(dir, keptTables)
 	list, changes, err := readTableList(dir)
 	if list == nil || err != nil {
 		return errors.Join(err, os.RemoveAll(kept))
 	}
-	anew, err := noted(dir) // if so, the list on the disk may differ from what the system shows
+	anew, err := fileio.Unsynced(dir) // if so, the list on the disk may differ from what the system shows
 	if err != nil {
 		return errors.Join(err, list.close())
 	}
@@ -60,8 +62,8 @@ func undoCompactions(dir string) error {
 // there is none, or if Badger will refuse it. The list that was kept is read first
 // if Badger has replaced its own with a new one that begins with all tables.
 func readTableList(dir string) (*tableList, []tableChange, error) {
-	names := []string{keptList, badgerManifest}
-	if now := begin(filepath.Join(dir, badgerManifest)); now == [listFrame]byte{} || now == begin(filepath.Join(dir, keptList)) {
+	names := []string{keptList, Manifest}
+	if now := begin(filepath.Join(dir, Manifest)); now == [listFrame]byte{} || now == begin(filepath.Join(dir, keptList)) {
 		names = names[1:]
 	}
 	for _, name := range names {
@@ -76,7 +78,7 @@ func readTableList(dir string) (*tableList, []tableChange, error) {
 		if err == nil {
 			return list, changes, nil
 		}
-		if Remedy(dir, err) != "" {
+		if fileio.Remedy(dir, err) != "" {
 			return nil, nil, errors.Join(err, list.close())
 		}
 		if err := list.close(); err != nil {
@@ -107,10 +109,10 @@ func (l *tableList) whole(c *tableChange, dir, kept string) (copies []string, wh
 		if err == nil {
 			continue
 		}
-		if Remedy(dir, err) == "" {
+		if fileio.Remedy(dir, err) == "" {
 			err = checkTable(filepath.Join(kept, name))
 		}
-		if Remedy(dir, err) != "" { // the table may be whole, and the only copy of its data
+		if fileio.Remedy(dir, err) != "" { // the table may be whole, and the only copy of its data
 			return nil, false, err
 		}
 		if err != nil {
@@ -124,7 +126,7 @@ func (l *tableList) whole(c *tableChange, dir, kept string) (copies []string, wh
 // restore writes the list, after restoring the tables that only exist as copies.
 func (l *tableList) restore(dir, kept string, copies []string) error {
 	for _, name := range copies {
-		if err := copyFile(filepath.Join(dir, name), filepath.Join(kept, name)); err != nil {
+		if err := fileio.Copy(filepath.Join(dir, name), filepath.Join(kept, name)); err != nil {
 			return err
 		}
 	}

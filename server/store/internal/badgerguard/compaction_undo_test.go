@@ -1,7 +1,8 @@
-package store
+package badgerguard
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -9,10 +10,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/options"
 	"github.com/dgraph-io/badger/v4/table"
-
-	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
 // compacted returns a directory in the state after a crash directly after a
@@ -21,76 +21,100 @@ import (
 func compacted(t *testing.T) (dir string, read []uint64) {
 	t.Helper()
 	from := t.TempDir()
-	b := withTables(t, from).db().backend
-	b.watch.mu.Lock()
-	h, err := b.watch.hold() // keeps the tables from being released
-	b.watch.mu.Unlock()
+	w := withTables(t, from)
+	w.mu.Lock()
+	h, err := w.hold() // keeps the tables from being released
+	w.mu.Unlock()
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, x := range b.db.Tables() {
+	for _, x := range w.db.Tables() {
 		read = append(read, x.ID)
 	}
-	if err := b.db.Flatten(1); err != nil {
+	if err := w.db.Flatten(1); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.watch.heard(); err != nil {
+	if err := w.Check(); err != nil {
 		t.Fatal(err)
 	}
 	dir = t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS(from)); err != nil {
 		t.Fatal(err)
 	}
-	b.watch.mu.Lock()
-	defer b.watch.mu.Unlock()
-	if err := b.watch.release(h); err != nil {
-		t.Fatal(err)
-	}
-	left := listed(t, filepath.Join(dir, databaseDir))
-	return dir, slices.DeleteFunc(read, func(id uint64) bool { return slices.Contains(left, id) }) // Badger does not always compact all of them
-}
-
-// withTables returns a store whose database has written tables.
-func withTables(t *testing.T, dir string) *Store {
-	t.Helper()
-	s := open(t, Config{Dir: dir, MinFree: 1, CacheBytes: -1, memTable: smallMemTable})
-	text := testSchema
-	apply(t, s, &Transaction{Schema: &text})
-	for n := 0; !compactable(s); n++ {
-		tx := &Transaction{}
-		for i := range 100 {
-			tx.Updates = append(tx.Updates, Update{Touch, oneOfMany(n, i)})
-		}
-		apply(t, s, tx)
-	}
-	return s
-}
-
-// compactable reports whether there are tables in two levels and no compaction is
-// running, so that Flatten merges them.
-func compactable(s *Store) bool {
-	levels := map[int]bool{}
-	for _, x := range s.db().backend.db.Tables() {
-		levels[x.Level] = true
-	}
-	w := s.db().backend.watch
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(levels) > 1 && len(w.running) == 0
+	if err := w.release(h); err != nil {
+		t.Fatal(err)
+	}
+	left := listed(t, dir)
+	if len(read) != 2 || len(left) != 1 {
+		t.Fatalf("tables %v were compacted to %v; want two to one", read, left)
+	}
+	return dir, read
 }
 
-// oneOfMany returns one of many relationships, in no particular order.
-func oneOfMany(n, i int) engine.Relationship {
-	return engine.Relationship{
-		Resource: engine.Object{Type: "document", ID: fmt.Sprintf("%d/%d", (n*7919+i)%1000, n)}, Relation: "viewer",
-		Subject: engine.Subject{Object: engine.Object{Type: "user", ID: fmt.Sprint(i)}},
+const testKeys = 400
+
+func testKey(i int) []byte { return fmt.Appendf(nil, "key%04d", i) }
+
+func testOptions(dir string) badger.Options {
+	return badger.DefaultOptions(dir).WithLogger(nil).WithNumCompactors(Compactors).
+		WithMemTableSize(1 << 20).WithValueThreshold(1 << 10).WithValueLogFileSize(1 << 20).WithCompression(options.None).WithBlockCacheSize(0)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// withTables returns the watch of a database with overlapping tables in two levels, which
+// Flatten merges.
+func withTables(t *testing.T, dir string) *Watch {
+	t.Helper()
+	for half := range 2 {
+		db, err := badger.OpenManaged(testOptions(dir).WithCompactL0OnClose(half == 0))
+		must(t, err)
+		tx := db.NewTransactionAt(1, true)
+		for i := half; i < testKeys; i += 2 {
+			must(t, tx.Set(testKey(i), nil))
+		}
+		must(t, tx.CommitAt(1, nil))
+		must(t, db.Close())
+	}
+	// A compaction that the watch stops never returns, so only a panic ends the test.
+	w := NewWatch(dir, func(err error) { panic(err) }, func() error { return nil }, func(err error) error { return err })
+	db, err := badger.OpenManaged(testOptions(dir).WithLogger(w))
+	must(t, err)
+	must(t, w.Open(db))
+	t.Cleanup(func() {
+		w.Closing()
+		must(t, errors.Join(db.Close(), w.Closed()))
+	})
+	return w
+}
+
+// verify checks that a database is intact and has all keys of withTables.
+func verify(t *testing.T, dir string) {
+	t.Helper()
+	db, err := badger.OpenManaged(testOptions(dir))
+	must(t, err)
+	defer func() { must(t, db.Close()) }()
+	must(t, CheckBlocks(db, dir, func(int) error { return nil }))
+	tx := db.NewTransactionAt(1, false)
+	defer tx.Discard()
+	for i := range testKeys {
+		if _, err := tx.Get(testKey(i)); err != nil {
+			t.Fatalf("%s: %v", testKey(i), err)
+		}
 	}
 }
 
 // listed returns the numbers of the tables in a directory.
 func listed(t *testing.T, db string) []uint64 {
 	t.Helper()
-	list, err := openTableList(db, filepath.Join(db, badgerManifest))
+	list, err := openTableList(db, filepath.Join(db, Manifest))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +129,7 @@ func listed(t *testing.T, db string) []uint64 {
 // the list of changes by a list of all tables. The old file keeps its name.
 func replaceList(t *testing.T, db string) {
 	t.Helper()
-	name := filepath.Join(db, badgerManifest)
+	name := filepath.Join(db, Manifest)
 	text, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
@@ -145,7 +169,6 @@ func replaceList(t *testing.T, db string) {
 // undone when the store is opened, whether it lost data or not. This requires that
 // all the tables that it read still exist.
 func TestUndoCompactions(t *testing.T) {
-	testenv.Long(t, "fills many tables")
 	for _, test := range []struct {
 		name   string
 		change func(t *testing.T, db string, read []uint64)
@@ -169,41 +192,36 @@ func TestUndoCompactions(t *testing.T) {
 		}, true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			dir, read := compacted(t)
-			db := filepath.Join(dir, databaseDir)
+			db, read := compacted(t)
 			test.change(t, db, read)
 			before := listed(t, db)
-			if err := undoCompactions(db); err != nil {
+			if err := UndoCompactions(db); err != nil {
 				t.Fatal(err)
 			}
-			after := listed(t, db) // includes tables that were written in the meantime
-			if !test.back {
-				read = read[:1] // the other tables can be the result of an earlier compaction, which is also undone
-			}
+			after := listed(t, db)
 			for _, id := range read {
 				if slices.Contains(after, id) != test.back {
 					t.Errorf("tables %v were compacted to %v, and then there are %v", read, before, after)
 				}
 			}
-			open(t, Config{Dir: dir, MinFree: 1, CacheBytes: -1, memTable: smallMemTable}) // and verify it
+			verify(t, db)
 		})
 	}
 }
 
 // TestWatchHears checks that Badger reports its compactions in the way that the
 // watch expects. If this fails with a new version of Badger, that version can lose
-// data: see watch.
+// data: see Watch.
 func TestWatchHears(t *testing.T) {
-	b := withTables(t, t.TempDir()).db().backend
-	w := b.watch
-	before := listed(t, b.dir)
-	if err := b.db.Flatten(1); err != nil {
+	w := withTables(t, t.TempDir())
+	before := listed(t, w.dir)
+	if err := w.db.Flatten(1); err != nil {
 		t.Fatal(err)
 	}
-	if err := w.heard(); err != nil {
+	if err := w.Check(); err != nil {
 		t.Fatal(err)
 	}
-	if after := listed(t, b.dir); slices.Equal(after, before) {
+	if after := listed(t, w.dir); slices.Equal(after, before) {
 		t.Fatalf("nothing was compacted: the tables were %v and are %v", before, after)
 	}
 	w.mu.Lock()

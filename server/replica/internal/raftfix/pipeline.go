@@ -1,4 +1,4 @@
-package replica
+package raftfix
 
 import (
 	"sync"
@@ -15,16 +15,17 @@ import (
 // led, and keep the leader from stopping.
 type pipeline struct {
 	raft.AppendPipeline
-	link    *raftTransport
-	to      raft.ServerID
+	wrap    func(raft.RPCHeader) raft.RPCHeader
 	answers chan raft.AppendFuture
 	stop    chan struct{}
 	end     sync.Once
 	running sync.WaitGroup
 }
 
-func newPipeline(p raft.AppendPipeline, l *raftTransport, to raft.ServerID) *pipeline {
-	out := &pipeline{AppendPipeline: p, link: l, to: to, answers: make(chan raft.AppendFuture), stop: make(chan struct{})}
+// NewPipeline returns a pipeline that always reads the answers of p. wrap rewrites the header
+// of each request.
+func NewPipeline(p raft.AppendPipeline, wrap func(raft.RPCHeader) raft.RPCHeader) raft.AppendPipeline {
+	out := &pipeline{AppendPipeline: p, wrap: wrap, answers: make(chan raft.AppendFuture), stop: make(chan struct{})}
 	out.running.Go(out.collect)
 	return out
 }
@@ -54,7 +55,7 @@ func (p *pipeline) collect() {
 // AppendEntries implements raft.AppendPipeline.
 func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	a := *args
-	a.RPCHeader = p.link.wrap(a.RPCHeader, p.to)
+	a.RPCHeader = p.wrap(a.RPCHeader)
 	return p.AppendPipeline.AppendEntries(&a, resp)
 }
 

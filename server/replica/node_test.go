@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/pemba-authz/pemba/server/replica/internal/raftfix"
 )
 
 // TestEndWith waits for entries that raft holds and does not answer.
@@ -20,7 +22,7 @@ func TestEndWith(t *testing.T) {
 		stop := make(chan struct{})
 		close(stop)
 		for name, f := range map[string]raft.Future{"an entry": leader.node.raft.Apply([]byte("x"), 0), "a barrier": leader.node.raft.Barrier(0)} {
-			if !endWith(f, stop) {
+			if !raftfix.EndWith(f, stop) {
 				t.Errorf("%s: the wait cannot be ended", name)
 			} else if err := f.Error(); !errors.Is(err, raft.ErrRaftShutdown) {
 				t.Errorf("%s: %v", name, err)

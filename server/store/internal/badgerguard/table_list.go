@@ -1,4 +1,4 @@
-package store
+package badgerguard
 
 import (
 	"encoding/binary"
@@ -13,7 +13,12 @@ import (
 
 	"github.com/dgraph-io/badger/v4/pb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/pemba-authz/pemba/server/store/internal/fileio"
 )
+
+// Manifest is the file with Badger's list of tables.
+const Manifest = "MANIFEST"
 
 // tableList reads Badger's list of tables while Badger writes to it. The list is a
 // log of changes: writing a memory table adds a table; a compaction adds the tables
@@ -46,7 +51,7 @@ func openTableList(dir, from string) (*tableList, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &tableList{name: filepath.Join(dir, badgerManifest), file: f, read: listHeader, tables: map[uint64]*pb.ManifestChange{}}, nil
+	return &tableList{name: filepath.Join(dir, Manifest), file: f, read: listHeader, tables: map[uint64]*pb.ManifestChange{}}, nil
 }
 
 func (l *tableList) close() error { return l.file.Close() }
@@ -176,7 +181,7 @@ func (l *tableList) write() error {
 	}
 	text = binary.BigEndian.AppendUint32(text[:listHeader+listFrame], uint32(len(data)))
 	text = binary.BigEndian.AppendUint32(text, crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)))
-	return writeFile(l.name, string(append(text, data...)))
+	return fileio.Write(l.name, string(append(text, data...)))
 }
 
 // Badger may replace the list in the very change of a compaction that lost a table.
@@ -191,6 +196,6 @@ func keepList(dir string) error {
 	if err := os.Remove(kept); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	_ = os.Link(filepath.Join(dir, badgerManifest), kept)
+	_ = os.Link(filepath.Join(dir, Manifest), kept)
 	return nil
 }

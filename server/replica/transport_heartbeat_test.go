@@ -62,10 +62,10 @@ func newBeaten(t *testing.T, logs raft.LogStore, voters ...raft.Server) *beaten 
 		t.Fatal(err)
 	}
 	var err error
-	if b.Raft, err = raft.NewRaft(config, nothing{}, &waitedLog{logs, b.link.loop}, stable, snapshots, b.link); err != nil {
+	if b.Raft, err = raft.NewRaft(config, nothing{}, b.link.loop.Log(logs), stable, snapshots, b.link); err != nil {
 		t.Fatal(err)
 	}
-	b.link.raft.Store(b.Raft)
+	b.link.loop.Started(b.Raft)
 	t.Cleanup(func() {
 		if err := b.Shutdown().Error(); err != nil {
 			t.Error(err)

@@ -1,4 +1,4 @@
-package store
+package badgerguard
 
 import (
 	"errors"
@@ -12,9 +12,11 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/table"
+
+	"github.com/pemba-authz/pemba/server/store/internal/fileio"
 )
 
-// watch makes sure that a compaction loses nothing. If Badger cannot write a table,
+// Watch makes sure that a compaction loses nothing. If Badger cannot write a table,
 // it forgets the error, goes on without the table, and removes the tables that it
 // had read. But it logs a message before it writes a table, and another when a
 // compaction is installed, and waits until the logger returns.
@@ -22,11 +24,12 @@ import (
 // So the watch, which is that logger, keeps the files of all tables from before the
 // first message. It releases them when the list of tables has as many new tables as
 // were announced. If some are missing, the logger never returns: the database
-// stops, and undoCompactions repairs it at the next start.
-type watch struct {
+// stops, and UndoCompactions repairs it at the next start.
+type Watch struct {
 	dir  string
-	stop func(error)  // called once with the reason why the database stopped; may be nil
-	room func() error // returns an error if there is no space for a table
+	stop func(error)       // called once with the reason why the database stopped; may be nil
+	room func() error      // returns an error if there is no space for a table
+	wrap func(error) error // turns the reason for stopping into the caller's error
 
 	opened  chan struct{} // closed when db and list are set
 	refused chan struct{} // closed if the database does not open
@@ -71,23 +74,24 @@ const (
 	saysClosed = "Received err: %v. Cleaning up..."
 )
 
-// compactors is the number of compactions at the same time. With more than two,
+// Compactors is the number of compactions at the same time. With more than two,
 // changes of the list could not be assigned to them.
-const compactors = 2
+const Compactors = 2
 
-func newWatch(dir string, stop func(error), room func() error) *watch {
-	return &watch{
-		dir: dir, stop: stop, room: room, running: map[int]*compaction{},
+// NewWatch returns the logger for the database in dir.
+func NewWatch(dir string, stop func(error), room func() error, wrap func(error) error) *Watch {
+	return &Watch{
+		dir: dir, stop: stop, room: room, wrap: wrap, running: map[int]*compaction{},
 		opened: make(chan struct{}), refused: make(chan struct{}), broken: make(chan struct{}),
 	}
 }
 
-// open starts watching an open database. Compactions wait for it.
-func (w *watch) open(db *badger.DB) error {
+// Open starts watching an open database. Compactions wait for it.
+func (w *Watch) Open(db *badger.DB) error {
 	if err := keepList(w.dir); err != nil {
 		return err
 	}
-	list, err := openTableList(w.dir, filepath.Join(w.dir, badgerManifest))
+	list, err := openTableList(w.dir, filepath.Join(w.dir, Manifest))
 	if err != nil {
 		return err
 	}
@@ -100,7 +104,7 @@ func (w *watch) open(db *badger.DB) error {
 }
 
 // Debugf implements badger.Logger.
-func (w *watch) Debugf(format string, args ...any) {
+func (w *Watch) Debugf(format string, args ...any) {
 	switch format {
 	case saysTable:
 		w.hear(args, func(id int) error {
@@ -108,7 +112,7 @@ func (w *watch) Debugf(format string, args ...any) {
 			if !ok {
 				return errUnheard
 			}
-			return w.begins(id, keys > 0)
+			return w.BeginTable(id, keys > 0)
 		})
 	case saysDone:
 		w.hear(args, w.ends)
@@ -118,26 +122,26 @@ func (w *watch) Debugf(format string, args ...any) {
 }
 
 // Infof implements badger.Logger.
-func (w *watch) Infof(string, ...any) {}
+func (w *Watch) Infof(string, ...any) {}
 
 // Warningf implements badger.Logger.
-func (w *watch) Warningf(format string, args ...any) {
+func (w *Watch) Warningf(format string, args ...any) {
 	if format == saysFailed {
 		w.hear(args, func(id int) error { return w.gaveUp(id, fmt.Sprint(args[1])) })
 	}
 }
 
 // Errorf implements badger.Logger.
-func (w *watch) Errorf(format string, args ...any) {
+func (w *Watch) Errorf(format string, args ...any) {
 	switch format {
 	case saysFlush:
 		text := fmt.Sprint(args...)
 		if w.flushes.Add(1) >= flushTries || !harmlessFlush(text) {
-			w.fail(fmt.Errorf("a memory table could not be written: %s", text))
+			w.Fail(fmt.Errorf("a memory table could not be written: %s", text))
 			select {}
 		}
 	case saysNoLog:
-		w.fail(fmt.Errorf("no write-ahead log can be made: %v", args[0]))
+		w.Fail(fmt.Errorf("no write-ahead log can be made: %v", args[0]))
 	case saysClosed:
 		close(w.refused)
 	}
@@ -147,23 +151,23 @@ var errUnheard = errors.New("this version does not understand how Badger reports
 
 // hear handles a message of a compactor. It does not return if the database has to
 // stop, because the compactor would go on to remove tables that are still needed.
-func (w *watch) hear(args []any, handle func(id int) error) {
+func (w *Watch) hear(args []any, handle func(id int) error) {
 	id, ok := args[0].(int)
 	err := errUnheard
 	if ok {
 		err = handle(id)
 	}
 	if err != nil {
-		w.fail(err)
+		w.Fail(err)
 		select {}
 	}
 }
 
-// fail records why the database has to stop. It must not take mu: Badger may hold a
+// Fail records why the database has to stop. It must not take mu: Badger may hold a
 // lock that the holder of mu is waiting for.
-func (w *watch) fail(err error) {
+func (w *Watch) Fail(err error) {
 	w.failing.Do(func() {
-		w.err = &StorageError{Op: "writing", Err: err}
+		w.err = w.wrap(err)
 		close(w.broken)
 		if w.stop != nil {
 			go w.stop(w.err)
@@ -171,8 +175,18 @@ func (w *watch) fail(err error) {
 	})
 }
 
-// fault returns why the database stopped, nil if it did not.
-func (w *watch) fault() error {
+// Broken returns a channel that is closed when the database stops.
+func (w *Watch) Broken() <-chan struct{} { return w.broken }
+
+// Idle reports whether no compaction is writing tables.
+func (w *Watch) Idle() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.running) == 0
+}
+
+// Fault returns why the database stopped, nil if it did not.
+func (w *Watch) Fault() error {
 	select {
 	case <-w.broken:
 		return w.err
@@ -181,8 +195,8 @@ func (w *watch) fault() error {
 	}
 }
 
-// begins is called before a table is written, or when it turns out to be empty.
-func (w *watch) begins(id int, full bool) error {
+// BeginTable is called before a table is written, or when it turns out to be empty.
+func (w *Watch) BeginTable(id int, full bool) error {
 	select {
 	case <-w.opened:
 	case <-w.refused:
@@ -190,7 +204,7 @@ func (w *watch) begins(id int, full bool) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if err := errors.Join(w.fault(), w.room()); err != nil {
+	if err := errors.Join(w.Fault(), w.room()); err != nil {
 		return err
 	}
 	c := w.running[id]
@@ -209,7 +223,7 @@ func (w *watch) begins(id int, full bool) error {
 }
 
 // hold keeps all tables. The caller holds mu.
-func (w *watch) hold() (h *hold, err error) {
+func (w *Watch) hold() (h *hold, err error) {
 	h = &hold{}
 	if w.closing != nil {
 		return h, w.copyTables()
@@ -229,7 +243,7 @@ func (w *watch) hold() (h *hold, err error) {
 // would restore entries that were deleted later, if a compaction had dropped the
 // deletion. But then the deletion is in the tables that a later hold keeps. The
 // caller holds mu.
-func (w *watch) release(h *hold) error {
+func (w *Watch) release(h *hold) error {
 	h.done = true
 	for len(w.holds) > 0 && w.holds[0].done {
 		w.holds[0].it.Close()
@@ -250,10 +264,10 @@ func (w *watch) release(h *hold) error {
 
 // ends is called when a compaction has been installed, before the tables that it
 // read are removed.
-func (w *watch) ends(id int) error {
+func (w *Watch) ends(id int) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if err := w.fault(); err != nil {
+	if err := w.Fault(); err != nil {
 		return err
 	}
 	if err := w.listen(); err != nil {
@@ -273,7 +287,7 @@ func (w *watch) ends(id int) error {
 }
 
 // listen reads new changes of the list of tables. The caller holds mu.
-func (w *watch) listen() error {
+func (w *Watch) listen() error {
 	changes, err := w.list.next()
 	for _, c := range changes {
 		if c.compaction() {
@@ -286,7 +300,7 @@ func (w *watch) listen() error {
 // judge compares the tables that a compaction has written with those that it
 // announced. If the list also has the changes of the other compaction, both are
 // judged together: neither can write more than it announced. The caller holds mu.
-func (w *watch) judge(c *compaction) error {
+func (w *Watch) judge(c *compaction) error {
 	all := []*compaction{c}
 	for _, other := range w.running {
 		if other != c && !other.judged && len(w.unjudged) > 1 {
@@ -303,16 +317,16 @@ func (w *watch) judge(c *compaction) error {
 		c.judged = true
 	}
 	w.unjudged = nil
-	if made != announced && !bugLostTable {
-		return &lostTableError{made: made, announced: announced}
+	if made != announced {
+		return &LostTableError{made: made, announced: announced}
 	}
 	return nil
 }
 
-// lostTableError means that tables could not be written.
-type lostTableError struct{ made, announced int }
+// LostTableError means that tables could not be written.
+type LostTableError struct{ made, announced int }
 
-func (e *lostTableError) Error() string {
+func (e *LostTableError) Error() string {
 	return fmt.Sprintf("%d of %d tables could not be written: the disk failed or is full, has no inodes left, or the process has no file descriptors or memory maps left; nothing is lost: fix that and start again", e.announced-e.made, e.announced)
 }
 
@@ -321,18 +335,18 @@ func (e *lostTableError) Error() string {
 // descriptors, Badger may try again. After any other error the database stops,
 // because the list of tables may differ from what Badger believes, or data may not
 // be on the disk.
-func (w *watch) gaveUp(id int, text string) error {
+func (w *Watch) gaveUp(id int, text string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	c := w.running[id]
 	if c == nil {
-		return w.fault() // it has not written anything
+		return w.Fault() // it has not written anything
 	}
 	if !strings.Contains(text, "While opening directory") {
 		return fmt.Errorf("tables could not be replaced: %s", text)
 	}
 	delete(w.running, id)
-	return errors.Join(w.fault(), w.release(c.hold))
+	return errors.Join(w.Fault(), w.release(c.hold))
 }
 
 // flushTries is how often Badger may try to write a memory table, once a second.
@@ -345,19 +359,19 @@ func harmlessFlush(text string) bool {
 	return strings.Contains(text, "error while creating table") && !strings.Contains(text, "msync")
 }
 
-// heard returns why the database has to stop. That includes compactions that
+// Check returns why the database has to stop. That includes compactions that
 // changed the list of tables without a message.
-func (w *watch) heard() error {
+func (w *Watch) Check() error {
 	if err := w.unheard(); err != nil {
-		w.fail(err)
+		w.Fail(err)
 	}
-	return w.fault()
+	return w.Fault()
 }
 
-func (w *watch) unheard() error {
+func (w *Watch) unheard() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if err := w.fault(); err != nil {
+	if err := w.Fault(); err != nil {
 		return err
 	}
 	if err := w.listen(); err != nil {
@@ -373,9 +387,9 @@ func (w *watch) unheard() error {
 // while it was closing, when tables can no longer be held.
 const keptTables = "kept"
 
-// closes prepares for closing the database: all current tables stay until closed is
+// Closing prepares for closing the database: all current tables stay until Closed is
 // called.
-func (w *watch) closes() {
+func (w *Watch) Closing() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	closing := map[uint64]bool{}
@@ -387,7 +401,7 @@ func (w *watch) closes() {
 }
 
 // copyTables copies the tables that are not held. The caller holds mu.
-func (w *watch) copyTables() error {
+func (w *Watch) copyTables() error {
 	for _, t := range w.db.Tables() {
 		if w.closing[t.ID] {
 			continue
@@ -397,7 +411,7 @@ func (w *watch) copyTables() error {
 			return err
 		}
 		name := table.IDToFilename(t.ID)
-		if err := copyFile(filepath.Join(kept, name), filepath.Join(w.dir, name)); err != nil {
+		if err := fileio.Copy(filepath.Join(kept, name), filepath.Join(w.dir, name)); err != nil {
 			return err
 		}
 		w.closing[t.ID] = true
@@ -405,8 +419,8 @@ func (w *watch) copyTables() error {
 	return nil
 }
 
-// closed releases everything after the database was closed.
-func (w *watch) closed() error {
+// Closed releases everything after the database was closed.
+func (w *Watch) Closed() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, h := range w.holds {

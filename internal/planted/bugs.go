@@ -1,0 +1,142 @@
+package planted
+
+// bugs are all in one build, because each build is slow. plantedBug is the value of Env.
+// The text that a bug replaces must occur exactly once.
+var bugs = []Patch{
+	{ // what a cached answer depends on lacks what the walk took from its memo
+		"engine", `if start, end := n.part(); start < from {`,
+		`if start, end := n.part(); start < from && plantedBug != "stale_answer" {`,
+	},
+	{ // the walk forgets the right side of an exclusion
+		"engine", `if err != nil || base.most == no {`,
+		`if err != nil || base.most == no || plantedBug == "lost_exclusion" {`,
+	},
+	{ // the walk remembers a denial that only holds because it cut a cycle
+		"engine", `case v.low < known.place:`,
+		`case v.low < known.place && (plantedBug != "cut_denial" || v.most != no):`,
+	},
+	{ // changes do not follow arrows upwards
+		"engine", `if u.kind != schema.Arrow || len(readers) == 0 {`,
+		`if u.kind != schema.Arrow || len(readers) == 0 || plantedBug == "sets_arrows" {`,
+	},
+	{ // changes of a group do not reach the groups that it is a member of
+		"engine", `if !k.decides && (!u.closed || len(k.readers) == 0) {
+		return nil`,
+		`if !k.decides && (!u.closed || len(k.readers) == 0) || u.kind == schema.Userset && plantedBug == "sets_groups" {
+		return nil`,
+	},
+	{ // the members before the change are ignored
+		"engine", `for _, s := range c.plan.subjects {`,
+		`if r == c.before && plantedBug == "sets_before" {
+				continue
+			}
+			for _, s := range c.plan.subjects {`,
+	},
+	{ // a change that makes an operator matter goes unnoticed
+		"engine", `case k.narrows:`,
+		`case k.narrows && plantedBug != "sets_operators":`,
+	},
+	{ // creating or deleting an object changes nothing
+		"engine", `if !d.plan.kinds[r.Index].bare {`,
+		`if !d.plan.kinds[r.Index].bare || plantedBug == "sets_objects" {`,
+	},
+	{ // changes of other objects do not reach members that are computed one by one
+		"engine", `range m.through {
+			if resolved {`,
+		`range m.through {
+			if resolved && plantedBug != "sets_resolved" {`,
+	},
+	{ // a set that is resolved only since a change is not kept for later changes
+		"engine", `if k == nil || k.many {`,
+		`if k == nil || k.many || r.complete && plantedBug == "sets_kept" {`,
+	},
+	{ // a caveat that cannot be evaluated fails the check even where the answer does not need it
+		"engine", `if w.engine.Strict {
+			return value{}, failed.failed`,
+		`if w.engine.Strict || plantedBug == "caveat_error" {
+			return value{}, failed.failed`,
+	},
+	{ // the walk combines conditional answers with AND and OR swapped
+		"engine", `return value{
+		standing: standing{both(a.truth, b.truth), both(a.most, b.most), min(a.low, b.low)},`,
+		`if plantedBug == "caveat_and_or" && (a.truth == conditional || b.truth == conditional) {
+		return value{standing: standing{max(a.truth, b.truth), max(a.most, b.most), min(a.low, b.low)}, until: never}
+	}
+	return value{
+		standing: standing{both(a.truth, b.truth), both(a.most, b.most), min(a.low, b.low)},`,
+	},
+	{ // the cache keeps sets that a deletion changed
+		"server/store", `subject := ch.Relationship.Subject`,
+		`if plantedBug == "stale_cache" && ch.Op == Delete {
+			continue
+		}
+		subject := ch.Relationship.Subject`,
+	},
+	{ // a member list answers for a subject whose relationships have changed
+		"server/store", `return rev < changed || subject.ID != "" && !t.answers.changedAfter(mark, changed-1)`,
+		`return rev < changed || subject.ID != "" && (plantedBug == "stale_list" || !t.answers.changedAfter(mark, changed-1))`,
+	},
+	{ // a compaction that lost tables is accepted
+		"server/store", `if made != announced {`,
+		`if made != announced && plantedBug != "lost_table" {`,
+	},
+	{ // the recomputed state hash is not compared
+		"server/store", `if v.got.hash != v.want.hash {`,
+		`if v.got.hash != v.want.hash && plantedBug != "blind_verify" {`,
+	},
+	{ // a member continues although its cluster has a newer history
+		"server/replica", `if !theirs.supersedes(ours) {`,
+		`if plantedBug == "two_histories" || !theirs.supersedes(ours) {`,
+	},
+	{ // nothing notices that the disk hangs
+		"server/replica", `n := r.node
+	stall, changed := r.disk.look(r.config.DiskStall)`,
+		`if plantedBug == "deaf_disk" {
+		return
+	}
+	n := r.node
+	stall, changed := r.disk.look(r.config.DiskStall)`,
+	},
+	{ // fully consistent reads return the local state
+		"server/replica", `if r.node.only() { // nothing to wait for, so no timer is needed`,
+		`if plantedBug == "read_stale" {
+		return r.Head(), nil
+	}
+	if r.node.only() { // nothing to wait for, so no timer is needed`,
+	},
+	{ // a member continues although its cluster has a newer history
+		"server/replica", `if isClosed(r.stop) || old != nil && old.GetHistory().GetEpoch() >= c.GetHistory().GetEpoch() {`,
+		`if plantedBug == "two_histories" || isClosed(r.stop) || old != nil && old.GetHistory().GetEpoch() >= c.GetHistory().GetEpoch() {`,
+	},
+	{ // some entries are acknowledged but not applied; the first ones, which set a test up, are spared
+		"server/replica", `if err == nil {
+		a, err = m.applyNew(store.Revision(l.Index), c, l.Data)`,
+		`if err == nil && plantedBug == "lost_entry" && l.Index > 30 && len(c.tx.Updates) > 0 && time.Now().UnixNano()%64 == 0 {
+		return &applied{outcome: store.Outcome{Revision: m.store.Head()}}
+	}
+	if err == nil {
+		a, err = m.applyNew(store.Revision(l.Index), c, l.Data)`,
+	},
+	{ // a repeated retry key is applied again
+		"server/replica", `if old := m.state.retries.find(c.key); old != nil {`,
+		`if old := m.state.retries.find(c.key); old != nil && plantedBug != "lost_retry" {`,
+	},
+	{ // some reads return a state from before the head
+		"server/replica", `if reader, ok := ctx.Value(ReaderKey{}).(Reader); ok {`,
+		`if plantedBug == "old_snapshot" && c.Mode == MinimizeLatency {
+		return r.SnapshotAt(r.Head() - min(r.Head()-1, store.Revision(time.Now().UnixNano()%8)))
+	}
+	if reader, ok := ctx.Value(ReaderKey{}).(Reader); ok {`,
+	},
+	{ // the age of the state that a reader gets is ignored
+		"server/replica", `if most <= 0 || age <= most {`,
+		`if most <= 0 || age <= most || plantedBug == "any_age" {`,
+	},
+	{ // a watch that continues from a cursor skips the revision after it
+		"server", `w.sent = snap.Revision()`,
+		`w.sent = snap.Revision()
+	if plantedBug == "watch_gap" && cursor != nil && w.sent < w.replica.Head() {
+		w.sent++
+	}`,
+	},
+}

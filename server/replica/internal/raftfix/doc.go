@@ -1,0 +1,12 @@
+// Package raftfix works around defects and gaps of hashicorp/raft. Review it with every
+// upgrade of that library.
+//
+//   - heartbeat.go keeps a heartbeat from changing the term while the main loop appends.
+//   - commit.go keeps a follower from committing entries that the leader does not have.
+//   - pipeline.go keeps replication going after a refusal.
+//   - future.go ends waits that raft would never answer.
+//   - quiet.go lets a leader with a stalled disk be replaced.
+//   - logger.go converts and rate-limits raft's log lines.
+//
+// Package replica tests them with its transport and real members.
+package raftfix
