@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 )
 
 // commandWords are the flags of a command, and the commands under it, as its help shows
@@ -42,7 +44,9 @@ func wordsOf(c *cobra.Command) *commandWords {
 	return w
 }
 
-func allWords() *commandWords { return wordsOf(newRoot(&app{stdout: io.Discard, stderr: io.Discard})) }
+func allWords() *commandWords {
+	return wordsOf(newRoot(&cli.App{Stdout: io.Discard, Stderr: io.Discard}))
+}
 
 // all returns every flag of the command and those under it.
 func (c *commandWords) all() map[string]bool {

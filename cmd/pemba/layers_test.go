@@ -24,16 +24,83 @@ type room struct {
 var layers = map[string]room{
 	"cmd/pemba": {
 		ours: []string{
-			"cmd/pemba/fgafile", "cmd/pemba/migrate", "cmd/pemba/migrate/openfga", "cmd/pemba/migrate/spicedb", "cmd/pemba/migrate/zedbackup",
-			"cmd/pemba/modeler", "cmd/pemba/modeler/bpmn", "cmd/pemba/ossync", "cmd/pemba/pgsync", "cmd/pemba/setrows", "internal/certwatch", "internal/xmlfile",
-			"internal/archive", "internal/durable", "internal/objects", "internal/pagesize", "internal/pgwriter",
-			"server", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1", "server/backup", "server/decisions", "server/lsp", "server/permsets", "server/portal", "server/portal/mail", "server/replica", "server/replica/peer",
-			"server/openfga", "server/openfga/model", "server/store", "server/suite", "server/textfile", "server/turns", "engine", "engine/caveat", "schema", "schema/syntax",
+			"cmd/pemba/internal/cli", "cmd/pemba/internal/datacmd", "cmd/pemba/internal/migratecmd", "cmd/pemba/internal/opscmd",
+			"cmd/pemba/internal/portalcmd", "cmd/pemba/internal/servecmd", "cmd/pemba/internal/synccmd",
+		},
+		others: []string{"github.com/spf13/cobra"},
+	},
+	"cmd/pemba/internal/cli": {
+		ours: []string{
+			"engine", "engine/caveat", "schema", "schema/syntax", "server", "server/api/pemba/console/v1", "server/api/pemba/v1",
+			"server/backup", "server/openfga", "server/permsets", "server/replica", "server/store", "server/suite", "server/textfile",
 		},
 		others: []string{
-			"charm.land/lipgloss/v2", "filippo.io/age", "github.com/authzed/authzed-go", "github.com/prometheus/client_golang", "github.com/schollz/progressbar/v3", "github.com/spf13/cobra",
-			"github.com/oklog/ulid/v2", "github.com/spf13/pflag", "github.com/openfga/api/proto", "go.yaml.in/yaml/v3", "golang.org/x/term",
-			"google.golang.org/genproto/googleapis/rpc", "google.golang.org/grpc", "google.golang.org/protobuf",
+			"github.com/authzed/authzed-go", "github.com/openfga/api/proto", "github.com/prometheus/client_golang",
+			"github.com/schollz/progressbar/v3", "github.com/spf13/cobra", "go.yaml.in/yaml/v3", "golang.org/x/sys/windows",
+			"golang.org/x/term", "google.golang.org/genproto/googleapis/rpc", "google.golang.org/grpc", "google.golang.org/protobuf",
+		},
+	},
+	"cmd/pemba/internal/clitest": {
+		ours:   []string{"cmd/pemba/internal/cli", "server/store"},
+		others: []string{"github.com/authzed/authzed-go", "google.golang.org/grpc"},
+	},
+	"cmd/pemba/internal/datacmd": {
+		ours: []string{
+			"cmd/pemba/fgafile", "cmd/pemba/internal/cli", "cmd/pemba/migrate", "cmd/pemba/migrate/openfga", "engine", "internal/importgate",
+			"internal/pagesize", "internal/plural", "schema", "schema/syntax", "server", "server/api/pemba/console/v1", "server/api/pemba/v1",
+			"server/backup", "server/lsp", "server/openfga", "server/openfga/model", "server/replica", "server/store", "server/suite",
+			"server/textfile",
+		},
+		others: []string{
+			"github.com/authzed/authzed-go", "github.com/openfga/api/proto", "github.com/spf13/cobra", "go.yaml.in/yaml/v3",
+			"google.golang.org/grpc", "google.golang.org/protobuf",
+		},
+	},
+	"cmd/pemba/internal/migratecmd": {
+		ours: []string{
+			"cmd/pemba/fgafile", "cmd/pemba/internal/cli", "cmd/pemba/internal/datacmd", "cmd/pemba/migrate", "cmd/pemba/migrate/openfga",
+			"cmd/pemba/migrate/spicedb", "cmd/pemba/migrate/zedbackup", "internal/plural", "schema", "server/suite", "server/textfile",
+		},
+		others: []string{"github.com/authzed/authzed-go", "github.com/spf13/cobra", "google.golang.org/grpc"},
+	},
+	"cmd/pemba/internal/opscmd": {
+		ours: []string{
+			"cmd/pemba/internal/cli", "cmd/pemba/internal/datacmd", "cmd/pemba/migrate", "engine", "internal/archive", "internal/certwatch",
+			"internal/durable", "internal/importgate", "internal/objects", "internal/plural", "server", "server/api/pemba/console/v1",
+			"server/api/pemba/v1", "server/backup", "server/openfga", "server/portal", "server/replica", "server/store", "server/textfile",
+		},
+		others: []string{
+			"filippo.io/age", "github.com/authzed/authzed-go", "github.com/prometheus/client_golang", "github.com/spf13/cobra",
+			"golang.org/x/term", "google.golang.org/grpc", "google.golang.org/protobuf",
+		},
+	},
+	"cmd/pemba/internal/portalcmd": {
+		ours: []string{
+			"cmd/pemba/internal/cli", "internal/plural", "internal/xmlfile", "schema/syntax", "server/api/pemba/portal/v1", "server/portal",
+			"server/textfile",
+		},
+		others: []string{"github.com/spf13/cobra", "golang.org/x/term", "google.golang.org/grpc", "google.golang.org/protobuf"},
+	},
+	"cmd/pemba/internal/servecmd": {
+		ours: []string{
+			"cmd/pemba/fgafile", "cmd/pemba/internal/cli", "cmd/pemba/internal/datacmd", "cmd/pemba/internal/opscmd",
+			"cmd/pemba/internal/portalcmd", "cmd/pemba/modeler", "cmd/pemba/modeler/bpmn", "engine", "internal/archive", "internal/objects",
+			"schema", "schema/syntax", "server", "server/api/pemba/portal/v1", "server/backup", "server/decisions", "server/openfga",
+			"server/portal", "server/portal/mail", "server/replica", "server/replica/peer", "server/store", "server/suite", "server/textfile",
+			"server/turns",
+		},
+		others: []string{
+			"github.com/oklog/ulid/v2", "github.com/openfga/api/proto", "github.com/spf13/cobra", "github.com/spf13/pflag",
+			"go.yaml.in/yaml/v3", "google.golang.org/grpc",
+		},
+	},
+	"cmd/pemba/internal/synccmd": {
+		ours: []string{
+			"cmd/pemba/internal/cli", "cmd/pemba/ossync", "cmd/pemba/pgsync", "cmd/pemba/setrows", "engine", "internal/pgwriter", "schema",
+			"server/api/pemba/v1", "server/permsets", "server/replica",
+		},
+		others: []string{
+			"github.com/authzed/authzed-go", "github.com/prometheus/client_golang", "github.com/spf13/cobra", "google.golang.org/grpc",
 		},
 	},
 	"console":      {},
@@ -133,6 +200,7 @@ var layers = map[string]room{
 	"server/turns":               {},
 	"server/chaos":               {}, // tests alone
 	"internal/certwatch":         {},
+	"internal/importgate":        {ours: []string{"engine", "schema"}},
 	"internal/importstate":       {},
 	"internal/pagesize":          {others: []string{"google.golang.org/grpc"}},
 	"internal/planted":           {},
@@ -166,7 +234,7 @@ var layers = map[string]room{
 		others: []string{"github.com/dgraph-io/badger/v4", "google.golang.org/protobuf"},
 	},
 	"server/store": {
-		ours:   []string{"server/store/internal/badgerguard", "server/store/internal/fileio", "engine", "engine/caveat", "schema", "schema/syntax"},
+		ours:   []string{"internal/importgate", "server/store/internal/badgerguard", "server/store/internal/fileio", "engine", "engine/caveat", "schema", "schema/syntax"},
 		others: []string{"github.com/dgraph-io/badger/v4", "github.com/dgraph-io/ristretto/v2", "github.com/maypok86/otter/v2", "google.golang.org/protobuf"},
 	},
 	// Records of chains follow each other as the store says.
@@ -179,7 +247,7 @@ var layers = map[string]room{
 	"internal/objects": {ours: []string{"internal/durable"}, others: []string{"github.com/minio/minio-go/v7"}},
 	"server/suite": {
 		ours:   []string{"engine", "schema", "schema/syntax", "server/table", "server/textfile", "server/typed"},
-		others: []string{"go.yaml.in/yaml/v3", "go.yaml.in/yaml/v4"},
+		others: []string{"go.yaml.in/yaml/v3"},
 	},
 	"engine":            {ours: []string{"schema", "schema/syntax"}},
 	"engine/caveat":     {ours: []string{"schema", "schema/syntax"}, others: []string{"cel.dev/cel-go", "google.golang.org/protobuf"}},
@@ -189,7 +257,7 @@ var layers = map[string]room{
 }
 
 // testsOnly may be imported by tests alone.
-var testsOnly = []string{"engine/enginetest", "internal/planted", "internal/shapes", "internal/testenv", "server/bubble"}
+var testsOnly = []string{"cmd/pemba/internal/clitest", "engine/enginetest", "internal/planted", "internal/shapes", "internal/testenv", "server/bubble"}
 
 // listed is what `go list` says of a package.
 type listed struct {

@@ -1,17 +1,8 @@
 // Command pemba is Pemba's one binary.
 //
-// It holds the words a user types and nothing of what they mean: rules are in
-// engine and schema, data in server. Files are named after the command that they hold:
-// pemba check is in check.go, pemba relationship import in relationship_import.go, and
-// the flags of pemba serve in serve_*.go. The commands of the Customer Portal are in
-// portal_*.go. What commands share has these prefixes:
-//
-//   - main.go has the table of commands; app*.go the flags that all have, exit codes,
-//     and the checks of arguments.
-//   - client*.go: every command that needs stored data talks to a client, of a server
-//     (client_dial.go) or of a node in this process (client_inprocess.go), whichever
-//     client_target.go finds named.
-//   - input*.go reads files, output*.go prints answers.
+// This package has the table of commands, and the tests that run the whole program. The
+// commands are in internal/*cmd, and what they share is in internal/cli. They parse
+// arguments and print answers: rules are in engine and schema, data in server.
 package main
 
 import (
@@ -22,6 +13,14 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/datacmd"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/migratecmd"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/opscmd"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/portalcmd"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/servecmd"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/synccmd"
 )
 
 func main() {
@@ -33,18 +32,18 @@ func main() {
 func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	a := &app{stdin: stdin, stdout: stdout, stderr: stderr}
+	a := &cli.App{Stdin: stdin, Stdout: stdout, Stderr: stderr}
 	root := newRoot(a)
 	root.SetArgs(args)
 	root.SetIn(stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	c, err := root.ExecuteContextC(ctx)
-	return a.report(withForeignAdvice(err, c, args))
+	return a.Report(servecmd.WithForeignAdvice(err, c, args))
 }
 
-func newRoot(a *app) *cobra.Command {
-	root := group("pemba", "Answers who may do what, from relationships", `Pemba answers "may this user do that on this resource?" from relationships and a schema.
+func newRoot(a *cli.App) *cobra.Command {
+	root := cli.Group("pemba", "Answers who may do what, from relationships", `Pemba answers "may this user do that on this resource?" from relationships and a schema.
 
 A first try, without a store:    pemba validate testdata/portal
 A store in a directory:          pemba schema write schema.zed --data-dir DIR
@@ -56,52 +55,41 @@ A server:                        pemba context set dev localhost:50051 KEY --ins
 Exit codes: 0 done, 1 failure, 2 wrong command line, 3 negative result
 (check --exit-status without permission, validate failed, diff differs),
 4 refused by a rule, 5 unavailable, 6 conflict.`)
-	a.addCommands(root)
-	root.SilenceErrors = true
-	root.SilenceUsage = true
-	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		return usagef("%w (see %s --help)", err, c.CommandPath())
-	})
-	root.InitDefaultCompletionCmd()
-	if completion, _, err := root.Find([]string{"completion"}); err == nil {
-		demandCommand(completion) // cobra's own only prints help
-	}
-	a.declareFlags(root)
-	complete(root, "output", formats...)
-	completeFrom(root, "context", completeContexts)
-	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
-		if err := c.ValidateFlagGroups(); err != nil {
-			return usagef("%w", err)
-		}
-		a.running = c
-		return a.checkFormat(c)
-	}
+	addCommands(a, root)
+	a.SetRoot(root)
 	return root
 }
 
 // addCommands adds every command in its group of the help. Commands that are made by
 // cobra belong to the tools.
-func (a *app) addCommands(root *cobra.Command) {
+func addCommands(a *cli.App, root *cobra.Command) {
 	const tools = "Tools:"
 	for _, g := range []struct {
 		title    string
 		commands []*cobra.Command
 	}{
 		{"Permissions and data:", []*cobra.Command{
-			checkCommand(a), expandCommand(a), lookupResourcesCommand(a), lookupSubjectsCommand(a), permissionCommands(a), openFGACommands(a),
-			relationshipCommands(a), schemaCommands(a), assertionCommands(a), watchCommand(a), setsCommands(a), syncCommands(a),
+			datacmd.CheckCommand(a), datacmd.ExpandCommand(a), datacmd.LookupResourcesCommand(a),
+			datacmd.LookupSubjectsCommand(a), datacmd.PermissionCommands(a), datacmd.OpenFGACommands(a),
+			datacmd.RelationshipCommands(a), datacmd.SchemaCommands(a), datacmd.AssertionCommands(a),
+			datacmd.WatchCommand(a), synccmd.SetsCommands(a), synccmd.Commands(a),
 		}},
 		{"Server and cluster:", []*cobra.Command{
-			serveCommand(a), serveTestingCommand(a), healthCommand(a), keyCommands(a), nodeCommands(a), clusterCommands(a),
-			backupCommands(a), importCommands(a), exportCommands(a), debugCommands(a),
+			servecmd.Command(a), servecmd.TestingCommand(a), opscmd.HealthCommand(a),
+			opscmd.KeyCommands(a), opscmd.NodeCommands(a), opscmd.ClusterCommands(a),
+			opscmd.BackupCommands(a), migratecmd.ImportCommands(a), migratecmd.ExportCommands(a),
+			opscmd.DebugCommands(a),
 		}},
 		{"Customer Portal:", []*cobra.Command{
-			loginCommand(a), logoutCommand(a), whoamiCommand(a), meCommands(a), tokenCommands(a), companyCommands(a),
-			subscriptionCommands(a), userCommands(a), adminCommands(a), groupCommands(a), workspaceCommands(a),
-			diagramCommands(a), settingsCommands(a), operatorCommands(a), auditCommands(a),
+			portalcmd.LoginCommand(a), portalcmd.LogoutCommand(a), portalcmd.WhoamiCommand(a),
+			portalcmd.MeCommands(a), portalcmd.TokenCommands(a), portalcmd.CompanyCommands(a),
+			portalcmd.SubscriptionCommands(a), portalcmd.UserCommands(a), portalcmd.AdminCommands(a),
+			portalcmd.GroupCommands(a), portalcmd.WorkspaceCommands(a), portalcmd.DiagramCommands(a),
+			portalcmd.SettingsCommands(a), portalcmd.OperatorCommands(a), portalcmd.AuditCommands(a),
 		}},
 		{tools, []*cobra.Command{
-			validateCommand(a), contextCommands(a), demoCommand(a), demoModelerCommand(a), lspCommand(a), versionCommand(a),
+			datacmd.ValidateCommand(a), datacmd.ContextCommands(a), servecmd.DemoCommand(a),
+			servecmd.DemoModelerCommand(a), datacmd.LSPCommand(a), cli.VersionCommand(a),
 		}},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})

@@ -10,6 +10,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/clitest"
 )
 
 var benchScale = flag.Int("scale", 1, "multiplies the data of the benchmarks")
@@ -34,7 +37,7 @@ func BenchmarkImportFile(b *testing.B) {
 	if err := f.Close(); err != nil {
 		b.Fatal(err)
 	}
-	if err := os.WriteFile(schema, []byte(smallSchema), 0o600); err != nil {
+	if err := os.WriteFile(schema, []byte(clitest.SmallSchema), 0o600); err != nil {
 		b.Fatal(err)
 	}
 	took := map[string]time.Duration{}
@@ -51,7 +54,7 @@ func BenchmarkImportFile(b *testing.B) {
 		} {
 			var stderr strings.Builder
 			began := time.Now()
-			if code := run(step[1:], strings.NewReader(""), io.Discard, &stderr); code != exitOK {
+			if code := run(step[1:], strings.NewReader(""), io.Discard, &stderr); code != cli.ExitOK {
 				b.Fatalf("%s: exit code %d: %s", step[1:], code, &stderr)
 			}
 			took[step[0]] += time.Since(began)

@@ -16,6 +16,8 @@ import (
 	"unicode/utf16"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/datacmd"
 )
 
 func TestMain(m *testing.M) {
@@ -163,7 +165,7 @@ func serve(ts *testscript.TestScript, neg bool, args []string) {
 		}
 	})
 	ts.Defer(stop)
-	var listening addressesJSON
+	var listening printedAddresses
 	if err := json.NewDecoder(out).Decode(&listening); err != nil {
 		stop()
 		ts.Fatalf("the server does not start: %v\n%s", err, &log)
@@ -257,15 +259,15 @@ func makeFile(ts *testscript.TestScript, neg bool, args []string) {
 	case "huge-line":
 		b.WriteString("document:plan#viewer@user:ana\ndocument:" + strings.Repeat("x", 2<<20) + "#viewer@user:ana\n")
 	case "two-batches":
-		for i := range createBatch + 1 {
+		for i := range datacmd.CreateBatch + 1 {
 			fmt.Fprintf(&b, "document:d%05d#viewer@user:u%d\n", i, i%100)
 		}
 	case "large-backup-with-a-line-twice":
 		b.WriteString(`{"pembaBackup":2,"revision":"AbC","schema":"definition user {} definition document { relation viewer: user }"}` + "\n")
-		for i := range createBatch + 1 {
+		for i := range datacmd.CreateBatch + 1 {
 			fmt.Fprintf(&b, `{"resource":"document:d%05d","relation":"viewer","subject":"user:ana"}`+"\n", max(i, 1))
 		}
-		fmt.Fprintf(&b, `{"relationships":%d,"sha256":"%x"}`+"\n", createBatch+1, sha256.Sum256([]byte(b.String())))
+		fmt.Fprintf(&b, `{"relationships":%d,"sha256":"%x"}`+"\n", datacmd.CreateBatch+1, sha256.Sum256([]byte(b.String())))
 	case "many":
 		for i := range 9000 {
 			b.WriteString("document:d" + string(rune('a'+i%26)) + strings.Repeat("x", i/26) + "#viewer@user:ana\n")

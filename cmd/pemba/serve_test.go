@@ -63,6 +63,19 @@ func TestServeScript(t *testing.T) {
 
 type serversKey struct{}
 
+// printedAddresses is what a server prints at its start with -o json.
+type printedAddresses struct {
+	GRPC    string `json:"grpc"`
+	HTTP    string `json:"http"`
+	Metrics string `json:"metrics"`
+	Raft    string `json:"raft"`
+
+	ReadGRPC string `json:"readonly_grpc"`
+	ReadHTTP string `json:"readonly_http"`
+
+	Node string `json:"node"`
+}
+
 // background is a server that a script runs.
 type background struct {
 	cmd    *exec.Cmd
@@ -118,7 +131,7 @@ func up(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(err)
 	ts.Check(b.cmd.Start())
 	ts.Defer(b.kill)
-	var at addressesJSON
+	var at printedAddresses
 	if err := json.NewDecoder(out).Decode(&at); err != nil {
 		_ = b.cmd.Wait()
 		ts.Fatalf("the server did not come up: %v\n%s", err, &b.stderr)
@@ -336,7 +349,7 @@ func keep(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: keep FILE")
 	}
-	var made keyJSON
+	var made struct{ Key, Line string }
 	ts.Check(json.Unmarshal([]byte(ts.ReadFile("stdout")), &made))
 	ts.Setenv("KEY", made.Key)
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), []byte(made.Line+"\n"), 0o600))
@@ -397,18 +410,4 @@ func lacks(ts *testscript.TestScript, neg bool, args []string) {
 		}
 		return nil
 	}))
-}
-
-// TestFirstRun: a server with the portal and no company says how to create one.
-func TestFirstRun(t *testing.T) {
-	var out strings.Builder
-	a := &app{stdout: &out, format: "auto"}
-	if err := a.printFirstRun("http://127.0.0.1:8080/console/first", "a-code"); err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{"http://127.0.0.1:8080/console/first", "a-code", "pemba company create NAME --admin EMAIL"} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("%q is missing in:\n%s", want, &out)
-		}
-	}
 }

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/pgsync"
 	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
 )
@@ -116,7 +117,7 @@ func BenchmarkSync(b *testing.B) {
 	}
 	for _, args := range [][]string{{"schema", "write", schema, "--data-dir", data}, {"relationship", "import", file, "--data-dir", data}} {
 		var stderr strings.Builder
-		if code := run(args, strings.NewReader(""), io.Discard, &stderr); code != exitOK {
+		if code := run(args, strings.NewReader(""), io.Discard, &stderr); code != cli.ExitOK {
 			b.Fatalf("%s: exit code %d: %s", args, code, &stderr)
 		}
 	}

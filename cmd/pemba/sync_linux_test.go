@@ -205,7 +205,7 @@ func (s *synced) serve(args ...string) *background {
 		s.Fatal(err)
 	}
 	s.Cleanup(b.kill)
-	var at addressesJSON
+	var at printedAddresses
 	if err := json.NewDecoder(out).Decode(&at); err != nil {
 		s.Fatalf("%v\n%s", err, &b.stderr)
 	}

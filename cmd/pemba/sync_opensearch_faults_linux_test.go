@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/testenv"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -220,7 +221,7 @@ func (g *searchGate) record() {
 	for u := range searchUsers {
 		user := &v1.ObjectReference{ObjectType: "user", ObjectId: fmt.Sprint("u", u)}
 		stream, err := g.pemba.Client().LookupResources(g.Context(), &v1.LookupResourcesRequest{
-			Consistency: consistencyAt(""), ResourceObjectType: "document", Permission: "view", Subject: &v1.SubjectReference{Object: user},
+			Consistency: cli.ConsistencyAt(""), ResourceObjectType: "document", Permission: "view", Subject: &v1.SubjectReference{Object: user},
 		})
 		for err == nil {
 			var r *v1.LookupResourcesResponse

@@ -16,6 +16,7 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/pembatest"
 )
@@ -68,7 +69,7 @@ func (w *searchWorld) printFilter(flags ...string) string {
 }
 
 func (w *searchWorld) command(ctx context.Context, out io.Writer, flags []string) int {
-	a := &app{stdout: out, stderr: out}
+	a := &cli.App{Stdout: out, Stderr: out}
 	root := newRoot(a)
 	if !slices.Contains(flags, "--follow") {
 		flags = append(flags, "--follow", "document#view@user")
@@ -77,7 +78,7 @@ func (w *searchWorld) command(ctx context.Context, out io.Writer, flags []string
 		"sync", "opensearch", "--endpoint", w.pemba.Address, "--insecure", "--url", w.url,
 		"--prefix", w.index, "--index", "document=" + w.index, "--every", "1ms", "--check-every", "0",
 	}, flags...))
-	return a.report(root.ExecuteContext(ctx))
+	return a.Report(root.ExecuteContext(ctx))
 }
 
 // sync runs the command to its end, and returns its output.

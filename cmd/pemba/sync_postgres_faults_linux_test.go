@@ -17,6 +17,7 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/pgsync"
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -179,8 +180,8 @@ func (f *pgFaults) lookup(token, user string) string {
 	if ids, ok := f.lookups[token+user]; ok {
 		return ids
 	}
-	stream, err := f.cl.permissions.LookupResources(f.Context(), &v1.LookupResourcesRequest{
-		Consistency: consistencyAt(token), ResourceObjectType: "document", Permission: "view",
+	stream, err := f.cl.Permissions.LookupResources(f.Context(), &v1.LookupResourcesRequest{
+		Consistency: cli.ConsistencyAt(token), ResourceObjectType: "document", Permission: "view",
 		Subject: &v1.SubjectReference{Object: &v1.ObjectReference{ObjectType: "user", ObjectId: user}},
 	})
 	f.ok(err)

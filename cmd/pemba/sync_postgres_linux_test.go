@@ -12,8 +12,10 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/pgsync"
 	"github.com/pemba-authz/pemba/internal/testenv"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/replica"
 )
 
@@ -214,7 +216,10 @@ func (w *pgWorld) lostQuorum() {
 		members = append(members, w.serve("--data-dir", w.TempDir(), "--raft-addr", address, "--bootstrap-expect", "3", "--join", strings.Join(addresses, ","), "--max-staleness", "off"))
 	}
 	w.dial()
-	testenv.Eventually(w, "the cluster has a leader", func() bool { _, err := w.cl.clusterHead(w.Context()); return err == nil })
+	testenv.Eventually(w, "the cluster has a leader", func() bool {
+		_, err := w.cl.Sets.ReadFollowed(w.Context(), &pembav1.ReadFollowedRequest{Consistency: cli.ConsistencyAt("")})
+		return err == nil
+	})
 	w.define()
 	w.change("document:d1#viewer@user:ana")
 	w.run(w.sync("--once", "--max-staleness", "3s")...)
@@ -262,7 +267,7 @@ func (w *pgWorld) expired() {
 	w.define("definition user", "use expiration\ndefinition user", "user:*", "user with expiration")
 	update, end := pgUpdate("document:d1#viewer@user:ana"), time.Now().Add(500*time.Millisecond)
 	update.Relationship.OptionalExpiresAt = timestamppb.New(end)
-	_, err := w.cl.permissions.WriteRelationships(w.Context(), &v1.WriteRelationshipsRequest{Updates: []*v1.RelationshipUpdate{update}})
+	_, err := w.cl.Permissions.WriteRelationships(w.Context(), &v1.WriteRelationshipsRequest{Updates: []*v1.RelationshipUpdate{update}})
 	w.ok(err)
 	w.await("true", "SELECT now() > $1", end)
 	w.run(w.sync("--once")...)

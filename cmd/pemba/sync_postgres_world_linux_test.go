@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/pgwriter"
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
@@ -19,7 +20,7 @@ import (
 // pgWorld is a server and a database with the documents d0 to d8.
 type pgWorld struct {
 	*synced
-	cl *client
+	cl *cli.Client
 }
 
 // pgCases runs each case in a database of its own.
@@ -47,7 +48,7 @@ func (w *pgWorld) dial() {
 	conn, err := grpc.NewClient(w.endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	w.ok(err)
 	w.Cleanup(func() { _ = conn.Close() })
-	w.cl = newClient(conn)
+	w.cl = cli.NewClient(conn)
 }
 
 // session opens another connection to the database.
@@ -127,7 +128,7 @@ func (w *pgWorld) change(lines ...string) string {
 	for _, line := range lines {
 		request.Updates = append(request.Updates, pgUpdate(line))
 	}
-	r, err := w.cl.permissions.WriteRelationships(w.Context(), request)
+	r, err := w.cl.Permissions.WriteRelationships(w.Context(), request)
 	w.ok(err)
 	return r.GetWrittenAt().GetToken()
 }
@@ -135,7 +136,7 @@ func (w *pgWorld) change(lines ...string) string {
 // define writes syncedSchema with replacements, and returns the token.
 func (w *pgWorld) define(pairs ...string) string {
 	w.Helper()
-	r, err := w.cl.schemas.WriteSchema(w.Context(), &v1.WriteSchemaRequest{Schema: strings.NewReplacer(pairs...).Replace(syncedSchema)})
+	r, err := w.cl.Schemas.WriteSchema(w.Context(), &v1.WriteSchemaRequest{Schema: strings.NewReplacer(pairs...).Replace(syncedSchema)})
 	w.ok(err)
 	return r.GetWrittenAt().GetToken()
 }

@@ -18,7 +18,6 @@ const (
 	batchBytes     = 512 << 10 // of relationship keys and traits
 	batchesAhead   = 2         // prepared while one is being written
 	importSync     = 256       // batches between two barriers
-	maxImportHeld  = 1_000_000 // relationships that wait for others
 	maxImportBatch = 10_000
 )
 

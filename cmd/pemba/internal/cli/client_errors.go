@@ -1,0 +1,195 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/server/openfga"
+)
+
+// ServerError is what a server answered instead of what was asked for.
+type ServerError struct {
+	where  string // the server
+	Status *status.Status
+}
+
+// CallError turns the error of a call into a *serverError; nil stays nil.
+func CallError(where string, err error) error {
+	if err == nil {
+		return nil
+	}
+	p := status.Convert(err).Proto()
+	p.Code = int32(openfga.PlainCode(codes.Code(p.Code)))
+	return &ServerError{where, status.FromProto(p)}
+}
+
+// GRPCStatus makes the status be found by package status.
+func (e *ServerError) GRPCStatus() *status.Status { return e.Status }
+
+// Is finds what a context ended with.
+func (e *ServerError) Is(target error) bool {
+	return target == context.Canceled && e.Status.Code() == codes.Canceled ||
+		target == context.DeadlineExceeded && e.Status.Code() == codes.DeadlineExceeded
+}
+
+func (e *ServerError) Error() string {
+	msg := e.Status.Message()
+	if e.ofPortal() {
+		return msg
+	}
+	if e.tooLargeForProxy() {
+		return fmt.Sprintf("the proxy at %s refuses the size of the request (HTTP 413): raise its limit, in nginx client_max_body_size", e.where)
+	}
+	switch e.Status.Code() {
+	case codes.Unavailable:
+		if detail, ok := transportFault(msg); ok {
+			return fmt.Sprintf("the server at %s cannot be reached: %s%s", e.where, detail, transportHint(detail))
+		}
+	case codes.Unauthenticated:
+		return fmt.Sprintf("the server at %s wants a token: %s (--token, PEMBA_TOKEN or a context gives it one)", e.where, msg)
+	case codes.PermissionDenied:
+		return fmt.Sprintf("the server at %s refuses the token: %s", e.where, msg)
+	case codes.Unimplemented:
+		return fmt.Sprintf("the server at %s does not know this call: %s", e.where, msg)
+	case codes.DeadlineExceeded:
+		return fmt.Sprintf("the server at %s did not answer in time: %s", e.where, msg)
+	}
+	return msg
+}
+
+// tooLargeForProxy recognizes HTTP status 413, which gRPC reports only as text.
+func (e *ServerError) tooLargeForProxy() bool {
+	return strings.HasPrefix(e.Status.Message(), "unexpected HTTP status code received from server: 413")
+}
+
+// transportFault finds out whether it was the connection that failed and not
+// the server that spoke, and returns gRPC's words without their wrapping.
+func transportFault(msg string) (string, bool) {
+	for _, prefix := range []string{"connection error: ", "error reading ", "name resolver error: ", "closing transport", "last resolver error: ", "dns: ", "the connection is "} {
+		if strings.HasPrefix(msg, prefix) {
+			if _, inner, ok := strings.Cut(msg, `desc = "`); ok {
+				msg = strings.TrimSuffix(inner, `"`)
+			}
+			return strings.TrimPrefix(strings.TrimPrefix(msg, "transport: "), "Error while dialing: "), true
+		}
+	}
+	return msg, false
+}
+
+// transportHint says what may help where client and server do not agree on TLS.
+func transportHint(detail string) string {
+	switch {
+	case strings.Contains(detail, "first record does not look like a TLS handshake"):
+		return " (it speaks plain text: --insecure does, too)"
+	case strings.Contains(detail, "remote error: tls: ") && strings.Contains(detail, "certificate"):
+		return " (--cert and --key must name a certificate that it trusts)"
+	case strings.Contains(detail, "x509: "), strings.Contains(detail, "certificate"):
+		return " (--ca FILE names who signed its certificate)"
+	case strings.Contains(detail, "error reading server preface"):
+		return " (does it speak TLS? leave --insecure out)"
+	}
+	return ""
+}
+
+// exitCode returns the exit code that fits the answer of a server.
+func (e *ServerError) exitCode() int {
+	if e.ofPortal() && e.Status.Code() == codes.InvalidArgument {
+		return ExitUsage
+	}
+	switch e.Status.Code() {
+	case codes.Unavailable, codes.DeadlineExceeded:
+		return ExitUnavailable
+	case codes.AlreadyExists, codes.Aborted:
+		return ExitConflict
+	case codes.ResourceExhausted:
+		if e.Retryable() {
+			return ExitUnavailable
+		}
+		return ExitRefused
+	case codes.FailedPrecondition:
+		if e.reason() == v1.ErrorReason_ERROR_REASON_WRITE_OR_DELETE_PRECONDITION_FAILURE.String() {
+			return ExitConflict
+		}
+		return ExitRefused
+	case codes.InvalidArgument, codes.NotFound, codes.OutOfRange, codes.Unimplemented,
+		codes.Unauthenticated, codes.PermissionDenied:
+		return ExitRefused
+	}
+	return ExitFailure
+}
+
+// ofPortal reports whether it is the portal that refused: it says by itself what was
+// wrong and who can help.
+func (e *ServerError) ofPortal() bool {
+	for _, d := range e.Status.Details() {
+		if info, ok := d.(*errdetails.ErrorInfo); ok {
+			return info.Domain == portalDomain
+		}
+	}
+	return false
+}
+
+// portalDomain is the domain of the reasons of the Customer Portal.
+const portalDomain = "portal.pemba"
+
+// reason returns the reason of the answer, "" for none.
+func (e *ServerError) reason() string {
+	for _, d := range e.Status.Details() {
+		if info, ok := d.(*errdetails.ErrorInfo); ok {
+			return info.Reason
+		}
+	}
+	return ""
+}
+
+// Retryable reports whether the server says when to try again.
+func (e *ServerError) Retryable() bool {
+	for _, d := range e.Status.Details() {
+		if _, ok := d.(*errdetails.RetryInfo); ok {
+			return true
+		}
+	}
+	return false
+}
+
+// TooLarge reports whether a transaction had more bytes than a server takes at once:
+// by the metadata of its error, or by the code that older ones have for it, and gRPC
+// for a message.
+func TooLarge(err error) bool {
+	var e *ServerError
+	if !errors.As(err, &e) {
+		return false
+	}
+	for _, d := range e.Status.Details() {
+		if info, ok := d.(*errdetails.ErrorInfo); ok && info.Metadata["transaction_byte_size"] != "" {
+			return true
+		}
+	}
+	return e.tooLargeForProxy() || e.Status.Code() == codes.ResourceExhausted && !e.Retryable()
+}
+
+// IsCode reports whether a server answered with a code.
+func IsCode(err error, code codes.Code) bool {
+	return err != nil && status.Code(err) == code
+}
+
+// How long a watch waits before it connects again: longer each time in vain.
+const (
+	FirstPause = 100 * time.Millisecond
+	MaxPause   = 5 * time.Second
+)
+
+// ConnectionLost reports whether a watch that ended so may go on: the server is gone, or
+// cut off a reader that was too slow.
+func ConnectionLost(err error) bool {
+	return IsCode(err, codes.Unavailable) || IsCode(err, codes.ResourceExhausted) ||
+		IsCode(err, codes.Canceled) || IsCode(err, codes.DeadlineExceeded)
+}

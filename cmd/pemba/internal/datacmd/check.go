@@ -1,0 +1,217 @@
+package datacmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/suite"
+)
+
+// PermissionCommands repeats the questions under the names that users of zed
+// know.
+func PermissionCommands(a *cli.App) *cobra.Command {
+	return cli.Group("permission", "Run the same checks and lookups, under their names in zed", "",
+		CheckCommand(a), ExpandCommand(a), LookupResourcesCommand(a), LookupSubjectsCommand(a))
+}
+
+// askFlags are what every question may be given.
+type askFlags struct {
+	at      string
+	context string
+}
+
+func (f *askFlags) declare(c *cobra.Command) {
+	cli.AtFlag(c, &f.at)
+	c.Flags().StringVar(&f.context, "caveat-context", "", "values for caveats, as a JSON object; a server accepts 65,536 bytes by default")
+}
+
+// values returns the values for caveats, nil for none.
+func (f *askFlags) values() (*structpb.Struct, error) {
+	return contextFlag("--caveat-context", f.context)
+}
+
+// contextFlag reads the JSON object in a flag; nil if it is empty.
+func contextFlag(flag, text string) (*structpb.Struct, error) {
+	if text == "" {
+		return nil, nil
+	}
+	values, err := suite.ParseContext(text)
+	if err == nil {
+		var out *structpb.Struct
+		if out, err = cli.StructOf(values); err == nil {
+			return out, nil
+		}
+	}
+	return nil, cli.Usagef("%s: %w", flag, err)
+}
+
+func CheckCommand(a *cli.App) *cobra.Command {
+	var f askFlags
+	var explain, status bool
+	c := &cobra.Command{
+		Use:   "check RESOURCE PERMISSION SUBJECT",
+		Short: "Check whether a subject has a permission on a resource",
+		Long: `Answers allow, deny or conditional (the answer depends on caveat values that were not
+given). With --explain it shows every step with its relationship, and for a denial the
+smallest changes to relationships that would allow it.`,
+		Example: "  pemba check document:plan view user:ana --explain",
+		Args:    cli.ExactArgs(3, "RESOURCE PERMISSION SUBJECT"),
+		RunE: func(c *cobra.Command, args []string) error {
+			resource, subject, err := parseQuestion(args[0], args[1], args[2])
+			if err != nil {
+				return cli.Usagef("%w", err)
+			}
+			values, err := f.values()
+			if err != nil {
+				return err
+			}
+			q := Question{resource, args[1], subject}
+			return a.WithClientAt(c.Context(), f.at, func(cl *cli.Client, at string) error {
+				r, err := answer(c.Context(), cl, q, at, values, explain)
+				if err != nil {
+					return err
+				}
+				if err := printAnswer(a, q, r); err != nil {
+					return err
+				}
+				if status && r.answer.State != engine.Yes {
+					return cli.ErrNegative
+				}
+				return nil
+			})
+		},
+		ValidArgsFunction: a.CompleteQuestion(cli.ObjectArg, cli.PermissionArg, cli.SubjectArg),
+	}
+	f.declare(c)
+	c.Flags().BoolVar(&explain, "explain", false, "show how the answer was found")
+	c.Flags().BoolVar(&status, "exit-status", false, "exit with 3 unless the answer is allow")
+	return c
+}
+
+// nearestShown is how many changes an explanation of a denial offers.
+const nearestShown = 5
+
+type Question struct {
+	Resource   engine.Object
+	Permission string
+	Subject    engine.Subject
+}
+
+// parseQuestion reads the three parts that check takes.
+func parseQuestion(resource, permission, subject string) (engine.Object, engine.Subject, error) {
+	o, err1 := engine.ParseObject(resource)
+	err2 := engine.CheckRelationName(permission)
+	s, err3 := engine.ParseSubject(subject)
+	return o, s, cmp.Or(err1, err2, err3)
+}
+
+// result is the answer to a question, with its explanation when that was asked.
+type result struct {
+	answer    engine.Answer
+	revision  string
+	undecided string // why there is no answer; the steps show how far it came
+	steps     *engine.Step
+	leftOut   int // steps that are not among them
+	nearest   []engine.Remedy
+}
+
+// answer asks a question.
+func answer(ctx context.Context, c *cli.Client, q Question, at string, values *structpb.Struct, explain bool) (result, error) {
+	if explain {
+		return Explain(ctx, c, q, at, values)
+	}
+	r, err := c.Permissions.CheckPermission(ctx, &v1.CheckPermissionRequest{
+		Consistency: cli.ConsistencyAt(at), Resource: cli.WireObject(q.Resource), Permission: q.Permission,
+		Subject: cli.WireSubject(q.Subject), Context: values,
+	})
+	if err != nil {
+		return result{}, err
+	}
+	answer := engine.Answer{State: cli.StateOf(r.GetPermissionship()), Missing: r.GetPartialCaveatInfo().GetMissingRequiredContext()}
+	if until := r.GetOptionalExpiresAt(); until != nil {
+		answer.Until = until.AsTime()
+	}
+	return result{answer: answer, revision: c.Number(ctx, r.GetCheckedAt().GetToken())}, nil
+}
+
+// text is the result for people.
+func (r result) text(color cli.Palette) string {
+	paint := map[engine.State]func(string) string{engine.Yes: color.Good, engine.No: color.Bad, engine.Conditional: color.Maybe}
+	text := paint[r.answer.State](suite.Describe(r.answer))
+	if r.steps == nil {
+		return text
+	}
+	text += "\n" + explanation(color, r.steps)
+	if r.leftOut > 0 && r.answer.State != engine.Yes { // of a grant only what led to it is shown anyway
+		text += fmt.Sprintf("\n… and %d more steps, which are not shown", r.leftOut)
+	}
+	if r.answer.State != engine.No {
+		return text
+	}
+	if len(r.nearest) == 0 && r.steps.Reason != "" {
+		return text + "\nNo relationship can allow it: " + r.steps.Reason + "."
+	}
+	if len(r.nearest) == 0 {
+		return text + "\nNo few changes to the subject's own relationships would allow it."
+	}
+	return text + "\nAny of these would allow it:\n" + cli.Indent(strings.Join(changeLines(r.nearest), "\n"), "  ")
+}
+
+// changeLines says each remedy on a line.
+func changeLines(remedies []engine.Remedy) []string {
+	lines := make([]string, len(remedies))
+	for i, remedy := range remedies {
+		changes := make([]string, len(remedy))
+		for k, c := range remedy {
+			verb := "create "
+			if c.Remove {
+				verb = "delete "
+			}
+			changes[k] = verb + c.Relationship.String()
+		}
+		lines[i] = strings.Join(changes, ", and ")
+	}
+	return lines
+}
+
+// answerJSON is an answer as data.
+type answerJSON struct {
+	Resource    string    `json:"resource"`
+	Permission  string    `json:"permission"`
+	Subject     string    `json:"subject"`
+	Result      string    `json:"result"` // allow, deny or conditional
+	Missing     []string  `json:"missing,omitempty"`
+	Until       string    `json:"until,omitempty"` // when an expiration may change it
+	Revision    string    `json:"revision"`
+	Explanation *stepJSON `json:"explanation,omitempty"`
+	LeftOut     int       `json:"stepsLeftOut,omitempty"` // of the explanation
+	WouldGrant  []string  `json:"wouldGrant,omitempty"`
+}
+
+func printAnswer(a *cli.App, q Question, r result) error {
+	if r.undecided != "" {
+		return cli.Refusedf("%s\n%s", r.undecided, explanation(cli.Palette{}, openSteps(r.steps)))
+	}
+	data := answerJSON{
+		Resource: q.Resource.String(), Permission: q.Permission, Subject: q.Subject.String(),
+		Result: suite.Word(r.answer.State), Missing: r.answer.Missing, Revision: r.revision,
+		Explanation: stepData(r.steps), LeftOut: r.leftOut, WouldGrant: changeLines(r.nearest),
+	}
+	if !r.answer.Until.IsZero() {
+		data.Until = r.answer.Until.Format(time.RFC3339Nano)
+	}
+	return a.One([]string{"resource", "permission", "subject", "result", "missing", "revision"}, cli.Item{
+		Text:  r.text(a.Palette()),
+		Cells: []string{data.Resource, data.Permission, data.Subject, data.Result, strings.Join(data.Missing, " "), data.Revision},
+		Value: data,
+	})
+}

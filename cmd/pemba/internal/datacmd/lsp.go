@@ -1,0 +1,21 @@
+package datacmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/server/lsp"
+)
+
+func LSPCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "lsp",
+		Short: "Serve an editor: errors, completion, definitions, renaming and formatting",
+		Long: `Speaks the Language Server Protocol on stdin and stdout, for schemas (*.zed) and
+validation files (*.yaml). Editors start it; docs/editors.md says how.`,
+		Args: cli.ExactArgs(0, ""),
+		RunE: func(c *cobra.Command, _ []string) error {
+			return lsp.Serve(c.Context(), lsp.Config{Version: cli.BuildVersion().Version, NewSuite: cli.NewSuite}, a.Stdin, a.Stdout)
+		},
+	}
+}

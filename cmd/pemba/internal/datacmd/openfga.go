@@ -1,0 +1,231 @@
+package datacmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/plural"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/openfga"
+	"github.com/pemba-authz/pemba/server/openfga/model"
+)
+
+func OpenFGACommands(a *cli.App) *cobra.Command {
+	return cli.Group("openfga", "Work on the stores of OpenFGA's API", `OpenFGA's SDKs and its command line fga work against Pemba as they are. These commands add
+what they lack: explanations, deletes by filter, and counting and renaming stores.`,
+		storeExplainCommand(a),
+		cli.Group("store", "List, rename and resume stores", "", storeListCommand(a), storeRenameCommand(a), storeResumeCommand(a)),
+		cli.Group("tuple", "Delete tuples by a filter", "", tupleDeleteCommand(a)),
+	)
+}
+
+// inStore gives a command the flag --store. It returns a function like WithClient, which also
+// finds the id of that store.
+func inStore(a *cli.App, c *cobra.Command) func(f func(cl *cli.Client, storeID string) error) error {
+	named := c.Flags().String("store", "", "id or name of the store (default: FGA_STORE_ID, or the only store)")
+	return func(f func(*cli.Client, string) error) error {
+		return a.WithClient(c.Context(), func(cl *cli.Client) error {
+			id, err := findStore(c.Context(), cl, cmp.Or(*named, os.Getenv("FGA_STORE_ID")))
+			if err != nil {
+				return err
+			}
+			return f(cl, id)
+		})
+	}
+}
+
+// findStore returns the id of the store with an id or a name; of the only store for "".
+func findStore(ctx context.Context, c *cli.Client, named string) (string, error) {
+	if openfga.IsID(named) {
+		return named, nil
+	}
+	stores, err := allStores(ctx, c)
+	if err != nil {
+		return "", err
+	}
+	var ids []string
+	for _, s := range stores {
+		if named == "" || s.GetName() == named {
+			ids = append(ids, s.GetId())
+		}
+	}
+	switch {
+	case len(ids) == 1:
+		return ids[0], nil
+	case len(stores) == 0:
+		return "", cli.Refusedf("there are no stores: `fga store create` or `pemba import openfga` makes one")
+	case len(ids) == 0:
+		return "", cli.Refusedf("there is no store %q: `pemba openfga store list` shows the stores", named)
+	}
+	return "", cli.Usagef("%d stores match: give --store with an id from `pemba openfga store list`", len(ids))
+}
+
+func allStores(ctx context.Context, c *cli.Client) (all []*fga.Store, err error) {
+	for r := (&fga.ListStoresRequest{}); ; {
+		page, err := c.OpenFGA.ListStores(ctx, r)
+		all = append(all, page.GetStores()...)
+		if r.ContinuationToken = page.GetContinuationToken(); r.ContinuationToken == "" {
+			return all, err
+		}
+	}
+}
+
+// storeJSON is a store as data.
+type storeJSON struct {
+	ID      string `json:"id"`
+	Name    string `json:"name"`
+	Tuples  uint64 `json:"tuples"`
+	Model   string `json:"model,omitempty"` // the id of the newest
+	Created string `json:"created"`
+	State   string `json:"import_state,omitempty"` // why or when it stops answering
+}
+
+func storeListCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List the stores, with the number of their tuples",
+		Args:  cli.ExactArgs(0, ""),
+		RunE: func(c *cobra.Command, _ []string) error {
+			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+				stores, err := allStores(c.Context(), cl)
+				if err != nil {
+					return err
+				}
+				out := a.List("id", "name", "tuples", "model", "created")
+				for _, s := range stores {
+					r, err := cl.Stores.DescribeStore(c.Context(), &pembav1.DescribeStoreRequest{StoreId: s.GetId()})
+					if err != nil {
+						return err
+					}
+					d := storeJSON{s.GetId(), s.GetName(), r.GetTuples(), r.GetModelId(), s.GetCreatedAt().AsTime().Format(time.RFC3339), importStateText(r.GetImportState())}
+					text := fmt.Sprintf("%s %q %s", d.ID, d.Name, plural.Count(int(d.Tuples), "tuple"))
+					if d.State != "" {
+						text += "; " + d.State
+					}
+					if err := out.Add(cli.Item{Text: text, Cells: []string{d.ID, d.Name, fmt.Sprint(d.Tuples), d.Model, d.Created}, Value: d}); err != nil {
+						return err
+					}
+				}
+				return out.Close()
+			})
+		},
+	}
+}
+
+func storeRenameCommand(a *cli.App) *cobra.Command {
+	c := &cobra.Command{Use: "rename NAME", Short: "Give a store another name", Example: "  pemba openfga store rename wiki --store docs", Args: cli.ExactArgs(1, "NAME")}
+	withStore := inStore(a, c)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return withStore(func(cl *cli.Client, id string) error {
+			r := &fga.UpdateStoreRequest{StoreId: id, Name: args[0]}
+			if r.Validate() != nil {
+				return cli.Usagef("the name %q is not allowed: write 3 to 64 of A-Z a-z 0-9 . - / ^ _ & @ and spaces", r.Name)
+			}
+			if _, err := cl.OpenFGA.UpdateStore(c.Context(), r); err != nil {
+				return err
+			}
+			return a.One([]string{"id", "name"}, cli.Item{
+				Text: fmt.Sprintf("renamed %s to %q", id, r.Name), Cells: []string{id, r.Name}, Value: map[string]string{"id": id, "name": r.Name},
+			})
+		})
+	}
+	return c
+}
+
+func tupleDeleteCommand(a *cli.App) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "delete",
+		Short: "Delete all tuples of a user, a relation or an object",
+		Long: `Counts the tuples that match, and deletes them once that is confirmed: by a "y" on a
+terminal, by --count with their number, or by --force. Up to 1,000 are one transaction.`,
+		Example: "  pemba openfga tuple delete --user user:anne\n  pemba openfga tuple delete --object document: --relation viewer --force",
+		Args:    cli.ExactArgs(0, ""),
+	}
+	withStore, r := inStore(a, c), &pembav1.DeleteTuplesRequest{DryRun: true}
+	c.Flags().StringVar(&r.User, "user", "", "a user, or TYPE: for all of a type")
+	c.Flags().StringVar(&r.Relation, "relation", "", "a relation")
+	c.Flags().StringVar(&r.Object, "object", "", "an object, or TYPE: for all of a type")
+	force := c.Flags().Bool("force", false, "delete without asking")
+	count := c.Flags().Int64("count", 0, "delete only if exactly this many match")
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		for _, name := range []string{"user", "relation", "object"} {
+			if f := c.Flag(name); f.Changed && f.Value.String() == "" { // an unset variable of a script must not widen the filter
+				return cli.Usagef("--%s is empty: give a value, or leave the flag out", name)
+			}
+		}
+		if r.User+r.Relation+r.Object == "" {
+			return cli.Usagef("give at least one of --user, --relation and --object")
+		}
+		return withStore(func(cl *cli.Client, id string) error {
+			r.StoreId = id
+			found, err := cl.Stores.DeleteTuples(c.Context(), r)
+			if err != nil {
+				return err
+			}
+			n := int64(found.GetDeleted())
+			if err := confirmCount(a, c, "the filter matches "+plural.Count(int(n), "tuple"), n, *count, *force); err != nil {
+				return err
+			}
+			if n > 0 {
+				r.DryRun = false
+				done, err := cl.Stores.DeleteTuples(c.Context(), r)
+				if err != nil {
+					return err
+				}
+				n = int64(done.GetDeleted())
+			}
+			return a.One([]string{"deleted"}, cli.Item{Text: "deleted " + plural.Count(int(n), "tuple"), Cells: []string{fmt.Sprint(n)}, Value: map[string]int64{"deleted": n}})
+		})
+	}
+	return c
+}
+
+func storeExplainCommand(a *cli.App) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "explain USER RELATION OBJECT",
+		Short: "Check a relation in a store, and show why",
+		Long: `Answers a check, with the arguments of "fga query check". It shows every step with its
+tuple, and for a denial the smallest changes that would allow it.`,
+		Example: "  pemba openfga explain user:anne viewer document:plan --store docs",
+		Args:    cli.ExactArgs(3, "USER RELATION OBJECT"),
+	}
+	withStore, r := inStore(a, c), &pembav1.ExplainCheckRequest{Remedies: nearestShown}
+	c.Flags().StringVar(&r.ModelId, "model-id", "", "id of the model (default: FGA_MODEL_ID, or the newest)")
+	values := c.Flags().String("condition-context", "", "values for conditions, as a JSON object")
+	contextual := c.Flags().StringArray("contextual-tuple", nil, `"USER RELATION OBJECT [CONDITION]": a tuple that counts for this check alone; may be repeated`)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		r.User, r.Relation, r.Object, r.ModelId = args[0], args[1], args[2], cmp.Or(r.ModelId, os.Getenv("FGA_MODEL_ID"))
+		user, badUser := model.ParseUser(r.User)
+		object, err := model.ParseObject(r.Object)
+		if err = cmp.Or(badUser, err); err != nil {
+			return cli.Usagef("%w", err)
+		}
+		if r.Context, err = contextFlag("--condition-context", *values); err != nil {
+			return err
+		}
+		for _, text := range *contextual {
+			parts := strings.Fields(text)
+			if len(parts) != 3 && len(parts) != 4 {
+				return cli.Usagef(`--contextual-tuple %q: write "USER RELATION OBJECT", and the name of a condition if it has one`, text)
+			}
+			r.ContextualTuples = append(r.ContextualTuples, &pembav1.Tuple{User: parts[0], Relation: parts[1], Object: parts[2], Condition: strings.Join(parts[3:], "")})
+		}
+		return withStore(func(cl *cli.Client, id string) error {
+			r.StoreId = id
+			explained, err := cl.Stores.ExplainCheck(c.Context(), r)
+			if err != nil {
+				return err
+			}
+			return printAnswer(a, Question{object, r.Relation, user}, resultOf(c.Context(), cl, explained))
+		})
+	}
+	return c
+}

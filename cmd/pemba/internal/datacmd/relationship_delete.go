@@ -1,0 +1,151 @@
+package datacmd
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/plural"
+)
+
+const (
+	// deleteWhole is how many relationships are deleted in one transaction;
+	// where there are more, each of several deletes deleteBatch.
+	deleteWhole = 100_000
+	deleteBatch = 1_000
+)
+
+func bulkDeleteCommand(a *cli.App) *cobra.Command {
+	var force bool
+	var count int64
+	var subject string
+	var mustMatch, mustNotMatch []string
+	c := &cobra.Command{
+		Use:   "bulk-delete " + filterArgs,
+		Short: "Delete all relationships that match",
+		Long: fmt.Sprintf(`Counts the relationships that match and have not expired, and deletes them once that is
+confirmed: by a "y" on a terminal, by --count with their number, or by --force. Up to
+%d of them are one transaction unless it were too big; more are several.`, deleteWhole),
+		Example: "  pemba relationship bulk-delete document:plan --count 3",
+		Args:    cli.RangeArgs(1, 3, filterArgs),
+		RunE: func(c *cobra.Command, args []string) error {
+			f, err := filterOf(args, subject)
+			if err != nil {
+				return err
+			}
+			conditions, err := preconditions(mustMatch, mustNotMatch)
+			if err != nil {
+				return err
+			}
+			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+				n, err := confirmDeletion(a, c, cl, f, count, force)
+				if err != nil {
+					return err
+				}
+				return deleteMatching(c.Context(), a, cl, f, conditions, n)
+			})
+		},
+		ValidArgsFunction: a.CompleteQuestion(cli.ObjectArg, cli.RelationArg, cli.SubjectArg),
+	}
+	c.Flags().BoolVar(&force, "force", false, "delete without asking")
+	c.Flags().Int64Var(&count, "count", 0, "delete only if exactly this many match")
+	c.Flags().StringVar(&subject, "subject-filter", "", "select by subject, as SUBJECT_TYPE[:ID[#RELATION]], without naming a relation")
+	preconditionFlags(c, &mustMatch, &mustNotMatch)
+	return c
+}
+
+// confirmDeletion counts what matches and makes sure that the user means it.
+func confirmDeletion(a *cli.App, c *cobra.Command, cl *cli.Client, f filter, count int64, force bool) (int64, error) {
+	var n int64
+	for _, err := range matching(c.Context(), cl, f, "") {
+		if err != nil {
+			return 0, err
+		}
+		n++
+	}
+	return n, confirmCount(a, c, fmt.Sprintf("%s match %s", plural.Count(int(n), "relationship"), f.text), n, count, force)
+}
+
+// confirmCount makes sure that the user means to delete n things, which what describes.
+func confirmCount(a *cli.App, c *cobra.Command, what string, n, count int64, force bool) error {
+	switch {
+	case c.Flags().Changed("count"):
+		if n != count {
+			return &cli.CodedError{Code: cli.ExitConflict, Err: fmt.Errorf("%s, --count says %d: nothing was deleted", what, count)}
+		}
+	case force || n == 0:
+	case cli.IsTerminal(a.Stdin) && cli.IsTerminal(a.Stderr):
+		a.Note("%s. Delete? [y/N]", what)
+		answer, err := bufio.NewReader(a.Stdin).ReadString('\n')
+		if err != nil && !errors.Is(err, io.EOF) {
+			return err
+		}
+		if strings.TrimSpace(strings.ToLower(answer)) != "y" {
+			return errors.New("nothing was deleted")
+		}
+	default:
+		return cli.Usagef("%s: confirm with --count %d or --force", what, n)
+	}
+	return nil
+}
+
+// deleteMatching deletes in one transaction, or in several where it were too big.
+func deleteMatching(ctx context.Context, a *cli.App, cl *cli.Client, f filter, conditions []*v1.Precondition, n int64) error {
+	bar := a.Progress(n, "deleting")
+	defer bar.Finish()
+	request := &v1.DeleteRelationshipsRequest{RelationshipFilter: f.RelationshipFilter, OptionalPreconditions: conditions}
+	if n > deleteWhole {
+		request.OptionalLimit, request.OptionalAllowPartialDeletions = deleteBatch, true
+	}
+	var done deletedJSON // by all transactions
+	for {
+		r, err := cl.Permissions.DeleteRelationships(ctx, request)
+		switch {
+		case cli.IsCode(err, codes.ResourceExhausted) && request.OptionalLimit != 1: // fewer may fit
+			request.OptionalLimit, request.OptionalAllowPartialDeletions = fewer(request.OptionalLimit), true
+			continue
+		case err != nil && done.Deleted > 0:
+			return fmt.Errorf("stopped after %s, the last at revision %s: %w", plural.Count(int(done.Deleted), "deletion"), cl.Number(ctx, done.Revision), err)
+		case err != nil:
+			return err
+		}
+		done.Revision, done.Deleted = r.GetDeletedAt().GetToken(), done.Deleted+int64(r.GetRelationshipsDeletedCount())
+		bar.Add(int64(r.GetRelationshipsDeletedCount()))
+		if r.GetDeletionProgress() != v1.DeleteRelationshipsResponse_DELETION_PROGRESS_PARTIAL {
+			bar.Finish()
+			done.Revision = cl.Number(ctx, done.Revision)
+			return printDeleted(a, done)
+		}
+		request.OptionalPreconditions = nil // they held when the first was written
+	}
+}
+
+// fewer is the limit to try after one that was too high; 0 means no limit.
+func fewer(limit uint32) uint32 {
+	if limit == 0 {
+		return deleteBatch
+	}
+	return limit / 2
+}
+
+// deletedJSON is what a bulk deletion answers with.
+type deletedJSON struct {
+	Revision string `json:"revision"` // the last
+	Deleted  int64  `json:"deleted"`
+}
+
+func printDeleted(a *cli.App, d deletedJSON) error {
+	return a.One([]string{"revision", "deleted"}, cli.Item{
+		Text:  fmt.Sprintf("revision %s: %d deleted", d.Revision, d.Deleted),
+		Cells: []string{d.Revision, fmt.Sprint(d.Deleted)},
+		Value: d,
+	})
+}

@@ -1,0 +1,66 @@
+package datacmd
+
+import (
+	"context"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/plural"
+	"github.com/pemba-authz/pemba/server/backup"
+)
+
+func exportCommand(a *cli.App) *cobra.Command {
+	var at string
+	c := &cobra.Command{
+		Use:   "export [FILE]",
+		Short: "Print all relationships of a revision",
+		Long: `Prints every stored relationship that has not expired, in the text form, or in the format
+of -o; import reads them all. A FILE is written completely or not at all.`,
+		Example: "  pemba relationship export relationships.txt\n  pemba relationship export -o jsonl",
+		Args:    cli.RangeArgs(0, 1, "at most one FILE"),
+		RunE: func(c *cobra.Command, args []string) error {
+			return a.WithClientAt(c.Context(), at, func(cl *cli.Client, at string) error {
+				if len(args) == 0 {
+					return export(c.Context(), a, cl, at)
+				}
+				return backup.Whole(args[0], func(f io.Writer) error {
+					into := *a
+					into.Stdout = f
+					return export(c.Context(), &into, cl, at)
+				})
+			})
+		},
+	}
+	cli.AtFlag(c, &at)
+	return c
+}
+
+func export(ctx context.Context, a *cli.App, cl *cli.Client, at string) error {
+	stored, err := cl.SchemaText(ctx, at) // and the revision, which exports do not tell
+	if err != nil {
+		return err
+	}
+	var bar *cli.Progress
+	if !cli.IsTerminal(a.Stdout) { // else the relationships themselves show it
+		bar = a.Progress(-1, "exporting")
+	}
+	defer bar.Finish()
+	p := a.List(relationshipColumns...)
+	for r, err := range cl.Exported(ctx, stored.ReadAt) {
+		if err != nil {
+			return err
+		}
+		if err := p.Add(relationshipItem(r)); err != nil {
+			return err
+		}
+		bar.Add(1)
+	}
+	if err := p.Close(); err != nil {
+		return err
+	}
+	bar.Finish()
+	a.Note("exported %s at revision %s", plural.Count(p.Items, "relationship"), cl.Number(ctx, stored.ReadAt))
+	return nil
+}

@@ -1,0 +1,192 @@
+package datacmd
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"iter"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/importgate"
+	"github.com/pemba-authz/pemba/internal/plural"
+	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/backup"
+	"github.com/pemba-authz/pemba/server/textfile"
+)
+
+// ImportFlags are what an import may be given.
+type ImportFlags struct {
+	Create, touch, resume bool
+	batch                 int
+}
+
+const (
+	CreateBatch = 10_000 // relationships per transaction
+	touchBatch  = 1_000  // where some exist: what a write may have
+)
+
+func importCommand(a *cli.App) *cobra.Command {
+	var f ImportFlags
+	c := &cobra.Command{
+		Use:   "import FILE|-",
+		Short: "Write many relationships, from an export or a validation file",
+		Long: fmt.Sprintf(`Reads relationships in the text form, in any other format of export, or from a validation
+file (YAML), and writes them in many transactions. If it stops early, it prints how much was
+written. --resume then continues, and accepts relationships that are already stored. A
+transaction has %d relationships, or %d where some of them exist and are replaced.
+If the server is overloaded or short of memory, each one is retried for two minutes.`, CreateBatch, touchBatch),
+		Example: "  pemba relationship import relationships.txt\n  pemba relationship import big.ndjson --resume",
+		Args:    cli.ExactArgs(1, "FILE or -"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if f.batch < 0 {
+				return cli.Usagef("--batch %d: it cannot be negative", f.batch)
+			}
+			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+				return importFrom(c.Context(), a, cl, args[0], f)
+			})
+		},
+	}
+	c.Flags().BoolVar(&f.touch, "touch", false, "replace relationships that exist (the default)")
+	c.Flags().BoolVar(&f.Create, "create", false, "refuse relationships that exist")
+	c.MarkFlagsMutuallyExclusive("touch", "create")
+	c.Flags().BoolVar(&f.resume, "resume", false, "continue an interrupted import")
+	c.Flags().IntVar(&f.batch, "batch", 0, "relationships per transaction")
+	return c
+}
+
+func importFrom(ctx context.Context, a *cli.App, cl *cli.Client, name string, f ImportFlags) error {
+	in, size, err := a.OpenInput(name)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = in.Close() }() // it was only read
+	var s *schema.Schema
+	err = whileOverloaded(ctx, func() (err error) {
+		s, err = cl.Schema(ctx)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	bar := a.ByteProgress(size, "importing")
+	text := bufio.NewReaderSize(textfile.NewReader(&countedReader{Reader: in, bar: bar}), cli.MaxLine)
+	source := &source{in: text, schema: s}
+	relationships := source.relationships()
+	if cli.StartsValidation(text) {
+		found, err := cli.UntilDone(ctx, func() ([]engine.Relationship, error) { return a.RelationshipsOf(name, text, s) })
+		if err != nil {
+			bar.Finish()
+			return fmt.Errorf("nothing was written: %w", err)
+		}
+		source.lines, relationships = int64(len(found)), sound(found)
+	}
+	w := NewImporter(cl, f)
+	err = w.Write(ctx, importgate.Groups(s, relationships))
+	bar.Finish()
+	switch {
+	case err != nil && w.Done.Transactions > 0:
+		return fmt.Errorf("stopped after %s in %s: %w (go on with --resume)",
+			plural.Count(int(w.Done.Relationships), "relationship"), plural.Count(w.Done.Transactions, "transaction"), err)
+	case err != nil:
+		return fmt.Errorf("nothing was written: %w", err)
+	case source.lines == 0:
+		return cli.Refusedf("%s is empty: it holds no relationship", cli.DisplayName(name))
+	}
+	if w.Done.Revision == "" { // bulk imports do not tell theirs
+		err := whileOverloaded(ctx, func() error {
+			stored, err := cl.SchemaText(ctx, "")
+			if err == nil {
+				w.Done.Revision = stored.ReadAt
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	w.Done.Revision = cl.Number(ctx, w.Done.Revision)
+	return printImported(a, w.Done)
+}
+
+// importedJSON is what an import answers with.
+type importedJSON struct {
+	Revision      string `json:"revision"` // has all that was imported
+	Transactions  int    `json:"transactions"`
+	Relationships int64  `json:"relationships"`
+	Unchanged     int64  `json:"unchanged"` // that --create --resume found stored
+}
+
+func printImported(a *cli.App, done importedJSON) error {
+	text := fmt.Sprintf("revision %s: %s imported in %s", done.Revision,
+		plural.Count(int(done.Relationships), "relationship"), plural.Count(done.Transactions, "transaction"))
+	if done.Unchanged > 0 {
+		text += fmt.Sprintf(", %d stored before", done.Unchanged)
+	}
+	return a.One([]string{"revision", "transactions", "relationships", "unchanged"}, cli.Item{
+		Text:  text,
+		Cells: []string{done.Revision, fmt.Sprint(done.Transactions), fmt.Sprint(done.Relationships), fmt.Sprint(done.Unchanged)},
+		Value: done,
+	})
+}
+
+// source gives the relationships of an input, each checked, so that a fault
+// names its line.
+type source struct {
+	in     *bufio.Reader
+	schema *schema.Schema
+	lines  int64 // that held a relationship
+}
+
+func (s *source) relationships() iter.Seq2[engine.Relationship, error] {
+	return func(yield func(engine.Relationship, error) bool) {
+		for l, err := range readRecords(s.in) {
+			if err != nil {
+				yield(engine.Relationship{}, err)
+				return
+			}
+			s.lines++
+			if strings.HasPrefix(l.Text, "{") { // which may have been cut out of an array
+				l.Text = strings.TrimSuffix(l.Text, ",")
+			}
+			r, err := backup.ParseLine(l.Text)
+			if err == nil {
+				err = engine.Validate(s.schema, r)
+			}
+			if err != nil {
+				yield(engine.Relationship{}, cli.Refusedf("%w", l.Fault(err)))
+				return
+			}
+			if !yield(r, nil) {
+				return
+			}
+		}
+	}
+}
+
+// sound gives relationships that are checked already.
+func sound(found []engine.Relationship) iter.Seq2[engine.Relationship, error] {
+	return func(yield func(engine.Relationship, error) bool) {
+		for _, r := range found {
+			if !yield(r, nil) {
+				return
+			}
+		}
+	}
+}
+
+// countedReader moves a bar by what is read.
+type countedReader struct {
+	io.Reader
+	bar *cli.Progress
+}
+
+func (r *countedReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	r.bar.Add(int64(n))
+	return n, err
+}

@@ -1,0 +1,217 @@
+package datacmd
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/csv"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+)
+
+var (
+	csvHeader   = regexp.MustCompile(`(?i)^"?(?:` + strings.Join(relationshipColumns, "|") + `)"? *([,;\t])`)
+	tableHeader = regexp.MustCompile(`^RESOURCE +RELATION +SUBJECT `)
+	tableRow    = regexp.MustCompile(`^(\S+) +(\S+) +(\S+)(?: +([\w/|-]+))?(?: +(\{.*\}))?(?: +(\d\S+))?$`)
+
+	errStopped = errors.New("the reader stopped")
+)
+
+// emitRecord takes a relationship, as a value for JSON, and the line that it begins in.
+type emitRecord func(line int, value any) error
+
+// readRecords is readLines for every format of export: it turns the others into NDJSON.
+func readRecords(in *bufio.Reader) iter.Seq2[cli.InputLine, error] {
+	start, _ := in.Peek(in.Buffered()) // startsValidation has buffered the first line
+	head := strings.TrimSpace(string(start))
+	var read func(emitRecord) error
+	switch m := csvHeader.FindStringSubmatch(head); {
+	case m != nil:
+		read = func(emit emitRecord) error { return csvRecords(in, rune(m[1][0]), emit) }
+	case tableHeader.MatchString(head):
+		read = func(emit emitRecord) error { return tableRecords(in, emit) }
+	case strings.HasPrefix(head, "["):
+		read = func(emit emitRecord) error { return jsonRecords(in, emit) }
+	case strings.HasPrefix(head, "- resource:"):
+		read = func(emit emitRecord) error { return yamlRecords(in, emit) }
+	default:
+		return cli.ReadLines(in)
+	}
+	return func(yield func(cli.InputLine, error) bool) {
+		err := read(func(line int, value any) error {
+			text, err := cli.CompactJSON(value)
+			if err == nil && !utf8.Valid(text) {
+				err = errors.New("not UTF-8 text")
+			}
+			if err != nil {
+				return fmt.Errorf("line %d: %w", line, err)
+			}
+			if !yield(cli.InputLine{Number: line, Text: string(text)}, nil) {
+				return errStopped
+			}
+			return nil
+		})
+		if err != nil && !errors.Is(err, errStopped) {
+			yield(cli.InputLine{}, cli.Refusedf("%w", err))
+		}
+	}
+}
+
+func (emit emitRecord) row(line int, columns, cells []string) error {
+	fields := map[string]any{}
+	for i, cell := range cells {
+		switch cell = strings.TrimSpace(cell); {
+		case cell == "":
+		case columns[i] != "context":
+			fields[columns[i]] = cell
+		case json.Valid([]byte(cell)):
+			fields[columns[i]] = json.RawMessage(cell)
+		default:
+			return fmt.Errorf(`line %d: the context is not a JSON object, such as {"hour":9}`, line)
+		}
+	}
+	if len(fields) == 0 {
+		return nil
+	}
+	return emit(line, fields)
+}
+
+func csvRecords(in io.Reader, separator rune, emit emitRecord) error {
+	r := csv.NewReader(in)
+	r.Comma = separator
+	columns, err := r.Read()
+	for i, name := range columns {
+		columns[i] = strings.ToLower(strings.TrimSpace(name))
+		if columns[i] != "" && (!slices.Contains(relationshipColumns, columns[i]) || slices.Contains(columns[:i], columns[i])) {
+			return fmt.Errorf("the CSV header has an unknown or repeated column %q: the columns are %s", name, strings.Join(relationshipColumns, ", "))
+		}
+	}
+	for err == nil {
+		var cells []string
+		if cells, err = r.Read(); errors.Is(err, io.EOF) {
+			return nil
+		} else if errors.Is(err, csv.ErrFieldCount) && strings.TrimSpace(strings.Join(cells, "")) == "" {
+			err = nil // a line of spaces
+		} else if err == nil {
+			line, _ := r.FieldPos(0)
+			err = emit.row(line, columns, cells)
+		}
+	}
+	return err
+}
+
+func tableRecords(in io.Reader, emit emitRecord) error {
+	for l, err := range cli.ReadLines(in) {
+		switch m := tableRow.FindStringSubmatch(l.Text); {
+		case err != nil, tableHeader.MatchString(l.Text):
+		case m == nil:
+			err = l.Fault(fmt.Errorf("not a row with the columns %s", strings.Join(relationshipColumns, ", ")))
+		default:
+			err = emit.row(l.Number, relationshipColumns, m[1:])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func jsonRecords(in io.Reader, emit emitRecord) error {
+	var uncounted bytes.Buffer
+	dec := json.NewDecoder(io.TeeReader(in, &uncounted))
+	line, offset := 1, int64(0)
+	_, err := dec.Token()
+	for err == nil && dec.More() {
+		var item json.RawMessage
+		if err = dec.Decode(&item); err != nil {
+			break
+		}
+		begin := dec.InputOffset() - int64(len(item))
+		line, offset = line+bytes.Count(uncounted.Next(int(begin-offset)), []byte("\n")), begin
+		if err := emit(line, item); err != nil {
+			return err
+		}
+	}
+	if err == nil {
+		_, err = dec.Token()
+	}
+	if err != nil {
+		return fmt.Errorf("the JSON array is malformed or cut short after line %d: %w", line, err)
+	}
+	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
+		return errors.New("there is text after the JSON array")
+	}
+	return nil
+}
+
+// yamlRecords parses one item of the list at a time, so that memory does not grow with the file.
+func yamlRecords(in *bufio.Reader, emit emitRecord) error {
+	var item []byte
+	for first, line := 1, 1; ; line++ {
+		text, err := in.ReadBytes('\n')
+		if err != nil && !errors.Is(err, io.EOF) {
+			return err
+		}
+		item = append(item, text...)
+		if next, _ := in.Peek(1); err == nil && string(next) != "-" {
+			continue
+		}
+		var nodes []yaml.Node
+		if err := yaml.Unmarshal(item, &nodes); err != nil {
+			return fmt.Errorf("in the item that begins in line %d: %w", first, err)
+		}
+		for i := range nodes {
+			value, err := yamlValue(&nodes[i])
+			if err != nil {
+				return fmt.Errorf("line %d: %w", first, err)
+			}
+			if err := emit(first, value); err != nil {
+				return err
+			}
+		}
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		item, first = item[:0], line+1
+	}
+}
+
+// yamlValue converts a node to a value for JSON. Numbers and times keep their text.
+func yamlValue(n *yaml.Node) (value any, err error) {
+	items := make([]any, len(n.Content))
+	for i, child := range n.Content {
+		if items[i], err = yamlValue(child); err != nil {
+			return nil, err
+		}
+	}
+	switch {
+	case n.Kind == yaml.AliasNode:
+		return nil, errors.New("YAML aliases are not supported: write out the value")
+	case n.Kind == yaml.SequenceNode:
+		return items, nil
+	case n.Kind == yaml.MappingNode:
+		fields := map[string]any{}
+		for i := 0; i < len(items); i += 2 {
+			if fields[n.Content[i].Value] = items[i+1]; len(fields) <= i/2 {
+				return nil, fmt.Errorf("the key %q is there twice", n.Content[i].Value)
+			}
+		}
+		return fields, nil
+	case n.Tag == "!!int" || n.Tag == "!!float":
+		return json.Number(n.Value), nil
+	case n.Tag == "!!bool" || n.Tag == "!!null":
+		err = n.Decode(&value)
+		return value, err
+	}
+	return n.Value, nil
+}

@@ -1,0 +1,346 @@
+package datacmd
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/plural"
+	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/schema/syntax"
+	"github.com/pemba-authz/pemba/server/suite"
+)
+
+func SchemaCommands(a *cli.App) *cobra.Command {
+	return cli.Group("schema", "Read, write, format, check and compare schemas", "",
+		schemaReadCommand(a),
+		schemaWriteCommand(a),
+		schemaFmtCommand(a),
+		schemaLintCommand(a),
+		schemaDiffCommand(a),
+		schemaHistoryCommand(a),
+	)
+}
+
+func schemaReadCommand(a *cli.App) *cobra.Command {
+	var at string
+	var source bool
+	c := &cobra.Command{
+		Use:   "read",
+		Short: "Print the stored schema",
+		Long: `Prints the schema in its canonical form: sorted by name, partials expanded. With
+--source it prints the text as it was written.`,
+		Args: cli.ExactArgs(0, ""),
+		RunE: func(c *cobra.Command, _ []string) error {
+			return a.WithClientAt(c.Context(), at, func(cl *cli.Client, at string) error {
+				stored, err := cl.SchemaText(c.Context(), at)
+				if err != nil {
+					return err
+				}
+				text := stored.Text
+				if !source {
+					compiled, err := stored.Compile()
+					if err != nil {
+						return err
+					}
+					text = compiled.Canonical()
+				}
+				written := cl.Number(c.Context(), stored.Written)
+				return a.One([]string{"revision", "schema"}, cli.Item{
+					Text:  strings.TrimSuffix(text, "\n"),
+					Cells: []string{written, text},
+					Value: schemaJSON{written, text},
+				})
+			})
+		},
+	}
+	cli.AtFlag(c, &at)
+	c.Flags().BoolVar(&source, "source", false, "print the text as it was written")
+	return c
+}
+
+// schemaJSON is a schema as data.
+type schemaJSON struct {
+	Revision string `json:"revision"` // that wrote it
+	Schema   string `json:"schema"`
+}
+
+func schemaWriteCommand(a *cli.App) *cobra.Command {
+	var reason string
+	var allowEmpty bool
+	c := &cobra.Command{
+		Use:   "write FILE|-",
+		Short: "Replace the stored schema",
+		Long: `Replaces the schema, and creates the store if --data-dir has none. A schema that does not
+fit the stored relationships is refused. A schema with imports is stored in its canonical
+form, with the imports resolved. A schema without definitions needs --allow-empty, because
+it leaves the store as if it had no schema. Of a validation file (YAML), only the schema is
+used. A schema can have up to 4 MiB.
+
+With --reason the reason is kept in the history, and the write is refused if another user
+replaced the schema in the meantime.`,
+		Args: cli.ExactArgs(1, "FILE or -"),
+		RunE: func(c *cobra.Command, args []string) error {
+			compiled, warnings, err := SchemaFromFile(a, args[0])
+			if err != nil {
+				return err
+			}
+			if len(compiled.Types()) == 0 && !allowEmpty {
+				return cli.Refusedf("%s defines nothing: written, it would leave the store without a schema; give --allow-empty if that is meant", cli.DisplayName(args[0]))
+			}
+			for _, w := range warnings {
+				a.Note("warning: %s", w)
+			}
+			text := compiled.Source()
+			if cli.HasImports(text) {
+				text = compiled.Canonical()
+			}
+			return a.WithNewClient(c.Context(), func(cl *cli.Client) error {
+				warnOfFollowed(c.Context(), a, cl, compiled)
+				if reason != "" {
+					written, err := writeSchemaFor(c.Context(), cl, text, reason)
+					if err != nil {
+						return err
+					}
+					return printRevision(c.Context(), a, cl, written)
+				}
+				r, err := cl.Schemas.WriteSchema(c.Context(), &v1.WriteSchemaRequest{Schema: text})
+				if err != nil {
+					return err
+				}
+				return printRevision(c.Context(), a, cl, r.GetWrittenAt())
+			})
+		},
+	}
+	c.Flags().BoolVar(&allowEmpty, "allow-empty", false, "allow a schema that defines nothing")
+	c.Flags().StringVar(&reason, "reason", "", "reason of the change, for the history; at most 1,000 bytes")
+	return c
+}
+
+func schemaDiffCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "diff [OLD] NEW",
+		Short: "Compare two schemas by meaning",
+		Long: `Lists what differs in meaning between two schema files, or between the stored schema and a
+file. Layout and order are ignored. The exit code is 3 if anything differs.`,
+		Args: cli.RangeArgs(1, 2, "[OLD] NEW"),
+		RunE: func(c *cobra.Command, args []string) error {
+			after, _, err := SchemaFromFile(a, args[len(args)-1])
+			if err != nil {
+				return err
+			}
+			if len(args) == 2 {
+				before, _, err := SchemaFromFile(a, args[0])
+				if err != nil {
+					return err
+				}
+				return printDiff(a, before, after)
+			}
+			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+				before, err := cl.Schema(c.Context())
+				if err != nil {
+					return err
+				}
+				return printDiff(a, before, after)
+			})
+		},
+	}
+}
+
+// SchemaFromFile compiles the schema of a file, which may be a validation file, and
+// returns what is odd about it.
+func SchemaFromFile(a *cli.App, name string) (*schema.Schema, []suite.Problem, error) {
+	text, err := a.ReadInput(name)
+	if err != nil {
+		return nil, nil, err
+	}
+	if yes, _ := cli.IsValidation(text); yes {
+		compiled, err := a.SchemaOf(name, text) // which says itself what is odd
+		return compiled, nil, err
+	}
+	compiled, err := cli.CompileSchema(name, text)
+	if err != nil {
+		return nil, nil, schemaRefused(a, name, err)
+	}
+	var warnings []suite.Problem
+	for _, w := range compiled.Warnings() {
+		warnings = append(warnings, suite.Problem{At: suite.Place{File: cli.DisplayName(name), Line: w.Pos.Line, Column: w.Pos.Column}, Msg: w.Msg})
+	}
+	return compiled, warnings, nil
+}
+
+// changeJSON is a schema.Change as data.
+type changeJSON struct {
+	Change string `json:"change"`
+}
+
+func printDiff(a *cli.App, before, after *schema.Schema) error {
+	changes := schema.Diff(before, after)
+	p := a.List("change")
+	for _, c := range changes {
+		if err := p.Add(cli.Item{Text: c.String(), Cells: []string{c.String()}, Value: changeJSON{c.String()}}); err != nil {
+			return err
+		}
+	}
+	if err := p.Close(); err != nil {
+		return err
+	}
+	if len(changes) > 0 {
+		return cli.ErrNegative
+	}
+	return nil
+}
+
+func schemaFmtCommand(a *cli.App) *cobra.Command {
+	var write, check bool
+	c := &cobra.Command{
+		Use:     "fmt FILE…|-",
+		Short:   "Format schemas",
+		Long:    `Prints schemas in the canonical layout. Order, comments and the text of caveats are kept.`,
+		Example: "  pemba schema fmt -w schema.zed\n  pemba schema fmt --check *.zed",
+		Args:    cli.MinArgs(1, "FILE… or -"),
+		RunE: func(_ *cobra.Command, args []string) error {
+			if write && check {
+				return cli.Usagef("--write and --check exclude each other")
+			}
+			return formatFiles(a, args, write, check)
+		},
+	}
+	c.Flags().BoolVarP(&write, "write", "w", false, "write the result back to the files")
+	c.Flags().BoolVar(&check, "check", false, "list the files whose layout differs and exit with 3 if there are any")
+	return c
+}
+
+func formatFiles(a *cli.App, names []string, write, check bool) error {
+	differs := false
+	for _, name := range cli.Matched(names) {
+		text, err := a.ReadInput(name)
+		if err != nil {
+			return err
+		}
+		formatted, err := syntax.Format(text)
+		if err != nil {
+			return schemaRefused(a, name, err)
+		}
+		switch {
+		case check:
+			if formatted != text {
+				differs = true
+				if _, err := fmt.Fprintln(a.Stdout, cli.DisplayName(name)); err != nil {
+					return err
+				}
+			}
+		case write && name != cli.StdinName:
+			if formatted != text {
+				if err := replaceFile(name, formatted); err != nil {
+					return err
+				}
+			}
+		default:
+			if _, err := fmt.Fprint(a.Stdout, formatted); err != nil {
+				return err
+			}
+		}
+	}
+	if differs {
+		return cli.ErrNegative
+	}
+	return nil
+}
+
+// replaceFile writes a file by way of another one, so that a full disk or an
+// interruption leaves the old text.
+func replaceFile(name, text string) error {
+	info, err := os.Stat(name)
+	if err != nil {
+		return err
+	}
+	next := name + ".pemba-new"
+	if err := os.WriteFile(next, []byte(text), info.Mode().Perm()); err != nil {
+		return errors.Join(err, os.Remove(next))
+	}
+	if err := os.Rename(next, name); err != nil {
+		return errors.Join(err, os.Remove(next))
+	}
+	return nil
+}
+
+// schemaRefused prints what is wrong with a schema text and returns the error
+// that says how much it is.
+func schemaRefused(a *cli.App, name string, err error) error {
+	var list syntax.ErrorList
+	if !errors.As(err, &list) {
+		return err
+	}
+	a.Note("%s", cli.SchemaFault(name, list))
+	return cli.Refusedf("%s is not a schema: %s", cli.DisplayName(name), plural.Count(len(list), "error"))
+}
+
+// finding is one thing that lint found.
+type finding struct {
+	File     string `json:"file"`
+	Line     int    `json:"line,omitempty"`
+	Column   int    `json:"column,omitempty"`
+	Severity string `json:"severity"` // error or warning
+	Message  string `json:"message"`
+}
+
+func schemaLintCommand(a *cli.App) *cobra.Command {
+	var strict bool
+	c := &cobra.Command{
+		Use:   "lint FILE…|-",
+		Short: "Check schemas for errors and likely mistakes",
+		Long: `Reports every error in a schema, and warns about likely mistakes. The exit code is 3 if
+there are errors, and with --strict also if there are warnings.`,
+		Args: cli.MinArgs(1, "FILE… or -"),
+		RunE: func(_ *cobra.Command, args []string) error { return lint(a, args, strict) },
+	}
+	c.Flags().BoolVar(&strict, "strict", false, "count warnings as errors")
+	return c
+}
+
+func lint(a *cli.App, names []string, strict bool) error {
+	p := a.List("file", "line", "column", "severity", "message")
+	bad := false
+	for _, name := range cli.Matched(names) {
+		text, err := a.ReadInput(name)
+		if err != nil {
+			return err
+		}
+		severity := "error"
+		compiled, err := cli.CompileSchema(name, text)
+		var list syntax.ErrorList
+		if err != nil {
+			list = cli.SchemaErrors(err)
+		} else {
+			severity, list = "warning", compiled.Warnings()
+		}
+		bad = bad || len(list) > 0 && (err != nil || strict)
+		for _, e := range list {
+			if err := p.Add(lintItem(name, severity, e)); err != nil {
+				return err
+			}
+		}
+	}
+	if err := p.Close(); err != nil {
+		return err
+	}
+	if bad {
+		return cli.ErrNegative
+	}
+	return nil
+}
+
+func lintItem(name, severity string, e *syntax.Error) cli.Item {
+	at := suite.Place{File: cli.DisplayName(name), Line: e.Pos.Line, Column: e.Pos.Column}
+	return cli.Item{
+		Text:  at.String() + ": " + severity + ": " + e.Msg + cli.SourceMark(e),
+		Cells: []string{at.File, fmt.Sprint(at.Line), fmt.Sprint(at.Column), severity, e.Msg},
+		Value: finding{at.File, at.Line, at.Column, severity, e.Msg},
+	}
+}

@@ -1,0 +1,82 @@
+package datacmd
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"time"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
+)
+
+// historyPage is how many are asked for at once.
+const historyPage = 1_000
+
+// schemaVersionJSON is a schema that was written, as data.
+type schemaVersionJSON struct {
+	Revision uint64 `json:"revision"`
+	Token    string `json:"token"`
+	Time     string `json:"time,omitempty"` // missing: it is not known any more
+	Actor    string `json:"actor,omitempty"`
+	Reason   string `json:"reason,omitempty"`
+	Bytes    uint64 `json:"bytes"`
+}
+
+func schemaHistoryCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "history",
+		Short: "List the schemas that were written, newest first",
+		Long: `Lists the schemas of the retained history, with who wrote them, when and why. Print one
+with pemba schema read --at REVISION.`,
+		Args: cli.ExactArgs(0, ""),
+		RunE: func(c *cobra.Command, _ []string) error {
+			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+				out := a.List("revision", "time", "actor", "reason", "bytes")
+				return errors.Join(printSchemas(c.Context(), a, cl, out), out.Close())
+			})
+		},
+	}
+}
+
+func printSchemas(ctx context.Context, a *cli.App, cl *cli.Client, out *cli.Printer) error {
+	req := &consolev1.ListSchemasRequest{Consistency: cli.ConsistencyAt(""), OptionalLimit: historyPage}
+	for {
+		page, err := cl.Tools.ListSchemas(ctx, req)
+		if err != nil {
+			return err
+		}
+		for _, s := range page.GetSchemas() {
+			d := schemaVersionJSON{Revision: s.GetRevision(), Token: s.GetWrittenAt().GetToken(), Actor: s.GetActor(), Reason: s.GetReason(), Bytes: s.GetBytes()}
+			if s.GetRecorded() {
+				d.Time = s.GetTime().AsTime().Format(time.RFC3339)
+			}
+			revision := strconv.FormatUint(d.Revision, 10)
+			text := cli.Words(revision, d.Time, d.Actor, d.Reason)
+			if err := out.Add(cli.Item{Text: text, Cells: []string{revision, d.Time, d.Actor, d.Reason, strconv.FormatUint(d.Bytes, 10)}, Value: d}); err != nil {
+				return err
+			}
+		}
+		if req.OptionalCursor = page.GetAfterResultCursor(); req.OptionalCursor == nil {
+			return nil
+		}
+	}
+}
+
+// writeSchemaFor replaces the schema that is live now for a reason. When another
+// one comes in between, the write is refused.
+func writeSchemaFor(ctx context.Context, c *cli.Client, text, reason string) (*v1.ZedToken, error) {
+	req := &consolev1.WriteSchemaRequest{SchemaText: text, Reason: reason}
+	switch stored, err := c.SchemaText(ctx, ""); {
+	case err == nil:
+		req.Seen = &v1.ZedToken{Token: stored.Written}
+	case !cli.IsCode(err, codes.NotFound):
+		return nil, err
+	}
+	r, err := c.Tools.WriteSchema(ctx, req)
+	return r.GetWrittenAt(), err
+}

@@ -1,0 +1,310 @@
+package datacmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/fgafile"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/plural"
+	"github.com/pemba-authz/pemba/server/suite"
+	"github.com/pemba-authz/pemba/server/textfile"
+)
+
+// validateFlags are what decision tables need besides themselves.
+type validateFlags struct {
+	schema, relationships string
+}
+
+func ValidateCommand(a *cli.App) *cobra.Command {
+	var f validateFlags
+	c := &cobra.Command{
+		Use:   "validate FILE…",
+		Short: "Test validation files, decision tables, schemas and relationships",
+		Long: `Checks what files expect against what Pemba answers, without a store:
+
+  *.yaml, *.yml   validation files: schema, relationships, assertions and expected sets;
+                  or OpenFGA store files (*.fga.yaml): model, tuples and tests
+  *.csv           decision tables: resource,permission,subject,expected (allow, deny or
+                  conditional); the schema and the relationships are beside them, in
+                  schema.zed and relationships.txt, or are named by flags
+  *.zed           schemas: do they compile
+  *.txt           relationships: does the schema beside them allow them
+  a directory     all of these in it
+
+Prints every expectation that fails, with an explanation. The exit code is 3 if any fails.`,
+		Example:     "  pemba validate testdata/portal\n  pemba validate access.yaml -o junit",
+		Args:        cli.MinArgs(1, "FILE…"),
+		Annotations: map[string]string{cli.ExtraFormat: "junit"},
+		RunE: func(c *cobra.Command, args []string) error {
+			return validate(c.Context(), a, args, f)
+		},
+	}
+	c.Flags().StringVar(&f.schema, "schema", "", "schema for decision tables and relationships (default: schema.zed beside each)")
+	c.Flags().StringVar(&f.relationships, "relationships", "", "relationships for decision tables (default: relationships.txt beside each)")
+	return c
+}
+
+func validate(ctx context.Context, a *cli.App, args []string, f validateFlags) error {
+	files, err := expandFiles(args)
+	if err != nil {
+		return err
+	}
+	var reports []report
+	for _, file := range withoutTupleFiles(files) {
+		r, err := cli.UntilDone(ctx, func() (report, error) {
+			if fgafile.IsStore(file) {
+				return reportOnStore(ctx, file)
+			}
+			s, err := readSuite(file, f)
+			if err != nil {
+				return report{}, err
+			}
+			return reportOn(ctx, s)
+		})
+		if err != nil {
+			return err
+		}
+		for _, w := range r.warnings {
+			a.Note("warning: %s", w)
+		}
+		reports = append(reports, r)
+	}
+	if err := printReports(a, reports); err != nil {
+		return err
+	}
+	for _, r := range reports {
+		if r.tally().bad() {
+			return cli.ErrNegative
+		}
+	}
+	return nil
+}
+
+var suiteExtensions = []string{".yaml", ".yml", ".csv", ".zed", ".txt"}
+
+// extension returns how a file's name ends, whatever its case.
+func extension(name string) string { return strings.ToLower(filepath.Ext(name)) }
+
+// expandFiles replaces directories by what can be validated in them.
+func expandFiles(args []string) ([]string, error) {
+	var files []string
+	for _, arg := range cli.Matched(args) {
+		info, err := os.Stat(arg)
+		if err != nil {
+			return nil, err
+		}
+		if !info.IsDir() {
+			if ext := extension(arg); !slices.Contains(suiteExtensions, ext) {
+				return nil, cli.Usagef("%s: a file to validate ends with %s", arg, strings.Join(suiteExtensions, ", "))
+			}
+			files = append(files, arg)
+			continue
+		}
+		entries, err := os.ReadDir(arg)
+		if err != nil {
+			return nil, err
+		}
+		before := len(files)
+		for _, e := range entries {
+			if !e.IsDir() && slices.Contains(suiteExtensions, extension(e.Name())) {
+				files = append(files, filepath.Join(arg, e.Name()))
+			}
+		}
+		if len(files) == before {
+			return nil, cli.Usagef("%s: the directory holds nothing to validate (%s)", arg, strings.Join(suiteExtensions, ", "))
+		}
+	}
+	return files, nil
+}
+
+// readSuite reads a file and what it refers to. The error is for a file that
+// cannot be read; what is wrong inside it is in the suite.
+func readSuite(file string, f validateFlags) (*suite.Suite, error) {
+	data, err := textfile.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	s := cli.NewSuite(file)
+	switch extension(file) {
+	case ".yaml", ".yml":
+		s.ReadValidation(data)
+	case ".zed":
+		cli.CompileFile(s, file, string(data))
+	case ".txt":
+		readSchemaFile(s, beside(file, f.schema, "schema.zed"))
+		s.Files.ReadRelationships(s, file, data)
+	case ".csv":
+		readSchemaFile(s, beside(file, f.schema, "schema.zed"))
+		name := beside(file, f.relationships, "relationships.txt")
+		text, err := textfile.ReadFile(name)
+		if err != nil {
+			s.Fail(suite.Place{File: file}, "no relationships for this table: %v (name them with --relationships)", err)
+		} else {
+			s.Files.ReadRelationships(s, name, text)
+		}
+		s.ReadDecisions(data)
+	}
+	s.JudgeConstraints()
+	return s, nil
+}
+
+// beside returns the file that a flag names, else the one beside file.
+func beside(file, flag, name string) string {
+	if flag != "" {
+		return flag
+	}
+	return filepath.Join(filepath.Dir(file), name)
+}
+
+func readSchemaFile(s *suite.Suite, name string) {
+	data, err := textfile.ReadFile(name)
+	if err != nil {
+		s.Fail(suite.Place{File: s.File}, "no schema for this file: %v (name it with --schema)", err)
+		return
+	}
+	cli.CompileFile(s, name, string(data))
+}
+
+// report is what became of one file.
+type report struct {
+	file     string
+	warnings []suite.Problem
+	outcomes []outcome
+	took     time.Duration
+}
+
+// tally counts outcomes.
+type tally struct{ expectations, failed, errors int }
+
+func (r report) tally() tally {
+	var t tally
+	for _, o := range r.outcomes {
+		switch o.result() {
+		case "error":
+			t.errors++
+			continue
+		case "fail":
+			t.failed++
+		}
+		t.expectations++
+	}
+	return t
+}
+
+func (t tally) bad() bool { return t.failed+t.errors > 0 }
+
+func (t tally) String() string {
+	switch {
+	case t.errors > 0 && t.expectations == 0:
+		return plural.Count(t.errors, "error")
+	case t.errors > 0:
+		return fmt.Sprintf("%s, %d not met, %s", plural.Count(t.expectations, "expectation"), t.failed, plural.Count(t.errors, "error"))
+	case t.failed > 0:
+		return fmt.Sprintf("%s, %d not met", plural.Count(t.expectations, "expectation"), t.failed)
+	}
+	return plural.Count(t.expectations, "expectation")
+}
+
+// reportOn runs a suite. A suite with errors runs nothing: they are its outcomes.
+func reportOn(ctx context.Context, s *suite.Suite) (report, error) {
+	r := report{file: s.File, warnings: s.Warnings}
+	for _, p := range s.Errors {
+		r.outcomes = append(r.outcomes, outcome{at: p.At, failure: p.Msg})
+	}
+	if len(s.Errors) > 0 {
+		return r, nil
+	}
+	start := time.Now()
+	var err error
+	r.outcomes, err = runSuite(ctx, s, start)
+	r.took = time.Since(start)
+	return r, err
+}
+
+// outcomeJSON is an outcome as data.
+type outcomeJSON struct {
+	File        string `json:"file"`
+	Line        int    `json:"line,omitempty"`
+	Column      int    `json:"column,omitempty"`
+	Expectation string `json:"expectation,omitempty"`
+	Result      string `json:"result"` // pass, fail or error
+	Message     string `json:"message,omitempty"`
+	Explanation string `json:"explanation,omitempty"`
+}
+
+// result is "error" for what is wrong with the file itself.
+func (o outcome) result() string {
+	switch {
+	case o.failure == "":
+		return "pass"
+	case o.name == "":
+		return "error"
+	}
+	return "fail"
+}
+
+func printReports(a *cli.App, reports []report) error {
+	switch a.Format {
+	case "junit":
+		return printJUnit(a.Stdout, reports)
+	case "auto":
+		return printFailures(a, reports)
+	}
+	p := a.List("file", "line", "expectation", "result", "message")
+	for _, r := range reports {
+		for _, o := range r.outcomes {
+			it := cli.Item{
+				Cells: []string{o.at.File, strconv.Itoa(o.at.Line), o.name, o.result(), o.failure},
+				Value: outcomeJSON{o.at.File, o.at.Line, o.at.Column, o.name, o.result(), o.failure, o.detail},
+			}
+			if err := p.Add(it); err != nil {
+				return err
+			}
+		}
+	}
+	return p.Close()
+}
+
+// printFailures is for people: what does not hold and why, then a summary.
+func printFailures(a *cli.App, reports []report) error {
+	var out strings.Builder
+	color := a.Palette()
+	var all tally
+	for _, r := range reports {
+		for _, o := range r.outcomes {
+			switch o.result() {
+			case "error":
+				fmt.Fprintf(&out, "%s %s: %s\n", color.Bad("ERROR"), o.at, o.failure)
+			case "fail":
+				fmt.Fprintf(&out, "%s %s: %s: %s\n", color.Bad("FAIL"), o.at, o.name, o.failure)
+				if o.detail != "" {
+					fmt.Fprintln(&out, cli.Indent(o.detail, "     "))
+				}
+			}
+		}
+		t := r.tally()
+		word := color.Good("ok")
+		if t.bad() {
+			word = color.Bad("failed")
+		}
+		fmt.Fprintf(&out, "%s: %s (%s)\n", r.file, word, t)
+		all.expectations += t.expectations
+		all.failed += t.failed
+		all.errors += t.errors
+	}
+	if len(reports) > 1 {
+		fmt.Fprintf(&out, "%s: %s\n", plural.Count(len(reports), "file"), all)
+	}
+	_, err := io.WriteString(a.Stdout, out.String())
+	return err
+}

@@ -1,0 +1,106 @@
+package datacmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/fgafile"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/migrate/openfga"
+	"github.com/pemba-authz/pemba/server"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+	"github.com/pemba-authz/pemba/server/suite"
+)
+
+// reportOnStore runs the tests of an OpenFGA store file in memory.
+func reportOnStore(ctx context.Context, name string) (report, error) {
+	r, start := report{file: name}, time.Now()
+	var expectations []openfga.Expectation
+	file, err := fgafile.ReadStore(name)
+	if err == nil {
+		err = WithScratchNode(ctx, func(n *cli.Node) (err error) {
+			expectations, err = StoreImport(n).Test(ctx, file)
+			return err
+		})
+	}
+	if err != nil {
+		o := outcome{at: suite.Place{File: name}, failure: err.Error()}
+		if place := regexp.MustCompile(`^` + regexp.QuoteMeta(name) + `(?::(\d+))?(?::(\d+))?: `).FindStringSubmatch(o.failure); place != nil {
+			o.at.Line, _ = strconv.Atoi(place[1]) // 0 if the error has none
+			o.at.Column, _ = strconv.Atoi(place[2])
+			o.failure = o.failure[len(place[0]):]
+		}
+		r.outcomes = []outcome{o}
+		return r, ctx.Err()
+	}
+	for _, e := range expectations {
+		o := outcome{at: suite.Place{File: name, Line: e.Test.Line}, name: fmt.Sprintf("test %q: %s", e.Test.Name, e.Question), detail: e.Explanation}
+		if e.Got != e.Want {
+			o.failure = fmt.Sprintf("expected %s, got %s", e.Want, e.Got)
+		}
+		r.outcomes = append(r.outcomes, o)
+	}
+	r.took = time.Since(start)
+	return r, nil
+}
+
+// withoutTupleFiles leaves out the files that are validated as part of a store file.
+func withoutTupleFiles(files []string) []string {
+	included := map[string]bool{}
+	for _, name := range files {
+		if !fgafile.IsStore(name) {
+			continue
+		}
+		if file, err := fgafile.ReadStore(name); err == nil { // reportOnStore reports the error
+			for _, tuples := range file.TupleFiles {
+				included[filepath.Clean(tuples)] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(files, func(name string) bool { return included[filepath.Clean(name)] })
+}
+
+// WithScratchNode calls use with an empty node in memory.
+func WithScratchNode(ctx context.Context, use func(*cli.Node) error) error {
+	r, err := replica.Open(ctx, replica.Config{InMemory: true, Logger: slog.New(slog.DiscardHandler), Store: store.Config{CacheBytes: cli.ScratchCacheBytes}})
+	if err != nil {
+		return err
+	}
+	return errors.Join(WithStoreNode(r, use), r.Close())
+}
+
+// WithStoreNode serves a replica to this process while use runs. The limits on the size of
+// models are for remote callers, and do not apply.
+func WithStoreNode(r *replica.Replica, use func(*cli.Node) error) error {
+	config := server.Config{Replica: r, Logger: slog.New(slog.DiscardHandler)}
+	config.OpenFGA.Limits.TypesPerModel, config.OpenFGA.Limits.ModelBytes = math.MaxInt32, math.MaxInt32
+	n, err := cli.ServeInProcess("pemba", config)
+	if err != nil {
+		return err
+	}
+	return errors.Join(use(n), n.StopServing())
+}
+
+// StoreImport returns a silent import of store files into the store with an id, or new ones.
+func StoreImport(n *cli.Node, id ...string) *openfga.Import {
+	return openfga.New(openfga.Config{Pemba: n.Conn, Reporter: silentReporter{}, Stores: id, Explain: StoreExplanation})
+}
+
+type silentReporter struct{}
+
+func (silentReporter) Note(string, ...any)  {}
+func (silentReporter) Progress(string, int) {}
+
+func StoreExplanation(r *pembav1.ExplainResponse, err error) string {
+	return ExplanationText(result{undecided: r.GetUndecided(), steps: stepsOf(r.GetSteps())}, err)
+}

@@ -1,0 +1,198 @@
+package datacmd
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/server/backup"
+)
+
+// watchFlags are what a watch may be given.
+type watchFlags struct {
+	types, filters []string
+	from           string
+}
+
+func WatchCommand(a *cli.App) *cobra.Command {
+	var f watchFlags
+	c := &cobra.Command{
+		Use:   "watch",
+		Short: "Print changes as they happen",
+		Long: `Prints every change to relationships, and when the schema was replaced, from now on or after
+the revision of --from. If the server goes away it reconnects and continues without a gap or
+a repeat, until Ctrl-C. With -o jsonl it prints one JSON object per line.`,
+		Example: "  pemba watch --type document\n  pemba watch --filter 'document#viewer' --from REVISION -o jsonl",
+		Args:    cli.ExactArgs(0, ""),
+		RunE: func(c *cobra.Command, _ []string) error {
+			if a.Format != "auto" && a.Format != "jsonl" {
+				return cli.Usagef("watch -o %s: a watch has no end, it is printed as text or as jsonl", a.Format)
+			}
+			request, err := f.request()
+			if err != nil {
+				return err
+			}
+			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+				return watch(c.Context(), a, cl, request)
+			})
+		},
+	}
+	c.Flags().StringArrayVar(&f.types, "type", nil, "only relationships of resources of this type (repeatable)")
+	c.Flags().StringArrayVar(&f.filters, "filter", nil, "only relationships that match, such as document:plan#owner@user; parts can be left out (repeatable)")
+	c.Flags().StringVar(&f.from, "from", "", "start after this revision instead of now")
+	c.MarkFlagsMutuallyExclusive("type", "filter")
+	return c
+}
+
+func (f *watchFlags) request() (*v1.WatchRequest, error) {
+	request := &v1.WatchRequest{
+		OptionalObjectTypes: f.types,
+		OptionalUpdateKinds: []v1.WatchKind{
+			v1.WatchKind_WATCH_KIND_INCLUDE_RELATIONSHIP_UPDATES,
+			v1.WatchKind_WATCH_KIND_INCLUDE_SCHEMA_UPDATES,
+			v1.WatchKind_WATCH_KIND_INCLUDE_CHECKPOINTS,
+		},
+	}
+	for _, name := range f.types {
+		if err := checkNames(name, "", false); err != nil || name == "" {
+			return nil, cli.Usagef("--type %q is not a type name", name)
+		}
+	}
+	for _, text := range f.filters {
+		parsed, err := parseFilter(text)
+		if err != nil {
+			return nil, err
+		}
+		request.OptionalRelationshipFilters = append(request.OptionalRelationshipFilters, parsed.RelationshipFilter)
+	}
+	if f.from != "" {
+		request.OptionalStartCursor = &v1.ZedToken{Token: f.from}
+	}
+	return request, nil
+}
+
+// watch follows the changes until ctx ends. It goes on after a connection was
+// lost, once one was made.
+func watch(ctx context.Context, a *cli.App, cl *cli.Client, request *v1.WatchRequest) error {
+	if request.OptionalStartCursor == nil { // a place to go on from, whatever comes
+		stored, err := cl.SchemaText(ctx, "")
+		if err != nil {
+			return err
+		}
+		request.OptionalStartCursor = &v1.ZedToken{Token: stored.ReadAt}
+	}
+	w := &watcher{app: a, out: a.List(), request: request}
+	pause, reported := cli.FirstPause, ""
+	for {
+		before := w.received
+		err := w.follow(ctx, cl)
+		switch {
+		case ctx.Err() != nil:
+			return w.out.Close()
+		case w.received == 0 || !cli.ConnectionLost(err):
+			return errors.Join(w.out.Close(), err)
+		case w.received > before:
+			pause = cli.FirstPause
+			fallthrough
+		case pause == cli.MaxPause && cli.Message(err) != reported: // such as a certificate that is now refused
+			reported = cli.Message(err)
+			a.Note("pemba: %s; connecting again", reported)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(pause):
+		}
+		pause = min(2*pause, cli.MaxPause)
+	}
+}
+
+// watcher is one watch over all of its connections.
+type watcher struct {
+	app     *cli.App
+	out     *cli.Printer
+	request *v1.WatchRequest // its cursor is the last checkpoint
+
+	received int // responses
+	printed  int // events since the checkpoint
+	skip     int // events after the checkpoint that an earlier connection printed
+}
+
+// follow prints what one connection brings.
+func (w *watcher) follow(ctx context.Context, cl *cli.Client) error {
+	w.skip, w.printed = w.printed, 0
+	stream, err := cl.Watches.Watch(ctx, w.request)
+	if err != nil {
+		return err
+	}
+	for {
+		r, err := stream.Recv()
+		if err != nil {
+			w.printed = max(w.printed, w.skip)
+			return err
+		}
+		w.received++
+		if err := w.show(r); err != nil {
+			return err
+		}
+	}
+}
+
+// show prints the events of one response. Only a checkpoint is a place to go on
+// from: the changes of a revision may come in several responses.
+func (w *watcher) show(r *v1.WatchResponse) error {
+	at := r.GetChangesThrough().GetToken()
+	for _, u := range r.GetUpdates() {
+		if err := w.event(updateEvent(at, u)); err != nil {
+			return err
+		}
+	}
+	if r.GetSchemaUpdated() {
+		if err := w.event(watchJSON{Revision: at, Operation: "schema"}); err != nil {
+			return err
+		}
+	}
+	if r.GetIsCheckpoint() {
+		w.request.OptionalStartCursor = r.GetChangesThrough()
+		w.printed, w.skip = 0, 0
+	}
+	return w.out.Out.Flush()
+}
+
+// event prints one event, unless an earlier connection did.
+func (w *watcher) event(e watchJSON) error {
+	if w.printed++; w.printed <= w.skip {
+		return nil
+	}
+	return w.out.Add(e.item(w.app.Palette()))
+}
+
+// watchJSON is an event as data.
+type watchJSON struct {
+	Revision     string               `json:"revision"`
+	Operation    string               `json:"operation"` // touch, delete or schema
+	Relationship *backup.Relationship `json:"relationship,omitempty"`
+	text         string               // of the relationship
+}
+
+func updateEvent(at string, u *v1.RelationshipUpdate) watchJSON {
+	r := cli.RelationshipFrom(u.GetRelationship())
+	data := backup.RelationshipData(r)
+	e := watchJSON{Revision: at, Operation: "touch", Relationship: &data, text: r.String()}
+	if u.GetOperation() == v1.RelationshipUpdate_OPERATION_DELETE {
+		e.Operation = "delete"
+	}
+	return e
+}
+
+func (e watchJSON) item(color cli.Palette) cli.Item {
+	paint := map[string]func(string) string{"touch": color.Good, "delete": color.Bad, "schema": color.Maybe}[e.Operation]
+	text := color.Dim(e.Revision) + " " + paint(e.Operation)
+	if e.text != "" {
+		text += " " + e.text
+	}
+	return cli.Item{Text: text, Value: e}
+}

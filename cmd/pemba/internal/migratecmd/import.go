@@ -1,0 +1,164 @@
+package migratecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
+	"github.com/pemba-authz/pemba/internal/plural"
+)
+
+func ImportCommands(a *cli.App) *cobra.Command {
+	return cli.Group("import", "Move in from SpiceDB or OpenFGA", `Copies what another engine holds, verifies the copy, and follows the changes until you switch.
+Nothing is written to the source. To add relationships from a file, see pemba relationship import.`,
+		importSpiceDBCommand(a), importOpenFGACommand(a))
+}
+
+// migrationFlags are the flags that the imports from all engines have.
+type migrationFlags struct {
+	follow   bool
+	interval time.Duration
+	verify   int
+}
+
+func (f *migrationFlags) declare(c *cobra.Command) {
+	c.Flags().BoolVar(&f.follow, "follow", false, "after the copy, apply the source's changes until interrupted")
+	c.Flags().DurationVar(&f.interval, "interval", time.Second, "how often --follow applies changes")
+	c.Flags().IntVar(&f.verify, "verify", 1000, "checks to ask of both sides after the data is compared; 0 compares nothing")
+}
+
+// check refuses what does not go together. server is the value of the flag that names a
+// running source.
+func (f *migrationFlags) check(c *cobra.Command, files []string, flag, server string) error {
+	switch {
+	case len(files) == 0 && server == "", len(files) > 0 && c.Flags().Changed(flag):
+		return cli.Needs(c, "either FILE or --"+flag)
+	case len(files) > 0 && f.follow:
+		return cli.Usagef("--follow needs a running source (--%s), not a file", flag)
+	case len(files) > 0 && files[0] == cli.StdinName:
+		return cli.Usagef("%s cannot read stdin: save the input as a file", cli.Verb(c))
+	case f.verify < 0 || f.verify > mostVerified:
+		return cli.Usagef("--verify %d: it is between 0 and %d", f.verify, mostVerified)
+	case f.interval <= 0:
+		return cli.Usagef("--interval %v: it must be above 0", f.interval)
+	}
+	return nil
+}
+
+// mostVerified bounds --verify, because the checks are held in memory.
+const mostVerified = 1_000_000
+
+// migrationError adds the exit code or the next step to the error of an import.
+func migrationError(err error) error {
+	switch {
+	case cli.Is[*migrate.ConflictError](err):
+		return &cli.CodedError{Code: cli.ExitConflict, Err: err}
+	case errors.Is(err, context.Canceled):
+		return &cli.CodedError{Code: cli.ExitFailure, Err: errors.New("interrupted; the same command continues the import")}
+	}
+	return err
+}
+
+// followed returns the result of following: to interrupt it is the way to end it.
+func followed(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
+}
+
+// verdictText describes a comparison; stored is what Pemba has, such as "5 tuples".
+func verdictText(v *migrate.Verdict, stored string) string {
+	if v == nil {
+		return "not verified"
+	}
+	text := "verified: " + stored
+	if !v.Same() {
+		text = fmt.Sprintf("DIFFERENT: %s, %d only at the source, %d only in Pemba; other answers to %d of %s",
+			stored, v.Missing, v.Surplus, v.Different, plural.Count(v.Checks, "check"))
+	} else if v.Checks > 0 {
+		text += fmt.Sprintf(", %s (%d allowed)", plural.Count(v.Checks, "check"), v.Allowed)
+	}
+	if v.Unanswered > 0 {
+		text += fmt.Sprintf("; the source had no answer to %d more", v.Unanswered)
+	}
+	for _, example := range v.Examples {
+		text += "\n" + cli.Indent(example, "  ")
+	}
+	return text
+}
+
+// verdictCell is a comparison in one word, for tables.
+func verdictCell(v *migrate.Verdict) string {
+	switch {
+	case v == nil:
+		return "unverified"
+	case v.Same():
+		return "same"
+	}
+	return "different"
+}
+
+// migrationLogEvery is how often progress is printed where stderr is not a terminal.
+const migrationLogEvery = 10 * time.Second
+
+// migrationReporter shows the progress of an import: on a terminal in one line that
+// changes, elsewhere as a log.
+type migrationReporter struct {
+	app      *cli.App
+	terminal bool
+
+	mu    sync.Mutex
+	done  map[string]int
+	shown time.Time
+	width int // of the line of progress on the terminal
+}
+
+func newMigrationReporter(a *cli.App) *migrationReporter {
+	return &migrationReporter{app: a, terminal: cli.IsTerminal(a.Stderr), done: map[string]int{}, shown: time.Now()}
+}
+
+// Note implements migrate.Reporter.
+func (r *migrationReporter) Note(format string, args ...any) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.draw("")
+	r.app.Note(format, args...)
+}
+
+// Progress implements migrate.Reporter.
+func (r *migrationReporter) Progress(what string, n int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.done[what] += n
+	switch since := time.Since(r.shown); {
+	case r.terminal && since >= cli.ProgressEvery:
+		r.draw(fmt.Sprintf("%s: %d", what, r.done[what]))
+	case since >= migrationLogEvery:
+		r.app.Note("%s: %d", what, r.done[what])
+	default:
+		return
+	}
+	r.shown = time.Now()
+}
+
+// finish removes the line of progress, and counts from 0 again.
+func (r *migrationReporter) finish() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.draw("")
+	clear(r.done)
+}
+
+func (r *migrationReporter) draw(line string) {
+	if r.width > 0 || line != "" {
+		_, _ = fmt.Fprintf(r.app.Stderr, "%-*s\r", r.width, line) // not a reason to stop
+	}
+	r.width = len(line)
+}

@@ -1,0 +1,202 @@
+package migratecmd
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/fgafile"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/datacmd"
+	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
+	"github.com/pemba-authz/pemba/cmd/pemba/migrate/openfga"
+	"github.com/pemba-authz/pemba/internal/plural"
+	"github.com/pemba-authz/pemba/server/textfile"
+)
+
+// openFGAImportFlags are the flags of pemba import openfga.
+type openFGAImportFlags struct {
+	migrationFlags
+	source openfga.Access
+	ca     string
+	config openfga.Config
+}
+
+func importOpenFGACommand(a *cli.App) *cobra.Command {
+	var f openFGAImportFlags
+	c := &cobra.Command{
+		Use:   "openfga {--api-url URL | FILE}",
+		Short: "Copy the stores of a running OpenFGA, or a store file",
+		Long: `Copies stores, models, assertions and the history of tuples, with their ids and times. Then it
+compares every tuple, the assertions and a sample of checks, and exits with 3 if any differ.
+The same command continues an interrupted import, and brings a finished one up to date.
+A store answers no checks until its copy is complete.
+
+FILE is a store file of OpenFGA's command line. Its tests are run, and stored as assertions.`,
+		Example: "  FGA_API_TOKEN=KEY pemba import openfga --api-url http://openfga:8080 --follow\n  pemba import openfga store.fga.yaml",
+		Args:    cli.RangeArgs(0, 1, "either FILE or --api-url"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := cmp.Or(f.check(c, args, "api-url", f.source.URL), f.checkOwn(args)); err != nil {
+				return err
+			}
+			err := importOpenFGA(c.Context(), a, f, args)
+			if migrate.Transient(err) {
+				return &cli.CodedError{Code: cli.ExitUnavailable, Err: err}
+			} else if cli.Is[*openfga.SourceError](err) {
+				return cli.Refusedf("%w", err)
+			}
+			return migrationError(err)
+		},
+	}
+	f.declare(c)
+	flags := c.Flags()
+	flags.StringVar(&f.source.URL, "api-url", "", "address of OpenFGA's HTTP API")
+	flags.StringVar(&f.source.Token, "api-token", "", "its preshared key (or FGA_API_TOKEN)")
+	flags.StringVar(&f.source.ClientID, "client-id", "", "client that gets tokens for it from --token-issuer")
+	flags.StringVar(&f.source.ClientSecret, "client-secret", "", "secret of that client (or FGA_CLIENT_SECRET)")
+	flags.StringVar(&f.source.Issuer, "token-issuer", "", "URL of the token endpoint; a host alone means https://HOST/oauth/token")
+	flags.StringVar(&f.source.Audience, "audience", "", "audience of the tokens")
+	flags.StringSliceVar(&f.source.Scopes, "scope", nil, "scope of the tokens; may be repeated")
+	flags.StringVar(&f.ca, "source-ca", "", "PEM file of the authority that signed the certificate of the source or the issuer")
+	flags.StringSliceVar(&f.config.Stores, "store", nil, "id of a store to copy instead of all, may be repeated; with FILE, the store to write to")
+	flags.BoolVar(&f.config.FromTuples, "from-tuples", false, "copy the tuples without their history, for a source whose changes were pruned")
+	flags.BoolVar(&f.config.Replace, "replace", false, "copy the tuples again, and delete those that the source does not have")
+	flags.DurationVar(&f.config.Settle, "settle", 3*time.Second, "how long a write at the source can take; changes are read again for that long")
+	flags.DurationVar(&f.config.CompareEvery, "compare-every", 10*time.Minute, "how often --follow compares all tuples and repairs differences; 0 for never")
+	flags.DurationVar(&f.config.MaxStaleness, "max-staleness", 0, "with --follow, checks fail in a store that is further behind, even if the import has ended; 0 for no limit")
+	return c
+}
+
+var importedStoreID = regexp.MustCompile(`^[A-HJKMNP-TV-Z0-9]{26}$`)
+
+func (f *openFGAImportFlags) checkOwn(files []string) error {
+	for _, id := range f.config.Stores {
+		if !importedStoreID.MatchString(id) {
+			return cli.Usagef("--store %s: give the id of the store, 26 capital letters and digits, as `fga store list` shows it", id)
+		}
+	}
+	switch {
+	case f.config.Settle < 0:
+		return cli.Usagef("--settle %v: it cannot be negative", f.config.Settle)
+	case f.config.CompareEvery < 0:
+		return cli.Usagef("--compare-every %v: it cannot be negative", f.config.CompareEvery)
+	case f.config.MaxStaleness != 0 && (!f.follow || f.config.MaxStaleness < 4*f.interval):
+		return cli.Usagef("--max-staleness %v: it needs --follow, and must be at least four times --interval", f.config.MaxStaleness)
+	case len(files) > 0 && (f.config.FromTuples || f.config.Replace || len(f.config.Stores) > 1):
+		return cli.Usagef("--from-tuples, --replace and several --store are for a running source (--api-url), not for a file")
+	}
+	return nil
+}
+
+func (f *openFGAImportFlags) connect(ctx context.Context) (*openfga.Source, error) {
+	if f.source.ClientID != "" {
+		f.source.ClientSecret = cmp.Or(f.source.ClientSecret, os.Getenv("FGA_CLIENT_SECRET"))
+	} else {
+		f.source.Token = strings.TrimSpace(cmp.Or(f.source.Token, os.Getenv("FGA_API_TOKEN")))
+	}
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.MaxIdleConnsPerHost = transport.MaxIdleConns
+	if f.ca != "" {
+		data, err := textfile.ReadFile(f.ca)
+		if err != nil {
+			return nil, fmt.Errorf("--source-ca: %w", err)
+		}
+		trusted, _ := x509.SystemCertPool() // the issuer may be a public one
+		if trusted = cmp.Or(trusted, x509.NewCertPool()); !trusted.AppendCertsFromPEM(data) {
+			return nil, cli.Usagef("--source-ca %s: the file has no certificate in PEM format", f.ca)
+		}
+		transport.TLSClientConfig = &tls.Config{RootCAs: trusted}
+	}
+	source, err := openfga.NewSource(ctx, f.source, transport)
+	if err != nil {
+		return nil, cli.Usagef("%w", err)
+	}
+	return source, nil
+}
+
+func importOpenFGA(ctx context.Context, a *cli.App, f openFGAImportFlags, files []string) (err error) {
+	var file *fgafile.Store
+	if len(files) == 0 {
+		f.config.Source, err = f.connect(ctx)
+	} else if file, err = cli.UntilDone(ctx, func() (*fgafile.Store, error) { return fgafile.ReadStore(files[0]) }); err != nil && !cli.Is[*fs.PathError](err) {
+		return cli.Refusedf("%w", err)
+	}
+	if err != nil {
+		return err
+	}
+	return a.WithNewClient(ctx, func(cl *cli.Client) (err error) {
+		reporter := newMigrationReporter(a)
+		defer reporter.finish()
+		f.config.Pemba, f.config.Reporter, f.config.Checks, f.config.Forever = cl.Conn, reporter, f.verify, f.follow
+		f.config.Explain, f.config.Interval = datacmd.StoreExplanation, f.interval
+		m, results := openfga.New(f.config), make([]openfga.Result, 1)
+		if file != nil {
+			results[0], err = m.File(ctx, file)
+		} else {
+			results, err = m.Copy(ctx)
+		}
+		if reporter.finish(); ctx.Err() == nil && (err == nil || len(results) > 1) {
+			err = cmp.Or(err, printImportedStores(a, results))
+		}
+		sound := func(r openfga.Result) bool {
+			away := r.Name != "" && migrate.Transient(err) // after the source had answered
+			return away || r.Error == "" && (r.Verification == nil || r.Verification.Same())
+		}
+		if !f.follow || err != nil && !slices.ContainsFunc(results, sound) {
+			if f.config.MaxStaleness > 0 && len(results) > 0 {
+				a.Note("warning: the import ends, so its stores stop answering within %v (--max-staleness); after the switch, run `pemba openfga store resume`", f.config.MaxStaleness)
+			}
+			return cmp.Or(err, ctx.Err())
+		}
+		return followed(ctx, m.Follow(ctx, f.interval))
+	})
+}
+
+func printImportedStores(a *cli.App, results []openfga.Result) error {
+	p := a.List("id", "name", "models", "changes", "tuples", "verification")
+	for _, r := range results {
+		outcome, cell := verdictText(r.Verification, plural.Count(r.Tuples, "tuple")), verdictCell(r.Verification)
+		if r.Error != "" {
+			outcome, cell = "FAILED: "+r.Error, "failed"
+		}
+		outcome += findingsText("left out", r.LeftOut) + findingsText("stored, but ignored by the newest model", r.Ignored)
+		err := p.Add(cli.Item{
+			Text:  fmt.Sprintf("store %s %q: %s, %s applied\n%s", r.ID, r.Name, plural.Count(r.Models, "model"), plural.Count(r.Changes, "change"), outcome),
+			Cells: []string{r.ID, r.Name, fmt.Sprint(r.Models), fmt.Sprint(r.Changes), fmt.Sprint(r.Tuples), cell},
+			Value: r,
+		})
+		if err != nil {
+			return err
+		}
+	}
+	some := func(f func(*migrate.Verdict) bool) bool {
+		return slices.ContainsFunc(results, func(r openfga.Result) bool { return r.Verification != nil && f(r.Verification) })
+	}
+	switch err := p.Close(); {
+	case err != nil:
+		return err
+	case len(results) == 0:
+		a.Note("the source has no stores")
+	case some(func(v *migrate.Verdict) bool { return !v.Same() }):
+		return cli.ErrNegative
+	}
+	return nil
+}
+
+func findingsText(title string, f *openfga.Findings) string {
+	if f == nil {
+		return ""
+	}
+	return fmt.Sprintf("\n%s: %d\n%s", title, f.Count, cli.Indent(strings.Join(f.Examples, "\n"), "  "))
+}

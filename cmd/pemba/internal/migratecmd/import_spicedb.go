@@ -1,0 +1,289 @@
+package migratecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/datacmd"
+	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
+	"github.com/pemba-authz/pemba/cmd/pemba/migrate/spicedb"
+	"github.com/pemba-authz/pemba/cmd/pemba/migrate/zedbackup"
+	"github.com/pemba-authz/pemba/internal/plural"
+	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/suite"
+)
+
+// spiceDBFlags are the flags of pemba import spicedb.
+type spiceDBFlags struct {
+	migrationFlags
+	source     cli.Access
+	replace    bool
+	quarantine bool
+	schemaFile string
+	schema     *schema.Schema // of schemaFile
+	finish     bool
+	staleness  *time.Duration // nil keeps the stored limit
+}
+
+// leastImportStaleness allows for the time of the copy being stored in whole seconds.
+const leastImportStaleness = 3 * time.Second
+
+func importSpiceDBCommand(a *cli.App) *cobra.Command {
+	var f spiceDBFlags
+	var staleness time.Duration
+	c := &cobra.Command{
+		Use:   "spicedb {--source HOST:PORT | FILE | --finish}",
+		Short: "Copy a running SpiceDB, a backup of zed, or a validation file",
+		Long: `Copies the schema and all relationships, with caveats and expirations, into an empty Pemba.
+Then it compares every relationship and a sample of checks, and exits with 3 if any differ.
+Before it writes, it lists what Pemba cannot store. Readers never see a partial change: while
+one that is too large for a transaction is written, checks and lookups fail.
+
+If it is interrupted, the same command continues. Once the copy is complete, the same command
+only compares; --follow applies the changes since the copy, and --replace copies again.
+At the switch, --finish ends the migration.`,
+		Example: "  ZED_TOKEN=KEY pemba import spicedb --source spicedb:50051 --follow\n  pemba import spicedb production.zedbackup",
+		Args:    cli.RangeArgs(0, 1, "either FILE or --source"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if f.finish {
+				return finishSpiceDB(a, c, args)
+			}
+			if err := f.check(c, args, "source", f.source.Endpoint); err != nil {
+				return err
+			}
+			if c.Flags().Changed("max-staleness") {
+				if least := max(leastImportStaleness, 4*f.interval); !f.follow || staleness != 0 && staleness < least {
+					return cli.Usagef("--max-staleness %v: it needs --follow, and must be 0 or, with this --interval, at least %v", staleness, least)
+				}
+				f.staleness = &staleness
+			}
+			if f.schemaFile != "" {
+				var err error
+				if f.schema, _, err = datacmd.SchemaFromFile(a, f.schemaFile); err != nil {
+					return err
+				}
+			}
+			reporter := newMigrationReporter(a)
+			defer reporter.finish()
+			if len(args) == 0 {
+				return migrationError(importSpiceDBServer(c.Context(), a, f, reporter))
+			}
+			source, err := spiceDBFile(c.Context(), a, filepath.Clean(args[0]), f.schema, reporter)
+			if err == nil {
+				err = importSpiceDB(c.Context(), a, source, f, reporter)
+			}
+			return migrationError(err)
+		},
+	}
+	f.declare(c)
+	c.Flags().StringVar(&f.source.Endpoint, "source", "", "gRPC address of SpiceDB, as HOST:PORT")
+	c.Flags().StringVar(&f.source.Token, "source-token", "", "its preshared key or token (or ZED_TOKEN)")
+	c.Flags().BoolVar(&f.source.Insecure, "source-insecure", false, "connect to it in plain text, without TLS")
+	c.Flags().StringVar(&f.source.CA, "source-ca", "", "PEM file of the authority that signed its certificate")
+	c.Flags().StringVar(&f.source.Cert, "source-cert", "", "PEM file of a client certificate for it")
+	c.Flags().StringVar(&f.source.Key, "source-key", "", "PEM file of that certificate's private key")
+	c.Flags().BoolVar(&f.replace, "replace", false, "copy although Pemba has data: replaces its schema, and deletes the relationships that the source does not have")
+	c.Flags().StringVar(&f.schemaFile, "schema", "", "use the schema of this file instead of the source's text")
+	c.Flags().BoolVar(&f.quarantine, "quarantine", false, "copy although some relationships cannot be stored; checks that depend on them fail")
+	c.Flags().DurationVar(&staleness, "max-staleness", 0, "with --follow, checks fail while the copy is older, even if the import has ended; 0 removes the limit (default: keep the stored limit)")
+	c.Flags().BoolVar(&f.finish, "finish", false, "end the migration: lifts --max-staleness, and stops every follower")
+	return c
+}
+
+func finishSpiceDB(a *cli.App, c *cobra.Command, args []string) error {
+	others := []string{"source", "follow", "interval", "verify", "replace", "schema", "quarantine", "max-staleness"}
+	if len(args) > 0 || slices.ContainsFunc(others, c.Flags().Changed) {
+		return cli.Usagef("--finish neither copies nor compares: give it without a source and the other flags of the import")
+	}
+	return a.WithNewClient(c.Context(), func(cl *cli.Client) error {
+		source, err := spicedb.Finish(c.Context(), cl.Conn, newMigrationReporter(a))
+		if err != nil {
+			return migrationError(err)
+		}
+		return a.One([]string{"source"}, cli.Item{Text: "finished the migration from " + source, Cells: []string{source}, Value: map[string]string{"source": source}})
+	})
+}
+
+func importSpiceDBServer(ctx context.Context, a *cli.App, f spiceDBFlags, reporter *migrationReporter) error {
+	if strings.Contains(f.source.Endpoint, "/") {
+		return cli.Usagef("--source %s: give the gRPC address as HOST:PORT, not a URL", f.source.Endpoint)
+	}
+	f.source.Token = cmp.Or(f.source.Token, os.Getenv("ZED_TOKEN"))
+	if err := f.source.Check(); err != nil {
+		return withSourceFlags(err)
+	}
+	conn, err := cli.DialOne(f.source)
+	if err != nil {
+		return withSourceFlags(err)
+	}
+	source, err := spicedb.Server(ctx, f.source.Endpoint, conn)
+	if err != nil {
+		return errors.Join(withSourceFlags(err), conn.Close())
+	}
+	return errors.Join(importSpiceDB(ctx, a, source, f, reporter), conn.Close())
+}
+
+// withSourceFlags makes the hints in an error of a connection name the flags for the source.
+func withSourceFlags(err error) error {
+	flags := strings.NewReplacer("--token, PEMBA_TOKEN or a context", "--source-token or ZED_TOKEN",
+		"HTTP/1.1 header (does it speak TLS? leave --insecure out)", "HTTP/1.1 header (--source names the port of gRPC, not that of HTTP)",
+		"--insecure", "--source-insecure", "--ca", "--source-ca", "--cert", "--source-cert", "--key", "--source-key")
+	return &cli.CodedError{Code: cli.ExitCode(err), Err: errors.New(flags.Replace(err.Error()))}
+}
+
+// spiceDBFile reads a backup of zed or a validation file, whatever its name.
+func spiceDBFile(ctx context.Context, a *cli.App, name string, instead *schema.Schema, reporter migrate.Reporter) (*spicedb.Source, error) {
+	file, size, err := a.OpenInput(name)
+	if err != nil {
+		return nil, err
+	}
+	start, err := io.ReadAll(io.LimitReader(file, int64(len(zedbackup.Magic))))
+	switch err = errors.Join(err, file.Close()); {
+	case err != nil:
+		return nil, err
+	case size < 0:
+		return nil, cli.Usagef("%s is read more than once, so it must be a regular file", name)
+	case string(start) == zedbackup.Magic:
+		return spicedb.Backup(ctx, name, reporter)
+	}
+	return cli.UntilDone(ctx, func() (*spicedb.Source, error) { return validationSource(a, name, instead) })
+}
+
+func validationSource(a *cli.App, name string, instead *schema.Schema) (*spicedb.Source, error) {
+	text, err := a.ReadInput(name)
+	if err != nil {
+		return nil, err
+	}
+	s := cli.NewSuite(name)
+	s.AnyContext = true
+	s.CompileSchema = func(file, text string) (*schema.Schema, error) {
+		if instead != nil {
+			return instead, nil
+		}
+		return cli.CompileSchema(file, spicedb.RepairSchema(text))
+	}
+	s.ReadValidation([]byte(text))
+	if err := a.RefuseFile(s); err != nil {
+		if yes, _ := cli.IsValidation(text); !yes {
+			return nil, fmt.Errorf("%s is neither a backup of zed nor a validation file: %w", name, err)
+		}
+		return nil, err
+	}
+	relationships := make([]*v1.Relationship, len(s.Relationships))
+	for i, r := range s.Relationships {
+		if relationships[i], err = cli.WireRelationship(r); err != nil {
+			return nil, err
+		}
+	}
+	source := spicedb.List(name, selfContained(s.Schema), relationships)
+	for _, c := range s.Claims {
+		check := &v1.CheckPermissionRequest{Resource: cli.WireObject(c.Resource), Permission: c.Permission, Subject: cli.WireSubject(c.Subject)}
+		if check.Context, err = cli.StructOf(c.Context); err != nil {
+			return nil, err
+		}
+		source.Assertions = append(source.Assertions, spicedb.Assertion{Check: check, Want: suite.Word(c.Want)})
+	}
+	return source, nil
+}
+
+// selfContained returns the text of a schema, with its imports expanded.
+func selfContained(s *schema.Schema) string {
+	if cli.HasImports(s.Source()) {
+		return s.Canonical()
+	}
+	return s.Source()
+}
+
+func importSpiceDB(ctx context.Context, a *cli.App, source *spicedb.Source, f spiceDBFlags, reporter *migrationReporter) error {
+	return a.WithNewClient(ctx, func(cl *cli.Client) error {
+		m := &spicedb.Import{Source: source, Pemba: cl.Conn, Replace: f.replace, Quarantine: f.quarantine, MaxStaleness: f.staleness}
+		if f.schema != nil {
+			m.Schema = selfContained(f.schema)
+		}
+		err := moveSpiceDB(ctx, a, cl, m, f.migrationFlags, reporter)
+		if limit := m.Limit(); limit > 0 {
+			reporter.Note("warning: checks fail once the copy is older than %v (--max-staleness); at the switch, run `pemba import spicedb --finish`", limit)
+		}
+		return err
+	})
+}
+
+// moveSpiceDB copies, verifies and follows, in either direction.
+func moveSpiceDB(ctx context.Context, a *cli.App, cl *cli.Client, m *spicedb.Import, f migrationFlags, reporter *migrationReporter) error {
+	m.Reporter, m.Forever = reporter, f.follow
+	m.Explain = func(ctx context.Context, q *v1.CheckPermissionRequest) string {
+		return datacmd.ExplanationText(datacmd.Explain(ctx, cl, datacmd.Question{Resource: cli.ObjectOf(q.Resource), Permission: q.Permission, Subject: cli.SubjectOf(q.Subject)}, "", q.Context))
+	}
+	complete, err := m.Begin(ctx)
+	if err == nil && (!complete || !f.follow) {
+		err = copySpiceDB(ctx, a, m, complete, f.verify, reporter)
+	}
+	switch {
+	case errors.Is(err, spicedb.ErrObstacles):
+		return &cli.CodedError{Code: cli.ExitRefused, Err: err}
+	case err != nil:
+		return err
+	case f.follow:
+		return followed(ctx, m.Follow(ctx, f.interval))
+	case m.Quarantined() > 0:
+		return cli.ErrNegative
+	}
+	return nil
+}
+
+// spiceDBJSON is what pemba import spicedb answers with.
+type spiceDBJSON struct {
+	Written       int              `json:"written"`
+	Deleted       int              `json:"deleted"`
+	Relationships int              `json:"relationships,omitempty"` // in Pemba, as the verification counts them
+	Quarantined   int              `json:"quarantined,omitempty"`
+	Verification  *migrate.Verdict `json:"verification,omitempty"`
+}
+
+// copySpiceDB copies unless the copy is complete, verifies, and prints the result.
+func copySpiceDB(ctx context.Context, a *cli.App, m *spicedb.Import, complete bool, checks int, reporter *migrationReporter) (err error) {
+	var done spiceDBJSON
+	text := "imported before, so nothing is written; --replace copies again"
+	if !complete {
+		if done.Written, done.Deleted, err = m.Copy(ctx); err != nil {
+			return fmt.Errorf("the copy is not complete: %w", err)
+		}
+		text = fmt.Sprintf("%s written, %d deleted", plural.Count(done.Written, "relationship"), done.Deleted)
+		reporter.finish()
+	}
+	if checks > 0 {
+		if done.Verification, done.Relationships, err = m.Verify(ctx, checks); err != nil {
+			return fmt.Errorf("the copy is complete, but not verified: %w", err)
+		}
+		reporter.finish()
+	}
+	verdict, cell := verdictText(done.Verification, plural.Count(done.Relationships, "relationship")), verdictCell(done.Verification)
+	if done.Quarantined = m.Quarantined(); done.Quarantined > 0 {
+		verdict = strings.NewReplacer("verified:", "otherwise equal:", "the source had no answer", "one side had no answer").Replace(verdict)
+		verdict, cell = fmt.Sprintf("INCOMPLETE: %s quarantined; %s", plural.Count(done.Quarantined, "relationship"), verdict), "different"
+	}
+	if m.Back {
+		verdict = strings.NewReplacer(" only in Pemba", " only in SpiceDB", ", Pemba says ", ", SpiceDB says ").Replace(verdict)
+	}
+	err = a.One([]string{"written", "deleted", "verification"}, cli.Item{
+		Text:  text + "\n" + verdict,
+		Cells: []string{fmt.Sprint(done.Written), fmt.Sprint(done.Deleted), cell},
+		Value: done,
+	})
+	if err == nil && checks > 0 && !done.Verification.Same() {
+		return cli.ErrNegative
+	}
+	return err
+}

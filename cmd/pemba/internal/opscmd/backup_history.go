@@ -1,0 +1,119 @@
+package opscmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/server/backup"
+	"github.com/pemba-authz/pemba/server/replica"
+)
+
+const restoreHistoryHelp = `With --data-dir it creates the store of a stopped node, which is the only member of a new
+history of the cluster: older tokens are refused. Restore on ONE node; the others join it
+after their directories were moved aside.
+
+In an empty directory the result is a copy, which never stops the original cluster, and stops
+serving if it meets it. Give --new-cluster for a drill, and --supersede to replace the
+cluster. --replace deletes the data in the directory once the new data is complete, and
+supersedes the history that the directory had.`
+
+// restoreFlags say how a directory is restored.
+type restoreFlags struct {
+	replace, newCluster, supersede bool
+	epoch                          uint64
+}
+
+func (f *restoreFlags) register(c *cobra.Command) {
+	c.Flags().BoolVar(&f.replace, "replace", false, "replace the data in the directory")
+	c.Flags().BoolVar(&f.newCluster, "new-cluster", false, "make it an independent cluster, for a copy that runs beside the original")
+	c.Flags().BoolVar(&f.supersede, "supersede", false, "replace the cluster of the backup: its members stop when they hear of this node, even if they have a quorum")
+	c.Flags().Uint64Var(&f.epoch, "epoch", 0, "number of the new history, higher than any the cluster has had (default: the one after those of the directory and the backup)")
+}
+
+// check refuses flags that do not fit the target; dir is "" for a server.
+func (f *restoreFlags) check(dir string) error {
+	if dir == "" && (f.replace || f.newCluster || f.epoch > 0) {
+		return cli.Usagef("--replace, --new-cluster and --epoch are for a directory: give --data-dir DIR")
+	}
+	if dir == "" && f.supersede {
+		return cli.Usagef("--supersede is for a directory: give --data-dir DIR")
+	}
+	if f.supersede && f.newCluster {
+		return errSupersedeOrNew()
+	}
+	return nil
+}
+
+// restoreConfig says of which cluster and history the new store is.
+func restoreConfig(a *cli.App, dir string, s *swap, head backup.Head, flags restoreFlags) (replica.Config, error) {
+	config, err := a.StoreConfig()
+	if err != nil {
+		return replica.Config{}, err
+	}
+	c := replica.Config{Dir: s.next, Store: config, Logger: a.QuietLog()}
+	c.BackupTime, _ = time.Parse(time.RFC3339, head.Time) // zero if the backup has no time
+	found, err := replica.Inspect(dir)
+	if err != nil {
+		return c, err
+	}
+	saved := uint64(0)
+	if head.Cluster != "" {
+		if saved, err = strconv.ParseUint(head.Cluster, 16, 64); err != nil {
+			return c, fmt.Errorf("the backup names the cluster %q, which is not the id of a cluster", head.Cluster)
+		}
+	}
+	last := uint64(0) // epoch of the cluster so far
+	if found.Cluster != 0 {
+		last = max(found.Epoch, found.Newest, found.Rival)
+	}
+	if saved != 0 && (saved == found.Cluster || found.Cluster == 0) {
+		last = max(last, head.Epoch)
+	}
+	c.Cluster = cmp.Or(found.Cluster, saved)
+	switch {
+	case flags.newCluster && flags.epoch > 0:
+		return c, cli.Usagef("--epoch is for the same cluster, and --new-cluster makes another: give one of them")
+	case flags.newCluster || c.Cluster == 0:
+		c.Cluster, c.Epoch = max(rand.Uint64(), 1), 1
+		return c, nil
+	case flags.epoch > 0 && flags.epoch <= last:
+		return c, cli.Usagef("--epoch %d: the cluster has had epoch %d; a new history needs a greater number", flags.epoch, last)
+	case flags.epoch > 0:
+		last = flags.epoch - 1
+	}
+	c.Epoch, c.Lineage = found.Successor(last, flags.supersede)
+	if c.Former = found.Others(); flags.supersede || c.Lineage.Copy != 0 && len(found.Members) < 2 {
+		return c, nil
+	}
+	if running := whoAnswers(context.Background(), c.Former); len(running) > 0 {
+		return c, cli.Refusedf("nothing was changed: the cluster may still run, because something answers at %s, and a restore would discard all its writes since the backup. "+
+			"To repair only this node, move its directory aside and let it join. To restore the whole cluster, stop all nodes first, or give --supersede", strings.Join(running, ", "))
+	}
+	return c, nil
+}
+
+func errSupersedeOrNew() error {
+	return cli.Usagef("--supersede replaces the cluster, and --new-cluster makes another: give one of them")
+}
+
+// noteRestored says what a restored directory means for the other nodes.
+func noteRestored(a *cli.App, c replica.Config) {
+	if c.Epoch > 1 {
+		a.Note("the directory is the only member of cluster %016x, epoch %d, history %016x: do not restore on the other nodes, which get the data by joining this one", c.Cluster, c.Epoch, c.Lineage.ID)
+	}
+	noteCopy(a, c.Lineage)
+}
+
+func noteCopy(a *cli.App, l replica.Lineage) {
+	if l.Copy != 0 {
+		a.Note("it is a restored copy, and stops serving if it meets the original cluster: --supersede replaces that cluster, --new-cluster makes an independent one")
+	}
+}

@@ -1,0 +1,71 @@
+package opscmd
+
+import (
+	"fmt"
+	"os"
+	"time"
+
+	"filippo.io/age"
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/server/backup"
+	"github.com/pemba-authz/pemba/server/textfile"
+)
+
+// backupKeyJSON is a new key for backups as data.
+type backupKeyJSON struct {
+	Key       string `json:"key"`
+	PublicKey string `json:"publicKey"`
+}
+
+func backupKeyCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "key",
+		Short: "Create a key for encrypted backups and sealed documents",
+		Long: `Makes a random key and prints it as a file of keys: a comment with its public half, and
+the key. Keep it away from the backups: anyone who has both can read the sealed documents,
+and nobody can without the key. The public half, alone in a file, is enough to make backups.`,
+		Example: "  pemba backup key > backup.key\n  grep -o 'age1.*' backup.key > backup.pub\n  pemba backup create monday.backup --backup-key backup.pub",
+		Args:    cli.ExactArgs(0, ""),
+		RunE: func(*cobra.Command, []string) error {
+			k, err := age.GenerateX25519Identity()
+			if err != nil {
+				return err
+			}
+			secret, public := k.String(), k.Recipient().String()
+			return a.One([]string{"key", "publicKey"}, cli.Item{
+				Text:  fmt.Sprintf("# created: %s\n# public key: %s\n%s", time.Now().UTC().Format(time.RFC3339), public, secret),
+				Cells: []string{secret, public},
+				Value: backupKeyJSON{secret, public},
+			})
+		},
+	}
+}
+
+const backupKeyFlag = "backup-key"
+
+// backupKeyOf declares --backup-key and returns what reads its file.
+func backupKeyOf(c *cobra.Command, usage string) func() (backup.Key, error) {
+	var name string
+	c.Flags().StringVar(&name, backupKeyFlag, os.Getenv("PEMBA_BACKUP_KEY"), usage+" (or PEMBA_BACKUP_KEY)")
+	return func() (backup.Key, error) {
+		if name == "" {
+			return backup.Key{}, nil
+		}
+		return ReadBackupKey(name)
+	}
+}
+
+// ReadBackupKey reads the file that --backup-key names.
+func ReadBackupKey(name string) (backup.Key, error) {
+	text, err := textfile.ReadFile(name)
+	if err != nil {
+		return backup.Key{}, fmt.Errorf("--%s: %w", backupKeyFlag, err)
+	}
+	k, err := backup.ParseKey(string(text))
+	if err != nil {
+		return k, cli.Usagef("--%s %s: %w", backupKeyFlag, name, err)
+	}
+	return k, nil
+}

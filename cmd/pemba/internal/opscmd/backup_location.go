@@ -1,0 +1,125 @@
+package opscmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/archive"
+	"github.com/pemba-authz/pemba/internal/objects"
+	"github.com/pemba-authz/pemba/internal/plural"
+	"github.com/pemba-authz/pemba/server/backup"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// isLocation reports whether an argument names a location of continuous backup, not a file.
+func isLocation(name string) bool {
+	info, err := os.Stat(name)
+	return name != "-" && (err == nil && info.IsDir() || err != nil && objects.IsURL(name))
+}
+
+// readCatalogs lists one history of a location, or all if history is "". There is at least one.
+func readCatalogs(ctx context.Context, location, history string) ([]*archive.Catalog, error) {
+	in, err := objects.Open(location)
+	if err != nil {
+		return nil, cli.Usagef("%w", err)
+	}
+	names, err := archive.Histories(ctx, in)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(names) == 0:
+		return nil, fmt.Errorf("%s has no continuous backup: give the location of --backup-to, or the file of a single backup", location)
+	case slices.Contains(names, history):
+		names = []string{history}
+	case history != "":
+		return nil, cli.Usagef("--history %s: the location has only %s", history, strings.Join(names, ", "))
+	}
+	all := make([]*archive.Catalog, len(names))
+	for i, name := range names {
+		if all[i], err = archive.ReadCatalog(ctx, in, name); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// restorableJSON is a range of restorable revisions.
+type restorableJSON struct {
+	History       string `json:"history"`
+	FirstRevision string `json:"firstRevision"`
+	LastRevision  string `json:"lastRevision"`
+	From          string `json:"from"`
+	Until         string `json:"until"`
+	FullBackups   int    `json:"fullBackups"`
+}
+
+func restorableItem(history string, r archive.Range) cli.Item {
+	d := restorableJSON{history, fmt.Sprint(r.First.Revision), fmt.Sprint(r.Last.Revision), archive.Stamp(r.First.Time()), archive.Stamp(r.Until), r.FullBackups}
+	return cli.Item{
+		Text:  fmt.Sprintf("%s: revisions %s to %s, %s to %s, %s", history, d.FirstRevision, d.LastRevision, d.From, d.Until, plural.Count(d.FullBackups, "full backup")),
+		Cells: []string{history, d.FirstRevision, d.LastRevision, d.From, d.Until, fmt.Sprint(d.FullBackups)},
+		Value: d,
+	}
+}
+
+func listLocation(ctx context.Context, a *cli.App, location string) error {
+	catalogs, err := readCatalogs(ctx, location, "")
+	if err != nil {
+		return err
+	}
+	out := a.List("history", "firstRevision", "lastRevision", "from", "until", "fullBackups")
+	for _, c := range catalogs {
+		for _, r := range c.Ranges() {
+			if err := out.Add(restorableItem(c.History, r)); err != nil {
+				return err
+			}
+		}
+		if err := c.Incomplete(); err != nil {
+			a.Note("%s: %v", c.History, err)
+		}
+	}
+	return out.Close()
+}
+
+// verifyLocation returns one result for each history.
+func verifyLocation(ctx context.Context, location, history string, key backup.Key) (results []verifiedBackupJSON, err error) {
+	catalogs, err := readCatalogs(ctx, location, history)
+	if err != nil {
+		return nil, err
+	}
+	err = withScratchStore("", func(scratch *store.Store) error {
+		for _, c := range catalogs {
+			faults, err := c.Verify(ctx, scratch, key)
+			if err != nil {
+				return err
+			}
+			d := verifiedBackupJSON{File: location, History: c.History}
+			if len(faults) > 0 {
+				d.Error = errors.Join(faults...).Error()
+			} else if err := d.count(ctx, scratch); err != nil {
+				return err
+			}
+			results = append(results, d)
+		}
+		return nil
+	})
+	return results, err
+}
+
+// withScratchStore calls use with a store in a temporary directory below parent.
+func withScratchStore(parent string, use func(*store.Store) error) error {
+	dir, err := os.MkdirTemp(parent, "pemba-replay-")
+	if err != nil {
+		return err
+	}
+	scratch, err := store.OpenScratch(dir)
+	if err == nil {
+		err = errors.Join(use(scratch), scratch.Close())
+	}
+	return errors.Join(err, os.RemoveAll(dir))
+}

@@ -1,0 +1,115 @@
+package opscmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/server/backup"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+func backupVerifyCommand(a *cli.App) *cobra.Command {
+	var key func() (backup.Key, error)
+	var there bool
+	var history string
+	c := &cobra.Command{
+		Use:   "verify FILE…",
+		Short: "Check that backups are complete and can be restored",
+		Long: `Reads backups to their last line: compares counts and checksum, compiles the schema, and
+checks every relationship, constraint and record of a chain against it, as a store does. It
+needs no store, but it needs the key if there are sealed documents. With --on-server the
+server reads them from its directory (pemba backup list). - is standard input.
+
+Given the location of a continuous backup, it loads every full backup and replays all changes
+in a temporary directory (TMPDIR), and compares the state hash of each revision.
+
+Exit codes: 0 all are good, 3 one is not.`,
+		Example: "  pemba backup verify backups/*.backup",
+		Args:    cli.MinArgs(1, "FILE…"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if there {
+				return a.WithClient(c.Context(), func(cl *cli.Client) error { return verifyThere(c.Context(), a, cl, args) })
+			}
+			k, err := key()
+			if err != nil {
+				return err
+			}
+			return verifyBackups(c.Context(), a, cli.Matched(args), history, k)
+		},
+	}
+	key = backupKeyOf(c, "file with the key that opens encrypted backups and sealed documents")
+	c.Flags().StringVar(&history, "history", "", "verify only this history of a location")
+	c.Flags().BoolVar(&there, "on-server", false, "have the server verify backups in its directory")
+	return c
+}
+
+func verifyBackups(ctx context.Context, a *cli.App, names []string, history string, key backup.Key) error {
+	out := a.List("file", "revision", "relationships", "documents", "sealed", "error")
+	var verdict error
+	for _, name := range names {
+		results, err := verifyBackup(ctx, a, name, history, key)
+		if err != nil {
+			return errors.Join(err, out.Close())
+		}
+		for _, d := range results {
+			label := cli.Words(name, d.History)
+			text := backupJSON{d.Revision, d.Relationships, d.Documents, d.Sealed}.text(label + " holds")
+			if d.Error != "" {
+				verdict, text = cli.ErrNegative, label+": "+d.Error
+			}
+			cells := []string{label, d.Revision, fmt.Sprint(d.Relationships), fmt.Sprint(d.Documents), fmt.Sprint(d.Sealed), d.Error}
+			if err := out.Add(cli.Item{Text: text, Cells: cells, Value: d}); err != nil {
+				return err
+			}
+		}
+	}
+	return cmp.Or(out.Close(), verdict)
+}
+
+func verifyBackup(ctx context.Context, a *cli.App, name, history string, key backup.Key) ([]verifiedBackupJSON, error) {
+	if isLocation(name) {
+		return verifyLocation(ctx, name, history, key)
+	}
+	if history != "" {
+		return nil, cli.Usagef("--history needs the location of a continuous backup, and %s is neither a directory nor an s3:// URL", name)
+	}
+	d := verifiedBackupJSON{File: name}
+	err := readStream(ctx, a, name, func(r io.Reader) error {
+		head, end, err := backup.VerifyStream(r, &backup.Reader{Key: key})
+		d.Revision, d.Relationships, d.Documents, d.Sealed = head.Name(), end.Relationships, end.Documents, end.Sealed
+		return err
+	})
+	if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) || errors.Is(err, context.Canceled) {
+		return nil, err
+	}
+	if err != nil {
+		d.Error = err.Error()
+	}
+	return []verifiedBackupJSON{d}, nil
+}
+
+// count records what a restore of a replayed store would hold.
+func (d *verifiedBackupJSON) count(ctx context.Context, scratch *store.Store) error {
+	w := backup.NewWriter(io.Discard)
+	_, err := exportScratch(ctx, w, scratch, backup.Head{})
+	d.Revision, d.Relationships, d.Documents, d.Sealed = fmt.Sprint(scratch.Head()), w.End.Relationships, w.End.Documents, w.End.Sealed
+	return err
+}
+
+// verifiedBackupJSON is what was found out about a backup.
+type verifiedBackupJSON struct {
+	File          string `json:"file"`
+	History       string `json:"history,omitempty"`
+	Revision      string `json:"revision"`
+	Relationships int64  `json:"relationships"`
+	Documents     int64  `json:"documents"`
+	Sealed        int64  `json:"sealed"`
+	Error         string `json:"error,omitempty"`
+}

@@ -1,0 +1,25 @@
+package opscmd
+
+import (
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+func TestStatusWarnings(t *testing.T) {
+	s := &pembav1.StatusResponse{Node: "a", Cluster: "c", Leader: "a", Version: 6, Members: []*pembav1.Member{{
+		Id: "a", Voter: true, Reachable: true, Healthy: true, VersionLimit: 5,
+		CertificateExpiries: map[string]*timestamppb.Timestamp{"peer_ca": {Seconds: 1}},
+	}, {Id: "b", Reachable: true, Healthy: true}}}
+	for _, want := range []string{"RESTART NO MEMBER", "certificate expired", "(--peer-ca) expired at 1970-01-01T00:00:01Z", "already has version 6"} {
+		if text := statusText(s); !strings.Contains(text, want) {
+			t.Errorf("%q is missing in:\n%s", want, text)
+		}
+	}
+	if wellStatus(s) {
+		t.Error("--exit-status ignores an expired certificate")
+	}
+}

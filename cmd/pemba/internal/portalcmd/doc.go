@@ -1,0 +1,3 @@
+// Package portalcmd holds the commands of the Customer Portal. Start at portal.go, which has
+// their client.
+package portalcmd

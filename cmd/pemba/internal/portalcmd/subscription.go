@@ -1,0 +1,297 @@
+package portalcmd
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
+)
+
+func SubscriptionCommands(a *cli.App) *cobra.Command {
+	return cli.Group("subscription", "Manage subscriptions and who is included in them", `Name a subscription by its service (modeler, automation, studio, ai, bi) or its id. Name
+people by e-mail address or id, and groups by name or id.`,
+		subscriptionCreateCommand(a), subscriptionLicencesCommand(a), subscriptionListCommand(a), subscriptionUsersCommand(a),
+		subscriptionIncludeCommand(a), subscriptionCreateUserCommand(a), subscriptionRoleCommand(a), subscriptionRemoveCommand(a),
+		subscriptionSwitchesCommand(a))
+}
+
+func subscriptionCreateCommand(a *cli.App) *cobra.Command {
+	var licences uint32
+	var owner string
+	c := ask(a, "create COMPANY SERVICE", "Sell a service to a company", "Gives the company a service, with a number of licences and a first owner. Only operators can do this.",
+		cli.ExactArgs(2, "COMPANY SERVICE"), func(ctx context.Context, p *Client, args []string) error {
+			service, err := parseService(args[1])
+			if err != nil {
+				return err
+			}
+			made, err := p.Operators.CreateSubscription(ctx, &portalv1.CreateSubscriptionRequest{CompanyId: args[0], Service: service, Licences: licences, OwnerEmail: owner})
+			if err != nil {
+				return err
+			}
+			return facts(p.App, made, []string{"subscription"}, made.GetSubscriptionId())
+		})
+	c.Flags().Uint32Var(&licences, "licences", 0, "number of licences")
+	c.Flags().StringVar(&owner, "owner", "", "e-mail address of the first owner, a user of the company")
+	return c
+}
+
+func subscriptionLicencesCommand(a *cli.App) *cobra.Command {
+	return ask(a, "licences ID NUMBER", "Change the number of licences", "The number cannot be lower than the licences in use. Only operators can do this.", cli.ExactArgs(2, "ID NUMBER"),
+		func(ctx context.Context, p *Client, args []string) error {
+			var n uint32
+			if _, err := fmt.Sscan(args[1], &n); err != nil {
+				return cli.Usagef("%q is not a number of licences", args[1])
+			}
+			w, err := p.Operators.SetLicences(ctx, &portalv1.SetLicencesRequest{Id: args[0], Licences: n})
+			if err != nil {
+				return err
+			}
+			return did(p.App, w, "%s has %d licences", args[0], n)
+		})
+}
+
+func subscriptionListCommand(a *cli.App) *cobra.Command {
+	return ask(a, "list", "List your subscriptions", "", cli.ExactArgs(0, ""), func(ctx context.Context, p *Client, _ []string) error {
+		r, err := p.Subscriptions.ListSubscriptions(ctx, &portalv1.ListSubscriptionsRequest{})
+		if err != nil {
+			return err
+		}
+		var all []row
+		for _, s := range r.GetSubscriptions() {
+			var owners []string
+			for _, o := range s.GetOwners() {
+				owners = append(owners, o.GetEmail())
+			}
+			licences := ""
+			if s.GetLicences() > 0 {
+				licences = fmt.Sprintf("%d/%d", s.GetLicencesUsed(), s.GetLicences())
+			}
+			all = append(all, row{s, []string{serviceWord(s.GetService()), s.GetId(), s.GetRole(), licences, fmt.Sprint(s.GetUsers()), fmt.Sprint(s.GetWorkspaces()), strings.Join(owners, " ")}})
+		}
+		return printRows(p.App, []string{"service", "id", "your role", "licences", "users", "workspaces", "owners"}, all)
+	})
+}
+
+func subscriptionUsersCommand(a *cli.App) *cobra.Command {
+	var f paged
+	var search, role string
+	var indirect bool
+	c := ask(a, "users SERVICE", "List who is included", "", cli.ExactArgs(1, "SERVICE"), func(ctx context.Context, p *Client, args []string) error {
+		id, err := p.subscription(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		all, err := pages(p.App, &f, func(page *portalv1.Paging) ([]row, *portalv1.Page, error) {
+			r, err := p.Subscriptions.ListSubscriptionUsers(ctx, &portalv1.ListSubscriptionUsersRequest{Id: id, Paging: page, Search: search, Role: role, Indirect: indirect})
+			var out []row
+			for _, u := range r.GetUsers() {
+				cells := []string{memberWords(u.GetMember()), u.GetRole(), yesNo(u.GetMember().GetActive()), fmt.Sprint(u.GetWorkspaces())}
+				if indirect {
+					cells = append(cells, includedHow(u))
+				}
+				out = append(out, row{u, cells})
+			}
+			return out, r.GetPage(), err
+		})
+		if err != nil {
+			return err
+		}
+		columns := []string{"who", "role", "active", "workspaces"}
+		if indirect {
+			columns = append(columns, "included")
+		}
+		return printRows(p.App, columns, all)
+	})
+	f.declare(c)
+	c.Flags().StringVar(&search, "search", "", "only those whose name or address contains this")
+	c.Flags().StringVar(&role, "role", "", "only owner, viewer or user")
+	c.Flags().BoolVar(&indirect, "indirect", false, "also list users who are included through groups")
+	cli.Complete(c, "role", subscriptionRoles...)
+	return c
+}
+
+func includedHow(u *portalv1.SubscriptionUser) string {
+	var ways []string
+	if !u.GetIndirect() {
+		ways = append(ways, "directly")
+	}
+	for _, g := range u.GetGroups() {
+		ways = append(ways, "through "+g.GetName())
+	}
+	return strings.Join(ways, ", ")
+}
+
+var subscriptionRoles = []string{"owner", "viewer", "user"}
+
+func subscriptionIncludeCommand(a *cli.App) *cobra.Command {
+	var role, message string
+	var noMail bool
+	c := ask(a, "include SERVICE WHO...", "Include users or groups of the company", `All of them are included, or none. They are told by mail; without a mail server, the command
+prints the link to send them.`, cli.MinArgs(2, "SERVICE WHO..."),
+		func(ctx context.Context, p *Client, args []string) error {
+			id, err := p.subscription(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			var members []*portalv1.Member
+			for _, word := range args[1:] {
+				m, err := p.ofCompany(ctx, id, word, true) // users who are included already get a refusal that names their role
+				if err != nil {
+					return err
+				}
+				members = append(members, m)
+			}
+			w, err := p.Subscriptions.IncludeUsers(ctx, &portalv1.IncludeUsersRequest{Id: id, Members: members, Role: role, Message: message, NoMail: noMail})
+			if err != nil {
+				return err
+			}
+			return did(p.App, w, "included %s as %s", strings.Join(args[1:], ", "), role)
+		})
+	declareMail(c, &message, &noMail)
+	c.Flags().StringVar(&role, "role", "user", "owner, viewer or user")
+	cli.Complete(c, "role", subscriptionRoles...)
+	return c
+}
+
+// declareMail declares the flags of a command that tells people by mail what they get.
+func declareMail(c *cobra.Command, message *string, noMail *bool) {
+	c.Flags().StringVar(message, "message", "", "message in the mail that tells them")
+	c.Flags().BoolVar(noMail, "no-mail", false, "tell nobody")
+}
+
+func subscriptionCreateUserCommand(a *cli.App) *cobra.Command {
+	var r portalv1.CreateSubscriptionUserRequest
+	c := ask(a, "create-user SERVICE EMAIL", "Create a company user and include them in the subscription", "Both are done in one transaction. It is for administrators of the company.", cli.ExactArgs(2, "SERVICE EMAIL"),
+		func(ctx context.Context, p *Client, args []string) error {
+			var err error
+			if r.Id, err = p.subscription(ctx, args[0]); err != nil {
+				return err
+			}
+			r.Email = args[1]
+			made, err := p.Subscriptions.CreateSubscriptionUser(ctx, &r)
+			if err != nil {
+				return err
+			}
+			return facts(p.App, made, []string{"user", "link"}, made.GetUserId(), made.GetLink())
+		})
+	c.Flags().StringVar(&r.GivenName, "given-name", "", "given name")
+	c.Flags().StringVar(&r.Surname, "surname", "", "surname")
+	c.Flags().StringVar(&r.JobTitle, "job-title", "", "job title")
+	c.Flags().StringVar(&r.ManagerEmail, "manager", "", "e-mail address of the manager")
+	c.Flags().StringVar(&r.Role, "role", "user", "owner, viewer or user")
+	c.Flags().StringVar(&r.Message, "message", "", "what the invitation says")
+	cli.Complete(c, "role", subscriptionRoles...)
+	return c
+}
+
+// included finds a user who is included in a subscription.
+func (p *Client) included(ctx context.Context, id, word string) (*portalv1.Member, error) {
+	all, err := p.allIncluded(ctx, id, word)
+	if err != nil {
+		return nil, err
+	}
+	return pickMember(word, all)
+}
+
+func subscriptionRoleCommand(a *cli.App) *cobra.Command {
+	return ask(a, "role SERVICE WHO owner|viewer|user", "Change the role of a user or group that is included", "", cli.ExactArgs(3, "SERVICE WHO owner|viewer|user"),
+		func(ctx context.Context, p *Client, args []string) error {
+			id, err := p.subscription(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			m, err := p.included(ctx, id, args[1])
+			if err != nil {
+				return err
+			}
+			w, err := p.Subscriptions.SetSubscriptionRole(ctx, &portalv1.SetSubscriptionRoleRequest{Id: id, Member: m, Role: args[2]})
+			if err != nil {
+				return err
+			}
+			return did(p.App, w, "%s is %s now", args[1], args[2])
+		})
+}
+
+func subscriptionRemoveCommand(a *cli.App) *cobra.Command {
+	var dry, directOnly bool
+	var successor string
+	c := ask(a, "remove SERVICE WHO", "Remove a user or group, with every right in the subscription", `Takes away every right in the subscription, and all roles on its workspaces. Workspaces that
+would be left without an owner go to you, if you own the subscription, or to the successor.`, cli.ExactArgs(2, "SERVICE WHO"), func(ctx context.Context, p *Client, args []string) error {
+		id, err := p.subscription(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		m, err := p.ofCompany(ctx, id, args[1], true) // for users who are in through a group, the error names it
+		if err != nil {
+			return err
+		}
+		heir := ""
+		if successor != "" {
+			to, err := p.included(ctx, id, successor)
+			if err != nil {
+				return err
+			}
+			heir = to.GetUser()
+		}
+		if dry {
+			r, err := p.Subscriptions.PreviewRemoval(ctx, &portalv1.PreviewRemovalRequest{Id: id, Member: m, Successor: heir, DirectOnly: directOnly})
+			if err != nil {
+				return err
+			}
+			return effects(p.App, r, r.GetEffects(), r.GetAllowed())
+		}
+		w, err := p.Subscriptions.RemoveSubscriptionUser(ctx, &portalv1.RemoveSubscriptionUserRequest{Id: id, Member: m, Successor: heir, DirectOnly: directOnly})
+		if err != nil {
+			return err
+		}
+		if directOnly {
+			return did(p.App, w, "removed the direct entry of %s; any access through groups remains", args[1])
+		}
+		return did(p.App, w, "removed %s", args[1])
+	})
+	c.Flags().BoolVar(&dry, "dry-run", false, "only show what would happen")
+	c.Flags().BoolVar(&directOnly, "direct-only", false, "remove the direct entry of a user who stays included through a group")
+	c.Flags().StringVar(&successor, "successor", "", "new owner of workspaces that would be left without one")
+	return c
+}
+
+func subscriptionSwitchesCommand(a *cli.App) *cobra.Command {
+	var on, off []string
+	c := ask(a, "switches SERVICE", "Show or change the policy switches", `The switches are create_open (any included user may create workspaces), publish_open
+(editors may publish diagrams) and editor_share_open (editors may share workspaces).`, cli.ExactArgs(1, "SERVICE"),
+		func(ctx context.Context, p *Client, args []string) error {
+			id, err := p.subscription(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			if len(on)+len(off) > 0 {
+				r := &portalv1.SetSwitchesRequest{Id: id}
+				for value, names := range map[bool][]string{true: on, false: off} {
+					for _, name := range names {
+						field, ok := map[string]**bool{"create_open": &r.CreateOpen, "publish_open": &r.PublishOpen, "editor_share_open": &r.EditorShareOpen}[name]
+						if !ok {
+							return cli.Usagef("%q is not a switch; the switches are create_open, publish_open, editor_share_open", name)
+						}
+						*field = new(value)
+					}
+				}
+				if _, err := p.Subscriptions.SetSwitches(ctx, r); err != nil {
+					return err
+				}
+			}
+			r, err := p.Subscriptions.GetSubscription(ctx, &portalv1.GetSubscriptionRequest{Id: id})
+			if err != nil {
+				return err
+			}
+			s := r.GetSubscription().GetSwitches()
+			return facts(p.App, r.GetSubscription(), []string{"create_open", "publish_open", "editor_share_open"},
+				yesNo(s.GetCreateOpen()), yesNo(s.GetPublishOpen()), yesNo(s.GetEditorShareOpen()))
+		})
+	c.Flags().StringSliceVar(&on, "on", nil, "switches to turn on")
+	c.Flags().StringSliceVar(&off, "off", nil, "switches to turn off")
+	return c
+}

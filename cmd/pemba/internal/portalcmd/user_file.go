@@ -1,0 +1,230 @@
+package portalcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/plural"
+	"github.com/pemba-authz/pemba/schema/syntax"
+	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
+	"github.com/pemba-authz/pemba/server/portal"
+	"github.com/pemba-authz/pemba/server/textfile"
+)
+
+func userImportCommand(a *cli.App) *cobra.Command {
+	var r portalv1.ImportUsersRequest
+	var maps, successors []string
+	var columns bool
+	c := ask(a, "import FILE", "Create and change users from a CSV file", `Reads a table with a header row, as spreadsheets save it, in any usual encoding and with any
+usual separator; - is stdin. The columns are email, given_name, surname, job_title,
+manager_email and active, or the names that directories give them. Map others with --map;
+--columns shows how each column is read. Unknown columns are ignored, and listed. Each row
+is imported on its own: rows that fail are printed, and the exit code is then 3. A file can
+have up to 10,000 rows and 2 MiB. With --update, a column such as Status or Disabled must be
+mapped, or left out with --map NAME=.`, cli.ExactArgs(1, "FILE"),
+		func(ctx context.Context, p *Client, args []string) error {
+			file, err := readBytes(a, args[0])
+			if err != nil {
+				return err
+			}
+			if len(file) > portal.MaxImport { // the server would not take the message
+				return cli.Refusedf("%s has %d bytes; at most %d, with %d rows, are imported at once: cut it into several files, each with the header row",
+					cli.DisplayName(args[0]), len(file), portal.MaxImport, portal.MaxImportRows)
+			}
+			if columns {
+				return p.printColumns(ctx, file)
+			}
+			if utf8.Valid(file) {
+				r.Csv = string(file) // which older servers take too
+			} else {
+				r.File = file
+			}
+			r.Columns = map[string]string{}
+			for _, pair := range maps {
+				from, to, ok := strings.Cut(pair, "=")
+				if !ok {
+					return cli.Usagef("--map %q: it looks like NAME=email", pair)
+				}
+				r.Columns[from] = to
+			}
+			if err := p.leaveOut(ctx, file, r.Columns, r.Update); err != nil {
+				return err
+			}
+			if r.Successors, err = p.heirs(ctx, "", successors); err != nil {
+				return err
+			}
+			report, err := p.People.ImportUsers(ctx, &r)
+			if err != nil {
+				return err
+			}
+			return p.printImport(report, r.DryRun)
+		})
+	c.Flags().BoolVar(&r.DryRun, "dry-run", false, "only check the rows, and change nothing")
+	c.Flags().BoolVar(&r.Update, "update", false, "change users who exist; without it their rows fail")
+	c.Flags().BoolVar(&r.Invite, "invite", false, "send activation links to users who are created")
+	c.Flags().StringSliceVar(&successors, "successor", nil, "new owner of workspaces that nobody else owns, when rows deactivate users or change their job titles")
+	c.Flags().StringArrayVar(&maps, "map", nil, "a column of the file and what it holds, such as Mail=email; may be repeated")
+	c.Flags().BoolVar(&columns, "columns", false, "only show the columns of the file and how each is read")
+	return c
+}
+
+// leaveOut maps the columns that hold nothing of a user to nothing, and names them: what
+// directories export has dozens. A name that looks mistyped is left to the server, which
+// refuses it. An update must not leave out the account status.
+func (p *Client) leaveOut(ctx context.Context, file []byte, columns map[string]string, update bool) error {
+	read, err := p.People.ReadUserFile(ctx, &portalv1.ReadUserFileRequest{File: file})
+	if status.Code(err) == codes.Unimplemented { // an older server
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	holds := map[string]bool{} // what the columns hold that are imported
+	mapped := map[string]bool{}
+	for from, to := range columns {
+		holds[to], mapped[strings.ToLower(from)] = true, true
+	}
+	found := 0
+	imported := map[string]bool{} // names of columns
+	var rest []*portalv1.UserFileColumn
+	for _, c := range read.GetColumns() {
+		switch {
+		case mapped[strings.ToLower(c.GetName())]:
+			found++
+		case c.GetHolds() == "" || holds[c.GetHolds()]:
+			rest = append(rest, c)
+		default:
+			holds[c.GetHolds()], imported[strings.ToLower(c.GetName())] = true, true
+		}
+	}
+	if found < len(mapped) { // another row may name the columns: the server knows, with the mapping
+		return nil
+	}
+	if !holds["email"] {
+		return nil
+	}
+	var left []string
+	for _, c := range rest {
+		name := c.GetName()
+		if imported[strings.ToLower(name)] { // both columns would be left out: the server refuses them
+			continue
+		}
+		if err := refuseStatusColumn(c, holds["active"]); update && err != nil {
+			return err
+		}
+		if near := syntax.Nearest(strings.ToLower(name), portal.UserColumns); near == "" || holds[near] {
+			columns[name] = ""
+			left = append(left, strconv.Quote(name))
+		}
+	}
+	if len(left) > 0 {
+		p.Note("columns left out: %s", strings.Join(left, ", "))
+	}
+	return nil
+}
+
+// printColumns prints how the server reads a file of users.
+func (p *Client) printColumns(ctx context.Context, file []byte) error {
+	read, err := p.People.ReadUserFile(ctx, &portalv1.ReadUserFileRequest{File: file})
+	if err != nil {
+		return err
+	}
+	var all []row
+	for _, c := range read.GetColumns() {
+		all = append(all, row{c, []string{c.GetName(), c.GetHolds(), c.GetSample()}})
+	}
+	if err := printRows(p.App, []string{"column", "holds", "such as"}, all); err != nil {
+		return err
+	}
+	p.Note("%s in %s, separated by %q, with the head in line %d", plural.Count(int(read.GetRows()), "row"), read.GetEncoding(), read.GetSeparator(), read.GetHeadLine())
+	return nil
+}
+
+// readBytes reads a file as it was saved, or stdin for "-".
+func readBytes(a *cli.App, name string) ([]byte, error) {
+	if name == cli.StdinName {
+		return io.ReadAll(a.Stdin)
+	}
+	return os.ReadFile(name)
+}
+
+// readFile reads a file, or stdin for "-".
+func readFile(a *cli.App, name string) ([]byte, error) {
+	if name == cli.StdinName {
+		return io.ReadAll(textfile.NewReader(a.Stdin))
+	}
+	return textfile.ReadFile(name)
+}
+
+func (p *Client) printImport(report *portalv1.ImportUsersResponse, dry bool) error {
+	var all []row
+	needsSuccessor := false
+	for _, r := range report.GetRows() {
+		needsSuccessor = needsSuccessor || strings.Contains(r.GetError(), "name a successor") || strings.Contains(r.GetError(), " as successor")
+		result := strings.ToLower(strings.TrimPrefix(r.GetResult().String(), "RESULT_"))
+		all = append(all, row{r, []string{fmt.Sprint(r.GetLine()), result, r.GetEmail(), strings.Join(r.GetChanges(), " "), r.GetError() + r.GetLink()}})
+	}
+	if err := printRows(p.App, []string{"line", "result", "e-mail", "changes", "error or link"}, all); err != nil {
+		return err
+	}
+	would := ""
+	if dry {
+		would = "would be "
+	}
+	p.Note("%s%d created, %d changed, %d unchanged, %d failed", would, report.GetCreated(), report.GetChanged(), report.GetUnchanged(), report.GetFailed())
+	for _, e := range report.GetEffects() {
+		p.Note("%s", e.GetSentence())
+	}
+	if needsSuccessor {
+		p.Note("to name a successor, repeat the import with --successor EMAIL")
+	}
+	if report.GetFailed() > 0 {
+		return cli.ErrNegative
+	}
+	return nil
+}
+
+func userExportCommand(a *cli.App) *cobra.Command {
+	var filter userFilter
+	c := ask(a, "export", "Write users to stdout as CSV", "The file is safe to open in a spreadsheet.", cli.ExactArgs(0, ""), func(ctx context.Context, p *Client, _ []string) error {
+		state, service, err := filter.parse()
+		if err != nil {
+			return err
+		}
+		stream, err := p.People.ExportUsers(ctx, &portalv1.ExportUsersRequest{Search: filter.search, State: state, Service: service, Role: filter.role})
+		if err != nil {
+			return err
+		}
+		return copyText(a.Stdout, stream, (*portalv1.ExportUsersResponse).GetCsv)
+	})
+	filter.declare(c)
+	return c
+}
+
+// copyText writes the parts of a file as they come.
+func copyText[M any](to io.Writer, stream grpc.ServerStreamingClient[M], text func(*M) string) error {
+	for {
+		part, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if _, err := io.WriteString(to, text(part)); err != nil {
+			return err
+		}
+	}
+}

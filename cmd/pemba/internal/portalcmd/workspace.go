@@ -1,0 +1,368 @@
+package portalcmd
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
+)
+
+func WorkspaceCommands(a *cli.App) *cobra.Command {
+	return cli.Group("workspace", "Manage models and projects, and share them", `Name a workspace by its name, if no other has it, or by its id. Name people by e-mail
+address or id, and groups by name or id.`,
+		workspaceListCommand(a), workspaceMineCommand(a), workspaceCreateCommand(a), workspaceShowCommand(a), workspaceEditCommand(a),
+		workspaceDeleteCommand(a), workspaceAccessCommand(a), workspaceShareCommand(a), workspaceRoleCommand(a), workspaceUnshareCommand(a),
+		workspaceOwnerCommand(a), workspaceActivityCommand(a))
+}
+
+// onWorkspace makes a command about one workspace.
+func onWorkspace(a *cli.App, use, short, long string, run func(ctx context.Context, p *Client, id, word string) error) *cobra.Command {
+	return ask(a, use+" WORKSPACE", short, long, cli.ExactArgs(1, "WORKSPACE"), func(ctx context.Context, p *Client, args []string) error {
+		id, err := p.workspace(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		return run(ctx, p, id, args[0])
+	})
+}
+
+var workspaceColumns = []string{"name", "kind", "owners", "people", "your role", "changed", "id"}
+
+func workspaceRow(w *portalv1.Workspace) row {
+	var owners []string
+	for _, o := range w.GetOwners() {
+		owners = append(owners, o.GetEmail())
+	}
+	return row{w, []string{w.GetName(), w.GetKind(), strings.Join(owners, " "), fmt.Sprint(w.GetPeople()), w.GetEffectiveRole(), when(w.GetChangedAt()), w.GetId()}}
+}
+
+func workspaceRows(r *portalv1.ListWorkspacesResponse) []row {
+	var out []row
+	for _, w := range r.GetWorkspaces() {
+		out = append(out, workspaceRow(w))
+	}
+	return out
+}
+
+func workspaceListCommand(a *cli.App) *cobra.Command {
+	var f paged
+	var r portalv1.ListWorkspacesRequest
+	c := ask(a, "list SERVICE [TEXT]", "List the workspaces of a subscription that you may read", "", cli.RangeArgs(1, 2, "SERVICE and at most TEXT"),
+		func(ctx context.Context, p *Client, args []string) error {
+			var err error
+			if r.SubscriptionId, err = p.subscription(ctx, args[0]); err != nil {
+				return err
+			}
+			r.Search = strings.Join(args[1:], "")
+			all, err := pages(p.App, &f, func(page *portalv1.Paging) ([]row, *portalv1.Page, error) {
+				r.Paging = page
+				got, err := p.Workspaces.ListWorkspaces(ctx, &r)
+				return workspaceRows(got), got.GetPage(), err
+			})
+			if err != nil {
+				return err
+			}
+			return printRows(p.App, workspaceColumns, all)
+		})
+	f.declare(c)
+	c.Flags().BoolVar(&r.Mine, "mine", false, "only those on which you have a role")
+	c.Flags().BoolVar(&r.OnlyInactiveOwners, "only-inactive-owners", false, "only those without an owner who is active and in the subscription")
+	c.Flags().StringVar(&r.Order, "order", "name", "name, changed or created; a - in front reverses the order")
+	return c
+}
+
+func workspaceMineCommand(a *cli.App) *cobra.Command {
+	var f paged
+	c := ask(a, "mine", "List the workspaces on which you have a role", "", cli.ExactArgs(0, ""), func(ctx context.Context, p *Client, _ []string) error {
+		all, err := pages(p.App, &f, func(page *portalv1.Paging) ([]row, *portalv1.Page, error) {
+			got, err := p.Workspaces.ListMyWorkspaces(ctx, &portalv1.ListMyWorkspacesRequest{Paging: page})
+			return workspaceRows(got), got.GetPage(), err
+		})
+		if err != nil {
+			return err
+		}
+		return printRows(p.App, workspaceColumns, all)
+	})
+	f.declare(c)
+	return c
+}
+
+func workspaceCreateCommand(a *cli.App) *cobra.Command {
+	var description string
+	c := ask(a, "create SERVICE NAME", "Create a workspace and become its owner", "", cli.ExactArgs(2, "SERVICE NAME"), func(ctx context.Context, p *Client, args []string) error {
+		sub, err := p.subscription(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		made, err := p.Workspaces.CreateWorkspace(ctx, &portalv1.CreateWorkspaceRequest{SubscriptionId: sub, Name: args[1], Description: description})
+		if err != nil {
+			return err
+		}
+		return facts(p.App, made.GetWorkspace(), []string{"workspace"}, made.GetWorkspace().GetId())
+	})
+	c.Flags().StringVar(&description, "description", "", "what it is for")
+	return c
+}
+
+func workspaceShowCommand(a *cli.App) *cobra.Command {
+	return onWorkspace(a, "show", "Show a workspace and what you may do on it", "", func(ctx context.Context, p *Client, id, _ string) error {
+		r, err := p.Workspaces.GetWorkspace(ctx, &portalv1.GetWorkspaceRequest{Id: id})
+		if err != nil {
+			return err
+		}
+		w := r.GetWorkspace()
+		cells := workspaceRow(w).cells
+		return facts(p.App, w, []string{"id", "name", "description", "kind", "subscription", "owners", "people", "diagrams", "your role", "you may", "created", "changed"},
+			w.GetId(), w.GetName(), w.GetDescription(), w.GetKind(), w.GetSubscriptionId(), cells[2], cells[3], fmt.Sprint(w.GetDiagrams()), through(w.GetEffectiveRole(), w.GetThrough()),
+			strings.Join(w.GetAllowed(), " "), when(w.GetCreatedAt()), when(w.GetChangedAt()))
+	})
+}
+
+func workspaceEditCommand(a *cli.App) *cobra.Command {
+	var name, description string
+	c := onWorkspace(a, "edit", "Change the name or the description of a workspace", "", nil)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		r := &portalv1.UpdateWorkspaceRequest{}
+		if c.Flags().Changed("name") {
+			r.Name = &name
+		}
+		if c.Flags().Changed("description") {
+			r.Description = &description
+		}
+		if r.Name == nil && r.Description == nil {
+			return cli.Usagef("nothing changes: give --name or --description")
+		}
+		return withPortal(c.Context(), a, func(p *Client) error {
+			var err error
+			if r.Id, err = p.workspace(c.Context(), args[0]); err != nil {
+				return err
+			}
+			w, err := p.Workspaces.UpdateWorkspace(c.Context(), r)
+			if err != nil {
+				return err
+			}
+			return did(p.App, w, "changed %s", args[0])
+		})
+	}
+	c.Flags().StringVar(&name, "name", "", "name")
+	c.Flags().StringVar(&description, "description", "", "description")
+	return c
+}
+
+func workspaceDeleteCommand(a *cli.App) *cobra.Command {
+	var dry, force bool
+	c := onWorkspace(a, "delete", "Delete a workspace with its diagrams", "Asks you to type the name, unless you give --force.", func(ctx context.Context, p *Client, id, word string) error {
+		if dry {
+			r, err := p.Workspaces.PreviewWorkspaceDeletion(ctx, &portalv1.PreviewWorkspaceDeletionRequest{Id: id})
+			if err != nil {
+				return err
+			}
+			return effects(p.App, r, r.GetEffects(), r.GetAllowed())
+		}
+		if !force {
+			r, err := p.Workspaces.GetWorkspace(ctx, &portalv1.GetWorkspaceRequest{Id: id})
+			if err != nil {
+				return err
+			}
+			name := r.GetWorkspace().GetName()
+			answer, err := prompt(p.App, bufio.NewReader(p.Stdin), fmt.Sprintf("Enter the name of the workspace to delete it (%s): ", name))
+			if err != nil || answer != name {
+				return cli.Usagef("nothing was deleted: the name was not entered (--force asks for none)")
+			}
+		}
+		w, err := p.Workspaces.DeleteWorkspace(ctx, &portalv1.DeleteWorkspaceRequest{Id: id})
+		if err != nil {
+			return err
+		}
+		return did(p.App, w, "deleted %s", word)
+	})
+	c.Flags().BoolVar(&dry, "dry-run", false, "only show what would happen")
+	c.Flags().BoolVar(&force, "force", false, "do not ask for the name")
+	return c
+}
+
+func workspaceAccessCommand(a *cli.App) *cobra.Command {
+	return onWorkspace(a, "access", "List who has a role, and who else can read it and why", "", func(ctx context.Context, p *Client, id, _ string) error {
+		r, err := p.Workspaces.ListAccess(ctx, &portalv1.ListAccessRequest{Id: id})
+		if err != nil {
+			return err
+		}
+		var all []row
+		for _, e := range append(r.GetEntries(), r.GetInherited()...) {
+			all = append(all, row{e, []string{memberWords(e.GetMember()), through(e.GetEffectiveRole(), e.GetThrough()), yesNo(e.GetMember().GetActive()), yesNo(e.GetWorks()), e.GetInherited()}})
+		}
+		return printRows(p.App, []string{"who", "role", "active", "works", "inherited"}, all)
+	})
+}
+
+// through is a role with the group that gives it, if one does.
+func through(role string, by *portalv1.Member) string {
+	if by == nil {
+		return role
+	}
+	return role + " through " + memberWords(by)
+}
+
+// change makes one change of who has which role on a workspace.
+func (p *Client) change(ctx context.Context, id string, m *portalv1.Member, role, present string) (*portalv1.Written, error) {
+	return p.Workspaces.ChangeAccess(ctx, &portalv1.ChangeAccessRequest{Id: id, Changes: []*portalv1.AccessChange{{Member: m, Role: role, PresentRole: present}}})
+}
+
+func workspaceShareCommand(a *cli.App) *cobra.Command {
+	var message string
+	var noMail, include bool
+	c := ask(a, "share WORKSPACE ROLE WHO...", "Give people or groups of the subscription a role", `The roles of a model are owner, editor and contributor, those of a project owner and
+developer. Either all of them get the role or none. They are told by mail; without a mail
+server, the command prints the link to send them.`,
+		cli.MinArgs(3, "WORKSPACE ROLE WHO..."), func(ctx context.Context, p *Client, args []string) error {
+			id, err := p.workspace(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			r := &portalv1.ChangeAccessRequest{Id: id, Message: message, NoMail: noMail}
+			for _, word := range args[2:] {
+				found, err := p.Workspaces.SearchCandidates(ctx, &portalv1.SearchCandidatesRequest{Id: id, Search: word, Limit: most})
+				if err != nil {
+					return err
+				}
+				all := found.GetMembers()
+				if include {
+					all = append(all, found.GetOutside()...)
+				}
+				m, err := pickMember(word, all)
+				if err != nil {
+					if _, outside := pickMember(word, found.GetOutside()); outside == nil {
+						err = cli.Refusedf("%s is not in the subscription; --include includes them too", word)
+					}
+					return err
+				}
+				r.Changes = append(r.Changes, &portalv1.AccessChange{Member: m, Role: args[1], Include: include})
+			}
+			w, err := p.Workspaces.ChangeAccess(ctx, r)
+			if err != nil {
+				return err
+			}
+			return did(p.App, w, "%s: %s for %s", args[0], args[1], strings.Join(args[2:], ", "))
+		})
+	declareMail(c, &message, &noMail)
+	c.Flags().BoolVar(&include, "include", false, "include those who are not in the subscription yet")
+	return c
+}
+
+func workspaceOwnerCommand(a *cli.App) *cobra.Command {
+	var without bool
+	c := ask(a, "set-owner SERVICE WHO [WORKSPACE...]", "Make a user the owner of many workspaces at once", `Changes the workspaces that you name, or with --without-owner all workspaces of the
+subscription that have no active owner. Owners of the subscription may take those over
+themselves.`, cli.MinArgs(2, "SERVICE WHO [WORKSPACE...]"),
+		func(ctx context.Context, p *Client, args []string) error {
+			if without != (len(args) == 2) {
+				return cli.Usagef("name workspaces, or give --without-owner and none")
+			}
+			r := &portalv1.SetOwnerRequest{WithoutOwner: without}
+			var err error
+			if r.SubscriptionId, err = p.subscription(ctx, args[0]); err != nil {
+				return err
+			}
+			m, err := p.ofCompany(ctx, r.SubscriptionId, args[1], false)
+			if err != nil {
+				return err
+			}
+			r.UserId = m.GetUser()
+			for _, word := range args[2:] {
+				id, err := p.workspace(ctx, word)
+				if err != nil {
+					return err
+				}
+				r.Ids = append(r.Ids, id)
+			}
+			done, err := p.Workspaces.SetOwner(ctx, r)
+			if err != nil {
+				return err
+			}
+			return facts(p.App, done, []string{"workspaces"}, fmt.Sprint(done.GetWorkspaces()))
+		})
+	c.Flags().BoolVar(&without, "without-owner", false, "all workspaces that have no active owner")
+	return c
+}
+
+// holder finds a user with a role on a workspace, and the role.
+func (p *Client) holder(ctx context.Context, id, word string) (*portalv1.Member, string, error) {
+	r, err := p.Workspaces.ListAccess(ctx, &portalv1.ListAccessRequest{Id: id})
+	if err != nil {
+		return nil, "", err
+	}
+	var all []*portalv1.Member
+	for _, e := range r.GetEntries() {
+		all = append(all, e.GetMember())
+	}
+	m, err := pickMember(word, all)
+	if err != nil {
+		return nil, "", err
+	}
+	for i, e := range r.GetEntries() {
+		if n := members(all)[i]; n == members([]*portalv1.Member{e.GetMember()})[0] && n.id == memberID(m) {
+			return m, e.GetRole(), nil
+		}
+	}
+	return m, "", nil
+}
+
+func memberID(m *portalv1.Member) string { return m.GetUser() + m.GetGroup() + m.GetJobTitle() }
+
+func workspaceRoleCommand(a *cli.App) *cobra.Command {
+	return ask(a, "role WORKSPACE WHO ROLE", "Change the role of a user or group", "The new role replaces the old one.", cli.ExactArgs(3, "WORKSPACE WHO ROLE"),
+		func(ctx context.Context, p *Client, args []string) error {
+			id, err := p.workspace(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			m, present, err := p.holder(ctx, id, args[1])
+			if err != nil {
+				return err
+			}
+			w, err := p.change(ctx, id, m, args[2], present)
+			if err != nil {
+				return err
+			}
+			return did(p.App, w, "%s is %s of %s now, and was %s", args[1], args[2], args[0], present)
+		})
+}
+
+func workspaceUnshareCommand(a *cli.App) *cobra.Command {
+	return ask(a, "unshare WORKSPACE WHO", "Remove the role of a user or group on a workspace", "", cli.ExactArgs(2, "WORKSPACE WHO"), func(ctx context.Context, p *Client, args []string) error {
+		id, err := p.workspace(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		m, present, err := p.holder(ctx, id, args[1])
+		if err != nil {
+			return err
+		}
+		w, err := p.change(ctx, id, m, "", present)
+		if err != nil {
+			return err
+		}
+		return did(p.App, w, "%s is no longer %s of %s", args[1], present, args[0])
+	})
+}
+
+func workspaceActivityCommand(a *cli.App) *cobra.Command {
+	var f paged
+	c := onWorkspace(a, "activity", "List what was done on a workspace, newest first", "", func(ctx context.Context, p *Client, id, _ string) error {
+		all, err := pages(p.App, &f, func(page *portalv1.Paging) ([]row, *portalv1.Page, error) {
+			r, err := p.Workspaces.ListWorkspaceActivity(ctx, &portalv1.ListWorkspaceActivityRequest{Id: id, Paging: page})
+			return auditRows(r.GetRecords()), r.GetPage(), err
+		})
+		if err != nil {
+			return err
+		}
+		return printRows(p.App, auditColumns, all)
+	})
+	f.declare(c)
+	return c
+}

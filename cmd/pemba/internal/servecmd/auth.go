@@ -1,0 +1,124 @@
+package servecmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/pemba-authz/pemba/server"
+)
+
+func (f *serveFlags) declareAuth(flags *pflag.FlagSet) {
+	flags.StringSliceVar(&f.keys, "grpc-preshared-key", nil, "key that callers send as bearer token, for role admin; ROLE=KEY for another role; may be repeated")
+	flags.BoolVar(&f.unauthenticated, "allow-unauthenticated", false, "serve other than loopback addresses without authentication: every caller has the role admin")
+	flags.StringVar(&f.keyFile, "key-file", "", "file with the hashes of more keys, as pemba key create prints them; read again when it changes")
+	flags.StringVar(&f.oidcIssuer, "oidc-issuer", "", "URL of the issuer whose JWT bearer tokens are accepted")
+	flags.StringSliceVar(&f.oidcAliases, "oidc-issuer-alias", nil, "another value of the claim iss in tokens that --oidc-issuer signs; may be repeated")
+	flags.StringVar(&f.oidcAudience, "oidc-audience", "", "audience that tokens of --oidc-issuer must have")
+	flags.StringVar(&f.oidcClaim, "oidc-role-claim", "roles", "claim that has the role")
+	flags.StringSliceVar(&f.oidcRoles, "oidc-role", nil, "WORD=ROLE: role for tokens that have this word in the claim; may be repeated")
+	flags.StringVar(&f.tlsCert, "tls-cert", "", "PEM file of the certificate for gRPC and HTTP; read again when it changes")
+	flags.StringVar(&f.tlsKey, "tls-key", "", "PEM file of its private key")
+	flags.StringVar(&f.tlsClientCA, "tls-client-ca", "", "PEM file of the authorities that sign client certificates; clients must then present one, and without keys and an issuer their role is admin")
+}
+
+// exposure refuses to serve without authentication on an address that others can reach.
+func (f *serveFlags) exposure() []error {
+	if f.unauthenticated {
+		return f.unauthenticatedFaults()
+	}
+	if f.authConfig(nil).Enabled() {
+		return nil
+	}
+	var faults []error
+	for _, p := range []struct{ flag, addr string }{{"grpc-addr", f.grpcAddr}, {"http-addr", f.httpAddr}} {
+		if checkAddr(p.addr) == nil && !loopback(p.addr) {
+			faults = append(faults, fmt.Errorf("--%s %s: without --grpc-preshared-key, --key-file, --oidc-issuer or --tls-client-ca only loopback addresses are served, such as 127.0.0.1:50051; --allow-unauthenticated gives every caller full access", p.flag, p.addr))
+		}
+	}
+	return faults
+}
+
+// unauthenticatedFaults refuses --allow-unauthenticated beside a sign that access should be restricted.
+func (f *serveFlags) unauthenticatedFaults() (faults []error) {
+	if f.authConfig(nil).Enabled() {
+		faults = append(faults, errors.New("--allow-unauthenticated contradicts --grpc-preshared-key, --key-file, --oidc-issuer and --tls-client-ca: give one or the other"))
+	}
+	if f.portal.on {
+		faults = append(faults, errors.New("--allow-unauthenticated would make every visitor of --portal an operator: give --key-file instead"))
+	}
+	for _, name := range []string{"SPICEDB_GRPC_PRESHARED_KEY", "OPENFGA_AUTHN_METHOD", "OPENFGA_AUTHN_PRESHARED_KEYS", "OPENFGA_AUTHN_OIDC_ISSUER"} {
+		if value := os.Getenv(name); value != "" && value != "none" {
+			faults = append(faults, fmt.Errorf("--allow-unauthenticated: %s asks for authentication, but Pemba does not read it: unset it, or give --grpc-preshared-key or --oidc-issuer instead", name))
+		}
+	}
+	return faults
+}
+
+// authConfig collects who may call, with the faults of it in faults.
+func (f *serveFlags) authConfig(faults *[]error) server.AuthConfig {
+	fault := func(err error) {
+		if faults != nil {
+			*faults = append(*faults, err)
+		}
+	}
+	c := server.AuthConfig{KeyFile: f.keyFile, Certificates: f.tlsClientCA != ""}
+	for _, text := range f.keys {
+		key, err := server.PlainKey(text)
+		if err != nil {
+			fault(fmt.Errorf("--grpc-preshared-key: %w", err))
+		}
+		c.Keys = append(c.Keys, key)
+	}
+	if f.oidcIssuer == "" {
+		if f.oidcAudience != "" || len(f.oidcRoles) > 0 || len(f.oidcAliases) > 0 {
+			fault(errors.New("--oidc-issuer-alias, --oidc-audience and --oidc-role need --oidc-issuer"))
+		}
+		return c
+	}
+	if len(f.oidcRoles) == 0 {
+		fault(fmt.Errorf("--oidc-issuer needs --oidc-role; to give every token for the audience full access, as OpenFGA does, add --oidc-role-claim aud --oidc-role %s=admin", cmp.Or(f.oidcAudience, "AUDIENCE")))
+	}
+	c.OIDC = &server.OIDCConfig{Issuer: f.oidcIssuer, Aliases: f.oidcAliases, Audience: f.oidcAudience, Claim: f.oidcClaim, Roles: map[string]server.Role{}}
+	for _, text := range f.oidcRoles {
+		word, roleName, _ := strings.Cut(text, "=")
+		role, err := server.ParseRole(roleName)
+		if err != nil || word == "" {
+			fault(fmt.Errorf("--oidc-role %q: it is WORD=ROLE, such as authz-admins=admin", text))
+			continue
+		}
+		c.OIDC.Roles[word] = role
+	}
+	return c
+}
+
+// auth returns nil when callers need no authentication.
+func (f *serveFlags) auth(log *slog.Logger) (*server.Auth, error) {
+	var faults []error
+	c := f.authConfig(&faults)
+	c.Logger = log
+	if !c.Enabled() {
+		return nil, errors.Join(faults...)
+	}
+	auth, err := server.NewAuth(c)
+	if err != nil {
+		faults = append(faults, err)
+	}
+	return auth, errors.Join(faults...)
+}
+
+// tls returns nil without certificates.
+func (f *serveFlags) tls(log *slog.Logger) (*server.TLS, error) {
+	switch {
+	case f.tlsCert == "" && f.tlsKey == "" && f.tlsClientCA == "":
+		return nil, nil
+	case f.tlsCert == "" || f.tlsKey == "":
+		return nil, errors.New("--tls-cert, --tls-key: TLS needs both")
+	}
+	return server.LoadTLS(server.TLSConfig{Cert: f.tlsCert, Key: f.tlsKey, ClientCA: f.tlsClientCA, Logger: log})
+}

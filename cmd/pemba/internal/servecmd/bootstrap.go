@@ -1,0 +1,179 @@
+package servecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/fgafile"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+	"github.com/pemba-authz/pemba/server/suite"
+	"github.com/pemba-authz/pemba/server/textfile"
+)
+
+// bootstrapTime bounds how long a first schema and its relationships take.
+const bootstrapTime = 10 * time.Minute
+
+// bootstrapImport is how many relationships are imported at once, all or none.
+const bootstrapImport = 100_000
+
+// first is what a new store begins with.
+type first struct {
+	schema        string
+	relationships []engine.Relationship
+	stores        []*fgafile.Store
+	update        bool // the schema also replaces a stored one
+}
+
+func (f first) empty() bool { return f.schema == "" && len(f.stores) == 0 }
+
+// readBootstrap reads files of all kinds: .zed holds a schema, .txt
+// relationships, .yaml both, or an OpenFGA store. Together they must be valid. It
+// names every fault.
+func readBootstrap(ctx context.Context, files []string) (first, error) {
+	return cli.UntilDone(ctx, func() (first, error) { return readFirst(ctx, files) })
+}
+
+func readFirst(ctx context.Context, files []string) (first, error) {
+	r := bootstrapReader{Suite: cli.NewSuite("")}
+	for _, name := range files {
+		if !fgafile.IsStore(name) {
+			r.read(name)
+		} else if err := r.readStore(ctx, name); err != nil {
+			r.Fail(suite.Place{File: name}, "--bootstrap: %v", err)
+		}
+	}
+	s := r.Suite
+	text := r.compileSchemas()
+	if s.Schema != nil {
+		for _, read := range r.later {
+			read()
+		}
+		s.JudgeConstraints()
+	}
+	faults := make([]error, len(s.Errors))
+	for i, p := range s.Errors {
+		faults[i] = errors.New(p.String())
+	}
+	return first{schema: text, relationships: s.Relationships, stores: r.stores}, errors.Join(faults...)
+}
+
+// bootstrapReader reads the schemas of all files, and then their relationships.
+type bootstrapReader struct {
+	*suite.Suite
+	schemas []schemaPart
+	later   []func()
+	stores  []*fgafile.Store
+}
+
+func (r *bootstrapReader) read(name string) {
+	r.File = name
+	data, err := textfile.ReadFile(name)
+	if err != nil {
+		r.Fail(suite.Place{File: name}, "--bootstrap: %v", err)
+		return
+	}
+	switch strings.ToLower(filepath.Ext(name)) {
+	case ".yaml", ".yml":
+		v, ok := r.OpenValidation(data)
+		if !ok {
+			return
+		}
+		r.addSchema(name, v.ReadSchema)
+		r.later = append(r.later, func() {
+			v.File = name
+			v.ReadRelationships()
+		})
+	case ".zed":
+		r.addSchema(name, func() { cli.CompileFile(r.Suite, name, string(data)) })
+	case ".txt":
+		r.later = append(r.later, func() { r.Files.ReadRelationships(r.Suite, name, data) })
+	default:
+		r.Fail(suite.Place{File: name}, "--bootstrap takes files that end in .yaml, .zed or .txt")
+	}
+}
+
+// updateSchema replaces the stored schema if its text differs.
+func (n *daemon) updateSchema(ctx context.Context, text string) error {
+	ctx, cancel := context.WithTimeout(ctx, bootstrapTime)
+	defer cancel()
+	snap, err := n.replica.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
+	if err != nil {
+		return err
+	}
+	stored, err := snap.Schema()
+	snap.Close()
+	if err != nil || stored.Source() == text {
+		return err
+	}
+	if _, err := n.replica.Propose(ctx, replica.Proposal{Tx: store.Transaction{Schema: &text, Actor: "bootstrap"}}); err != nil {
+		return fmt.Errorf("--bootstrap-update-schema: %w", err)
+	}
+	n.log.Info("--bootstrap-update-schema: the stored schema was replaced")
+	return nil
+}
+
+// bootstrap writes what a new store begins with. It reports false, and writes
+// nothing, if nothing of it is missing.
+func bootstrap(ctx context.Context, r *replica.Replica, f first) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, bootstrapTime)
+	defer cancel()
+	f, err := f.missingIn(ctx, r)
+	if err != nil || f.empty() {
+		return false, err
+	}
+	if err := bootstrapStores(ctx, r, f.stores); err != nil || f.schema == "" {
+		return err == nil, err
+	}
+	if _, err := r.Propose(ctx, replica.Proposal{Tx: store.Transaction{Schema: &f.schema, Actor: "bootstrap"}}); err != nil {
+		return false, fmt.Errorf("bootstrap: writing the schema: %w", err)
+	}
+	for rest := f.relationships; len(rest) > 0; {
+		part := rest[:min(len(rest), bootstrapImport)]
+		rest = rest[len(part):]
+		i := r.Import()
+		err := i.Add(ctx, part...)
+		if err == nil {
+			_, err = i.Commit(ctx, replica.Proposal{})
+		}
+		if err != nil {
+			return false, fmt.Errorf("bootstrap: writing the relationships: %w", err)
+		}
+	}
+	return true, nil
+}
+
+// missingIn returns what is still to be written: the schema and its relationships if there
+// is no schema, and the store files that were never loaded.
+func (f first) missingIn(ctx context.Context, r *replica.Replica) (missing first, err error) {
+	snap, err := r.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
+	if err != nil {
+		return first{}, fmt.Errorf("bootstrap: %w", err)
+	}
+	defer snap.Close()
+	if _, err = snap.Schema(); errors.Is(err, store.ErrNoSchema) {
+		missing.schema, missing.relationships = f.schema, f.relationships
+	} else if err != nil {
+		return first{}, err
+	}
+	for _, file := range f.stores {
+		if _, loaded, err := snap.Document(loadedKey(file)); err != nil {
+			return first{}, err
+		} else if !loaded {
+			missing.stores = append(missing.stores, file)
+		}
+	}
+	return missing, nil
+}
+
+// hasSchema reports whether the newest revision has a schema.
+func hasSchema(ctx context.Context, r *replica.Replica) (bool, error) {
+	missing, err := first{schema: "any"}.missingIn(ctx, r)
+	return err == nil && missing.empty(), err
+}

@@ -1,0 +1,332 @@
+package servecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/server"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/replica/peer"
+)
+
+// clusterFlags are the settings of a node among others, as they are given.
+type clusterFlags struct {
+	raft, advertise string
+	expect          int
+	join            []string
+	nonVoter        bool
+	name            string
+	maxVersion      int
+
+	peerCert, peerKey, peerCA string
+	peerInsecure              bool
+
+	electionTimeout time.Duration
+	minFree         string
+	drain           time.Duration
+	maxClockSkew    time.Duration // negative: off
+	maxStaleness    time.Duration // negative: off
+	diskStall       time.Duration
+	diskStallExit   time.Duration // negative: off
+
+	verifyEvery time.Duration
+	verifyRate  string
+}
+
+func (f *clusterFlags) declare(flags *pflag.FlagSet) {
+	flags.StringVar(&f.raft, "raft-addr", "127.0.0.1:7000", "address on which this node listens for other nodes")
+	flags.StringVar(&f.advertise, "raft-advertise", "", "address at which other nodes reach this node (default: --raft-addr)")
+	flags.IntVar(&f.expect, "bootstrap-expect", 0, "how many new nodes form the cluster together; ignored by a node with data (default: 1 without --join; with --join the node only joins)")
+	flags.StringSliceVar(&f.join, "join", nil, "raft address of another node, or dns:///NAME:PORT for all addresses of a name; may be repeated")
+	flags.BoolVar(&f.nonVoter, "non-voter", false, "be a read replica, without a vote")
+	flags.StringVar(&f.name, "node-name", "", "name of this node in lists and logs (default: the host name)")
+	flags.IntVar(&f.maxVersion, "max-cluster-version", 0, "hold the cluster at this version during an upgrade, so that a rollback stays possible (default: it rises when all members are upgraded)")
+	flags.StringVar(&f.peerCert, "peer-cert", "", "PEM file of the certificate that this node presents to the others; read again when it changes")
+	flags.StringVar(&f.peerKey, "peer-key", "", "PEM file of its private key")
+	flags.StringVar(&f.peerCA, "peer-ca", "", "PEM file of the authorities that sign the nodes' certificates; they must sign nothing else")
+	flags.BoolVar(&f.peerInsecure, "peer-insecure", false, "connect nodes without certificates on an address that is not loopback: anyone who reaches it controls the cluster")
+	flags.DurationVar(&f.electionTimeout, "election-timeout", 750*time.Millisecond, "how long the leader can be silent before it is replaced; the same on all nodes")
+	flags.StringVar(&f.minFree, "min-free-disk", "256MiB", "free space below which only deletes are accepted")
+	f.maxStaleness, f.diskStallExit = replica.DefaultMaxStaleness, replica.DefaultDiskStallExit
+	f.maxClockSkew = replica.DefaultMaxClockSkew
+	flags.Var((*durationOrOff)(&f.maxClockSkew), "max-clock-skew", "how far this node's clock may be from the majority's before it refuses requests and leadership; off: trust the clock, also for deleting expired data")
+	flags.Var((*durationOrOff)(&f.maxStaleness), "max-staleness", "how old an answer may be, unless the request names an exact revision; a node with nothing newer waits a moment, then refuses, and is not ready; off: any age")
+	flags.DurationVar(&f.diskStall, "disk-stall-timeout", replica.DefaultDiskStall, "hand over leadership and become not ready when a write to disk takes longer than this")
+	flags.Var((*durationOrOff)(&f.diskStallExit), "disk-stall-exit", "exit when a write to disk takes longer than this, unless the node is the only voter; off: never")
+	flags.DurationVar(&f.verifyEvery, "verify-every", 24*time.Hour, "how often the node verifies what it stores, while it serves, at least 1m; 0: only on request (pemba node verify)")
+	flags.StringVar(&f.verifyRate, "verify-rate", "16MiB", "bytes per second that this verification reads, with at most a quarter of a processor; 0: no limit")
+	flags.DurationVar(&f.drain, "drain", 0, "when stopping, how long the node is not ready before it hands over leadership and finishes running calls")
+}
+
+// durationOrOff is a flag that is a duration above 0, or off, which is negative.
+type durationOrOff time.Duration
+
+const offWord = "off"
+
+// String implements pflag.Value.
+func (d *durationOrOff) String() string {
+	if *d < 0 {
+		return offWord
+	}
+	return time.Duration(*d).String()
+}
+
+// Set implements pflag.Value.
+func (d *durationOrOff) Set(text string) error {
+	if text == offWord {
+		*d = -1
+		return nil
+	}
+	parsed, err := time.ParseDuration(text)
+	if err != nil || parsed < 0 {
+		return errors.New("it is a duration, such as 10s, or off")
+	}
+	*d = durationOrOff(parsed)
+	return nil
+}
+
+// Type implements pflag.Value.
+func (d *durationOrOff) Type() string { return "duration" }
+
+// Bounds of --election-timeout: below, a pause of the machine makes elections;
+// above, nobody would wait so long.
+const (
+	minElection = 50 * time.Millisecond
+	maxElection = time.Minute
+)
+
+// minVerify bounds --verify-every: below, one pass would follow the other.
+const minVerify = time.Minute
+
+// maxNodeName bounds --node-name, in bytes.
+const maxNodeName = 128
+
+// faults names every fault of the flags. How a cluster would be founded does not matter
+// to a node that was started before: it has one, or knows better what it waits for.
+func (f *clusterFlags) faults(inMemory, begun bool) []error {
+	var faults []error
+	fault := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }
+	for _, a := range f.join {
+		if err := server.CheckJoin(a); err != nil {
+			fault("--join %q: %w", a, err)
+		}
+	}
+	switch {
+	case begun:
+	case f.expect < 0 || f.expect > maxExpect:
+		fault("--bootstrap-expect %d: it is between 1 and %d", f.expect, maxExpect)
+	case f.expect > 1 && len(f.join) == 0:
+		fault("--bootstrap-expect %d: without --join this node finds no others: give it their addresses", f.expect)
+	case f.expect == 1 && len(f.join) > 0:
+		fault("--bootstrap-expect 1 founds a cluster of this node alone, and --join joins one of others: give one of them")
+	case f.nonVoter && len(f.join) == 0:
+		fault("--non-voter: a read replica founds no cluster: give it the addresses of one with --join")
+	}
+	if inMemory && (len(f.join) > 0 || f.expect > 1 || f.nonVoter) {
+		fault("--in-memory: a node that forgets what it has acknowledged cannot be one of several: give it a --data-dir")
+	}
+	if len(f.name) > maxNodeName || strings.ContainsFunc(f.name, func(r rune) bool { return r < ' ' || r == 0x7f }) {
+		fault("--node-name: it has at most %d bytes and no control characters", maxNodeName)
+	}
+	if f.electionTimeout < minElection || f.electionTimeout > maxElection {
+		fault("--election-timeout %v: it is between %v and %v", f.electionTimeout, minElection, maxElection)
+	}
+	if f.maxClockSkew >= 0 && f.maxClockSkew < time.Second {
+		fault("--max-clock-skew: it must be at least 1s, or off")
+	}
+	if f.maxStaleness == 0 {
+		fault("--max-staleness: it must be above 0; off is any age")
+	}
+	if f.diskStall <= 0 {
+		fault("--disk-stall-timeout: it must be above 0")
+	}
+	if f.diskStallExit >= 0 && f.diskStallExit <= f.diskStall {
+		fault("--disk-stall-exit %v: it must be above --disk-stall-timeout, which is %v; off is never", f.diskStallExit, f.diskStall)
+	}
+	if f.verifyEvery < 0 || f.verifyEvery > 0 && f.verifyEvery < minVerify {
+		fault("--verify-every %v: it is 0, for never, or at least %v", f.verifyEvery, minVerify)
+	}
+	if err := replica.CheckMaxVersion(f.maxVersion); err != nil && f.maxVersion != 0 {
+		fault("--max-cluster-version %d: %w", f.maxVersion, err)
+	}
+	if f.drain < 0 {
+		fault("--drain %v: it cannot be negative", f.drain)
+	}
+	return append(faults, f.addressFaults()...)
+}
+
+// lonely reports whether a new node founds a cluster of its own though its other
+// settings are those of one among several, and nobody has said that it should.
+func (f *clusterFlags) lonely() bool {
+	return f.expect == 0 && len(f.join) == 0 && (f.advertise != "" || f.peerCert != "" || f.peerInsecure || !loopback(f.raft))
+}
+
+// maxExpect is how many nodes may found a cluster together.
+const maxExpect = 9
+
+// addressFaults names what is wrong with where this node is reached and whom it
+// trusts.
+func (f *clusterFlags) addressFaults() []error {
+	var faults []error
+	fault := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }
+	if f.advertise != "" {
+		if err := server.CheckJoin(f.advertise); err != nil || strings.HasPrefix(f.advertise, "dns:") || anyHost(f.advertise) {
+			fault("--raft-advertise %q: it is one HOST:PORT that the other nodes can reach", f.advertise)
+		}
+	}
+	given := 0
+	for _, file := range []string{f.peerCert, f.peerKey, f.peerCA} {
+		if file != "" {
+			given++
+		}
+	}
+	switch {
+	case given > 0 && given < 3:
+		fault("--peer-cert, --peer-key, --peer-ca: TLS between nodes needs all three")
+	case given > 0 && f.peerInsecure:
+		fault("--peer-insecure is for nodes without certificates: leave it out")
+	}
+	if checkAddr(f.raft) != nil {
+		return faults // it is named elsewhere
+	}
+	if f.advertise == "" && anyHost(f.raft) {
+		fault("--raft-addr %s listens on all addresses: --raft-advertise says by which of them the other nodes reach this one", f.raft)
+	}
+	if given == 0 && !f.peerInsecure && !(loopback(f.raft) && (f.advertise == "" || loopback(f.advertise))) {
+		fault("--raft-addr %s: anyone who reaches it controls the cluster: give --peer-cert, --peer-key and --peer-ca, or allow it with --peer-insecure", f.raft)
+	}
+	return faults
+}
+
+// anyHost reports whether an address names no host, or stands for all of a
+// machine.
+func anyHost(addr string) bool {
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil {
+		return false
+	}
+	ip, err := netip.ParseAddr(host)
+	return host == "" || err == nil && ip.IsUnspecified()
+}
+
+// settle tells the replica what the flags say.
+func (f *clusterFlags) settle(c *replica.Config) error {
+	c.MaxClockSkew = f.maxClockSkew
+	c.MaxStaleness, c.DiskStall, c.DiskStallExit = f.maxStaleness, f.diskStall, f.diskStallExit
+	c.RaftAddr, c.Join, c.Expect, c.NonVoter, c.ElectionTimeout = f.raft, f.join, f.expect, f.nonVoter, f.electionTimeout
+	c.MaxVersion = cmp.Or(f.maxVersion, -1)
+	c.Name, c.BuildVersion = f.nodeName(), cli.BuildVersion().Version
+	free, err := cli.ParseSize("min-free-disk", f.minFree)
+	if err != nil || f.minFree == "" {
+		return cli.Usagef("--min-free-disk %q: a size is a number with KiB, MiB or GiB, such as 256MiB", f.minFree)
+	}
+	c.Store.MinFree = uint64(max(free, 1)) // 0 would be the store's own default
+	if c.VerifyEvery = f.verifyEvery; c.VerifyEvery == 0 {
+		c.VerifyEvery = -1
+	}
+	if c.VerifyRate, err = cli.ParseSize("verify-rate", f.verifyRate); err != nil || f.verifyRate == "" {
+		return cli.Usagef("--verify-rate %q: a size is a number with KiB, MiB or GiB, such as 16MiB; 0 means no limit", f.verifyRate)
+	}
+	return nil
+}
+
+func (f *clusterFlags) nodeName() string {
+	if f.name != "" {
+		return f.name
+	}
+	name, err := os.Hostname()
+	if err != nil {
+		return "" // it is for people only
+	}
+	return name
+}
+
+// several reports whether the node is to be one of several from the beginning.
+func (f *clusterFlags) several() bool { return len(f.join) > 0 || f.expect > 1 }
+
+// listen begins to listen for other nodes.
+func (f *clusterFlags) listen(ctx context.Context, log *slog.Logger) (*peer.Network, error) {
+	return peer.Listen(ctx, peer.Config{
+		Listen: f.raft, Advertise: f.advertise,
+		Cert: f.peerCert, Key: f.peerKey, CA: f.peerCA, Insecure: f.peerInsecure, Logger: log,
+	})
+}
+
+// roster is where this node serves, for clients that ask another node. A listener on
+// all addresses is reached by the host by which other nodes reach this one.
+func roster(l *listeners, raft string) map[string]string {
+	host, _, err := net.SplitHostPort(raft)
+	if err != nil {
+		return nil
+	}
+	reached := func(listener net.Listener) string {
+		addr := listener.Addr().String()
+		if _, port, err := net.SplitHostPort(addr); err == nil && anyHost(addr) {
+			return net.JoinHostPort(host, port)
+		}
+		return addr
+	}
+	return map[string]string{"grpc": reached(l.grpc), "http": reached(l.http)}
+}
+
+// bootstrapLater writes what the new store of a cluster begins with, on the node
+// that leads when the cluster is there. It returns when there is a schema,
+// no matter who wrote it.
+func (n *daemon) bootstrapLater(ctx context.Context, f first) {
+	tick := time.NewTicker(bootstrapEvery)
+	defer tick.Stop()
+	for {
+		written, err := n.bootstrapNow(ctx, f)
+		if err == nil && f.update {
+			if err = n.updateSchema(ctx, f.schema); cli.Is[*replica.UnavailableError](err) {
+				err = errNotYet
+			}
+		}
+		switch {
+		case errors.Is(err, errNotYet):
+		case err != nil && ctx.Err() == nil:
+			n.log.Error("--bootstrap failed, and may have been done in part", "error", err)
+			return
+		default:
+			n.log.Info("--bootstrap: the store has a schema", "written_by_this_node", written)
+			return
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// bootstrapEvery is how often a node looks whether its cluster is there.
+const bootstrapEvery = 200 * time.Millisecond
+
+var errNotYet = errors.New("this node does not serve yet, or another one leads")
+
+// bootstrapNow is one look.
+func (n *daemon) bootstrapNow(ctx context.Context, f first) (bool, error) {
+	if n.replica.Serving() != nil {
+		return false, errNotYet
+	}
+	if n.replica.Status().Leader {
+		return bootstrap(ctx, n.replica, f)
+	}
+	switch missing, err := f.missingIn(ctx, n.replica); {
+	case err != nil || !missing.empty():
+		return false, errNotYet // its leader writes it, or loses the lead
+	default:
+		return false, nil
+	}
+}

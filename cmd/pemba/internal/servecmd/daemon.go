@@ -1,0 +1,336 @@
+package servecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"os/signal"
+	"runtime"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/archive"
+	"github.com/pemba-authz/pemba/server"
+	decisionlog "github.com/pemba-authz/pemba/server/decisions"
+	"github.com/pemba-authz/pemba/server/portal"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/replica/peer"
+)
+
+// daemon is a running server with its listeners.
+type daemon struct {
+	log *slog.Logger
+	listeners
+	raft      string        // where the other nodes reach this one; "": nowhere
+	network   *peer.Network // to them; nil: there is none
+	replica   *replica.Replica
+	portal    *portal.Portal // nil: it is off
+	codes     chan string    // the one-time code of the first run, once it is known; nil: there is no portal
+	server    *server.Server
+	shipper   *archive.Shipper // nil: no continuous backup
+	tracing   *server.Tracing
+	decisions *decisionlog.Log // nil: there is none
+	stdout    io.Writer        // of the program
+	drain     time.Duration    // between "not ready" and handing leadership over
+	grace     graceTime
+
+	certificates server.Certificates
+
+	bootstrapping sync.WaitGroup
+	endBootstrap  context.CancelFunc
+	sampling      sync.WaitGroup
+	endSampling   context.CancelFunc
+}
+
+// start brings everything up. What was started must be stopped even when it
+// fails.
+func (n *daemon) start(ctx context.Context, f *serveFlags, s *settings) error {
+	var err error
+	if err := n.listen(ctx, f.grpcAddr, f.httpAddr, f.metricsAddr); err != nil {
+		return err
+	}
+	n.certificates.API = s.server.TLS
+	if s.server.Network, err = n.open(ctx, f, &s.replica); err != nil {
+		return err
+	}
+	if n.tracing, err = f.tracing(ctx, n.replica.Status().ID); err != nil {
+		return cli.Usagef("%w", err)
+	}
+	if err := n.begin(ctx, f, s.first); err != nil {
+		return err
+	}
+	s.server.Replica = n.replica
+	if n.tracing != nil {
+		s.server.Tracing = n.tracing
+	}
+	if n.decisions, err = f.openDecisions(ctx, n.replica.Status().ID, n.stdout, n.log); err != nil {
+		return err
+	}
+	if s.server.Decisions = n.decisions; n.decisions != nil {
+		reopenDecisions(ctx, n.decisions)
+	}
+	if f.portal.on {
+		if err := n.openPortal(f, s); err != nil {
+			return err
+		}
+	}
+	if s.archive != nil {
+		n.shipper = archive.Start(n.replica, *s.archive)
+		s.server.Backups.Continuous = n.shipper
+	}
+	s.server.Surface = n.surface(f, s)
+	if n.server, err = server.New(s.server); err != nil {
+		return err
+	}
+	http, err := n.server.NewHTTP(server.HTTPConfig{PublicURL: f.publicURL(s.tls != nil, n.http.Addr()), AuthZEN: s.authZEN, Origins: f.origins})
+	if err != nil {
+		return err
+	}
+	n.serve(n.server, http, s.tls)
+	n.sample(ctx)
+	return nil
+}
+
+// sample has the server note what it does, until stop.
+func (n *daemon) sample(ctx context.Context) {
+	ctx, n.endSampling = context.WithCancel(ctx)
+	n.sampling.Go(func() { n.certificates.LogExpiries(ctx, n.log) })
+	n.sampling.Go(func() {
+		tick := time.NewTicker(server.SeriesInterval)
+		defer tick.Stop()
+		n.server.Sample(ctx, tick.C)
+	})
+}
+
+// surface says where the node answers.
+func (n *daemon) surface(f *serveFlags, s *settings) []server.Surface {
+	scheme, secure := "plain text", ""
+	if s.tls != nil {
+		scheme, secure = "TLS", "s"
+	}
+	return []server.Surface{
+		{Name: "gRPC", On: true, Detail: n.grpc.Addr().String() + ", " + scheme},
+		{Name: "HTTP", On: true, Detail: "http" + secure + "://" + n.http.Addr().String()},
+		{Name: "metrics and profiles", On: true, Detail: "http://" + n.metrics.Addr().String()},
+		{Name: "other nodes", On: n.raft != "", Detail: n.raft},
+	}
+}
+
+// open opens the node. One that keeps its log listens for others from the
+// beginning, so that they can join it at any time.
+func (n *daemon) open(ctx context.Context, f *serveFlags, c *replica.Config) (*peer.Network, error) {
+	c.Certificates = func() map[string]time.Time { return n.certificates.Expiries() } // the network is added below
+	if f.inMemory {
+		var err error
+		n.replica, err = replica.Open(ctx, *c)
+		return nil, err
+	}
+	network, err := f.cluster.listen(ctx, n.log)
+	if err != nil {
+		return nil, fmt.Errorf("--raft-addr %s: %w", f.cluster.raft, err)
+	}
+	n.raft, n.network, n.certificates.Network = network.Address(), network, network
+	c.Network, c.Roster = network, roster(&n.listeners, n.raft)
+	n.replica, err = replica.Open(ctx, *c) // it closes the network, whatever happens
+	return network, err
+}
+
+// begin writes what --bootstrap has into a new store; in a cluster of several
+// that waits until the cluster is there.
+func (n *daemon) begin(ctx context.Context, f *serveFlags, begin first) error {
+	if len(f.bootstrap) == 0 {
+		return nil
+	}
+	for _, file := range begin.stores {
+		n.log.Info("--bootstrap: an OpenFGA store is loaded at the first start only", "name", file.Name, "id", bootstrapStoreID(file))
+	}
+	if f.cluster.several() {
+		ctx, n.endBootstrap = context.WithCancel(ctx)
+		n.bootstrapping.Go(func() { n.bootstrapLater(ctx, begin) })
+		return nil
+	}
+	written, err := bootstrap(ctx, n.replica, begin)
+	if err == nil && begin.update {
+		return n.updateSchema(ctx, begin.schema)
+	}
+	if err == nil && !written && begin.schema != "" {
+		n.log.Warn("there is a schema already; --bootstrap was skipped (--bootstrap-update-schema replaces the schema)", "files", f.bootstrap)
+	}
+	return err
+}
+
+// run returns when ctx ends, or with an error when the node cannot go on. first is
+// told the code of the first run, if there is one.
+func (n *daemon) run(ctx context.Context, first func(code string) error) error {
+	for {
+		select {
+		case <-ctx.Done():
+			// A second signal ends the process at once.
+			signal.Reset(os.Interrupt, syscall.SIGTERM)
+			return n.leave()
+		case code := <-n.codes:
+			if err := first(code); err != nil {
+				return err
+			}
+		case err := <-n.failed:
+			return err
+		case <-n.replica.Failed():
+			return fmt.Errorf("the node cannot go on: %w", n.replica.Serving())
+		}
+	}
+}
+
+// leave is the first half of the end: nothing new comes, and another node leads.
+func (n *daemon) leave() error {
+	n.server.Retire()
+	if n.drain > 0 {
+		n.log.Info("shutting down: not ready any more", "for", n.drain.String())
+		select {
+		case <-time.After(n.drain):
+		case err := <-n.failed:
+			return err
+		}
+	}
+	n.log.Info("shutting down: what runs is finished", "for_at_most", n.grace.String())
+	ctx, cancel := context.WithTimeout(context.Background(), n.grace)
+	defer cancel()
+	if err := n.replica.Drain(ctx); err != nil {
+		n.log.Warn("leadership was not handed over; the others elect a new leader", "error", err)
+	}
+	return nil
+}
+
+// stop ends in the order in which requests pass: no new ones, those that run,
+// then what they use. When the disk hangs, all of that would wait for it.
+func (n *daemon) stop() error {
+	if n.replica != nil {
+		if err := n.replica.DiskHangs(); err != nil {
+			n.hangUp()
+			select {
+			case <-n.replica.Failed(): // for which run has the reason
+				return nil
+			default:
+				return err
+			}
+		}
+	}
+	if n.endBootstrap != nil {
+		n.endBootstrap()
+	}
+	n.bootstrapping.Wait()
+	if n.endSampling != nil {
+		n.endSampling()
+	}
+	n.sampling.Wait()
+	if n.server != nil {
+		n.server.Drain()
+	}
+	faults := []error{n.close(n.grace)}
+	if n.server != nil {
+		n.server.Close()
+	}
+	if n.portal != nil {
+		n.portal.Close()
+	}
+	if n.decisions != nil {
+		if err := n.decisions.Close(); err != nil {
+			n.log.Warn("some decisions were not written down", "error", err)
+		}
+	}
+	if n.shipper != nil {
+		n.shipper.Close()
+	}
+	if n.replica != nil {
+		faults = append(faults, within(closeTime, n.abandon, n.replica.Close))
+	}
+	if n.tracing != nil {
+		if err := n.tracing.Close(); err != nil {
+			n.log.Warn("some traces were not sent", "error", err)
+		}
+	}
+	return errors.Join(faults...)
+}
+
+// hangUp closes what others reach this node by, and nothing else. The process is about to
+// end, but the system may keep it, and its ports, until the disk has answered.
+func (n *daemon) hangUp() {
+	var closing sync.WaitGroup
+	if n.network != nil {
+		closing.Go(func() { _ = n.network.Close() })
+	}
+	if n.grpcServer != nil {
+		closing.Go(n.grpcServer.Stop)
+		closing.Go(func() { _ = errors.Join(n.httpServer.Close(), n.metricsServer.Close()) })
+	}
+	closed := make(chan struct{})
+	go func() {
+		closing.Wait()
+		close(closed)
+	}()
+	select {
+	case <-closed:
+	case <-time.After(hangUpTime):
+	}
+}
+
+// hangUpTime bounds that: a call that waits for the disk must not keep the process.
+const hangUpTime = time.Second
+
+// closeTime is how long the replica may take to close, which has nobody to wait for.
+const closeTime = 30 * time.Second
+
+// within runs f, and late when f takes longer than d.
+func within(d time.Duration, late func(), f func() error) error {
+	timer := time.AfterFunc(d, late)
+	defer timer.Stop()
+	return f()
+}
+
+// abandon ends the process as it is, as a crash would: what was acknowledged is on
+// disk. The supervisor would kill it in any case, and nobody would know
+// what hung.
+func (n *daemon) abandon() {
+	stacks := make([]byte, 4<<20)
+	stacks = stacks[:runtime.Stack(stacks, true)]
+	n.log.Error("the node did not close in time; the process ends without it, and nothing is lost", "within", closeTime.String(), "goroutines", string(stacks))
+	os.Exit(cli.ExitFailure)
+}
+
+// addressesJSON is where a server listens, and which node it is, as data.
+type addressesJSON struct {
+	GRPC    string `json:"grpc"`
+	HTTP    string `json:"http"`
+	Metrics string `json:"metrics"`
+	Raft    string `json:"raft,omitempty"`
+
+	ReadGRPC string `json:"readonly_grpc,omitempty"` // of serve-testing
+	ReadHTTP string `json:"readonly_http,omitempty"`
+
+	Node    string `json:"node,omitempty"`
+	Cluster string `json:"cluster,omitempty"` // that it belongs to already
+}
+
+// printStart says who the node is and where it can be reached now. People are told more.
+func printStart(a *cli.App, n *daemon, more string) error {
+	d := addressesJSON{GRPC: n.grpc.Addr().String(), HTTP: n.url(n.http), Metrics: "http://" + n.metrics.Addr().String() + "/metrics", Raft: n.raft}
+	status, cluster := n.replica.Status(), "none yet"
+	d.Node = status.ID
+	if status.Cluster != 0 {
+		d.Cluster = fmt.Sprintf("%016x", status.Cluster)
+		cluster = d.Cluster
+	}
+	text := fmt.Sprintf("serving\n  gRPC     %s\n  HTTP     %s\n  metrics  %s", d.GRPC, d.HTTP, d.Metrics)
+	if d.Raft != "" {
+		text += fmt.Sprintf("\n  raft     %s\n  node     %s\n  cluster  %s", d.Raft, d.Node, cluster)
+	}
+	return a.One([]string{"grpc", "http", "metrics", "raft", "node", "cluster"}, cli.Item{
+		Text:  text + more,
+		Cells: []string{d.GRPC, d.HTTP, d.Metrics, d.Raft, d.Node, d.Cluster},
+		Value: d,
+	})
+}

@@ -1,0 +1,127 @@
+package servecmd
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"runtime/debug"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server"
+)
+
+// requestLimits are the limits that serve and serve-testing share.
+func requestLimits(l *server.Limits, e *engine.Limits) []limitFlag {
+	return []limitFlag{
+		{&l.Updates, "write-relationships-max-updates-per-call", "updates in one write"},
+		{&l.Preconditions, "update-relationships-max-preconditions-per-call", "preconditions in one write or delete"},
+		{&l.PageLimit, "max-page-size", "largest optional_limit of reads, deletes and lookups"},
+		{&l.ExportPage, "max-bulk-export-relationships-limit", "largest optional_limit of exports"},
+		{&l.Context, "max-caveat-context-size", "bytes of caveat context in a request"},
+		{&e.CaveatCost, "max-caveat-cost", "cost of one evaluation of a caveat, in CEL's units"},
+		{&e.Depth, "max-depth", "hops from object to object that an answer may take"},
+	}
+}
+
+// minPageSize is the page size that Pemba's own commands rely on.
+const minPageSize = 1_000
+
+func declareRequestLimits(flags *pflag.FlagSet, l *server.Limits, e *engine.Limits) {
+	l.Updates, l.Preconditions, l.PageLimit, l.ExportPage, l.Context = 1_000, 1_000, minPageSize, 10_000, server.DefaultContext
+	e.CaveatCost, e.Depth = server.DefaultCaveatCost, 50
+	for _, f := range requestLimits(l, e) {
+		flags.IntVar(f.value, f.name, *f.value, f.usage)
+	}
+}
+
+func requestLimitFaults(l *server.Limits, e *engine.Limits) (faults []error) {
+	for _, f := range requestLimits(l, e) {
+		if f.value == &l.PageLimit && *f.value < minPageSize {
+			faults = append(faults, fmt.Errorf("--%s: it must be at least %d", f.name, minPageSize))
+		} else if *f.value <= 0 {
+			faults = append(faults, fmt.Errorf("--%s: it must be above 0", f.name))
+		}
+	}
+	return faults
+}
+
+func (f *serveFlags) declareLimits(flags *pflag.FlagSet) {
+	declareRequestLimits(flags, &f.limits, &f.engine)
+	flags.IntVar(&f.engine.Candidates, "max-lookup-candidates", 1_000_000, "results of a lookup that asks for all at once; a lookup in pages has no limit")
+	flags.IntVar(&f.maxImport, "max-import-relationships", 0, "relationships in one import stream, which is then one transaction (default: any number; more than 250,000 are several transactions)")
+	flags.IntVar(&f.limits.Message, "max-message-bytes", 4<<20, "bytes of one request message")
+	flags.IntVar(&f.limits.Calls, "max-calls", 4_096, "calls at the same time that are not streams")
+	flags.IntVar(&f.limits.Streams, "max-streams", 1_024, "lookups, reads, exports and imports at the same time")
+	flags.IntVar(&f.limits.Watches, "max-watches", 4_096, "watches at the same time")
+	flags.IntVar(&f.limits.ConnectionStreams, "max-connection-streams", 10_000, "calls and streams at the same time on one gRPC connection; further ones wait, and are not refused")
+	flags.DurationVar(&f.limits.Timeout, "request-timeout", time.Minute, "time for a call that is not a stream")
+	flags.DurationVar(&f.limits.StreamTimeout, "stream-timeout", 15*time.Minute, "time for a stream that is not a watch")
+	flags.DurationVar(&f.limits.SlowReader, "stream-idle-timeout", 30*time.Second, "how long a stream waits for its caller to read or to send")
+	flags.DurationVar(&f.limits.ConnectionAge, "max-connection-age", 0, "age of a connection at which its client is asked to connect again (default: never)")
+	flags.StringVar(&f.memory, "memory-limit", "", "memory near which calls are refused, such as 4GiB; 0 is no limit (default: nine tenths of the memory there is)")
+	flags.StringVar(&f.maxLog, "max-log-size", "128MiB", "size of the entries in the raft log; a member that lags by more than half of it is sent all data")
+	flags.DurationVar(&f.maxTokenWait, "max-token-wait", 5*time.Second, "how long a read waits for the revision of its token")
+	flags.StringVar(&f.mismatch, "mismatch-zed-token-behavior", "full-consistency", "what a token of another history means to at_least_as_fresh: full-consistency, min-latency or error")
+	flags.DurationVar(&f.grace, "shutdown-grace-period", 30*time.Second, "when stopping, how long to wait for running calls")
+}
+
+// positive names the limits that are not above 0.
+func (f *serveFlags) positive() error {
+	faults := requestLimitFaults(&f.limits, &f.engine)
+	for _, n := range []struct {
+		flag  string
+		value int64
+	}{
+		{"max-lookup-candidates", int64(f.engine.Candidates)},
+		{"max-message-bytes", int64(f.limits.Message)}, {"max-calls", int64(f.limits.Calls)},
+		{"max-streams", int64(f.limits.Streams)}, {"max-watches", int64(f.limits.Watches)},
+		{"max-connection-streams", int64(f.limits.ConnectionStreams)}, {"request-timeout", int64(f.limits.Timeout)},
+		{"stream-timeout", int64(f.limits.StreamTimeout)}, {"stream-idle-timeout", int64(f.limits.SlowReader)},
+		{"slow-request", int64(f.limits.Slow)}, {"max-token-wait", int64(f.maxTokenWait)},
+		{"shutdown-grace-period", int64(f.grace)}, {"retention", int64(f.retention)},
+	} {
+		if n.value <= 0 {
+			faults = append(faults, fmt.Errorf("--%s: it must be above 0", n.flag))
+		}
+	}
+	if f.maxImport < 0 {
+		faults = append(faults, errors.New("--max-import-relationships: it must not be negative"))
+	}
+	if f.limits.ConnectionAge < 0 {
+		faults = append(faults, errors.New("--max-connection-age: it must not be negative"))
+	}
+	return errors.Join(faults...)
+}
+
+// memoryLimit reads --memory-limit and tells the garbage collector, unless
+// GOMEMLIMIT has told it. 0 is no limit.
+func memoryLimit(text string) (int64, error) {
+	limit := cli.MemoryBytes() / 10 * 9
+	if text != "" {
+		var err error
+		if limit, err = cli.ParseSize("memory-limit", text); err != nil {
+			return 0, err
+		}
+		if limit < 0 {
+			return 0, nil
+		}
+	} else if os.Getenv("GOMEMLIMIT") != "" {
+		return debug.SetMemoryLimit(-1), nil
+	}
+	debug.SetMemoryLimit(limit)
+	return limit, nil
+}
+
+// cacheWithin returns the default size of the cache under a limit of memory, 0 for none.
+// A quarter of what the machine has may be most of what the server may use, and then
+// the cache alone would have it refuse calls.
+func cacheWithin(size, limit int64) int64 {
+	if limit <= 0 {
+		return size
+	}
+	return min(size, limit/3)
+}

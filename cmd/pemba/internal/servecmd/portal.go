@@ -1,0 +1,177 @@
+package servecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/server"
+	"github.com/pemba-authz/pemba/server/portal"
+	"github.com/pemba-authz/pemba/server/portal/mail"
+	"github.com/pemba-authz/pemba/server/textfile"
+)
+
+// portalFlags are the settings of the Customer Portal as they are given.
+type portalFlags struct {
+	on, rawWrites  bool
+	trustedProxies []string
+	dnsServer      string
+
+	smtpAddr, smtpFrom, smtpUser, smtpPasswordFile, smtpTLS, smtpName string
+
+	smtpTokenURL, smtpClient, smtpClientSecretFile, smtpRefreshTokenFile string
+	smtpScopes                                                           []string
+}
+
+func (f *portalFlags) declare(flags *pflag.FlagSet) {
+	flags.BoolVar(&f.on, "portal", false, "serve the Customer Portal: its definitions become part of the schema, and only it writes their relationships")
+	flags.BoolVar(&f.rawWrites, "portal-raw-writes", false, "with --portal: the other APIs may write the portal's relationships and documents too, bypassing its rules and its audit log")
+	flags.StringSliceVar(&f.trustedProxies, "trusted-proxies", nil, "addresses or networks of proxies whose X-Forwarded-For header is trusted, such as 10.0.0.0/8; may be repeated")
+	flags.StringVar(&f.dnsServer, "dns-server", "", "HOST:PORT of the DNS server for the records with which companies prove their domains (default: the servers that this machine uses)")
+	flags.StringVar(&f.smtpAddr, "smtp-addr", "", "HOST:PORT of the mail server that sends one-time links; without it they are written to the log")
+	flags.StringVar(&f.smtpFrom, "smtp-from", "", "sender address of these mails")
+	flags.StringVar(&f.smtpUser, "smtp-user", "", "user name for the mail server, if it requires one")
+	flags.StringVar(&f.smtpPasswordFile, "smtp-password-file", "", "file with the password of --smtp-user")
+	flags.StringVar(&f.smtpTLS, "smtp-tls", string(mail.StartTLS), "starttls, tls, or none for a mail server on this machine")
+	flags.StringVar(&f.smtpName, "smtp-name", "", "host name that this server gives to the mail server, with its domain (default: the host name, or the domain of --smtp-from)")
+	flags.StringVar(&f.smtpTokenURL, "smtp-token-url", "", "URL that issues OAuth tokens for --smtp-user, which replace the password (XOAUTH2)")
+	flags.StringVar(&f.smtpClient, "smtp-client-id", "", "client id for --smtp-token-url")
+	flags.StringVar(&f.smtpClientSecretFile, "smtp-client-secret-file", "", "file with the secret of --smtp-client-id")
+	flags.StringVar(&f.smtpRefreshTokenFile, "smtp-refresh-token-file", "", "file with a refresh token, if --smtp-client-id may not send on its own")
+	flags.StringSliceVar(&f.smtpScopes, "smtp-scope", nil, "scope of the tokens of --smtp-token-url, such as https://outlook.office365.com/.default; may be repeated")
+}
+
+// faults returns what does not go together.
+func (f *portalFlags) faults() []error {
+	var faults []error
+	if f.rawWrites && !f.on {
+		faults = append(faults, errors.New("--portal-raw-writes is about what the portal keeps: give --portal, or leave it out"))
+	}
+	if f.smtpAddr != "" && !f.on {
+		faults = append(faults, errors.New("--smtp-addr is about mails of the portal: give --portal, or leave it out"))
+	}
+	if f.smtpAddr == "" && (f.smtpFrom != "" || f.smtpUser != "" || f.smtpPasswordFile != "" || f.smtpName != "" || f.smtpTokenURL != "") {
+		faults = append(faults, errors.New("--smtp-from, --smtp-user, --smtp-password-file, --smtp-name and --smtp-token-url need --smtp-addr"))
+	}
+	if f.smtpTokenURL == "" && (f.smtpClient != "" || f.smtpClientSecretFile != "" || f.smtpRefreshTokenFile != "" || len(f.smtpScopes) > 0) {
+		faults = append(faults, errors.New("--smtp-client-id, --smtp-client-secret-file, --smtp-refresh-token-file and --smtp-scope need --smtp-token-url"))
+	}
+	if f.smtpTokenURL != "" && f.smtpPasswordFile != "" {
+		faults = append(faults, errors.New("--smtp-token-url and --smtp-password-file exclude each other: give one"))
+	}
+	if f.dnsServer != "" {
+		if !f.on {
+			faults = append(faults, errors.New("--dns-server is about domains of the portal: give --portal, or leave it out"))
+		}
+		if host, port, err := net.SplitHostPort(f.dnsServer); err != nil || host == "" || port == "" {
+			faults = append(faults, fmt.Errorf("--dns-server %q: it is HOST:PORT, such as 10.0.0.2:53", f.dnsServer))
+		}
+	}
+	return faults
+}
+
+// resolver returns nil for that of this machine.
+func (f *portalFlags) resolver() portal.Resolver {
+	if f.dnsServer == "" {
+		return nil
+	}
+	return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return (&net.Dialer{}).DialContext(ctx, network, f.dnsServer)
+	}}
+}
+
+// proxies reads the networks of trusted proxies; an address is a network of one.
+func (f *portalFlags) proxies() ([]netip.Prefix, error) {
+	var out []netip.Prefix
+	for _, text := range f.trustedProxies {
+		p, err := netip.ParsePrefix(text)
+		if err != nil {
+			var addr netip.Addr
+			if addr, err = netip.ParseAddr(text); err == nil {
+				p, err = addr.Prefix(addr.BitLen())
+			}
+		}
+		if err != nil {
+			return nil, fmt.Errorf("--trusted-proxies %q: it is an address or a network, such as 10.0.0.0/8", text)
+		}
+		out = append(out, p)
+	}
+	return out, nil
+}
+
+// mailer returns nil when links are written to the log.
+func (f *portalFlags) mailer() (portal.Mailer, error) {
+	if f.smtpAddr == "" {
+		return nil, nil
+	}
+	c := mail.Config{Addr: f.smtpAddr, From: f.smtpFrom, User: f.smtpUser, Security: mail.Security(f.smtpTLS), Name: f.smtpName}
+	o := &mail.OAuth{TokenURL: f.smtpTokenURL, ClientID: f.smtpClient, Scopes: f.smtpScopes}
+	for _, secret := range []struct {
+		flag, file string
+		to         *string
+	}{
+		{"smtp-password-file", f.smtpPasswordFile, &c.Password}, {"smtp-client-secret-file", f.smtpClientSecretFile, &o.ClientSecret},
+		{"smtp-refresh-token-file", f.smtpRefreshTokenFile, &o.RefreshToken},
+	} {
+		if secret.file == "" {
+			continue
+		}
+		text, err := textfile.ReadFile(secret.file)
+		if err != nil {
+			return nil, fmt.Errorf("--%s: %w", secret.flag, err)
+		}
+		*secret.to = strings.TrimRight(string(text), "\r\n")
+	}
+	if f.smtpTokenURL != "" {
+		c.OAuth = o
+	}
+	sender, err := mail.New(c)
+	if err != nil {
+		return nil, fmt.Errorf("--smtp-addr: %w", err)
+	}
+	return sender, nil
+}
+
+// firstRunPath is the page on which the first company is made.
+const firstRunPath = "/console/first-run"
+
+// openPortal begins to serve the portal on a node whose listeners are open.
+func (n *daemon) openPortal(f *serveFlags, s *settings) error {
+	url := f.publicURL(s.tls != nil, n.http.Addr())
+	n.codes = make(chan string, 1)
+	var err error
+	n.portal, err = portal.Open(portal.Config{
+		Replica: n.replica, Logger: n.log, PublicURL: url, Mailer: s.mailer, Resolver: f.portal.resolver(),
+		Build: s.server.Version, Node: n.replica.Status().ID, Now: s.server.Now,
+		FirstRun: func(code string) {
+			n.log.Warn("there is no company yet: create the first one with this one-time code, or with that of another node; when one code is used, the others expire", "url", url+firstRunPath, "one_time_code", code)
+			n.codes <- code
+		},
+	})
+	if err != nil {
+		return err
+	}
+	s.server.Portal = n.portal
+	s.server.Reserved = &server.Reserved{
+		Schema: portal.Schema, Documents: []string{portal.DocumentPrefix}, RawWrites: f.portal.rawWrites,
+	}
+	return nil
+}
+
+// printFirstRun says how the first company is made. The log has it too, for those who
+// have no terminal.
+func printFirstRun(a *cli.App, url, code string) error {
+	return a.One([]string{"first_run", "code"}, cli.Item{
+		Text: fmt.Sprintf("there is no company yet: make the first at\n  %s\nwith the one-time code of this node, or of another\n  %s\n"+
+			"or from the command line, where a key of the role admin is asked for if the server has keys:\n"+
+			"  pemba company create NAME --admin EMAIL --given-name NAME", url, code),
+		Cells: []string{url, code},
+		Value: map[string]string{"first_run": url, "code": code},
+	})
+}

@@ -1,0 +1,100 @@
+package servecmd
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/server"
+	"github.com/pemba-authz/pemba/server/turns"
+)
+
+func Command(a *cli.App) *cobra.Command {
+	var f serveFlags
+	c := &cobra.Command{
+		Use:   "serve",
+		Short: "Run a server with gRPC, HTTP and the web console",
+		Long: `Serves the data in --data-dir, or from memory, until it is interrupted. Then it becomes
+not ready, hands over leadership and finishes running calls. Every flag can also come from
+the environment (--grpc-addr is PEMBA_GRPC_ADDR) or from the YAML file of --config, whose
+keys are the names of the flags. The command line wins over the environment, and that over
+the file.
+
+Without flags, it serves this machine only, keeps its data in $XDG_DATA_HOME/pemba/data
+(~/.local/share without it), and prints how to begin.
+
+Without keys, an issuer or client certificates it listens on loopback addresses only,
+unless it has --allow-unauthenticated.
+
+A node with an empty directory starts a cluster of one. With --join it joins the cluster of
+the nodes named there. With --bootstrap-expect N as well, N such nodes form a cluster
+together. Nodes reach each other at --raft-addr, which needs certificates unless it is a
+loopback address (--peer-cert, --peer-key, --peer-ca).
+
+Limits without a flag: 8 MiB for a body over HTTP (512 MiB for a bulk import), 10,000
+checks in a bulk check, 64,000 bytes of stored caveat context, 65,000 bytes of transaction
+metadata, 1,024 bytes for an object id, and half of the files that the process may have
+open (ulimit -n) as connections. docs/limits.md lists them all.`,
+		Example: "  pemba serve\n  pemba serve --in-memory\n  pemba serve --data-dir /var/lib/pemba --grpc-preshared-key \"$KEY\" --grpc-addr :50051 --tls-cert tls.crt --tls-key tls.key\n" +
+			"  pemba serve --data-dir /var/lib/pemba --key-file keys --raft-addr 10.0.0.1:7000 --bootstrap-expect 3 --join 10.0.0.2:7000,10.0.0.3:7000 --peer-cert peer.crt --peer-key peer.key --peer-ca ca.crt",
+		Args: cli.ExactArgs(0, ""),
+		RunE: func(c *cobra.Command, _ []string) error {
+			flags := settable(c)
+			origins, err := settle(flags, os.LookupEnv)
+			if err != nil {
+				return cli.Usagef("%w", err)
+			}
+			if a.DataDir == "" && !f.inMemory {
+				a.DataDir = f.ownDataDir()
+			}
+			f.inForce = inForce(flags, origins)
+			if c.Flags().Changed("grpc-preshared-key") && len(f.keys) == 0 {
+				return cli.Usagef("--grpc-preshared-key: the key is empty; leave the flag out to serve without keys")
+			}
+			f.dataDir, f.cacheSize = a.DataDir, a.CacheSize
+			f.retention, f.retentionRevisions = a.Retention, a.RetentionRevisions
+			return serve(c.Context(), a, &f)
+		},
+	}
+	f.declare(c.Flags())
+	acceptSpiceDBFlags(c)
+	return withoutClientFlags(c)
+}
+
+// serve runs a node until ctx ends or the node fails.
+func serve(ctx context.Context, a *cli.App, f *serveFlags) error {
+	turns.Spare()
+	stdout := a.Stdout // the decision log counts its own losses
+	guardOutput(a, f.decisions.to)
+	ring := server.NewLogRing()
+	log := slog.New(ring.Handler(cli.NewLogger(a.Stderr, f.logLevel, f.logFormat).Handler()))
+	warnOfForeignSettings(log, a.Running, os.Environ())
+	s, err := f.settings(ctx, log)
+	if err != nil {
+		return err
+	}
+	s.server.Log, s.server.Settings = ring, f.inForce
+	for _, w := range f.warnings() {
+		log.Warn(w)
+	}
+	n := &daemon{log: log, stdout: stdout, grace: f.grace, drain: f.cluster.drain}
+	err = n.start(ctx, f, s)
+	if err == nil {
+		logServing(log, n.grpc.Addr())
+		more := ""
+		if a.Format == "auto" { // programs do not wait for it
+			more = n.advice(ctx, f)
+		}
+		err = printStart(a, n, more)
+	}
+	if err == nil {
+		err = n.run(ctx, func(code string) error {
+			return printFirstRun(a, f.publicURL(s.tls != nil, n.http.Addr())+firstRunPath, code)
+		})
+	}
+	return errors.Join(err, n.stop())
+}

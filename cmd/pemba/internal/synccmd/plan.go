@@ -1,0 +1,133 @@
+package synccmd
+
+import (
+	"cmp"
+	"context"
+	"reflect"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/schema"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/permsets"
+)
+
+// syncPlan is what a list of permissions means under the schema of one revision.
+type syncPlan struct {
+	head     clusterHead
+	schema   *schema.Schema
+	wanted   []*pembav1.FollowedPermission
+	follow   []*pembav1.FollowedPermission // those of wanted that the schema has
+	fault    error                         // why it lacks one
+	followed setrows.Followed
+}
+
+// plan finds out what is followed, and which tables that takes.
+func (s *syncer) plan(ctx context.Context) error {
+	wanted, err := toFollowed(s.flags.follow)
+	if err != nil {
+		return err
+	}
+	head, err := readHead(ctx, s.cl)
+	if err != nil {
+		return err
+	}
+	if len(wanted) == 0 {
+		for _, f := range head.followed {
+			wanted = append(wanted, f.GetPermission())
+		}
+	}
+	if len(wanted) == 0 { // tables that are in use must not be left behind
+		wanted = s.wanted
+	}
+	if len(wanted) == 0 {
+		return cli.Usagef("nothing is followed: give --follow document#view@user, or `pemba sets follow` it for the cluster")
+	}
+	s.wanted = wanted
+	plan, err := s.planAt(ctx, head.Token)
+	if err == nil {
+		plan.head = head
+		s.syncPlan = plan
+	}
+	return err
+}
+
+func (s *syncer) planAt(ctx context.Context, token string) (syncPlan, error) {
+	p := syncPlan{wanted: s.wanted, followed: setrows.Followed{Linked: map[string]bool{}}}
+	stored, err := s.cl.SchemaText(ctx, token)
+	if cli.IsCode(err, codes.NotFound) {
+		p.fault = err
+	} else if err != nil {
+		return p, err
+	}
+	compiled, err := stored.Compile()
+	if err != nil {
+		return p, err
+	}
+	p.schema = compiled
+	var roots []*schema.Relation
+	var subjects []*schema.Type
+	names := make([]string, 0, len(p.wanted))
+	for _, f := range p.wanted {
+		f.Wildcards = true // the queries know them
+		root := p.root(f.GetResourceType() + "#" + f.GetPermission())
+		names, root.Subjects = append(names, cli.FollowedName(f)), append(root.Subjects, f.GetSubjectType())
+		r, t, err := cli.ResolveFollowed(compiled, f)
+		if err != nil {
+			p.fault, p.followed.Missing = cmp.Or(p.fault, err), append(p.followed.Missing, cli.FollowedName(f))
+			continue
+		}
+		p.follow, roots, subjects = append(p.follow, f), append(roots, r), append(subjects, t)
+		root.Wild = root.Wild || engine.WildcardSource(r, t) != nil
+	}
+	slices.Sort(names)
+	p.followed.Follow = strings.Join(names, " ")
+	sets := engine.NewSetPlan(compiled, roots, subjects)
+	for _, r := range compiled.Relations() {
+		if sets.Linked(r) {
+			p.followed.Linked[r.String()] = true
+		}
+	}
+	return p, nil
+}
+
+// root finds or adds a root.
+func (p *syncPlan) root(set string) *setrows.Root {
+	i := slices.IndexFunc(p.followed.Roots, func(root setrows.Root) bool { return root.Set == set })
+	if i < 0 {
+		i, p.followed.Roots = len(p.followed.Roots), append(p.followed.Roots, setrows.Root{Set: set})
+	}
+	return &p.followed.Roots[i]
+}
+
+// otherHistory is a reason to read all rows again.
+const otherHistory = "the cluster was restored or replaced"
+
+// checkResumable returns setrows.ErrAgain if changes cannot be applied to the stored rows.
+func (s *syncer) checkResumable(ctx context.Context, at setrows.Position) error {
+	head, err := readHead(ctx, s.cl) // the previous writer may have passed the head of the plan
+	if err != nil {
+		return err
+	}
+	if !sameHistory(at.Token, head.Token) || at.Revision > head.Revision {
+		return s.again(ctx, otherHistory)
+	}
+	return s.checkPlan(ctx, at.Token)
+}
+
+// checkPlan returns setrows.ErrAgain if the plan does not fit the schema of a revision.
+func (s *syncer) checkPlan(ctx context.Context, token string) error {
+	then, err := s.planAt(ctx, token)
+	switch {
+	case cli.IsCode(err, codes.FailedPrecondition), cli.IsCode(err, codes.OutOfRange):
+		return s.again(ctx, string(permsets.TokenTooOld))
+	case err == nil && !reflect.DeepEqual(then.followed, s.followed):
+		return s.again(ctx, string(permsets.SchemaChanged))
+	}
+	return err
+}

@@ -1,0 +1,283 @@
+package synccmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
+)
+
+func Commands(a *cli.App) *cobra.Command {
+	return cli.Group("sync", "Keep permission sets in another database", `Copies the rows of followed permissions into an application's own database and keeps them up
+to date, so that the application can join them with its own tables. "pemba sets" manages the
+list of followed permissions.`,
+		syncPostgresCommand(a),
+		syncOpenSearchCommand(a),
+	)
+}
+
+// syncFlags are what a synchronisation may be given.
+type syncFlags struct {
+	follow      []string
+	every       time.Duration
+	metricsAddr string
+
+	once, rebuild, verify, print bool
+}
+
+// command makes the command of a keeper, with the flags that all of them have.
+func (f *syncFlags) command(a *cli.App, k *keeper, print string) *cobra.Command {
+	c := &cobra.Command{
+		Args: cli.ExactArgs(0, ""),
+		RunE: func(c *cobra.Command, _ []string) error {
+			return a.WithClient(c.Context(), func(cl *cli.Client) error { return (&syncer{app: a, cl: cl, flags: f, keeper: k}).run(c.Context()) })
+		},
+	}
+	flags := c.Flags()
+	flags.StringArrayVar(&f.follow, "follow", nil, "permission to follow, such as document#view@user (repeatable; default: those that the cluster follows)")
+	flags.DurationVar(&f.every, "every", 200*time.Millisecond, "changes that come within this time are written together")
+	flags.StringVar(&f.metricsAddr, "metrics-addr", "", "address of Prometheus metrics, such as 127.0.0.1:9091 (default: none)")
+	flags.BoolVar(&f.once, "once", false, "exit when the rows are up to date")
+	flags.BoolVar(&f.rebuild, "rebuild", false, "start by reading all rows again")
+	flags.BoolVar(&f.verify, "verify", false, "compare the rows with the server at their revision, and exit, with 3 if they differ")
+	flags.BoolVar(&f.print, print, false, "print a query for each permission, and exit")
+	c.MarkFlagsMutuallyExclusive("once", "verify", print)
+	return c
+}
+
+// keeper is a kind of database that keeps rows.
+type keeper struct {
+	open  func(ctx context.Context, waiting func()) (setrows.Target, error)
+	lost  func(error) bool // it may be there again soon
+	query func(root *setrows.Root, subjectType string) (string, error)
+
+	attach func(*syncer) // unless nil, called before all else
+
+	// repairable, unless nil, accepts errors that end the command at its start, but are
+	// retried once it has worked: an exit would leave revoked rows visible.
+	repairable func(error) bool
+}
+
+// syncer keeps the rows of one list of permissions.
+type syncer struct {
+	app   *cli.App
+	cl    *cli.Client
+	flags *syncFlags
+	syncPlan
+
+	keeper  *keeper
+	target  setrows.Target
+	rebuild string // why the tables have to be filled anew; "": they need not be
+	reached bool   // the tables were brought to a revision since the last failure
+	started bool   // they were at least once
+	metrics *syncMetrics
+}
+
+// run goes on after either side was gone for a while.
+func (s *syncer) run(ctx context.Context) (err error) {
+	s.metrics = newSyncMetrics()
+	if s.keeper.attach != nil {
+		s.keeper.attach(s)
+	}
+	if s.flags.print || s.flags.verify {
+		return s.session(ctx)
+	}
+	if s.flags.rebuild {
+		s.rebuild = "--rebuild"
+	}
+	if s.flags.metricsAddr != "" {
+		stop, err := s.app.ServeMetrics(s.metrics.registry, s.flags.metricsAddr)
+		if err != nil {
+			return err
+		}
+		defer stop()
+	}
+	for pause := cli.FirstPause; ; pause = min(2*pause, cli.MaxPause) {
+		err := s.session(ctx)
+		s.started = s.started || s.reached
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case errors.Is(err, setrows.ErrAgain):
+			pause, s.rebuild = cli.FirstPause, cmp.Or(s.rebuild, "the database requires it")
+			continue
+		case err == nil, !s.retries(err):
+			return err
+		case s.reached:
+			pause, s.reached = cli.FirstPause, false
+		}
+		s.app.Note("pemba: %s; connecting again", cli.Message(err))
+		select {
+		case <-ctx.Done():
+		case <-time.After(pause):
+		}
+	}
+}
+
+func (s *syncer) retries(err error) bool {
+	return cli.ConnectionLost(err) || s.keeper.lost(err) || s.started && !s.flags.once && s.keeper.repairable != nil && s.keeper.repairable(err)
+}
+
+// session is one connection to each side.
+func (s *syncer) session(ctx context.Context) (err error) {
+	if err := s.plan(ctx); err != nil {
+		return err
+	}
+	if s.fault != nil && (s.flags.print || s.flags.verify) {
+		return s.fault
+	}
+	if s.flags.print {
+		return s.printQueries()
+	}
+	waited := false
+	waiting := func() {
+		if !waited && !s.flags.verify {
+			s.app.Note("another process writes these tables; waiting to take over")
+		}
+		waited = true
+	}
+	if s.target, err = s.keeper.open(ctx, waiting); err != nil {
+		return fmt.Errorf("the database: %w", err)
+	}
+	defer func() { err = errors.Join(err, s.target.Close()) }()
+	if err := s.acquire(ctx, waiting); err != nil {
+		return err
+	}
+	if waited { // the schema may be another one by now
+		if err := s.plan(ctx); err != nil {
+			return err
+		}
+	}
+	return s.write(ctx)
+}
+
+// write loads the rows if necessary, and follows their changes.
+func (s *syncer) write(ctx context.Context) error {
+	if t, ok := s.target.(setrows.Skipper); ok {
+		t.OnSkip(func(what string) {
+			s.metrics.skipped.Inc()
+			s.app.Note("skipped: %s", what)
+		})
+	}
+	s.target.Keep(s.followed)
+	at, ok, err := s.target.Position(ctx)
+	switch {
+	case err != nil:
+		return err
+	case s.flags.verify && !ok:
+		return fmt.Errorf("there are no rows of %s", s.followed.Follow)
+	case s.flags.verify:
+		return s.verify(ctx, at)
+	case s.fault != nil && !ok && at.Token == "" && !s.started: // probably a typing error
+		return s.fault
+	case s.fault != nil:
+		s.app.Note("warning: the schema lacks %s, which grants nothing until it is defined again or no longer followed", strings.Join(s.followed.Missing, ", "))
+	}
+	s.metrics.missing.Set(float64(len(s.followed.Missing)))
+	if err := s.readLag(ctx); err != nil {
+		return err
+	}
+	if ok && s.rebuild == "" {
+		if err := s.checkResumable(ctx, at); err != nil {
+			return err
+		}
+	} else {
+		if at, err = s.load(ctx); err != nil {
+			return err
+		}
+		s.metrics.loads.WithLabelValues(cmp.Or(s.rebuild, "there were no tables of what is followed")).Inc()
+		s.rebuild = ""
+	}
+	return cmp.Or(s.watch(ctx, at), s.fault)
+}
+
+// sharedTarget is a target for which several processes compete.
+type sharedTarget interface {
+	TryAcquire(ctx context.Context) (bool, error)
+	Abandoned(ctx context.Context, follow string) ([]string, error)
+}
+
+const (
+	// verifyPatience is how long --verify waits for a writer, which may just have died.
+	verifyPatience = 6 * time.Second
+	acquireEvery   = 500 * time.Millisecond
+)
+
+var errWritten = errors.New("another process writes these tables, so they cannot be compared at one revision; stop it, verify, and start it again")
+
+// acquire waits until no other process writes the tables.
+func (s *syncer) acquire(ctx context.Context, waiting func()) error {
+	t, shared := s.target.(sharedTarget)
+	if !shared {
+		return nil
+	}
+	if s.fault != nil && !s.started && len(s.flags.follow) > 0 { // a typing error must not replace working tables
+		stored, err := t.Abandoned(ctx, "")
+		if err != nil || slices.ContainsFunc(s.followed.Missing, func(p string) bool { return !slices.Contains(stored, p) }) {
+			return cmp.Or(err, s.fault)
+		}
+	}
+	for began := time.Now(); ; {
+		acquired, err := t.TryAcquire(ctx)
+		if err != nil {
+			return fmt.Errorf("the database: %w", err)
+		}
+		switch abandoned, err := t.Abandoned(ctx, s.followed.Follow); {
+		case err != nil:
+			return err
+		case len(abandoned) > 0 && s.rebuild != "--rebuild" && !s.flags.verify:
+			return cli.Refusedf("the tables hold %s, which this process does not follow: add it with --follow, use another --schema, or give --rebuild to delete its rows", strings.Join(abandoned, ", "))
+		case acquired:
+			return nil
+		case s.flags.verify && time.Since(began) > verifyPatience:
+			return errWritten
+		}
+		if err := s.readLag(ctx); err != nil {
+			return err
+		}
+		waiting()
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(acquireEvery):
+		}
+	}
+}
+
+// readLag sets the lag metric from the stored heartbeat.
+func (s *syncer) readLag(ctx context.Context) error {
+	t, ok := s.target.(setrows.Heartbeater)
+	if !ok {
+		return nil
+	}
+	age, ok, err := t.Age(ctx)
+	if ok && err == nil {
+		s.metrics.fresh.Store(new(time.Now().Add(-age)))
+	}
+	return err
+}
+
+func (s *syncer) printQueries() error {
+	for i := range s.followed.Roots {
+		root := &s.followed.Roots[i]
+		for _, t := range root.Subjects {
+			query, err := s.keeper.query(root, t)
+			if err != nil {
+				return err
+			}
+			s.app.Note("-- %s@%s", root.Set, t)
+			if _, err := fmt.Fprintln(s.app.Stdout, query); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,78 @@
+package synccmd
+
+import (
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
+	"github.com/pemba-authz/pemba/engine"
+)
+
+// verify compares the copy with what the server says at its revision.
+func (s *syncer) verify(ctx context.Context, at setrows.Position) error {
+	compare, one, all := s.compareRows, "table", "tables"
+	if v, ok := s.target.(rowVerifier); ok {
+		compare, one, all = v.Verify, "index", "indexes"
+	}
+	differ := 0
+	err := compare(ctx, at, func(row setrows.Key, stored, want string) {
+		if differ++; differ <= 20 {
+			s.app.Note("%s in %s: the %s has %s, the server %s", setrows.NameOf(row.Subject), row.Set, one, stored, want)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	if differ > 0 {
+		s.app.Note("%d rows differ as of revision %d; --rebuild makes them anew", differ, at.Revision)
+		return cli.ErrNegative
+	}
+	s.app.Note("the %s are right as of revision %d", all, at.Revision)
+	if s.head.Revision > at.Revision {
+		s.app.Note("the cluster is at revision %d: later changes, including revocations, take effect when sync runs", s.head.Revision)
+	}
+	return nil
+}
+
+// rowVerifier is a search engine: it stores a row in several indexes, and so compares for itself.
+type rowVerifier interface {
+	Verify(ctx context.Context, at setrows.Position, differs func(row setrows.Key, stored, want string)) error
+}
+
+func (s *syncer) compareRows(ctx context.Context, at setrows.Position, differs func(row setrows.Key, stored, want string)) error {
+	stored, err := s.target.Rows(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = s.rows(ctx, at.Token, func(rows []setrows.Row) error {
+		for i := range rows {
+			r := &rows[i]
+			if !s.target.Has(r) {
+				continue
+			}
+			if is, ok := stored[r.Key]; !ok || is != r.State {
+				differs(r.Key, orNothing(is, ok), r.State.String())
+			}
+			delete(stored, r.Key)
+		}
+		return nil
+	})
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(stored), setrows.Key.Compare) {
+		differs(key, stored[key].String(), "nothing")
+	}
+	return nil
+}
+
+func orNothing(s engine.State, ok bool) string {
+	if !ok {
+		return "nothing"
+	}
+	return s.String()
+}

@@ -1,0 +1,222 @@
+package synccmd
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc/codes"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/permsets"
+	"github.com/pemba-authz/pemba/server/replica"
+)
+
+const (
+	headEvery    = 500 * time.Millisecond
+	headTimeout  = 10 * time.Second
+	headAttempts = 3    // an election does not end the watch
+	mostHeads    = 1024 // that wait for their rows
+)
+
+// clusterHead is a revision that includes everything committed before its Time, by the
+// local clock. An idle watch does not prove that: its member may be cut off.
+type clusterHead struct {
+	setrows.Position
+	followed []*pembav1.Followed
+}
+
+func readHead(ctx context.Context, c *cli.Client) (clusterHead, error) {
+	ctx, cancel := context.WithTimeout(ctx, headTimeout)
+	defer cancel()
+	asked := time.Now()
+	r, err := c.Sets.ReadFollowed(ctx, &pembav1.ReadFollowedRequest{Consistency: cli.ConsistencyAt("")})
+	token := r.GetReadAt().GetToken()
+	_, revision := replica.SplitToken(token)
+	if err == nil && revision == 0 {
+		err = fmt.Errorf("the server's token %q has an unknown format: upgrade this program", token)
+	}
+	return clusterHead{setrows.Position{Revision: revision, Token: token, Time: asked}, r.GetFollowed()}, err
+}
+
+func sameHistory(a, b string) bool {
+	first, _ := replica.SplitToken(a)
+	second, _ := replica.SplitToken(b)
+	return first == second
+}
+
+// syncEvent is an error, a message of the watch, or else a head of the cluster.
+type syncEvent struct {
+	err     error
+	message *pembav1.WatchRowsResponse
+	arrived time.Time
+	head    setrows.Position
+}
+
+// events reads the watch and polls the head until ctx ends.
+func (s *syncer) events(ctx context.Context, after string) (<-chan syncEvent, error) {
+	events := make(chan syncEvent, 64)
+	send := func(e syncEvent) bool {
+		select {
+		case events <- e:
+			return e.err == nil
+		case <-ctx.Done():
+			return false
+		}
+	}
+	go func() {
+		for failures := 0; ; {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(headEvery):
+			}
+			head, err := readHead(ctx, s.cl)
+			if failures++; err != nil && failures < headAttempts {
+				continue
+			}
+			if failures = 0; !send(syncEvent{err: err, head: head.Position}) {
+				return
+			}
+		}
+	}()
+	if len(s.follow) == 0 {
+		return events, nil
+	}
+	stream, err := s.cl.Sets.WatchRows(ctx, &pembav1.WatchRowsRequest{Follow: s.follow, After: &v1.ZedToken{Token: after}})
+	if err != nil {
+		return nil, err
+	}
+	go func() {
+		for {
+			if m, err := stream.Recv(); !send(syncEvent{err: err, message: m, arrived: time.Now()}) {
+				return
+			}
+		}
+	}()
+	return events, nil
+}
+
+// syncWatch is the state of one watch.
+type syncWatch struct {
+	*syncer
+	stored, pending setrows.Position
+	whole, partial  []setrows.Row // up to pending, and of the revision after it
+	written         time.Time
+
+	heads  []setrows.Position // that are not stored yet
+	proven time.Time          // of the newest head that is
+	heard  time.Time          // when the watch last confirmed a revision that is stored
+	latest time.Time          // when it confirmed pending
+	beat   time.Time          // the last heartbeat
+}
+
+// watch applies what changes after a revision.
+func (s *syncer) watch(ctx context.Context, at setrows.Position) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	goal, err := readHead(ctx, s.cl)
+	if err != nil {
+		return err
+	}
+	w := &syncWatch{syncer: s, stored: at, pending: at}
+	if err := w.takeHead(ctx, goal.Position); err != nil {
+		return err
+	}
+	s.metrics.applied(at, 0)
+	events, err := s.events(ctx, at.Token)
+	var due <-chan time.Time
+	for err == nil && (!s.flags.once || w.beat.IsZero()) {
+		select {
+		case <-ctx.Done():
+			err = ctx.Err()
+		case e := <-events:
+			err = w.take(ctx, &e)
+		case <-due:
+			due, err = nil, w.store(ctx)
+		}
+		switch {
+		case w.pending.Revision == w.stored.Revision:
+			w.heard = w.latest
+		case due == nil && s.flags.once:
+			due = time.After(0)
+		case due == nil:
+			due = time.After(s.flags.every - time.Since(w.written)) // at once after a rest
+		}
+		if err == nil {
+			err = w.heartbeat(ctx)
+		}
+	}
+	return err
+}
+
+func (w *syncWatch) take(ctx context.Context, e *syncEvent) error {
+	m := e.message
+	switch {
+	case cli.IsCode(e.err, codes.FailedPrecondition): // a followed permission was removed
+		return w.again(ctx, string(permsets.SchemaChanged))
+	case e.err != nil:
+		return e.err
+	case m == nil:
+		return w.takeHead(ctx, e.head)
+	case m.GetRebuild() != "":
+		return w.again(ctx, m.GetRebuild())
+	}
+	w.partial = append(w.partial, toRows(m.GetRows())...)
+	if m.GetComplete() {
+		w.whole, w.partial, w.latest = append(w.whole, w.partial...), nil, e.arrived
+		w.pending = setrows.Position{Revision: m.GetRevision(), Token: m.GetChangesThrough().GetToken(), Time: m.GetTime().AsTime()}
+	}
+	return nil
+}
+
+func (w *syncWatch) takeHead(ctx context.Context, head setrows.Position) error {
+	if !sameHistory(head.Token, w.stored.Token) { // a proxy can keep the watch on a superseded member
+		return w.again(ctx, otherHistory)
+	}
+	if len(w.follow) == 0 { // there are no rows, and no watch
+		w.pending, w.latest = head, head.Time
+	}
+	w.heads = append(w.heads[:min(len(w.heads), mostHeads)], head)
+	return nil
+}
+
+func (w *syncWatch) store(ctx context.Context) error {
+	if w.fault != nil { // the watch does not report that a missing permission is back
+		if err := w.checkPlan(ctx, w.pending.Token); err != nil {
+			return err
+		}
+	}
+	if err := w.target.Apply(ctx, w.whole, w.pending); err != nil {
+		return err
+	}
+	w.metrics.applied(w.pending, len(w.whole))
+	w.whole, w.stored, w.written, w.reached = nil, w.pending, time.Now(), true
+	return nil
+}
+
+// heartbeat records up to when the stored rows are known to be complete. Heads prove that
+// for writes. Only the watch proves it for expirations, which need no write.
+func (w *syncWatch) heartbeat(ctx context.Context) error {
+	for len(w.heads) > 0 && w.heads[0].Revision <= w.stored.Revision {
+		w.proven, w.heads = w.heads[0].Time, w.heads[1:]
+	}
+	beat := w.proven
+	if w.heard.Before(beat) {
+		beat = w.heard
+	}
+	if beat.Sub(w.beat) < headEvery {
+		return nil
+	}
+	if t, ok := w.target.(setrows.Heartbeater); ok {
+		if err := t.Heartbeat(ctx, time.Since(beat)); err != nil {
+			return err
+		}
+	}
+	w.beat, w.reached = beat, true
+	w.metrics.fresh.Store(&beat)
+	return nil
+}

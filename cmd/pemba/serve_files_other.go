@@ -1,6 +1,0 @@
-//go:build !unix
-
-package main
-
-// openFiles returns how many files this process may have open; 0 when nothing says.
-func openFiles() uint64 { return 0 }
