@@ -1,10 +1,10 @@
+import type { RegisteredRouter } from '@tanstack/react-router'
 import { atLeast, may, type Me } from '../api/me'
 import type { IconName } from '../components/Icon'
 import { texts } from '../lib/texts'
-import type { AppRouter } from '../routes'
 
 /** Path is an address of the console that exists and needs nothing more. */
-export type Path = Exclude<keyof AppRouter['routesByPath'], `${string}$${string}`>
+export type Path = Exclude<keyof RegisteredRouter['routesByPath'], `${string}$${string}`>
 
 export type NavItem = {
   to: Path
