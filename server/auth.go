@@ -14,8 +14,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/peer"
-	"google.golang.org/grpc/status"
 
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/throttle"
+	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/portal/session"
 	"github.com/pemba-authz/pemba/server/reload"
 )
@@ -48,7 +50,7 @@ type Auth struct {
 	keys   []Key
 	file   *reload.Value[[]Key] // nil without a key file
 	oidc   *issuer              // nil without an issuer
-	peers  *authFailures
+	peers  *throttle.Failures
 	calls  keyCalls
 	now    func() time.Time
 }
@@ -66,7 +68,7 @@ func NewAuth(c AuthConfig) (*Auth, error) {
 	if !c.Enabled() {
 		faults = append(faults, errors.New("authentication has neither keys nor an issuer nor certificates"))
 	}
-	a := &Auth{tokens: c.tokens(), keys: c.Keys, peers: newAuthFailures(), now: c.Now}
+	a := &Auth{tokens: c.tokens(), keys: c.Keys, peers: throttle.NewFailures(), now: c.Now}
 	var err error
 	if c.KeyFile != "" {
 		load := func() ([]Key, error) {
@@ -96,46 +98,15 @@ type Identity struct {
 	Role Role
 }
 
-// denial refuses a call because of its caller. It converts to a gRPC status.
-type denial struct {
-	code  codes.Code
-	why   string // label of the metric; has few distinct values
-	msg   string
-	retry time.Duration // when to try again; 0: a retry does not help
-}
-
-func (d *denial) Error() string { return d.msg }
-
-// ofToken reports whether the token itself is invalid, as opposed to the role of
-// its owner being too low.
-func (d *denial) ofToken() bool {
-	return d.why == wrongToken || d.why == expiredToken || d.why == expiredKey
-}
-
-const (
-	wrongToken   = "wrong_token"
-	expiredToken = "expired_token"
-	expiredKey   = "expired_key"
-)
-
-// GRPCStatus returns the status that the caller gets.
-func (d *denial) GRPCStatus() *status.Status {
-	v := verdict{code: d.code}
-	if d.retry > 0 {
-		v.retry = &d.retry
-	}
-	return v.status(d.msg)
-}
-
 var (
-	errMissingToken = &denial{codes.Unauthenticated, "missing_token",
-		"the call has no token: send the header `authorization: Bearer TOKEN`", 0}
-	errNoCertificate = &denial{codes.Unauthenticated, "missing_certificate",
-		"the call has no verified client certificate", 0}
-	errWrongToken = &denial{codes.PermissionDenied, wrongToken,
-		"the token is not valid here", 0}
-	errTooManyFailures = &denial{codes.ResourceExhausted, "rate_limited",
-		"too many wrong tokens came from this address; try again later", time.Second / failureSecond}
+	errMissingToken = &wire.Denial{Code: codes.Unauthenticated, Why: "missing_token",
+		Msg: "the call has no token: send the header `authorization: Bearer TOKEN`", Retry: 0}
+	errNoCertificate = &wire.Denial{Code: codes.Unauthenticated, Why: "missing_certificate",
+		Msg: "the call has no verified client certificate", Retry: 0}
+	errWrongToken = &wire.Denial{Code: codes.PermissionDenied, Why: wire.WrongToken,
+		Msg: "the token is not valid here", Retry: 0}
+	errTooManyFailures = &wire.Denial{Code: codes.ResourceExhausted, Why: "rate_limited",
+		Msg: "too many wrong tokens came from this address; try again later", Retry: time.Second / throttle.FailureSecond}
 )
 
 // authenticate returns the caller of a request that comes from an address, or a
@@ -151,15 +122,15 @@ func (a *Auth) authenticate(ctx context.Context, from netip.Addr, authorization 
 	if session.IsPassive(ctx) { // the token was valid, so this is no guess
 		return a.identify(ctx, token)
 	}
-	record := a.peers.record(from)
-	if record.blocked() {
+	record := a.peers.Record(from)
+	if record.Blocked() {
 		return Identity{}, errTooManyFailures
 	}
 	id, err := a.identify(ctx, token)
-	switch d, denied := errors.AsType[*denial](err); {
+	switch d, denied := errors.AsType[*wire.Denial](err); {
 	case err == nil:
-		record.succeeded()
-	case denied && d.code == codes.PermissionDenied && record.failed():
+		record.Succeeded()
+	case denied && d.Code == codes.PermissionDenied && record.Failed():
 		return Identity{}, errTooManyFailures
 	}
 	return id, err
@@ -209,17 +180,17 @@ func (a *Auth) identify(ctx context.Context, token string) (Identity, error) {
 // admitKey refuses a key that has expired, and counts the call.
 func (a *Auth) admitKey(ctx context.Context, k *Key) (Identity, error) {
 	expired := !k.until.IsZero() && k.expired(a.now())
-	switch c := callOf(ctx); {
+	switch c := core.CallOf(ctx); {
 	case k.counts == nil || c == nil || session.IsPassive(ctx):
 	case expired:
 		k.counts.expired.Add(1)
-	case k.Role < needs(c.method) && !anyKeyMayCall(c.method):
+	case k.Role < needs(c.Method) && !anyKeyMayCall(c.Method):
 		k.counts.refused.Add(1)
 	default:
 		k.counts.allowed.Add(1)
 	}
 	if expired {
-		return Identity{}, &denial{codes.PermissionDenied, expiredKey, "the key expired at " + k.until.UTC().Format(time.RFC3339), 0}
+		return Identity{}, &wire.Denial{Code: codes.PermissionDenied, Why: wire.ExpiredKey, Msg: "the key expired at " + k.until.UTC().Format(time.RFC3339), Retry: 0}
 	}
 	return Identity{k.Name, k.Role}, nil
 }
@@ -230,7 +201,7 @@ func certified(ctx context.Context) (Identity, error) {
 	if !ok {
 		return Identity{}, errNoCertificate
 	}
-	if inProcess(p) { // the call comes from the HTTP side, whose listener has verified the certificate
+	if throttle.InProcess(p) { // the call comes from the HTTP side, whose listener has verified the certificate
 		return Identity{"cert", RoleAdmin}, nil
 	}
 	info, ok := p.AuthInfo.(credentials.TLSInfo)
@@ -243,8 +214,8 @@ func certified(ctx context.Context) (Identity, error) {
 // allows returns a *denial if the role of the caller is too low for a method.
 func (id Identity) allows(method string) error {
 	if need := needs(method); id.Role < need {
-		return &denial{codes.PermissionDenied, "role",
-			fmt.Sprintf("this token has the role %s; %s needs the role %s", id.Role, method, need), 0}
+		return &wire.Denial{Code: codes.PermissionDenied, Why: "role",
+			Msg: fmt.Sprintf("this token has the role %s; %s needs the role %s", id.Role, method, need), Retry: 0}
 	}
 	return nil
 }

@@ -10,6 +10,9 @@ import (
 	"google.golang.org/grpc/codes"
 
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/throttle"
+	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/portal"
 	"github.com/pemba-authz/pemba/server/portal/session"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -47,16 +50,13 @@ var anonymous = map[string]bool{
 	portalv1.FactorService_AddMyFactor_FullMethodName:       true,
 }
 
-// from returns the address that a call comes from.
-func (s *Server) from(ctx context.Context) netip.Addr { return peerAddr(ctx, s.config.TrustedProxies) }
-
 // fromHTTP returns the address that a request comes from.
 func (s *Server) fromHTTP(r *http.Request) netip.Addr {
 	at, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil {
 		return netip.Addr{}
 	}
-	return origin(at.Addr().Unmap(), strings.Join(r.Header.Values("X-Forwarded-For"), ","), s.config.TrustedProxies)
+	return throttle.Origin(at.Addr().Unmap(), strings.Join(r.Header.Values("X-Forwarded-For"), ","), s.config.TrustedProxies)
 }
 
 // authenticate identifies the caller of a method, and returns an error if the
@@ -72,11 +72,11 @@ func (s *Server) authenticate(ctx context.Context, method string) (context.Conte
 	default:
 		err = s.authenticateShared(ctx, method)
 	}
-	if d, ok := errors.AsType[*denial](err); ok {
+	if d, ok := errors.AsType[*wire.Denial](err); ok {
 		err = httpDenial(ctx, err)
-		s.metrics.denials.WithLabelValues(d.why).Inc()
+		s.backend.Metrics.Denials.WithLabelValues(d.Why).Inc()
 	} else if r, ok := errors.AsType[*portal.Refusal](err); ok && r.Fault == portal.NotSignedIn {
-		s.metrics.denials.WithLabelValues("session").Inc()
+		s.backend.Metrics.Denials.WithLabelValues("session").Inc()
 	}
 	return ctx, err
 }
@@ -84,26 +84,27 @@ func (s *Server) authenticate(ctx context.Context, method string) (context.Conte
 // authenticateShared authenticates calls outside of the portal. It accepts a key, a
 // token of the issuer, a certificate or a session, if its role is high enough.
 func (s *Server) authenticateShared(ctx context.Context, method string) error {
-	token := header(ctx, "authorization")
+	token := wire.Header(ctx, "authorization")
 	var who Identity
 	var err error
 	if t := bearer(token); session.IsToken(t) {
 		who, err = s.sessionIdentity(ctx, t)
 	} else {
-		who, err = s.config.Auth.authenticate(ctx, s.from(ctx), token)
+		who, err = s.config.Auth.authenticate(ctx, s.backend.From(ctx), token)
 	}
 	if err != nil {
 		return err
 	}
-	callOf(ctx).who = who
+	c := core.CallOf(ctx)
+	c.Caller, c.Role = who.Name, uint8(who.Role)
 	return who.allows(method)
 }
 
 // reachRoles maps the access that a person has to the installation to a role.
 var reachRoles = [...]Role{portal.ReachNone: RoleNone, portal.ReachObserve: RoleRead, portal.ReachOperate: RoleAdmin}
 
-var errNoOperator = &denial{codes.PermissionDenied, "role",
-	"your session gives access to the Customer Portal only; this call is for operators of the installation", 0}
+var errNoOperator = &wire.Denial{Code: codes.PermissionDenied, Why: "role",
+	Msg: "your session gives access to the Customer Portal only; this call is for operators of the installation", Retry: 0}
 
 // sessionIdentity returns the name and role that a session, or a token of a
 // machine, has outside of the portal.
@@ -144,15 +145,15 @@ func (s *Server) signedIn(ctx context.Context, token string) (*portal.Caller, er
 // sessions.
 func (s *Server) findSession(ctx context.Context, token string) (*portal.Caller, string, error) {
 	if s.config.Portal != nil {
-		c, err := s.config.Portal.SignedIn(ctx, token, s.from(ctx).String())
+		c, err := s.config.Portal.SignedIn(ctx, token, s.backend.From(ctx).String())
 		if err != nil {
 			return nil, "", err
 		}
 		return c, c.Proof, nil
 	}
-	snap, err := s.replica.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
+	snap, err := s.backend.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
 	if _, ok := errors.AsType[*replica.UnavailableError](err); ok { // without a leader, the state of this node is good enough
-		snap, err = s.replica.Snapshot(ctx, replica.Consistency{Mode: replica.MinimizeLatency})
+		snap, err = s.backend.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.MinimizeLatency})
 	}
 	if err != nil {
 		return nil, "", err
@@ -177,10 +178,10 @@ func (s *Server) findSession(ctx context.Context, token string) (*portal.Caller,
 // authenticatePortal identifies the caller of a portal method. Methods for signing
 // in need no session, but one address can call them only so often.
 func (s *Server) authenticatePortal(ctx context.Context, method string) (context.Context, error) {
-	from := s.from(ctx)
+	from := s.backend.From(ctx)
 	guess, open := anonymous[method]
 	if guess {
-		if err := s.visitors.admit(from, s.config.Now()); err != nil {
+		if err := s.visitors.Admit(from, s.config.Now()); err != nil {
 			return ctx, err
 		}
 	}
@@ -191,31 +192,28 @@ func (s *Server) authenticatePortal(ctx context.Context, method string) (context
 	case err != nil:
 		c = &portal.Caller{}
 	}
-	name := header(ctx, idempotencyKey)
-	if len(name) > maxIdempotencyKey {
-		return ctx, invalid("the idempotency key has %d bytes; at most %d are allowed", len(name), maxIdempotencyKey)
+	name := wire.Header(ctx, wire.IdempotencyKey)
+	if len(name) > wire.MaxIdempotencyKey {
+		return ctx, wire.Invalid("the idempotency key has %d bytes; at most %d are allowed", len(name), wire.MaxIdempotencyKey)
 	}
-	call := callOf(ctx)
+	call := core.CallOf(ctx)
 	switch {
 	case c.User != "":
-		call.who.Name = personName(c)
+		call.Caller = personName(c)
 	case c.Operator != "":
-		call.who.Name = c.Operator
+		call.Caller = c.Operator
 	}
-	c.Address, c.Agent, c.RequestID = from.String(), agent(ctx), call.id
-	c.AtLeast, c.RetryKey = header(ctx, atLeastHeader), name
+	c.Address, c.Agent, c.RequestID = from.String(), agent(ctx), call.ID
+	c.AtLeast, c.RetryKey = wire.Header(ctx, wire.AtLeastHeader), name
 	return portal.WithCaller(ctx, c), nil
 }
 
-// atLeastHeader holds a revision: the answer must be at least as new.
-const atLeastHeader = "pemba-at-least"
-
 // agent returns the name of the caller's program, as the program reports it.
 func agent(ctx context.Context) string {
-	if browser := header(ctx, "grpcgateway-user-agent"); browser != "" {
+	if browser := wire.Header(ctx, "grpcgateway-user-agent"); browser != "" {
 		return browser
 	}
-	return header(ctx, "user-agent")
+	return wire.Header(ctx, "user-agent")
 }
 
 // local is the name of the caller on a server without authentication.
@@ -224,7 +222,7 @@ const local = "local"
 // portalCaller returns the caller of a portal method. Sessions and tokens of
 // machines belong to people; keys belong to operators.
 func (s *Server) portalCaller(ctx context.Context, method string) (*portal.Caller, error) {
-	authorization := header(ctx, "authorization")
+	authorization := wire.Header(ctx, "authorization")
 	token := bearer(authorization)
 	switch {
 	case session.IsToken(token):
@@ -236,7 +234,7 @@ func (s *Server) portalCaller(ctx context.Context, method string) (*portal.Calle
 	case s.config.Auth == nil, token == "" && s.config.Auth.tokens:
 		return nil, &portal.Refusal{Fault: portal.NotSignedIn, Msg: "you are not signed in: sign in first"}
 	}
-	who, err := s.config.Auth.authenticate(ctx, s.from(ctx), authorization)
+	who, err := s.config.Auth.authenticate(ctx, s.backend.From(ctx), authorization)
 	if err != nil {
 		return nil, err
 	}
@@ -255,8 +253,8 @@ func anyKeyMayCall(method string) bool {
 // mayTrace reports whether the caller may see traces, which show the schema and
 // relationships. Others get their answer without one.
 func (s *Server) mayTrace(ctx context.Context) bool {
-	c := callOf(ctx)
-	return s.config.Auth == nil || c != nil && c.who.Role >= RoleRead
+	c := core.CallOf(ctx)
+	return s.config.Auth == nil || c != nil && Role(c.Role) >= RoleRead
 }
 
 // openTo reports whether a portal method needs no proof on a server without

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/textfile"
 )
 
@@ -45,17 +46,12 @@ func (k *Key) proof() string {
 	return hex.EncodeToString(sum[:])
 }
 
-// presharedName is the name of all keys that were given without a name. Because
-// they share it, a client can change its key and still retry earlier requests with
-// their idempotency keys.
-const presharedName = "preshared"
-
 // shortKey is the length in characters below which a plain key can be guessed.
 const shortKey = 16
 
 // PlainKey parses a plain key: KEY has the role admin, ROLE=KEY has the given role.
 func PlainKey(text string) (Key, error) {
-	k := Key{Name: presharedName, Role: RoleAdmin}
+	k := Key{Name: core.PresharedName, Role: RoleAdmin}
 	if word, rest, ok := strings.Cut(text, "="); ok {
 		if role, err := ParseRole(word); err == nil {
 			k.Role, text = role, rest

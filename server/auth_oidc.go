@@ -13,6 +13,8 @@ import (
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"google.golang.org/grpc/codes"
+
+	"github.com/pemba-authz/pemba/server/internal/wire"
 )
 
 // OIDCConfig says which JWT bearer tokens are accepted, and which roles they give.
@@ -102,8 +104,8 @@ func (i *issuer) discover(ctx context.Context) (*oidc.IDTokenVerifier, error) {
 		provider, err = oidc.NewProvider(oidc.InsecureIssuerURLContext(ctx, other.Discovered), i.config.Issuer)
 	}
 	if err != nil {
-		i.fault = &denial{codes.Unavailable, "issuer_unavailable",
-			"the token cannot be verified now: the issuer does not answer", oidcRetry}
+		i.fault = &wire.Denial{Code: codes.Unavailable, Why: "issuer_unavailable",
+			Msg: "the token cannot be verified now: the issuer does not answer", Retry: oidcRetry}
 		i.retry = i.now().Add(oidcRetry)
 		return nil, i.fault
 	}
@@ -133,8 +135,8 @@ func (i *issuer) identify(ctx context.Context, token string) (Identity, error) {
 		id.Role = max(id.Role, i.config.Roles[word])
 	}
 	if id.Role == RoleNone {
-		return Identity{}, &denial{codes.PermissionDenied, "role",
-			fmt.Sprintf("the token is valid, but its claim %q gives it no role here", i.config.Claim), 0}
+		return Identity{}, &wire.Denial{Code: codes.PermissionDenied, Why: "role",
+			Msg: fmt.Sprintf("the token is valid, but its claim %q gives it no role here", i.config.Claim), Retry: 0}
 	}
 	return id, nil
 }
@@ -143,8 +145,8 @@ func (i *issuer) identify(ctx context.Context, token string) (Identity, error) {
 // owner if the token has expired; other details would only help to forge tokens.
 func notVerified(err error) error {
 	if expired, ok := errors.AsType[*oidc.TokenExpiredError](err); ok {
-		return &denial{codes.PermissionDenied, expiredToken,
-			"the token expired at " + expired.Expiry.UTC().Format(time.RFC3339), 0}
+		return &wire.Denial{Code: codes.PermissionDenied, Why: wire.ExpiredToken,
+			Msg: "the token expired at " + expired.Expiry.UTC().Format(time.RFC3339), Retry: 0}
 	}
 	return errWrongToken
 }

@@ -9,6 +9,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/peer"
 
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/throttle"
+	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/portal/session"
 )
 
@@ -32,23 +35,23 @@ func (s *Server) hasCredential(method string) bool {
 // recheck returns the error that the call of ctx would get if it began now. It does not
 // count as use of a session, or as a guess of a key.
 func (s *Server) recheck(ctx context.Context) error {
-	c := callOf(ctx)
-	if c == nil || !s.hasCredential(c.method) {
+	c := core.CallOf(ctx)
+	if c == nil || !s.hasCredential(c.Method) {
 		return nil
 	}
 	// The handler may be reading c, and authentication writes to its call.
-	again := &callContext{Context: session.Passive(ctx), call: call{id: c.id, method: c.method, start: c.start}}
-	_, err := s.authenticate(again, c.method)
-	if d, ok := errors.AsType[*denial](err); ok && d.why == expiredToken && c.stream {
+	again := &core.CallContext{Context: session.Passive(ctx), Call: core.Call{ID: c.ID, Method: c.Method, Start: c.Start}}
+	_, err := s.authenticate(again, c.Method)
+	if d, ok := errors.AsType[*wire.Denial](err); ok && d.Why == wire.ExpiredToken && c.Stream {
 		// After this code, clients reconnect, and get a new token for that.
-		return &denial{codes.Unavailable, "expired_stream", d.msg + "; reconnect with a new token", 0}
+		return &wire.Denial{Code: codes.Unavailable, Why: "expired_stream", Msg: d.Msg + "; reconnect with a new token", Retry: 0}
 	}
 	return err
 }
 
 // recheckIfOld is recheck for a unary call, which is usually over before that is due.
 func (s *Server) recheckIfOld(ctx context.Context) error {
-	if c := callOf(ctx); c == nil || !c.stream && time.Since(c.start) < recheckInterval {
+	if c := core.CallOf(ctx); c == nil || !c.Stream && time.Since(c.Start) < recheckInterval {
 		return nil
 	}
 	return s.recheck(ctx)
@@ -77,12 +80,12 @@ type lease struct {
 // lease returns a context that ends when the credential of a stream no longer allows it,
 // or cannot be verified. The stream calls release when it ends.
 func (s *Server) lease(ctx context.Context) (valid context.Context, release func()) {
-	c := callOf(ctx)
-	if c == nil || !s.hasCredential(c.method) {
+	c := core.CallOf(ctx)
+	if c == nil || !s.hasCredential(c.Method) {
 		return context.Background(), func() {}
 	}
 	p, known := peer.FromContext(ctx)
-	key := leaseKey{header(ctx, "authorization"), c.method, known && inProcess(p)}
+	key := leaseKey{wire.Header(ctx, "authorization"), c.Method, known && throttle.InProcess(p)}
 	s.leases.mu.Lock()
 	defer s.leases.mu.Unlock()
 	l := s.leases.open[key]
@@ -101,7 +104,7 @@ func (s *Server) lease(ctx context.Context) (valid context.Context, release func
 }
 
 func (s *Server) renew(l *lease) {
-	ctx, cancel := context.WithTimeout(l.ctx, s.limits.Timeout)
+	ctx, cancel := context.WithTimeout(l.ctx, s.backend.Limits.Timeout)
 	defer cancel()
 	if err := s.recheck(ctx); err != nil {
 		l.end(err)

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
@@ -8,9 +9,11 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	fga "github.com/openfga/api/proto/openfga/v1"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/core"
 )
 
 // Role says which calls a caller may make. Each role includes the roles before it.
@@ -143,4 +146,24 @@ func needs(method string) Role {
 		return RoleNone
 	}
 	return RoleAdmin // writes of schemas, changes of the cluster, backups, facts about nodes, and methods that are not listed
+}
+
+// evaluates reports whether the call of ctx evaluates permissions.
+func evaluates(ctx context.Context) bool {
+	c := core.CallOf(ctx)
+	if c == nil {
+		return false
+	}
+	switch c.Method {
+	case v1.PermissionsService_ExpandPermissionTree_FullMethodName,
+		pembav1.ExplainService_Explain_FullMethodName, pembav1.ExplainService_Expand_FullMethodName:
+		return true
+	}
+	return needs(c.Method) == RoleCheck
+}
+
+// isWrite reports whether a method can change something.
+func isWrite(m protoreflect.MethodDescriptor) bool {
+	method := fmt.Sprintf("/%s/%s", m.Parent().FullName(), m.Name())
+	return needs(method) >= RoleWrite && !readsOnly(method) && !strings.HasPrefix(string(m.Name()), "Read")
 }

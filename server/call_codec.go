@@ -57,7 +57,7 @@ func isASCII(data mem.BufferSlice) bool {
 }
 
 // hasValues reports whether a response has caveat contexts or metadata. The
-// generated code would lose the exact form of their numbers; see numbers.go.
+// generated code would lose the exact form of their numbers; see internal/wire/convert_numbers.go.
 func hasValues(m any) bool {
 	switch m := m.(type) {
 	case *v1.CheckPermissionResponse:

@@ -12,6 +12,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/pemba-authz/pemba/server/internal/wire"
 )
 
 // TestCodecKeepsAll fills every field of every response of authzed.api.v1,
@@ -52,7 +54,7 @@ func TestCodecKeepsAll(t *testing.T) {
 // fill sets every field, and one field of each oneof, depending on variant.
 func fill(t *testing.T, m protoreflect.Message, variant, depth int) {
 	if v, ok := m.Interface().(*structpb.Value); ok {
-		number, err := numberValue(json.Number("9007199254740993"))
+		number, err := wire.NumberValue(json.Number("9007199254740993"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -99,7 +101,7 @@ func TestPlainWrite(t *testing.T) {
 						Resource: &v1.ObjectReference{ObjectType: p[0], ObjectId: p[1]}, Relation: p[2],
 						Subject: &v1.SubjectReference{Object: &v1.ObjectReference{ObjectType: p[3], ObjectId: p[4]}, OptionalRelation: p[5]},
 					}}}}
-					if !plainWrite(r) {
+					if !wire.PlainWrite(r) {
 						continue
 					}
 					plain++
@@ -110,7 +112,7 @@ func TestPlainWrite(t *testing.T) {
 			}
 		}
 	}
-	if plain == 0 || plainWrite(&v1.WriteRelationshipsRequest{Updates: []*v1.RelationshipUpdate{nil}}) {
+	if plain == 0 || wire.PlainWrite(&v1.WriteRelationshipsRequest{Updates: []*v1.RelationshipUpdate{nil}}) {
 		t.Errorf("%d writes are plain, or one without an update is", plain)
 	}
 }

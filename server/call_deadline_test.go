@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/server/bubble"
+	"github.com/pemba-authz/pemba/server/internal/core"
 )
 
 // TestDeadline treats a deadline and a context of the standard library alike, in random ways.
@@ -17,7 +18,7 @@ func TestDeadline(t *testing.T) {
 	for seed := range uint64(500) {
 		bubble.Test(t, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 1))
-			parent, leave := context.WithCancelCause(context.WithValue(t.Context(), callKey{}, seed))
+			parent, leave := context.WithCancelCause(context.WithValue(t.Context(), core.CallKey{}, seed))
 			defer leave(nil)
 			parent, cancel := context.WithTimeout(parent, time.Duration(1+4*random.IntN(2))*time.Second)
 			defer cancel()
@@ -74,7 +75,7 @@ type contextView struct {
 
 // viewOfContext returns what a context says. Asking whether it is done starts its timer.
 func viewOfContext(ctx context.Context, askDone bool) contextView {
-	v := contextView{err: ctx.Err(), cause: context.Cause(ctx), value: ctx.Value(callKey{})}
+	v := contextView{err: ctx.Err(), cause: context.Cause(ctx), value: ctx.Value(core.CallKey{})}
 	if v.at, _ = ctx.Deadline(); askDone {
 		select {
 		case <-ctx.Done():

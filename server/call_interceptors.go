@@ -2,18 +2,17 @@ package server
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"time"
 
-	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"github.com/authzed/authzed-go/pkg/requestmeta"
+	"github.com/authzed/authzed-go/pkg/responsemeta"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/authzed/authzed-go/pkg/requestmeta"
-	"github.com/authzed/authzed-go/pkg/responsemeta"
-
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/portal"
 )
@@ -71,13 +70,13 @@ func (s *stream) Context() context.Context { return s.ctx }
 const maxRequestID = 128
 
 // identify uses the request ID of the caller, or makes one.
-func identify(ctx context.Context, method string) (context.Context, *call) {
-	id := header(ctx, string(requestmeta.RequestIDKey))
+func identify(ctx context.Context, method string) (context.Context, *core.Call) {
+	id := wire.Header(ctx, string(requestmeta.RequestIDKey))
 	if id == "" {
 		id = newRequestID()
 	}
-	c := &callContext{Context: ctx, call: call{id: id[:min(len(id), maxRequestID)], method: method, start: time.Now()}}
-	return c, &c.call
+	c := &core.CallContext{Context: ctx, Call: core.Call{ID: id[:min(len(id), maxRequestID)], Method: method, Start: time.Now()}}
+	return c, &c.Call
 }
 
 // newRequestID returns 26 random letters and digits, that is 130 bits. The ID only
@@ -95,14 +94,6 @@ func newRequestID() string {
 	return string(text[:])
 }
 
-// header returns the first value of a request header, or "" if it is missing.
-func header(ctx context.Context, key string) string {
-	if values := metadata.ValueFromIncomingContext(ctx, key); len(values) > 0 {
-		return values[0]
-	}
-	return ""
-}
-
 func (s *Server) identifyUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	ctx, c := identify(ctx, info.FullMethod)
 	if version := s.version(ctx); version != nil {
@@ -115,14 +106,14 @@ func (s *Server) identifyUnary(ctx context.Context, req any, info *grpc.UnarySer
 		return resp, nil // its header has all that the trailer would say
 	}
 	// The error can be ignored: it only occurs outside of a call.
-	_ = grpc.SetTrailer(ctx, c.trailer())
+	_ = grpc.SetTrailer(ctx, c.Trailer())
 	return resp, s.withOpenFGACode(ctx, info.FullMethod, err)
 }
 
 func (s *Server) identifyStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
 	ctx, c := identify(ss.Context(), info.FullMethod)
-	c.stream = true
-	ss.SetTrailer(c.trailer())
+	c.Stream = true
+	ss.SetTrailer(c.Trailer())
 	if version := s.version(ctx); version != nil {
 		if err := ss.SetHeader(version); err != nil {
 			return err
@@ -134,7 +125,7 @@ func (s *Server) identifyStream(srv any, ss grpc.ServerStream, info *grpc.Stream
 // version returns the header with the version of the program if the caller asks for
 // it, otherwise nil.
 func (s *Server) version(ctx context.Context) metadata.MD {
-	if header(ctx, string(requestmeta.RequestServerVersion)) == "" {
+	if wire.Header(ctx, string(requestmeta.RequestServerVersion)) == "" {
 		return nil
 	}
 	return metadata.Pairs(string(responsemeta.ServerVersion), s.config.Version)
@@ -142,11 +133,11 @@ func (s *Server) version(ctx context.Context) metadata.MD {
 
 func (s *Server) mapErrorUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	resp, err := next(ctx, req)
-	return resp, s.status(ctx, info.FullMethod, err)
+	return resp, s.backend.Status(ctx, info.FullMethod, err)
 }
 
 func (s *Server) mapErrorStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
-	return s.status(ss.Context(), info.FullMethod, next(srv, ss))
+	return s.backend.Status(ss.Context(), info.FullMethod, next(srv, ss))
 }
 
 func (s *Server) authenticateUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
@@ -179,7 +170,7 @@ func takeMessage(ctx context.Context, req any, info *grpc.UnaryServerInfo, next 
 			return nil, err
 		}
 	}
-	if err := validate(req); err != nil {
+	if err := wire.Validate(req); err != nil {
 		return nil, err
 	}
 	return next(ctx, req)
@@ -196,60 +187,5 @@ func (s *validatingStream) RecvMsg(m any) error {
 	if err := s.ServerStream.RecvMsg(m); err != nil {
 		return err
 	}
-	return validate(m)
-}
-
-// errNoRequirement refuses an empty Consistency message.
-var errNoRequirement = errors.New("consistency has no requirement: give one of minimize_latency, at_least_as_fresh, at_exact_snapshot, fully_consistent, or leave consistency out")
-
-// validate checks the rules in the definition of a message, and returns a
-// *requestError. It skips messages with many objects: convert.go checks those while
-// it converts them, which saves a pass.
-func validate(m any) error {
-	if c, ok := m.(interface{ GetConsistency() *v1.Consistency }); ok {
-		if c := c.GetConsistency(); c != nil && c.GetRequirement() == nil {
-			return &requestError{err: errNoRequirement}
-		}
-	}
-	if r, ok := m.(*v1.WriteRelationshipsRequest); ok && plainWrite(r) {
-		return nil
-	}
-	switch m.(type) {
-	case *v1.CheckPermissionRequest, *v1.CheckBulkPermissionsRequest, *v1.BulkCheckPermissionRequest,
-		*v1.ImportBulkRelationshipsRequest, *v1.BulkImportRelationshipsRequest:
-		return nil
-	}
-	if v, ok := m.(interface {
-		proto.Message
-		Validate() error
-	}); ok {
-		if v.ProtoReflect().Descriptor().ParentFile().Package() == "openfga.v1" {
-			return openfga.Validate(v)
-		}
-		if err := v.Validate(); err != nil {
-			return &requestError{err: brokenRule(v.ProtoReflect(), err)}
-		}
-	}
-	if v, ok := m.(interface {
-		proto.Message
-		checkedByHand
-	}); ok && v.HandwrittenValidate() != nil {
-		return &requestError{err: misplacedWildcard(v.ProtoReflect(), "")}
-	}
-	return nil
-}
-
-// plainWrite reports whether a write is valid and has no caveats, expirations, preconditions
-// or metadata. The rules in its definition are regular expressions, which cost more than
-// storing the updates. So they are only used for other writes, and to say what is wrong.
-func plainWrite(r *v1.WriteRelationshipsRequest) bool {
-	for _, u := range r.Updates {
-		if op := u.GetOperation(); op < v1.RelationshipUpdate_OPERATION_CREATE || op > v1.RelationshipUpdate_OPERATION_DELETE {
-			return false
-		}
-		if plain, err := toRelationship(u.Relationship); err != nil || plain.Trait != nil {
-			return false
-		}
-	}
-	return len(r.OptionalPreconditions) == 0 && r.OptionalTransactionMetadata == nil
+	return wire.Validate(m)
 }

@@ -6,6 +6,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/mem"
+
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/wire"
 )
 
 // A message that cannot be parsed is the client's fault. But gRPC answers with
@@ -36,7 +39,7 @@ func (s *Server) receive(ctx context.Context, read func(any) error, message any)
 		return e.refused
 	}
 	if e.fault != nil {
-		return invalid("the request is not a message of this method: %w", e.fault)
+		return wire.Invalid("the request is not a message of this method: %w", e.fault)
 	}
 	return nil
 }
@@ -50,7 +53,7 @@ func (c envelopeCodec) Unmarshal(data mem.BufferSlice, into any) error {
 		return c.unmarshal(data, into)
 	}
 	if data.Len() >= largeMessage {
-		done, err := e.server.work(e.ctx, longWork)
+		done, err := e.server.backend.Work(e.ctx, core.LongWork)
 		if err != nil {
 			e.refused = err
 			return nil

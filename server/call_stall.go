@@ -9,23 +9,26 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/wire"
 )
 
 // stallChecks is how often a stream is checked within the limit SlowReader.
 const stallChecks = 4
 
 var (
-	errStalled = &denial{codes.ResourceExhausted, "stalled",
-		"the stream was ended because the client did not read or send for too long; a watch can continue from the last token that it received", 0}
-	errStreamTimeout = &denial{codes.DeadlineExceeded, "timeout",
-		"the stream was ended because it took longer than the server allows", 0}
+	errStalled = &wire.Denial{Code: codes.ResourceExhausted, Why: "stalled",
+		Msg: "the stream was ended because the client did not read or send for too long; a watch can continue from the last token that it received", Retry: 0}
+	errStreamTimeout = &wire.Denial{Code: codes.DeadlineExceeded, Why: "timeout",
+		Msg: "the stream was ended because it took longer than the server allows", Retry: 0}
 )
 
 // supervised is a stream that records since when it waits for its client.
 type supervised struct {
 	grpc.ServerStream
 	ctx     context.Context
-	call    *call // can be nil
+	call    *core.Call // can be nil
 	began   time.Time
 	waiting atomic.Int64 // when the wait began, in nanoseconds after began; 0: not waiting
 }
@@ -48,9 +51,9 @@ func (s *supervised) SendMsg(m any) error {
 	if s.call == nil {
 		return s.ServerStream.SendMsg(m)
 	}
-	s.call.turn.Away()
+	s.call.Turn.Away()
 	err := s.ServerStream.SendMsg(m)
-	if back := s.call.turn.Back(s.ctx); err == nil {
+	if back := s.call.Turn.Back(s.ctx); err == nil {
 		err = back
 	}
 	return err
@@ -69,7 +72,7 @@ func (s *supervised) wait() func() {
 	return func() {
 		s.waiting.Store(0)
 		if s.call != nil {
-			s.call.waited.Add(int64(time.Since(start)))
+			s.call.Waited.Add(int64(time.Since(start)))
 		}
 	}
 }
@@ -84,14 +87,14 @@ func (s *supervised) wait() func() {
 func (s *Server) supervise(srv any, ss grpc.ServerStream, next grpc.StreamHandler, limit time.Duration) error {
 	ctx, cancel := context.WithCancel(ss.Context())
 	defer cancel()
-	stream := &supervised{ServerStream: ss, ctx: ctx, call: callOf(ctx), began: time.Now()}
+	stream := &supervised{ServerStream: ss, ctx: ctx, call: core.CallOf(ctx), began: time.Now()}
 	valid, release := s.lease(ctx)
 	defer release()
 	done := make(chan error, 1)
 	if err := s.handlers.start(func() { done <- next(srv, stream) }); err != nil {
 		return err
 	}
-	tick := time.NewTicker(max(s.limits.SlowReader/stallChecks, time.Millisecond))
+	tick := time.NewTicker(max(s.backend.Limits.SlowReader/stallChecks, time.Millisecond))
 	defer tick.Stop()
 	var end <-chan time.Time
 	draining := s.draining
@@ -105,8 +108,8 @@ func (s *Server) supervise(srv any, ss grpc.ServerStream, next grpc.StreamHandle
 		case err := <-done:
 			return err
 		case <-valid.Done():
-			if committed := stream.call.committed.Load(); committed != nil {
-				return committed.stopped(context.Cause(valid))
+			if committed := stream.call.Committed.Load(); committed != nil {
+				return committed.Stopped(context.Cause(valid))
 			}
 			return context.Cause(valid)
 		case <-end:
@@ -115,8 +118,8 @@ func (s *Server) supervise(srv any, ss grpc.ServerStream, next grpc.StreamHandle
 			return errDraining
 		case now := <-tick.C:
 			since := stream.waiting.Load()
-			if since != 0 && int64(now.Sub(stream.began))-since > int64(s.limits.SlowReader) {
-				return s.overloaded(errStalled)
+			if since != 0 && int64(now.Sub(stream.began))-since > int64(s.backend.Limits.SlowReader) {
+				return s.backend.Overloaded(errStalled)
 			}
 		}
 	}

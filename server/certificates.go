@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/pemba-authz/pemba/internal/certwatch"
+	"github.com/pemba-authz/pemba/server/internal/metrics"
 	"github.com/pemba-authz/pemba/server/replica/peer"
 )
 
@@ -87,9 +88,9 @@ func (c *certificateCollector) Collect(out chan<- prometheus.Metric) {
 		out <- prometheus.MustNewConstMetric(c.expiry, prometheus.GaugeValue, float64(at.Unix()), kind)
 		switch kind {
 		case certwatch.KindAPI:
-			out <- prometheus.MustNewConstMetric(c.valid, prometheus.GaugeValue, flag(c.API.current.Valid()), kind)
+			out <- prometheus.MustNewConstMetric(c.valid, prometheus.GaugeValue, metrics.Bool(c.API.current.Valid()), kind)
 		case certwatch.KindPeer:
-			out <- prometheus.MustNewConstMetric(c.valid, prometheus.GaugeValue, flag(!c.Network.Stats().FilesInvalid), kind)
+			out <- prometheus.MustNewConstMetric(c.valid, prometheus.GaugeValue, metrics.Bool(!c.Network.Stats().FilesInvalid), kind)
 		}
 	}
 }

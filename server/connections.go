@@ -35,11 +35,11 @@ const (
 // NewConnections returns the limit for a process that may open a number of files; 0
 // means no limit.
 func (s *Server) NewConnections(files uint64) *Connections {
-	c := &Connections{log: s.log, refused: s.metrics.refused.WithLabelValues("connections")}
+	c := &Connections{log: s.backend.Log, refused: s.backend.Metrics.Refused.WithLabelValues("connections")}
 	if files > 0 {
 		c.most = int64(min(files-min(files/2, reservedFiles), 1<<40))
 	}
-	s.metrics.registry.MustRegister(
+	s.backend.Metrics.Registry.MustRegister(
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "pemba_connections", Help: "Connections of clients, gRPC and HTTP together."},
 			func() float64 { return float64(c.open.Load()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "pemba_connections_limit", Help: "Largest number of client connections; 0: no limit."},

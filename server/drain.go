@@ -6,10 +6,13 @@ import (
 	"sync"
 
 	"google.golang.org/grpc/codes"
+
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/wire"
 )
 
-var errDraining = &denial{codes.Unavailable, "draining",
-	"the server is draining or shutting down; connect again, and continue to watch from the last token that you received", overloadRetry}
+var errDraining = &wire.Denial{Code: codes.Unavailable, Why: "draining",
+	Msg: "the server is draining or shutting down; connect again, and continue to watch from the last token that you received", Retry: core.OverloadRetry}
 
 var (
 	errRetired = errors.New("the server is about to shut down")
@@ -26,8 +29,8 @@ func (s *Server) Drain() { s.drain.Do(func() { close(s.draining) }) }
 func (s *Server) Close() {
 	s.Drain()
 	s.handlers.close()
-	s.postponed.close()
-	s.held.Close()
+	s.backend.Close()
+	s.spiceDB.Close()
 	if s.openFGA != nil {
 		s.openFGA.Close()
 	}

@@ -20,6 +20,8 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/schema/syntax"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -44,7 +46,7 @@ func TestErrors(t *testing.T) {
 		{&store.FutureRevisionError{Revision: 2, Head: 1}, codes.Unavailable, 0, &second},
 		{&replica.TokenError{Fault: replica.TokenGarbage}, codes.InvalidArgument, 0, nil},
 		{&replica.TokenError{Fault: replica.TokenOtherHistory}, codes.FailedPrecondition, 0, nil},
-		{errOtherCursor, codes.FailedPrecondition, v1.ErrorReason_ERROR_REASON_INVALID_CURSOR, nil},
+		{wire.ErrOtherCursor, codes.FailedPrecondition, v1.ErrorReason_ERROR_REASON_INVALID_CURSOR, nil},
 		{&replica.ImportLostError{}, codes.Aborted, 0, nil},
 		{&store.TransactionTooBigError{}, codes.InvalidArgument, 0, nil},
 		{&store.DiskFullError{}, codes.ResourceExhausted, 0, nil},
@@ -55,8 +57,8 @@ func TestErrors(t *testing.T) {
 		{syntax.ErrorList{{Kind: syntax.TypeError}}, codes.FailedPrecondition, v1.ErrorReason_ERROR_REASON_SCHEMA_TYPE_ERROR, nil},
 		{&store.DocumentVersionError{}, codes.FailedPrecondition, 0, nil},
 	} {
-		s := &Server{log: slog.New(slog.DiscardHandler)}
-		st := status.Convert(s.status(context.Background(), "method", fmt.Errorf("doing: %w", c.err)))
+		s := &core.Backend{Config: core.Config{Log: slog.New(slog.DiscardHandler)}}
+		st := status.Convert(s.Status(context.Background(), "method", fmt.Errorf("doing: %w", c.err)))
 		var reason string
 		var retry *time.Duration
 		for _, d := range st.Details() {
@@ -91,19 +93,19 @@ func TestRetries(t *testing.T) {
 	}{
 		{true, []error{
 			&replica.UnavailableError{}, &store.FutureRevisionError{}, &store.DiskFullError{}, &replica.ImportLostError{}, &store.SchemaMovedError{},
-			&store.SchemaVersionError{}, replica.ErrClosed, store.ErrClosed, errMemory, errTooManyFailures, context.DeadlineExceeded,
+			&store.SchemaVersionError{}, replica.ErrClosed, store.ErrClosed, core.ErrMemory, errTooManyFailures, context.DeadlineExceeded,
 		}},
 		{false, []error{
 			&engine.DepthError{}, &engine.LimitError{}, &engine.CycleError{Path: []string{"a:b#c"}}, &engine.UnknownTypeError{}, &store.ExpiredRevisionError{},
 			&store.PreconditionError{}, &store.AlreadyExistsError{}, &store.DeleteLimitError{}, &store.ContextTooLargeError{}, &store.TransactionTooBigError{},
 			&store.DocumentTooLargeError{}, &store.TooManyGuardsError{}, &store.GuardError{}, &replica.TooLargeError{}, &replica.ImportTooLargeError{},
 			&replica.TokenError{Fault: replica.TokenSpiceDB}, &replica.TokenError{Fault: replica.TokenGarbage}, &replica.RetryMismatchError{},
-			errOtherCursor, errMalformedCursor, errWrongToken, errMissingToken, store.ErrNoSchema,
+			wire.ErrOtherCursor, wire.ErrMalformedCursor, errWrongToken, errMissingToken, store.ErrNoSchema,
 		}},
 	} {
 		for _, err := range c.errors {
-			s := &Server{log: slog.New(slog.DiscardHandler)}
-			if code := status.Code(s.status(context.Background(), "method", err)); tried[code] != c.again {
+			s := &core.Backend{Config: core.Config{Log: slog.New(slog.DiscardHandler)}}
+			if code := status.Code(s.Status(context.Background(), "method", err)); tried[code] != c.again {
 				t.Errorf("%T is %s: will it be tried again? %t, want %t", err, code, tried[code], c.again)
 			}
 		}
@@ -114,9 +116,9 @@ func TestRetries(t *testing.T) {
 // and that both the log and the caller get the request ID.
 func TestUnknownErrors(t *testing.T) {
 	var buf bytes.Buffer
-	s := &Server{log: slog.New(slog.NewTextHandler(&buf, nil))}
-	ctx := context.WithValue(context.Background(), callKey{}, &call{id: "r-1"})
-	st := status.Convert(s.status(ctx, "/service/method", errors.New("a secret of the house")))
+	s := &core.Backend{Config: core.Config{Log: slog.New(slog.NewTextHandler(&buf, nil))}}
+	ctx := context.WithValue(context.Background(), core.CallKey{}, &core.Call{ID: "r-1"})
+	st := status.Convert(s.Status(ctx, "/service/method", errors.New("a secret of the house")))
 	if st.Code() != codes.Internal || strings.Contains(st.Message(), "secret") || !strings.Contains(st.Message(), "r-1") {
 		t.Errorf("%s: %s", st.Code(), st.Message())
 	}
@@ -128,9 +130,9 @@ func TestUnknownErrors(t *testing.T) {
 // TestStoppedDatabase checks that a read which the end of the database cuts off can be tried
 // elsewhere, and that the caller does not learn the paths in the reason.
 func TestStoppedDatabase(t *testing.T) {
-	s := &Server{log: slog.New(slog.DiscardHandler)}
+	s := &core.Backend{Config: core.Config{Log: slog.New(slog.DiscardHandler)}}
 	for op, want := range map[string]codes.Code{"writing": codes.Unavailable, "reading": codes.Internal} {
-		st := status.Convert(s.status(t.Context(), "method", &store.StorageError{Op: op, Err: errors.New("open /secret: too many open files")}))
+		st := status.Convert(s.Status(t.Context(), "method", &store.StorageError{Op: op, Err: errors.New("open /secret: too many open files")}))
 		if st.Code() != want || strings.Contains(st.Message(), "secret") {
 			t.Errorf("%s: %s: %s", op, st.Code(), st.Message())
 		}
@@ -139,12 +141,12 @@ func TestStoppedDatabase(t *testing.T) {
 
 // TestForeignStatuses checks that statuses of gRPC itself are passed on.
 func TestForeignStatuses(t *testing.T) {
-	s := &Server{log: slog.New(slog.NewTextHandler(io.Discard, nil))}
+	s := &core.Backend{Config: core.Config{Log: slog.New(slog.NewTextHandler(io.Discard, nil))}}
 	given := status.Error(codes.ResourceExhausted, "grpc: received message larger than max")
-	if got := s.status(context.Background(), "m", given); !errors.Is(got, given) {
+	if got := s.Status(context.Background(), "m", given); !errors.Is(got, given) {
 		t.Errorf("%v", got)
 	}
-	if err := s.status(context.Background(), "m", nil); err != nil {
+	if err := s.Status(context.Background(), "m", nil); err != nil {
 		t.Errorf("%v", err)
 	}
 	for _, c := range []struct {
@@ -154,7 +156,7 @@ func TestForeignStatuses(t *testing.T) {
 		{errors.Join(given, nil), "grpc: received message larger than max"},
 		{fmt.Errorf("reading: %w", given), "reading: grpc: received message larger than max"},
 	} {
-		if st := status.Convert(s.status(context.Background(), "m", c.err)); st.Code() != codes.ResourceExhausted || st.Message() != c.want {
+		if st := status.Convert(s.Status(context.Background(), "m", c.err)); st.Code() != codes.ResourceExhausted || st.Message() != c.want {
 			t.Errorf("%v is told as %s: %q", c.err, st.Code(), st.Message())
 		}
 	}
@@ -164,14 +166,14 @@ func TestForeignStatuses(t *testing.T) {
 // the end of a line if possible, and never inside a character.
 func TestShorten(t *testing.T) {
 	for _, c := range []struct{ name, msg, want string }{
-		{"fits", strings.Repeat("x", maxMessage), strings.Repeat("x", maxMessage)},
-		{"one line", strings.Repeat("x", maxMessage+1), strings.Repeat("x", maxMessage) + "…"},
-		{"wide characters", strings.Repeat("ü", maxMessage), strings.Repeat("ü", maxMessage/6) + "…"},
-		{"no text", strings.Repeat("\xff", maxMessage), strings.Repeat("\xff", maxMessage/3) + "…"},
-		{"lines", strings.Repeat("a line of text\n", maxMessage), strings.Repeat("a line of text\n", maxMessage/17) +
-			fmt.Sprintf("… and %d more lines", maxMessage-maxMessage/17+1)},
+		{"fits", strings.Repeat("x", wire.MaxMessage), strings.Repeat("x", wire.MaxMessage)},
+		{"one line", strings.Repeat("x", wire.MaxMessage+1), strings.Repeat("x", wire.MaxMessage) + "…"},
+		{"wide characters", strings.Repeat("ü", wire.MaxMessage), strings.Repeat("ü", wire.MaxMessage/6) + "…"},
+		{"no text", strings.Repeat("\xff", wire.MaxMessage), strings.Repeat("\xff", wire.MaxMessage/3) + "…"},
+		{"lines", strings.Repeat("a line of text\n", wire.MaxMessage), strings.Repeat("a line of text\n", wire.MaxMessage/17) +
+			fmt.Sprintf("… and %d more lines", wire.MaxMessage-wire.MaxMessage/17+1)},
 	} {
-		if got := shorten(c.msg); got != c.want {
+		if got := wire.Shorten(c.msg); got != c.want {
 			t.Errorf("%s: %d bytes: …%q, want %d: …%q", c.name, len(got), got[max(0, len(got)-60):], len(c.want), c.want[max(0, len(c.want)-60):])
 		}
 	}
@@ -184,7 +186,7 @@ func TestUpdateAtFault(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &Server{log: slog.New(slog.DiscardHandler)}
+	s := &core.Backend{Config: core.Config{Log: slog.New(slog.DiscardHandler)}}
 	for _, c := range []struct {
 		err  error
 		want map[string]string
@@ -196,7 +198,7 @@ func TestUpdateAtFault(t *testing.T) {
 		{&engine.UnknownTypeError{Type: "page"}, map[string]string{"definition_name": "page"}},
 	} {
 		err := &store.UpdateError{Update: store.Update{Op: store.Touch, Relationship: r}, Err: c.err}
-		for _, d := range status.Convert(s.status(context.Background(), "method", err)).Details() {
+		for _, d := range status.Convert(s.Status(context.Background(), "method", err)).Details() {
 			if got := d.(*errdetails.ErrorInfo).Metadata; !maps.Equal(got, c.want) {
 				t.Errorf("%v: %v, want %v", err, got, c.want)
 			}
@@ -207,11 +209,11 @@ func TestUpdateAtFault(t *testing.T) {
 // TestFullDisk checks that only authenticated callers learn the directory of a full
 // disk.
 func TestFullDisk(t *testing.T) {
-	s := &Server{log: slog.New(slog.DiscardHandler)}
+	s := &core.Backend{Config: core.Config{Log: slog.New(slog.DiscardHandler)}}
 	full := &store.DiskFullError{Dir: "/srv/data-of-pemba", Free: 1, Need: 2}
 	for who, told := range map[string]bool{"": false, "ana": true} {
-		ctx := &callContext{Context: t.Context(), call: call{who: Identity{Name: who}}}
-		err := s.status(ctx, "/method", fmt.Errorf("signing in: %w", full))
+		ctx := &core.CallContext{Context: t.Context(), Call: core.Call{Caller: who}}
+		err := s.Status(ctx, "/method", fmt.Errorf("signing in: %w", full))
 		if strings.Contains(err.Error(), full.Dir) != told || status.Code(err) != codes.ResourceExhausted {
 			t.Errorf("%q is told %v", who, err)
 		}

@@ -2,37 +2,53 @@ package server
 
 import (
 	"context"
+	"testing"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/store"
+	"github.com/pemba-authz/pemba/server/turns"
 )
 
 // HeldRevision returns the revision of the permission sets that checks are answered from, 0
 // if there are none.
-func (s *Server) HeldRevision() store.Revision { return s.held.Revision() }
+func (s *Server) HeldRevision() store.Revision { return s.spiceDB.HeldRevision() }
 
 // AwaitPostponed returns when the work that was postponed so far is done.
-func (s *Server) AwaitPostponed() {
+func (s *Server) AwaitPostponed(t *testing.T) {
+	ctx := &core.CallContext{Context: t.Context()}
+	if err := turns.New(turns.Config{}).Enter(ctx, &ctx.Call.Turn, turns.Caller{}, core.ShortWork); err != nil {
+		t.Fatal(err)
+	}
+	defer ctx.Call.Turn.Leave()
+	snap, err := s.backend.Snapshot(t.Context(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer snap.Close()
 	done := make(chan struct{})
-	s.postponed.waiting <- postponedWork{s.replica.Head(), func(context.Context, engine.Reader) { close(done) }}
+	testenv.Eventually(t, "the queue has room", func() bool {
+		return s.backend.Engine.Postpone(ctx, snap, func(context.Context, engine.Reader) { close(done) })
+	})
 	<-done
 }
 
 // BulkPauses answers the items of a bulk check, and returns how often it offered to let other
 // calls go first.
 func (s *Server) BulkPauses(ctx context.Context, items []*v1.CheckBulkPermissionsRequestItem) (pauses int, err error) {
-	a, err := s.newReadView(ctx, nil, nil)
-	if err != nil {
-		return 0, err
-	}
-	defer a.Close()
-	a.engine.Pause = func(context.Context) error { pauses++; return nil }
-	b := &bulk{Server: s}
-	if err := b.convert(items); err != nil {
-		return 0, err
-	}
-	err = b.answer(ctx, a)
+	s.backend.Engine.Pause = func(context.Context) error { pauses++; return nil }
+	defer func() { s.backend.Engine.Pause = core.Pause }()
+	all := servicesByName{}
+	s.spiceDB.Register(all)
+	permissions := all[v1.PermissionsService_ServiceDesc.ServiceName].(v1.PermissionsServiceServer)
+	_, err = permissions.CheckBulkPermissions(ctx, &v1.CheckBulkPermissionsRequest{Items: items})
 	return pauses, err
 }
+
+type servicesByName map[string]any
+
+func (s servicesByName) RegisterService(d *grpc.ServiceDesc, service any) { s[d.ServiceName] = service }

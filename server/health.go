@@ -17,6 +17,7 @@ import (
 
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/wire"
 )
 
 // healthEvery is how often a watch of the health service checks the status.
@@ -37,9 +38,9 @@ func (s *Server) readiness() []check {
 	return []check{
 		{"draining", s.leaving()},
 		{"node", s.Alive()},
-		{"disk", s.replica.DiskHangs()},
-		{"data", s.replica.Damaged()},
-		{"staleness", s.replica.Lagging(s.config.MaxStaleness)},
+		{"disk", s.backend.Replica.DiskHangs()},
+		{"data", s.backend.Replica.Damaged()},
+		{"staleness", s.backend.Replica.Lagging(s.config.MaxStaleness)},
 		{"answers", s.inside.answers()},
 	}
 }
@@ -47,7 +48,7 @@ func (s *Server) readiness() []check {
 // sound refuses calls when the stored data are damaged or in conflict. It still allows
 // calls that show the state of the node or the cluster, or change the membership.
 func (s *Server) sound(method string) error {
-	err := cmp.Or(s.replica.Damaged(), s.replica.Conflict())
+	err := cmp.Or(s.backend.Replica.Damaged(), s.backend.Replica.Conflict())
 	if err == nil || needs(method) == RoleNone {
 		return nil
 	}
@@ -65,7 +66,7 @@ const applyStuck = 5 * time.Minute
 
 // liveness returns the checks of the process itself.
 func (s *Server) liveness() []check {
-	return []check{{"node", s.Alive()}, {"apply", stuck(s.replica.Applying())}}
+	return []check{{"node", s.Alive()}, {"apply", stuck(s.backend.Replica.Applying())}}
 }
 
 // stuck returns an error if the same log entries have been applied for too long.
@@ -94,8 +95,8 @@ func (s *Server) Ready() error { return fault(s.readiness()) }
 // help.
 func (s *Server) Alive() error {
 	select {
-	case <-s.replica.Failed():
-		return s.replica.Serving()
+	case <-s.backend.Replica.Failed():
+		return s.backend.Replica.Serving()
 	default:
 		return nil
 	}
@@ -133,7 +134,7 @@ func reportHealth(look func() []check) http.HandlerFunc {
 				}
 			}
 		}
-		writeJSON(w, code, body)
+		wire.WriteJSON(w, code, body)
 	}
 }
 

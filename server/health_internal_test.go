@@ -1,12 +1,19 @@
 package server
 
 import (
-	"errors"
+	"context"
+	"log/slog"
+	"net"
+	"strings"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/server/replica"
-	"github.com/pemba-authz/pemba/server/store"
 )
 
 func TestStuck(t *testing.T) {
@@ -18,27 +25,62 @@ func TestStuck(t *testing.T) {
 	}
 }
 
-func TestCompareHashes(t *testing.T) {
-	one, other := store.Hash{1, 2}, store.Hash{1, 3}
-	silent := replica.MemberHash{ID: "c", Revision: 7, Err: errors.New("it does not answer")}
-	for _, c := range []struct {
-		name   string
-		hashes []replica.MemberHash
-		differ bool
-	}{
-		{"nobody", nil, false},
-		{"the same", []replica.MemberHash{{ID: "a", Revision: 7, Hash: one}, {ID: "b", Revision: 7, Hash: one}}, false},
-		{"different", []replica.MemberHash{{ID: "a", Revision: 7, Hash: one}, {ID: "b", Revision: 7, Hash: other}}, true},
-		{"the last is different", []replica.MemberHash{{ID: "a", Revision: 7, Hash: one}, {ID: "b", Revision: 7, Hash: one}, {ID: "d", Revision: 7, Hash: other}}, true},
-		{"other revisions", []replica.MemberHash{{ID: "a", Revision: 7, Hash: one}, {ID: "b", Revision: 8, Hash: other}}, false},
-		{"one without", []replica.MemberHash{{ID: "a", Revision: 7, Hash: one}, silent}, false},
-	} {
-		resp := compareHashes(c.hashes)
-		if resp.GetDiffer() != c.differ || len(resp.GetHashes()) != len(c.hashes) {
-			t.Errorf("%s: %v", c.name, resp)
+// TestReadyByCalls has a server that looks healthy to itself, but does not answer
+// its clients. It must not be ready until it does.
+func TestReadyByCalls(t *testing.T) {
+	r, err := replica.Open(t.Context(), replica.Config{InMemory: true, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		if err := r.Close(); err != nil {
+			t.Error(err)
 		}
+	}()
+	s, err := New(Config{Replica: r, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
 	}
-	if m := compareHashes([]replica.MemberHash{silent}).GetHashes()[0]; m.GetHash() != "" || m.GetReason() != "it does not answer" {
-		t.Errorf("one without: %v", m)
+	defer s.Close()
+	listener := bufconn.Listen(1 << 20)
+	conn, err := grpc.NewClient("passthrough:///pemba", grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return listener.DialContext(ctx) }))
+	if err != nil {
+		t.Fatal(err)
 	}
+	defer func() {
+		if err := conn.Close(); err != nil {
+			t.Error(err)
+		}
+	}()
+	if err := s.Ready(); err != nil {
+		t.Fatalf("without HTTP: %v", err)
+	}
+	s.inside.conn.Store(conn)
+	if err := s.Ready(); err == nil || !strings.Contains(err.Error(), "got no answer") {
+		t.Errorf("nobody is answered, and ready says %v", err)
+	}
+	g := grpc.NewServer(s.Options()...)
+	s.Register(g)
+	served := make(chan error, 1)
+	go func() { served <- g.Serve(listener) }()
+	defer func() {
+		g.Stop()
+		if err := <-served; err != nil {
+			t.Error(err)
+		}
+	}()
+	again := func() error {
+		s.inside.mu.Lock()
+		s.inside.asked = time.Time{} // do not reuse the last result
+		s.inside.mu.Unlock()
+		return s.Ready()
+	}
+	testenv.Eventually(t, "the connection is established", func() bool {
+		err := again()
+		if err != nil && !strings.Contains(err.Error(), "got no answer") {
+			t.Fatalf("callers are answered, and ready says %v", err)
+		}
+		return err == nil
+	})
 }

@@ -55,7 +55,7 @@ func (i *inside) answers() error {
 
 // readOnce reads the newest schema, to show that the server can read.
 func (h *healthService) readOnce(ctx context.Context) (*healthv1.HealthCheckResponse, error) {
-	if _, err := h.newestSchema(ctx); err != nil {
+	if _, err := h.backend.NewestSchema(ctx); err != nil {
 		return nil, err
 	}
 	return &healthv1.HealthCheckResponse{Status: healthv1.HealthCheckResponse_SERVING}, nil

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -17,9 +16,17 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/pemba-authz/pemba/console"
+	"github.com/pemba-authz/pemba/server/internal/authzen"
+	"github.com/pemba-authz/pemba/server/internal/openapi"
+	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/portal"
 	"github.com/pemba-authz/pemba/server/portal/idp"
 	"github.com/pemba-authz/pemba/server/portal/scim"
+)
+
+const (
+	defaultPublicURL = "http://127.0.0.1:8080"
+	defaultMaxBody   = 8 << 20
 )
 
 // HTTPConfig configures the HTTP side of a server.
@@ -42,12 +49,6 @@ type HTTPConfig struct {
 	// Imports may be 64 times as large.
 	MaxBody int64
 }
-
-const (
-	defaultPublicURL = "http://127.0.0.1:8080"
-	defaultMaxBody   = 8 << 20
-	importBodies     = 64 // factor for the body size of imports
-)
 
 // Flow control windows of the connection inside the process, in bytes.
 const (
@@ -104,7 +105,7 @@ func (s *Server) NewHTTP(c HTTPConfig) (*HTTP, error) {
 	go func() { h.served <- h.inner.Serve(listener) }()
 	var err error
 	h.conn, err = grpc.NewClient("passthrough:///pemba", append(s.checkMessages(),
-		grpc.WithChainUnaryInterceptor(direct.invoke), grpc.WithChainStreamInterceptor(unbuffered),
+		grpc.WithChainUnaryInterceptor(direct.invoke), grpc.WithChainStreamInterceptor(wire.Unbuffered),
 		grpc.WithTransportCredentials(insecure.NewCredentials()), // the connection never leaves the process
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return listener.DialContext(ctx) }),
 		// This limits how much of a stream is buffered while nobody reads it. By
@@ -143,7 +144,7 @@ func (s *Server) routes(c HTTPConfig, conn *grpc.ClientConn) (http.Handler, erro
 		return nil, err
 	}
 	mux := http.NewServeMux()
-	mux.Handle("/", withCookies(limitBody(c.MaxBody, gateway)))
+	mux.Handle("/", withCookies(wire.LimitBody(c.MaxBody, gateway)))
 	mux.Handle("GET /{$}", http.RedirectHandler(console.Path, http.StatusFound))
 	mux.Handle(console.Path, pages)
 	if s.provider != nil {
@@ -151,17 +152,20 @@ func (s *Server) routes(c HTTPConfig, conn *grpc.ClientConn) (http.Handler, erro
 		mux.Handle(idp.MetadataPath, s.provider)
 		mux.HandleFunc("GET "+portal.CallbackPath, s.callback)
 		mux.Handle(scim.Path+"/", scim.New(scim.Config{
-			Portal: s.config.Portal, Logger: s.log, URL: c.PublicURL + scim.Path,
+			Portal: s.config.Portal, Logger: s.backend.Log, URL: c.PublicURL + scim.Path,
 			Address: func(r *http.Request) string { return s.fromHTTP(r).String() },
 		}))
 	}
-	mux.HandleFunc("GET /openapi.json", described(func() ([]byte, error) { return openAPI(c.PublicURL) }))
-	mux.HandleFunc("GET "+pathOpenAPI3, described(func() ([]byte, error) { return openAPI3(c.PublicURL) }))
+	mux.HandleFunc("GET /openapi.json", described(func() ([]byte, error) { return openapi.V2(c.PublicURL) }))
+	mux.HandleFunc("GET /openapi/v3.1.json", described(func() ([]byte, error) { return openapi.V3(c.PublicURL) }))
 	if err := s.routeOpenFGA(mux, c, conn); err != nil {
 		return nil, err
 	}
 	s.registerHealth(mux)
-	s.newAuthZEN(c, conn).register(mux)
+	authzen.New(s.backend, authzen.Config{
+		Actions: c.AuthZEN.Actions, Relations: c.AuthZEN.Relations, Capabilities: c.AuthZEN.Capabilities,
+		PublicURL: c.PublicURL, MaxBody: c.MaxBody,
+	}, conn).Register(mux)
 	return withRequestID(withChallenge(withOrigins(c.Origins, mux, s.withServicePages(mux, sameOrigin(mux))))), nil
 }
 
@@ -172,10 +176,10 @@ func described(describe func() ([]byte, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		text, err := once()
 		if err != nil {
-			writeJSON(w, http.StatusInternalServerError, err.Error())
+			wire.WriteJSON(w, http.StatusInternalServerError, err.Error())
 			return
 		}
-		writeText(w, http.StatusOK, text)
+		wire.WriteText(w, http.StatusOK, text)
 	}
 }
 
@@ -193,20 +197,4 @@ func withRequestID(next http.Handler) http.Handler {
 		w.Header().Set(requestIDHeader, id)
 		next.ServeHTTP(w, r)
 	})
-}
-
-// writeJSON answers with a value as JSON.
-func writeJSON(w http.ResponseWriter, code int, v any) {
-	text, err := json.Marshal(v)
-	if err != nil {
-		code, text = http.StatusInternalServerError, []byte(`"the answer cannot be written as JSON"`)
-	}
-	writeText(w, code, text)
-}
-
-func writeText(w http.ResponseWriter, code int, text []byte) {
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(code)
-	// An error means that the client is gone.
-	_, _ = w.Write(append(text, '\n'))
 }

@@ -10,6 +10,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/peer"
 
+	"github.com/pemba-authz/pemba/server/internal/throttle"
+	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/portal/idp"
 )
 
@@ -20,12 +22,12 @@ import (
 
 // httpDenial returns a denial with the code for callers over HTTP.
 func httpDenial(ctx context.Context, err error) error {
-	d, ok := errors.AsType[*denial](err)
-	if p, known := peer.FromContext(ctx); !ok || !d.ofToken() || !known || !inProcess(p) {
+	d, ok := errors.AsType[*wire.Denial](err)
+	if p, known := peer.FromContext(ctx); !ok || !d.OfToken() || !known || !throttle.InProcess(p) {
 		return err
 	}
 	told := *d
-	told.code = codes.Unauthenticated
+	told.Code = codes.Unauthenticated
 	return &told
 }
 

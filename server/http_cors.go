@@ -12,6 +12,7 @@ import (
 	"github.com/rs/cors"
 
 	"github.com/pemba-authz/pemba/console"
+	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/portal/idp"
 )
@@ -40,7 +41,7 @@ func CheckOrigin(text string) error {
 
 // corsHeaders are the request headers that pages of other origins may set.
 var corsHeaders = []string{
-	"Accept", "Authorization", "Content-Type", requestIDHeader, idempotencyKey, atLeastHeader, "traceparent", "tracestate",
+	"Accept", "Authorization", "Content-Type", requestIDHeader, wire.IdempotencyKey, wire.AtLeastHeader, "traceparent", "tracestate",
 }
 
 // corsAge is how long browsers may cache the answer to a preflight request.

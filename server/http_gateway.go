@@ -1,25 +1,31 @@
 package server
 
 import (
+	"cmp"
 	"context"
-	"net/textproto"
-	"strings"
+	"errors"
+	"fmt"
+	"net/http"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/wire"
 )
 
 // newGateway serves every RPC as JSON over HTTP. Each RPC is a POST; a stream is
 // one JSON object a line, an error is a JSON status.
 func (s *Server) newGateway(conn *grpc.ClientConn) (*runtime.ServeMux, error) {
-	mux := runtime.NewServeMux(runtime.WithIncomingHeaderMatcher(passHeader), runtime.WithMarshalerOption(runtime.MIMEWildcard, newRequestJSON(s.unknown, false)),
-		runtime.WithOutgoingHeaderMatcher(passOut),
-		runtime.WithForwardResponseOption(keepSession), runtime.WithForwardResponseOption(tellStaleness),
+	mux := runtime.NewServeMux(runtime.WithIncomingHeaderMatcher(wire.PassHeader), runtime.WithMarshalerOption(runtime.MIMEWildcard, wire.NewRequestJSON(s.unknown, false)),
+		runtime.WithOutgoingHeaderMatcher(core.PassOut),
+		runtime.WithForwardResponseOption(keepSession), runtime.WithForwardResponseOption(core.TellStaleness),
 		runtime.WithErrorHandler(answerError), runtime.WithStreamErrorHandler(answerStreamError))
 	for _, register := range []func(context.Context, *runtime.ServeMux, *grpc.ClientConn) error{
 		v1.RegisterSchemaServiceHandler,
@@ -64,13 +70,67 @@ func (s *Server) newGateway(conn *grpc.ClientConn) (*runtime.ServeMux, error) {
 	return mux, nil
 }
 
-// passHeader reports whether a header of a request becomes metadata of the gRPC
-// call, and returns its name there.
-func passHeader(key string) (string, bool) {
-	switch name := strings.ToLower(textproto.CanonicalMIMEHeaderKey(key)); {
-	case name == idempotencyKey, name == "x-request-id", strings.HasPrefix(name, "io.spicedb."),
-		name == "traceparent", name == "tracestate", name == atLeastHeader:
-		return name, true
+// checkMessages refuses misspelt query parameters, and messages that are too large. For
+// those, gRPC would answer with RESOURCE_EXHAUSTED, which tells clients to retry.
+func (s *Server) checkMessages() []grpc.DialOption {
+	most := s.backend.Limits.Message
+	check := func(m any) error {
+		if m, ok := m.(generated); ok && m.SizeVT() < most/4 { // faster, but not exact for numbers in contexts
+			return nil
+		}
+		if m, ok := m.(proto.Message); ok {
+			if size := proto.Size(m); size > most {
+				return &wire.TooLargeError{What: fmt.Sprintf("the request is too large: it has %d bytes as a gRPC message, and at most %d are allowed", size, most), Flag: " (--max-message-bytes)"}
+			}
+		}
+		return nil
 	}
-	return runtime.DefaultHeaderMatcher(key)
+	return []grpc.DialOption{
+		grpc.WithUnaryInterceptor(func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, next grpc.UnaryInvoker, options ...grpc.CallOption) error {
+			if err := cmp.Or(check(req), s.unknown.CheckQuery(ctx, req.(proto.Message).ProtoReflect().Descriptor())); err != nil {
+				return err
+			}
+			return next(ctx, method, req, reply, conn, options...)
+		}),
+		grpc.WithStreamInterceptor(func(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, next grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
+			stream, err := next(ctx, d, conn, method, options...)
+			return &checkedStream{stream, check}, err
+		}),
+	}
+}
+
+// checkedStream checks each message before it is sent.
+type checkedStream struct {
+	grpc.ClientStream
+	check func(any) error
+}
+
+func (s *checkedStream) SendMsg(m any) error {
+	if err := s.check(m); err != nil {
+		return err
+	}
+	return s.ClientStream.SendMsg(m)
+}
+
+// answerError answers a failed request of the JSON gateway. Unlike the default of
+// the gateway, it uses status 413 for requests that are too large, and sets
+// Retry-After.
+func answerError(ctx context.Context, mux *runtime.ServeMux, m runtime.Marshaler, w http.ResponseWriter, r *http.Request, err error) {
+	if b, ok := r.Body.(*wire.BoundedBody); ok && b.Fault != nil {
+		err = b.Fault
+	}
+	wire.SetRetryAfter(w.Header(), err)
+	if _, ok := errors.AsType[*wire.TooLargeError](err); ok {
+		err = &runtime.HTTPStatusError{HTTPStatus: http.StatusRequestEntityTooLarge, Err: err}
+	}
+	runtime.DefaultHTTPErrorHandler(ctx, mux, m, w, r, err)
+}
+
+// answerStreamError does the same for streams, whose header may already have been
+// sent.
+func answerStreamError(ctx context.Context, err error) *status.Status {
+	if h, ok := ctx.Value(wire.AnswerKey{}).(http.Header); ok {
+		wire.SetRetryAfter(h, err)
+	}
+	return status.Convert(err)
 }

@@ -2,14 +2,21 @@ package server_test
 
 import (
 	"encoding/json"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
+	authzedproto "github.com/authzed/authzed-go/proto"
+
 	"github.com/pemba-authz/pemba/server"
+	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
+	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 // TestOpenAPI3 compares the description in OpenAPI 3.1 with the one in 2.0. It must
@@ -90,4 +97,28 @@ func TestOpenAPIClient(t *testing.T) {
 	run("npx", "openapi-typescript", file, "--output", "api.d.ts")
 	run("npx", "tsc", "--strict", "--skipDefaultLibCheck", "--target", "es2022", "--module", "nodenext", "client.ts")
 	run("node", "client.js", w.url, nodeKey)
+}
+
+// TestOpenAPIIsCurrent fails if a description was changed or upgraded without `make gen`.
+func TestOpenAPIIsCurrent(t *testing.T) {
+	parse := func(text string) (d struct{ Paths, Definitions map[string]any }) {
+		if err := json.Unmarshal([]byte(text), &d); err != nil {
+			t.Fatal(err)
+		}
+		return d
+	}
+	_, text := startHTTP(t, server.HTTPConfig{}, nil).do(t, http.MethodGet, "/openapi.json", "", nil)
+	served, definitions := parse(text), map[string]any{}
+	for _, text := range []string{authzedproto.OpenAPISchema, pembav1.OpenAPI, portalv1.OpenAPI, consolev1.OpenAPI} {
+		source := parse(text)
+		maps.Copy(definitions, source.Definitions)
+		for path := range source.Paths {
+			if served.Paths[path] == nil {
+				t.Errorf("%s is not described: run make gen", path)
+			}
+		}
+	}
+	if !reflect.DeepEqual(served.Definitions, definitions) {
+		t.Error("the definitions are outdated: run make gen")
+	}
 }

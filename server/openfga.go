@@ -10,11 +10,12 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/pembaapi"
+	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -32,8 +33,8 @@ func (s *Server) newOpenFGA() *openfga.Service {
 		return nil
 	}
 	return openfga.New(openfga.Config{
-		Host: openFGAHost{s}, Replica: s.replica, Logger: s.log, Now: s.config.Now, Limits: s.config.OpenFGA.Limits,
-		Engine: s.engine, Decisions: s.config.Decisions,
+		Host: openFGAHost{s}, Replica: s.backend.Replica, Logger: s.backend.Log, Now: s.config.Now, Limits: s.config.OpenFGA.Limits,
+		Engine: s.backend.Engine, Decisions: s.config.Decisions,
 	})
 }
 
@@ -45,9 +46,9 @@ func (s *Server) registerOpenFGA(r grpc.ServiceRegistrar) {
 }
 
 func (s *Server) routeOpenFGA(mux *http.ServeMux, c HTTPConfig, conn *grpc.ClientConn) error {
-	gateway, err := openfga.Gateway{PassHeader: passHeader, Succeeded: tellStaleness, RetryAfter: setRetryAfter, JSON: newRequestJSON(s.unknown, true)}.Handler(conn)
+	gateway, err := openfga.Gateway{PassHeader: wire.PassHeader, Succeeded: core.TellStaleness, RetryAfter: wire.SetRetryAfter, JSON: wire.NewRequestJSON(s.unknown, true)}.Handler(conn)
 	for _, path := range []string{openfga.Path, openfga.Path + "/"} {
-		mux.Handle(path, withCookies(limitBody(c.MaxBody, gateway)))
+		mux.Handle(path, withCookies(wire.LimitBody(c.MaxBody, gateway)))
 	}
 	return err
 }
@@ -58,30 +59,34 @@ type openFGAHost struct{ *Server }
 func (h openFGAHost) Snapshot(ctx context.Context, consistent bool, atLeast string) (*replica.Snapshot, error) {
 	switch {
 	case consistent:
-		return h.snapshot(ctx, fullyConsistent)
+		return h.backend.Snapshot(ctx, wire.FullyConsistent)
 	case atLeast != "":
-		return h.snapshot(ctx, &v1.Consistency{Requirement: &v1.Consistency_AtLeastAsFresh{AtLeastAsFresh: fromToken(atLeast)}})
+		return h.backend.Snapshot(ctx, &v1.Consistency{Requirement: &v1.Consistency_AtLeastAsFresh{AtLeastAsFresh: wire.FromToken(atLeast)}})
 	}
-	return h.snapshot(ctx, nil)
+	return h.backend.Snapshot(ctx, nil)
 }
 
 func (h openFGAHost) Propose(ctx context.Context, tx store.Transaction) (replica.Result, error) {
-	tx.Actor = caller(ctx)
-	return h.proposeChecked(ctx, tx, "")
+	tx.Actor = core.CallerName(ctx)
+	return h.backend.ProposeChecked(ctx, tx, "")
 }
 
-func (h openFGAHost) Work(ctx context.Context, long bool) (func(), error) { return h.work(ctx, long) }
+func (h openFGAHost) Work(ctx context.Context, long bool) (func(), error) {
+	return h.backend.Work(ctx, long)
+}
 
 func (openFGAHost) SetHeader(ctx context.Context, md metadata.MD) {
-	c := callOf(ctx)
-	md["x-request-id"] = []string{c.id}
-	if age := c.staleness.Load(); age != 0 && !c.stream { // the header of a stream has it already
-		md[stalenessKey] = []string{strconv.FormatInt(age-1, 10)}
+	c := core.CallOf(ctx)
+	md["x-request-id"] = []string{c.ID}
+	if age := c.Staleness.Load(); age != 0 && !c.Stream { // the header of a stream has it already
+		md[core.StalenessKey] = []string{strconv.FormatInt(age-1, 10)}
 	}
 	_ = grpc.SetHeader(ctx, md) // it only fails when the caller has left
 }
 
-func (openFGAHost) Call(ctx context.Context) (id, name string) { return requestID(ctx), caller(ctx) }
+func (openFGAHost) Call(ctx context.Context) (id, name string) {
+	return core.RequestID(ctx), core.CallerName(ctx)
+}
 
 // withOpenFGACode gives the errors of OpenFGA's API its codes. It is the last step of a call,
 // because logs and metrics know only those of gRPC.
@@ -90,30 +95,16 @@ func (s *Server) withOpenFGACode(ctx context.Context, method string, err error) 
 		return err
 	}
 	var denied fga.AuthErrorCode
-	switch d, ok := errors.AsType[*denial](err); {
+	switch d, ok := errors.AsType[*wire.Denial](err); {
 	case d == errMissingToken:
 		denied = fga.AuthErrorCode_bearer_token_missing
-	case !ok || !d.ofToken():
-	case s.config.Auth.oidc != nil && strings.Count(header(ctx, "authorization"), ".") == 2: // it looks like a JWT
+	case !ok || !d.OfToken():
+	case s.config.Auth.oidc != nil && strings.Count(wire.Header(ctx, "authorization"), ".") == 2: // it looks like a JWT
 		denied = fga.AuthErrorCode_invalid_claims
 	default:
 		denied = fga.AuthErrorCode_unauthenticated
 	}
 	return openfga.Status(err, denied)
-}
-
-// checkStoreDocuments refuses to write the documents of stores by any other API, except from
-// a backup.
-func checkStoreDocuments(ctx context.Context, tx *store.Transaction) error {
-	if c := callOf(ctx); c != nil && c.method == pembav1.BackupService_RestoreDocuments_FullMethodName {
-		return nil
-	}
-	for _, u := range tx.Documents {
-		if openfga.Reserves(u.Key) {
-			return status.Errorf(codes.PermissionDenied, "the key %.200q belongs to the stores of OpenFGA's API: choose another", u.Key)
-		}
-	}
-	return nil
 }
 
 // storeService is pemba.v1.StoreService.
@@ -124,20 +115,20 @@ type storeService struct {
 
 // ExplainCheck answers a check in a store with its steps and, for a denial, its remedies.
 func (s storeService) ExplainCheck(ctx context.Context, r *pembav1.ExplainCheckRequest) (*pembav1.ExplainResponse, error) {
-	if r.Remedies > maxRemedies {
-		return nil, invalid("remedies is %d; at most %d are allowed", r.Remedies, maxRemedies)
+	if r.Remedies > pembaapi.MaxRemedies {
+		return nil, wire.Invalid("remedies is %d; at most %d are allowed", r.Remedies, pembaapi.MaxRemedies)
 	}
 	x, err := s.Explain(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	resp := &pembav1.ExplainResponse{CheckedAt: fromToken(x.Token), Undecided: x.Undecided}
+	resp := &pembav1.ExplainResponse{CheckedAt: wire.FromToken(x.Token), Undecided: x.Undecided}
 	if x.Undecided == "" {
-		resp.Permissionship, resp.PartialCaveatInfo = fromState(x.State), fromMissing(x.Missing)
+		resp.Permissionship, resp.PartialCaveatInfo = wire.FromState(x.State), wire.FromMissing(x.Missing)
 	}
-	if resp.Steps, resp.StepsLeftOut, err = fromSteps(x.Root); err != nil {
+	if resp.Steps, resp.StepsLeftOut, err = pembaapi.FromSteps(x.Root); err != nil {
 		return nil, err
 	}
-	resp.Remedies, err = fromRemedies(x.Remedies)
+	resp.Remedies, err = pembaapi.FromRemedies(x.Remedies)
 	return resp, err
 }

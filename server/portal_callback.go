@@ -12,7 +12,7 @@ import (
 // back: it begins a session and sends the browser where it wanted to go, or to a page
 // that says that it failed.
 func (s *Server) callback(w http.ResponseWriter, r *http.Request) {
-	if err := s.visitors.admit(s.fromHTTP(r), s.config.Now()); err != nil {
+	if err := s.visitors.Admit(s.fromHTTP(r), s.config.Now()); err != nil {
 		http.Error(w, err.Error(), http.StatusTooManyRequests)
 		return
 	}
@@ -29,9 +29,9 @@ func (s *Server) callback(w http.ResponseWriter, r *http.Request) {
 	session, to, err := s.config.Portal.FinishSignIn(ctx, answer)
 	if err != nil {
 		if _, refused := errors.AsType[*portal.Refusal](err); !refused {
-			s.log.Error("a sign-in by an outside authenticator failed", "request_id", r.Header.Get(requestIDHeader), "error", err)
+			s.backend.Log.Error("a sign-in by an outside authenticator failed", "request_id", r.Header.Get(requestIDHeader), "error", err)
 		}
-		s.metrics.denials.WithLabelValues("session").Inc()
+		s.backend.Metrics.Denials.WithLabelValues("session").Inc()
 		http.Redirect(w, r, to, http.StatusFound)
 		return
 	}

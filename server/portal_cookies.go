@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
+	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/portal/session"
 )
@@ -110,9 +111,9 @@ func unplaced(r *http.Request) bool {
 func forbid(why string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, openfga.Path) {
-			writeJSON(w, http.StatusForbidden, map[string]any{"code": "forbidden", "message": why})
+			wire.WriteJSON(w, http.StatusForbidden, map[string]any{"code": "forbidden", "message": why})
 			return
 		}
-		writeJSON(w, http.StatusForbidden, map[string]any{"code": 7, "message": why, "details": []any{}})
+		wire.WriteJSON(w, http.StatusForbidden, map[string]any{"code": 7, "message": why, "details": []any{}})
 	})
 }

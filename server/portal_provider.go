@@ -18,7 +18,7 @@ import (
 func (s *Server) newProvider() (*idp.Provider, error) {
 	p := s.config.Portal
 	return idp.New(idp.Config{
-		Portal: p, Session: s.browserSession, Ended: p.Lasts, SignOut: p.EndSession, Logger: s.log, Now: s.config.Now,
+		Portal: p, Session: s.browserSession, Ended: p.Lasts, SignOut: p.EndSession, Logger: s.backend.Log, Now: s.config.Now,
 		SignIn: func(returnTo string) string {
 			if returnTo == "" {
 				return "/console/sign-in"

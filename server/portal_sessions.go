@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
+	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/portal"
 	"github.com/pemba-authz/pemba/server/portal/session"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -44,13 +45,13 @@ func (k *sessionService) SignInWithKey(ctx context.Context, r *portalv1.SignInWi
 		Operator: key.Name, Role: key.Role.String(), Proof: key.proof(), Begun: now, Expires: now.Add(keySession),
 		Address: c.Address, Agent: c.Agent[:min(len(c.Agent), 200)], By: "key",
 	})
-	result, err := s.replica.Propose(ctx, replica.Proposal{
+	result, err := s.backend.Replica.Propose(ctx, replica.Proposal{
 		Tx: store.Transaction{Documents: updates, Actor: "key:" + key.Name}, RequestID: c.RequestID,
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &portalv1.SignInResponse{Token: token, ExpiresAt: timestamppb.New(now.Add(keySession)), WrittenAt: fromToken(result.Token)}, nil
+	return &portalv1.SignInResponse{Token: token, ExpiresAt: timestamppb.New(now.Add(keySession)), WrittenAt: wire.FromToken(result.Token)}, nil
 }
 
 var (
@@ -63,8 +64,8 @@ func (s *Server) checkKey(ctx context.Context, text string) (Key, error) {
 	if s.config.Auth == nil {
 		return Key{}, errNoKeys
 	}
-	record := s.config.Auth.peers.record(s.from(ctx))
-	if record.blocked() {
+	record := s.config.Auth.peers.Record(s.backend.From(ctx))
+	if record.Blocked() {
 		return Key{}, errTooManyFailures
 	}
 	key, ok := s.config.Auth.key(text)
@@ -73,9 +74,9 @@ func (s *Server) checkKey(ctx context.Context, text string) (Key, error) {
 		if _, err := s.config.Auth.admitKey(ctx, &key); err != nil {
 			return Key{}, &portal.Refusal{Fault: portal.NotSignedIn, Msg: err.Error()}
 		}
-		record.succeeded()
+		record.Succeeded()
 		return key, nil
-	case record.failed():
+	case record.Failed():
 		return Key{}, errTooManyFailures
 	}
 	return Key{}, errWrongKey
@@ -87,11 +88,11 @@ func (k *sessionService) GetMe(ctx context.Context, r *portalv1.GetMeRequest) (*
 	if s.config.Portal != nil {
 		resp, err := k.SessionServiceServer.GetMe(ctx, r)
 		if err == nil && resp.Workbench != portalv1.GetMeResponse_ACCESS_NONE {
-			resp.ReservedTypes = s.reserved.types()
+			resp.ReservedTypes = s.backend.Reserved.Types()
 		}
 		return resp, err
 	}
-	c, status := portal.CallerOf(ctx), s.replica.Status()
+	c, status := portal.CallerOf(ctx), s.backend.Replica.Status()
 	resp := &portalv1.GetMeResponse{
 		Operator: c.Operator, Workbench: portal.AccessOf(c.Role), Operations: portal.AccessOf(c.Role),
 		Build: s.config.Version, Node: status.ID,
@@ -100,8 +101,8 @@ func (k *sessionService) GetMe(ctx context.Context, r *portalv1.GetMeRequest) (*
 		resp.ExpiresAt = timestamppb.New(c.Expires)
 	}
 	switch {
-	case s.replica.Serving() != nil:
-		resp.ReadOnly = s.replica.Serving().Error()
+	case s.backend.Replica.Serving() != nil:
+		resp.ReadOnly = s.backend.Replica.Serving().Error()
 	case !status.Ready:
 		resp.ReadOnly = "the cluster has no leader"
 	}
@@ -119,9 +120,9 @@ func (k *sessionService) SignOut(ctx context.Context, r *portalv1.SignOutRequest
 		return nil, &portal.Refusal{Fault: portal.NotSignedIn, Msg: "nobody is signed in"}
 	}
 	ended := &session.Session{ID: c.Session}
-	result, err := s.replica.Propose(ctx, replica.Proposal{Tx: store.Transaction{Documents: ended.End(), Actor: "key:" + c.Operator}, RequestID: c.RequestID})
+	result, err := s.backend.Replica.Propose(ctx, replica.Proposal{Tx: store.Transaction{Documents: ended.End(), Actor: "key:" + c.Operator}, RequestID: c.RequestID})
 	if err != nil {
 		return nil, err
 	}
-	return &portalv1.SignOutResponse{WrittenAt: fromToken(result.Token)}, nil
+	return &portalv1.SignOutResponse{WrittenAt: wire.FromToken(result.Token)}, nil
 }

@@ -35,7 +35,7 @@ func TestChecksGetLists(t *testing.T) {
 		if i == 20 {
 			t.Fatal("new questions still read after 20 checks")
 		}
-		h.server.AwaitPostponed()
+		h.server.AwaitPostponed(t)
 	}
 	if n := reads("user:ann", v1.CheckPermissionResponse_PERMISSIONSHIP_HAS_PERMISSION); n != "0" {
 		t.Errorf("%s reads for a member", n)

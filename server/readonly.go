@@ -2,13 +2,11 @@ package server
 
 import (
 	"context"
-	"errors"
 
 	"google.golang.org/grpc"
-)
 
-// errReadOnly refuses a write on a read-only address.
-var errReadOnly = errors.New("service read-only: this address does not accept writes")
+	"github.com/pemba-authz/pemba/server/internal/wire"
+)
 
 // ReadOnlyOptions returns the options for a gRPC server that refuses all calls that
 // require more than the role read.
@@ -17,7 +15,7 @@ func (s *Server) ReadOnlyOptions() []grpc.ServerOption {
 		grpc.ChainUnaryInterceptor(refuseWrites),
 		grpc.ChainStreamInterceptor(func(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
 			if needs(info.FullMethod) > RoleRead {
-				return errReadOnly
+				return wire.ErrReadOnly
 			}
 			return next(srv, ss)
 		}),
@@ -26,7 +24,7 @@ func (s *Server) ReadOnlyOptions() []grpc.ServerOption {
 
 func refuseWrites(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	if needs(info.FullMethod) > RoleRead {
-		return nil, errReadOnly
+		return nil, wire.ErrReadOnly
 	}
 	return next(ctx, req)
 }

@@ -76,7 +76,7 @@ func (t *Tracing) Close() error {
 	return t.Shutdown(ctx)
 }
 
-// tracerOf returns nil without a provider. startSpan then does nothing.
+// tracerOf returns nil without a provider. StartSpan then does nothing.
 func tracerOf(p trace.TracerProvider) trace.Tracer {
 	if p == nil {
 		return nil
@@ -92,13 +92,4 @@ func traceCalls(p trace.TracerProvider) stats.Handler {
 		otelgrpc.WithPropagators(propagation.NewCompositeTextMapPropagator(propagation.TraceContext{}, propagation.Baggage{})),
 		otelgrpc.WithFilter(filters.Not(filters.HealthCheck())),
 	)
-}
-
-// startSpan starts a span for one part of a request. end ends it.
-func (s *Server) startSpan(ctx context.Context, name string) (_ context.Context, end func()) {
-	if s.tracer == nil {
-		return ctx, func() {}
-	}
-	ctx, span := s.tracer.Start(ctx, name)
-	return ctx, func() { span.End() }
 }

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"encoding/json"
-	"strconv"
 )
 
 // Format is the format that this version writes. It can also read the earlier ones:
@@ -71,13 +70,4 @@ type End struct {
 	Documents     int64  `json:"documents,omitempty"` // open documents
 	Sealed        int64  `json:"sealed,omitempty"`    // sealed documents
 	SHA256        string `json:"sha256"`              // of all lines before this one
-}
-
-// counted returns a number with its noun, such as "1 document" or "2 documents".
-func counted(n int64, noun string) string {
-	text := strconv.FormatInt(n, 10) + " " + noun
-	if n == 1 {
-		return text
-	}
-	return text + "s"
 }

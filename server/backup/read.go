@@ -13,6 +13,7 @@ import (
 	"os"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/plural"
 )
 
 // check reads a backup to its end. It calls seen for every relationship; seen can
@@ -198,11 +199,11 @@ func parseEnd(line []byte) (End, bool) {
 func (b *Reader) end(end End) error {
 	switch {
 	case end.Relationships != b.Read.Relationships:
-		return fmt.Errorf("the backup is damaged: it has %s, but its last line says %d", counted(b.Read.Relationships, "relationship"), end.Relationships)
+		return fmt.Errorf("the backup is damaged: it has %s, but its last line says %d", plural.Count(b.Read.Relationships, "relationship"), end.Relationships)
 	case end.Documents != b.Read.Documents:
-		return fmt.Errorf("the backup is damaged: it has %s, but its last line says %d", counted(b.Read.Documents, "document"), end.Documents)
+		return fmt.Errorf("the backup is damaged: it has %s, but its last line says %d", plural.Count(b.Read.Documents, "document"), end.Documents)
 	case !b.Closed && end.Sealed != b.Read.Sealed || b.parts != (end.Sealed > 0):
-		return fmt.Errorf("the backup is damaged: it has %s, but its last line says %d", counted(b.Read.Sealed, "sealed document"), end.Sealed)
+		return fmt.Errorf("the backup is damaged: it has %s, but its last line says %d", plural.Count(b.Read.Sealed, "sealed document"), end.Sealed)
 	case end.SHA256 != b.sum.String():
 		return errors.New("the backup is damaged: its checksum is wrong")
 	case b.in.Scan():

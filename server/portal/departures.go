@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/plural"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -282,7 +283,7 @@ func (v *view) names(all []engine.Object) string {
 		names = append(names, v.called(on))
 	}
 	if more := len(all) - len(names); more > 0 {
-		names = append(names, counted(more, "other workspace", "other workspaces"))
+		names = append(names, plural.Count(more, "other workspace"))
 	}
 	return enumerate(names, "and")
 }
@@ -299,13 +300,13 @@ func (v *view) tellDepartures(a *action) {
 		roles, locks = roles+len(l.roles), locks+len(l.locks)
 	}
 	if roles > 0 {
-		words = append(words, "cleared "+counted(roles, "role", "roles"))
+		words = append(words, "cleared "+plural.Count(roles, "role"))
 	}
 	if locks > 0 {
-		words = append(words, "released "+counted(locks, "check-out", "check-outs"))
+		words = append(words, "released "+plural.Count(locks, "check-out"))
 	}
 	for _, s := range d.successors {
-		words = append(words, fmt.Sprintf("gave %s to %s", counted(len(s.workspaces), "workspace", "workspaces"), v.person(s.to)))
+		words = append(words, fmt.Sprintf("gave %s to %s", plural.Count(len(s.workspaces), "workspace"), v.person(s.to)))
 	}
 	if len(words) == 0 || a.sentence == "" {
 		return

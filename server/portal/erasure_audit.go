@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pemba-authz/pemba/internal/plural"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -77,7 +78,7 @@ func (e *erasure) redactSome(ctx context.Context, v *view, tx *store.Transaction
 	}
 	record, err := (&entryDoc{
 		Action: actionRedact, ActorName: portalActor, Target: user(e.id).String(), TargetName: erasedName, Result: resultAllowed,
-		Sentence: "removed an erased user from " + counted(len(batch), "audit record", "audit records"),
+		Sentence: "removed an erased user from " + plural.Count(len(batch), "audit record"),
 	}).chained(of)
 	record.Redacts = batch
 	tx.Records = append(tx.Records, record)

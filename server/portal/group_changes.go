@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/plural"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -133,7 +134,7 @@ func (s *groupService) DeleteGroup(ctx context.Context, r *portalv1.DeleteGroupR
 			return err
 		}
 		if n > 0 {
-			return ruleViolation("10", "the group “%s” has %s; remove them first", d.Name, counted(int(n), "member", "members"))
+			return ruleViolation("10", "the group “%s” has %s; remove them first", d.Name, plural.Count(int(n), "member"))
 		}
 		uses, err := v.uses(on)
 		if err != nil {

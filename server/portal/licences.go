@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/plural"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -169,5 +170,5 @@ func (w *seating) seat(ctx context.Context, sub string) error {
 
 func tooFewLicences(subscription string, bought, free, needed int) error {
 	return ruleViolation("19", "%s has %s, of which %s free, and %s needed; buy more, or remove users first",
-		subscription, counted(bought, "licence", "licences"), counted(free, "is", "are"), counted(needed, "is", "are"))
+		subscription, plural.Count(bought, "licence"), plural.Irregular(free, "is", "are"), plural.Irregular(needed, "is", "are"))
 }

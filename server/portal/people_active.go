@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/plural"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -174,7 +175,7 @@ func (s *peopleService) PreviewDeactivation(ctx context.Context, r *portalv1.Pre
 	}
 	if len(locks) > 0 {
 		resp.Effects = append(resp.Effects, &portalv1.Effect{Kind: "role_lost", Resource: user(r.Id).String(),
-			Sentence: counted(len(locks), "check-out is", "check-outs are") + " released"})
+			Sentence: plural.Irregular(len(locks), "check-out is", "check-outs are") + " released"})
 	}
 	resp.Effects = append(resp.Effects, &portalv1.Effect{Kind: "session_ended", Resource: user(r.Id).String(),
 		Sentence: who + " is signed out everywhere"})

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/plural"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -247,7 +248,7 @@ func (p *Portal) clearManager(ctx context.Context, id, address string) error {
 				}
 			}
 			a.unchanged = reused || len(a.tx.Documents) == 0
-			a.sentence = fmt.Sprintf("removed the deleted user %s as manager of %s", v.person(id), counted(len(a.tx.Documents), "user", "users"))
+			a.sentence = fmt.Sprintf("removed the deleted user %s as manager of %s", v.person(id), plural.Count(len(a.tx.Documents), "user"))
 			return nil
 		}); err != nil {
 			return err

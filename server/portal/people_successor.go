@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/plural"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -142,7 +143,7 @@ func (v *view) handsOverSome(ctx context.Context, a *action, r *portalv1.Deactiv
 	}
 	l.workspaces = l.workspaces[:min(len(l.workspaces), maxHandedOver)]
 	a.unchanged = len(l.workspaces) == 0
-	a.sentence = fmt.Sprintf("gave %s, which %s alone owned, to %s", counted(len(l.workspaces), "workspace", "workspaces"), v.person(l.user), v.person(l.successor))
+	a.sentence = fmt.Sprintf("gave %s, which %s alone owned, to %s", plural.Count(len(l.workspaces), "workspace"), v.person(l.user), v.person(l.successor))
 	if err := v.maySucceed(a, l); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/plural"
 	"github.com/pemba-authz/pemba/server/portal/session"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -231,12 +232,12 @@ type ended struct {
 
 // String says it in a sentence about a person.
 func (e ended) String() string {
-	out := "ended " + counted(e.sessions, "session", "sessions")
+	out := "ended " + plural.Count(e.sessions, "session")
 	if e.tokens > 0 {
-		out += " and revoked " + counted(e.tokens, "token of a machine", "tokens of machines")
+		out += " and revoked " + plural.Irregular(e.tokens, "token of a machine", "tokens of machines")
 	}
 	if e.kept > 0 {
-		out += "; " + counted(e.kept, "token of a machine stays", "tokens of machines stay")
+		out += "; " + plural.Irregular(e.kept, "token of a machine stays", "tokens of machines stay")
 	}
 	return out
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/plural"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -198,7 +199,7 @@ func (s *workspaceService) PreviewWorkspaceDeletion(ctx context.Context, r *port
 	resp := &portalv1.PreviewWorkspaceResponse{Allowed: true, ReadAt: v.token()}
 	if w.Diagrams > 0 {
 		resp.Effects = append(resp.Effects, &portalv1.Effect{
-			Kind: "diagram_deleted", Resource: on.String(), Sentence: counted(int(w.Diagrams), "diagram and its", "diagrams and their") + " comments are deleted",
+			Kind: "diagram_deleted", Resource: on.String(), Sentence: plural.Irregular(int(w.Diagrams), "diagram and its", "diagrams and their") + " comments are deleted",
 		})
 	}
 	names, err := v.roleHolderNames(on)
@@ -229,12 +230,4 @@ func (v *view) roleHolderNames(on engine.Object) ([]string, error) {
 		}
 	}
 	return names, nil
-}
-
-// counted writes a number with its noun.
-func counted(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
 }

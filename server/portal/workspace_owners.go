@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/plural"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
@@ -33,8 +34,8 @@ func (s *workspaceService) SetOwner(ctx context.Context, r *portalv1.SetOwnerReq
 	}
 	if resp.Workspaces > 0 {
 		s.tell(after(ctx, &portalv1.Written{WrittenAt: resp.WrittenAt}), &notice{
-			title: "You own " + counted(int(resp.Workspaces), "more workspace", "more workspaces"), Path: "/console/services/" + r.SubscriptionId,
-			given: []gift{{subject(user(r.UserId), ""), "made you owner of " + counted(int(resp.Workspaces), "workspace", "workspaces")}},
+			title: "You own " + plural.Count(int(resp.Workspaces), "more workspace"), Path: "/console/services/" + r.SubscriptionId,
+			given: []gift{{subject(user(r.UserId), ""), "made you owner of " + plural.Count(int(resp.Workspaces), "workspace")}},
 		})
 	}
 	return resp, nil

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pemba-authz/pemba/internal/plural"
 	"github.com/pemba-authz/pemba/server/textfile"
 	"github.com/pemba-authz/pemba/server/typed"
 )
@@ -155,18 +156,11 @@ func (r *record) fit(columns int, by rune) ([]string, error) {
 	}
 	switch {
 	case len(cells) > columns:
-		return nil, fmt.Errorf("the row has %s, and the header row %d; a cell with a %s in it stands in quotes", counted(len(cells)), columns, called(by))
+		return nil, fmt.Errorf("the row has %s, and the header row %d; a cell with a %s in it stands in quotes", plural.Count(len(cells), "cell"), columns, called(by))
 	case len(cells) < columns && !r.level:
-		return nil, fmt.Errorf("the row has %s, and the header row %d", counted(len(cells)), columns)
+		return nil, fmt.Errorf("the row has %s, and the header row %d", plural.Count(len(cells), "cell"), columns)
 	}
 	return append(cells, make([]string, columns-len(cells))...), nil
-}
-
-func counted(cells int) string {
-	if cells == 1 {
-		return "1 cell"
-	}
-	return fmt.Sprintf("%d cells", cells)
 }
 
 // called returns the name of a separator, for people.

@@ -89,7 +89,7 @@ func run(ctx context.Context, typescript string) error {
 			return fmt.Errorf("%s: %w", p.name, err)
 		}
 	}
-	return nil
+	return writeOpenAPI()
 }
 
 // protoFiles returns the .proto files under dir, sorted.

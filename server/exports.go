@@ -1,0 +1,44 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/pemba-authz/pemba/server/backup"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/pembaapi"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// ValuesOf converts a struct to a map. Numbers stay exact, as with UseNumber of
+// encoding/json. It returns nil if there are no fields.
+func ValuesOf(s *structpb.Struct) (map[string]any, error) { return wire.ToMap(s) }
+
+// StructOf converts values from a JSON decoder to a struct. Numbers stay exact. It
+// returns nil if there are no values.
+func StructOf(values map[string]any) (*structpb.Struct, error) {
+	return wire.StructOf(values)
+}
+
+// WriteBackup writes a snapshot as a backup, without revoked credentials and without
+// relationships that have expired at now. It sets the format and the schema of head.
+func WriteBackup(ctx context.Context, w *backup.Writer, snap *store.Snapshot, head backup.Head, now time.Time) error {
+	return pembaapi.WriteBackup(ctx, w, snap, head, now)
+}
+
+// CheckJoin returns an error if address is not one at which to join: HOST:PORT, or
+// dns:///NAME:PORT.
+func CheckJoin(address string) error {
+	return pembaapi.CheckJoin(address)
+}
+
+// BackupHeader marks an export as part of a backup. It then includes relationships that have
+// expired only by a clock that may be wrong.
+const BackupHeader = wire.BackupHeader
+
+// SuspendedDefinition is in the schema while an import has written only part of a state.
+// Checks and lookups fail at such a revision.
+const SuspendedDefinition = core.SuspendedDefinition

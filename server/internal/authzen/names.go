@@ -1,0 +1,226 @@
+package authzen
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+)
+
+// remoteHost returns the address that a request came from, without its port.
+func remoteHost(r *http.Request) string {
+	host, _, err := net.SplitHostPort(r.RemoteAddr)
+	if err != nil {
+		return r.RemoteAddr
+	}
+	return host
+}
+
+// code is a reversible encoding of arbitrary names into names that a grammar
+// accepts. An acceptable name stays as it is, unless it begins with the prefix. Any
+// other name becomes the prefix followed by its bytes: plain bytes unchanged, all
+// others as the escape character and two hexadecimal digits. Every name has exactly
+// one encoded form, and decoding returns the name.
+type code struct {
+	prefix string
+	escape byte
+	plain  func(byte) bool
+	accept func(string) bool
+}
+
+// idCode encodes object ids: "beth@the-smiths.com" is stored as
+// "=_beth=40the-smiths=2ecom". "*" is not a wildcard in AuthZEN, so it is stored as
+// "=_=2a".
+var idCode = code{"=_", '=', func(b byte) bool { return b != '=' && isIDByte(b) },
+	func(s string) bool { return engine.CheckObjectID(s) == nil }}
+
+// actionCode encodes action names as permission names: "GET" is the permission
+// "enc__47_45_54".
+var actionCode = code{"enc_", '_', func(b byte) bool { return 'a' <= b && b <= 'z' || '0' <= b && b <= '9' },
+	func(s string) bool { return engine.CheckRelationName(s) == nil }}
+
+func isIDByte(b byte) bool {
+	return 'a' <= b && b <= 'z' || 'A' <= b && b <= 'Z' || '0' <= b && b <= '9' || strings.IndexByte("/_|-=+", b) >= 0
+}
+
+func (c code) encode(name string) string {
+	if c.accept(name) && !strings.HasPrefix(name, c.prefix) {
+		return name
+	}
+	var b strings.Builder
+	b.WriteString(c.prefix)
+	for i := range len(name) {
+		if c.plain(name[i]) {
+			b.WriteByte(name[i])
+			continue
+		}
+		b.WriteByte(c.escape)
+		b.WriteString(hex.EncodeToString([]byte{name[i]}))
+	}
+	return b.String()
+}
+
+// decode reverses encode. It returns a name that was not encoded unchanged.
+func (c code) decode(stored string) string {
+	rest, ok := strings.CutPrefix(stored, c.prefix)
+	if !ok {
+		return stored
+	}
+	var name []byte
+	for len(rest) > 0 {
+		if rest[0] != c.escape {
+			name, rest = append(name, rest[0]), rest[1:]
+			continue
+		}
+		if len(rest) < 3 {
+			return stored
+		}
+		b, err := hex.DecodeString(rest[1:3])
+		if err != nil {
+			return stored
+		}
+		name, rest = append(name, b...), rest[3:]
+	}
+	if c.encode(string(name)) != stored {
+		return stored
+	}
+	return string(name)
+}
+
+// actionTable maps actions to permissions and back.
+type actionTable struct {
+	to   map[string]string
+	from map[string][]string // sorted
+}
+
+func newActionTable(configured map[string]string) actionTable {
+	t := actionTable{configured, map[string][]string{}}
+	for _, name := range slices.Sorted(maps.Keys(configured)) {
+		t.from[configured[name]] = append(t.from[configured[name]], name)
+	}
+	return t
+}
+
+// permission returns the permission that an action requires.
+func (t actionTable) permission(name string) string {
+	if p, ok := t.to[name]; ok {
+		return p
+	}
+	return actionCode.encode(name)
+}
+
+// names returns the actions that require a permission.
+func (t actionTable) names(permission string) []string {
+	if names, ok := t.from[permission]; ok {
+		return names
+	}
+	return []string{actionCode.decode(permission)}
+}
+
+// unknownNameError reports a name that no schema can define, because its syntax is
+// invalid there.
+type unknownNameError struct{ what, name string }
+
+func (e *unknownNameError) Error() string {
+	return fmt.Sprintf("there is no %s %.200q", e.what, e.name)
+}
+
+// ToCheck converts an evaluation to a check.
+func (z *API) toCheck(subject *entity, act *action, resource *entity, context map[string]any) (*v1.CheckBulkPermissionsRequestItem, error) {
+	missing := missingFields(
+		field{"subject.type", subject != nil && subject.Type != ""}, field{"subject.id", subject != nil && subject.ID != ""},
+		field{"action.name", act != nil && act.Name != ""},
+		field{"resource.type", resource != nil && resource.Type != ""}, field{"resource.id", resource != nil && resource.ID != ""})
+	if missing != nil {
+		return nil, missing
+	}
+	item := &v1.CheckBulkPermissionsRequestItem{}
+	var err error
+	if item.Resource, err = toReference(resource); err != nil {
+		return nil, err
+	}
+	object, err := toReference(subject)
+	if err != nil {
+		return nil, err
+	}
+	item.Subject = &v1.SubjectReference{Object: object}
+	if item.Permission, err = z.toPermission(act); err != nil {
+		return nil, err
+	}
+	item.Context, err = toCaveatContext(subject, act, resource, context)
+	return item, err
+}
+
+type field struct {
+	name  string
+	given bool
+}
+
+// missingFields returns an error that lists the fields that are not given, or nil.
+func missingFields(fields ...field) error {
+	var names []string
+	for _, f := range fields {
+		if !f.given {
+			names = append(names, f.name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return errors.New("missing: " + strings.Join(names, ", "))
+}
+
+func toReference(e *entity) (*v1.ObjectReference, error) {
+	if engine.CheckTypeName(e.Type) != nil {
+		return nil, &unknownNameError{"type", e.Type}
+	}
+	id := idCode.encode(e.ID)
+	if err := engine.CheckObjectID(id); err != nil {
+		return nil, fmt.Errorf("id of type %s: %w", e.Type, err)
+	}
+	return &v1.ObjectReference{ObjectType: e.Type, ObjectId: id}, nil
+}
+
+func (z *API) toPermission(a *action) (string, error) {
+	name := z.actions.permission(a.Name)
+	if engine.CheckRelationName(name) != nil {
+		return "", &unknownNameError{"action", a.Name}
+	}
+	return name, nil
+}
+
+// toCaveatContext builds the caveat context. The property x of the subject becomes
+// subject_x, and so on for the action and the resource. The context of the request
+// takes precedence.
+func toCaveatContext(subject *entity, act *action, resource *entity, context map[string]any) (*structpb.Struct, error) {
+	all := map[string]any{}
+	add := func(prefix string, properties map[string]any) {
+		for name, value := range properties {
+			all[prefix+name] = value
+		}
+	}
+	if subject != nil {
+		add("subject_", subject.Properties)
+	}
+	if act != nil {
+		add("action_", act.Properties)
+	}
+	if resource != nil {
+		add("resource_", resource.Properties)
+	}
+	maps.Copy(all, context)
+	if len(all) == 0 {
+		return nil, nil
+	}
+	return wire.StructOf(all)
+}

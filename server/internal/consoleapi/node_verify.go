@@ -1,0 +1,41 @@
+package consoleapi
+
+import (
+	"context"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/replica"
+)
+
+// Verify reports the verification of the stored data, and starts one if asked to.
+// The report is from before the start, so that the caller can wait until there are
+// more finished passes than it says.
+func (s *nodeService) Verify(ctx context.Context, r *consolev1.VerifyRequest) (*consolev1.VerifyResponse, error) {
+	node, err := s.here(ctx, r.OptionalNode)
+	if err != nil {
+		return nil, err
+	}
+	known := s.Replica.Verification()
+	if r.Start {
+		if err := s.Replica.StartVerification(); err != nil {
+			return nil, err
+		}
+	}
+	return verificationMessage(node, &known), nil
+}
+
+func verificationMessage(node string, v *replica.Verification) *consolev1.VerifyResponse {
+	m := &consolev1.VerifyResponse{Node: node, Running: v.Running, Progress: v.Progress, Passes: v.Passes, Damage: wire.Shorten(v.Damage), Fault: v.Fault}
+	if v.Every > 0 {
+		m.Every = durationpb.New(v.Every)
+	}
+	if !v.Finished.IsZero() {
+		m.Finished, m.Took = timestamppb.New(v.Finished), durationpb.New(v.Took)
+		m.Revision, m.StateHash, m.Relationships = uint64(v.Revision), v.Hash.String(), uint64(v.Relationships)
+	}
+	return m
+}

@@ -1,0 +1,60 @@
+package consoleapi
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
+	"github.com/pemba-authz/pemba/server/internal/core"
+)
+
+// TestSandboxesAtOnce starts one sandbox too many. It must be refused, and must run
+// after another one has ended.
+func TestSandboxesAtOnce(t *testing.T) {
+	s := &sandboxService{API: newAPI(t)}
+	ask := &consolev1.RunSandboxRequest{Files: &consolev1.SandboxFiles{SchemaText: "definition user {}"}}
+	for range core.MaxSandboxes {
+		if err := s.Gates.Sandboxes.Enter(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	_, run := s.RunSandbox(t.Context(), ask)
+	_, check := s.CheckSandbox(t.Context(), &consolev1.CheckSandboxRequest{Files: ask.Files, Text: "user:a#friend@user:b"})
+	for _, err := range []error{run, check} {
+		if code := status.Code(s.Status(t.Context(), "", err)); code != codes.ResourceExhausted && code != codes.Unavailable {
+			t.Errorf("one too many: %v (%s)", err, code)
+		}
+	}
+	s.Gates.Sandboxes.Leave()
+	if _, err := s.RunSandbox(t.Context(), ask); err != nil {
+		t.Errorf("when another is done: %v", err)
+	}
+}
+
+// TestLineRoom fills an answer up to its limits of lines and bytes.
+func TestLineRoom(t *testing.T) {
+	ten := strings.Split(strings.Repeat("0123456789 ", 10), " ")[:10]
+	for _, test := range []struct {
+		lines, bytes int
+		all          []string
+		some, more   int
+	}{
+		{100, 1_000, ten, 10, 0},
+		{3, 1_000, ten, 3, 7},
+		{100, 49, ten, 4, 6},
+		{100, 50, ten, 5, 5},
+		{0, 1_000, ten, 0, 10},
+		{10_000, 100_000, slices.Repeat(ten, 101), maxResultLines, 10},
+		{100, 1_000, nil, 0, 0},
+	} {
+		room := lineRoom{test.lines, test.bytes}
+		some, more := room.cut(test.all)
+		if len(some) != test.some || more != test.more || room.lines != test.lines-test.some || room.bytes != test.bytes-10*test.some {
+			t.Errorf("%v: %d lines and %d more, room for %v", test, len(some), more, room)
+		}
+	}
+}

@@ -1,0 +1,128 @@
+// Package core is what the handlers of all APIs share. read_view.go picks the snapshot of a
+// request, propose.go checks and submits writes, and gates.go and work.go admit and schedule calls.
+package core
+
+import (
+	"context"
+	"errors"
+	"hash/maphash"
+	"log/slog"
+	"net/netip"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"go.opentelemetry.io/otel/trace"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/decisions"
+	"github.com/pemba-authz/pemba/server/internal/metrics"
+	"github.com/pemba-authz/pemba/server/internal/throttle"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+	"github.com/pemba-authz/pemba/server/turns"
+)
+
+// Config is what a Backend takes from the server.
+type Config struct {
+	Replica   *replica.Replica
+	Log       *slog.Logger
+	Clock     func() time.Time
+	Limits    Limits
+	Access    Access
+	Reserved  *Reserved      // nil: nothing is reserved
+	Tracer    trace.Tracer   // nil: no traces
+	Decisions *decisions.Log // nil: decisions are not logged
+
+	TrustedProxies []netip.Prefix
+
+	// Mismatched replaces at_least_as_fresh with a token of another history; nil: that is an error.
+	Mismatched *replica.Consistency
+}
+
+// Access is what handlers ask about the credential and the role of a call.
+type Access struct {
+	Recheck      func(context.Context) error // fails if the credential is no longer valid
+	RecheckIfOld func(context.Context) error // the same, unless it was just checked
+	MayTrace     func(context.Context) bool  // the caller may see traces
+	Evaluates    func(context.Context) bool  // the call evaluates permissions
+}
+
+// Backend is what the handlers of all APIs share. It is safe for concurrent use.
+type Backend struct {
+	Config
+	Metrics *metrics.Set
+	Series  metrics.Series
+	Gates   *Gates
+	Engine  engine.Engine // what the engines of all calls have in common
+
+	turns     *turns.Queue
+	seed      maphash.Seed // for the hashes of keys in turns
+	postponed *postponed
+	imported  atomic.Pointer[importAt] // see importState
+}
+
+// New returns a backend, which must be closed.
+func New(c Config, m *metrics.Set) *Backend {
+	s := &Backend{Config: c, Metrics: m, Gates: newGates(c.Limits), turns: turns.New(turns.Config{}), seed: maphash.MakeSeed()}
+	s.postponed = startPostponed(c.Replica, s.turns)
+	s.Engine = engine.Engine{Limits: c.Limits.Engine, Pause: Pause, Postpone: s.postponed.take}
+	s.registerImportMetrics()
+	return s
+}
+
+// Close stops the background work.
+func (s *Backend) Close() { s.postponed.close() }
+
+// From returns the address that a call comes from.
+func (s *Backend) From(ctx context.Context) netip.Addr {
+	return throttle.PeerAddr(ctx, s.TrustedProxies)
+}
+
+// Checked counts a check.
+func (s *Backend) Checked(method metrics.CheckMethod, a engine.Answer, err error) {
+	s.Metrics.Checked(method, a, err)
+	if err == nil {
+		s.Series.Checks.Add(1)
+	}
+}
+
+// Status converts an error to the status for the caller. It logs errors that are
+// not in the table; they are not logged elsewhere.
+func (s *Backend) Status(ctx context.Context, method string, err error) error {
+	if err == nil {
+		return nil
+	}
+	if inner, ok := errors.AsType[wire.StatusError](err); ok { // from gRPC or an interceptor
+		return wire.PlainStatus(err, inner)
+	}
+	v, known := wire.Classify(err)
+	if stopped, ok := errors.AsType[*store.StorageError](err); !known && ok && stopped.Op == "writing" {
+		// A read was under way when the database stopped. Another member can answer it, and
+		// the node logs the reason as it ends.
+		err = &replica.UnavailableError{Msg: "the node stopped", RetryAfter: time.Second}
+		v, known = wire.Classify(err)
+	}
+	if !known {
+		s.Log.LogAttrs(ctx, slog.LevelError, "request failed",
+			slog.String("request_id", RequestID(ctx)), slog.String("method", method), slog.Any("error", err))
+		return status.Errorf(codes.Internal, "internal error; find it in the log of the server with request id %s", RequestID(ctx))
+	}
+	msg := err.Error()
+	if full, ok := errors.AsType[*store.DiskFullError](err); ok && full.Dir != "" && CallerName(ctx) == "" {
+		msg = strings.ReplaceAll(msg, full.Dir, "this server") // anonymous callers must not learn the directory of the data
+	}
+	return v.Status(wire.Shorten(msg)).Err()
+}
+
+// StartSpan starts a span for one part of a request. end ends it.
+func (s *Backend) StartSpan(ctx context.Context, name string) (_ context.Context, end func()) {
+	if s.Tracer == nil {
+		return ctx, func() {}
+	}
+	ctx, span := s.Tracer.Start(ctx, name)
+	return ctx, func() { span.End() }
+}

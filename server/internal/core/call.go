@@ -1,0 +1,115 @@
+package core
+
+import (
+	"context"
+	"log/slog"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/authzed/authzed-go/pkg/responsemeta"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/decisions"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/turns"
+)
+
+// Call holds the data that the interceptors and handlers of one call share.
+type Call struct {
+	ID     string // request ID
+	Method string
+	Start  time.Time
+	Caller string // set by authentication
+	Role   uint8  // the server.Role of the caller
+	Trace  string // of the check's walk through the graph, for the log of slow checks
+
+	Stream    bool         // the call has more than one message each way
+	Staleness atomic.Int64 // age in milliseconds of the state that was read, plus 1; 0 if no state was read, or one at a revision of the caller's choice
+
+	by     turns.Caller                     // the caller as the scheduler knows it; set by CallerOf
+	Turn   turns.Turn                       // the place of the call in the queue for the processors
+	Waited atomic.Int64                     // nanoseconds that a stream has waited for its client
+	Lookup atomic.Pointer[slog.Attr]        // the cost of the lookup, if it was slow
+	Found  atomic.Pointer[decisions.Record] // of a lookup, for the decision log
+
+	Committed atomic.Pointer[Written] // what an import has written so far
+
+	checked bool // the call is a check that was answered
+	reads   int  // reads of the store for the answer
+	recalls int  // answers from the cache that were used
+}
+
+// Answered records the cost of the answer to a check.
+func (c *Call) Answered(a engine.Answer) {
+	if c != nil {
+		c.checked, c.reads, c.recalls = true, a.Reads-a.Recalls, a.Recalls
+	}
+}
+
+// Busy returns how long the server has worked for the call. It leaves out the time
+// that a stream waits for its client, because a stream lasts as long as its client
+// wants.
+func (c *Call) Busy() time.Duration {
+	return time.Since(c.Start) - time.Duration(c.Waited.Load())
+}
+
+// Trailer returns the metadata that every response has. It is built in one step,
+// because gRPC copies the metadata with every addition. Pemba does not dispatch to
+// other nodes, so the number of dispatched operations is that of reads, and the
+// number of cached operations is that of answers from the cache.
+func (c *Call) Trailer() metadata.MD {
+	values := []string{c.ID, "", "", ""} // one allocation for all values
+	id := values[:1:1]
+	md := make(metadata.MD, 5)
+	md[string(responsemeta.RequestID)], md[string(responsemeta.RequestIDLegacy)] = id, id
+	if c.checked {
+		values[1], values[2] = strconv.Itoa(c.reads), strconv.Itoa(c.recalls)
+		md[string(responsemeta.DispatchedOperationsCount)] = values[1:2:2]
+		md[string(responsemeta.CachedOperationsCount)] = values[2:3:3]
+	}
+	if age := c.Staleness.Load(); age != 0 {
+		values[3] = strconv.FormatInt(age-1, 10)
+		md[StalenessKey] = values[3:]
+	}
+	return md
+}
+
+type CallKey struct{}
+
+// CallContext is the context of a call. It holds the call, to save an allocation.
+type CallContext struct {
+	context.Context
+	Call Call
+}
+
+// Value implements context.Context.
+func (c *CallContext) Value(key any) any {
+	if key == (CallKey{}) || key == (replica.ReaderKey{}) {
+		return &c.Call
+	}
+	return c.Context.Value(key)
+}
+
+// CallOf returns the call that ctx belongs to, or nil.
+func CallOf(ctx context.Context) *Call {
+	c, _ := ctx.Value(CallKey{}).(*Call)
+	return c
+}
+
+// RequestID returns the request ID of ctx, or "".
+func RequestID(ctx context.Context) string {
+	if c := CallOf(ctx); c != nil {
+		return c.ID
+	}
+	return ""
+}
+
+// CallerName returns the name of the caller, or "" if it is unknown.
+func CallerName(ctx context.Context) string {
+	if c := CallOf(ctx); c != nil {
+		return c.Caller
+	}
+	return ""
+}

@@ -1,0 +1,74 @@
+package core
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// CheckFilter returns an error if a filter has names that the schema does not
+// define, or a permission instead of a relation.
+func CheckFilter(s *schema.Schema, f store.Filter) error {
+	if f.ResourceType != "" {
+		if err := checkFilterNames(s, f.ResourceType, f.Relation, true); err != nil {
+			return err
+		}
+	}
+	if sub := f.Subject; sub != nil {
+		relation := ""
+		if sub.Relation != nil {
+			relation = *sub.Relation
+		}
+		return checkFilterNames(s, sub.Type, relation, false)
+	}
+	return nil
+}
+
+// CheckFilters returns an error if a filter or a delete does not fit the newest schema.
+// What the filters select is determined later, when the transaction is applied.
+func (s *Backend) CheckFilters(ctx context.Context, tx *store.Transaction) error {
+	if err := s.CheckDeletes(ctx, tx.Updates); err != nil {
+		return err
+	}
+	if len(tx.Preconditions)+len(tx.Deletes) == 0 {
+		return nil
+	}
+	a, err := s.NewReadView(ctx, wire.FullyConsistent, nil)
+	if err != nil {
+		return err
+	}
+	defer a.Close()
+	for _, d := range tx.Deletes {
+		if err := CheckFilter(a.Engine.Schema, d.Filter); err != nil {
+			return err
+		}
+		if err := a.checkDeleteFilter(ctx, d.Filter); err != nil {
+			return err
+		}
+	}
+	for i, p := range tx.Preconditions {
+		if err := CheckFilter(a.Engine.Schema, p.Filter); err != nil {
+			return fmt.Errorf("precondition %d: %w", i, err)
+		}
+	}
+	return nil
+}
+
+// checkFilterNames looks up a type and, if it is given, the relation.
+func checkFilterNames(s *schema.Schema, typeName, relation string, stored bool) error {
+	if relation == "" {
+		return engine.CheckType(s, typeName)
+	}
+	r, err := engine.Resolve(s, typeName, relation)
+	if err != nil {
+		return err
+	}
+	if stored && r.IsPermission() {
+		return &wire.NotRelationError{TypeName: typeName, Permission: relation}
+	}
+	return nil
+}

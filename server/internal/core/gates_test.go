@@ -1,0 +1,31 @@
+package core
+
+import (
+	"context"
+	"runtime"
+	"runtime/debug"
+	"testing"
+	"time"
+)
+
+// TestMemoryGateOpens uses up memory and frees it again, while the runtime has no
+// reason to collect garbage. The gate must open nevertheless.
+func TestMemoryGateOpens(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // simulates a server that allocates nothing
+	const much = 256 << 20
+	ballast := make([]byte, much)
+	runtime.GC()
+	g := &MemoryGate{limit: much, made: time.Now().Add(-time.Minute)}
+	if g.Check(false) == nil {
+		t.Fatal("memory is full, and calls are let in")
+	}
+	runtime.KeepAlive(ballast) // can be freed from here on
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for g.Check(true) != nil {
+		if ctx.Err() != nil {
+			t.Fatal("memory is free, and calls are refused")
+		}
+		runtime.Gosched()
+	}
+}

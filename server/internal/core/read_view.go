@@ -1,0 +1,173 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// ReadView is the data that one request reads: a snapshot, and an engine that
+// answers from it. It must be closed.
+type ReadView struct {
+	Snap   *replica.Snapshot
+	Engine engine.Engine
+}
+
+// Close releases the snapshot.
+func (a *ReadView) Close() { a.Snap.Close() }
+
+// Token returns the token of the snapshot.
+func (a *ReadView) Token() *v1.ZedToken { return wire.FromToken(a.Snap.Token()) }
+
+// NewReadView returns a view with the requested consistency. caveatContext can be
+// nil.
+func (s *Backend) NewReadView(ctx context.Context, consistency *v1.Consistency, caveatContext *structpb.Struct) (*ReadView, error) {
+	values, err := wire.ToContext(caveatContext, s.Limits.Context)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.refuseStaleImport(ctx, consistency); err != nil {
+		return nil, err
+	}
+	snap, err := s.Snapshot(ctx, consistency)
+	if err != nil {
+		return nil, err
+	}
+	a, err := s.ViewOfSnapshot(snap, s.Now(), values)
+	if err == nil && s.suspended(ctx, a.Engine.Schema) {
+		a.Close()
+		return nil, errSuspended
+	}
+	return a, err
+}
+
+// ResumeReadView is NewReadView for a request that can have a cursor. With a
+// cursor, the revision and the time come from the cursor, and consistency is
+// ignored. ResumeReadView also returns the cursors for the request and the place
+// after which to continue ("" for the start).
+func (s *Backend) ResumeReadView(ctx context.Context, r wire.PagedRequest, consistency *v1.Consistency, cursor *v1.Cursor, caveatContext *structpb.Struct) (*ReadView, *wire.Cursors, string, error) {
+	if cursor == nil {
+		a, err := s.NewReadView(ctx, consistency, caveatContext)
+		if err != nil {
+			return nil, nil, "", err
+		}
+		return a, wire.NewCursors(r, a.Engine.Now, a.Snap.Token()), "", nil
+	}
+	values, err := wire.ToContext(caveatContext, s.Limits.Context)
+	if err != nil {
+		return nil, nil, "", err
+	}
+	c, after, err := wire.ParseCursor(r, cursor.Token)
+	if err != nil {
+		return nil, nil, "", err
+	}
+	rev, err := s.Replica.ParseToken(c.Token)
+	if err != nil {
+		return nil, nil, "", err
+	}
+	if err := s.refuseStaleImport(ctx, nil); err != nil {
+		return nil, nil, "", err
+	}
+	snap, err := s.Replica.SnapshotAt(rev)
+	if err != nil {
+		return nil, nil, "", err
+	}
+	a, err := s.ViewOfSnapshot(snap, c.Now, values)
+	return a, c, after, err
+}
+
+// ViewOfSnapshot returns a view of a snapshot. It closes the snapshot if that
+// fails.
+func (s *Backend) ViewOfSnapshot(snap *replica.Snapshot, now time.Time, values map[string]any) (*ReadView, error) {
+	current, err := snap.Schema()
+	if errors.Is(err, store.ErrNoSchema) {
+		current, err = &schema.Schema{}, nil // an empty schema gives the right errors: unknown types
+	}
+	if err != nil {
+		snap.Close()
+		return nil, err
+	}
+	a := &ReadView{snap, s.Engine}
+	a.Engine.Schema, a.Engine.Reader, a.Engine.Now, a.Engine.Context = current, snap, now, values
+	return a, nil
+}
+
+// Snapshot returns a snapshot with the requested consistency.
+func (s *Backend) Snapshot(ctx context.Context, consistency *v1.Consistency) (*replica.Snapshot, error) {
+	c, err := wire.ToConsistency(consistency)
+	if err != nil {
+		return nil, err
+	}
+	ctx, end := s.StartSpan(ctx, "replica.Snapshot")
+	defer end()
+	start := time.Now()
+	snap, err := s.Replica.Snapshot(ctx, c)
+	s.Metrics.Waited.Observe(time.Since(start).Seconds())
+	if c.Mode != replica.AtLeastAsFresh {
+		return snap, err
+	}
+	if mismatch, ok := errors.AsType[*replica.TokenError](err); !ok || mismatch.Fault == replica.TokenGarbage {
+		return snap, err
+	}
+	if s.Mismatched != nil {
+		return s.Replica.Snapshot(ctx, *s.Mismatched)
+	}
+	return nil, err
+}
+
+// Now returns the time for a request, with the precision that cursors have.
+func (s *Backend) Now() time.Time { return s.Clock().UTC().Truncate(time.Microsecond) }
+
+// NewestSchema returns the newest schema that this node has applied.
+func (s *Backend) NewestSchema(ctx context.Context) (*schema.Schema, error) {
+	a, err := s.NewReadView(ctx, nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer a.Close()
+	return a.Engine.Schema, nil
+}
+
+// readPause is the number of relationships that are read between two pauses.
+const readPause = 128
+
+// Relationships calls each for every relationship that a filter selects and that
+// has not expired. It starts after the place of a cursor, and stops when each
+// returns false or an error.
+func (a *ReadView) Relationships(ctx context.Context, f store.Filter, place string, each func(engine.Relationship) (bool, error)) error {
+	var after *engine.Relationship
+	if place != "" {
+		last, err := engine.ParseRelationship(place)
+		if err != nil {
+			return wire.ErrMalformedCursor
+		}
+		after = &last
+	}
+	n := 0
+	for r, err := range a.Snap.Relationships(ctx, f, after) {
+		if err != nil {
+			return err
+		}
+		if n++; n%readPause == 0 {
+			if err := Pause(ctx); err != nil {
+				return err
+			}
+		}
+		if !r.Trait.Alive(a.Engine.Now) {
+			continue
+		}
+		if more, err := each(r); err != nil || !more {
+			return err
+		}
+	}
+	return nil
+}

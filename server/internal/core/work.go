@@ -1,0 +1,63 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"hash/maphash"
+	"strconv"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/pemba-authz/pemba/server/internal/throttle"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/turns"
+)
+
+// Kinds of work. Long work can take many milliseconds; streams count as long,
+// because they may also wait for their client. Short work that takes too long
+// becomes long work.
+const (
+	ShortWork = false
+	LongWork  = true
+)
+
+// Work waits until the call of ctx may use a processor. The caller must call done
+// at the end. Until then, the call may wait only for its client, because it would
+// otherwise block others.
+func (s *Backend) Work(ctx context.Context, isLong bool) (done func(), err error) {
+	c := CallOf(ctx)
+	if c == nil || c.Turn.Entered() {
+		return func() {}, nil
+	}
+	err = s.turns.Enter(ctx, &c.Turn, s.CallerOf(ctx), isLong)
+	if full, ok := errors.AsType[*turns.FullError](err); ok {
+		err = s.Overloaded(&wire.Denial{Code: codes.ResourceExhausted, Why: "share", Msg: full.Error(), Retry: full.Retry})
+	}
+	return c.Turn.Leave, err
+}
+
+// Pause lets other calls continue if it is their turn.
+func Pause(ctx context.Context) error {
+	if c := CallOf(ctx); c != nil {
+		return c.Turn.Pause(ctx)
+	}
+	return ctx.Err()
+}
+
+// CallerOf returns the caller for fair scheduling: the name of the key or person,
+// and the network of the address.
+func (s *Backend) CallerOf(ctx context.Context) turns.Caller {
+	c := CallOf(ctx)
+	if !c.by.Address.IsValid() {
+		c.by = turns.Caller{Key: c.Caller, Address: throttle.Network(s.From(ctx)).Addr()}
+		if c.Caller == PresharedName { // all preshared keys have the same name, so add a hash to distinguish them
+			c.by.Key += strconv.FormatUint(maphash.String(s.seed, wire.Header(ctx, "authorization")), 36)
+		}
+	}
+	return c.by
+}
+
+// PresharedName is the name of all keys that were given without a name. Because
+// they share it, a client can change its key and still retry earlier requests with
+// their idempotency keys.
+const PresharedName = "preshared"

@@ -1,0 +1,128 @@
+package metrics
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// storeCollector collects the metrics of writes and of the database. The label
+// level has at most seven values.
+type storeCollector struct {
+	measures []measured
+	levels   []levelGauge
+	gauges   []gauge
+}
+
+// measured is a histogram from the status of the replica.
+type measured struct {
+	desc  *prometheus.Desc
+	value func(*replica.Measures) replica.Distribution
+}
+
+// levelGauge is a value of each level of the database.
+type levelGauge struct {
+	desc  *prometheus.Desc
+	value func(store.Level) float64
+}
+
+func newStoreCollector() *storeCollector {
+	c := &storeCollector{}
+	measure := func(name, help string, value func(*replica.Measures) replica.Distribution) {
+		c.measures = append(c.measures, measured{prometheus.NewDesc(name, help, nil, nil), value})
+	}
+	measure("pemba_raft_log_seconds", "How long it took to write a batch of entries to the log of this node.",
+		func(m *replica.Measures) replica.Distribution { return m.LogSeconds })
+	measure("pemba_raft_log_entries", "Log entries that were written in one batch.",
+		func(m *replica.Measures) replica.Distribution { return m.LogEntries })
+	measure("pemba_apply_seconds", "How long it took to apply a batch of entries.",
+		func(m *replica.Measures) replica.Distribution { return m.ApplySeconds })
+	measure("pemba_apply_entries", "Entries that were applied in one batch.",
+		func(m *replica.Measures) replica.Distribution { return m.ApplyEntries })
+	level := func(name, help string, value func(store.Level) float64) {
+		c.levels = append(c.levels, levelGauge{prometheus.NewDesc(name, help, []string{"level"}, nil), value})
+	}
+	level("pemba_badger_tables", "Tables of a level.", func(l store.Level) float64 { return float64(l.Tables) })
+	level("pemba_badger_level_bytes", "Size of the tables of a level.", func(l store.Level) float64 { return float64(l.Bytes) })
+	level("pemba_badger_stale_bytes", "Size of the old versions in a level, which can no longer be read.", func(l store.Level) float64 { return float64(l.StaleBytes) })
+	level("pemba_badger_compaction_score", "How much a level needs to be compacted; from 1 on it is due.", func(l store.Level) float64 { return l.Score })
+	add := func(kind prometheus.ValueType, name, help string, value func(replica.Status) float64) {
+		c.gauges = append(c.gauges, gauge{prometheus.NewDesc(name, help, nil, nil), kind, value})
+	}
+	const g, n = prometheus.GaugeValue, prometheus.CounterValue
+	add(g, "pemba_badger_memtables", "Memtables in use or waiting to be written; 0 in memory.",
+		func(s replica.Status) float64 { return float64(s.Store.Internals.Memtables) })
+	add(g, "pemba_badger_stall_tables", "Number of tables in level 0 at which writes start to wait.",
+		func(s replica.Status) float64 { return float64(s.Store.Internals.Stall) })
+	add(g, "pemba_badger_stalled", "1 while writes wait because level 0 has too many tables.", func(s replica.Status) float64 {
+		in := s.Store.Internals
+		return Bool(len(in.Levels) > 0 && in.Stall > 0 && in.Levels[0].Tables >= in.Stall)
+	})
+	add(n, "pemba_cache_answer_hits_total", "Cached answers that were still valid.",
+		func(s replica.Status) float64 { return float64(s.Store.Cache.Answers.Hits) })
+	add(n, "pemba_cache_answer_misses_total", "Answers that were not in the cache.",
+		func(s replica.Status) float64 { return float64(s.Store.Cache.Answers.Misses) })
+	add(n, "pemba_cache_answer_stale_total", "Cached answers that were no longer valid.",
+		func(s replica.Status) float64 { return float64(s.Store.Cache.Answers.Stale) })
+	add(n, "pemba_cache_answer_evictions_total", "Cached answers that were dropped to make room.",
+		func(s replica.Status) float64 { return float64(s.Store.Cache.Answers.Evictions) })
+	add(g, "pemba_cache_answer_bytes", "Memory of the cached answers; part of the cache.",
+		func(s replica.Status) float64 { return float64(s.Store.Cache.Answers.Bytes) })
+	describeVerification(add)
+	return c
+}
+
+// describeVerification adds the metrics of the verification of the stored data.
+func describeVerification(add func(kind prometheus.ValueType, name, help string, value func(replica.Status) float64)) {
+	const g, n = prometheus.GaugeValue, prometheus.CounterValue
+	add(g, "pemba_store_damaged", "1 when the stored data are damaged, so that the node refuses requests.",
+		func(s replica.Status) float64 { return Bool(s.Verification.Damage != "") })
+	add(g, "pemba_store_verified_age_seconds", "Time since the last verification that found no damage; if there was none, since the start of the node.",
+		func(s replica.Status) float64 {
+			last := s.Verification.Finished
+			if last.IsZero() {
+				last = s.Since
+			}
+			return max(time.Since(last), 0).Seconds()
+		})
+	add(g, "pemba_store_verify_interval_seconds", "Time between two verifications; 0 if they do not run automatically.",
+		func(s replica.Status) float64 { return s.Verification.Every.Seconds() })
+	add(g, "pemba_store_verify_running", "1 while a verification runs.", func(s replica.Status) float64 { return Bool(s.Verification.Running) })
+	add(g, "pemba_store_verify_progress", "Approximate progress of the running verification, from 0 to 1.", func(s replica.Status) float64 { return s.Verification.Progress })
+	add(n, "pemba_store_verify_passes_total", "Finished verifications, with or without damage.", func(s replica.Status) float64 { return float64(s.Verification.Passes) })
+}
+
+func (c *storeCollector) describe(out chan<- *prometheus.Desc) {
+	for _, m := range c.measures {
+		out <- m.desc
+	}
+	for _, l := range c.levels {
+		out <- l.desc
+	}
+	for _, g := range c.gauges {
+		out <- g.desc
+	}
+}
+
+func (c *storeCollector) collect(s *replica.Status, out chan<- prometheus.Metric) {
+	for _, m := range c.measures {
+		d := m.value(&s.Measures)
+		buckets := make(map[float64]uint64, len(d.Bounds))
+		for i, bound := range d.Bounds {
+			buckets[bound] = d.Counts[i]
+		}
+		out <- prometheus.MustNewConstHistogram(m.desc, d.Count, d.Sum, buckets)
+	}
+	for at, level := range s.Store.Internals.Levels {
+		for _, l := range c.levels {
+			out <- prometheus.MustNewConstMetric(l.desc, prometheus.GaugeValue, l.value(level), strconv.Itoa(at))
+		}
+	}
+	for _, g := range c.gauges {
+		out <- prometheus.MustNewConstMetric(g.desc, g.kind, g.value(*s))
+	}
+}

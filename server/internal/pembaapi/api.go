@@ -1,0 +1,21 @@
+// Package pembaapi serves pemba.v1: transactions, documents, explanations, revisions, backups
+// and cluster administration.
+package pembaapi
+
+import (
+	"google.golang.org/grpc"
+
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/core"
+)
+
+// Register adds the services to r. drain is called when an operator drains this node.
+func Register(r grpc.ServiceRegistrar, b *core.Backend, drain func()) {
+	pembav1.RegisterClusterServiceServer(r, &clusterService{Backend: b, drain: drain})
+	pembav1.RegisterExplainServiceServer(r, &explainService{Backend: b})
+	pembav1.RegisterRevisionServiceServer(r, &revisionService{Backend: b})
+	pembav1.RegisterTransactionServiceServer(r, &transactionService{Backend: b})
+	pembav1.RegisterDocumentServiceServer(r, &documentService{Backend: b})
+	pembav1.RegisterBackupServiceServer(r, &backupService{Backend: b})
+	pembav1.RegisterSchemaServiceServer(r, &schemaTextService{Backend: b})
+}

@@ -1,0 +1,74 @@
+package pembaapi
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/pemba-authz/pemba/engine"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/backup"
+	"github.com/pemba-authz/pemba/server/openfga"
+	"github.com/pemba-authz/pemba/server/portal"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// WriteBackup writes a snapshot as a backup, without revoked credentials and without
+// relationships that have expired at now. It sets the format and the schema of head.
+func WriteBackup(ctx context.Context, w *backup.Writer, snap *store.Snapshot, head backup.Head, now time.Time) error {
+	stores, err := openfga.HasStores(ctx, snap)
+	if err != nil {
+		return err
+	}
+	head.Format = backup.FormatFor(stores)
+	if current, err := snap.Schema(); err == nil {
+		head.Schema = current.Source()
+	} else if errors.Is(err, store.ErrNoSchema) {
+		head.Format = backup.FormatStores // the first that needs no schema
+	} else {
+		return err
+	}
+	for _, err := range snap.Documents(ctx, portal.ErasedPrefix, "") {
+		if err != nil {
+			return err
+		}
+		head.Format = backup.FormatRedactions
+	}
+	if err := w.Begin(head); err != nil {
+		return err
+	}
+	if err := writeBackupDocuments(ctx, w, snap, head.BackupKey); err != nil {
+		return err
+	}
+	return w.Finish(func(yield func(engine.Relationship, error) bool) {
+		for r, err := range snap.Relationships(ctx, store.Filter{}, nil) {
+			if (err != nil || r.Trait.Alive(now)) && !yield(r, err) {
+				return
+			}
+		}
+	})
+}
+
+// writeBackupDocuments writes the sealed documents, encrypted, and then the open ones.
+func writeBackupDocuments(ctx context.Context, w *backup.Writer, snap *store.Snapshot, publicKey string) error {
+	to, err := recipient(publicKey)
+	if err != nil {
+		return err
+	}
+	e := &documentExport{ctx: ctx, snap: &replica.Snapshot{Snapshot: snap}, send: func(page *pembav1.ExportDocumentsResponse) error {
+		if err := w.Document(&backup.Line{Sealed: page.Sealed, Count: int64(page.SealedDocuments)}); err != nil {
+			return err
+		}
+		for _, d := range page.Documents {
+			if err := w.Document(&backup.Line{Document: &backup.Document{Key: d.Key, Chain: d.Chain, Value: d.Value}}); err != nil {
+				return err
+			}
+		}
+		return nil
+	}}
+	if err := e.sealed(to); err != nil {
+		return err
+	}
+	return e.open()
+}

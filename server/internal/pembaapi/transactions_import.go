@@ -1,0 +1,49 @@
+package pembaapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// ImportTransaction writes a schema, relationships and a document at one revision.
+func (t *transactionService) ImportTransaction(ctx context.Context, r *pembav1.ImportTransactionRequest) (*pembav1.ImportTransactionResponse, error) {
+	shared := &v1.WriteRelationshipsRequest{Updates: r.Updates}
+	tx, err := t.ToTransaction(shared, len(r.Updates))
+	if err != nil {
+		if named := wire.Validate(shared); named != nil { // slower, but names the field
+			err = named
+		}
+		return nil, err
+	}
+	progress, err := toDocumentUpdate(r.Progress)
+	if err != nil {
+		return nil, fmt.Errorf("progress: %w", err)
+	}
+	tx.Schema, tx.Documents = r.Schema, []store.DocumentUpdate{progress}
+	if r.Schema == nil { // a retry would be checked against the schema that it wrote
+		if err := t.CheckDeletes(ctx, tx.Updates); err != nil {
+			return nil, err
+		}
+	}
+	if err := t.CheckSoleWriter(ctx, progress); err != nil {
+		return nil, err
+	}
+	result, err := t.ProposeOnce(ctx, tx, r.IdempotencyKey)
+	_, forLog := errors.AsType[*replica.TooLargeError](err)
+	if _, forStore := errors.AsType[*store.TransactionTooBigError](err); forLog || forStore {
+		return nil, status.Error(codes.OutOfRange, err.Error())
+	} else if err != nil {
+		return nil, err
+	}
+	return &pembav1.ImportTransactionResponse{WrittenAt: wire.FromToken(result.Token), DocumentVersion: uint64(result.Revision)}, nil
+}

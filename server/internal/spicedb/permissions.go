@@ -1,0 +1,121 @@
+package spicedb
+
+import (
+	"context"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/metrics"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+)
+
+// permissionsService is authzed.api.v1.PermissionsService. Its methods are in
+// permissions*.go (checks, expansions and lookups) and relationships*.go.
+type permissionsService struct {
+	v1.UnimplementedPermissionsServiceServer
+	*API
+}
+
+// CheckPermission answers one check.
+func (p *permissionsService) CheckPermission(ctx context.Context, r *v1.CheckPermissionRequest) (*v1.CheckPermissionResponse, error) {
+	q, err := wire.ToCheck(r)
+	if err != nil {
+		return nil, err
+	}
+	a, err := p.NewReadView(ctx, r.Consistency, r.Context)
+	if err != nil {
+		return nil, err
+	}
+	defer a.Close()
+	done, err := p.Work(ctx, core.ShortWork)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	if legacy := wantsLegacyTrace(ctx); (legacy || r.WithTracing) && p.Access.MayTrace(ctx) {
+		return p.tracedCheck(ctx, a, q, legacy)
+	}
+	ctx, end := p.StartSpan(ctx, "engine.Check")
+	begun := p.Decisions.Begin()
+	answer, held := p.fromSets(a, &q)
+	if !held {
+		answer, err = a.Engine.Check(ctx, q.Resource, q.Permission, q.Subject)
+	}
+	end()
+	p.Checked(metrics.SingleCheck, answer, err)
+	p.LogDecision(ctx, "check", a, q, answer, err, begun)
+	p.traceIfSlow(ctx, a, q)
+	if err != nil {
+		return nil, err
+	}
+	core.CallOf(ctx).Answered(answer)
+	return checkResponse(a, answer), nil
+}
+
+// fromSets answers a check from the permission sets of what the cluster follows, if they
+// say it for certain.
+func (s *API) fromSets(a *core.ReadView, q *wire.CheckQuestion) (engine.Answer, bool) {
+	if len(a.Engine.Context) > 0 {
+		return engine.Answer{}, false // which may be wrong, and has to be looked at
+	}
+	yes, known := s.held.Check(a.Snap, a.Engine.Schema, q.Resource, q.Permission, q.Subject)
+	answer := engine.Answer{Reads: 1, Recalls: 1}
+	if yes {
+		answer.State = engine.Yes
+	}
+	return answer, known
+}
+
+func checkResponse(a *core.ReadView, answer engine.Answer) *v1.CheckPermissionResponse {
+	return &v1.CheckPermissionResponse{
+		CheckedAt:         a.Token(),
+		Permissionship:    wire.FromState(answer.State),
+		PartialCaveatInfo: wire.FromMissing(answer.Missing),
+		OptionalExpiresAt: wire.FromTime(answer.Until),
+	}
+}
+
+// tracedCheck answers one check with its trace.
+func (p *permissionsService) tracedCheck(ctx context.Context, a *core.ReadView, q wire.CheckQuestion, legacy bool) (*v1.CheckPermissionResponse, error) {
+	begun := p.Decisions.Begin()
+	answer, trace, err := p.explain(ctx, a, q)
+	p.Checked(metrics.SingleCheck, answer, err)
+	p.LogDecision(ctx, "check", a, q, answer, err, begun)
+	if err != nil {
+		return nil, err
+	}
+	core.CallOf(ctx).Answered(answer)
+	if legacy {
+		setLegacyTrace(ctx, trace)
+	}
+	resp := checkResponse(a, answer)
+	resp.DebugTrace = trace
+	return resp, nil
+}
+
+// ExpandPermissionTree returns the tree of sets that a permission consists of.
+func (p *permissionsService) ExpandPermissionTree(ctx context.Context, r *v1.ExpandPermissionTreeRequest) (*v1.ExpandPermissionTreeResponse, error) {
+	resource, err := wire.ToObject(r.Resource, "resource")
+	if err != nil {
+		return nil, err
+	}
+	a, err := p.NewReadView(ctx, r.Consistency, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer a.Close()
+	done, err := p.Work(ctx, core.ShortWork)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	ctx, end := p.StartSpan(ctx, "engine.Expand")
+	tree, err := a.Engine.Expand(ctx, resource, r.Permission, false)
+	end()
+	if err != nil {
+		return nil, err
+	}
+	return &v1.ExpandPermissionTreeResponse{ExpandedAt: a.Token(), TreeRoot: wire.FromTree(tree)}, nil
+}

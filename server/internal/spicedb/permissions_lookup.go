@@ -1,0 +1,166 @@
+package spicedb
+
+import (
+	"context"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+)
+
+// LookupResources streams the resources on which the subject has the permission,
+// sorted by id.
+func (p *permissionsService) LookupResources(r *v1.LookupResourcesRequest, out grpc.ServerStreamingServer[v1.LookupResourcesResponse]) error {
+	return p.lookUpResources(out.Context(), r, func(found engine.Resource, at *lookedUp) error {
+		return out.Send(&v1.LookupResourcesResponse{
+			LookedUpAt: at.token, ResourceObjectId: found.ID,
+			Permissionship: wire.FromFoundState(found.State), PartialCaveatInfo: wire.FromMissing(found.Missing),
+			AfterResultCursor: at.cursors.At(found.Place()),
+		})
+	})
+}
+
+// lookedUp holds the parts that all results of a lookup have in common.
+type lookedUp struct {
+	token   *v1.ZedToken
+	cursors *wire.Cursors
+}
+
+// lookUpResources calls send for each resource on which the subject has the
+// permission, sorted by id.
+func (p *permissionsService) lookUpResources(ctx context.Context, r *v1.LookupResourcesRequest, send func(engine.Resource, *lookedUp) error) error {
+	if err := wire.CheckLimit(r.OptionalLimit, p.Limits.PageLimit); err != nil {
+		return err
+	}
+	subject, err := wire.ToSubject(r.Subject, "subject")
+	if err != nil {
+		return err
+	}
+	a, cursors, after, err := p.ResumeReadView(ctx, r, r.Consistency, r.OptionalCursor, r.Context)
+	if err != nil {
+		return err
+	}
+	defer a.Close()
+	done, err := p.Work(ctx, core.LongWork)
+	if err != nil {
+		return err
+	}
+	defer done()
+	l := p.newSearch(a, r, r.OptionalLimit, func(slowest string) wire.CheckQuestion {
+		return wire.CheckQuestion{Resource: engine.Object{Type: r.ResourceObjectType, ID: slowest}, Permission: r.Permission, Subject: subject}
+	})
+	defer l.end(ctx)
+	found, err := findIn(ctx, l, cursors, after, func(ctx context.Context) (*engine.ResourceCandidates, error) {
+		if len(a.Engine.Context) == 0 {
+			if known := p.held.Resources(a.Snap, a.Engine.Schema, r.ResourceObjectType, r.Permission, subject); known != nil {
+				l.cost.Candidates = known.Len()
+				return known, nil
+			}
+		}
+		return a.Engine.ResourceCandidates(ctx, r.ResourceObjectType, r.Permission, subject)
+	})
+	if err != nil {
+		return err
+	}
+	ctx, end := l.checking(ctx)
+	defer end()
+	at := &lookedUp{a.Token(), cursors}
+	for resource, err := range found.Results(ctx, &a.Engine, after) {
+		if err != nil && r.WithDebug && p.Access.MayTrace(ctx) {
+			err = p.withCycle(ctx, a, wire.CheckQuestion{Resource: engine.Object{Type: r.ResourceObjectType, ID: resource.ID}, Permission: r.Permission, Subject: subject}, err)
+		}
+		if err != nil {
+			return err
+		}
+		if err := l.count(); err != nil {
+			return err
+		}
+		if err := send(resource, at); err != nil {
+			return err
+		}
+		if l.sent == int(r.OptionalLimit) {
+			return nil
+		}
+	}
+	l.keep = nil
+	return nil
+}
+
+// LookupSubjects streams the subjects that have the permission on the resource: the
+// wildcard first, then by id.
+func (p *permissionsService) LookupSubjects(r *v1.LookupSubjectsRequest, out grpc.ServerStreamingServer[v1.LookupSubjectsResponse]) error {
+	return p.lookUpSubjects(out.Context(), r, func(found engine.SubjectResult, at *lookedUp) error {
+		resp := wire.FromFoundSubject(found)
+		resp.LookedUpAt, resp.AfterResultCursor = at.token, at.cursors.At(found.Place())
+		return out.Send(resp)
+	})
+}
+
+// lookUpSubjects calls send for each subject that has the permission on the
+// resource: the wildcard first, then by id.
+func (p *permissionsService) lookUpSubjects(ctx context.Context, r *v1.LookupSubjectsRequest, send func(engine.SubjectResult, *lookedUp) error) error {
+	if err := wire.CheckLimit(r.OptionalConcreteLimit, p.Limits.PageLimit); err != nil {
+		return err
+	}
+	resource, err := wire.ToObject(r.Resource, "resource")
+	if err != nil {
+		return err
+	}
+	a, cursors, after, err := p.ResumeReadView(ctx, r, r.Consistency, r.OptionalCursor, r.Context)
+	if err != nil {
+		return err
+	}
+	defer a.Close()
+	done, err := p.Work(ctx, core.LongWork)
+	if err != nil {
+		return err
+	}
+	defer done()
+	l := p.newSearch(a, r, r.OptionalConcreteLimit, func(slowest string) wire.CheckQuestion {
+		return wire.CheckQuestion{Resource: resource, Permission: r.Permission, Subject: engine.Subject{
+			Object: engine.Object{Type: r.SubjectObjectType, ID: slowest}, Relation: r.OptionalSubjectRelation,
+		}}
+	})
+	defer l.end(ctx)
+	found, err := findIn(ctx, l, cursors, after, func(ctx context.Context) (*engine.SubjectCandidates, error) {
+		if len(a.Engine.Context) == 0 && r.OptionalSubjectRelation == "" {
+			if known := p.held.Subjects(a.Snap, a.Engine.Schema, resource, r.Permission, r.SubjectObjectType); known != nil {
+				l.cost.Candidates = known.Len()
+				return known, nil
+			}
+		}
+		return a.Engine.SubjectCandidates(ctx, resource, r.Permission, r.SubjectObjectType, r.OptionalSubjectRelation)
+	})
+	if err != nil {
+		return err
+	}
+	ctx, end := l.checking(ctx)
+	defer end()
+	concrete, at := uint32(0), &lookedUp{a.Token(), cursors}
+	for subject, err := range found.Results(ctx, &a.Engine, after) {
+		if err != nil {
+			return err
+		}
+		wildcard := subject.ID == engine.Wildcard
+		if wildcard && r.WildcardOption == v1.LookupSubjectsRequest_WILDCARD_OPTION_EXCLUDE_WILDCARDS {
+			continue
+		}
+		if err := l.count(); err != nil {
+			return err
+		}
+		if err := send(subject, at); err != nil {
+			return err
+		}
+		if wildcard {
+			continue
+		}
+		if concrete++; concrete == r.OptionalConcreteLimit {
+			return nil
+		}
+	}
+	l.keep = nil
+	return nil
+}

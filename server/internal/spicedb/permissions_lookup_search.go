@@ -1,0 +1,141 @@
+package spicedb
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/decisions"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+)
+
+// search holds the state and the cost of one lookup.
+type search struct {
+	*API
+	asked    *core.ReadView
+	request  wire.PagedRequest
+	limit    uint32
+	question func(id string) wire.CheckQuestion // returns the check of a candidate
+
+	begun   time.Time
+	cost    engine.LookupCost
+	finding time.Duration
+	kept    bool // the candidates come from an earlier page
+	sent    int
+	most    int    // largest number of results in one answer
+	keep    func() // keeps the candidates if the caller stops early; nil if they are already kept or not needed again
+	trace   string // of the check with the most reads, if the lookup was slow
+}
+
+// newSearch starts to measure a lookup. It also changes the limits of a.
+func (s *API) newSearch(a *core.ReadView, r wire.PagedRequest, limit uint32, question func(id string) wire.CheckQuestion) *search {
+	l := &search{API: s, asked: a, request: r, limit: limit, question: question, begun: time.Now()}
+	a.Engine.Cost = &l.cost
+	// The configured limit applies to results. The first page of a large set can
+	// need more candidates than that, which is no reason to refuse it.
+	if l.most = a.Engine.Limits.Candidates; l.most <= 0 {
+		l.most = defaultResults
+	}
+	a.Engine.Limits.Candidates = engine.MostSets
+	return l
+}
+
+// defaultResults is the largest number of results of one lookup if no limit is
+// configured.
+const defaultResults = 1_000_000
+
+// count counts a result before it is sent.
+func (l *search) count() error {
+	if l.sent >= l.most {
+		return &engine.LimitError{
+			What: "results in one answer (read them in pages, by a limit and the cursor of the last result)", Limit: int64(l.most),
+			Setting: l.asked.Engine.Limits.CandidatesSetting,
+		}
+	}
+	l.sent++
+	return nil
+}
+
+// findIn returns the candidates of a lookup.
+func findIn[C candidates](ctx context.Context, l *search, of *wire.Cursors, after string, find func(context.Context) (C, error)) (C, error) {
+	ctx, end := l.StartSpan(ctx, "engine.Candidates")
+	defer end()
+	start := time.Now()
+	found, err := candidatesOf(ctx, l, of, after, func() (C, error) { return find(ctx) })
+	l.finding = time.Since(start)
+	trace.SpanFromContext(ctx).SetAttributes(
+		attribute.Int("pemba.candidates", l.cost.Candidates), attribute.Int("pemba.reads", l.cost.Finding), attribute.Bool("pemba.kept", l.kept))
+	return found, err
+}
+
+// checking starts the span in which the candidates are checked and sent.
+func (l *search) checking(ctx context.Context) (context.Context, func()) {
+	ctx, end := l.StartSpan(ctx, "engine.Results")
+	return ctx, func() {
+		trace.SpanFromContext(ctx).SetAttributes(
+			attribute.Int("pemba.checks", l.cost.Checks), attribute.Int("pemba.reads", l.cost.Checking), attribute.Int("pemba.results", l.sent))
+		end()
+	}
+}
+
+// end records the cost of the lookup. If the lookup was slow, end also repeats the
+// check with the most reads to get its trace, for the log line of the call.
+func (l *search) end(ctx context.Context) {
+	if l.keep != nil {
+		l.keep()
+	}
+	l.Metrics.LookedUp.Add(float64(l.sent))
+	l.Metrics.LookupCandidates.Add(float64(l.cost.Candidates))
+	l.Metrics.LookupChecks.Add(float64(l.cost.Checks))
+	l.Metrics.LookupReads.Observe(float64(l.cost.Finding + l.cost.Checking))
+	c := core.CallOf(ctx)
+	if c == nil {
+		return
+	}
+	l.noteLookup(c)
+	if c.Busy() < l.Limits.Slow {
+		return
+	}
+	if l.cost.Slowest != "" {
+		l.trace = l.slowTrace(ctx, l.asked, l.question(l.cost.Slowest))
+	}
+	c.Lookup.Store(new(l.attr()))
+}
+
+// attr returns the cost of a slow lookup for the log.
+func (l *search) attr() slog.Attr {
+	attrs := []any{
+		slog.Int("candidates", l.cost.Candidates), slog.Bool("kept", l.kept),
+		slog.Float64("finding_ms", float64(l.finding.Microseconds())/1000), slog.Int("finding_reads", l.cost.Finding),
+		slog.Int("checks", l.cost.Checks), slog.Int("check_reads", l.cost.Checking), slog.Int("results", l.sent),
+	}
+	if l.cost.Slowest != "" {
+		attrs = append(attrs, slog.String("slowest", l.cost.Slowest), slog.Int("slowest_reads", l.cost.SlowestReads))
+	}
+	if l.trace != "" {
+		attrs = append(attrs, slog.String("trace", l.trace))
+	}
+	return slog.Group("lookup", attrs...)
+}
+
+// noteLookup stores the result of a lookup until its call ends. Only then it is
+// known whether the lookup was complete.
+func (l *search) noteLookup(c *core.Call) {
+	if l.Decisions == nil {
+		return
+	}
+	q := l.question("")
+	r := &decisions.Record{
+		Time: l.begun, Call: "lookup_subjects", Request: c.ID, Caller: c.Caller,
+		Resource: q.Resource, Permission: q.Permission, Subject: q.Subject, Revision: uint64(l.asked.Snap.Revision()), Results: l.sent,
+	}
+	if q.Resource.ID == "" {
+		r.Call = "lookup_resources"
+	}
+	c.Found.Store(r)
+}

@@ -1,0 +1,82 @@
+package spicedb
+
+import (
+	"context"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// filterOf converts the filter of a request, and checks it against the schema.
+func filterOf(s *schema.Schema, f *v1.RelationshipFilter) (store.Filter, error) {
+	out, err := wire.ToFilter(f)
+	if err == nil {
+		err = core.CheckFilter(s, out)
+	}
+	return out, err
+}
+
+// ReadRelationships streams the relationships that a filter selects and that have
+// not expired, in the order of the index that fits the filter.
+func (p *permissionsService) ReadRelationships(r *v1.ReadRelationshipsRequest, out grpc.ServerStreamingServer[v1.ReadRelationshipsResponse]) error {
+	if err := wire.CheckLimit(r.OptionalLimit, p.Limits.PageLimit); err != nil {
+		return err
+	}
+	if _, err := wire.ToFilter(r.RelationshipFilter); err != nil {
+		return err
+	}
+	a, cursors, place, err := p.ResumeReadView(out.Context(), r, r.Consistency, r.OptionalCursor, nil)
+	if err != nil {
+		return err
+	}
+	defer a.Close()
+	done, err := p.Work(out.Context(), core.LongWork)
+	if err != nil {
+		return err
+	}
+	defer done()
+	filter, err := filterOf(a.Engine.Schema, r.RelationshipFilter)
+	if err != nil {
+		return err
+	}
+	sent, token := uint32(0), a.Token()
+	return a.Relationships(out.Context(), filter, place, func(found engine.Relationship) (bool, error) {
+		relationship, err := wire.Writable(a.Engine.Schema, found)
+		if err != nil {
+			return false, err
+		}
+		sent++
+		return sent != r.OptionalLimit, out.Send(&v1.ReadRelationshipsResponse{
+			ReadAt: token, Relationship: relationship, AfterResultCursor: cursors.At(found.Key().String()),
+		})
+	})
+}
+
+// WriteRelationships writes all updates or none.
+func (p *permissionsService) WriteRelationships(ctx context.Context, r *v1.WriteRelationshipsRequest) (*v1.WriteRelationshipsResponse, error) {
+	most := p.Limits.Updates
+	if len(r.Updates) > most && p.repeats.has(core.CallerName(ctx), r) {
+		most = len(r.Updates)
+	}
+	tx, err := p.ToTransaction(r, most)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.CheckFilters(ctx, &tx); err != nil {
+		return nil, err
+	}
+	if err := p.CheckNumbers(ctx, wire.OfUpdates(tx.Updates), nil); err != nil {
+		return nil, err
+	}
+	result, err := p.Propose(ctx, tx)
+	if err != nil {
+		return nil, err
+	}
+	return &v1.WriteRelationshipsResponse{WrittenAt: wire.FromToken(result.Token)}, nil
+}

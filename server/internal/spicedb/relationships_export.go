@@ -1,0 +1,82 @@
+package spicedb
+
+import (
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+const (
+	// exportPage is the default number of relationships in each message of an
+	// export.
+	exportPage = 1_000
+
+	// maxExportBytes is the size at which a message of an export is sent, even if
+	// it has fewer relationships. Clients accept messages of up to 4 MiB by
+	// default.
+	maxExportBytes = 2 << 20
+)
+
+// ExportBulkRelationships streams all relationships of one revision, or those that
+// a filter selects, with many in each message.
+func (p *permissionsService) ExportBulkRelationships(r *v1.ExportBulkRelationshipsRequest, out grpc.ServerStreamingServer[v1.ExportBulkRelationshipsResponse]) error {
+	if err := wire.CheckLimit(r.OptionalLimit, p.Limits.ExportPage); err != nil {
+		return err
+	}
+	ctx := out.Context()
+	a, cursors, place, err := p.ResumeReadView(ctx, r, r.Consistency, r.OptionalCursor, nil)
+	if err != nil {
+		return err
+	}
+	defer a.Close()
+	if len(metadata.ValueFromIncomingContext(ctx, wire.BackupHeader)) > 0 {
+		a.Engine.Now = p.Replica.ConfirmedTime(a.Engine.Now)
+	}
+	done, err := p.Work(ctx, core.LongWork)
+	if err != nil {
+		return err
+	}
+	defer done()
+	var filter store.Filter
+	if r.OptionalRelationshipFilter != nil {
+		if filter, err = filterOf(a.Engine.Schema, r.OptionalRelationshipFilter); err != nil {
+			return err
+		}
+	}
+	size := int(r.OptionalLimit)
+	if size == 0 {
+		size = min(exportPage, p.Limits.ExportPage)
+	}
+	var page []*v1.Relationship
+	var last engine.Relationship
+	bytes := 0
+	send := func() error {
+		err := out.Send(&v1.ExportBulkRelationshipsResponse{
+			Relationships: page, AfterResultCursor: cursors.At(last.Key().String()),
+		})
+		page, bytes = make([]*v1.Relationship, 0, size), 0
+		return err
+	}
+	err = a.Relationships(ctx, filter, place, func(found engine.Relationship) (bool, error) {
+		relationship, err := wire.Writable(a.Engine.Schema, found)
+		if err != nil {
+			return false, err
+		}
+		page, last = append(page, relationship), found
+		bytes += proto.Size(relationship)
+		if len(page) < size && bytes < maxExportBytes {
+			return true, nil
+		}
+		return true, send()
+	})
+	if err == nil && len(page) > 0 {
+		err = send()
+	}
+	return err
+}

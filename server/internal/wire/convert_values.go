@@ -1,0 +1,146 @@
+package wire
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/pemba-authz/pemba/engine/caveat"
+)
+
+// ToContext converts the caveat context of a request. limit is its largest size in
+// bytes.
+func ToContext(s *structpb.Struct, limit int) (map[string]any, error) {
+	if s == nil {
+		return nil, nil
+	}
+	if size := proto.Size(s); size > limit {
+		return nil, Invalid("the request's caveat context has %d bytes; at most %d are allowed (--max-caveat-context-size of the server)", size, limit)
+	}
+	m, err := ToMap(s)
+	if err != nil {
+		return nil, fmt.Errorf("context: %w", err)
+	}
+	return m, nil
+}
+
+// ToMap converts a struct, and returns nil if it has no fields. It refuses numbers
+// that JSON cannot express.
+func ToMap(s *structpb.Struct) (map[string]any, error) {
+	if len(s.GetFields()) == 0 {
+		return nil, nil
+	}
+	m := make(map[string]any, len(s.Fields))
+	for name, v := range s.Fields {
+		value, err := ToValue(v)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		m[name] = value
+	}
+	return m, nil
+}
+
+func ToValue(v *structpb.Value) (any, error) {
+	switch k := v.GetKind().(type) {
+	case *structpb.Value_NumberValue:
+		return numberOf(v)
+	case *structpb.Value_StringValue:
+		return stringOf(v, k.StringValue), nil
+	case *structpb.Value_BoolValue:
+		return k.BoolValue, nil
+	case *structpb.Value_StructValue:
+		m, err := ToMap(k.StructValue)
+		if m == nil && err == nil {
+			m = map[string]any{}
+		}
+		return m, err
+	case *structpb.Value_ListValue:
+		list := make([]any, len(k.ListValue.GetValues()))
+		for i, item := range k.ListValue.GetValues() {
+			var err error
+			if list[i], err = ToValue(item); err != nil {
+				return nil, fmt.Errorf("[%d]: %w", i, err)
+			}
+		}
+		return list, nil
+	}
+	return nil, nil
+}
+
+// FromMap converts stored values that come from ToMap. It returns nil for an empty
+// map.
+func FromMap(m map[string]any) (*structpb.Struct, error) {
+	if len(m) == 0 {
+		return nil, nil
+	}
+	v, err := structValue(m, readable)
+	return v.GetStructValue(), err
+}
+
+// FromValue converts a value outside of caveat contexts. Its numbers become
+// doubles.
+func FromValue(v any) (*structpb.Value, error) {
+	return structValue(v, func(n json.Number) (*structpb.Value, error) {
+		f, err := n.Float64()
+		return structpb.NewNumberValue(f), err
+	})
+}
+
+// structValue converts a value. number converts the numbers in it.
+func structValue(v any, number func(json.Number) (*structpb.Value, error)) (*structpb.Value, error) {
+	switch v := v.(type) {
+	case json.Number:
+		return number(v)
+	case caveat.Rounded:
+		return structpb.NewNumberValue(float64(v)), nil
+	case map[string]any:
+		fields := make(map[string]*structpb.Value, len(v))
+		for name, item := range v {
+			var err error
+			if fields[name], err = structValue(item, number); err != nil {
+				return nil, fmt.Errorf("%s: %w", name, err)
+			}
+		}
+		return structpb.NewStructValue(&structpb.Struct{Fields: fields}), nil
+	case []any:
+		values := make([]*structpb.Value, len(v))
+		for i, item := range v {
+			var err error
+			if values[i], err = structValue(item, number); err != nil {
+				return nil, fmt.Errorf("[%d]: %w", i, err)
+			}
+		}
+		return structpb.NewListValue(&structpb.ListValue{Values: values}), nil
+	}
+	return structpb.NewValue(v)
+}
+
+// FromMetadata converts the metadata of a transaction. It returns nil if there is
+// none.
+func FromMetadata(m map[string]any) (*structpb.Struct, error) {
+	if len(m) == 0 {
+		return nil, nil
+	}
+	v, err := FromValue(m)
+	return v.GetStructValue(), err
+}
+
+// ToMetadata converts the metadata of a transaction. limit is its largest size in
+// bytes.
+func ToMetadata(s *structpb.Struct, limit int) (map[string]any, error) {
+	m, err := ToMap(s)
+	if m == nil || err != nil {
+		return nil, err
+	}
+	text, err := json.Marshal(m)
+	if err != nil {
+		return nil, Invalid("optional_transaction_metadata: %w", err)
+	}
+	if len(text) > limit {
+		return nil, tooLargeMetadata(len(text), limit)
+	}
+	return m, nil
+}

@@ -1,0 +1,110 @@
+package wire
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"time"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/protobuf/proto"
+)
+
+// PagedRequest is a request whose results can be read in pages.
+type PagedRequest interface {
+	proto.Message
+	GetOptionalCursor() *v1.Cursor
+}
+
+// Cursors makes the cursors for one request. A cursor holds a digest of the
+// request, the time and revision at which the first page was read, and the place
+// after which the next page starts.
+type Cursors struct {
+	digest [digestSize]byte
+	Now    time.Time // whole microseconds
+	Token  string
+	Head   []byte // everything before the place
+}
+
+const (
+	cursorFormat = 1
+	digestSize   = 12
+	checksumSize = 4
+	maxCursor    = 100 << 10 // bytes of the encoded form
+)
+
+func NewCursors(r PagedRequest, now time.Time, token string) *Cursors {
+	c := &Cursors{digest: digest(r), Now: now, Token: token}
+	c.Head = append([]byte{cursorFormat}, c.digest[:]...)
+	c.Head = binary.AppendVarint(c.Head, c.Now.UnixMicro())
+	c.Head = append(binary.AppendUvarint(c.Head, uint64(len(token))), token...)
+	return c
+}
+
+// digest returns a hash of the parts of a request that must stay the same from page
+// to page: everything except the consistency and the cursor.
+func digest(r PagedRequest) [digestSize]byte {
+	m := proto.Clone(r).ProtoReflect()
+	for _, name := range []string{"consistency", "optional_cursor", "with_debug"} {
+		for i := range m.Descriptor().Fields().Len() {
+			if f := m.Descriptor().Fields().Get(i); string(f.Name()) == name {
+				m.Clear(f)
+			}
+		}
+	}
+	text, err := proto.MarshalOptions{Deterministic: true}.Marshal(m.Interface())
+	if err != nil {
+		text = []byte(err.Error()) // cannot happen: the message was received over the wire
+	}
+	sum := sha256.Sum256(append([]byte(m.Descriptor().Name()+"\x00"), text...))
+	return [digestSize]byte(sum[:digestSize])
+}
+
+// At returns the cursor for the page that starts after a place.
+func (c *Cursors) At(place string) *v1.Cursor {
+	buf := make([]byte, 0, len(c.Head)+len(place)+checksumSize)
+	buf = append(append(buf, c.Head...), place...)
+	buf = binary.BigEndian.AppendUint32(buf, crc32.ChecksumIEEE(buf))
+	return &v1.Cursor{Token: base64.RawURLEncoding.EncodeToString(buf)}
+}
+
+// ParseCursor parses a cursor. It returns an error if the cursor was made for
+// another request.
+func ParseCursor(r PagedRequest, text string) (*Cursors, string, error) {
+	if len(text) > maxCursor {
+		return nil, "", InvalidCursor("the cursor is too long to come from this server")
+	}
+	buf, err := base64.RawURLEncoding.Strict().DecodeString(text)
+	if err != nil || len(buf) < 1+digestSize+checksumSize || buf[0] != cursorFormat {
+		return nil, "", ErrMalformedCursor
+	}
+	buf, sum := buf[:len(buf)-checksumSize], buf[len(buf)-checksumSize:]
+	if crc32.ChecksumIEEE(buf) != binary.BigEndian.Uint32(sum) {
+		return nil, "", ErrMalformedCursor
+	}
+	if [digestSize]byte(buf[1:1+digestSize]) != digest(r) {
+		return nil, "", ErrOtherCursor
+	}
+	rest := buf[1+digestSize:]
+	micros, n := binary.Varint(rest)
+	if n <= 0 {
+		return nil, "", ErrMalformedCursor
+	}
+	size, m := binary.Uvarint(rest[n:])
+	if m <= 0 || size > uint64(len(rest)-n-m) {
+		return nil, "", ErrMalformedCursor
+	}
+	token, place := rest[n+m:n+m+int(size)], rest[n+m+int(size):]
+	return NewCursors(r, time.UnixMicro(micros).UTC(), string(token)), string(place), nil
+}
+
+// ErrOtherCursor refuses a valid cursor that belongs to another request.
+var ErrOtherCursor = errors.New("the cursor was given for another request; only the consistency may change between pages, not even the limit")
+
+var ErrMalformedCursor = InvalidCursor("the cursor is malformed; give one back exactly as it was received")
+
+func InvalidCursor(msg string) error {
+	return &RequestError{Reason: v1.ErrorReason_ERROR_REASON_INVALID_CURSOR, Err: errors.New(msg)}
+}

@@ -1,0 +1,52 @@
+package wire
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/textproto"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc/status"
+)
+
+// WriteJSON answers with a value as JSON.
+func WriteJSON(w http.ResponseWriter, code int, v any) {
+	text, err := json.Marshal(v)
+	if err != nil {
+		code, text = http.StatusInternalServerError, []byte(`"the answer cannot be written as JSON"`)
+	}
+	WriteText(w, code, text)
+}
+
+func WriteText(w http.ResponseWriter, code int, text []byte) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(code)
+	// An error means that the client is gone.
+	_, _ = w.Write(append(text, '\n'))
+}
+
+// SetRetryAfter sets the header Retry-After from the RetryInfo of an error, in
+// whole seconds.
+func SetRetryAfter(h http.Header, err error) {
+	for _, detail := range status.Convert(err).Details() {
+		if d, ok := detail.(*errdetails.RetryInfo); ok {
+			wait := d.RetryDelay.AsDuration()
+			h.Set("Retry-After", strconv.FormatInt(int64((wait+time.Second-1)/time.Second), 10))
+		}
+	}
+}
+
+// PassHeader reports whether a header of a request becomes metadata of the gRPC
+// call, and returns its name there.
+func PassHeader(key string) (string, bool) {
+	switch name := strings.ToLower(textproto.CanonicalMIMEHeaderKey(key)); {
+	case name == IdempotencyKey, name == "x-request-id", strings.HasPrefix(name, "io.spicedb."),
+		name == "traceparent", name == "tracestate", name == AtLeastHeader:
+		return name, true
+	}
+	return runtime.DefaultHeaderMatcher(key)
+}

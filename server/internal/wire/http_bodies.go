@@ -1,0 +1,95 @@
+package wire
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// TooLargeError refuses an HTTP request because of its size, with status 413.
+// Status 429 would tell the client to retry, which does not help.
+type TooLargeError struct{ What, Flag string }
+
+func (e *TooLargeError) Error() string { return e.What + e.Flag }
+
+// GRPCStatus returns the status for the body of the answer.
+func (e *TooLargeError) GRPCStatus() *status.Status {
+	return status.New(codes.InvalidArgument, e.Error())
+}
+
+// BoundedBody is the body of a request. Reading fails when it is too large.
+type BoundedBody struct {
+	io.ReadCloser
+	Fault error // a *TooLargeError as soon as the body is known to be too large
+	most  int64
+}
+
+// BoundBody limits the size of the body of a request.
+func BoundBody(w http.ResponseWriter, r *http.Request, most int64) *BoundedBody {
+	b := &BoundedBody{ReadCloser: http.MaxBytesReader(w, r.Body, most), most: most}
+	if r.ContentLength > most { // refuse it before reading any of it
+		b.Fault = b.tooLarge()
+	}
+	r.Body = b
+	return b
+}
+
+func (b *BoundedBody) tooLarge() error {
+	return &TooLargeError{What: fmt.Sprintf("the body of the request is too large: at most %d bytes are allowed", b.most)}
+}
+
+func (b *BoundedBody) Read(p []byte) (int, error) {
+	if b.Fault != nil {
+		return 0, b.Fault
+	}
+	n, err := b.ReadCloser.Read(p)
+	if _, over := errors.AsType[*http.MaxBytesError](err); over {
+		b.Fault = b.tooLarge()
+		err = b.Fault
+	}
+	return n, err
+}
+
+// importPaths are the paths whose body is a stream of messages.
+var importPaths = map[string]bool{
+	"/v1/relationships/importbulk":              true,
+	"/v1/experimental/relationships/bulkimport": true,
+}
+
+func LimitBody(limit int64, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		most := limit
+		if importPaths[r.URL.Path] {
+			most *= importBodies
+		}
+		BoundBody(w, r, most)
+		ctx := context.WithValue(r.Context(), AnswerKey{}, w.Header())
+		if r.URL.RawQuery != "" {
+			ctx = context.WithValue(ctx, queryKey{}, r.URL.RawQuery)
+		}
+		next.ServeHTTP(w, r.WithContext(ctx))
+	})
+}
+
+// AnswerKey is the context key for the header of the response.
+type AnswerKey struct{}
+
+// Unbuffered tells nginx to pass each message of a stream on at once. By default it waits
+// for a full buffer, which delays the changes of a watch indefinitely.
+func Unbuffered(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, next grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
+	if h, ok := ctx.Value(AnswerKey{}).(http.Header); ok && d.ServerStreams {
+		h.Set("X-Accel-Buffering", "no")
+	}
+	return next(ctx, d, conn, method, options...)
+}
+
+const importBodies = 64 // factor for the body size of imports
+
+// queryKey is the context key for the query string of an HTTP request.
+type queryKey struct{}

@@ -1,0 +1,180 @@
+package wire
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+// requestJSON reads and writes the JSON of a gateway. It refuses unknown names of enum
+// values, because they would otherwise be treated as not given.
+type requestJSON struct {
+	runtime.Marshaler
+	unknown *UnknownFields
+	openFGA bool // keep OpenFGA's error texts, and ignore unknown enum values as it does
+}
+
+func NewRequestJSON(unknown *UnknownFields, openFGA bool) runtime.Marshaler {
+	return &requestJSON{unknown: unknown, openFGA: openFGA, Marshaler: &runtime.HTTPBodyMarshaler{Marshaler: &runtime.JSONPb{
+		MarshalOptions:   protojson.MarshalOptions{EmitUnpopulated: true},
+		UnmarshalOptions: protojson.UnmarshalOptions{DiscardUnknown: true},
+	}}}
+}
+
+// NewDecoder implements runtime.Marshaler.
+func (j *requestJSON) NewDecoder(r io.Reader) runtime.Decoder {
+	body := &jsonBody{requestJSON: j, reader: r}
+	return runtime.DecoderFunc(func(v any) error {
+		err := body.decode(v)
+		if err == nil || errors.Is(err, io.EOF) || j.openFGA {
+			return err
+		}
+		if large, ok := errors.AsType[*TooLargeError](err); ok {
+			return large
+		}
+		return fmt.Errorf("the body is not valid JSON for this request: %w", err)
+	})
+}
+
+// Marshal implements runtime.Marshaler. It writes the usual answer to a check without
+// reflection. Tokens are base64, so they need no escaping.
+func (j *requestJSON) Marshal(v any) ([]byte, error) {
+	r, ok := v.(*v1.CheckPermissionResponse)
+	if !ok || r.CheckedAt == nil || r.PartialCaveatInfo != nil || r.DebugTrace != nil || r.OptionalExpiresAt != nil {
+		return j.Marshaler.Marshal(v)
+	}
+	return []byte(`{"checkedAt":{"token":"` + r.CheckedAt.Token + `"},"permissionship":"` + r.Permissionship.String() +
+		`","partialCaveatInfo":null,"debugTrace":null,"optionalExpiresAt":null}`), nil
+}
+
+// jsonBody is the body of one request.
+type jsonBody struct {
+	*requestJSON
+	reader   io.Reader
+	messages *json.Decoder // splits the body into messages; nil until that is needed
+}
+
+// decode parses the usual body, one message with known fields, in a single pass.
+func (b *jsonBody) decode(v any) error {
+	m, ok := v.(proto.Message)
+	if !ok {
+		return b.Marshaler.NewDecoder(b.reader).Decode(v)
+	}
+	name := m.ProtoReflect().Descriptor().FullName()
+	if b.messages == nil {
+		if !streamedRequests()[name] {
+			text, err := io.ReadAll(b.reader)
+			if err != nil || protojson.Unmarshal(text, m) == nil {
+				return err
+			}
+			b.reader = bytes.NewReader(text)
+		}
+		b.messages = json.NewDecoder(b.reader)
+	}
+	if err := b.message(b.messages, m); err != nil || streamedRequests()[name] || !b.unknown.writes()[name] {
+		return err
+	}
+	// The rest could be a second write, or the fields after a misplaced brace.
+	end := b.messages.InputOffset()
+	if _, err := b.messages.Token(); !errors.Is(err, io.EOF) {
+		return fmt.Errorf("text follows the request, which ends at byte %d: send one JSON object", end)
+	}
+	return nil
+}
+
+// streamedRequests returns the messages of which a body can have many.
+var streamedRequests = requestsOf(protoreflect.MethodDescriptor.IsStreamingClient)
+
+// message reads one message.
+func (j *requestJSON) message(from *json.Decoder, m proto.Message) error {
+	var text json.RawMessage
+	if err := from.Decode(&text); err != nil {
+		return err
+	}
+	if protojson.Unmarshal(text, m) == nil { // the message has no unknown fields or names
+		return nil
+	}
+	if err := j.Unmarshal(text, m); err != nil {
+		return err
+	}
+	var value any
+	if err := json.Unmarshal(text, &value); err != nil {
+		return err
+	}
+	d := m.ProtoReflect().Descriptor()
+	return jsonNames{j, d.FullName()}.message(d, value, "")
+}
+
+// jsonNames looks for unknown names in the JSON of a request.
+type jsonNames struct {
+	json    *requestJSON
+	request protoreflect.FullName
+}
+
+// message checks the JSON of a message. at is the path to the message, ending in a dot.
+func (n jsonNames) message(m protoreflect.MessageDescriptor, value any, at string) error {
+	object, ok := value.(map[string]any)
+	if !ok || m.ParentFile().Package() == "google.protobuf" { // these types have their own form in JSON
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(object)) {
+		var err error
+		if f := fieldByName(m, name); f != nil {
+			err = n.field(f, object[name], at+name)
+		} else {
+			err = n.json.unknown.found(n.request, m, at, name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// field does the same for one field.
+func (n jsonNames) field(f protoreflect.FieldDescriptor, value any, at string) error {
+	switch value := value.(type) {
+	case []any:
+		for i, each := range value {
+			if err := n.field(f, each, fmt.Sprintf("%s[%d]", at, i)); err != nil {
+				return err
+			}
+		}
+	case map[string]any:
+		if !f.IsMap() {
+			return n.message(f.Message(), value, at+".")
+		}
+		for _, key := range slices.Sorted(maps.Keys(value)) {
+			if err := n.field(f.MapValue(), value[key], fmt.Sprintf("%s[%q]", at, key)); err != nil {
+				return err
+			}
+		}
+	case string:
+		if e := f.Enum(); e != nil && !n.json.openFGA && e.Values().ByName(protoreflect.Name(value)) == nil {
+			return fmt.Errorf("%s is %q, but must be one of %s", at, value, strings.Join(enumNames(e), ", "))
+		}
+	}
+	return nil
+}
+
+// enumNames returns the names of an enum, except the one for an unspecified value.
+func enumNames(e protoreflect.EnumDescriptor) []string {
+	var names []string
+	for i := range e.Values().Len() {
+		if v := e.Values().Get(i); v.Number() != 0 || !strings.HasSuffix(string(v.Name()), "_UNSPECIFIED") {
+			names = append(names, string(v.Name()))
+		}
+	}
+	return names
+}

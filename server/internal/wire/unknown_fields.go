@@ -1,0 +1,154 @@
+package wire
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/time/rate"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+)
+
+// UnknownFields decides about fields of HTTP requests that their message does not have.
+// They are ignored, so that clients of later versions work. But a write refuses a near miss
+// of a known field: without its filter, guard or expiration, it would do more than was meant.
+type UnknownFields struct {
+	log     *slog.Logger
+	lines   *rate.Limiter
+	ignored *prometheus.CounterVec
+	writes  func() map[protoreflect.FullName]bool // the request messages of writes
+}
+
+// NewUnknownFields returns the rule. isWrite reports whether a method can change something.
+func NewUnknownFields(log *slog.Logger, registry prometheus.Registerer, isWrite func(protoreflect.MethodDescriptor) bool) *UnknownFields {
+	u := &UnknownFields{
+		log: log, lines: rate.NewLimiter(rate.Every(10*time.Second), 20), writes: requestsOf(isWrite),
+		ignored: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "pemba_http_unknown_fields_total", Help: "Unknown fields of HTTP requests that were ignored.",
+		}, []string{"request"}),
+	}
+	registry.MustRegister(u.ignored)
+	return u
+}
+
+// found handles the unknown field name of m, which is at a path in a request.
+func (u *UnknownFields) found(request protoreflect.FullName, m protoreflect.MessageDescriptor, at, name string) error {
+	if u.writes()[request] {
+		if meant := nearestField(m, name); meant != "" {
+			return fmt.Errorf("unknown field %q: did you mean %q? Nothing of this message was written", at+name, meant)
+		}
+	}
+	u.ignored.WithLabelValues(string(request)).Inc()
+	if u.lines.Allow() {
+		u.log.Warn("ignoring an unknown field of an HTTP request", "request", string(request), "field", fmt.Sprintf("%.200s", at+name))
+	}
+	return nil
+}
+
+// CheckQuery applies the same rule to the query parameters of a write.
+func (u *UnknownFields) CheckQuery(ctx context.Context, request protoreflect.MessageDescriptor) error {
+	text, _ := ctx.Value(queryKey{}).(string)
+	if text == "" || !u.writes()[request.FullName()] {
+		return nil
+	}
+	query, _ := url.ParseQuery(text) // the gateway refuses a malformed query where it reads one
+	for _, path := range slices.Sorted(maps.Keys(query)) {
+		m, at := request, ""
+		path, _, _ = strings.Cut(path, "[") // the key of a map
+		for name := range strings.SplitSeq(path, ".") {
+			f := fieldByName(m, name)
+			if f == nil {
+				if err := u.found(request.FullName(), m, at, name); err != nil {
+					return status.Errorf(codes.InvalidArgument, "the query is not valid for this request: %v", err)
+				}
+			}
+			if f == nil || f.Message() == nil {
+				break
+			}
+			m, at = f.Message(), at+name+"."
+		}
+	}
+	return nil
+}
+
+func fieldByName(m protoreflect.MessageDescriptor, name string) protoreflect.FieldDescriptor {
+	if f := m.Fields().ByJSONName(name); f != nil {
+		return f
+	}
+	return m.Fields().ByTextName(name)
+}
+
+// nearestField returns the JSON name of the field that differs from name only in case,
+// separators, the prefix "optional", number and one typo; "" if there is none.
+func nearestField(m protoreflect.MessageDescriptor, name string) string {
+	const shortestWithTypo = 3 // one edit turns any shorter name into an unrelated one
+	given, nearest := fieldSpellings(name), ""
+	for i := range m.Fields().Len() {
+		known := m.Fields().Get(i).JSONName()
+		for form, spelling := range fieldSpellings(known) {
+			if spelling == given[form] {
+				return known
+			}
+			if nearest == "" && len(spelling) >= shortestWithTypo && oneEditApart(spelling, given[form]) {
+				nearest = known
+			}
+		}
+	}
+	return nearest
+}
+
+var fieldSeparators = strings.NewReplacer("_", "", "-", "", " ", "")
+
+// fieldSpellings returns a name in lower case, also without "optional", and that in the
+// singular.
+func fieldSpellings(name string) [3]string {
+	folded := fieldSeparators.Replace(strings.ToLower(name))
+	bare := strings.TrimPrefix(folded, "optional")
+	if stem, ok := strings.CutSuffix(bare, "ies"); ok {
+		return [3]string{folded, bare, stem + "y"}
+	}
+	if stem, ok := strings.CutSuffix(bare, "sses"); ok {
+		return [3]string{folded, bare, stem + "s"}
+	}
+	return [3]string{folded, bare, strings.TrimSuffix(bare, "s")}
+}
+
+// oneEditApart reports whether one insertion, deletion, substitution or transposition
+// makes two texts equal.
+func oneEditApart(a, b string) bool {
+	for a != "" && b != "" && a[0] == b[0] {
+		a, b = a[1:], b[1:]
+	}
+	for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
+		a, b = a[:len(a)-1], b[:len(b)-1]
+	}
+	return max(len(a), len(b)) <= 1 || len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0]
+}
+
+// requestsOf returns a function that finds the request messages of some methods, once.
+func requestsOf(selects func(protoreflect.MethodDescriptor) bool) func() map[protoreflect.FullName]bool {
+	return sync.OnceValue(func() map[protoreflect.FullName]bool {
+		requests := map[protoreflect.FullName]bool{}
+		for file := range protoregistry.GlobalFiles.RangeFiles {
+			for i := range file.Services().Len() {
+				methods := file.Services().Get(i).Methods()
+				for j := range methods.Len() {
+					if m := methods.Get(j); selects(m) {
+						requests[m.Input().FullName()] = true
+					}
+				}
+			}
+		}
+		return requests
+	})
+}
