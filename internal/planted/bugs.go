@@ -135,7 +135,7 @@ var bugs = []Patch{
 	{ // a watch that continues from a cursor skips the revision after it
 		"server", `w.sent = snap.Revision()`,
 		`w.sent = snap.Revision()
-	if plantedBug == "watch_gap" && cursor != nil && w.sent < w.replica.Head() {
+	if plantedBug == "watch_gap" && cursor != nil && w.sent < w.Replica.Head() {
 		w.sent++
 	}`,
 	},
