@@ -142,14 +142,75 @@ var layers = map[string]room{
 	},
 	"server": {
 		ours: []string{
-			"console", "internal/certwatch", "internal/importstate", "internal/pagesize", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1", "server/decisions", "server/permsets", "server/portal",
-			"server/portal/idp", "server/portal/scim", "server/portal/session", "server/reload", "server/replica", "server/replica/peer",
-			"server/backup", "server/bounded", "server/openfga", "server/store", "server/suite", "server/textfile", "server/turns", "engine", "engine/caveat", "schema", "schema/syntax",
+			"console", "engine", "internal/certwatch", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1",
+			"server/backup", "server/decisions", "server/internal/authzen", "server/internal/consoleapi", "server/internal/core",
+			"server/internal/metrics", "server/internal/openapi", "server/internal/pembaapi", "server/internal/spicedb", "server/internal/throttle",
+			"server/internal/wire", "server/openfga", "server/portal", "server/portal/idp", "server/portal/scim", "server/portal/session",
+			"server/reload", "server/replica", "server/replica/peer", "server/store", "server/textfile",
 		},
 		others: []string{
-			"filippo.io/age", "github.com/RoaringBitmap/roaring/v2", "github.com/authzed/authzed-go", "github.com/coreos/go-oidc/v3", "github.com/grpc-ecosystem/grpc-gateway/v2",
-			"github.com/openfga/api/proto", "github.com/prometheus/client_golang", "github.com/rs/cors", "go.opentelemetry.io", "golang.org/x/time/rate",
-			"google.golang.org/genproto/googleapis/rpc", "google.golang.org/grpc", "google.golang.org/protobuf",
+			"github.com/authzed/authzed-go", "github.com/coreos/go-oidc/v3", "github.com/grpc-ecosystem/grpc-gateway/v2",
+			"github.com/openfga/api/proto", "github.com/prometheus/client_golang", "github.com/rs/cors", "go.opentelemetry.io",
+			"google.golang.org/grpc", "google.golang.org/protobuf",
+		},
+	},
+	"server/internal/authzen": {
+		ours:   []string{"engine", "internal/pagesize", "server/internal/core", "server/internal/wire"},
+		others: []string{"github.com/authzed/authzed-go", "google.golang.org/grpc", "google.golang.org/protobuf"},
+	},
+	"server/internal/consoleapi": {
+		ours: []string{
+			"engine", "engine/caveat", "schema", "schema/syntax", "server/api/pemba/console/v1", "server/backup", "server/internal/core",
+			"server/internal/metrics", "server/internal/pembaapi", "server/internal/wire", "server/openfga", "server/replica", "server/store",
+			"server/suite", "server/textfile", "server/turns",
+		},
+		others: []string{"github.com/authzed/authzed-go", "google.golang.org/grpc", "google.golang.org/protobuf"},
+	},
+	"server/internal/core": {
+		ours: []string{
+			"engine", "engine/caveat", "internal/importstate", "schema", "server/api/pemba/v1", "server/decisions", "server/internal/metrics",
+			"server/internal/throttle", "server/internal/wire", "server/openfga", "server/replica", "server/store", "server/turns",
+		},
+		others: []string{
+			"github.com/authzed/authzed-go", "github.com/grpc-ecosystem/grpc-gateway/v2", "github.com/prometheus/client_golang", "go.opentelemetry.io",
+			"google.golang.org/grpc", "google.golang.org/protobuf",
+		},
+	},
+	"server/internal/metrics": {
+		ours:   []string{"engine", "server/api/pemba/console/v1", "server/internal/wire", "server/replica", "server/replica/peer", "server/store"},
+		others: []string{"github.com/authzed/authzed-go", "github.com/prometheus/client_golang", "google.golang.org/grpc", "google.golang.org/protobuf"},
+	},
+	"server/internal/openapi": {},
+	"server/internal/pembaapi": {
+		ours: []string{
+			"engine", "server/api/pemba/v1", "server/backup", "server/internal/core", "server/internal/wire", "server/openfga", "server/portal",
+			"server/replica", "server/store",
+		},
+		others: []string{"filippo.io/age", "github.com/authzed/authzed-go", "google.golang.org/grpc", "google.golang.org/protobuf"},
+	},
+	"server/internal/spicedb": {
+		ours: []string{
+			"engine", "engine/caveat", "internal/pagesize", "schema", "schema/syntax", "server/api/pemba/v1", "server/bounded", "server/decisions",
+			"server/internal/core", "server/internal/metrics", "server/internal/wire", "server/permsets", "server/replica", "server/store",
+			"server/textfile",
+		},
+		others: []string{
+			"github.com/RoaringBitmap/roaring/v2", "github.com/authzed/authzed-go", "github.com/prometheus/client_golang", "go.opentelemetry.io",
+			"google.golang.org/grpc", "google.golang.org/protobuf",
+		},
+	},
+	"server/internal/throttle": {
+		ours:   []string{"server/bounded", "server/internal/wire"},
+		others: []string{"golang.org/x/time/rate", "google.golang.org/grpc"},
+	},
+	"server/internal/wire": {
+		ours: []string{
+			"engine", "engine/caveat", "schema", "schema/syntax", "server/api/pemba/console/v1", "server/api/pemba/v1", "server/openfga",
+			"server/portal", "server/replica", "server/store",
+		},
+		others: []string{
+			"github.com/authzed/authzed-go", "github.com/grpc-ecosystem/grpc-gateway/v2", "github.com/prometheus/client_golang",
+			"golang.org/x/time/rate", "google.golang.org/genproto/googleapis/rpc", "google.golang.org/grpc", "google.golang.org/protobuf",
 		},
 	},
 	"server/openfga": {
@@ -162,7 +223,7 @@ var layers = map[string]room{
 	"server/openfga/model": {ours: []string{"engine", "schema", "schema/syntax"}, others: []string{"github.com/openfga/api/proto", "google.golang.org/protobuf"}},
 	// It says what is written in the store's words.
 	"server/portal": {
-		ours:   []string{"internal/xmlfile", "server/api/pemba/portal/v1", "server/portal/factor", "server/portal/outside", "server/portal/session", "server/replica", "server/store", "server/table", "server/typed", "engine", "engine/caveat", "schema"},
+		ours:   []string{"internal/plural", "internal/xmlfile", "server/api/pemba/portal/v1", "server/portal/factor", "server/portal/outside", "server/portal/session", "server/replica", "server/store", "server/table", "server/typed", "engine", "engine/caveat", "schema"},
 		others: []string{"github.com/alexedwards/argon2id", "github.com/authzed/authzed-go", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},
 	"server/portal/mail":    {others: []string{"github.com/wneessen/go-mail", "golang.org/x/net/idna", "golang.org/x/oauth2"}},
@@ -190,7 +251,7 @@ var layers = map[string]room{
 	"server/bounded":             {others: []string{"github.com/maypok86/otter/v2"}},
 	"server/reload":              {},
 	"server/bubble":              {},
-	"server/table":               {ours: []string{"server/textfile", "server/typed"}},
+	"server/table":               {ours: []string{"internal/plural", "server/textfile", "server/typed"}},
 	"server/textfile":            {others: []string{"golang.org/x/text"}},
 	"internal/xmlfile":           {others: []string{"golang.org/x/text"}},
 	"server/typed":               {others: []string{"golang.org/x/text/unicode/norm"}},
@@ -199,6 +260,7 @@ var layers = map[string]room{
 	"server/permsets":            {ours: []string{"server/replica", "server/store", "engine", "schema"}},
 	"server/turns":               {},
 	"server/chaos":               {}, // tests alone
+	"internal/plural":            {},
 	"internal/certwatch":         {},
 	"internal/importgate":        {ours: []string{"engine", "schema"}},
 	"internal/importstate":       {},
@@ -239,7 +301,7 @@ var layers = map[string]room{
 	},
 	// Records of chains follow each other as the store says.
 	"server/backup": {
-		ours:   []string{"internal/durable", "server/store", "engine", "engine/caveat", "schema"},
+		ours:   []string{"internal/plural", "internal/durable", "server/store", "engine", "engine/caveat", "schema"},
 		others: []string{"filippo.io/age", "github.com/klauspost/compress/zstd", "github.com/prometheus/client_golang"},
 	},
 	"internal/archive": {ours: []string{"internal/objects", "server/backup", "server/replica", "server/store"}},
