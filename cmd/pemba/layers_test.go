@@ -309,7 +309,7 @@ var layers = map[string]room{
 	"internal/objects": {ours: []string{"internal/durable"}, others: []string{"github.com/minio/minio-go/v7"}},
 	"server/suite": {
 		ours:   []string{"engine", "schema", "schema/syntax", "server/table", "server/textfile", "server/typed"},
-		others: []string{"go.yaml.in/yaml/v3"},
+		others: []string{"go.yaml.in/yaml/v3", "go.yaml.in/yaml/v4"},
 	},
 	"engine":            {ours: []string{"schema", "schema/syntax"}},
 	"engine/caveat":     {ours: []string{"schema", "schema/syntax"}, others: []string{"cel.dev/cel-go", "google.golang.org/protobuf"}},

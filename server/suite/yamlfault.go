@@ -2,9 +2,12 @@ package suite
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+
+	yaml "go.yaml.in/yaml/v4"
 )
 
 // YAMLFault returns the line of the syntax error in a YAML text, from 1, and how to
@@ -12,7 +15,7 @@ import (
 // text.
 //
 // yaml.v3 reads the files, but its errors name the line at which the block around
-// the fault begins. findYAMLStop reports the place at which it stopped. Often
+// the fault begins. Its successor v4 reports the place at which it stopped. Often
 // the cause is on a line before that place, and a small change there would fix it.
 // So YAMLFault tries small changes.
 func YAMLFault(data []byte, err error) (line int, msg string) {
@@ -37,18 +40,18 @@ func YAMLFault(data []byte, err error) (line int, msg string) {
 	if fault == nil {
 		return line, msg
 	}
-	stopped, context := fault.line, fault.contextLine
+	stopped, context := max(fault.Mark.Line, 1), fault.ContextMark.Line
 	switch {
-	case fault.context == "while scanning a simple key":
+	case fault.ContextMsg == "while scanning a simple key":
 		return context, msg + ": a colon is missing at its end, or a dash and a blank before it"
-	case !misplaced(fault.problem):
+	case !misplaced(fault.Message):
 		return stopped, msg
 	}
 	m.lines = m.lines[:min(len(m.lines), stopped+mendAhead)]
 	m.tries = min(maxMends, mendBytes/(len(data)+1))
 	stopped = min(stopped, len(m.lines))
-	m.expected = strings.HasPrefix(fault.problem, "did not find expected")
-	inside := fault.column > indent(m.lines[stopped-1])+1 && m.expected
+	m.expected = strings.HasPrefix(fault.Message, "did not find expected")
+	inside := fault.Mark.Column > indent(m.lines[stopped-1])+1 && m.expected
 	if at, advice := m.mend(stopped, context, inside); at > 0 {
 		return at, msg + ": " + advice
 	}
@@ -77,8 +80,13 @@ func misplaced(msg string) bool {
 		strings.HasPrefix(msg, "mapping values are not allowed") || strings.HasPrefix(msg, "found unexpected end of stream")
 }
 
-// stop returns the syntax error of the text, or nil.
-func (m *mender) stop() *yamlStop { return findYAMLStop(strings.Join(m.lines, "\n")) }
+// stop returns the error from parsing the text, or nil.
+func (m *mender) stop() *yaml.LoadError {
+	var doc yaml.Node
+	err := yaml.NewDecoder(strings.NewReader(strings.Join(m.lines, "\n"))).Decode(&doc)
+	fault, _ := errors.AsType[*yaml.LoadError](err)
+	return fault
+}
 
 // mend returns the line for which a small change fixes the text, and describes the
 // change. inside says that parsing stopped in the middle of a line; then the
