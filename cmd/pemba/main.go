@@ -23,7 +23,11 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/synccmd"
 )
 
+// The linker sets these in a release: see deploy/dist.
+var releaseVersion, releaseRevision string
+
 func main() {
+	cli.Release.Version, cli.Release.Revision = releaseVersion, releaseRevision
 	os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 

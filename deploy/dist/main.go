@@ -223,8 +223,7 @@ func (r *release) build(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		const cli = "github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-		link := fmt.Sprintf("-s -w -X %s.releaseVersion=v%s -X %s.releaseRevision=%s", cli, r.version, cli, r.commit)
+		link := fmt.Sprintf("-s -w -X main.releaseVersion=v%s -X main.releaseRevision=%s", r.version, r.commit)
 		// The flags for the compiler are those of the Makefile, so that both share what is compiled.
 		c := r.goCommand(ctx, p, "build", "-trimpath", "-gcflags=all=-dwarf=false", "-buildvcs=false", "-ldflags", link, "-o", to, "./cmd/pemba")
 		if out, err := c.CombinedOutput(); err != nil {

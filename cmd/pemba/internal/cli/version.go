@@ -8,9 +8,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// releaseVersion and releaseRevision are set by the linker when a release is made: see
-// deploy/dist.
-var releaseVersion, releaseRevision string
+// Release identifies a release build. Package main sets it before any command runs.
+var Release struct{ Version, Revision string }
 
 // versionJSON is what the binary knows of its own making.
 type versionJSON struct {
@@ -58,8 +57,8 @@ func BuildVersion() versionJSON {
 			v.Modified = s.Value == "true"
 		}
 	}
-	if releaseVersion != "" {
-		v.Version, v.Revision, v.Modified = releaseVersion, releaseRevision, false
+	if Release.Version != "" {
+		v.Version, v.Revision, v.Modified = Release.Version, Release.Revision, false
 	}
 	return v
 }
