@@ -109,7 +109,7 @@ func TestOpenAPIIsCurrent(t *testing.T) {
 	}
 	_, text := startHTTP(t, server.HTTPConfig{}, nil).do(t, http.MethodGet, "/openapi.json", "", nil)
 	served, definitions := parse(text), map[string]any{}
-	for _, text := range []string{authzedproto.OpenAPISchema, pembav1.OpenAPI, portalv1.OpenAPI, consolev1.OpenAPI} {
+	for _, text := range []string{authzedproto.OpenAPISchema, pembav1.OpenAPI, consolev1.OpenAPI, portalv1.OpenAPI} {
 		source := parse(text)
 		maps.Copy(definitions, source.Definitions)
 		for path := range source.Paths {

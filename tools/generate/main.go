@@ -45,7 +45,7 @@ type plugin struct{ name, parameter, dir string }
 
 // clients are the directories of what clients may ask, each with the name of the
 // description of its HTTP form.
-var clients = []struct{ dir, name string }{{"pemba/v1/", "pemba"}, {"pemba/portal/v1/", "portal"}, {"pemba/console/v1/", "console"}}
+var clients = []struct{ dir, name string }{{"pemba/v1/", "pemba"}, {"pemba/console/v1/", "console"}, {"pemba/portal/v1/", "portal"}}
 
 func main() {
 	typescript := flag.String("typescript", "", "make the types of the console in this `DIR`, and nothing else")

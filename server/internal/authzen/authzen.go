@@ -53,7 +53,7 @@ type Config struct {
 func New(b *core.Backend, c Config, conn *grpc.ClientConn) *API {
 	return &API{
 		config: c, actions: newActionTable(c.Actions),
-		permissions: v1.NewPermissionsServiceClient(core.TellingConn{conn}), backend: b,
+		permissions: v1.NewPermissionsServiceClient(core.TellingConn{ClientConnInterface: conn}), backend: b,
 	}
 }
 
