@@ -64,6 +64,8 @@ func (e *ImportError) Unwrap() error { return e.Err }
 //
 // The sequence is read by another goroutine, which has ended when Import returns.
 // Errors are *ImportError; what was written before stays.
+//
+// Deprecated: Import bypasses the replicated log. Use the API's ImportBulkRelationships.
 func (s *Store) Import(ctx context.Context, relationships iter.Seq2[engine.Relationship, error], o ImportOptions) (Imported, error) {
 	if o.Op == 0 {
 		o.Op = Touch
