@@ -126,13 +126,13 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanize }} entries of the log that it has not applied"
+          summary: "{{ $labels.instance }} has {{ $value | humanize }} unapplied log entries"
           description: The log comes in faster than the database takes it.
       - alert: PembaSnapshotInstalls
         expr: increase(pemba_raft_snapshot_installs_total[1h]) > 2
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} was sent the whole state {{ $value | humanize }} times in an hour"
+          summary: "{{ $labels.instance }} received a snapshot {{ $value | humanize }} times in an hour"
           description: It falls behind again as soon as it has caught up.
       - alert: PembaClockSkew
         expr: >-
@@ -194,21 +194,21 @@ groups:
         expr: pemba_store_damaged == 1
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} found damage in what it stores and answers nothing"
+          summary: "{{ $labels.instance }} found corrupt data and refuses requests"
           description: Its disk or memory changed data, or it applied a write wrongly. Replace it from the other nodes.
       - alert: PembaNotVerified
         expr: pemba_store_verified_age_seconds > 3 * pemba_store_verify_interval_seconds and pemba_store_verify_interval_seconds > 0
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has not verified what it stores for {{ $value | humanizeDuration }}"
+          summary: "{{ $labels.instance }} has not verified its data for {{ $value | humanizeDuration }}"
           description: Damage on its disk would not be noticed. Its log says why no pass comes to its end.
       - alert: PembaStatusOld
         expr: pemba_cluster_status_age_seconds > 60
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has not asked the other members for {{ $value | humanizeDuration }}"
+          summary: "{{ $labels.instance }} has not refreshed peer status for {{ $value | humanizeDuration }}"
           description: Its figures of the cluster, and the alerts on them, are old.
 
   - name: pemba-machine
@@ -240,7 +240,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: one append of a hundred to the log takes longer than {{ $value | humanizeDuration }}"
+          summary: "{{ $labels.instance }}: p99 raft append latency is {{ $value | humanizeDuration }}"
           description: The disk is slow to make writes durable. Every write waits for it on a majority of the voters.
       - alert: PembaDiskStalled
         expr: max_over_time(pemba_disk_pending_seconds[2m]) > 5
@@ -253,7 +253,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: the database takes no writes until it has compacted"
+          summary: "{{ $labels.instance }}: writes are stalled by compaction"
           description: More comes in than the disk and the processors can put in order.
       - alert: PembaRestarts
         expr: changes(process_start_time_seconds{job=~"pemba.*"}[30m]) > 2
@@ -276,7 +276,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }}: {{ $value | humanize }} calls a second fail for a fault of the server"
+          summary: "{{ $labels.instance }}: {{ $value | humanize }} calls a second fail with server errors"
           description: Each is in the log once, with its request id.
       - alert: PembaUnavailable
         expr: >-
@@ -285,7 +285,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of all calls are refused for now or run out of time"
+          summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of all calls are unavailable or time out"
           description: No leader, a node that waits for revisions, or calls that are too heavy.
       - alert: PembaSlowChecks
         expr: >-
@@ -294,7 +294,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: one check of a hundred takes longer than {{ $value | humanizeDuration }}"
+          summary: "{{ $labels.instance }}: p99 check latency is {{ $value | humanizeDuration }}"
           description: The log has slow requests with the trace of the walk.
       - alert: PembaSlowWrites
         expr: >-
@@ -303,7 +303,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: one write of a hundred takes longer than {{ $value | humanizeDuration }}"
+          summary: "{{ $labels.instance }}: p99 write latency is {{ $value | humanizeDuration }}"
           description: The disk of the leader, or those of a majority, are slow, or the network between nodes is.
       - alert: PembaOverload
         expr: sum by (namespace, job, instance, kind) (rate(pemba_overload_refused_total[5m])) > 0.1
@@ -337,7 +337,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: {{ $value | humanize }} calls a second are refused for who made them: {{ $labels.reason }}"
+          summary: "{{ $labels.job }}: {{ $value | humanize }} calls a second fail authentication or authorization: {{ $labels.reason }}"
           description: A client with an old key, or somebody who guesses.
 
   - name: pemba-certificates

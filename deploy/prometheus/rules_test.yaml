@@ -325,7 +325,7 @@ tests:
         instance: n2:9090
         severity: warning
       exp_annotations:
-        summary: n2:9090 has 20k entries of the log that it has not applied
+        summary: n2:9090 has 20k unapplied log entries
         description: The log comes in faster than the database takes it.
   - eval_time: 20m
     alertname: PembaMemberLags
@@ -338,7 +338,7 @@ tests:
         instance: n2:9090
         severity: warning
       exp_annotations:
-        summary: n2:9090 was sent the whole state 4 times in an hour
+        summary: n2:9090 received a snapshot 4 times in an hour
         description: It falls behind again as soon as it has caught up.
 - name: clocks differ, beyond what the round trip explains
   interval: 1m
@@ -417,7 +417,7 @@ tests:
         instance: n1:9090
         severity: critical
       exp_annotations:
-        summary: n1:9090 found damage in what it stores and answers nothing
+        summary: n1:9090 found corrupt data and refuses requests
         description: Its disk or memory changed data, or it applied a write wrongly. Replace it from the other nodes.
 - name: data are not verified
   interval: 1m
@@ -442,7 +442,7 @@ tests:
         instance: n1:9090
         severity: warning
       exp_annotations:
-        summary: n1:9090 has not verified what it stores for 5h 0m 0s
+        summary: n1:9090 has not verified its data for 5h 0m 0s
         description: Damage on its disk would not be noticed. Its log says why no pass comes to its end.
 - name: the figures of the cluster are old
   interval: 1m
@@ -461,7 +461,7 @@ tests:
         instance: n1:9090
         severity: warning
       exp_annotations:
-        summary: n1:9090 has not asked the other members for 4m 5s
+        summary: n1:9090 has not refreshed peer status for 4m 5s
         description: Its figures of the cluster, and the alerts on them, are old.
 - name: a disk fills up
   interval: 1m
@@ -532,7 +532,7 @@ tests:
         instance: n1:9090
         severity: warning
       exp_annotations:
-        summary: 'n1:9090: one append of a hundred to the log takes longer than 981ms'
+        summary: 'n1:9090: p99 raft append latency is 981ms'
         description: The disk is slow to make writes durable. Every write waits for it on a majority of the voters.
   - eval_time: 10m
     alertname: PembaStoreStalls
@@ -545,7 +545,7 @@ tests:
         instance: n1:9090
         severity: warning
       exp_annotations:
-        summary: 'n1:9090: the database takes no writes until it has compacted'
+        summary: 'n1:9090: writes are stalled by compaction'
         description: More comes in than the disk and the processors can put in order.
 - name: a disk hangs
   interval: 15s
@@ -633,7 +633,7 @@ tests:
         instance: n1:9090
         severity: critical
       exp_annotations:
-        summary: 'n1:9090: 100m calls a second fail for a fault of the server'
+        summary: 'n1:9090: 100m calls a second fail with server errors'
         description: Each is in the log once, with its request id.
   - eval_time: 40m
     alertname: PembaUnavailable
@@ -642,7 +642,7 @@ tests:
         job: pemba
         severity: warning
       exp_annotations:
-        summary: 'pemba: 24.81% of all calls are refused for now or run out of time'
+        summary: 'pemba: 24.81% of all calls are unavailable or time out'
         description: No leader, a node that waits for revisions, or calls that are too heavy.
 - name: checks and writes are slow
   interval: 1m
@@ -674,7 +674,7 @@ tests:
         instance: n1:9090
         severity: warning
       exp_annotations:
-        summary: 'n1:9090: one check of a hundred takes longer than 981ms'
+        summary: 'n1:9090: p99 check latency is 981ms'
         description: The log has slow requests with the trace of the walk.
   - eval_time: 50m
     alertname: PembaSlowWrites
@@ -684,7 +684,7 @@ tests:
         instance: n1:9090
         severity: warning
       exp_annotations:
-        summary: 'n1:9090: one write of a hundred takes longer than 981ms'
+        summary: 'n1:9090: p99 write latency is 981ms'
         description: The disk of the leader, or those of a majority, are slow, or the network between nodes is.
 - name: too many call, or the wrong ones
   interval: 1m
@@ -719,7 +719,7 @@ tests:
         reason: wrong_token
         severity: warning
       exp_annotations:
-        summary: 'pemba: 2 calls a second are refused for who made them: wrong_token'
+        summary: 'pemba: 2 calls a second fail authentication or authorization: wrong_token'
         description: A client with an old key, or somebody who guesses.
 - name: key file
   interval: 1m
