@@ -81,7 +81,7 @@ func TestDocsLinks(t *testing.T) {
 		}
 		text := codeFence.ReplaceAllString(page, "")
 		for _, m := range pagePath.FindAllStringSubmatch(text, -1) {
-			if _, err := os.Stat(filepath.Join("../..", m[1])); err != nil {
+			if _, err := os.Stat(filepath.Join("../..", strings.TrimSuffix(m[1], "/..."))); err != nil {
 				t.Errorf("%s names %s, which does not exist", name, m[1])
 			}
 		}
