@@ -1,0 +1,109 @@
+// Package embedded runs Pemba inside a Go program, on a data directory that `pemba serve`
+// can open later. It opens no network port.
+//
+// Writes are durable when they return, and reads are fully consistent. Requests pass through
+// the same validation and limits as on a server, and their errors carry a gRPC status.
+//
+// Objects and relationships are given as text, as on the command line. Validate or encode
+// untrusted IDs before concatenating them: "*" and "#" are part of the syntax.
+package embedded
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"net"
+	"os"
+	"sync"
+	"time"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/pemba-authz/pemba/server"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// Config holds the optional settings of a DB.
+type Config struct {
+	CacheBytes int64         // 0 means 64 MiB; a negative number disables the cache
+	Retention  time.Duration // how long old revisions stay readable; 0 means 24 h
+	Logger     *slog.Logger  // nil logs errors to standard error
+}
+
+// DB is an open data directory. It is safe for concurrent use.
+type DB struct {
+	conn        *grpc.ClientConn
+	permissions v1.PermissionsServiceClient
+	close       func() error
+}
+
+// Open opens dir, creating it if necessary, and locks it until Close. The context applies
+// only to opening.
+func Open(ctx context.Context, dir string) (*DB, error) { return OpenConfig(ctx, dir, Config{}) }
+
+// OpenConfig is Open with settings.
+func OpenConfig(ctx context.Context, dir string, c Config) (*DB, error) {
+	if dir == "" {
+		return nil, errors.New("opening Pemba: a data directory is required")
+	}
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}))
+	}
+	r, err := replica.Open(ctx, replica.Config{
+		Dir: dir, Logger: c.Logger, Store: store.Config{CacheBytes: c.CacheBytes, Retention: c.Retention, Sync: true},
+	})
+	if err != nil {
+		return nil, fmt.Errorf("opening Pemba: %w", err)
+	}
+	// A short-lived program exits before the periodic cleanup. A failure, such as a full
+	// disk, must not prevent reads.
+	if err := r.MoveFloor(ctx); err != nil {
+		c.Logger.Warn("could not discard old revisions", "error", err)
+	}
+	db, err := serve(r, c.Logger)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("opening Pemba: %w", err), r.Close())
+	}
+	return db, nil
+}
+
+// serve connects to r through an in-memory pipe. On success, the DB owns r.
+func serve(r *replica.Replica, log *slog.Logger) (*DB, error) {
+	api, err := server.New(server.Config{Replica: r, Logger: log})
+	if err != nil {
+		return nil, err
+	}
+	pipe := bufconn.Listen(1 << 20)
+	conn, err := grpc.NewClient("passthrough:///embedded",
+		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return pipe.DialContext(ctx) }))
+	if err != nil {
+		api.Close()
+		return nil, err
+	}
+	g := grpc.NewServer(append(api.Options(), grpc.WaitForHandlers(true))...)
+	api.Register(g)
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = g.Serve(pipe) }) // a pipe fails only after Stop
+	return &DB{conn: conn, permissions: v1.NewPermissionsServiceClient(conn), close: sync.OnceValue(func() error {
+		err := conn.Close()
+		g.Stop()
+		serving.Wait()
+		api.Close()
+		return errors.Join(err, r.Close())
+	})}, nil
+}
+
+// Conn returns a connection for the generated clients of authzed.api.v1 and pemba.v1, which
+// add pagination, preconditions, watches and guarded transactions.
+func (db *DB) Conn() grpc.ClientConnInterface { return db.conn }
+
+// Close cancels requests in progress and unlocks the directory. It may be called repeatedly.
+func (db *DB) Close() error { return db.close() }
