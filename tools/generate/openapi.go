@@ -80,6 +80,9 @@ func completeOperations(paths map[string]any) {
 				operation["summary"] = rpc[:1] + words[2:] + "."
 			}
 			responses := operation["responses"].(map[string]any)
+			if ok, _ := responses["200"].(map[string]any); ok["description"] == "A successful response.(streaming responses)" {
+				ok["description"] = streamDescription
+			}
 			if responses["default"] == nil {
 				responses["default"] = map[string]any{
 					"description": "An error.", "schema": map[string]any{"$ref": "#/definitions/rpcStatus"},
@@ -88,6 +91,10 @@ func completeOperations(paths map[string]any) {
 		}
 	}
 }
+
+// streamDescription states the framing, which the media type does not: existing clients
+// expect application/json.
+const streamDescription = "A stream of newline-delimited JSON, not a single document. The schema describes one line. The last line may be an error, even with status 200."
 
 var upperCase = regexp.MustCompile(`[A-Z]`)
 

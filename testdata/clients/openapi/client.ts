@@ -2,7 +2,8 @@
 // every name in it stands in the description.
 import createClient from "openapi-fetch";
 
-import type { paths } from "./api.js";
+import type { components, paths } from "./api.js";
+import { results } from "./results.js";
 
 const [url, key] = process.argv.slice(2);
 const client = createClient<paths>({ baseUrl: url, headers: { authorization: `Bearer ${key}` } });
@@ -40,6 +41,34 @@ const found = await client.POST("/access/v1/search/resource", {
   body: { subject: { type: "user", id: "ana" }, action: { name: "view" }, resource: { type: "document" } },
 });
 if (found.data?.results[0]?.id !== "plan") fail("a search", found.data ?? found.error);
+
+async function list(permission: string, user: string) {
+  const call = client.POST("/v1/permissions/resources", {
+    body: {
+      resourceObjectType: "document", permission, subject: { object: { objectType: "user", objectId: user } },
+      consistency: { fullyConsistent: true },
+    },
+    parseAs: "stream",
+  });
+  const ids = [];
+  for await (const found of results<components["schemas"]["v1LookupResourcesResponse"]>(call)) {
+    if (found.permissionship === "LOOKUP_PERMISSIONSHIP_HAS_PERMISSION") ids.push(found.resourceObjectId);
+  }
+  return ids;
+}
+
+// The largest list spans several chunks.
+for (const length of [0, 1, 2, 1000]) {
+  const updates = Array.from({ length }, (_, i) => ({
+    operation: "OPERATION_TOUCH" as const,
+    relationship: { resource: { ...resource, objectId: `d${i}` }, relation: "viewer", subject: { object: { objectType: "user", objectId: "bo" } } },
+  }));
+  await client.POST("/v1/relationships/write", { body: { updates } });
+  const ids = await list("view", "bo");
+  if (new Set(ids).size !== length) fail(`a list of ${length}`, ids);
+}
+const refused = await list("misspelt", "bo").catch(String);
+if (!refused.includes("misspelt")) fail("a list for an unknown permission", refused);
 
 // There is no portal here, so this fails, and the error has a type.
 const groups = await client.GET("/portal/v1/groups");
