@@ -471,6 +471,11 @@ import test from "node:test";
 test("answers", async () => {
   assert.equal(await pemba.check("document:plan", "viewer", "user:bo"), true);
   assert.equal(await pemba.check("document:plan", "viewer", "user:eve"), false);
+  const other = await start({ schema: "use expiration\ncaveat same(a int, b int) { a == b }\ndefinition user {}\ndefinition doc { relation viewer: user with same and expiration }" });
+  await other.write(...[2001, 2999].map((year) => "doc:" + year + '#viewer@user:bo[same:{"a":1}][expiration:' + year + "-01-01T00:00:00Z]"));
+  assert.deepEqual(await other.lookupResources("doc", "viewer", "user:bo", { b: 1 }), ["2999"]);
+  await assert.rejects(other.lookupResources("doc", "viewer", "user:bo"), /depends on b/);
+  await assert.rejects(other.delete("doc:2999"), /should be a relationship/);
 });
 test("says what is wrong", async () => {
   await assert.rejects(pemba.check("document:plan", "edit", "user:bo"), /edit/);

@@ -17,6 +17,12 @@ export interface Server {
   http: string;
   /** Asks whether the subject has the permission: check("document:plan", "view", "user:bo"). */
   check(resource: string, permission: string, subject: string, context?: Record<string, unknown>): Promise<boolean>;
+  /** Returns the sorted IDs of the permitted resources: lookupResources("document", "view", "user:bo"). */
+  lookupResources(resourceType: string, permission: string, subject: string, context?: Record<string, unknown>): Promise<string[]>;
+  /** Creates or replaces relationships atomically: write("document:plan#viewer@user:bo"). */
+  write(...relationships: string[]): Promise<void>;
+  /** Deletes relationships atomically. */
+  delete(...relationships: string[]): Promise<void>;
   stop(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }

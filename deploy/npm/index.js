@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { binary } from "./binary.js";
+import { client } from "./client.js";
 
 export { binary };
 
@@ -48,7 +49,7 @@ async function launch(args) {
     child.kill("SIGTERM");
     await ended;
   };
-  return { grpc: at.grpc, http: at.http, check: (...question) => check(at.http, ...question), stop, [Symbol.asyncDispose ?? Symbol()]: stop };
+  return { grpc: at.grpc, http: at.http, ...client(at.http), stop, [Symbol.asyncDispose ?? Symbol()]: stop };
 }
 
 // firstObject waits for what the server prints when it serves. One that ends before
@@ -69,35 +70,4 @@ function firstObject(child) {
     child.once("error", reject);
     child.once("close", () => reject(new Error(`The server did not start: ${faults.trim()}`)));
   });
-}
-
-async function check(http, resource, permission, subject, context) {
-  const response = await fetch(`${http}/v1/permissions/check`, {
-    method: "POST",
-    headers: { "content-type": "application/json" },
-    body: JSON.stringify({
-      consistency: { fullyConsistent: true },
-      resource: object(resource),
-      permission,
-      subject: reference(subject),
-      context,
-    }),
-  });
-  const answer = await response.json();
-  if (!response.ok) throw new Error(answer.message ?? `HTTP ${response.status}`);
-  if (answer.partialCaveatInfo) {
-    throw new Error(`The answer depends on ${answer.partialCaveatInfo.missingRequiredContext.join(", ")}: give it as context.`);
-  }
-  return answer.permissionship === "PERMISSIONSHIP_HAS_PERMISSION";
-}
-
-function object(text) {
-  const colon = text.indexOf(":");
-  if (colon < 1) throw new Error(`"${text}" should be a type and an id, such as document:plan`);
-  return { objectType: text.slice(0, colon), objectId: text.slice(colon + 1) };
-}
-
-function reference(text) {
-  const [who, relation] = text.split("#");
-  return { object: object(who), ...(relation && { optionalRelation: relation }) };
 }
