@@ -44,6 +44,9 @@ func TestDocs(t *testing.T) {
 					testenv.Tool(t, program, program)
 				}
 			}
+			if strings.Contains(script, ".mjs") {
+				testenv.Tool(t, "node", "Node.js 20.19 or newer")
+			}
 			dir := repositoryCopy(t)
 			runPage(t, dir, script)
 			for i, b := range blocks {
@@ -91,7 +94,7 @@ trap 'kill $(jobs -p) 2> /dev/null || true; wait' EXIT
 func repositoryCopy(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	for _, name := range []string{"deploy", "testdata"} {
+	for _, name := range []string{"deploy", "examples", "testdata"} {
 		original, err := filepath.Abs(filepath.Join("../..", name))
 		if err == nil {
 			err = os.Symlink(original, filepath.Join(dir, name))

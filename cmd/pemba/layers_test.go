@@ -129,6 +129,11 @@ var layers = map[string]room{
 	"cmd/pemba/migrate/zedbackup": {
 		others: []string{"github.com/authzed/authzed-go", "github.com/klauspost/compress/snappy", "google.golang.org/protobuf"},
 	},
+	"embedded": {
+		ours:   []string{"engine", "server", "server/replica", "server/store"},
+		others: []string{"github.com/authzed/authzed-go", "google.golang.org/grpc", "google.golang.org/protobuf"},
+	},
+	"examples/notes/go": {others: []string{"github.com/authzed/authzed-go", "google.golang.org/grpc"}},
 	"examples/documents": { // for users to copy
 		others: []string{"github.com/authzed/authzed-go", "github.com/jackc/pgx/v5", "google.golang.org/grpc"},
 	},
