@@ -1,0 +1,41 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestDocsModels validates the example models, and checks that the modelling guide
+// quotes each one accurately.
+func TestDocsModels(t *testing.T) {
+	const dir = "../../examples/models"
+	if out, err := exec.CommandContext(t.Context(), "pemba", "validate", dir).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	files, err := os.ReadDir(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	guide := pages(t)["docs/modelling.md"]
+	words := func(s string) string { return strings.Join(strings.Fields(s), " ") }
+	for _, file := range files {
+		model, err := os.ReadFile(filepath.Join(dir, file.Name()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, section, _ := strings.Cut(guide, "examples/models/"+file.Name())
+		section, _, _ = strings.Cut(section, "\n## ")
+		blocks := blocksOf(section)
+		if len(blocks) == 0 {
+			t.Errorf("docs/modelling.md does not show %s", file.Name())
+		}
+		for _, b := range blocks {
+			if !strings.Contains(words(string(model)), words(b.text)) {
+				t.Errorf("docs/modelling.md shows text that is not in %s:\n%s", file.Name(), b.text)
+			}
+		}
+	}
+}

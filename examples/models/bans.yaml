@@ -1,0 +1,27 @@
+# Bans and deny lists. See docs/modelling.md.
+schema: |-
+  definition user {}
+
+  definition forum {
+    relation reader: user | user:*
+    relation banned: user
+    permission view = reader - banned
+  }
+
+  definition post {
+    relation forum: forum
+    relation author: user
+    permission view = (author + forum->view) - forum->banned
+  }
+relationships: |-
+  forum:general#reader@user:*
+  forum:general#banned@user:eve
+  post:hello#forum@forum:general
+  post:hello#author@user:eve
+assertions:
+  assertTrue:
+    - forum:general#view@user:ana
+    - post:hello#view@user:ana
+  assertFalse:
+    - forum:general#view@user:eve # despite the wildcard
+    - post:hello#view@user:eve # despite being the author

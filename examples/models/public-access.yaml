@@ -1,0 +1,24 @@
+# Public access. See docs/modelling.md.
+schema: |-
+  definition user {}
+
+  definition anonymous {}
+
+  definition document {
+    relation editor: user
+    relation viewer: user | user:* | anonymous:*
+    permission edit = editor
+    permission view = viewer + edit
+  }
+relationships: |-
+  document:handbook#viewer@user:*
+  document:homepage#viewer@user:*
+  document:homepage#viewer@anonymous:*
+assertions:
+  assertTrue:
+    - document:handbook#view@user:eve
+    - document:homepage#view@anonymous:visitor
+  assertFalse:
+    - document:handbook#view@anonymous:visitor
+    - document:homepage#edit@user:eve
+    - document:draft#view@user:eve
