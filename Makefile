@@ -153,6 +153,7 @@ fmt: ## format all Go files
 
 gen: console/node_modules/.package-lock.json ## make what is generated from server/api/**/*.proto again
 	$(GO) run -C tools ./generate
+	$(GO) test ./cmd/pemba -run TestDocsReference -write-reference
 	cd console && npm run --silent gen
 
 # One build for all targets, in which the packages that have them guide the fuzzers: `go

@@ -54,7 +54,7 @@ func (a *App) declareFlags(root *cobra.Command) {
 	flags.BoolVar(&a.Insecure, "insecure", false, "connect in plain text, without TLS (or PEMBA_INSECURE)")
 	flags.StringVar(&a.CA, "ca", "", "PEM file of the authority that signed the server's certificate (or PEMBA_CA)")
 	flags.StringVar(&a.Cert, "cert", "", "PEM file of this client's certificate, for a server that requires one (or PEMBA_CERT)")
-	flags.StringVar(&a.Key, "key", "", "PEM file of its private key (or PEMBA_KEY)")
+	flags.StringVar(&a.Key, "key", "", "PEM file of the private key for --cert (or PEMBA_KEY)")
 	flags.StringVar(&a.DataDir, "data-dir", "", "directory of a store to work on without a server (or PEMBA_DATA_DIR)")
 	flags.StringVar(&a.CacheSize, "cache-size", os.Getenv("PEMBA_CACHE_SIZE"), "memory for the store's cache, such as 512MiB (default: a quarter of the memory, and at most a third of --memory-limit)")
 	flags.DurationVar(&a.Retention, "retention", 24*time.Hour, "how long a revision stays readable")

@@ -10,7 +10,7 @@ import (
 func LSPCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "lsp",
-		Short: "Serve an editor: errors, completion, definitions, renaming and formatting",
+		Short: "Run the language server: diagnostics, completion, definitions, renaming and formatting",
 		Long: `Speaks the Language Server Protocol on stdin and stdout, for schemas (*.zed) and
 validation files (*.yaml). Editors start it; docs/editors.md says how.`,
 		Args: cli.ExactArgs(0, ""),

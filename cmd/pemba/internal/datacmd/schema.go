@@ -91,7 +91,7 @@ replaced the schema in the meantime.`,
 				return err
 			}
 			if len(compiled.Types()) == 0 && !allowEmpty {
-				return cli.Refusedf("%s defines nothing: written, it would leave the store without a schema; give --allow-empty if that is meant", cli.DisplayName(args[0]))
+				return cli.Refusedf("%s defines nothing: written, it would leave the store without a schema; pass --allow-empty to confirm", cli.DisplayName(args[0]))
 			}
 			for _, w := range warnings {
 				a.Note("warning: %s", w)

@@ -17,7 +17,7 @@ import (
 )
 
 func ExportCommands(a *cli.App) *cobra.Command {
-	return cli.Group("export", "Move back to SpiceDB", `Copies what Pemba holds into another engine. To write relationships to a file, see
+	return cli.Group("export", "Migrate back to SpiceDB", `Copies what Pemba holds into another engine. To write relationships to a file, see
 pemba relationship export.`, exportSpiceDBCommand(a))
 }
 

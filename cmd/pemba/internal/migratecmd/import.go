@@ -15,7 +15,7 @@ import (
 )
 
 func ImportCommands(a *cli.App) *cobra.Command {
-	return cli.Group("import", "Move in from SpiceDB or OpenFGA", `Copies what another engine holds, verifies the copy, and follows the changes until you switch.
+	return cli.Group("import", "Migrate from SpiceDB or OpenFGA", `Copies what another engine holds, verifies the copy, and follows the changes until you switch.
 Nothing is written to the source. To add relationships from a file, see pemba relationship import.`,
 		importSpiceDBCommand(a), importOpenFGACommand(a))
 }

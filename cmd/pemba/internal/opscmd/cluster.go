@@ -217,7 +217,7 @@ back.`,
 		Args:    cli.ExactArgs(1, "MEMBER"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if force && !yes {
-				return cli.Usagef("cluster remove --force can take the quorum from the cluster, which then takes no writes: give --yes as well if that is meant")
+				return cli.Usagef("cluster remove --force can take the quorum from the cluster, which then takes no writes: pass --yes as well to confirm")
 			}
 			return withCluster(c.Context(), a, func(cl *cli.Client) error {
 				m, err := member(c.Context(), cl, args[0])

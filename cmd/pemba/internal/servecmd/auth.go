@@ -23,7 +23,7 @@ func (f *serveFlags) declareAuth(flags *pflag.FlagSet) {
 	flags.StringVar(&f.oidcClaim, "oidc-role-claim", "roles", "claim that has the role")
 	flags.StringSliceVar(&f.oidcRoles, "oidc-role", nil, "WORD=ROLE: role for tokens that have this word in the claim; may be repeated")
 	flags.StringVar(&f.tlsCert, "tls-cert", "", "PEM file of the certificate for gRPC and HTTP; read again when it changes")
-	flags.StringVar(&f.tlsKey, "tls-key", "", "PEM file of its private key")
+	flags.StringVar(&f.tlsKey, "tls-key", "", "PEM file of the private key for --tls-cert")
 	flags.StringVar(&f.tlsClientCA, "tls-client-ca", "", "PEM file of the authorities that sign client certificates; clients must then present one, and without keys and an issuer their role is admin")
 }
 

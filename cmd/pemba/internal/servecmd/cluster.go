@@ -53,7 +53,7 @@ func (f *clusterFlags) declare(flags *pflag.FlagSet) {
 	flags.StringVar(&f.name, "node-name", "", "name of this node in lists and logs (default: the host name)")
 	flags.IntVar(&f.maxVersion, "max-cluster-version", 0, "hold the cluster at this version during an upgrade, so that a rollback stays possible (default: it rises when all members are upgraded)")
 	flags.StringVar(&f.peerCert, "peer-cert", "", "PEM file of the certificate that this node presents to the others; read again when it changes")
-	flags.StringVar(&f.peerKey, "peer-key", "", "PEM file of its private key")
+	flags.StringVar(&f.peerKey, "peer-key", "", "PEM file of the private key for --peer-cert")
 	flags.StringVar(&f.peerCA, "peer-ca", "", "PEM file of the authorities that sign the nodes' certificates; they must sign nothing else")
 	flags.BoolVar(&f.peerInsecure, "peer-insecure", false, "connect nodes without certificates on an address that is not loopback: anyone who reaches it controls the cluster")
 	flags.DurationVar(&f.electionTimeout, "election-timeout", 750*time.Millisecond, "how long the leader can be silent before it is replaced; the same on all nodes")

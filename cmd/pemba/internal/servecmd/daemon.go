@@ -196,7 +196,7 @@ func (n *daemon) leave() error {
 			return err
 		}
 	}
-	n.log.Info("shutting down: what runs is finished", "for_at_most", n.grace.String())
+	n.log.Info("shutting down: waiting for in-flight requests", "for_at_most", n.grace.String())
 	ctx, cancel := context.WithTimeout(context.Background(), n.grace)
 	defer cancel()
 	if err := n.replica.Drain(ctx); err != nil {

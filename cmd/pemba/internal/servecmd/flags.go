@@ -135,7 +135,7 @@ func (f *serveFlags) settings(ctx context.Context, log *slog.Logger) (*settings,
 	}
 	mismatch := slices.Index(mismatches, f.mismatch)
 	if mismatch < 0 {
-		fault("--mismatch-zed-token-behavior %q: it is one of %s", f.mismatch, strings.Join(mismatches, ", "))
+		fault("--mismatch-zed-token-behavior %q: must be one of %s", f.mismatch, strings.Join(mismatches, ", "))
 	}
 	faults = append(faults, f.checkObservation()...)
 	faults = append(faults, f.originFaults()...)

@@ -16,7 +16,7 @@ import (
 func (f *serveFlags) declareObservation(flags *pflag.FlagSet) {
 	flags.StringVar(&f.otlpEndpoint, "otlp-endpoint", "", "host:port of an OpenTelemetry collector (OTLP over gRPC); without one there are no traces. OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES set the name and attributes of the service")
 	flags.BoolVar(&f.otlpInsecure, "otlp-insecure", false, "connect to the collector without TLS")
-	flags.Float64Var(&f.traceRatio, "trace-ratio", 0.01, "share of the traces starting here that are recorded, 0 to 1")
+	flags.Float64Var(&f.traceRatio, "trace-ratio", 0.01, "sampling ratio of traces that start on this node, 0 to 1")
 	flags.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
 	flags.StringVar(&f.logFormat, "log-format", "auto", "text, json, or auto: text on a terminal")
 	flags.DurationVar(&f.limits.Slow, "slow-request", 500*time.Millisecond, "log calls that take longer, checks with their trace")
@@ -42,7 +42,7 @@ func (f *serveFlags) checkObservation() []error {
 
 func checkLogFormat(text string) error {
 	if text != "auto" && text != "text" && text != "json" {
-		return fmt.Errorf("--log-format %q: it is one of auto, text, json", text)
+		return fmt.Errorf("--log-format %q: must be one of auto, text, json", text)
 	}
 	return nil
 }
@@ -55,7 +55,7 @@ func logServing(log *slog.Logger, addr net.Addr) {
 func checkLevel(text string) error {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(text)); err != nil {
-		return fmt.Errorf("--log-level %q: it is one of debug, info, warn, error", text)
+		return fmt.Errorf("--log-level %q: must be one of debug, info, warn, error", text)
 	}
 	return nil
 }

@@ -62,6 +62,7 @@ open (ulimit -n) as connections. docs/limits.md lists them all.`,
 	}
 	f.declare(c.Flags())
 	acceptSpiceDBFlags(c)
+	c.SetUsageFunc(groupedUsage)
 	return withoutClientFlags(c)
 }
 
