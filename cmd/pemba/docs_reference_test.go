@@ -188,7 +188,7 @@ var reasonDescriptions = map[string]string{
 	"MAX_RELATIONSHIP_CONTEXT_SIZE":                   "A relationship's caveat context is too large.",
 	"SCHEMA_PARSE_ERROR":                              "The schema has a syntax error.",
 	"SCHEMA_TYPE_ERROR":                               "The schema failed validation.",
-	"SERIALIZATION_FAILURE":                           "The transaction conflicted with a concurrent change.",
+	"SERIALIZATION_FAILURE":                           "The transaction conflicted with a concurrent schema change.",
 	"SERVICE_READ_ONLY":                               "The server is not accepting writes.",
 	"TOO_MANY_CHECKS_IN_REQUEST":                      "The bulk check has too many items.",
 	"TOO_MANY_PRECONDITIONS_IN_REQUEST":               "The request has too many preconditions.",

@@ -47,7 +47,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 }
 
 func newRoot(a *cli.App) *cobra.Command {
-	root := cli.Group("pemba", "Answers who may do what, from relationships", `Pemba answers "may this user do that on this resource?" from relationships and a schema.
+	root := cli.Group("pemba", "Relationship-based access control (ReBAC)", `Pemba answers "may this user do that on this resource?" from relationships and a schema.
 
 A first try, without a store:    pemba validate testdata/portal
 A store in a directory:          pemba schema write schema.zed --data-dir DIR

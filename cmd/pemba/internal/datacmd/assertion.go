@@ -16,7 +16,7 @@ import (
 )
 
 func AssertionCommands(a *cli.App) *cobra.Command {
-	return cli.Group("assertion", "Manage the expected answers that are stored on a server", `A set of assertions is a list of checks with their expected answers. Sets are stored on the
+	return cli.Group("assertion", "Manage stored assertions", `A set of assertions is a list of checks with their expected answers. Sets are stored on the
 server; the console's workbench saves them too. "pemba assertion run" checks a set against
 the data of the server, "pemba validate" checks a file against the data in the file.`,
 		assertionListCommand(a),

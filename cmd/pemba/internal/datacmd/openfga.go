@@ -19,7 +19,7 @@ import (
 )
 
 func OpenFGACommands(a *cli.App) *cobra.Command {
-	return cli.Group("openfga", "Work on the stores of OpenFGA's API", `OpenFGA's SDKs and its command line fga work against Pemba as they are. These commands add
+	return cli.Group("openfga", "Manage OpenFGA stores", `OpenFGA's SDKs and its command line fga work against Pemba as they are. These commands add
 what they lack: explanations, deletes by filter, and counting and renaming stores.`,
 		storeExplainCommand(a),
 		cli.Group("store", "List, rename and resume stores", "", storeListCommand(a), storeRenameCommand(a), storeResumeCommand(a)),
@@ -121,7 +121,7 @@ func storeListCommand(a *cli.App) *cobra.Command {
 }
 
 func storeRenameCommand(a *cli.App) *cobra.Command {
-	c := &cobra.Command{Use: "rename NAME", Short: "Give a store another name", Example: "  pemba openfga store rename wiki --store docs", Args: cli.ExactArgs(1, "NAME")}
+	c := &cobra.Command{Use: "rename NAME", Short: "Rename a store", Example: "  pemba openfga store rename wiki --store docs", Args: cli.ExactArgs(1, "NAME")}
 	withStore := inStore(a, c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return withStore(func(cl *cli.Client, id string) error {

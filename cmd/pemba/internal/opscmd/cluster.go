@@ -23,7 +23,7 @@ by its name or raft address if no other member has the same.`,
 		clusterMembersCommand(a),
 		clusterJoinCommand(a),
 		clusterRemoveCommand(a),
-		clusterVoteCommand(a, "promote", "Give a member a vote", "voter",
+		clusterVoteCommand(a, "promote", "Promote a read replica to a voter", "voter",
 			`Gives a member a vote at once. (Autopilot does this for members that joined as voters, after
 they have been healthy for a while.) This is refused for a member that does not answer, is
 behind, or has a nearly full disk: it would raise the majority that is needed, and could not
@@ -32,7 +32,7 @@ help to reach it.`,
 				_, err := cl.Clusters.Promote(ctx, &pembav1.PromoteRequest{Id: id})
 				return err
 			}),
-		clusterVoteCommand(a, "demote", "Take a member's vote", "read replica",
+		clusterVoteCommand(a, "demote", "Demote a voter to a read replica", "read replica",
 			`Turns a member into a read replica: it still serves, but has no vote. This is refused if the
 remaining voters would have no healthy majority.`,
 			func(ctx context.Context, cl *cli.Client, id string) error {
@@ -175,7 +175,7 @@ const noteTimeout = 5 * time.Second
 func clusterJoinCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "join ADDRESS…",
-		Short: "Let a node without a cluster join one",
+		Short: "Join a new node to a cluster",
 		Long: `Makes the node that you connect to a member of a cluster. It must have been started with an
 empty directory, and with --join or --bootstrap-expect, so that it has no cluster of its
 own. An address is the raft address of a member, or dns:///NAME:PORT.`,
@@ -262,7 +262,7 @@ func clusterVoteCommand(a *cli.App, use, short, becomes, long string, do func(co
 func clusterTransferCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "transfer-leader [MEMBER]",
-		Short: "Hand leadership to another voter",
+		Short: "Transfer leadership to another voter",
 		Long:  `Hands leadership to the named voter, or to the one that is most up to date.`,
 		Args:  cli.RangeArgs(0, 1, "[MEMBER]"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -295,7 +295,7 @@ func clusterTransferCommand(a *cli.App) *cobra.Command {
 func clusterDrainCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "drain [MEMBER]",
-		Short: "Prepare the node that you connect to for a stop",
+		Short: "Drain the connected node before shutdown",
 		Long: `The node that you connect to becomes not ready, ends its watches and hands over leadership,
 but still answers. Then stop it; a restart ends the draining. If you name a MEMBER, any
 other node refuses. (SIGTERM drains a node too.)`,

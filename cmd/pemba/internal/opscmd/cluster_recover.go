@@ -79,7 +79,7 @@ becomes a cluster of its own, independent of the original.`,
 			return recoverNode(c.Context(), a, config, found)
 		},
 	}
-	c.Flags().BoolVar(&yes, "yes", false, "do it")
+	c.Flags().BoolVar(&yes, "yes", false, "confirm the operation")
 	c.Flags().BoolVar(&newCluster, "new-cluster", false, "make it an independent cluster, for a copy that runs beside the original")
 	c.Flags().BoolVar(&supersede, "supersede", false, "replace every earlier history of the cluster, even if the directory is a restored copy")
 	c.Flags().BoolVar(&force, "force", false, "even if something answers at the addresses of the other members")

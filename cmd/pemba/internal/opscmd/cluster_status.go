@@ -394,7 +394,7 @@ func wellStatus(s *pembav1.StatusResponse) bool {
 func clusterMembersCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "members",
-		Short: "List the members, one a line",
+		Short: "List cluster members",
 		Long:  `Lists id, name, role, raft address and API address of each member.`,
 		Args:  cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {

@@ -83,7 +83,7 @@ func nodeSettingsCommand(a *cli.App) *cobra.Command {
 	var all bool
 	c := &cobra.Command{
 		Use:   "settings",
-		Short: "Show the settings in force, and where each comes from",
+		Short: "Show the effective settings and their sources",
 		Args:  cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {

@@ -20,7 +20,7 @@ func nodeVerifyCommand(a *cli.App) *cobra.Command {
 	var last bool
 	c := &cobra.Command{
 		Use:   "verify",
-		Short: "Verify now what a node stores",
+		Short: "Verify a node's data online",
 		Long: `Has the node that you connect to verify everything it stores: checksums, both indexes,
 counters, the state hash, documents, chains and records, and its result against the other
 members. It keeps serving, and reads slowly (--verify-rate). Every node also does this once

@@ -157,7 +157,7 @@ func auditExportCommand(a *cli.App) *cobra.Command {
 }
 
 func auditVerifyCommand(a *cli.App) *cobra.Command {
-	return ask(a, "verify", "Recompute the chain of hashes of the audit log", "The exit code is 3 if a record does not fit into the chain.", cli.ExactArgs(0, ""),
+	return ask(a, "verify", "Verify the audit log's hash chain", "The exit code is 3 if a record does not fit into the chain.", cli.ExactArgs(0, ""),
 		func(ctx context.Context, p *Client, _ []string) error {
 			r, err := p.audits.VerifyAudit(ctx, &portalv1.VerifyAuditRequest{})
 			if err != nil {

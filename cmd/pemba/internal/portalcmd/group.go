@@ -195,7 +195,7 @@ func declareDeparture(c *cobra.Command, dry *bool, successors *[]string) {
 
 func groupMembersCommand(a *cli.App) *cobra.Command {
 	var f paged
-	c := onGroup(a, "members", "List everyone who is in a group, and through what", "", func(ctx context.Context, p *Client, id, _ string) error {
+	c := onGroup(a, "members", "List a group's direct and indirect members", "", func(ctx context.Context, p *Client, id, _ string) error {
 		all, err := pages(p.App, &f, func(page *portalv1.Paging) ([]row, *portalv1.Page, error) {
 			r, err := p.Groups.ListEffectiveMembers(ctx, &portalv1.ListEffectiveMembersRequest{Id: id, Paging: page})
 			var out []row

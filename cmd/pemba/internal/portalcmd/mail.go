@@ -16,7 +16,7 @@ func mailCommands(a *cli.App) *cobra.Command {
 }
 
 func mailStatusCommand(a *cli.App) *cobra.Command {
-	return ask(a, "status", "Show how much mail is waiting to be sent", "", cli.ExactArgs(0, ""), func(ctx context.Context, p *Client, _ []string) error {
+	return ask(a, "status", "Show the mail queue", "", cli.ExactArgs(0, ""), func(ctx context.Context, p *Client, _ []string) error {
 		r, err := p.mail.GetMail(ctx, &portalv1.GetMailRequest{})
 		if err != nil {
 			return err

@@ -10,7 +10,7 @@ import (
 )
 
 func scimCommands(a *cli.App) *cobra.Command {
-	return cli.Group("scim", "Manage tokens that let the company's directory maintain users and groups (SCIM)", "",
+	return cli.Group("scim", "Manage SCIM provisioning tokens", "",
 		scimListCommand(a), scimCreateCommand(a), scimRevokeCommand(a))
 }
 
@@ -32,7 +32,7 @@ func scimListCommand(a *cli.App) *cobra.Command {
 func scimCreateCommand(a *cli.App) *cobra.Command {
 	var successor string
 	var r portalv1.CreateScimTokenRequest
-	c := ask(a, "create NAME", "Make a token for the directory", `Creates a token, and prints it once, with the address to enter in the directory. Users whom
+	c := ask(a, "create NAME", "Create a SCIM token", `Creates a token, and prints it once, with the address to enter in the directory. Users whom
 the directory removes are signed out everywhere at once. Workspaces that only they own go to
 an owner of the subscription; a subscription that only they own goes to --successor.
 The token is revoked when you are deactivated or no longer an administrator.`, cli.ExactArgs(1, "NAME"),

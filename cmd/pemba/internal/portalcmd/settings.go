@@ -14,8 +14,8 @@ import (
 )
 
 func SettingsCommands(a *cli.App) *cobra.Command {
-	return cli.Group("settings", "Manage security policies, outside identity providers, domains and clients", "", policiesCommand(a),
-		cli.Group("authenticators", "Manage outside identity providers that sign people in", "", authenticatorListCommand(a), authenticatorSaveCommand(a), authenticatorDeleteCommand(a)),
+	return cli.Group("settings", "Manage security policies, external identity providers, domains and clients", "", policiesCommand(a),
+		cli.Group("authenticators", "Manage external identity providers (single sign-on)", "", authenticatorListCommand(a), authenticatorSaveCommand(a), authenticatorDeleteCommand(a)),
 		cli.Group("domains", "Manage the e-mail domains that belong to the company", "", domainListCommand(a), domainProveCommand(a), domainReleaseCommand(a)),
 		cli.Group("clients", "Manage the portals of services that sign people in through Pemba", "", clientListCommand(a), clientSaveCommand(a), clientDeleteCommand(a)),
 		scimCommands(a), mailCommands(a))
@@ -134,12 +134,12 @@ func authenticatorSaveCommand(a *cli.App) *cobra.Command {
 	})
 	c.Flags().StringVar(&r.Id, "id", "", "the authenticator to replace")
 	c.Flags().StringVar(&r.Issuer, "issuer", "", "issuer of the OpenID Connect provider")
-	c.Flags().StringVar(&r.ClientId, "client-id", "", "id of Pemba there")
+	c.Flags().StringVar(&r.ClientId, "client-id", "", "Pemba's client ID at the identity provider")
 	c.Flags().StringVar(&secretFile, "secret-file", "", "file with its secret; - is stdin")
 	c.Flags().StringSliceVar(&r.Domains, "domain", nil, "domains of the e-mail addresses that it signs in")
 	c.Flags().BoolVar(&r.AllOthers, "all-others", false, "and all domains that no other has")
 	c.Flags().StringVar(&trust, "trust-addresses", "", "verified, undenied or all: which addresses are believed")
-	c.Flags().BoolVar(&disabled, "disabled", false, "keep it, and do not use it")
+	c.Flags().BoolVar(&disabled, "disabled", false, "disable without deleting")
 	return c
 }
 
@@ -184,7 +184,7 @@ can have an authenticator for it.`, cli.ExactArgs(1, "DOMAIN"), func(ctx context
 }
 
 func domainReleaseCommand(a *cli.App) *cobra.Command {
-	return ask(a, "release DOMAIN", "Give up a domain that the company has proved", "", cli.ExactArgs(1, "DOMAIN"), func(ctx context.Context, p *Client, args []string) error {
+	return ask(a, "release DOMAIN", "Release a verified domain", "", cli.ExactArgs(1, "DOMAIN"), func(ctx context.Context, p *Client, args []string) error {
 		w, err := p.Settings.ReleaseDomain(ctx, &portalv1.ReleaseDomainRequest{Domain: args[0]})
 		if err != nil {
 			return err

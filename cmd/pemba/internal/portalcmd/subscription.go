@@ -160,7 +160,7 @@ prints the link to send them.`, cli.MinArgs(2, "SERVICE WHO..."),
 // declareMail declares the flags of a command that tells people by mail what they get.
 func declareMail(c *cobra.Command, message *string, noMail *bool) {
 	c.Flags().StringVar(message, "message", "", "message in the mail that tells them")
-	c.Flags().BoolVar(noMail, "no-mail", false, "tell nobody")
+	c.Flags().BoolVar(noMail, "no-mail", false, "send no notifications")
 }
 
 func subscriptionCreateUserCommand(a *cli.App) *cobra.Command {

@@ -49,7 +49,7 @@ func (f *clusterFlags) declare(flags *pflag.FlagSet) {
 	flags.StringVar(&f.advertise, "raft-advertise", "", "address at which other nodes reach this node (default: --raft-addr)")
 	flags.IntVar(&f.expect, "bootstrap-expect", 0, "how many new nodes form the cluster together; ignored by a node with data (default: 1 without --join; with --join the node only joins)")
 	flags.StringSliceVar(&f.join, "join", nil, "raft address of another node, or dns:///NAME:PORT for all addresses of a name; may be repeated")
-	flags.BoolVar(&f.nonVoter, "non-voter", false, "be a read replica, without a vote")
+	flags.BoolVar(&f.nonVoter, "non-voter", false, "run as a non-voting read replica")
 	flags.StringVar(&f.name, "node-name", "", "name of this node in lists and logs (default: the host name)")
 	flags.IntVar(&f.maxVersion, "max-cluster-version", 0, "hold the cluster at this version during an upgrade, so that a rollback stays possible (default: it rises when all members are upgraded)")
 	flags.StringVar(&f.peerCert, "peer-cert", "", "PEM file of the certificate that this node presents to the others; read again when it changes")

@@ -38,7 +38,7 @@ const (
 func (f *decisionFlags) declare(flags *pflag.FlagSet) {
 	flags.StringVar(&f.to, "decision-log", "", "where to log each decision, as a line of JSON: a file (reopened on SIGHUP), stdout, or otlp for the collector of --otlp-endpoint")
 	flags.BoolVar(&f.denied, "decision-log-denied", false, "log only decisions other than allow")
-	flags.Float64Var(&f.sample, "decision-log-sample", 1, "share of the decisions to log, above 0 and at most 1")
+	flags.Float64Var(&f.sample, "decision-log-sample", 1, "decision log sampling ratio, above 0 and at most 1")
 	flags.BoolVar(&f.paths, "decision-log-paths", false, "log the relationships that allow each decision; each takes a second check, in the background")
 	flags.StringSliceVar(&f.hide, "decision-log-hide", nil, "type whose ids are replaced by a hash in the decision log, such as user; the names of callers are then hashed too; may be repeated")
 	flags.StringVar(&f.keyFile, "decision-log-key", "", "file with the key of the hash of --decision-log-hide, at least 16 bytes; the same on all nodes")

@@ -42,9 +42,9 @@ addresses, three accounts with passwords for this run, and what to try.`,
 			return runDemo(c.Context(), a, &f)
 		},
 	}
-	c.Flags().StringVar(&f.grpcAddr, "grpc-addr", "127.0.0.1:50051", "address of gRPC")
+	c.Flags().StringVar(&f.grpcAddr, "grpc-addr", "127.0.0.1:50051", "gRPC listen address")
 	c.Flags().StringVar(&f.httpAddr, "http-addr", "127.0.0.1:8080", "address of the console and of HTTP")
-	c.Flags().StringVar(&f.metricsAddr, "metrics-addr", "127.0.0.1:9090", "address of metrics")
+	c.Flags().StringVar(&f.metricsAddr, "metrics-addr", "127.0.0.1:9090", "metrics listen address")
 	c.Flags().StringVar(&f.modelerAddr, "modeler-addr", "127.0.0.1:8090", "address of Modeler Services")
 	c.Flags().IntVar(&f.size.users, "users", 200, "users of the company, at least 20")
 	c.Flags().IntVar(&f.size.models, "models", 60, "models, at least 2")

@@ -88,7 +88,7 @@ func (f *serveFlags) declare(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.inMemory, "in-memory", false, "keep everything in memory and nothing on disk; --data-dir is ignored")
 	flags.StringArrayVar(&f.bootstrap, "bootstrap", nil, "validation file, OpenFGA store file, schema (.zed) or relationships (.txt) that a new store begins with; may be repeated")
 	flags.BoolVar(&f.updateSchema, "bootstrap-update-schema", false, "at every start, replace the stored schema by that of --bootstrap; relationships are loaded at the first start only")
-	flags.StringVar(&f.grpcAddr, "grpc-addr", "127.0.0.1:50051", "address of gRPC")
+	flags.StringVar(&f.grpcAddr, "grpc-addr", "127.0.0.1:50051", "gRPC listen address")
 	flags.StringVar(&f.httpAddr, "http-addr", "127.0.0.1:8080", "address of the JSON gateway, AuthZEN and health")
 	flags.StringVar(&f.metricsAddr, "metrics-addr", "127.0.0.1:9090", "address of Prometheus metrics and pprof, which need no key")
 	f.backup.declare(flags)

@@ -17,13 +17,13 @@ import (
 // requestLimits are the limits that serve and serve-testing share.
 func requestLimits(l *server.Limits, e *engine.Limits) []limitFlag {
 	return []limitFlag{
-		{&l.Updates, "write-relationships-max-updates-per-call", "updates in one write"},
-		{&l.Preconditions, "update-relationships-max-preconditions-per-call", "preconditions in one write or delete"},
+		{&l.Updates, "write-relationships-max-updates-per-call", "maximum updates per write"},
+		{&l.Preconditions, "update-relationships-max-preconditions-per-call", "maximum preconditions per write or delete"},
 		{&l.PageLimit, "max-page-size", "largest optional_limit of reads, deletes and lookups"},
 		{&l.ExportPage, "max-bulk-export-relationships-limit", "largest optional_limit of exports"},
-		{&l.Context, "max-caveat-context-size", "bytes of caveat context in a request"},
-		{&e.CaveatCost, "max-caveat-cost", "cost of one evaluation of a caveat, in CEL's units"},
-		{&e.Depth, "max-depth", "hops from object to object that an answer may take"},
+		{&l.Context, "max-caveat-context-size", "maximum size of a request's caveat context, in bytes"},
+		{&e.CaveatCost, "max-caveat-cost", "maximum CEL cost of a caveat evaluation"},
+		{&e.Depth, "max-depth", "maximum traversal depth, in hops between objects"},
 	}
 }
 
@@ -51,13 +51,13 @@ func requestLimitFaults(l *server.Limits, e *engine.Limits) (faults []error) {
 
 func (f *serveFlags) declareLimits(flags *pflag.FlagSet) {
 	declareRequestLimits(flags, &f.limits, &f.engine)
-	flags.IntVar(&f.engine.Candidates, "max-lookup-candidates", 1_000_000, "results of a lookup that asks for all at once; a lookup in pages has no limit")
+	flags.IntVar(&f.engine.Candidates, "max-lookup-candidates", 1_000_000, "maximum results of an unpaginated lookup; paginated lookups have no limit")
 	flags.IntVar(&f.maxImport, "max-import-relationships", 0, "relationships in one import stream, which is then one transaction (default: any number; more than 250,000 are several transactions)")
-	flags.IntVar(&f.limits.Message, "max-message-bytes", 4<<20, "bytes of one request message")
+	flags.IntVar(&f.limits.Message, "max-message-bytes", 4<<20, "maximum size of a request message, in bytes")
 	flags.IntVar(&f.limits.Calls, "max-calls", 4_096, "maximum concurrent unary requests")
 	flags.IntVar(&f.limits.Streams, "max-streams", 1_024, "maximum concurrent lookups, reads, exports and imports")
 	flags.IntVar(&f.limits.Watches, "max-watches", 4_096, "maximum concurrent watches")
-	flags.IntVar(&f.limits.ConnectionStreams, "max-connection-streams", 10_000, "calls and streams at the same time on one gRPC connection; further ones wait, and are not refused")
+	flags.IntVar(&f.limits.ConnectionStreams, "max-connection-streams", 10_000, "maximum concurrent requests per gRPC connection; further requests wait")
 	flags.DurationVar(&f.limits.Timeout, "request-timeout", time.Minute, "timeout of unary requests")
 	flags.DurationVar(&f.limits.StreamTimeout, "stream-timeout", 15*time.Minute, "timeout of streams other than watches")
 	flags.DurationVar(&f.limits.SlowReader, "stream-idle-timeout", 30*time.Second, "how long a stream waits for its caller to read or to send")

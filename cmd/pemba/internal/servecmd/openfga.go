@@ -22,12 +22,12 @@ type limitFlag struct {
 
 func (f *openFGAFlags) limitFlags() []limitFlag {
 	return []limitFlag{
-		{&f.limits.TuplesPerWrite, "openfga-max-tuples-per-write", "tuples in one Write of OpenFGA's API"},
-		{&f.limits.ChecksPerBatch, "openfga-max-checks-per-batch-check", "checks in one BatchCheck of OpenFGA's API"},
-		{&f.limits.TypesPerModel, "openfga-max-types-per-model", "types of a new authorization model"},
-		{&f.limits.ModelBytes, "openfga-max-model-bytes", "bytes of a new authorization model, as protobuf"},
-		{&f.limits.ConditionCost, "openfga-max-condition-cost", "cost of one evaluation of a model's condition, in CEL's units"},
-		{&f.limits.ChangesPage, "openfga-max-changes-page-size", "changes in one page of ReadChanges of OpenFGA's API"},
+		{&f.limits.TuplesPerWrite, "openfga-max-tuples-per-write", "maximum tuples per OpenFGA Write"},
+		{&f.limits.ChecksPerBatch, "openfga-max-checks-per-batch-check", "maximum checks per OpenFGA BatchCheck"},
+		{&f.limits.TypesPerModel, "openfga-max-types-per-model", "maximum types in a new authorization model"},
+		{&f.limits.ModelBytes, "openfga-max-model-bytes", "maximum size of a new authorization model, in protobuf bytes"},
+		{&f.limits.ConditionCost, "openfga-max-condition-cost", "maximum CEL cost of a condition evaluation"},
+		{&f.limits.ChangesPage, "openfga-max-changes-page-size", "maximum page size of OpenFGA ReadChanges"},
 	}
 }
 

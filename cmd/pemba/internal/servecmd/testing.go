@@ -63,7 +63,7 @@ func (f *readFlags) listen(ctx context.Context, log *slog.Logger) (net.Listener,
 
 func (f *testingFlags) declare(flags *pflag.FlagSet) {
 	flags.StringVar(&f.config, configFlag, "", "YAML file with settings")
-	flags.StringVar(&f.grpcAddr, "grpc-addr", "127.0.0.1:50051", "address of gRPC")
+	flags.StringVar(&f.grpcAddr, "grpc-addr", "127.0.0.1:50051", "gRPC listen address")
 	flags.StringVar(&f.httpAddr, "http-addr", "127.0.0.1:8080", "address of the JSON gateway, AuthZEN and health")
 	f.readGRPC.declare(flags, "grpc", "gRPC", "127.0.0.1:50052", true)
 	f.readHTTP.declare(flags, "http", "HTTP", "127.0.0.1:8444", false)
@@ -79,7 +79,7 @@ func TestingCommand(a *cli.App) *cobra.Command {
 	var f testingFlags
 	c := &cobra.Command{
 		Use:   "serve-testing",
-		Short: "Run a server for tests, with a store of its own for each token",
+		Short: "Run a test server with an isolated store per token",
 		Long: `Serves gRPC and HTTP for the tests of other programs. Every bearer token has its own store
 in memory, which starts empty or with the data of --bootstrap. There is no access control,
 and nothing is kept.

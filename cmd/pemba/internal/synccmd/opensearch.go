@@ -19,7 +19,7 @@ func syncOpenSearchCommand(a *cli.App) *cobra.Command {
 	k := &searchKeeper{}
 	config := &k.config
 	c := f.command(a, &keeper{attach: k.attach, open: k.open, lost: k.lost, query: config.Query}, "print-query")
-	c.Use, c.Short = "opensearch", "Keep permission sets in OpenSearch"
+	c.Use, c.Short = "opensearch", "Synchronize permission sets to OpenSearch"
 	c.Long = `Keeps a field with permission sets in the documents of an OpenSearch index, and an index of
 the sets that each subject is in, so that a filter finds the documents on which a subject
 has a permission. It compares all documents when it starts, then applies every change until

@@ -38,7 +38,7 @@ type followedJSON struct {
 func setsListCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List the permissions that are followed",
+		Short: "List materialized permissions",
 		Long: `Lists the permissions that the cluster follows. "resolved" names the permissions involved
 that combine sets with &, - or all(). Where such an operator affects an object, each subject
 with the permission on that object has a row of its own.`,
@@ -68,7 +68,7 @@ func setsFollowCommand(a *cli.App) *cobra.Command {
 	var wildcards bool
 	c := &cobra.Command{
 		Use:   "follow PERMISSION...",
-		Short: "Follow permissions",
+		Short: "Materialize permissions",
 		Long: `Adds permissions to the list of the cluster: document#view@user is the permission view on
 documents, for users. Clients that keep rows are told to read them again.
 
@@ -87,14 +87,14 @@ other servers do not know the subject *. Give --wildcards if yours do.`,
 			return writeFollowed(c.Context(), a, &pembav1.WriteFollowedRequest{Follow: follow}, "following "+strings.Join(args, ", "))
 		},
 	}
-	c.Flags().BoolVar(&wildcards, "wildcards", false, "follow permissions that can include everybody too; your queries must know the subject *")
+	c.Flags().BoolVar(&wildcards, "wildcards", false, "allow permissions with wildcards; queries must handle the subject *")
 	return c
 }
 
 func setsUnfollowCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:     "unfollow PERMISSION...",
-		Short:   "Stop following permissions",
+		Short:   "Stop materializing permissions",
 		Example: "  pemba sets unfollow document#view@user",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -141,7 +141,7 @@ type setsJSON struct {
 func setsStatusCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Count the rows of the followed permissions",
+		Short: "Count the rows of materialized permissions",
 		Long: `Reads all rows at the newest revision and counts them for each permission and relation:
 objects that have rows, subjects that are listed one by one, links to other sets, and
 objects on which &, - or all() makes it necessary to list every subject ("resolved").`,

@@ -16,7 +16,7 @@ import (
 )
 
 func Commands(a *cli.App) *cobra.Command {
-	return cli.Group("sync", "Keep permission sets in another database", `Copies the rows of followed permissions into an application's own database and keeps them up
+	return cli.Group("sync", "Synchronize permission sets to another database", `Copies the rows of followed permissions into an application's own database and keeps them up
 to date, so that the application can join them with its own tables. "pemba sets" manages the
 list of followed permissions.`,
 		syncPostgresCommand(a),
@@ -43,7 +43,7 @@ func (f *syncFlags) command(a *cli.App, k *keeper, print string) *cobra.Command 
 	}
 	flags := c.Flags()
 	flags.StringArrayVar(&f.follow, "follow", nil, "permission to follow, such as document#view@user (repeatable; default: those that the cluster follows)")
-	flags.DurationVar(&f.every, "every", 200*time.Millisecond, "changes that come within this time are written together")
+	flags.DurationVar(&f.every, "every", 200*time.Millisecond, "time window for batching changes")
 	flags.StringVar(&f.metricsAddr, "metrics-addr", "", "address of Prometheus metrics, such as 127.0.0.1:9091 (default: none)")
 	flags.BoolVar(&f.once, "once", false, "exit when the rows are up to date")
 	flags.BoolVar(&f.rebuild, "rebuild", false, "start by reading all rows again")
