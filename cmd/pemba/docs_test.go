@@ -38,10 +38,11 @@ var (
 )
 
 // pages returns the documentation by path from the top of the repository.
-func pages(t *testing.T) map[string]string {
+// Generated pages are included only if a pattern in more matches them.
+func pages(t *testing.T, more ...string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
-	for _, pattern := range []string{"*.md", "docs/*.md", "deploy/*.md", "console/*.md"} {
+	for _, pattern := range append([]string{"*.md", "docs/*.md", "deploy/*.md", "console/*.md"}, more...) {
 		files, err := filepath.Glob(filepath.Join("../..", pattern))
 		if err != nil {
 			t.Fatal(err)
@@ -72,7 +73,7 @@ func blocksOf(page string) []block {
 
 // TestDocsLinks follows the links between the pages, and finds the files that they name.
 func TestDocsLinks(t *testing.T) {
-	all := pages(t)
+	all := pages(t, "docs/reference/*.md")
 	for name, page := range all {
 		for _, b := range blocksOf(page) {
 			if !slices.Contains(blockKinds, b.kind) {

@@ -1,0 +1,180 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/grpc/codes"
+)
+
+func errorReference(t *testing.T, sources []string) string {
+	all := strings.NewReplacer("reservedReason,", `"RESERVED",`).Replace(strings.Join(sources, "\n"))
+	text := "# Errors\n\nMatch the status code and reason rather than the message. The reason is in the `google.rpc.ErrorInfo` detail; not every error has one. " +
+		"Over HTTP, the body's `code` is the gRPC number, and a stream can end with an `error` line after status 200.\n" +
+		"\n## Status codes\n\n| Status | gRPC | HTTP | Typical causes |\n|---|---|---|---|\n"
+	for _, c := range slices.Sorted(maps.Keys(statusDescriptions)) {
+		text += fmt.Sprintf("| %s | %d | %d | %s |\n", c, c, runtime.HTTPStatusFromCode(c), statusDescriptions[c])
+	}
+	const header = "| Reason | Status | Description |\n|---|---|---|\n"
+	// A reason without a code next to it is that of a wire.RequestError.
+	api := reasonStatuses(all, `(?:codes\.(\w+), |RequestError\{\s*(?:Reason:\s*)?|TooMany\()v1\.ErrorReason_(ERROR_REASON_\w+)`)
+	api["ERROR_REASON_UNSPECIFIED"] = "any"
+	for _, m := range regexp.MustCompile(`ErrorReason_(ERROR_REASON_\w+)`).FindAllStringSubmatch(all, -1) {
+		if api[m[1]] == "" {
+			t.Errorf("errorReference finds no status code for %s", m[1])
+		}
+	}
+	return text + "\n## Permissions API\n\n" + header + reasonRows(t, api) +
+		"\n## Customer Portal\n\n" + header + reasonRows(t, reasonStatuses(all, `\{codes\.(\w+), "([A-Z_]+)"`)) +
+		"\n## OpenFGA\n\nThe [OpenFGA API](../openfga.md) returns the name as `code` over HTTP, and the number as the gRPC status. " +
+		"A write conflict is `Aborted` (10, HTTP 409). Errors in an HTTP stream use the [standard codes](#status-codes).\n" +
+		"\n| Code | gRPC | HTTP | Description |\n|---|---|---|---|\n" + reasonRows(t, openFGAStatuses(all))
+}
+
+// reasonStatuses lists the status codes of each reason. The pattern captures a code and a reason.
+func reasonStatuses(source, pattern string) map[string]string {
+	found, cells := map[string][]string{}, map[string]string{}
+	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(source, -1) {
+		found[m[2]] = append(found[m[2]], cmp.Or(m[1], "InvalidArgument"))
+	}
+	for reason, list := range found {
+		slices.Sort(list)
+		cells[reason] = strings.Join(slices.Compact(list), ", ")
+	}
+	return cells
+}
+
+func openFGAStatuses(source string) map[string]string {
+	cells := map[string]string{}
+	for _, enum := range []struct {
+		name   string
+		values map[string]int32
+		status int
+	}{
+		{"ErrorCode", fga.ErrorCode_value, http.StatusBadRequest},
+		{"AuthErrorCode", fga.AuthErrorCode_value, http.StatusUnauthorized},
+		{"NotFoundErrorCode", fga.NotFoundErrorCode_value, http.StatusNotFound},
+		{"InternalErrorCode", fga.InternalErrorCode_value, http.StatusInternalServerError},
+	} {
+		for name, number := range enum.values {
+			status := enum.status
+			if name == "forbidden" {
+				status = http.StatusForbidden
+			}
+			if regexp.MustCompile(`fga\.` + enum.name + "_" + name + `\b`).MatchString(source) {
+				cells[name] = fmt.Sprintf("%d | %d", number, status)
+			}
+		}
+	}
+	return cells
+}
+
+func reasonRows(t *testing.T, statuses map[string]string) (text string) {
+	for _, name := range slices.Sorted(maps.Keys(statuses)) {
+		description := reasonDescriptions[strings.TrimPrefix(name, "ERROR_REASON_")]
+		if description == "" {
+			t.Errorf("add %s to reasonDescriptions", name)
+		}
+		text += fmt.Sprintf("| `%s` | %s | %s |\n", name, statuses[name], referenceCell(description))
+	}
+	return text
+}
+
+var statusDescriptions = map[codes.Code]string{
+	codes.Canceled:           "The caller cancelled the request.",
+	codes.InvalidArgument:    "The request is malformed or too large.",
+	codes.DeadlineExceeded:   "The request timed out. A write may still commit.",
+	codes.NotFound:           "No schema has been written, or the requested item does not exist.",
+	codes.AlreadyExists:      "The item to create exists.",
+	codes.PermissionDenied:   "The caller may not make this request. A check that denies access is not an error.",
+	codes.ResourceExhausted:  "The node is overloaded, or its disk is full.",
+	codes.FailedPrecondition: "The schema or data does not permit the request, or evaluation exceeded a [limit](../limits.md).",
+	codes.Aborted:            "The request conflicted with a concurrent change.",
+	codes.OutOfRange:         "The requested revision is no longer retained.",
+	codes.Unimplemented:      "The method is not implemented.",
+	codes.Internal:           "An unexpected failure. See the server log.",
+	codes.Unavailable:        "The node has no leader, is behind or is shutting down. Retry with backoff; a write may have committed.",
+	codes.Unauthenticated:    "The request has no usable credentials.",
+}
+
+var reasonDescriptions = map[string]string{
+	"ATTEMPT_TO_RECREATE_RELATIONSHIP":                "The relationship already exists. Use TOUCH instead of CREATE.",
+	"CANNOT_UPDATE_PERMISSION":                        "A write names a permission instead of a relation.",
+	"CAVEAT_EVALUATION_ERROR":                         "A caveat could not be evaluated.",
+	"CAVEAT_PARAMETER_TYPE_ERROR":                     "A context value does not match the caveat's parameters.",
+	"COUNTER_ALREADY_REGISTERED":                      "The counter already exists.",
+	"COUNTER_NOT_REGISTERED":                          "The counter does not exist.",
+	"EXCEEDS_MAXIMUM_ALLOWABLE_LIMIT":                 "The requested limit exceeds the server's maximum.",
+	"INVALID_CURSOR":                                  "The cursor is malformed, or belongs to a different request (FailedPrecondition).",
+	"INVALID_FILTER":                                  "The relationship filter is invalid.",
+	"INVALID_SUBJECT_TYPE":                            "The relation does not allow this combination of subject type, caveat and expiration.",
+	"MAXIMUM_DEPTH_EXCEEDED":                          "Evaluation exceeded `--max-depth`.",
+	"MAX_RELATIONSHIP_CONTEXT_SIZE":                   "A relationship's caveat context is too large.",
+	"SCHEMA_PARSE_ERROR":                              "The schema has a syntax error.",
+	"SCHEMA_TYPE_ERROR":                               "The schema is invalid, a filter names a permission as its relation, or a new schema conflicts with stored relationships (InvalidArgument).",
+	"SERIALIZATION_FAILURE":                           "The transaction conflicted with a concurrent schema change. Retry it.",
+	"SERVICE_READ_ONLY":                               "The address is read-only. Retrying there cannot succeed.",
+	"TOO_MANY_CHECKS_IN_REQUEST":                      "The bulk check has too many items.",
+	"TOO_MANY_PRECONDITIONS_IN_REQUEST":               "The request has too many preconditions.",
+	"TOO_MANY_RELATIONSHIPS_FOR_TRANSACTIONAL_DELETE": "The filter matches more relationships than the deletion's limit.",
+	"TOO_MANY_UPDATES_IN_REQUEST":                     "The write has too many updates.",
+	"TRANSACTION_METADATA_TOO_LARGE":                  "The transaction metadata is too large.",
+	"UNKNOWN_DEFINITION":                              "The schema does not define the object type.",
+	"UNKNOWN_RELATION_OR_PERMISSION":                  "The type has no such relation or permission, or a reflection call names a relation instead of a permission (InvalidArgument).",
+	"UNSPECIFIED":                                     "No specific reason applies. See the status code and message.",
+	"UPDATES_ON_SAME_RELATIONSHIP":                    "The write updates one relationship more than once.",
+	"WILDCARD_NOT_ALLOWED":                            "The subject of a check or lookup is a wildcard.",
+	"WRITE_OR_DELETE_PRECONDITION_FAILURE":            "A precondition failed. Nothing was changed.",
+
+	"NOT_SIGNED_IN": "Credentials are missing or invalid.",
+	"NOT_ALLOWED":   "The caller lacks a required permission.",
+	"NOT_FOUND":     "The object does not exist or belongs to another company.",
+	"INVALID_FIELD": "A request field is invalid.",
+	"TAKEN":         "The object already exists.",
+	"RULE":          "A domain rule forbids the change.",
+	"CONFLICT":      "Another user changed data that the request depends on.",
+	"LOCKED":        "There were too many attempts. Retry later.",
+	"RESERVED":      "The data is reserved for the portal, or a schema conflicts with reserved names (FailedPrecondition).",
+
+	"assertions_too_many_items":                     "The request has too many assertions.",
+	"authorization_model_not_found":                 "The store has no model with this ID.",
+	"authorization_model_resolution_too_complex":    "Evaluation exceeded the maximum depth.",
+	"bearer_token_missing":                          "The request has no bearer token.",
+	"cancelled":                                     "The request was cancelled.",
+	"cannot_allow_duplicate_tuples_in_one_request":  "The write names a tuple more than once.",
+	"deadline_exceeded":                             "The request timed out. A write may still commit.",
+	"exceeded_entity_limit":                         "A write, model or set of assertions exceeds the limit named in the message.",
+	"forbidden":                                     "The caller may not make this request.",
+	"internal_error":                                "An internal error, or one without an equivalent in OpenFGA.",
+	"invalid_authorization_model":                   "The model is invalid.",
+	"invalid_claims":                                "The JWT was rejected.",
+	"invalid_continuation_token":                    "The token is not valid for this list, for example after a restore. Start again without it.",
+	"invalid_expand_input":                          "Expand requires an object and a relation.",
+	"invalid_start_time":                            "`start_time` is before 1970.",
+	"invalid_tuple":                                 "A contextual tuple is invalid.",
+	"invalid_write_input":                           "The request has neither writes nor deletes.",
+	"latest_authorization_model_not_found":          "The store has no model.",
+	"page_size_invalid":                             "The page size is out of range.",
+	"query_string_type_continuation_token_mismatch": "The ReadChanges token was issued for another type.",
+	"relation_not_found":                            "A list request names an undefined relation.",
+	"resource_exhausted":                            "Evaluation exceeded a limit, or the disk is full. Overload returns HTTP 429 with `Retry-After`.",
+	"store_id_not_found":                            "The store does not exist.",
+	"tuple_key_value_not_specified":                 "`tuple_key` is missing.",
+	"type_definitions_too_few_items":                "The model has no types.",
+	"type_invalid_pattern":                          "A type name is malformed.",
+	"type_not_found":                                "A list request names an undefined type.",
+	"unauthenticated":                               "The credentials were rejected.",
+	"unavailable":                                   "The node cannot serve the request, or the store is suspended until its import catches up.",
+	"undefined_endpoint":                            "The route does not exist.",
+	"unimplemented":                                 "The method is not implemented.",
+	"validation_error":                              "The request is invalid, or a condition lacks parameters or cannot be evaluated.",
+	"write_failed_due_to_invalid_input":             "A written tuple exists, or a deleted one does not. Set `on_duplicate` or `on_missing` to `ignore`.",
+}
