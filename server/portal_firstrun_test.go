@@ -105,7 +105,7 @@ func TestFirstRunOutside(t *testing.T) {
 	if to := second.arrive(late); to != "/console/first-run?failed=late" || second.signedIn() != "" {
 		t.Errorf("a second one leads to %s", to)
 	}
-	if got := second.post("/portal/v1/first-run/begin", b.request(nil)); !strings.Contains(got.field("message"), "there is a company already") {
+	if got := second.post("/portal/v1/first-run/begin", b.request(nil)); !strings.Contains(got.field("message"), "a company already exists") {
 		t.Errorf("and when they begin again: %v", got)
 	}
 
@@ -183,7 +183,7 @@ func TestFirstRunOutsideRefused(t *testing.T) {
 		{"code", http.StatusUnauthorized, "the one-time code is wrong", func(first, _ map[string]any) { first["code"] = "another" }},
 		{"password", http.StatusBadRequest, "password: the first user signs in with the authenticator", func(first, _ map[string]any) { first["password"] = adasPassword }},
 		{"address", http.StatusBadRequest, "email: ", func(first, _ map[string]any) { first["email"] = "ada" }},
-		{"domain", http.StatusBadRequest, "email: an authenticator cannot take the domain", func(first, _ map[string]any) { first["email"] = "ada@acme_.example" }},
+		{"domain", http.StatusBadRequest, "email: an authenticator cannot use the domain", func(first, _ map[string]any) { first["email"] = "ada@acme_.example" }},
 		{"company", http.StatusBadRequest, "company_name: ", func(first, _ map[string]any) { first["companyName"] = "" }},
 		{"name", http.StatusBadRequest, "authenticator.name: ", func(_, by map[string]any) { by["name"] = "" }},
 		{"no issuer", http.StatusBadRequest, "authenticator.issuer: ", func(_, by map[string]any) { delete(by, "issuer") }},

@@ -255,10 +255,10 @@ func TestOtherIssuer(t *testing.T) {
 	f := open(t, true)
 	ada := f.ada()
 	for name, c := range map[string]struct{ enter, issuer, want string }{
-		"another host":   {"/" + tenant, "https://sts.example/" + tenant + "/", "calls itself https://sts.example/" + tenant + "/: if that is yours, enter it"},
+		"another host":   {"/" + tenant, "https://sts.example/" + tenant + "/", "reports the issuer https://sts.example/" + tenant + "/: if that is correct, enter it as the issuer"},
 		"another tenant": {"/" + tenant + "/v2.0", "SELF/" + another + "/v2.0", "calls itself http://127.0.0.1:"},
-		"nothing":        {"", "?", "does not answer as one"},
-		"a script":       {"", "https://x.example/<script>", "does not answer as one"},
+		"nothing":        {"", "?", "failed for the identity provider"},
+		"a script":       {"", "https://x.example/<script>", "failed for the identity provider"},
 	} {
 		var server *httptest.Server
 		server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

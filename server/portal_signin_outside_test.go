@@ -318,11 +318,11 @@ func TestRule17Down(t *testing.T) {
 	a.pass(6 * time.Minute)
 	a.refused("down, and not known any more", late, lately, "the authenticator does not answer")
 	got := a.browser().post("/portal/v1/session/begin", asJSON(t, "email", "eli@acme.example"))
-	if got.status != http.StatusServiceUnavailable || !strings.Contains(got.field("message"), "“Elsewhere” does not answer at the moment") {
+	if got.status != http.StatusServiceUnavailable || !strings.Contains(got.field("message"), "“Elsewhere” is temporarily unreachable") {
 		t.Errorf("down at the beginning: %v", got)
 	}
 	body := asValue(t, map[string]any{"name": "Second", "issuer": a.issuer.url, "clientId": clientID, "enabled": true})
-	if got := a.front.ada().post("/portal/v1/authenticators", body); got.status != http.StatusBadRequest || !strings.Contains(fmt.Sprint(got), "does not answer as one") {
+	if got := a.front.ada().post("/portal/v1/authenticators", body); got.status != http.StatusBadRequest || !strings.Contains(fmt.Sprint(got), "failed for the identity provider") {
 		t.Errorf("saving one that is down: %v", got)
 	}
 }

@@ -551,7 +551,7 @@ func TestLinkInLog(t *testing.T) {
 			continue
 		}
 		found++
-		if !strings.Contains(line, "level=WARN") || !strings.Contains(line, "hand it over yourself") {
+		if !strings.Contains(line, "level=WARN") || !strings.Contains(line, "deliver it manually") {
 			t.Errorf("the log says %s", line)
 		}
 	}

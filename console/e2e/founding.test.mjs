@@ -39,7 +39,7 @@ export const provider = async () => {
       await page.getByLabel('Client secret').first().fill('wrong')
       browser.expect(/400 .*\/first-run\/begin\)/)
       await page.getByRole('button', { name: 'Continue to the provider' }).click()
-      await page.getByText('does not answer as one', { exact: false }).waitFor()
+      await page.getByText('failed for the identity provider', { exact: false }).waitFor()
       await audit(page, 'first-run-provider')
 
       await page.getByLabel('Issuer').fill(registered.issuer)

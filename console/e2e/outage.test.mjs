@@ -40,7 +40,7 @@ export const outage = async () => {
     // Each node has printed a code of its own. Of two that are used at once, at a third node, one does; and none after it.
     const [won, lostRun] = (await Promise.all([found(nodes[1]), found(nodes[2])])).sort()
     assert.equal(won, '')
-    for (const refused of [lostRun, await found(nodes[0])]) assert.match(refused, /there is a company already/)
+    for (const refused of [lostRun, await found(nodes[0])]) assert.match(refused, /a company already exists/)
     await go(page, '/people', 'People')
     await page.getByRole('row', { name: /Ada Min/ }).waitFor()
 

@@ -53,7 +53,7 @@ func Asked(ctx context.Context, method string, request proto.Message) (context.C
 	}
 	text, err := proto.MarshalOptions{Deterministic: true}.Marshal(request)
 	if err != nil {
-		return ctx, fmt.Errorf("the request of %s: %w", method, err)
+		return ctx, fmt.Errorf("encoding the request of %s: %w", method, err)
 	}
 	sum := hmac.New(sha256.New, []byte(c.RetryKey))
 	_, _ = io.WriteString(sum, method+"\x00") // writing to a hash never fails
@@ -108,7 +108,7 @@ func (v *view) answered(r *repeated, answer any) (*portalv1.Written, error) {
 	if answer != nil && r.Answer != nil {
 		reflect.ValueOf(answer).Elem().SetZero() // a plan may have filled it in before the first call overtook it
 		if err := json.Unmarshal(r.Answer, answer); err != nil {
-			return nil, fmt.Errorf("the stored answer of a call: %w", err)
+			return nil, fmt.Errorf("decoding the stored response: %w", err)
 		}
 	}
 	done := &portalv1.Written{WrittenAt: &v1.ZedToken{Token: v.portal.replica.Token(r.version)}}
@@ -134,7 +134,7 @@ func (v *view) remembers(a *action, before *repeated, answer any) error {
 	if answer != nil {
 		var err error
 		if d.Answer, err = json.Marshal(answer); err != nil {
-			return fmt.Errorf("the answer of a call: %w", err)
+			return fmt.Errorf("encoding the response: %w", err)
 		}
 	}
 	a.document(at(0, putSealed(key, d)))
@@ -166,5 +166,5 @@ type created struct {
 
 // errOnce refuses the repetition of a call whose first answer contained a secret.
 func errOnce(what string) error {
-	return conflict("%s was created by the first call with this idempotency key, whose answer had the only copy of its secret; create another one", what)
+	return conflict("%s was created by the first call with this idempotency key, whose response contained the only copy of its secret; create another one", what)
 }

@@ -84,7 +84,7 @@ func (v *view) auditPage(ctx context.Context, p *portalv1.Paging, before, first 
 	goesOn := id != ""
 	if goesOn {
 		if before, err = strconv.ParseUint(id, 10, 64); err != nil {
-			return nil, nil, invalid("paging.cursor", "this list did not return it")
+			return nil, nil, invalid("paging.cursor", "not a valid page token for this list")
 		}
 	}
 	var out []*portalv1.AuditRecord

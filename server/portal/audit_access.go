@@ -25,7 +25,7 @@ func (v *view) overseen(ctx context.Context, text, permission string) (engine.Ob
 	}
 	on, err := engine.ParseObject(text)
 	if err != nil {
-		return on, invalid("resource", "%v; it looks like model:ID", err)
+		return on, invalid("resource", "%v; expected TYPE:ID, such as model:ID", err)
 	}
 	key := ""
 	switch c := v.caller.Company; on.Type {
@@ -76,7 +76,7 @@ func (s *auditService) ListAccessTo(ctx context.Context, r *portalv1.ListAccessT
 		return nil, err
 	}
 	if len(r.Search) > maxSearch {
-		return nil, invalid("search", "it has %d bytes; at most %d are allowed", len(r.Search), maxSearch)
+		return nil, invalid("search", "the value has %d bytes; at most %d are allowed", len(r.Search), maxSearch)
 	}
 	var rows []sorted[string]
 	for found, err := range v.engine.LookupSubjects(ctx, on, r.Permission, "user", "", "") {

@@ -37,7 +37,7 @@ func newAuditFilter(r *portalv1.ListAuditRecordsRequest) (*auditFilter, error) {
 		return nil, invalid("service", "%d is not one of the five services", r.Service)
 	}
 	if len(r.Search) > maxSearch {
-		return nil, invalid("search", "it has %d bytes; at most %d are allowed", len(r.Search), maxSearch)
+		return nil, invalid("search", "the value has %d bytes; at most %d are allowed", len(r.Search), maxSearch)
 	}
 	var since, until time.Time
 	if r.Since != nil {
@@ -47,7 +47,7 @@ func newAuditFilter(r *portalv1.ListAuditRecordsRequest) (*auditFilter, error) {
 		until = r.Until.AsTime()
 	}
 	if r.Since != nil && r.Until != nil && !since.Before(until) {
-		return nil, invalid("until", "it must be later than since")
+		return nil, invalid("until", "must be later than since")
 	}
 	add(r.Since != nil, "since", func(e *auditEntry) bool { return !e.Time.Before(since) })
 	add(r.Until != nil, "until", func(e *auditEntry) bool { return e.Time.Before(until) })

@@ -166,7 +166,7 @@ func (n *notes) take() []pendingNote {
 	out := n.pending
 	n.pending = nil
 	if n.lost > 0 {
-		n.portal.log.Warn("audit records were dropped: too many at once", "count", n.lost)
+		n.portal.log.Warn("audit records were dropped: the queue is full", "count", n.lost)
 		n.lost = 0
 	}
 	return out
@@ -222,7 +222,7 @@ func (n *notes) flush(ctx context.Context) {
 			n.pending = append(rest, n.pending...)
 			n.mu.Unlock()
 			if ctx.Err() == nil {
-				n.portal.log.Warn("audit records cannot be written now; they are kept and tried again", "error", err)
+				n.portal.log.Warn("audit records could not be written; retrying", "error", err)
 			}
 			return
 		}

@@ -71,7 +71,7 @@ func (v *view) entry(action, target, called string) *entryDoc {
 func (e *entryDoc) chained(company string) (store.ChainRecord, error) {
 	text, err := json.Marshal(e)
 	if err != nil {
-		return store.ChainRecord{}, fmt.Errorf("an audit record: %w", err)
+		return store.ChainRecord{}, fmt.Errorf("encoding an audit record: %w", err)
 	}
 	return store.ChainRecord{Chain: auditChain(company), Value: text}, nil
 }

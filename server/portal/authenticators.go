@@ -146,10 +146,10 @@ func (p *Portal) newAuthenticator(r *portalv1.SaveAuthenticatorRequest) (*authen
 		return nil, err
 	}
 	if len(r.ClientSecret) > maxSecret {
-		return nil, invalid("client_secret", "it has %d bytes; at most %d are allowed", len(r.ClientSecret), maxSecret)
+		return nil, invalid("client_secret", "the value has %d bytes; at most %d are allowed", len(r.ClientSecret), maxSecret)
 	}
 	if len(r.Domains) > maxDomains {
-		return nil, invalid("domains", "there are %d; at most %d are allowed", len(r.Domains), maxDomains)
+		return nil, invalid("domains", "the list has %d entries; at most %d are allowed", len(r.Domains), maxDomains)
 	}
 	for _, text := range r.Domains {
 		domain, err := readDomain("domains", text)
@@ -264,7 +264,7 @@ func (v *view) planAuthenticator(ctx context.Context, a *action, id string, d *a
 	case r.Id != "" && version == 0:
 		return false, notFound("authenticator", id)
 	case r.IfVersion != 0 && store.Revision(r.IfVersion) != version:
-		return false, conflict("another user changed the authenticator; look at it again")
+		return false, conflict("another user changed the authenticator; reload and try again")
 	case version == 0:
 		if err := v.roomForAuthenticator(ctx); err != nil {
 			return false, err
@@ -302,7 +302,7 @@ func (v *view) roomForAuthenticator(ctx context.Context) error {
 		n++
 	}
 	if n >= maxAuthenticators {
-		return &Refusal{Fault: Rule, Msg: fmt.Sprintf("the company has %d authenticators, the most allowed; delete one that is not used", n)}
+		return &Refusal{Fault: Rule, Msg: fmt.Sprintf("the company has %d authenticators, which is the limit; delete one that is not used", n)}
 	}
 	return nil
 }
@@ -351,7 +351,7 @@ func (v *view) planOthers(a *action, mine claimDoc, want bool) error {
 		if _, err := v.document(authenticatorKey(held.Company, held.Authenticator), &other); err != nil {
 			return err
 		}
-		return &Refusal{Fault: Taken, Field: "all_others", Rule: "17", Msg: fmt.Sprintf("all_others: “%s” already has all other domains; only one authenticator can", other.Name)}
+		return &Refusal{Fault: Taken, Field: "all_others", Rule: "17", Msg: fmt.Sprintf("all_others: “%s” already handles all other domains; only one authenticator can", other.Name)}
 	case want && version == 0:
 		a.document(at(0, put(othersKey(mine.Company), mine)))
 	case !want && held == mine:

@@ -24,7 +24,7 @@ func readWorkspaceURL(text string) (string, error) {
 	address, _, _ := strings.Cut(text, "#")
 	if _, err := readURL("workspace_url", address); err != nil || len(text) > maxURL {
 		if err == nil {
-			err = invalid("workspace_url", "it is longer than %d characters", maxURL)
+			err = invalid("workspace_url", "the value is longer than %d characters", maxURL)
 		}
 		return "", err
 	}

@@ -135,7 +135,7 @@ func (s *settingsService) SaveClient(ctx context.Context, r *portalv1.SaveClient
 		case r.Id != "" && old.Service != d.Service:
 			return invalid("service", "the service of a client cannot change; delete the client and create another one")
 		case r.IfVersion != 0 && store.Revision(r.IfVersion) != version:
-			return conflict("another user changed the client; look at it again")
+			return conflict("another user changed the client; reload and try again")
 		case r.Id != "" && old.Public && !d.Public && secret == "":
 			return invalid("new_secret", "a client that is no longer public needs a secret; set new_secret")
 		case r.Id == "":
@@ -187,7 +187,7 @@ func (v *view) limitClients(ctx context.Context) error {
 		n++
 	}
 	if n >= maxClients {
-		return &Refusal{Fault: Rule, Msg: fmt.Sprintf("the company has %d clients, the most allowed; delete one that is not used", n)}
+		return &Refusal{Fault: Rule, Msg: fmt.Sprintf("the company has %d clients, which is the limit; delete one that is not used", n)}
 	}
 	return nil
 }
@@ -196,14 +196,14 @@ func (v *view) limitClients(ctx context.Context) error {
 func newClient(r *portalv1.SaveClientRequest) (*clientDoc, error) {
 	d := &clientDoc{Service: serviceID(r.Service), Public: r.Public}
 	if d.Service == "" {
-		return nil, invalid("service", "it is missing; it is one of the five services")
+		return nil, invalid("service", "a value is required; choose one of the five services")
 	}
 	var err error
 	if d.Name, err = line("name", r.Name, 1, 100); err != nil {
 		return nil, err
 	}
 	if len(r.RedirectUrls) == 0 {
-		return nil, invalid("redirect_urls", "at least one is needed, to which users return after they sign in")
+		return nil, invalid("redirect_urls", "at least one redirect URI is required")
 	}
 	if d.RedirectURLs, err = readURLs("redirect_urls", r.RedirectUrls); err != nil {
 		return nil, err
@@ -236,7 +236,7 @@ func newClient(r *portalv1.SaveClientRequest) (*clientDoc, error) {
 
 func readURLs(field string, texts []string) ([]string, error) {
 	if len(texts) > maxRedirectURLs {
-		return nil, invalid(field, "there are %d; at most %d are allowed", len(texts), maxRedirectURLs)
+		return nil, invalid(field, "the list has %d entries; at most %d are allowed", len(texts), maxRedirectURLs)
 	}
 	var out []string
 	for _, text := range texts {
@@ -257,7 +257,7 @@ func readURL(field, text string) (string, error) {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil || u.Host == "" || len(text) > maxURL || u.User != nil || u.Fragment != "" || strings.ContainsAny(text, " *"):
-		return "", invalid(field, "%.80q is not valid; an address looks like https://modeler.example.com/callback, without a fragment", text)
+		return "", invalid(field, "%.80q is not valid; expected a URL such as https://modeler.example.com/callback, without a fragment", text)
 	case u.Scheme != "https" && (u.Scheme != "http" || !loopbackHost(u.Hostname())):
 		return "", invalid(field, "%.80q must be https; http is allowed for localhost only", text)
 	}

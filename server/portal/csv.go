@@ -78,7 +78,7 @@ func csvLine(cells ...string) string {
 		cells[i] = safeCell(c)
 	}
 	if err := w.Write(cells); err != nil {
-		panic(fmt.Sprintf("portal: a row of CSV: %v", err)) // writing to a strings.Builder never fails
+		panic(fmt.Sprintf("portal: writing a CSV row: %v", err)) // writing to a strings.Builder never fails
 	}
 	w.Flush()
 	return b.String()

@@ -265,7 +265,7 @@ func (v *view) judgeSuccessors(a *action, d *departures) error {
 	for _, id := range a.successors {
 		if len(d.successors) > 0 && !a.system && !slices.ContainsFunc(d.successors, func(s *succession) bool { return s.to == id }) {
 			s := d.successors[0]
-			return ruleViolation("8", "successor: %s is not an active owner of %s; name an active owner, who gets %s", v.person(id), v.called(subscription(s.sub)), v.names(s.workspaces))
+			return ruleViolation("8", "successor: %s is not an active owner of %s; specify an active owner to take over %s", v.person(id), v.called(subscription(s.sub)), v.names(s.workspaces))
 		}
 	}
 	for _, s := range d.successors {

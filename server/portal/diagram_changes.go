@@ -85,7 +85,7 @@ func (s *diagramService) Save(ctx context.Context, r *portalv1.SaveRequest) (*po
 			return err
 		}
 		if r.IfVersion != 0 && store.Revision(r.IfVersion) != version {
-			return conflict("the diagram has changed since; look at it again")
+			return conflict("the diagram has changed since it was read; reload and try again")
 		}
 		a.sentence = fmt.Sprintf("saved the diagram “%s”", d.Name)
 		if r.Name != nil && d.Name != name {

@@ -129,7 +129,7 @@ type createdComment struct {
 // the diagram (rule 15).
 func (s *diagramService) SetAudience(ctx context.Context, r *portalv1.SetAudienceRequest) (*portalv1.Written, error) {
 	if n := len(r.Members); n > maxAudience {
-		return nil, invalid("members", "there are %d; at most %d are allowed", n, maxAudience)
+		return nil, invalid("members", "the list has %d entries; at most %d are allowed", n, maxAudience)
 	}
 	return s.act(ctx, func(v *view, a *action) error {
 		a.name, a.permission, a.service = "diagram.audience", "check_out", "modeler"
@@ -145,7 +145,7 @@ func (s *diagramService) SetAudience(ctx context.Context, r *portalv1.SetAudienc
 			return err
 		}
 		if r.IfVersion != 0 && store.Revision(r.IfVersion) != version {
-			return conflict("the diagram has changed since; look at it again")
+			return conflict("the diagram has changed since it was read; reload and try again")
 		}
 		var w workspaceDoc
 		if _, err := v.document(workspaceKey(v.caller.Company, d.Workspace), &w); err != nil {
@@ -200,7 +200,7 @@ func (v *view) named(ctx context.Context, a *action, field string, m *portalv1.M
 			err = v.relyOnGroup(a, sub, who.ID)
 		}
 	default:
-		return who, invalid(field, "a process names users and groups")
+		return who, invalid(field, "only users and groups can be named in a process")
 	}
 	if err == nil && !in {
 		err = ruleViolation("13", "%s is not in this subscription", v.called(who.Object))

@@ -49,7 +49,7 @@ func readContent(text, encoding string) ([]contentDoc, error) {
 		return nil, invalid("encoding", "%v", err)
 	}
 	if len(file) > maxContent {
-		return nil, invalid("content", "it has %d bytes; at most %d (2 MiB) are allowed: split the diagram", len(file), maxContent)
+		return nil, invalid("content", "the content has %d bytes; at most %d (2 MiB) are allowed: split the diagram", len(file), maxContent)
 	}
 	if len(text) <= maxPlain {
 		d := contentDoc{Text: text, Encoding: encoding}
@@ -125,7 +125,7 @@ func (v *view) content(id string) (text, encoding string, err error) {
 		unpacked, err = io.ReadAll(r)
 	}
 	if err != nil {
-		return "", "", fmt.Errorf("unpacking the content of the diagram %s: %w", id, err)
+		return "", "", fmt.Errorf("decompressing the content of the diagram %s: %w", id, err)
 	}
 	return string(unpacked), d.Encoding, nil
 }

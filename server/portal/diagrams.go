@@ -276,7 +276,7 @@ func (s *diagramService) GetDiagram(ctx context.Context, r *portalv1.GetDiagramR
 // each person of a model may do on one diagram.
 func (s *diagramService) GetPermissionMatrix(ctx context.Context, r *portalv1.GetPermissionMatrixRequest) (*portalv1.GetPermissionMatrixResponse, error) {
 	if (r.UserId == "") == (r.DiagramId == "") {
-		return nil, invalid("user_id", "give either user_id or diagram_id")
+		return nil, invalid("user_id", "specify either user_id or diagram_id")
 	}
 	if r.Paging == nil {
 		r.Paging = &portalv1.Paging{}

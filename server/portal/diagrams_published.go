@@ -13,7 +13,7 @@ import (
 func (s *diagramService) ListPublishedDiagrams(ctx context.Context, r *portalv1.ListPublishedDiagramsRequest) (*portalv1.ListDiagramsResponse, error) {
 	order, backward := strings.CutPrefix(r.Order, "-")
 	if !slices.Contains([]string{"", "name", "changed"}, order) {
-		return nil, invalid("order", "%.40q is unknown; use name or changed, with - before it for descending order", r.Order)
+		return nil, invalid("order", "%.40q is unknown; use name or changed, prefixed with - for descending order", r.Order)
 	}
 	v, err := s.read(ctx)
 	if err != nil {

@@ -158,7 +158,7 @@ func putSealed(key string, value any) store.DocumentUpdate {
 func write(key string, class store.Class, value any) store.DocumentUpdate {
 	text, err := json.Marshal(value)
 	if err != nil {
-		panic("portal: a document that cannot be encoded as JSON: " + err.Error()) // all are structs of this package
+		panic("portal: a document cannot be encoded as JSON: " + err.Error()) // all are structs of this package
 	}
 	return store.DocumentUpdate{Key: key, Class: class, Value: text}
 }

@@ -45,7 +45,7 @@ type provedDoc struct {
 func readDomain(field, text string) (string, error) {
 	domain := strings.TrimPrefix(strings.ToLower(strings.TrimSpace(text)), "@")
 	if len(domain) > maxEmail || !domainName.MatchString(domain) {
-		return "", invalid(field, "%.100q is not a domain; it looks like example.com", text)
+		return "", invalid(field, "%.100q is not a domain; expected a name such as example.com", text)
 	}
 	return domain, nil
 }
@@ -179,10 +179,10 @@ func (p *Portal) lookUp(ctx context.Context, domain string) error {
 	case known && missing.IsNotFound, err == nil && len(records) == 0:
 		return invalid("domain", "%s has no TXT record %s: add it with the value %s, and try again once it is published, which may take an hour", domain, name, value)
 	case err != nil:
-		p.log.Warn("a domain could not be looked up", "domain", domain, "error", err)
-		return &replica.UnavailableError{Msg: "the DNS does not answer for " + name + " at the moment: try again", RetryAfter: 5 * time.Second}
+		p.log.Warn("DNS lookup of a domain failed", "domain", domain, "error", err)
+		return &replica.UnavailableError{Msg: "the DNS lookup of " + name + " failed: try again", RetryAfter: 5 * time.Second}
 	case !slices.ContainsFunc(records, func(text string) bool { return strings.EqualFold(strings.TrimSpace(text), value) }):
-		return invalid("domain", "the TXT record %s does not have the value %s: correct it, or add another record; changes may take an hour to be seen", name, value)
+		return invalid("domain", "the TXT record %s does not have the value %s: correct it, or add another record; changes may take an hour to propagate", name, value)
 	}
 	return nil
 }
@@ -205,7 +205,7 @@ func (v *view) planProof(ctx context.Context, a *action, of, domain, by string) 
 		return err
 	}
 	if len(all) >= maxProved {
-		return &Refusal{Fault: Rule, Msg: fmt.Sprintf("the company has proved %d domains, the most allowed; release one", len(all))}
+		return &Refusal{Fault: Rule, Msg: fmt.Sprintf("the company has proved %d domains, which is the limit; release one", len(all))}
 	}
 	a.after = map[string]any{"domain": domain, "by": by}
 	a.document(at(version, put(provedKey(domain), provedDoc{of, by, v.engine.Now})))

@@ -139,7 +139,7 @@ func TestProveDomain(t *testing.T) {
 		t.Errorf("the domains are %v", left)
 	}
 
-	refused(admin, "SettingsService/ProveDomain", `{"domain": "no domain"}`, Invalid, "it looks like example.com")
+	refused(admin, "SettingsService/ProveDomain", `{"domain": "no domain"}`, Invalid, "expected a name such as example.com")
 	refused(operator(t), "OperatorService/SetDomain", `{"companyId": "nobody", "domain": "acme.example", "proved": true}`, NotFound, "there is no company")
 }
 

@@ -64,5 +64,5 @@ func (v *view) displace(a *action, holder emailDoc) error {
 
 // takenEmail returns the error for an address that another user has.
 func takenEmail(address string) error {
-	return &Refusal{Fault: Taken, Field: "email", Rule: "5", Msg: fmt.Sprintf("email: %s is taken; an address belongs to one user, whatever the case", address)}
+	return &Refusal{Fault: Taken, Field: "email", Rule: "5", Msg: fmt.Sprintf("email: %s is taken; addresses must be unique, ignoring case", address)}
 }

@@ -177,7 +177,7 @@ func (s *factorService) RemoveMyFactor(ctx context.Context, r *portalv1.RemoveMy
 		d.Recovery = nil
 		policies, _, err := v.policies(v.caller.Company)
 		if err == nil && policies.SecondFactor {
-			err = ruleViolation("18", "your company demands a second factor: set up another one before you remove the last")
+			err = ruleViolation("18", "your company requires a second factor: set up another one before you remove the last")
 		}
 		return err
 	})

@@ -109,7 +109,7 @@ func (s *factorService) prepare(kind string, has *factorsDoc, u *userDoc) (*enro
 		return nil, nil, ruleViolation("18", "%v", err)
 	}
 	if len(has.Passkeys) >= maxPasskeys {
-		return nil, nil, ruleViolation("18", "you have %d passkeys, the most allowed; remove one", len(has.Passkeys))
+		return nil, nil, ruleViolation("18", "you have %d passkeys, which is the limit; remove one", len(has.Passkeys))
 	}
 	if has.Handle == nil {
 		has.Handle = []byte(rand.Text())
@@ -178,13 +178,13 @@ func (v *view) adds(a *action, d *factorsDoc, r *portalv1.AddMyFactorRequest, na
 		return err
 	}
 	if version == 0 || v.engine.Now.Sub(begun.Begun) > factorTime || (begun.Secret == "") != (r.Passkey != "") {
-		return invalid("code", "no factor of this kind is being set up, or you began more than ten minutes ago; begin again")
+		return invalid("code", "no factor of this kind is being set up, or setup started more than ten minutes ago; start again")
 	}
 	a.document(at(version, drop(enrolKey(c.Company, c.User))))
 	if begun.Secret != "" {
 		step, ok := factor.Step(begun.Secret, r.Code, v.engine.Now, 0)
 		if !ok {
-			return invalid("code", "it is not the code that the app shows now; also check the clock of your device")
+			return invalid("code", "the code is wrong; enter the app's current code, and check the clock of your device")
 		}
 		d.Secret, d.Step, d.Since = begun.Secret, step, v.engine.Now
 		a.sentence = "set up one-time codes as second factor"
@@ -201,7 +201,7 @@ func (v *view) adds(a *action, d *factorsDoc, r *portalv1.AddMyFactorRequest, na
 	d.Handle = begun.Handle
 	key, err := keys.Made(d.holder(&u), begun.State, json.RawMessage(r.Passkey))
 	if err != nil {
-		return invalid("passkey", "it does not match the request: %v", err)
+		return invalid("passkey", "the credential does not match the request: %v", err)
 	}
 	d.Passkeys = append(d.Passkeys, passkeyDoc{ID: hashSecret(string(key))[:26], Name: name, Made: v.engine.Now, Key: key})
 	a.sentence = fmt.Sprintf("set up the passkey “%s” as second factor", name)

@@ -32,7 +32,7 @@ type ticketDoc struct {
 }
 
 // errTicket refuses a ticket that is unknown, expired or revoked.
-var errTicket = &Refusal{Fault: NotSignedIn, Msg: "the sign-in took too long or was revoked; begin again with your password"}
+var errTicket = &Refusal{Fault: NotSignedIn, Msg: "the sign-in timed out or was revoked; start again with your password"}
 
 // errSecond refuses a wrong second factor.
 var errSecond = &Refusal{Fault: NotSignedIn, Msg: "the code or passkey is wrong, or was used before"}
@@ -124,7 +124,7 @@ func (s *factorService) CompleteSignIn(ctx context.Context, r *portalv1.Complete
 		return nil, err
 	}
 	if t.Enrol {
-		return nil, ruleViolation("18", "your company demands a second factor: set one up first")
+		return nil, ruleViolation("18", "your company requires a second factor: set one up first")
 	}
 	var methods []string
 	resp, err := s.enterBy(ctx, who, t.By, "signed in with a password and a second factor", func(v *view, a *action) ([]string, error) {

@@ -108,7 +108,7 @@ func (s *sessionService) GetFirstRun(ctx context.Context, _ *portalv1.GetFirstRu
 var errCode = &Refusal{Fault: NotSignedIn, Field: "code", Msg: "the one-time code is wrong; each node prints one when it starts, and the newest code of any node is valid"}
 
 // errSettled refuses a first run if there is a company.
-var errSettled = &Refusal{Fault: Rule, Msg: "there is a company already: sign in, or ask an operator of the installation for another"}
+var errSettled = &Refusal{Fault: Rule, Msg: "a company already exists: sign in, or ask an operator of the installation for another"}
 
 // codeHash returns the hash of a one-time code as somebody entered it.
 func codeHash(code string) string { return hashSecret(strings.TrimSpace(code)) }

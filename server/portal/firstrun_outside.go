@@ -55,7 +55,7 @@ func (p *Portal) readOutsideFounding(ctx context.Context, r *portalv1.CompleteFi
 	}
 	domain := domainOf(f.First.Email)
 	if !domainName.MatchString(domain) {
-		return nil, invalid("email", "an authenticator cannot take the domain %.100q; a domain looks like example.com", domain)
+		return nil, invalid("email", "an authenticator cannot use the domain %.100q; expected a name such as example.com", domain)
 	}
 	d, err := p.newAuthenticator(&portalv1.SaveAuthenticatorRequest{
 		Name: by.GetName(), Issuer: by.GetIssuer(), ClientId: by.GetClientId(), ClientSecret: by.GetClientSecret(),

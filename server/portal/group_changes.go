@@ -27,7 +27,7 @@ func (s *groupService) CreateGroup(ctx context.Context, r *portalv1.CreateGroupR
 		return nil, err
 	}
 	if n := len(r.Members); n > maxGroupMembers {
-		return nil, invalid("members", "there are %d; at most %d are allowed", n, maxGroupMembers)
+		return nil, invalid("members", "the list has %d entries; at most %d are allowed", n, maxGroupMembers)
 	}
 	made := createdGroup{created: created{newID()}}
 	written, err := s.answer(ctx, &made, func(v *view, a *action) error {
@@ -97,7 +97,7 @@ func (s *groupService) UpdateGroup(ctx context.Context, r *portalv1.UpdateGroupR
 			return err
 		}
 		if r.IfVersion != 0 && store.Revision(r.IfVersion) != version {
-			return conflict("another user has changed the group since; its name is now “%s”", d.Name)
+			return conflict("another user has changed the group; its name is now “%s”", d.Name)
 		}
 		was := d
 		if r.Name != nil {
@@ -213,7 +213,7 @@ func (v *view) changeMembers(a *action, id, in string, add, remove []*portalv1.M
 				return err
 			}
 			if seen[who] {
-				return invalid(field, "it is named twice; keep one")
+				return invalid(field, "the member is listed twice; keep one")
 			}
 			seen[who] = true
 			has, err := v.has(group(id), "direct_member", who)
@@ -300,7 +300,7 @@ func (v *view) titleMoves(a *action, who engine.Subject, id string, op store.Op)
 // the groups in between (rule 10). It relies on the version of the group graph.
 func (v *view) noCycle(into, child string) error {
 	if into == child {
-		return ruleViolation("10", "a group cannot be in itself: %s", v.cyclePath([]string{into, into}))
+		return ruleViolation("10", "a group cannot contain itself: %s", v.cyclePath([]string{into, into}))
 	}
 	// Search from the child down to everything that it contains.
 	from := map[string]string{child: ""}
@@ -325,7 +325,7 @@ func (v *view) noCycle(into, child string) error {
 				path = append(path, at)
 			}
 			path = slices.Compact(path)
-			return ruleViolation("10", "this would be a cycle of groups: %s in %s", v.cyclePath(path), v.cyclePath([]string{into}))
+			return ruleViolation("10", "this would create a cycle of groups: %s in %s", v.cyclePath(path), v.cyclePath([]string{into}))
 		}
 	}
 	return nil

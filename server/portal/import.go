@@ -116,7 +116,7 @@ func (im *importing) take(read []userRow) {
 		key := strings.ToLower(row.doc.Email)
 		if first := lines[key]; first != 0 {
 			row.active = nil
-			row.fail(invalid("email", "it is already in line %d", first))
+			row.fail(invalid("email", "duplicate of line %d", first))
 			continue
 		}
 		lines[key] = read[i].line

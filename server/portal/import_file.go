@@ -63,7 +63,7 @@ type userRow struct {
 // userFile reads a file into a table. field is the request's field, for errors.
 func userFile(field string, file []byte, columns map[string]string) (*table.Table, error) {
 	if len(file) > MaxImport {
-		return nil, invalid(field, "it has %d bytes; at most %d are allowed: cut it into several files, each with the header row", len(file), MaxImport)
+		return nil, invalid(field, "the file has %d bytes; at most %d are allowed: split it into several files, each with the header row", len(file), MaxImport)
 	}
 	r := table.Reader{MaxRows: MaxImportRows, Known: func(name string) bool {
 		_, mapped := mappedTo(columns, name)
@@ -71,7 +71,7 @@ func userFile(field string, file []byte, columns map[string]string) (*table.Tabl
 	}}
 	t, err := r.Read(file)
 	if errors.Is(err, table.ErrEmpty) {
-		return nil, invalid(field, "it has no header row; the first row names the columns: %s", strings.Join(UserColumns, ", "))
+		return nil, invalid(field, "the file has no header row; the first row names the columns: %s", strings.Join(UserColumns, ", "))
 	}
 	if err != nil {
 		return nil, invalid(field, "%v", err)
@@ -120,7 +120,7 @@ func readUsers(field string, file []byte, columns map[string]string) ([]userRow,
 // readHead returns which user column each column of the file holds; "": none. columns
 // maps names that the file uses to those of UserColumns.
 func readHead(field string, t *table.Table, columns map[string]string) ([]string, error) {
-	known := "it is one of " + strings.Join(UserColumns, ", ")
+	known := "use one of " + strings.Join(UserColumns, ", ")
 	names := make([]string, len(t.Head))
 	for i, cell := range t.Head {
 		name, mapped := mappedTo(columns, cell)
@@ -131,13 +131,13 @@ func readHead(field string, t *table.Table, columns map[string]string) ([]string
 		case name == "" && mapped:
 			continue
 		case !slices.Contains(UserColumns, name) && mapped:
-			return nil, invalid("columns", "%.60q is mapped to %.60q, which is not a column; %s, or empty to leave it out", cell, name, known)
+			return nil, invalid("columns", "%.60q is mapped to %.60q, which is not a column; %s, or empty to skip it", cell, name, known)
 		case name == "" && strings.Contains(cell, "@"):
 			return nil, invalid(field, "line %d names no columns, it has %.60q; the first line names them: %s", t.Line, cell, strings.Join(UserColumns, ", "))
 		case name == "":
-			return nil, invalid(field, "the column %.60q is unknown; %s: map it to one of them, or to nothing to leave it out", cell, known)
+			return nil, invalid(field, "the column %.60q is unknown; %s: map it to one of them, or to nothing to skip it", cell, known)
 		case slices.Contains(names[:i], name):
-			return nil, invalid(field, "there are two columns for %s, the second named %.60q; map one of them to nothing to leave it out", name, cell)
+			return nil, invalid(field, "there are two columns for %s, the second named %.60q; map one of them to nothing to skip it", name, cell)
 		}
 		names[i] = name
 	}
@@ -169,9 +169,9 @@ func (row *userRow) read(names, cells []string, lossy bool) error {
 		row.cells[names[i]] = text
 		switch {
 		case !ok:
-			return invalid(names[i], "a spreadsheet would compute a cell that begins with %q; put ' before it if you want this text", firstRune(text))
+			return invalid(names[i], "a spreadsheet would evaluate a cell that begins with %q as a formula; prefix it with ' to keep it as text", firstRune(text))
 		case strings.Contains(text, "\n"):
-			return invalid(names[i], "it has several lines, beginning with %.40q; is a quote missing in line %d?", text[:strings.Index(text, "\n")], row.line)
+			return invalid(names[i], "the value spans several lines, beginning with %.40q; is a quote missing in line %d?", text[:strings.Index(text, "\n")], row.line)
 		case lossy && lostLetter.MatchString(text):
 			return invalid(names[i], "%.60q has a question mark for a letter that was lost when the file was saved; save it as “CSV UTF-8”", text)
 		}

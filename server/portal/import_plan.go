@@ -247,7 +247,7 @@ func (im *importing) planRow(ctx context.Context, v *view, t *titles, row *impor
 func (row *importRow) create(v *view, t *titles, part *action) error {
 	d := row.doc
 	if d.GivenName == "" {
-		return invalid("given_name", "it is missing")
+		return invalid("given_name", "a value is required")
 	}
 	inactive := row.active != nil && !*row.active
 	part.name, part.target, part.sentence = "user.create", user(row.id), fmt.Sprintf("created the user %s (%s) by an import", d.name(), d.Email)
@@ -284,7 +284,7 @@ func (row *importRow) change(ctx context.Context, v *view, t *titles, part *acti
 	part.name, part.permission, part.target, part.called = "user.edit", "edit_user", user(id), v.person(id)
 	row.result.UserId = id
 	if row.doc.GivenName == "" && slices.Contains(row.has, "given_name") {
-		return invalid("given_name", "it is missing")
+		return invalid("given_name", "a value is required")
 	}
 	turn := &action{}
 	if row.turns(v) {

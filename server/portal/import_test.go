@@ -98,12 +98,12 @@ jo@acme.example;Jo;;Analyst;;
 	want := `
 2 created email,given_name,surname,job_title
 3 created email,given_name,job_title,active
-5 error [email] email: it is already in line 2
-7 error [email] email: "nobody" is not an e-mail address; it looks like name@example.com
-8 error [given_name] given_name: it is missing
-9 error [job_title] job_title: there is a group of that name; a job title may not be called like a group
-10 error [email] email: gus@globex.example is taken; an address belongs to one user, whatever the case
-11 error [given_name] given_name: a spreadsheet would compute a cell that begins with "="; put ' before it if you want this text
+5 error [email] email: duplicate of line 2
+7 error [email] email: "nobody" is not an e-mail address; use the form name@example.com
+8 error [given_name] given_name: a value is required
+9 error [job_title] job_title: there is a group of that name; a job title and a group cannot share a name
+10 error [email] email: gus@globex.example is taken; addresses must be unique, ignoring case
+11 error [given_name] given_name: a spreadsheet would evaluate a cell that begins with "=" as a formula; prefix it with ' to keep it as text
 12 error [active] active: "perhaps" is neither true nor false
 13 error [csv] csv: the row has 2 cells, and the header row 6
 14 created email,given_name
@@ -130,7 +130,7 @@ jo@acme.example;Jo;;Analyst;;
 2 changed job_title
 3 changed manager_email,active
 4 changed job_title,active
-5 error [given_name] given_name: it is missing
+5 error [given_name] given_name: a value is required
 `
 	same(t, "dry update", f.imports(&portalv1.ImportUsersRequest{Csv: change, Update: true, DryRun: true}), want)
 	same(t, "update", f.imports(&portalv1.ImportUsersRequest{Csv: change, Update: true}), want)
@@ -138,7 +138,7 @@ jo@acme.example;Jo;;Analyst;;
 2 unchanged
 3 unchanged
 4 unchanged
-5 error [given_name] given_name: it is missing`)
+5 error [given_name] given_name: a value is required`)
 	same(t, "export", f.exports(&portalv1.ExportUsersRequest{Search: "acme.example"}), byteOrderMark+`email,given_name,surname,job_title,manager_email,active
 admin@acme.example,Ada,Min,,,true
 bea@acme.example,Bea,Berg,Architect,,true
@@ -224,7 +224,7 @@ func TestImportUsers_TakesTheLastAdministrator(t *testing.T) {
 	want := `
 2 changed active
 3 changed active
-4 error [] Ada Min is the only active administrator of the company; give that to another active user first, or name a successor`
+4 error [] Ada Min is the only active administrator of the company; assign that role to another active user first, or name a successor`
 	same(t, "dry run", f.imports(&portalv1.ImportUsersRequest{Csv: file, Update: true, DryRun: true}), want)
 	same(t, "import", f.imports(&portalv1.ImportUsersRequest{Csv: file, Update: true}), want)
 }

@@ -126,7 +126,7 @@ func (w *seating) enters(sub string, who engine.Subject) error {
 // from an earlier time.
 type leftBehind struct{ who []leaver }
 
-func (*leftBehind) Error() string { return "roles from an earlier time are being deleted" }
+func (*leftBehind) Error() string { return "roles from a previous membership are being deleted" }
 
 // clearRest deletes the roles that did not fit into the transaction, or that it did not
 // see. If that fails, the roles grant nothing, and are deleted when their holder is

@@ -70,7 +70,7 @@ func (p *Portal) tell(ctx context.Context, n *notice) (link string) {
 		return link
 	}
 	if err := p.mail(ctx, n, link); err != nil {
-		p.log.Warn("some users could not be told about their new access", "error", err)
+		p.log.Warn("some users could not be notified of their new access", "error", err)
 	}
 	return ""
 }
@@ -110,7 +110,7 @@ func (p *Portal) mail(ctx context.Context, n *notice, link string) error {
 		}
 	}
 	if waiting := p.mailer.waiting.Load(); waiting+int64(len(mails)) > mailsMost {
-		return fmt.Errorf("%d mails are waiting, so %d more would be too many", waiting, len(mails))
+		return fmt.Errorf("%d mails are queued; %d more would exceed the limit", waiting, len(mails))
 	}
 	for part := range slices.Chunk(mails, sweepBatch) {
 		if _, err := p.replica.Propose(ctx, replica.Proposal{Tx: store.Transaction{Actor: "portal", Documents: part}}); err != nil {

@@ -134,7 +134,7 @@ func (p *Portal) takeMail(ctx context.Context, key string) (*outgoing, error) {
 			return err
 		}
 		if v.portal.ConfirmedTime(v.engine.Now).Sub(d.Made) > mailKept {
-			v.portal.log.Error("a mail is given up: the mail server did not take it for too long", "user", d.User, "tries", d.Tries, "problem", d.Problem)
+			v.portal.log.Error("a mail was dropped: it expired before the mail server accepted it", "user", d.User, "tries", d.Tries, "problem", d.Problem)
 			a.document(at(version, drop(key)), d.undelivered(v.engine.Now, cmp.Or(d.Problem, "it expired in the queue")))
 			return nil
 		}
@@ -269,9 +269,9 @@ func (p *Portal) sentMail(ctx context.Context, mail *outgoing, problem error) er
 		updates = append(updates, drop(mail.undeliveredKey()))
 	case permanent(problem):
 		updates = append(updates, mail.undelivered(p.now(), problem.Error()))
-		p.log.Error("the mail server refuses a mail permanently", "user", mail.User, "error", problem)
+		p.log.Error("the mail server rejected a mail permanently", "user", mail.User, "error", problem)
 	default:
-		p.log.Warn("a mail could not be sent; it is tried again", "user", mail.User, "tries", mail.Tries, "error", problem)
+		p.log.Warn("a mail could not be sent; retrying", "user", mail.User, "tries", mail.Tries, "error", problem)
 		v, err := p.newest(ctx)
 		if err != nil {
 			return err
@@ -289,7 +289,7 @@ func (p *Portal) sentMail(ctx context.Context, mail *outgoing, problem error) er
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("noting what became of a mail: %w", err)
+		return fmt.Errorf("recording the delivery status of a mail: %w", err)
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ func (m *mailer) ask(address string) {
 	select {
 	case m.asks <- address:
 	default:
-		m.portal.log.Error("a requested one-time link is not sent: too many requests wait", "waiting", asksWaiting)
+		m.portal.log.Error("a requested one-time link was not sent: the queue is full", "waiting", asksWaiting)
 	}
 }
 
@@ -102,7 +102,7 @@ func (m *mailer) run() {
 func (m *mailer) sendDue(ctx context.Context) {
 	err := m.sendMails(ctx)
 	if err != nil && ctx.Err() == nil && !isError[*replica.UnavailableError](err) {
-		m.portal.log.Error("mails wait that could not be sent", "error", err)
+		m.portal.log.Error("queued mails could not be sent", "error", err)
 	}
 }
 

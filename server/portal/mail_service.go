@@ -75,7 +75,7 @@ func (s *mailService) SendTestMail(ctx context.Context, r *portalv1.SendTestMail
 	}
 	resp := &portalv1.SendTestMailResponse{To: to}
 	if s.config.Mailer == nil {
-		resp.Problem = "there is no mail server: pemba serve names it with --smtp-addr"
+		resp.Problem = "no mail server is configured: start pemba serve with --smtp-addr"
 		return resp, nil
 	}
 	err = s.send(ctx, newID(), to, "A test mail of the Customer Portal", "This is the test mail that you asked for. Mails of "+s.publicURL()+" arrive.\n")
@@ -105,7 +105,7 @@ func (s *mailService) testMailTo(ctx context.Context, to string) (string, error)
 		return "", err
 	}
 	if to != "" && to != d.Email {
-		return "", invalid("to", "an administrator gets the test mail at the own address, %s; leave it out", d.Email)
+		return "", invalid("to", "administrators can send the test mail only to their own address, %s; omit this field", d.Email)
 	}
 	return d.Email, nil
 }

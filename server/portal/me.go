@@ -199,7 +199,7 @@ func (s *sessionService) ChangePassword(ctx context.Context, r *portalv1.ChangeP
 		if err := s.fail(ctx, who.email, who.policies); err != nil {
 			return nil, err
 		}
-		return nil, invalid("present", "the present password is wrong")
+		return nil, invalid("present", "the current password is wrong")
 	}
 	password, err := s.newPassword(ctx, r.Password, who.email, who.policies)
 	if err != nil {
@@ -214,7 +214,7 @@ func (s *sessionService) ChangePassword(ctx context.Context, r *portalv1.ChangeP
 			return err
 		}
 		if now.Hash != who.hash {
-			return conflict("the password was changed meanwhile; sign in again")
+			return conflict("the password was changed concurrently; sign in again")
 		}
 		a.document(at(version, putSealed(passwordKey(c.Company, c.User), password)))
 		if err := v.forgive(a, who.email); err != nil {

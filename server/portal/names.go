@@ -182,7 +182,7 @@ func (v *view) asSubject(field string, m *portalv1.Member) (engine.Subject, erro
 	case *portalv1.Member_JobTitle:
 		return subject(jobTitle(m.JobTitle), "holder"), v.exists(field, "job title", m.JobTitle, titleKey(c, m.JobTitle))
 	}
-	return engine.Subject{}, invalid(field, "give a user, a group or a job title")
+	return engine.Subject{}, invalid(field, "specify a user, a group or a job title")
 }
 
 // exists refuses an id for which the caller's company has no document, and a deleted user.

@@ -38,13 +38,13 @@ func (s *auditService) ListObjects(ctx context.Context, r *portalv1.ListObjectsR
 	case err != nil:
 		return nil, err
 	case len(r.Objects) > 0 && (r.Search != "" || r.Type != ""):
-		return nil, invalid("objects", "give objects or a search, not both")
+		return nil, invalid("objects", "specify objects or a search, not both")
 	case len(r.Objects) == 0 && len(words) == 0:
-		return nil, invalid("search", "give the objects whose names you want, or words to search for")
+		return nil, invalid("search", "specify objects or a search")
 	case len(r.Objects) > maxNamed:
-		return nil, invalid("objects", "these are %d; at most %d are named at once", len(r.Objects), maxNamed)
+		return nil, invalid("objects", "the list has %d entries; at most %d are allowed", len(r.Objects), maxNamed)
 	case len(r.Search) > maxSearch:
-		return nil, invalid("search", "it has %d bytes; at most %d are allowed", len(r.Search), maxSearch)
+		return nil, invalid("search", "the value has %d bytes; at most %d are allowed", len(r.Search), maxSearch)
 	}
 	var found []*portalv1.NamedObject
 	most := maxNamed
@@ -94,7 +94,7 @@ func (l *listing) nameAll(of, objects []string) ([]*portalv1.NamedObject, error)
 	for _, text := range objects {
 		o, err := engine.ParseObject(text)
 		if err != nil {
-			return nil, invalid("objects", "%v; it looks like model:ID", err)
+			return nil, invalid("objects", "%v; expected TYPE:ID, such as model:ID", err)
 		}
 		for _, company := range of {
 			named, err := l.named(company, o)

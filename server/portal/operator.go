@@ -65,7 +65,7 @@ func (s *operatorService) CreateCompany(ctx context.Context, r *portalv1.CreateC
 		return resp, nil
 	}
 	if resp.ActivationLink, err = s.sendLink(ctx, id, made.ID, "", firstOr(written.again)); err != nil { // the company exists, and another link can be requested
-		s.log.Warn("the first administrator of a company got no link", "company", id, "error", err)
+		s.log.Warn("the invitation link for a company's first administrator could not be created", "company", id, "error", err)
 	}
 	return resp, nil
 }
@@ -83,7 +83,7 @@ func (v *view) foundCompany(a *action, id, name, userID string, first *userDoc) 
 		if err != nil {
 			return err
 		}
-		return &Refusal{Fault: Taken, Field: "id", Msg: fmt.Sprintf("id: there is a company %q already; give another id", id)}
+		return &Refusal{Fault: Taken, Field: "id", Msg: fmt.Sprintf("id: the company %q already exists; choose another id", id)}
 	}
 	c, now := company(id), v.engine.Now
 	a.target, a.called, a.after = c, name, map[string]any{"name": name, "administrator": first.Email}
@@ -122,7 +122,7 @@ func companyName(id, name string) (string, string, error) {
 		id = strings.Trim(id[:min(len(id), 40)], "-")
 	}
 	if !companyID.MatchString(id) {
-		return "", "", invalid("id", "%.50q is not valid; an id has 2 to 40 of a-z, 0-9 and -, and does not begin or end with -", id)
+		return "", "", invalid("id", "%.50q is not valid; an id must have 2 to 40 characters from a-z, 0-9 and -, and must not begin or end with -", id)
 	}
 	return id, name, nil
 }
@@ -197,7 +197,7 @@ func (l *listing) companyRow(id string) (*portalv1.Company, error) {
 func (s *operatorService) CreateSubscription(ctx context.Context, r *portalv1.CreateSubscriptionRequest) (*portalv1.CreateSubscriptionResponse, error) {
 	service := serviceID(r.Service)
 	if service == "" {
-		return nil, invalid("service", "it is missing; it is one of the five services")
+		return nil, invalid("service", "a value is required; choose one of the five services")
 	}
 	if r.Licences == 0 {
 		return nil, invalid("licences", "must be at least 1")
@@ -338,7 +338,7 @@ func (s *operatorService) SetOperator(ctx context.Context, r *portalv1.SetOperat
 		if version, err := v.document(emailKey(address), &who); err != nil {
 			return err
 		} else if version == 0 {
-			return invalid("email", "nobody has the address %.200q; create the user first", address)
+			return invalid("email", "no user has the address %.200q; create the user first", address)
 		}
 		a.company, a.target = who.Company, user(who.User)
 		if who.User == v.caller.User && r.Role == "operator" {

@@ -51,7 +51,7 @@ func (v *view) recoveredUser(a *action, address string, r *portalv1.RecoverAdmin
 	case err != nil:
 		return "", err
 	case version == 0 && r.GivenName == "":
-		return "", invalid("email", "nobody has the address %s; correct it, or add a given name to create the user", address)
+		return "", invalid("email", "no user has the address %s; correct it, or add a given name to create the user", address)
 	case version == 0:
 		d, err := newPerson(address, r.GivenName, r.Surname)
 		if err != nil {

@@ -20,7 +20,7 @@ func pageSize(p *portalv1.Paging) (int, error) {
 	case n == 0:
 		return defaultPage, nil
 	case n > maxPage:
-		return 0, invalid("paging.size", "%d is more than the %d rows that a page has at most", n, maxPage)
+		return 0, invalid("paging.size", "%d exceeds the maximum page size of %d", n, maxPage)
 	default:
 		return int(n), nil
 	}
@@ -44,7 +44,7 @@ func readCursor(p *portalv1.Paging) (key, id string, err error) {
 	text, err := base64.RawURLEncoding.DecodeString(p.Cursor)
 	key, id, ok := strings.Cut(string(text), cursorSeparator)
 	if err != nil || !ok {
-		return "", "", invalid("paging.cursor", "no list of this kind returned it; leave it out to begin again")
+		return "", "", invalid("paging.cursor", "not a valid page token for this list; omit it to start from the first page")
 	}
 	return key, id, nil
 }

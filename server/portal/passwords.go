@@ -46,7 +46,7 @@ func newHasher() *hasher {
 		dummy: sync.OnceValue(func() string {
 			hash, err := argon2id.CreateHash("nobody has this one", hashCost)
 			if err != nil {
-				panic("portal: a password that cannot be hashed: " + err.Error()) // only without randomness
+				panic("portal: hashing a password: " + err.Error()) // only without randomness
 			}
 			return hash
 		}),
@@ -96,17 +96,17 @@ func checkPassword(field, password, email string, least int) error {
 	name, _, _ := strings.Cut(strings.ToLower(email), "@")
 	switch n := utf8.RuneCountInString(password); {
 	case !utf8.ValidString(password):
-		return invalid(field, "it is not UTF-8")
+		return invalid(field, "the value is not valid UTF-8")
 	case password == "":
-		return invalid(field, "it is missing")
+		return invalid(field, "a value is required")
 	case n < least:
-		return invalid(field, "it has %d characters; at least %d are needed", n, least)
+		return invalid(field, "the value has %d characters; at least %d are required", n, least)
 	case len(password) > maxPassword:
-		return invalid(field, "it has %d bytes; at most %d are allowed", len(password), maxPassword)
+		return invalid(field, "the value has %d bytes; at most %d are allowed", len(password), maxPassword)
 	case lower == strings.ToLower(email), lower == name:
-		return invalid(field, "it is the e-mail address; choose another")
+		return invalid(field, "must differ from the e-mail address")
 	case common(lower):
-		return invalid(field, "it is one of the most common passwords; choose another")
+		return invalid(field, "this is one of the most common passwords; choose another")
 	}
 	return nil
 }

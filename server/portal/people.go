@@ -113,7 +113,7 @@ type peopleFilter struct {
 func (v *view) filter(search string, state portalv1.UserState, service portalv1.Service, role string) (*peopleFilter, error) {
 	f := &peopleFilter{words: strings.Fields(typed.Fold(search)), state: state, role: role, in: service != portalv1.Service_SERVICE_UNSPECIFIED}
 	if len(search) > maxSearch {
-		return nil, invalid("search", "it has %d bytes; at most %d are looked for", len(search), maxSearch)
+		return nil, invalid("search", "the value has %d bytes; at most %d are allowed", len(search), maxSearch)
 	}
 	if !slices.Contains([]string{"", "administrator", roleOwner, roleViewer}, role) {
 		return nil, invalid("role", "%.40q is unknown; use administrator, owner or viewer", role)
@@ -202,7 +202,7 @@ func peopleOrder(order string) (key func(*personRow) string, backward bool, err 
 	case "seen":
 		return func(r *personRow) string { return r.seen.At.UTC().Format(sortTime) }, backward, nil
 	}
-	return nil, false, invalid("order", "%.40q is unknown; use name, email, created or seen, with - before it backwards", order)
+	return nil, false, invalid("order", "%.40q is unknown; use name, email, created or seen, prefixed with - for descending order", order)
 }
 
 // peopleShow makes rows of answers: what the caller may do with users, and which

@@ -106,12 +106,12 @@ func (v *view) leavesNothing(l *legacy) error {
 		for _, role := range l.roles {
 			last = append(last, role.what)
 		}
-		return ruleViolation("12", "%s is %s; give that to another active user first, or name a successor", v.person(l.user), enumerate(last, "and"))
+		return ruleViolation("12", "%s is %s; assign that role to another active user first, or name a successor", v.person(l.user), enumerate(last, "and"))
 	}
 	if len(l.workspaces) == 0 || l.withoutOwner {
 		return nil
 	}
-	return ruleViolation("12", "%s alone owns %s; name a successor who gets them, or say that they stay without an owner", v.person(l.user), v.names(l.workspaces))
+	return ruleViolation("12", "%s alone owns %s; name a successor, or choose to leave them without an owner", v.person(l.user), v.names(l.workspaces))
 }
 
 // releasesCheckOuts plans to end all check-outs of a user, which would block other editors.

@@ -109,7 +109,7 @@ func (l *listing) roleQuery(ctx context.Context, r *portalv1.ListUsersByRoleRequ
 		return nil, invalid("role", "%.40q is unknown; use one of %s", r.Role, strings.Join(slices.Sorted(maps.Keys(roleTargets)), ", "))
 	}
 	if f.in && r.Role == "administrator" {
-		return nil, invalid("service", "administrators are those of the company, not of a service; leave it out")
+		return nil, invalid("service", "administrators belong to the company, not to a service; omit this field")
 	}
 	return q, q.groups(ctx)
 }

@@ -40,7 +40,7 @@ func (s *peopleService) CreateUser(ctx context.Context, r *portalv1.CreateUserRe
 		return nil, err
 	}
 	if len(r.Groups) > maxUserGroups {
-		return nil, invalid("groups", "%d are more than the %d that a user can be put into when they are created; add them to the others afterwards", len(r.Groups), maxUserGroups)
+		return nil, invalid("groups", "%d groups exceed the limit of %d for a new user; add the user to the others afterwards", len(r.Groups), maxUserGroups)
 	}
 	note, err := prose("message", r.Message, 0, maxNote)
 	if err != nil {
@@ -217,7 +217,7 @@ func (v *view) edits(a *action, t *titles, id string, c *userChange, version sto
 		return nil, err
 	}
 	if version != 0 && has != version {
-		return nil, conflict("another user changed %s meanwhile; look at it again and repeat", d.name())
+		return nil, conflict("another user changed %s concurrently; reload and try again", d.name())
 	}
 	before := d
 	if c.title != nil && *c.title != d.JobTitle {

@@ -17,7 +17,7 @@ const maxNote = 1_000
 func (p *Portal) welcome(ctx context.Context, userID, note string, again bool) (link string) {
 	link, err := p.sendLink(ctx, CallerOf(ctx).Company, userID, note, firstOr(again))
 	if err != nil {
-		p.log.Warn("a user was created and got no link; send it again", "user", userID, "error", err)
+		p.log.Warn("a user was created without an invitation link; resend the invitation", "user", userID, "error", err)
 	}
 	return link
 }

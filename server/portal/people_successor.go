@@ -115,7 +115,7 @@ func (v *view) maySucceed(a *action, l *legacy) error {
 		return err
 	}
 	if l.successor == l.user {
-		return invalid("successor", "nobody can succeed themselves; name another user")
+		return invalid("successor", "a user cannot be their own successor; name another user")
 	}
 	switch active, err := v.active(l.successor); {
 	case err != nil:
@@ -195,7 +195,7 @@ func (v *view) inheritsWorkspaces(a *action, l *legacy) error {
 			}
 		}
 		if !owns[sub] {
-			return ruleViolation("8", "successor: %s is not an owner of %s, of which %s alone owns %s; name an owner who gets it", v.called(who.Object), v.called(subscription(sub)), v.person(l.user), v.called(on))
+			return ruleViolation("8", "successor: %s is not an owner of %s, of which %s alone owns %s; name an owner as successor", v.called(who.Object), v.called(subscription(sub)), v.person(l.user), v.called(on))
 		}
 		a.requireRelationship(on, roleOwner, subject(user(l.user), ""), true)
 		if err := v.handOver(a, on, who); err != nil {
@@ -243,7 +243,7 @@ func (v *view) previewOrphans(resp *portalv1.PreviewResponse, l *legacy) {
 		}
 		resp.Allowed = false
 		resp.Effects = append(resp.Effects, &portalv1.Effect{Kind: kind, Blocks: true, Resource: role.on.String(),
-			Sentence: fmt.Sprintf("%s is %s; give that to another active user first, or name a successor", who, role.what)})
+			Sentence: fmt.Sprintf("%s is %s; assign that role to another active user first, or name a successor", who, role.what)})
 	}
 	var orphans []*portalv1.Effect
 	for _, on := range l.workspaces {

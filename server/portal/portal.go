@@ -75,7 +75,7 @@ type Portal struct {
 // then calls are refused. The caller must Close the portal before the replica.
 func Open(c Config) (*Portal, error) {
 	if c.Replica == nil {
-		return nil, errors.New("opening the portal: no replica is given")
+		return nil, errors.New("opening the portal: a replica is required")
 	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()

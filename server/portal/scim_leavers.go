@@ -98,7 +98,7 @@ func (v *view) heir(on engine.Object, leaver string) (id, role string, err error
 		}
 	}
 	if id == "" {
-		err = ruleViolation("12", "%s is the only active administrator of the company; make another user one first", v.person(leaver))
+		err = ruleViolation("12", "%s is the only active administrator of the company; appoint another administrator first", v.person(leaver))
 	}
 	return id, "", err
 }
@@ -120,7 +120,7 @@ func (v *view) handOverAll(ctx context.Context, a *action, leaver string, heirs 
 				return err
 			}
 			if heirs[sub] == "" {
-				return ruleViolation("12", "%s has no active owner who could get what %s alone owns; give it one first", v.called(subscription(sub)), v.person(leaver))
+				return ruleViolation("12", "%s has no active owner to take over what %s alone owns; assign an owner first", v.called(subscription(sub)), v.person(leaver))
 			}
 			a.requirePermission(heirs[sub], v.company(), "active_user", true)
 			a.requireRelationship(subscription(sub), roleOwner, subject(user(heirs[sub]), ""), true)

@@ -132,7 +132,7 @@ func (s *scimService) CreateScimToken(ctx context.Context, r *portalv1.CreateSci
 			return err
 		}
 		if len(all) >= maxScimTokens {
-			return ruleViolation("17", "the company has %d SCIM tokens, the most allowed; revoke one that is not used", len(all))
+			return ruleViolation("17", "the company has %d SCIM tokens, which is the limit; revoke one that is not used", len(all))
 		}
 		d := scimTokenDoc{Name: name, Successor: r.Successor, NoInvitations: r.NoInvitations, Created: v.engine.Now, Creator: v.caller.User}
 		if d.Successor == "" {
@@ -213,7 +213,7 @@ func (v *view) deleteScimToken(a *action, id string) {
 }
 
 // errScimToken is the answer to every token that does not work, whatever the reason.
-var errScimToken = &Refusal{Fault: NotSignedIn, Msg: "the SCIM token is missing, wrong or revoked: an administrator makes one in Settings"}
+var errScimToken = &Refusal{Fault: NotSignedIn, Msg: "the SCIM token is missing, wrong or revoked: an administrator can create one in Settings"}
 
 // ScimCaller returns the directory that a bearer token belongs to, or a *Refusal. The
 // caller must fill in the fields that describe the request.
@@ -254,7 +254,7 @@ func (v *view) noteScim(ctx context.Context, company, id string, token store.Rev
 		Documents: []store.DocumentUpdate{at(version, put(scimSeenKey(company, id), seenDoc{At: v.engine.Now}))},
 	}})
 	if err != nil && !overtaken(err) { // the record can wait: reading works without a leader
-		v.portal.log.Warn("it could not be written that a SCIM token is used", "error", err)
+		v.portal.log.Warn("the last-used time of a SCIM token could not be recorded", "error", err)
 	}
 	return nil
 }

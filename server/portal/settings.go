@@ -70,11 +70,11 @@ type bound struct {
 func (d *policiesDoc) check() error {
 	for _, b := range d.bounds() {
 		if b.value < b.least || b.value > b.most {
-			return invalid("policies."+b.field, "%d is not from %d to %d", b.value, b.least, b.most)
+			return invalid("policies."+b.field, "%d is out of range; must be from %d to %d", b.value, b.least, b.most)
 		}
 	}
 	if d.AuditDays != 0 && (d.AuditDays < 30 || d.AuditDays > 3_650) {
-		return invalid("policies.audit_days", "%d is neither 0, for ever, nor from 30 to 3650", d.AuditDays)
+		return invalid("policies.audit_days", "%d is out of range; must be 0 (unlimited) or from 30 to 3650", d.AuditDays)
 	}
 	return nil
 }
@@ -125,7 +125,7 @@ func (s *settingsService) SetPolicies(ctx context.Context, r *portalv1.SetPolici
 			return err
 		}
 		if r.IfVersion != nil && store.Revision(*r.IfVersion) != version {
-			return conflict("another user changed the policies; look at them again")
+			return conflict("another user changed the policies; reload and try again")
 		}
 		if a.unchanged = *old == *d; a.unchanged {
 			return nil

@@ -52,7 +52,7 @@ func returnPath(text string) (string, error) {
 		strings.ContainsAny(text, "\\\r\n\t") || strings.Contains(u.Path, "..") ||
 		!strings.HasPrefix(u.Path, home) && u.Path != "/console" && u.Path != "/oidc/continue"
 	if bad {
-		return "", invalid("return_to", "it is not a page of the console; leave it out to go to the first one")
+		return "", invalid("return_to", "must be a path in the console; omit it to go to the start page")
 	}
 	return text, nil
 }
@@ -63,7 +63,7 @@ func returnPath(text string) (string, error) {
 func (s *sessionService) BeginSignIn(ctx context.Context, r *portalv1.BeginSignInRequest) (*portalv1.BeginSignInResponse, error) {
 	address, err := email("email", r.Email)
 	if err != nil { // the error does not repeat the input: people enter passwords in the wrong field
-		return nil, invalid("email", "it is not an e-mail address; it looks like name@example.com")
+		return nil, invalid("email", "not an e-mail address; use the form name@example.com")
 	}
 	to, err := returnPath(r.ReturnTo)
 	if err != nil {
@@ -93,8 +93,8 @@ func (p *Portal) beginOutside(ctx context.Context, by *authenticator, address, t
 	}
 	redirect, err := p.sendOutside(ctx, provider, address, attemptDoc{Company: by.company, Authenticator: by.id, ReturnTo: to})
 	if _, ok := errors.AsType[*outside.UnreachableError](err); ok {
-		p.log.Warn("an outside authenticator does not answer", "company", by.company, "authenticator", by.id, "error", err)
-		return "", &replica.UnavailableError{Msg: "“" + by.Name + "” does not answer at the moment: try again", RetryAfter: 5 * time.Second}
+		p.log.Warn("an outside authenticator is unreachable", "company", by.company, "authenticator", by.id, "error", err)
+		return "", &replica.UnavailableError{Msg: "“" + by.Name + "” is temporarily unreachable: try again", RetryAfter: 5 * time.Second}
 	}
 	return redirect, err
 }
@@ -115,7 +115,7 @@ func (p *Portal) sendOutside(ctx context.Context, provider outside.Provider, add
 
 // errOutside is the one answer to a sign-in by an authenticator that fails, whatever
 // the reason. The audit log of the company has it.
-var errOutside = &Refusal{Fault: NotSignedIn, Msg: "the sign-in did not succeed: begin again, or ask an administrator of your company"}
+var errOutside = &Refusal{Fault: NotSignedIn, Msg: "the sign-in did not succeed: start again, or ask an administrator of your company"}
 
 // Answer is with what a browser comes back from an outside authenticator.
 type Answer struct {
@@ -246,7 +246,7 @@ func (p *Portal) ask(ctx context.Context, provider outside.Provider, d *attemptD
 	case errors.Is(err, outside.ErrRefused):
 		return nil, err.Error(), nil
 	case unreachable:
-		p.log.Warn("an outside authenticator does not answer", "company", d.Company, "authenticator", d.Authenticator, "error", err)
+		p.log.Warn("an outside authenticator is unreachable", "company", d.Company, "authenticator", d.Authenticator, "error", err)
 		return nil, whySilent, nil
 	}
 	return person, "", err

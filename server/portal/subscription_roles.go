@@ -31,7 +31,7 @@ func (v *view) needs(ctx context.Context, a *action, on engine.Object, permissio
 // IncludeUsers includes users and groups of the company, all or none.
 func (s *subscriptionService) IncludeUsers(ctx context.Context, r *portalv1.IncludeUsersRequest) (*portalv1.Written, error) {
 	if n := len(r.Members); n == 0 || n > maxMembers {
-		return nil, invalid("members", "%d are given; give 1 to %d", n, maxMembers)
+		return nil, invalid("members", "the list has %d entries; 1 to %d are allowed", n, maxMembers)
 	}
 	message, err := prose("message", r.Message, 0, 1_000)
 	if err != nil {
@@ -61,7 +61,7 @@ func (s *subscriptionService) IncludeUsers(ctx context.Context, r *portalv1.Incl
 		}
 		slices.Sort(ids)
 		if ids = slices.Compact(ids); len(ids) < len(r.Members) {
-			return invalid("members", "one is given twice")
+			return invalid("members", "a member is listed twice")
 		}
 		a.unchanged = len(a.tx.Updates) == 0
 		a.after = included{ids, r.Role, message}
@@ -137,11 +137,11 @@ func (v *view) subscriptionRoleFor(ctx context.Context, a *action, sub string, s
 	case !isSubscriptionRole(role):
 		return invalid("role", "%.40q is unknown; use owner, viewer or user", role)
 	case s.Type == "job_title":
-		return ruleViolation("10", "a job title has no role of its own; put it into a group")
+		return ruleViolation("10", "a job title cannot hold a role; add it to a group")
 	case role != roleOwner:
 		return nil
 	case s.Type != "user":
-		return ruleViolation("10", "a group is never owner; give its people the role one by one")
+		return ruleViolation("10", "a group cannot be owner; assign the role to its members individually")
 	case s.ID == v.caller.User:
 		return ruleViolation("12", "nobody can make themselves owner; ask another owner")
 	}
@@ -236,7 +236,7 @@ func (v *view) keepsOwner(a *action, sub, without string) error {
 func (s *subscriptionService) SetSwitches(ctx context.Context, r *portalv1.SetSwitchesRequest) (*portalv1.Written, error) {
 	wanted := []*bool{r.CreateOpen, r.PublishOpen, r.EditorShareOpen}
 	if !slices.ContainsFunc(wanted, func(w *bool) bool { return w != nil }) {
-		return nil, invalid("switches", "none is given; give create_open, publish_open or editor_share_open")
+		return nil, invalid("switches", "specify at least one of create_open, publish_open or editor_share_open")
 	}
 	return s.act(ctx, func(v *view, a *action) error {
 		d, _, err := v.findSubscription(r.Id)

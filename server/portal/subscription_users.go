@@ -178,7 +178,7 @@ func foundLimit(n uint32) (*portalv1.Paging, error) {
 	case n == 0:
 		n = defaultFound
 	case n > maxFound:
-		return nil, invalid("limit", "%d is more than the %d that are returned at most", n, maxFound)
+		return nil, invalid("limit", "%d exceeds the maximum of %d results", n, maxFound)
 	}
 	return &portalv1.Paging{Size: n}, nil
 }

@@ -23,18 +23,18 @@ func prose(field, text string, least, most int) (string, error) {
 
 func clean(field, text string, least, most int, forbidden func(rune) bool) (string, error) {
 	if !utf8.ValidString(text) {
-		return "", invalid(field, "it is not UTF-8")
+		return "", invalid(field, "the value is not valid UTF-8")
 	}
 	switch n := utf8.RuneCountInString(text); {
 	case n < least && least == 1:
-		return "", invalid(field, "it is missing")
+		return "", invalid(field, "a value is required")
 	case n < least:
-		return "", invalid(field, "it has %d characters; at least %d are needed", n, least)
+		return "", invalid(field, "the value has %d characters; at least %d are required", n, least)
 	case n > most:
-		return "", invalid(field, "it has %d characters; at most %d are allowed", n, most)
+		return "", invalid(field, "the value has %d characters; at most %d are allowed", n, most)
 	}
 	if i := strings.IndexFunc(text, func(r rune) bool { return forbidden(r) || bidirectional(r) }); i >= 0 {
-		return "", invalid(field, "it has a control character at byte %d; leave it out", i+1)
+		return "", invalid(field, "the value contains a control character at byte %d; remove it", i+1)
 	}
 	return text, nil
 }
@@ -52,11 +52,11 @@ const maxEmail = 254
 func email(field, text string) (string, error) {
 	text = typed.Clean(text)
 	if text == "" {
-		return "", invalid(field, "it is missing")
+		return "", invalid(field, "a value is required")
 	}
 	at, err := mail.ParseAddress(text)
 	if err != nil || at.Address != text || len(text) > maxEmail || strings.ContainsFunc(text, bidirectional) || strings.ContainsAny(text, "\"/\\ \t") || !strings.Contains(text[strings.LastIndexByte(text, '@'):], ".") {
-		return "", invalid(field, "%.100q is not an e-mail address; it looks like name@example.com", text)
+		return "", invalid(field, "%.100q is not an e-mail address; use the form name@example.com", text)
 	}
 	return text, nil
 }

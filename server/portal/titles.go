@@ -84,7 +84,7 @@ func (t *titles) state(name string) (*titleState, error) {
 		return nil, err
 	}
 	if taken.Group != "" && taken.Title == "" && !taken.DirectoryGroup && t.caller.Scim == "" {
-		return nil, &Refusal{Fault: Taken, Field: "job_title", Rule: "10", Msg: "job_title: there is a group of that name; a job title may not be called like a group"}
+		return nil, &Refusal{Fault: Taken, Field: "job_title", Rule: "10", Msg: "job_title: there is a group of that name; a job title and a group cannot share a name"}
 	}
 	s := &titleState{id: taken.Title, claim: taken, named: named, doc: titleDoc{Name: name}}
 	if s.id == "" {

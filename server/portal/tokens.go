@@ -31,7 +31,7 @@ func (s *sessionService) CreateMyToken(ctx context.Context, r *portalv1.CreateMy
 		days = defaultDays
 	}
 	if days > maxDays {
-		return nil, invalid("days", "%d is more than the %d days that a token is valid at most", days, maxDays)
+		return nil, invalid("days", "%d exceeds the maximum token lifetime of %d days", days, maxDays)
 	}
 	c, now := CallerOf(ctx), s.now()
 	resp := &portalv1.CreateMyTokenResponse{ExpiresAt: timestamppb.New(now.Add(time.Duration(days) * 24 * time.Hour))}
@@ -48,7 +48,7 @@ func (s *sessionService) CreateMyToken(ctx context.Context, r *portalv1.CreateMy
 			return err
 		}
 		if len(all) >= maxSessions {
-			return &Refusal{Fault: Rule, Msg: fmt.Sprintf("you have %d tokens, the most allowed; revoke one that is not used", len(all))}
+			return &Refusal{Fault: Rule, Msg: fmt.Sprintf("you have %d tokens, which is the limit; revoke one that is not used", len(all))}
 		}
 		token, id, updates := session.Begin(session.Record{
 			User: c.User, Company: c.Company, Machine: true, Name: name, Begun: now, Expires: resp.ExpiresAt.AsTime(),

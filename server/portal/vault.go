@@ -23,7 +23,7 @@ func (p *Portal) Vault() *Vault { return &Vault{p} }
 
 // ErrStale says that a value does not have the given version, because it was changed
 // meanwhile.
-var ErrStale = errors.New("it was changed meanwhile")
+var ErrStale = errors.New("the record was modified concurrently")
 
 // Get reads the value of a name; its version is 0 if there is none.
 func (t *Vault) Get(ctx context.Context, name string, value any) (version uint64, err error) {
@@ -66,7 +66,7 @@ type Kept struct {
 // Read reads the value.
 func (k Kept) Read(value any) error {
 	if err := json.Unmarshal([]byte(k.value), value); err != nil {
-		return fmt.Errorf("what is kept under %q: %w", k.Name, err)
+		return fmt.Errorf("stored record %q: %w", k.Name, err)
 	}
 	return nil
 }

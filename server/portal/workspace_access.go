@@ -172,7 +172,7 @@ func candidatesSize(n uint32) (int, error) {
 	case n == 0:
 		return defaultCandidates, nil
 	case n > maxCandidates:
-		return 0, invalid("limit", "%d is more than the %d that a search returns at most", n, maxCandidates)
+		return 0, invalid("limit", "%d exceeds the maximum of %d results", n, maxCandidates)
 	}
 	return int(n), nil
 }

@@ -109,7 +109,7 @@ func (s *workspaceService) UpdateWorkspace(ctx context.Context, r *portalv1.Upda
 			return err
 		}
 		if r.IfVersion != 0 && store.Revision(r.IfVersion) != version {
-			return conflict("another user changed it meanwhile: it is called “%s” now", d.Name)
+			return conflict("another user changed the workspace; its name is now “%s”", d.Name)
 		}
 		was := d
 		if r.Name != nil {

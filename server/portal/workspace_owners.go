@@ -16,7 +16,7 @@ const maxOwned = 1_000
 // all that have no active owner. Very many take several transactions.
 func (s *workspaceService) SetOwner(ctx context.Context, r *portalv1.SetOwnerRequest) (*portalv1.SetOwnerResponse, error) {
 	if n := len(r.Ids); n > maxOwned || (n == 0) != r.WithoutOwner {
-		return nil, invalid("ids", "%d are given; give 1 to %d, or without_owner and none", n, maxOwned)
+		return nil, invalid("ids", "the list has %d entries; specify 1 to %d, or none with without_owner", n, maxOwned)
 	}
 	resp := &portalv1.SetOwnerResponse{}
 	for more := true; more; {

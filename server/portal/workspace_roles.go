@@ -26,7 +26,7 @@ const (
 // ChangeAccess gives, changes and removes roles in one transaction.
 func (s *workspaceService) ChangeAccess(ctx context.Context, r *portalv1.ChangeAccessRequest) (*portalv1.Written, error) {
 	if n := len(r.Changes); n == 0 || n > maxChanges {
-		return nil, invalid("changes", "there are %d; 1 to %d are allowed", n, maxChanges)
+		return nil, invalid("changes", "the list has %d entries; 1 to %d are allowed", n, maxChanges)
 	}
 	message, err := prose("message", r.Message, 0, maxMessage)
 	if err != nil {
@@ -105,10 +105,10 @@ func (c *accessPlan) add(ctx context.Context, field string, change *portalv1.Acc
 		return err
 	}
 	if who.Type == "job_title" {
-		return invalid(field+".member", "a job title has no role on a workspace; put its holders into a group")
+		return invalid(field+".member", "a job title cannot hold a role on a workspace; add its holders to a group")
 	}
 	if c.seen[who] {
-		return invalid(field+".member", "it is named twice; keep one of the changes")
+		return invalid(field+".member", "the member is listed twice; keep one of the changes")
 	}
 	c.seen[who] = true
 	role, was := change.Role, c.roles[who]
@@ -120,7 +120,7 @@ func (c *accessPlan) add(ctx context.Context, field string, change *portalv1.Acc
 		if was != "" && change.PresentRole == "" {
 			return conflict("%s is %s already; change that role instead of giving another", name, was)
 		}
-		return conflict("%s has another role than was expected: %s", name, orNone(was))
+		return conflict("%s has a different role than expected: %s", name, orNone(was))
 	}
 	if role == was {
 		return nil
@@ -177,7 +177,7 @@ func (c *accessPlan) allow(name string, who engine.Subject, role, was string) er
 	c.needs["remove_user"] = true
 	switch {
 	case role == roleOwner && who.Type != "user":
-		return ruleViolation("10", "a group cannot be owner; name its members one by one")
+		return ruleViolation("10", "a group cannot be owner; assign the role to its members individually")
 	case role == roleOwner && who.ID == c.caller.User:
 		return ruleViolation("12", "nobody can make themselves owner; ask another owner of %s", c.view.called(c.on))
 	case role == roleOwner:
@@ -238,7 +238,7 @@ func (c *accessPlan) within(ctx context.Context, name string, who engine.Subject
 		return nil
 	}
 	if c.guarded++; c.guarded > guardedTargets {
-		return invalid("changes", "more than %d people who are in the subscription by a group get a role at once; do it in parts", guardedTargets)
+		return invalid("changes", "more than %d users who are included through a group would receive a role at once; split the request", guardedTargets)
 	}
 	c.action.requirePermission(who.ID, c.sub, "member", true)
 	return nil

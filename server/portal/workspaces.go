@@ -126,7 +126,7 @@ func workspaceOrder(order string) (key func(*workspaceRow) string, backward bool
 	case "created":
 		key = func(w *workspaceRow) string { return w.doc.Created.Format(sortableTime) }
 	default:
-		return nil, false, invalid("order", "%.40q is unknown; use name, changed or created, with - before it for descending order", order)
+		return nil, false, invalid("order", "%.40q is unknown; use name, changed or created, prefixed with - for descending order", order)
 	}
 	return key, backward, nil
 }

@@ -36,15 +36,15 @@ type Secret struct {
 func NewSecret(issuer, account string) (*Secret, error) {
 	key, err := totp.Generate(totp.GenerateOpts{Issuer: issuer, AccountName: account, Period: period})
 	if err != nil {
-		return nil, fmt.Errorf("making a secret for one-time codes: %w", err)
+		return nil, fmt.Errorf("generating a TOTP secret: %w", err)
 	}
 	picture, err := key.Image(pictureOf, pictureOf)
 	if err != nil {
-		return nil, fmt.Errorf("drawing the secret of one-time codes: %w", err)
+		return nil, fmt.Errorf("rendering the TOTP QR code: %w", err)
 	}
 	var text bytes.Buffer
 	if err := png.Encode(&text, picture); err != nil {
-		return nil, fmt.Errorf("drawing the secret of one-time codes: %w", err)
+		return nil, fmt.Errorf("rendering the TOTP QR code: %w", err)
 	}
 	return &Secret{key.Secret(), key.URL(), text.Bytes()}, nil
 }

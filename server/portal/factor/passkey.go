@@ -15,14 +15,14 @@ import (
 type Passkeys struct{ party *webauthn.WebAuthn }
 
 // ErrAddress means that browsers do not create passkeys for the portal's URL.
-var ErrAddress = errors.New("browsers make passkeys only for a portal that is reached by https and a host name")
+var ErrAddress = errors.New("passkeys require a portal URL with https and a host name")
 
 // NewPasskeys returns ErrAddress if the portal's URL has no host name, or does not use
 // https.
 func NewPasskeys(publicURL string) (*Passkeys, error) {
 	u, err := url.Parse(publicURL)
 	if err != nil {
-		return nil, fmt.Errorf("the address of the portal: %w", err)
+		return nil, fmt.Errorf("parsing the portal URL: %w", err)
 	}
 	if _, err := netip.ParseAddr(u.Hostname()); err == nil || u.Scheme != "https" && u.Hostname() != "localhost" {
 		return nil, ErrAddress
@@ -59,7 +59,7 @@ func (h *Holder) open() (*holder, error) {
 	for _, text := range h.Keys {
 		var key webauthn.Credential
 		if err := json.Unmarshal(text, &key); err != nil {
-			return nil, fmt.Errorf("a stored passkey: %w", err)
+			return nil, fmt.Errorf("decoding a stored passkey: %w", err)
 		}
 		out.keys = append(out.keys, key)
 	}
@@ -79,7 +79,7 @@ func (p *Passkeys) Make(h *Holder) (options, state json.RawMessage, err error) {
 	}
 	creation, session, err := p.party.BeginRegistration(who, webauthn.WithExclusions(present))
 	if err != nil {
-		return nil, nil, fmt.Errorf("asking for a passkey: %w", err)
+		return nil, nil, fmt.Errorf("starting passkey registration: %w", err)
 	}
 	return both(creation.Response, session)
 }
@@ -110,7 +110,7 @@ func (p *Passkeys) Ask(h *Holder) (options, state json.RawMessage, err error) {
 	}
 	assertion, session, err := p.party.BeginLogin(who)
 	if err != nil {
-		return nil, nil, fmt.Errorf("asking for the proof of a passkey: %w", err)
+		return nil, nil, fmt.Errorf("starting passkey authentication: %w", err)
 	}
 	return both(assertion.Response, session)
 }
@@ -137,7 +137,7 @@ func (p *Passkeys) Proved(h *Holder, state, answer json.RawMessage) (*Proof, err
 		return nil, err
 	}
 	if used.Authenticator.CloneWarning {
-		return nil, errors.New("the passkey was copied: its counter went back")
+		return nil, errors.New("the passkey may be cloned: its signature counter did not increase")
 	}
 	out := &Proof{Index: -1, Method: "hwk"}
 	if used.Flags.BackupEligible {
@@ -159,7 +159,7 @@ func (h *Holder) resume(state json.RawMessage) (*holder, *webauthn.SessionData, 
 	}
 	session := &webauthn.SessionData{}
 	if err := json.Unmarshal(state, session); err != nil {
-		return nil, nil, fmt.Errorf("the stored request to the browser: %w", err)
+		return nil, nil, fmt.Errorf("decoding the stored WebAuthn session: %w", err)
 	}
 	return who, session, nil
 }

@@ -70,7 +70,7 @@ func (p *Provider) announce(ctx context.Context) {
 			return
 		}
 		if err := p.tell(ctx, whose); err != nil && ctx.Err() == nil {
-			p.config.Logger.Warn("services could not be told yet that sessions have ended", "error", err)
+			p.config.Logger.Warn("back-channel logout notifications could not be sent yet", "error", err)
 		}
 	}
 }
@@ -119,13 +119,13 @@ func (p *Provider) tell(ctx context.Context, prefix string) error {
 func (p *Provider) tellOne(ctx context.Context, v *visit) {
 	err := p.sendLogout(ctx, v)
 	if err != nil {
-		p.config.Logger.Warn("a service did not accept the notice that a session has ended", "client", v.Client, "try", v.Tries, "of", announceTries, "error", err)
+		p.config.Logger.Warn("a service did not accept a back-channel logout notification", "client", v.Client, "try", v.Tries, "of", announceTries, "error", err)
 	}
 	if err != nil && v.Tries < announceTries {
 		return
 	}
 	if err := p.store.forget(ctx, v.name()); err != nil && ctx.Err() == nil {
-		p.config.Logger.Warn("a service will be told twice that a session has ended", "client", v.Client, "error", err)
+		p.config.Logger.Warn("a service will receive a duplicate back-channel logout notification", "client", v.Client, "error", err)
 	}
 }
 

@@ -28,13 +28,13 @@ func (p *Provider) authorize(w http.ResponseWriter, r *http.Request) {
 	refusal, refused := errors.AsType[*portal.Refusal](err)
 	switch {
 	case refused:
-		p.fail(w, http.StatusBadRequest, "The service is not known here (client_id): "+refusal.Msg+".")
+		p.fail(w, http.StatusBadRequest, "The service is not registered (client_id): "+refusal.Msg+".")
 		return
 	case err != nil:
 		p.unavailable(w, err)
 		return
 	case !registered(known.RedirectURLs, asked.RedirectURI):
-		p.fail(w, http.StatusBadRequest, "The address to go back to (redirect_uri) is not one of those that are registered for the service. It has to be the same, letter by letter.")
+		p.fail(w, http.StatusBadRequest, "The redirect URI (redirect_uri) is not registered for the service. It must match a registered URI exactly.")
 		return
 	}
 	to := &authRequest{Redirect: asked.RedirectURI, State: asked.State, Mode: asked.ResponseMode}
@@ -52,7 +52,7 @@ func (p *Provider) authorize(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if err != nil {
-		p.config.Logger.Error("a request for tokens failed", "error", err)
+		p.config.Logger.Error("an authorization request failed", "error", err)
 		p.reply(w, r, to, &reply{Error: "temporarily_unavailable", Description: "try again"})
 		return
 	}

@@ -77,7 +77,7 @@ func (s *storage) GetPrivateClaimsFromRequest(ctx context.Context, r op.TokenReq
 // The library requires the methods below, but never calls those that return errNotAsked,
 // because the provider handles these requests itself.
 
-var errNotAsked = errors.New("the provider answers this itself")
+var errNotAsked = errors.New("this request is handled by the provider, not by its storage")
 
 // SetUserinfoFromScopes is the deprecated form of SetUserinfoFromRequest; the library
 // calls both.

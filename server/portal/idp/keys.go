@@ -143,11 +143,11 @@ func newKey(of jose.SignatureAlgorithm, from time.Time) (storedKey, error) {
 		private, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	}
 	if err != nil {
-		return storedKey{}, fmt.Errorf("making a signing key: %w", err)
+		return storedKey{}, fmt.Errorf("generating a signing key: %w", err)
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(private)
 	if err != nil {
-		return storedKey{}, fmt.Errorf("making a signing key: %w", err)
+		return storedKey{}, fmt.Errorf("generating a signing key: %w", err)
 	}
 	text := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
 	return storedKey{ID: rand.Text()[:16], From: from, Private: string(text)}, nil
@@ -157,15 +157,15 @@ func (a *signingKeys) parse() error {
 	for i := range a.Keys {
 		block, _ := pem.Decode([]byte(a.Keys[i].Private))
 		if block == nil {
-			return fmt.Errorf("the signing key %s is not PEM", a.Keys[i].ID)
+			return fmt.Errorf("the signing key %s is not PEM-encoded", a.Keys[i].ID)
 		}
 		parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 		if err != nil {
-			return fmt.Errorf("the signing key %s: %w", a.Keys[i].ID, err)
+			return fmt.Errorf("parsing the signing key %s: %w", a.Keys[i].ID, err)
 		}
 		private, ok := parsed.(crypto.Signer)
 		if !ok {
-			return fmt.Errorf("the signing key %s is a %T", a.Keys[i].ID, parsed)
+			return fmt.Errorf("the signing key %s has unsupported type %T", a.Keys[i].ID, parsed)
 		}
 		a.Keys[i].private = private
 	}
@@ -190,7 +190,7 @@ func (s *storage) signer(ctx context.Context, of jose.SignatureAlgorithm) (op.Si
 // SigningKey always fails, because the algorithm depends on the client. signing has the
 // method that works.
 func (s *storage) SigningKey(context.Context) (op.SigningKey, error) {
-	return nil, errors.New("it is not known which service a token is for")
+	return nil, errors.New("cannot select a signing key without a client")
 }
 
 // SignatureAlgorithms returns the algorithms that sign tokens.

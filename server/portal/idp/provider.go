@@ -55,7 +55,7 @@ type Provider struct {
 // New returns a provider. Its keys are created when they are first needed.
 func New(c Config) (*Provider, error) {
 	if c.Portal == nil || c.Session == nil || c.SignIn == nil {
-		return nil, errors.New("making the identity provider: Portal, Session and SignIn are required")
+		return nil, errors.New("creating the identity provider: Portal, Session and SignIn are required")
 	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()
@@ -92,7 +92,7 @@ func New(c Config) (*Provider, error) {
 		p.provider, err = op.NewProvider(settings, p.store, op.StaticIssuer(issuer), options...)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("making the identity provider: %w", err)
+		return nil, fmt.Errorf("creating the identity provider: %w", err)
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+Path+"/continue", p.proceed)
@@ -129,7 +129,7 @@ func (p *Provider) proceed(w http.ResponseWriter, r *http.Request) {
 	ctx := r.Context()
 	request, err := p.store.request(ctx, id)
 	if err != nil {
-		p.fail(w, http.StatusBadRequest, "This sign-in has expired or is already complete. Go back to the service and begin again.")
+		p.fail(w, http.StatusBadRequest, "This sign-in has expired or is already complete. Go back to the service and start again.")
 		return
 	}
 	caller, since, err := p.config.Session(r)
@@ -191,7 +191,7 @@ func (p *Provider) deny(w http.ResponseWriter, r *http.Request, request *authReq
 // unavailable tells a browser that signing in is not possible now.
 func (p *Provider) unavailable(w http.ResponseWriter, err error) {
 	p.config.Logger.Error("a sign-in to a service failed", "error", err)
-	p.fail(w, http.StatusServiceUnavailable, "The sign-in is not possible at the moment. Try again.")
+	p.fail(w, http.StatusServiceUnavailable, "Sign-in is temporarily unavailable. Try again.")
 }
 
 // fail shows an error page to a browser that cannot be sent back to a service.

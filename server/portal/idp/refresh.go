@@ -134,7 +134,7 @@ func (s *storage) CreateAccessAndRefreshTokens(ctx context.Context, r op.TokenRe
 			SignedIn: r.SignedIn, Begun: s.now(), Newest: hashed(secret),
 		}, 0)
 	default:
-		err = fmt.Errorf("a %T gets no refresh token", r)
+		err = fmt.Errorf("cannot issue a refresh token for a %T", r)
 	}
 	user, family, _ := strings.Cut(strings.TrimPrefix(name, "family/"), "/")
 	return tokenID(client.ID) + idSeparator + family, user + "." + family + "." + secret, s.now().Add(tokenTime), err

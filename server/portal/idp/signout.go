@@ -105,7 +105,7 @@ func (p *Provider) leave(w http.ResponseWriter, r *http.Request, clientID string
 	}
 	address, fault := url.Parse(to)
 	if err != nil || fault != nil || !registered(known.LogoutURLs, to) {
-		p.fail(w, http.StatusBadRequest, "You are signed out. The address to continue at (post_logout_redirect_uri) is not registered for the service.")
+		p.fail(w, http.StatusBadRequest, "You are signed out. The redirect URI (post_logout_redirect_uri) is not registered for the service.")
 		return
 	}
 	if state := r.Form.Get("state"); state != "" {

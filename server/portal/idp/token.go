@@ -119,7 +119,7 @@ func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		err = op.ParseAuthenticatedTokenRequest(r, p.provider.Decoder(), &oidc.AccessTokenRequest{})
 	} else {
-		err = oidc.ErrInvalidRequest().WithDescription("the form cannot be read").WithParent(err)
+		err = oidc.ErrInvalidRequest().WithDescription("the form body cannot be parsed").WithParent(err)
 	}
 	if err != nil {
 		op.RequestError(w, r, err, p.config.Logger)

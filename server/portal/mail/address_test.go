@@ -111,7 +111,7 @@ func TestOAuth(t *testing.T) {
 			}
 		})
 	}
-	if _, err := New(Config{Addr: "mail.example:25", From: "a@b.example", OAuth: &OAuth{}}); err == nil || !strings.Contains(err.Error(), "id of the client") || !strings.Contains(err.Error(), "whose mailbox") {
+	if _, err := New(Config{Addr: "mail.example:25", From: "a@b.example", OAuth: &OAuth{}}); err == nil || !strings.Contains(err.Error(), "client id") || !strings.Contains(err.Error(), "sending mailbox") {
 		t.Errorf("OAuth without anything: %v", err)
 	}
 }

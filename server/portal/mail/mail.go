@@ -92,7 +92,7 @@ func New(c Config) (*Sender, error) {
 		s.options = append(s.options, gomail.WithSMTPAuth(gomail.SMTPAuthXOAUTH2), gomail.WithUsername(c.User))
 		faults = append(faults, c.OAuth.faults()...)
 		if c.User == "" {
-			faults = append(faults, errors.New("OAuth needs the user whose mailbox sends"))
+			faults = append(faults, errors.New("OAuth requires the user name of the sending mailbox"))
 		}
 	case c.User != "":
 		s.options = append(s.options, gomail.WithOpportunisticSMTPAuth(logins...), gomail.WithUsername(c.User), gomail.WithPassword(c.Password))
@@ -151,19 +151,19 @@ func (s *Sender) Send(ctx context.Context, to, subject, text string) error {
 func (s *Sender) SendNamed(ctx context.Context, id, to, subject, text string) error {
 	recipient, err := address(to)
 	if err != nil {
-		return Refused{fmt.Errorf("writing a mail: %w", err)}
+		return Refused{fmt.Errorf("composing a mail: %w", err)}
 	}
 	m := gomail.NewMsg()
 	m.FromMailAddress(s.from)
 	if err := m.To(recipient.text); err != nil {
-		return Refused{fmt.Errorf("writing a mail: %w", err)}
+		return Refused{fmt.Errorf("composing a mail: %w", err)}
 	}
 	m.Subject(subject)
 	m.SetDate()
 	m.SetMessageIDWithValue(id + "@" + s.domain)
 	m.SetBodyString(gomail.TypeTextPlain, text)
 	if err := s.deliver(ctx, m, recipient.utf8 || !ascii(s.from.Address)); err != nil {
-		return fmt.Errorf("sending a mail by %s: %w", s.config.Addr, err)
+		return fmt.Errorf("sending mail through %s: %w", s.config.Addr, err)
 	}
 	return nil
 }
@@ -210,7 +210,7 @@ func (s *Sender) deliver(ctx context.Context, m *gomail.Msg, utf8 bool) error {
 		if !ascii(s.from.Address) {
 			return errors.New("the sender's address needs SMTPUTF8, which the mail server does not offer")
 		}
-		return Refused{errors.New("the mail server takes only addresses in ASCII before the @ (it does not offer SMTPUTF8)")}
+		return Refused{errors.New("the mail server accepts only ASCII before the @ (it does not offer SMTPUTF8)")}
 	}
 	if err := transact(connection, m); err != nil {
 		return err

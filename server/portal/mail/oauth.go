@@ -27,10 +27,10 @@ type OAuth struct {
 func (o *OAuth) faults() []error {
 	var faults []error
 	if o.TokenURL == "" {
-		faults = append(faults, errors.New("OAuth needs the address where tokens are asked for"))
+		faults = append(faults, errors.New("OAuth requires a token URL"))
 	}
 	if o.ClientID == "" {
-		faults = append(faults, errors.New("OAuth needs the id of the client"))
+		faults = append(faults, errors.New("OAuth requires a client id"))
 	}
 	return faults
 }

@@ -20,7 +20,7 @@ const (
 	maxAnswer = 1 << 20          // bytes that are read of an answer
 )
 
-var errAddress = errors.New("this address is not for identity providers")
+var errAddress = errors.New("this address is not allowed for identity providers")
 
 // newHTTP returns the client for requests to providers. It follows no redirects and
 // limits the size of answers. It refuses to connect to link-local addresses, where
@@ -64,7 +64,7 @@ func (c *Client) Tell(ctx context.Context, address string, form url.Values) erro
 		return err
 	}
 	if resp.StatusCode/100 != 2 {
-		err = fmt.Errorf("%s answers %d", address, resp.StatusCode)
+		err = fmt.Errorf("%s returned HTTP status %d", address, resp.StatusCode)
 	}
 	return errors.Join(err, resp.Body.Close())
 }

@@ -107,9 +107,9 @@ type UnreachableError struct {
 
 func (e *UnreachableError) Error() string {
 	if e.Other != "" {
-		return fmt.Sprintf("the identity provider at %s calls itself %s: if that is yours, enter it", e.Issuer, e.Other)
+		return fmt.Sprintf("the identity provider at %s reports the issuer %s: if that is correct, enter it as the issuer", e.Issuer, e.Other)
 	}
-	return fmt.Sprintf("the identity provider %s does not answer as one: it needs /.well-known/openid-configuration with this issuer, and addresses with https", e.Issuer)
+	return fmt.Sprintf("discovery failed for the identity provider %s: it must serve /.well-known/openid-configuration with this issuer and https endpoints", e.Issuer)
 }
 
 // CheckIssuer returns an error if a URL cannot be an issuer.
@@ -117,11 +117,11 @@ func (c *Client) CheckIssuer(issuer string) error {
 	u, err := url.Parse(issuer)
 	switch {
 	case err != nil || u.Host == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" || strings.ContainsAny(issuer, " *#?"):
-		return errors.New("an issuer looks like https://login.example.com, without a query")
+		return errors.New("an issuer must be a URL such as https://login.example.com, without a query")
 	case c.secure(u):
 		return nil
 	case u.Scheme == "http" && loopbackHost(u.Hostname()):
-		return errors.New("an issuer on this machine is for installations that only this machine reaches")
+		return errors.New("a loopback issuer is allowed only if the installation is reachable only from this machine")
 	}
 	return errors.New("an issuer must be https")
 }
@@ -194,7 +194,7 @@ func (c *Client) checkEndpoints(p *oidc.Provider) error {
 	}
 	for _, text := range addresses {
 		if u, err := url.Parse(text); err != nil || u.Host == "" || !c.secure(u) {
-			return errors.New("an address of the provider is not https")
+			return errors.New("an endpoint of the provider does not use https")
 		}
 	}
 	return nil

@@ -51,7 +51,7 @@ func (a attributes) text(name string) (string, error) {
 	case string:
 		return strings.TrimSpace(v), nil
 	}
-	return "", invalidValue(name + ": it is not a text")
+	return "", invalidValue(name + ": must be a string")
 }
 
 // values returns an attribute as a list. A single value becomes a list of one.

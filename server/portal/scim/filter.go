@@ -49,11 +49,11 @@ func (s *scanner) fail(format string, args ...any) error {
 func parseFilter(text string) (*filter, error) {
 	s := &scanner{text: text, kind: "invalidFilter"}
 	if len(text) > maxFilter {
-		return nil, s.fail("the filter has %d bytes; at most %d are read", len(text), maxFilter)
+		return nil, s.fail("the filter has %d bytes; at most %d are allowed", len(text), maxFilter)
 	}
 	f, err := s.or()
 	if err == nil && s.peek() != "" {
-		err = s.fail("nothing is expected here")
+		err = s.fail("unexpected trailing input")
 	}
 	return f, err
 }
@@ -61,11 +61,11 @@ func parseFilter(text string) (*filter, error) {
 func parsePath(text string) (path, error) {
 	s := &scanner{text: text, kind: "invalidPath"}
 	if len(text) > maxFilter {
-		return path{}, s.fail("the path has %d bytes; at most %d are read", len(text), maxFilter)
+		return path{}, s.fail("the path has %d bytes; at most %d are allowed", len(text), maxFilter)
 	}
 	p, err := s.path()
 	if err == nil && s.peek() != "" {
-		err = s.fail("nothing is expected here")
+		err = s.fail("unexpected trailing input")
 	}
 	return p, err
 }
@@ -122,7 +122,7 @@ func (s *scanner) unit() (*filter, error) {
 	not := s.take("not")
 	if !s.take("(") {
 		if not {
-			return nil, s.fail("a parenthesis follows not")
+			return nil, s.fail("expected a parenthesis after not")
 		}
 		return s.comparison()
 	}
@@ -136,7 +136,7 @@ func (s *scanner) unit() (*filter, error) {
 // inner parses a filter in parentheses or brackets, up to the closing one.
 func (s *scanner) inner(end string) (*filter, error) {
 	if s.depth++; s.depth > maxDepth {
-		return nil, s.fail("there are more than %d parentheses in one another", maxDepth)
+		return nil, s.fail("parentheses are nested more than %d levels deep", maxDepth)
 	}
 	f, err := s.or()
 	if err == nil && !s.take(end) {
@@ -151,7 +151,7 @@ func (s *scanner) path() (path, error) {
 	var p path
 	name := s.peek()
 	if name == "" || strings.ContainsAny(name[:1], "()[]\"") {
-		return p, s.fail("the name of an attribute is missing")
+		return p, s.fail("expected an attribute name")
 	}
 	s.at += len(name)
 	name = strings.ToLower(name)
@@ -215,7 +215,7 @@ func (s *scanner) value() (any, error) {
 	if word != `"` {
 		var value any
 		if json.Unmarshal([]byte(strings.ToLower(word)), &value) != nil {
-			return nil, s.fail(`a value is expected: a text in quotes, a number, true, false or null`)
+			return nil, s.fail(`a value is expected: a quoted string, a number, true, false or null`)
 		}
 		s.at += len(word)
 		return value, nil
@@ -229,7 +229,7 @@ func (s *scanner) value() (any, error) {
 	}
 	var text string
 	if end >= len(s.text) || json.Unmarshal([]byte(s.text[s.at:end+1]), &text) != nil {
-		return nil, s.fail("the text has no end, or a sequence after \\ that JSON does not have")
+		return nil, s.fail("unterminated string or invalid JSON escape sequence")
 	}
 	s.at = end + 1
 	return text, nil

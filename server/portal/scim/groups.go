@@ -92,7 +92,7 @@ func (h *handler) takeGroup(r *http.Request, g *portal.RosterGroup, a attributes
 		return err
 	}
 	if g.Name == "" {
-		return invalidValue("displayName: it is missing")
+		return invalidValue("displayName: a value is required")
 	}
 	if g.ExternalID, err = a.text("externalid"); err != nil {
 		return err

@@ -21,7 +21,7 @@ type operation struct {
 func operationsOf(body attributes, critical string) ([]operation, error) {
 	list, ok := body["operations"].([]any)
 	if !ok || len(list) == 0 {
-		return nil, &fault{http.StatusBadRequest, "invalidSyntax", "Operations: there are none"}
+		return nil, &fault{http.StatusBadRequest, "invalidSyntax", "Operations: at least one is required"}
 	}
 	out := make([]operation, len(list))
 	for i, item := range list {
@@ -34,14 +34,14 @@ func operationsOf(body attributes, critical string) ([]operation, error) {
 func (step *operation) read(item any) error {
 	fields, ok := item.(attributes)
 	if !ok {
-		return &fault{http.StatusBadRequest, "invalidSyntax", "Operations: one of them is not an object"}
+		return &fault{http.StatusBadRequest, "invalidSyntax", "Operations: each operation must be an object"}
 	}
 	name, err := fields.text("op")
 	if err != nil {
 		return err
 	}
 	if step.name = strings.ToLower(name); step.name != "add" && step.name != "replace" && step.name != "remove" {
-		return &fault{http.StatusBadRequest, "invalidSyntax", "op: it is add, replace or remove"}
+		return &fault{http.StatusBadRequest, "invalidSyntax", "op: must be add, replace or remove"}
 	}
 	if step.path, err = fields.text("path"); err != nil {
 		return err
@@ -114,7 +114,7 @@ func (a attributes) apply(step operation) error {
 	// only a schema.
 	fields, ok := step.value.(attributes)
 	if !ok {
-		return &fault{http.StatusBadRequest, "noTarget", "path: it is missing, and value is not an object with attributes"}
+		return &fault{http.StatusBadRequest, "noTarget", "path: required unless value is an object with attributes"}
 	}
 	var first error
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
@@ -236,7 +236,7 @@ func (a attributes) changeWhere(name string, p path, value any) error {
 	}
 	fresh := attributes{}
 	if !p.where.describe(fresh) {
-		return &fault{http.StatusBadRequest, "noTarget", "path: no value of " + p.attribute + " is meant by it"}
+		return &fault{http.StatusBadRequest, "noTarget", "path: no value of " + p.attribute + " matches the filter"}
 	}
 	changeOne(fresh, name, p.sub, value)
 	a[p.attribute] = append(all, fresh)

@@ -79,7 +79,7 @@ func New(c Config) http.Handler {
 		mux.Handle("GET "+Path+path, h.open(serve))
 	}
 	mux.Handle("/", h.signed(func(r *http.Request) (*reply, error) {
-		return nil, &fault{http.StatusNotFound, "", r.Method + " " + r.URL.Path + " is not served: SCIM has Users and Groups here, without Bulk and Me"}
+		return nil, &fault{http.StatusNotFound, "", r.Method + " " + r.URL.Path + " is not supported: this server provides Users and Groups, but not Bulk or Me"}
 	}))
 	return mux
 }
@@ -187,7 +187,7 @@ func (h *handler) refuse(w http.ResponseWriter, r *http.Request, err error) *rep
 		f = fault{http.StatusServiceUnavailable, "", down.Error()}
 	} else {
 		h.Logger.Error("a SCIM request failed", "method", r.Method, "path", r.URL.Path, "request_id", r.Header.Get("X-Request-Id"), "error", err)
-		f = fault{http.StatusInternalServerError, "", "the server failed; its log says why"}
+		f = fault{http.StatusInternalServerError, "", "internal error; see the server log"}
 	}
 	if partial, ok := errors.AsType[*partialError](err); ok {
 		f.detail += " (" + partial.applied + ")"
@@ -217,7 +217,7 @@ func read(r *http.Request) (attributes, error) {
 	err := in.Decode(&value)
 	if err == nil {
 		if _, more := in.Token(); !errors.Is(more, io.EOF) {
-			err = errors.New("something follows the object")
+			err = errors.New("unexpected data after the object")
 		}
 	}
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
@@ -250,7 +250,7 @@ func pageOf(r *http.Request) (page, error) {
 		}
 		n, err := strconv.Atoi(text)
 		if err != nil {
-			return p, invalidValue(f.name + ": " + strconv.Quote(text) + " is not a whole number")
+			return p, invalidValue(f.name + ": " + strconv.Quote(text) + " is not an integer")
 		}
 		*f.to = max(0, n-f.less) // a startIndex below 1 means 1 (RFC 7644, 3.4.2.4)
 	}
@@ -286,7 +286,7 @@ func matches(r *http.Request, etag string) error {
 			return nil
 		}
 	}
-	return &fault{http.StatusPreconditionFailed, "", "another user changed it meanwhile; read it again"}
+	return &fault{http.StatusPreconditionFailed, "", "the resource was modified concurrently; read it again"}
 }
 
 func (h *handler) url(parts ...string) string { return h.URL + "/" + strings.Join(parts, "/") }

@@ -102,7 +102,7 @@ func attributesOf(u *portal.RosterUser) attributes {
 func takeUser(u *portal.RosterUser, a attributes) error {
 	name, err := a.text("username")
 	if err == nil && name == "" { // not a whole user, so absent attributes mean nothing
-		return invalidValue("userName: it is missing")
+		return invalidValue("userName: a value is required")
 	}
 	var problems []error
 	take := func(field *string, value string, err error) {
@@ -124,7 +124,7 @@ func takeUser(u *portal.RosterUser, a attributes) error {
 	if active, ok := truth(single(a["active"])); ok {
 		u.Active = active
 	} else if a["active"] != nil {
-		problems = append(problems, invalidValue("active: it is true or false"))
+		problems = append(problems, invalidValue("active: must be true or false"))
 	}
 	return errors.Join(append(problems, err, takeManager(u, a))...)
 }
@@ -167,7 +167,7 @@ func addressOf(a attributes, userName string) (string, error) {
 func takeName(u *portal.RosterUser, a attributes) error {
 	name, ok := a["name"].(attributes)
 	if !ok && a["name"] != nil {
-		return invalidValue("name: it must be an object with givenName and familyName")
+		return invalidValue("name: must be an object with givenName and familyName")
 	}
 	var err error
 	if u.GivenName, err = name.text("givenname"); err != nil {

@@ -76,7 +76,7 @@ func (f *filter) checkOperand(name string) error {
 		return invalidFilter("%s is a string; compare it with a quoted value, or use pr", name)
 	case name == "meta.created":
 		if _, err := time.Parse(time.DateOnly, text[:min(len(text), len(time.DateOnly))]); err != nil {
-			return invalidFilter(`%s is a time, such as "2026-01-31T12:00:00Z"`, name)
+			return invalidFilter(`%s is a timestamp, such as "2026-01-31T12:00:00Z"`, name)
 		}
 	}
 	return nil
@@ -86,7 +86,7 @@ func (f *filter) checkOperand(name string) error {
 func checkMembers(value any) error {
 	for _, v := range (attributes{"members": value}).values("members") {
 		if id, _ := valueIn(v).(string); id == "" {
-			return invalidValue("members: one of them has no value, which is the id of a user or group")
+			return invalidValue("members: each member requires a value, the id of a user or group")
 		}
 	}
 	return nil
@@ -124,7 +124,7 @@ func (step operation) check(p path) error {
 	case step.name == "add" && step.value == nil && several[p.attribute] && p.sub == "":
 		return invalidValue(p.attribute + ": add requires a value")
 	case p.attribute == "groups" && step.name == "remove":
-		return &fault{http.StatusBadRequest, "mutability", "groups: it is read-only; remove the user from the members of the group"}
+		return &fault{http.StatusBadRequest, "mutability", "groups: the attribute is read-only; remove the user from the members of the group"}
 	case !resembles(p.attribute, step.critical):
 		return nil
 	case p.attribute != step.critical || p.extension:

@@ -110,13 +110,13 @@ func (k *Keeper) run(ctx context.Context) {
 	for {
 		select {
 		case <-note.C:
-			k.warn(ctx, "the times when sessions were last used could not be written yet", k.Flush(ctx))
+			k.warn(ctx, "the last-used times of sessions could not be recorded yet", k.Flush(ctx))
 		case <-sweep.C:
 			k.warn(ctx, "expired sessions could not be deleted yet", k.Sweep(ctx))
 		case <-ctx.Done():
 			last, end := context.WithTimeout(context.Background(), time.Second)
 			defer end()
-			k.warn(last, "the times when sessions were last used could not be written yet", k.Flush(last))
+			k.warn(last, "the last-used times of sessions could not be recorded yet", k.Flush(last))
 			return
 		}
 	}
