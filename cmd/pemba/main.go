@@ -49,14 +49,14 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 func newRoot(a *cli.App) *cobra.Command {
 	root := cli.Group("pemba", "Relationship-based access control (ReBAC)", `Pemba answers "may this user do that on this resource?" from relationships and a schema.
 
-A first try, without a store:    pemba validate testdata/portal
+A demo with example data:        pemba demo
 A store in a directory:          pemba schema write schema.zed --data-dir DIR
                                  pemba relationship import relationships.txt --data-dir DIR
                                  pemba check document:plan view user:ana --explain --data-dir DIR
 A server:                        pemba context set dev localhost:50051 KEY --insecure
                                  pemba check document:plan view user:ana --explain
 
-Exit codes: 0 done, 1 failure, 2 wrong command line, 3 negative result
+Exit codes: 0 success, 1 failure, 2 usage error, 3 negative result
 (check --exit-status without permission, validate failed, diff differs),
 4 refused by a rule, 5 unavailable, 6 conflict.`)
 	addCommands(a, root)

@@ -199,7 +199,7 @@ func searchClosed(w *searchWorld) {
 	w.logs(log, "loaded")
 	w.do("POST /DOCS/_close", "")
 	w.write("-document:a#viewer@user:ana")
-	w.logs(log, "connecting again")
+	w.logs(log, "reconnecting")
 	w.do("POST /DOCS/_open", "")
 	w.soonFinds("ana", "b")
 }
@@ -315,10 +315,10 @@ func TestOpenSearchOtherIndex(t *testing.T) {
 	w.write("document:a#viewer@user:ana")
 	log, stop := w.start()
 	w.logs(log, "loaded")
-	w.contains(w.sync(1, "--once", "--index", "document=documents"), "give --index document="+w.index)
+	w.contains(w.sync(1, "--once", "--index", "document=documents"), "pass --index document="+w.index)
 	w.write("-document:a#viewer@user:ana")
 	w.soonFinds("ana")
 	stop()
 	w.contains(w.sync(0, "--once", "--index", "document=documents"), w.index+" receives no more revocations")
-	w.contains(w.sync(0, "--verify", "--index", "document=documents"), "the indexes are right")
+	w.contains(w.sync(0, "--verify", "--index", "document=documents"), "the indexes are correct")
 }

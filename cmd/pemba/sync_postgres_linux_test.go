@@ -82,7 +82,7 @@ func (w *pgWorld) otherLists() {
 	w.await("a", "SELECT pemba.project_admin_view_ids('user', 'ana')")
 	w.expect("b", `SELECT pemba."project_admin#view_ids"('user', 'ana')`)
 	w.expect("b", "SELECT id FROM pemba.project_admin_view")
-	w.refused("give --rebuild", w.sync()...)
+	w.refused("pass --rebuild", w.sync()...)
 	b.kill()
 	w.run(w.sync("--once", "--rebuild")...)
 	w.expect("", "SELECT id FROM pemba.project_admin_view")

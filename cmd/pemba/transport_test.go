@@ -34,7 +34,7 @@ func TestTransport(t *testing.T) {
 	plain, _ := clitest.ListenAt(t, "127.0.0.1:0", none)
 	closed, stop := clitest.ListenAt(t, "127.0.0.1:0", none)
 	stop()
-	const reached = "does not know this call"
+	const reached = "does not implement this method"
 	for _, c := range []struct {
 		name string
 		args []string
@@ -43,10 +43,10 @@ func TestTransport(t *testing.T) {
 	}{
 		{"TLS by the given CA", []string{"--endpoint", secure, "--ca", ca}, cli.ExitRefused, reached},
 		{"TLS by nobody known", []string{"--endpoint", secure}, cli.ExitUnavailable, "--ca FILE"},
-		{"plain text to TLS", []string{"--endpoint", secure, "--insecure"}, cli.ExitUnavailable, "leave --insecure out"},
+		{"plain text to TLS", []string{"--endpoint", secure, "--insecure"}, cli.ExitUnavailable, "omit --insecure"},
 		{"plain text", []string{"--endpoint", plain, "--insecure"}, cli.ExitRefused, reached},
 		{"a token in plain text", []string{"--endpoint", plain, "--insecure", "--token", "key"}, cli.ExitRefused, reached},
-		{"TLS to plain text", []string{"--endpoint", plain}, cli.ExitUnavailable, "--insecure does, too"},
+		{"TLS to plain text", []string{"--endpoint", plain}, cli.ExitUnavailable, "pass --insecure"},
 		{"nobody there", []string{"--endpoint", closed, "--insecure"}, cli.ExitUnavailable, "cannot be reached: dial tcp " + closed + ": connect: connection refused"},
 		{"no certificate in the file", []string{"--endpoint", secure, "--ca", empty}, cli.ExitUsage, "has no certificate"},
 		{"no such file", []string{"--endpoint", secure, "--ca", ca + "x"}, cli.ExitFailure, "no such file"},

@@ -84,7 +84,7 @@ func TestFaults(t *testing.T) {
 		{mod + "model\n  schema 1.1\ntype page", "not a module"},
 		{withTuples("t.json", ""), "t.json is empty"},
 		{withTuples("t.csv", header+"u,a b,,r,o,1"), "must not contain white space"},
-		{withTuples("t.txt", "x"), "ends with .yaml"},
+		{withTuples("t.txt", "x"), "extension .yaml"},
 		{withTuples("t.jsonl", "{}\n{\"usr\":1}"), `t.jsonl:2: json: unknown field "usr"`},
 		{withTuples("t.json", "[{}"), "unexpected EOF"},
 		{withTuples("t.csv", header+"u,\xe9,,r,o,1"), "UTF-8"},

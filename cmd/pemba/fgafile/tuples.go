@@ -49,7 +49,7 @@ func ReadTuples(path string) ([]*fga.TupleKey, error) {
 	case ".csv":
 		tuples, err = csvTuples(path, data)
 	default:
-		err = fmt.Errorf("%s: the name of a file of tuples ends with .yaml, .json, .jsonl or .csv", path)
+		err = fmt.Errorf("%s: a tuple file must have the extension .yaml, .json, .jsonl or .csv", path)
 	}
 	if err != nil {
 		return nil, err

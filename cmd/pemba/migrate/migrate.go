@@ -64,7 +64,7 @@ func (b *Backoff) Do(ctx context.Context, attempt func() error) error {
 		if errors.As(err, &asked) {
 			pause = max(pause, asked.RetryAfter())
 		}
-		b.Reporter.Note("%v; trying again in %v", err, pause)
+		b.Reporter.Note("%v; retrying in %v", err, pause)
 		if err := Pause(ctx, pause); err != nil {
 			return err
 		}

@@ -50,7 +50,7 @@ func New(c Config) (*Modeler, error) {
 	templates, err := template.New("").Funcs(words).ParseFS(pages, "pages/*.html")
 	packed, packedErr := libraries()
 	if err := errors.Join(append(faults, err, packedErr)...); err != nil {
-		return nil, fmt.Errorf("making the modeler: %w", err)
+		return nil, fmt.Errorf("creating the modeler: %w", err)
 	}
 	m := &Modeler{config: c, log: c.Logger, pages: templates, pemba: newPemba(c.Pemba, c.Key)}
 	m.signIns = newSignIns(c, func(w http.ResponseWriter, code int, note string) {
@@ -97,6 +97,6 @@ func (m *Modeler) show(w http.ResponseWriter, name string, code int, p page) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(code)
 	if err := m.pages.ExecuteTemplate(w, name, p); err != nil {
-		m.log.Warn("a page was not written", "page", name, "error", err)
+		m.log.Warn("cannot write the page", "page", name, "error", err)
 	}
 }

@@ -127,7 +127,7 @@ func (s *signIns) cookie(name, value string, lasts time.Duration) *http.Cookie {
 	}
 }
 
-var errState = errors.New("this sign-in was begun too long ago, or in another browser")
+var errState = errors.New("this sign-in has expired, or was started in another browser")
 
 // callback takes the answer of the identity provider.
 func (s *signIns) callback(w http.ResponseWriter, r *http.Request) {

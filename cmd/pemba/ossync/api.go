@@ -28,7 +28,7 @@ type responseError struct {
 }
 
 func (e *responseError) Error() string {
-	return fmt.Sprintf("OpenSearch says %d %s: %s", e.status, e.Type, e.Reason)
+	return fmt.Sprintf("OpenSearch returned %d %s: %s", e.status, e.Type, e.Reason)
 }
 
 // statusOf returns the HTTP status of an error, or 0.
@@ -192,7 +192,7 @@ func (c *client) send(ctx context.Context, method, path string, body, to any) er
 		to = &struct{}{}
 	}
 	if err := json.Unmarshal(text, to); err != nil {
-		return fmt.Errorf("%s does not answer like OpenSearch: %w", r.URL, err)
+		return fmt.Errorf("%s did not return an OpenSearch response: %w", r.URL, err)
 	}
 	return nil
 }

@@ -135,7 +135,7 @@ func (x *Indexes) awaitTurn(ctx context.Context) (position, error) {
 		case x.writer.displaced == 0 && len(moved) > 0:
 			typ, _, _ := strings.Cut(moved[0], "#")
 			index := s.Source.Kept.Fields[moved[0]]
-			return position{}, fmt.Errorf("another process keeps %s in the index %s, not %s; give --index %s=%s, stop that process, or use another --prefix",
+			return position{}, fmt.Errorf("another process keeps %s in the index %s, not %s; pass --index %s=%s, stop that process, or use another --prefix",
 				moved[0], index, x.indexOf(typ), typ, index)
 		case x.writer.displaced == 0:
 			return position{}, fmt.Errorf("another process keeps %s in %s; stop it, or use another --prefix", s.Source.Kept.Follow, x.subjects())

@@ -118,7 +118,7 @@ func (t *Tables) readState(ctx context.Context) (s state, err error) {
 			'age', extract(epoch FROM clock_timestamp() - coalesce((to_jsonb(s) ->> 'heartbeat')::timestamptz, at))) FROM `+t.name("sync")+" s), '{}')").Scan(&s)
 	})
 	if err == nil && s.Format > format {
-		err = fmt.Errorf("the tables in %s have format %d, which a newer pemba made; this one knows formats up to %d", t.schema, s.Format, format)
+		err = fmt.Errorf("the tables in %s have format %d, created by a newer pemba; this version supports formats up to %d", t.schema, s.Format, format)
 	}
 	return s, err
 }

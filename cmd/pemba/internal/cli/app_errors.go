@@ -59,7 +59,7 @@ func Message(err error) string {
 	case errors.Is(err, context.Canceled):
 		return "interrupted: " + err.Error()
 	case errors.Is(err, fs.ErrPermission):
-		return err.Error() + " (this user may not use the file or directory)"
+		return err.Error() + " (check the permissions of the file or directory)"
 	}
 	return err.Error()
 }

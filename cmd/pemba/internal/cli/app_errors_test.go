@@ -71,7 +71,7 @@ func TestExitCodes(t *testing.T) {
 
 func TestMessageOfPermission(t *testing.T) {
 	err := fmt.Errorf("data directory x: %w", &fs.PathError{Op: "open", Path: "x", Err: fs.ErrPermission})
-	if got := Message(err); !strings.HasPrefix(got, "data directory x: ") || !strings.Contains(got, "this user may not") {
+	if got := Message(err); !strings.HasPrefix(got, "data directory x: ") || !strings.Contains(got, "check the permissions") {
 		t.Error(got)
 	}
 }

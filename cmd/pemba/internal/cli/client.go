@@ -131,7 +131,7 @@ func (c *Client) Number(ctx context.Context, token string) string {
 
 // AtFlag declares --at.
 func AtFlag(c *cobra.Command, at *string) {
-	c.Flags().StringVar(at, "at", "", "answer at this revision (a number or a ZedToken) instead of the newest")
+	c.Flags().StringVar(at, "at", "", "read at this revision (a number or a ZedToken) instead of the latest")
 }
 
 // ConsistencyAt asks for the revision of a ZedToken, or for the newest when it is "".

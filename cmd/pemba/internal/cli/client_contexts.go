@@ -125,11 +125,11 @@ func (c Contexts) Find(name string) (string, Access, error) {
 	case ok:
 		return name, server, nil
 	case name == "":
-		return "", Access{}, Refusedf("no context is current: `pemba context use NAME` chooses one")
+		return "", Access{}, Refusedf("no current context: select one with `pemba context use NAME`")
 	case len(c.Contexts) == 0:
-		return "", Access{}, Refusedf("there is no context %q, nor any other: `pemba context set NAME ENDPOINT` makes one", name)
+		return "", Access{}, Refusedf("there is no context %q: create one with `pemba context set NAME ENDPOINT`", name)
 	}
-	return "", Access{}, Refusedf("there is no context %q: there are %s", name, strings.Join(c.Names(), ", "))
+	return "", Access{}, Refusedf("there is no context %q: available contexts are %s", name, strings.Join(c.Names(), ", "))
 }
 
 // ChangeContexts changes the contexts and keeps them.

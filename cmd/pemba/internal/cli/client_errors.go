@@ -46,7 +46,7 @@ func (e *ServerError) Error() string {
 		return msg
 	}
 	if e.tooLargeForProxy() {
-		return fmt.Sprintf("the proxy at %s refuses the size of the request (HTTP 413): raise its limit, in nginx client_max_body_size", e.where)
+		return fmt.Sprintf("the proxy at %s rejected the request as too large (HTTP 413): raise its limit, in nginx client_max_body_size", e.where)
 	}
 	switch e.Status.Code() {
 	case codes.Unavailable:
@@ -54,13 +54,13 @@ func (e *ServerError) Error() string {
 			return fmt.Sprintf("the server at %s cannot be reached: %s%s", e.where, detail, transportHint(detail))
 		}
 	case codes.Unauthenticated:
-		return fmt.Sprintf("the server at %s wants a token: %s (--token, PEMBA_TOKEN or a context gives it one)", e.where, msg)
+		return fmt.Sprintf("the server at %s requires a token: %s (set it with --token, PEMBA_TOKEN or a context)", e.where, msg)
 	case codes.PermissionDenied:
-		return fmt.Sprintf("the server at %s refuses the token: %s", e.where, msg)
+		return fmt.Sprintf("the server at %s rejected the token: %s", e.where, msg)
 	case codes.Unimplemented:
-		return fmt.Sprintf("the server at %s does not know this call: %s", e.where, msg)
+		return fmt.Sprintf("the server at %s does not implement this method: %s", e.where, msg)
 	case codes.DeadlineExceeded:
-		return fmt.Sprintf("the server at %s did not answer in time: %s", e.where, msg)
+		return fmt.Sprintf("the server at %s timed out: %s", e.where, msg)
 	}
 	return msg
 }
@@ -88,13 +88,13 @@ func transportFault(msg string) (string, bool) {
 func transportHint(detail string) string {
 	switch {
 	case strings.Contains(detail, "first record does not look like a TLS handshake"):
-		return " (it speaks plain text: --insecure does, too)"
+		return " (the server does not use TLS: pass --insecure)"
 	case strings.Contains(detail, "remote error: tls: ") && strings.Contains(detail, "certificate"):
 		return " (--cert and --key must name a certificate that it trusts)"
 	case strings.Contains(detail, "x509: "), strings.Contains(detail, "certificate"):
-		return " (--ca FILE names who signed its certificate)"
+		return " (specify its CA with --ca FILE)"
 	case strings.Contains(detail, "error reading server preface"):
-		return " (does it speak TLS? leave --insecure out)"
+		return " (if the server uses TLS, omit --insecure)"
 	}
 	return ""
 }

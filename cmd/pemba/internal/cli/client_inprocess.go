@@ -42,7 +42,7 @@ func (a *App) WithNode(ctx context.Context, dir string, create bool, f func(*Nod
 	if !create {
 		switch entries, err := os.ReadDir(dir); {
 		case errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0:
-			return fmt.Errorf("there is no store in %s: `pemba schema write FILE --data-dir %s` makes one", dir, dir)
+			return fmt.Errorf("there is no store in %s: `pemba schema write FILE --data-dir %s` creates one", dir, dir)
 		case err != nil:
 			return fmt.Errorf("data directory %s: %w", dir, err)
 		}
@@ -65,7 +65,7 @@ func (a *App) StoreConfig() (store.Config, error) {
 		return store.Config{}, err
 	}
 	if a.Retention < 0 {
-		return store.Config{}, Usagef("--retention %v: it cannot be negative", a.Retention)
+		return store.Config{}, Usagef("--retention %v: must not be negative", a.Retention)
 	}
 	return store.Config{
 		CacheBytes: size, Sync: true,
@@ -158,7 +158,7 @@ func ParseSize(flag, text string) (int64, error) {
 		}
 		return n * u.bytes, nil
 	}
-	return 0, Usagef("--%s %s: a size is a number with KiB, MiB or GiB, such as 512MiB; 0 means none", flag, text)
+	return 0, Usagef("--%s %s: must be a number with KiB, MiB or GiB, such as 512MiB; 0 means none", flag, text)
 }
 
 // ScratchCacheBytes is the cache size of a temporary in-memory store, in bytes.

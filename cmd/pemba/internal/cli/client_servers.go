@@ -173,7 +173,7 @@ func (s *servers) leastBad(ctx context.Context, answers []*serverAnswer) (*grpc.
 		}
 		reasons[i] = a.err.Error()
 	}
-	return nil, &ServerError{"", status.Newf(codes.Unavailable, "none of the %d servers answers:\n  %s", len(reasons), strings.Join(reasons, "\n  "))}
+	return nil, &ServerError{"", status.Newf(codes.Unavailable, "none of the %d servers is available:\n  %s", len(reasons), strings.Join(reasons, "\n  "))}
 }
 
 // serverAnswer is what came back from a server that was asked whether it serves.

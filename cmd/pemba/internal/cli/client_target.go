@@ -26,11 +26,11 @@ type Access struct {
 func (s Access) Check() error {
 	switch {
 	case s.Insecure && s.CA != "":
-		return Usagef("--ca is for TLS, and --insecure leaves TLS out: give one of them")
+		return Usagef("--ca and --insecure are mutually exclusive")
 	case s.Insecure && s.Cert+s.Key != "":
-		return Usagef("--cert and --key are for TLS, and --insecure leaves TLS out: give one or the other")
+		return Usagef("--cert and --key cannot be used with --insecure")
 	case (s.Cert == "") != (s.Key == ""):
-		return Usagef("--cert and --key go together: give both")
+		return Usagef("--cert and --key must be used together")
 	}
 	return checkToken(s.Token)
 }
@@ -67,7 +67,7 @@ func (a *App) Target() (target, error) {
 	}
 	if text, ok := a.setting("insecure", "PEMBA_INSECURE"); ok {
 		if t.Insecure, err = strconv.ParseBool(text); err != nil {
-			return t, Usagef("PEMBA_INSECURE=%s: it is true or false", text)
+			return t, Usagef("PEMBA_INSECURE=%s: must be true or false", text)
 		}
 	}
 	return t, t.Check()
@@ -78,7 +78,7 @@ func (a *App) Target() (target, error) {
 func (a *App) Directory(does string) (string, error) {
 	t, err := a.Target()
 	if err == nil && t.Dir == "" {
-		err = Usagef("%s: give --data-dir DIR", does)
+		err = Usagef("%s: pass --data-dir DIR", does)
 	}
 	return t.Dir, err
 }
@@ -94,7 +94,7 @@ func (a *App) named() (target, error) {
 	endpoint, dir := os.Getenv("PEMBA_ENDPOINT"), os.Getenv("PEMBA_DATA_DIR")
 	switch {
 	case len(given) > 1:
-		return target{}, Usagef("%s name different stores: give one of them", strings.Join(given, " and "))
+		return target{}, Usagef("%s name different stores: specify only one", strings.Join(given, " and "))
 	case a.Root.PersistentFlags().Changed("endpoint"):
 		return target{Access: Access{Endpoint: a.Endpoint}}, nil
 	case a.Root.PersistentFlags().Changed("context"):
@@ -104,7 +104,7 @@ func (a *App) named() (target, error) {
 	}
 	switch {
 	case endpoint != "" && dir != "":
-		return target{}, Usagef("PEMBA_ENDPOINT and PEMBA_DATA_DIR are both set and name different stores: give --endpoint or --data-dir")
+		return target{}, Usagef("PEMBA_ENDPOINT and PEMBA_DATA_DIR are both set and name different stores: pass --endpoint or --data-dir")
 	case endpoint != "":
 		return target{Access: Access{Endpoint: endpoint}}, nil
 	case dir != "":
@@ -120,7 +120,7 @@ func contextTarget(name string) (target, error) {
 		return target{}, err
 	}
 	if name == "" && c.Current == "" {
-		return target{}, Usagef("no server is named: give --endpoint HOST:PORT, or --data-dir DIR for a store without a server, or keep one with `pemba context set NAME ENDPOINT`")
+		return target{}, Usagef("no server specified: pass --endpoint HOST:PORT, or --data-dir DIR for a local store, or save a connection with `pemba context set NAME ENDPOINT`")
 	}
 	_, server, err := c.Find(name)
 	return target{Access: server}, err
@@ -156,14 +156,14 @@ func ParseEndpoints(text string) (string, error) {
 // parseEndpoint checks an endpoint and adds the port where it has none.
 func parseEndpoint(text string) (string, error) {
 	if scheme, _, ok := strings.Cut(text, "://"); ok {
-		return "", Usagef("endpoint %s: leave %s:// out, an endpoint is HOST:PORT, such as localhost:%s", text, scheme, defaultPort)
+		return "", Usagef("endpoint %s: omit %s://, the format is HOST:PORT, such as localhost:%s", text, scheme, defaultPort)
 	}
 	host, port, err := net.SplitHostPort(text)
 	if addr := new(net.AddrError); errors.As(err, &addr) && addr.Err == "missing port in address" {
 		host, port, err = strings.Trim(text, "[]"), defaultPort, nil
 	}
 	if err != nil || host == "" || strings.ContainsAny(host, " /@") {
-		return "", Usagef("endpoint %q: an endpoint is HOST:PORT, such as localhost:%s", text, defaultPort)
+		return "", Usagef("endpoint %q: must be HOST:PORT, such as localhost:%s", text, defaultPort)
 	}
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
 		return "", Usagef("endpoint %q: port %q is not a number from 1 to 65535", text, port)
@@ -175,7 +175,7 @@ func parseEndpoint(text string) (string, error) {
 func checkToken(token string) error {
 	for _, r := range token {
 		if r <= ' ' || r > '~' {
-			return Usagef("the token has a character that no token has: it is one word of ASCII")
+			return Usagef("the token contains an invalid character: it must be printable ASCII without spaces")
 		}
 	}
 	return nil

@@ -28,7 +28,7 @@ type InputLine struct {
 // input and without a newline was probably cut off.
 func (l InputLine) Fault(err error) error {
 	if l.cut {
-		return fmt.Errorf("line %d: %w (the input ends inside this line: was it cut short?)", l.Number, err)
+		return fmt.Errorf("line %d: %w (the input ends inside this line: it may be truncated)", l.Number, err)
 	}
 	return fmt.Errorf("line %d: %w", l.Number, err)
 }

@@ -72,7 +72,7 @@ func (a *App) SchemaOf(name, text string) (*schema.Schema, error) {
 		return nil, err
 	}
 	if v.HasRelationships() {
-		a.Note("only the schema of %s is taken; `pemba relationship import` takes its relationships", s.File)
+		a.Note("only the schema of %s is used; `pemba relationship import` imports its relationships", s.File)
 	}
 	return s.Schema, nil
 }

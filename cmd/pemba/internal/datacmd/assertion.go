@@ -185,7 +185,7 @@ func setOf(a *cli.App, name, description, file string) (*consolev1.AssertionSet,
 		return nil, cli.ErrNegative
 	}
 	if len(s.Claims) == 0 {
-		return nil, cli.Usagef("%s expects no single answers", file)
+		return nil, cli.Usagef("%s contains no check assertions", file)
 	}
 	set := &consolev1.AssertionSet{Name: name, Description: description}
 	for _, claim := range s.Claims {

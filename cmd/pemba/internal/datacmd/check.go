@@ -19,7 +19,7 @@ import (
 // PermissionCommands repeats the questions under the names that users of zed
 // know.
 func PermissionCommands(a *cli.App) *cobra.Command {
-	return cli.Group("permission", "Run the same checks and lookups, under their names in zed", "",
+	return cli.Group("permission", "Run checks and lookups with zed's command names", "",
 		CheckCommand(a), ExpandCommand(a), LookupResourcesCommand(a), LookupSubjectsCommand(a))
 }
 
@@ -92,7 +92,7 @@ smallest changes to relationships that would allow it.`,
 		ValidArgsFunction: a.CompleteQuestion(cli.ObjectArg, cli.PermissionArg, cli.SubjectArg),
 	}
 	f.declare(c)
-	c.Flags().BoolVar(&explain, "explain", false, "show how the answer was found")
+	c.Flags().BoolVar(&explain, "explain", false, "show the evaluation trace")
 	c.Flags().BoolVar(&status, "exit-status", false, "exit with 3 unless the answer is allow")
 	return c
 }
@@ -161,7 +161,7 @@ func (r result) text(color cli.Palette) string {
 		return text + "\nNo relationship can allow it: " + r.steps.Reason + "."
 	}
 	if len(r.nearest) == 0 {
-		return text + "\nNo few changes to the subject's own relationships would allow it."
+		return text + "\nNo small change to the subject's own relationships would allow it."
 	}
 	return text + "\nAny of these would allow it:\n" + cli.Indent(strings.Join(changeLines(r.nearest), "\n"), "  ")
 }

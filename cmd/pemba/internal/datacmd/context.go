@@ -15,8 +15,8 @@ import (
 func ContextCommands(a *cli.App) *cobra.Command {
 	return cli.Group("context", "Manage saved connections", `A context is a saved connection: a name, the endpoint and token of a server, and how to
 connect to it. Contexts are kept in $XDG_CONFIG_HOME/pemba/config.yaml (~/.config without
-it), which only its owner can read. Commands talk to the current context unless --endpoint,
---context, --data-dir, PEMBA_ENDPOINT or PEMBA_DATA_DIR say otherwise.`,
+it), which only its owner can read. Commands use the current context unless --endpoint,
+--context, --data-dir, PEMBA_ENDPOINT or PEMBA_DATA_DIR overrides it.`,
 		contextSetCommand(a),
 		contextUseCommand(a),
 		contextListCommand(a),
@@ -30,7 +30,7 @@ func contextSetCommand(a *cli.App) *cobra.Command {
 		Use:   "set NAME ENDPOINT [TOKEN|-]",
 		Short: "Create or replace a context, and make it the current one",
 		Long: `Creates or replaces a context and makes it the current one. If the token is "-" it is read
-from stdin, so that it is in no shell history. --insecure, --ca, --cert and --key are saved
+from stdin, which keeps it out of the shell history. --insecure, --ca, --cert and --key are saved
 too.`,
 		Example: "  pemba context set dev localhost:50051 - --insecure < key",
 		Args:    cli.RangeArgs(2, 3, "NAME ENDPOINT [TOKEN|-]"),
@@ -71,7 +71,7 @@ func newAccess(a *cli.App, args []string) (cli.Access, error) {
 			return cli.Access{}, err
 		}
 		if server.Token = strings.TrimSpace(line); server.Token == "" {
-			return cli.Access{}, cli.Usagef("stdin holds no token")
+			return cli.Access{}, cli.Usagef("no token on stdin")
 		}
 	}
 	return server, server.Check()
@@ -80,7 +80,7 @@ func newAccess(a *cli.App, args []string) (cli.Access, error) {
 func checkContextName(name string) error {
 	for _, r := range name {
 		if !('a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune("._-", r)) {
-			return cli.Usagef("context name %q: it is made of letters, digits and . _ -", name)
+			return cli.Usagef("context name %q: must contain only letters, digits and . _ -", name)
 		}
 	}
 	if name == "" {

@@ -15,7 +15,7 @@ func ExpandCommand(a *cli.App) *cobra.Command {
 	var recursive bool
 	c := &cobra.Command{
 		Use:   "expand RESOURCE PERMISSION",
-		Short: "Show who a permission or relation includes, and through which relationships",
+		Short: "Expand a permission or relation into a tree of subjects",
 		Long: `Shows the relationships that make up a relation or permission of a resource, as a tree. The
 two arguments can be in either order. Caveats are shown, but not evaluated.`,
 		Args: cli.ExactArgs(2, "RESOURCE PERMISSION"),
@@ -110,7 +110,7 @@ func treeBranch(color cli.Palette, t *engine.Tree) cli.Branch {
 	case engine.TreeIntersection:
 		b.Text += color.Dim(" (all of)")
 	case engine.TreeExclusion:
-		b.Text += color.Dim(" (the first without the others)")
+		b.Text += color.Dim(" (the first, excluding the others)")
 	}
 	if t.Via != nil {
 		b.Text += color.Dim(" via " + t.Via.String())

@@ -161,7 +161,7 @@ type lookupFlags struct {
 func (f *lookupFlags) declare(c *cobra.Command) {
 	f.askFlags.declare(c)
 	c.Flags().IntVar(&f.limit, "limit", 0, "stop after this many results and print a cursor to continue (0: all)")
-	c.Flags().StringVar(&f.cursor, "cursor", "", "continue a lookup that --limit stopped; repeat its other arguments")
+	c.Flags().StringVar(&f.cursor, "cursor", "", "pagination cursor printed by --limit; the other arguments must be the same")
 }
 
 // from is where the lookup goes on, nil for the beginning.
@@ -178,9 +178,9 @@ func (f *lookupFlags) from() *v1.Cursor {
 func lookup(ctx context.Context, a *cli.App, f *lookupFlags, open func(ctx context.Context, cl *cli.Client, at string) (func() (lookupResult, error), error)) error {
 	switch {
 	case f.limit < 0:
-		return cli.Usagef("--limit %d: it cannot be negative", f.limit)
+		return cli.Usagef("--limit %d: must not be negative", f.limit)
 	case f.cursor != "" && f.at != "":
-		return cli.Usagef("--cursor goes on at the revision it came from: leave --at out")
+		return cli.Usagef("--cursor and --at are mutually exclusive: a cursor continues at its own revision")
 	}
 	return a.WithClientAt(ctx, f.at, func(cl *cli.Client, at string) error {
 		ctx, cancel := context.WithCancel(pagesize.Expect(ctx, f.limit))

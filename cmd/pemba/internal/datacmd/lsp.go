@@ -11,8 +11,8 @@ func LSPCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "lsp",
 		Short: "Run the language server: diagnostics, completion, definitions, renaming and formatting",
-		Long: `Speaks the Language Server Protocol on stdin and stdout, for schemas (*.zed) and
-validation files (*.yaml). Editors start it; docs/editors.md says how.`,
+		Long: `Serves the Language Server Protocol on stdin and stdout, for schemas (*.zed) and
+validation files (*.yaml). Editors start it; see docs/editors.md.`,
 		Args: cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return lsp.Serve(c.Context(), lsp.Config{Version: cli.BuildVersion().Version, NewSuite: cli.NewSuite}, a.Stdin, a.Stdout)

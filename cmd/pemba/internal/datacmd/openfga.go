@@ -19,7 +19,7 @@ import (
 )
 
 func OpenFGACommands(a *cli.App) *cobra.Command {
-	return cli.Group("openfga", "Manage OpenFGA stores", `OpenFGA's SDKs and its command line fga work against Pemba as they are. These commands add
+	return cli.Group("openfga", "Manage OpenFGA stores", `OpenFGA's SDKs and its CLI, fga, work with Pemba unchanged. These commands add
 what they lack: explanations, deletes by filter, and counting and renaming stores.`,
 		storeExplainCommand(a),
 		cli.Group("store", "List, rename and resume stores", "", storeListCommand(a), storeRenameCommand(a), storeResumeCommand(a)),
@@ -61,11 +61,11 @@ func findStore(ctx context.Context, c *cli.Client, named string) (string, error)
 	case len(ids) == 1:
 		return ids[0], nil
 	case len(stores) == 0:
-		return "", cli.Refusedf("there are no stores: `fga store create` or `pemba import openfga` makes one")
+		return "", cli.Refusedf("there are no stores: `fga store create` or `pemba import openfga` creates one")
 	case len(ids) == 0:
 		return "", cli.Refusedf("there is no store %q: `pemba openfga store list` shows the stores", named)
 	}
-	return "", cli.Usagef("%d stores match: give --store with an id from `pemba openfga store list`", len(ids))
+	return "", cli.Usagef("%d stores match: pass --store with an id from `pemba openfga store list`", len(ids))
 }
 
 func allStores(ctx context.Context, c *cli.Client) (all []*fga.Store, err error) {
@@ -127,7 +127,7 @@ func storeRenameCommand(a *cli.App) *cobra.Command {
 		return withStore(func(cl *cli.Client, id string) error {
 			r := &fga.UpdateStoreRequest{StoreId: id, Name: args[0]}
 			if r.Validate() != nil {
-				return cli.Usagef("the name %q is not allowed: write 3 to 64 of A-Z a-z 0-9 . - / ^ _ & @ and spaces", r.Name)
+				return cli.Usagef("the name %q is not allowed: use 3 to 64 characters from A-Z a-z 0-9 . - / ^ _ & @ and spaces", r.Name)
 			}
 			if _, err := cl.OpenFGA.UpdateStore(c.Context(), r); err != nil {
 				return err
@@ -153,16 +153,16 @@ terminal, by --count with their number, or by --force. Up to 1,000 are one trans
 	c.Flags().StringVar(&r.User, "user", "", "a user, or TYPE: for all of a type")
 	c.Flags().StringVar(&r.Relation, "relation", "", "a relation")
 	c.Flags().StringVar(&r.Object, "object", "", "an object, or TYPE: for all of a type")
-	force := c.Flags().Bool("force", false, "delete without asking")
+	force := c.Flags().Bool("force", false, "delete without confirmation")
 	count := c.Flags().Int64("count", 0, "delete only if exactly this many match")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		for _, name := range []string{"user", "relation", "object"} {
 			if f := c.Flag(name); f.Changed && f.Value.String() == "" { // an unset variable of a script must not widen the filter
-				return cli.Usagef("--%s is empty: give a value, or leave the flag out", name)
+				return cli.Usagef("--%s is empty: specify a value, or omit the flag", name)
 			}
 		}
 		if r.User+r.Relation+r.Object == "" {
-			return cli.Usagef("give at least one of --user, --relation and --object")
+			return cli.Usagef("specify at least one of --user, --relation and --object")
 		}
 		return withStore(func(cl *cli.Client, id string) error {
 			r.StoreId = id
@@ -200,7 +200,7 @@ tuple, and for a denial the smallest changes that would allow it.`,
 	withStore, r := inStore(a, c), &pembav1.ExplainCheckRequest{Remedies: nearestShown}
 	c.Flags().StringVar(&r.ModelId, "model-id", "", "id of the model (default: FGA_MODEL_ID, or the newest)")
 	values := c.Flags().String("condition-context", "", "values for conditions, as a JSON object")
-	contextual := c.Flags().StringArray("contextual-tuple", nil, `"USER RELATION OBJECT [CONDITION]": a tuple that counts for this check alone; may be repeated`)
+	contextual := c.Flags().StringArray("contextual-tuple", nil, `"USER RELATION OBJECT [CONDITION]": contextual tuple for this check; may be repeated`)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		r.User, r.Relation, r.Object, r.ModelId = args[0], args[1], args[2], cmp.Or(r.ModelId, os.Getenv("FGA_MODEL_ID"))
 		user, badUser := model.ParseUser(r.User)
@@ -214,7 +214,7 @@ tuple, and for a denial the smallest changes that would allow it.`,
 		for _, text := range *contextual {
 			parts := strings.Fields(text)
 			if len(parts) != 3 && len(parts) != 4 {
-				return cli.Usagef(`--contextual-tuple %q: write "USER RELATION OBJECT", and the name of a condition if it has one`, text)
+				return cli.Usagef(`--contextual-tuple %q: must be "USER RELATION OBJECT", optionally followed by a condition name`, text)
 			}
 			r.ContextualTuples = append(r.ContextualTuples, &pembav1.Tuple{User: parts[0], Relation: parts[1], Object: parts[2], Condition: strings.Join(parts[3:], "")})
 		}

@@ -12,7 +12,7 @@ import (
 func storeResumeCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "resume",
-		Short: "Let an imported store answer without its source",
+		Short: "Resume a suspended or stale imported store",
 		Long: `Removes the limit that "pemba import openfga --max-staleness" has set. With --force, it also
 resumes a store whose copy is incomplete, and which may therefore have a grant without its ban.
 End the import first.`,
@@ -28,7 +28,7 @@ End the import first.`,
 				return err
 			}
 			if why := d.GetImportState().GetSuspended(); why != "" && !*force {
-				return cli.Refusedf("store %s may grant what its source denies: %s; finish `pemba import openfga`, or give --force", id, why)
+				return cli.Refusedf("store %s may grant what its source denies: %s; finish `pemba import openfga`, or pass --force", id, why)
 			}
 			r := &pembav1.ImportChangesRequest{StoreId: id, PreviousProgress: d.GetImportProgress(), Progress: d.GetImportProgress(), State: &pembav1.ImportState{}}
 			if _, err := cl.Stores.ImportChanges(c.Context(), r); err != nil {

@@ -46,8 +46,8 @@ func writeCommand(a *cli.App, op v1.RelationshipUpdate_Operation, name, short st
 		Short: short,
 		Long: short + `.
 
-Give one relationship as three arguments, or any number in the text form, or "-" to read
-them from stdin (one per line, text or NDJSON). They are one transaction: all or nothing.`,
+Specify one relationship as three arguments, or any number in the text form, or "-" to read
+them from stdin (one per line, text or NDJSON). They are applied in one atomic transaction.`,
 		Example: "  pemba relationship " + name + " document:plan viewer user:ana\n" +
 			"  pemba relationship " + name + " 'document:plan#viewer@user:ana' 'document:plan#viewer@group:staff#member'",
 		Args: cli.MinArgs(1, "RESOURCE RELATION SUBJECT, or relationships, or -"),
@@ -73,7 +73,7 @@ them from stdin (one per line, text or NDJSON). They are one transaction: all or
 	if op != v1.RelationshipUpdate_OPERATION_DELETE {
 		c.Flags().StringVar(&f.caveat, "caveat", "", `caveat of the relationships, as name or name:{"key":value}`)
 		c.Flags().StringVar(&f.expires, "expires-at", "", "when the relationships expire, such as 2030-01-31T12:00:00Z")
-		c.Flags().StringVar(&f.expires, "expiration-time", "", "the same as --expires-at")
+		c.Flags().StringVar(&f.expires, "expiration-time", "", "alias of --expires-at")
 		c.MarkFlagsMutuallyExclusive("expires-at", "expiration-time")
 	}
 	preconditionFlags(c, &f.mustMatch, &f.mustNotMatch)
@@ -81,8 +81,8 @@ them from stdin (one per line, text or NDJSON). They are one transaction: all or
 }
 
 func preconditionFlags(c *cobra.Command, mustMatch, mustNotMatch *[]string) {
-	c.Flags().StringArrayVar(mustMatch, "must-match", nil, "only if a relationship matches, such as document:plan#owner@user:ana; parts can be left out (repeatable)")
-	c.Flags().StringArrayVar(mustNotMatch, "must-not-match", nil, "only if no relationship matches (repeatable)")
+	c.Flags().StringArrayVar(mustMatch, "must-match", nil, "precondition: a relationship must match this filter, such as document:plan#owner@user:ana; parts can be omitted (repeatable)")
+	c.Flags().StringArrayVar(mustNotMatch, "must-not-match", nil, "precondition: no relationship may match this filter (repeatable)")
 }
 
 // relationshipArgs reads the arguments of a write.
@@ -100,7 +100,7 @@ func relationshipArgs(a *cli.App, args []string) ([]engine.Relationship, error) 
 	relationships := make([]engine.Relationship, len(args))
 	for i, arg := range args {
 		if !strings.Contains(arg, "@") {
-			return nil, cli.Usagef("%q is not a relationship: give RESOURCE RELATION SUBJECT, or type:id#relation@type:id", arg)
+			return nil, cli.Usagef("%q is not a relationship: specify RESOURCE RELATION SUBJECT, or type:id#relation@type:id", arg)
 		}
 		var err error
 		if relationships[i], err = engine.ParseRelationship(arg); err != nil {
@@ -136,7 +136,7 @@ func readAllRelationships(r io.Reader) ([]engine.Relationship, error) {
 		return nil, cli.Usagef("%w", errors.Join(faults...))
 	}
 	if len(relationships) == 0 {
-		return nil, cli.Usagef("stdin holds no relationship")
+		return nil, cli.Usagef("no relationships on stdin")
 	}
 	return relationships, nil
 }
@@ -153,7 +153,7 @@ func (f *writeFlags) request(op v1.RelationshipUpdate_Operation, relationships [
 			break
 		}
 		if r.Trait != nil {
-			return nil, cli.Usagef("%s has its own caveat or expiration: leave out --caveat and --expires-at", r)
+			return nil, cli.Usagef("%s has its own caveat or expiration: omit --caveat and --expires-at", r)
 		}
 		relationships[i].Trait = trait
 	}

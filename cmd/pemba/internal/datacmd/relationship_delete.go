@@ -33,7 +33,7 @@ func bulkDeleteCommand(a *cli.App) *cobra.Command {
 		Short: "Delete all relationships that match",
 		Long: fmt.Sprintf(`Counts the relationships that match and have not expired, and deletes them once that is
 confirmed: by a "y" on a terminal, by --count with their number, or by --force. Up to
-%d of them are one transaction unless it were too big; more are several.`, deleteWhole),
+%d are deleted atomically, size permitting; larger deletes use several transactions.`, deleteWhole),
 		Example: "  pemba relationship bulk-delete document:plan --count 3",
 		Args:    cli.RangeArgs(1, 3, filterArgs),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -55,7 +55,7 @@ confirmed: by a "y" on a terminal, by --count with their number, or by --force. 
 		},
 		ValidArgsFunction: a.CompleteQuestion(cli.ObjectArg, cli.RelationArg, cli.SubjectArg),
 	}
-	c.Flags().BoolVar(&force, "force", false, "delete without asking")
+	c.Flags().BoolVar(&force, "force", false, "delete without confirmation")
 	c.Flags().Int64Var(&count, "count", 0, "delete only if exactly this many match")
 	c.Flags().StringVar(&subject, "subject-filter", "", "select by subject, as SUBJECT_TYPE[:ID[#RELATION]], without naming a relation")
 	preconditionFlags(c, &mustMatch, &mustNotMatch)
@@ -79,7 +79,7 @@ func confirmCount(a *cli.App, c *cobra.Command, what string, n, count int64, for
 	switch {
 	case c.Flags().Changed("count"):
 		if n != count {
-			return &cli.CodedError{Code: cli.ExitConflict, Err: fmt.Errorf("%s, --count says %d: nothing was deleted", what, count)}
+			return &cli.CodedError{Code: cli.ExitConflict, Err: fmt.Errorf("%s, but --count is %d: nothing was deleted", what, count)}
 		}
 	case force || n == 0:
 	case cli.IsTerminal(a.Stdin) && cli.IsTerminal(a.Stderr):

@@ -17,7 +17,7 @@ func exportCommand(a *cli.App) *cobra.Command {
 		Use:   "export [FILE]",
 		Short: "Print all relationships of a revision",
 		Long: `Prints every stored relationship that has not expired, in the text form, or in the format
-of -o; import reads them all. A FILE is written completely or not at all.`,
+of -o; import reads them all. A FILE is written atomically.`,
 		Example: "  pemba relationship export relationships.txt\n  pemba relationship export -o jsonl",
 		Args:    cli.RangeArgs(0, 1, "at most one FILE"),
 		RunE: func(c *cobra.Command, args []string) error {

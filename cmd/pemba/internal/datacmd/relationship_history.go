@@ -45,7 +45,7 @@ author, as far back as the history is retained.`,
 				since, err := printHistory(c.Context(), a, cl, req, out)
 				err = errors.Join(err, out.Close())
 				if err == nil && since != "" {
-					a.Note("the history is whole since %s", since)
+					a.Note("the history is complete since %s", since)
 				}
 				return err
 			})

@@ -34,7 +34,7 @@ func importCommand(a *cli.App) *cobra.Command {
 	var f ImportFlags
 	c := &cobra.Command{
 		Use:   "import FILE|-",
-		Short: "Write many relationships, from an export or a validation file",
+		Short: "Bulk import relationships from an export or a validation file",
 		Long: fmt.Sprintf(`Reads relationships in the text form, in any other format of export, or from a validation
 file (YAML), and writes them in many transactions. If it stops early, it prints how much was
 written. --resume then continues, and accepts relationships that are already stored. A
@@ -44,7 +44,7 @@ If the server is overloaded or short of memory, each one is retried for two minu
 		Args:    cli.ExactArgs(1, "FILE or -"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if f.batch < 0 {
-				return cli.Usagef("--batch %d: it cannot be negative", f.batch)
+				return cli.Usagef("--batch %d: must not be negative", f.batch)
 			}
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {
 				return importFrom(c.Context(), a, cl, args[0], f)
@@ -90,12 +90,12 @@ func importFrom(ctx context.Context, a *cli.App, cl *cli.Client, name string, f 
 	bar.Finish()
 	switch {
 	case err != nil && w.Done.Transactions > 0:
-		return fmt.Errorf("stopped after %s in %s: %w (go on with --resume)",
+		return fmt.Errorf("stopped after %s in %s: %w (continue with --resume)",
 			plural.Count(int(w.Done.Relationships), "relationship"), plural.Count(w.Done.Transactions, "transaction"), err)
 	case err != nil:
 		return fmt.Errorf("nothing was written: %w", err)
 	case source.lines == 0:
-		return cli.Refusedf("%s is empty: it holds no relationship", cli.DisplayName(name))
+		return cli.Refusedf("%s is empty: no relationships to import", cli.DisplayName(name))
 	}
 	if w.Done.Revision == "" { // bulk imports do not tell theirs
 		err := whileOverloaded(ctx, func() error {
@@ -125,7 +125,7 @@ func printImported(a *cli.App, done importedJSON) error {
 	text := fmt.Sprintf("revision %s: %s imported in %s", done.Revision,
 		plural.Count(int(done.Relationships), "relationship"), plural.Count(done.Transactions, "transaction"))
 	if done.Unchanged > 0 {
-		text += fmt.Sprintf(", %d stored before", done.Unchanged)
+		text += fmt.Sprintf(", %d already stored", done.Unchanged)
 	}
 	return a.One([]string{"revision", "transactions", "relationships", "unchanged"}, cli.Item{
 		Text:  text,

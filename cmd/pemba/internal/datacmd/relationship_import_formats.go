@@ -146,7 +146,7 @@ func jsonRecords(in io.Reader, emit emitRecord) error {
 		_, err = dec.Token()
 	}
 	if err != nil {
-		return fmt.Errorf("the JSON array is malformed or cut short after line %d: %w", line, err)
+		return fmt.Errorf("the JSON array is malformed or truncated after line %d: %w", line, err)
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
 		return errors.New("there is text after the JSON array")
@@ -203,7 +203,7 @@ func yamlValue(n *yaml.Node) (value any, err error) {
 		fields := map[string]any{}
 		for i := 0; i < len(items); i += 2 {
 			if fields[n.Content[i].Value] = items[i+1]; len(fields) <= i/2 {
-				return nil, fmt.Errorf("the key %q is there twice", n.Content[i].Value)
+				return nil, fmt.Errorf("duplicate key %q", n.Content[i].Value)
 			}
 		}
 		return fields, nil

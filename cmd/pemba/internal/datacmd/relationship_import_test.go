@@ -60,7 +60,7 @@ func TestInterruptedImport(t *testing.T) {
 		t.Errorf("%d relationships are stored, want at least 3000", n)
 	}
 	// A transaction on its way when the first import ended may have come after the count.
-	counts := regexp.MustCompile(`: (\d+) relationships imported .*, (\d+) stored before`).FindStringSubmatch(out.String())
+	counts := regexp.MustCompile(`: (\d+) relationships imported .*, (\d+) already stored`).FindStringSubmatch(out.String())
 	if counts == nil {
 		t.Fatalf("the second import should say how many were stored before: %s", &out)
 	}

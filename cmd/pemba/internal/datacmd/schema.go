@@ -91,7 +91,7 @@ replaced the schema in the meantime.`,
 				return err
 			}
 			if len(compiled.Types()) == 0 && !allowEmpty {
-				return cli.Refusedf("%s defines nothing: written, it would leave the store without a schema; pass --allow-empty to confirm", cli.DisplayName(args[0]))
+				return cli.Refusedf("%s defines nothing: writing it would leave the store without a schema; pass --allow-empty to confirm", cli.DisplayName(args[0]))
 			}
 			for _, w := range warnings {
 				a.Note("warning: %s", w)
@@ -118,15 +118,15 @@ replaced the schema in the meantime.`,
 		},
 	}
 	c.Flags().BoolVar(&allowEmpty, "allow-empty", false, "allow a schema that defines nothing")
-	c.Flags().StringVar(&reason, "reason", "", "reason of the change, for the history; at most 1,000 bytes")
+	c.Flags().StringVar(&reason, "reason", "", "reason for the change, for the history; at most 1,000 bytes")
 	return c
 }
 
 func schemaDiffCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "diff [OLD] NEW",
-		Short: "Compare two schemas by meaning",
-		Long: `Lists what differs in meaning between two schema files, or between the stored schema and a
+		Short: "Compare two schemas semantically",
+		Long: `Lists the semantic differences between two schema files, or between the stored schema and a
 file. Layout and order are ignored. The exit code is 3 if anything differs.`,
 		Args: cli.RangeArgs(1, 2, "[OLD] NEW"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -206,7 +206,7 @@ func schemaFmtCommand(a *cli.App) *cobra.Command {
 		Args:    cli.MinArgs(1, "FILE… or -"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if write && check {
-				return cli.Usagef("--write and --check exclude each other")
+				return cli.Usagef("--write and --check are mutually exclusive")
 			}
 			return formatFiles(a, args, write, check)
 		},

@@ -30,16 +30,16 @@ func ValidateCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "validate FILE…",
 		Short: "Test validation files, decision tables, schemas and relationships",
-		Long: `Checks what files expect against what Pemba answers, without a store:
+		Long: `Runs the assertions in the given files, without a store:
 
   *.yaml, *.yml   validation files: schema, relationships, assertions and expected sets;
                   or OpenFGA store files (*.fga.yaml): model, tuples and tests
   *.csv           decision tables: resource,permission,subject,expected (allow, deny or
                   conditional); the schema and the relationships are beside them, in
                   schema.zed and relationships.txt, or are named by flags
-  *.zed           schemas: do they compile
-  *.txt           relationships: does the schema beside them allow them
-  a directory     all of these in it
+  *.zed           schemas: must compile
+  *.txt           relationships: must be valid for the schema in the same directory
+  a directory     all such files in it
 
 Prints every expectation that fails, with an explanation. The exit code is 3 if any fails.`,
 		Example:     "  pemba validate testdata/portal\n  pemba validate access.yaml -o junit",
@@ -105,7 +105,7 @@ func expandFiles(args []string) ([]string, error) {
 		}
 		if !info.IsDir() {
 			if ext := extension(arg); !slices.Contains(suiteExtensions, ext) {
-				return nil, cli.Usagef("%s: a file to validate ends with %s", arg, strings.Join(suiteExtensions, ", "))
+				return nil, cli.Usagef("%s: the file extension must be %s", arg, strings.Join(suiteExtensions, ", "))
 			}
 			files = append(files, arg)
 			continue
@@ -121,7 +121,7 @@ func expandFiles(args []string) ([]string, error) {
 			}
 		}
 		if len(files) == before {
-			return nil, cli.Usagef("%s: the directory holds nothing to validate (%s)", arg, strings.Join(suiteExtensions, ", "))
+			return nil, cli.Usagef("%s: the directory contains no files to validate (%s)", arg, strings.Join(suiteExtensions, ", "))
 		}
 	}
 	return files, nil

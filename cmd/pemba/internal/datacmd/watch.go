@@ -23,14 +23,14 @@ func WatchCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "watch",
 		Short: "Print changes as they happen",
-		Long: `Prints every change to relationships, and when the schema was replaced, from now on or after
-the revision of --from. If the server goes away it reconnects and continues without a gap or
-a repeat, until Ctrl-C. With -o jsonl it prints one JSON object per line.`,
+		Long: `Prints every change to relationships, and every schema write, from now on or after
+the revision of --from. If the connection is lost, it reconnects and continues without a gap or
+a duplicate, until Ctrl-C. With -o jsonl it prints one JSON object per line.`,
 		Example: "  pemba watch --type document\n  pemba watch --filter 'document#viewer' --from REVISION -o jsonl",
 		Args:    cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
 			if a.Format != "auto" && a.Format != "jsonl" {
-				return cli.Usagef("watch -o %s: a watch has no end, it is printed as text or as jsonl", a.Format)
+				return cli.Usagef("watch -o %s: a stream can only be printed as text or jsonl", a.Format)
 			}
 			request, err := f.request()
 			if err != nil {
@@ -42,7 +42,7 @@ a repeat, until Ctrl-C. With -o jsonl it prints one JSON object per line.`,
 		},
 	}
 	c.Flags().StringArrayVar(&f.types, "type", nil, "only relationships of resources of this type (repeatable)")
-	c.Flags().StringArrayVar(&f.filters, "filter", nil, "only relationships that match, such as document:plan#owner@user; parts can be left out (repeatable)")
+	c.Flags().StringArrayVar(&f.filters, "filter", nil, "only relationships that match, such as document:plan#owner@user; parts can be omitted (repeatable)")
 	c.Flags().StringVar(&f.from, "from", "", "start after this revision instead of now")
 	c.MarkFlagsMutuallyExclusive("type", "filter")
 	return c
@@ -100,7 +100,7 @@ func watch(ctx context.Context, a *cli.App, cl *cli.Client, request *v1.WatchReq
 			fallthrough
 		case pause == cli.MaxPause && cli.Message(err) != reported: // such as a certificate that is now refused
 			reported = cli.Message(err)
-			a.Note("pemba: %s; connecting again", reported)
+			a.Note("pemba: %s; reconnecting", reported)
 		}
 		select {
 		case <-ctx.Done():

@@ -17,7 +17,7 @@ import (
 )
 
 func ExportCommands(a *cli.App) *cobra.Command {
-	return cli.Group("export", "Migrate back to SpiceDB", `Copies what Pemba holds into another engine. To write relationships to a file, see
+	return cli.Group("export", "Migrate back to SpiceDB", `Copies Pemba's data into another engine. To write relationships to a file, see
 pemba relationship export.`, exportSpiceDBCommand(a))
 }
 
@@ -51,12 +51,12 @@ SpiceDB refuses Pemba's tokens: clear those that applications have stored.`,
 	}
 	f.declare(c)
 	c.Flags().StringVar(&target.Endpoint, "target", "", "gRPC address of SpiceDB, as HOST:PORT")
-	c.Flags().StringVar(&target.Token, "target-token", "", "its preshared key or token (or ZED_TOKEN)")
-	c.Flags().BoolVar(&target.Insecure, "target-insecure", false, "connect to it in plain text, without TLS")
-	c.Flags().StringVar(&target.CA, "target-ca", "", "PEM file of the authority that signed its certificate")
-	c.Flags().StringVar(&target.Cert, "target-cert", "", "PEM file of a client certificate for it")
-	c.Flags().StringVar(&target.Key, "target-key", "", "PEM file of that certificate's private key")
-	c.Flags().BoolVar(&replace, "replace", false, "copy although SpiceDB has data: replaces its schema, and deletes the relationships that Pemba does not have")
+	c.Flags().StringVar(&target.Token, "target-token", "", "preshared key or token for SpiceDB (or ZED_TOKEN)")
+	c.Flags().BoolVar(&target.Insecure, "target-insecure", false, "connect to SpiceDB without TLS")
+	c.Flags().StringVar(&target.CA, "target-ca", "", "PEM file of the CA that signed SpiceDB's certificate")
+	c.Flags().StringVar(&target.Cert, "target-cert", "", "PEM file of the client certificate for SpiceDB")
+	c.Flags().StringVar(&target.Key, "target-key", "", "PEM file of the private key for the client certificate")
+	c.Flags().BoolVar(&replace, "replace", false, "copy even if SpiceDB has data: replaces its schema, and deletes the relationships that Pemba does not have")
 	return c
 }
 

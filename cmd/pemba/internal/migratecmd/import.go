@@ -15,7 +15,7 @@ import (
 )
 
 func ImportCommands(a *cli.App) *cobra.Command {
-	return cli.Group("import", "Migrate from SpiceDB or OpenFGA", `Copies what another engine holds, verifies the copy, and follows the changes until you switch.
+	return cli.Group("import", "Migrate from SpiceDB or OpenFGA", `Copies another engine's data, verifies the copy, and follows the changes until the cutover.
 Nothing is written to the source. To add relationships from a file, see pemba relationship import.`,
 		importSpiceDBCommand(a), importOpenFGACommand(a))
 }
@@ -30,7 +30,7 @@ type migrationFlags struct {
 func (f *migrationFlags) declare(c *cobra.Command) {
 	c.Flags().BoolVar(&f.follow, "follow", false, "after the copy, apply the source's changes until interrupted")
 	c.Flags().DurationVar(&f.interval, "interval", time.Second, "how often --follow applies changes")
-	c.Flags().IntVar(&f.verify, "verify", 1000, "checks to ask of both sides after the data is compared; 0 compares nothing")
+	c.Flags().IntVar(&f.verify, "verify", 1000, "number of sample checks to run on both sides after the data is compared; 0 disables verification")
 }
 
 // check refuses what does not go together. server is the value of the flag that names a
@@ -44,9 +44,9 @@ func (f *migrationFlags) check(c *cobra.Command, files []string, flag, server st
 	case len(files) > 0 && files[0] == cli.StdinName:
 		return cli.Usagef("%s cannot read stdin: save the input as a file", cli.Verb(c))
 	case f.verify < 0 || f.verify > mostVerified:
-		return cli.Usagef("--verify %d: it is between 0 and %d", f.verify, mostVerified)
+		return cli.Usagef("--verify %d: must be between 0 and %d", f.verify, mostVerified)
 	case f.interval <= 0:
-		return cli.Usagef("--interval %v: it must be above 0", f.interval)
+		return cli.Usagef("--interval %v: must be above 0", f.interval)
 	}
 	return nil
 }
@@ -80,7 +80,7 @@ func verdictText(v *migrate.Verdict, stored string) string {
 	}
 	text := "verified: " + stored
 	if !v.Same() {
-		text = fmt.Sprintf("DIFFERENT: %s, %d only at the source, %d only in Pemba; other answers to %d of %s",
+		text = fmt.Sprintf("DIFFERENT: %s, %d only at the source, %d only in Pemba; different answers to %d of %s",
 			stored, v.Missing, v.Surplus, v.Different, plural.Count(v.Checks, "check"))
 	} else if v.Checks > 0 {
 		text += fmt.Sprintf(", %s (%d allowed)", plural.Count(v.Checks, "check"), v.Allowed)

@@ -61,18 +61,18 @@ FILE is a store file of OpenFGA's command line. Its tests are run, and stored as
 	}
 	f.declare(c)
 	flags := c.Flags()
-	flags.StringVar(&f.source.URL, "api-url", "", "address of OpenFGA's HTTP API")
-	flags.StringVar(&f.source.Token, "api-token", "", "its preshared key (or FGA_API_TOKEN)")
-	flags.StringVar(&f.source.ClientID, "client-id", "", "client that gets tokens for it from --token-issuer")
-	flags.StringVar(&f.source.ClientSecret, "client-secret", "", "secret of that client (or FGA_CLIENT_SECRET)")
+	flags.StringVar(&f.source.URL, "api-url", "", "URL of OpenFGA's HTTP API")
+	flags.StringVar(&f.source.Token, "api-token", "", "preshared key for OpenFGA (or FGA_API_TOKEN)")
+	flags.StringVar(&f.source.ClientID, "client-id", "", "OAuth client ID for --token-issuer")
+	flags.StringVar(&f.source.ClientSecret, "client-secret", "", "OAuth client secret (or FGA_CLIENT_SECRET)")
 	flags.StringVar(&f.source.Issuer, "token-issuer", "", "URL of the token endpoint; a host alone means https://HOST/oauth/token")
 	flags.StringVar(&f.source.Audience, "audience", "", "audience of the tokens")
 	flags.StringSliceVar(&f.source.Scopes, "scope", nil, "scope of the tokens; may be repeated")
-	flags.StringVar(&f.ca, "source-ca", "", "PEM file of the authority that signed the certificate of the source or the issuer")
+	flags.StringVar(&f.ca, "source-ca", "", "PEM file of the CA that signed the certificate of the source or the issuer")
 	flags.StringSliceVar(&f.config.Stores, "store", nil, "id of a store to copy instead of all, may be repeated; with FILE, the store to write to")
 	flags.BoolVar(&f.config.FromTuples, "from-tuples", false, "copy the tuples without their history, for a source whose changes were pruned")
 	flags.BoolVar(&f.config.Replace, "replace", false, "copy the tuples again, and delete those that the source does not have")
-	flags.DurationVar(&f.config.Settle, "settle", 3*time.Second, "how long a write at the source can take; changes are read again for that long")
+	flags.DurationVar(&f.config.Settle, "settle", 3*time.Second, "maximum duration of a write at the source; changes are reread within this window")
 	flags.DurationVar(&f.config.CompareEvery, "compare-every", 10*time.Minute, "how often --follow compares all tuples and repairs differences; 0 for never")
 	flags.DurationVar(&f.config.MaxStaleness, "max-staleness", 0, "with --follow, checks fail in a store that is further behind, even if the import has ended; 0 for no limit")
 	return c
@@ -83,16 +83,16 @@ var importedStoreID = regexp.MustCompile(`^[A-HJKMNP-TV-Z0-9]{26}$`)
 func (f *openFGAImportFlags) checkOwn(files []string) error {
 	for _, id := range f.config.Stores {
 		if !importedStoreID.MatchString(id) {
-			return cli.Usagef("--store %s: give the id of the store, 26 capital letters and digits, as `fga store list` shows it", id)
+			return cli.Usagef("--store %s: specify the id of the store, 26 capital letters and digits, as `fga store list` shows it", id)
 		}
 	}
 	switch {
 	case f.config.Settle < 0:
-		return cli.Usagef("--settle %v: it cannot be negative", f.config.Settle)
+		return cli.Usagef("--settle %v: must not be negative", f.config.Settle)
 	case f.config.CompareEvery < 0:
-		return cli.Usagef("--compare-every %v: it cannot be negative", f.config.CompareEvery)
+		return cli.Usagef("--compare-every %v: must not be negative", f.config.CompareEvery)
 	case f.config.MaxStaleness != 0 && (!f.follow || f.config.MaxStaleness < 4*f.interval):
-		return cli.Usagef("--max-staleness %v: it needs --follow, and must be at least four times --interval", f.config.MaxStaleness)
+		return cli.Usagef("--max-staleness %v: requires --follow, and must be at least four times --interval", f.config.MaxStaleness)
 	case len(files) > 0 && (f.config.FromTuples || f.config.Replace || len(f.config.Stores) > 1):
 		return cli.Usagef("--from-tuples, --replace and several --store are for a running source (--api-url), not for a file")
 	}
@@ -155,7 +155,7 @@ func importOpenFGA(ctx context.Context, a *cli.App, f openFGAImportFlags, files 
 		}
 		if !f.follow || err != nil && !slices.ContainsFunc(results, sound) {
 			if f.config.MaxStaleness > 0 && len(results) > 0 {
-				a.Note("warning: the import ends, so its stores stop answering within %v (--max-staleness); after the switch, run `pemba openfga store resume`", f.config.MaxStaleness)
+				a.Note("warning: the import ends, so its stores stop answering within %v (--max-staleness); after the cutover, run `pemba openfga store resume`", f.config.MaxStaleness)
 			}
 			return cmp.Or(err, ctx.Err())
 		}

@@ -122,7 +122,7 @@ func TestImportOpenFGAVerifiesConditions(t *testing.T) {
 func TestImportOpenFGAMaxStaleness(t *testing.T) {
 	m := newOpenFGAMove(t, 0)
 	m.store.write(oldChange{object: "page:a", user: "user:ana"})
-	m.start("--max-staleness=1m").ends(cli.ExitUsage, "needs --follow")
+	m.start("--max-staleness=1m").ends(cli.ExitUsage, "requires --follow")
 	for _, lift := range []func() *importRun{
 		func() *importRun { return m.start() },
 		func() *importRun { return m.command("openfga", "store", "resume") },

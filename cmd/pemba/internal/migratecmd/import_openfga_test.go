@@ -204,7 +204,7 @@ func TestImportOpenFGAAccess(t *testing.T) {
 		}
 		return true
 	})
-	m.start("--api-url", m.URL+"/playground/").ends(cli.ExitFailure, "does not answer as OpenFGA")
+	m.start("--api-url", m.URL+"/playground/").ends(cli.ExitFailure, "did not return an OpenFGA")
 	m.start("--api-token=key").ends(cli.ExitRefused, "name it with --store")
 	m.start("--api-token=key", "--store", oldID(1)).ends(cli.ExitOK, "429", "502", "verified: 150 tuples")
 	client := []string{"--store", oldID(1), "--client-id=app", "--audience=fga", "--token-issuer", strings.TrimPrefix(m.URL, "https://")}

@@ -45,7 +45,7 @@ func importSpiceDBCommand(a *cli.App) *cobra.Command {
 	var staleness time.Duration
 	c := &cobra.Command{
 		Use:   "spicedb {--source HOST:PORT | FILE | --finish}",
-		Short: "Copy a running SpiceDB, a backup of zed, or a validation file",
+		Short: "Copy a running SpiceDB, a zed backup, or a validation file",
 		Long: `Copies the schema and all relationships, with caveats and expirations, into an empty Pemba.
 Then it compares every relationship and a sample of checks, and exits with 3 if any differ.
 Before it writes, it lists what Pemba cannot store. Readers never see a partial change: while
@@ -53,7 +53,7 @@ one that is too large for a transaction is written, checks and lookups fail.
 
 If it is interrupted, the same command continues. Once the copy is complete, the same command
 only compares; --follow applies the changes since the copy, and --replace copies again.
-At the switch, --finish ends the migration.`,
+At the cutover, --finish ends the migration.`,
 		Example: "  ZED_TOKEN=KEY pemba import spicedb --source spicedb:50051 --follow\n  pemba import spicedb production.zedbackup",
 		Args:    cli.RangeArgs(0, 1, "either FILE or --source"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -65,7 +65,7 @@ At the switch, --finish ends the migration.`,
 			}
 			if c.Flags().Changed("max-staleness") {
 				if least := max(leastImportStaleness, 4*f.interval); !f.follow || staleness != 0 && staleness < least {
-					return cli.Usagef("--max-staleness %v: it needs --follow, and must be 0 or, with this --interval, at least %v", staleness, least)
+					return cli.Usagef("--max-staleness %v: requires --follow, and must be 0 or, with this --interval, at least %v", staleness, least)
 				}
 				f.staleness = &staleness
 			}
@@ -89,14 +89,14 @@ At the switch, --finish ends the migration.`,
 	}
 	f.declare(c)
 	c.Flags().StringVar(&f.source.Endpoint, "source", "", "gRPC address of SpiceDB, as HOST:PORT")
-	c.Flags().StringVar(&f.source.Token, "source-token", "", "its preshared key or token (or ZED_TOKEN)")
-	c.Flags().BoolVar(&f.source.Insecure, "source-insecure", false, "connect to it in plain text, without TLS")
-	c.Flags().StringVar(&f.source.CA, "source-ca", "", "PEM file of the authority that signed its certificate")
-	c.Flags().StringVar(&f.source.Cert, "source-cert", "", "PEM file of a client certificate for it")
-	c.Flags().StringVar(&f.source.Key, "source-key", "", "PEM file of that certificate's private key")
-	c.Flags().BoolVar(&f.replace, "replace", false, "copy although Pemba has data: replaces its schema, and deletes the relationships that the source does not have")
+	c.Flags().StringVar(&f.source.Token, "source-token", "", "preshared key or token for SpiceDB (or ZED_TOKEN)")
+	c.Flags().BoolVar(&f.source.Insecure, "source-insecure", false, "connect to SpiceDB without TLS")
+	c.Flags().StringVar(&f.source.CA, "source-ca", "", "PEM file of the CA that signed SpiceDB's certificate")
+	c.Flags().StringVar(&f.source.Cert, "source-cert", "", "PEM file of the client certificate for SpiceDB")
+	c.Flags().StringVar(&f.source.Key, "source-key", "", "PEM file of the private key for the client certificate")
+	c.Flags().BoolVar(&f.replace, "replace", false, "copy even if Pemba has data: replaces its schema, and deletes the relationships that the source does not have")
 	c.Flags().StringVar(&f.schemaFile, "schema", "", "use the schema of this file instead of the source's text")
-	c.Flags().BoolVar(&f.quarantine, "quarantine", false, "copy although some relationships cannot be stored; checks that depend on them fail")
+	c.Flags().BoolVar(&f.quarantine, "quarantine", false, "copy even if some relationships cannot be stored; checks that depend on them fail")
 	c.Flags().DurationVar(&staleness, "max-staleness", 0, "with --follow, checks fail while the copy is older, even if the import has ended; 0 removes the limit (default: keep the stored limit)")
 	c.Flags().BoolVar(&f.finish, "finish", false, "end the migration: lifts --max-staleness, and stops every follower")
 	return c
@@ -118,7 +118,7 @@ func finishSpiceDB(a *cli.App, c *cobra.Command, args []string) error {
 
 func importSpiceDBServer(ctx context.Context, a *cli.App, f spiceDBFlags, reporter *migrationReporter) error {
 	if strings.Contains(f.source.Endpoint, "/") {
-		return cli.Usagef("--source %s: give the gRPC address as HOST:PORT, not a URL", f.source.Endpoint)
+		return cli.Usagef("--source %s: specify the gRPC address as HOST:PORT, not a URL", f.source.Endpoint)
 	}
 	f.source.Token = cmp.Or(f.source.Token, os.Getenv("ZED_TOKEN"))
 	if err := f.source.Check(); err != nil {
@@ -138,7 +138,7 @@ func importSpiceDBServer(ctx context.Context, a *cli.App, f spiceDBFlags, report
 // withSourceFlags makes the hints in an error of a connection name the flags for the source.
 func withSourceFlags(err error) error {
 	flags := strings.NewReplacer("--token, PEMBA_TOKEN or a context", "--source-token or ZED_TOKEN",
-		"HTTP/1.1 header (does it speak TLS? leave --insecure out)", "HTTP/1.1 header (--source names the port of gRPC, not that of HTTP)",
+		"HTTP/1.1 header (if the server uses TLS, omit --insecure)", "HTTP/1.1 header (--source must be the gRPC port, not the HTTP port)",
 		"--insecure", "--source-insecure", "--ca", "--source-ca", "--cert", "--source-cert", "--key", "--source-key")
 	return &cli.CodedError{Code: cli.ExitCode(err), Err: errors.New(flags.Replace(err.Error()))}
 }
@@ -177,7 +177,7 @@ func validationSource(a *cli.App, name string, instead *schema.Schema) (*spicedb
 	s.ReadValidation([]byte(text))
 	if err := a.RefuseFile(s); err != nil {
 		if yes, _ := cli.IsValidation(text); !yes {
-			return nil, fmt.Errorf("%s is neither a backup of zed nor a validation file: %w", name, err)
+			return nil, fmt.Errorf("%s is neither a zed backup nor a validation file: %w", name, err)
 		}
 		return nil, err
 	}
@@ -214,7 +214,7 @@ func importSpiceDB(ctx context.Context, a *cli.App, source *spicedb.Source, f sp
 		}
 		err := moveSpiceDB(ctx, a, cl, m, f.migrationFlags, reporter)
 		if limit := m.Limit(); limit > 0 {
-			reporter.Note("warning: checks fail once the copy is older than %v (--max-staleness); at the switch, run `pemba import spicedb --finish`", limit)
+			reporter.Note("warning: checks fail once the copy is older than %v (--max-staleness); at the cutover, run `pemba import spicedb --finish`", limit)
 		}
 		return err
 	})

@@ -100,7 +100,7 @@ func TestImportSpiceDBMaxStaleness(t *testing.T) {
 
 	m.finish().ends(cli.ExitConflict, "no import")
 	m.start("--finish").ends(cli.ExitUsage, "--finish")
-	m.start("--max-staleness=1m").ends(cli.ExitUsage, "needs --follow")
+	m.start("--max-staleness=1m").ends(cli.ExitUsage, "requires --follow")
 	m.start("--follow", "--max-staleness=1s").ends(cli.ExitUsage, "at least 3s")
 	began := time.Now().Truncate(time.Second)
 	for _, args := range [][]string{{"--follow", "--max-staleness=3s"}, {"--follow"}} { // a restart keeps the limit

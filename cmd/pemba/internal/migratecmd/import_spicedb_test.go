@@ -154,7 +154,7 @@ func TestImportSpiceDBResumes(t *testing.T) {
 	m.at(m.from, "relationship", "delete", "page:2", "reader", "user:*").ends(cli.ExitOK)
 	m.from.Load("", "page:4#reader@user:cy")
 	m.fail(12, codes.Internal)
-	m.start().ends(cli.ExitOK, "trying again", "12004 relationships written, 0 deleted", "verified: 12004 relationships, 50 checks")
+	m.start().ends(cli.ExitOK, "retrying", "12004 relationships written, 0 deleted", "verified: 12004 relationships, 50 checks")
 	m.same()
 
 	ofSpiceDB := &v1.ZedToken{Token: base64.StdEncoding.EncodeToString([]byte("\x1a\x06\x0a\x041234"))}
@@ -276,7 +276,7 @@ func TestImportZedBackup(t *testing.T) {
 		return startImport(t.Context(), t, to.Address, append([]string{"import", "spicedb", name}, args...)...)
 	}
 	whole := zedBackup(t, "current")
-	start(whole[:len(whole)-20]).ends(cli.ExitFailure, "damaged after 4 relationships: it is cut off")
+	start(whole[:len(whole)-20]).ends(cli.ExitFailure, "damaged after 4 relationships: it is truncated")
 	start(zedBackup(t, "old")).ends(cli.ExitFailure, "page#reader would never expire")
 	start(zedBackup(t, "unknown-field")).ends(cli.ExitFailure, "valid_from", "does not know")
 	startImport(t.Context(), t, to.Address, "schema", "read").ends(cli.ExitRefused)

@@ -27,9 +27,9 @@ import (
 
 func BackupCommands(a *cli.App) *cobra.Command {
 	return cli.Group("backup", "Create, verify and restore backups", `A backup is the schema, all relationships that have not expired and all documents of one
-revision. It is text: a line with the schema and where it comes from, a line for each
-document and each relationship as NDJSON, and a line with their numbers and the SHA-256
-of all lines before. Sealed documents are encrypted to a key (`+"`pemba backup key`"+`) before they
+revision. It is text: a line with the schema and its origin, a line for each
+document and each relationship as NDJSON, and a line with their counts and the SHA-256
+of all preceding lines. Sealed documents are encrypted to a key (`+"`pemba backup key`"+`) before they
 leave the server: a store that has some is backed up with --backup-key, and the backup is
 restored with it.
 
@@ -80,7 +80,7 @@ func backupCreateCommand(a *cli.App) *cobra.Command {
 read it. FILE may be a named pipe, or - for standard output.
 
 Sealed documents, in which the Customer Portal keeps accounts and sessions, are encrypted to
-the key of --backup-key; its public half is enough. If the store has any, the flag is
+the key of --backup-key; the public key is sufficient. If the store has any, the flag is
 required. Everything else is plain text without --encrypt.`,
 		Example: "  pemba backup create monday.backup\n  pemba backup create monday.backup --backup-key backup.key",
 		Args:    cli.ExactArgs(1, "FILE"),

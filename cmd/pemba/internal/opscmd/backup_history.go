@@ -21,7 +21,7 @@ history of the cluster: older tokens are refused. Restore on ONE node; the other
 after their directories were moved aside.
 
 In an empty directory the result is a copy, which never stops the original cluster, and stops
-serving if it meets it. Give --new-cluster for a drill, and --supersede to replace the
+serving if it contacts it. Pass --new-cluster for a drill, and --supersede to replace the
 cluster. --replace deletes the data in the directory once the new data is complete, and
 supersedes the history that the directory had.`
 
@@ -34,17 +34,17 @@ type restoreFlags struct {
 func (f *restoreFlags) register(c *cobra.Command) {
 	c.Flags().BoolVar(&f.replace, "replace", false, "replace the data in the directory")
 	c.Flags().BoolVar(&f.newCluster, "new-cluster", false, "make it an independent cluster, for a copy that runs beside the original")
-	c.Flags().BoolVar(&f.supersede, "supersede", false, "replace the cluster of the backup: its members stop when they hear of this node, even if they have a quorum")
+	c.Flags().BoolVar(&f.supersede, "supersede", false, "replace the cluster of the backup: its members stop when they detect this node, even if they have a quorum")
 	c.Flags().Uint64Var(&f.epoch, "epoch", 0, "number of the new history, higher than any the cluster has had (default: the one after those of the directory and the backup)")
 }
 
 // check refuses flags that do not fit the target; dir is "" for a server.
 func (f *restoreFlags) check(dir string) error {
 	if dir == "" && (f.replace || f.newCluster || f.epoch > 0) {
-		return cli.Usagef("--replace, --new-cluster and --epoch are for a directory: give --data-dir DIR")
+		return cli.Usagef("--replace, --new-cluster and --epoch require a data directory: pass --data-dir DIR")
 	}
 	if dir == "" && f.supersede {
-		return cli.Usagef("--supersede is for a directory: give --data-dir DIR")
+		return cli.Usagef("--supersede requires a data directory: pass --data-dir DIR")
 	}
 	if f.supersede && f.newCluster {
 		return errSupersedeOrNew()
@@ -67,7 +67,7 @@ func restoreConfig(a *cli.App, dir string, s *swap, head backup.Head, flags rest
 	saved := uint64(0)
 	if head.Cluster != "" {
 		if saved, err = strconv.ParseUint(head.Cluster, 16, 64); err != nil {
-			return c, fmt.Errorf("the backup names the cluster %q, which is not the id of a cluster", head.Cluster)
+			return c, fmt.Errorf("the backup has an invalid cluster ID %q", head.Cluster)
 		}
 	}
 	last := uint64(0) // epoch of the cluster so far
@@ -80,7 +80,7 @@ func restoreConfig(a *cli.App, dir string, s *swap, head backup.Head, flags rest
 	c.Cluster = cmp.Or(found.Cluster, saved)
 	switch {
 	case flags.newCluster && flags.epoch > 0:
-		return c, cli.Usagef("--epoch is for the same cluster, and --new-cluster makes another: give one of them")
+		return c, cli.Usagef("--epoch and --new-cluster are mutually exclusive")
 	case flags.newCluster || c.Cluster == 0:
 		c.Cluster, c.Epoch = max(rand.Uint64(), 1), 1
 		return c, nil
@@ -94,14 +94,14 @@ func restoreConfig(a *cli.App, dir string, s *swap, head backup.Head, flags rest
 		return c, nil
 	}
 	if running := whoAnswers(context.Background(), c.Former); len(running) > 0 {
-		return c, cli.Refusedf("nothing was changed: the cluster may still run, because something answers at %s, and a restore would discard all its writes since the backup. "+
-			"To repair only this node, move its directory aside and let it join. To restore the whole cluster, stop all nodes first, or give --supersede", strings.Join(running, ", "))
+		return c, cli.Refusedf("nothing was changed: the cluster may still be running, because a process is listening at %s, and a restore would discard all its writes since the backup. "+
+			"To repair only this node, move its directory aside and let it join. To restore the whole cluster, stop all nodes first, or pass --supersede", strings.Join(running, ", "))
 	}
 	return c, nil
 }
 
 func errSupersedeOrNew() error {
-	return cli.Usagef("--supersede replaces the cluster, and --new-cluster makes another: give one of them")
+	return cli.Usagef("--supersede and --new-cluster are mutually exclusive")
 }
 
 // noteRestored says what a restored directory means for the other nodes.
@@ -114,6 +114,6 @@ func noteRestored(a *cli.App, c replica.Config) {
 
 func noteCopy(a *cli.App, l replica.Lineage) {
 	if l.Copy != 0 {
-		a.Note("it is a restored copy, and stops serving if it meets the original cluster: --supersede replaces that cluster, --new-cluster makes an independent one")
+		a.Note("it is a restored copy, and stops serving if it contacts the original cluster: --supersede replaces that cluster, --new-cluster makes an independent one")
 	}
 }

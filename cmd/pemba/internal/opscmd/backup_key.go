@@ -23,9 +23,9 @@ func backupKeyCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "key",
 		Short: "Create a key for encrypted backups and sealed documents",
-		Long: `Makes a random key and prints it as a file of keys: a comment with its public half, and
-the key. Keep it away from the backups: anyone who has both can read the sealed documents,
-and nobody can without the key. The public half, alone in a file, is enough to make backups.`,
+		Long: `Generates a random key and prints it as a key file, with the public key in a comment. Store
+it separately from the backups: anyone who has both can read the sealed documents, and they
+cannot be decrypted without it. A file with only the public key is sufficient to create backups.`,
 		Example: "  pemba backup key > backup.key\n  grep -o 'age1.*' backup.key > backup.pub\n  pemba backup create monday.backup --backup-key backup.pub",
 		Args:    cli.ExactArgs(0, ""),
 		RunE: func(*cobra.Command, []string) error {

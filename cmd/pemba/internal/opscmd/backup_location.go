@@ -33,7 +33,7 @@ func readCatalogs(ctx context.Context, location, history string) ([]*archive.Cat
 	case err != nil:
 		return nil, err
 	case len(names) == 0:
-		return nil, fmt.Errorf("%s has no continuous backup: give the location of --backup-to, or the file of a single backup", location)
+		return nil, fmt.Errorf("%s has no continuous backup: specify the location of --backup-to, or the file of a single backup", location)
 	case slices.Contains(names, history):
 		names = []string{history}
 	case history != "":

@@ -32,9 +32,9 @@ func backupRestoreCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "restore FILE|LOCATION",
 		Short: "Restore a backup into a directory or an empty store",
-		Long: `Checks a backup to its last line, then writes it into an empty store. FILE may be
+		Long: `Verifies the entire backup, then writes it into an empty store. FILE may be
 compressed or encrypted; - is standard input. LOCATION is the --backup-to of a cluster: it is
-restored to its end, or to the revision or time of --at.
+restored to its latest revision, or to the revision or time of --at (point-in-time recovery).
 
 ` + restoreHistoryHelp,
 		Example: "  pemba backup restore monday.backup --data-dir new\n  pemba backup restore s3://backups/pemba --at 2026-03-01T14:30:00Z --data-dir new\n  pemba backup restore monday.backup --data-dir /var/lib/pemba --replace",
@@ -64,7 +64,7 @@ restored to its end, or to the revision or time of --at.
 			return restoreServer(c.Context(), a, open)
 		},
 	}
-	key = backupKeyOf(c, "file with the key that opens encrypted backups and sealed documents")
+	key = backupKeyOf(c, "private key file for decrypting backups and sealed documents")
 	point.register(c)
 	f.register(c)
 	return c
@@ -158,7 +158,7 @@ func load(ctx context.Context, a *cli.App, cl *cli.Client, b *backupSource) erro
 		err = d.flush()
 	}
 	if err != nil {
-		return fmt.Errorf("stopped after %s, and the store holds a part of the backup%s: restore it into a new one: %w",
+		return fmt.Errorf("stopped after %s, and the store contains a partial restore%s: restore it into a new one: %w",
 			plural.Count(int(w.Done.Relationships), "relationship"), since, err)
 	}
 	return nil
@@ -227,10 +227,10 @@ func restoreDir(ctx context.Context, a *cli.App, dir string, open backupOpener, 
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
 	if s.resumed {
-		a.Note("a restore of %s that was interrupted when its data was whole has been completed", dir)
+		a.Note("completed an interrupted restore of %s, whose data was already fully written", dir)
 	}
 	if s.held && !flags.replace {
-		return &cli.CodedError{Code: cli.ExitConflict, Err: fmt.Errorf("the store in %s is not empty: --replace puts the backup in its place, or restore into a new directory", dir)}
+		return &cli.CodedError{Code: cli.ExitConflict, Err: fmt.Errorf("the store in %s is not empty: pass --replace to overwrite it, or restore into a new directory", dir)}
 	}
 	b, err := open(s.work)
 	if err != nil {
@@ -249,7 +249,7 @@ func restoreDir(ctx context.Context, a *cli.App, dir string, open backupOpener, 
 		return errors.Join(err, s.discard())
 	}
 	if err := s.swap(); err != nil {
-		return fmt.Errorf("the backup is restored into %s and could not be put in its place: %w", s.next, err)
+		return fmt.Errorf("the backup was restored into %s but could not be moved into place: %w", s.next, err)
 	}
 	d := restoredJSON{done, fmt.Sprintf("%016x", config.Cluster), config.Epoch, fmt.Sprintf("%016x", config.Lineage.ID)}
 	noteRestored(a, config)

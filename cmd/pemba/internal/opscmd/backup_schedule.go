@@ -30,21 +30,21 @@ func backupScheduleCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "schedule DIR",
 		Short: "Write backups into a directory on a schedule",
-		Long: `Runs until it is interrupted. It writes a backup at once and then at the interval of
+		Long: `Runs until it is interrupted. It writes a backup immediately and then at the interval of
 --every, names it after the time, verifies it, and keeps the newest ones (--keep). It logs
 a line for each run. A backup that fails verification is kept as NAME.suspect (only the
 last one), and a run that fails removes nothing. With only the public
-half of a key, sealed documents are not opened to verify them.
+key, sealed documents are not decrypted for verification.
 
 Exit codes: 0 the last run succeeded, 1 it failed.`,
 		Example: "  pemba backup schedule /var/backups/pemba --every 6h --keep 28",
 		Args:    cli.ExactArgs(1, "DIR"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if every < MinBackupInterval {
-				return cli.Usagef("--every %v: it is at least %v", every, MinBackupInterval)
+				return cli.Usagef("--every %v: must be at least %v", every, MinBackupInterval)
 			}
 			if keep < 1 {
-				return cli.Usagef("--keep %d: at least 1 is kept", keep)
+				return cli.Usagef("--keep %d: must be at least 1", keep)
 			}
 			if _, err := a.Target(); err != nil {
 				return err
@@ -71,10 +71,10 @@ Exit codes: 0 the last run succeeded, 1 it failed.`,
 			return s.run(c.Context(), every)
 		},
 	}
-	c.Flags().DurationVar(&every, "every", 24*time.Hour, "time from the start of one backup to the start of the next")
+	c.Flags().DurationVar(&every, "every", 24*time.Hour, "interval between the starts of consecutive backups")
 	key = packingFlags(c, &packing)
 	c.Flags().StringVar(&metricsAddr, "metrics-addr", "", "address of Prometheus metrics, such as 127.0.0.1:9091 (default: none)")
-	c.Flags().IntVar(&keep, "keep", 7, "how many backups to keep")
+	c.Flags().IntVar(&keep, "keep", 7, "number of backups to retain")
 	return c
 }
 
@@ -132,7 +132,7 @@ func (s *backupSchedule) note(began time.Time, every time.Duration, failed error
 	said.LastSuccess, said.Failures = s.status.LastFull, s.status.Failures
 	s.mu.Unlock()
 	if err := backup.WriteSchedule(s.dir, said); err != nil {
-		s.log.Warn("the state of the schedule could not be written", "error", err)
+		s.log.Warn("cannot save the schedule state", "error", err)
 	}
 }
 
@@ -147,7 +147,7 @@ func (s *backupSchedule) once(ctx context.Context, now time.Time) error {
 		})
 	})
 	if err == nil && fault != nil {
-		err = errors.Join(fmt.Errorf("it does not verify: %w", fault), backup.Suspect(name))
+		err = errors.Join(fmt.Errorf("verification failed: %w", fault), backup.Suspect(name))
 	}
 	removed := 0
 	if err == nil {

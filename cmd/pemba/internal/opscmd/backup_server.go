@@ -36,11 +36,11 @@ var keptColumns = []string{"name", "time", "revision", "bytes", "suspect", "faul
 func backupListCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list [LOCATION]",
-		Short: "List the server's backups, or what a location can restore",
-		Long: `Lists the backups in the --backup-dir of the node that answers, and the state of a schedule there.
+		Short: "List the server's backups, or the restore points of a location",
+		Long: `Lists the backups in the --backup-dir of the connected node, and the state of a schedule there.
 
 With the LOCATION of a continuous backup, it lists the restorable revisions and times of each
-history. That needs no server and no key, and finds gaps but not damage.`,
+history. That needs no server and no key, and finds gaps but not corruption.`,
 		Args: func(c *cobra.Command, args []string) error {
 			return cli.ExactArgs(min(len(args), 1), "[LOCATION]")(c, args)
 		},
@@ -91,7 +91,7 @@ func backupTakeCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "take",
 		Short: "Write a backup into the server's directory",
-		Long:  `Has the node that answers write a backup of the newest revision into its --backup-dir, and verify it.`,
+		Long:  `Writes a backup of the latest revision into the --backup-dir of the connected node, and verifies it.`,
 		Args:  cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {
@@ -144,7 +144,7 @@ func verifyThere(ctx context.Context, a *cli.App, cl *cli.Client, names []string
 		case d.Error != "":
 			bad, text = true, name+": "+d.Error
 		case last.GetSealedUnopened():
-			text += "; the sealed ones were not opened, as the server has no key that opens them"
+			text += "; sealed documents were not verified, because the server has no key to decrypt them"
 		}
 		if err := out.Add(cli.Item{Text: text, Cells: []string{name, "", fmt.Sprint(d.Relationships), fmt.Sprint(d.Documents), "", d.Error}, Value: d}); err != nil {
 			return err

@@ -18,7 +18,7 @@ import (
 func packingFlags(c *cobra.Command, p *backup.Packing) func() (backup.Key, error) {
 	c.Flags().BoolVar(&p.Compress, "compress", false, "compress with zstd")
 	c.Flags().BoolVar(&p.Encrypt, "encrypt", false, "encrypt the whole backup to --backup-key, with age")
-	key := backupKeyOf(c, "file with the key, or its public half, that sealed documents are encrypted to")
+	key := backupKeyOf(c, "public or private key file for encrypting sealed documents")
 	return func() (backup.Key, error) {
 		k, err := key()
 		if err == nil && p.Encrypt && k.Public == "" {
@@ -55,7 +55,7 @@ func saveBackup(ctx context.Context, a *cli.App, cl *cli.Client, name, at string
 		return printBackup(a, "saved", done)
 	}
 	if out, ok := a.Stdout.(*os.File); ok && p != (backup.Packing{}) && term.IsTerminal(int(out.Fd())) {
-		return cli.Usagef("a compressed or encrypted backup is not written to a terminal: redirect the output, or give a file")
+		return cli.Usagef("a compressed or encrypted backup is not written to a terminal: redirect the output, or specify a file")
 	}
 	if err := write(a.Stdout); err != nil {
 		return err

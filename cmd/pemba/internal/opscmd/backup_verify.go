@@ -22,15 +22,15 @@ func backupVerifyCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "verify FILE…",
 		Short: "Check that backups are complete and can be restored",
-		Long: `Reads backups to their last line: compares counts and checksum, compiles the schema, and
-checks every relationship, constraint and record of a chain against it, as a store does. It
+		Long: `Reads backups in full: compares counts and checksum, compiles the schema, and
+checks every relationship, constraint and hash chain record against it, as a store does. It
 needs no store, but it needs the key if there are sealed documents. With --on-server the
 server reads them from its directory (pemba backup list). - is standard input.
 
 Given the location of a continuous backup, it loads every full backup and replays all changes
 in a temporary directory (TMPDIR), and compares the state hash of each revision.
 
-Exit codes: 0 all are good, 3 one is not.`,
+Exit codes: 0 all backups are valid, 3 at least one is invalid.`,
 		Example: "  pemba backup verify backups/*.backup",
 		Args:    cli.MinArgs(1, "FILE…"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -44,7 +44,7 @@ Exit codes: 0 all are good, 3 one is not.`,
 			return verifyBackups(c.Context(), a, cli.Matched(args), history, k)
 		},
 	}
-	key = backupKeyOf(c, "file with the key that opens encrypted backups and sealed documents")
+	key = backupKeyOf(c, "private key file for decrypting backups and sealed documents")
 	c.Flags().StringVar(&history, "history", "", "verify only this history of a location")
 	c.Flags().BoolVar(&there, "on-server", false, "have the server verify backups in its directory")
 	return c

@@ -16,18 +16,17 @@ import (
 )
 
 func ClusterCommands(a *cli.App) *cobra.Command {
-	return cli.Group("cluster", "Show and change the members of a cluster", `You can connect to any member: it forwards what only the leader can do. join and drain apply
-to the node that you connect to. Name a member by its id or the first characters of it, or
-by its name or raft address if no other member has the same.`,
+	return cli.Group("cluster", "Show and change the members of a cluster", `You can connect to any member: it forwards requests to the leader. join and drain apply
+to the node that you connect to. Name a member by its id or an id prefix, or
+by its name or raft address if that is unique.`,
 		clusterStatusCommand(a),
 		clusterMembersCommand(a),
 		clusterJoinCommand(a),
 		clusterRemoveCommand(a),
 		clusterVoteCommand(a, "promote", "Promote a read replica to a voter", "voter",
-			`Gives a member a vote at once. (Autopilot does this for members that joined as voters, after
-they have been healthy for a while.) This is refused for a member that does not answer, is
-behind, or has a nearly full disk: it would raise the majority that is needed, and could not
-help to reach it.`,
+			`Promotes a member immediately. (Autopilot promotes members that joined as voters after the
+stabilization period.) A member that is unreachable, lagging or low on disk space is refused,
+because it would increase the quorum size without helping to reach it.`,
 			func(ctx context.Context, cl *cli.Client, id string) error {
 				_, err := cl.Clusters.Promote(ctx, &pembav1.PromoteRequest{Id: id})
 				return err
@@ -54,7 +53,7 @@ func withCluster(ctx context.Context, a *cli.App, f func(*cli.Client) error) err
 		return err
 	}
 	if t.Dir != "" {
-		return cli.Usagef("%s asks a server that runs, not a directory: give --endpoint HOST:PORT", cli.Verb(a.Running))
+		return cli.Usagef("%s requires a running server, not a directory: pass --endpoint HOST:PORT", cli.Verb(a.Running))
 	}
 	return a.WithClient(ctx, f)
 }
@@ -89,13 +88,13 @@ func findMember(members []*pembav1.Member, word string) (*pembav1.Member, error)
 		case 1:
 			return found[0], nil
 		default:
-			return nil, cli.Refusedf("%q names several members: %s; give an id", word, memberNames(found))
+			return nil, cli.Refusedf("%q matches several members: %s; specify an id", word, memberNames(found))
 		}
 	}
 	if len(members) == 0 {
-		return nil, cli.Refusedf("%q names no member: the server has no cluster yet", word)
+		return nil, cli.Refusedf("%q matches no member: the server has no cluster yet", word)
 	}
-	return nil, cli.Refusedf("%q names no member; there are %s", word, memberNames(members))
+	return nil, cli.Refusedf("%q matches no member; the members are %s", word, memberNames(members))
 }
 
 func memberNames(members []*pembav1.Member) string {
@@ -194,7 +193,7 @@ own. An address is the raft address of a member, or dns:///NAME:PORT.`,
 				}
 				text := "joined cluster " + r.GetCluster()
 				if r.GetCluster() == "" {
-					text = "added to the cluster; it waits for the log (pemba cluster status)"
+					text = "added to the cluster; waiting for log replication (pemba cluster status)"
 				}
 				return a.One([]string{"cluster"}, cli.Item{
 					Text: text, Cells: []string{r.GetCluster()}, Value: map[string]string{"cluster": r.GetCluster()},
@@ -211,13 +210,13 @@ func clusterRemoveCommand(a *cli.App) *cobra.Command {
 		Short: "Remove a member from the cluster",
 		Long: `Removes a member from the cluster. The member stops serving, and can only join again with
 an empty directory. This is refused if the remaining members have no healthy majority.
---force does it anyway, with --yes: then nothing can be written until enough members are
-back.`,
+--force with --yes overrides this check; writes then fail until enough members are
+available.`,
 		Example: "  pemba cluster remove node-3",
 		Args:    cli.ExactArgs(1, "MEMBER"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if force && !yes {
-				return cli.Usagef("cluster remove --force can take the quorum from the cluster, which then takes no writes: pass --yes as well to confirm")
+				return cli.Usagef("cluster remove --force can cause quorum loss, which blocks all writes: pass --yes as well to confirm")
 			}
 			return withCluster(c.Context(), a, func(cl *cli.Client) error {
 				m, err := member(c.Context(), cl, args[0])
@@ -263,7 +262,7 @@ func clusterTransferCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "transfer-leader [MEMBER]",
 		Short: "Transfer leadership to another voter",
-		Long:  `Hands leadership to the named voter, or to the one that is most up to date.`,
+		Long:  `Transfers leadership to the named voter, or to the one that is most up to date.`,
 		Args:  cli.RangeArgs(0, 1, "[MEMBER]"),
 		RunE: func(c *cobra.Command, args []string) error {
 			return withCluster(c.Context(), a, func(cl *cli.Client) error {
@@ -279,7 +278,7 @@ func clusterTransferCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 				if r.GetLeader() == "" {
-					return printChange(a, "transferred", &pembav1.Member{}, "leadership was handed over; who leads is not known yet (pemba cluster status)")
+					return printChange(a, "transferred", &pembav1.Member{}, "leadership was transferred; the new leader is not known yet (pemba cluster status)")
 				}
 				leader := &pembav1.Member{Id: r.GetLeader()}
 				if known, err := member(c.Context(), cl, leader.GetId()); err == nil { // it is done, whether the name is known or not
@@ -296,8 +295,8 @@ func clusterDrainCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "drain [MEMBER]",
 		Short: "Drain the connected node before shutdown",
-		Long: `The node that you connect to becomes not ready, ends its watches and hands over leadership,
-but still answers. Then stop it; a restart ends the draining. If you name a MEMBER, any
+		Long: `The node that you connect to becomes not ready, ends its watches and transfers leadership,
+but still serves requests. Then stop it; a restart ends the draining. If you name a MEMBER, any
 other node refuses. (SIGTERM drains a node too.)`,
 		Example: "  pemba cluster drain --endpoint 10.0.0.3:50051",
 		Args:    cli.RangeArgs(0, 1, "[MEMBER]"),
@@ -316,7 +315,7 @@ other node refuses. (SIGTERM drains a node too.)`,
 					return err
 				}
 				m := &pembav1.Member{Id: r.GetId()}
-				return printChange(a, "drained", m, memberName(m)+" drains: it is not ready and does not lead; stop it when its callers are gone")
+				return printChange(a, "drained", m, memberName(m)+" is draining: it is not ready and not the leader; stop it once its clients have disconnected")
 			})
 		},
 		ValidArgsFunction: completeMember(a),
@@ -355,10 +354,10 @@ func clusterAutopilotCommand(a *cli.App) *cobra.Command {
 	var trailing uint64
 	c := &cobra.Command{
 		Use:   "autopilot",
-		Short: "Show or change how the leader manages members automatically",
+		Short: "Show or change the autopilot settings",
 		Long: `Prints the settings of the autopilot, after changing those that are given as flags. A new
-member gets its vote after it has been healthy for --stabilization. With
---cleanup-dead-after, a member that has not answered for that long is removed, as long as
+member is promoted after it has been healthy for --stabilization. With
+--cleanup-dead-after, a member that has been unreachable for that long is removed, as long as
 --min-quorum voters remain and a majority is healthy.`,
 		Example: "  pemba cluster autopilot --cleanup-dead-after 1h",
 		Args:    cli.ExactArgs(0, ""),
@@ -392,11 +391,11 @@ member gets its vote after it has been healthy for --stabilization. With
 			})
 		},
 	}
-	c.Flags().DurationVar(&dead, "cleanup-dead-after", 0, "remove a member that has not answered for this long, at least 5m; 0: never")
-	c.Flags().Uint32Var(&quorum, "min-quorum", 0, "voters that must remain when one is removed; 0: the default, 3")
+	c.Flags().DurationVar(&dead, "cleanup-dead-after", 0, "remove a member that has been unreachable for this long, at least 5m; 0: never")
+	c.Flags().Uint32Var(&quorum, "min-quorum", 0, "minimum number of voters after an automatic removal; 0: the default, 3")
 	c.Flags().DurationVar(&stabilization, "stabilization", 0, "how long a member must be healthy before it votes; 0: the default, 10s")
-	c.Flags().Uint64Var(&trailing, "max-trailing", 0, "how many entries a healthy member may be behind; 0: the default, 250")
-	c.Flags().DurationVar(&contact, "max-last-contact", 0, "how long ago a healthy member may have heard from the leader; 0: the default, 2s")
+	c.Flags().Uint64Var(&trailing, "max-trailing", 0, "maximum replication lag of a healthy member, in log entries; 0: the default, 250")
+	c.Flags().DurationVar(&contact, "max-last-contact", 0, "maximum time since a healthy member's last contact with the leader; 0: the default, 2s")
 	return c
 }
 

@@ -36,16 +36,16 @@ func clusterRecoverCommand(a *cli.App) *cobra.Command {
 named must be stopped. It becomes the only member of its cluster, and begins a new history.
 Writes that only lost members had acknowledged are lost, and older tokens are refused. The
 other members must never run again with their data: move their directories aside and let them
-join. If one does run, it stops as soon as it hears of the new history. Recover ONE member:
+join. If one does run, it stops as soon as it detects the new history. Recover ONE member:
 two that were recovered separately are in conflict.
 
 Choose the survivor with the newest last entry: without --yes the command prints it and
 changes nothing. The command tries the addresses of the other members, and refuses if
-something answers there, because a cluster whose members run needs no recovery. Use
+a process is listening there, because a cluster whose members run needs no recovery. Use
 --force if the addresses now belong to something else.
 
 The command also resolves a history conflict in favor of the directory. A restored copy
-remains a copy, which yields to the original cluster, unless you give --supersede.
+remains a copy, which yields to the original cluster, unless you pass --supersede.
 
 --new-cluster is for a copy of a directory that you want to inspect or experiment with. It
 becomes a cluster of its own, independent of the original.`,
@@ -55,7 +55,7 @@ becomes a cluster of its own, independent of the original.`,
 			if supersede && newCluster {
 				return errSupersedeOrNew()
 			}
-			dir, err := a.Directory("cluster recover works on the directory of a stopped node")
+			dir, err := a.Directory("cluster recover requires the data directory of a stopped node")
 			if err != nil {
 				return err
 			}
@@ -64,17 +64,17 @@ becomes a cluster of its own, independent of the original.`,
 				return err
 			}
 			if found.Cluster == 0 {
-				return cli.Refusedf("%s holds no member of a cluster: there is nothing to recover", dir)
+				return cli.Refusedf("%s contains no cluster state: there is nothing to recover", dir)
 			}
 			config := replica.Config{Dir: dir, Logger: a.QuietLog(), Supersede: supersede}
 			if newCluster {
 				config.Cluster = max(rand.Uint64(), 1)
-				a.Note("%s is of node %s of cluster %016x, epoch %d. It becomes the only member of another cluster, %016x.", dir, found.Node, found.Cluster, found.Epoch, config.Cluster)
+				a.Note("%s belongs to node %s of cluster %016x, epoch %d. It becomes the only member of another cluster, %016x.", dir, found.Node, found.Cluster, found.Epoch, config.Cluster)
 			} else if err := warnOfOthers(c.Context(), a, dir, found, force); err != nil {
 				return err
 			}
 			if !yes {
-				return cli.Usagef("nothing was changed: give --yes if that is meant")
+				return cli.Usagef("nothing was changed: pass --yes to confirm")
 			}
 			return recoverNode(c.Context(), a, config, found)
 		},
@@ -82,7 +82,7 @@ becomes a cluster of its own, independent of the original.`,
 	c.Flags().BoolVar(&yes, "yes", false, "confirm the operation")
 	c.Flags().BoolVar(&newCluster, "new-cluster", false, "make it an independent cluster, for a copy that runs beside the original")
 	c.Flags().BoolVar(&supersede, "supersede", false, "replace every earlier history of the cluster, even if the directory is a restored copy")
-	c.Flags().BoolVar(&force, "force", false, "even if something answers at the addresses of the other members")
+	c.Flags().BoolVar(&force, "force", false, "even if a process is listening at the addresses of the other members")
 	return c
 }
 
@@ -92,12 +92,12 @@ func warnOfOthers(ctx context.Context, a *cli.App, dir string, found *replica.In
 	a.Note("%s", recoverWarning(dir, found))
 	answer := whoAnswers(ctx, found.Others())
 	for _, address := range answer {
-		a.Note("ATTENTION: something answers at %s, the address of another node.", address)
+		a.Note("ATTENTION: a process is listening at %s, the address of another node.", address)
 	}
 	if len(answer) == 0 || force {
 		return nil
 	}
-	return cli.Refusedf("nothing was changed: %s of the cluster may still run, and this would begin a second history beside theirs. Ask there whether it has a leader (pemba cluster status); if it is lost all the same, stop them first", plural.Count(len(answer), "other member"))
+	return cli.Refusedf("nothing was changed: %s of the cluster may still be running, and recovery would cause a split brain. Check there for a leader (pemba cluster status); if quorum is permanently lost, stop them first", plural.Count(len(answer), "other member"))
 }
 
 // recoverNode does it, and prints what the directory is then.
@@ -168,12 +168,12 @@ func inspectDir(dir string) (*replica.Inspection, error) {
 func recoverWarning(dir string, found *replica.Inspection) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	line("%s is of node %s of cluster %016x, epoch %d.", dir, found.Node, found.Cluster, found.Epoch)
+	line("%s belongs to node %s of cluster %016x, epoch %d.", dir, found.Node, found.Cluster, found.Epoch)
 	if found.Newest > found.Epoch {
-		line("ATTENTION: the cluster was recovered or restored elsewhere and has epoch %d: this member was left behind. To recover it ends that history, with all that was written since.", found.Newest)
+		line("ATTENTION: the cluster was recovered or restored elsewhere and has epoch %d: this member was left behind. Recovering it supersedes that history and discards its writes.", found.Newest)
 	}
 	if found.Rival > 0 {
-		line("ATTENTION: this member is in conflict with another history, of epoch %d. What was written only there is not in this directory.", found.Rival)
+		line("ATTENTION: this member is in conflict with another history, of epoch %d. Writes made only in that history are missing from this directory.", found.Rival)
 	}
 	last := fmt.Sprintf("Its last entry is %d of term %d", found.Last, found.LastTerm)
 	if !found.LastTime.IsZero() {
@@ -184,7 +184,7 @@ func recoverWarning(dir string, found *replica.Inspection) string {
 	} else {
 		line("%s: compare the others, and recover the newest (by term, then by entry).", last)
 	}
-	line("It becomes the only member; these do not belong to the cluster any more:")
+	line("It becomes the only member; the following members are removed:")
 	others := 0
 	for _, m := range found.Members {
 		if m.ID != found.Node {
@@ -195,7 +195,7 @@ func recoverWarning(dir string, found *replica.Inspection) string {
 	if others == 0 {
 		line("  (there are none)")
 	}
-	line("They must be stopped now, in a way that they are not started again by themselves, and never run again with their data.")
-	line("What only they had acknowledged is lost, and tokens of before are refused.")
+	line("Stop them now, disable automatic restarts, and never start them with their existing data.")
+	line("Writes that only they acknowledged are lost, and older tokens are refused.")
 	return strings.TrimSuffix(b.String(), "\n")
 }

@@ -243,11 +243,11 @@ func statusText(s *pembav1.StatusResponse) string {
 		line("leader   %s", leader)
 		line("quorum   %s", quorumText(s))
 		if s.GetNotServing() != "" {
-			line("warning  the server that answers (%s) does not serve: %s", s.GetNode(), s.GetNotServing())
+			line("warning  the connected server (%s) is not serving: %s", s.GetNode(), s.GetNotServing())
 		}
 	}
 	if s.GetCluster() != "" && !slices.ContainsFunc(members, func(m *pembav1.Member) bool { return m.GetId() == s.GetNode() }) {
-		line("warning  the server that answers (%s) is not a member: it was removed", s.GetNode())
+		line("warning  the connected server (%s) is not a member: it was removed", s.GetNode())
 	}
 	for _, m := range members {
 		if w := m.GetClockWarning(); w != "" {
@@ -288,19 +288,19 @@ func statusText(s *pembav1.StatusResponse) string {
 // strangerText says what is wrong with a node of another history, or of another cluster.
 func strangerText(s *pembav1.StatusResponse, x *pembav1.Stranger) string {
 	who := fmt.Sprintf("%s at %s", memberName(&pembav1.Member{Id: x.GetId(), Name: x.GetName()}), x.GetAddress())
-	does := "runs beside this one"
+	does := "is still running"
 	if x.GetStopped() {
-		does = "has stopped for it"
+		does = "has stopped as a result"
 	}
 	switch {
 	case x.GetCluster() != s.GetCluster():
-		return fmt.Sprintf("%s is of another cluster, %s: one of the two runs with a directory that is not its own", who, x.GetCluster())
+		return fmt.Sprintf("%s belongs to another cluster, %s: one of the two nodes is using the wrong data directory", who, x.GetCluster())
 	case !x.GetSuperseded() && x.GetHistory()+s.GetHistory() != "":
 		return fmt.Sprintf("%s has another history of this cluster (epoch %d), and %s: keep its data directory, which may hold the only copy of some writes", who, x.GetEpoch(), does)
 	case x.GetEpoch() < s.GetEpoch():
-		return fmt.Sprintf("%s is of epoch %d, which is over, and %s: stop it, and move its data directory aside to let it join; that may hold the only copy of some writes", who, x.GetEpoch(), does)
+		return fmt.Sprintf("%s is at epoch %d, which is superseded, and %s: stop it, and move its data directory aside to let it join; that may hold the only copy of some writes", who, x.GetEpoch(), does)
 	}
-	return fmt.Sprintf("%s is of epoch %d: the cluster was recovered or restored there, and epoch %d, which you see here, is over", who, x.GetEpoch(), s.GetEpoch())
+	return fmt.Sprintf("%s is at epoch %d: the cluster was recovered or restored there, and epoch %d, shown here, is superseded", who, x.GetEpoch(), s.GetEpoch())
 }
 
 // From these on the table alone is not enough.
@@ -313,7 +313,7 @@ const (
 func machineNotes(m *pembav1.Member) []string {
 	var notes []string
 	if w := m.GetLogWrite().AsDuration(); w >= slowLogWrite {
-		notes = append(notes, fmt.Sprintf("the disk of %s is slow: entries of the log take %s to be durable", memberName(m), shortDuration(w)))
+		notes = append(notes, fmt.Sprintf("the disk of %s is slow: log writes take %s to sync", memberName(m), shortDuration(w)))
 	}
 	if skew := m.GetClockSkew().AsDuration(); skew.Abs()-m.GetRoundTrip().AsDuration()/2 >= muchSkew {
 		notes = append(notes, fmt.Sprintf("the clock of %s is off by %s", memberName(m), signedDuration(skew)))
@@ -332,7 +332,7 @@ func versionNotes(members []*pembav1.Member) []string {
 	if len(builds) < 2 {
 		return nil
 	}
-	return []string{"members run different versions of the program; entries that the oldest does not know are not written until all know them"}
+	return []string{"members run different versions of Pemba; new log entry types stay disabled until all members support them"}
 }
 
 func clusterStatusCommand(a *cli.App) *cobra.Command {
@@ -340,10 +340,9 @@ func clusterStatusCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "status",
 		Short: "Show the cluster and the health of its members",
-		Long: `Asks every member, and prints which member leads and how many members can fail. For each
-member it prints the term, how many entries it is behind the leader, when it last heard from
-it, how far its clock is off, how long a write to its log takes, the oldest and newest
-revision that it can read, and its free disk space.`,
+		Long: `Queries every member, and prints the leader and the failure tolerance. For each member it
+prints the term, replication lag, last contact with the leader, clock skew, log write latency,
+oldest and newest readable revision, and free disk space.`,
 		Args: cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return withCluster(c.Context(), a, func(cl *cli.Client) error {

@@ -14,7 +14,7 @@ func TestStatusWarnings(t *testing.T) {
 		Id: "a", Voter: true, Reachable: true, Healthy: true, VersionLimit: 5,
 		CertificateExpiries: map[string]*timestamppb.Timestamp{"peer_ca": {Seconds: 1}},
 	}, {Id: "b", Reachable: true, Healthy: true}}}
-	for _, want := range []string{"RESTART NO MEMBER", "certificate expired", "(--peer-ca) expired at 1970-01-01T00:00:01Z", "already has version 6"} {
+	for _, want := range []string{"DO NOT RESTART ANY MEMBER", "certificate expired", "(--peer-ca) expired at 1970-01-01T00:00:01Z", "already has version 6"} {
 		if text := statusText(s); !strings.Contains(text, want) {
 			t.Errorf("%q is missing in:\n%s", want, text)
 		}

@@ -36,10 +36,10 @@ func verifyCommand(a *cli.App) *cobra.Command {
 		Use:   "verify",
 		Short: "Verify a data directory offline",
 		Long: `Recomputes the reverse index, the counters and the state hash from the stored
-relationships, checks checksums and records, and says what differs.`,
+relationships, checks checksums and records, and reports any mismatch.`,
 		Args: cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
-			dir, err := a.Directory("debug verify looks into a directory, not at a server")
+			dir, err := a.Directory("debug verify requires a data directory, not a server")
 			if err != nil {
 				return err
 			}
@@ -63,7 +63,7 @@ func printVerified(a *cli.App, r *replica.Replica) error {
 		Hash: status.Store.Hash.String(), Bytes: status.Store.Bytes,
 	}
 	return a.One([]string{"revision", "oldest", "relationships", "hash", "bytes"}, cli.Item{
-		Text:  fmt.Sprintf("the store is whole: %s at revision %s, state hash %s", plural.Count(int(data.Relationships), "relationship"), data.Revision, data.Hash),
+		Text:  fmt.Sprintf("the store is intact: %s at revision %s, state hash %s", plural.Count(int(data.Relationships), "relationship"), data.Revision, data.Hash),
 		Cells: []string{data.Revision, data.Oldest, fmt.Sprint(data.Relationships), data.Hash, fmt.Sprint(data.Bytes)},
 		Value: data,
 	})
@@ -95,7 +95,7 @@ func exportOld(ctx context.Context, a *cli.App, dir, name string) error {
 	config.Dir = dir
 	st, err := store.Open(config)
 	if cli.Is[*store.FormatError](err) {
-		return fmt.Errorf("%w (what this version has written needs no carrying over: `pemba backup create`)", err)
+		return fmt.Errorf("%w (data written by this version needs no conversion: use `pemba backup create`)", err)
 	}
 	if err != nil {
 		return err

@@ -37,17 +37,17 @@ func bundleCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "bundle [FILE]",
 		Short: "Collect data from every member for a bug report",
-		Long: `Writes a zip file with the state of the cluster and, of every member that answers, its
-facts, settings, newest log lines, figures of the last quarter of an hour, and profiles of
+		Long: `Writes a zip file with the state of the cluster and, for every reachable member, its
+node information, settings, recent log lines, metrics of the last 15 minutes, and profiles of
 its memory and goroutines. It needs a token with the role admin.
 
 The file holds no token, password, key, schema or relationship. Logs and settings name
-hosts, addresses and sometimes people: read them before you pass the file on.
+hosts, addresses and sometimes people: review them before sharing the file.
 
 Members are found through the one that --endpoint names. Name several, separated by commas,
-if the cluster does not answer as a whole.
+if the cluster is partitioned or partly down.
 
-Exit codes: 0 everything is in the file, 5 something is missing and the file says what.`,
+Exit codes: 0 the bundle is complete, 5 it is incomplete and lists what is missing.`,
 		Example: "  pemba debug bundle\n  pemba debug bundle report.zip --endpoint 10.0.0.1:50051,10.0.0.2:50051",
 		Args:    cli.RangeArgs(0, 1, "[FILE]"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -66,7 +66,7 @@ func writeBundle(ctx context.Context, a *cli.App, name string) error {
 		return err
 	}
 	if t.Dir != "" {
-		return cli.Usagef("debug bundle asks servers that run, not a directory: give --endpoint HOST:PORT")
+		return cli.Usagef("debug bundle requires a running server, not a directory: pass --endpoint HOST:PORT")
 	}
 	data := bundleJSON{File: name, Missing: []string{}}
 	err = backup.Whole(name, func(f io.Writer) error {
@@ -80,13 +80,13 @@ func writeBundle(ctx context.Context, a *cli.App, name string) error {
 	if err != nil {
 		return err
 	}
-	text := fmt.Sprintf("%s has what %s said", name, plural.Count(data.Members, "member"))
+	text := fmt.Sprintf("%s contains diagnostics from %s", name, plural.Count(data.Members, "member"))
 	cells := []string{data.File, fmt.Sprint(data.Members), strings.Join(data.Missing, "; ")}
 	if err := a.One([]string{"file", "members", "missing"}, cli.Item{Text: text, Cells: cells, Value: data}); err != nil {
 		return err
 	}
 	if len(data.Missing) > 0 {
-		return &cli.CodedError{Code: cli.ExitUnavailable, Err: fmt.Errorf("something is missing in %s:\n  %s", name, strings.Join(data.Missing, "\n  "))}
+		return &cli.CodedError{Code: cli.ExitUnavailable, Err: fmt.Errorf("the bundle %s is incomplete:\n  %s", name, strings.Join(data.Missing, "\n  "))}
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (b *bundle) collect(ctx context.Context, at cli.Access) error {
 		if endpoint := servesAt(m); endpoint != "" {
 			ask(endpoint)
 		} else {
-			b.missing = append(b.missing, fmt.Sprintf("member %s (%s) does not say where it serves: %s", m.GetId(), m.GetName(), m.GetReason()))
+			b.missing = append(b.missing, fmt.Sprintf("member %s (%s) reports no API address: %s", m.GetId(), m.GetName(), m.GetReason()))
 		}
 	}
 	if err := ctx.Err(); err != nil {

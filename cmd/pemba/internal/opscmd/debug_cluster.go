@@ -31,7 +31,7 @@ func stateHashCommand(a *cli.App) *cobra.Command {
 	var rev uint64
 	c := &cobra.Command{
 		Use:   "state-hash",
-		Short: "Compare the hashes of what the members store",
+		Short: "Compare the state hashes of the members",
 		Long: `Prints each member's hash of everything that is stored at one revision. Members with the
 same data have the same hash.
 
@@ -40,7 +40,7 @@ Exit codes: 0 the hashes are equal, 3 they differ, 5 a member returned no hash.`
 		Args:    cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
 			if rev == 0 && c.Flags().Changed("revision") {
-				return cli.Usagef("--revision 0 is before the first one; leave it out for the newest that all members have")
+				return cli.Usagef("--revision must be at least 1; omit it for the latest revision that all members have")
 			}
 			return withCluster(c.Context(), a, func(cl *cli.Client) error {
 				r, err := cl.Clusters.StateHash(c.Context(), &pembav1.StateHashRequest{OptionalRevision: rev})
@@ -51,7 +51,7 @@ Exit codes: 0 the hashes are equal, 3 they differ, 5 a member returned no hash.`
 			})
 		},
 	}
-	c.Flags().Uint64Var(&rev, "revision", 0, "a revision that wrote something (default: the newest that all members have)")
+	c.Flags().Uint64Var(&rev, "revision", 0, "revision of a write at which to compare (default: the newest that all members have)")
 	return c
 }
 
@@ -72,7 +72,7 @@ func printHashes(a *cli.App, r *pembav1.StateHashResponse) error {
 		a.Note("the members hold different states: keep every data directory, because the majority may be the side that lacks writes. Compare `pemba relationship export` of each member before you replace one")
 		return cli.ErrNegative
 	case missing > 0:
-		return &cli.CodedError{Code: cli.ExitUnavailable, Err: fmt.Errorf("%s gave no hash", plural.Count(missing, "member"))}
+		return &cli.CodedError{Code: cli.ExitUnavailable, Err: fmt.Errorf("%s returned no hash", plural.Count(missing, "member"))}
 	}
 	return nil
 }
@@ -114,9 +114,9 @@ func logCommand(a *cli.App) *cobra.Command {
 	var limit int
 	c := &cobra.Command{
 		Use:   "log --data-dir DIR",
-		Short: "Print the entries of the log of a stopped node",
+		Short: "Print the Raft log of a stopped node",
 		Long: `Prints the log of a stopped node: the entries since the last snapshot of the log, and some
-before it. It changes nothing. The text has the first changes of each entry, -o json all.
+before it. It changes nothing. Text output abbreviates each entry; -o json prints all changes.
 
 Exit codes: 0 done, 1 there are entries that this version cannot read.`,
 		Example: "  pemba debug log --data-dir /var/lib/pemba --from 120000 --limit 20",
@@ -127,13 +127,13 @@ Exit codes: 0 done, 1 there are entries that this version cannot read.`,
 				return err
 			}
 			if limit < 0 {
-				return cli.Usagef("--limit %d: it cannot be negative", limit)
+				return cli.Usagef("--limit %d: must not be negative", limit)
 			}
 			return printLog(a, dir, from, limit)
 		},
 	}
-	c.Flags().Uint64Var(&from, "from", 0, "the first entry to print")
-	c.Flags().IntVar(&limit, "limit", 0, "how many entries to print (default: all)")
+	c.Flags().Uint64Var(&from, "from", 0, "index of the first entry to print")
+	c.Flags().IntVar(&limit, "limit", 0, "number of entries to print (default: all)")
 	return c
 }
 
@@ -175,7 +175,7 @@ func noteNone(a *cli.App, dir string, from uint64) error {
 	case i.First == 0:
 		a.Note("the log in %s has no entries", dir)
 	default:
-		a.Note("the log in %s has none from %d on: its entries are %d to %d", dir, from, i.First, i.Last)
+		a.Note("the log in %s has no entries from index %d: its entries are %d to %d", dir, from, i.First, i.Last)
 	}
 	return nil
 }

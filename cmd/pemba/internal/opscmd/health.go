@@ -22,22 +22,22 @@ func HealthCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "health",
 		Short: "Check whether a server is serving",
-		Long: `Asks a server whether it serves (grpc.health.v1). It needs no token. Use it for the health
-checks of containers whose image has no other program for that.
+		Long: `Queries the health of a server (grpc.health.v1). No token is required. Use it for container
+health checks when the image has no other probe.
 
-Exit codes: 0 it serves, 5 it does not serve or cannot be reached.`,
+Exit codes: 0 serving, 5 not serving or unreachable.`,
 		Example: "  pemba health --endpoint localhost:50051 --insecure",
 		Args:    cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
 			if timeout <= 0 {
-				return cli.Usagef("--timeout: it must be above 0")
+				return cli.Usagef("--timeout: must be above 0")
 			}
 			ctx, cancel := context.WithTimeout(c.Context(), timeout)
 			defer cancel()
 			return health(ctx, a)
 		},
 	}
-	c.Flags().DurationVar(&timeout, "timeout", 3*time.Second, "how long to wait for an answer")
+	c.Flags().DurationVar(&timeout, "timeout", 3*time.Second, "timeout of the health check")
 	return c
 }
 
@@ -47,7 +47,7 @@ func health(ctx context.Context, a *cli.App) error {
 		return err
 	}
 	if t.Dir != "" {
-		return cli.Usagef("health is asked of a server: give --endpoint HOST:PORT, not a directory")
+		return cli.Usagef("health requires a running server, not a directory: pass --endpoint HOST:PORT")
 	}
 	t.Token = "" // it takes none, and a wrong one is not a reason to be unhealthy
 	conn, err := cli.Dial(t.Access)
@@ -62,7 +62,7 @@ func health(ctx context.Context, a *cli.App) error {
 	d := healthJSON{t.Endpoint, answer.GetStatus().String()}
 	err = a.One([]string{"endpoint", "status"}, cli.Item{Text: d.Status, Cells: []string{d.Endpoint, d.Status}, Value: d})
 	if err == nil && answer.GetStatus() != healthv1.HealthCheckResponse_SERVING {
-		err = &cli.CodedError{Code: cli.ExitUnavailable, Err: fmt.Errorf("the server at %s does not serve: /readyz says why", t.Endpoint)}
+		err = &cli.CodedError{Code: cli.ExitUnavailable, Err: fmt.Errorf("the server at %s is not serving: see /readyz for the reason", t.Endpoint)}
 	}
 	return err
 }

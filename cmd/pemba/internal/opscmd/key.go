@@ -27,12 +27,12 @@ func keyCreateCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "create NAME",
 		Short: "Create a key, and its line for the key file",
-		Long: `Makes a random key. The key goes to the client and is shown only now; the line,
+		Long: `Generates a random key. The key goes to the client and is shown only now; the line,
 which holds its hash, goes into the file of serve --key-file. A running server
 reads that file again when it changes: to rotate a key, add the line of a new
 one, move the clients, and remove the line of the old one.
 
-Roles: check may ask who may do what; read may also see schema, relationships
+Roles: check may query permissions; read may also see schema, relationships
 and changes; write may also change relationships; admin may also change the
 schema.`,
 		Example: "  pemba key create portal --role write\n  pemba key create ci -o json",

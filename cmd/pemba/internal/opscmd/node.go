@@ -129,7 +129,7 @@ func nodeLogCommand(a *cli.App) *cobra.Command {
 			return a.WithClient(c.Context(), func(cl *cli.Client) error { return printServerLog(c.Context(), a, cl, level, limit) })
 		},
 	}
-	c.Flags().Uint32Var(&limit, "limit", 100, "how many lines to print, at most 1,000")
+	c.Flags().Uint32Var(&limit, "limit", 100, "number of lines to print, at most 1,000")
 	c.Flags().StringVar(&level, "level", "", "lowest level: debug, info, warn or error (default: all)")
 	return c
 }

@@ -18,7 +18,7 @@ func nodeCompactCommand(a *cli.App) *cobra.Command {
 		Use:     "compact",
 		Aliases: []string{"defrag"},
 		Short:   "Reclaim the disk space of deleted data",
-		Long: `Has the node that you connect to rewrite its database without the history that is older than
+		Long: `Rewrites the database of the connected node without the history that is older than
 its --retention. It keeps serving, and needs free space for a copy of what remains. Every node
 also does this automatically when enough has been deleted. Each member compacts only its own
 data, so run this for each of them.

@@ -21,15 +21,15 @@ func nodeVerifyCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "verify",
 		Short: "Verify a node's data online",
-		Long: `Has the node that you connect to verify everything it stores: checksums, both indexes,
+		Long: `Verifies all data on the connected node: checksums, both indexes,
 counters, the state hash, documents, chains and records, and its result against the other
-members. It keeps serving, and reads slowly (--verify-rate). Every node also does this once
-a day (--verify-every). A node that finds damage stops answering. Each member verifies only
+members. It keeps serving, and throttles its reads (--verify-rate). Every node also does this once
+a day (--verify-every). A node that finds corruption stops serving. Each member verifies only
 its own data, so run this for each of them.
 
 A stopped node's directory is verified by ` + "`pemba debug verify`" + `.
 
-Exit codes: 0 everything is whole, 3 there is damage, 5 the run did not finish.`,
+Exit codes: 0 the data is intact, 3 it is corrupt, 5 the run did not finish.`,
 		Example: "  pemba node verify --endpoint node-2.example.com:50051\n  pemba node verify --last",
 		Args:    cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -96,13 +96,13 @@ func printVerification(a *cli.App, r *consolev1.VerifyResponse, last bool) error
 	if r.GetEvery() != nil {
 		d.Every = r.GetEvery().AsDuration().String()
 	}
-	text := "node " + d.Node + " has not verified what it stores yet"
+	text := "node " + d.Node + " has not verified its data yet"
 	if r.GetFinished() != nil {
 		d.Finished, d.Took = r.GetFinished().AsTime().Format(time.RFC3339), r.GetTook().AsDuration().Round(time.Millisecond).String()
-		text = fmt.Sprintf("node %s is whole: %s at revision %d, state hash %s\nverified %s in %s", d.Node, plural.Count(int(d.Relationships), "relationship"), d.Revision, d.StateHash, d.Finished, d.Took)
+		text = fmt.Sprintf("node %s is intact: %s at revision %d, state hash %s\nverified %s in %s", d.Node, plural.Count(int(d.Relationships), "relationship"), d.Revision, d.StateHash, d.Finished, d.Took)
 	}
 	if d.Damage != "" {
-		text = fmt.Sprintf("node %s is DAMAGED and answers nothing: replace it, and keep its data directory\n%s", d.Node, d.Damage)
+		text = fmt.Sprintf("node %s is DAMAGED and refuses requests: replace it, and keep its data directory\n%s", d.Node, d.Damage)
 	}
 	err := a.One([]string{"node", "whole", "damage", "finished", "revision", "relationships", "state_hash"}, cli.Item{
 		Text:  text,

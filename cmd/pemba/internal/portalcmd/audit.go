@@ -15,7 +15,7 @@ import (
 )
 
 func AuditCommands(a *cli.App) *cobra.Command {
-	return cli.Group("audit", "Show who did what, and who has access and why", "Reading the audit log is itself recorded.",
+	return cli.Group("audit", "Query the audit log and review access", "Reading the audit log is itself recorded.",
 		auditListCommand(a), auditShowCommand(a), auditExportCommand(a), auditVerifyCommand(a), auditWhoCommand(a), auditWhyCommand(a))
 }
 
@@ -47,7 +47,7 @@ func (f *auditFilter) declare(c *cobra.Command) {
 	c.Flags().StringVar(&f.actor, "actor", "", "only actions of this user")
 	c.Flags().StringVar(&f.action, "action", "", "only actions whose name starts with this, such as workspace.access")
 	c.Flags().StringVar(&f.target, "target", "", "only actions on this resource, such as model:ID")
-	c.Flags().StringVar(&f.service, "service", "", "only of a service")
+	c.Flags().StringVar(&f.service, "service", "", "filter by service")
 	c.Flags().StringVar(&f.result, "result", "", "only allowed or refused")
 	c.Flags().StringVar(&f.search, "search", "", "only records that contain this text")
 	c.Flags().StringVar(&f.since, "since", "", "only from this time on, in RFC 3339 or as an age, such as 24h")
@@ -84,7 +84,7 @@ func moment(flag, text string) (*timestamppb.Timestamp, error) {
 	}
 	at, err := time.Parse(time.RFC3339, text)
 	if err != nil {
-		return nil, cli.Usagef("--%s %q: it is a time such as 2026-11-29T10:00:00Z, or a duration such as 24h", flag, text)
+		return nil, cli.Usagef("--%s %q: must be a time such as 2026-11-29T10:00:00Z, or a duration such as 24h", flag, text)
 	}
 	return timestamppb.New(at), nil
 }
@@ -108,7 +108,7 @@ func auditListCommand(a *cli.App) *cobra.Command {
 			return err
 		}
 		if len(all) == 0 && excluding != "" {
-			p.Note("nothing matches; what excludes most is %s", excluding)
+			p.Note("nothing matches; the most restrictive filter is %s", excluding)
 		}
 		return printRows(p.App, auditColumns, all)
 	})
@@ -118,10 +118,10 @@ func auditListCommand(a *cli.App) *cobra.Command {
 }
 
 func auditShowCommand(a *cli.App) *cobra.Command {
-	return ask(a, "show NUMBER", "Show one record, with why it was allowed", "", cli.ExactArgs(1, "NUMBER"), func(ctx context.Context, p *Client, args []string) error {
+	return ask(a, "show NUMBER", "Show an audit record and the reason for its decision", "", cli.ExactArgs(1, "NUMBER"), func(ctx context.Context, p *Client, args []string) error {
 		n, err := strconv.ParseUint(args[0], 10, 64)
 		if err != nil {
-			return cli.Usagef("%q is not the number of a record", args[0])
+			return cli.Usagef("%q is not a record number", args[0])
 		}
 		got, err := p.audits.GetAuditRecord(ctx, &portalv1.GetAuditRecordRequest{Number: n})
 		if err != nil {
@@ -157,7 +157,7 @@ func auditExportCommand(a *cli.App) *cobra.Command {
 }
 
 func auditVerifyCommand(a *cli.App) *cobra.Command {
-	return ask(a, "verify", "Verify the audit log's hash chain", "The exit code is 3 if a record does not fit into the chain.", cli.ExactArgs(0, ""),
+	return ask(a, "verify", "Verify the audit log's hash chain", "The exit code is 3 if the hash chain is broken.", cli.ExactArgs(0, ""),
 		func(ctx context.Context, p *Client, _ []string) error {
 			r, err := p.audits.VerifyAudit(ctx, &portalv1.VerifyAuditRequest{})
 			if err != nil {

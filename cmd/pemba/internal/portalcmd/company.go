@@ -69,7 +69,7 @@ the administrator sets a password. With --no-link there is no link.`, cli.ExactA
 			return facts(p.App, made, []string{"company", "administrator", "link"},
 				made.GetCompany().GetId(), made.GetAdministratorId(), made.GetActivationLink())
 		})
-	c.Flags().StringVar(&r.Id, "id", "", "id of the company (default: made from the name)")
+	c.Flags().StringVar(&r.Id, "id", "", "id of the company (default: derived from the name)")
 	c.Flags().StringVar(&r.AdministratorEmail, "admin", "", "e-mail address of the administrator")
 	c.Flags().StringVar(&r.AdministratorGivenName, "given-name", "", "given name of the administrator")
 	c.Flags().StringVar(&r.AdministratorSurname, "surname", "", "surname of the administrator")
@@ -103,7 +103,7 @@ func companyListCommand(a *cli.App) *cobra.Command {
 }
 
 func OperatorCommands(a *cli.App) *cobra.Command {
-	set := ask(a, "set EMAIL operator|observer|none", "Make a user operator or observer, or neither", `An operator may do everything that a key with the role admin may; an observer may only look.
+	set := ask(a, "set EMAIL operator|observer|none", "Make a user operator or observer, or neither", `An operator may do everything that a key with the role admin may; an observer has read-only access.
 With none, the user is neither.`, cli.ExactArgs(2, "EMAIL operator|observer|none"),
 		func(ctx context.Context, p *Client, args []string) error {
 			role := args[1]
@@ -127,7 +127,7 @@ With none, the user is neither.`, cli.ExactArgs(2, "EMAIL operator|observer|none
 		}
 		return printRows(p.App, []string{"who", "company", "role"}, all)
 	})
-	replace := ask(a, "replace-signing-keys", "Replace the identity provider's signing keys at once", `Withdraws all keys that sign tokens for services, in all companies. Pemba refuses the tokens
+	replace := ask(a, "replace-signing-keys", "Rotate the identity provider's signing keys immediately", `Revokes all keys that sign tokens for services, in all companies. Pemba refuses the tokens
 that they signed; services do so once they reload the key set. Sessions and refresh tokens
 stay valid.`, cli.ExactArgs(0, ""), func(ctx context.Context, p *Client, _ []string) error {
 		w, err := p.Operators.ReplaceSigningKeys(ctx, &portalv1.ReplaceSigningKeysRequest{})

@@ -34,10 +34,10 @@ func DiagramCommands(a *cli.App) *cobra.Command {
 		{"work-offline", "Lock a diagram to work on it offline", "checked out for work offline", func(p *Client, ctx context.Context, id string) (*portalv1.Written, error) {
 			return p.Diagrams.WorkOffline(ctx, &portalv1.WorkOfflineRequest{Id: id})
 		}},
-		{"publish", "Show a diagram to every user of the subscription", "published", func(p *Client, ctx context.Context, id string) (*portalv1.Written, error) {
+		{"publish", "Publish a diagram to all users of the subscription", "published", func(p *Client, ctx context.Context, id string) (*portalv1.Written, error) {
 			return p.Diagrams.Publish(ctx, &portalv1.PublishRequest{Id: id})
 		}},
-		{"unpublish", "Make a diagram a draft again", "unpublished", func(p *Client, ctx context.Context, id string) (*portalv1.Written, error) {
+		{"unpublish", "Revert a published diagram to a draft", "unpublished", func(p *Client, ctx context.Context, id string) (*portalv1.Written, error) {
 			return p.Diagrams.Unpublish(ctx, &portalv1.UnpublishRequest{Id: id})
 		}},
 		{"delete", "Delete a diagram", "deleted", func(p *Client, ctx context.Context, id string) (*portalv1.Written, error) {
@@ -112,7 +112,7 @@ func diagramPublishedCommand(a *cli.App) *cobra.Command {
 			return printRows(p.App, []string{"name", "model", "changed", "id"}, all)
 		})
 	f.declare(c)
-	c.Flags().StringVar(&order, "order", "name", "name or changed; a - in front reverses the order")
+	c.Flags().StringVar(&order, "order", "name", "name or changed; a leading - reverses the order")
 	return c
 }
 
@@ -201,7 +201,7 @@ func diagramShowCommand(a *cli.App) *cobra.Command {
 		return facts(p.App, r, []string{"id", "name", "model", "state", "checked out by", "audience", "you may", "changed"},
 			d.GetId(), d.GetName(), d.GetWorkspaceName(), cells[1], cells[2], strings.Join(audience, ", "), strings.Join(d.GetAllowed(), " "), cells[3])
 	})
-	c.Flags().BoolVar(&content, "content", false, "print the content alone")
+	c.Flags().BoolVar(&content, "content", false, "print only the content")
 	return c
 }
 
@@ -280,9 +280,9 @@ func diagramAudienceCommand(a *cli.App) *cobra.Command {
 func diagramMatrixCommand(a *cli.App) *cobra.Command {
 	var f paged
 	var diagram, user string
-	c := onWorkspace(a, "matrix", "Show what a person may do on each diagram, or each person on one", "Give --user or --diagram.", func(ctx context.Context, p *Client, id, _ string) error {
+	c := onWorkspace(a, "matrix", "Show what a person may do on each diagram, or each person on one", "Pass --user or --diagram.", func(ctx context.Context, p *Client, id, _ string) error {
 		if (diagram == "") == (user == "") {
-			return cli.Usagef("give --user, or --diagram")
+			return cli.Usagef("pass --user, or --diagram")
 		}
 		r := &portalv1.GetPermissionMatrixRequest{WorkspaceId: id, DiagramId: diagram}
 		if user != "" {

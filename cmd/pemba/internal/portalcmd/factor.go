@@ -28,7 +28,7 @@ func factorListCommand(a *cli.App) *cobra.Command {
 		case r.GetUnavailable() != "":
 			p.Note("%s", r.GetUnavailable())
 		case r.GetRequired():
-			p.Note("your company demands a second factor")
+			p.Note("your company requires a second factor")
 		}
 		var all []row
 		for _, f := range r.GetFactors() {
@@ -88,7 +88,7 @@ func asPerson(ctx context.Context, a *cli.App, fromStdin bool, f func(ctx contex
 func (p *Client) completeSignIn(ctx context.Context, in *bufio.Reader, second *portalv1.SecondFactor) (*portalv1.SignInResponse, error) {
 	r := &portalv1.CompleteSignInRequest{Ticket: second.GetTicket()}
 	if second.GetEnrol() {
-		p.Note("your company demands a second factor: set up one-time codes now")
+		p.Note("your company requires a second factor: set up one-time codes now")
 		if err := p.addCodes(ctx, in, &portalv1.BeginMyFactorRequest{Ticket: second.GetTicket()}); err != nil {
 			return nil, err
 		}
@@ -96,7 +96,7 @@ func (p *Client) completeSignIn(ctx context.Context, in *bufio.Reader, second *p
 	}
 	question := "Code: "
 	if !second.GetCodes() {
-		question = "Recovery code (passkeys work in the browser alone): "
+		question = "Recovery code (passkeys work only in the browser): "
 	}
 	var err error
 	if r.Code, err = prompt(p.App, in, question); err != nil {
@@ -112,8 +112,8 @@ func (p *Client) addCodes(ctx context.Context, in *bufio.Reader, r *portalv1.Beg
 	if err != nil {
 		return err
 	}
-	p.Note("enter this secret in an app for one-time codes, or open the address there:\n  %s\n  %s", begun.GetSecret(), begun.GetUrl())
-	code, err := prompt(p.App, in, "Code that it shows: ")
+	p.Note("enter this secret in an authenticator app, or open the URL with it:\n  %s\n  %s", begun.GetSecret(), begun.GetUrl())
+	code, err := prompt(p.App, in, "Code from the app: ")
 	if err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ func (p *Client) addCodes(ctx context.Context, in *bufio.Reader, r *portalv1.Beg
 		return err
 	}
 	if codes := made.GetRecoveryCodes(); len(codes) > 0 {
-		p.Note("keep these recovery codes, each of which lets you in once without the app:\n  %s", strings.Join(codes, "\n  "))
+		p.Note("save these recovery codes; each allows one sign-in without the app:\n  %s", strings.Join(codes, "\n  "))
 	}
 	return nil
 }
@@ -192,6 +192,6 @@ func userFactorsCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return did(p.App, w, "%s has no second factor any more", word)
+		return did(p.App, w, "%s no longer has a second factor", word)
 	})
 }

@@ -95,7 +95,7 @@ func groupCreateCommand(a *cli.App) *cobra.Command {
 		}
 		return facts(p.App, made.GetGroup(), []string{"group"}, made.GetGroup().GetId())
 	})
-	c.Flags().StringVar(&description, "description", "", "what the group is for")
+	c.Flags().StringVar(&description, "description", "", "description of the group")
 	c.Flags().StringVar(&service, "service", "", "make it a group of a subscription, whose owners manage it")
 	cli.Complete(c, "service", serviceWords()...)
 	return c
@@ -113,7 +113,7 @@ func groupEditCommand(a *cli.App) *cobra.Command {
 			r.Description = &description
 		}
 		if r.Name == nil && r.Description == nil {
-			return cli.Usagef("nothing changes: give --name or --description")
+			return cli.Usagef("nothing to change: pass --name or --description")
 		}
 		return withPortal(c.Context(), a, func(p *Client) error {
 			var err error
@@ -145,7 +145,7 @@ func groupDeleteCommand(a *cli.App) *cobra.Command {
 func groupChangeCommand(a *cli.App, use, short string) *cobra.Command {
 	var dry bool
 	var successors []string
-	c := ask(a, use+" GROUP MEMBER...", short, `Either all changes are made or none. A cycle of groups is refused, and the error shows it.
+	c := ask(a, use+" GROUP MEMBER...", short, `The changes are atomic. A cycle of groups is refused, and the error shows it.
 Users who leave the group, and were in a subscription only through it, lose their roles
 there; workspaces that only they own go to you, if you own the subscription, or to a
 successor.`, cli.MinArgs(2, "GROUP MEMBER..."),
@@ -189,7 +189,7 @@ successor.`, cli.MinArgs(2, "GROUP MEMBER..."),
 // declareDeparture declares the flags of a command by which people may drop out of
 // subscriptions.
 func declareDeparture(c *cobra.Command, dry *bool, successors *[]string) {
-	c.Flags().BoolVar(dry, "dry-run", false, "only show what would happen")
+	c.Flags().BoolVar(dry, "dry-run", false, "show the effects without applying them")
 	c.Flags().StringSliceVar(successors, "successor", nil, "new owner of workspaces that would be left without one: an owner of the subscription; one for each subscription, if there are several")
 }
 
@@ -223,7 +223,7 @@ func sentences(steps []*portalv1.Step) string {
 }
 
 func groupUsesCommand(a *cli.App) *cobra.Command {
-	return onGroup(a, "uses", "List the roles that a group gives", "", func(ctx context.Context, p *Client, id, _ string) error {
+	return onGroup(a, "uses", "List the roles that a group grants", "", func(ctx context.Context, p *Client, id, _ string) error {
 		r, err := p.Groups.ListUses(ctx, &portalv1.ListUsesRequest{Id: id})
 		if err != nil {
 			return err

@@ -26,7 +26,7 @@ func LoginCommand(a *cli.App) *cobra.Command {
 or in a new one that is named after the server. The token acts as you, until it expires or
 is revoked. With --link it first sets the password, using the one-time link of an
 invitation. With --forgot it sends a link for setting a new password if a user has the
-address; the answer is the same if nobody has.`,
+address; the response does not reveal whether the user exists.`,
 		Example: "  pemba login portal.example.com:50051 --email ada@acme.example\n" +
 			"  pemba login portal.example.com:50051 --link https://portal.example.com/console/invite/pemba_link_…",
 		Args: cli.RangeArgs(0, 1, "at most ENDPOINT"),
@@ -40,11 +40,11 @@ address; the answer is the same if nobody has.`,
 			return login(c.Context(), a, &f)
 		},
 	}
-	c.Flags().StringVar(&f.email, "email", "", "e-mail address to sign in with (default: it is asked for)")
+	c.Flags().StringVar(&f.email, "email", "", "e-mail address to sign in with (default: prompt)")
 	c.Flags().StringVar(&f.link, "link", "", "one-time link for setting the password, or the token at its end")
 	c.Flags().BoolVar(&f.fromStdin, "password-stdin", false, "read the password from stdin, and after it the code of a second factor")
 	c.Flags().BoolVar(&f.forgot, "forgot", false, "send a link for setting a new password, and do not sign in")
-	c.Flags().Uint32Var(&f.days, "days", 90, "how many days the token is valid, at most 365")
+	c.Flags().Uint32Var(&f.days, "days", 90, "token lifetime in days, at most 365")
 	c.Flags().BoolVar(&f.revoke, "revoke-tokens", false, "with --link: revoke all your machine tokens")
 	c.MarkFlagsMutuallyExclusive("email", "link")
 	c.MarkFlagsMutuallyExclusive("forgot", "link")
@@ -89,10 +89,10 @@ func login(ctx context.Context, a *cli.App, f *loginFlags) error {
 		return err
 	}
 	if t.Dir != "" {
-		return cli.Usagef("login signs in to a server, not to a directory: give its address")
+		return cli.Usagef("login requires a server, not a directory: specify its address")
 	}
 	if f.revoke && f.link == "" {
-		return cli.Usagef("--revoke-tokens goes with --link; pemba me password revokes them with a change of the password")
+		return cli.Usagef("--revoke-tokens requires --link; pemba me password revokes them during a password change")
 	}
 	in := bufio.NewReader(textfile.NewReader(a.Stdin))
 	if f.email == "" && f.link == "" {
@@ -142,7 +142,7 @@ func login(ctx context.Context, a *cli.App, f *loginFlags) error {
 			name = strings.NewReplacer(":", "_", "[", "", "]", "").Replace(t.Endpoints()[0])
 		}
 		c.Contexts[name], c.Current = t.Access, name
-		a.Note("signed in to %s as %s; the token is kept in the context %s", t.Endpoint, f.email, name)
+		a.Note("signed in to %s as %s; the token is saved in the context %s", t.Endpoint, f.email, name)
 		return nil
 	})
 }
@@ -174,7 +174,7 @@ func password(a *cli.App, in *bufio.Reader, text string, fromStdin bool) (string
 	f, ok := a.Stdin.(*os.File)
 	if fromStdin || !ok || !term.IsTerminal(int(f.Fd())) {
 		if !fromStdin {
-			return "", cli.Usagef("stdin is not a terminal: give --password-stdin to read the password from it")
+			return "", cli.Usagef("stdin is not a terminal: pass --password-stdin to read the password from it")
 		}
 		return prompt(a, in, "")
 	}
@@ -204,7 +204,7 @@ func LogoutCommand(a *cli.App) *cobra.Command {
 				}
 				present.Token = ""
 				all.Contexts[name] = present
-				a.Note("the token of the context %s is forgotten", name)
+				a.Note("the token of the context %s was deleted", name)
 				return nil
 			}))
 		},
@@ -251,7 +251,7 @@ account page in the console.`,
 			})
 		},
 	}
-	c.Flags().Uint32Var(&days, "days", 90, "how many days it is valid, at most 365")
+	c.Flags().Uint32Var(&days, "days", 90, "token lifetime in days, at most 365")
 	c.Flags().BoolVar(&fromStdin, "password-stdin", false, "read the password, and then the code, from stdin")
 	return c
 }
@@ -288,5 +288,5 @@ func TokenCommands(a *cli.App) *cobra.Command {
 		}
 		return did(p.App, w, "revoked the token %s", args[0])
 	})
-	return cli.Group("token", "Manage tokens that let scripts act as you", "", tokenCreateCommand(a), list, revoke)
+	return cli.Group("token", "Manage personal machine tokens", "", tokenCreateCommand(a), list, revoke)
 }

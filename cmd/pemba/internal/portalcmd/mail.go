@@ -38,7 +38,7 @@ func mailTestCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			if sent.GetProblem() != "" {
-				return errors.New("the mail to " + sent.GetTo() + " was not taken: " + sent.GetProblem())
+				return errors.New("the mail to " + sent.GetTo() + " was not accepted: " + sent.GetProblem())
 			}
 			return facts(p.App, sent, []string{"sent to"}, sent.GetTo())
 		})

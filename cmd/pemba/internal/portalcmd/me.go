@@ -21,7 +21,7 @@ func meEditCommand(a *cli.App) *cobra.Command {
 	c := ask(a, "edit", "Change your name", "", cli.ExactArgs(0, ""), nil)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if !c.Flags().Changed("given-name") && !c.Flags().Changed("surname") {
-			return cli.Usagef("nothing changes: give --given-name or --surname")
+			return cli.Usagef("nothing to change: pass --given-name or --surname")
 		}
 		return withPortal(c.Context(), a, func(p *Client) error {
 			me, err := p.Session.GetMe(c.Context(), &portalv1.GetMeRequest{})
@@ -50,7 +50,7 @@ func meEditCommand(a *cli.App) *cobra.Command {
 func mePasswordCommand(a *cli.App) *cobra.Command {
 	var fromStdin, revoke bool
 	c := ask(a, "password", "Change your password", `Asks for your current password and a new one. All your sessions end. Your machine tokens,
-including the one of this machine, stay valid unless you give --revoke-tokens. If you forgot
+including the one of this machine, stay valid unless you pass --revoke-tokens. If you forgot
 your password, ask for a link with "pemba login --forgot".`, cli.ExactArgs(0, ""),
 		func(ctx context.Context, p *Client, _ []string) error {
 			me, err := p.Session.GetMe(ctx, &portalv1.GetMeRequest{})
@@ -61,7 +61,7 @@ your password, ask for a link with "pemba login --forgot".`, cli.ExactArgs(0, ""
 				return cli.Usagef("%s signs in with a key and has no password", me.GetOperator())
 			}
 			in := bufio.NewReader(textfile.NewReader(p.Stdin))
-			present, err := password(p.App, in, "Present password: ", fromStdin)
+			present, err := password(p.App, in, "Current password: ", fromStdin)
 			if err != nil {
 				return err
 			}

@@ -35,7 +35,7 @@ func pick(what, word string, all []named) (string, error) {
 	for i, n := range found {
 		ids[i] = n.id
 	}
-	return "", cli.Refusedf("%q names several %ss; give an id: %s", word, what, strings.Join(ids, ", "))
+	return "", cli.Refusedf("%q matches several %ss; specify an id: %s", word, what, strings.Join(ids, ", "))
 }
 
 // members makes what a search found something to pick from.

@@ -61,7 +61,7 @@ func withPortal(ctx context.Context, a *cli.App, f func(*Client) error) error {
 		return err
 	}
 	if t.Dir != "" {
-		return cli.Usagef("%s asks a server that runs with --portal, not a directory: give --endpoint HOST:PORT", cli.Verb(a.Running))
+		return cli.Usagef("%s requires a server running with --portal, not a directory: pass --endpoint HOST:PORT", cli.Verb(a.Running))
 	}
 	return a.WithClient(ctx, func(cl *cli.Client) error { return f(NewClient(a, cl.Conn)) })
 }
@@ -89,7 +89,7 @@ func ask(a *cli.App, use, short, long string, args cobra.PositionalArgs, run fun
 func messageJSON(m proto.Message) (json.RawMessage, error) {
 	text, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(m)
 	if err != nil {
-		return nil, fmt.Errorf("an answer of the server: %w", err)
+		return nil, fmt.Errorf("invalid server response: %w", err)
 	}
 	var compact strings.Builder
 	enc := json.NewEncoder(&compact)
@@ -179,7 +179,7 @@ type paged struct {
 }
 
 func (f *paged) declare(c *cobra.Command) {
-	c.Flags().Uint32Var(&f.limit, "limit", 100, "how many to print at most")
+	c.Flags().Uint32Var(&f.limit, "limit", 100, "maximum number of results")
 	c.Flags().BoolVar(&f.all, "all", false, "print all")
 }
 
@@ -303,7 +303,7 @@ func effects(a *cli.App, m proto.Message, all []*portalv1.Effect, allowed bool) 
 		lines = []string{"nothing else changes"}
 	}
 	if !allowed {
-		lines = append(lines, "refused: what is marked with ! stands against it")
+		lines = append(lines, "refused: see the blocking items marked with !")
 	}
 	value, err := messageJSON(m)
 	if err != nil {

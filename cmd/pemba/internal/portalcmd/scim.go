@@ -20,7 +20,7 @@ func scimListCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		p.Note("the directory asks %s", r.GetUrl())
+		p.Note("SCIM base URL: %s", r.GetUrl())
 		var all []row
 		for _, t := range r.GetTokens() {
 			all = append(all, row{t, []string{t.GetName(), personWords(t.GetSuccessor()), yesNo(!t.GetNoInvitations()), when(t.GetCreatedAt()), when(t.GetSeenAt()), t.GetId()}})
@@ -50,7 +50,7 @@ The token is revoked when you are deactivated or no longer an administrator.`, c
 			}
 			return facts(p.App, made, []string{"url", "token", "id"}, made.GetUrl(), made.GetSecret(), made.GetToken().GetId())
 		})
-	c.Flags().StringVar(&successor, "successor", "", "e-mail address of the administrator who succeeds people who leave (default: you)")
+	c.Flags().StringVar(&successor, "successor", "", "e-mail address of the administrator who takes over from deprovisioned users (default: you)")
 	c.Flags().BoolVar(&r.NoInvitations, "no-invitations", false, "send no mail to users whom the directory creates")
 	return c
 }

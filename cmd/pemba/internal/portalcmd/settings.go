@@ -17,7 +17,7 @@ func SettingsCommands(a *cli.App) *cobra.Command {
 	return cli.Group("settings", "Manage security policies, external identity providers, domains and clients", "", policiesCommand(a),
 		cli.Group("authenticators", "Manage external identity providers (single sign-on)", "", authenticatorListCommand(a), authenticatorSaveCommand(a), authenticatorDeleteCommand(a)),
 		cli.Group("domains", "Manage the e-mail domains that belong to the company", "", domainListCommand(a), domainProveCommand(a), domainReleaseCommand(a)),
-		cli.Group("clients", "Manage the portals of services that sign people in through Pemba", "", clientListCommand(a), clientSaveCommand(a), clientDeleteCommand(a)),
+		cli.Group("clients", "Manage the OpenID Connect clients of services", "", clientListCommand(a), clientSaveCommand(a), clientDeleteCommand(a)),
 		scimCommands(a), mailCommands(a))
 }
 
@@ -33,7 +33,7 @@ func policiesCommand(a *cli.App) *cobra.Command {
 			for _, change := range changes {
 				name, value, ok := strings.Cut(change, "=")
 				if !ok {
-					return cli.Usagef("--set %q: it looks like failures=5", change)
+					return cli.Usagef("--set %q: must be NAME=VALUE, such as failures=5", change)
 				}
 				// What the server gave and one field are the new policies.
 				patch := &portalv1.Policies{}
@@ -97,7 +97,7 @@ func parseTrust(word string, created bool) (portalv1.AddressTrust, error) {
 	}
 	t, ok := portalv1.AddressTrust_value[trustPrefix+strings.ToUpper(word)]
 	if word != "" && (!ok || t == 0) {
-		return 0, cli.Usagef("--trust-addresses %q: it is verified, undenied or all", word)
+		return 0, cli.Usagef("--trust-addresses %q: must be verified, undenied or all", word)
 	}
 	return portalv1.AddressTrust(t), nil
 }
@@ -106,14 +106,14 @@ func authenticatorSaveCommand(a *cli.App) *cobra.Command {
 	var r portalv1.SaveAuthenticatorRequest
 	var secretFile, trust string
 	var disabled bool
-	c := ask(a, "save NAME", "Create an authenticator, or replace the one of --id", `Users who sign in through it for the first time are recognised by their e-mail address.
---trust-addresses says which addresses of its --domain are believed:
+	c := ask(a, "save NAME", "Create an authenticator, or replace the one of --id", `Users who sign in through it for the first time are matched by e-mail address.
+--trust-addresses selects which addresses in its --domain are trusted:
 
-  verified   those that the provider says it has verified
-  undenied   also those of which it does not say whether, as Microsoft Entra ID never
-             does (the default of a new one)
-  all        all, whatever it says: for a provider whose administrators give out the
-             addresses, such as Keycloak with a directory behind it`, cli.ExactArgs(1, "NAME"), func(ctx context.Context, p *Client, args []string) error {
+  verified   addresses that the provider reports as verified
+  undenied   also addresses without a verification claim, which Microsoft Entra ID
+             never sends (the default for a new authenticator)
+  all        all addresses, regardless of the claim: for providers whose administrators
+             assign them, such as Keycloak backed by a directory`, cli.ExactArgs(1, "NAME"), func(ctx context.Context, p *Client, args []string) error {
 		r.Name, r.Enabled = args[0], !disabled
 		var err error
 		if r.AddressTrust, err = parseTrust(trust, r.Id == ""); err != nil {
@@ -135,10 +135,10 @@ func authenticatorSaveCommand(a *cli.App) *cobra.Command {
 	c.Flags().StringVar(&r.Id, "id", "", "the authenticator to replace")
 	c.Flags().StringVar(&r.Issuer, "issuer", "", "issuer of the OpenID Connect provider")
 	c.Flags().StringVar(&r.ClientId, "client-id", "", "Pemba's client ID at the identity provider")
-	c.Flags().StringVar(&secretFile, "secret-file", "", "file with its secret; - is stdin")
+	c.Flags().StringVar(&secretFile, "secret-file", "", "file with the client secret; - is stdin")
 	c.Flags().StringSliceVar(&r.Domains, "domain", nil, "domains of the e-mail addresses that it signs in")
-	c.Flags().BoolVar(&r.AllOthers, "all-others", false, "and all domains that no other has")
-	c.Flags().StringVar(&trust, "trust-addresses", "", "verified, undenied or all: which addresses are believed")
+	c.Flags().BoolVar(&r.AllOthers, "all-others", false, "also handle all domains that have no other authenticator")
+	c.Flags().StringVar(&trust, "trust-addresses", "", "verified, undenied or all: which addresses are trusted")
 	c.Flags().BoolVar(&disabled, "disabled", false, "disable without deleting")
 	return c
 }
@@ -154,7 +154,7 @@ func authenticatorDeleteCommand(a *cli.App) *cobra.Command {
 }
 
 func domainListCommand(a *cli.App) *cobra.Command {
-	return ask(a, "list", "List domains, and the records that prove them", "", cli.ExactArgs(0, ""), func(ctx context.Context, p *Client, _ []string) error {
+	return ask(a, "list", "List domains and their DNS verification records", "", cli.ExactArgs(0, ""), func(ctx context.Context, p *Client, _ []string) error {
 		r, err := p.Settings.ListDomains(ctx, &portalv1.ListDomainsRequest{})
 		if err != nil {
 			return err
@@ -172,7 +172,7 @@ func domainListCommand(a *cli.App) *cobra.Command {
 }
 
 func domainProveCommand(a *cli.App) *cobra.Command {
-	return ask(a, "prove DOMAIN", "Prove with a DNS record that a domain belongs to the company", `Looks for the TXT record of the domain. If there is none yet, the error says which one to
+	return ask(a, "prove DOMAIN", "Verify domain ownership with a DNS record", `Looks for the TXT record of the domain. If there is none yet, the error says which one to
 add. Services are told that addresses in a proved domain are verified, and no other company
 can have an authenticator for it.`, cli.ExactArgs(1, "DOMAIN"), func(ctx context.Context, p *Client, args []string) error {
 		w, err := p.Settings.ProveDomain(ctx, &portalv1.ProveDomainRequest{Domain: args[0]})
@@ -221,7 +221,7 @@ func clientSaveCommand(a *cli.App) *cobra.Command {
 			}
 			number, ok := portalv1.SigningAlgorithm_value[algorithmPrefix+strings.ToUpper(algorithm)]
 			if algorithm != "" && (!ok || number == 0) {
-				return cli.Usagef("--algorithm %q: it is RS256 or ES256", algorithm)
+				return cli.Usagef("--algorithm %q: must be RS256 or ES256", algorithm)
 			}
 			r.Name, r.SigningAlgorithm = args[1], portalv1.SigningAlgorithm(number)
 			made, err := p.Settings.SaveClient(ctx, &r)
@@ -231,10 +231,10 @@ func clientSaveCommand(a *cli.App) *cobra.Command {
 			return facts(p.App, made, []string{"client", "secret"}, made.GetClient().GetId(), made.GetSecret())
 		})
 	c.Flags().StringVar(&r.Id, "id", "", "the client to replace")
-	c.Flags().StringSliceVar(&r.RedirectUrls, "redirect-url", nil, "URL at which the service receives the result of a sign-in")
-	c.Flags().StringSliceVar(&r.LogoutUrls, "logout-url", nil, "URL to which people can return after signing out")
-	c.Flags().StringVar(&r.BackchannelLogoutUrl, "backchannel-logout-url", "", "URL at which the service is told that a session has ended")
-	c.Flags().StringVar(&algorithm, "algorithm", "", "RS256 or ES256: how its tokens are signed (default: unchanged, or RS256 for a new client)")
+	c.Flags().StringSliceVar(&r.RedirectUrls, "redirect-url", nil, "OAuth redirect URI of the service")
+	c.Flags().StringSliceVar(&r.LogoutUrls, "logout-url", nil, "post-logout redirect URI")
+	c.Flags().StringVar(&r.BackchannelLogoutUrl, "backchannel-logout-url", "", "URL that receives back-channel logout notifications")
+	c.Flags().StringVar(&algorithm, "algorithm", "", "token signing algorithm, RS256 or ES256 (default: unchanged, or RS256 for a new client)")
 	c.Flags().StringVar(&r.PortalUrl, "portal-url", "", "URL of the service's portal")
 	c.Flags().StringVar(&r.WorkspaceUrl, "workspace-url", "", "URL that opens a workspace, with {id} for its id; without it a model opens at models/ID of the portal")
 	c.Flags().BoolVar(&r.Public, "public", false, "the client has no secret, and uses only PKCE")
@@ -243,7 +243,7 @@ func clientSaveCommand(a *cli.App) *cobra.Command {
 }
 
 func clientDeleteCommand(a *cli.App) *cobra.Command {
-	return ask(a, "delete ID", "Delete a client; nobody can sign in to it anymore", "", cli.ExactArgs(1, "ID"), func(ctx context.Context, p *Client, args []string) error {
+	return ask(a, "delete ID", "Delete a client, which disables sign-in to it", "", cli.ExactArgs(1, "ID"), func(ctx context.Context, p *Client, args []string) error {
 		w, err := p.Settings.DeleteClient(ctx, &portalv1.DeleteClientRequest{Id: args[0]})
 		if err != nil {
 			return err

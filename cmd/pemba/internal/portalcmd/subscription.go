@@ -12,7 +12,7 @@ import (
 )
 
 func SubscriptionCommands(a *cli.App) *cobra.Command {
-	return cli.Group("subscription", "Manage subscriptions and who is included in them", `Name a subscription by its service (modeler, automation, studio, ai, bi) or its id. Name
+	return cli.Group("subscription", "Manage subscriptions and their members", `Name a subscription by its service (modeler, automation, studio, ai, bi) or its id. Name
 people by e-mail address or id, and groups by name or id.`,
 		subscriptionCreateCommand(a), subscriptionLicencesCommand(a), subscriptionListCommand(a), subscriptionUsersCommand(a),
 		subscriptionIncludeCommand(a), subscriptionCreateUserCommand(a), subscriptionRoleCommand(a), subscriptionRemoveCommand(a),
@@ -22,7 +22,7 @@ people by e-mail address or id, and groups by name or id.`,
 func subscriptionCreateCommand(a *cli.App) *cobra.Command {
 	var licences uint32
 	var owner string
-	c := ask(a, "create COMPANY SERVICE", "Sell a service to a company", "Gives the company a service, with a number of licences and a first owner. Only operators can do this.",
+	c := ask(a, "create COMPANY SERVICE", "Create a subscription for a company", "Gives the company a service, with a number of licences and a first owner. Only operators can do this.",
 		cli.ExactArgs(2, "COMPANY SERVICE"), func(ctx context.Context, p *Client, args []string) error {
 			service, err := parseService(args[1])
 			if err != nil {
@@ -80,7 +80,7 @@ func subscriptionUsersCommand(a *cli.App) *cobra.Command {
 	var f paged
 	var search, role string
 	var indirect bool
-	c := ask(a, "users SERVICE", "List who is included", "", cli.ExactArgs(1, "SERVICE"), func(ctx context.Context, p *Client, args []string) error {
+	c := ask(a, "users SERVICE", "List the members of a subscription", "", cli.ExactArgs(1, "SERVICE"), func(ctx context.Context, p *Client, args []string) error {
 		id, err := p.subscription(ctx, args[0])
 		if err != nil {
 			return err
@@ -130,7 +130,7 @@ var subscriptionRoles = []string{"owner", "viewer", "user"}
 func subscriptionIncludeCommand(a *cli.App) *cobra.Command {
 	var role, message string
 	var noMail bool
-	c := ask(a, "include SERVICE WHO...", "Include users or groups of the company", `All of them are included, or none. They are told by mail; without a mail server, the command
+	c := ask(a, "include SERVICE WHO...", "Include users or groups of the company", `The change is atomic. They are notified by mail; without a mail server, the command
 prints the link to send them.`, cli.MinArgs(2, "SERVICE WHO..."),
 		func(ctx context.Context, p *Client, args []string) error {
 			id, err := p.subscription(ctx, args[0])
@@ -159,13 +159,13 @@ prints the link to send them.`, cli.MinArgs(2, "SERVICE WHO..."),
 
 // declareMail declares the flags of a command that tells people by mail what they get.
 func declareMail(c *cobra.Command, message *string, noMail *bool) {
-	c.Flags().StringVar(message, "message", "", "message in the mail that tells them")
+	c.Flags().StringVar(message, "message", "", "message to include in the notification")
 	c.Flags().BoolVar(noMail, "no-mail", false, "send no notifications")
 }
 
 func subscriptionCreateUserCommand(a *cli.App) *cobra.Command {
 	var r portalv1.CreateSubscriptionUserRequest
-	c := ask(a, "create-user SERVICE EMAIL", "Create a company user and include them in the subscription", "Both are done in one transaction. It is for administrators of the company.", cli.ExactArgs(2, "SERVICE EMAIL"),
+	c := ask(a, "create-user SERVICE EMAIL", "Create a company user and include them in the subscription", "Both are done in one transaction. Only company administrators can do this.", cli.ExactArgs(2, "SERVICE EMAIL"),
 		func(ctx context.Context, p *Client, args []string) error {
 			var err error
 			if r.Id, err = p.subscription(ctx, args[0]); err != nil {
@@ -183,7 +183,7 @@ func subscriptionCreateUserCommand(a *cli.App) *cobra.Command {
 	c.Flags().StringVar(&r.JobTitle, "job-title", "", "job title")
 	c.Flags().StringVar(&r.ManagerEmail, "manager", "", "e-mail address of the manager")
 	c.Flags().StringVar(&r.Role, "role", "user", "owner, viewer or user")
-	c.Flags().StringVar(&r.Message, "message", "", "what the invitation says")
+	c.Flags().StringVar(&r.Message, "message", "", "message to include in the invitation")
 	cli.Complete(c, "role", subscriptionRoles...)
 	return c
 }
@@ -198,7 +198,7 @@ func (p *Client) included(ctx context.Context, id, word string) (*portalv1.Membe
 }
 
 func subscriptionRoleCommand(a *cli.App) *cobra.Command {
-	return ask(a, "role SERVICE WHO owner|viewer|user", "Change the role of a user or group that is included", "", cli.ExactArgs(3, "SERVICE WHO owner|viewer|user"),
+	return ask(a, "role SERVICE WHO owner|viewer|user", "Change the role of a subscription member", "", cli.ExactArgs(3, "SERVICE WHO owner|viewer|user"),
 		func(ctx context.Context, p *Client, args []string) error {
 			id, err := p.subscription(ctx, args[0])
 			if err != nil {
@@ -219,7 +219,7 @@ func subscriptionRoleCommand(a *cli.App) *cobra.Command {
 func subscriptionRemoveCommand(a *cli.App) *cobra.Command {
 	var dry, directOnly bool
 	var successor string
-	c := ask(a, "remove SERVICE WHO", "Remove a user or group, with every right in the subscription", `Takes away every right in the subscription, and all roles on its workspaces. Workspaces that
+	c := ask(a, "remove SERVICE WHO", "Remove a user or group and revoke their access", `Revokes all access in the subscription, and all roles on its workspaces. Workspaces that
 would be left without an owner go to you, if you own the subscription, or to the successor.`, cli.ExactArgs(2, "SERVICE WHO"), func(ctx context.Context, p *Client, args []string) error {
 		id, err := p.subscription(ctx, args[0])
 		if err != nil {
@@ -253,7 +253,7 @@ would be left without an owner go to you, if you own the subscription, or to the
 		}
 		return did(p.App, w, "removed %s", args[1])
 	})
-	c.Flags().BoolVar(&dry, "dry-run", false, "only show what would happen")
+	c.Flags().BoolVar(&dry, "dry-run", false, "show the effects without applying them")
 	c.Flags().BoolVar(&directOnly, "direct-only", false, "remove the direct entry of a user who stays included through a group")
 	c.Flags().StringVar(&successor, "successor", "", "new owner of workspaces that would be left without one")
 	return c

@@ -11,7 +11,7 @@ import (
 )
 
 func UserCommands(a *cli.App) *cobra.Command {
-	return cli.Group("user", "Manage the users of the company", "Name a user by e-mail address, by name if no other has it, or by id.",
+	return cli.Group("user", "Manage the users of the company", "Name a user by e-mail address, by name if it is unique, or by id.",
 		userListCommand(a), userShowCommand(a), userCreateCommand(a), userEditCommand(a), userActivateCommand(a), userDeactivateCommand(a), userEraseCommand(a),
 		userInviteCommand(a), userFactorsCommand(a), userImportCommand(a), userExportCommand(a), userByRoleCommand(a), userAccessCommand(a), userSessionsCommand(a))
 }
@@ -22,7 +22,7 @@ type userFilter struct{ search, state, service, role string }
 func (f *userFilter) declare(c *cobra.Command) {
 	c.Flags().StringVar(&f.search, "search", "", "only those whose name, address or job title contains this")
 	c.Flags().StringVar(&f.state, "state", "", "only invited, active or deactivated")
-	c.Flags().StringVar(&f.service, "service", "", "only those of a service")
+	c.Flags().StringVar(&f.service, "service", "", "filter by service")
 	c.Flags().StringVar(&f.role, "role", "", "only administrator, owner or viewer")
 	cli.Complete(c, "state", "invited", "active", "deactivated")
 	cli.Complete(c, "service", serviceWords()...)
@@ -86,7 +86,7 @@ func userListCommand(a *cli.App) *cobra.Command {
 	})
 	f.declare(c)
 	filter.declare(c)
-	c.Flags().StringVar(&order, "order", "name", "name, email, created or seen; a - in front reverses the order")
+	c.Flags().StringVar(&order, "order", "name", "name, email, created or seen; a leading - reverses the order")
 	return c
 }
 
@@ -142,7 +142,7 @@ func userCreateCommand(a *cli.App) *cobra.Command {
 	c.Flags().StringVar(&r.ManagerEmail, "manager", "", "e-mail address of the manager")
 	c.Flags().BoolVar(&r.Inactive, "inactive", false, "create the user deactivated")
 	c.Flags().BoolVar(&r.NoInvitation, "no-invitation", false, "send no link")
-	c.Flags().StringVar(&r.Message, "message", "", "what the invitation says")
+	c.Flags().StringVar(&r.Message, "message", "", "message to include in the invitation")
 	c.Flags().StringSliceVar(&groups, "group", nil, "groups that the user becomes a member of")
 	return c
 }
@@ -151,7 +151,7 @@ func userEditCommand(a *cli.App) *cobra.Command {
 	var email, given, surname, title, manager string
 	var dry bool
 	var successors []string
-	c := onUser(a, "edit", "Change a user", `Changes only what you give. A user who is in a subscription only through a job title, and
+	c := onUser(a, "edit", "Change a user", `Changes only the specified fields. A user who is in a subscription only through a job title, and
 gets another one, loses the roles there; workspaces that only this user owns go to you, if
 you own the subscription, or to a successor.`, nil)
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -169,7 +169,7 @@ you own the subscription, or to a successor.`, nil)
 			}
 		}
 		if !changed {
-			return cli.Usagef("nothing changes: give at least one of --email, --given-name, --surname, --job-title, --manager")
+			return cli.Usagef("nothing to change: specify at least one of --email, --given-name, --surname, --job-title, --manager")
 		}
 		return withPortal(c.Context(), a, func(p *Client) error {
 			var err error
@@ -205,7 +205,7 @@ you own the subscription, or to a successor.`, nil)
 func userByRoleCommand(a *cli.App) *cobra.Command {
 	var f paged
 	var service, search string
-	c := ask(a, "by-role ROLE", "Show who holds a role, where and how", `The roles are administrator, subscription_owner, subscription_viewer, user, workspace_owner,
+	c := ask(a, "by-role ROLE", "List role assignments and their sources", `The roles are administrator, subscription_owner, subscription_viewer, user, workspace_owner,
 editor, developer and contributor.`, cli.ExactArgs(1, "ROLE"), func(ctx context.Context, p *Client, args []string) error {
 		number, err := parseService(service)
 		if err != nil {
@@ -225,7 +225,7 @@ editor, developer and contributor.`, cli.ExactArgs(1, "ROLE"), func(ctx context.
 		return printRows(p.App, []string{"who", "role", "on", "through"}, all)
 	})
 	f.declare(c)
-	c.Flags().StringVar(&service, "service", "", "only of a service")
+	c.Flags().StringVar(&service, "service", "", "filter by service")
 	c.Flags().StringVar(&search, "search", "", "only those whose name or address contains this")
 	cli.Complete(c, "service", serviceWords()...)
 	return c
@@ -271,7 +271,7 @@ func AdminCommands(a *cli.App) *cobra.Command {
 		}
 		return did(p.App, w, "%s is an administrator", word)
 	})
-	remove := onUser(a, "remove", "Make an administrator a plain user", "", func(ctx context.Context, p *Client, id, word string) error {
+	remove := onUser(a, "remove", "Revoke the administrator role", "", func(ctx context.Context, p *Client, id, word string) error {
 		w, err := p.People.RemoveAdministrator(ctx, &portalv1.RemoveAdministratorRequest{UserId: id})
 		if err != nil {
 			return err

@@ -40,7 +40,7 @@ mapped, or left out with --map NAME=.`, cli.ExactArgs(1, "FILE"),
 				return err
 			}
 			if len(file) > portal.MaxImport { // the server would not take the message
-				return cli.Refusedf("%s has %d bytes; at most %d, with %d rows, are imported at once: cut it into several files, each with the header row",
+				return cli.Refusedf("%s has %d bytes; at most %d, with %d rows, are imported at once: split it into several files, each with the header row",
 					cli.DisplayName(args[0]), len(file), portal.MaxImport, portal.MaxImportRows)
 			}
 			if columns {
@@ -55,7 +55,7 @@ mapped, or left out with --map NAME=.`, cli.ExactArgs(1, "FILE"),
 			for _, pair := range maps {
 				from, to, ok := strings.Cut(pair, "=")
 				if !ok {
-					return cli.Usagef("--map %q: it looks like NAME=email", pair)
+					return cli.Usagef("--map %q: must be COLUMN=FIELD, such as NAME=email", pair)
 				}
 				r.Columns[from] = to
 			}
@@ -75,7 +75,7 @@ mapped, or left out with --map NAME=.`, cli.ExactArgs(1, "FILE"),
 	c.Flags().BoolVar(&r.Update, "update", false, "change users who exist; without it their rows fail")
 	c.Flags().BoolVar(&r.Invite, "invite", false, "send activation links to users who are created")
 	c.Flags().StringSliceVar(&successors, "successor", nil, "new owner of workspaces that nobody else owns, when rows deactivate users or change their job titles")
-	c.Flags().StringArrayVar(&maps, "map", nil, "a column of the file and what it holds, such as Mail=email; may be repeated")
+	c.Flags().StringArrayVar(&maps, "map", nil, "column mapping as COLUMN=FIELD, such as Mail=email; may be repeated")
 	c.Flags().BoolVar(&columns, "columns", false, "only show the columns of the file and how each is read")
 	return c
 }
@@ -130,7 +130,7 @@ func (p *Client) leaveOut(ctx context.Context, file []byte, columns map[string]s
 		}
 	}
 	if len(left) > 0 {
-		p.Note("columns left out: %s", strings.Join(left, ", "))
+		p.Note("columns ignored: %s", strings.Join(left, ", "))
 	}
 	return nil
 }
@@ -148,7 +148,7 @@ func (p *Client) printColumns(ctx context.Context, file []byte) error {
 	if err := printRows(p.App, []string{"column", "holds", "such as"}, all); err != nil {
 		return err
 	}
-	p.Note("%s in %s, separated by %q, with the head in line %d", plural.Count(int(read.GetRows()), "row"), read.GetEncoding(), read.GetSeparator(), read.GetHeadLine())
+	p.Note("%s in %s, separated by %q, with the header in line %d", plural.Count(int(read.GetRows()), "row"), read.GetEncoding(), read.GetSeparator(), read.GetHeadLine())
 	return nil
 }
 

@@ -22,7 +22,7 @@ func userActivateCommand(a *cli.App) *cobra.Command {
 func userDeactivateCommand(a *cli.App) *cobra.Command {
 	var dry, withoutOwner bool
 	var successor string
-	c := onUser(a, "deactivate", "Deactivate a user", `The user keeps all roles, but none of them applies anymore, from this moment on. If the user
+	c := onUser(a, "deactivate", "Deactivate a user", `The user keeps all roles, but they stop granting access immediately. If the user
 is the only active administrator, or the only active owner of a subscription or workspace, a
 successor takes over that role. With --without-owner, workspaces may stay without an active
 owner instead.`, func(ctx context.Context, p *Client, id, word string) error {
@@ -46,7 +46,7 @@ owner instead.`, func(ctx context.Context, p *Client, id, word string) error {
 		}
 		return did(p.App, w, "%s is deactivated", word)
 	})
-	c.Flags().BoolVar(&dry, "dry-run", false, "only show what would happen")
+	c.Flags().BoolVar(&dry, "dry-run", false, "show the effects without applying them")
 	c.Flags().StringVar(&successor, "successor", "", "user who takes over the roles that no other active user has")
 	c.Flags().BoolVar(&withoutOwner, "without-owner", false, "let workspaces without a successor stay without an active owner")
 	return c
@@ -105,6 +105,6 @@ func userSessionsCommand(a *cli.App) *cobra.Command {
 		}
 		return p.sessions(r)
 	})
-	c.Flags().StringVar(&end, "end", "", "end the session, or revoke the machine token, with this id; all: all of both")
+	c.Flags().StringVar(&end, "end", "", "end the session, or revoke the machine token, with this id; all: every session and token")
 	return c
 }

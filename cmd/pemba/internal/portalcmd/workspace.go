@@ -13,7 +13,7 @@ import (
 )
 
 func WorkspaceCommands(a *cli.App) *cobra.Command {
-	return cli.Group("workspace", "Manage models and projects, and share them", `Name a workspace by its name, if no other has it, or by its id. Name people by e-mail
+	return cli.Group("workspace", "Manage models and projects, and share them", `Name a workspace by its name, if it is unique, or by its id. Name people by e-mail
 address or id, and groups by name or id.`,
 		workspaceListCommand(a), workspaceMineCommand(a), workspaceCreateCommand(a), workspaceShowCommand(a), workspaceEditCommand(a),
 		workspaceDeleteCommand(a), workspaceAccessCommand(a), workspaceShareCommand(a), workspaceRoleCommand(a), workspaceUnshareCommand(a),
@@ -72,7 +72,7 @@ func workspaceListCommand(a *cli.App) *cobra.Command {
 	f.declare(c)
 	c.Flags().BoolVar(&r.Mine, "mine", false, "only those on which you have a role")
 	c.Flags().BoolVar(&r.OnlyInactiveOwners, "only-inactive-owners", false, "only those without an owner who is active and in the subscription")
-	c.Flags().StringVar(&r.Order, "order", "name", "name, changed or created; a - in front reverses the order")
+	c.Flags().StringVar(&r.Order, "order", "name", "name, changed or created; a leading - reverses the order")
 	return c
 }
 
@@ -105,7 +105,7 @@ func workspaceCreateCommand(a *cli.App) *cobra.Command {
 		}
 		return facts(p.App, made.GetWorkspace(), []string{"workspace"}, made.GetWorkspace().GetId())
 	})
-	c.Flags().StringVar(&description, "description", "", "what it is for")
+	c.Flags().StringVar(&description, "description", "", "description of the workspace")
 	return c
 }
 
@@ -135,7 +135,7 @@ func workspaceEditCommand(a *cli.App) *cobra.Command {
 			r.Description = &description
 		}
 		if r.Name == nil && r.Description == nil {
-			return cli.Usagef("nothing changes: give --name or --description")
+			return cli.Usagef("nothing to change: pass --name or --description")
 		}
 		return withPortal(c.Context(), a, func(p *Client) error {
 			var err error
@@ -156,7 +156,7 @@ func workspaceEditCommand(a *cli.App) *cobra.Command {
 
 func workspaceDeleteCommand(a *cli.App) *cobra.Command {
 	var dry, force bool
-	c := onWorkspace(a, "delete", "Delete a workspace with its diagrams", "Asks you to type the name, unless you give --force.", func(ctx context.Context, p *Client, id, word string) error {
+	c := onWorkspace(a, "delete", "Delete a workspace with its diagrams", "Asks you to type the name, unless you pass --force.", func(ctx context.Context, p *Client, id, word string) error {
 		if dry {
 			r, err := p.Workspaces.PreviewWorkspaceDeletion(ctx, &portalv1.PreviewWorkspaceDeletionRequest{Id: id})
 			if err != nil {
@@ -172,7 +172,7 @@ func workspaceDeleteCommand(a *cli.App) *cobra.Command {
 			name := r.GetWorkspace().GetName()
 			answer, err := prompt(p.App, bufio.NewReader(p.Stdin), fmt.Sprintf("Enter the name of the workspace to delete it (%s): ", name))
 			if err != nil || answer != name {
-				return cli.Usagef("nothing was deleted: the name was not entered (--force asks for none)")
+				return cli.Usagef("nothing was deleted: the name was not entered (--force skips the confirmation)")
 			}
 		}
 		w, err := p.Workspaces.DeleteWorkspace(ctx, &portalv1.DeleteWorkspaceRequest{Id: id})
@@ -181,7 +181,7 @@ func workspaceDeleteCommand(a *cli.App) *cobra.Command {
 		}
 		return did(p.App, w, "deleted %s", word)
 	})
-	c.Flags().BoolVar(&dry, "dry-run", false, "only show what would happen")
+	c.Flags().BoolVar(&dry, "dry-run", false, "show the effects without applying them")
 	c.Flags().BoolVar(&force, "force", false, "do not ask for the name")
 	return c
 }
@@ -216,8 +216,8 @@ func (p *Client) change(ctx context.Context, id string, m *portalv1.Member, role
 func workspaceShareCommand(a *cli.App) *cobra.Command {
 	var message string
 	var noMail, include bool
-	c := ask(a, "share WORKSPACE ROLE WHO...", "Give people or groups of the subscription a role", `The roles of a model are owner, editor and contributor, those of a project owner and
-developer. Either all of them get the role or none. They are told by mail; without a mail
+	c := ask(a, "share WORKSPACE ROLE WHO...", "Grant a role to users or groups of the subscription", `The roles of a model are owner, editor and contributor, those of a project owner and
+developer. The change is atomic. They are notified by mail; without a mail
 server, the command prints the link to send them.`,
 		cli.MinArgs(3, "WORKSPACE ROLE WHO..."), func(ctx context.Context, p *Client, args []string) error {
 			id, err := p.workspace(ctx, args[0])
@@ -261,7 +261,7 @@ subscription that have no active owner. Owners of the subscription may take thos
 themselves.`, cli.MinArgs(2, "SERVICE WHO [WORKSPACE...]"),
 		func(ctx context.Context, p *Client, args []string) error {
 			if without != (len(args) == 2) {
-				return cli.Usagef("name workspaces, or give --without-owner and none")
+				return cli.Usagef("specify either workspaces or --without-owner")
 			}
 			r := &portalv1.SetOwnerRequest{WithoutOwner: without}
 			var err error
@@ -353,7 +353,7 @@ func workspaceUnshareCommand(a *cli.App) *cobra.Command {
 
 func workspaceActivityCommand(a *cli.App) *cobra.Command {
 	var f paged
-	c := onWorkspace(a, "activity", "List what was done on a workspace, newest first", "", func(ctx context.Context, p *Client, id, _ string) error {
+	c := onWorkspace(a, "activity", "List a workspace's activity, newest first", "", func(ctx context.Context, p *Client, id, _ string) error {
 		all, err := pages(p.App, &f, func(page *portalv1.Paging) ([]row, *portalv1.Page, error) {
 			r, err := p.Workspaces.ListWorkspaceActivity(ctx, &portalv1.ListWorkspaceActivityRequest{Id: id, Paging: page})
 			return auditRows(r.GetRecords()), r.GetPage(), err

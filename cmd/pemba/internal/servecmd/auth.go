@@ -15,16 +15,16 @@ import (
 
 func (f *serveFlags) declareAuth(flags *pflag.FlagSet) {
 	flags.StringSliceVar(&f.keys, "grpc-preshared-key", nil, "key that callers send as bearer token, for role admin; ROLE=KEY for another role; may be repeated")
-	flags.BoolVar(&f.unauthenticated, "allow-unauthenticated", false, "serve other than loopback addresses without authentication: every caller has the role admin")
-	flags.StringVar(&f.keyFile, "key-file", "", "file with the hashes of more keys, as pemba key create prints them; read again when it changes")
+	flags.BoolVar(&f.unauthenticated, "allow-unauthenticated", false, "serve non-loopback addresses without authentication: every caller has the role admin")
+	flags.StringVar(&f.keyFile, "key-file", "", "file with the hashes of more keys, as pemba key create prints them; reloaded when it changes")
 	flags.StringVar(&f.oidcIssuer, "oidc-issuer", "", "URL of the issuer whose JWT bearer tokens are accepted")
-	flags.StringSliceVar(&f.oidcAliases, "oidc-issuer-alias", nil, "another value of the claim iss in tokens that --oidc-issuer signs; may be repeated")
+	flags.StringSliceVar(&f.oidcAliases, "oidc-issuer-alias", nil, "additional accepted iss claim in tokens that --oidc-issuer signs; may be repeated")
 	flags.StringVar(&f.oidcAudience, "oidc-audience", "", "audience that tokens of --oidc-issuer must have")
-	flags.StringVar(&f.oidcClaim, "oidc-role-claim", "roles", "claim that has the role")
+	flags.StringVar(&f.oidcClaim, "oidc-role-claim", "roles", "JWT claim that contains the role")
 	flags.StringSliceVar(&f.oidcRoles, "oidc-role", nil, "WORD=ROLE: role for tokens that have this word in the claim; may be repeated")
-	flags.StringVar(&f.tlsCert, "tls-cert", "", "PEM file of the certificate for gRPC and HTTP; read again when it changes")
+	flags.StringVar(&f.tlsCert, "tls-cert", "", "PEM file of the certificate for gRPC and HTTP; reloaded when it changes")
 	flags.StringVar(&f.tlsKey, "tls-key", "", "PEM file of the private key for --tls-cert")
-	flags.StringVar(&f.tlsClientCA, "tls-client-ca", "", "PEM file of the authorities that sign client certificates; clients must then present one, and without keys and an issuer their role is admin")
+	flags.StringVar(&f.tlsClientCA, "tls-client-ca", "", "PEM file of the CAs that sign client certificates; clients must then present one, and without keys and an issuer their role is admin")
 }
 
 // exposure refuses to serve without authentication on an address that others can reach.
@@ -47,14 +47,14 @@ func (f *serveFlags) exposure() []error {
 // unauthenticatedFaults refuses --allow-unauthenticated beside a sign that access should be restricted.
 func (f *serveFlags) unauthenticatedFaults() (faults []error) {
 	if f.authConfig(nil).Enabled() {
-		faults = append(faults, errors.New("--allow-unauthenticated contradicts --grpc-preshared-key, --key-file, --oidc-issuer and --tls-client-ca: give one or the other"))
+		faults = append(faults, errors.New("--allow-unauthenticated cannot be used with --grpc-preshared-key, --key-file, --oidc-issuer and --tls-client-ca"))
 	}
 	if f.portal.on {
-		faults = append(faults, errors.New("--allow-unauthenticated would make every visitor of --portal an operator: give --key-file instead"))
+		faults = append(faults, errors.New("--allow-unauthenticated would make every visitor of --portal an operator: pass --key-file instead"))
 	}
 	for _, name := range []string{"SPICEDB_GRPC_PRESHARED_KEY", "OPENFGA_AUTHN_METHOD", "OPENFGA_AUTHN_PRESHARED_KEYS", "OPENFGA_AUTHN_OIDC_ISSUER"} {
 		if value := os.Getenv(name); value != "" && value != "none" {
-			faults = append(faults, fmt.Errorf("--allow-unauthenticated: %s asks for authentication, but Pemba does not read it: unset it, or give --grpc-preshared-key or --oidc-issuer instead", name))
+			faults = append(faults, fmt.Errorf("--allow-unauthenticated: %s asks for authentication, but Pemba does not read it: unset it, or pass --grpc-preshared-key or --oidc-issuer instead", name))
 		}
 	}
 	return faults
@@ -89,7 +89,7 @@ func (f *serveFlags) authConfig(faults *[]error) server.AuthConfig {
 		word, roleName, _ := strings.Cut(text, "=")
 		role, err := server.ParseRole(roleName)
 		if err != nil || word == "" {
-			fault(fmt.Errorf("--oidc-role %q: it is WORD=ROLE, such as authz-admins=admin", text))
+			fault(fmt.Errorf("--oidc-role %q: must be WORD=ROLE, such as authz-admins=admin", text))
 			continue
 		}
 		c.OIDC.Roles[word] = role

@@ -17,8 +17,8 @@ type authZENFlags struct {
 }
 
 func (f *authZENFlags) declare(flags *pflag.FlagSet) {
-	flags.StringSliceVar(&f.actions, "authzen-action", nil, "ACTION=PERMISSION: permission that an action of AuthZEN stands for, such as GET=read; may be repeated (default: the permission with the action's name)")
-	flags.BoolVar(&f.relations, "authzen-relations", false, "answer AuthZEN's search for actions with relations too, not with permissions alone")
+	flags.StringSliceVar(&f.actions, "authzen-action", nil, "ACTION=PERMISSION: maps an AuthZEN action to a permission, such as GET=read; may be repeated (default: the permission with the action's name)")
+	flags.BoolVar(&f.relations, "authzen-relations", false, "include relations as well as permissions in AuthZEN action search results")
 }
 
 // config understands the flags, and names every fault.
@@ -28,11 +28,11 @@ func (f *authZENFlags) config() (server.AuthZENConfig, []error) {
 	for _, text := range f.actions {
 		at := strings.LastIndexByte(text, '=') // a permission has none
 		if at <= 0 || engine.CheckRelationName(text[at+1:]) != nil {
-			faults = append(faults, fmt.Errorf("--authzen-action %q: it is ACTION=PERMISSION, such as GET=read", text))
+			faults = append(faults, fmt.Errorf("--authzen-action %q: must be ACTION=PERMISSION, such as GET=read", text))
 			continue
 		}
 		if before, twice := c.Actions[text[:at]]; twice {
-			faults = append(faults, fmt.Errorf("--authzen-action %q: the action asks for %s already", text, before))
+			faults = append(faults, fmt.Errorf("--authzen-action %q: the action is already mapped to %s", text, before))
 			continue
 		}
 		c.Actions[text[:at]] = text[at+1:]

@@ -30,11 +30,11 @@ func (f *backupFlags) declare(flags *pflag.FlagSet) {
 	flags.StringVar(&f.to, "backup-to", "", "directory or s3://BUCKET/PREFIX for continuous backup")
 	flags.DurationVar(&f.interval, "backup-interval", 2*time.Second, "how often changes are shipped to --backup-to")
 	flags.DurationVar(&f.fullEvery, "backup-full-every", 24*time.Hour, "time between full backups in --backup-to")
-	flags.DurationVar(&f.retention, "backup-retention", 7*24*time.Hour, "how far back --backup-to can be restored")
-	flags.StringVar(&f.key, "backup-key", "", "file with the key, or its public half, that encrypts everything in --backup-to and the sealed documents in --backup-dir")
+	flags.DurationVar(&f.retention, "backup-retention", 7*24*time.Hour, "point-in-time recovery window of --backup-to")
+	flags.StringVar(&f.key, "backup-key", "", "public or private key file that encrypts everything in --backup-to and the sealed documents in --backup-dir")
 	flags.StringVar(&f.dir, "backup-dir", "", "directory for backups that are made through the API or by its schedule")
 	flags.BoolVar(&f.packing.Compress, "backup-dir-compress", false, "compress the backups that this node writes into --backup-dir")
-	flags.BoolVar(&f.packing.Encrypt, "backup-dir-encrypt", false, "encrypt those backups as a whole to --backup-key")
+	flags.BoolVar(&f.packing.Encrypt, "backup-dir-encrypt", false, "encrypt entire backups in --backup-dir with --backup-key")
 }
 
 // backups checks the backup flags, and names every fault. The configuration of continuous backup
@@ -65,14 +65,14 @@ func (f *serveFlags) backups(log *slog.Logger) (server.Backups, *archive.Config,
 	}
 	atLeast := func(flag string, value, least time.Duration) {
 		if value < least {
-			faults = append(faults, fmt.Errorf("--%s %v: it must be at least %v", flag, value, least))
+			faults = append(faults, fmt.Errorf("--%s %v: must be at least %v", flag, value, least))
 		}
 	}
 	atLeast("backup-interval", c.Interval, minBackupInterval)
 	atLeast("backup-full-every", c.FullEvery, opscmd.MinBackupInterval)
 	atLeast("backup-retention", c.Retention, opscmd.MinBackupInterval)
 	if f.portal.on && f.backup.key == "" {
-		faults = append(faults, errors.New("--backup-to with --portal needs --backup-key FILE, because accounts and signing keys leave the server only encrypted; `pemba backup key` makes one"))
+		faults = append(faults, errors.New("--backup-to with --portal needs --backup-key FILE, because accounts and signing keys leave the server only encrypted; `pemba backup key` creates one"))
 	}
 	return b, c, errors.Join(faults...)
 }

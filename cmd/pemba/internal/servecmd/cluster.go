@@ -47,26 +47,26 @@ type clusterFlags struct {
 func (f *clusterFlags) declare(flags *pflag.FlagSet) {
 	flags.StringVar(&f.raft, "raft-addr", "127.0.0.1:7000", "address on which this node listens for other nodes")
 	flags.StringVar(&f.advertise, "raft-advertise", "", "address at which other nodes reach this node (default: --raft-addr)")
-	flags.IntVar(&f.expect, "bootstrap-expect", 0, "how many new nodes form the cluster together; ignored by a node with data (default: 1 without --join; with --join the node only joins)")
+	flags.IntVar(&f.expect, "bootstrap-expect", 0, "number of nodes that bootstrap the cluster; ignored by a node with data (default: 1 without --join; with --join the node only joins)")
 	flags.StringSliceVar(&f.join, "join", nil, "raft address of another node, or dns:///NAME:PORT for all addresses of a name; may be repeated")
 	flags.BoolVar(&f.nonVoter, "non-voter", false, "run as a non-voting read replica")
 	flags.StringVar(&f.name, "node-name", "", "name of this node in lists and logs (default: the host name)")
 	flags.IntVar(&f.maxVersion, "max-cluster-version", 0, "hold the cluster at this version during an upgrade, so that a rollback stays possible (default: it rises when all members are upgraded)")
-	flags.StringVar(&f.peerCert, "peer-cert", "", "PEM file of the certificate that this node presents to the others; read again when it changes")
+	flags.StringVar(&f.peerCert, "peer-cert", "", "PEM file of the certificate that this node presents to the others; reloaded when it changes")
 	flags.StringVar(&f.peerKey, "peer-key", "", "PEM file of the private key for --peer-cert")
-	flags.StringVar(&f.peerCA, "peer-ca", "", "PEM file of the authorities that sign the nodes' certificates; they must sign nothing else")
+	flags.StringVar(&f.peerCA, "peer-ca", "", "PEM file of the CAs that sign the nodes' certificates; they must sign nothing else")
 	flags.BoolVar(&f.peerInsecure, "peer-insecure", false, "connect nodes without certificates on an address that is not loopback: anyone who reaches it controls the cluster")
-	flags.DurationVar(&f.electionTimeout, "election-timeout", 750*time.Millisecond, "how long the leader can be silent before it is replaced; the same on all nodes")
+	flags.DurationVar(&f.electionTimeout, "election-timeout", 750*time.Millisecond, "time without leader contact before an election starts; must be the same on all nodes")
 	flags.StringVar(&f.minFree, "min-free-disk", "256MiB", "free space below which only deletes are accepted")
 	f.maxStaleness, f.diskStallExit = replica.DefaultMaxStaleness, replica.DefaultDiskStallExit
 	f.maxClockSkew = replica.DefaultMaxClockSkew
-	flags.Var((*durationOrOff)(&f.maxClockSkew), "max-clock-skew", "how far this node's clock may be from the majority's before it refuses requests and leadership; off: trust the clock, also for deleting expired data")
-	flags.Var((*durationOrOff)(&f.maxStaleness), "max-staleness", "how old an answer may be, unless the request names an exact revision; a node with nothing newer waits a moment, then refuses, and is not ready; off: any age")
-	flags.DurationVar(&f.diskStall, "disk-stall-timeout", replica.DefaultDiskStall, "hand over leadership and become not ready when a write to disk takes longer than this")
+	flags.Var((*durationOrOff)(&f.maxClockSkew), "max-clock-skew", "maximum clock skew from the majority, above which the node refuses requests and leadership; off: trust the clock, also for deleting expired data")
+	flags.Var((*durationOrOff)(&f.maxStaleness), "max-staleness", "maximum staleness of reads that name no exact revision; a node that lags further waits briefly, then refuses them and is not ready; off: no limit")
+	flags.DurationVar(&f.diskStall, "disk-stall-timeout", replica.DefaultDiskStall, "transfer leadership and become not ready when a write to disk takes longer than this")
 	flags.Var((*durationOrOff)(&f.diskStallExit), "disk-stall-exit", "exit when a write to disk takes longer than this, unless the node is the only voter; off: never")
-	flags.DurationVar(&f.verifyEvery, "verify-every", 24*time.Hour, "how often the node verifies what it stores, while it serves, at least 1m; 0: only on request (pemba node verify)")
-	flags.StringVar(&f.verifyRate, "verify-rate", "16MiB", "bytes per second that this verification reads, with at most a quarter of a processor; 0: no limit")
-	flags.DurationVar(&f.drain, "drain", 0, "when stopping, how long the node is not ready before it hands over leadership and finishes running calls")
+	flags.DurationVar(&f.verifyEvery, "verify-every", 24*time.Hour, "interval of online data verification, at least 1m; 0: only on request (pemba node verify)")
+	flags.StringVar(&f.verifyRate, "verify-rate", "16MiB", "read rate limit of online verification, in bytes per second; it uses at most 25% of one CPU; 0: no limit")
+	flags.DurationVar(&f.drain, "drain", 0, "at shutdown, how long the node reports not ready before it transfers leadership and finishes in-flight requests")
 }
 
 // durationOrOff is a flag that is a duration above 0, or off, which is negative.
@@ -90,7 +90,7 @@ func (d *durationOrOff) Set(text string) error {
 	}
 	parsed, err := time.ParseDuration(text)
 	if err != nil || parsed < 0 {
-		return errors.New("it is a duration, such as 10s, or off")
+		return errors.New("must be a duration, such as 10s, or off")
 	}
 	*d = durationOrOff(parsed)
 	return nil
@@ -125,43 +125,43 @@ func (f *clusterFlags) faults(inMemory, begun bool) []error {
 	switch {
 	case begun:
 	case f.expect < 0 || f.expect > maxExpect:
-		fault("--bootstrap-expect %d: it is between 1 and %d", f.expect, maxExpect)
+		fault("--bootstrap-expect %d: must be between 1 and %d", f.expect, maxExpect)
 	case f.expect > 1 && len(f.join) == 0:
-		fault("--bootstrap-expect %d: without --join this node finds no others: give it their addresses", f.expect)
+		fault("--bootstrap-expect %d: requires --join with the addresses of the other nodes", f.expect)
 	case f.expect == 1 && len(f.join) > 0:
-		fault("--bootstrap-expect 1 founds a cluster of this node alone, and --join joins one of others: give one of them")
+		fault("--bootstrap-expect 1 creates a single-node cluster and cannot be used with --join")
 	case f.nonVoter && len(f.join) == 0:
-		fault("--non-voter: a read replica founds no cluster: give it the addresses of one with --join")
+		fault("--non-voter: a read replica cannot bootstrap a cluster: pass --join")
 	}
 	if inMemory && (len(f.join) > 0 || f.expect > 1 || f.nonVoter) {
-		fault("--in-memory: a node that forgets what it has acknowledged cannot be one of several: give it a --data-dir")
+		fault("--in-memory: a member of a multi-node cluster requires durable storage: pass --data-dir")
 	}
 	if len(f.name) > maxNodeName || strings.ContainsFunc(f.name, func(r rune) bool { return r < ' ' || r == 0x7f }) {
-		fault("--node-name: it has at most %d bytes and no control characters", maxNodeName)
+		fault("--node-name: must have at most %d bytes and no control characters", maxNodeName)
 	}
 	if f.electionTimeout < minElection || f.electionTimeout > maxElection {
-		fault("--election-timeout %v: it is between %v and %v", f.electionTimeout, minElection, maxElection)
+		fault("--election-timeout %v: must be between %v and %v", f.electionTimeout, minElection, maxElection)
 	}
 	if f.maxClockSkew >= 0 && f.maxClockSkew < time.Second {
-		fault("--max-clock-skew: it must be at least 1s, or off")
+		fault("--max-clock-skew: must be at least 1s, or off")
 	}
 	if f.maxStaleness == 0 {
-		fault("--max-staleness: it must be above 0; off is any age")
+		fault("--max-staleness: must be above 0; off disables the limit")
 	}
 	if f.diskStall <= 0 {
-		fault("--disk-stall-timeout: it must be above 0")
+		fault("--disk-stall-timeout: must be above 0")
 	}
 	if f.diskStallExit >= 0 && f.diskStallExit <= f.diskStall {
-		fault("--disk-stall-exit %v: it must be above --disk-stall-timeout, which is %v; off is never", f.diskStallExit, f.diskStall)
+		fault("--disk-stall-exit %v: must be above --disk-stall-timeout, which is %v; off disables it", f.diskStallExit, f.diskStall)
 	}
 	if f.verifyEvery < 0 || f.verifyEvery > 0 && f.verifyEvery < minVerify {
-		fault("--verify-every %v: it is 0, for never, or at least %v", f.verifyEvery, minVerify)
+		fault("--verify-every %v: must be 0, for never, or at least %v", f.verifyEvery, minVerify)
 	}
 	if err := replica.CheckMaxVersion(f.maxVersion); err != nil && f.maxVersion != 0 {
 		fault("--max-cluster-version %d: %w", f.maxVersion, err)
 	}
 	if f.drain < 0 {
-		fault("--drain %v: it cannot be negative", f.drain)
+		fault("--drain %v: must not be negative", f.drain)
 	}
 	return append(faults, f.addressFaults()...)
 }
@@ -182,7 +182,7 @@ func (f *clusterFlags) addressFaults() []error {
 	fault := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }
 	if f.advertise != "" {
 		if err := server.CheckJoin(f.advertise); err != nil || strings.HasPrefix(f.advertise, "dns:") || anyHost(f.advertise) {
-			fault("--raft-advertise %q: it is one HOST:PORT that the other nodes can reach", f.advertise)
+			fault("--raft-advertise %q: must be one HOST:PORT that the other nodes can reach", f.advertise)
 		}
 	}
 	given := 0
@@ -195,16 +195,16 @@ func (f *clusterFlags) addressFaults() []error {
 	case given > 0 && given < 3:
 		fault("--peer-cert, --peer-key, --peer-ca: TLS between nodes needs all three")
 	case given > 0 && f.peerInsecure:
-		fault("--peer-insecure is for nodes without certificates: leave it out")
+		fault("--peer-insecure cannot be used with peer certificates")
 	}
 	if checkAddr(f.raft) != nil {
 		return faults // it is named elsewhere
 	}
 	if f.advertise == "" && anyHost(f.raft) {
-		fault("--raft-addr %s listens on all addresses: --raft-advertise says by which of them the other nodes reach this one", f.raft)
+		fault("--raft-addr %s listens on all addresses: set --raft-advertise to the address that other nodes should use", f.raft)
 	}
 	if given == 0 && !f.peerInsecure && !(loopback(f.raft) && (f.advertise == "" || loopback(f.advertise))) {
-		fault("--raft-addr %s: anyone who reaches it controls the cluster: give --peer-cert, --peer-key and --peer-ca, or allow it with --peer-insecure", f.raft)
+		fault("--raft-addr %s: anyone who reaches it controls the cluster: pass --peer-cert, --peer-key and --peer-ca, or allow it with --peer-insecure", f.raft)
 	}
 	return faults
 }
@@ -229,14 +229,14 @@ func (f *clusterFlags) settle(c *replica.Config) error {
 	c.Name, c.BuildVersion = f.nodeName(), cli.BuildVersion().Version
 	free, err := cli.ParseSize("min-free-disk", f.minFree)
 	if err != nil || f.minFree == "" {
-		return cli.Usagef("--min-free-disk %q: a size is a number with KiB, MiB or GiB, such as 256MiB", f.minFree)
+		return cli.Usagef("--min-free-disk %q: must be a number with KiB, MiB or GiB, such as 256MiB", f.minFree)
 	}
 	c.Store.MinFree = uint64(max(free, 1)) // 0 would be the store's own default
 	if c.VerifyEvery = f.verifyEvery; c.VerifyEvery == 0 {
 		c.VerifyEvery = -1
 	}
 	if c.VerifyRate, err = cli.ParseSize("verify-rate", f.verifyRate); err != nil || f.verifyRate == "" {
-		return cli.Usagef("--verify-rate %q: a size is a number with KiB, MiB or GiB, such as 16MiB; 0 means no limit", f.verifyRate)
+		return cli.Usagef("--verify-rate %q: must be a number with KiB, MiB or GiB, such as 16MiB; 0 means no limit", f.verifyRate)
 	}
 	return nil
 }
@@ -296,7 +296,7 @@ func (n *daemon) bootstrapLater(ctx context.Context, f first) {
 		switch {
 		case errors.Is(err, errNotYet):
 		case err != nil && ctx.Err() == nil:
-			n.log.Error("--bootstrap failed, and may have been done in part", "error", err)
+			n.log.Error("--bootstrap failed, and may have been partially applied", "error", err)
 			return
 		default:
 			n.log.Info("--bootstrap: the store has a schema", "written_by_this_node", written)
@@ -313,7 +313,7 @@ func (n *daemon) bootstrapLater(ctx context.Context, f first) {
 // bootstrapEvery is how often a node looks whether its cluster is there.
 const bootstrapEvery = 200 * time.Millisecond
 
-var errNotYet = errors.New("this node does not serve yet, or another one leads")
+var errNotYet = errors.New("this node is not serving yet, or is not the leader")
 
 // bootstrapNow is one look.
 func (n *daemon) bootstrapNow(ctx context.Context, f first) (bool, error) {

@@ -180,7 +180,7 @@ func (n *daemon) run(ctx context.Context, first func(code string) error) error {
 		case err := <-n.failed:
 			return err
 		case <-n.replica.Failed():
-			return fmt.Errorf("the node cannot go on: %w", n.replica.Serving())
+			return fmt.Errorf("the node cannot continue: %w", n.replica.Serving())
 		}
 	}
 }
@@ -189,7 +189,7 @@ func (n *daemon) run(ctx context.Context, first func(code string) error) error {
 func (n *daemon) leave() error {
 	n.server.Retire()
 	if n.drain > 0 {
-		n.log.Info("shutting down: not ready any more", "for", n.drain.String())
+		n.log.Info("shutting down: reporting not ready", "for", n.drain.String())
 		select {
 		case <-time.After(n.drain):
 		case err := <-n.failed:
@@ -200,7 +200,7 @@ func (n *daemon) leave() error {
 	ctx, cancel := context.WithTimeout(context.Background(), n.grace)
 	defer cancel()
 	if err := n.replica.Drain(ctx); err != nil {
-		n.log.Warn("leadership was not handed over; the others elect a new leader", "error", err)
+		n.log.Warn("leadership transfer failed; the other members will elect a new leader", "error", err)
 	}
 	return nil
 }
@@ -239,7 +239,7 @@ func (n *daemon) stop() error {
 	}
 	if n.decisions != nil {
 		if err := n.decisions.Close(); err != nil {
-			n.log.Warn("some decisions were not written down", "error", err)
+			n.log.Warn("some decisions were not logged", "error", err)
 		}
 	}
 	if n.shipper != nil {
@@ -297,7 +297,7 @@ func within(d time.Duration, late func(), f func() error) error {
 func (n *daemon) abandon() {
 	stacks := make([]byte, 4<<20)
 	stacks = stacks[:runtime.Stack(stacks, true)]
-	n.log.Error("the node did not close in time; the process ends without it, and nothing is lost", "within", closeTime.String(), "goroutines", string(stacks))
+	n.log.Error("timed out closing the node; exiting anyway, without data loss", "within", closeTime.String(), "goroutines", string(stacks))
 	os.Exit(cli.ExitFailure)
 }
 

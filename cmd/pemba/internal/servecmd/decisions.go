@@ -48,16 +48,16 @@ func (f *decisionFlags) declare(flags *pflag.FlagSet) {
 func (f *decisionFlags) faults(collector string) []error {
 	var faults []error
 	if f.to == "" && (f.denied || f.sample != 1 || f.paths || len(f.hide) > 0 || f.keyFile != "") {
-		faults = append(faults, errors.New("--decision-log-… say how decisions are written down: give --decision-log too, or leave them out"))
+		faults = append(faults, errors.New("the --decision-log-… flags require --decision-log"))
 	}
 	if !(f.sample > 0 && f.sample <= 1) {
-		faults = append(faults, fmt.Errorf("--decision-log-sample %v: it is above 0 and at most 1", f.sample))
+		faults = append(faults, fmt.Errorf("--decision-log-sample %v: must be above 0 and at most 1", f.sample))
 	}
 	if f.to == toOTLP && collector == "" {
-		faults = append(faults, errors.New("--decision-log otlp: --otlp-endpoint says which collector takes them"))
+		faults = append(faults, errors.New("--decision-log otlp: requires --otlp-endpoint"))
 	}
 	if (len(f.hide) > 0) != (f.keyFile != "") {
-		faults = append(faults, errors.New("--decision-log-hide and --decision-log-key need each other: with a hash that everybody can compute, ids can be guessed"))
+		faults = append(faults, errors.New("--decision-log-hide and --decision-log-key must be used together: with an unkeyed hash, ids can be guessed"))
 	}
 	return faults
 }

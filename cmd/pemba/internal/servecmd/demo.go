@@ -43,12 +43,12 @@ addresses, three accounts with passwords for this run, and what to try.`,
 		},
 	}
 	c.Flags().StringVar(&f.grpcAddr, "grpc-addr", "127.0.0.1:50051", "gRPC listen address")
-	c.Flags().StringVar(&f.httpAddr, "http-addr", "127.0.0.1:8080", "address of the console and of HTTP")
+	c.Flags().StringVar(&f.httpAddr, "http-addr", "127.0.0.1:8080", "HTTP and console listen address")
 	c.Flags().StringVar(&f.metricsAddr, "metrics-addr", "127.0.0.1:9090", "metrics listen address")
 	c.Flags().StringVar(&f.modelerAddr, "modeler-addr", "127.0.0.1:8090", "address of Modeler Services")
-	c.Flags().IntVar(&f.size.users, "users", 200, "users of the company, at least 20")
-	c.Flags().IntVar(&f.size.models, "models", 60, "models, at least 2")
-	c.Flags().IntVar(&f.size.diagrams, "diagrams", 400, "diagrams in the models")
+	c.Flags().IntVar(&f.size.users, "users", 200, "number of users, at least 20")
+	c.Flags().IntVar(&f.size.models, "models", 60, "number of models, at least 2")
+	c.Flags().IntVar(&f.size.diagrams, "diagrams", 400, "number of diagrams")
 	c.Flags().BoolVar(&f.history, "history", true, "give the company six weeks of sign-ins and changes; with --history=false it is new, and starts faster")
 	return withoutClientFlags(c)
 }
@@ -75,7 +75,7 @@ const (
 // runDemo serves until ctx ends.
 func runDemo(ctx context.Context, a *cli.App, f *demoFlags) (err error) {
 	if f.size.users < 20 || f.size.models < 2 || f.size.diagrams < 0 {
-		return cli.Usagef("a company has at least 20 users and 2 models")
+		return cli.Usagef("a company must have at least 20 users and 2 models")
 	}
 	log := cli.NewLogger(a.Stderr, "error", "auto")
 	var serve serveFlags
@@ -117,7 +117,7 @@ func runDemo(ctx context.Context, a *cli.App, f *demoFlags) (err error) {
 	if d.modelerAddr, err = freeAddr(f.modelerAddr); err != nil {
 		return fmt.Errorf("--modeler-addr %s: %w", f.modelerAddr, err)
 	}
-	a.Note("making a company …")
+	a.Note("creating a company …")
 	filling, cancel := context.WithTimeout(ctx, demoFill+time.Duration(f.size.users)*demoFillUser)
 	defer cancel()
 	var code string
@@ -129,7 +129,7 @@ func runDemo(ctx context.Context, a *cli.App, f *demoFlags) (err error) {
 		return errors.New("the portal did not start")
 	}
 	if err := d.fill(filling, code); err != nil {
-		return fmt.Errorf("making the company: %w", err)
+		return fmt.Errorf("creating the company: %w", err)
 	}
 	modeler, err := d.startModeler(ctx, n.url(n.http), serviceKey)
 	if err != nil {
@@ -200,7 +200,7 @@ func (d *demo) startModeler(ctx context.Context, publicURL, key string) (stop fu
 	}()
 	stop = func() error {
 		if err := <-ended; err != nil && ctx.Err() == nil {
-			return fmt.Errorf("the process of Modeler Services: %w", err)
+			return fmt.Errorf("Modeler Services process: %w", err)
 		}
 		return nil
 	}
@@ -208,7 +208,7 @@ func (d *demo) startModeler(ctx context.Context, publicURL, key string) (stop fu
 	case <-serves:
 		return stop, nil
 	case err := <-ended:
-		return nil, fmt.Errorf("the process of Modeler Services ended before it served: %w", errors.Join(err, ctx.Err()))
+		return nil, fmt.Errorf("Modeler Services exited during startup: %w", errors.Join(err, ctx.Err()))
 	}
 }
 
@@ -244,14 +244,14 @@ Accounts of this run
   editor               %-34s %s
   operator's API key   %s
 
-A tour of two minutes
+A two-minute tour
   1. Sign in to the console as the administrator: Home says what needs attention.
   2. People: search for “claims”, open a user, and see what they may do and why.
   3. Modeler → “%s” → Share: make somebody contributor, and see what it replaces.
   4. In another browser open Modeler Services as the editor: open “%s”, check out its
      first diagram, draw a step, save.
   5. Back in the console make the editor a contributor. In the other browser change and
-     save again: refused, at once, with the reason and who can give the right back.
+     save again: refused, at once, with the reason and who can restore access.
   6. Audit log: who did what, from where, and which relationships allowed it.
   7. Check, in the workbench: model:%s, edit, user:%s.
 

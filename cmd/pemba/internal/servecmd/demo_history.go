@@ -36,7 +36,7 @@ func (d *demo) travel(ctx context.Context, ago time.Duration) {
 
 // live plays the weeks from the founding of the company until now.
 func (d *demo) live(ctx context.Context) error {
-	d.Note("playing six weeks of its history (--history=false leaves that out) …")
+	d.Note("generating six weeks of history (--history=false skips this) …")
 	p := portalcmd.NewClient(d.App, d.conn)
 	if err := d.onboard(ctx, p); err != nil {
 		return err

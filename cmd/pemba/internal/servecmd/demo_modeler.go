@@ -43,10 +43,10 @@ check, and ` + modelerSecretEnv + ` the secret of the client.`,
 		RunE: func(c *cobra.Command, _ []string) error { return demoModeler(c.Context(), a, &f) },
 	}
 	c.Flags().StringVar(&f.addr, "addr", "127.0.0.1:8090", "address to listen on")
-	c.Flags().StringVar(&f.url, "url", "", "where browsers reach it (default: http:// and the address)")
+	c.Flags().StringVar(&f.url, "url", "", "public URL (default: http:// and the address)")
 	c.Flags().StringVar(&f.issuer, "issuer", "http://127.0.0.1:8080/oidc", "issuer of the identity provider")
 	c.Flags().StringVar(&f.clientID, "client-id", "", "id of the client")
-	c.Flags().StringVar(&f.portal, "portal-url", "http://127.0.0.1:8080/console/", "where the Customer Portal is, for a link")
+	c.Flags().StringVar(&f.portal, "portal-url", "http://127.0.0.1:8080/console/", "URL of the Customer Portal, for links")
 	return c
 }
 
@@ -56,7 +56,7 @@ func demoModeler(ctx context.Context, a *cli.App, f *modelerFlags) (err error) {
 		return err
 	}
 	if t.Dir != "" {
-		return cli.Usagef("demo-modeler asks a server: give --endpoint HOST:PORT")
+		return cli.Usagef("demo-modeler requires a server: pass --endpoint HOST:PORT")
 	}
 	t.Token = "" // it shows its key, and the tokens of people
 	conn, err := cli.Dial(t.Access)

@@ -86,13 +86,13 @@ type settings struct {
 func (f *serveFlags) declare(flags *pflag.FlagSet) {
 	flags.StringVar(&f.config, configFlag, "", "YAML file with settings")
 	flags.BoolVar(&f.inMemory, "in-memory", false, "keep everything in memory and nothing on disk; --data-dir is ignored")
-	flags.StringArrayVar(&f.bootstrap, "bootstrap", nil, "validation file, OpenFGA store file, schema (.zed) or relationships (.txt) that a new store begins with; may be repeated")
+	flags.StringArrayVar(&f.bootstrap, "bootstrap", nil, "validation file, OpenFGA store file, schema (.zed) or relationships (.txt) to load into a new store; may be repeated")
 	flags.BoolVar(&f.updateSchema, "bootstrap-update-schema", false, "at every start, replace the stored schema by that of --bootstrap; relationships are loaded at the first start only")
 	flags.StringVar(&f.grpcAddr, "grpc-addr", "127.0.0.1:50051", "gRPC listen address")
 	flags.StringVar(&f.httpAddr, "http-addr", "127.0.0.1:8080", "address of the JSON gateway, AuthZEN and health")
-	flags.StringVar(&f.metricsAddr, "metrics-addr", "127.0.0.1:9090", "address of Prometheus metrics and pprof, which need no key")
+	flags.StringVar(&f.metricsAddr, "metrics-addr", "127.0.0.1:9090", "address of Prometheus metrics and pprof, which are unauthenticated")
 	f.backup.declare(flags)
-	flags.StringVar(&f.public, "public-url", "", "URL at which clients reach HTTP (default: --http-addr)")
+	flags.StringVar(&f.public, "public-url", "", "external URL of the HTTP server (default: --http-addr)")
 	flags.StringSliceVar(&f.origins, "cors-origin", nil, "origin whose pages may call the JSON gateway and AuthZEN from a browser, with a token, such as https://app.example.com; * is any; may be repeated")
 	f.authZEN.declare(flags)
 	f.openFGA.declare(flags)
@@ -116,7 +116,7 @@ func (f *serveFlags) settings(ctx context.Context, log *slog.Logger) (*settings,
 	var faults []error
 	fault := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }
 	if !f.inMemory && f.dataDir == "" {
-		fault("no store is named: give --data-dir DIR, or --in-memory to keep nothing")
+		fault("no store specified: pass --data-dir DIR, or --in-memory for a temporary store")
 	}
 	for _, addr := range []struct{ flag, value string }{
 		{"grpc-addr", f.grpcAddr}, {"http-addr", f.httpAddr}, {"metrics-addr", f.metricsAddr}, {"raft-addr", f.cluster.raft},
@@ -161,7 +161,7 @@ func (f *serveFlags) settings(ctx context.Context, log *slog.Logger) (*settings,
 		s.replica.Dir = ""
 	}
 	if s.replica.MaxLogBytes, err = cli.ParseSize("max-log-size", f.maxLog); err != nil || f.maxLog == "" || s.replica.MaxLogBytes < 1<<20 {
-		fault("--max-log-size %q: it is a size of at least 1MiB, such as 128MiB", f.maxLog)
+		fault("--max-log-size %q: must be a size of at least 1MiB, such as 128MiB", f.maxLog)
 	}
 	if err := f.cluster.settle(&s.replica); err != nil {
 		faults = append(faults, err)
@@ -214,7 +214,7 @@ func (f *serveFlags) originFaults() []error {
 			faults = append(faults, fmt.Errorf("--cors-origin %q: %w", origin, err))
 		}
 		if origin == server.AnyOrigin && !f.authConfig(nil).Enabled() {
-			faults = append(faults, errors.New("--cors-origin *: without keys, an issuer or client certificates every page that a browser on this machine opens could do everything here; name the origins"))
+			faults = append(faults, errors.New("--cors-origin *: without keys, an issuer or client certificates any web page opened on this machine would have full access; list the allowed origins"))
 		}
 	}
 	return faults
@@ -223,10 +223,10 @@ func (f *serveFlags) originFaults() []error {
 func checkAddr(addr string) error {
 	_, port, err := net.SplitHostPort(addr)
 	if err != nil {
-		return errors.New("an address is HOST:PORT, such as 127.0.0.1:50051")
+		return errors.New("the address must be HOST:PORT, such as 127.0.0.1:50051")
 	}
 	if n, err := strconv.Atoi(port); err != nil || n < 0 || n > 65535 {
-		return errors.New("the port is a number from 0 to 65535; 0 takes a free one")
+		return errors.New("the port must be a number from 0 to 65535; 0 selects a free port")
 	}
 	return nil
 }
@@ -235,7 +235,7 @@ func checkAddr(addr string) error {
 func (f *serveFlags) warnings() []string {
 	var warnings []string
 	if f.tlsCert == "" && (!loopback(f.grpcAddr) || !loopback(f.httpAddr)) {
-		warnings = append(warnings, "without --tls-cert and --tls-key, keys and answers cross the network in plain text")
+		warnings = append(warnings, "without --tls-cert and --tls-key, keys and responses cross the network in plain text")
 	}
 	if f.unauthenticated {
 		warnings = append(warnings, "--allow-unauthenticated: anyone who reaches --grpc-addr or --http-addr can read and change everything")
@@ -244,20 +244,20 @@ func (f *serveFlags) warnings() []string {
 		warnings = append(warnings, "--peer-insecure: anyone who reaches --raft-addr controls the cluster; let only nodes reach it")
 	}
 	if f.cluster.lonely() && !f.inMemory && !replica.Begun(f.dataDir) {
-		warnings = append(warnings, "the data directory is empty and --join names no other node: this node founds a cluster of its own. Should it belong to another, stop it, move its data directory aside, and start it with --join; --bootstrap-expect 1 says that it is meant")
+		warnings = append(warnings, "the data directory is empty and --join names no other node: this node bootstraps a new cluster. To join an existing one, stop it, move its data directory aside, and start it with --join; --bootstrap-expect 1 suppresses this warning")
 	}
 	if f.portal.rawWrites {
-		warnings = append(warnings, "--portal-raw-writes: what is written past the portal is in no audit log; serve without it when the repair is done")
+		warnings = append(warnings, "--portal-raw-writes: writes that bypass the portal are not audited; remove the flag after the repair")
 	}
 	if f.backup.key != "" && f.backup.dir == "" && f.backup.to == "" {
 		warnings = append(warnings, "--backup-key has no effect without --backup-to or --backup-dir")
 	}
 	if !loopback(f.metricsAddr) {
-		warnings = append(warnings, "metrics and profiles ask for no key: let only operators reach --metrics-addr")
+		warnings = append(warnings, "metrics and profiles are unauthenticated: restrict access to --metrics-addr")
 	}
 	for _, key := range f.keys {
 		if server.GuessableKey(key) {
-			warnings = append(warnings, "a preshared key is short enough to be guessed; `pemba key create` makes better ones")
+			warnings = append(warnings, "a preshared key is short enough to be guessed; `pemba key create` generates strong keys")
 			break
 		}
 	}

@@ -41,9 +41,9 @@ func declareRequestLimits(flags *pflag.FlagSet, l *server.Limits, e *engine.Limi
 func requestLimitFaults(l *server.Limits, e *engine.Limits) (faults []error) {
 	for _, f := range requestLimits(l, e) {
 		if f.value == &l.PageLimit && *f.value < minPageSize {
-			faults = append(faults, fmt.Errorf("--%s: it must be at least %d", f.name, minPageSize))
+			faults = append(faults, fmt.Errorf("--%s: must be at least %d", f.name, minPageSize))
 		} else if *f.value <= 0 {
-			faults = append(faults, fmt.Errorf("--%s: it must be above 0", f.name))
+			faults = append(faults, fmt.Errorf("--%s: must be above 0", f.name))
 		}
 	}
 	return faults
@@ -52,7 +52,7 @@ func requestLimitFaults(l *server.Limits, e *engine.Limits) (faults []error) {
 func (f *serveFlags) declareLimits(flags *pflag.FlagSet) {
 	declareRequestLimits(flags, &f.limits, &f.engine)
 	flags.IntVar(&f.engine.Candidates, "max-lookup-candidates", 1_000_000, "maximum results of an unpaginated lookup; paginated lookups have no limit")
-	flags.IntVar(&f.maxImport, "max-import-relationships", 0, "relationships in one import stream, which is then one transaction (default: any number; more than 250,000 are several transactions)")
+	flags.IntVar(&f.maxImport, "max-import-relationships", 0, "maximum relationships per import stream, which is then atomic (default: no limit; more than 250,000 use several transactions)")
 	flags.IntVar(&f.limits.Message, "max-message-bytes", 4<<20, "maximum size of a request message, in bytes")
 	flags.IntVar(&f.limits.Calls, "max-calls", 4_096, "maximum concurrent unary requests")
 	flags.IntVar(&f.limits.Streams, "max-streams", 1_024, "maximum concurrent lookups, reads, exports and imports")
@@ -60,13 +60,13 @@ func (f *serveFlags) declareLimits(flags *pflag.FlagSet) {
 	flags.IntVar(&f.limits.ConnectionStreams, "max-connection-streams", 10_000, "maximum concurrent requests per gRPC connection; further requests wait")
 	flags.DurationVar(&f.limits.Timeout, "request-timeout", time.Minute, "timeout of unary requests")
 	flags.DurationVar(&f.limits.StreamTimeout, "stream-timeout", 15*time.Minute, "timeout of streams other than watches")
-	flags.DurationVar(&f.limits.SlowReader, "stream-idle-timeout", 30*time.Second, "how long a stream waits for its caller to read or to send")
-	flags.DurationVar(&f.limits.ConnectionAge, "max-connection-age", 0, "age of a connection at which its client is asked to connect again (default: never)")
-	flags.StringVar(&f.memory, "memory-limit", "", "memory near which calls are refused, such as 4GiB; 0 is no limit (default: nine tenths of the memory there is)")
-	flags.StringVar(&f.maxLog, "max-log-size", "128MiB", "size of the entries in the raft log; a member that lags by more than half of it is sent all data")
+	flags.DurationVar(&f.limits.SlowReader, "stream-idle-timeout", 30*time.Second, "timeout of a stream whose client neither reads nor sends")
+	flags.DurationVar(&f.limits.ConnectionAge, "max-connection-age", 0, "maximum connection age, after which the client is asked to reconnect (default: no limit)")
+	flags.StringVar(&f.memory, "memory-limit", "", "memory limit, such as 4GiB, near which requests are refused; 0 is no limit (default: 90% of available memory)")
+	flags.StringVar(&f.maxLog, "max-log-size", "128MiB", "maximum size of the Raft log; a member that lags by more than half of it receives a snapshot")
 	flags.DurationVar(&f.maxTokenWait, "max-token-wait", 5*time.Second, "how long a read waits for the revision of its token")
-	flags.StringVar(&f.mismatch, "mismatch-zed-token-behavior", "full-consistency", "what a token of another history means to at_least_as_fresh: full-consistency, min-latency or error")
-	flags.DurationVar(&f.grace, "shutdown-grace-period", 30*time.Second, "when stopping, how long to wait for running calls")
+	flags.StringVar(&f.mismatch, "mismatch-zed-token-behavior", "full-consistency", "how at_least_as_fresh handles a token from another history: full-consistency, min-latency or error")
+	flags.DurationVar(&f.grace, "shutdown-grace-period", 30*time.Second, "how long to wait for in-flight requests at shutdown")
 }
 
 // positive names the limits that are not above 0.
@@ -85,14 +85,14 @@ func (f *serveFlags) positive() error {
 		{"shutdown-grace-period", int64(f.grace)}, {"retention", int64(f.retention)},
 	} {
 		if n.value <= 0 {
-			faults = append(faults, fmt.Errorf("--%s: it must be above 0", n.flag))
+			faults = append(faults, fmt.Errorf("--%s: must be above 0", n.flag))
 		}
 	}
 	if f.maxImport < 0 {
-		faults = append(faults, errors.New("--max-import-relationships: it must not be negative"))
+		faults = append(faults, errors.New("--max-import-relationships: must not be negative"))
 	}
 	if f.limits.ConnectionAge < 0 {
-		faults = append(faults, errors.New("--max-connection-age: it must not be negative"))
+		faults = append(faults, errors.New("--max-connection-age: must not be negative"))
 	}
 	return errors.Join(faults...)
 }

@@ -14,12 +14,12 @@ import (
 )
 
 func (f *serveFlags) declareObservation(flags *pflag.FlagSet) {
-	flags.StringVar(&f.otlpEndpoint, "otlp-endpoint", "", "host:port of an OpenTelemetry collector (OTLP over gRPC); without one there are no traces. OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES set the name and attributes of the service")
+	flags.StringVar(&f.otlpEndpoint, "otlp-endpoint", "", "host:port of an OpenTelemetry collector (OTLP over gRPC); required for tracing. OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES set the name and attributes of the service")
 	flags.BoolVar(&f.otlpInsecure, "otlp-insecure", false, "connect to the collector without TLS")
 	flags.Float64Var(&f.traceRatio, "trace-ratio", 0.01, "sampling ratio of traces that start on this node, 0 to 1")
 	flags.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
 	flags.StringVar(&f.logFormat, "log-format", "auto", "text, json, or auto: text on a terminal")
-	flags.DurationVar(&f.limits.Slow, "slow-request", 500*time.Millisecond, "log calls that take longer, checks with their trace")
+	flags.DurationVar(&f.limits.Slow, "slow-request", 500*time.Millisecond, "log requests slower than this; checks include their trace")
 }
 
 // tracing returns nil without an endpoint. instance is the id of the node.
@@ -35,7 +35,7 @@ func (f *serveFlags) tracing(ctx context.Context, instance string) (*server.Trac
 func (f *serveFlags) checkObservation() []error {
 	var faults []error
 	if f.traceRatio < 0 || f.traceRatio > 1 {
-		faults = append(faults, fmt.Errorf("--trace-ratio %v: it is between 0 and 1", f.traceRatio))
+		faults = append(faults, fmt.Errorf("--trace-ratio %v: must be between 0 and 1", f.traceRatio))
 	}
 	return append(faults, checkLevel(f.logLevel), checkLogFormat(f.logFormat))
 }

@@ -47,7 +47,7 @@ func (f *openFGAFlags) declareLimits(flags *pflag.FlagSet) {
 func (f *openFGAFlags) config() (c server.OpenFGAConfig, faults []error) {
 	for _, l := range f.limitFlags() {
 		if *l.value <= 0 {
-			faults = append(faults, fmt.Errorf("--%s: it must be above 0", l.name))
+			faults = append(faults, fmt.Errorf("--%s: must be above 0", l.name))
 		}
 	}
 	return server.OpenFGAConfig{Off: !f.on, Limits: f.limits}, faults

@@ -33,13 +33,13 @@ func (f *portalFlags) declare(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.on, "portal", false, "serve the Customer Portal: its definitions become part of the schema, and only it writes their relationships")
 	flags.BoolVar(&f.rawWrites, "portal-raw-writes", false, "with --portal: the other APIs may write the portal's relationships and documents too, bypassing its rules and its audit log")
 	flags.StringSliceVar(&f.trustedProxies, "trusted-proxies", nil, "addresses or networks of proxies whose X-Forwarded-For header is trusted, such as 10.0.0.0/8; may be repeated")
-	flags.StringVar(&f.dnsServer, "dns-server", "", "HOST:PORT of the DNS server for the records with which companies prove their domains (default: the servers that this machine uses)")
+	flags.StringVar(&f.dnsServer, "dns-server", "", "HOST:PORT of the DNS server for domain verification (default: the system's resolvers)")
 	flags.StringVar(&f.smtpAddr, "smtp-addr", "", "HOST:PORT of the mail server that sends one-time links; without it they are written to the log")
-	flags.StringVar(&f.smtpFrom, "smtp-from", "", "sender address of these mails")
+	flags.StringVar(&f.smtpFrom, "smtp-from", "", "sender address of outgoing mail")
 	flags.StringVar(&f.smtpUser, "smtp-user", "", "user name for the mail server, if it requires one")
 	flags.StringVar(&f.smtpPasswordFile, "smtp-password-file", "", "file with the password of --smtp-user")
 	flags.StringVar(&f.smtpTLS, "smtp-tls", string(mail.StartTLS), "starttls, tls, or none for a mail server on this machine")
-	flags.StringVar(&f.smtpName, "smtp-name", "", "host name that this server gives to the mail server, with its domain (default: the host name, or the domain of --smtp-from)")
+	flags.StringVar(&f.smtpName, "smtp-name", "", "fully qualified host name for SMTP EHLO (default: the host name, or the domain of --smtp-from)")
 	flags.StringVar(&f.smtpTokenURL, "smtp-token-url", "", "URL that issues OAuth tokens for --smtp-user, which replace the password (XOAUTH2)")
 	flags.StringVar(&f.smtpClient, "smtp-client-id", "", "client id for --smtp-token-url")
 	flags.StringVar(&f.smtpClientSecretFile, "smtp-client-secret-file", "", "file with the secret of --smtp-client-id")
@@ -51,10 +51,10 @@ func (f *portalFlags) declare(flags *pflag.FlagSet) {
 func (f *portalFlags) faults() []error {
 	var faults []error
 	if f.rawWrites && !f.on {
-		faults = append(faults, errors.New("--portal-raw-writes is about what the portal keeps: give --portal, or leave it out"))
+		faults = append(faults, errors.New("--portal-raw-writes requires --portal"))
 	}
 	if f.smtpAddr != "" && !f.on {
-		faults = append(faults, errors.New("--smtp-addr is about mails of the portal: give --portal, or leave it out"))
+		faults = append(faults, errors.New("--smtp-addr requires --portal"))
 	}
 	if f.smtpAddr == "" && (f.smtpFrom != "" || f.smtpUser != "" || f.smtpPasswordFile != "" || f.smtpName != "" || f.smtpTokenURL != "") {
 		faults = append(faults, errors.New("--smtp-from, --smtp-user, --smtp-password-file, --smtp-name and --smtp-token-url need --smtp-addr"))
@@ -63,14 +63,14 @@ func (f *portalFlags) faults() []error {
 		faults = append(faults, errors.New("--smtp-client-id, --smtp-client-secret-file, --smtp-refresh-token-file and --smtp-scope need --smtp-token-url"))
 	}
 	if f.smtpTokenURL != "" && f.smtpPasswordFile != "" {
-		faults = append(faults, errors.New("--smtp-token-url and --smtp-password-file exclude each other: give one"))
+		faults = append(faults, errors.New("--smtp-token-url and --smtp-password-file are mutually exclusive"))
 	}
 	if f.dnsServer != "" {
 		if !f.on {
-			faults = append(faults, errors.New("--dns-server is about domains of the portal: give --portal, or leave it out"))
+			faults = append(faults, errors.New("--dns-server requires --portal"))
 		}
 		if host, port, err := net.SplitHostPort(f.dnsServer); err != nil || host == "" || port == "" {
-			faults = append(faults, fmt.Errorf("--dns-server %q: it is HOST:PORT, such as 10.0.0.2:53", f.dnsServer))
+			faults = append(faults, fmt.Errorf("--dns-server %q: must be HOST:PORT, such as 10.0.0.2:53", f.dnsServer))
 		}
 	}
 	return faults
@@ -98,7 +98,7 @@ func (f *portalFlags) proxies() ([]netip.Prefix, error) {
 			}
 		}
 		if err != nil {
-			return nil, fmt.Errorf("--trusted-proxies %q: it is an address or a network, such as 10.0.0.0/8", text)
+			return nil, fmt.Errorf("--trusted-proxies %q: must be an address or a network, such as 10.0.0.0/8", text)
 		}
 		out = append(out, p)
 	}
@@ -168,8 +168,8 @@ func (n *daemon) openPortal(f *serveFlags, s *settings) error {
 // have no terminal.
 func printFirstRun(a *cli.App, url, code string) error {
 	return a.One([]string{"first_run", "code"}, cli.Item{
-		Text: fmt.Sprintf("there is no company yet: make the first at\n  %s\nwith the one-time code of this node, or of another\n  %s\n"+
-			"or from the command line, where a key of the role admin is asked for if the server has keys:\n"+
+		Text: fmt.Sprintf("there is no company yet: create the first at\n  %s\nwith the one-time code of this node, or of another\n  %s\n"+
+			"or from the command line, with an admin key if the server has keys:\n"+
 			"  pemba company create NAME --admin EMAIL --given-name NAME", url, code),
 		Cells: []string{url, code},
 		Value: map[string]string{"first_run": url, "code": code},

@@ -19,12 +19,12 @@ func Command(a *cli.App) *cobra.Command {
 		Use:   "serve",
 		Short: "Run a server with gRPC, HTTP and the web console",
 		Long: `Serves the data in --data-dir, or from memory, until it is interrupted. Then it becomes
-not ready, hands over leadership and finishes running calls. Every flag can also come from
+not ready, transfers leadership and finishes in-flight requests. Every flag can also come from
 the environment (--grpc-addr is PEMBA_GRPC_ADDR) or from the YAML file of --config, whose
-keys are the names of the flags. The command line wins over the environment, and that over
+keys are the names of the flags. Flags override the environment, which overrides
 the file.
 
-Without flags, it serves this machine only, keeps its data in $XDG_DATA_HOME/pemba/data
+Without flags, it listens on loopback only, keeps its data in $XDG_DATA_HOME/pemba/data
 (~/.local/share without it), and prints how to begin.
 
 Without keys, an issuer or client certificates it listens on loopback addresses only,
@@ -37,8 +37,8 @@ loopback address (--peer-cert, --peer-key, --peer-ca).
 
 Limits without a flag: 8 MiB for a body over HTTP (512 MiB for a bulk import), 10,000
 checks in a bulk check, 64,000 bytes of stored caveat context, 65,000 bytes of transaction
-metadata, 1,024 bytes for an object id, and half of the files that the process may have
-open (ulimit -n) as connections. docs/limits.md lists them all.`,
+metadata, 1,024 bytes for an object id, and half of the open file
+limit (ulimit -n) as connections. docs/limits.md lists them all.`,
 		Example: "  pemba serve\n  pemba serve --in-memory\n  pemba serve --data-dir /var/lib/pemba --grpc-preshared-key \"$KEY\" --grpc-addr :50051 --tls-cert tls.crt --tls-key tls.key\n" +
 			"  pemba serve --data-dir /var/lib/pemba --key-file keys --raft-addr 10.0.0.1:7000 --bootstrap-expect 3 --join 10.0.0.2:7000,10.0.0.3:7000 --peer-cert peer.crt --peer-key peer.key --peer-ca ca.crt",
 		Args: cli.ExactArgs(0, ""),
@@ -53,7 +53,7 @@ open (ulimit -n) as connections. docs/limits.md lists them all.`,
 			}
 			f.inForce = inForce(flags, origins)
 			if c.Flags().Changed("grpc-preshared-key") && len(f.keys) == 0 {
-				return cli.Usagef("--grpc-preshared-key: the key is empty; leave the flag out to serve without keys")
+				return cli.Usagef("--grpc-preshared-key: the key is empty; omit the flag to serve without keys")
 			}
 			f.dataDir, f.cacheSize = a.DataDir, a.CacheSize
 			f.retention, f.retentionRevisions = a.Retention, a.RetentionRevisions

@@ -81,7 +81,7 @@ func settleFrom(name string, flags *pflag.FlagSet, given map[string]origin) []er
 	}
 	top := settings.Content[0]
 	if top.Kind != yaml.MappingNode {
-		return []error{fmt.Errorf("%s:%d: settings are a mapping, such as `grpc-addr: 127.0.0.1:50051`", name, top.Line)}
+		return []error{fmt.Errorf("%s:%d: settings must be a mapping, such as `grpc-addr: 127.0.0.1:50051`", name, top.Line)}
 	}
 	var faults []error
 	for i := 0; i < len(top.Content); i += 2 {

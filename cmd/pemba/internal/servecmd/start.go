@@ -42,7 +42,7 @@ func (n *daemon) advice(ctx context.Context, f *serveFlags) string {
 	var b strings.Builder
 	data := f.dataDir
 	if f.inMemory {
-		data = "in memory, gone when the server ends"
+		data = "in memory, discarded at shutdown"
 	}
 	scheme := "http"
 	if n.secure {
@@ -58,7 +58,7 @@ func (n *daemon) advice(ctx context.Context, f *serveFlags) string {
 	case f.keyFile != "":
 		fmt.Fprintf(&b, "those in %s", f.keyFile)
 	default:
-		b.WriteString("as the settings say")
+		b.WriteString("as configured")
 	}
 	ctx, cancel := context.WithTimeout(ctx, firstLook)
 	defer cancel()

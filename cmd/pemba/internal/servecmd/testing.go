@@ -52,7 +52,7 @@ func (f *readFlags) listen(ctx context.Context, log *slog.Logger) (net.Listener,
 	var config net.ListenConfig
 	l, err := config.Listen(ctx, "tcp", f.addr)
 	if err != nil && !f.given {
-		log.Warn("there is no read-only address: its port is taken", "address", f.addr, "error", err)
+		log.Warn("the read-only listener is disabled: its port is in use", "address", f.addr, "error", err)
 		return nil, nil
 	}
 	if err != nil {
@@ -67,8 +67,8 @@ func (f *testingFlags) declare(flags *pflag.FlagSet) {
 	flags.StringVar(&f.httpAddr, "http-addr", "127.0.0.1:8080", "address of the JSON gateway, AuthZEN and health")
 	f.readGRPC.declare(flags, "grpc", "gRPC", "127.0.0.1:50052", true)
 	f.readHTTP.declare(flags, "http", "HTTP", "127.0.0.1:8444", false)
-	flags.StringArrayVar(&f.bootstrap, "bootstrap", nil, "validation file, OpenFGA store file, schema (.zed) or relationships (.txt) that every store begins with; may be repeated")
-	flags.IntVar(&f.stores, "max-stores", 500, "how many stores to keep; above that, the least recently used is dropped")
+	flags.StringArrayVar(&f.bootstrap, "bootstrap", nil, "validation file, OpenFGA store file, schema (.zed) or relationships (.txt) to load into every store; may be repeated")
+	flags.IntVar(&f.stores, "max-stores", 500, "maximum number of stores; the least recently used is evicted")
 	flags.StringVar(&f.logLevel, "log-level", "warn", "debug, info, warn or error")
 	flags.StringVar(&f.logFormat, "log-format", "auto", "text, json, or auto: text on a terminal")
 	declareRequestLimits(flags, &f.limits, &f.limits.Engine)
@@ -115,7 +115,7 @@ func (f *testingFlags) settings(ctx context.Context) (first, error) {
 		}
 	}
 	if f.stores <= 0 {
-		faults = append(faults, errors.New("--max-stores: it must be above 0"))
+		faults = append(faults, errors.New("--max-stores: must be above 0"))
 	}
 	faults = append(faults, checkLevel(f.logLevel), checkLogFormat(f.logFormat))
 	begin, err := readBootstrap(ctx, append(f.bootstrap, f.configs...))
@@ -216,7 +216,7 @@ func urlOf(l net.Listener) string {
 // printTesting says where the stores can be reached now.
 func printTesting(a *cli.App, l *testingListeners) error {
 	d := addressesJSON{GRPC: l.grpc.Addr().String(), HTTP: l.url(l.http), ReadHTTP: urlOf(l.readHTTP)}
-	text := fmt.Sprintf("serving a store to every token\n  gRPC  %s\n  HTTP  %s", d.GRPC, d.HTTP)
+	text := fmt.Sprintf("serving one store per token\n  gRPC  %s\n  HTTP  %s", d.GRPC, d.HTTP)
 	if l.readGRPC != nil {
 		d.ReadGRPC = l.readGRPC.Addr().String()
 		text += "\n  read-only gRPC  " + d.ReadGRPC
@@ -237,7 +237,7 @@ func stopTesting(s *http.Server, log *slog.Logger) error {
 	defer cancel()
 	err := s.Shutdown(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
-		log.Warn("calls that were running are cut off")
+		log.Warn("in-flight requests were aborted")
 		err = s.Close()
 	}
 	return err

@@ -82,7 +82,7 @@ func (w *worlds) enter(name string) (*world, error) {
 	w.mu.Unlock()
 	if forgotten != nil {
 		if err := forgotten.close(); err != nil {
-			w.log.Warn("closing a store that was forgotten", "error", err)
+			w.log.Warn("closing an evicted store", "error", err)
 		}
 	}
 	found.open.Do(func() { found.err = found.start(w) })

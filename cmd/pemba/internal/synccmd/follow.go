@@ -109,7 +109,7 @@ func (s *syncer) again(ctx context.Context, reason string) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	s.app.Note("%s: all rows are read again", reason)
+	s.app.Note("%s: reloading all rows", reason)
 	s.rebuild, s.reached = reason, true
 	return setrows.ErrAgain
 }

@@ -46,7 +46,7 @@ func (s *syncer) plan(ctx context.Context) error {
 		wanted = s.wanted
 	}
 	if len(wanted) == 0 {
-		return cli.Usagef("nothing is followed: give --follow document#view@user, or `pemba sets follow` it for the cluster")
+		return cli.Usagef("no permissions to materialize: pass --follow document#view@user, or `pemba sets follow` it for the cluster")
 	}
 	s.wanted = wanted
 	plan, err := s.planAt(ctx, head.Token)

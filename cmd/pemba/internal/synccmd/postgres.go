@@ -58,7 +58,7 @@ func syncPostgresCommand(a *cli.App) *cobra.Command {
 			return cli.Usagef("--key-type is %q, but must be text, uuid or bigint", listing.KeyType)
 		}
 		if least := max(usualSyncLag, 2*f.every); staleness != 0 && staleness < least {
-			return cli.Usagef("--max-staleness is %v, which healthy tables exceed: give at least %v, or 0 for no limit", staleness, least)
+			return cli.Usagef("--max-staleness is %v, which healthy tables exceed: specify at least %v, or 0 for no limit", staleness, least)
 		}
 		if flags.Changed("max-staleness") {
 			options.MaxStaleness = &staleness

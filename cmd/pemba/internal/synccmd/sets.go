@@ -16,8 +16,8 @@ import (
 
 func SetsCommands(a *cli.App) *cobra.Command {
 	return cli.Group("sets", "Manage permission sets, for joins in another database", `Permission sets are rows that say who has which permission. An application keeps a copy of
-them in its own database and joins them with its own tables, to filter, sort and page what a
-user may see. A cluster has a list of permissions that it follows. It sends their rows, and
+them in its own database and joins them with its own tables, to filter, sort and paginate what a
+user may see. A cluster has a list of permissions that it materializes (follows). It sends their rows, and
 every change to them, to clients of authzed.api.materialize.v0 and
 pemba.v1.PermissionSetsService.`,
 		setsListCommand(a),
@@ -70,10 +70,10 @@ func setsFollowCommand(a *cli.App) *cobra.Command {
 		Use:   "follow PERMISSION...",
 		Short: "Materialize permissions",
 		Long: `Adds permissions to the list of the cluster: document#view@user is the permission view on
-documents, for users. Clients that keep rows are told to read them again.
+documents, for users. Clients that keep rows are told to reload them.
 
-A permission that can include everybody (user:*) is refused, because queries written for
-other servers do not know the subject *. Give --wildcards if yours do.`,
+A permission that can include a wildcard (user:*) is refused, because queries written for
+other servers do not handle the subject *. Pass --wildcards if yours do.`,
 		Example: "  pemba sets follow document#view@user\n  pemba sets follow --wildcards folder#view@user",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -46,7 +46,7 @@ func (f *syncFlags) command(a *cli.App, k *keeper, print string) *cobra.Command 
 	flags.DurationVar(&f.every, "every", 200*time.Millisecond, "time window for batching changes")
 	flags.StringVar(&f.metricsAddr, "metrics-addr", "", "address of Prometheus metrics, such as 127.0.0.1:9091 (default: none)")
 	flags.BoolVar(&f.once, "once", false, "exit when the rows are up to date")
-	flags.BoolVar(&f.rebuild, "rebuild", false, "start by reading all rows again")
+	flags.BoolVar(&f.rebuild, "rebuild", false, "start with a full reload")
 	flags.BoolVar(&f.verify, "verify", false, "compare the rows with the server at their revision, and exit, with 3 if they differ")
 	flags.BoolVar(&f.print, print, false, "print a query for each permission, and exit")
 	c.MarkFlagsMutuallyExclusive("once", "verify", print)
@@ -114,7 +114,7 @@ func (s *syncer) run(ctx context.Context) (err error) {
 		case s.reached:
 			pause, s.reached = cli.FirstPause, false
 		}
-		s.app.Note("pemba: %s; connecting again", cli.Message(err))
+		s.app.Note("pemba: %s; reconnecting", cli.Message(err))
 		select {
 		case <-ctx.Done():
 		case <-time.After(pause):
@@ -234,7 +234,7 @@ func (s *syncer) acquire(ctx context.Context, waiting func()) error {
 		case err != nil:
 			return err
 		case len(abandoned) > 0 && s.rebuild != "--rebuild" && !s.flags.verify:
-			return cli.Refusedf("the tables hold %s, which this process does not follow: add it with --follow, use another --schema, or give --rebuild to delete its rows", strings.Join(abandoned, ", "))
+			return cli.Refusedf("the tables hold %s, which this process does not follow: add it with --follow, use another --schema, or pass --rebuild to delete its rows", strings.Join(abandoned, ", "))
 		case acquired:
 			return nil
 		case s.flags.verify && time.Since(began) > verifyPatience:

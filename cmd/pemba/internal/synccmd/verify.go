@@ -28,10 +28,10 @@ func (s *syncer) verify(ctx context.Context, at setrows.Position) error {
 		return err
 	}
 	if differ > 0 {
-		s.app.Note("%d rows differ as of revision %d; --rebuild makes them anew", differ, at.Revision)
+		s.app.Note("%d rows differ as of revision %d; --rebuild reloads them", differ, at.Revision)
 		return cli.ErrNegative
 	}
-	s.app.Note("the %s are right as of revision %d", all, at.Revision)
+	s.app.Note("the %s are correct as of revision %d", all, at.Revision)
 	if s.head.Revision > at.Revision {
 		s.app.Note("the cluster is at revision %d: later changes, including revocations, take effect when sync runs", s.head.Revision)
 	}

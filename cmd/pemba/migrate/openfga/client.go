@@ -45,13 +45,13 @@ type Source struct {
 // NewSource checks an access. It does not connect yet.
 func NewSource(ctx context.Context, a Access, transport http.RoundTripper) (*Source, error) {
 	if u, err := url.Parse(a.URL); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || u.User != nil || u.RawQuery != "" {
-		return nil, errors.New("--api-url is the address of OpenFGA's HTTP API, such as http://openfga:8080")
+		return nil, errors.New("--api-url must be the address of OpenFGA's HTTP API, such as http://openfga:8080")
 	}
 	// A redirect would take the token to another host.
 	client := &http.Client{Transport: transport, Timeout: callTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	switch some := a.ClientID+a.ClientSecret+a.Issuer != ""; {
 	case some && (a.Token != "" || a.ClientID == "" || a.ClientSecret == "" || a.Issuer == ""):
-		return nil, errors.New("give either --api-token, or all of --client-id, --client-secret and --token-issuer")
+		return nil, errors.New("specify either --api-token, or all of --client-id, --client-secret and --token-issuer")
 	case some:
 		config := clientcredentials.Config{ClientID: a.ClientID, ClientSecret: a.ClientSecret, TokenURL: tokenURL(a.Issuer), Scopes: a.Scopes}
 		if a.Audience != "" {
@@ -143,7 +143,7 @@ func (s *Source) Invoke(ctx context.Context, _ string, request, reply any, _ ...
 		return refusal(where, answer, body)
 	}
 	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(body, reply.(proto.Message)); err != nil {
-		return fmt.Errorf("%s does not answer as OpenFGA's HTTP API does, but with %.60q: %w", where, body, err)
+		return fmt.Errorf("%s did not return an OpenFGA HTTP API response, but %.60q: %w", where, body, err)
 	}
 	return nil
 }
@@ -175,9 +175,9 @@ func unreachable(where string, err error) error {
 	}
 	msg := fmt.Sprintf("the source at %s cannot be reached: %v", where, err)
 	if strings.Contains(msg, "malformed HTTP") {
-		msg += " (is this its gRPC port? --api-url names that of HTTP)"
+		msg += " (is this its gRPC port? --api-url must be the HTTP port)"
 	} else if strings.Contains(msg, "x509: ") {
-		msg += " (--source-ca FILE names who signed its certificate)"
+		msg += " (specify its CA with --source-ca FILE)"
 	}
 	return &SourceError{code: codes.Unavailable, msg: msg}
 }

@@ -178,7 +178,7 @@ func (s *store) repair(b *batch) {
 		}
 		if n := len(b.changes) - before; !s.progress.Copying {
 			s.Repaired += n
-			s.Reporter.Note("store %s: the source's changes do not add up to its tuples (out of order, pruned or shown late); repairing %d, such as %s", s.ID, n, key(b.changes[before].Tuple))
+			s.Reporter.Note("store %s: the source's changes are inconsistent with its tuples (out of order, pruned or shown late); repairing %d, such as %s", s.ID, n, key(b.changes[before].Tuple))
 		}
 		clear(c.missing)
 		clear(c.surplus)

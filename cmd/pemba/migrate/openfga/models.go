@@ -63,7 +63,7 @@ func (s *store) importModels(ctx context.Context) error {
 			return fmt.Errorf("model %s: %w", id, err)
 		}
 		if why := imported.GetInvalid(); why != "" {
-			s.Reporter.Note("warning: model %s of store %s is kept, but cannot answer questions: %s", id, s.ID, why)
+			s.Reporter.Note("warning: model %s of store %s is kept, but cannot be evaluated: %s", id, s.ID, why)
 		}
 		s.models = append(s.models, &model{id: id, invalid: imported.GetInvalid()})
 		s.Models, s.newest = len(s.models), max(s.newest, id)

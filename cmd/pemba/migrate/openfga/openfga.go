@@ -148,7 +148,7 @@ func listStores(ctx context.Context, api fga.OpenFGAServiceClient) (stores []*fg
 	return stores, err
 }
 
-var errSamePage = errors.New("the server answers with the same page again; does a proxy drop the continuation token?")
+var errSamePage = errors.New("the server returned the same page again; does a proxy drop the continuation token?")
 
 // pages calls read with the token that it returned last, until there is none.
 func pages(read func(token string) (next string, err error)) error {

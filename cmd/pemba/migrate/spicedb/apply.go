@@ -76,7 +76,7 @@ func (f *follower) apply(ctx context.Context, changes batch, newSchema bool) (er
 	}
 	if newSchema {
 		f.told = -1
-		f.Reporter.Note("the source has a new schema, and so has %s", f.target())
+		f.Reporter.Note("the source's new schema was applied to %s", f.target())
 	}
 	if len(found.held) > 0 {
 		f.Reporter.Note("%d quarantined: checks that depend on them fail until they are corrected at the source", len(f.held))

@@ -60,7 +60,7 @@ func (m *Import) Copy(ctx context.Context) (written, deleted int, err error) {
 	// Once there was a complete copy, following must deliver revocations whatever else comes.
 	following := m.Forever && m.state.source == m.Source.Name && m.state.position.token != ""
 	if m.obstacles > 0 && !m.Quarantine && !following {
-		return 0, 0, fmt.Errorf("%w (%d, listed above), so nothing was written: correct them at the source, or give --quarantine", ErrObstacles, m.obstacles)
+		return 0, 0, fmt.Errorf("%w (%d, listed above), so nothing was written: correct them at the source, or pass --quarantine", ErrObstacles, m.obstacles)
 	}
 	final, err := withPlaceholders(m.schema, m.held)
 	if err != nil {
@@ -73,7 +73,7 @@ func (m *Import) Copy(ctx context.Context) (written, deleted int, err error) {
 	if err = m.copyAtOnce(ctx, d, final, done); errors.Is(err, errNotAtomic) {
 		m.Reporter.Note("the change (%d to write, %d to delete) cannot be one transaction: %s grants no permission until it is complete", d.written, d.deleted, m.target())
 		if err = m.copyInSteps(ctx, d, final, done); err == nil {
-			m.Reporter.Note("%s answers again", m.target())
+			m.Reporter.Note("%s is serving again", m.target())
 		} else if isSuspended(m.stored) {
 			m.Reporter.Note("%s stays suspended until a run completes the copy", m.target())
 		}

@@ -73,7 +73,7 @@ func (m *Import) Follow(ctx context.Context, interval time.Duration) error {
 		}
 		if !m.Replace && time.Since(m.state.current) > abandonedAfter {
 			return migrate.Conflictf("%s, and copying again would undo what clients have written to %s, including revocations; "+
-				"if they still write to the source, give --replace", reason, m.target())
+				"if they still write to the source, pass --replace", reason, m.target())
 		}
 		m.Reporter.Note("%s; comparing all relationships", reason)
 		err = f.copyAgain(ctx)
@@ -92,9 +92,9 @@ func (f *follower) resume() error {
 	case f.state.current.IsZero():
 		return recopy("the copy was made by an older version")
 	case same && len(differences(plain, f.schema)) > 0:
-		return migrate.Conflictf("Pemba's schema is not the one to import; check --schema, or give --replace to copy again")
+		return migrate.Conflictf("Pemba's schema is not the one to import; check --schema, or pass --replace to copy again")
 	case !same && f.Schema != "":
-		return migrate.Conflictf("the source's schema has changed since the copy; omit --schema, or update the file and give --replace")
+		return migrate.Conflictf("the source's schema has changed since the copy; omit --schema, or update the file and pass --replace")
 	case plain != f.stored:
 		return recopy("the copy has quarantined relationships")
 	}

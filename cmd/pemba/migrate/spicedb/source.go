@@ -48,7 +48,7 @@ func Server(ctx context.Context, name string, conn grpc.ClientConnInterface) (*S
 		return nil, fmt.Errorf("reading the schema of the source: %w", err)
 	}
 	if read.GetReadAt() == nil {
-		return nil, fmt.Errorf("%s does not say at which revision it reads its schema, so it is too old to export relationships: upgrade it first", name)
+		return nil, fmt.Errorf("%s does not report the revision of its schema, so it is too old to export relationships: upgrade it first", name)
 	}
 	s := &Source{Name: name, Schema: read.GetSchemaText(), conn: conn, revision: read.GetReadAt(), readAt: began}
 	s.each = func(ctx context.Context, b *migrate.Backoff, f visitor) error {

@@ -72,7 +72,7 @@ func (m *Import) Begin(ctx context.Context) (complete bool, err error) {
 			Of: &pembav1.ResolveRevisionRequest_Token{Token: m.Source.revision},
 		})
 		if err == nil && m.Back {
-			return false, migrate.Conflictf("--target names the Pemba that is exported; give the address of SpiceDB")
+			return false, migrate.Conflictf("--target names the Pemba that is exported; specify the address of SpiceDB")
 		} else if err == nil {
 			return false, migrate.Conflictf("%s is the Pemba that is imported into: --source names SpiceDB, and --endpoint names Pemba", m.Source.Name)
 		}

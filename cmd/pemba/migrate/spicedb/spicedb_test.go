@@ -141,7 +141,7 @@ func TestAbandonedCopyKeepsRevocations(t *testing.T) {
 		w.mu.Unlock()
 		r := (&run{world: w}).start(true)
 		testenv.Eventually(t, "the import ends", r.ended.Load)
-		if !strings.Contains(fmt.Sprint(r.err), "give --replace") || strings.Contains(w.stateOf(w.target), "viewer@user:0") {
+		if !strings.Contains(fmt.Sprint(r.err), "pass --replace") || strings.Contains(w.stateOf(w.target), "viewer@user:0") {
 			t.Errorf("after %v:\n%s", r.err, w.stateOf(w.target))
 		}
 	}

@@ -41,7 +41,7 @@ func (w *watcher) run(ctx context.Context) error {
 	case status.Code(err) == codes.OutOfRange:
 		return recopy("the source no longer keeps the revision of the copy")
 	}
-	return fmt.Errorf("the source cannot be watched from where the copy stands: %w; --replace catches up without a watch", err)
+	return fmt.Errorf("the source cannot be watched from the revision of the copy: %w; --replace catches up without a watch", err)
 }
 
 // checkRetained fails if the source has collected the position. On PostgreSQL a watch does

@@ -54,7 +54,7 @@ type Reader struct {
 func NewReader(in io.Reader) (*Reader, error) {
 	r := &Reader{file: decoder{in: bufio.NewReader(in)}}
 	if string(r.file.fixed(int64(len(Magic)))) != Magic {
-		return nil, errors.New("it is not a backup of zed")
+		return nil, errors.New("it is not a zed backup")
 	}
 	meta := map[string]string{}
 	for n := r.file.long(); n != 0; n = r.file.long() {
@@ -87,7 +87,7 @@ func NewReader(in io.Reader) (*Reader, error) {
 func (r *Reader) useFormat(records, codec string) error {
 	var union []struct{ Fields []struct{ Name string } }
 	if json.Unmarshal([]byte(records), &union) != nil {
-		return errors.New("it is an Avro file, but not a backup of zed")
+		return errors.New("it is an Avro file, but not a zed backup")
 	}
 	for _, record := range union {
 		var names []string
@@ -166,7 +166,7 @@ func (r *Reader) nextRecord() (string, error) {
 func (r *Reader) nextBlock() (err error) {
 	if r.block.in != nil {
 		if _, err := r.block.in.Peek(1); err == nil { // the checksum does not cover the count
-			return errors.New("a block has more records than it says")
+			return errors.New("a block has more records than it declares")
 		}
 	}
 	if _, err := r.file.in.Peek(1); err != nil {
@@ -204,7 +204,7 @@ func (r *Reader) damaged(cause error) error {
 	return fmt.Errorf("the backup is damaged after %d relationships: %w", r.read, cause)
 }
 
-var errCut = errors.New("it is cut off")
+var errCut = errors.New("it is truncated")
 
 // decoder reads Avro's basic values. After an error it returns zero values.
 type decoder struct {

@@ -89,16 +89,16 @@ func TestReader(t *testing.T) {
 
 func TestReaderRefuses(t *testing.T) {
 	for want, data := range map[string][]byte{
-		"not a backup of zed":          []byte("definition user {}"),
-		"valid_from":                   fixture(t, "unknown-field"),
-		`compressed with "deflate"`:    container("deflate", 1, 0, "a"),
-		"wrong checksum":               container("snappy", 1, 0, "a"),
-		"does not begin with a schema": container("null", 1, 1, "page"),
-		"second schema":                container("null", 2, 0, "a", 0, "b"),
-		"unknown kind":                 container("null", 2, 0, "a", 2),
-		"more records than it says":    container("null", 1, 0, "a", 0, "a"),
-		"cut off":                      container("null", 2, 0, "a", 1, "page"),
-		"claims to have":               container("null", 2, 0, "a", 1, maxLength+1),
+		"not a zed backup":              []byte("definition user {}"),
+		"valid_from":                    fixture(t, "unknown-field"),
+		`compressed with "deflate"`:     container("deflate", 1, 0, "a"),
+		"wrong checksum":                container("snappy", 1, 0, "a"),
+		"does not begin with a schema":  container("null", 1, 1, "page"),
+		"second schema":                 container("null", 2, 0, "a", 0, "b"),
+		"unknown kind":                  container("null", 2, 0, "a", 2),
+		"more records than it declares": container("null", 1, 0, "a", 0, "a"),
+		"truncated":                     container("null", 2, 0, "a", 1, "page"),
+		"claims to have":                container("null", 2, 0, "a", 1, maxLength+1),
 	} {
 		if _, err := readAll(data); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
