@@ -21,7 +21,7 @@ func TestConflictRecoveryAdvice(t *testing.T) {
 func TestQuorumOfStoppedVoters(t *testing.T) {
 	stopped := &pembav1.Member{Voter: true, Reachable: true, Stopped: true}
 	text := quorumText(&pembav1.StatusResponse{Quorum: 2, Members: []*pembav1.Member{stopped, stopped, stopped}})
-	if !strings.Contains(text, "QUORUM LOST: 0 in service") {
+	if !strings.Contains(text, "IT IS LOST: 0 in service") {
 		t.Errorf("voters that answer but have stopped: %q", text)
 	}
 }

@@ -28,9 +28,9 @@ func quorumText(s *pembav1.StatusResponse) string {
 	text := fmt.Sprintf("%d of %s; ", s.GetQuorum(), plural.Count(voters, "voter"))
 	switch n := s.GetFailureTolerance(); {
 	case answer < int(s.GetQuorum()) && slices.ContainsFunc(s.GetMembers(), voterStopped):
-		return text + fmt.Sprintf("QUORUM LOST: %d in service, and nothing can be written; see below why a voter has stopped", answer)
+		return text + fmt.Sprintf("IT IS LOST: %d in service, and nothing can be written; see below why a voter has stopped", answer)
 	case answer < int(s.GetQuorum()):
-		return text + fmt.Sprintf("QUORUM LOST: %s, and nothing can be written", answering(answer))
+		return text + fmt.Sprintf("IT IS LOST: %s, and nothing can be written", answering(answer))
 	case s.GetLeader() == "":
 		return text + fmt.Sprintf("%s and there is NO LEADER: nothing can be written until one is elected", answering(answer))
 	case len(s.GetMembers()) == 1:
@@ -38,9 +38,9 @@ func quorumText(s *pembav1.StatusResponse) string {
 	case slices.ContainsFunc(s.GetMembers(), voterCannotReconnect):
 		return text + "DO NOT RESTART ANY MEMBER until the expired peer certificates are renewed"
 	case n == 0:
-		return text + "NO FAULT TOLERANCE"
+		return text + "NO MORE MAY BE LOST"
 	default:
-		return text + fmt.Sprintf("%d more can fail", n)
+		return text + fmt.Sprintf("%d more may be lost", n)
 	}
 }
 

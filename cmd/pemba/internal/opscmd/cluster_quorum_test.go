@@ -31,16 +31,16 @@ func TestQuorumText(t *testing.T) {
 						s.Leader, s.FailureTolerance = "0", uint32(up-quorum)
 					}
 					text := quorumText(s)
-					want := "NO FAULT TOLERANCE"
+					want := "NO MORE MAY BE LOST"
 					switch {
 					case up < quorum:
-						want = "QUORUM LOST"
+						want = "IT IS LOST"
 					case !led:
 						want = "NO LEADER"
 					case voters+replicas == 1:
 						want = "single-node cluster"
 					case up > quorum:
-						want = fmt.Sprintf("%d more can fail", up-quorum)
+						want = fmt.Sprintf("%d more may be lost", up-quorum)
 					}
 					if !strings.HasPrefix(text, fmt.Sprintf("%d of %d voter", quorum, voters)) || !strings.Contains(text, want) {
 						t.Errorf("%d voters, %d gone, %d read replicas, led %v: %q; want %q", voters, gone, replicas, led, text, want)
