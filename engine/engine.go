@@ -125,7 +125,7 @@ type Answer struct {
 
 // ErrWildcardSubject means that a question has a wildcard in place of a subject or
 // resource.
-var ErrWildcardSubject = errors.New("a question needs one subject: the wildcard * stands only in relationships")
+var ErrWildcardSubject = errors.New("a query requires a single subject: the wildcard * is allowed only in relationships")
 
 // DepthError means that the depth limit was reached before there was an answer.
 type DepthError struct {
@@ -134,7 +134,7 @@ type DepthError struct {
 }
 
 func (e *DepthError) Error() string {
-	return fmt.Sprintf("the answer was not decided within %d hops from object to object: the chain of usersets and arrows is longer than the limit%s", e.Limit, setBy(e.Setting))
+	return fmt.Sprintf("maximum depth exceeded: no result within %d hops through usersets and arrows%s", e.Limit, setBy(e.Setting))
 }
 
 func setBy(setting string) string {
@@ -157,7 +157,7 @@ type LimitError struct {
 }
 
 func (e *LimitError) Error() string {
-	return fmt.Sprintf("the question needs more than %d %s, which is the limit%s", e.Limit, e.What, setBy(e.Setting))
+	return fmt.Sprintf("the query requires more than %d %s, which is the limit%s", e.Limit, e.What, setBy(e.Setting))
 }
 
 // CycleError means that relationships close a cycle through the right side of an
@@ -167,7 +167,7 @@ type CycleError struct {
 }
 
 func (e *CycleError) Error() string {
-	return fmt.Sprintf("the relationships close a cycle through the right side of an exclusion, which has no answer: %s -> %s",
+	return fmt.Sprintf("the relationships form a cycle through the right side of an exclusion, so the result is undefined: %s -> %s",
 		strings.Join(e.Path, " -> "), e.Path[0])
 }
 
@@ -225,7 +225,7 @@ func (e *Engine) question(ctx context.Context, resource Object, relation string,
 		}
 	}
 	if resource.ID == Wildcard {
-		return nil, fmt.Errorf("a question needs one resource: %w", ErrWildcardSubject)
+		return nil, fmt.Errorf("a query requires a single resource: %w", ErrWildcardSubject)
 	}
 	return r, nil
 }

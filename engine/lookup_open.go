@@ -45,12 +45,12 @@ func (p *passed) end(name string, ask func(id string) error) error {
 		p.err = ask(p.id)
 	}
 	if p.err == nil { // the earlier page came from a server with other limits
-		return fmt.Errorf("%s has an answer now, and had none when an earlier page was read: begin again from the first page", name)
+		return fmt.Errorf("%s could not be evaluated for an earlier page, but can be now: restart from the first page", name)
 	}
 	if cycle := (*CycleError)(nil); errors.As(p.err, &cycle) { // the error names the sets itself
 		return p.err
 	}
-	return fmt.Errorf("%s has no answer, and is the first of those left out: %w", name, p.err)
+	return fmt.Errorf("%s cannot be evaluated, and is the first omitted result: %w", name, p.err)
 }
 
 // placeMark separates the last id of a page from the candidate that was skipped. No

@@ -358,7 +358,7 @@ func (c *climb) count(n node) error {
 	limits := &c.walk.limits
 	if n.relation != c.target {
 		if len(c.sure)-c.found >= MostSets {
-			return &LimitError{What: "sets on the way of a lookup", Limit: MostSets}
+			return &LimitError{What: "sets traversed by a lookup", Limit: MostSets}
 		}
 		return nil
 	}

@@ -170,7 +170,7 @@ func (d *descent) drain() error {
 			return tooManyResults(&d.walk.limits)
 		}
 		if len(d.seen) > MostSets {
-			return &LimitError{What: "sets on the way of a lookup", Limit: MostSets}
+			return &LimitError{What: "sets traversed by a lookup", Limit: MostSets}
 		}
 		if d.bytes > d.walk.limits.CandidateBytes {
 			return &LimitError{What: "bytes of candidates of a lookup", Limit: d.walk.limits.CandidateBytes}

@@ -39,7 +39,7 @@ func (w *walk) plainly(t *Trait, r *schema.Relation, subject *Subject) bool {
 // paradox is the failure of an exclusion whose right side leads back to it. That side counts
 // as unknown, and an answer that depends on it is "no". If the exclusion counted as false
 // instead, a second exclusion around it would grant.
-var paradox = &failure{cause: errors.New("the right side of this exclusion leads back to it, so it does not grant")}
+var paradox = &failure{cause: errors.New("the right side of this exclusion is cyclic, so it does not grant access")}
 
 // leadsBack reports whether relationships lead from the right side of an exclusion back to
 // the set that it belongs to.

@@ -98,7 +98,7 @@ func ParseObject(text string) (Object, error) {
 		return Object{}, err
 	}
 	if t.pos < len(text) {
-		return Object{}, t.fail(t.pos, "the text should end here, the form is %s", objectForm)
+		return Object{}, t.fail(t.pos, "unexpected trailing text, the form is %s", objectForm)
 	}
 	if o.ID == Wildcard {
 		return Object{}, t.fail(len(text)-1, "the wildcard * is not an object: name one id")
@@ -115,7 +115,7 @@ func ParseSubject(text string) (Subject, error) {
 		return Subject{}, err
 	}
 	if t.pos < len(text) {
-		return Subject{}, t.fail(t.pos, "the text should end here, the form is %s", subjectForm)
+		return Subject{}, t.fail(t.pos, "unexpected trailing text, the form is %s", subjectForm)
 	}
 	return s, nil
 }
@@ -212,7 +212,7 @@ func (t *textReader) trait() (*Trait, error) {
 		}
 	}
 	if t.pos < len(t.text) {
-		return nil, t.fail(t.pos, "after the subject come only [caveat] or [caveat:{…}], then [expiration:TIME], and nothing more")
+		return nil, t.fail(t.pos, "the subject may be followed only by [caveat] or [caveat:{…}], then [expiration:TIME]")
 	}
 	return &trait, nil
 }
@@ -222,7 +222,7 @@ func (t *textReader) caveat(trait *Trait) error {
 	start := t.pos
 	trait.Caveat = t.until(":]")
 	if err := CheckTypeName(trait.Caveat); err != nil {
-		return t.fail(start, "%.80q is not the name of a caveat in text: 3 to 64 lower-case letters, digits and _, prefixes before /", trait.Caveat)
+		return t.fail(start, "%.80q is not a valid caveat name: 3 to 64 lower-case letters, digits and _, prefixes before /", trait.Caveat)
 	}
 	if t.pos < len(t.text) && t.text[t.pos] == ':' {
 		t.pos++
@@ -232,9 +232,9 @@ func (t *textReader) caveat(trait *Trait) error {
 		}
 		switch {
 		case len(context) == 0:
-			return t.fail(t.pos, "the context of caveat %s is empty: leave it out", trait.Caveat)
+			return t.fail(t.pos, "the context of caveat %s is empty: omit it", trait.Caveat)
 		case strings.ContainsAny(t.text[t.pos:t.pos+n], "\r\n"):
-			return t.fail(t.pos, "the context of caveat %s: the JSON must stand on one line", trait.Caveat)
+			return t.fail(t.pos, "the context of caveat %s: the JSON must be on one line", trait.Caveat)
 		}
 		trait.Context = context
 		t.pos += n
@@ -262,11 +262,11 @@ func ParseTime(text string) (time.Time, error) {
 	_, fraction, _ := strings.Cut(text, ".")
 	switch {
 	case err != nil, text[len("2030-01-31T12")] != ':', strings.Contains(text, ","): // time.Parse accepts these two, RFC 3339 does not
-		return time.Time{}, fmt.Errorf("%.60q is not a time as RFC 3339 has it, such as 2030-01-31T12:00:00Z", text)
+		return time.Time{}, fmt.Errorf("%.60q is not an RFC 3339 timestamp, such as 2030-01-31T12:00:00Z", text)
 	case !at.After(time.Time{}) || at.Year() > 9999:
-		return time.Time{}, fmt.Errorf("%q is out of range: it must lie after 0001-01-01T00:00:00Z and before the year 10000, in UTC", text)
+		return time.Time{}, fmt.Errorf("%q is out of range: it must be after 0001-01-01T00:00:00Z and before the year 10000, in UTC", text)
 	case len(fraction)-len(strings.TrimLeft(fraction, "0123456789")) > len("123456789"):
-		return time.Time{}, fmt.Errorf("%.60q is too fine: at most nine digits may follow the second", text)
+		return time.Time{}, fmt.Errorf("%.60q is too precise: at most nine fractional digits are allowed", text)
 	}
 	return at, nil
 }
@@ -294,7 +294,7 @@ func decodeContext(text string) (map[string]any, int, error) {
 	var context map[string]any
 	if err := dec.Decode(&context); err != nil {
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			return nil, 0, errors.New("the JSON object is cut short")
+			return nil, 0, errors.New("the JSON object is truncated")
 		}
 		if other := (*json.UnmarshalTypeError)(nil); errors.As(err, &other) {
 			return nil, 0, fmt.Errorf("not a JSON object, but a JSON %s", other.Value)

@@ -30,7 +30,7 @@ func (a answers) of(row MemberRow) State {
 
 func (a answers) within() error {
 	if len(a) > MostChangedAnswers {
-		return &LimitError{What: "answers that one change touches", Limit: MostChangedAnswers}
+		return &LimitError{What: "results affected by one change", Limit: MostChangedAnswers}
 	}
 	return nil
 }

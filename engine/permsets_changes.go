@@ -142,10 +142,10 @@ func (d *differ) mark(n node) *mark {
 // caller has given up. Most walks of a comparison are too short to notice that.
 func (d *differ) within() error {
 	if len(d.marks) > MostMarkedSets {
-		return &LimitError{What: "permission sets that one change may concern", Limit: MostMarkedSets}
+		return &LimitError{What: "permission sets potentially affected by one change", Limit: MostMarkedSets}
 	}
 	if d.changes.Len() > MostChangedRows {
-		return &LimitError{What: "rows of permission sets that one change touches", Limit: MostChangedRows}
+		return &LimitError{What: "permission set rows affected by one change", Limit: MostChangedRows}
 	}
 	return d.after.ctx.Err()
 }

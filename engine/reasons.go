@@ -11,12 +11,12 @@ import (
 // set hold such a subject.
 
 // tooFar is the reason for a set beyond the depth limit.
-const tooFar = "not looked into: it lies beyond the depth limit"
+const tooFar = "not evaluated: beyond the depth limit"
 
 // Reasons for steps that a long walk leaves out.
 const (
 	detour         = "not evaluated here: a shorter path leads to it"
-	onlyCandidates = "a wide set: of its relationships that cannot lead to the subject, at most the first are shown"
+	onlyCandidates = "large set: relationships that cannot lead to the subject may be omitted"
 )
 
 // kind returns the kind of the subject: "service", or "group#member".
@@ -30,7 +30,7 @@ func (w *walk) kind() string {
 // neverHolds says that the schema lets no subject of this kind into a set, and
 // which types it does.
 func (w *walk) neverHolds(r *schema.Relation) string {
-	reason := fmt.Sprintf("%s#%s never holds a subject of the kind %s: the schema ", r.Type.Name, r.Name, w.kind())
+	reason := fmt.Sprintf("%s#%s cannot contain a subject of type %s: the schema ", r.Type.Name, r.Name, w.kind())
 	var holds []string
 	for _, t := range w.engine.Schema.Types() {
 		if r.ReachesType(t) {
@@ -38,9 +38,9 @@ func (w *walk) neverHolds(r *schema.Relation) string {
 		}
 	}
 	if len(holds) == 0 {
-		return reason + "lets nobody into it"
+		return reason + "allows no subjects"
 	}
-	return reason + "lets only these into it: " + strings.Join(holds, ", ")
+	return reason + "allows only: " + strings.Join(holds, ", ")
 }
 
 // noteUnreachable gives the current step a reason, if nothing was read for it

@@ -10,7 +10,7 @@ import (
 
 // errCostly means that checks or single look-ups are cheaper than reading the whole
 // set.
-var errCostly = errors.New("to read this as a whole costs too much")
+var errCostly = errors.New("set evaluation is too expensive")
 
 // resourceSets answers, for each relation and permission between the subject and
 // the requested one, which resources hold the subject. Single resources are left to

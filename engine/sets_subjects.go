@@ -9,7 +9,7 @@ import (
 
 // errUnclear means that whole sets do not answer a question, or cost more than
 // checks.
-var errUnclear = errors.New("sets as a whole do not answer this")
+var errUnclear = errors.New("set evaluation does not support this query")
 
 // leftToChecks reports whether checks may still find an answer.
 func leftToChecks(err error) bool {

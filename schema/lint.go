@@ -62,7 +62,7 @@ func (c *compiler) warnTargets(at place, left *Relation, right string, targets [
 		c.warn(at, "partial-arrow", "%s of relation %s has no %s: it adds nothing to this arrow, and makes all(…) false",
 			and(without), syntax.Quote(left.Name), syntax.Quote(right))
 	default:
-		c.warn(at, "empty-arrow", "no type of relation %s has %s: this arrow never holds anything", syntax.Quote(left.Name), syntax.Quote(right))
+		c.warn(at, "empty-arrow", "no type of relation %s has %s: this arrow is always empty", syntax.Quote(left.Name), syntax.Quote(right))
 	}
 }
 
@@ -72,7 +72,7 @@ func (c *compiler) warnMinus(g *graph) {
 	for _, e := range slices.Backward(c.exclusions) { // from the outside in
 		own := g.of[e.owner.Index]
 		if !warned[e.owner] && slices.ContainsFunc(appendArcs(nil, e.x.Minus, true), func(a arc) bool { return g.of[a.to] == own }) {
-			c.warn(e.at, "exclusion-cycle", "permission %s can depend on its own exclusion: where relationships close that cycle, a check has no answer and fails",
+			c.warn(e.at, "exclusion-cycle", "permission %s can depend on its own exclusion: a check fails if relationships form that cycle",
 				syntax.Quote(e.owner.Name))
 			warned[e.owner] = true
 		}

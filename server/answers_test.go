@@ -191,7 +191,7 @@ func TestAuthZENAnswers(t *testing.T) {
 		t.Fatalf("%d %s (%v)", code, body, err)
 	}
 	code, body = ask("search/resource", "viewer", search+`,"page":{"token":"`+page.Page.NextToken+`"}`)
-	if code != http.StatusBadRequest || !strings.Contains(body, "doc:zone#viewer has no answer") {
+	if code != http.StatusBadRequest || !strings.Contains(body, "doc:zone#viewer cannot be evaluated") {
 		t.Errorf("the page after it: %d %s", code, body)
 	}
 	for got, want := range map[string]string{"9007199254740993": "true", "9007199254740992": "false"} {

@@ -66,7 +66,7 @@ func NewAuth(c AuthConfig) (*Auth, error) {
 	}
 	var faults []error
 	if !c.Enabled() {
-		faults = append(faults, errors.New("authentication has neither keys nor an issuer nor certificates"))
+		faults = append(faults, errors.New("authentication requires keys, an issuer or client certificates"))
 	}
 	a := &Auth{tokens: c.tokens(), keys: c.Keys, peers: throttle.NewFailures(), now: c.Now}
 	var err error
@@ -81,7 +81,7 @@ func NewAuth(c AuthConfig) (*Auth, error) {
 		if a.file, err = reload.New(c.Logger, c.Now, load, c.KeyFile); err != nil {
 			faults = append(faults, err)
 		} else if len(a.file.Get()) == 0 { // only at the start: later, this revokes the last key
-			faults = append(faults, fmt.Errorf("%s: the file holds no key; `pemba key create` prints a line for it", c.KeyFile))
+			faults = append(faults, fmt.Errorf("%s: the file contains no key; generate one with `pemba key create`", c.KeyFile))
 		}
 	}
 	if c.OIDC != nil {
@@ -106,7 +106,7 @@ var (
 	errWrongToken = &wire.Denial{Code: codes.PermissionDenied, Why: wire.WrongToken,
 		Msg: "the token is not valid here", Retry: 0}
 	errTooManyFailures = &wire.Denial{Code: codes.ResourceExhausted, Why: "rate_limited",
-		Msg: "too many wrong tokens came from this address; try again later", Retry: time.Second / throttle.FailureSecond}
+		Msg: "too many invalid tokens from this address; try again later", Retry: time.Second / throttle.FailureSecond}
 )
 
 // authenticate returns the caller of a request that comes from an address, or a

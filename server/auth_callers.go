@@ -104,7 +104,7 @@ func (s *Server) authenticateShared(ctx context.Context, method string) error {
 var reachRoles = [...]Role{portal.ReachNone: RoleNone, portal.ReachObserve: RoleRead, portal.ReachOperate: RoleAdmin}
 
 var errNoOperator = &wire.Denial{Code: codes.PermissionDenied, Why: "role",
-	Msg: "your session gives access to the Customer Portal only; this call is for operators of the installation", Retry: 0}
+	Msg: "your session gives access to the Customer Portal only; this method is restricted to operators", Retry: 0}
 
 // sessionIdentity returns the name and role that a session, or a token of a
 // machine, has outside of the portal.

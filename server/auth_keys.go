@@ -71,7 +71,7 @@ func checkKey(key string) error {
 	}
 	for i := range len(key) {
 		if key[i] <= ' ' || key[i] > '~' {
-			return fmt.Errorf("a preshared key has a character at position %d that no header can hold; use printable ASCII without spaces", i+1)
+			return fmt.Errorf("a preshared key has a character at position %d that is invalid in a header; use printable ASCII without spaces", i+1)
 		}
 	}
 	return nil
@@ -105,7 +105,7 @@ func checkKeyName(name string) error {
 		ok = ok && (c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.ContainsRune("-_.@", c))
 	}
 	if !ok {
-		return fmt.Errorf("%q is not a name for a key: 1 to 64 letters, digits and -_.@", name)
+		return fmt.Errorf("%q is not a valid key name: 1 to 64 letters, digits and -_.@", name)
 	}
 	return nil
 }
@@ -139,7 +139,7 @@ func readKeys(file string) ([]Key, error) {
 func parseKeyLine(line string) (Key, error) {
 	fields := strings.Fields(line)
 	if len(fields) != 3 && len(fields) != 4 {
-		return Key{}, fmt.Errorf("%d words; a key is NAME ROLE sha256:HASH [until=TIME], as `pemba key create` prints it", len(fields))
+		return Key{}, fmt.Errorf("%d fields; expected NAME ROLE sha256:HASH [until=TIME], as printed by `pemba key create`", len(fields))
 	}
 	if err := checkKeyName(fields[0]); err != nil {
 		return Key{}, err
@@ -152,11 +152,11 @@ func parseKeyLine(line string) (Key, error) {
 	text, ok := strings.CutPrefix(fields[2], hashPrefix)
 	hash, err := hex.DecodeString(text)
 	if !ok || err != nil || copy(k.hash[:], hash) != len(k.hash) || len(hash) != len(k.hash) {
-		return Key{}, errors.New("the third word is not sha256: and 64 hexadecimal digits; the file holds hashes, never keys")
+		return Key{}, errors.New("the third field must be sha256: and 64 hexadecimal digits; the file contains hashes, never keys")
 	}
 	if len(fields) == 4 {
 		if text, ok = strings.CutPrefix(fields[3], "until="); !ok {
-			return Key{}, errors.New("the fourth word must be until=TIME")
+			return Key{}, errors.New("the fourth field must be until=TIME")
 		}
 		k.until, err = ParseKeyExpiry(text)
 	}

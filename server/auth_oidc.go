@@ -105,7 +105,7 @@ func (i *issuer) discover(ctx context.Context) (*oidc.IDTokenVerifier, error) {
 	}
 	if err != nil {
 		i.fault = &wire.Denial{Code: codes.Unavailable, Why: "issuer_unavailable",
-			Msg: "the token cannot be verified now: the issuer does not answer", Retry: oidcRetry}
+			Msg: "the token cannot be verified now: the issuer does not respond", Retry: oidcRetry}
 		i.retry = i.now().Add(oidcRetry)
 		return nil, i.fault
 	}
@@ -136,7 +136,7 @@ func (i *issuer) identify(ctx context.Context, token string) (Identity, error) {
 	}
 	if id.Role == RoleNone {
 		return Identity{}, &wire.Denial{Code: codes.PermissionDenied, Why: "role",
-			Msg: fmt.Sprintf("the token is valid, but its claim %q gives it no role here", i.config.Claim), Retry: 0}
+			Msg: fmt.Sprintf("the token is valid, but its claim %q maps to no role", i.config.Claim), Retry: 0}
 	}
 	return id, nil
 }

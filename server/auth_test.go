@@ -349,7 +349,7 @@ func TestKeyFile(t *testing.T) {
 	write("rubbish that is longer\n")
 	clock.move(2 * time.Second)
 	expect("unusable file", key1, codes.NotFound)
-	if !strings.Contains(logged.text(), "cannot be used") {
+	if !strings.Contains(logged.text(), "could not reload") {
 		t.Errorf("the log says nothing of the file: %s", logged.text())
 	}
 	write(line2 + "\n")
@@ -364,12 +364,12 @@ func TestKeyFileFaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ text, want string }{
-		{"", "holds no key"},
+		{"", "contains no key"},
 		{"just-a-key", "keys:1: 1 words"},
 		{line + "\nci boss sha256:00\n", "keys:2: \"boss\" is not a role"},
 		{"ci check secret-key-by-mistake", "never keys"},
 		{"ci check sha256:0011", "64 hexadecimal digits"},
-		{"c/i check " + strings.Fields(line)[2], "not a name for a key"},
+		{"c/i check " + strings.Fields(line)[2], "not a valid key name"},
 		{"a b\nc d", "keys:2: 2 words"},
 	} {
 		file := filepath.Join(t.TempDir(), "keys")

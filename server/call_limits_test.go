@@ -146,9 +146,9 @@ func TestMismatchedTokens(t *testing.T) {
 	zed := &v1.ZedToken{Token: token}
 	atLeast := check(&v1.Consistency{Requirement: &v1.Consistency_AtLeastAsFresh{AtLeastAsFresh: zed}})
 	exact := check(&v1.Consistency{Requirement: &v1.Consistency_AtExactSnapshot{AtExactSnapshot: zed}})
-	testMismatched(t, atLeast, exact, "FailedPrecondition: the token was made by another cluster")
+	testMismatched(t, atLeast, exact, "FailedPrecondition: the token was issued by another cluster")
 	zed.Token = "GhUKEzE3MDAwMDAwMDAwMDAwMDAwMDA=" // of an application that moved here from SpiceDB
-	testMismatched(t, atLeast, exact, "FailedPrecondition: the token was made by SpiceDB")
+	testMismatched(t, atLeast, exact, "FailedPrecondition: the token was issued by SpiceDB")
 }
 
 // testMismatched makes checks with a token of another cluster. All settings except

@@ -39,7 +39,7 @@ func (s *Server) receive(ctx context.Context, read func(any) error, message any)
 		return e.refused
 	}
 	if e.fault != nil {
-		return wire.Invalid("the request is not a message of this method: %w", e.fault)
+		return wire.Invalid("invalid request message for this method: %w", e.fault)
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func TestUnreadableMessages(t *testing.T) {
 			}
 			var answer []byte
 			err = stream.RecvMsg(&answer)
-			if st := status.Convert(err); st.Code() != codes.InvalidArgument || !strings.Contains(st.Message(), "is not a message of this method") {
+			if st := status.Convert(err); st.Code() != codes.InvalidArgument || !strings.Contains(st.Message(), "invalid request message for this method") {
 				t.Errorf("%s, %s: %s: %s", method, name, st.Code(), st.Message())
 			}
 		}

@@ -19,9 +19,9 @@ const stallChecks = 4
 
 var (
 	errStalled = &wire.Denial{Code: codes.ResourceExhausted, Why: "stalled",
-		Msg: "the stream was ended because the client did not read or send for too long; a watch can continue from the last token that it received", Retry: 0}
+		Msg: "the stream timed out because the client did not read or send; a watch can resume from the last token received", Retry: 0}
 	errStreamTimeout = &wire.Denial{Code: codes.DeadlineExceeded, Why: "timeout",
-		Msg: "the stream was ended because it took longer than the server allows", Retry: 0}
+		Msg: "the stream exceeded the server's maximum duration (--stream-timeout)", Retry: 0}
 )
 
 // supervised is a stream that records since when it waits for its client.

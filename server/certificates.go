@@ -71,8 +71,8 @@ type certificateCollector struct {
 func newCertificateCollector(c Certificates) *certificateCollector {
 	return &certificateCollector{
 		Certificates: c,
-		expiry:       prometheus.NewDesc("pemba_certificate_expiry_timestamp_seconds", "When a certificate in use expires: api, client_ca, peer or peer_ca.", []string{"certificate"}, nil),
-		valid:        prometheus.NewDesc("pemba_certificate_files_valid", "0 while the TLS files of a listener (api or peer) cannot be loaded, so that the previous ones stay in force; otherwise 1.", []string{"listener"}, nil),
+		expiry:       prometheus.NewDesc("pemba_certificate_expiry_timestamp_seconds", "Expiry time of a certificate in use: api, client_ca, peer or peer_ca.", []string{"certificate"}, nil),
+		valid:        prometheus.NewDesc("pemba_certificate_files_valid", "0 while the TLS files of a listener (api or peer) cannot be loaded, so that the previous ones stay in effect; otherwise 1.", []string{"listener"}, nil),
 	}
 }
 

@@ -40,9 +40,9 @@ func (s *Server) NewConnections(files uint64) *Connections {
 		c.most = int64(min(files-min(files/2, reservedFiles), 1<<40))
 	}
 	s.backend.Metrics.Registry.MustRegister(
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "pemba_connections", Help: "Connections of clients, gRPC and HTTP together."},
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "pemba_connections", Help: "Open client connections, gRPC and HTTP combined."},
 			func() float64 { return float64(c.open.Load()) }),
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "pemba_connections_limit", Help: "Largest number of client connections; 0: no limit."},
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "pemba_connections_limit", Help: "Maximum number of client connections; 0 for no limit."},
 			func() float64 { return float64(c.most) }))
 	return c
 }

@@ -107,7 +107,7 @@ func TestTakeBackup(t *testing.T) {
 		}
 	}
 	for file, says := range map[string]string{
-		"damaged.backup": "checksum", "short.backup": "cut short", "strange.backup": "has format 9",
+		"damaged.backup": "checksum", "short.backup": "truncated", "strange.backup": "has format 9",
 	} {
 		got, err := verifyKept(t, c, file)
 		if err != nil || !strings.Contains(strings.Join(got.GetFaults(), "\n"), says) {
@@ -122,7 +122,7 @@ func TestTakeBackup(t *testing.T) {
 	for _, b := range list.GetBackups() {
 		got[b.GetName()] = fmt.Sprint(b.GetSuspect(), b.GetFault())
 	}
-	if got[name] != "false" || got["damaged.backup.suspect"] != "truethe first line is not that of a backup" || got["other.txt"] != "" {
+	if got[name] != "false" || got["damaged.backup.suspect"] != "truethe first line is not a backup header" || got["other.txt"] != "" {
 		t.Error(got)
 	}
 }

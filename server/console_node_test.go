@@ -142,7 +142,7 @@ grpc-preshared-key (secret) true SOURCE_ENVIRONMENT PEMBA_GRPC_PRESHARED_KEY
 	for _, s := range r.GetSurface() {
 		got += fmt.Sprintf("%s %t %s\n", s.GetName(), s.GetOn(), s.GetDetail())
 	}
-	if !strings.HasPrefix(got, "gRPC true 127.0.0.1:50051\nauthentication false every caller may do everything\n") {
+	if !strings.HasPrefix(got, "gRPC true 127.0.0.1:50051\nauthentication false all callers have full access\n") {
 		t.Error(got)
 	}
 }

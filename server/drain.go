@@ -12,11 +12,11 @@ import (
 )
 
 var errDraining = &wire.Denial{Code: codes.Unavailable, Why: "draining",
-	Msg: "the server is draining or shutting down; connect again, and continue to watch from the last token that you received", Retry: core.OverloadRetry}
+	Msg: "the server is draining or shutting down; reconnect and resume the watch from the last token received", Retry: core.OverloadRetry}
 
 var (
 	errRetired = errors.New("the server is about to shut down")
-	errDrained = errors.New("an operator drained the node: it still answers, but should get no new requests until it is restarted")
+	errDrained = errors.New("an operator drained the node: it still serves requests, but should receive no new ones until it is restarted")
 )
 
 // Drain starts the shutdown of the service. Ready and the health checks report it.

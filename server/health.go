@@ -74,7 +74,7 @@ func stuck(applying time.Duration) error {
 	if applying <= applyStuck {
 		return nil
 	}
-	return fmt.Errorf("the node has been applying the same entries of the log for %v", applying.Round(time.Second))
+	return fmt.Errorf("the node has been applying the same log entries for %v", applying.Round(time.Second))
 }
 
 // fault returns the error of the first check that fails.
@@ -169,7 +169,7 @@ func (h *healthService) Check(ctx context.Context, r *healthv1.HealthCheckReques
 	}
 	is := h.status(r.Service)
 	if is == healthv1.HealthCheckResponse_SERVICE_UNKNOWN {
-		return nil, status.Errorf(codes.NotFound, "there is no service %.256q here", r.Service)
+		return nil, status.Errorf(codes.NotFound, "unknown service %.256q", r.Service)
 	}
 	return &healthv1.HealthCheckResponse{Status: is}, nil
 }

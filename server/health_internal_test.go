@@ -57,7 +57,7 @@ func TestReadyByCalls(t *testing.T) {
 		t.Fatalf("without HTTP: %v", err)
 	}
 	s.inside.conn.Store(conn)
-	if err := s.Ready(); err == nil || !strings.Contains(err.Error(), "got no answer") {
+	if err := s.Ready(); err == nil || !strings.Contains(err.Error(), "got no response") {
 		t.Errorf("nobody is answered, and ready says %v", err)
 	}
 	g := grpc.NewServer(s.Options()...)
@@ -78,7 +78,7 @@ func TestReadyByCalls(t *testing.T) {
 	}
 	testenv.Eventually(t, "the connection is established", func() bool {
 		err := again()
-		if err != nil && !strings.Contains(err.Error(), "got no answer") {
+		if err != nil && !strings.Contains(err.Error(), "got no response") {
 			t.Fatalf("callers are answered, and ready says %v", err)
 		}
 		return err == nil

@@ -47,7 +47,7 @@ func (i *inside) answers() error {
 	defer cancel()
 	_, err := healthv1.NewHealthClient(conn).Check(ctx, &healthv1.HealthCheckRequest{Service: insideService})
 	if i.err = nil; err != nil {
-		i.err = fmt.Errorf("a test call to itself got no answer within %v: %w", insideTimeout, err)
+		i.err = fmt.Errorf("the self-test request got no response within %v: %w", insideTimeout, err)
 	}
 	i.asked = time.Now()
 	return i.err

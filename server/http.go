@@ -89,7 +89,7 @@ func (s *Server) NewHTTP(c HTTPConfig) (*HTTP, error) {
 		c.MaxBody = defaultMaxBody
 	}
 	if err := c.validate(); err != nil {
-		return nil, fmt.Errorf("making the HTTP side: %w", err)
+		return nil, fmt.Errorf("creating the HTTP handler: %w", err)
 	}
 	options := s.Options()
 	if c.ReadOnly {
@@ -117,7 +117,7 @@ func (s *Server) NewHTTP(c HTTPConfig) (*HTTP, error) {
 		h.handler, err = s.routes(c, h.conn)
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("making the HTTP side: %w", err), h.Close())
+		return nil, errors.Join(fmt.Errorf("creating the HTTP handler: %w", err), h.Close())
 	}
 	return h, nil
 }

@@ -34,7 +34,7 @@ func CheckOrigin(text string) error {
 		return errors.New("browsers send origins in lower case: use lower case here too")
 	}
 	if port := u.Port(); u.Scheme == "https" && port == "443" || u.Scheme == "http" && port == "80" {
-		return fmt.Errorf("browsers leave out the default port: write %s", strings.TrimSuffix(text, ":"+port))
+		return fmt.Errorf("browsers omit the default port: write %s", strings.TrimSuffix(text, ":"+port))
 	}
 	return nil
 }

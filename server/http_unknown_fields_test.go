@@ -64,7 +64,7 @@ func TestMistakenTupleDeletes(t *testing.T) {
 	post := func(path, body string, want int) string {
 		t.Helper()
 		resp, text := w.do(t, http.MethodPost, path, body, nil)
-		if resp.StatusCode != want || want == http.StatusBadRequest && !strings.Contains(text, "give the user as 'team:hr#member'") {
+		if resp.StatusCode != want || want == http.StatusBadRequest && !strings.Contains(text, "specify the user as 'team:hr#member'") {
 			t.Fatalf("%s %s: %s %s", path, body, resp.Status, text)
 		}
 		return text

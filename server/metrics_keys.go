@@ -27,9 +27,9 @@ type keyCollector struct {
 func newKeyCollector(a *Auth) *keyCollector {
 	return &keyCollector{
 		auth:   a,
-		valid:  prometheus.NewDesc("pemba_key_file_valid", "0 while the key file has an error, so that the previous keys stay in force; otherwise 1.", nil, nil),
-		calls:  prometheus.NewDesc("pemba_key_calls_total", "Calls with a key of the key file, by outcome: allowed, refused (role too low) or expired.", []string{"key", "outcome"}, nil),
-		expiry: prometheus.NewDesc("pemba_key_expiry_timestamp_seconds", "When a key expires; the earliest time if several share the name.", []string{"key"}, nil),
+		valid:  prometheus.NewDesc("pemba_key_file_valid", "0 while the key file has an error, so that the previous keys stay in effect; otherwise 1.", nil, nil),
+		calls:  prometheus.NewDesc("pemba_key_calls_total", "Requests using a key from the key file, by outcome: allowed, refused (insufficient role) or expired.", []string{"key", "outcome"}, nil),
+		expiry: prometheus.NewDesc("pemba_key_expiry_timestamp_seconds", "Expiry time of a key; the earliest if several share the name.", []string{"key"}, nil),
 	}
 }
 

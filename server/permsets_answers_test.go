@@ -84,7 +84,7 @@ func TestWatchPermissions(t *testing.T) {
 	for err == nil {
 		_, err = watch.Recv()
 	}
-	if status.Code(err) != codes.FailedPrecondition || !strings.Contains(err.Error(), "look everything up again") {
+	if status.Code(err) != codes.FailedPrecondition || !strings.Contains(err.Error(), "repeat all lookups") {
 		t.Errorf("after a change of the schema: %v", err)
 	}
 }
@@ -135,9 +135,9 @@ func TestWatchPermissionsRefuses(t *testing.T) {
 		says        string
 	}{
 		{nil, codes.InvalidArgument, "names 0 permissions"},
-		{[]*materialize.WatchedPermission{{ResourceType: "folder", Permission: "view", SubjectType: "user"}}, codes.FailedPrecondition, "folder#view@user is not followed"},
-		{[]*materialize.WatchedPermission{{ResourceType: "document", Permission: "read", SubjectType: "user"}}, codes.FailedPrecondition, "can hold everybody"},
-		{[]*materialize.WatchedPermission{{ResourceType: "document", Permission: "read", SubjectType: "group", OptionalSubjectRelation: "member"}}, codes.InvalidArgument, "name the type alone"},
+		{[]*materialize.WatchedPermission{{ResourceType: "folder", Permission: "view", SubjectType: "user"}}, codes.FailedPrecondition, "folder#view@user is not materialized"},
+		{[]*materialize.WatchedPermission{{ResourceType: "document", Permission: "read", SubjectType: "user"}}, codes.FailedPrecondition, "can contain a wildcard"},
+		{[]*materialize.WatchedPermission{{ResourceType: "document", Permission: "read", SubjectType: "group", OptionalSubjectRelation: "member"}}, codes.InvalidArgument, "specify only the type"},
 	} {
 		//lint:ignore SA1019 its clients have not all moved on
 		watch, err := materialize.NewWatchPermissionsServiceClient(h.conn).WatchPermissions(t.Context(), &materialize.WatchPermissionsRequest{Permissions: c.permissions})

@@ -366,9 +366,9 @@ func TestFollowRefuses(t *testing.T) {
 		{"nothing", &pembav1.WriteFollowedRequest{}, codes.InvalidArgument, "names no permission"},
 		{"half a name", &pembav1.WriteFollowedRequest{Follow: []*pembav1.FollowedPermission{{ResourceType: "document"}}}, codes.InvalidArgument, "document#view@user"},
 		{"an unknown permission", &pembav1.WriteFollowedRequest{Follow: []*pembav1.FollowedPermission{{ResourceType: "document", Permission: "reed", SubjectType: "user"}}}, codes.FailedPrecondition, "reed"},
-		{"a type that cannot be there", &pembav1.WriteFollowedRequest{Follow: []*pembav1.FollowedPermission{{ResourceType: "group", Permission: "member", SubjectType: "folder"}}}, codes.FailedPrecondition, "can never hold a folder"},
+		{"a type that cannot be there", &pembav1.WriteFollowedRequest{Follow: []*pembav1.FollowedPermission{{ResourceType: "group", Permission: "member", SubjectType: "folder"}}}, codes.FailedPrecondition, "can never contain a folder"},
 		{"a wildcard", &pembav1.WriteFollowedRequest{Follow: []*pembav1.FollowedPermission{{ResourceType: "document", Permission: "view", SubjectType: "user"}}}, codes.FailedPrecondition, "folder#viewer allows user:*"},
-		{"what is not followed", &pembav1.WriteFollowedRequest{Unfollow: []*pembav1.FollowedPermission{read}}, codes.NotFound, "document#read@user is not followed"},
+		{"what is not followed", &pembav1.WriteFollowedRequest{Unfollow: []*pembav1.FollowedPermission{read}}, codes.NotFound, "document#read@user is not materialized"},
 	} {
 		_, err := client.WriteFollowed(t.Context(), c.request)
 		if status.Code(err) != c.code || !strings.Contains(status.Convert(err).Message(), c.says) {

@@ -29,7 +29,7 @@ func (s *Server) callback(w http.ResponseWriter, r *http.Request) {
 	session, to, err := s.config.Portal.FinishSignIn(ctx, answer)
 	if err != nil {
 		if _, refused := errors.AsType[*portal.Refusal](err); !refused {
-			s.backend.Log.Error("a sign-in by an outside authenticator failed", "request_id", r.Header.Get(requestIDHeader), "error", err)
+			s.backend.Log.Error("sign-in through an external identity provider failed", "request_id", r.Header.Get(requestIDHeader), "error", err)
 		}
 		s.backend.Metrics.Denials.WithLabelValues("session").Inc()
 		http.Redirect(w, r, to, http.StatusFound)

@@ -81,8 +81,8 @@ func sessionToken(r *http.Request) string {
 // pages; there it looks at the session only to redirect the user.
 func sameOrigin(next http.Handler) http.Handler {
 	protection := http.NewCrossOriginProtection()
-	protection.SetDenyHandler(forbid("the request comes from a page of another site"))
-	unknown := forbid("the request has the cookie of a session and says not which page it comes from: browsers send Origin, programs a bearer token")
+	protection.SetDenyHandler(forbid("cross-site requests are not allowed"))
+	unknown := forbid("the request has a session cookie without an Origin header: browsers must send Origin, and other clients a bearer token")
 	guarded := protection.Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {

@@ -117,7 +117,7 @@ func (k *sessionService) SignOut(ctx context.Context, r *portalv1.SignOutRequest
 	}
 	c := portal.CallerOf(ctx)
 	if c.Session == "" {
-		return nil, &portal.Refusal{Fault: portal.NotSignedIn, Msg: "nobody is signed in"}
+		return nil, &portal.Refusal{Fault: portal.NotSignedIn, Msg: "not signed in"}
 	}
 	ended := &session.Session{ID: c.Session}
 	result, err := s.backend.Replica.Propose(ctx, replica.Proposal{Tx: store.Transaction{Documents: ended.End(), Actor: "key:" + c.Operator}, RequestID: c.RequestID})

@@ -67,10 +67,10 @@ type Server struct {
 // after the gRPC server has stopped.
 func New(c Config) (*Server, error) {
 	if c.Replica == nil {
-		return nil, errors.New("making the server: no replica is given")
+		return nil, errors.New("creating the server: a replica is required")
 	}
 	if c.MismatchedToken > MismatchError {
-		return nil, fmt.Errorf("making the server: mismatched-token behaviour %d is unknown", c.MismatchedToken)
+		return nil, fmt.Errorf("creating the server: mismatched-token behaviour %d is unknown", c.MismatchedToken)
 	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()
@@ -87,12 +87,12 @@ func New(c Config) (*Server, error) {
 	s := &Server{config: c, visitors: throttle.NewAnonymousLimits(), draining: make(chan struct{})}
 	var err error
 	if s.backend, err = s.newBackend(); err != nil {
-		return nil, fmt.Errorf("making the server: %w", err)
+		return nil, fmt.Errorf("creating the server: %w", err)
 	}
 	if c.Portal != nil {
 		if s.provider, err = s.newProvider(); err != nil {
 			s.backend.Close()
-			return nil, fmt.Errorf("making the server: %w", err)
+			return nil, fmt.Errorf("creating the server: %w", err)
 		}
 		s.sessions = c.Portal.Sessions()
 	} else {

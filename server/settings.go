@@ -54,7 +54,7 @@ func (s *Server) surface() []*consolev1.Surface {
 	all := append(slices.Clone(s.config.Surface),
 		Surface{"authentication", s.config.Auth != nil, s.config.Auth.describe()},
 		Surface{"authzed.api.v1", true, "the shared API"},
-		Surface{"pemba.v1", true, "the additions of Pemba to it"},
+		Surface{"pemba.v1", true, "Pemba's extensions"},
 		Surface{"pemba.console.v1", true, "the workbench and operations pages"},
 		Surface{"pemba.portal.v1", s.config.Portal != nil, "the Customer Portal"},
 		Surface{"openfga.v1", s.openFGA != nil, "OpenFGA's API"},
@@ -73,7 +73,7 @@ func (s *Server) surface() []*consolev1.Surface {
 func (a *Auth) describe() string {
 	switch {
 	case a == nil:
-		return "every caller may do everything"
+		return "all callers have full access"
 	case !a.tokens:
 		return "client certificates"
 	}
@@ -81,7 +81,7 @@ func (a *Auth) describe() string {
 	for _, means := range []struct {
 		on   bool
 		name string
-	}{{len(a.keys) > 0, "preshared keys"}, {a.file != nil, "a file of keys"}, {a.oidc != nil, "tokens of an issuer"}} {
+	}{{len(a.keys) > 0, "preshared keys"}, {a.file != nil, "a key file"}, {a.oidc != nil, "OIDC tokens"}} {
 		if !means.on {
 			continue
 		}

@@ -115,7 +115,7 @@ func (w *world) wipe() error {
 // evaluator.
 func outcome(p v1.CheckPermissionResponse_Permissionship, err error) (enginetest.Outcome, error) {
 	switch {
-	case status.Code(err) == codes.FailedPrecondition && strings.Contains(err.Error(), "close a cycle"):
+	case status.Code(err) == codes.FailedPrecondition && strings.Contains(err.Error(), "form a cycle"):
 		return enginetest.Cycle, nil
 	case failed(err):
 		return enginetest.Failed, nil
@@ -271,7 +271,7 @@ func (w *world) lookupSubjects(q enginetest.Question) error {
 		return err
 	}
 	results, err := drain(stream)
-	if status.Code(err) == codes.FailedPrecondition && strings.Contains(err.Error(), "close a cycle") || failed(err) {
+	if status.Code(err) == codes.FailedPrecondition && strings.Contains(err.Error(), "form a cycle") || failed(err) {
 		return nil
 	}
 	if err != nil {

@@ -196,9 +196,9 @@ func (r *replay) advance(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case r.Revision == c.end.Revision && r.Point != c.end.Point:
-		return &Error{Reason: fmt.Errorf("two copies of a cluster have written different states as revision %d; give --at an earlier revision", r.Revision)}
+		return &Error{Reason: fmt.Errorf("two copies of a cluster have written different states as revision %d; set --at to an earlier revision", r.Revision)}
 	case !r.time.IsZero() && r.next.Revision > 0 && r.misdated():
-		return &Error{Reason: fmt.Errorf("the time is ambiguous, because %s was dated by a clock that was ahead; give --at a revision, such as %d", describe(r.next), r.Revision)}
+		return &Error{Reason: fmt.Errorf("the time is ambiguous, because %s was dated by a clock that was ahead; set --at to a revision, such as %d", describe(r.next), r.Revision)}
 	case r.reached(), !r.time.IsZero() && r.Revision >= r.include && !r.time.After(c.until(r.Point)):
 		return nil
 	case blocked != nil:

@@ -190,7 +190,7 @@ func (s *Shipper) report(ctx context.Context, err error) {
 		return
 	}
 	if errors.Is(err, store.ErrSealed) {
-		err = fmt.Errorf("%w: give --backup-key FILE, with a key from `pemba backup key`", err)
+		err = fmt.Errorf("%w: pass --backup-key FILE, with a key from `pemba backup key`", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

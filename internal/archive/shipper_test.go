@@ -108,7 +108,7 @@ func TestKeys(t *testing.T) {
 		key := newKey(t)
 		h.Key = backup.Key{Public: key.Public}
 		last := h.step()
-		h.refuses(Target{}, "public half")
+		h.refuses(Target{}, "only a public key")
 		h.Key = key
 		h.restores(Target{}, last)
 	}

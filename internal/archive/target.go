@@ -64,7 +64,7 @@ func (c *Catalog) revisionAt(at, now time.Time) (store.Revision, error) {
 	for _, o := range all {
 		// A date that is still in the future is clearly the wrong one of the two.
 		if o.Revision < last.Revision && o.Time().After(at) && !o.Time().After(now) {
-			return 0, &Error{Reason: fmt.Errorf("the time is ambiguous, because a clock was set back between %s and %s; give --at a revision", describe(o.Point), describe(last))}
+			return 0, &Error{Reason: fmt.Errorf("the time is ambiguous, because a clock was set back between %s and %s; set --at to a revision", describe(o.Point), describe(last))}
 		}
 	}
 	return last.Revision, nil

@@ -44,7 +44,7 @@ func openBucket(location string) (Store, error) {
 	}
 	options, err := url.ParseQuery(u.RawQuery)
 	if err != nil {
-		return nil, fmt.Errorf("the options of the location: %w", err)
+		return nil, fmt.Errorf("invalid location options: %w", err)
 	}
 	for name, values := range options {
 		if !slices.Contains([]string{"endpoint", "region", "credentials"}, name) || len(values) > 1 || values[0] == "" {
@@ -76,7 +76,7 @@ func credentialsFrom(source string) (*credentials.Credentials, error) {
 	case source == "role":
 		return credentials.NewIAM(""), nil
 	case source != "":
-		return nil, errors.New("the only value of the option credentials is role")
+		return nil, errors.New("the credentials option must be role")
 	case id != "" && secret != "":
 		return credentials.NewStaticV4(strings.TrimSpace(id), strings.TrimSpace(secret), strings.TrimSpace(os.Getenv("AWS_SESSION_TOKEN"))), nil
 	case file != "":

@@ -49,7 +49,7 @@ func Connect(ctx context.Context, url, schema, name string) (*Conn, error) {
 	}
 	config, err := pgx.ParseConfig(url)
 	if err != nil {
-		return nil, fmt.Errorf("the address of the database: %w", err)
+		return nil, fmt.Errorf("invalid database address: %w", err)
 	}
 	config.RuntimeParams["application_name"] = name
 	config.DefaultQueryExecMode = pgx.QueryExecModeExec // prepared statements would stay in a pool

@@ -101,7 +101,7 @@ func TestSealedBackup(t *testing.T) {
 		}
 	}
 	other := strings.Replace(string(backup), `{"relationships":`, `{"sealed":"YQ=="}`+"\n"+`{"relationships":`, 1)
-	if _, _, err := readBackup(strings.NewReader(other), key); err == nil || !strings.Contains(err.Error(), "two places") {
+	if _, _, err := readBackup(strings.NewReader(other), key); err == nil || !strings.Contains(err.Error(), "duplicate section") {
 		t.Errorf("sealed documents in two places: %v", err)
 	}
 }

@@ -184,11 +184,11 @@ func readHead(name string) (Head, error) {
 			to = new(any)
 		}
 		if err := dec.Decode(to); err != nil {
-			return h, errors.New("the first line is not that of a backup")
+			return h, errors.New("the first line is not a backup header")
 		}
 	}
 	if h.Format == 0 {
-		return h, errors.New("the first line is not that of a backup")
+		return h, errors.New("the first line is not a backup header")
 	}
 	return h, nil
 }

@@ -41,7 +41,7 @@ func ParseKey(text string) (k Key, err error) {
 		}
 	}
 	if k.Public == "" {
-		return k, errors.New("the file has no key; make one with `pemba backup key`")
+		return k, errors.New("the file has no key; generate one with `pemba backup key`")
 	}
 	return k, nil
 }
@@ -51,15 +51,15 @@ func ParseKey(text string) (k Key, err error) {
 func (k Key) opens(head *Head) error {
 	whose := ""
 	if head.BackupKey != "" {
-		whose = " whose public half is " + head.BackupKey
+		whose = " whose public key is " + head.BackupKey
 	}
 	switch {
 	case k.Public == "":
-		return &KeyError{fmt.Sprintf("the backup has sealed documents: give --%s FILE, with the key%s", keyFlag, whose)}
+		return &KeyError{fmt.Sprintf("the backup has sealed documents: pass --%s FILE, with the key%s", keyFlag, whose)}
 	case k.Secret == nil:
-		return &KeyError{fmt.Sprintf("the backup has sealed documents, but --%s has only the public half of a key: give the complete key", keyFlag)}
+		return &KeyError{fmt.Sprintf("the backup has sealed documents, but --%s has only a public key: specify the private key", keyFlag)}
 	case head.BackupKey != "" && head.BackupKey != k.Public:
-		return &KeyError{fmt.Sprintf("the backup is encrypted to another key: give the key%s", whose)}
+		return &KeyError{fmt.Sprintf("the backup is encrypted to another key: specify the key%s", whose)}
 	}
 	return nil
 }

@@ -83,9 +83,9 @@ func parseJSON(line string) (engine.Relationship, error) {
 	var data Relationship
 	if err := dec.Decode(&data); err != nil {
 		if errors.Is(err, io.ErrUnexpectedEOF) {
-			err = errors.New("the JSON object is cut short")
+			err = errors.New("the JSON object is truncated")
 		}
-		return engine.Relationship{}, fmt.Errorf("not a relationship as JSON: %w", err)
+		return engine.Relationship{}, fmt.Errorf("invalid JSON relationship: %w", err)
 	}
 	if dec.More() {
 		return engine.Relationship{}, errors.New("the line has more than one JSON value")

@@ -27,7 +27,7 @@ func (p Packing) Pack(w io.Writer, key Key, write func(io.Writer) error) error {
 	case p.Encrypt:
 		to, bad := age.ParseX25519Recipient(key.Public)
 		if bad != nil {
-			return &KeyError{fmt.Sprintf("encryption needs a key: give --%s FILE, with a key from `pemba backup key`", keyFlag)}
+			return &KeyError{fmt.Sprintf("encryption needs a key: pass --%s FILE, with a key from `pemba backup key`", keyFlag)}
 		}
 		p.Encrypt = false
 		layer, err = age.Encrypt(w, to)
@@ -81,9 +81,9 @@ func peek(in *bufio.Reader) ([]byte, error) {
 func (k Key) decrypt(r io.Reader) (io.Reader, error) {
 	switch {
 	case k.Public == "":
-		return nil, &KeyError{fmt.Sprintf("the backup is encrypted: give --%s FILE", keyFlag)}
+		return nil, &KeyError{fmt.Sprintf("the backup is encrypted: pass --%s FILE", keyFlag)}
 	case k.Secret == nil:
-		return nil, &KeyError{fmt.Sprintf("the backup is encrypted, but --%s has only the public half of a key: give the complete key", keyFlag)}
+		return nil, &KeyError{fmt.Sprintf("the backup is encrypted, but --%s has only a public key: specify the private key", keyFlag)}
 	}
 	plain, err := age.Decrypt(r, k.Secret)
 	if _, other := errors.AsType[*age.NoIdentityMatchError](err); other {

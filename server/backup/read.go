@@ -139,7 +139,7 @@ func (b *Reader) Relationships(f io.Reader) iter.Seq2[engine.Relationship, error
 	}
 }
 
-var errCutShort = errors.New("the backup is cut short: its last line is missing")
+var errCutShort = errors.New("the backup is truncated: its last line is missing")
 
 // entry reads the current line, which has a relationship or a document.
 func (b *Reader) entry() (r engine.Relationship, isDocument bool, err error) {
@@ -180,7 +180,7 @@ func (b *Reader) begin() error {
 	}
 	switch err := json.Unmarshal(b.text, &b.Head); {
 	case err != nil || b.Head.Format == 0:
-		return errors.New("the first line is not that of a backup: `pemba relationship import` reads files of relationships")
+		return errors.New("the first line is not a backup header: use `pemba relationship import` for relationship files")
 	case b.Head.Format < 1 || b.Head.Format > FormatRedactions:
 		return fmt.Errorf("the backup has format %d, but this version of pemba reads only formats 1 to %d: use a newer version", b.Head.Format, FormatRedactions)
 	}

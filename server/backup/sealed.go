@@ -47,7 +47,7 @@ func (s *sealedParts) Read(p []byte) (int, error) {
 // b.Documents for them. Afterwards, the current line is the one after them.
 func (b *Reader) sealed() error {
 	if b.parts {
-		return fmt.Errorf("line %d: there are sealed documents in two places", b.Line)
+		return fmt.Errorf("line %d: duplicate section of sealed documents", b.Line)
 	}
 	parts := &sealedParts{lines: b}
 	b.parts = true

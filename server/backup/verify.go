@@ -80,7 +80,7 @@ func (j *judge) add(r engine.Relationship) error {
 	}
 	switch c := r.Compare(j.last); {
 	case j.any && c == 0:
-		return fmt.Errorf("line %d: %s is there twice", line, r.Key())
+		return fmt.Errorf("line %d: %s appears twice", line, r.Key())
 	case j.any && c < 0:
 		return fmt.Errorf("line %d: %s comes after %s: the lines are not in order", line, r.Key(), j.last)
 	}
@@ -99,7 +99,7 @@ func (j *judge) done() error {
 	}
 	j.judge.Done()
 	if j.more > 0 {
-		j.faults = append(j.faults, fmt.Errorf("and %d more faults", j.more))
+		j.faults = append(j.faults, fmt.Errorf("and %d more errors", j.more))
 	}
 	return errors.Join(j.faults...)
 }

@@ -96,7 +96,7 @@ func Whole(name string, write func(io.Writer) error) error {
 	case err != nil || info.Mode().IsRegular():
 		return durable.Write(name, name+unfinishedEnd, write)
 	case info.IsDir():
-		return fmt.Errorf("%s is a directory: give a file in it", name)
+		return fmt.Errorf("%s is a directory: specify a file in it", name)
 	}
 	f, err := os.OpenFile(name, os.O_WRONLY, 0)
 	if err != nil {

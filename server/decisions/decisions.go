@@ -73,10 +73,10 @@ const leastKey = 16
 func (c *Config) check() error {
 	var faults []error
 	if c.To == nil {
-		faults = append(faults, errors.New("the decision log goes nowhere"))
+		faults = append(faults, errors.New("the decision log has no destination"))
 	}
 	if !(c.Sample > 0 && c.Sample <= 1) {
-		faults = append(faults, fmt.Errorf("the sample is %v; it is above 0 and at most 1, which is every decision", c.Sample))
+		faults = append(faults, fmt.Errorf("the sampling ratio is %v; it must be above 0 and at most 1", c.Sample))
 	}
 	for _, name := range c.Hide {
 		if err := engine.CheckTypeName(name); err != nil {
@@ -84,7 +84,7 @@ func (c *Config) check() error {
 		}
 	}
 	if len(c.Hide) > 0 && len(c.Key) < leastKey {
-		faults = append(faults, fmt.Errorf("the key of the hash has %d bytes; ids could be guessed with fewer than %d", len(c.Key), leastKey))
+		faults = append(faults, fmt.Errorf("the hash key has %d bytes; at least %d are required to prevent guessing of ids", len(c.Key), leastKey))
 	}
 	return errors.Join(faults...)
 }

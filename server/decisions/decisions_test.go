@@ -313,11 +313,11 @@ func TestWrong(t *testing.T) {
 		config decisions.Config
 		want   string
 	}{
-		{decisions.Config{Sample: 1}, "goes nowhere"},
-		{decisions.Config{To: to}, "the sample is 0"},
-		{decisions.Config{To: to, Sample: 1.5}, "the sample is 1.5"},
+		{decisions.Config{Sample: 1}, "has no destination"},
+		{decisions.Config{To: to}, "the sampling ratio is 0"},
+		{decisions.Config{To: to, Sample: 1.5}, "the sampling ratio is 1.5"},
 		{decisions.Config{To: to, Sample: 1, Hide: []string{"User!"}, Key: key}, `hiding the ids of "User!"`},
-		{decisions.Config{To: to, Sample: 1, Hide: []string{"user"}, Key: key[:8]}, "the key of the hash has 8 bytes"},
+		{decisions.Config{To: to, Sample: 1, Hide: []string{"user"}, Key: key[:8]}, "the hash key has 8 bytes"},
 	} {
 		if _, err := decisions.Open(c.config); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%v; want %s", err, c.want)

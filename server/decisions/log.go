@@ -99,7 +99,7 @@ func (l *Log) Close() error {
 		select {
 		case l.err = <-l.ended:
 		case <-time.After(closeTime): // a blocked write cannot be cancelled
-			l.err = fmt.Errorf("the sink did not finish within %v: %d that waited were lost", closeTime, l.dropWaiting())
+			l.err = fmt.Errorf("the sink did not finish within %v: %d queued decisions were lost", closeTime, l.dropWaiting())
 		}
 	})
 	return l.err
@@ -166,7 +166,7 @@ func (l *Log) run() error {
 func (l *Log) finish(lines []line) error {
 	for lines = l.take(lines, false); len(lines) > 0; lines = l.take(lines[:0], false) {
 		if err := l.config.To.write(lines); err != nil {
-			return fmt.Errorf("%d that waited were lost: %w", l.dropWaiting(), err)
+			return fmt.Errorf("%d queued decisions were lost: %w", l.dropWaiting(), err)
 		}
 		l.written.Add(l.writing.Swap(0))
 	}

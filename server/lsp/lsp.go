@@ -106,7 +106,7 @@ func (s *server) handle(_ context.Context, r *jsonrpc2.Request) (any, error) {
 		if !r.IsCall() { // unknown notifications can be ignored
 			return nil, nil
 		}
-		return nil, jsonrpc2.Errorf(jsonrpc2.MethodNotFound, "%s is not served", r.Method())
+		return nil, jsonrpc2.Errorf(jsonrpc2.MethodNotFound, "%s is not supported", r.Method())
 	}
 	var p params
 	if err := json.Unmarshal(r.Params(), &p); err != nil {

@@ -30,7 +30,7 @@ func (s *Service) ImportStore(ctx context.Context, r *pembav1.ImportStoreRequest
 		return nil, err
 	}
 	if n := len(r.GetName()); n == 0 || n > maxImportedName {
-		return nil, invalid("the name of the store has %d bytes; it must have 1 to %d", n, maxImportedName)
+		return nil, invalid("the store name has %d bytes; it must have 1 to %d", n, maxImportedName)
 	}
 	for {
 		v, err := s.openStore(ctx, r.GetStoreId())
@@ -90,7 +90,7 @@ func (v *view) hasModel(ctx context.Context, m *fga.AuthorizationModel) (bool, e
 	case isNotFound(err):
 		return false, nil
 	case err == nil && !proto.Equal(stored, m):
-		return false, invalid("store '%s' has a different model with the id '%s', and models never change", v.id, m.GetId())
+		return false, invalid("store '%s' has a different model with the id '%s', and models are immutable", v.id, m.GetId())
 	}
 	return true, err
 }
@@ -110,7 +110,7 @@ func (s *Service) ImportChanges(ctx context.Context, r *pembav1.ImportChangesReq
 			return err
 		}
 		if progress != r.GetPreviousProgress() {
-			return refuse(codes.Aborted, "the import of store '%s' is not where previous_progress says: read its progress again", v.id)
+			return refuse(codes.Aborted, "the import of store '%s' does not match previous_progress: read its progress again", v.id)
 		}
 		tuples, badChange := v.imported(r.GetChanges())
 		note, err := put(v.Space.progress(), r.GetProgress(), version)

@@ -82,7 +82,7 @@ func (v *view) importedDocuments(ctx context.Context, r *pembav1.ImportChangesRe
 			return nil, err
 		}
 		if seen[m.Id] {
-			return nil, invalid("the model '%s' is in the request twice", m.Id)
+			return nil, invalid("the model '%s' appears twice in the request", m.Id)
 		}
 		seen[m.Id] = true
 		if has, err := v.hasModel(ctx, m); err != nil {

@@ -49,7 +49,7 @@ func idAfter(newest string) (string, error) {
 	}
 	last, err := ulid.Parse(newest)
 	if err != nil || id.SetTime(last.Time()+1) != nil {
-		return "", invalid("there is no id after that of the newest model, '%s'", newest)
+		return "", invalid("cannot generate an id greater than that of the newest model, '%s'", newest)
 	}
 	return id.String(), nil
 }

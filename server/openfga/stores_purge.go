@@ -30,7 +30,7 @@ func (s *Service) keepPurging(ctx context.Context) {
 			}
 		}
 		if err := s.purgeAll(ctx); err != nil && ctx.Err() == nil {
-			s.config.Logger.Warn("the data of a deleted store could not be removed; trying again in a minute", "error", err)
+			s.config.Logger.Warn("the data of a deleted store could not be removed; retrying in a minute", "error", err)
 		}
 	}
 }

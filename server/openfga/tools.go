@@ -41,7 +41,7 @@ func (s *Service) DescribeStore(ctx context.Context, r *pembav1.DescribeStoreReq
 // DeleteTuples deletes the tuples that match a filter.
 func (s *Service) DeleteTuples(ctx context.Context, r *pembav1.DeleteTuplesRequest) (*pembav1.DeleteTuplesResponse, error) {
 	if r.GetUser()+r.GetRelation()+r.GetObject() == "" {
-		return nil, invalid("the filter is empty: give a user, a relation or an object")
+		return nil, invalid("the filter is empty: specify a user, a relation or an object")
 	}
 	v, err := s.openStore(ctx, r.GetStoreId())
 	if err != nil {

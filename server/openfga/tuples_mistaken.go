@@ -35,7 +35,7 @@ func (v *view) checkForgottenRelation(ctx context.Context, f store.Filter, delet
 		if !v.allowsObjects(stays.Resource.Type, stays.Relation, stays.Subject.Type) &&
 			!slices.ContainsFunc(deleted, func(u store.TupleUpdate) bool { return u.Relationship.Key() == stays }) {
 			plain := v.prefix.Plain(stays)
-			return invalid("the delete matches nothing, and would leave the tuple '%s': give the user as '%s'", plain, plain.Subject)
+			return invalid("the delete matches nothing, and would leave the tuple '%s': specify the user as '%s'", plain, plain.Subject)
 		}
 	}
 	return nil

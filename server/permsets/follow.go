@@ -49,9 +49,9 @@ func ParsePermission(text string) (Permission, error) {
 	p := Permission{ResourceType: resource, Permission: permission, SubjectType: subject}
 	switch {
 	case !ok || !ok2 || resource == "" || permission == "" || subject == "":
-		return p, fmt.Errorf("%q does not name a permission to follow; one looks like document#view@user", text)
+		return p, fmt.Errorf("%q is not a valid permission to materialize; expected a form such as document#view@user", text)
 	case strings.Contains(subject, "#"):
-		return p, fmt.Errorf("%q has subjects with a relation, which cannot be followed; name the type alone", text)
+		return p, fmt.Errorf("%q has subjects with a relation, which cannot be materialized; specify only the type", text)
 	}
 	return p, nil
 }
@@ -116,7 +116,7 @@ func Stored(snap *replica.Snapshot) (List, store.Revision, error) {
 }
 
 // ErrNothing says that no permission is followed.
-var ErrNothing = errors.New("no permission is followed; follow one with `pemba sets follow document#view@user`")
+var ErrNothing = errors.New("no permission is materialized; add one with `pemba sets follow document#view@user`")
 
 // WildcardError says that a permission can hold a wildcard, but its entry does not have
 // Wildcards set.
@@ -126,7 +126,7 @@ type WildcardError struct {
 }
 
 func (e *WildcardError) Error() string {
-	return fmt.Sprintf("%s can hold everybody, because %s allows %s:*; if your query knows what the member * means, say so with `pemba sets follow %s --wildcards`",
+	return fmt.Sprintf("%s can contain a wildcard, because %s allows %s:*; if your query handles the member *, confirm with `pemba sets follow %s --wildcards`",
 		e.Permission, e.Relation, e.Permission.SubjectType, e.Permission)
 }
 
@@ -141,7 +141,7 @@ func (p Permission) relation(s *schema.Schema) (*schema.Relation, *schema.Type, 
 		return nil, nil, fmt.Errorf("%s: %w", p, &engine.UnknownTypeError{Type: p.SubjectType})
 	}
 	if !r.ReachesType(t) {
-		return nil, nil, fmt.Errorf("%s can never hold a %s: no relation on the way allows one", r, p.SubjectType)
+		return nil, nil, fmt.Errorf("%s can never contain a %s: no relation on any path allows one", r, p.SubjectType)
 	}
 	return r, t, nil
 }

@@ -21,10 +21,10 @@ type Reason string
 
 // The possible reasons.
 const (
-	SchemaChanged Reason = "the schema changed what is followed"
-	ListChanged   Reason = "the list of what is followed changed"
-	TokenTooOld   Reason = "the changes after the token are no longer kept"
-	TooMuch       Reason = "one change touches more rows than are compared"
+	SchemaChanged Reason = "a schema change affected a materialized permission"
+	ListChanged   Reason = "the list of materialized permissions changed"
+	TokenTooOld   Reason = "the changes after the token are no longer retained"
+	TooMuch       Reason = "one change affects too many rows for an incremental update"
 )
 
 // Step is the difference between two revisions.
@@ -201,7 +201,7 @@ func (f *Follower) compare(ctx context.Context) (*Step, error) {
 			return step, err
 		}
 		step.Rebuild = TooMuch
-		cmp.Or(f.source.Log, slog.Default()).InfoContext(ctx, "permission sets must be read again", "revision", f.view.Revision(), "error", err)
+		cmp.Or(f.source.Log, slog.Default()).InfoContext(ctx, "permission sets must be reloaded", "revision", f.view.Revision(), "error", err)
 	}
 	// Changes were skipped, so what was kept up to date by them is found again.
 	f.finder = finder{}
@@ -249,7 +249,7 @@ func (f *Follower) changed(ctx context.Context) ([]engine.Relationship, error) {
 			}
 		}
 		if len(written) > most {
-			return nil, &engine.LimitError{What: "changed relationships that are compared at once", Limit: int64(most)}
+			return nil, &engine.LimitError{What: "changed relationships in one comparison", Limit: int64(most)}
 		}
 	}
 	f.view.snap.succeed(f.before.snap, written)

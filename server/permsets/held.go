@@ -42,7 +42,7 @@ const (
 
 // errUnanswered says that some checks fail because of the data, for example because of a
 // caveat that cannot be evaluated. The rows do not show which checks these are.
-var errUnanswered = errors.New("some sets have no answer")
+var errUnanswered = errors.New("some sets cannot be evaluated")
 
 // Hold starts to keep the rows of a source in memory.
 func Hold(s *Source, log *slog.Logger) *Held {
@@ -134,7 +134,7 @@ func (h *Held) run(ctx context.Context) {
 			h.replace(nil)
 			switch {
 			case err != nil && ctx.Err() == nil:
-				h.log.InfoContext(ctx, "checks are not answered from permission sets at the moment", "error", err, "again_in", patience)
+				h.log.InfoContext(ctx, "permission sets are temporarily not used for checks", "error", err, "again_in", patience)
 				wait, patience = patience, min(2*patience, holdSeldom)
 			case followed: // all rows must be read again
 				wait, patience = 0, holdAgain

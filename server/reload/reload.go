@@ -90,10 +90,10 @@ func (r *Value[T]) refresh() {
 	r.broken.Store(err != nil)
 	if err != nil {
 		if changed {
-			r.log.Error("changed files cannot be used; the values from before the change stay in use", "files", r.files, "error", err)
+			r.log.Error("could not reload changed files; keeping the previous values", "files", r.files, "error", err)
 		}
 		return
 	}
 	r.value.Store(&value)
-	r.log.Info("files have changed and were read again", "files", r.files)
+	r.log.Info("reloaded changed files", "files", r.files)
 }

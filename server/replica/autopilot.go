@@ -53,7 +53,7 @@ func (r *Replica) runAutopilot() {
 		r.census.Store(&memberHealth{at: time.Now(), cluster: c})
 		watch(seen, c, time.Now())
 		if err := r.changeMembers(c, seen); err != nil {
-			r.complain("the membership could not be changed; trying again", "error", err)
+			r.complain("the membership could not be changed; retrying", "error", err)
 		}
 	}
 }
@@ -123,12 +123,12 @@ func (r *Replica) changeMembers(c *Cluster, seen map[string]*watched) error {
 		return r.changed(r.node.raft.AddVoter(r.id, here, 0, changeTimeout))
 	}
 	if id := due(c, seen, r.machine.settings().held, now); id != "" {
-		r.config.Logger.Info("a member that is stable votes from now on", "member", id)
+		r.config.Logger.Info("promoting a stable member to voter", "member", id)
 		server, _ := r.node.server(raft.ServerID(id))
 		return r.changed(r.node.raft.AddVoter(server.ID, server.Address, 0, changeTimeout))
 	}
 	if id := dead(c, seen, now); id != "" {
-		r.config.Logger.Warn("a member that does not answer is removed", "member", id)
+		r.config.Logger.Warn("removing an unreachable member", "member", id)
 		return r.drop(raft.ServerID(id))
 	}
 	return nil
@@ -215,7 +215,7 @@ func (r *Replica) whyNoCluster() error {
 		reason = *text
 	}
 	if reason == "" && (r.history.Load().cluster == 0 || len(r.node.servers()) == 0) {
-		reason = "the node looks for its cluster"
+		reason = "the node is discovering its cluster"
 	}
 	if reason == "" {
 		return nil

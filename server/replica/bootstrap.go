@@ -49,14 +49,14 @@ func (r *Replica) maintainMembership() {
 		reason := r.findCluster(r.ctx)
 		r.seeking.Store(&reason)
 		if told.news(reason, time.Now()) {
-			r.config.Logger.Warn("the node is in no cluster", "reason", reason)
+			r.config.Logger.Warn("the node is not a member of a cluster", "reason", reason)
 		}
 		if r.doubted.Swap(false) || step%strangersEvery == 0 {
 			if found := r.strangers(r.ctx); strange.news(found, time.Now()) {
 				r.config.Logger.Warn("a node named by --join belongs to another cluster: one of the two runs with the wrong data directory", "found", found)
 			}
 			if found := r.leftBehind(); former.news(found, time.Now()) {
-				r.config.Logger.Warn("a node has another history of this cluster, and may hold the only copy of what was written there; see `pemba cluster status`", "found", found)
+				r.config.Logger.Warn("a node has another history of this cluster, and may hold the only copy of its writes; see `pemba cluster status`", "found", found)
 			}
 		}
 		select {
@@ -125,9 +125,9 @@ func (r *Replica) findCluster(ctx context.Context) string {
 		return r.requestMembership(ctx, o)
 	}
 	if slices.ContainsFunc(others, func(o *peerv1.StateResponse) bool { return o.GetCluster() != 0 }) {
-		return "the node waits to join: the nodes named by --join have stopped or serve rival histories; see `pemba cluster status` on them"
+		return "the node is waiting to join: the nodes named by --join have stopped or have conflicting histories; run `pemba cluster status` on them"
 	}
-	reason := fmt.Sprintf("the node waits for a cluster to join; none of %s has one yet", strings.Join(*r.join.Load(), ", "))
+	reason := fmt.Sprintf("the node is waiting for a cluster to join; none of %s has one yet", strings.Join(*r.join.Load(), ", "))
 	if r.config.Expect > 0 {
 		reason = r.foundWithOthers(ctx, others)
 	}
@@ -171,7 +171,7 @@ func (r *Replica) addresses(ctx context.Context) (all, unknown []string) {
 		found, err := net.DefaultResolver.LookupHost(ctx, host)
 		if err != nil {
 			unknown = append(unknown, fmt.Sprintf("the name %s does not resolve", host))
-			r.config.Logger.Debug("a name of other members does not resolve", "name", host, "error", err)
+			r.config.Logger.Debug("a peer host name does not resolve", "name", host, "error", err)
 		}
 		for _, ip := range found {
 			all = append(all, net.JoinHostPort(ip, port))
@@ -276,9 +276,9 @@ func (r *Replica) requestMembership(ctx context.Context, member *peerv1.StateRes
 	}
 	err := r.askToJoin(ctx, member.GetAddress(), r.joinRequest())
 	if err != nil {
-		return fmt.Sprintf("the node waits to be added to the cluster of %s: %v", member.GetAddress(), err)
+		return fmt.Sprintf("the node is waiting to be added to the cluster of %s: %v", member.GetAddress(), err)
 	}
-	return "the node was added to its cluster and waits for the first entry of the log"
+	return "the node was added to its cluster and is waiting for the first log entry"
 }
 
 func (r *Replica) askToJoin(ctx context.Context, address string, req *peerv1.JoinRequest) error {
@@ -304,24 +304,24 @@ func (r *Replica) foundWithOthers(ctx context.Context, others []*peerv1.StateRes
 		return r.pledgeText(own)
 	}
 	if r.config.NonVoter {
-		return "the node has no vote, so it cannot found a cluster; it waits for one to join"
+		return "a non-voter cannot bootstrap a cluster; the node is waiting to join one"
 	}
 	founders := []*peerv1.Server{r.me()}
 	for _, o := range others {
 		if o.GetPledge() != nil || len(o.GetServers()) > 0 { // otherwise there could be two clusters
-			return fmt.Sprintf("the node waits for the cluster in which %s is to be", o.GetAddress())
+			return fmt.Sprintf("the node is waiting for the cluster that %s is joining", o.GetAddress())
 		}
 		if o.GetExpect() == uint32(r.config.Expect) && !o.GetNonVoter() {
 			founders = append(founders, &peerv1.Server{Id: o.GetId(), Address: o.GetAddress(), Voter: true})
 		}
 	}
 	if missing := r.config.Expect - len(founders); missing > 0 {
-		return fmt.Sprintf("the node waits for %d more of the %d nodes that found the cluster", missing, r.config.Expect)
+		return fmt.Sprintf("the node is waiting for %d more of the %d nodes required to bootstrap the cluster", missing, r.config.Expect)
 	}
 	slices.SortFunc(founders, func(a, b *peerv1.Server) int { return cmp.Compare(a.GetId(), b.GetId()) })
 	founders = founders[:r.config.Expect]
 	if founders[0].GetId() != string(r.id) {
-		return fmt.Sprintf("the node waits for %s to found the cluster", founders[0].GetAddress())
+		return fmt.Sprintf("the node is waiting for %s to bootstrap the cluster", founders[0].GetAddress())
 	}
 	set := &peerv1.Founding{Founder: string(r.id), Servers: founders}
 	if err := r.storePledge(set); err != nil {
@@ -338,7 +338,7 @@ func (r *Replica) foundCluster(ctx context.Context, set *peerv1.Founding) string
 			continue
 		}
 		if err := r.askPledge(ctx, s, set); err != nil {
-			return fmt.Sprintf("the node waits for %s to agree to found the cluster: %v", s.GetAddress(), err)
+			return fmt.Sprintf("the node is waiting for %s to agree to bootstrap the cluster: %v", s.GetAddress(), err)
 		}
 	}
 	var servers []raft.Server
@@ -347,9 +347,9 @@ func (r *Replica) foundCluster(ctx context.Context, set *peerv1.Founding) string
 	}
 	err := r.node.raft.BootstrapCluster(raft.Configuration{Servers: servers}).Error()
 	if err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
-		return fmt.Sprintf("the log could not be begun: %v", err)
+		return fmt.Sprintf("the log could not be initialized: %v", err)
 	}
-	r.config.Logger.Info("the cluster was founded", "founders", len(servers))
+	r.config.Logger.Info("the cluster was bootstrapped", "founders", len(servers))
 	return ""
 }
 
@@ -377,11 +377,11 @@ func (r *Replica) pledge(to string, set *peerv1.Founding) *peerv1.PledgeResponse
 	}
 	switch {
 	case to != string(r.id) || !slices.ContainsFunc(set.GetServers(), func(s *peerv1.Server) bool { return proto.Equal(s, r.me()) }):
-		return no("this node is %s at %s, and not one of the founders", r.id, r.config.Network.Address())
+		return no("this node (%s at %s) is not one of the initial members", r.id, r.config.Network.Address())
 	case len(r.node.servers()) > 0 || r.history.Load().cluster != 0:
-		return no("this node has a cluster already")
+		return no("this node already belongs to a cluster")
 	case len(set.GetServers()) != r.config.Expect:
-		return no("this node expects %d founders, not %d", r.config.Expect, len(set.GetServers()))
+		return no("this node expects %d initial members, not %d", r.config.Expect, len(set.GetServers()))
 	}
 	if err := r.storePledge(set); err != nil {
 		return no("%v", err)
@@ -405,7 +405,7 @@ func (r *Replica) storePledge(set *peerv1.Founding) error {
 			return err
 		}
 		if err := writeFile(filepath.Join(r.config.Dir, raftDir, pledgeFile), text); err != nil {
-			return fmt.Errorf("the pledge could not be written: %w", err)
+			return fmt.Errorf("could not save the bootstrap or join agreement: %w", err)
 		}
 	}
 	r.pledged.Store(set)
@@ -436,14 +436,14 @@ func (r *Replica) loadPledge() error {
 // pledgeText says what a pledge commits this node to.
 func (r *Replica) pledgeText(p *peerv1.Founding) string {
 	if p.GetCluster() != 0 {
-		return fmt.Sprintf("the node has asked to join cluster %016x and waits for it; it holds no data yet, so if that is gone for good, start it with a new data directory", p.GetCluster())
+		return fmt.Sprintf("the node has asked to join cluster %016x and is waiting for it; it has no data yet, so if that cluster is permanently lost, start it with a new data directory", p.GetCluster())
 	}
 	at := slices.IndexFunc(p.GetServers(), func(s *peerv1.Server) bool { return s.GetId() == p.GetFounder() })
 	where := p.GetFounder()
 	if at >= 0 {
 		where = p.GetServers()[at].GetAddress()
 	}
-	return fmt.Sprintf("the node has agreed that %s founds the cluster, and waits for it; it holds no data yet, so if that is gone for good, start it with a new data directory", where)
+	return fmt.Sprintf("the node is waiting for %s to bootstrap the cluster, as agreed; it has no data yet, so if that node is permanently lost, start it with a new data directory", where)
 }
 
 // writeFile writes a small file atomically.

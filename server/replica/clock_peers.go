@@ -120,7 +120,7 @@ func (r *Replica) watchClock() {
 		last = s
 		if r.node.established.Load() && r.usable() == nil {
 			if err := r.leadByClock(s); err != nil && r.ctx.Err() == nil {
-				r.complain("the leader could not act on a clock problem; trying again", "error", err)
+				r.complain("the leader could not act on a clock problem; retrying", "error", err)
 			}
 		}
 		select {

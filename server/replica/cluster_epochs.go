@@ -55,7 +55,7 @@ func (r *Replica) stopIfOlder(theirs clusterEpoch) bool {
 		return true
 	}
 	if err := writeFile(filepath.Join(r.config.Dir, raftDir, surpassedFile), fmt.Appendf(nil, "%d\n", theirs.epoch)); err != nil {
-		r.config.Logger.Error("the newer history of the cluster could not be recorded; after a restart the node has to learn of it again", "error", err)
+		r.config.Logger.Error("the newer history of the cluster could not be recorded; after a restart the node must rediscover it", "error", err)
 	}
 	return true
 }
@@ -87,7 +87,7 @@ func newerHistory(dir string) (uint64, error) {
 	}
 	n, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("%s says %.80q, which is not the number of a history", name, text)
+		return 0, fmt.Errorf("%s contains %.80q, which is not a valid epoch", name, text)
 	}
 	return n, nil
 }

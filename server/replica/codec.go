@@ -90,7 +90,7 @@ func (d *decoder) fail(format string, args ...any) {
 
 func (d *decoder) take(n uint64) []byte {
 	if n > uint64(len(d.rest)) {
-		d.fail("it is cut short")
+		d.fail("it is truncated")
 		return nil
 	}
 	b := d.rest[:n:n]
@@ -130,7 +130,7 @@ func (d *decoder) varint() int64 {
 func (d *decoder) count() int {
 	n := d.uvarint()
 	if n > uint64(len(d.rest)) {
-		d.fail("a list is longer than what holds it")
+		d.fail("a list length exceeds the remaining data")
 		return 0
 	}
 	return int(n)
@@ -178,7 +178,7 @@ func (d *decoder) moment() time.Time {
 	}
 	seconds, nanos := d.varint(), d.uvarint()
 	if nanos >= uint64(time.Second) {
-		d.fail("a moment has %d nanoseconds", nanos)
+		d.fail("a timestamp has %d nanoseconds", nanos)
 		return time.Time{}
 	}
 	return time.Unix(seconds, int64(nanos)).UTC()

@@ -218,7 +218,7 @@ func decodeCommand(data []byte) (*command, error) {
 	}
 	format := data[0]
 	if format < minFormat || format > maxFormat {
-		return nil, fmt.Errorf("a command has format %d, and this version knows formats %d to %d: run the newer version", format, minFormat, maxFormat)
+		return nil, fmt.Errorf("a command has format %d, but this version supports formats %d to %d: run the newer version", format, minFormat, maxFormat)
 	}
 	c := &command{
 		kind: kind(data[1]), time: int64(binary.BigEndian.Uint64(data[2:])),
@@ -282,13 +282,13 @@ func decodeCommand(data []byte) (*command, error) {
 		c.settings = d.settings()
 	case kindTime:
 	default:
-		return nil, fmt.Errorf("a command has kind %d, which this version does not know: run the newer version", data[1])
+		return nil, fmt.Errorf("a command has kind %d, which this version does not support: run the newer version", data[1])
 	}
 	if format >= formatLineage && (c.kind == kindFound || c.kind == kindEpoch) && len(d.rest) > 0 {
 		c.epoch, c.lineage = d.lineage()
 	}
 	if d.err == nil && len(d.rest) > 0 {
-		d.fail("%d bytes follow it", len(d.rest))
+		d.fail("%d trailing bytes", len(d.rest))
 	}
 	if d.err != nil {
 		return nil, fmt.Errorf("a command of kind %d is malformed: %w", c.kind, d.err)

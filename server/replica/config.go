@@ -89,16 +89,16 @@ func (c *Config) minFree() uint64 { return cmp.Or(c.Store.MinFree, store.Default
 func (c Config) withDefaults() (Config, error) {
 	var errs []error
 	if c.MaxTokenWait < 0 {
-		errs = append(errs, fmt.Errorf("the wait for a token is %v; it must not be negative", c.MaxTokenWait))
+		errs = append(errs, fmt.Errorf("the token wait timeout is %v; it must not be negative", c.MaxTokenWait))
 	}
 	if c.MaxLogBytes < 0 {
-		errs = append(errs, fmt.Errorf("the size of the log is limited to %d bytes; it must not be negative", c.MaxLogBytes))
+		errs = append(errs, fmt.Errorf("the log size limit is %d bytes; it must not be negative", c.MaxLogBytes))
 	}
 	if c.DiskStall < 0 {
-		errs = append(errs, fmt.Errorf("the bound for a write to the disk is %v; it must not be negative", c.DiskStall))
+		errs = append(errs, fmt.Errorf("the disk write timeout is %v; it must not be negative", c.DiskStall))
 	}
 	if c.MaxImport < 0 || c.MaxImport > maxStaged {
-		errs = append(errs, fmt.Errorf("an import may have %d relationships; at most %d are possible", c.MaxImport, maxStaged))
+		errs = append(errs, fmt.Errorf("the import limit is %d relationships; at most %d are allowed", c.MaxImport, maxStaged))
 	}
 	errs = append(errs, c.checkCluster()...)
 	c.Store.Dir, c.Store.InMemory = c.Dir, c.InMemory
@@ -153,7 +153,7 @@ func (c *Config) checkCluster() []error {
 		errs = append(errs, fmt.Errorf("the election timeout is %v; it must be at least %v", c.ElectionTimeout, minElectionTimeout))
 	}
 	if c.Network == nil && (len(c.Join) > 0 || c.Expect > 1 || c.NonVoter) {
-		errs = append(errs, errors.New("the node is configured as one of several, but has no network to reach the others"))
+		errs = append(errs, errors.New("the node is configured as a cluster member, but has no peer network"))
 	}
 	if err := CheckMaxVersion(c.versionLimit()); err != nil {
 		errs = append(errs, fmt.Errorf("the version limit is %d; it %w", c.MaxVersion, err))
@@ -179,13 +179,13 @@ func Begun(dir string) bool {
 func (c *Config) checkFounding() []error {
 	var errs []error
 	if c.Expect < 0 || c.Expect > maxExpect {
-		errs = append(errs, fmt.Errorf("the cluster is to be founded by %d nodes; 1 to %d are possible", c.Expect, maxExpect))
+		errs = append(errs, fmt.Errorf("the cluster is configured with %d initial members; 1 to %d are allowed", c.Expect, maxExpect))
 	}
 	if c.Expect > 1 && len(c.Join) == 0 {
-		errs = append(errs, fmt.Errorf("the node expects %d founders, but has no address of another node", c.Expect))
+		errs = append(errs, fmt.Errorf("the node expects %d initial members, but has no peer addresses", c.Expect))
 	}
 	if n := c.candidates(); c.Expect > 1 && 2*c.Expect <= n {
-		errs = append(errs, fmt.Errorf("%d founders are half or less of the %d nodes that are named, and the others could found a cluster of their own: expect more, or name fewer", c.Expect, n))
+		errs = append(errs, fmt.Errorf("%d initial members are not a majority of the %d listed nodes, so the others could bootstrap a separate cluster: expect more nodes, or list fewer", c.Expect, n))
 	}
 	return errs
 }
@@ -200,7 +200,7 @@ func checkAddresses(addresses []string) (errs []error) {
 	for _, a := range addresses {
 		host, port, err := net.SplitHostPort(strings.TrimPrefix(a, dnsPrefix))
 		if err != nil || host == "" || port == "" {
-			errs = append(errs, fmt.Errorf("the address %q of another member is not of the form host:port or dns:///name:port", a))
+			errs = append(errs, fmt.Errorf("the peer address %q is not of the form host:port or dns:///name:port", a))
 		}
 	}
 	return errs

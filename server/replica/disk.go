@@ -131,12 +131,12 @@ type DiskStallError struct {
 }
 
 func (e *DiskStallError) Error() string {
-	return fmt.Sprintf("the disk of this node hangs: a write to %s has not ended for %v", e.What, e.Took.Round(100*time.Millisecond))
+	return fmt.Sprintf("this node's disk is stalled: a write to %s has been pending for %v", e.What, e.Took.Round(100*time.Millisecond))
 }
 
 // errDiskHangs is the error for callers that wait for the log when the disk starts
 // to hang.
-var errDiskHangs = errors.New("the disk of this node hangs")
+var errDiskHangs = errors.New("this node's disk is stalled")
 
 // hushed returns why this node must not send anything to the others, nil if it may.
 func (r *Replica) hushed() error {
@@ -179,10 +179,10 @@ func (r *Replica) watchDisk() {
 
 func (r *Replica) tellStall(stall *DiskStallError) {
 	if stall == nil {
-		r.config.Logger.Info("the disk works again: the write that hung has ended")
+		r.config.Logger.Info("the disk has recovered: the stalled write completed")
 		return
 	}
-	r.config.Logger.Error("a write to the disk does not end: this node is not ready, and does not lead if there is another voter", "write", stall.What, "took", stall.Took.String())
+	r.config.Logger.Error("a disk write is stalled: this node is not ready, and gives up leadership if there is another voter", "write", stall.What, "took", stall.Took.String())
 }
 
 // watchedLog watches the appends to the log. Removing entries may take long if

@@ -34,7 +34,7 @@ func (e *UnavailableError) Unwrap() error { return e.Err }
 type TooLargeError struct{ Size, Limit int } // bytes
 
 func (e *TooLargeError) Error() string {
-	return fmt.Sprintf("the transaction has %d bytes; at most %d are allowed: write it in several, or import it", e.Size, e.Limit)
+	return fmt.Sprintf("the transaction has %d bytes; at most %d are allowed: split it, or use an import", e.Size, e.Limit)
 }
 
 // TokenFault is the reason why a token is refused.
@@ -53,13 +53,13 @@ type TokenError struct{ Fault TokenFault }
 func (e *TokenError) Error() string {
 	switch e.Fault {
 	case TokenOtherCluster:
-		return "the token was made by another cluster; use one that this cluster gave"
+		return "the token was issued by another cluster; use a token from this cluster"
 	case TokenSpiceDB:
-		return "the token was made by SpiceDB, whose revisions this cluster does not have; at_least_as_fresh takes it, everything else needs a token that this cluster gave"
+		return "the token was issued by SpiceDB, whose revisions this cluster does not have; only at_least_as_fresh accepts it, so use a token from this cluster"
 	case TokenOtherHistory:
 		return "the token is from before this cluster was restored or recovered; use a newer one"
 	}
-	return "the token is malformed; give one back exactly as it was received"
+	return "the token is malformed; pass it exactly as received"
 }
 
 // RetryMismatchError refuses a proposal whose retry key was used for a different
@@ -67,7 +67,7 @@ func (e *TokenError) Error() string {
 type RetryMismatchError struct{ Key string }
 
 func (e *RetryMismatchError) Error() string {
-	return fmt.Sprintf("the idempotency key %q was used for another write; give each write its own", e.Key)
+	return fmt.Sprintf("the idempotency key %q was used for another write; use a unique key for each write", e.Key)
 }
 
 // ImportTooLargeError refuses an import with too many relationships.
@@ -81,7 +81,7 @@ func (e *ImportTooLargeError) Error() string {
 type ImportLostError struct{}
 
 func (e *ImportLostError) Error() string {
-	return "the import was dropped, as it was not completed in time; start it again"
+	return "the import timed out and was discarded; start it again"
 }
 
 // ClusterFault is the kind of a *ClusterError.
@@ -112,12 +112,12 @@ type MemberError struct {
 
 func (e *MemberError) Error() string {
 	if e.Members == 0 {
-		return fmt.Sprintf("the node of data directory %s has agreed to be one of several, which are not together yet: run `pemba serve` with --join", e.Dir)
+		return fmt.Sprintf("the node of data directory %s belongs to a cluster that has not formed yet: run `pemba serve` with --join", e.Dir)
 	}
-	return fmt.Sprintf("the node of data directory %s is one of %d of a cluster, and can do nothing alone: ask a server of the cluster (--endpoint); `pemba cluster recover` is for a cluster whose other members are lost", e.Dir, e.Members)
+	return fmt.Sprintf("the node of data directory %s is one of %d cluster members and cannot run standalone: connect to the cluster (--endpoint), or use `pemba cluster recover` if the other members are lost", e.Dir, e.Members)
 }
 
-var errNoNetwork = &ClusterError{ClusterState, "the node has no network to other members; it serves alone"}
+var errNoNetwork = &ClusterError{ClusterState, "the node is standalone and has no peer network"}
 
 // RecoverError refuses to recover a directory because the plan names another one.
 type RecoverError struct {
@@ -125,5 +125,5 @@ type RecoverError struct {
 }
 
 func (e *RecoverError) Error() string {
-	return fmt.Sprintf("the directory belongs to node %s of cluster %016x; confirm exactly these two to recover it", e.Plan.Node, e.Plan.Cluster)
+	return fmt.Sprintf("the directory belongs to node %s of cluster %016x; confirm both ids to recover it", e.Plan.Node, e.Plan.Cluster)
 }

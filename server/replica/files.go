@@ -38,7 +38,7 @@ func (r *Replica) openFiles() (*files, error) {
 		f, err = openFiles(&r.config)
 	}
 	if remedy := store.Remedy(r.config.Dir, err); remedy != "" {
-		err = fmt.Errorf("%w; %s, then start again", err, remedy)
+		err = fmt.Errorf("%w; %s, then restart", err, remedy)
 	}
 	if err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func openFiles(c *Config) (*files, error) {
 	}
 	all, err := snapshots.List()
 	if err != nil {
-		return nil, fmt.Errorf("listing the snapshots of the log: %w", err)
+		return nil, fmt.Errorf("listing raft snapshots: %w", err)
 	}
 	if len(all) > 0 {
 		snapshots.newest.Store(all[0].Index)
@@ -86,7 +86,7 @@ func openFiles(c *Config) (*files, error) {
 	dir := filepath.Join(c.Dir, raftDir)
 	file := filepath.Join(dir, logFile)
 	if err := store.Resync(dir, logFile, journalName); err != nil {
-		return nil, fmt.Errorf("writing the log again, which the disk did not accept: %w", err)
+		return nil, fmt.Errorf("rewriting the log after a failed disk write: %w", err)
 	}
 	var found logSizes
 	b, err := openLogAfter(raftboltdb.Options{

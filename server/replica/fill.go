@@ -15,20 +15,20 @@ import (
 func Fill(ctx context.Context, c Config, relationships *store.Sorted) error {
 	found, err := Inspect(c.Dir)
 	if err == nil && len(found.Members) != 1 {
-		err = refuse(ClusterState, "the directory %s is not that of a single node", c.Dir)
+		err = refuse(ClusterState, "the directory %s does not belong to a standalone node", c.Dir)
 	}
 	if err == nil {
 		c.RaftAddr = found.Members[0].Address
 		c, err = c.withDefaults()
 	}
 	if err != nil {
-		return fmt.Errorf("filling the node: %w", err)
+		return fmt.Errorf("bulk loading the node: %w", err)
 	}
 	r := newReplica(c)
 	defer r.cancel()
 	f, err := r.boot(ctx)
 	if err != nil {
-		return fmt.Errorf("filling the node: %w", err)
+		return fmt.Errorf("bulk loading the node: %w", err)
 	}
 	last, err := r.applyRest(ctx, f)
 	if err == nil {

@@ -71,7 +71,7 @@ func (r *Replica) forward(ctx context.Context, data []byte) (*applied, error) {
 	}
 	a, err := decodeApplied(answer.GetApplied())
 	if err != nil {
-		return nil, &UnavailableError{Msg: "the leader's answer cannot be read", MayApply: true, Err: err}
+		return nil, &UnavailableError{Msg: "the leader's response cannot be decoded", MayApply: true, Err: err}
 	}
 	if a.refusal == nil && r.disk.fault() == nil {
 		// The write succeeded, even if this node does not apply it in time.
@@ -88,7 +88,7 @@ func unreachable(ctx context.Context, err error, mayApply bool) error {
 	if status.Code(err) == codes.Unimplemented {
 		mayApply = false
 	}
-	return &UnavailableError{Msg: "the leader did not answer", MayApply: mayApply, RetryAfter: 100 * time.Millisecond, Err: plainly(err, "", 0)}
+	return &UnavailableError{Msg: "the leader did not respond", MayApply: mayApply, RetryAfter: 100 * time.Millisecond, Err: plainly(err, "", 0)}
 }
 
 // plainError is an error of gRPC in words that users understand.
@@ -108,9 +108,9 @@ func plainly(err error, address string, within time.Duration) error {
 	case err == nil:
 		return nil
 	case s.Code() == codes.DeadlineExceeded && within > 0:
-		return &plainError{fmt.Sprintf("no answer from %s within %v", address, within), err}
+		return &plainError{fmt.Sprintf("no response from %s within %v", address, within), err}
 	case s.Code() == codes.DeadlineExceeded:
-		return &plainError{"no answer in time", err}
+		return &plainError{"the request timed out", err}
 	case ok:
 		return &plainError{s.Message(), err}
 	}
@@ -215,7 +215,7 @@ func faultError(f *peerv1.Fault) error {
 			return nil
 		}
 	case peerv1.Fault_NOT_LEADER:
-		return &UnavailableError{Msg: "the member that was asked does not lead any more", RetryAfter: 100 * time.Millisecond, Err: raft.ErrNotLeader}
+		return &UnavailableError{Msg: "the contacted member is no longer the leader", RetryAfter: 100 * time.Millisecond, Err: raft.ErrNotLeader}
 	case peerv1.Fault_UNAVAILABLE:
 		return &UnavailableError{Msg: f.GetMessage(), MayApply: f.GetMayApply(), RetryAfter: time.Duration(f.GetRetryAfterMs()) * time.Millisecond}
 	case peerv1.Fault_REFUSAL:
@@ -240,7 +240,7 @@ func decodeApplied(data []byte) (*applied, error) {
 	a := &applied{repeated: d.bool()}
 	a.outcome, a.refusal = d.result()
 	if d.err == nil && len(d.rest) > 0 {
-		d.fail("%d bytes follow it", len(d.rest))
+		d.fail("%d trailing bytes", len(d.rest))
 	}
 	if d.err != nil {
 		return nil, fmt.Errorf("the result of a command is malformed: %w", d.err)

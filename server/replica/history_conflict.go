@@ -136,7 +136,7 @@ func (r *Replica) fence(c *peerv1.Conflict) {
 		err = writeFile(filepath.Join(r.config.Dir, raftDir, conflictFile), text)
 	}
 	if err != nil {
-		r.config.Logger.Error("the conflict could not be recorded; after a restart the node has to learn of it again", "error", err)
+		r.config.Logger.Error("the conflict could not be recorded; after a restart the node must rediscover it", "error", err)
 	}
 }
 

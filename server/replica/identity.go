@@ -48,10 +48,10 @@ func (r *Replica) identify(f *files) error {
 	case errors.Is(err, fs.ErrNotExist):
 		id, err = firstID, nil
 	case err == nil && !validID(id):
-		err = fmt.Errorf("%s says %.80q, which is not the id of a node", name, text)
+		err = fmt.Errorf("%s contains %.80q, which is not a node id", name, text)
 	}
 	if err != nil {
-		return fmt.Errorf("finding the id of the node: %w", err)
+		return fmt.Errorf("reading the node id: %w", err)
 	}
 	r.id = raft.ServerID(id)
 	return nil
@@ -76,7 +76,7 @@ func newID() raft.ServerID { return raft.ServerID(fmt.Sprintf("%016x", randomID(
 func (f *files) history() (h clusterEpoch, err error) {
 	data, err := f.stable.Get([]byte(historyKey))
 	if err != nil && err.Error() != "not found" {
-		return h, fmt.Errorf("reading the name of the cluster: %w", err)
+		return h, fmt.Errorf("reading the cluster id: %w", err)
 	}
 	if len(data) < 16 {
 		return h, nil

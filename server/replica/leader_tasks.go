@@ -51,7 +51,7 @@ func (r *Replica) runLeaderTasks() {
 		}
 		err := r.doLeaderTasks(r.ctx, &done)
 		if unavailable := (*UnavailableError)(nil); err != nil && !errors.As(err, &unavailable) && !errors.Is(err, ErrClosed) {
-			r.config.Logger.Warn("a background task failed; trying again", "error", err)
+			r.config.Logger.Warn("a background task failed; retrying", "error", err)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func (r *Replica) boundLog() {
 			continue
 		}
 		if err := r.truncateLog(); err != nil {
-			r.complain("the raft log could not be truncated; trying again", "error", err)
+			r.complain("the raft log could not be truncated; retrying", "error", err)
 		}
 	}
 }

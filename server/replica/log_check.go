@@ -82,7 +82,7 @@ func (l *checkedLog) GetLog(index uint64, entry *raft.Log) error {
 		return l.damaged(index, err.Error())
 	}
 	if entry.Index != index {
-		return l.damaged(index, fmt.Sprintf("entry %d is in its place", entry.Index))
+		return l.damaged(index, fmt.Sprintf("found entry %d instead", entry.Index))
 	}
 	n := len(entry.Extensions) - checksumSize
 	if n != 0 && n != stampSize {
@@ -190,5 +190,5 @@ func (r *Replica) checkEnd(logs raft.LogStore) error {
 	if uint64(written) <= max(last, r.machine.index.Load()) || r.config.unrecovered() != nil {
 		return nil
 	}
-	return &DamagedLogError{filepath.Join(r.config.Dir, raftDir, logFile), fmt.Sprintf("it ends with entry %d, and entry %d was applied from it", last, written)}
+	return &DamagedLogError{filepath.Join(r.config.Dir, raftDir, logFile), fmt.Sprintf("it ends with entry %d, but entry %d was applied from it", last, written)}
 }

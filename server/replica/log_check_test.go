@@ -215,7 +215,7 @@ func TestRoundLog(t *testing.T) {
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := readLogFile(file); err == nil || !strings.Contains(err.Error(), "pointed to") {
+	if _, err := readLogFile(file); err == nil || !strings.Contains(err.Error(), "invalid reference") {
 		t.Errorf("%v", err)
 	}
 }

@@ -25,7 +25,7 @@ func shrinkLog(c *Config, file string, used int64) error {
 		return nil // opening the log reports an error
 	}
 	if err := copyLog(next, file); err != nil {
-		c.Logger.Warn("the file of the raft log could not be shrunk", "error", err)
+		c.Logger.Warn("the raft log file could not be shrunk", "error", err)
 		return os.RemoveAll(next)
 	}
 	if err := os.Rename(next, file); err != nil {

@@ -129,7 +129,7 @@ func readJournal(name string) ([]raft.Log, error) {
 			continue
 		}
 		if at != end {
-			return nil, &DamagedLogError{name, fmt.Sprintf("the record at byte %d is not as it was written", end)}
+			return nil, &DamagedLogError{name, fmt.Sprintf("the record at byte %d is corrupt", end)}
 		}
 		end += wholePages(journalHeader + len(contents))
 		d := decoder{rest: contents}

@@ -50,7 +50,7 @@ func (p *logPages) check() error {
 		older, newer = newer, older
 	}
 	if older.transaction+1 != newer.transaction {
-		return fmt.Errorf("its meta pages are those of transactions %d and %d, which do not follow each other: what was written last may be missing", older.transaction, newer.transaction)
+		return fmt.Errorf("its meta pages belong to non-consecutive transactions %d and %d: the latest writes may be missing", older.transaction, newer.transaction)
 	}
 	p.end, p.seen = newer.pages, map[uint64]bool{}
 	return p.tables(newer.root)
@@ -66,7 +66,7 @@ func (p *logPages) meta(id int) (*logMeta, error) {
 	sum := fnv.New64a()
 	sum.Write(b[:at])
 	if order.Uint32(b) != boltMagic || order.Uint32(b[4:]) != boltVersion || order.Uint64(b[at:]) != sum.Sum64() {
-		return nil, fmt.Errorf("its meta page %d is not as it was written: what was written last may be missing", id)
+		return nil, fmt.Errorf("its meta page %d is corrupt: the latest writes may be missing", id)
 	}
 	return &logMeta{root: order.Uint64(b[16:]), pages: order.Uint64(b[40:]), transaction: order.Uint64(b[48:])}, nil
 }
@@ -105,7 +105,7 @@ func (p *logPages) walk(root uint64, leaf func([]byte) error) error {
 		id := next[len(next)-1]
 		next = next[:len(next)-1]
 		if id < 2 || id >= p.end || p.seen[id] {
-			return fmt.Errorf("page %d is pointed to from where it cannot be", id)
+			return fmt.Errorf("invalid reference to page %d", id)
 		}
 		p.seen[id] = true
 		header, err := p.read(id, pageHeaderSize)
@@ -124,7 +124,7 @@ func (p *logPages) walk(root uint64, leaf func([]byte) error) error {
 				next = append(next, order.Uint64(page[at+8:]))
 			}
 		case flags != leafPage || further >= p.end-id:
-			return fmt.Errorf("page %d cannot be there", id)
+			return fmt.Errorf("page %d is invalid at this position", id)
 		case leaf != nil:
 			page, err := p.read(id, p.size*int(1+further))
 			if err == nil {

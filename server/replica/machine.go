@@ -138,7 +138,7 @@ func (m *machine) applyCommand(rev store.Revision, c *command, data []byte) (*ap
 		return m.nameCluster(rev, c)
 	case kindVersion:
 		if c.version > maxFormat {
-			return nil, fmt.Errorf("the cluster gets version %d, and this version knows formats %d to %d: run the newer version", c.version, minFormat, maxFormat)
+			return nil, fmt.Errorf("the cluster is upgrading to version %d, but this version supports formats %d to %d: run the newer version", c.version, minFormat, maxFormat)
 		}
 		m.state.version = max(m.state.version, c.version)
 		return &applied{}, nil

@@ -82,7 +82,7 @@ func (r *Replica) successor(ctx context.Context, term uint64, to string) string 
 // SetAutopilot replaces the settings of the autopilot.
 func (r *Replica) SetAutopilot(ctx context.Context, a Autopilot) error {
 	if a.CleanupDeadAfter < 0 || a.MinQuorum < 0 || a.Stabilization < 0 || a.MaxLastContact < 0 {
-		return refuse(ClusterInvalid, "the settings %+v are negative; they must not be", a)
+		return refuse(ClusterInvalid, "the settings %+v must not be negative", a)
 	}
 	return r.request(ctx, &peerv1.ChangeRequest{What: &peerv1.ChangeRequest_Autopilot{Autopilot: &peerv1.Autopilot{
 		CleanupDeadAfter: int64(a.CleanupDeadAfter), MinQuorum: int64(a.MinQuorum), Stabilization: int64(a.Stabilization),
@@ -94,7 +94,7 @@ func (r *Replica) SetAutopilot(ctx context.Context, a Autopilot) error {
 // one of the addresses. It returns when this node was added.
 func (r *Replica) Join(ctx context.Context, addresses []string) error {
 	if len(r.node.servers()) > 0 {
-		return refuse(ClusterState, "the node has a cluster already; a node with an empty data directory can join another")
+		return refuse(ClusterState, "the node already belongs to a cluster; joining another requires an empty data directory")
 	}
 	if errs := checkAddresses(addresses); errs != nil {
 		return refuse(ClusterInvalid, "%v", errs)
@@ -112,7 +112,7 @@ func (r *Replica) Join(ctx context.Context, addresses []string) error {
 		select {
 		case <-time.After(findEvery):
 		case <-ctx.Done():
-			return fmt.Errorf("none of %v has a cluster or answers: %w", addresses, ctx.Err())
+			return fmt.Errorf("none of %v is a reachable cluster member: %w", addresses, ctx.Err())
 		case <-r.stop:
 			return ErrClosed
 		}
@@ -203,14 +203,14 @@ func (r *Replica) change(ctx context.Context, req *peerv1.ChangeRequest) error {
 			return s
 		})
 	}
-	return refuse(ClusterInvalid, "the leader does not know this change; run the same version on all members")
+	return refuse(ClusterInvalid, "the leader does not support this change; run the same version on all members")
 }
 
 // set replaces the settings. It is called on the leader, between beginChange and
 // endChange.
 func (r *Replica) set(ctx context.Context, change func(settings) settings) error {
 	if r.version() < 2 {
-		return refuse(ClusterState, "the cluster has version %d and keeps no settings; upgrade all members first", r.version())
+		return refuse(ClusterState, "the cluster has version %d and does not support settings; upgrade all members first", r.version())
 	}
 	a, err := r.propose(ctx, &command{kind: kindSettings, settings: change(r.machine.settings())})
 	if err != nil {
@@ -268,14 +268,14 @@ func (r *Replica) transfer(ctx context.Context, to raft.ServerID) error {
 	}
 	if to == "" {
 		if r.node.voters() == 1 {
-			return refuse(ClusterState, "no other member votes, so none can lead")
+			return refuse(ClusterState, "there is no other voter to transfer leadership to")
 		}
 		heir, err := r.bestSuccessor(ctx)
 		if err != nil {
 			return err
 		}
 		if heir.ID == "" {
-			return refuse(ClusterState, "every other voter is draining or does not answer: to transfer leadership anyway, name the member")
+			return refuse(ClusterState, "every other voter is draining or unreachable: to transfer leadership anyway, name the member")
 		}
 		return r.transferred(r.node.raft.LeadershipTransferToServer(heir.ID, heir.Address))
 	}
@@ -284,7 +284,7 @@ func (r *Replica) transfer(ctx context.Context, to raft.ServerID) error {
 	case !ok:
 		return r.noMember(to)
 	case server.Suffrage != raft.Voter:
-		return refuse(ClusterState, "%s does not vote, so it cannot lead; promote it first", to)
+		return refuse(ClusterState, "%s is not a voter, so it cannot become leader; promote it first", to)
 	}
 	if err := r.checkSuccessorClock(ctx, server); err != nil {
 		return err
@@ -336,7 +336,7 @@ func (r *Replica) transferred(f raft.Future) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, errDiskHangs):
-		return &UnavailableError{Msg: "the disk of the node that leads hangs, and the others elect another leader by themselves", RetryAfter: time.Second}
+		return &UnavailableError{Msg: "the leader's disk is stalled; the other members will elect a new leader automatically", RetryAfter: time.Second}
 	case errors.Is(err, raft.ErrNotLeader): // it has gone, but this node has not noticed yet
 		return refusedByLog(err)
 	}

@@ -41,12 +41,12 @@ func (r *Replica) add(ctx context.Context, req *peerv1.JoinRequest) error {
 	version := r.version()
 	switch {
 	case id == "" || address == "":
-		return refuse(ClusterInvalid, "a node that joins must have an id and an address")
+		return refuse(ClusterInvalid, "a joining node must have an id and an address")
 	case theirs.cluster != 0 && theirs != ours:
 		r.stopIfOlder(theirs)
 		return otherHistory(theirs, ours)
 	case int(req.GetMaxFormat()) < version || int(req.GetMinFormat()) > version:
-		return refuse(ClusterState, "the cluster has version %d, and the node knows %d to %d: run a version of pemba that fits", version, req.GetMinFormat(), req.GetMaxFormat())
+		return refuse(ClusterState, "the cluster has version %d, but the node supports %d to %d: run a compatible version of pemba", version, req.GetMinFormat(), req.GetMaxFormat())
 	case slices.Contains(r.machine.settings().removed, string(id)):
 		return refuse(ClusterRemoved, "the node was removed from the cluster; move its data directory aside to let it join again")
 	}
@@ -56,12 +56,12 @@ func (r *Replica) add(ctx context.Context, req *peerv1.JoinRequest) error {
 	}
 	there, err := r.askOne(ctx, string(address), nil)
 	if err != nil || there.GetId() != string(id) {
-		return refuse(ClusterInvalid, "the leader cannot reach the node at %s, its advertised address; give it one that the other members can reach", address)
+		return refuse(ClusterInvalid, "the leader cannot reach the node at %s, its advertised address; advertise one that the other members can reach", address)
 	}
 	if err := r.freeAddress(id, address, theirs.cluster == 0); err != nil {
 		return err
 	}
-	r.config.Logger.Info("a member is added or has a new address", "member", id, "address", address)
+	r.config.Logger.Info("adding a member or updating its address", "member", id, "address", address)
 	if ok && known.Suffrage == raft.Voter {
 		return r.changed(r.node.raft.AddVoter(id, address, 0, changeTimeout))
 	}

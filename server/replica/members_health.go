@@ -126,7 +126,7 @@ func (r *Replica) askMember(ctx context.Context, s raft.Server, beat *peerv1.Bea
 	case err != nil:
 		return m, err.Error()
 	case answer.GetId() != m.ID:
-		return m, fmt.Sprintf("at its address is %s", answer.GetId())
+		return m, fmt.Sprintf("its address is in use by node %s", answer.GetId())
 	case answer.GetCluster() != 0 && historyOf(answer) != *ours:
 		return m, fmt.Sprintf("it belongs to %v", historyOf(answer))
 	}
@@ -183,11 +183,11 @@ func (m *Member) whyUnhealthy(c *Cluster) string {
 	case m.clockFault != "":
 		return m.clockFault
 	case m.DiskStall > 0:
-		return fmt.Sprintf("its disk hangs: a write has not ended for %v", m.DiskStall.Round(time.Second))
+		return fmt.Sprintf("its disk is stalled: a write has been pending for %v", m.DiskStall.Round(time.Second))
 	case c.Leader == "" && c.ID != 0:
 		return "the cluster has no leader"
 	case !m.Leader && (m.LastContact < 0 || m.LastContact > c.Autopilot.MaxLastContact):
-		return "it does not hear from the leader"
+		return "it has no contact with the leader"
 	case m.Lag > c.Autopilot.MaxTrailing:
 		return fmt.Sprintf("it is %d entries behind the leader", m.Lag)
 	}
@@ -300,7 +300,7 @@ func (r *Replica) hash(ctx context.Context, rev store.Revision) (h store.Hash, e
 		return h, err
 	}
 	if !ok {
-		return h, refuse(ClusterInvalid, "revision %d changed nothing; name one that a write returned", rev)
+		return h, refuse(ClusterInvalid, "revision %d changed nothing; specify a revision returned by a write", rev)
 	}
 	return record.Hash, nil
 }

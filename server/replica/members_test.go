@@ -478,10 +478,10 @@ func TestVersionTooOld(t *testing.T) {
 		r := g.open(g.config("n1", 0))
 		node := &peerv1.Server{Id: "0123456789abcdef", Address: "n2:1"}
 		for want, req := range map[string]*peerv1.JoinRequest{
-			"run a version of pemba that fits": {Server: node, MinFormat: 1, MaxFormat: 1},
-			"the leader cannot reach the node": {Server: node, MinFormat: 1, MaxFormat: maxFormat},
-			"move its data directory aside":    {Server: node, MinFormat: 1, MaxFormat: maxFormat, Cluster: 1, Epoch: 1},
-			"must have an id and an address":   {MinFormat: 1, MaxFormat: maxFormat},
+			"run a compatible version of pemba": {Server: node, MinFormat: 1, MaxFormat: 1},
+			"the leader cannot reach the node":  {Server: node, MinFormat: 1, MaxFormat: maxFormat},
+			"move its data directory aside":     {Server: node, MinFormat: 1, MaxFormat: maxFormat, Cluster: 1, Epoch: 1},
+			"must have an id and an address":    {MinFormat: 1, MaxFormat: maxFormat},
 		} {
 			var refused *ClusterError
 			if err := r.admit(t.Context(), req); !errors.As(err, &refused) || !strings.Contains(err.Error(), want) {

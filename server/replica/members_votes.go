@@ -45,7 +45,7 @@ func (r *Replica) requireOtherVotes(ctx context.Context, id raft.ServerID) error
 		}
 	}
 	if quorum := voters/2 + 1; healthy < quorum {
-		return refuse(ClusterState, "without %s there are %d voters, of which %d must agree and %d are healthy: nothing could be written; bring the others back first, or remove those that are lost for good", id, voters, quorum, healthy)
+		return refuse(ClusterState, "without %s there are %d voters, with a quorum of %d and only %d healthy: writes would fail; restore the other members first, or remove those that are permanently lost", id, voters, quorum, healthy)
 	}
 	return nil
 }
@@ -80,7 +80,7 @@ func (r *Replica) requireFitForVote(ctx context.Context, id raft.ServerID) error
 	if err != nil {
 		return err
 	}
-	voters, reason := 1, "it is not known how it is"
+	voters, reason := 1, "its health is unknown"
 	for i := range seen.Members {
 		m := &seen.Members[i]
 		if m.Voter {
@@ -89,7 +89,7 @@ func (r *Replica) requireFitForVote(ctx context.Context, id raft.ServerID) error
 		switch {
 		case m.ID != string(id):
 		case m.NearlyFull:
-			reason = "its disk is nearly full, and writes wait for the disks of all that vote"
+			reason = "its disk is nearly full, and writes require free space on every voter"
 		default:
 			reason = m.Reason
 		}
@@ -97,7 +97,7 @@ func (r *Replica) requireFitForVote(ctx context.Context, id raft.ServerID) error
 	if reason == "" {
 		return nil
 	}
-	return refuse(ClusterState, "%s gets no vote now: %s. With it, there would be %d voters, of which %d must agree: repair it first, or remove it", id, reason, voters, voters/2+1)
+	return refuse(ClusterState, "%s cannot be promoted: %s. There would be %d voters, with a quorum of %d: repair it first, or remove it", id, reason, voters, voters/2+1)
 }
 
 // demote takes a member's vote away, and keeps the autopilot from giving it back.

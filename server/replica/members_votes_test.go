@@ -18,7 +18,7 @@ func TestPromoteAbsent(t *testing.T) {
 		g.until("it is a member", func() bool { return second.Serving() == nil })
 		g.kill(second)
 		var refused *ClusterError
-		if err := first.Promote(t.Context(), string(second.id)); !errors.As(err, &refused) || !strings.Contains(err.Error(), "2 voters, of which 2 must agree") {
+		if err := first.Promote(t.Context(), string(second.id)); !errors.As(err, &refused) || !strings.Contains(err.Error(), "2 voters, with a quorum of 2") {
 			t.Errorf("a vote for a member that is away: %v", err)
 		}
 		propose(t, first, Proposal{Tx: schemaOf(testSchema)})

@@ -111,7 +111,7 @@ func (r *Replica) startNode(f *files) error {
 	}
 	if err != nil {
 		l.close()
-		return fmt.Errorf("starting the log: %w", err)
+		return fmt.Errorf("starting raft: %w", err)
 	}
 	r.node = n
 	n.running.Go(func() { n.watchdog.run(n.stop, r.watchDisk) })

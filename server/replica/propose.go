@@ -270,7 +270,7 @@ func refusedByLog(err error) error {
 	case errors.Is(err, raft.ErrEnqueueTimeout):
 		return &UnavailableError{Msg: "too many writes are waiting", RetryAfter: time.Second, Err: err}
 	case errors.Is(err, errDiskHangs):
-		return &UnavailableError{Msg: "the disk of the node that leads hangs", MayApply: true, RetryAfter: time.Second}
+		return &UnavailableError{Msg: "the leader's disk is stalled", MayApply: true, RetryAfter: time.Second}
 	}
 	return &UnavailableError{Msg: "the write was not confirmed by the log", MayApply: true, RetryAfter: 100 * time.Millisecond, Err: err}
 }

@@ -36,7 +36,7 @@ func Recover(ctx context.Context, c Config, confirm RecoverPlan) error {
 	plan := RecoverPlan{Cluster: found.Cluster, Node: found.Node}
 	switch {
 	case plan.Cluster == 0:
-		return refuse(ClusterState, "the directory %s holds no member of a cluster", c.Dir)
+		return refuse(ClusterState, "the directory %s does not belong to a cluster member", c.Dir)
 	case plan != confirm:
 		return &RecoverError{Plan: plan}
 	}
@@ -176,7 +176,7 @@ func (c *Config) unrecovered() error {
 		return nil
 	}
 	if err == nil {
-		err = refuse(ClusterState, "a recovery of %s was begun and not completed; run it again", c.Dir)
+		err = refuse(ClusterState, "a recovery of %s was interrupted; run it again", c.Dir)
 	}
 	return err
 }

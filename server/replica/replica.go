@@ -252,7 +252,7 @@ func (r *Replica) remember(f *files) {
 		return
 	}
 	if err := f.keepHistory(h); err != nil {
-		r.fail(fmt.Errorf("keeping the name of the cluster: %w", err))
+		r.fail(fmt.Errorf("saving the cluster id: %w", err))
 		return
 	}
 	r.history.Store(&h)
@@ -330,7 +330,7 @@ func (r *Replica) shut(node func(*node) error) error {
 		r.rounds.wait()
 		err = errors.Join(err, r.config.Network.Close(), r.store.Close())
 		if err != nil && r.failure.Load() != nil { // a consequence of the failure that was already reported
-			r.config.Logger.Warn("the node that stopped was not closed in order; nothing is lost", "error", err)
+			r.config.Logger.Warn("the stopped node did not close cleanly; no data is lost", "error", err)
 			err = nil
 		}
 	})

@@ -24,7 +24,7 @@ const (
 var errRetryMismatch = errors.New("the retry key was used for another write")
 
 // errSettled is the result of a proposal that its proposer no longer waits for.
-var errSettled = errors.New("the proposal was given up")
+var errSettled = errors.New("the proposal was abandoned")
 
 // retryKey is the hash of an identity and its key; zero for none.
 type retryKey [16]byte

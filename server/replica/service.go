@@ -31,7 +31,7 @@ func (s service) ours(req historyMessage) error {
 }
 
 func otherHistory(theirs, ours clusterEpoch) error {
-	return refuse(ClusterState, "the node that asks belongs to %v, and this is %v: to let it join, move its data directory aside, and keep that", theirs, ours)
+	return refuse(ClusterState, "the requesting node belongs to %v, but this is %v: to let it join, move its data directory aside and keep it", theirs, ours)
 }
 
 // Propose implements peerv1.PeerServiceServer.
@@ -42,7 +42,7 @@ func (s service) Propose(ctx context.Context, req *peerv1.ProposeRequest) (*peer
 	}
 	data, err := encodeApplied(a)
 	if err != nil {
-		err = &UnavailableError{Msg: "the answer has no form: " + err.Error(), MayApply: true}
+		err = &UnavailableError{Msg: "the response cannot be encoded: " + err.Error(), MayApply: true}
 	}
 	return &peerv1.ProposeResponse{Applied: data, Fault: s.r.faultOf(err)}, nil
 }
@@ -70,7 +70,7 @@ func (s service) propose(ctx context.Context, req *peerv1.ProposeRequest) (*appl
 	if err := s.r.checkSpace(c); err != nil {
 		return nil, err
 	}
-	s.r.config.Logger.DebugContext(ctx, "a write that another member hands on", "request_id", req.GetRequestId())
+	s.r.config.Logger.DebugContext(ctx, "received a forwarded write", "request_id", req.GetRequestId())
 	return s.r.appendStamped(ctx, data)
 }
 

@@ -63,7 +63,7 @@ func readFrame(r io.Reader) (*frame, error) {
 		return &frame{state: append(header[:n:n], rest...)}, err
 	}
 	if err != nil {
-		return nil, fmt.Errorf("it is cut short: %w", err)
+		return nil, fmt.Errorf("it is truncated: %w", err)
 	}
 	size := binary.BigEndian.Uint64(header[18:])
 	if header[1] > 1 || size > maxState {
@@ -72,7 +72,7 @@ func readFrame(r io.Reader) (*frame, error) {
 	f := &frame{whole: header[1] == 1, head: store.Revision(binary.BigEndian.Uint64(header[2:])), index: binary.BigEndian.Uint64(header[10:])}
 	var state bytes.Buffer
 	if _, err := io.CopyN(&state, r, int64(size)); err != nil {
-		return nil, fmt.Errorf("it is cut short: %w", err)
+		return nil, fmt.Errorf("it is truncated: %w", err)
 	}
 	f.state = state.Bytes()
 	return f, nil
@@ -98,11 +98,11 @@ func openSnapshots(c *Config) (*snapshots, error) {
 		return nil, err
 	}
 	if err := removeLeftovers(filepath.Join(dir, "snapshots")); err != nil {
-		return nil, fmt.Errorf("opening the snapshots of the log: %w", err)
+		return nil, fmt.Errorf("opening raft snapshots: %w", err)
 	}
 	s, err := raft.NewFileSnapshotStore(dir, 1, raftfix.NewLogWriter(c.Logger))
 	if err != nil {
-		return nil, fmt.Errorf("opening the snapshots of the log: %w", err)
+		return nil, fmt.Errorf("opening raft snapshots: %w", err)
 	}
 	return &snapshots{SnapshotStore: s}, nil
 }
@@ -182,7 +182,7 @@ func (k *sink) waiting(f func()) {
 // Close implements raft.SnapshotSink. It makes the snapshot durable.
 func (k *sink) Close() (err error) {
 	if d := k.snapshots.disk; d != nil {
-		defer d.begin("a snapshot of the log")()
+		defer d.begin("a raft snapshot")()
 	}
 	k.waiting(func() { err = k.SnapshotSink.Close() })
 	if err != nil {
@@ -201,7 +201,7 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	}
 	f, err := readFrame(r)
 	if err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("reading the snapshot %s of the log: %w", id, err), r.Close())
+		return nil, nil, errors.Join(fmt.Errorf("reading raft snapshot %s: %w", id, err), r.Close())
 	}
 	if f.whole {
 		return meta, &prefixed{Reader: io.MultiReader(bytes.NewReader(f.encode()), r), Closer: r}, nil
@@ -338,14 +338,14 @@ func openBase(c *Config) (*base, error) {
 	}
 	all, err := s.List()
 	if err != nil {
-		return nil, fmt.Errorf("listing the snapshots of the log: %w", err)
+		return nil, fmt.Errorf("listing raft snapshots: %w", err)
 	}
 	if len(all) == 0 {
 		return &base{state: newState()}, nil
 	}
 	meta, r, err := s.SnapshotStore.Open(all[0].ID)
 	if err != nil {
-		return nil, fmt.Errorf("opening the snapshot %s of the log: %w", all[0].ID, err)
+		return nil, fmt.Errorf("opening raft snapshot %s: %w", all[0].ID, err)
 	}
 	b := &base{file: r, index: meta.Index}
 	f, err := readFrame(r)
@@ -358,7 +358,7 @@ func openBase(c *Config) (*base, error) {
 		has, err = store.BaseOf(c.Dir)
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("reading the snapshot %s of the log: %w", meta.ID, err), r.Close())
+		return nil, errors.Join(fmt.Errorf("reading raft snapshot %s: %w", meta.ID, err), r.Close())
 	}
 	if f.whole && has != f.head {
 		b.rest = r
@@ -377,7 +377,7 @@ func (m *machine) restore(ctx context.Context, r io.Reader) error {
 		return err
 	}
 	if !f.whole {
-		return errors.New("the snapshot has only the small part of what is stored")
+		return errors.New("the snapshot has metadata but no data")
 	}
 	if err := m.store.Load(ctx, stored, r); err != nil {
 		return err

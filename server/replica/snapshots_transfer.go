@@ -74,7 +74,7 @@ func (t *transfers) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 	if dump, ok := data.(pendingDump); ok {
 		whole, size, err := dump()
 		if err != nil {
-			return fmt.Errorf("writing all that is stored for another member: %w", err)
+			return fmt.Errorf("writing a full snapshot for another member: %w", err)
 		}
 		defer func() { _ = whole.Close() }() // a temporary file
 		data, request.Size = whole, size

@@ -76,9 +76,9 @@ func (r *Replica) judge(change func(*verdict)) {
 // errDamaged is the error for all requests to a node with damaged data. It does not
 // name the damage, because any caller may see it.
 func errDamaged(v *verdict) *UnavailableError {
-	msg := "what this node stores is damaged: ask another node; its operators find the fault in its log and by `pemba node verify`"
+	msg := "this node's data is damaged: use another node; for details, see this node's log or run `pemba node verify`"
 	if !v.Outvoted {
-		msg += ", and it verifies again when it is started"
+		msg += "; the node repeats the verification at startup"
 	}
 	return &UnavailableError{Msg: msg, RetryAfter: time.Second}
 }
@@ -98,7 +98,7 @@ func (r *Replica) condemn(damage string, outvoted bool) {
 	if v := r.verdict.Load(); v.Damage != "" && v.Outvoted == outvoted {
 		return
 	}
-	r.config.Logger.Error("what this node stores is damaged; it stops answering: keep its data directory, and replace it", "fault", damage)
+	r.config.Logger.Error("this node's data is damaged; it no longer serves requests: keep its data directory, and replace the node", "fault", damage)
 	r.yield()
 	r.judge(func(v *verdict) { v.Damage, v.Outvoted = damage, outvoted })
 }
@@ -109,7 +109,7 @@ func (r *Replica) yield() {
 		return
 	}
 	if err := r.handOverLeadership(r.ctx); err != nil {
-		r.complain("a node whose data are damaged could not hand over leadership; trying again", "error", err)
+		r.complain("a node with damaged data could not transfer leadership; retrying", "error", err)
 	}
 }
 

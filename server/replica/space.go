@@ -70,7 +70,7 @@ func (r *Replica) guardSpace(s space, full bool) bool {
 		log.Warn("the disk is nearly full: the cluster accepts only deletes until space is freed, or this node no longer votes")
 		return true
 	case full && !s.below(need+need/runningNeeds):
-		log.Info("the disk has room again")
+		log.Info("disk space is available again")
 		return false
 	}
 	return full

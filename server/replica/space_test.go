@@ -132,7 +132,7 @@ func TestDiskFills(t *testing.T) {
 
 		small.leave(t, full, minFree/16)
 		<-full.Failed()
-		if err := full.Serving(); err == nil || !strings.Contains(err.Error(), "make room") {
+		if err := full.Serving(); err == nil || !strings.Contains(err.Error(), "free disk space") {
 			t.Errorf("it stopped, and says %v", err)
 		}
 		g.kill(full)
@@ -171,7 +171,7 @@ func TestGuardSpace(t *testing.T) {
 		says string
 	}{
 		{1000, false, ""}, {800, false, ""}, {799, true, "nearly full"}, {500, true, ""}, {850, true, ""}, {799, true, ""},
-		{900, false, "has room again"}, {850, false, ""}, {100, true, "nearly full"},
+		{900, false, "is available again"}, {850, false, ""}, {100, true, "nearly full"},
 	} {
 		log.Reset()
 		full = r.guardSpace(space{free: step.free, total: 10_000}, full)

@@ -140,7 +140,7 @@ func tooOld(age, most time.Duration) string {
 	if age == unknownAge {
 		return "the node has not caught up with the leader since it started"
 	}
-	return fmt.Sprintf("the state of the node is %v old, and at most %v are allowed", age.Round(time.Millisecond), most)
+	return fmt.Sprintf("the node's data is %v old, and the staleness limit is %v", age.Round(time.Millisecond), most)
 }
 
 // Lagging returns an error if this node cannot serve reads that may be at most this
@@ -150,7 +150,7 @@ func (r *Replica) Lagging(most time.Duration) error {
 		return err
 	}
 	if r.draining.Load() {
-		return &UnavailableError{Msg: "the node is drained or about to stop"}
+		return &UnavailableError{Msg: "the node is drained or shutting down"}
 	}
 	if err := r.DiskHangs(); err != nil {
 		return err

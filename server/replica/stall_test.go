@@ -92,7 +92,7 @@ func TestLeaderDiskHangs(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, m := range c.Members {
-				if hangs := m.ID == string(old.id); hangs == m.Healthy || hangs && !strings.Contains(m.Reason, "disk hangs") || hangs && m.Leader {
+				if hangs := m.ID == string(old.id); hangs == m.Healthy || hangs && !strings.Contains(m.Reason, "disk is stalled") || hangs && m.Leader {
 					t.Errorf("%s: healthy %t, leader %t, %q", m.Name, m.Healthy, m.Leader, m.Reason)
 				}
 			}
@@ -103,7 +103,7 @@ func TestLeaderDiskHangs(t *testing.T) {
 				return
 			}
 			<-old.Failed()
-			if err := old.Serving(); err == nil || !strings.Contains(err.Error(), "has not ended for 30") {
+			if err := old.Serving(); err == nil || !strings.Contains(err.Error(), "has been pending for 30") {
 				t.Errorf("the node ended, and says %v", err)
 			}
 		})

@@ -82,7 +82,7 @@ func decodeState(data []byte) (s *state, stored []byte, err error) {
 	d := &decoder{rest: data}
 	format := d.byte()
 	if d.err == nil && (format < minStateFormat || format > maxStateFormat) {
-		return nil, nil, fmt.Errorf("the snapshot of the log has format %d, and this version knows formats %d to %d: run the newer version", format, minStateFormat, maxStateFormat)
+		return nil, nil, fmt.Errorf("the raft snapshot has format %d, but this version supports formats %d to %d: run the newer version", format, minStateFormat, maxStateFormat)
 	}
 	s = newState()
 	s.history = d.history(format)
@@ -101,10 +101,10 @@ func decodeState(data []byte) (s *state, stored []byte, err error) {
 		s.sessions = d.sessions()
 	}
 	if d.err == nil && len(d.rest) > 0 {
-		d.fail("%d bytes follow it", len(d.rest))
+		d.fail("%d trailing bytes", len(d.rest))
 	}
 	if d.err != nil {
-		return nil, nil, fmt.Errorf("the snapshot of the log is malformed: %w", d.err)
+		return nil, nil, fmt.Errorf("the raft snapshot is malformed: %w", d.err)
 	}
 	return s, stored, nil
 }

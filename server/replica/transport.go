@@ -150,7 +150,7 @@ func (l *raftTransport) disqualify(lastIndex, lastTerm *uint64) {
 func (l *raftTransport) unwrap(envelope []byte) ([]byte, error) {
 	sender, rest, ok := bytes.Cut(envelope, []byte{0})
 	if !ok || len(rest) < 16 {
-		return nil, errors.New("the message does not say whom it is for")
+		return nil, errors.New("the message has no recipient")
 	}
 	theirs := clusterEpoch{cluster: binary.BigEndian.Uint64(rest), epoch: binary.BigEndian.Uint64(rest[8:])}
 	to, lineage, ok := bytes.Cut(rest[16:], []byte{0})
@@ -274,7 +274,7 @@ func (l *raftTransport) RequestVote(id raft.ServerID, target raft.ServerAddress,
 func (l *raftTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	t, ok := l.Transport.(raft.WithPreVote)
 	if !ok {
-		return errors.New("the transport knows no pre-votes")
+		return errors.New("the transport does not support pre-vote")
 	}
 	a := *args
 	a.RPCHeader = l.wrap(a.RPCHeader, id)

@@ -29,7 +29,7 @@ func TestSyncFails(t *testing.T) {
 		t.Error("there is a snapshot of the log")
 	}
 	<-r.Failed()
-	if err := r.usable(); err == nil || !strings.Contains(err.Error(), "the disk did not accept a write") {
+	if err := r.usable(); err == nil || !strings.Contains(err.Error(), "a disk write failed") {
 		t.Errorf("the node says %v", err)
 	}
 	if _, err := r.Propose(t.Context(), Proposal{Tx: touch(t, "document:a#viewer@user:bob")}); err == nil {

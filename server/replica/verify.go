@@ -76,7 +76,7 @@ func (r *Replica) Verification() Verification {
 // caches cannot be trusted either.
 func (r *Replica) StartVerification() error {
 	if r.Damaged() != nil && !r.verifying.running.Load() {
-		return refuse(ClusterState, "this node was found damaged: restart it, which verifies before it serves, or keep its data directory and replace it")
+		return refuse(ClusterState, "this node was found damaged: restart it to repeat the verification, or keep its data directory and replace it")
 	}
 	if r.verifying.running.Load() {
 		return nil
@@ -141,7 +141,7 @@ func (r *Replica) patrol() {
 		r.verifying.passes.Add(1)
 		if err != nil && r.ctx.Err() == nil {
 			failed = time.Now()
-			r.config.Logger.Warn("the verification of the stored data could not be completed; trying again", "error", err)
+			r.config.Logger.Warn("the verification of the stored data could not be completed; retrying", "error", err)
 		}
 	}
 }
@@ -164,19 +164,19 @@ func (r *Replica) pass() error {
 	found, err := r.verify(r.ctx, o)
 	if corrupt := (*store.CorruptError)(nil); errors.As(err, &corrupt) {
 		r.judge(func(v *verdict) { v.Damage = corrupt.Msg })
-		r.config.Logger.Error("what this node stores is damaged", "faults", corrupt.Msg)
+		r.config.Logger.Error("this node's data is damaged", "faults", corrupt.Msg)
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	r.config.Logger.Info("what is stored was verified", "revision", found.Revision, "relationships", found.Relationships, "state_hash", found.Hash.String())
+	r.config.Logger.Info("verified the stored data", "revision", found.Revision, "relationships", found.Relationships, "state_hash", found.Hash.String())
 	if found.Revision == 0 || len(r.node.servers()) < 2 {
 		return nil
 	}
 	hashes, err := r.StateHash(r.ctx, found.Revision)
 	if err == nil && outvoted(hashes, string(r.id), found.Hash) {
-		r.condemn(fmt.Sprintf("its state hash at revision %d is %s, and most members have another", found.Revision, found.Hash), true)
+		r.condemn(fmt.Sprintf("its state hash at revision %d is %s, which differs from the majority's", found.Revision, found.Hash), true)
 	}
 	return err
 }

@@ -23,7 +23,7 @@ const versionLimitFile = "max-version"
 func CheckMaxVersion(version int) error {
 	const oldest = formatTuples // a 0.2.0 leader knows no limit, and raises the version this far
 	if version < oldest || version > maxFormat {
-		return fmt.Errorf("must be a cluster version from %d to %d, as `pemba cluster status` shows it", oldest, maxFormat)
+		return fmt.Errorf("must be a cluster version from %d to %d, as shown by `pemba cluster status`", oldest, maxFormat)
 	}
 	return nil
 }
@@ -48,7 +48,7 @@ func (c *Config) loadVersionLimit() error {
 		}
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("the limit of the cluster version in %s: %w", name, err)
+		return fmt.Errorf("the cluster version limit in %s: %w", name, err)
 	}
 	c.foundVersion = min(c.foundVersion, c.versionLimit())
 	return nil

@@ -179,7 +179,7 @@ func (s *Store) startWriting(j *judge) {
 // head. The caller holds mu.
 func (s *Store) finishWriting() error {
 	if s.failed != nil {
-		return fmt.Errorf("the store stopped taking writes, open it again: %w", &StorageError{Op: "writing", Err: s.failed})
+		return fmt.Errorf("the store no longer accepts writes and must be reopened: %w", &StorageError{Op: "writing", Err: s.failed})
 	}
 	landed := s.flights
 	s.flights = nil

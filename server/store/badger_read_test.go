@@ -29,7 +29,7 @@ func TestReadsWithoutMemoryTable(t *testing.T) {
 		err = b.apply(rev, []entry{{key: key, value: make([]byte, smallMemTable/100)}})
 	}
 	fault := b.fault()
-	if fault == nil || !strings.Contains(fault.Error(), "no write-ahead log") {
+	if fault == nil || !strings.Contains(fault.Error(), "could not create a write-ahead log") {
 		t.Fatalf("the write ended with %v, the database with %v", err, fault)
 	}
 	v := b.view(1)

@@ -290,7 +290,7 @@ func (v view) checkChains(chains map[string]ChainState) error {
 			return err
 		}
 		if found != chains[name] {
-			return fmt.Errorf("the chain %q ends with record %d, and the state beside it says %d, or their hashes differ", name, found.Next-1, chains[name].Next-1)
+			return fmt.Errorf("the chain %q ends with record %d, but the metadata records %d, or their hashes differ", name, found.Next-1, chains[name].Next-1)
 		}
 	}
 	return nil

@@ -122,7 +122,7 @@ func decodeRecord(rev Revision, value []byte) (*Record, error) {
 		return nil, fmt.Errorf("record of revision %d: %w", rev, err)
 	}
 	if d.bad || len(d.rest) > 0 {
-		return nil, fmt.Errorf("record of revision %d is cut short or too long", rev)
+		return nil, fmt.Errorf("record of revision %d is truncated or too long", rev)
 	}
 	return r, nil
 }

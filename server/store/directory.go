@@ -59,9 +59,9 @@ func openDirectory(path string, format int) (*directory, error) {
 func describe(path string, err error) error {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("data directory %s: %w; give this user the right to write to it", path, err)
+		return fmt.Errorf("data directory %s: %w; grant this user write permission", path, err)
 	case errors.Is(err, syscall.ENOTDIR), errors.Is(err, fs.ErrExist):
-		return fmt.Errorf("data directory %s: %w; name a directory, not a file", path, err)
+		return fmt.Errorf("data directory %s: %w; specify a directory, not a file", path, err)
 	case Remedy(path, err) != "":
 		return fmt.Errorf("data directory %s: %w; %s", path, err, Remedy(path, err))
 	}
@@ -89,9 +89,9 @@ func (d *directory) checkFormat() error {
 	switch {
 	case number == formatJournaled && d.format == formatLogged:
 	case number > d.format:
-		return &FormatError{Dir: d.path, Msg: fmt.Sprintf("has format %d, of a newer version of pemba; this one reads format %d: use the newer one", number, d.format)}
+		return &FormatError{Dir: d.path, Msg: fmt.Sprintf("has format %d, from a newer version of pemba; this version reads format %d: use the newer version", number, d.format)}
 	case number < d.format:
-		return &FormatError{Dir: d.path, Msg: fmt.Sprintf("has format %d, of an older version of pemba; this one reads format %d: carry it over with `pemba debug export-old DIR FILE` and `pemba backup restore FILE --data-dir NEW`", number, d.format)}
+		return &FormatError{Dir: d.path, Msg: fmt.Sprintf("has format %d, from an older version of pemba; this version reads format %d: migrate it with `pemba debug export-old DIR FILE` and `pemba backup restore FILE --data-dir NEW`", number, d.format)}
 	}
 	durable, err := d.durable()
 	if err != nil {
@@ -124,7 +124,7 @@ func (d *directory) begin() error {
 	}
 	for _, n := range names {
 		if n.Name() != lockFile && n.Name() != "lost+found" && !strings.HasPrefix(n.Name(), formatFile) {
-			return &FormatError{Dir: d.path, Msg: fmt.Sprintf("is not empty and holds no store (it has %s); name an empty or new directory", n.Name())}
+			return &FormatError{Dir: d.path, Msg: fmt.Sprintf("is not empty and holds no store (it has %s); specify an empty or new directory", n.Name())}
 		}
 	}
 	if err := fileio.Write(filepath.Join(d.path, formatFile), formatText(d.format)); err != nil {

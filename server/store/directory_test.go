@@ -186,7 +186,7 @@ func TestPermission(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if _, err := Open(Config{Dir: dir}); !errors.Is(err, fs.ErrPermission) || !strings.Contains(err.Error(), "right to write") {
+		if _, err := Open(Config{Dir: dir}); !errors.Is(err, fs.ErrPermission) || !strings.Contains(err.Error(), "write permission") {
 			t.Errorf("got %v", err)
 		}
 		return

@@ -182,7 +182,7 @@ type dumpReader struct {
 type DumpError struct{ Msg string }
 
 func (e *DumpError) Error() string {
-	return "the dump " + e.Msg + "; have it sent or made again"
+	return "the dump " + e.Msg + "; resend or recreate it"
 }
 
 func newDumpReader(r io.Reader) (*dumpReader, error) {
@@ -192,7 +192,7 @@ func newDumpReader(r io.Reader) (*dumpReader, error) {
 		return nil, err
 	}
 	if string(head[:len(dumpMagic)]) != dumpMagic {
-		return nil, &DumpError{"does not begin like a dump"}
+		return nil, &DumpError{"has an invalid header"}
 	}
 	if f := head[len(dumpMagic)]; f != dumpFormat {
 		return nil, &DumpError{fmt.Sprintf("has format %d, and this version reads %d", f, dumpFormat)}
@@ -257,7 +257,7 @@ func (d *dumpReader) readKey() error {
 	}
 	key := d.last.key
 	if shared > uint64(len(key)) {
-		return &DumpError{"is damaged: a key shares more than there is"}
+		return &DumpError{"is damaged: invalid key prefix length"}
 	}
 	d.replaced = append(d.replaced[:0], key[shared:]...)
 	if d.last.key, err = d.bytes(key[:shared], maxKey); err != nil {
@@ -346,7 +346,7 @@ func (d *dumpReader) bytes(buf []byte, most int) ([]byte, error) {
 // cut replaces the error at the end of the input.
 func cut(err error) error {
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
-		return &DumpError{"is cut short"}
+		return &DumpError{"is truncated"}
 	}
 	return err
 }

@@ -55,7 +55,7 @@ type DeleteLimitError struct {
 }
 
 func (e *DeleteLimitError) Error() string {
-	return fmt.Sprintf("more than %d relationships match %s; raise the limit, allow a partial deletion, or give no limit", e.Limit, e.Filter)
+	return fmt.Sprintf("more than %d relationships match %s; raise the limit, allow a partial deletion, or specify no limit", e.Limit, e.Filter)
 }
 
 // UpdateError is an update that is malformed or that the schema does not allow. Err
@@ -153,7 +153,7 @@ func (e *SchemaInUseError) Expiring() bool {
 
 func (e *SchemaInUseError) Error() string {
 	var b strings.Builder
-	b.WriteString("stored relationships need what the new schema takes away; delete them first:")
+	b.WriteString("stored relationships depend on what the new schema removes; delete them first:")
 	for _, c := range e.Conflicts {
 		if c.Count == 1 {
 			fmt.Fprintf(&b, "\n\t%s, and a relationship needs it: %s", c.Reason, c.Example)
@@ -171,7 +171,7 @@ type TransactionTooBigError struct {
 }
 
 func (e *TransactionTooBigError) Error() string {
-	return fmt.Sprintf("the transaction is too big: %d keys of %d and %d bytes of %d; write it in several (an import does)",
+	return fmt.Sprintf("the transaction is too big: %d keys of %d and %d bytes of %d; split it, or use an import",
 		e.Entries, e.EntryLimit, e.Bytes, e.ByteLimit)
 }
 
@@ -221,7 +221,7 @@ type DocumentVersionError struct {
 func (e *DocumentVersionError) Error() string {
 	switch {
 	case e.Have == 0:
-		return fmt.Sprintf("document %q does not exist; version %d was asked for", e.Key, e.Want)
+		return fmt.Sprintf("document %q does not exist; expected version %d", e.Key, e.Want)
 	case e.Want == 0:
 		return fmt.Sprintf("document %q exists with version %d; it must not exist", e.Key, e.Have)
 	}
@@ -264,7 +264,7 @@ func IsRefusal(err error) bool {
 type SchemaMovedError struct{ Judged Revision }
 
 func (e *SchemaMovedError) Error() string {
-	return fmt.Sprintf("the schema was judged at revision %d, and too much was written since; try again", e.Judged)
+	return fmt.Sprintf("the schema was validated at revision %d, and there have been too many writes since; try again", e.Judged)
 }
 
 // GuardError is a permission guard that does not hold.
@@ -299,7 +299,7 @@ func (e *TooManyGuardsError) Error() string {
 type CounterExistsError struct{ Name string }
 
 func (e *CounterExistsError) Error() string {
-	return fmt.Sprintf("counter %q is registered already; unregister it first", e.Name)
+	return fmt.Sprintf("counter %q is already registered; unregister it first", e.Name)
 }
 
 // CounterUnknownError means that no counter has that name.
@@ -320,7 +320,7 @@ func (e *RevisionOrderError) Error() string {
 type ExpiredRevisionError struct{ Revision, Floor Revision }
 
 func (e *ExpiredRevisionError) Error() string {
-	return fmt.Sprintf("revision %d is no longer kept; the oldest that is kept is %d", e.Revision, e.Floor)
+	return fmt.Sprintf("revision %d is no longer retained; the oldest available revision is %d", e.Revision, e.Floor)
 }
 
 // FutureRevisionError refuses to read a revision, or to set a floor, above the
@@ -335,7 +335,7 @@ func (e *FutureRevisionError) Error() string {
 type DirectoryInUseError struct{ Dir string }
 
 func (e *DirectoryInUseError) Error() string {
-	return fmt.Sprintf("data directory %s is in use by another process; stop it, or name another directory", e.Dir)
+	return fmt.Sprintf("data directory %s is in use by another process; stop it, or specify another directory", e.Dir)
 }
 
 // FormatError means that the directory was written by another version, or does not
@@ -373,5 +373,5 @@ type DiskFullError struct {
 }
 
 func (e *DiskFullError) Error() string {
-	return fmt.Sprintf("the disk of %s has %s for this; deletes need a quarter of what writes need", e.Dir, roomText(e.Free, e.Need, e.Inodes))
+	return fmt.Sprintf("the disk of %s has %s for this operation; deletes require a quarter of the reserve for writes", e.Dir, roomText(e.Free, e.Need, e.Inodes))
 }

@@ -140,7 +140,7 @@ func (s *Store) stateWith(from *Sorted) (*state, error) {
 		unfit = unfit || !inNamespace(k.Type)
 	}
 	if unfit {
-		return nil, errors.New("filling the store: it must have the schema of the relationships, and no relationships or counters yet")
+		return nil, errors.New("bulk loading requires a store with a matching schema and no relationships or counters")
 	}
 	after := *s.state
 	after.floor, after.counts = after.head, maps.Clone(after.counts)

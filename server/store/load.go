@@ -79,7 +79,7 @@ func (l *loader) database(r io.Reader) (*database, error) {
 		return nil, err
 	}
 	if l.in.rev != l.state.head {
-		return nil, &DumpError{fmt.Sprintf("is of revision %d, and the state beside it of %d", l.in.rev, l.state.head)}
+		return nil, &DumpError{fmt.Sprintf("has revision %d, but its metadata records %d", l.in.rev, l.state.head)}
 	}
 	o := origin{base: l.in.rev, floor: l.in.floor}
 	path := ""
@@ -168,7 +168,7 @@ func (l *loader) version(v *version) error {
 		l.store.reached("loading")
 	}
 	if len(v.key) == 0 || !strings.Contains(dumped, string(rune(v.key[0]))) {
-		return &DumpError{fmt.Sprintf("holds a key that no table has: %.40q", v.key)}
+		return &DumpError{fmt.Sprintf("contains a key of an unknown table: %.40q", v.key)}
 	}
 	if string(v.key) != string(l.last) {
 		l.last = append(l.last[:0], v.key...)
@@ -212,9 +212,9 @@ func (l *loader) compare() error {
 	}
 	switch n := l.state.relationships(); {
 	case l.hash != l.state.hash:
-		return &DumpError{fmt.Sprintf("has state hash %s, and the state beside it %s", l.hash, l.state.hash)}
+		return &DumpError{fmt.Sprintf("has state hash %s, but its metadata records %s", l.hash, l.state.hash)}
 	case l.forward != n || l.reverse != n:
-		return &DumpError{fmt.Sprintf("has %d relationships, %d in its reverse index, and the state beside it %d", l.forward, l.reverse, n)}
+		return &DumpError{fmt.Sprintf("has %d relationships, %d in its reverse index, but its metadata records %d", l.forward, l.reverse, n)}
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ func (s *Store) loadBase() error {
 	s.state = newState()
 	if state != nil {
 		if s.state, err = decodeState(state); err != nil {
-			return s.corrupt("the snapshot of the log cannot be read", err)
+			return s.corrupt("the raft snapshot cannot be read", err)
 		}
 	}
 	base := s.state.head
@@ -54,10 +54,10 @@ func (s *Store) loadBase() error {
 	if base > 0 {
 		r, err := v.record(base)
 		if err == nil && r.Hash != s.state.hash {
-			err = fmt.Errorf("the record of revision %d has state hash %s, and the log's snapshot %s", base, r.Hash, s.state.hash)
+			err = fmt.Errorf("the record of revision %d has state hash %s, but the raft snapshot has %s", base, r.Hash, s.state.hash)
 		}
 		if err != nil {
-			return s.corrupt("it does not belong to the snapshot of the log", err)
+			return s.corrupt("it does not match the raft snapshot", err)
 		}
 	}
 	if s.db().schemas, err = loadSchemas(s.db().backend, base); err != nil {

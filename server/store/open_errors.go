@@ -15,7 +15,7 @@ func Remedy(dir string, err error) string { return fileio.Remedy(dir, err) }
 // openError returns a *CorruptError, unless err says nothing about the stored data.
 func openError(dir, msg string, err error) error {
 	if remedy := Remedy(dir, err); remedy != "" {
-		return fmt.Errorf("data directory %s cannot be opened: %w; %s, then start again", dir, err, remedy)
+		return fmt.Errorf("data directory %s cannot be opened: %w; %s, then restart", dir, err, remedy)
 	}
 	if errors.As(err, new(*NoRoomError)) || errors.As(err, new(*badgerguard.LostTableError)) || errors.As(err, new(*fileio.SyncError)) {
 		return err

@@ -76,7 +76,7 @@ type NoRoomError struct {
 }
 
 func (e *NoRoomError) Error() string {
-	return fmt.Sprintf("the disk of %s has %s for the node to run: make room and start it again", e.Dir, roomText(e.Free, e.Need, e.Inodes))
+	return fmt.Sprintf("the disk of %s has %s for the node to run: free disk space and restart it", e.Dir, roomText(e.Free, e.Need, e.Inodes))
 }
 
 // bytesPerFile is roughly the size of the database's many files. With few inodes

@@ -227,7 +227,7 @@ func decodeState(value []byte) (*state, error) {
 	d := decoder{rest: value}
 	format := d.byte()
 	if format < minStateFormat || format > maxStateFormat {
-		return nil, fmt.Errorf("small state has format %d, and this version knows formats %d to %d", format, minStateFormat, maxStateFormat)
+		return nil, fmt.Errorf("store metadata has format %d, but this version supports formats %d to %d", format, minStateFormat, maxStateFormat)
 	}
 	s := newState()
 	s.head, s.floor, s.time = Revision(d.uvarint()), Revision(d.uvarint()), d.varint()
@@ -246,7 +246,7 @@ func decodeState(value []byte) (*state, error) {
 		s.chains = d.chains()
 	}
 	if d.bad || len(d.rest) > 0 {
-		return nil, fmt.Errorf("small state is cut short or too long")
+		return nil, fmt.Errorf("store metadata is truncated or too long")
 	}
 	return s, nil
 }

@@ -77,10 +77,10 @@ const (
 func (c *Config) validate(logged bool) error {
 	var errs []error
 	if c.Dir == "" && !c.InMemory {
-		errs = append(errs, errors.New("no data directory is named; name one, or ask for a store in memory"))
+		errs = append(errs, errors.New("no data directory is specified; specify one, or use an in-memory store"))
 	}
 	if c.Dir != "" && c.InMemory {
-		errs = append(errs, fmt.Errorf("a store in memory has no data directory; %s was named", c.Dir))
+		errs = append(errs, fmt.Errorf("an in-memory store cannot have a data directory, but %s was specified", c.Dir))
 	}
 	if c.Retention < 0 {
 		errs = append(errs, fmt.Errorf("retention is %v; it must not be negative", c.Retention))
@@ -172,17 +172,17 @@ func (s *Store) open() error {
 			return err
 		}
 		if err := s.checkSpace(s.config.MinFree / 4); err != nil {
-			return fmt.Errorf("make room first: %w", err)
+			return fmt.Errorf("free disk space first: %w", err)
 		}
 		from = s.dir.origin
 		if durable, err = s.dir.durable(); err != nil {
 			return err
 		}
 		if err := badgerguard.UndoCompactions(s.dir.database(from)); err != nil {
-			return s.corrupt("the list of tables cannot be repaired", err)
+			return s.corrupt("the manifest cannot be repaired", err)
 		}
 		if err := Resync(s.dir.database(from), walPattern, valueLogPattern); err != nil { // tables were checked when they were written
-			return fmt.Errorf("writing files again that the disk did not accept: %w", err)
+			return fmt.Errorf("rewriting files after a failed disk write: %w", err)
 		}
 		if name, err := badgerguard.CheckTables(s.dir.database(from)); err != nil {
 			return openError(s.dir.path, fmt.Sprintf("table %s is damaged", name), err)
@@ -193,7 +193,7 @@ func (s *Store) open() error {
 	}
 	d, err := s.openDatabase(from)
 	if err != nil {
-		return s.corrupt("the database does not open", err)
+		return s.corrupt("the database cannot be opened", err)
 	}
 	s.current.Store(d)
 	load, newest := s.load, func() (Revision, error) { return s.state.head, nil }
@@ -205,9 +205,9 @@ func (s *Store) open() error {
 	}
 	switch found, err := newest(); {
 	case err != nil:
-		return s.corrupt("the records of changes cannot be read", err)
+		return s.corrupt("the change records cannot be read", err)
 	case found < durable:
-		return s.corrupt(fmt.Sprintf("revision %d was written, and the newest found is %d; the tables as they were found are in %s", durable, found, asideDir), nil)
+		return s.corrupt(fmt.Sprintf("revision %d was written, and the newest found is %d; the original tables are in %s", durable, found, asideDir), nil)
 	}
 	if err := d.start(s.state); err != nil || s.dir == nil {
 		return err
@@ -224,16 +224,16 @@ func (s *Store) load() error {
 	v := s.db().backend.view(^Revision(0))
 	newest, err := v.newest(tableStates)
 	if err != nil {
-		return s.corrupt("the small state has a malformed key", err)
+		return s.corrupt("the store metadata has a malformed key", err)
 	}
 	s.state = newState()
 	if newest > 0 {
 		value, _, err := v.chunks(tableStates, newest)
 		if err != nil {
-			return s.corrupt("the small state cannot be read", err)
+			return s.corrupt("the store metadata cannot be read", err)
 		}
 		if s.state, err = decodeState(value); err != nil {
-			return s.corrupt("the small state cannot be read", err)
+			return s.corrupt("the store metadata cannot be read", err)
 		}
 	}
 	s.saved = s.state.head
@@ -243,7 +243,7 @@ func (s *Store) load() error {
 			err = fmt.Errorf("the record of revision %d follows revision %d, but the one before it is %d", r.Revision, r.Previous, s.state.head)
 		}
 		if err != nil {
-			return s.corrupt("the records of changes do not fit together", err)
+			return s.corrupt("the change records are inconsistent", err)
 		}
 		s.state.advance(r)
 		for _, d := range r.Documents {
@@ -255,7 +255,7 @@ func (s *Store) load() error {
 	for name := range touched {
 		c, _, err := v.chain(name, s.state.chains[name].First)
 		if err != nil {
-			return s.corrupt("the records of chains do not fit together", err)
+			return s.corrupt("the chain records are inconsistent", err)
 		}
 		s.state.chains[name] = c
 	}

@@ -51,7 +51,7 @@ type Verified struct {
 
 // ErrReplaced means that a Load replaced the database during its verification, so
 // the result would be about data that no longer exists.
-var ErrReplaced = errors.New("the database was replaced while it was verified")
+var ErrReplaced = errors.New("the database was replaced during verification")
 
 // VerifyWith is Verify with options, so that it can run beside callers without
 // their noticing. Its memory does not depend on how much is stored.
@@ -339,7 +339,7 @@ func (v *verifier) schema() error {
 	}
 	text, ok, err := v.sn.SchemaText(written)
 	if err != nil || !ok || text != current.Source() {
-		v.fault("the schema of revision %d is not stored as it is in force", written)
+		v.fault("the stored schema of revision %d differs from the active schema", written)
 	}
 	v.got.hash.add([]byte{tableSchemas}, []byte(text), 0)
 	return nil
@@ -402,7 +402,7 @@ func (v *verifier) compare() error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(v.want.counters)) {
 		if want, got := v.want.counters[name].Count, v.got.counters[name].Count; want != got {
-			v.fault("the counter %q says %d, and selects %d relationships", name, want, got)
+			v.fault("the counter %q has the value %d, but matches %d relationships", name, want, got)
 		}
 	}
 	return nil

@@ -19,7 +19,7 @@ func (s *Suite) ReadDecisions(data []byte) {
 	r := table.Reader{Known: func(name string) bool { return slices.Contains(decisionColumns, typed.Fold(name)) }}
 	t, err := r.Read(data)
 	if errors.Is(err, table.ErrEmpty) {
-		s.Fail(Place{File: s.File, Line: 1}, "the table is empty: the first line must have the names of the columns: %s", strings.Join(decisionColumns, ","))
+		s.Fail(Place{File: s.File, Line: 1}, "the table is empty: the first line must contain the column names: %s", strings.Join(decisionColumns, ","))
 		return
 	}
 	if err != nil {

@@ -124,7 +124,7 @@ func (s *Suite) Compile(file, text string, at func(line, column int) Place) {
 // the schema does not allow it.
 func (s *Suite) Add(at Place, r engine.Relationship) {
 	if first, ok := s.seen[r.Key()]; ok {
-		s.Fail(at, "the relationship %s is there twice, first at %s", r.Key(), first)
+		s.Fail(at, "the relationship %s appears twice, first at %s", r.Key(), first)
 		return
 	}
 	if s.seen == nil {

@@ -134,7 +134,7 @@ func (v *Validation) entries(n *yaml.Node, what string, f func(key, value *yaml.
 	for i := 0; i < len(n.Content); i += 2 {
 		key := n.Content[i]
 		if seen[key.Value] {
-			v.Fail(v.at(key), "the key %q is there twice", key.Value)
+			v.Fail(v.at(key), "the key %q appears twice", key.Value)
 			continue
 		}
 		seen[key.Value] = true
@@ -341,7 +341,7 @@ func (v *Validation) readClaims(n *yaml.Node, key string, want engine.State) {
 			return
 		}
 		if r.Trait != nil {
-			v.Warn(v.at(item), "a caveat or an expiration has no effect in an assertion: give values as `… with {json}`")
+			v.Warn(v.at(item), "a caveat or an expiration has no effect in an assertion: specify values as `… with {json}`")
 		}
 		c := Claim{At: v.at(item), Text: text, Resource: r.Resource, Permission: r.Relation, Subject: r.Subject, Want: want}
 		if with {
@@ -381,7 +381,7 @@ func (v *Validation) readSets(n *yaml.Node) {
 func ParseContext(text string) (map[string]any, error) {
 	values, err := engine.ParseContext(text)
 	if err != nil && !strings.Contains(text, `"`) && strings.ContainsAny(text, "“”„‘’'") {
-		return nil, errors.New(`the caveat context: not a JSON object: names and texts must have plain double quotes, as in {"hour": 9}`)
+		return nil, errors.New(`the caveat context: not a JSON object: keys and strings must have plain double quotes, as in {"hour": 9}`)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the caveat context: %w", err)

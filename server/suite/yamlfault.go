@@ -30,10 +30,10 @@ func YAMLFault(data []byte, err error) (line int, msg string) {
 		return at, msg
 	}
 	if before, _, found := bytes.Cut(data, []byte(":\u00a0")); found {
-		return 1 + bytes.Count(before, []byte("\n")), msg + ": after the colon there is a no-break space, as web pages have it; type a plain one"
+		return 1 + bytes.Count(before, []byte("\n")), msg + ": the colon is followed by a no-break space; replace it with a regular space"
 	}
 	if bytes.HasPrefix(data, []byte("```")) {
-		return 1, msg + ": ``` is Markdown; leave out this line and the one at the end"
+		return 1, msg + ": ``` is Markdown; omit this line and the one at the end"
 	}
 	m := &mender{lines: strings.Split(string(data), "\n")}
 	fault := m.stop()
@@ -43,7 +43,7 @@ func YAMLFault(data []byte, err error) (line int, msg string) {
 	stopped, context := max(fault.Mark.Line, 1), fault.ContextMark.Line
 	switch {
 	case fault.ContextMsg == "while scanning a simple key":
-		return context, msg + ": a colon is missing at its end, or a dash and a blank before it"
+		return context, msg + ": a colon is missing at its end, or a dash and a space before it"
 	case !misplaced(fault.Message):
 		return stopped, msg
 	}

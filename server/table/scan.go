@@ -105,7 +105,7 @@ func (s *scanner) cell(r *record) (text string, quoted bool) {
 	// text, such as “"Rocky" Balboa”. Otherwise report it, because the quote could
 	// include the rows that follow.
 	if strings.Count(plain, `"`)%2 != 0 && r.err == nil {
-		r.err = fmt.Errorf("the quote before %.40q is not closed; leave it out, or put one at the end of the cell", strings.TrimPrefix(strings.TrimSpace(plain), `"`))
+		r.err = fmt.Errorf("the quote before %.40q is not closed; remove it, or add one at the end of the cell", strings.TrimPrefix(strings.TrimSpace(plain), `"`))
 	}
 	s.at += end
 	return plain, false

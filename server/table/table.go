@@ -55,7 +55,7 @@ type Reader struct {
 // a single row is in that Row.
 func (r *Reader) Read(data []byte) (*Table, error) {
 	if bytes.HasPrefix(data, []byte("PK\x03\x04")) || bytes.HasPrefix(data, []byte("\xd0\xcf\x11\xe0")) {
-		return nil, errors.New("it is a workbook of a spreadsheet, not text: save it as “CSV UTF-8”")
+		return nil, errors.New("it is a spreadsheet workbook, not text: save it as “CSV UTF-8”")
 	}
 	text, encoding, err := textfile.Guess(data)
 	if err != nil {
@@ -98,7 +98,7 @@ func (r *Reader) below(s *scanner, head *record) ([]*record, error) {
 			continue
 		}
 		if r.MaxRows > 0 && len(rows) == r.MaxRows {
-			return nil, fmt.Errorf("it has more than %d rows: cut it into several files, each with the header row", r.MaxRows)
+			return nil, fmt.Errorf("it has more than %d rows: split it into several files, each with the header row", r.MaxRows)
 		}
 		rows = append(rows, row)
 	}
@@ -156,7 +156,7 @@ func (r *record) fit(columns int, by rune) ([]string, error) {
 	}
 	switch {
 	case len(cells) > columns:
-		return nil, fmt.Errorf("the row has %s, and the header row %d; a cell with a %s in it stands in quotes", plural.Count(len(cells), "cell"), columns, called(by))
+		return nil, fmt.Errorf("the row has %s, and the header row %d; a cell that contains a %s must be quoted", plural.Count(len(cells), "cell"), columns, called(by))
 	case len(cells) < columns && !r.level:
 		return nil, fmt.Errorf("the row has %s, and the header row %d", plural.Count(len(cells), "cell"), columns)
 	}

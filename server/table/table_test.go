@@ -109,12 +109,12 @@ i@x,fewer
 2 a@x|Pia|Rack 19" team
 3 b@x|Rack 19" team|
 4 c@x|"Rocky" Balboa|
-5 ! the quote before "Bea" is not closed; leave it out, or put one at the end of the cell
+5 ! the quote before "Bea" is not closed; remove it, or add one at the end of the cell
 6 e@x|Ann|Lee
 7 f@x|Two
 lines|x
 9 g@x|""Cid""|
-10 ! the row has 4 cells, and the header row 3; a cell with a comma in it stands in quotes
+10 ! the row has 4 cells, and the header row 3; a cell that contains a comma must be quoted
 11 ! the row has 2 cells, and the header row 3
 `
 	if show(got) != want {
@@ -139,9 +139,9 @@ func TestRead_Block(t *testing.T) {
 
 func TestRead_Refuses(t *testing.T) {
 	for text, want := range map[string]string{
-		"": "it is empty", "\n \n,,,\n": "it is empty", "PK\x03\x04…": "it is a workbook of a spreadsheet, not text: save it as “CSV UTF-8”",
-		"mail\n" + strings.Repeat("x\n", 4): "it has more than 3 rows: cut it into several files, each with the header row",
-		strings.Repeat("mail,", 20_000):     "line 1 has more than 16384 cells", "mail,\"name\n": "the quote before \"name\" is not closed; leave it out, or put one at the end of the cell",
+		"": "it is empty", "\n \n,,,\n": "it is empty", "PK\x03\x04…": "it is a spreadsheet workbook, not text: save it as “CSV UTF-8”",
+		"mail\n" + strings.Repeat("x\n", 4): "it has more than 3 rows: split it into several files, each with the header row",
+		strings.Repeat("mail,", 20_000):     "line 1 has more than 16384 cells", "mail,\"name\n": "the quote before \"name\" is not closed; remove it, or add one at the end of the cell",
 		"mail\n\x93\x63\x92\x86\n": "its encoding is unknown: save it as “CSV UTF-8”",
 	} {
 		r := *people

@@ -128,7 +128,7 @@ func differ(a, b reading) error {
 	as, bs := strings.Split(a.text, "\n"), strings.Split(b.text, "\n")
 	for i := range as {
 		if as[i] != bs[i] {
-			return fmt.Errorf("its encoding is unclear: it may say %.80q (%s) or %.80q (%s); save it as “CSV UTF-8”", strings.TrimSpace(as[i]), a.name, strings.TrimSpace(bs[i]), b.name)
+			return fmt.Errorf("its encoding is ambiguous: the text could be %.80q (%s) or %.80q (%s); save it as “CSV UTF-8”", strings.TrimSpace(as[i]), a.name, strings.TrimSpace(bs[i]), b.name)
 		}
 	}
 	return errUnknown

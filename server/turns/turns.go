@@ -69,7 +69,7 @@ type FullError struct {
 }
 
 func (e *FullError) Error() string {
-	return fmt.Sprintf("this caller has too many calls in progress: another one would wait for about %v; try again later, or make fewer calls at the same time", e.Wait.Round(100*time.Millisecond))
+	return fmt.Sprintf("this caller has too many requests in progress: another would wait about %v; try again later, or reduce concurrency", e.Wait.Round(100*time.Millisecond))
 }
 
 // Turn is the state of one call in the queue. It must be used by a single

@@ -70,7 +70,7 @@ test('check: a refusal offers what would turn it', async () => {
 })
 
 test('check: a refusal by type says who can be let in, and how much is not shown', async () => {
-  const reason = 'model#edit never holds a subject of the kind service: the schema lets only these into it: user'
+  const reason = 'model#edit cannot contain a subject of type service: the schema allows only: user'
   server.use(answer(explain, {
     checkedAt: { token: 't' }, permissionship: 'PERMISSIONSHIP_NO_PERMISSION', stepsLeftOut: 70,
     steps: [{ kind: 'KIND_SET', permissionship: 'PERMISSIONSHIP_NO_PERMISSION', reason }],

@@ -23,7 +23,7 @@ type searchPage struct {
 	old   bool   // the token comes from an older version, whose tokens did not hold the limit
 }
 
-var errMalformedPage = status.Error(codes.InvalidArgument, "page.token is malformed; give one back exactly as it was received")
+var errMalformedPage = status.Error(codes.InvalidArgument, "page.token is malformed; pass it exactly as received")
 
 // page reads which page the request wants. A token holds the limit of the page
 // before. The caller may leave out the limit from then on, but may not change it.
@@ -48,7 +48,7 @@ func (r *authZENRequest) page() (searchPage, error) {
 	case before > 0 && r.Page.Limit == nil:
 		p.limit = before
 	case before > 0 && p.limit != before:
-		return p, status.Errorf(codes.InvalidArgument, "page.limit is %d, and the token was given for pages of %d; the limit cannot change from page to page", p.limit, before)
+		return p, status.Errorf(codes.InvalidArgument, "page.limit is %d, but the token was issued for pages of %d; the limit cannot change between pages", p.limit, before)
 	}
 	p.place = place
 	return p, nil
@@ -93,7 +93,7 @@ func (r *authZENRequest) afterAction(p searchPage) (string, error) {
 	case len(place) < actionDigest:
 		return "", errMalformedPage
 	case string(place[:actionDigest]) != string(r.actionSum()):
-		return "", status.Error(codes.InvalidArgument, "page.token was given for another request; only the token may differ between pages")
+		return "", status.Error(codes.InvalidArgument, "page.token was issued for another request; only the token may differ between pages")
 	}
 	return string(place[actionDigest:]), nil
 }

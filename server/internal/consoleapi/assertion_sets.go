@@ -42,7 +42,7 @@ func checkSetName(name string) error {
 		ok = 'a' <= c && c <= 'z' || '0' <= c && c <= '9' || i > 0 && (c == '-' || c == '_' || c == '.')
 	}
 	if !ok {
-		return wire.Invalid("%.80q is not a name for a set of assertions: 1 to %d of a to z, 0 to 9, -, _ and ., the first one a letter or a digit", name, maxSetName)
+		return wire.Invalid("%.80q is not a valid assertion set name: 1 to %d of a to z, 0 to 9, -, _ and ., starting with a letter or digit", name, maxSetName)
 	}
 	return nil
 }
@@ -59,7 +59,7 @@ func (s *API) toSet(set *consolev1.AssertionSet) ([]byte, error) {
 	case len(set.Description) > maxSetDescription:
 		return nil, wire.Invalid("the description has %d bytes; at most %d are allowed", len(set.Description), maxSetDescription)
 	case len(set.Assertions) > maxAssertions:
-		return nil, wire.Invalid("the set has %d assertions; at most %d are allowed: make several sets", len(set.Assertions), maxAssertions)
+		return nil, wire.Invalid("the set has %d assertions; at most %d are allowed: split the set", len(set.Assertions), maxAssertions)
 	}
 	stored := storedSet{Description: set.Description, Assertions: make([]storedAssertion, len(set.Assertions))}
 	for i, one := range set.Assertions {
@@ -74,7 +74,7 @@ func (s *API) toSet(set *consolev1.AssertionSet) ([]byte, error) {
 		return nil, wire.Invalid("the set: %w", err)
 	}
 	if len(value) > store.MaxDocument {
-		return nil, wire.Invalid("the set has %d bytes as JSON; at most %d are allowed: make several sets", len(value), store.MaxDocument)
+		return nil, wire.Invalid("the set has %d bytes as JSON; at most %d are allowed: split the set", len(value), store.MaxDocument)
 	}
 	return value, nil
 }
@@ -135,7 +135,7 @@ func parseAssertion(text string) (wire.CheckQuestion, error) {
 	case err != nil:
 		return wire.CheckQuestion{}, wire.Invalid("%w", err)
 	case r.Trait != nil:
-		return wire.CheckQuestion{}, wire.Invalid("%.200q: an assertion cannot have a caveat or an expiration: give values in context", text)
+		return wire.CheckQuestion{}, wire.Invalid("%.200q: an assertion cannot have a caveat or an expiration: specify values in context", text)
 	case r.Resource.ID == engine.Wildcard || r.Subject.IsWildcard():
 		return wire.CheckQuestion{}, wire.Invalid("%.200q: %w", text, engine.ErrWildcardSubject)
 	}

@@ -100,7 +100,7 @@ func (s *assertionService) RunAssertions(ctx context.Context, r *consolev1.RunAs
 			return nil, fmt.Errorf("names[%d]: %w", i, err)
 		}
 		if seen[name] {
-			return nil, wire.Invalid("names[%d]: %q is there twice", i, name)
+			return nil, wire.Invalid("names[%d]: %q appears twice", i, name)
 		}
 		seen[name] = true
 	}
@@ -154,7 +154,7 @@ func (s *API) named(ctx context.Context, a *core.ReadView, names []string) ([]*c
 	for _, name := range names {
 		doc, ok, err := a.Snap.Document(assertionsPrefix + name)
 		if err == nil && !ok {
-			err = status.Errorf(codes.NotFound, "there are no assertions %q", name)
+			err = status.Errorf(codes.NotFound, "assertion set %q does not exist", name)
 		}
 		if err == nil {
 			err = add(doc)

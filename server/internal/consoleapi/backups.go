@@ -37,7 +37,7 @@ const (
 	backupProgress = 50_000 // relationships and documents between two progress messages
 )
 
-const noBackups = "this node has no directory for backups: start it with --backup-dir DIR"
+const noBackups = "this node has no backup directory: start it with --backup-dir DIR"
 
 // directory returns the directory with the backups.
 func (s *API) directory() (string, error) {
@@ -220,7 +220,7 @@ func fileError(err error) error {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return status.Errorf(codes.ResourceExhausted, "there is not enough space for the backup: %v", err)
 	case errors.As(err, &path):
-		return status.Errorf(codes.FailedPrecondition, "the directory of backups: %v", err)
+		return status.Errorf(codes.FailedPrecondition, "backup directory: %v", err)
 	}
 	return err
 }

@@ -130,7 +130,7 @@ func (s *nodeService) Profile(ctx context.Context, r *consolev1.ProfileRequest) 
 	case !known && !cpu:
 		return nil, wire.Invalid("kind: %d is not one of KIND_CPU, KIND_HEAP, KIND_ALLOCS, KIND_GOROUTINE", r.Kind)
 	case !cpu && r.Seconds != 0:
-		return nil, wire.Invalid("seconds is allowed only for KIND_CPU, because the other profiles show a single moment")
+		return nil, wire.Invalid("seconds is allowed only for KIND_CPU, because the other profiles are snapshots")
 	case r.Seconds > maxCPUSeconds:
 		return nil, wire.Invalid("seconds is %d; at most %d are allowed", r.Seconds, maxCPUSeconds)
 	}

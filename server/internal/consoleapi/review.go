@@ -119,7 +119,7 @@ func (v *review) changes(ctx context.Context) ([]*consolev1.SchemaChange, error)
 		if v.reserved != nil && c.Kind != schema.DefinitionAdded && c.Kind != schema.CaveatAdded {
 			if name := v.reserved.Named(*c); name != "" {
 				out[i].Class = consolev1.SchemaChange_CLASS_BLOCKED
-				out[i].Reasons = append(out[i].Reasons, name+" belongs to the Customer Portal: leave it as it is")
+				out[i].Reasons = append(out[i].Reasons, name+" belongs to the Customer Portal: do not change it")
 			}
 		}
 		if len(out[i].Obstacles) > 0 {
@@ -137,7 +137,7 @@ func (v *review) class(c *schema.Change) (consolev1.SchemaChange_Class, []string
 	case schema.DefinitionRemoved, schema.CaveatRemoved:
 		return changes, []string{"requests that name it are refused"}
 	case schema.RelationRemoved, schema.PermissionRemoved:
-		return changes, []string{"requests that name it are refused, and arrows that lead to it hold nothing there"}
+		return changes, []string{"requests that name it are refused, and arrows that lead to it are empty for this type"}
 	case schema.SubjectTypeRemoved:
 		return changes, []string{"writes of such relationships are refused"}
 	case schema.ConstraintAdded, schema.ConstraintChanged:

@@ -30,14 +30,14 @@ const (
 func (t *schemaTools) WriteSchema(ctx context.Context, r *consolev1.WriteSchemaRequest) (*consolev1.WriteSchemaResponse, error) {
 	switch n := len(r.Reason); {
 	case n == 0:
-		return nil, wire.Invalid("reason is missing: say why you replace the schema; the history shows it")
+		return nil, wire.Invalid("reason is missing: describe the change for the schema history")
 	case n > maxReason:
 		return nil, wire.Invalid("reason has %d bytes; at most %d are allowed", n, maxReason)
 	}
 	seen := store.Revision(0)
 	if r.Seen != nil {
 		if r.Seen.Token == "" {
-			return nil, wire.Invalid("seen has an empty token: give the written_at of the schema that you replace, or leave seen out if there is no schema yet")
+			return nil, wire.Invalid("seen has an empty token: specify the written_at of the schema that you replace, or omit seen if there is no schema yet")
 		}
 		var err error
 		if seen, err = t.Replica.ParseToken(r.Seen.Token); err != nil {
@@ -155,7 +155,7 @@ func (t *schemaTools) ReadSchema(ctx context.Context, r *consolev1.ReadSchemaReq
 // DiffSchemas returns the differences between the schemas of two revisions.
 func (t *schemaTools) DiffSchemas(ctx context.Context, r *consolev1.DiffSchemasRequest) (*consolev1.DiffSchemasResponse, error) {
 	if r.To == 0 {
-		return nil, wire.Invalid("to is missing: give a revision from ListSchemas")
+		return nil, wire.Invalid("to is missing: specify a revision from ListSchemas")
 	}
 	snap, err := t.Snapshot(ctx, r.Consistency)
 	if err != nil {

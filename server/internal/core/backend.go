@@ -109,7 +109,7 @@ func (s *Backend) Status(ctx context.Context, method string, err error) error {
 	if !known {
 		s.Log.LogAttrs(ctx, slog.LevelError, "request failed",
 			slog.String("request_id", RequestID(ctx)), slog.String("method", method), slog.Any("error", err))
-		return status.Errorf(codes.Internal, "internal error; find it in the log of the server with request id %s", RequestID(ctx))
+		return status.Errorf(codes.Internal, "internal error; search the server log for request id %s", RequestID(ctx))
 	}
 	msg := err.Error()
 	if full, ok := errors.AsType[*store.DiskFullError](err); ok && full.Dir != "" && CallerName(ctx) == "" {

@@ -52,14 +52,14 @@ func newGates(l Limits) *Gates {
 		most int
 		what string
 	}{
-		{&g.Calls, "calls", l.Calls, "calls that are not streams at the same time (--max-calls)"},
-		{&g.Streams, "streams", l.Streams, "lookups, reads, exports and imports at the same time (--max-streams)"},
-		{&g.Watches, "watches", l.Watches, "watches at the same time (--max-watches)"},
-		{&g.Open, "open", l.Streams, "watches of health and reflections at the same time (--max-streams)"},
-		{&g.Sandboxes, "sandboxes", MaxSandboxes, "sandboxes at the same time"},
+		{&g.Calls, "calls", l.Calls, "concurrent unary requests (--max-calls)"},
+		{&g.Streams, "streams", l.Streams, "concurrent lookups, reads, exports and imports (--max-streams)"},
+		{&g.Watches, "watches", l.Watches, "concurrent watches (--max-watches)"},
+		{&g.Open, "open", l.Streams, "concurrent health watches and reflection streams (--max-streams)"},
+		{&g.Sandboxes, "sandboxes", MaxSandboxes, "concurrent sandboxes"},
 	} {
 		k.gate.most, k.gate.of = int64(k.most), map[turns.Caller]int64{}
-		k.gate.full = refusal(k.kind, "the server takes at most %d %s; try again", k.most, k.what)
+		k.gate.full = refusal(k.kind, "the server allows at most %d %s; try again", k.most, k.what)
 	}
 	return g
 }
@@ -119,7 +119,7 @@ const (
 	fullShare = 0.90
 )
 
-var ErrMemory = refusal("memory", "the server is short of memory; try again")
+var ErrMemory = refusal("memory", "the server is low on memory; try again")
 
 // Check returns a *denial if there is not enough memory for the call. much says
 // that the call can need much memory.

@@ -74,7 +74,7 @@ func checkStoreDocuments(ctx context.Context, tx *store.Transaction) error {
 	}
 	for _, u := range tx.Documents {
 		if openfga.Reserves(u.Key) {
-			return status.Errorf(codes.PermissionDenied, "the key %.200q belongs to the stores of OpenFGA's API: choose another", u.Key)
+			return status.Errorf(codes.PermissionDenied, "the key %.200q is reserved for OpenFGA stores: choose another", u.Key)
 		}
 	}
 	return nil
@@ -157,7 +157,7 @@ func (s *Backend) ProposeOnce(ctx context.Context, tx store.Transaction, key str
 	case key == "":
 		key = named
 	case named != "" && named != key:
-		return replica.Result{}, wire.Invalid("the request has the idempotency key %.80q in a field and %.80q in its header; give one of them", key, named)
+		return replica.Result{}, wire.Invalid("the request has the idempotency key %.80q in a field and %.80q in its header; specify one of them", key, named)
 	}
 	if len(key) > wire.MaxIdempotencyKey {
 		return replica.Result{}, wire.Invalid("the idempotency key has %d bytes; at most %d are allowed", len(key), wire.MaxIdempotencyKey)

@@ -39,7 +39,7 @@ func reservedType(name string) error {
 // the first because that was replaced before the new one was applied.
 const reservedTries = 5
 
-var errSchemaChanges = &replica.UnavailableError{Msg: "others keep replacing the schema; repeat the request"}
+var errSchemaChanges = &replica.UnavailableError{Msg: "the schema is being changed concurrently; retry the request"}
 
 // checkReserved refuses a transaction that writes what is reserved. It is asked
 // where a request arrives, before anything goes to another member.

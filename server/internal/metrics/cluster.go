@@ -55,13 +55,13 @@ type clusterCollector struct {
 func NewClusterCollector(r *replica.Replica, version string, readiness iter.Seq2[string, error]) prometheus.Collector {
 	c := &clusterCollector{
 		replica: r, version: version, readiness: readiness,
-		checks: prometheus.NewDesc("pemba_readyz", "1 when a check of /readyz passes.", []string{"check"}, nil),
-		node:   prometheus.NewDesc("pemba_node_info", "This node: its id, its name for people and the version of its program; always 1.", []string{"node", "name", "version"}, nil),
-		name:   prometheus.NewDesc("pemba_cluster_info", "The cluster that the node belongs to, and the epoch and id of its history; always 1.", []string{"cluster", "epoch", "history"}, nil),
-		state:  prometheus.NewDesc("pemba_raft_state", "1 for the state that this node is in.", []string{"state"}, nil),
-		full:   prometheus.NewDesc("pemba_store_nearly_full", "1 when this node's disk has so little room that writes are refused.", nil, nil),
-		age:    prometheus.NewDesc("pemba_cluster_status_age_seconds", "Age of the values about members.", nil, nil),
-		build:  prometheus.NewDesc("pemba_cluster_member_version_info", "The version of a member's program; always 1.", []string{"member", "version"}, nil),
+		checks: prometheus.NewDesc("pemba_readyz", "1 when a /readyz check passes.", []string{"check"}, nil),
+		node:   prometheus.NewDesc("pemba_node_info", "Node id, display name and software version; always 1.", []string{"node", "name", "version"}, nil),
+		name:   prometheus.NewDesc("pemba_cluster_info", "Cluster id, epoch and history id; always 1.", []string{"cluster", "epoch", "history"}, nil),
+		state:  prometheus.NewDesc("pemba_raft_state", "1 for the node's current state.", []string{"state"}, nil),
+		full:   prometheus.NewDesc("pemba_store_nearly_full", "1 when writes are rejected because this node is low on disk space.", nil, nil),
+		age:    prometheus.NewDesc("pemba_cluster_status_age_seconds", "Age of the member metrics.", nil, nil),
+		build:  prometheus.NewDesc("pemba_cluster_member_version_info", "Software version of a member; always 1.", []string{"member", "version"}, nil),
 	}
 	c.describeWhole()
 	c.describeEach()
@@ -73,11 +73,11 @@ func (c *clusterCollector) describeWhole() {
 		name, help string
 		value      func(*replica.Cluster) float64
 	}{
-		{"members", "Members of the cluster, read replicas among them.", func(k *replica.Cluster) float64 { return float64(len(k.Members)) }},
-		{"voters", "Members that vote.", func(k *replica.Cluster) float64 {
+		{"members", "Cluster members, including read replicas.", func(k *replica.Cluster) float64 { return float64(len(k.Members)) }},
+		{"voters", "Voting members.", func(k *replica.Cluster) float64 {
 			return count(k, func(m *replica.Member) bool { return m.Voter })
 		}},
-		{"healthy_voters", "Members that vote and are healthy.", func(k *replica.Cluster) float64 {
+		{"healthy_voters", "Healthy voting members.", func(k *replica.Cluster) float64 {
 			return count(k, func(m *replica.Member) bool { return m.Voter && m.Healthy })
 		}},
 		{"version_holders", "Members whose --max-cluster-version is below the version that they support.", func(k *replica.Cluster) float64 {
@@ -85,7 +85,7 @@ func (c *clusterCollector) describeWhole() {
 				return m.VersionLimit > 0 && max(m.VersionLimit, k.Version) < m.MaxFormat
 			})
 		}},
-		{"quorum", "Voters that must agree.", func(k *replica.Cluster) float64 { return float64(k.Quorum) }},
+		{"quorum", "Quorum size.", func(k *replica.Cluster) float64 { return float64(k.Quorum) }},
 		{"failure_tolerance", "Healthy voters that can fail without losing the quorum.", func(k *replica.Cluster) float64 { return float64(k.FailureTolerance) }},
 	} {
 		c.whole = append(c.whole, clusterGauge{prometheus.NewDesc("pemba_cluster_"+g.name, g.help, nil, nil), g.value})
@@ -98,17 +98,17 @@ func (c *clusterCollector) describeEach() {
 		known      bool
 		value      func(*replica.Member) float64
 	}{
-		{"reachable", "1 when the member answered.", false, func(m *replica.Member) float64 { return Bool(m.Reachable) }},
+		{"reachable", "1 when the member is reachable.", false, func(m *replica.Member) float64 { return Bool(m.Reachable) }},
 		{"healthy", "1 when the member is healthy.", false, func(m *replica.Member) float64 { return Bool(m.Healthy) }},
-		{"voter", "1 when the member votes.", false, func(m *replica.Member) float64 { return Bool(m.Voter) }},
-		{"lag_entries", "Entries that the member is behind the leader.", true, func(m *replica.Member) float64 { return float64(m.Lag) }},
-		{"clock_skew_seconds", "The member's clock minus that of this node.", true, func(m *replica.Member) float64 { return m.ClockSkew.Seconds() }},
-		{"log_write_seconds", "How long recent writes to the member's log took; 0: there were none.", true, func(m *replica.Member) float64 { return m.LogWrite.Seconds() }},
-		{"round_trip_seconds", "How long the member's answer took.", true, func(m *replica.Member) float64 { return m.RoundTrip.Seconds() }},
-		{"free_bytes", "Free space of the member's disk.", true, func(m *replica.Member) float64 { return float64(m.FreeBytes) }},
-		{"nearly_full", "1 when writes are refused for lack of space at the member.", true, func(m *replica.Member) float64 { return Bool(m.NearlyFull) }},
-		{"head", "The newest revision that the member can read.", true, func(m *replica.Member) float64 { return float64(m.Head) }},
-		{"floor", "The oldest revision that the member can read.", true, func(m *replica.Member) float64 { return float64(m.Floor) }},
+		{"voter", "1 when the member is a voter.", false, func(m *replica.Member) float64 { return Bool(m.Voter) }},
+		{"lag_entries", "Replication lag of the member, in log entries.", true, func(m *replica.Member) float64 { return float64(m.Lag) }},
+		{"clock_skew_seconds", "Clock offset of the member relative to this node.", true, func(m *replica.Member) float64 { return m.ClockSkew.Seconds() }},
+		{"log_write_seconds", "Latency of the member's recent log writes; 0 if there were none.", true, func(m *replica.Member) float64 { return m.LogWrite.Seconds() }},
+		{"round_trip_seconds", "Response time of the member.", true, func(m *replica.Member) float64 { return m.RoundTrip.Seconds() }},
+		{"free_bytes", "Free disk space of the member.", true, func(m *replica.Member) float64 { return float64(m.FreeBytes) }},
+		{"nearly_full", "1 when writes are rejected because the member is low on disk space.", true, func(m *replica.Member) float64 { return Bool(m.NearlyFull) }},
+		{"head", "Newest readable revision on the member.", true, func(m *replica.Member) float64 { return float64(m.Head) }},
+		{"floor", "Oldest readable revision on the member.", true, func(m *replica.Member) float64 { return float64(m.Floor) }},
 	} {
 		desc := prometheus.NewDesc("pemba_cluster_member_"+g.name, g.help, []string{"member"}, nil)
 		c.each = append(c.each, memberGauge{desc, g.value, g.known})

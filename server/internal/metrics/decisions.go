@@ -11,8 +11,8 @@ type decisionCollector struct {
 func NewDecisionCollector(counts func() (written, full, failed uint64)) prometheus.Collector {
 	return &decisionCollector{
 		counts:  counts,
-		logged:  prometheus.NewDesc("pemba_decisions_logged_total", "Decisions that were written into the decision log.", nil, nil),
-		dropped: prometheus.NewDesc("pemba_decisions_dropped_total", "Decisions that are missing in the decision log, because the queue was full or a write failed.", []string{"cause"}, nil),
+		logged:  prometheus.NewDesc("pemba_decisions_logged_total", "Decisions written to the decision log.", nil, nil),
+		dropped: prometheus.NewDesc("pemba_decisions_dropped_total", "Decisions dropped from the decision log because the queue was full or a write failed.", []string{"cause"}, nil),
 	}
 }
 

@@ -54,44 +54,44 @@ func New(counted func(method string) bool) *Set {
 	m := &Set{
 		counted:  counted,
 		Registry: prometheus.NewRegistry(),
-		started: counters("grpc_server_started_total", "Calls that were started.",
+		started: counters("grpc_server_started_total", "Requests started.",
 			"grpc_type", "grpc_service", "grpc_method"),
-		handled: counters("grpc_server_handled_total", "Calls that have ended, by status code.",
+		handled: counters("grpc_server_handled_total", "Requests completed, by status code.",
 			"grpc_type", "grpc_service", "grpc_method", "grpc_code"),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "grpc_server_handling_seconds", Help: "How long calls took.", Buckets: latencies,
+			Name: "grpc_server_handling_seconds", Help: "Request latency.", Buckets: latencies,
 		}, []string{"grpc_type", "grpc_service", "grpc_method"}),
 		reads: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "pemba_check_reads", Help: "Reads of the store for one check.",
+			Name: "pemba_check_reads", Help: "Store reads per check.",
 			Buckets: prometheus.ExponentialBuckets(1, 4, 10),
 		}),
 		depth: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "pemba_check_depth", Help: "Depth of one check, in hops from object to object.",
+			Name: "pemba_check_depth", Help: "Depth per check, in object hops.",
 			Buckets: []float64{0, 1, 2, 3, 4, 6, 8, 12, 16, 24, 32, 50},
 		}),
-		failed:  counter("pemba_check_errors_total", "Checks that failed."),
-		Denials: counters("pemba_auth_failures_total", "Calls that were refused because of their caller.", "reason"),
-		Refused: counters("pemba_overload_refused_total", "Calls that were refused because there were too many.", "kind"),
+		failed:  counter("pemba_check_errors_total", "Checks that returned an error."),
+		Denials: counters("pemba_auth_failures_total", "Requests rejected by authentication or authorization.", "reason"),
+		Refused: counters("pemba_overload_refused_total", "Requests rejected because of overload.", "kind"),
 		Waited: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "pemba_snapshot_wait_seconds", Help: "How long reads waited for a revision that is fresh enough.", Buckets: latencies,
+			Name: "pemba_snapshot_wait_seconds", Help: "Time that reads waited for a sufficiently fresh revision.", Buckets: latencies,
 		}),
-		LookedUp:         counter("pemba_lookup_results_total", "Results of lookups that were sent."),
-		LookupCandidates: counter("pemba_lookup_candidates_total", "Candidates that lookups considered."),
-		LookupChecks:     counter("pemba_lookup_checks_total", "Candidates of lookups that had to be checked."),
+		LookedUp:         counter("pemba_lookup_results_total", "Lookup results sent."),
+		LookupCandidates: counter("pemba_lookup_candidates_total", "Lookup candidates considered."),
+		LookupChecks:     counter("pemba_lookup_checks_total", "Lookup candidates that required a check."),
 		LookupReads: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "pemba_lookup_reads", Help: "Reads of the store for one lookup.",
+			Name: "pemba_lookup_reads", Help: "Store reads per lookup.",
 			Buckets: prometheus.ExponentialBuckets(1, 8, 9),
 		}),
-		Watchers:   prometheus.NewGauge(prometheus.GaugeOpts{Name: "pemba_watch_readers", Help: "Watches that are open."}),
-		WatchSends: counter("pemba_watch_responses_total", "Responses that were sent to watches."),
+		Watchers:   prometheus.NewGauge(prometheus.GaugeOpts{Name: "pemba_watch_readers", Help: "Open watches."}),
+		WatchSends: counter("pemba_watch_responses_total", "Watch responses sent."),
 
-		UnansweredSets: counter("pemba_permission_sets_unanswered_total", "Times that a permission set had no answer because of its data, such as a cycle through an exclusion. Its rows leave out a subject that has no answer."),
+		UnansweredSets: counter("pemba_permission_sets_unanswered_total", "Permission set evaluations that failed because of the data, such as a cycle through an exclusion. Affected subjects are omitted from the rows."),
 	}
-	results := counters("pemba_check_results_total", "Checks that were answered, by answer.", "result")
+	results := counters("pemba_check_results_total", "Completed checks, by result.", "result")
 	for state := range m.checks {
 		m.checks[state] = results.WithLabelValues(engine.State(state).String())
 	}
-	answers := counters("pemba_check_permissionship_total", "Checks that were answered, by method and by the permissionship that was returned.",
+	answers := counters("pemba_check_permissionship_total", "Completed checks, by method and permissionship.",
 		"method", "permissionship")
 	for method := range m.answers {
 		for state := range m.answers[method] {

@@ -19,11 +19,11 @@ func NewPeerCollector(stats func() peer.Stats) prometheus.Collector {
 	}
 	return &peerCollector{
 		stats:       stats,
-		connections: desc("connections", "Connections to and from other members.", "kind"),
-		received:    desc("received_bytes_total", "Bytes from other members.", "kind"),
-		sent:        desc("sent_bytes_total", "Bytes to other members.", "kind"),
-		failures:    desc("failures_total", "Connections that failed.", "cause"),
-		expiry:      desc("certificate_expiry_timestamp_seconds", "When the certificate that this node shows to other members expires."),
+		connections: desc("connections", "Inbound and outbound peer connections.", "kind"),
+		received:    desc("received_bytes_total", "Bytes received from peers.", "kind"),
+		sent:        desc("sent_bytes_total", "Bytes sent to peers.", "kind"),
+		failures:    desc("failures_total", "Failed peer connections.", "cause"),
+		expiry:      desc("certificate_expiry_timestamp_seconds", "Expiry time of this node's peer certificate."),
 	}
 }
 

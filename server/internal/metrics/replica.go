@@ -29,22 +29,22 @@ func NewReplicaCollector(status func() replica.Status) prometheus.Collector {
 		c.gauges = append(c.gauges, gauge{prometheus.NewDesc(name, help, nil, nil), kind, value})
 	}
 	const g, n = prometheus.GaugeValue, prometheus.CounterValue
-	add(g, "pemba_ready", "1 when the node serves.", func(s replica.Status) float64 { return Bool(s.Ready) })
-	add(g, "pemba_raft_leader", "1 when the node leads its cluster.", func(s replica.Status) float64 { return Bool(s.Leader) })
-	add(g, "pemba_raft_last_index", "The newest entry of the log on this node.", func(s replica.Status) float64 { return float64(s.LastIndex) })
-	add(g, "pemba_raft_log_bytes", "Size of the entries in the log on this node.", func(s replica.Status) float64 { return float64(s.LogBytes) })
-	add(g, "pemba_raft_log_max_bytes", "The bound of pemba_raft_log_bytes (--max-log-size).", func(s replica.Status) float64 { return float64(s.MaxLogBytes) })
-	add(n, "pemba_raft_applied_index", "The newest entry of the log that was applied; the same as pemba_raft_applied_entries_total, whose name is the one for a counter.", func(s replica.Status) float64 { return float64(s.Applied) })
-	add(n, "pemba_raft_applied_entries_total", "Entries of the log that were applied, by the number of the newest.", func(s replica.Status) float64 { return float64(s.Applied) })
-	add(g, "pemba_raft_apply_lag", "Entries of the log that are not applied yet.", func(s replica.Status) float64 {
+	add(g, "pemba_ready", "1 when the node is serving requests.", func(s replica.Status) float64 { return Bool(s.Ready) })
+	add(g, "pemba_raft_leader", "1 when the node is the leader.", func(s replica.Status) float64 { return Bool(s.Leader) })
+	add(g, "pemba_raft_last_index", "Index of the last log entry on this node.", func(s replica.Status) float64 { return float64(s.LastIndex) })
+	add(g, "pemba_raft_log_bytes", "Size of the log entries on this node.", func(s replica.Status) float64 { return float64(s.LogBytes) })
+	add(g, "pemba_raft_log_max_bytes", "Limit on pemba_raft_log_bytes (--max-log-size).", func(s replica.Status) float64 { return float64(s.MaxLogBytes) })
+	add(n, "pemba_raft_applied_index", "Index of the last applied log entry; equal to the counter pemba_raft_applied_entries_total.", func(s replica.Status) float64 { return float64(s.Applied) })
+	add(n, "pemba_raft_applied_entries_total", "Log entries applied, measured by the last applied index.", func(s replica.Status) float64 { return float64(s.Applied) })
+	add(g, "pemba_raft_apply_lag", "Log entries not yet applied.", func(s replica.Status) float64 {
 		return float64(s.LastIndex - min(s.Applied, s.LastIndex))
 	})
 	for _, field := range []struct{ key, name, help string }{
-		{"term", "pemba_raft_term", "The term of the cluster's leader."},
-		{"commit_index", "pemba_raft_commit_index", "The newest entry that a majority holds."},
-		{"fsm_pending", "pemba_raft_apply_pending", "Entries that wait to be applied."},
+		{"term", "pemba_raft_term", "Current Raft term."},
+		{"commit_index", "pemba_raft_commit_index", "Index of the last committed log entry."},
+		{"fsm_pending", "pemba_raft_apply_pending", "Log entries queued for the state machine."},
 		{"num_peers", "pemba_raft_peers", "Other voting members."},
-		{"last_snapshot_index", "pemba_raft_snapshot_index", "The last entry in the newest snapshot of the log."},
+		{"last_snapshot_index", "pemba_raft_snapshot_index", "Last log index in the newest Raft snapshot."},
 	} {
 		add(g, field.name, field.help, func(s replica.Status) float64 {
 			f, err := strconv.ParseFloat(s.Raft[field.key], 64)
@@ -56,24 +56,24 @@ func NewReplicaCollector(status func() replica.Status) prometheus.Collector {
 	}
 	c.describeCluster(add)
 	describeClock(add)
-	add(g, "pemba_revision_head", "The newest revision that can be read.", func(s replica.Status) float64 { return float64(s.Head) })
-	add(g, "pemba_revision_floor", "The oldest revision that can be read.", func(s replica.Status) float64 { return float64(s.Floor) })
-	add(g, "pemba_last_write_timestamp_seconds", "Time of the newest entry.", func(s replica.Status) float64 {
+	add(g, "pemba_revision_head", "Newest readable revision.", func(s replica.Status) float64 { return float64(s.Head) })
+	add(g, "pemba_revision_floor", "Oldest readable revision.", func(s replica.Status) float64 { return float64(s.Floor) })
+	add(g, "pemba_last_write_timestamp_seconds", "Timestamp of the newest log entry.", func(s replica.Status) float64 {
 		if s.Store.Time.IsZero() {
 			return 0
 		}
 		return float64(s.Store.Time.UnixMilli()) / 1000
 	})
-	add(g, "pemba_openfga_tuples", "Tuples in all stores of OpenFGA's API.", func(s replica.Status) float64 { return float64(s.Store.Tuples) })
-	add(g, "pemba_relationships", "Relationships that are stored.", func(s replica.Status) float64 { return float64(s.Store.Relationships) })
-	add(g, "pemba_badger_size_bytes", "Size of the database's files.", func(s replica.Status) float64 { return float64(s.Store.Bytes) })
-	add(g, "pemba_snapshots_open", "Snapshots that requests hold.", func(s replica.Status) float64 { return float64(s.Store.Snapshots) })
-	add(n, "pemba_cache_hits_total", "Reads that the cache answered.", func(s replica.Status) float64 { return float64(s.Store.Cache.Hits) })
-	add(n, "pemba_cache_misses_total", "Reads that went to the database.", func(s replica.Status) float64 { return float64(s.Store.Cache.Misses) })
-	add(n, "pemba_cache_evictions_total", "Entries that the cache dropped to make room.", func(s replica.Status) float64 { return float64(s.Store.Cache.Evictions) })
+	add(g, "pemba_openfga_tuples", "Tuples in all OpenFGA stores.", func(s replica.Status) float64 { return float64(s.Store.Tuples) })
+	add(g, "pemba_relationships", "Stored relationships.", func(s replica.Status) float64 { return float64(s.Store.Relationships) })
+	add(g, "pemba_badger_size_bytes", "Size of the database files.", func(s replica.Status) float64 { return float64(s.Store.Bytes) })
+	add(g, "pemba_snapshots_open", "Snapshots held by requests.", func(s replica.Status) float64 { return float64(s.Store.Snapshots) })
+	add(n, "pemba_cache_hits_total", "Cache hits.", func(s replica.Status) float64 { return float64(s.Store.Cache.Hits) })
+	add(n, "pemba_cache_misses_total", "Cache misses.", func(s replica.Status) float64 { return float64(s.Store.Cache.Misses) })
+	add(n, "pemba_cache_evictions_total", "Cache evictions.", func(s replica.Status) float64 { return float64(s.Store.Cache.Evictions) })
 	add(g, "pemba_cache_entries", "Entries in the cache.", func(s replica.Status) float64 { return float64(s.Store.Cache.Entries) })
-	add(g, "pemba_cache_bytes", "Memory that the cache holds.", func(s replica.Status) float64 { return float64(s.Store.Cache.Bytes) })
-	add(g, "pemba_cache_max_bytes", "Memory that the cache may hold.", func(s replica.Status) float64 { return float64(s.Store.Cache.MaxBytes) })
+	add(g, "pemba_cache_bytes", "Memory used by the cache.", func(s replica.Status) float64 { return float64(s.Store.Cache.Bytes) })
+	add(g, "pemba_cache_max_bytes", "Memory limit of the cache.", func(s replica.Status) float64 { return float64(s.Store.Cache.MaxBytes) })
 	return c
 }
 
@@ -81,11 +81,11 @@ func NewReplicaCollector(status func() replica.Status) prometheus.Collector {
 // asking others.
 func (c *replicaCollector) describeCluster(add func(kind prometheus.ValueType, name, help string, value func(replica.Status) float64)) {
 	const g, n = prometheus.GaugeValue, prometheus.CounterValue
-	add(g, "pemba_history_conflict", "1 when the node serves nothing because it has met a rival history of its cluster.", func(s replica.Status) float64 { return Bool(s.Conflict) })
-	add(g, "pemba_cluster_epoch", "Counts the restores and recoveries of the cluster, from 1; 0: no cluster yet.", func(s replica.Status) float64 { return float64(s.Epoch) })
-	add(g, "pemba_cluster_version", "The newest format of entries that may be written.", func(s replica.Status) float64 { return float64(s.Version) })
-	add(g, "pemba_raft_has_leader", "1 when the node leads or knows who does.", func(s replica.Status) float64 { return Bool(s.Leader || s.Ready) })
-	add(g, "pemba_raft_last_contact_seconds", "Time since a follower last heard from the leader; 0 on the leader, +Inf if it never did.", func(s replica.Status) float64 {
+	add(g, "pemba_history_conflict", "1 when the node rejects all requests because of a history conflict.", func(s replica.Status) float64 { return Bool(s.Conflict) })
+	add(g, "pemba_cluster_epoch", "Cluster epoch, starting at 1 and increased by restores and recoveries; 0 without a cluster.", func(s replica.Status) float64 { return float64(s.Epoch) })
+	add(g, "pemba_cluster_version", "Cluster version: the newest log entry format that may be written.", func(s replica.Status) float64 { return float64(s.Version) })
+	add(g, "pemba_raft_has_leader", "1 when the node knows the current leader.", func(s replica.Status) float64 { return Bool(s.Leader || s.Ready) })
+	add(g, "pemba_raft_last_contact_seconds", "Time since the last contact with the leader; 0 on the leader, +Inf before the first contact.", func(s replica.Status) float64 {
 		switch {
 		case s.Leader:
 			return 0
@@ -94,21 +94,21 @@ func (c *replicaCollector) describeCluster(add func(kind prometheus.ValueType, n
 		}
 		return s.LastContact.Seconds()
 	})
-	add(g, "pemba_staleness_seconds", "How old the state of this node can be; +Inf if it has not caught up with the leader since its start.", func(s replica.Status) float64 {
+	add(g, "pemba_staleness_seconds", "Upper bound on this node's staleness; +Inf until it first catches up with the leader after startup.", func(s replica.Status) float64 {
 		if s.Staleness < 0 {
 			return math.Inf(1)
 		}
 		return s.Staleness.Seconds()
 	})
-	add(g, "pemba_disk_pending_seconds", "Duration so far of the oldest disk write that is still running; 0 if there is none.", func(s replica.Status) float64 { return s.DiskPending.Seconds() })
-	add(n, "pemba_raft_leader_changes_total", "How often this node became the leader.", func(s replica.Status) float64 { return float64(s.LeaderChanges) })
-	add(n, "pemba_raft_forwarded_total", "Proposals that this node handed to the leader.", func(s replica.Status) float64 { return float64(s.Forwarded) })
-	add(n, "pemba_cluster_state_hash_mismatches_total", "Comparisons of state hashes that found members to differ.", func(s replica.Status) float64 { return float64(s.HashMismatches) })
-	add(n, "pemba_raft_snapshot_installs_total", "How often this node received all data from another member.", func(s replica.Status) float64 { return float64(s.SnapshotInstalls) })
-	add(n, "pemba_raft_snapshot_dumps_total", "How often this node wrote all data for another member.", func(s replica.Status) float64 { return float64(s.SnapshotDumps) })
-	add(g, "pemba_raft_snapshot_dump_seconds", "How long the last write of all data for another member took.", func(s replica.Status) float64 { return s.SnapshotDump.Seconds() })
-	add(g, "pemba_store_free_bytes", "Free space of the disk; 0 in memory.", func(s replica.Status) float64 { return float64(s.FreeBytes) })
-	add(g, "pemba_store_total_bytes", "Size of the disk; 0 in memory.", func(s replica.Status) float64 { return float64(s.TotalBytes) })
+	add(g, "pemba_disk_pending_seconds", "Age of the oldest disk write in progress; 0 if there is none.", func(s replica.Status) float64 { return s.DiskPending.Seconds() })
+	add(n, "pemba_raft_leader_changes_total", "Leader elections won by this node.", func(s replica.Status) float64 { return float64(s.LeaderChanges) })
+	add(n, "pemba_raft_forwarded_total", "Proposals forwarded to the leader.", func(s replica.Status) float64 { return float64(s.Forwarded) })
+	add(n, "pemba_cluster_state_hash_mismatches_total", "State hash comparisons that found a mismatch between members.", func(s replica.Status) float64 { return float64(s.HashMismatches) })
+	add(n, "pemba_raft_snapshot_installs_total", "Full snapshots received from other members.", func(s replica.Status) float64 { return float64(s.SnapshotInstalls) })
+	add(n, "pemba_raft_snapshot_dumps_total", "Full snapshots written for other members.", func(s replica.Status) float64 { return float64(s.SnapshotDumps) })
+	add(g, "pemba_raft_snapshot_dump_seconds", "Time taken to write the last full snapshot for another member.", func(s replica.Status) float64 { return s.SnapshotDump.Seconds() })
+	add(g, "pemba_store_free_bytes", "Free disk space; 0 for an in-memory store.", func(s replica.Status) float64 { return float64(s.FreeBytes) })
+	add(g, "pemba_store_total_bytes", "Disk size; 0 for an in-memory store.", func(s replica.Status) float64 { return float64(s.TotalBytes) })
 }
 
 // Describe implements prometheus.Collector.

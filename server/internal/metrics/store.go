@@ -35,42 +35,42 @@ func newStoreCollector() *storeCollector {
 	measure := func(name, help string, value func(*replica.Measures) replica.Distribution) {
 		c.measures = append(c.measures, measured{prometheus.NewDesc(name, help, nil, nil), value})
 	}
-	measure("pemba_raft_log_seconds", "How long it took to write a batch of entries to the log of this node.",
+	measure("pemba_raft_log_seconds", "Latency of appending a batch of entries to this node's log.",
 		func(m *replica.Measures) replica.Distribution { return m.LogSeconds })
-	measure("pemba_raft_log_entries", "Log entries that were written in one batch.",
+	measure("pemba_raft_log_entries", "Log entries appended per batch.",
 		func(m *replica.Measures) replica.Distribution { return m.LogEntries })
-	measure("pemba_apply_seconds", "How long it took to apply a batch of entries.",
+	measure("pemba_apply_seconds", "Latency of applying a batch of log entries.",
 		func(m *replica.Measures) replica.Distribution { return m.ApplySeconds })
-	measure("pemba_apply_entries", "Entries that were applied in one batch.",
+	measure("pemba_apply_entries", "Log entries applied per batch.",
 		func(m *replica.Measures) replica.Distribution { return m.ApplyEntries })
 	level := func(name, help string, value func(store.Level) float64) {
 		c.levels = append(c.levels, levelGauge{prometheus.NewDesc(name, help, []string{"level"}, nil), value})
 	}
-	level("pemba_badger_tables", "Tables of a level.", func(l store.Level) float64 { return float64(l.Tables) })
-	level("pemba_badger_level_bytes", "Size of the tables of a level.", func(l store.Level) float64 { return float64(l.Bytes) })
-	level("pemba_badger_stale_bytes", "Size of the old versions in a level, which can no longer be read.", func(l store.Level) float64 { return float64(l.StaleBytes) })
-	level("pemba_badger_compaction_score", "How much a level needs to be compacted; from 1 on it is due.", func(l store.Level) float64 { return l.Score })
+	level("pemba_badger_tables", "Tables per LSM level.", func(l store.Level) float64 { return float64(l.Tables) })
+	level("pemba_badger_level_bytes", "Size of the tables per LSM level.", func(l store.Level) float64 { return float64(l.Bytes) })
+	level("pemba_badger_stale_bytes", "Size of obsolete versions per LSM level.", func(l store.Level) float64 { return float64(l.StaleBytes) })
+	level("pemba_badger_compaction_score", "Compaction score per LSM level; compaction is due at 1 or above.", func(l store.Level) float64 { return l.Score })
 	add := func(kind prometheus.ValueType, name, help string, value func(replica.Status) float64) {
 		c.gauges = append(c.gauges, gauge{prometheus.NewDesc(name, help, nil, nil), kind, value})
 	}
 	const g, n = prometheus.GaugeValue, prometheus.CounterValue
-	add(g, "pemba_badger_memtables", "Memtables in use or waiting to be written; 0 in memory.",
+	add(g, "pemba_badger_memtables", "Memtables active or waiting to be flushed; 0 for an in-memory store.",
 		func(s replica.Status) float64 { return float64(s.Store.Internals.Memtables) })
-	add(g, "pemba_badger_stall_tables", "Number of tables in level 0 at which writes start to wait.",
+	add(g, "pemba_badger_stall_tables", "Number of level 0 tables at which writes stall.",
 		func(s replica.Status) float64 { return float64(s.Store.Internals.Stall) })
-	add(g, "pemba_badger_stalled", "1 while writes wait because level 0 has too many tables.", func(s replica.Status) float64 {
+	add(g, "pemba_badger_stalled", "1 while writes are stalled because level 0 has too many tables.", func(s replica.Status) float64 {
 		in := s.Store.Internals
 		return Bool(len(in.Levels) > 0 && in.Stall > 0 && in.Levels[0].Tables >= in.Stall)
 	})
-	add(n, "pemba_cache_answer_hits_total", "Cached answers that were still valid.",
+	add(n, "pemba_cache_answer_hits_total", "Result cache hits.",
 		func(s replica.Status) float64 { return float64(s.Store.Cache.Answers.Hits) })
-	add(n, "pemba_cache_answer_misses_total", "Answers that were not in the cache.",
+	add(n, "pemba_cache_answer_misses_total", "Result cache misses.",
 		func(s replica.Status) float64 { return float64(s.Store.Cache.Answers.Misses) })
-	add(n, "pemba_cache_answer_stale_total", "Cached answers that were no longer valid.",
+	add(n, "pemba_cache_answer_stale_total", "Cached results found to be stale.",
 		func(s replica.Status) float64 { return float64(s.Store.Cache.Answers.Stale) })
-	add(n, "pemba_cache_answer_evictions_total", "Cached answers that were dropped to make room.",
+	add(n, "pemba_cache_answer_evictions_total", "Result cache evictions.",
 		func(s replica.Status) float64 { return float64(s.Store.Cache.Answers.Evictions) })
-	add(g, "pemba_cache_answer_bytes", "Memory of the cached answers; part of the cache.",
+	add(g, "pemba_cache_answer_bytes", "Memory used by cached results; included in the cache size.",
 		func(s replica.Status) float64 { return float64(s.Store.Cache.Answers.Bytes) })
 	describeVerification(add)
 	return c
@@ -79,9 +79,9 @@ func newStoreCollector() *storeCollector {
 // describeVerification adds the metrics of the verification of the stored data.
 func describeVerification(add func(kind prometheus.ValueType, name, help string, value func(replica.Status) float64)) {
 	const g, n = prometheus.GaugeValue, prometheus.CounterValue
-	add(g, "pemba_store_damaged", "1 when the stored data are damaged, so that the node refuses requests.",
+	add(g, "pemba_store_damaged", "1 when the node rejects requests because its stored data is damaged.",
 		func(s replica.Status) float64 { return Bool(s.Verification.Damage != "") })
-	add(g, "pemba_store_verified_age_seconds", "Time since the last verification that found no damage; if there was none, since the start of the node.",
+	add(g, "pemba_store_verified_age_seconds", "Time since the last successful verification, or since startup if there was none.",
 		func(s replica.Status) float64 {
 			last := s.Verification.Finished
 			if last.IsZero() {
@@ -89,7 +89,7 @@ func describeVerification(add func(kind prometheus.ValueType, name, help string,
 			}
 			return max(time.Since(last), 0).Seconds()
 		})
-	add(g, "pemba_store_verify_interval_seconds", "Time between two verifications; 0 if they do not run automatically.",
+	add(g, "pemba_store_verify_interval_seconds", "Verification interval; 0 if automatic verification is disabled.",
 		func(s replica.Status) float64 { return s.Verification.Every.Seconds() })
 	add(g, "pemba_store_verify_running", "1 while a verification runs.", func(s replica.Status) float64 { return Bool(s.Verification.Running) })
 	add(g, "pemba_store_verify_progress", "Approximate progress of the running verification, from 0 to 1.", func(s replica.Status) float64 { return s.Verification.Progress })

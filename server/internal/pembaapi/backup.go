@@ -32,7 +32,7 @@ type backupService struct {
 
 // errNoRecipient refuses a backup with sealed documents if the caller gives no key.
 var errNoRecipient = status.Error(codes.FailedPrecondition,
-	"the store has sealed documents, and a backup holds them only encrypted: give --backup-key FILE, with a key from `pemba backup key`")
+	"the store has sealed documents, and a backup holds them only encrypted: pass --backup-key FILE, with a key from `pemba backup key`")
 
 // ExportDocuments streams all documents of one revision.
 func (b *backupService) ExportDocuments(r *pembav1.ExportDocumentsRequest, out grpc.ServerStreamingServer[pembav1.ExportDocumentsResponse]) error {
@@ -59,7 +59,7 @@ func recipient(public string) (*age.X25519Recipient, error) {
 	}
 	to, err := age.ParseX25519Recipient(public)
 	if err != nil { // do not include err: its text can hold a secret key
-		return nil, wire.Invalid("the recipient is not a public key, age1…, of `pemba backup key`")
+		return nil, wire.Invalid("the recipient is not a public key (age1…) from `pemba backup key`")
 	}
 	return to, nil
 }
@@ -185,7 +185,7 @@ func restoreDocument(tx *store.Transaction, d *pembav1.StoredDocument) error {
 	}
 	switch {
 	case len(u.Value) == 0:
-		return wire.Invalid("the value is missing; for an empty value, give null")
+		return wire.Invalid("the value is missing; for an empty value, specify null")
 	case openfga.HoldsTuples(u.Key):
 		page, err := store.ParseTuplePage(u.Value)
 		if err != nil {

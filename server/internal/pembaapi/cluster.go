@@ -89,9 +89,9 @@ func memberMessage(m *replica.Member) *pembav1.Member {
 func MemberID(id string) error {
 	switch {
 	case id == "":
-		return wire.Invalid("the request has no member id: give the id that Status shows")
+		return wire.Invalid("the request has no member id: specify the id that Status shows")
 	case len(id) > maxMemberID:
-		return wire.Invalid("the id of a member has at most %d characters, but this one has %d", maxMemberID, len(id))
+		return wire.Invalid("a member id may have at most %d characters, but this one has %d", maxMemberID, len(id))
 	}
 	return nil
 }
@@ -182,7 +182,7 @@ const (
 func (s *clusterService) Join(ctx context.Context, req *pembav1.JoinRequest) (*pembav1.JoinResponse, error) {
 	addresses := req.GetAddresses()
 	if n := len(addresses); n == 0 || n > maxJoinAddresses {
-		return nil, wire.Invalid("the request has %d addresses: give the addresses of 1 to %d members of the cluster", n, maxJoinAddresses)
+		return nil, wire.Invalid("the request has %d addresses: specify the addresses of 1 to %d members of the cluster", n, maxJoinAddresses)
 	}
 	for _, a := range addresses {
 		if err := CheckJoin(a); err != nil {
@@ -249,7 +249,7 @@ func (s *clusterService) GetAutopilot(ctx context.Context, _ *pembav1.GetAutopil
 // SetAutopilot implements pemba.v1.
 func (s *clusterService) SetAutopilot(ctx context.Context, req *pembav1.SetAutopilotRequest) (*pembav1.SetAutopilotResponse, error) {
 	if req.GetAutopilot() == nil {
-		return nil, wire.Invalid("the request has no autopilot settings: give all of them, as GetAutopilot shows them")
+		return nil, wire.Invalid("the request has no autopilot settings: specify all of them, as GetAutopilot shows them")
 	}
 	a, err := autopilotOf(req.GetAutopilot())
 	if err != nil {
@@ -299,7 +299,7 @@ func autopilotOf(m *pembav1.Autopilot) (replica.Autopilot, error) {
 	}
 	const most = 1 << 10
 	if m.GetMinQuorum() > most {
-		return a, wire.Invalid("min_quorum is %d; at most %d is possible", m.GetMinQuorum(), most)
+		return a, wire.Invalid("min_quorum is %d; at most %d is allowed", m.GetMinQuorum(), most)
 	}
 	a.MinQuorum = int(m.GetMinQuorum())
 	return a, nil

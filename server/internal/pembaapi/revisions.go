@@ -28,7 +28,7 @@ func (s *revisionService) ResolveRevision(_ context.Context, req *pembav1.Resolv
 		}
 	case *pembav1.ResolveRevisionRequest_Revision:
 		if of.Revision == 0 {
-			return nil, wire.Invalid("revision is 0, but the first revision is 1; leave the field out for the newest one")
+			return nil, wire.Invalid("revision is 0, but the first revision is 1; omit the field for the newest one")
 		}
 		if store.Revision(of.Revision) > rev {
 			return nil, wire.Invalid("revision %d does not exist yet; the newest is %d", of.Revision, rev)

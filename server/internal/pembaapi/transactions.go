@@ -147,7 +147,7 @@ func toDocumentUpdate(u *pembav1.DocumentUpdate) (store.DocumentUpdate, error) {
 		return out, err
 	case pembav1.DocumentUpdate_OPERATION_DELETE:
 		if u.Value != nil || u.DocumentClass != pembav1.DocumentClass_DOCUMENT_CLASS_UNSPECIFIED {
-			return out, wire.Invalid("a delete cannot have a value or a class; leave them out")
+			return out, wire.Invalid("a delete cannot have a value or a class; omit them")
 		}
 		return out, nil
 	}
@@ -165,7 +165,7 @@ func writeDocument(u *store.DocumentUpdate, class pembav1.DocumentClass, v *stru
 		return wire.Invalid("document class %d is not one of OPEN and SEALED", class)
 	}
 	if v.GetKind() == nil {
-		return wire.Invalid("the value is missing; for an empty value, give null")
+		return wire.Invalid("the value is missing; for an empty value, specify null")
 	}
 	value, err := wire.ToValue(v)
 	if err != nil {

@@ -27,7 +27,7 @@ func New(b *core.Backend) *API {
 	s := &API{Backend: b, candidates: newCandidateCache()}
 	s.held = permsets.Hold(s.permissionSets(), b.Log)
 	b.Metrics.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "pemba_permission_set_rows", Help: "Rows of followed permissions in memory, from which checks are answered; 0 if nothing is followed, or while they are being read.",
+		Name: "pemba_permission_set_rows", Help: "Materialized permission rows held in memory for checks; 0 while loading or if no permission is materialized.",
 	}, func() float64 { return float64(s.held.Len()) }))
 	return s
 }

@@ -61,7 +61,7 @@ func (e *experimentalService) ExperimentalUnregisterRelationshipCounter(ctx cont
 
 func checkCounterName(name string) error {
 	if name == "" {
-		return wire.Invalid("the name of the counter is missing")
+		return wire.Invalid("the counter name is missing")
 	}
 	return nil
 }

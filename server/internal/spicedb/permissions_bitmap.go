@@ -42,7 +42,7 @@ func (s *bitmapService) ExperimentalRoaringLookupResources(ctx context.Context, 
 		}
 		id, err := strconv.ParseUint(found.ID, 10, 64)
 		if err != nil || id > maxBitmapID || strconv.FormatUint(id, 10) != found.ID {
-			return status.Errorf(codes.FailedPrecondition, "%s:%.100s cannot be in a bitmap: ids have to be whole numbers up to %d, without leading zeros", r.ResourceObjectType, found.ID, int64(maxBitmapID))
+			return status.Errorf(codes.FailedPrecondition, "%s:%.100s cannot be in a bitmap: ids must be non-negative integers up to %d, without leading zeros", r.ResourceObjectType, found.ID, int64(maxBitmapID))
 		}
 		ids.Add(id)
 		return nil

@@ -53,7 +53,7 @@ const defaultResults = 1_000_000
 func (l *search) count() error {
 	if l.sent >= l.most {
 		return &engine.LimitError{
-			What: "results in one answer (read them in pages, by a limit and the cursor of the last result)", Limit: int64(l.most),
+			What: "results in one response (paginate with a limit and the cursor of the last result)", Limit: int64(l.most),
 			Setting: l.asked.Engine.Limits.CandidatesSetting,
 		}
 	}

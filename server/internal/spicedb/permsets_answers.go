@@ -82,17 +82,17 @@ func (s *answersService) watched(ctx context.Context, all []*materialize.Watched
 		return nil, err
 	}
 	if len(all) == 0 || len(all) > maxFollowed {
-		return nil, wire.Invalid("the request names %d permissions to watch; it takes from 1 to %d", len(all), maxFollowed)
+		return nil, wire.Invalid("the request names %d permissions to watch; 1 to %d are allowed", len(all), maxFollowed)
 	}
 	list := make(permsets.List, len(all))
 	for i, w := range all {
 		p := permsets.Permission{ResourceType: w.GetResourceType(), Permission: w.GetPermission(), SubjectType: w.GetSubjectType()}
 		if w.GetOptionalSubjectRelation() != "" {
-			return nil, wire.Invalid("permission %d: subjects with a relation cannot be watched; name the type alone", i)
+			return nil, wire.Invalid("permission %d: subjects with a relation cannot be watched; specify only the type", i)
 		}
 		at, ok := slices.BinarySearchFunc(followed, p, permsets.Permission.Compare)
 		if !ok {
-			return nil, status.Errorf(codes.FailedPrecondition, "%s is not followed; follow it with `pemba sets follow %[1]s`", p)
+			return nil, status.Errorf(codes.FailedPrecondition, "%s is not materialized; run `pemba sets follow %[1]s`", p)
 		}
 		list[i] = followed[at]
 	}
@@ -109,7 +109,7 @@ func (s *answersService) answers(ctx context.Context, list permsets.List, step *
 		return nil, nil
 	}
 	if step.Rebuild != "" {
-		return nil, status.Errorf(codes.FailedPrecondition, "%s: look everything up again, and watch without a token; WatchPermissionSets says from which revision", step.Rebuild)
+		return nil, status.Errorf(codes.FailedPrecondition, "%s: repeat all lookups and watch without a token; WatchPermissionSets reports the revision to start from", step.Rebuild)
 	}
 	done, err := s.Work(ctx, core.LongWork)
 	if err != nil {
@@ -118,7 +118,7 @@ func (s *answersService) answers(ctx context.Context, list permsets.List, step *
 	defer done()
 	answers, err := step.Answers(ctx)
 	if limit, ok := errors.AsType[*engine.LimitError](err); ok {
-		return nil, status.Errorf(codes.ResourceExhausted, "one change touches more than %d %s; WatchPermissionSets needs a few rows for it", limit.Limit, limit.What)
+		return nil, status.Errorf(codes.ResourceExhausted, "one change affects more than %d %s; WatchPermissionSets reports it in fewer rows", limit.Limit, limit.What)
 	}
 	if err != nil {
 		return nil, err

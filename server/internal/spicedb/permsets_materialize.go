@@ -59,12 +59,12 @@ func (s *materializeService) LookupPermissionSets(r *materialize.LookupPermissio
 	cursor, limit := r.OptionalStartingAfterCursor, r.Limit
 	if cursor != nil {
 		if limit != 0 && limit != cursor.Limit {
-			return wire.Invalid("the cursor was made with the limit %d, not %d", cursor.Limit, limit)
+			return wire.Invalid("the cursor was issued with the limit %d, not %d", cursor.Limit, limit)
 		}
 		limit = cursor.Limit
 	}
 	if limit == 0 || limit > maxSetRows {
-		return wire.Invalid("the limit is %d; it says how many rows one call lists, from 1 to %d", limit, maxSetRows)
+		return wire.Invalid("the limit is %d; it must be from 1 to %d rows per request", limit, maxSetRows)
 	}
 	if cursor.GetCompletedMembers() {
 		return nil
@@ -96,7 +96,7 @@ func (s *materializeService) listedAt(ctx context.Context, r *materialize.Lookup
 	snap, err := s.Replica.Snapshot(ctx, c)
 	err = s.notReached(token, err)
 	if permsets.IsGone(err) { // callers begin anew then, without cursor and revision
-		return nil, status.Errorf(codes.Aborted, "list the permission sets anew, without a cursor and a revision: %v", err)
+		return nil, status.Errorf(codes.Aborted, "reload the permission sets, without a cursor or revision: %v", err)
 	}
 	if err != nil {
 		return nil, err
@@ -178,7 +178,7 @@ func placeOfRow(c *materialize.Cursor) (from engine.Object, skip uint32, err err
 	}
 	typeName, id, ok := strings.Cut(c.StartingKey, ":")
 	if !ok {
-		return from, 0, wire.InvalidCursor("the starting key of the cursor does not name an object; give the cursor back as it was received")
+		return from, 0, wire.InvalidCursor("the starting key of the cursor does not name an object; pass the cursor exactly as received")
 	}
 	return engine.Object{Type: typeName, ID: id}, c.StartingIndex, nil
 }
@@ -405,5 +405,5 @@ func certainChanges(ctx context.Context, step *permsets.Step, token *v1.ZedToken
 // DownloadPermissionSets is not served: there is no other place that files could come
 // from.
 func (s *materializeService) DownloadPermissionSets(context.Context, *materialize.DownloadPermissionSetsRequest) (*materialize.DownloadPermissionSetsResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "permission sets are not offered as files; LookupPermissionSets lists them")
+	return nil, status.Error(codes.Unimplemented, "permission sets cannot be downloaded as files; use LookupPermissionSets")
 }

@@ -89,13 +89,13 @@ func (s *permissionSetsService) WriteFollowed(ctx context.Context, r *pembav1.Wr
 	for _, p := range unfollow {
 		i := slices.IndexFunc(stored, func(q permsets.Permission) bool { return p.Compare(q) == 0 })
 		if i < 0 {
-			return nil, status.Errorf(codes.NotFound, "%s is not followed", p)
+			return nil, status.Errorf(codes.NotFound, "%s is not materialized", p)
 		}
 		stored = slices.Delete(stored, i, i+1)
 	}
 	list := append(stored, follow...).Sorted()
 	if len(list) > maxFollowed {
-		return nil, status.Errorf(codes.FailedPrecondition, "the cluster would follow %d permissions; at most %d are allowed", len(list), maxFollowed)
+		return nil, status.Errorf(codes.FailedPrecondition, "the cluster would materialize %d permissions; at most %d are allowed", len(list), maxFollowed)
 	}
 	value, err := list.Encode()
 	if err != nil {

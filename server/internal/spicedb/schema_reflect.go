@@ -25,9 +25,9 @@ func toSchemaFilters(filters []*v1.ReflectionSchemaFilter) (schemaFilters, error
 			why = "names a relation and a permission: use one filter for each"
 		case f.GetOptionalDefinitionNameFilter() != "":
 		case f.GetOptionalRelationNameFilter() != "":
-			why = "names a relation but no definition: give both"
+			why = "names a relation but no definition: specify both"
 		case f.GetOptionalPermissionNameFilter() != "":
-			why = "names a permission but no definition: give both"
+			why = "names a permission but no definition: specify both"
 		}
 		if why != "" {
 			return nil, &wire.RequestError{
@@ -161,7 +161,7 @@ func notPermission(r *schema.Relation) error {
 	return &wire.RequestError{
 		Reason:   v1.ErrorReason_ERROR_REASON_UNKNOWN_RELATION_OR_PERMISSION,
 		Metadata: map[string]string{"definition_name": r.Type.Name, "relation_name": r.Name},
-		Err:      fmt.Errorf("%q of %q is a relation; give a permission", r.Name, r.Type.Name),
+		Err:      fmt.Errorf("%q of %q is a relation; specify a permission", r.Name, r.Type.Name),
 	}
 }
 

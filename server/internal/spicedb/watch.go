@@ -70,7 +70,7 @@ type watcher struct {
 // want updates over a connection that must not be idle.
 func (w *watcher) choose(r *v1.WatchRequest, current *schema.Schema) error {
 	if len(r.OptionalObjectTypes) > 0 && len(r.OptionalRelationshipFilters) > 0 {
-		return wire.Invalid("the watch has object types and relationship filters; give one of them")
+		return wire.Invalid("the watch has object types and relationship filters; specify one of them")
 	}
 	for _, k := range r.OptionalUpdateKinds {
 		switch k {

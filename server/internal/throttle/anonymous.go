@@ -21,7 +21,7 @@ const (
 )
 
 var ErrTooManyVisits = &wire.Denial{Code: codes.ResourceExhausted, Why: "rate_limited",
-	Msg: "too many attempts came from this address; try again later", Retry: time.Second}
+	Msg: "too many attempts from this address; try again later", Retry: time.Second}
 
 // AnonymousLimits limits the calls of each address before the caller is known, so
 // that guessing is slow and costs the server little.

@@ -158,7 +158,7 @@ func toTrait(r *v1.Relationship) (*engine.Trait, error) {
 		}
 		t.Expires = at.AsTime()
 		if t.Expires.IsZero() {
-			return nil, Invalid("optional_expires_at is %s, which means that no time is set; give a later time", t.Expires.Format(time.RFC3339))
+			return nil, Invalid("optional_expires_at is %s, which means that no time is set; specify a later time", t.Expires.Format(time.RFC3339))
 		}
 	}
 	return t, nil
@@ -219,9 +219,9 @@ func ToFilter(f *v1.RelationshipFilter) (store.Filter, error) {
 	}
 	switch {
 	case out == store.Filter{}:
-		return out, invalidFilter(out, "selects everything: give at least one field")
+		return out, invalidFilter(out, "selects everything: specify at least one field")
 	case out.ResourceID != "" && out.ResourceIDPrefix != "":
-		return out, invalidFilter(out, "has both a resource id and a prefix of it: give one")
+		return out, invalidFilter(out, "has both a resource id and a prefix of it: specify one")
 	}
 	return out, nil
 }

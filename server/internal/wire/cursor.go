@@ -101,9 +101,9 @@ func ParseCursor(r PagedRequest, text string) (*Cursors, string, error) {
 }
 
 // ErrOtherCursor refuses a valid cursor that belongs to another request.
-var ErrOtherCursor = errors.New("the cursor was given for another request; only the consistency may change between pages, not even the limit")
+var ErrOtherCursor = errors.New("the cursor was issued for another request; all fields except the consistency, including the limit, must stay the same between pages")
 
-var ErrMalformedCursor = InvalidCursor("the cursor is malformed; give one back exactly as it was received")
+var ErrMalformedCursor = InvalidCursor("the cursor is malformed; pass it exactly as received")
 
 func InvalidCursor(msg string) error {
 	return &RequestError{Reason: v1.ErrorReason_ERROR_REASON_INVALID_CURSOR, Err: errors.New(msg)}

@@ -149,7 +149,7 @@ func textFault(f protoreflect.FieldDescriptor, text string) error {
 			return fmt.Errorf("%.80q is not a counter name: 3 to 64 lower-case letters, digits and _ that begin with a letter and do not end with _", text)
 		}
 	case name == "token" && text == "":
-		return predicate("is empty; give the token exactly as you received it, or leave the field out")
+		return predicate("is empty; pass the token exactly as received, or omit the field")
 	case name == "token":
 		return predicate(fmt.Sprintf("has %d bytes, which is too long for a token of this server", len(text)))
 	case name == "schema":
@@ -202,11 +202,11 @@ func wildcardField(m proto.Message) string {
 func wildcardFault(m proto.Message) error {
 	switch m := m.(type) {
 	case *v1.RelationshipFilter:
-		return errors.New("the wildcard * is allowed only as a subject; leave the field out to select all resources")
+		return errors.New("the wildcard * is allowed only as a subject; omit the field to select all resources")
 	case *v1.SubjectReference:
-		return fmt.Errorf("a wildcard cannot have the relation %q: leave it out, or give one subject", m.OptionalRelation)
+		return fmt.Errorf("a wildcard cannot have the relation %q: omit it, or specify one subject", m.OptionalRelation)
 	case *v1.SubjectFilter:
-		return fmt.Errorf("a wildcard cannot have the relation %q: leave it out, or give one subject", m.OptionalRelation.GetRelation())
+		return fmt.Errorf("a wildcard cannot have the relation %q: omit it, or specify one subject", m.OptionalRelation.GetRelation())
 	}
 	return predicate("must be one object: the wildcard * is allowed only as a subject")
 }

@@ -22,7 +22,7 @@ func (e *SchemaConflictError) Error() string {
 	if v := e.Version; v.GetRecorded() {
 		who := v.Actor
 		if who == "" {
-			who = "a caller without a name"
+			who = "an unnamed caller"
 		}
 		text += fmt.Sprintf(": %s wrote it at %s", who, v.Time.AsTime().Format("2006-01-02 15:04:05 UTC"))
 		if v.Reason != "" {
@@ -47,7 +47,7 @@ type ReservedError struct {
 }
 
 func (e *ReservedError) Error() string {
-	return e.What + " are written by the Customer Portal alone: change them there, or serve with --portal-raw-writes"
+	return e.What + " can be written only by the Customer Portal: change them there, or serve with --portal-raw-writes"
 }
 
 // reservedReason is the reason of refusals for what is reserved, which the shared

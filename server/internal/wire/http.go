@@ -17,7 +17,7 @@ import (
 func WriteJSON(w http.ResponseWriter, code int, v any) {
 	text, err := json.Marshal(v)
 	if err != nil {
-		code, text = http.StatusInternalServerError, []byte(`"the answer cannot be written as JSON"`)
+		code, text = http.StatusInternalServerError, []byte(`"the response cannot be encoded as JSON"`)
 	}
 	WriteText(w, code, text)
 }

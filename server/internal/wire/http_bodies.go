@@ -41,7 +41,7 @@ func BoundBody(w http.ResponseWriter, r *http.Request, most int64) *BoundedBody 
 }
 
 func (b *BoundedBody) tooLarge() error {
-	return &TooLargeError{What: fmt.Sprintf("the body of the request is too large: at most %d bytes are allowed", b.most)}
+	return &TooLargeError{What: fmt.Sprintf("the request body is too large: at most %d bytes are allowed", b.most)}
 }
 
 func (b *BoundedBody) Read(p []byte) (int, error) {

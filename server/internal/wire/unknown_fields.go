@@ -34,7 +34,7 @@ func NewUnknownFields(log *slog.Logger, registry prometheus.Registerer, isWrite 
 	u := &UnknownFields{
 		log: log, lines: rate.NewLimiter(rate.Every(10*time.Second), 20), writes: requestsOf(isWrite),
 		ignored: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "pemba_http_unknown_fields_total", Help: "Unknown fields of HTTP requests that were ignored.",
+			Name: "pemba_http_unknown_fields_total", Help: "Unknown fields ignored in HTTP requests.",
 		}, []string{"request"}),
 	}
 	registry.MustRegister(u.ignored)

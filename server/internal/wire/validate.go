@@ -10,7 +10,7 @@ import (
 )
 
 // errNoRequirement refuses an empty Consistency message.
-var errNoRequirement = errors.New("consistency has no requirement: give one of minimize_latency, at_least_as_fresh, at_exact_snapshot, fully_consistent, or leave consistency out")
+var errNoRequirement = errors.New("consistency has no requirement: specify one of minimize_latency, at_least_as_fresh, at_exact_snapshot, fully_consistent, or omit consistency")
 
 // Validate checks the rules in the definition of a message, and returns a
 // *RequestError. It skips messages with many objects: convert.go checks those while

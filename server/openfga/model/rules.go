@@ -55,7 +55,7 @@ func validate(m *fga.AuthorizationModel) (definitions, error) {
 	entered := r.entered()
 	return r.definitions, r.each(func(s set) error {
 		if !entered[s] {
-			return errors.New("no user can ever have it: it needs a way to a type such as [user], on both sides of each 'and' and 'but not'")
+			return errors.New("no user can ever have it: it needs a path to a type such as [user], on both sides of each 'and' and 'but not'")
 		}
 		return nil
 	})

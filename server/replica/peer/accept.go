@@ -92,7 +92,7 @@ func (n *Network) welcome(c *conn) (*door, cause, error) {
 	}
 	hello := greeting(0)
 	if _, err := io.ReadFull(c.Conn, hello[:1]); err != nil {
-		return nil, acceptCause(err, acceptTLS), fmt.Errorf("it did not say what it is for: %w", err)
+		return nil, acceptCause(err, acceptTLS), fmt.Errorf("reading the connection header: %w", err)
 	}
 	var d *door
 	switch hello[0] {
@@ -101,15 +101,15 @@ func (n *Network) welcome(c *conn) (*door, cause, error) {
 	case helloCalls:
 		d = n.calls
 	case tlsRecord:
-		return nil, acceptGarbage, errors.New("it speaks TLS, and this member has no certificates")
+		return nil, acceptGarbage, errors.New("the peer uses TLS, but this member has no certificates")
 	default:
-		return nil, acceptGarbage, fmt.Errorf("it began with the byte 0x%02x, which no member says", hello[0])
+		return nil, acceptGarbage, fmt.Errorf("the connection began with unexpected byte 0x%02x", hello[0])
 	}
 	if _, err := io.ReadFull(c.Conn, hello[1:]); err != nil {
-		return nil, acceptCause(err, acceptTLS), fmt.Errorf("it did not finish saying what it is for: %w", err)
+		return nil, acceptCause(err, acceptTLS), fmt.Errorf("incomplete connection header: %w", err)
 	}
 	if string(hello[1:]) != signature {
-		return nil, acceptGarbage, fmt.Errorf("it speaks %q, and this member %q", hello[1:], signature)
+		return nil, acceptGarbage, fmt.Errorf("the peer uses protocol %q, but this member uses %q", hello[1:], signature)
 	}
 	if d.ctx.Err() != nil {
 		return nil, acceptSilent, net.ErrClosed

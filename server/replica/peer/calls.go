@@ -66,7 +66,7 @@ func (n *Network) Serve(s peerv1.PeerServiceServer) {
 // call fails at once with UNAVAILABLE.
 func (n *Network) Peer(address string) (peerv1.PeerServiceClient, error) {
 	if _, _, err := net.SplitHostPort(address); err != nil {
-		return nil, fmt.Errorf("the address of a member, %q, is not host:port: %w", address, err)
+		return nil, fmt.Errorf("the peer address %q is not host:port: %w", address, err)
 	}
 	return peerv1.NewPeerServiceClient(caller{n, address}), nil
 }
@@ -102,11 +102,11 @@ func (c caller) Invoke(ctx context.Context, method string, args, reply any, opts
 // NewStream implements grpc.ClientConnInterface. The calls between members have no
 // streams.
 func (c caller) NewStream(_ context.Context, _ *grpc.StreamDesc, method string, _ ...grpc.CallOption) (grpc.ClientStream, error) {
-	return nil, status.Errorf(codes.Unimplemented, "%s is a stream, and members answer single calls only", method)
+	return nil, status.Errorf(codes.Unimplemented, "%s is a stream, but peers support only unary requests", method)
 }
 
 func errClosed() error {
-	return status.Error(codes.Unavailable, "this member has closed its connections to the others")
+	return status.Error(codes.Unavailable, "this member has closed its peer connections")
 }
 
 // kept is a shared connection for calls.
@@ -129,7 +129,7 @@ func (n *Network) acquire(address string) (*kept, error) {
 		k = &kept{}
 		var err error
 		if k.conn, err = n.newConn(address, &k.failed); err != nil {
-			return nil, status.Errorf(codes.Internal, "reaching the member at %s: %v", address, err)
+			return nil, status.Errorf(codes.Internal, "connecting to the member at %s: %v", address, err)
 		}
 		n.running.Go(n.forgetIdle)
 		n.kept[address] = k

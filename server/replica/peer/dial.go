@@ -20,29 +20,29 @@ func (n *Network) dial(ctx context.Context, address string, d *door) (net.Conn, 
 	defer cancel()
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
-		return nil, fmt.Errorf("reaching the member at %q: %w", address, err)
+		return nil, fmt.Errorf("connecting to the member at %q: %w", address, err)
 	}
 	raw, err := n.dialer(host).DialContext(ctx, "tcp", address)
 	if err != nil {
 		n.count(dialConnect)
-		return nil, fmt.Errorf("reaching the member at %s: %w", address, err)
+		return nil, fmt.Errorf("connecting to the member at %s: %w", address, err)
 	}
 	c := &conn{Conn: raw, raw: raw, network: n, dialed: true}
 	if !n.hold(c) {
 		_ = raw.Close()
-		return nil, fmt.Errorf("reaching the member at %s: %w", address, net.ErrClosed)
+		return nil, fmt.Errorf("connecting to the member at %s: %w", address, net.ErrClosed)
 	}
 	if why, err := n.introduce(ctx, c, host, d); err != nil {
 		_ = c.Close()
 		if ctx.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded) {
-			why, err = dialSilent, fmt.Errorf("it did not answer in time: %w", err)
+			why, err = dialSilent, fmt.Errorf("it did not respond in time: %w", err)
 		}
 		n.count(why)
-		return nil, fmt.Errorf("reaching the member at %s: %w", address, err)
+		return nil, fmt.Errorf("connecting to the member at %s: %w", address, err)
 	}
 	if !d.adopt(c) {
 		_ = c.Close()
-		return nil, fmt.Errorf("reaching the member at %s: %w", address, net.ErrClosed)
+		return nil, fmt.Errorf("connecting to the member at %s: %w", address, net.ErrClosed)
 	}
 	return c, nil
 }
@@ -57,7 +57,7 @@ func dialText(address string, err error) string {
 	case errors.As(err, &name):
 		return fmt.Sprintf("the name %s does not resolve: %s", name.Name, name.Err)
 	case errors.As(err, &late) && late.Timeout():
-		return "no answer from " + address
+		return "no response from " + address
 	case errors.As(err, &op) && op.Op == "dial" && errors.As(err, &errno):
 		return fmt.Sprintf("%v at %s", errno, address)
 	}
@@ -99,11 +99,11 @@ func (n *Network) introduce(ctx context.Context, c *conn, host string, d *door) 
 	got, err := io.ReadFull(c.Conn, hello)
 	switch {
 	case got > 0 && !bytes.HasPrefix(greeting(d.hello), hello[:got]):
-		return dialGarbage, fmt.Errorf("it answered with %q, which no member says", hello[:got])
+		return dialGarbage, fmt.Errorf("unexpected handshake response %q", hello[:got])
 	case err != nil && n.trust != nil:
-		return dialTLS, fmt.Errorf("it did not answer after the TLS handshake, as when it does not trust this member's certificate: %w", err)
+		return dialTLS, fmt.Errorf("no response after the TLS handshake; the peer may not trust this member's certificate: %w", err)
 	case err != nil:
-		return dialSilent, fmt.Errorf("it did not answer, as when it uses TLS and this member does not: %w", err)
+		return dialSilent, fmt.Errorf("no response; the peer may require TLS, which this member does not use: %w", err)
 	}
 	if !stop() {
 		return dialSilent, context.Cause(ctx)

@@ -61,18 +61,18 @@ func (c Config) withDefaults() (Config, error) {
 	var errs []error
 	host, _, err := net.SplitHostPort(c.Listen)
 	if err != nil {
-		errs = append(errs, fmt.Errorf("the address to listen on, %q, is not host:port: %w", c.Listen, err))
+		errs = append(errs, fmt.Errorf("the listen address %q is not host:port: %w", c.Listen, err))
 	}
 	advertised, port, err := net.SplitHostPort(c.Advertise)
 	switch {
 	case c.Advertise == "":
 		if anyHost(host) && len(errs) == 0 {
-			errs = append(errs, fmt.Errorf("%q listens on all addresses: say by which one the other members reach this one", c.Listen))
+			errs = append(errs, fmt.Errorf("%q listens on all addresses: specify the address to advertise to other members", c.Listen))
 		}
 	case err != nil:
-		errs = append(errs, fmt.Errorf("the address to advertise, %q, is not host:port: %w", c.Advertise, err))
+		errs = append(errs, fmt.Errorf("the advertised address %q is not host:port: %w", c.Advertise, err))
 	case anyHost(advertised) || port == "":
-		errs = append(errs, fmt.Errorf("the address to advertise, %q, must name one host and a port", c.Advertise))
+		errs = append(errs, fmt.Errorf("the advertised address %q must name one host and a port", c.Advertise))
 	}
 	files := 0
 	for _, name := range []string{c.Cert, c.Key, c.CA} {
@@ -82,9 +82,9 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	switch {
 	case files > 0 && files < 3:
-		errs = append(errs, errors.New("TLS between members needs all three: a certificate, its key, and the authority that signs for members"))
+		errs = append(errs, errors.New("peer TLS requires a certificate, its private key and a CA certificate"))
 	case files == 0 && !c.Insecure && host != "" && !loopback(host):
-		errs = append(errs, fmt.Errorf("%s can be reached from other machines, and anyone who reaches it controls the cluster: give certificates for members, or allow it to be insecure", c.Listen))
+		errs = append(errs, fmt.Errorf("%s is reachable from other machines, and anyone who connects controls the cluster: configure peer certificates, or explicitly allow insecure connections", c.Listen))
 	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()
@@ -144,7 +144,7 @@ func Listen(ctx context.Context, c Config) (*Network, error) {
 	}
 	n, err := listen(ctx, c)
 	if err != nil {
-		return nil, fmt.Errorf("listening for the other members: %w", err)
+		return nil, fmt.Errorf("listening for peer connections: %w", err)
 	}
 	return n, nil
 }

@@ -100,7 +100,7 @@ func (n *Network) failed(c cause, remote string, err error) {
 	if level > slog.LevelDebug && !n.failures.tell(c, time.Now()) {
 		return
 	}
-	n.config.Logger.Log(n.ctx, level, "a connection to the port for members failed", "cause", string(c), "from", remote, "error", err)
+	n.config.Logger.Log(n.ctx, level, "a connection to the peer port failed", "cause", string(c), "from", remote, "error", err)
 }
 
 // tell reports whether a failure with this cause should be logged again.

@@ -47,7 +47,7 @@ func loadTrust(certFile, keyFile, caFile string) (loadedTrust, error) {
 	case err != nil:
 		faults = append(faults, fmt.Errorf("authority: %w", err))
 	case !authorities.AppendCertsFromPEM(pem):
-		faults = append(faults, fmt.Errorf("authority %s: the file has no certificate in PEM format", caFile))
+		faults = append(faults, fmt.Errorf("peer CA %s: the file has no certificate in PEM format", caFile))
 	}
 	config := &tls.Config{
 		MinVersion:             tls.VersionTLS13,

@@ -43,7 +43,7 @@ func TestTrust(t *testing.T) {
 		{"both are members", right, right, [2]string{}, ""},
 		{"the one that dials has another authority's certificate",
 			func(t *testing.T) Config { return other.files(t, member(), a) }, right,
-			[2]string{"dial_tls", "accept_tls"}, "does not trust this member's certificate"},
+			[2]string{"dial_tls", "accept_tls"}, "may not trust this member's certificate"},
 		{"the one that listens has another authority's certificate",
 			right, func(t *testing.T) Config { return other.files(t, member(), a) },
 			[2]string{"dial_tls", "accept_tls"}, "certificate signed by unknown authority"},
@@ -61,7 +61,7 @@ func TestTrust(t *testing.T) {
 			func(t *testing.T) Config {
 				return a.files(t, with(func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }), a)
 			}, right,
-			[2]string{"dial_tls", "accept_tls"}, "does not trust this member's certificate"},
+			[2]string{"dial_tls", "accept_tls"}, "may not trust this member's certificate"},
 		{"the one that listens has an expired certificate",
 			right, func(t *testing.T) Config {
 				return a.files(t, with(func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }), a)
@@ -71,8 +71,8 @@ func TestTrust(t *testing.T) {
 			func(t *testing.T) Config {
 				return a.files(t, with(func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }), a)
 			}, right,
-			[2]string{"dial_tls", "accept_tls"}, "does not trust this member's certificate"},
-		{"the one that dials has none", plain, right, [2]string{"dial_silent", "accept_garbage"}, "uses TLS"},
+			[2]string{"dial_tls", "accept_tls"}, "may not trust this member's certificate"},
+		{"the one that dials has none", plain, right, [2]string{"dial_silent", "accept_garbage"}, "may require TLS"},
 		{"the one that listens has none", right, plain, [2]string{"dial_tls", "accept_garbage"}, "TLS handshake failed"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -244,7 +244,7 @@ func TestHalfRotation(t *testing.T) {
 	}
 	clock.move(2 * time.Second)
 	answers(t, n, n.Address(), "itself")
-	if !strings.Contains(log.String(), "cannot be used") {
+	if !strings.Contains(log.String(), "could not reload") {
 		t.Errorf("the log says nothing: %s", log)
 	}
 }
@@ -262,7 +262,7 @@ func TestConfigFaults(t *testing.T) {
 		want   []string
 	}{
 		{Config{}, []string{"not host:port"}},
-		{Config{Listen: "127.0.0.1:0", Advertise: "host", Cert: "x"}, []string{"to advertise", "all three"}},
+		{Config{Listen: "127.0.0.1:0", Advertise: "host", Cert: "x"}, []string{"advertise", "peer TLS requires"}},
 		{Config{Listen: "127.0.0.1:0", Advertise: "0.0.0.0:1"}, []string{"name one host"}},
 		{Config{Listen: "127.0.0.1:0", Advertise: ":1"}, []string{"name one host"}},
 		{Config{Listen: ":0", Insecure: true}, []string{"all addresses"}},
@@ -270,7 +270,7 @@ func TestConfigFaults(t *testing.T) {
 		{Config{Listen: "192.0.2.1:0"}, []string{"controls the cluster"}},
 		{Config{Listen: "0.0.0.0:0", Advertise: "a:1"}, []string{"controls the cluster"}},
 		{Config{Listen: "127.0.0.1:99999"}, []string{"99999"}},
-		{Config{Listen: "127.0.0.1:0", Cert: noPEM, Key: noPEM, CA: noPEM}, []string{"certificate " + noPEM, "authority " + noPEM}},
+		{Config{Listen: "127.0.0.1:0", Cert: noPEM, Key: noPEM, CA: noPEM}, []string{"certificate " + noPEM, "peer CA " + noPEM}},
 		{Config{Listen: "127.0.0.1:0", Cert: good.Cert, Key: good.Key, CA: "/nowhere"}, []string{"/nowhere"}},
 		{Config{Listen: "127.0.0.1:0", Cert: good.Cert, Key: good.Cert, CA: good.CA}, []string{"with key"}},
 	} {

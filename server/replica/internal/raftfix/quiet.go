@@ -50,7 +50,7 @@ func (s *quietTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddr
 	}
 	t, ok := s.Transport.(raft.WithPreVote)
 	if !ok {
-		return errors.New("the transport knows no pre-votes")
+		return errors.New("the transport does not support pre-vote")
 	}
 	return t.RequestPreVote(id, target, args, resp)
 }

@@ -53,7 +53,7 @@ func UndoCompactions(dir string) error {
 		err = list.restore(dir, kept, copies)
 	}
 	if err = errors.Join(err, list.close()); err != nil {
-		return fmt.Errorf("taking back %d compactions that were not finished: %w", undone, err)
+		return fmt.Errorf("rolling back %d unfinished compactions: %w", undone, err)
 	}
 	return os.RemoveAll(kept)
 }

@@ -137,17 +137,17 @@ func (w *Watch) Errorf(format string, args ...any) {
 	case saysFlush:
 		text := fmt.Sprint(args...)
 		if w.flushes.Add(1) >= flushTries || !harmlessFlush(text) {
-			w.Fail(fmt.Errorf("a memory table could not be written: %s", text))
+			w.Fail(fmt.Errorf("a memtable could not be flushed: %s", text))
 			select {}
 		}
 	case saysNoLog:
-		w.Fail(fmt.Errorf("no write-ahead log can be made: %v", args[0]))
+		w.Fail(fmt.Errorf("could not create a write-ahead log: %v", args[0]))
 	case saysClosed:
 		close(w.refused)
 	}
 }
 
-var errUnheard = errors.New("this version does not understand how Badger reports its compactions")
+var errUnheard = errors.New("unrecognized format of Badger's compaction log messages")
 
 // hear handles a message of a compactor. It does not return if the database has to
 // stop, because the compactor would go on to remove tables that are still needed.
@@ -200,7 +200,7 @@ func (w *Watch) BeginTable(id int, full bool) error {
 	select {
 	case <-w.opened:
 	case <-w.refused:
-		return errors.New("the database does not open")
+		return errors.New("the database cannot be opened")
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -211,7 +211,7 @@ func (w *Watch) BeginTable(id int, full bool) error {
 	if c == nil {
 		h, err := w.hold()
 		if err != nil {
-			return fmt.Errorf("keeping what a compaction reads: %w", err)
+			return fmt.Errorf("retaining compaction inputs: %w", err)
 		}
 		c = &compaction{hold: h}
 		w.running[id] = c
@@ -230,7 +230,7 @@ func (w *Watch) hold() (h *hold, err error) {
 	}
 	defer func() {
 		if p := recover(); p != nil { // Badger has no memory table if it could not create a log for one
-			err = fmt.Errorf("the tables cannot be held: %v", p)
+			err = fmt.Errorf("the tables cannot be retained: %v", p)
 		}
 	}()
 	h.it = w.db.NewTransactionAt(math.MaxUint64, false).NewIterator(badger.IteratorOptions{})

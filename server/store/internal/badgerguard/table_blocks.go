@@ -94,7 +94,7 @@ func checkFile(name string, rest func(read int) error) error {
 	var at fb.BlockOffset
 	for i := range index.OffsetsLength() {
 		if !index.Offsets(&at, i) || int64(at.Offset())+int64(at.Len()) > info.Size() {
-			return damaged(fmt.Errorf("its index has no place for block %d", i))
+			return damaged(fmt.Errorf("its index has no offset for block %d", i))
 		}
 		buf = slices.Grow(buf[:0], int(at.Len()))[:at.Len()]
 		if _, err := f.ReadAt(buf, int64(at.Offset())); err != nil {

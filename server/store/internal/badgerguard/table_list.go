@@ -78,7 +78,7 @@ func (l *tableList) next() ([]tableChange, error) {
 	l.tables = map[uint64]*pb.ManifestChange{}
 	all, err := l.rest()
 	if err == nil && len(all) == 0 {
-		err = errors.New("the list of tables was replaced by an empty one")
+		err = errors.New("the manifest was replaced by an empty one")
 	}
 	if err != nil {
 		return nil, err
@@ -139,7 +139,7 @@ func (l *tableList) rest() ([]tableChange, error) {
 		}
 		var set pb.ManifestChangeSet
 		if crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)) != binary.BigEndian.Uint32(frame[4:]) {
-			return nil, fmt.Errorf("the list of tables has a wrong checksum at byte %d", l.read)
+			return nil, fmt.Errorf("the manifest has a wrong checksum at byte %d", l.read)
 		}
 		if err := proto.Unmarshal(data, &set); err != nil {
 			return nil, err

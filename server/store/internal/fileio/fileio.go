@@ -15,7 +15,7 @@ import (
 type SyncError struct{ err error }
 
 func (e *SyncError) Error() string {
-	return fmt.Sprintf("the disk did not accept a write: %v; repair or replace it, and start again: what was acknowledged is in the log", e.err)
+	return fmt.Sprintf("a disk write failed: %v; repair or replace the disk and restart: acknowledged writes are in the log", e.err)
 }
 
 func (e *SyncError) Unwrap() error { return e.err }

@@ -19,7 +19,7 @@ func Remedy(dir string, err error) string {
 		remedy string
 	}{
 		{[]syscall.Errno{syscall.EMFILE, syscall.ENFILE}, "raise the limit of open files (ulimit -n, LimitNOFILE)"},
-		{[]syscall.Errno{syscall.EACCES, syscall.EPERM}, "give this user the right to write to the directory and all its files"},
+		{[]syscall.Errno{syscall.EACCES, syscall.EPERM}, "grant this user write permission on the directory and all its files"},
 		{[]syscall.Errno{syscall.EROFS}, "mount the file system read-write"},
 		{[]syscall.Errno{syscall.ENOSPC, syscall.EDQUOT}, "free disk space or inodes"},
 		{[]syscall.Errno{syscall.EFBIG}, "raise the file size limit (ulimit -f)"},
