@@ -131,6 +131,7 @@ func needs(method string) Role {
 		pembav1.DocumentService_DeleteDocument_FullMethodName,
 		pembav1.TransactionService_WriteTransaction_FullMethodName,
 		pembav1.StoreService_DeleteTuples_FullMethodName,
+		pembav1.MoveService_MoveRelationships_FullMethodName,
 		fga.OpenFGAService_Write_FullMethodName,
 		fga.OpenFGAService_WriteAssertions_FullMethodName,
 		consolev1.AssertionService_SaveAssertions_FullMethodName,

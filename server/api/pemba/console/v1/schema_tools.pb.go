@@ -193,7 +193,7 @@ func (x SchemaChange_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SchemaChange_Kind.Descriptor instead.
 func (SchemaChange_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{5, 0}
+	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{6, 0}
 }
 
 type SchemaChange_Class int32
@@ -250,7 +250,7 @@ func (x SchemaChange_Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SchemaChange_Class.Descriptor instead.
 func (SchemaChange_Class) EnumDescriptor() ([]byte, []int) {
-	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{5, 1}
+	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{6, 1}
 }
 
 type DiagnoseSchemaRequest struct {
@@ -503,6 +503,8 @@ type ReviewSchemaRequest struct {
 	// run_assertions runs all stored assertions under the live schema and under the new
 	// one, on the same relationships.
 	RunAssertions bool `protobuf:"varint,2,opt,name=run_assertions,json=runAssertions,proto3" json:"run_assertions,omitempty"`
+	// renames are reviewed with the schema; see pemba.v1.RenameRelationsRequest.
+	Renames       []string `protobuf:"bytes,3,rep,name=renames,proto3" json:"renames,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -551,6 +553,13 @@ func (x *ReviewSchemaRequest) GetRunAssertions() bool {
 	return false
 }
 
+func (x *ReviewSchemaRequest) GetRenames() []string {
+	if x != nil {
+		return x.Renames
+	}
+	return nil
+}
+
 type ReviewSchemaResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// read_at is the revision at which the relationships and the live schema were read.
@@ -572,8 +581,15 @@ type ReviewSchemaResponse struct {
 	Assertions []*ReviewedAssertion `protobuf:"bytes,7,rep,name=assertions,proto3" json:"assertions,omitempty"`
 	// assertions_run is the number of assertions that were run.
 	AssertionsRun uint32 `protobuf:"varint,8,opt,name=assertions_run,json=assertionsRun,proto3" json:"assertions_run,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// renames are those of the request, in order.
+	Renames []*ReviewedRename `protobuf:"bytes,9,rep,name=renames,proto3" json:"renames,omitempty"`
+	// rename_refusals say why the renames would be refused. If there are any, blocked is true.
+	RenameRefusals []string `protobuf:"bytes,10,rep,name=rename_refusals,json=renameRefusals,proto3" json:"rename_refusals,omitempty"`
+	// suggested_renames have the form TYPE#OLD=NEW. One is suggested if a blocked schema
+	// removes a relation and adds a similar one.
+	SuggestedRenames []string `protobuf:"bytes,11,rep,name=suggested_renames,json=suggestedRenames,proto3" json:"suggested_renames,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ReviewSchemaResponse) Reset() {
@@ -662,6 +678,81 @@ func (x *ReviewSchemaResponse) GetAssertionsRun() uint32 {
 	return 0
 }
 
+func (x *ReviewSchemaResponse) GetRenames() []*ReviewedRename {
+	if x != nil {
+		return x.Renames
+	}
+	return nil
+}
+
+func (x *ReviewSchemaResponse) GetRenameRefusals() []string {
+	if x != nil {
+		return x.RenameRefusals
+	}
+	return nil
+}
+
+func (x *ReviewSchemaResponse) GetSuggestedRenames() []string {
+	if x != nil {
+		return x.SuggestedRenames
+	}
+	return nil
+}
+
+// ReviewedRename is a rename with the number of relationships that it would rewrite.
+type ReviewedRename struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Rename string                 `protobuf:"bytes,1,opt,name=rename,proto3" json:"rename,omitempty"`
+	// relationships includes those that have expired but are still stored.
+	Relationships uint64 `protobuf:"varint,2,opt,name=relationships,proto3" json:"relationships,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReviewedRename) Reset() {
+	*x = ReviewedRename{}
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReviewedRename) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReviewedRename) ProtoMessage() {}
+
+func (x *ReviewedRename) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReviewedRename.ProtoReflect.Descriptor instead.
+func (*ReviewedRename) Descriptor() ([]byte, []int) {
+	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ReviewedRename) GetRename() string {
+	if x != nil {
+		return x.Rename
+	}
+	return ""
+}
+
+func (x *ReviewedRename) GetRelationships() uint64 {
+	if x != nil {
+		return x.Relationships
+	}
+	return 0
+}
+
 // SchemaChange is one difference between two schemas.
 type SchemaChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -687,7 +778,7 @@ type SchemaChange struct {
 
 func (x *SchemaChange) Reset() {
 	*x = SchemaChange{}
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[5]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -699,7 +790,7 @@ func (x *SchemaChange) String() string {
 func (*SchemaChange) ProtoMessage() {}
 
 func (x *SchemaChange) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[5]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -712,7 +803,7 @@ func (x *SchemaChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaChange.ProtoReflect.Descriptor instead.
 func (*SchemaChange) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{5}
+	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SchemaChange) GetKind() SchemaChange_Kind {
@@ -798,7 +889,7 @@ type Obstacle struct {
 
 func (x *Obstacle) Reset() {
 	*x = Obstacle{}
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[6]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -810,7 +901,7 @@ func (x *Obstacle) String() string {
 func (*Obstacle) ProtoMessage() {}
 
 func (x *Obstacle) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[6]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -823,7 +914,7 @@ func (x *Obstacle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Obstacle.ProtoReflect.Descriptor instead.
 func (*Obstacle) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{6}
+	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Obstacle) GetReason() string {
@@ -875,7 +966,7 @@ type ReviewedAssertion struct {
 
 func (x *ReviewedAssertion) Reset() {
 	*x = ReviewedAssertion{}
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[7]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -887,7 +978,7 @@ func (x *ReviewedAssertion) String() string {
 func (*ReviewedAssertion) ProtoMessage() {}
 
 func (x *ReviewedAssertion) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[7]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -900,7 +991,7 @@ func (x *ReviewedAssertion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReviewedAssertion.ProtoReflect.Descriptor instead.
 func (*ReviewedAssertion) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{7}
+	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ReviewedAssertion) GetSet() string {
@@ -942,13 +1033,15 @@ type WriteSchemaRequest struct {
 	Seen *v1.ZedToken `protobuf:"bytes,3,opt,name=seen,proto3" json:"seen,omitempty"`
 	// idempotency_key works as in pemba.v1.WriteTransactionRequest.
 	IdempotencyKey string `protobuf:"bytes,4,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// renames are applied at the same revision; see pemba.v1.RenameRelationsRequest.
+	Renames       []string `protobuf:"bytes,5,rep,name=renames,proto3" json:"renames,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WriteSchemaRequest) Reset() {
 	*x = WriteSchemaRequest{}
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[8]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -960,7 +1053,7 @@ func (x *WriteSchemaRequest) String() string {
 func (*WriteSchemaRequest) ProtoMessage() {}
 
 func (x *WriteSchemaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[8]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -973,7 +1066,7 @@ func (x *WriteSchemaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteSchemaRequest.ProtoReflect.Descriptor instead.
 func (*WriteSchemaRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{8}
+	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *WriteSchemaRequest) GetSchemaText() string {
@@ -1004,6 +1097,13 @@ func (x *WriteSchemaRequest) GetIdempotencyKey() string {
 	return ""
 }
 
+func (x *WriteSchemaRequest) GetRenames() []string {
+	if x != nil {
+		return x.Renames
+	}
+	return nil
+}
+
 type WriteSchemaResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	WrittenAt     *v1.ZedToken           `protobuf:"bytes,1,opt,name=written_at,json=writtenAt,proto3" json:"written_at,omitempty"`
@@ -1013,7 +1113,7 @@ type WriteSchemaResponse struct {
 
 func (x *WriteSchemaResponse) Reset() {
 	*x = WriteSchemaResponse{}
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[9]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1025,7 +1125,7 @@ func (x *WriteSchemaResponse) String() string {
 func (*WriteSchemaResponse) ProtoMessage() {}
 
 func (x *WriteSchemaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[9]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1038,7 +1138,7 @@ func (x *WriteSchemaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteSchemaResponse.ProtoReflect.Descriptor instead.
 func (*WriteSchemaResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{9}
+	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *WriteSchemaResponse) GetWrittenAt() *v1.ZedToken {
@@ -1061,7 +1161,7 @@ type ListSchemasRequest struct {
 
 func (x *ListSchemasRequest) Reset() {
 	*x = ListSchemasRequest{}
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[10]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1073,7 +1173,7 @@ func (x *ListSchemasRequest) String() string {
 func (*ListSchemasRequest) ProtoMessage() {}
 
 func (x *ListSchemasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[10]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1086,7 +1186,7 @@ func (x *ListSchemasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchemasRequest.ProtoReflect.Descriptor instead.
 func (*ListSchemasRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{10}
+	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListSchemasRequest) GetConsistency() *v1.Consistency {
@@ -1124,7 +1224,7 @@ type ListSchemasResponse struct {
 
 func (x *ListSchemasResponse) Reset() {
 	*x = ListSchemasResponse{}
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[11]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1136,7 +1236,7 @@ func (x *ListSchemasResponse) String() string {
 func (*ListSchemasResponse) ProtoMessage() {}
 
 func (x *ListSchemasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[11]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1149,7 +1249,7 @@ func (x *ListSchemasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchemasResponse.ProtoReflect.Descriptor instead.
 func (*ListSchemasResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{11}
+	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListSchemasResponse) GetReadAt() *v1.ZedToken {
@@ -1200,7 +1300,7 @@ type SchemaVersion struct {
 
 func (x *SchemaVersion) Reset() {
 	*x = SchemaVersion{}
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[12]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1212,7 +1312,7 @@ func (x *SchemaVersion) String() string {
 func (*SchemaVersion) ProtoMessage() {}
 
 func (x *SchemaVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[12]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1225,7 +1325,7 @@ func (x *SchemaVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaVersion.ProtoReflect.Descriptor instead.
 func (*SchemaVersion) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{12}
+	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SchemaVersion) GetRevision() uint64 {
@@ -1289,7 +1389,7 @@ type ReadSchemaRequest struct {
 
 func (x *ReadSchemaRequest) Reset() {
 	*x = ReadSchemaRequest{}
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[13]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1301,7 +1401,7 @@ func (x *ReadSchemaRequest) String() string {
 func (*ReadSchemaRequest) ProtoMessage() {}
 
 func (x *ReadSchemaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[13]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1314,7 +1414,7 @@ func (x *ReadSchemaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSchemaRequest.ProtoReflect.Descriptor instead.
 func (*ReadSchemaRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{13}
+	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReadSchemaRequest) GetConsistency() *v1.Consistency {
@@ -1342,7 +1442,7 @@ type ReadSchemaResponse struct {
 
 func (x *ReadSchemaResponse) Reset() {
 	*x = ReadSchemaResponse{}
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[14]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1354,7 +1454,7 @@ func (x *ReadSchemaResponse) String() string {
 func (*ReadSchemaResponse) ProtoMessage() {}
 
 func (x *ReadSchemaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[14]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1367,7 +1467,7 @@ func (x *ReadSchemaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSchemaResponse.ProtoReflect.Descriptor instead.
 func (*ReadSchemaResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{14}
+	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReadSchemaResponse) GetReadAt() *v1.ZedToken {
@@ -1404,7 +1504,7 @@ type DiffSchemasRequest struct {
 
 func (x *DiffSchemasRequest) Reset() {
 	*x = DiffSchemasRequest{}
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[15]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1416,7 +1516,7 @@ func (x *DiffSchemasRequest) String() string {
 func (*DiffSchemasRequest) ProtoMessage() {}
 
 func (x *DiffSchemasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[15]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1429,7 +1529,7 @@ func (x *DiffSchemasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffSchemasRequest.ProtoReflect.Descriptor instead.
 func (*DiffSchemasRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{15}
+	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DiffSchemasRequest) GetConsistency() *v1.Consistency {
@@ -1463,7 +1563,7 @@ type DiffSchemasResponse struct {
 
 func (x *DiffSchemasResponse) Reset() {
 	*x = DiffSchemasResponse{}
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[16]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1475,7 +1575,7 @@ func (x *DiffSchemasResponse) String() string {
 func (*DiffSchemasResponse) ProtoMessage() {}
 
 func (x *DiffSchemasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[16]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1488,7 +1588,7 @@ func (x *DiffSchemasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffSchemasResponse.ProtoReflect.Descriptor instead.
 func (*DiffSchemasResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{16}
+	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DiffSchemasResponse) GetReadAt() *v1.ZedToken {
@@ -1516,7 +1616,7 @@ type DescribeRelationRequest struct {
 
 func (x *DescribeRelationRequest) Reset() {
 	*x = DescribeRelationRequest{}
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[17]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1528,7 +1628,7 @@ func (x *DescribeRelationRequest) String() string {
 func (*DescribeRelationRequest) ProtoMessage() {}
 
 func (x *DescribeRelationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[17]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1541,7 +1641,7 @@ func (x *DescribeRelationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeRelationRequest.ProtoReflect.Descriptor instead.
 func (*DescribeRelationRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{17}
+	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DescribeRelationRequest) GetDefinition() string {
@@ -1584,7 +1684,7 @@ type DescribeRelationResponse struct {
 
 func (x *DescribeRelationResponse) Reset() {
 	*x = DescribeRelationResponse{}
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[18]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1596,7 +1696,7 @@ func (x *DescribeRelationResponse) String() string {
 func (*DescribeRelationResponse) ProtoMessage() {}
 
 func (x *DescribeRelationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[18]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1609,7 +1709,7 @@ func (x *DescribeRelationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeRelationResponse.ProtoReflect.Descriptor instead.
 func (*DescribeRelationResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{18}
+	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DescribeRelationResponse) GetReadAt() *v1.ZedToken {
@@ -1687,7 +1787,7 @@ type RelationCount struct {
 
 func (x *RelationCount) Reset() {
 	*x = RelationCount{}
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[19]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1699,7 +1799,7 @@ func (x *RelationCount) String() string {
 func (*RelationCount) ProtoMessage() {}
 
 func (x *RelationCount) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[19]
+	mi := &file_pemba_console_v1_schema_tools_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1712,7 +1812,7 @@ func (x *RelationCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelationCount.ProtoReflect.Descriptor instead.
 func (*RelationCount) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{19}
+	return file_pemba_console_v1_schema_tools_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RelationCount) GetAllowed() string {
@@ -1762,11 +1862,12 @@ const file_pemba_console_v1_schema_tools_proto_rawDesc = "" +
 	"\rKIND_RELATION\x10\x04\x12\x13\n" +
 	"\x0fKIND_PERMISSION\x10\x05\x12\x13\n" +
 	"\x0fKIND_CONSTRAINT\x10\x06B\t\n" +
-	"\a_parent\"]\n" +
+	"\a_parent\"w\n" +
 	"\x13ReviewSchemaRequest\x12\x1f\n" +
 	"\vschema_text\x18\x01 \x01(\tR\n" +
 	"schemaText\x12%\n" +
-	"\x0erun_assertions\x18\x02 \x01(\bR\rrunAssertions\"\x95\x03\n" +
+	"\x0erun_assertions\x18\x02 \x01(\bR\rrunAssertions\x12\x18\n" +
+	"\arenames\x18\x03 \x03(\tR\arenames\"\xa7\x04\n" +
 	"\x14ReviewSchemaResponse\x121\n" +
 	"\aread_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\x127\n" +
 	"\n" +
@@ -1778,7 +1879,14 @@ const file_pemba_console_v1_schema_tools_proto_rawDesc = "" +
 	"\n" +
 	"assertions\x18\a \x03(\v2#.pemba.console.v1.ReviewedAssertionR\n" +
 	"assertions\x12%\n" +
-	"\x0eassertions_run\x18\b \x01(\rR\rassertionsRun\"\xd0\b\n" +
+	"\x0eassertions_run\x18\b \x01(\rR\rassertionsRun\x12:\n" +
+	"\arenames\x18\t \x03(\v2 .pemba.console.v1.ReviewedRenameR\arenames\x12'\n" +
+	"\x0frename_refusals\x18\n" +
+	" \x03(\tR\x0erenameRefusals\x12+\n" +
+	"\x11suggested_renames\x18\v \x03(\tR\x10suggestedRenames\"N\n" +
+	"\x0eReviewedRename\x12\x16\n" +
+	"\x06rename\x18\x01 \x01(\tR\x06rename\x12$\n" +
+	"\rrelationships\x18\x02 \x01(\x04R\rrelationships\"\xd0\b\n" +
 	"\fSchemaChange\x127\n" +
 	"\x04kind\x18\x01 \x01(\x0e2#.pemba.console.v1.SchemaChange.KindR\x04kind\x12:\n" +
 	"\x05class\x18\x02 \x01(\x0e2$.pemba.console.v1.SchemaChange.ClassR\x05class\x12\x12\n" +
@@ -1832,13 +1940,14 @@ const file_pemba_console_v1_schema_tools_proto_rawDesc = "" +
 	"\x03set\x18\x01 \x01(\tR\x03set\x129\n" +
 	"\tassertion\x18\x02 \x01(\v2\x1b.pemba.console.v1.AssertionR\tassertion\x124\n" +
 	"\x03now\x18\x03 \x01(\v2\".pemba.console.v1.AssertionOutcomeR\x03now\x126\n" +
-	"\x04then\x18\x04 \x01(\v2\".pemba.console.v1.AssertionOutcomeR\x04then\"\xa4\x01\n" +
+	"\x04then\x18\x04 \x01(\v2\".pemba.console.v1.AssertionOutcomeR\x04then\"\xbe\x01\n" +
 	"\x12WriteSchemaRequest\x12\x1f\n" +
 	"\vschema_text\x18\x01 \x01(\tR\n" +
 	"schemaText\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12,\n" +
 	"\x04seen\x18\x03 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x04seen\x12'\n" +
-	"\x0fidempotency_key\x18\x04 \x01(\tR\x0eidempotencyKey\"N\n" +
+	"\x0fidempotency_key\x18\x04 \x01(\tR\x0eidempotencyKey\x12\x18\n" +
+	"\arenames\x18\x05 \x03(\tR\arenames\"N\n" +
 	"\x13WriteSchemaResponse\x127\n" +
 	"\n" +
 	"written_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\"\xbb\x01\n" +
@@ -1918,7 +2027,7 @@ func file_pemba_console_v1_schema_tools_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_console_v1_schema_tools_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_pemba_console_v1_schema_tools_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_pemba_console_v1_schema_tools_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_pemba_console_v1_schema_tools_proto_goTypes = []any{
 	(Symbol_Kind)(0),                 // 0: pemba.console.v1.Symbol.Kind
 	(SchemaChange_Kind)(0),           // 1: pemba.console.v1.SchemaChange.Kind
@@ -1928,88 +2037,90 @@ var file_pemba_console_v1_schema_tools_proto_goTypes = []any{
 	(*Symbol)(nil),                   // 5: pemba.console.v1.Symbol
 	(*ReviewSchemaRequest)(nil),      // 6: pemba.console.v1.ReviewSchemaRequest
 	(*ReviewSchemaResponse)(nil),     // 7: pemba.console.v1.ReviewSchemaResponse
-	(*SchemaChange)(nil),             // 8: pemba.console.v1.SchemaChange
-	(*Obstacle)(nil),                 // 9: pemba.console.v1.Obstacle
-	(*ReviewedAssertion)(nil),        // 10: pemba.console.v1.ReviewedAssertion
-	(*WriteSchemaRequest)(nil),       // 11: pemba.console.v1.WriteSchemaRequest
-	(*WriteSchemaResponse)(nil),      // 12: pemba.console.v1.WriteSchemaResponse
-	(*ListSchemasRequest)(nil),       // 13: pemba.console.v1.ListSchemasRequest
-	(*ListSchemasResponse)(nil),      // 14: pemba.console.v1.ListSchemasResponse
-	(*SchemaVersion)(nil),            // 15: pemba.console.v1.SchemaVersion
-	(*ReadSchemaRequest)(nil),        // 16: pemba.console.v1.ReadSchemaRequest
-	(*ReadSchemaResponse)(nil),       // 17: pemba.console.v1.ReadSchemaResponse
-	(*DiffSchemasRequest)(nil),       // 18: pemba.console.v1.DiffSchemasRequest
-	(*DiffSchemasResponse)(nil),      // 19: pemba.console.v1.DiffSchemasResponse
-	(*DescribeRelationRequest)(nil),  // 20: pemba.console.v1.DescribeRelationRequest
-	(*DescribeRelationResponse)(nil), // 21: pemba.console.v1.DescribeRelationResponse
-	(*RelationCount)(nil),            // 22: pemba.console.v1.RelationCount
-	(*Problem)(nil),                  // 23: pemba.console.v1.Problem
-	(*Range)(nil),                    // 24: pemba.console.v1.Range
-	(*v1.ZedToken)(nil),              // 25: authzed.api.v1.ZedToken
-	(*v1.Relationship)(nil),          // 26: authzed.api.v1.Relationship
-	(*v1.RelationshipFilter)(nil),    // 27: authzed.api.v1.RelationshipFilter
-	(*Assertion)(nil),                // 28: pemba.console.v1.Assertion
-	(*AssertionOutcome)(nil),         // 29: pemba.console.v1.AssertionOutcome
-	(*v1.Consistency)(nil),           // 30: authzed.api.v1.Consistency
-	(*v1.Cursor)(nil),                // 31: authzed.api.v1.Cursor
-	(*timestamppb.Timestamp)(nil),    // 32: google.protobuf.Timestamp
+	(*ReviewedRename)(nil),           // 8: pemba.console.v1.ReviewedRename
+	(*SchemaChange)(nil),             // 9: pemba.console.v1.SchemaChange
+	(*Obstacle)(nil),                 // 10: pemba.console.v1.Obstacle
+	(*ReviewedAssertion)(nil),        // 11: pemba.console.v1.ReviewedAssertion
+	(*WriteSchemaRequest)(nil),       // 12: pemba.console.v1.WriteSchemaRequest
+	(*WriteSchemaResponse)(nil),      // 13: pemba.console.v1.WriteSchemaResponse
+	(*ListSchemasRequest)(nil),       // 14: pemba.console.v1.ListSchemasRequest
+	(*ListSchemasResponse)(nil),      // 15: pemba.console.v1.ListSchemasResponse
+	(*SchemaVersion)(nil),            // 16: pemba.console.v1.SchemaVersion
+	(*ReadSchemaRequest)(nil),        // 17: pemba.console.v1.ReadSchemaRequest
+	(*ReadSchemaResponse)(nil),       // 18: pemba.console.v1.ReadSchemaResponse
+	(*DiffSchemasRequest)(nil),       // 19: pemba.console.v1.DiffSchemasRequest
+	(*DiffSchemasResponse)(nil),      // 20: pemba.console.v1.DiffSchemasResponse
+	(*DescribeRelationRequest)(nil),  // 21: pemba.console.v1.DescribeRelationRequest
+	(*DescribeRelationResponse)(nil), // 22: pemba.console.v1.DescribeRelationResponse
+	(*RelationCount)(nil),            // 23: pemba.console.v1.RelationCount
+	(*Problem)(nil),                  // 24: pemba.console.v1.Problem
+	(*Range)(nil),                    // 25: pemba.console.v1.Range
+	(*v1.ZedToken)(nil),              // 26: authzed.api.v1.ZedToken
+	(*v1.Relationship)(nil),          // 27: authzed.api.v1.Relationship
+	(*v1.RelationshipFilter)(nil),    // 28: authzed.api.v1.RelationshipFilter
+	(*Assertion)(nil),                // 29: pemba.console.v1.Assertion
+	(*AssertionOutcome)(nil),         // 30: pemba.console.v1.AssertionOutcome
+	(*v1.Consistency)(nil),           // 31: authzed.api.v1.Consistency
+	(*v1.Cursor)(nil),                // 32: authzed.api.v1.Cursor
+	(*timestamppb.Timestamp)(nil),    // 33: google.protobuf.Timestamp
 }
 var file_pemba_console_v1_schema_tools_proto_depIdxs = []int32{
-	23, // 0: pemba.console.v1.DiagnoseSchemaResponse.problems:type_name -> pemba.console.v1.Problem
+	24, // 0: pemba.console.v1.DiagnoseSchemaResponse.problems:type_name -> pemba.console.v1.Problem
 	5,  // 1: pemba.console.v1.DiagnoseSchemaResponse.symbols:type_name -> pemba.console.v1.Symbol
 	0,  // 2: pemba.console.v1.Symbol.kind:type_name -> pemba.console.v1.Symbol.Kind
-	24, // 3: pemba.console.v1.Symbol.name_range:type_name -> pemba.console.v1.Range
-	24, // 4: pemba.console.v1.Symbol.range:type_name -> pemba.console.v1.Range
-	24, // 5: pemba.console.v1.Symbol.used:type_name -> pemba.console.v1.Range
-	25, // 6: pemba.console.v1.ReviewSchemaResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	25, // 7: pemba.console.v1.ReviewSchemaResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	8,  // 8: pemba.console.v1.ReviewSchemaResponse.changes:type_name -> pemba.console.v1.SchemaChange
-	23, // 9: pemba.console.v1.ReviewSchemaResponse.warnings:type_name -> pemba.console.v1.Problem
-	10, // 10: pemba.console.v1.ReviewSchemaResponse.assertions:type_name -> pemba.console.v1.ReviewedAssertion
-	1,  // 11: pemba.console.v1.SchemaChange.kind:type_name -> pemba.console.v1.SchemaChange.Kind
-	2,  // 12: pemba.console.v1.SchemaChange.class:type_name -> pemba.console.v1.SchemaChange.Class
-	9,  // 13: pemba.console.v1.SchemaChange.obstacles:type_name -> pemba.console.v1.Obstacle
-	26, // 14: pemba.console.v1.Obstacle.examples:type_name -> authzed.api.v1.Relationship
-	27, // 15: pemba.console.v1.Obstacle.filter:type_name -> authzed.api.v1.RelationshipFilter
-	28, // 16: pemba.console.v1.ReviewedAssertion.assertion:type_name -> pemba.console.v1.Assertion
-	29, // 17: pemba.console.v1.ReviewedAssertion.now:type_name -> pemba.console.v1.AssertionOutcome
-	29, // 18: pemba.console.v1.ReviewedAssertion.then:type_name -> pemba.console.v1.AssertionOutcome
-	25, // 19: pemba.console.v1.WriteSchemaRequest.seen:type_name -> authzed.api.v1.ZedToken
-	25, // 20: pemba.console.v1.WriteSchemaResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	30, // 21: pemba.console.v1.ListSchemasRequest.consistency:type_name -> authzed.api.v1.Consistency
-	31, // 22: pemba.console.v1.ListSchemasRequest.optional_cursor:type_name -> authzed.api.v1.Cursor
-	25, // 23: pemba.console.v1.ListSchemasResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	15, // 24: pemba.console.v1.ListSchemasResponse.schemas:type_name -> pemba.console.v1.SchemaVersion
-	31, // 25: pemba.console.v1.ListSchemasResponse.after_result_cursor:type_name -> authzed.api.v1.Cursor
-	25, // 26: pemba.console.v1.SchemaVersion.written_at:type_name -> authzed.api.v1.ZedToken
-	32, // 27: pemba.console.v1.SchemaVersion.time:type_name -> google.protobuf.Timestamp
-	30, // 28: pemba.console.v1.ReadSchemaRequest.consistency:type_name -> authzed.api.v1.Consistency
-	25, // 29: pemba.console.v1.ReadSchemaResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	15, // 30: pemba.console.v1.ReadSchemaResponse.version:type_name -> pemba.console.v1.SchemaVersion
-	30, // 31: pemba.console.v1.DiffSchemasRequest.consistency:type_name -> authzed.api.v1.Consistency
-	25, // 32: pemba.console.v1.DiffSchemasResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	8,  // 33: pemba.console.v1.DiffSchemasResponse.changes:type_name -> pemba.console.v1.SchemaChange
-	25, // 34: pemba.console.v1.DescribeRelationResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	22, // 35: pemba.console.v1.DescribeRelationResponse.counts:type_name -> pemba.console.v1.RelationCount
-	3,  // 36: pemba.console.v1.SchemaToolsService.DiagnoseSchema:input_type -> pemba.console.v1.DiagnoseSchemaRequest
-	6,  // 37: pemba.console.v1.SchemaToolsService.ReviewSchema:input_type -> pemba.console.v1.ReviewSchemaRequest
-	11, // 38: pemba.console.v1.SchemaToolsService.WriteSchema:input_type -> pemba.console.v1.WriteSchemaRequest
-	13, // 39: pemba.console.v1.SchemaToolsService.ListSchemas:input_type -> pemba.console.v1.ListSchemasRequest
-	16, // 40: pemba.console.v1.SchemaToolsService.ReadSchema:input_type -> pemba.console.v1.ReadSchemaRequest
-	18, // 41: pemba.console.v1.SchemaToolsService.DiffSchemas:input_type -> pemba.console.v1.DiffSchemasRequest
-	20, // 42: pemba.console.v1.SchemaToolsService.DescribeRelation:input_type -> pemba.console.v1.DescribeRelationRequest
-	4,  // 43: pemba.console.v1.SchemaToolsService.DiagnoseSchema:output_type -> pemba.console.v1.DiagnoseSchemaResponse
-	7,  // 44: pemba.console.v1.SchemaToolsService.ReviewSchema:output_type -> pemba.console.v1.ReviewSchemaResponse
-	12, // 45: pemba.console.v1.SchemaToolsService.WriteSchema:output_type -> pemba.console.v1.WriteSchemaResponse
-	14, // 46: pemba.console.v1.SchemaToolsService.ListSchemas:output_type -> pemba.console.v1.ListSchemasResponse
-	17, // 47: pemba.console.v1.SchemaToolsService.ReadSchema:output_type -> pemba.console.v1.ReadSchemaResponse
-	19, // 48: pemba.console.v1.SchemaToolsService.DiffSchemas:output_type -> pemba.console.v1.DiffSchemasResponse
-	21, // 49: pemba.console.v1.SchemaToolsService.DescribeRelation:output_type -> pemba.console.v1.DescribeRelationResponse
-	43, // [43:50] is the sub-list for method output_type
-	36, // [36:43] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	25, // 3: pemba.console.v1.Symbol.name_range:type_name -> pemba.console.v1.Range
+	25, // 4: pemba.console.v1.Symbol.range:type_name -> pemba.console.v1.Range
+	25, // 5: pemba.console.v1.Symbol.used:type_name -> pemba.console.v1.Range
+	26, // 6: pemba.console.v1.ReviewSchemaResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	26, // 7: pemba.console.v1.ReviewSchemaResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	9,  // 8: pemba.console.v1.ReviewSchemaResponse.changes:type_name -> pemba.console.v1.SchemaChange
+	24, // 9: pemba.console.v1.ReviewSchemaResponse.warnings:type_name -> pemba.console.v1.Problem
+	11, // 10: pemba.console.v1.ReviewSchemaResponse.assertions:type_name -> pemba.console.v1.ReviewedAssertion
+	8,  // 11: pemba.console.v1.ReviewSchemaResponse.renames:type_name -> pemba.console.v1.ReviewedRename
+	1,  // 12: pemba.console.v1.SchemaChange.kind:type_name -> pemba.console.v1.SchemaChange.Kind
+	2,  // 13: pemba.console.v1.SchemaChange.class:type_name -> pemba.console.v1.SchemaChange.Class
+	10, // 14: pemba.console.v1.SchemaChange.obstacles:type_name -> pemba.console.v1.Obstacle
+	27, // 15: pemba.console.v1.Obstacle.examples:type_name -> authzed.api.v1.Relationship
+	28, // 16: pemba.console.v1.Obstacle.filter:type_name -> authzed.api.v1.RelationshipFilter
+	29, // 17: pemba.console.v1.ReviewedAssertion.assertion:type_name -> pemba.console.v1.Assertion
+	30, // 18: pemba.console.v1.ReviewedAssertion.now:type_name -> pemba.console.v1.AssertionOutcome
+	30, // 19: pemba.console.v1.ReviewedAssertion.then:type_name -> pemba.console.v1.AssertionOutcome
+	26, // 20: pemba.console.v1.WriteSchemaRequest.seen:type_name -> authzed.api.v1.ZedToken
+	26, // 21: pemba.console.v1.WriteSchemaResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	31, // 22: pemba.console.v1.ListSchemasRequest.consistency:type_name -> authzed.api.v1.Consistency
+	32, // 23: pemba.console.v1.ListSchemasRequest.optional_cursor:type_name -> authzed.api.v1.Cursor
+	26, // 24: pemba.console.v1.ListSchemasResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	16, // 25: pemba.console.v1.ListSchemasResponse.schemas:type_name -> pemba.console.v1.SchemaVersion
+	32, // 26: pemba.console.v1.ListSchemasResponse.after_result_cursor:type_name -> authzed.api.v1.Cursor
+	26, // 27: pemba.console.v1.SchemaVersion.written_at:type_name -> authzed.api.v1.ZedToken
+	33, // 28: pemba.console.v1.SchemaVersion.time:type_name -> google.protobuf.Timestamp
+	31, // 29: pemba.console.v1.ReadSchemaRequest.consistency:type_name -> authzed.api.v1.Consistency
+	26, // 30: pemba.console.v1.ReadSchemaResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	16, // 31: pemba.console.v1.ReadSchemaResponse.version:type_name -> pemba.console.v1.SchemaVersion
+	31, // 32: pemba.console.v1.DiffSchemasRequest.consistency:type_name -> authzed.api.v1.Consistency
+	26, // 33: pemba.console.v1.DiffSchemasResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	9,  // 34: pemba.console.v1.DiffSchemasResponse.changes:type_name -> pemba.console.v1.SchemaChange
+	26, // 35: pemba.console.v1.DescribeRelationResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	23, // 36: pemba.console.v1.DescribeRelationResponse.counts:type_name -> pemba.console.v1.RelationCount
+	3,  // 37: pemba.console.v1.SchemaToolsService.DiagnoseSchema:input_type -> pemba.console.v1.DiagnoseSchemaRequest
+	6,  // 38: pemba.console.v1.SchemaToolsService.ReviewSchema:input_type -> pemba.console.v1.ReviewSchemaRequest
+	12, // 39: pemba.console.v1.SchemaToolsService.WriteSchema:input_type -> pemba.console.v1.WriteSchemaRequest
+	14, // 40: pemba.console.v1.SchemaToolsService.ListSchemas:input_type -> pemba.console.v1.ListSchemasRequest
+	17, // 41: pemba.console.v1.SchemaToolsService.ReadSchema:input_type -> pemba.console.v1.ReadSchemaRequest
+	19, // 42: pemba.console.v1.SchemaToolsService.DiffSchemas:input_type -> pemba.console.v1.DiffSchemasRequest
+	21, // 43: pemba.console.v1.SchemaToolsService.DescribeRelation:input_type -> pemba.console.v1.DescribeRelationRequest
+	4,  // 44: pemba.console.v1.SchemaToolsService.DiagnoseSchema:output_type -> pemba.console.v1.DiagnoseSchemaResponse
+	7,  // 45: pemba.console.v1.SchemaToolsService.ReviewSchema:output_type -> pemba.console.v1.ReviewSchemaResponse
+	13, // 46: pemba.console.v1.SchemaToolsService.WriteSchema:output_type -> pemba.console.v1.WriteSchemaResponse
+	15, // 47: pemba.console.v1.SchemaToolsService.ListSchemas:output_type -> pemba.console.v1.ListSchemasResponse
+	18, // 48: pemba.console.v1.SchemaToolsService.ReadSchema:output_type -> pemba.console.v1.ReadSchemaResponse
+	20, // 49: pemba.console.v1.SchemaToolsService.DiffSchemas:output_type -> pemba.console.v1.DiffSchemasResponse
+	22, // 50: pemba.console.v1.SchemaToolsService.DescribeRelation:output_type -> pemba.console.v1.DescribeRelationResponse
+	44, // [44:51] is the sub-list for method output_type
+	37, // [37:44] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_pemba_console_v1_schema_tools_proto_init() }
@@ -2026,7 +2137,7 @@ func file_pemba_console_v1_schema_tools_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_console_v1_schema_tools_proto_rawDesc), len(file_pemba_console_v1_schema_tools_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
