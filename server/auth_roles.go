@@ -85,6 +85,7 @@ func needs(method string) Role {
 		v1.ExperimentalService_ExperimentalCountRelationships_FullMethodName,
 		pembav1.PermissionSetsService_ReadFollowed_FullMethodName,
 		pembav1.PermissionSetsService_ListRows_FullMethodName,
+		pembav1.AccessService_CompareAccess_FullMethodName,
 		pembav1.PermissionSetsService_WatchRows_FullMethodName,
 		pembav1.SchemaService_ReadSchemaText_FullMethodName,
 		pembav1.ClusterService_Status_FullMethodName,

@@ -150,7 +150,7 @@ func withKeys(t *testing.T, texts ...string) func(*server.Config) {
 var wantedRoles = map[string]string{
 	"check": `CheckPermission CheckBulkPermissions LookupResources LookupSubjects BulkCheckPermission ResolveRevision`,
 	"read": `ExpandPermissionTree ReadRelationships ExportBulkRelationships BulkExportRelationships Watch
-		ReadSchema ReflectSchema ComputablePermissions DependentRelations DiffSchema ReadSchemaText
+		CompareAccess ReadSchema ReflectSchema ComputablePermissions DependentRelations DiffSchema ReadSchemaText
 		ExperimentalReflectSchema ExperimentalComputablePermissions ExperimentalDependentRelations ExperimentalDiffSchema
 		ExperimentalCountRelationships GetDocument ListDocuments Explain Expand Status GetAutopilot StateHash
 		DiagnoseSchema ReviewSchema ListSchemas DiffSchemas DescribeRelation ListAssertions RunAssertions ReadHistory
