@@ -119,6 +119,8 @@ func needs(method string) Role {
 		consolev1.SandboxService_ImportSandbox_FullMethodName,
 		consolev1.SandboxService_ExportSandbox_FullMethodName,
 		consolev1.HistoryService_ReadHistory_FullMethodName,
+		pembav1.ChangeService_ListChanges_FullMethodName,
+		pembav1.ChangeService_PlanUndo_FullMethodName,
 		consolev1.NodeService_ReadSeries_FullMethodName:
 		return RoleRead
 	case
@@ -128,6 +130,7 @@ func needs(method string) Role {
 		v1.ExperimentalService_BulkImportRelationships_FullMethodName,
 		v1.ExperimentalService_ExperimentalRegisterRelationshipCounter_FullMethodName,
 		v1.ExperimentalService_ExperimentalUnregisterRelationshipCounter_FullMethodName,
+		pembav1.ChangeService_Undo_FullMethodName,
 		pembav1.DocumentService_WriteDocument_FullMethodName,
 		pembav1.DocumentService_DeleteDocument_FullMethodName,
 		pembav1.TransactionService_WriteTransaction_FullMethodName,

@@ -43,6 +43,7 @@ func (s *Server) newGateway(conn *grpc.ClientConn) (*runtime.ServeMux, error) {
 		pembav1.RegisterRevisionServiceHandler,
 		pembav1.RegisterStoreServiceHandler,
 		pembav1.RegisterClusterServiceHandler,
+		pembav1.RegisterChangeServiceHandler,
 
 		consolev1.RegisterSchemaToolsServiceHandler,
 		consolev1.RegisterAssertionServiceHandler,
