@@ -33,6 +33,7 @@ var layers = map[string]room{
 		ours: []string{
 			"engine", "engine/caveat", "schema", "schema/syntax", "server", "server/api/pemba/console/v1", "server/api/pemba/v1",
 			"server/backup", "server/openfga", "server/permsets", "server/replica", "server/store", "server/suite", "server/textfile",
+			"internal/moment",
 		},
 		others: []string{
 			"github.com/authzed/authzed-go", "github.com/openfga/api/proto", "github.com/prometheus/client_golang",
@@ -112,6 +113,7 @@ var layers = map[string]room{
 	"cmd/pemba/ossync":  {ours: []string{"cmd/pemba/setrows", "engine"}},
 	"cmd/pemba/setrows": {ours: []string{"engine"}},
 	"cmd/pemba/pgsync":  {ours: []string{"cmd/pemba/setrows", "engine", "internal/pgwriter"}, others: []string{"github.com/jackc/pgx/v5"}},
+	"internal/moment":   {},
 	"internal/pgwriter": {others: []string{"github.com/jackc/pgx/v5"}},
 	"cmd/pemba/fgafile": {
 		ours:   []string{"server/suite", "server/table", "server/textfile"},

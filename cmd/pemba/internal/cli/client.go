@@ -9,7 +9,6 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	fga "github.com/openfga/api/proto/openfga/v1"
-	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -82,7 +81,7 @@ func (a *App) WithNewClient(ctx context.Context, f func(*Client) error) error {
 // revision that the flag names, or "" for the newest.
 func (a *App) WithClientAt(ctx context.Context, at string, f func(cl *Client, at string) error) error {
 	return a.WithClient(ctx, func(cl *Client) error {
-		token, err := cl.token(ctx, at)
+		token, err := cl.Token(ctx, "--at", at)
 		if err != nil {
 			return err
 		}
@@ -105,18 +104,6 @@ func (a *App) withTarget(ctx context.Context, create bool, f func(*Client) error
 	return errors.Join(f(NewClient(conn)), conn.Close())
 }
 
-// token returns the ZedToken of a revision, which users may also give by its number.
-func (c *Client) token(ctx context.Context, at string) (string, error) {
-	number, err := strconv.ParseUint(at, 10, 64)
-	if err != nil {
-		return at, nil
-	}
-	r, err := c.revisions.ResolveRevision(ctx, &pembav1.ResolveRevisionRequest{
-		Of: &pembav1.ResolveRevisionRequest_Revision{Revision: number},
-	})
-	return r.GetToken().GetToken(), err
-}
-
 // Number returns the number of a revision, or its ZedToken when the server does not
 // know pemba.v1.
 func (c *Client) Number(ctx context.Context, token string) string {
@@ -127,11 +114,6 @@ func (c *Client) Number(ctx context.Context, token string) string {
 		return token
 	}
 	return strconv.FormatUint(r.GetRevision(), 10)
-}
-
-// AtFlag declares --at.
-func AtFlag(c *cobra.Command, at *string) {
-	c.Flags().StringVar(at, "at", "", "read at this revision (a number or a ZedToken) instead of the latest")
 }
 
 // ConsistencyAt asks for the revision of a ZedToken, or for the newest when it is "".

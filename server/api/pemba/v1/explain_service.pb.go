@@ -149,7 +149,7 @@ func (x ExpandTree_Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ExpandTree_Operation.Descriptor instead.
 func (ExpandTree_Operation) EnumDescriptor() ([]byte, []int) {
-	return file_pemba_v1_explain_service_proto_rawDescGZIP(), []int{6, 0}
+	return file_pemba_v1_explain_service_proto_rawDescGZIP(), []int{7, 0}
 }
 
 type ExplainRequest struct {
@@ -380,7 +380,10 @@ type ExplainStep struct {
 	Children []uint32 `protobuf:"varint,11,rep,packed,name=children,proto3" json:"children,omitempty"`
 	// reason explains the answer if the steps below do not: for example, that the relation
 	// does not allow subjects of this type, or what went wrong.
-	Reason        string `protobuf:"bytes,12,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,12,opt,name=reason,proto3" json:"reason,omitempty"`
+	// written describes the last write of a stored relationship. It is not set if that
+	// revision is no longer retained.
+	Written       *Authorship `protobuf:"bytes,13,opt,name=written,proto3" json:"written,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -499,6 +502,74 @@ func (x *ExplainStep) GetReason() string {
 	return ""
 }
 
+func (x *ExplainStep) GetWritten() *Authorship {
+	if x != nil {
+		return x.Written
+	}
+	return nil
+}
+
+// Authorship says who wrote a relationship, and when.
+type Authorship struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	Time          *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
+	Actor         string                 `protobuf:"bytes,3,opt,name=actor,proto3" json:"actor,omitempty"` // empty if the writer was not authenticated
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Authorship) Reset() {
+	*x = Authorship{}
+	mi := &file_pemba_v1_explain_service_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Authorship) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Authorship) ProtoMessage() {}
+
+func (x *Authorship) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_explain_service_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Authorship.ProtoReflect.Descriptor instead.
+func (*Authorship) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_explain_service_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Authorship) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *Authorship) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *Authorship) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
 // Remedy is a set of changes that together turn a denial into a grant.
 type Remedy struct {
 	state         protoimpl.MessageState   `protogen:"open.v1"`
@@ -509,7 +580,7 @@ type Remedy struct {
 
 func (x *Remedy) Reset() {
 	*x = Remedy{}
-	mi := &file_pemba_v1_explain_service_proto_msgTypes[3]
+	mi := &file_pemba_v1_explain_service_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -521,7 +592,7 @@ func (x *Remedy) String() string {
 func (*Remedy) ProtoMessage() {}
 
 func (x *Remedy) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_explain_service_proto_msgTypes[3]
+	mi := &file_pemba_v1_explain_service_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -534,7 +605,7 @@ func (x *Remedy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Remedy.ProtoReflect.Descriptor instead.
 func (*Remedy) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_explain_service_proto_rawDescGZIP(), []int{3}
+	return file_pemba_v1_explain_service_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Remedy) GetChanges() []*v1.RelationshipUpdate {
@@ -557,7 +628,7 @@ type ExpandRequest struct {
 
 func (x *ExpandRequest) Reset() {
 	*x = ExpandRequest{}
-	mi := &file_pemba_v1_explain_service_proto_msgTypes[4]
+	mi := &file_pemba_v1_explain_service_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -569,7 +640,7 @@ func (x *ExpandRequest) String() string {
 func (*ExpandRequest) ProtoMessage() {}
 
 func (x *ExpandRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_explain_service_proto_msgTypes[4]
+	mi := &file_pemba_v1_explain_service_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -582,7 +653,7 @@ func (x *ExpandRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpandRequest.ProtoReflect.Descriptor instead.
 func (*ExpandRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_explain_service_proto_rawDescGZIP(), []int{4}
+	return file_pemba_v1_explain_service_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ExpandRequest) GetConsistency() *v1.Consistency {
@@ -623,7 +694,7 @@ type ExpandResponse struct {
 
 func (x *ExpandResponse) Reset() {
 	*x = ExpandResponse{}
-	mi := &file_pemba_v1_explain_service_proto_msgTypes[5]
+	mi := &file_pemba_v1_explain_service_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -635,7 +706,7 @@ func (x *ExpandResponse) String() string {
 func (*ExpandResponse) ProtoMessage() {}
 
 func (x *ExpandResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_explain_service_proto_msgTypes[5]
+	mi := &file_pemba_v1_explain_service_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -648,7 +719,7 @@ func (x *ExpandResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpandResponse.ProtoReflect.Descriptor instead.
 func (*ExpandResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_explain_service_proto_rawDescGZIP(), []int{5}
+	return file_pemba_v1_explain_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ExpandResponse) GetExpandedAt() *v1.ZedToken {
@@ -688,7 +759,7 @@ type ExpandTree struct {
 
 func (x *ExpandTree) Reset() {
 	*x = ExpandTree{}
-	mi := &file_pemba_v1_explain_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_explain_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -700,7 +771,7 @@ func (x *ExpandTree) String() string {
 func (*ExpandTree) ProtoMessage() {}
 
 func (x *ExpandTree) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_explain_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_explain_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -713,7 +784,7 @@ func (x *ExpandTree) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpandTree.ProtoReflect.Descriptor instead.
 func (*ExpandTree) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_explain_service_proto_rawDescGZIP(), []int{6}
+	return file_pemba_v1_explain_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ExpandTree) GetResource() *v1.ObjectReference {
@@ -789,7 +860,7 @@ const file_pemba_v1_explain_service_proto_rawDesc = "" +
 	"\tundecided\x18\x05 \x01(\tR\tundecided\x12+\n" +
 	"\x05steps\x18\x06 \x03(\v2\x15.pemba.v1.ExplainStepR\x05steps\x12,\n" +
 	"\bremedies\x18\a \x03(\v2\x10.pemba.v1.RemedyR\bremedies\x12$\n" +
-	"\x0esteps_left_out\x18\b \x01(\rR\fstepsLeftOut\"\xbf\x05\n" +
+	"\x0esteps_left_out\x18\b \x01(\rR\fstepsLeftOut\"\xef\x05\n" +
 	"\vExplainStep\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.pemba.v1.ExplainStep.KindR\x04kind\x12^\n" +
 	"\x0epermissionship\x18\x02 \x01(\x0e26.authzed.api.v1.CheckPermissionResponse.PermissionshipR\x0epermissionship\x12;\n" +
@@ -804,7 +875,8 @@ const file_pemba_v1_explain_service_proto_rawDesc = "" +
 	" \x01(\rH\x00R\n" +
 	"answeredBy\x88\x01\x01\x12\x1a\n" +
 	"\bchildren\x18\v \x03(\rR\bchildren\x12\x16\n" +
-	"\x06reason\x18\f \x01(\tR\x06reason\"\xba\x01\n" +
+	"\x06reason\x18\f \x01(\tR\x06reason\x12.\n" +
+	"\awritten\x18\r \x01(\v2\x14.pemba.v1.AuthorshipR\awritten\"\xba\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\f\n" +
 	"\bKIND_SET\x10\x01\x12\x0e\n" +
@@ -818,7 +890,12 @@ const file_pemba_v1_explain_service_proto_rawDesc = "" +
 	"\vKIND_FOLLOW\x10\a\x12\r\n" +
 	"\tKIND_SELF\x10\b\x12\f\n" +
 	"\bKIND_NIL\x10\tB\x0e\n" +
-	"\f_answered_by\"F\n" +
+	"\f_answered_by\"n\n" +
+	"\n" +
+	"Authorship\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\x12.\n" +
+	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
+	"\x05actor\x18\x03 \x01(\tR\x05actor\"F\n" +
 	"\x06Remedy\x12<\n" +
 	"\achanges\x18\x01 \x03(\v2\".authzed.api.v1.RelationshipUpdateR\achanges\"\xc9\x01\n" +
 	"\rExpandRequest\x12=\n" +
@@ -864,62 +941,65 @@ func file_pemba_v1_explain_service_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_v1_explain_service_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_pemba_v1_explain_service_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_pemba_v1_explain_service_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_pemba_v1_explain_service_proto_goTypes = []any{
 	(ExplainStep_Kind)(0),                          // 0: pemba.v1.ExplainStep.Kind
 	(ExpandTree_Operation)(0),                      // 1: pemba.v1.ExpandTree.Operation
 	(*ExplainRequest)(nil),                         // 2: pemba.v1.ExplainRequest
 	(*ExplainResponse)(nil),                        // 3: pemba.v1.ExplainResponse
 	(*ExplainStep)(nil),                            // 4: pemba.v1.ExplainStep
-	(*Remedy)(nil),                                 // 5: pemba.v1.Remedy
-	(*ExpandRequest)(nil),                          // 6: pemba.v1.ExpandRequest
-	(*ExpandResponse)(nil),                         // 7: pemba.v1.ExpandResponse
-	(*ExpandTree)(nil),                             // 8: pemba.v1.ExpandTree
-	(*v1.Consistency)(nil),                         // 9: authzed.api.v1.Consistency
-	(*v1.ObjectReference)(nil),                     // 10: authzed.api.v1.ObjectReference
-	(*v1.SubjectReference)(nil),                    // 11: authzed.api.v1.SubjectReference
-	(*structpb.Struct)(nil),                        // 12: google.protobuf.Struct
-	(*v1.ZedToken)(nil),                            // 13: authzed.api.v1.ZedToken
-	(v1.CheckPermissionResponse_Permissionship)(0), // 14: authzed.api.v1.CheckPermissionResponse.Permissionship
-	(*v1.PartialCaveatInfo)(nil),                   // 15: authzed.api.v1.PartialCaveatInfo
-	(*timestamppb.Timestamp)(nil),                  // 16: google.protobuf.Timestamp
-	(*v1.Relationship)(nil),                        // 17: authzed.api.v1.Relationship
-	(*v1.RelationshipUpdate)(nil),                  // 18: authzed.api.v1.RelationshipUpdate
+	(*Authorship)(nil),                             // 5: pemba.v1.Authorship
+	(*Remedy)(nil),                                 // 6: pemba.v1.Remedy
+	(*ExpandRequest)(nil),                          // 7: pemba.v1.ExpandRequest
+	(*ExpandResponse)(nil),                         // 8: pemba.v1.ExpandResponse
+	(*ExpandTree)(nil),                             // 9: pemba.v1.ExpandTree
+	(*v1.Consistency)(nil),                         // 10: authzed.api.v1.Consistency
+	(*v1.ObjectReference)(nil),                     // 11: authzed.api.v1.ObjectReference
+	(*v1.SubjectReference)(nil),                    // 12: authzed.api.v1.SubjectReference
+	(*structpb.Struct)(nil),                        // 13: google.protobuf.Struct
+	(*v1.ZedToken)(nil),                            // 14: authzed.api.v1.ZedToken
+	(v1.CheckPermissionResponse_Permissionship)(0), // 15: authzed.api.v1.CheckPermissionResponse.Permissionship
+	(*v1.PartialCaveatInfo)(nil),                   // 16: authzed.api.v1.PartialCaveatInfo
+	(*timestamppb.Timestamp)(nil),                  // 17: google.protobuf.Timestamp
+	(*v1.Relationship)(nil),                        // 18: authzed.api.v1.Relationship
+	(*v1.RelationshipUpdate)(nil),                  // 19: authzed.api.v1.RelationshipUpdate
 }
 var file_pemba_v1_explain_service_proto_depIdxs = []int32{
-	9,  // 0: pemba.v1.ExplainRequest.consistency:type_name -> authzed.api.v1.Consistency
-	10, // 1: pemba.v1.ExplainRequest.resource:type_name -> authzed.api.v1.ObjectReference
-	11, // 2: pemba.v1.ExplainRequest.subject:type_name -> authzed.api.v1.SubjectReference
-	12, // 3: pemba.v1.ExplainRequest.context:type_name -> google.protobuf.Struct
-	13, // 4: pemba.v1.ExplainResponse.checked_at:type_name -> authzed.api.v1.ZedToken
-	14, // 5: pemba.v1.ExplainResponse.permissionship:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
-	15, // 6: pemba.v1.ExplainResponse.partial_caveat_info:type_name -> authzed.api.v1.PartialCaveatInfo
-	16, // 7: pemba.v1.ExplainResponse.expires_at:type_name -> google.protobuf.Timestamp
+	10, // 0: pemba.v1.ExplainRequest.consistency:type_name -> authzed.api.v1.Consistency
+	11, // 1: pemba.v1.ExplainRequest.resource:type_name -> authzed.api.v1.ObjectReference
+	12, // 2: pemba.v1.ExplainRequest.subject:type_name -> authzed.api.v1.SubjectReference
+	13, // 3: pemba.v1.ExplainRequest.context:type_name -> google.protobuf.Struct
+	14, // 4: pemba.v1.ExplainResponse.checked_at:type_name -> authzed.api.v1.ZedToken
+	15, // 5: pemba.v1.ExplainResponse.permissionship:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
+	16, // 6: pemba.v1.ExplainResponse.partial_caveat_info:type_name -> authzed.api.v1.PartialCaveatInfo
+	17, // 7: pemba.v1.ExplainResponse.expires_at:type_name -> google.protobuf.Timestamp
 	4,  // 8: pemba.v1.ExplainResponse.steps:type_name -> pemba.v1.ExplainStep
-	5,  // 9: pemba.v1.ExplainResponse.remedies:type_name -> pemba.v1.Remedy
+	6,  // 9: pemba.v1.ExplainResponse.remedies:type_name -> pemba.v1.Remedy
 	0,  // 10: pemba.v1.ExplainStep.kind:type_name -> pemba.v1.ExplainStep.Kind
-	14, // 11: pemba.v1.ExplainStep.permissionship:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
-	10, // 12: pemba.v1.ExplainStep.resource:type_name -> authzed.api.v1.ObjectReference
-	17, // 13: pemba.v1.ExplainStep.relationship:type_name -> authzed.api.v1.Relationship
-	18, // 14: pemba.v1.Remedy.changes:type_name -> authzed.api.v1.RelationshipUpdate
-	9,  // 15: pemba.v1.ExpandRequest.consistency:type_name -> authzed.api.v1.Consistency
-	10, // 16: pemba.v1.ExpandRequest.resource:type_name -> authzed.api.v1.ObjectReference
-	13, // 17: pemba.v1.ExpandResponse.expanded_at:type_name -> authzed.api.v1.ZedToken
-	8,  // 18: pemba.v1.ExpandResponse.tree:type_name -> pemba.v1.ExpandTree
-	10, // 19: pemba.v1.ExpandTree.resource:type_name -> authzed.api.v1.ObjectReference
-	1,  // 20: pemba.v1.ExpandTree.operation:type_name -> pemba.v1.ExpandTree.Operation
-	17, // 21: pemba.v1.ExpandTree.relationships:type_name -> authzed.api.v1.Relationship
-	8,  // 22: pemba.v1.ExpandTree.children:type_name -> pemba.v1.ExpandTree
-	17, // 23: pemba.v1.ExpandTree.via:type_name -> authzed.api.v1.Relationship
-	2,  // 24: pemba.v1.ExplainService.Explain:input_type -> pemba.v1.ExplainRequest
-	6,  // 25: pemba.v1.ExplainService.Expand:input_type -> pemba.v1.ExpandRequest
-	3,  // 26: pemba.v1.ExplainService.Explain:output_type -> pemba.v1.ExplainResponse
-	7,  // 27: pemba.v1.ExplainService.Expand:output_type -> pemba.v1.ExpandResponse
-	26, // [26:28] is the sub-list for method output_type
-	24, // [24:26] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	15, // 11: pemba.v1.ExplainStep.permissionship:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
+	11, // 12: pemba.v1.ExplainStep.resource:type_name -> authzed.api.v1.ObjectReference
+	18, // 13: pemba.v1.ExplainStep.relationship:type_name -> authzed.api.v1.Relationship
+	5,  // 14: pemba.v1.ExplainStep.written:type_name -> pemba.v1.Authorship
+	17, // 15: pemba.v1.Authorship.time:type_name -> google.protobuf.Timestamp
+	19, // 16: pemba.v1.Remedy.changes:type_name -> authzed.api.v1.RelationshipUpdate
+	10, // 17: pemba.v1.ExpandRequest.consistency:type_name -> authzed.api.v1.Consistency
+	11, // 18: pemba.v1.ExpandRequest.resource:type_name -> authzed.api.v1.ObjectReference
+	14, // 19: pemba.v1.ExpandResponse.expanded_at:type_name -> authzed.api.v1.ZedToken
+	9,  // 20: pemba.v1.ExpandResponse.tree:type_name -> pemba.v1.ExpandTree
+	11, // 21: pemba.v1.ExpandTree.resource:type_name -> authzed.api.v1.ObjectReference
+	1,  // 22: pemba.v1.ExpandTree.operation:type_name -> pemba.v1.ExpandTree.Operation
+	18, // 23: pemba.v1.ExpandTree.relationships:type_name -> authzed.api.v1.Relationship
+	9,  // 24: pemba.v1.ExpandTree.children:type_name -> pemba.v1.ExpandTree
+	18, // 25: pemba.v1.ExpandTree.via:type_name -> authzed.api.v1.Relationship
+	2,  // 26: pemba.v1.ExplainService.Explain:input_type -> pemba.v1.ExplainRequest
+	7,  // 27: pemba.v1.ExplainService.Expand:input_type -> pemba.v1.ExpandRequest
+	3,  // 28: pemba.v1.ExplainService.Explain:output_type -> pemba.v1.ExplainResponse
+	8,  // 29: pemba.v1.ExplainService.Expand:output_type -> pemba.v1.ExpandResponse
+	28, // [28:30] is the sub-list for method output_type
+	26, // [26:28] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_explain_service_proto_init() }
@@ -934,7 +1014,7 @@ func file_pemba_v1_explain_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_explain_service_proto_rawDesc), len(file_pemba_v1_explain_service_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -817,12 +817,16 @@ func (x *VerifyAuditResponse) GetRedacted() uint64 {
 }
 
 type ListAccessToRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Resource      string                 `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"` // "model:m1"
-	Permission    string                 `protobuf:"bytes,2,opt,name=permission,proto3" json:"permission,omitempty"`
-	Paging        *Paging                `protobuf:"bytes,3,opt,name=paging,proto3" json:"paging,omitempty"`
-	Why           bool                   `protobuf:"varint,4,opt,name=why,proto3" json:"why,omitempty"`
-	Search        string                 `protobuf:"bytes,5,opt,name=search,proto3" json:"search,omitempty"` // part of a name
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Resource   string                 `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"` // "model:m1"
+	Permission string                 `protobuf:"bytes,2,opt,name=permission,proto3" json:"permission,omitempty"`
+	Paging     *Paging                `protobuf:"bytes,3,opt,name=paging,proto3" json:"paging,omitempty"`
+	Why        bool                   `protobuf:"varint,4,opt,name=why,proto3" json:"why,omitempty"`
+	Search     string                 `protobuf:"bytes,5,opt,name=search,proto3" json:"search,omitempty"` // part of a name
+	// at selects an earlier state: a revision number, a ZedToken, an RFC 3339 timestamp, a
+	// date, or a duration before now such as "20m" or "30d". The caller's own permission
+	// is always checked in the current state.
+	At            string `protobuf:"bytes,6,opt,name=at,proto3" json:"at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -888,6 +892,13 @@ func (x *ListAccessToRequest) GetWhy() bool {
 func (x *ListAccessToRequest) GetSearch() string {
 	if x != nil {
 		return x.Search
+	}
+	return ""
+}
+
+func (x *ListAccessToRequest) GetAt() string {
+	if x != nil {
+		return x.At
 	}
 	return ""
 }
@@ -1097,6 +1108,7 @@ type ExplainRequest struct {
 	Resource      string                 `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
 	Permission    string                 `protobuf:"bytes,2,opt,name=permission,proto3" json:"permission,omitempty"`
 	UserId        string                 `protobuf:"bytes,3,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
+	At            string                 `protobuf:"bytes,4,opt,name=at,proto3" json:"at,omitempty"` // as in ListAccessToRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1148,6 +1160,13 @@ func (x *ExplainRequest) GetPermission() string {
 func (x *ExplainRequest) GetUserId() string {
 	if x != nil {
 		return x.UserId
+	}
+	return ""
+}
+
+func (x *ExplainRequest) GetAt() string {
+	if x != nil {
+		return x.At
 	}
 	return ""
 }
@@ -1587,7 +1606,7 @@ const file_pemba_portal_v1_audit_proto_rawDesc = "" +
 	"\x04head\x18\x04 \x01(\tR\x04head\x12\x14\n" +
 	"\x05fault\x18\x05 \x01(\tR\x05fault\x12\x19\n" +
 	"\bfault_at\x18\x06 \x01(\x04R\afaultAt\x12\x1a\n" +
-	"\bredacted\x18\a \x01(\x04R\bredacted\"\xac\x01\n" +
+	"\bredacted\x18\a \x01(\x04R\bredacted\"\xbc\x01\n" +
 	"\x13ListAccessToRequest\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x1e\n" +
 	"\n" +
@@ -1595,7 +1614,8 @@ const file_pemba_portal_v1_audit_proto_rawDesc = "" +
 	"permission\x12/\n" +
 	"\x06paging\x18\x03 \x01(\v2\x17.pemba.portal.v1.PagingR\x06paging\x12\x10\n" +
 	"\x03why\x18\x04 \x01(\bR\x03why\x12\x16\n" +
-	"\x06search\x18\x05 \x01(\tR\x06search\"\xcd\x01\n" +
+	"\x06search\x18\x05 \x01(\tR\x06search\x12\x0e\n" +
+	"\x02at\x18\x06 \x01(\tR\x02at\"\xcd\x01\n" +
 	"\fAccessHolder\x12/\n" +
 	"\x06person\x18\x01 \x01(\v2\x17.pemba.portal.v1.PersonR\x06person\x12'\n" +
 	"\x03why\x18\x02 \x03(\v2\x15.pemba.portal.v1.StepR\x03why\x12\x10\n" +
@@ -1609,13 +1629,14 @@ const file_pemba_portal_v1_audit_proto_rawDesc = "" +
 	"\x14ListAccessToResponse\x127\n" +
 	"\aholders\x18\x01 \x03(\v2\x1d.pemba.portal.v1.AccessHolderR\aholders\x12)\n" +
 	"\x04page\x18\x02 \x01(\v2\x15.pemba.portal.v1.PageR\x04page\x12 \n" +
-	"\vpermissions\x18\x03 \x03(\tR\vpermissions\"e\n" +
+	"\vpermissions\x18\x03 \x03(\tR\vpermissions\"u\n" +
 	"\x0eExplainRequest\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x1e\n" +
 	"\n" +
 	"permission\x18\x02 \x01(\tR\n" +
 	"permission\x12\x17\n" +
-	"\auser_id\x18\x03 \x01(\tR\x06userId\"\x87\x02\n" +
+	"\auser_id\x18\x03 \x01(\tR\x06userId\x12\x0e\n" +
+	"\x02at\x18\x04 \x01(\tR\x02at\"\x87\x02\n" +
 	"\x0fExplainResponse\x12\x14\n" +
 	"\x05holds\x18\x01 \x01(\bR\x05holds\x12\x1a\n" +
 	"\bsentence\x18\x02 \x01(\tR\bsentence\x12'\n" +

@@ -438,7 +438,11 @@ type Step struct {
 	Relation string `protobuf:"bytes,2,opt,name=relation,proto3" json:"relation,omitempty"`
 	Subject  string `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`
 	// sentence says the same in words: "Anna Berg is editor of Claims".
-	Sentence      string `protobuf:"bytes,4,opt,name=sentence,proto3" json:"sentence,omitempty"`
+	Sentence string `protobuf:"bytes,4,opt,name=sentence,proto3" json:"sentence,omitempty"`
+	// written_by and write_time say who wrote the relationship, by name, and when.
+	// AuditService's ListAccessTo and Explain set them while that revision is retained.
+	WrittenBy     string                 `protobuf:"bytes,5,opt,name=written_by,json=writtenBy,proto3" json:"written_by,omitempty"`
+	WriteTime     *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=write_time,json=writeTime,proto3" json:"write_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -499,6 +503,20 @@ func (x *Step) GetSentence() string {
 		return x.Sentence
 	}
 	return ""
+}
+
+func (x *Step) GetWrittenBy() string {
+	if x != nil {
+		return x.WrittenBy
+	}
+	return ""
+}
+
+func (x *Step) GetWriteTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.WriteTime
+	}
+	return nil
 }
 
 // Written is the response to calls that change something.
@@ -577,7 +595,8 @@ func (x *Written) GetLink() string {
 type Effect struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// kind is one of "role_lost", "role_kept", "role_handed_over", "workspace_handed_over",
-	// "last_owner", "last_administrator", "diagram_deleted", "session_ended".
+	// "last_owner", "last_administrator", "diagram_deleted", "session_ended",
+	// "role_given", "users_included", "licences_used".
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	// sentence describes the effect in words.
 	Sentence string `protobuf:"bytes,2,opt,name=sentence,proto3" json:"sentence,omitempty"`
@@ -757,12 +776,16 @@ const file_pemba_portal_v1_common_proto_rawDesc = "" +
 	"\x04name\x18\x04 \x01(\tR\x04name\x12\x14\n" +
 	"\x05email\x18\x05 \x01(\tR\x05email\x12\x16\n" +
 	"\x06active\x18\x06 \x01(\bR\x06activeB\b\n" +
-	"\x06member\"t\n" +
+	"\x06member\"\xce\x01\n" +
 	"\x04Step\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x1a\n" +
 	"\brelation\x18\x02 \x01(\tR\brelation\x12\x18\n" +
 	"\asubject\x18\x03 \x01(\tR\asubject\x12\x1a\n" +
-	"\bsentence\x18\x04 \x01(\tR\bsentence\"l\n" +
+	"\bsentence\x18\x04 \x01(\tR\bsentence\x12\x1d\n" +
+	"\n" +
+	"written_by\x18\x05 \x01(\tR\twrittenBy\x129\n" +
+	"\n" +
+	"write_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\twriteTime\"l\n" +
 	"\aWritten\x127\n" +
 	"\n" +
 	"written_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x12\x14\n" +
@@ -824,15 +847,16 @@ var file_pemba_portal_v1_common_proto_goTypes = []any{
 var file_pemba_portal_v1_common_proto_depIdxs = []int32{
 	9,  // 0: pemba.portal.v1.Page.read_at:type_name -> authzed.api.v1.ZedToken
 	10, // 1: pemba.portal.v1.Page.as_of:type_name -> google.protobuf.Timestamp
-	9,  // 2: pemba.portal.v1.Written.written_at:type_name -> authzed.api.v1.ZedToken
-	0,  // 3: pemba.portal.v1.Succession.service:type_name -> pemba.portal.v1.Service
-	3,  // 4: pemba.portal.v1.Succession.successor:type_name -> pemba.portal.v1.Person
-	3,  // 5: pemba.portal.v1.Succession.candidates:type_name -> pemba.portal.v1.Person
-	6,  // [6:6] is the sub-list for method output_type
-	6,  // [6:6] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	10, // 2: pemba.portal.v1.Step.write_time:type_name -> google.protobuf.Timestamp
+	9,  // 3: pemba.portal.v1.Written.written_at:type_name -> authzed.api.v1.ZedToken
+	0,  // 4: pemba.portal.v1.Succession.service:type_name -> pemba.portal.v1.Service
+	3,  // 5: pemba.portal.v1.Succession.successor:type_name -> pemba.portal.v1.Person
+	3,  // 6: pemba.portal.v1.Succession.candidates:type_name -> pemba.portal.v1.Person
+	7,  // [7:7] is the sub-list for method output_type
+	7,  // [7:7] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_pemba_portal_v1_common_proto_init() }

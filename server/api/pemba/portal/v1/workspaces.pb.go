@@ -1307,6 +1307,95 @@ func (x *ChangeAccessRequest) GetNoMail() bool {
 	return false
 }
 
+type PreviewAccessResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// effects describe the change in sentences, including the counts below and a refusal.
+	Effects []*Effect    `protobuf:"bytes,1,rep,name=effects,proto3" json:"effects,omitempty"`
+	Allowed bool         `protobuf:"varint,2,opt,name=allowed,proto3" json:"allowed,omitempty"`
+	ReadAt  *v1.ZedToken `protobuf:"bytes,3,opt,name=read_at,json=readAt,proto3" json:"read_at,omitempty"`
+	// users is the number of distinct users who receive a role, directly or through groups.
+	Users uint32 `protobuf:"varint,4,opt,name=users,proto3" json:"users,omitempty"`
+	// licences_needed is the number of users who are new to the subscription.
+	LicencesNeeded uint32 `protobuf:"varint,5,opt,name=licences_needed,json=licencesNeeded,proto3" json:"licences_needed,omitempty"`
+	// licences_free is the number of unused licences before the change. It is set only if
+	// licences are needed.
+	LicencesFree  uint32 `protobuf:"varint,6,opt,name=licences_free,json=licencesFree,proto3" json:"licences_free,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreviewAccessResponse) Reset() {
+	*x = PreviewAccessResponse{}
+	mi := &file_pemba_portal_v1_workspaces_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreviewAccessResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreviewAccessResponse) ProtoMessage() {}
+
+func (x *PreviewAccessResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_portal_v1_workspaces_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreviewAccessResponse.ProtoReflect.Descriptor instead.
+func (*PreviewAccessResponse) Descriptor() ([]byte, []int) {
+	return file_pemba_portal_v1_workspaces_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *PreviewAccessResponse) GetEffects() []*Effect {
+	if x != nil {
+		return x.Effects
+	}
+	return nil
+}
+
+func (x *PreviewAccessResponse) GetAllowed() bool {
+	if x != nil {
+		return x.Allowed
+	}
+	return false
+}
+
+func (x *PreviewAccessResponse) GetReadAt() *v1.ZedToken {
+	if x != nil {
+		return x.ReadAt
+	}
+	return nil
+}
+
+func (x *PreviewAccessResponse) GetUsers() uint32 {
+	if x != nil {
+		return x.Users
+	}
+	return 0
+}
+
+func (x *PreviewAccessResponse) GetLicencesNeeded() uint32 {
+	if x != nil {
+		return x.LicencesNeeded
+	}
+	return 0
+}
+
+func (x *PreviewAccessResponse) GetLicencesFree() uint32 {
+	if x != nil {
+		return x.LicencesFree
+	}
+	return 0
+}
+
 type SetOwnerRequest struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	SubscriptionId string                 `protobuf:"bytes,1,opt,name=subscription_id,json=subscriptionId,proto3" json:"subscription_id,omitempty"`
@@ -1321,7 +1410,7 @@ type SetOwnerRequest struct {
 
 func (x *SetOwnerRequest) Reset() {
 	*x = SetOwnerRequest{}
-	mi := &file_pemba_portal_v1_workspaces_proto_msgTypes[19]
+	mi := &file_pemba_portal_v1_workspaces_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1333,7 +1422,7 @@ func (x *SetOwnerRequest) String() string {
 func (*SetOwnerRequest) ProtoMessage() {}
 
 func (x *SetOwnerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_workspaces_proto_msgTypes[19]
+	mi := &file_pemba_portal_v1_workspaces_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1346,7 +1435,7 @@ func (x *SetOwnerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOwnerRequest.ProtoReflect.Descriptor instead.
 func (*SetOwnerRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_workspaces_proto_rawDescGZIP(), []int{19}
+	return file_pemba_portal_v1_workspaces_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SetOwnerRequest) GetSubscriptionId() string {
@@ -1388,7 +1477,7 @@ type SetOwnerResponse struct {
 
 func (x *SetOwnerResponse) Reset() {
 	*x = SetOwnerResponse{}
-	mi := &file_pemba_portal_v1_workspaces_proto_msgTypes[20]
+	mi := &file_pemba_portal_v1_workspaces_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1400,7 +1489,7 @@ func (x *SetOwnerResponse) String() string {
 func (*SetOwnerResponse) ProtoMessage() {}
 
 func (x *SetOwnerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_workspaces_proto_msgTypes[20]
+	mi := &file_pemba_portal_v1_workspaces_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1413,7 +1502,7 @@ func (x *SetOwnerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOwnerResponse.ProtoReflect.Descriptor instead.
 func (*SetOwnerResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_workspaces_proto_rawDescGZIP(), []int{20}
+	return file_pemba_portal_v1_workspaces_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SetOwnerResponse) GetWorkspaces() uint64 {
@@ -1447,7 +1536,7 @@ type ListWorkspaceActivityRequest struct {
 
 func (x *ListWorkspaceActivityRequest) Reset() {
 	*x = ListWorkspaceActivityRequest{}
-	mi := &file_pemba_portal_v1_workspaces_proto_msgTypes[21]
+	mi := &file_pemba_portal_v1_workspaces_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1459,7 +1548,7 @@ func (x *ListWorkspaceActivityRequest) String() string {
 func (*ListWorkspaceActivityRequest) ProtoMessage() {}
 
 func (x *ListWorkspaceActivityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_workspaces_proto_msgTypes[21]
+	mi := &file_pemba_portal_v1_workspaces_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1472,7 +1561,7 @@ func (x *ListWorkspaceActivityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkspaceActivityRequest.ProtoReflect.Descriptor instead.
 func (*ListWorkspaceActivityRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_workspaces_proto_rawDescGZIP(), []int{21}
+	return file_pemba_portal_v1_workspaces_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListWorkspaceActivityRequest) GetId() string {
@@ -1499,7 +1588,7 @@ type ListWorkspaceActivityResponse struct {
 
 func (x *ListWorkspaceActivityResponse) Reset() {
 	*x = ListWorkspaceActivityResponse{}
-	mi := &file_pemba_portal_v1_workspaces_proto_msgTypes[22]
+	mi := &file_pemba_portal_v1_workspaces_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1511,7 +1600,7 @@ func (x *ListWorkspaceActivityResponse) String() string {
 func (*ListWorkspaceActivityResponse) ProtoMessage() {}
 
 func (x *ListWorkspaceActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_workspaces_proto_msgTypes[22]
+	mi := &file_pemba_portal_v1_workspaces_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1524,7 +1613,7 @@ func (x *ListWorkspaceActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkspaceActivityResponse.ProtoReflect.Descriptor instead.
 func (*ListWorkspaceActivityResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_workspaces_proto_rawDescGZIP(), []int{22}
+	return file_pemba_portal_v1_workspaces_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListWorkspaceActivityResponse) GetRecords() []*AuditRecord {
@@ -1646,7 +1735,14 @@ const file_pemba_portal_v1_workspaces_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x127\n" +
 	"\achanges\x18\x02 \x03(\v2\x1d.pemba.portal.v1.AccessChangeR\achanges\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x17\n" +
-	"\ano_mail\x18\x04 \x01(\bR\x06noMail\"\x8a\x01\n" +
+	"\ano_mail\x18\x04 \x01(\bR\x06noMail\"\xfb\x01\n" +
+	"\x15PreviewAccessResponse\x121\n" +
+	"\aeffects\x18\x01 \x03(\v2\x17.pemba.portal.v1.EffectR\aeffects\x12\x18\n" +
+	"\aallowed\x18\x02 \x01(\bR\aallowed\x121\n" +
+	"\aread_at\x18\x03 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\x12\x14\n" +
+	"\x05users\x18\x04 \x01(\rR\x05users\x12'\n" +
+	"\x0flicences_needed\x18\x05 \x01(\rR\x0elicencesNeeded\x12#\n" +
+	"\rlicences_free\x18\x06 \x01(\rR\flicencesFree\"\x8a\x01\n" +
 	"\x0fSetOwnerRequest\x12'\n" +
 	"\x0fsubscription_id\x18\x01 \x01(\tR\x0esubscriptionId\x12\x17\n" +
 	"\auser_id\x18\x02 \x01(\tR\x06userId\x12\x10\n" +
@@ -1664,7 +1760,7 @@ const file_pemba_portal_v1_workspaces_proto_rawDesc = "" +
 	"\x06paging\x18\x02 \x01(\v2\x17.pemba.portal.v1.PagingR\x06paging\"\x82\x01\n" +
 	"\x1dListWorkspaceActivityResponse\x126\n" +
 	"\arecords\x18\x01 \x03(\v2\x1c.pemba.portal.v1.AuditRecordR\arecords\x12)\n" +
-	"\x04page\x18\x02 \x01(\v2\x15.pemba.portal.v1.PageR\x04page2\xdc\r\n" +
+	"\x04page\x18\x02 \x01(\v2\x15.pemba.portal.v1.PageR\x04page2\xf2\x0e\n" +
 	"\x10WorkspaceService\x12\xa0\x01\n" +
 	"\x0eListWorkspaces\x12&.pemba.portal.v1.ListWorkspacesRequest\x1a'.pemba.portal.v1.ListWorkspacesResponse\"=\x82\xd3\xe4\x93\x027\x125/portal/v1/subscriptions/{subscription_id}/workspaces\x12\x84\x01\n" +
 	"\x10ListMyWorkspaces\x12(.pemba.portal.v1.ListMyWorkspacesRequest\x1a'.pemba.portal.v1.ListWorkspacesResponse\"\x1d\x82\xd3\xe4\x93\x02\x17\x12\x15/portal/v1/workspaces\x12\xa6\x01\n" +
@@ -1676,7 +1772,8 @@ const file_pemba_portal_v1_workspaces_proto_rawDesc = "" +
 	"\n" +
 	"ListAccess\x12\".pemba.portal.v1.ListAccessRequest\x1a#.pemba.portal.v1.ListAccessResponse\")\x82\xd3\xe4\x93\x02#\x12!/portal/v1/workspaces/{id}/access\x12\x96\x01\n" +
 	"\x10SearchCandidates\x12(.pemba.portal.v1.SearchCandidatesRequest\x1a).pemba.portal.v1.SearchCandidatesResponse\"-\x82\xd3\xe4\x93\x02'\x12%/portal/v1/workspaces/{id}/candidates\x12|\n" +
-	"\fChangeAccess\x12$.pemba.portal.v1.ChangeAccessRequest\x1a\x18.pemba.portal.v1.Written\",\x82\xd3\xe4\x93\x02&:\x01*\"!/portal/v1/workspaces/{id}/access\x12\x97\x01\n" +
+	"\fChangeAccess\x12$.pemba.portal.v1.ChangeAccessRequest\x1a\x18.pemba.portal.v1.Written\",\x82\xd3\xe4\x93\x02&:\x01*\"!/portal/v1/workspaces/{id}/access\x12\x93\x01\n" +
+	"\rPreviewAccess\x12$.pemba.portal.v1.ChangeAccessRequest\x1a&.pemba.portal.v1.PreviewAccessResponse\"4\x82\xd3\xe4\x93\x02.:\x01*\")/portal/v1/workspaces/{id}/access:preview\x12\x97\x01\n" +
 	"\bSetOwner\x12 .pemba.portal.v1.SetOwnerRequest\x1a!.pemba.portal.v1.SetOwnerResponse\"F\x82\xd3\xe4\x93\x02@:\x01*\";/portal/v1/subscriptions/{subscription_id}/workspaces:owner\x12\xa3\x01\n" +
 	"\x15ListWorkspaceActivity\x12-.pemba.portal.v1.ListWorkspaceActivityRequest\x1a..pemba.portal.v1.ListWorkspaceActivityResponse\"+\x82\xd3\xe4\x93\x02%\x12#/portal/v1/workspaces/{id}/activityBBZ@github.com/pemba-authz/pemba/server/api/pemba/portal/v1;portalv1b\x06proto3"
 
@@ -1692,7 +1789,7 @@ func file_pemba_portal_v1_workspaces_proto_rawDescGZIP() []byte {
 	return file_pemba_portal_v1_workspaces_proto_rawDescData
 }
 
-var file_pemba_portal_v1_workspaces_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_pemba_portal_v1_workspaces_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_pemba_portal_v1_workspaces_proto_goTypes = []any{
 	(*Workspace)(nil),                       // 0: pemba.portal.v1.Workspace
 	(*ListWorkspacesRequest)(nil),           // 1: pemba.portal.v1.ListWorkspacesRequest
@@ -1713,80 +1810,85 @@ var file_pemba_portal_v1_workspaces_proto_goTypes = []any{
 	(*SearchCandidatesResponse)(nil),        // 16: pemba.portal.v1.SearchCandidatesResponse
 	(*AccessChange)(nil),                    // 17: pemba.portal.v1.AccessChange
 	(*ChangeAccessRequest)(nil),             // 18: pemba.portal.v1.ChangeAccessRequest
-	(*SetOwnerRequest)(nil),                 // 19: pemba.portal.v1.SetOwnerRequest
-	(*SetOwnerResponse)(nil),                // 20: pemba.portal.v1.SetOwnerResponse
-	(*ListWorkspaceActivityRequest)(nil),    // 21: pemba.portal.v1.ListWorkspaceActivityRequest
-	(*ListWorkspaceActivityResponse)(nil),   // 22: pemba.portal.v1.ListWorkspaceActivityResponse
-	(Service)(0),                            // 23: pemba.portal.v1.Service
-	(*timestamppb.Timestamp)(nil),           // 24: google.protobuf.Timestamp
-	(*Person)(nil),                          // 25: pemba.portal.v1.Person
-	(*Member)(nil),                          // 26: pemba.portal.v1.Member
-	(*Paging)(nil),                          // 27: pemba.portal.v1.Paging
-	(*Page)(nil),                            // 28: pemba.portal.v1.Page
-	(*v1.ZedToken)(nil),                     // 29: authzed.api.v1.ZedToken
-	(*Effect)(nil),                          // 30: pemba.portal.v1.Effect
-	(*AuditRecord)(nil),                     // 31: pemba.portal.v1.AuditRecord
-	(*Written)(nil),                         // 32: pemba.portal.v1.Written
+	(*PreviewAccessResponse)(nil),           // 19: pemba.portal.v1.PreviewAccessResponse
+	(*SetOwnerRequest)(nil),                 // 20: pemba.portal.v1.SetOwnerRequest
+	(*SetOwnerResponse)(nil),                // 21: pemba.portal.v1.SetOwnerResponse
+	(*ListWorkspaceActivityRequest)(nil),    // 22: pemba.portal.v1.ListWorkspaceActivityRequest
+	(*ListWorkspaceActivityResponse)(nil),   // 23: pemba.portal.v1.ListWorkspaceActivityResponse
+	(Service)(0),                            // 24: pemba.portal.v1.Service
+	(*timestamppb.Timestamp)(nil),           // 25: google.protobuf.Timestamp
+	(*Person)(nil),                          // 26: pemba.portal.v1.Person
+	(*Member)(nil),                          // 27: pemba.portal.v1.Member
+	(*Paging)(nil),                          // 28: pemba.portal.v1.Paging
+	(*Page)(nil),                            // 29: pemba.portal.v1.Page
+	(*v1.ZedToken)(nil),                     // 30: authzed.api.v1.ZedToken
+	(*Effect)(nil),                          // 31: pemba.portal.v1.Effect
+	(*AuditRecord)(nil),                     // 32: pemba.portal.v1.AuditRecord
+	(*Written)(nil),                         // 33: pemba.portal.v1.Written
 }
 var file_pemba_portal_v1_workspaces_proto_depIdxs = []int32{
-	23, // 0: pemba.portal.v1.Workspace.service:type_name -> pemba.portal.v1.Service
-	24, // 1: pemba.portal.v1.Workspace.created_at:type_name -> google.protobuf.Timestamp
-	24, // 2: pemba.portal.v1.Workspace.changed_at:type_name -> google.protobuf.Timestamp
-	25, // 3: pemba.portal.v1.Workspace.owners:type_name -> pemba.portal.v1.Person
-	26, // 4: pemba.portal.v1.Workspace.through:type_name -> pemba.portal.v1.Member
-	27, // 5: pemba.portal.v1.ListWorkspacesRequest.paging:type_name -> pemba.portal.v1.Paging
+	24, // 0: pemba.portal.v1.Workspace.service:type_name -> pemba.portal.v1.Service
+	25, // 1: pemba.portal.v1.Workspace.created_at:type_name -> google.protobuf.Timestamp
+	25, // 2: pemba.portal.v1.Workspace.changed_at:type_name -> google.protobuf.Timestamp
+	26, // 3: pemba.portal.v1.Workspace.owners:type_name -> pemba.portal.v1.Person
+	27, // 4: pemba.portal.v1.Workspace.through:type_name -> pemba.portal.v1.Member
+	28, // 5: pemba.portal.v1.ListWorkspacesRequest.paging:type_name -> pemba.portal.v1.Paging
 	0,  // 6: pemba.portal.v1.ListWorkspacesResponse.workspaces:type_name -> pemba.portal.v1.Workspace
-	28, // 7: pemba.portal.v1.ListWorkspacesResponse.page:type_name -> pemba.portal.v1.Page
-	27, // 8: pemba.portal.v1.ListMyWorkspacesRequest.paging:type_name -> pemba.portal.v1.Paging
+	29, // 7: pemba.portal.v1.ListWorkspacesResponse.page:type_name -> pemba.portal.v1.Page
+	28, // 8: pemba.portal.v1.ListMyWorkspacesRequest.paging:type_name -> pemba.portal.v1.Paging
 	0,  // 9: pemba.portal.v1.CreateWorkspaceResponse.workspace:type_name -> pemba.portal.v1.Workspace
-	29, // 10: pemba.portal.v1.CreateWorkspaceResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	30, // 10: pemba.portal.v1.CreateWorkspaceResponse.written_at:type_name -> authzed.api.v1.ZedToken
 	0,  // 11: pemba.portal.v1.GetWorkspaceResponse.workspace:type_name -> pemba.portal.v1.Workspace
-	29, // 12: pemba.portal.v1.GetWorkspaceResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	30, // 13: pemba.portal.v1.PreviewWorkspaceResponse.effects:type_name -> pemba.portal.v1.Effect
-	29, // 14: pemba.portal.v1.PreviewWorkspaceResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	26, // 15: pemba.portal.v1.AccessEntry.member:type_name -> pemba.portal.v1.Member
-	26, // 16: pemba.portal.v1.AccessEntry.through:type_name -> pemba.portal.v1.Member
+	30, // 12: pemba.portal.v1.GetWorkspaceResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	31, // 13: pemba.portal.v1.PreviewWorkspaceResponse.effects:type_name -> pemba.portal.v1.Effect
+	30, // 14: pemba.portal.v1.PreviewWorkspaceResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	27, // 15: pemba.portal.v1.AccessEntry.member:type_name -> pemba.portal.v1.Member
+	27, // 16: pemba.portal.v1.AccessEntry.through:type_name -> pemba.portal.v1.Member
 	13, // 17: pemba.portal.v1.ListAccessResponse.entries:type_name -> pemba.portal.v1.AccessEntry
 	13, // 18: pemba.portal.v1.ListAccessResponse.inherited:type_name -> pemba.portal.v1.AccessEntry
-	29, // 19: pemba.portal.v1.ListAccessResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	26, // 20: pemba.portal.v1.SearchCandidatesResponse.members:type_name -> pemba.portal.v1.Member
-	26, // 21: pemba.portal.v1.SearchCandidatesResponse.outside:type_name -> pemba.portal.v1.Member
-	29, // 22: pemba.portal.v1.SearchCandidatesResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	26, // 23: pemba.portal.v1.AccessChange.member:type_name -> pemba.portal.v1.Member
+	30, // 19: pemba.portal.v1.ListAccessResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	27, // 20: pemba.portal.v1.SearchCandidatesResponse.members:type_name -> pemba.portal.v1.Member
+	27, // 21: pemba.portal.v1.SearchCandidatesResponse.outside:type_name -> pemba.portal.v1.Member
+	30, // 22: pemba.portal.v1.SearchCandidatesResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	27, // 23: pemba.portal.v1.AccessChange.member:type_name -> pemba.portal.v1.Member
 	17, // 24: pemba.portal.v1.ChangeAccessRequest.changes:type_name -> pemba.portal.v1.AccessChange
-	29, // 25: pemba.portal.v1.SetOwnerResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	27, // 26: pemba.portal.v1.ListWorkspaceActivityRequest.paging:type_name -> pemba.portal.v1.Paging
-	31, // 27: pemba.portal.v1.ListWorkspaceActivityResponse.records:type_name -> pemba.portal.v1.AuditRecord
-	28, // 28: pemba.portal.v1.ListWorkspaceActivityResponse.page:type_name -> pemba.portal.v1.Page
-	1,  // 29: pemba.portal.v1.WorkspaceService.ListWorkspaces:input_type -> pemba.portal.v1.ListWorkspacesRequest
-	3,  // 30: pemba.portal.v1.WorkspaceService.ListMyWorkspaces:input_type -> pemba.portal.v1.ListMyWorkspacesRequest
-	4,  // 31: pemba.portal.v1.WorkspaceService.CreateWorkspace:input_type -> pemba.portal.v1.CreateWorkspaceRequest
-	6,  // 32: pemba.portal.v1.WorkspaceService.GetWorkspace:input_type -> pemba.portal.v1.GetWorkspaceRequest
-	8,  // 33: pemba.portal.v1.WorkspaceService.UpdateWorkspace:input_type -> pemba.portal.v1.UpdateWorkspaceRequest
-	9,  // 34: pemba.portal.v1.WorkspaceService.DeleteWorkspace:input_type -> pemba.portal.v1.DeleteWorkspaceRequest
-	10, // 35: pemba.portal.v1.WorkspaceService.PreviewWorkspaceDeletion:input_type -> pemba.portal.v1.PreviewWorkspaceDeletionRequest
-	12, // 36: pemba.portal.v1.WorkspaceService.ListAccess:input_type -> pemba.portal.v1.ListAccessRequest
-	15, // 37: pemba.portal.v1.WorkspaceService.SearchCandidates:input_type -> pemba.portal.v1.SearchCandidatesRequest
-	18, // 38: pemba.portal.v1.WorkspaceService.ChangeAccess:input_type -> pemba.portal.v1.ChangeAccessRequest
-	19, // 39: pemba.portal.v1.WorkspaceService.SetOwner:input_type -> pemba.portal.v1.SetOwnerRequest
-	21, // 40: pemba.portal.v1.WorkspaceService.ListWorkspaceActivity:input_type -> pemba.portal.v1.ListWorkspaceActivityRequest
-	2,  // 41: pemba.portal.v1.WorkspaceService.ListWorkspaces:output_type -> pemba.portal.v1.ListWorkspacesResponse
-	2,  // 42: pemba.portal.v1.WorkspaceService.ListMyWorkspaces:output_type -> pemba.portal.v1.ListWorkspacesResponse
-	5,  // 43: pemba.portal.v1.WorkspaceService.CreateWorkspace:output_type -> pemba.portal.v1.CreateWorkspaceResponse
-	7,  // 44: pemba.portal.v1.WorkspaceService.GetWorkspace:output_type -> pemba.portal.v1.GetWorkspaceResponse
-	32, // 45: pemba.portal.v1.WorkspaceService.UpdateWorkspace:output_type -> pemba.portal.v1.Written
-	32, // 46: pemba.portal.v1.WorkspaceService.DeleteWorkspace:output_type -> pemba.portal.v1.Written
-	11, // 47: pemba.portal.v1.WorkspaceService.PreviewWorkspaceDeletion:output_type -> pemba.portal.v1.PreviewWorkspaceResponse
-	14, // 48: pemba.portal.v1.WorkspaceService.ListAccess:output_type -> pemba.portal.v1.ListAccessResponse
-	16, // 49: pemba.portal.v1.WorkspaceService.SearchCandidates:output_type -> pemba.portal.v1.SearchCandidatesResponse
-	32, // 50: pemba.portal.v1.WorkspaceService.ChangeAccess:output_type -> pemba.portal.v1.Written
-	20, // 51: pemba.portal.v1.WorkspaceService.SetOwner:output_type -> pemba.portal.v1.SetOwnerResponse
-	22, // 52: pemba.portal.v1.WorkspaceService.ListWorkspaceActivity:output_type -> pemba.portal.v1.ListWorkspaceActivityResponse
-	41, // [41:53] is the sub-list for method output_type
-	29, // [29:41] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	31, // 25: pemba.portal.v1.PreviewAccessResponse.effects:type_name -> pemba.portal.v1.Effect
+	30, // 26: pemba.portal.v1.PreviewAccessResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	30, // 27: pemba.portal.v1.SetOwnerResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	28, // 28: pemba.portal.v1.ListWorkspaceActivityRequest.paging:type_name -> pemba.portal.v1.Paging
+	32, // 29: pemba.portal.v1.ListWorkspaceActivityResponse.records:type_name -> pemba.portal.v1.AuditRecord
+	29, // 30: pemba.portal.v1.ListWorkspaceActivityResponse.page:type_name -> pemba.portal.v1.Page
+	1,  // 31: pemba.portal.v1.WorkspaceService.ListWorkspaces:input_type -> pemba.portal.v1.ListWorkspacesRequest
+	3,  // 32: pemba.portal.v1.WorkspaceService.ListMyWorkspaces:input_type -> pemba.portal.v1.ListMyWorkspacesRequest
+	4,  // 33: pemba.portal.v1.WorkspaceService.CreateWorkspace:input_type -> pemba.portal.v1.CreateWorkspaceRequest
+	6,  // 34: pemba.portal.v1.WorkspaceService.GetWorkspace:input_type -> pemba.portal.v1.GetWorkspaceRequest
+	8,  // 35: pemba.portal.v1.WorkspaceService.UpdateWorkspace:input_type -> pemba.portal.v1.UpdateWorkspaceRequest
+	9,  // 36: pemba.portal.v1.WorkspaceService.DeleteWorkspace:input_type -> pemba.portal.v1.DeleteWorkspaceRequest
+	10, // 37: pemba.portal.v1.WorkspaceService.PreviewWorkspaceDeletion:input_type -> pemba.portal.v1.PreviewWorkspaceDeletionRequest
+	12, // 38: pemba.portal.v1.WorkspaceService.ListAccess:input_type -> pemba.portal.v1.ListAccessRequest
+	15, // 39: pemba.portal.v1.WorkspaceService.SearchCandidates:input_type -> pemba.portal.v1.SearchCandidatesRequest
+	18, // 40: pemba.portal.v1.WorkspaceService.ChangeAccess:input_type -> pemba.portal.v1.ChangeAccessRequest
+	18, // 41: pemba.portal.v1.WorkspaceService.PreviewAccess:input_type -> pemba.portal.v1.ChangeAccessRequest
+	20, // 42: pemba.portal.v1.WorkspaceService.SetOwner:input_type -> pemba.portal.v1.SetOwnerRequest
+	22, // 43: pemba.portal.v1.WorkspaceService.ListWorkspaceActivity:input_type -> pemba.portal.v1.ListWorkspaceActivityRequest
+	2,  // 44: pemba.portal.v1.WorkspaceService.ListWorkspaces:output_type -> pemba.portal.v1.ListWorkspacesResponse
+	2,  // 45: pemba.portal.v1.WorkspaceService.ListMyWorkspaces:output_type -> pemba.portal.v1.ListWorkspacesResponse
+	5,  // 46: pemba.portal.v1.WorkspaceService.CreateWorkspace:output_type -> pemba.portal.v1.CreateWorkspaceResponse
+	7,  // 47: pemba.portal.v1.WorkspaceService.GetWorkspace:output_type -> pemba.portal.v1.GetWorkspaceResponse
+	33, // 48: pemba.portal.v1.WorkspaceService.UpdateWorkspace:output_type -> pemba.portal.v1.Written
+	33, // 49: pemba.portal.v1.WorkspaceService.DeleteWorkspace:output_type -> pemba.portal.v1.Written
+	11, // 50: pemba.portal.v1.WorkspaceService.PreviewWorkspaceDeletion:output_type -> pemba.portal.v1.PreviewWorkspaceResponse
+	14, // 51: pemba.portal.v1.WorkspaceService.ListAccess:output_type -> pemba.portal.v1.ListAccessResponse
+	16, // 52: pemba.portal.v1.WorkspaceService.SearchCandidates:output_type -> pemba.portal.v1.SearchCandidatesResponse
+	33, // 53: pemba.portal.v1.WorkspaceService.ChangeAccess:output_type -> pemba.portal.v1.Written
+	19, // 54: pemba.portal.v1.WorkspaceService.PreviewAccess:output_type -> pemba.portal.v1.PreviewAccessResponse
+	21, // 55: pemba.portal.v1.WorkspaceService.SetOwner:output_type -> pemba.portal.v1.SetOwnerResponse
+	23, // 56: pemba.portal.v1.WorkspaceService.ListWorkspaceActivity:output_type -> pemba.portal.v1.ListWorkspaceActivityResponse
+	44, // [44:57] is the sub-list for method output_type
+	31, // [31:44] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_pemba_portal_v1_workspaces_proto_init() }
@@ -1803,7 +1905,7 @@ func file_pemba_portal_v1_workspaces_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_portal_v1_workspaces_proto_rawDesc), len(file_pemba_portal_v1_workspaces_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -31,6 +31,7 @@ const (
 	WorkspaceService_ListAccess_FullMethodName               = "/pemba.portal.v1.WorkspaceService/ListAccess"
 	WorkspaceService_SearchCandidates_FullMethodName         = "/pemba.portal.v1.WorkspaceService/SearchCandidates"
 	WorkspaceService_ChangeAccess_FullMethodName             = "/pemba.portal.v1.WorkspaceService/ChangeAccess"
+	WorkspaceService_PreviewAccess_FullMethodName            = "/pemba.portal.v1.WorkspaceService/PreviewAccess"
 	WorkspaceService_SetOwner_FullMethodName                 = "/pemba.portal.v1.WorkspaceService/SetOwner"
 	WorkspaceService_ListWorkspaceActivity_FullMethodName    = "/pemba.portal.v1.WorkspaceService/ListWorkspaceActivity"
 )
@@ -64,6 +65,9 @@ type WorkspaceServiceClient interface {
 	// ChangeAccess gives, changes and removes roles in one transaction. It needs share to
 	// give a role, change_user_role to change one, and remove_user to remove one.
 	ChangeAccess(ctx context.Context, in *ChangeAccessRequest, opts ...grpc.CallOption) (*Written, error)
+	// PreviewAccess returns the effects that ChangeAccess would have, including the members
+	// and licences that groups bring. It needs the same permissions, and changes nothing.
+	PreviewAccess(ctx context.Context, in *ChangeAccessRequest, opts ...grpc.CallOption) (*PreviewAccessResponse, error)
 	// SetOwner makes a user the owner of many workspaces of a subscription at once. It
 	// needs manage_settings on the subscription. Callers cannot name themselves, with one
 	// exception: owners of the subscription can take all its workspaces that have no active
@@ -182,6 +186,16 @@ func (c *workspaceServiceClient) ChangeAccess(ctx context.Context, in *ChangeAcc
 	return out, nil
 }
 
+func (c *workspaceServiceClient) PreviewAccess(ctx context.Context, in *ChangeAccessRequest, opts ...grpc.CallOption) (*PreviewAccessResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PreviewAccessResponse)
+	err := c.cc.Invoke(ctx, WorkspaceService_PreviewAccess_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *workspaceServiceClient) SetOwner(ctx context.Context, in *SetOwnerRequest, opts ...grpc.CallOption) (*SetOwnerResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SetOwnerResponse)
@@ -231,6 +245,9 @@ type WorkspaceServiceServer interface {
 	// ChangeAccess gives, changes and removes roles in one transaction. It needs share to
 	// give a role, change_user_role to change one, and remove_user to remove one.
 	ChangeAccess(context.Context, *ChangeAccessRequest) (*Written, error)
+	// PreviewAccess returns the effects that ChangeAccess would have, including the members
+	// and licences that groups bring. It needs the same permissions, and changes nothing.
+	PreviewAccess(context.Context, *ChangeAccessRequest) (*PreviewAccessResponse, error)
 	// SetOwner makes a user the owner of many workspaces of a subscription at once. It
 	// needs manage_settings on the subscription. Callers cannot name themselves, with one
 	// exception: owners of the subscription can take all its workspaces that have no active
@@ -278,6 +295,9 @@ func (UnimplementedWorkspaceServiceServer) SearchCandidates(context.Context, *Se
 }
 func (UnimplementedWorkspaceServiceServer) ChangeAccess(context.Context, *ChangeAccessRequest) (*Written, error) {
 	return nil, status.Error(codes.Unimplemented, "method ChangeAccess not implemented")
+}
+func (UnimplementedWorkspaceServiceServer) PreviewAccess(context.Context, *ChangeAccessRequest) (*PreviewAccessResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method PreviewAccess not implemented")
 }
 func (UnimplementedWorkspaceServiceServer) SetOwner(context.Context, *SetOwnerRequest) (*SetOwnerResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SetOwner not implemented")
@@ -486,6 +506,24 @@ func _WorkspaceService_ChangeAccess_Handler(srv interface{}, ctx context.Context
 	return interceptor(ctx, in, info, handler)
 }
 
+func _WorkspaceService_PreviewAccess_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ChangeAccessRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(WorkspaceServiceServer).PreviewAccess(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: WorkspaceService_PreviewAccess_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(WorkspaceServiceServer).PreviewAccess(ctx, req.(*ChangeAccessRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _WorkspaceService_SetOwner_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(SetOwnerRequest)
 	if err := dec(in); err != nil {
@@ -568,6 +606,10 @@ var WorkspaceService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ChangeAccess",
 			Handler:    _WorkspaceService_ChangeAccess_Handler,
+		},
+		{
+			MethodName: "PreviewAccess",
+			Handler:    _WorkspaceService_PreviewAccess_Handler,
 		},
 		{
 			MethodName: "SetOwner",

@@ -1,0 +1,77 @@
+// Package moment parses the ways in which users name a point in history.
+package moment
+
+import (
+	"errors"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// TimeForms lists the accepted forms of a time, for error messages.
+const TimeForms = "a time with its zone (2026-03-01T14:30:00Z), a date (2026-03-01) or a duration before now (20m, 30d)"
+
+// Moment is a point in history. Exactly one field is set.
+type Moment struct {
+	Revision uint64
+	Token    string
+	Time     time.Time
+	Ago      time.Duration
+}
+
+// Parse parses a revision number, a ZedToken, an RFC 3339 timestamp, a date (00:00 UTC) or a
+// duration before now. Only a server can validate a token.
+func Parse(text string) (Moment, error) {
+	text = strings.TrimSpace(text)
+	if n, err := strconv.ParseUint(text, 10, 64); err == nil {
+		if n == 0 {
+			return Moment{}, errors.New("the first revision is 1")
+		}
+		return Moment{Revision: n}, nil
+	}
+	if ago, ok := duration(text); ok {
+		return Moment{Ago: ago}, nil
+	}
+	stamp := strings.Replace(strings.ToUpper(text), " ", "T", 1)
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", time.DateOnly} {
+		if at, err := time.Parse(layout, stamp); err == nil && at.After(time.Time{}) {
+			return Moment{Time: at}, nil
+		}
+	}
+	// The tokens of Pemba and SpiceDB are base64 of a small first byte, hence the capital.
+	if len(text) >= 12 && text[0] >= 'A' && text[0] <= 'Z' && !strings.ContainsAny(text, " :,") {
+		return Moment{Token: text}, nil
+	}
+	return Moment{}, errors.New("expected a revision number (4711), a ZedToken, " + TimeForms)
+}
+
+// duration parses a positive duration, which may start with a number of days.
+func duration(text string) (time.Duration, bool) {
+	var days time.Duration
+	if count, rest, ok := strings.Cut(text, "d"); ok {
+		n, err := strconv.ParseUint(count, 10, 16)
+		if err != nil {
+			return 0, false
+		}
+		if days, text = time.Duration(n)*24*time.Hour, rest; rest == "" {
+			return days, days > 0
+		}
+	}
+	d, err := time.ParseDuration(text)
+	if err != nil || strings.ContainsAny(text, "+-") || d > math.MaxInt64-days {
+		return 0, false
+	}
+	return days + d, days+d > 0
+}
+
+// At returns the time of the moment; ok is false if it names a revision instead.
+func (m Moment) At(now time.Time) (at time.Time, ok bool) {
+	if m.Ago > 0 {
+		return now.Add(-m.Ago), true
+	}
+	return m.Time, !m.Time.IsZero()
+}
+
+// Format prints a time with the precision of revisions, in a form that Parse accepts.
+func Format(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
