@@ -47,6 +47,7 @@ var layers = map[string]room{
 	},
 	"cmd/pemba/internal/datacmd": {
 		ours: []string{
+			"internal/moment",
 			"cmd/pemba/fgafile", "cmd/pemba/internal/cli", "cmd/pemba/migrate", "cmd/pemba/migrate/openfga", "engine", "internal/importgate",
 			"internal/pagesize", "internal/plural", "schema", "schema/syntax", "server", "server/api/pemba/console/v1", "server/api/pemba/v1",
 			"server/backup", "server/lsp", "server/openfga", "server/openfga/model", "server/replica", "server/store", "server/suite",
@@ -66,6 +67,7 @@ var layers = map[string]room{
 	},
 	"cmd/pemba/internal/opscmd": {
 		ours: []string{
+			"internal/moment",
 			"cmd/pemba/internal/cli", "cmd/pemba/internal/datacmd", "cmd/pemba/migrate", "engine", "internal/archive", "internal/certwatch",
 			"internal/durable", "internal/importgate", "internal/objects", "internal/plural", "server", "server/api/pemba/console/v1",
 			"server/api/pemba/v1", "server/backup", "server/openfga", "server/portal", "server/replica", "server/store", "server/textfile",
@@ -77,6 +79,7 @@ var layers = map[string]room{
 	},
 	"cmd/pemba/internal/portalcmd": {
 		ours: []string{
+			"internal/moment",
 			"cmd/pemba/internal/cli", "internal/plural", "internal/xmlfile", "schema/syntax", "server/api/pemba/portal/v1", "server/portal",
 			"server/textfile",
 		},
@@ -230,7 +233,7 @@ var layers = map[string]room{
 	"server/openfga/model": {ours: []string{"engine", "schema", "schema/syntax"}, others: []string{"github.com/openfga/api/proto", "google.golang.org/protobuf"}},
 	// It says what is written in the store's words.
 	"server/portal": {
-		ours:   []string{"internal/plural", "internal/xmlfile", "server/api/pemba/portal/v1", "server/portal/factor", "server/portal/outside", "server/portal/session", "server/replica", "server/store", "server/table", "server/typed", "engine", "engine/caveat", "schema"},
+		ours:   []string{"internal/moment", "internal/plural", "internal/xmlfile", "server/api/pemba/portal/v1", "server/portal/factor", "server/portal/outside", "server/portal/session", "server/replica", "server/store", "server/table", "server/typed", "engine", "engine/caveat", "schema"},
 		others: []string{"github.com/alexedwards/argon2id", "github.com/authzed/authzed-go", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},
 	"server/portal/mail":    {others: []string{"github.com/wneessen/go-mail", "golang.org/x/net/idna", "golang.org/x/oauth2"}},
@@ -303,7 +306,7 @@ var layers = map[string]room{
 		others: []string{"github.com/dgraph-io/badger/v4", "google.golang.org/protobuf"},
 	},
 	"server/store": {
-		ours:   []string{"internal/importgate", "server/store/internal/badgerguard", "server/store/internal/fileio", "engine", "engine/caveat", "schema", "schema/syntax"},
+		ours:   []string{"internal/moment", "internal/importgate", "server/store/internal/badgerguard", "server/store/internal/fileio", "engine", "engine/caveat", "schema", "schema/syntax"},
 		others: []string{"github.com/dgraph-io/badger/v4", "github.com/dgraph-io/ristretto/v2", "github.com/maypok86/otter/v2", "google.golang.org/protobuf"},
 	},
 	// Records of chains follow each other as the store says.
@@ -311,7 +314,7 @@ var layers = map[string]room{
 		ours:   []string{"internal/plural", "internal/durable", "server/store", "engine", "engine/caveat", "schema"},
 		others: []string{"filippo.io/age", "github.com/klauspost/compress/zstd", "github.com/prometheus/client_golang"},
 	},
-	"internal/archive": {ours: []string{"internal/objects", "server/backup", "server/replica", "server/store"}},
+	"internal/archive": {ours: []string{"internal/moment", "internal/objects", "server/backup", "server/replica", "server/store"}},
 	"internal/durable": {},
 	"internal/objects": {ours: []string{"internal/durable"}, others: []string{"github.com/minio/minio-go/v7"}},
 	"server/suite": {

@@ -3,11 +3,12 @@ package archive
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/moment"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -19,14 +20,12 @@ type Target struct {
 
 // ParseTarget parses a revision, a time with a zone, or a duration before now.
 func ParseTarget(text string, now time.Time) (Target, error) {
-	text = strings.TrimSpace(text)
-	if n, err := strconv.ParseUint(text, 10, 63); err == nil && n > 0 {
-		return Target{Revision: store.Revision(n)}, nil
+	m, err := moment.Parse(text)
+	if err == nil && m.Revision > 0 && m.Revision <= math.MaxInt64 {
+		return Target{Revision: store.Revision(m.Revision)}, nil
 	}
-	if ago, err := time.ParseDuration(text); err == nil && ago > 0 {
-		return Target{Time: now.Add(-ago)}, nil
-	}
-	if at, err := time.Parse(time.RFC3339, strings.Replace(strings.ToUpper(text), " ", "T", 1)); err == nil && !at.IsZero() {
+	// A date alone is too coarse: a restore discards everything after it.
+	if at, ok := m.At(now); ok && (m.Ago > 0 || strings.Contains(text, ":")) {
 		return Target{Time: at}, nil
 	}
 	return Target{}, errors.New("expected a revision number (4711), a time with its zone (2026-03-01T14:30:00Z) or a duration before now (20m)")

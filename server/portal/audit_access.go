@@ -61,12 +61,12 @@ func (v *view) overseen(ctx context.Context, text, permission string) (engine.Ob
 		}
 		at = engine.Object{Type: "model", ID: model}
 	}
-	return on, v.need(ctx, at, overseeing[at.Type])
+	return on, v.needNow(ctx, at, overseeing[at.Type])
 }
 
 // ListAccessTo returns the users who have a permission, and why.
 func (s *auditService) ListAccessTo(ctx context.Context, r *portalv1.ListAccessToRequest) (*portalv1.ListAccessToResponse, error) {
-	v, err := s.read(ctx)
+	v, err := s.readPast(ctx, r.At)
 	if err != nil {
 		return nil, err
 	}
@@ -107,6 +107,9 @@ func (s *auditService) ListAccessTo(ctx context.Context, r *portalv1.ListAccessT
 		holder.How = how(on, id, steps)
 		if r.Why {
 			holder.Why = steps
+			if err := v.addAuthors(steps); err != nil {
+				return nil, err
+			}
 		}
 		resp.Holders = append(resp.Holders, holder)
 	}
@@ -195,12 +198,12 @@ const maxRemedies = 5
 // Explain reports whether a user has a permission, and why or why not. Everybody may ask
 // about themselves.
 func (s *auditService) Explain(ctx context.Context, r *portalv1.ExplainRequest) (*portalv1.ExplainResponse, error) {
-	v, err := s.read(ctx)
+	v, err := s.readPast(ctx, r.At)
 	if err != nil {
 		return nil, err
 	}
 	defer v.close()
-	if err := v.need(ctx, v.company(), "sign_in"); err != nil {
+	if err := v.needNow(ctx, v.company(), "sign_in"); err != nil {
 		return nil, err
 	}
 	on, err := v.overseen(ctx, r.Resource, r.Permission)
@@ -219,11 +222,18 @@ func (s *auditService) Explain(ctx context.Context, r *portalv1.ExplainRequest) 
 	}
 	resp.Holds = len(resp.Why) > 0
 	who := v.person(r.UserId)
+	has, lacks := "has", "does not have"
+	if v.present != nil {
+		has, lacks = "had", "did not have"
+	}
 	if resp.Holds {
-		resp.Sentence = fmt.Sprintf("%s has the permission %s on %s: %s.", who, r.Permission, v.called(on), reason(resp.Why))
+		resp.Sentence = fmt.Sprintf("%s %s the permission %s on %s: %s.", who, has, r.Permission, v.called(on), reason(resp.Why))
+		return resp, v.addAuthors(resp.Why)
+	}
+	resp.Sentence = fmt.Sprintf("%s %s the permission %s on %s.", who, lacks, r.Permission, v.called(on))
+	if v.present != nil {
 		return resp, nil
 	}
-	resp.Sentence = fmt.Sprintf("%s does not have the permission %s on %s.", who, r.Permission, v.called(on))
 	return resp, v.remedies(ctx, resp, on, r.Permission, r.UserId)
 }
 

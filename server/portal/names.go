@@ -192,7 +192,7 @@ func (v *view) exists(field, what, id, key string) error {
 	}
 	_, ok, err := v.snap.Document(key)
 	deleted := false
-	if ok && what == "user" {
+	if ok && what == "user" && v.present == nil {
 		deleted, err = v.deleted(id)
 	}
 	if err == nil && (!ok || deleted) {

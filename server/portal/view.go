@@ -25,6 +25,8 @@ type view struct {
 	engine engine.Engine
 	caller *Caller
 
+	present *view // the current state, if this one is from readPast
+
 	// turned has the users that a dry run activates or deactivates.
 	turned map[string]bool
 
@@ -62,6 +64,8 @@ func (p *Portal) newest(ctx context.Context) (*view, error) {
 	return v, err
 }
 
+const notInstalled = "the portal is starting: its schema is not written yet"
+
 // readAt returns the state at a revision that is as fresh as asked for.
 func (p *Portal) readAt(ctx context.Context, c replica.Consistency) (*view, error) {
 	snap, err := p.replica.Snapshot(ctx, c)
@@ -70,7 +74,7 @@ func (p *Portal) readAt(ctx context.Context, c replica.Consistency) (*view, erro
 	}
 	s, err := snap.Schema()
 	if errors.Is(err, store.ErrNoSchema) || err == nil && s.Type("company") == nil {
-		err = &replica.UnavailableError{Msg: "the portal is starting: its schema is not written yet", RetryAfter: installRetry}
+		err = &replica.UnavailableError{Msg: notInstalled, RetryAfter: installRetry}
 	}
 	if err != nil {
 		snap.Close()
@@ -79,7 +83,12 @@ func (p *Portal) readAt(ctx context.Context, c replica.Consistency) (*view, erro
 	return &view{portal: p, snap: snap, caller: CallerOf(ctx), engine: engine.Engine{Schema: s, Reader: snap, Now: p.now()}}, nil
 }
 
-func (v *view) close() { v.snap.Close() }
+func (v *view) close() {
+	v.snap.Close()
+	if v.present != nil {
+		v.present.close()
+	}
+}
 
 // token names the revision for clients.
 func (v *view) token() *v1.ZedToken { return &v1.ZedToken{Token: v.snap.Token()} }
@@ -262,6 +271,11 @@ func (v *view) single(on engine.Object, relation, subjectType string) (string, e
 // document reads the document of a key into value; its version is 0 when there is
 // none.
 func (v *view) document(key string, value any) (store.Revision, error) {
+	if v.present != nil { // current names take precedence, so that an erased user stays erased
+		if version, err := v.present.document(key, value); version > 0 || err != nil {
+			return version, err
+		}
+	}
 	doc, ok, err := v.snap.Document(key)
 	if err != nil || !ok {
 		return 0, err

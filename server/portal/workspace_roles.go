@@ -25,55 +25,23 @@ const (
 
 // ChangeAccess gives, changes and removes roles in one transaction.
 func (s *workspaceService) ChangeAccess(ctx context.Context, r *portalv1.ChangeAccessRequest) (*portalv1.Written, error) {
-	if n := len(r.Changes); n == 0 || n > maxChanges {
-		return nil, invalid("changes", "the list has %d entries; 1 to %d are allowed", n, maxChanges)
-	}
-	message, err := prose("message", r.Message, 0, maxMessage)
+	message, err := checkAccessRequest(r)
 	if err != nil {
 		return nil, err
 	}
 	tell := &notice{message: message}
 	written, err := s.answer(ctx, tell, func(v *view, a *action) error {
-		a.name, a.permission = "workspace.access", "read"
-		on, d, _, err := v.findWorkspace(r.Id)
+		c, err := v.newAccessPlan(ctx, a, r.Id)
 		if err != nil {
 			return err
 		}
-		a.on, a.called = on, d.Name
-		if err := v.need(ctx, on, "read"); err != nil {
+		if err := c.addAll(ctx, r.Changes); err != nil {
 			return err
-		}
-		if a.service, err = v.serviceOf(d.Subscription); err != nil {
-			return err
-		}
-		present, err := v.holdings(on)
-		if err != nil {
-			return err
-		}
-		c := &accessPlan{
-			view: v, action: a, on: on, sub: subscription(d.Subscription), roles: map[engine.Subject]string{}, seen: map[engine.Subject]bool{},
-			needs: map[string]bool{}, given: map[engine.Subject]string{},
-		}
-		for _, h := range present {
-			c.roles[h.who] = h.role
-			if h.role != roleOwner {
-				continue
-			}
-			if in, err := v.belongsTo(d.Subscription, h.who); err != nil {
-				return err
-			} else if in {
-				c.owners++
-			}
-		}
-		for i, change := range r.Changes {
-			if err := c.add(ctx, fmt.Sprintf("changes[%d]", i), change); err != nil {
-				return err
-			}
 		}
 		if err := c.finish(ctx, message); err != nil {
 			return err
 		}
-		tell.shares(v, d.Subscription, on, d.Name, c.given)
+		tell.shares(v, c.sub.ID, c.on, a.called, c.given)
 		return nil
 	})
 	if err != nil || r.NoMail {
@@ -81,6 +49,14 @@ func (s *workspaceService) ChangeAccess(ctx context.Context, r *portalv1.ChangeA
 	}
 	written.Link = s.tell(after(ctx, written.Written), tell)
 	return written.Written, nil
+}
+
+// checkAccessRequest checks the bounds of a request, and returns its cleaned message.
+func checkAccessRequest(r *portalv1.ChangeAccessRequest) (string, error) {
+	if n := len(r.Changes); n == 0 || n > maxChanges {
+		return "", invalid("changes", "the list has %d entries; 1 to %d are allowed", n, maxChanges)
+	}
+	return prose("message", r.Message, 0, maxMessage)
 }
 
 // accessPlan collects the changes of one request.
@@ -96,6 +72,51 @@ type accessPlan struct {
 	owners        int // that there are after the changes so far
 	words         []string
 	before, after []string
+}
+
+// newAccessPlan starts a plan from the current roles on a workspace.
+func (v *view) newAccessPlan(ctx context.Context, a *action, id string) (*accessPlan, error) {
+	a.name, a.permission = "workspace.access", "read"
+	on, d, _, err := v.findWorkspace(id)
+	if err != nil {
+		return nil, err
+	}
+	a.on, a.called = on, d.Name
+	if err := v.need(ctx, on, "read"); err != nil {
+		return nil, err
+	}
+	if a.service, err = v.serviceOf(d.Subscription); err != nil {
+		return nil, err
+	}
+	present, err := v.holdings(on)
+	if err != nil {
+		return nil, err
+	}
+	c := &accessPlan{
+		view: v, action: a, on: on, sub: subscription(d.Subscription), roles: map[engine.Subject]string{}, seen: map[engine.Subject]bool{},
+		needs: map[string]bool{}, given: map[engine.Subject]string{},
+	}
+	for _, h := range present {
+		c.roles[h.who] = h.role
+		if h.role != roleOwner {
+			continue
+		}
+		if in, err := v.belongsTo(d.Subscription, h.who); err != nil {
+			return nil, err
+		} else if in {
+			c.owners++
+		}
+	}
+	return c, nil
+}
+
+func (c *accessPlan) addAll(ctx context.Context, changes []*portalv1.AccessChange) error {
+	for i, change := range changes {
+		if err := c.add(ctx, fmt.Sprintf("changes[%d]", i), change); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // add plans one change.

@@ -167,6 +167,7 @@ func (r *Replica) Token(rev store.Revision) string { return r.history.Load().tok
 // ParseToken returns the revision of a token. If the token has none in this
 // cluster's history, a *TokenError says why.
 func (r *Replica) ParseToken(token string) (store.Revision, error) {
+	token, _ = cutTime(token)
 	ours := r.history.Load()
 	rev, err := ours.parse(token)
 	if err != nil && ours.precedes(token) {

@@ -42,12 +42,32 @@ func (s *Backend) NewReadView(ctx context.Context, consistency *v1.Consistency, 
 	if err != nil {
 		return nil, err
 	}
-	a, err := s.ViewOfSnapshot(snap, s.Now(), values)
+	now, err := s.expiryTime(snap, consistency)
+	if err != nil {
+		snap.Close()
+		return nil, err
+	}
+	a, err := s.ViewOfSnapshot(snap, now, values)
 	if err == nil && s.suspended(ctx, a.Engine.Schema) {
 		a.Close()
 		return nil, errSuspended
 	}
 	return a, err
+}
+
+// expiryTime returns the time at which a read evaluates expirations: now, unless it asks
+// for the exact state at an earlier time.
+func (s *Backend) expiryTime(snap *replica.Snapshot, consistency *v1.Consistency) (time.Time, error) {
+	now := s.Now()
+	at, ok := replica.TokenTime(consistency.GetAtExactSnapshot().GetToken())
+	if !ok || at.After(now) {
+		return now, nil
+	}
+	written, err := snap.Time()
+	if at.Before(written) { // no server issues such a token
+		return now, &replica.TokenError{Fault: replica.TokenGarbage}
+	}
+	return at, err
 }
 
 // ResumeReadView is NewReadView for a request that can have a cursor. With a

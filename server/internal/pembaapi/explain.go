@@ -1,6 +1,7 @@
 package pembaapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -10,6 +11,7 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/store"
 )
 
 // explainService is pemba.v1.ExplainService.
@@ -49,7 +51,28 @@ func (e *explainService) Explain(ctx context.Context, r *pembav1.ExplainRequest)
 		return nil, err
 	}
 	resp.CheckedAt = a.Token()
-	return resp, nil
+	return resp, AddAuthors(ctx, a.Snap.Snapshot, resp.Steps)
+}
+
+// AddAuthors records in each step who wrote its relationship, and when.
+func AddAuthors(ctx context.Context, snap *store.Snapshot, steps []*pembav1.ExplainStep) error {
+	for _, s := range steps {
+		r := s.Relationship
+		if r == nil || !s.Stored {
+			continue
+		}
+		h, ok, err := snap.LastWrite(engine.Relationship{
+			Resource: engine.Object{Type: r.Resource.ObjectType, ID: r.Resource.ObjectId}, Relation: r.Relation,
+			Subject: engine.Subject{Object: engine.Object{Type: r.Subject.Object.ObjectType, ID: r.Subject.Object.ObjectId}, Relation: r.Subject.OptionalRelation},
+		})
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+		if ok {
+			s.Written = &pembav1.Authorship{Revision: uint64(h.Revision), Time: wire.FromTime(h.Time), Actor: h.Actor}
+		}
+	}
+	return nil
 }
 
 // Explained runs a check, and returns its steps and at most a number of remedies.

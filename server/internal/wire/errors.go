@@ -295,6 +295,7 @@ var rules = []rule{
 
 	// Revisions, nodes and clusters that cannot answer, or not now.
 	as(func(e *store.ExpiredRevisionError) Verdict { return Verdict{Code: codes.OutOfRange} }),
+	as(func(e *store.TimeRangeError) Verdict { return Verdict{Code: codes.OutOfRange} }),
 	as(func(e *store.FutureRevisionError) Verdict {
 		return Verdict{Code: codes.Unavailable, retry: new(time.Second)}
 	}),

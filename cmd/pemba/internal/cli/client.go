@@ -85,6 +85,9 @@ func (a *App) WithClientAt(ctx context.Context, at string, f func(cl *Client, at
 		if err != nil {
 			return err
 		}
+		if err := a.noteTime(ctx, cl, token); err != nil {
+			return err
+		}
 		return f(cl, token)
 	})
 }

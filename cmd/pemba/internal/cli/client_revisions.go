@@ -10,6 +10,7 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/moment"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/replica"
 )
 
 // RevisionForms lists what Resolve accepts, for help texts.
@@ -26,8 +27,8 @@ func (c *Client) Resolve(ctx context.Context, flag, text string) (*pembav1.Resol
 		return nil, nil
 	}
 	m, err := moment.Parse(text)
-	if err != nil {
-		return nil, Usagef("%s %q: %w", flag, text, err)
+	if err != nil { // the same exit code as for a token that the server refuses
+		return nil, Refusedf("%s %q: the time or the token is malformed: %w", flag, text, err)
 	}
 	req := &pembav1.ResolveRevisionRequest{}
 	switch {
@@ -55,4 +56,17 @@ func (c *Client) Token(ctx context.Context, flag, text string) (string, error) {
 	}
 	r, err := c.Resolve(ctx, flag, text)
 	return r.GetToken().GetToken(), err
+}
+
+// noteTime tells the user which revision a time was resolved to.
+func (a *App) noteTime(ctx context.Context, c *Client, token string) error {
+	at, ok := replica.TokenTime(token)
+	if !ok {
+		return nil
+	}
+	r, err := c.Resolve(ctx, "--at", token)
+	if r.GetTime() != nil {
+		a.Note("as of %s: revision %d, written at %s", moment.Format(at), r.GetRevision(), moment.Format(r.GetTime().AsTime()))
+	}
+	return err
 }

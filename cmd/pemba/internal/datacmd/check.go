@@ -61,9 +61,9 @@ func CheckCommand(a *cli.App) *cobra.Command {
 		Use:   "check RESOURCE PERMISSION SUBJECT",
 		Short: "Check whether a subject has a permission on a resource",
 		Long: `Answers allow, deny or conditional (the answer depends on caveat values that were not
-given). With --explain it shows every step with its relationship, and for a denial the
-smallest changes to relationships that would allow it.`,
-		Example: "  pemba check document:plan view user:ana --explain",
+given). With --explain it shows every step with its relationship, who wrote that and when,
+and for a denial the smallest changes to relationships that would allow it.`,
+		Example: "  pemba check document:plan view user:ana --explain\n  pemba check document:plan view user:ana --at 20m",
 		Args:    cli.ExactArgs(3, "RESOURCE PERMISSION SUBJECT"),
 		RunE: func(c *cobra.Command, args []string) error {
 			resource, subject, err := parseQuestion(args[0], args[1], args[2])
@@ -121,6 +121,7 @@ type result struct {
 	undecided string // why there is no answer; the steps show how far it came
 	steps     *engine.Step
 	leftOut   int // steps that are not among them
+	authors   authors
 	nearest   []engine.Remedy
 }
 
@@ -154,6 +155,7 @@ func (r result) text(color cli.Palette) string {
 	if r.leftOut > 0 && r.answer.State != engine.Yes { // of a grant only what led to it is shown anyway
 		text += fmt.Sprintf("\n… and %d more steps, which are not shown", r.leftOut)
 	}
+	text += r.authors.text(r.steps)
 	if r.answer.State != engine.No {
 		return text
 	}
@@ -204,7 +206,7 @@ func printAnswer(a *cli.App, q Question, r result) error {
 	data := answerJSON{
 		Resource: q.Resource.String(), Permission: q.Permission, Subject: q.Subject.String(),
 		Result: suite.Word(r.answer.State), Missing: r.answer.Missing, Revision: r.revision,
-		Explanation: stepData(r.steps), LeftOut: r.leftOut, WouldGrant: changeLines(r.nearest),
+		Explanation: stepData(r.steps, r.authors), LeftOut: r.leftOut, WouldGrant: changeLines(r.nearest),
 	}
 	if !r.answer.Until.IsZero() {
 		data.Until = r.answer.Until.Format(time.RFC3339Nano)

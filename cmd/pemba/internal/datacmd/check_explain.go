@@ -29,7 +29,7 @@ func resultOf(ctx context.Context, c *cli.Client, r *pembav1.ExplainResponse) re
 	out := result{
 		answer:   engine.Answer{State: cli.StateOf(r.GetPermissionship()), Missing: r.GetPartialCaveatInfo().GetMissingRequiredContext()},
 		revision: c.Number(ctx, r.GetCheckedAt().GetToken()), undecided: r.GetUndecided(), steps: stepsOf(r.GetSteps()),
-		leftOut: int(r.GetStepsLeftOut()),
+		leftOut: int(r.GetStepsLeftOut()), authors: authorsOf(r.GetSteps()),
 	}
 	if until := r.GetExpiresAt(); until != nil {
 		out.answer.Until = until.AsTime()
@@ -252,25 +252,26 @@ func whyNot(t *engine.Trait) string {
 
 // stepJSON is a step as data.
 type stepJSON struct {
-	Kind         string     `json:"kind"`
-	Result       string     `json:"result"` // allow, deny, conditional or undecided
-	Resource     string     `json:"resource,omitempty"`
-	Relation     string     `json:"relation,omitempty"` // of an operator: the expression
-	Relationship string     `json:"relationship,omitempty"`
-	Stored       bool       `json:"stored,omitempty"`
-	Missing      []string   `json:"missing,omitempty"`
-	Reason       string     `json:"reason,omitempty"`
-	Repeated     bool       `json:"repeated,omitempty"`
-	Steps        []stepJSON `json:"steps,omitempty"`
+	Kind         string       `json:"kind"`
+	Result       string       `json:"result"` // allow, deny, conditional or undecided
+	Resource     string       `json:"resource,omitempty"`
+	Relation     string       `json:"relation,omitempty"` // of an operator: the expression
+	Relationship string       `json:"relationship,omitempty"`
+	Stored       bool         `json:"stored,omitempty"`
+	Written      *writtenJSON `json:"written,omitempty"`
+	Missing      []string     `json:"missing,omitempty"`
+	Reason       string       `json:"reason,omitempty"`
+	Repeated     bool         `json:"repeated,omitempty"`
+	Steps        []stepJSON   `json:"steps,omitempty"`
 }
 
-func stepData(s *engine.Step) *stepJSON {
+func stepData(s *engine.Step, by authors) *stepJSON {
 	if s == nil {
 		return nil
 	}
 	data := &stepJSON{
 		Kind: s.Kind.String(), Result: suite.Word(s.State), Relation: s.Relation,
-		Stored: s.Stored, Missing: s.Missing, Reason: s.Reason, Repeated: s.Repeated,
+		Stored: s.Stored, Written: by.of(s), Missing: s.Missing, Reason: s.Reason, Repeated: s.Repeated,
 	}
 	if s.Undecided {
 		data.Result = "undecided"
@@ -282,7 +283,7 @@ func stepData(s *engine.Step) *stepJSON {
 		data.Relationship = s.Relationship.String()
 	}
 	for _, child := range s.Steps {
-		data.Steps = append(data.Steps, *stepData(child))
+		data.Steps = append(data.Steps, *stepData(child, by))
 	}
 	return data
 }

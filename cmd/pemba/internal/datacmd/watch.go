@@ -37,13 +37,20 @@ a duplicate, until Ctrl-C. With -o jsonl it prints one JSON object per line.`,
 				return err
 			}
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+				from, err := cl.Token(c.Context(), "--from", f.from)
+				if err != nil {
+					return err
+				}
+				if from != "" {
+					request.OptionalStartCursor = &v1.ZedToken{Token: from}
+				}
 				return watch(c.Context(), a, cl, request)
 			})
 		},
 	}
 	c.Flags().StringArrayVar(&f.types, "type", nil, "only relationships of resources of this type (repeatable)")
 	c.Flags().StringArrayVar(&f.filters, "filter", nil, "only relationships that match, such as document:plan#owner@user; parts can be omitted (repeatable)")
-	c.Flags().StringVar(&f.from, "from", "", "start after this revision instead of now")
+	c.Flags().StringVar(&f.from, "from", "", "start after this revision instead of now: "+cli.RevisionForms)
 	c.MarkFlagsMutuallyExclusive("type", "filter")
 	return c
 }
@@ -68,9 +75,6 @@ func (f *watchFlags) request() (*v1.WatchRequest, error) {
 			return nil, err
 		}
 		request.OptionalRelationshipFilters = append(request.OptionalRelationshipFilters, parsed.RelationshipFilter)
-	}
-	if f.from != "" {
-		request.OptionalStartCursor = &v1.ZedToken{Token: f.from}
 	}
 	return request, nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/moment"
 	"github.com/pemba-authz/pemba/internal/plural"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -28,7 +29,7 @@ type hashJSON struct {
 }
 
 func stateHashCommand(a *cli.App) *cobra.Command {
-	var rev uint64
+	var at string
 	c := &cobra.Command{
 		Use:   "state-hash",
 		Short: "Compare the state hashes of the members",
@@ -39,10 +40,19 @@ Exit codes: 0 the hashes are equal, 3 they differ, 5 a member returned no hash.`
 		Example: "  pemba debug state-hash",
 		Args:    cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
-			if rev == 0 && c.Flags().Changed("revision") {
-				return cli.Usagef("--revision must be at least 1; omit it for the latest revision that all members have")
+			m, err := moment.Parse(at)
+			if err != nil && c.Flags().Changed("revision") {
+				return cli.Usagef("--revision %q: %w; omit it for the latest revision that all members have", at, err)
 			}
 			return withCluster(c.Context(), a, func(cl *cli.Client) error {
+				rev := m.Revision
+				if rev == 0 {
+					resolved, err := cl.Resolve(c.Context(), "--revision", at)
+					if err != nil {
+						return err
+					}
+					rev = resolved.GetRevision()
+				}
 				r, err := cl.Clusters.StateHash(c.Context(), &pembav1.StateHashRequest{OptionalRevision: rev})
 				if err != nil {
 					return err
@@ -51,7 +61,7 @@ Exit codes: 0 the hashes are equal, 3 they differ, 5 a member returned no hash.`
 			})
 		},
 	}
-	c.Flags().Uint64Var(&rev, "revision", 0, "revision of a write at which to compare (default: the newest that all members have)")
+	c.Flags().StringVar(&at, "revision", "", "revision of a write at which to compare: "+cli.RevisionForms+" (default: the newest that all members have)")
 	return c
 }
 

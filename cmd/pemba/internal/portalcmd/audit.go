@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/moment"
 	"github.com/pemba-authz/pemba/internal/plural"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
@@ -62,10 +64,10 @@ func (f *auditFilter) request(ctx context.Context, p *Client) (*portalv1.ListAud
 	if r.Service, err = parseService(f.service); err != nil {
 		return nil, err
 	}
-	if r.Since, err = moment("since", f.since); err != nil {
+	if r.Since, err = timeFlag("since", f.since); err != nil {
 		return nil, err
 	}
-	if r.Until, err = moment("until", f.until); err != nil {
+	if r.Until, err = timeFlag("until", f.until); err != nil {
 		return nil, err
 	}
 	if f.actor != "" {
@@ -74,16 +76,17 @@ func (f *auditFilter) request(ctx context.Context, p *Client) (*portalv1.ListAud
 	return r, err
 }
 
-// moment reads a time, or how long ago it was.
-func moment(flag, text string) (*timestamppb.Timestamp, error) {
+// timeFlag reads a time, or how long ago it was.
+func timeFlag(flag, text string) (*timestamppb.Timestamp, error) {
 	if text == "" {
 		return nil, nil
 	}
-	if ago, err := time.ParseDuration(text); err == nil {
+	if ago, err := time.ParseDuration(text); err == nil { // a filter may also end now or later
 		return timestamppb.New(time.Now().Add(-ago)), nil
 	}
-	at, err := time.Parse(time.RFC3339, text)
-	if err != nil {
+	m, err := moment.Parse(text)
+	at, ok := m.At(time.Now())
+	if err != nil || !ok {
 		return nil, cli.Usagef("--%s %q: must be a time such as 2026-11-29T10:00:00Z, or a duration such as 24h", flag, text)
 	}
 	return timestamppb.New(at), nil
@@ -179,12 +182,32 @@ func auditVerifyCommand(a *cli.App) *cobra.Command {
 		})
 }
 
+// requirePast refuses --at for an older server, which would ignore it and answer for the
+// present. PreviewAccess was added in the same release.
+func (p *Client) requirePast(ctx context.Context, at string) error {
+	if at == "" {
+		return nil
+	}
+	if _, err := p.Workspaces.PreviewAccess(ctx, &portalv1.ChangeAccessRequest{}); cli.IsCode(err, codes.Unimplemented) {
+		return cli.Refusedf("--at %q: the server cannot review past access; upgrade it", at)
+	}
+	return nil
+}
+
 func auditWhoCommand(a *cli.App) *cobra.Command {
 	var f paged
+	var at string
 	c := ask(a, "who RESOURCE PERMISSION", "List who has a permission, and why", "A resource is TYPE:ID, such as model:ID.", cli.ExactArgs(2, "RESOURCE PERMISSION"),
 		func(ctx context.Context, p *Client, args []string) error {
+			if err := p.requirePast(ctx, at); err != nil {
+				return err
+			}
 			all, err := pages(p.App, &f, func(page *portalv1.Paging) ([]row, *portalv1.Page, error) {
-				r, err := p.audits.ListAccessTo(ctx, &portalv1.ListAccessToRequest{Resource: args[0], Permission: args[1], Paging: page, Why: true})
+				r, err := p.audits.ListAccessTo(ctx, &portalv1.ListAccessToRequest{Resource: args[0], Permission: args[1], Paging: page, Why: true, At: at})
+				if err == nil && at != "" && page.GetCursor() == "" {
+					at = r.GetPage().GetReadAt().GetToken() // a duration would move between pages
+					p.Note("as of %s: revision %d", moment.Format(r.GetPage().GetAsOf().AsTime()), r.GetPage().GetRevision())
+				}
 				var out []row
 				for _, h := range r.GetHolders() {
 					out = append(out, row{h, []string{personWords(h.GetPerson()), h.GetHow(), sentences(h.GetWhy())}})
@@ -197,17 +220,22 @@ func auditWhoCommand(a *cli.App) *cobra.Command {
 			return printRows(p.App, []string{"who", "how", "why"}, all)
 		})
 	f.declare(c)
+	cli.AtFlag(c, &at)
 	return c
 }
 
 func auditWhyCommand(a *cli.App) *cobra.Command {
-	return ask(a, "why RESOURCE PERMISSION USER", "Show whether a user has a permission, and why", "The exit code is 3 if the user does not have the permission.", cli.ExactArgs(3, "RESOURCE PERMISSION USER"),
+	var at string
+	c := ask(a, "why RESOURCE PERMISSION USER", "Show whether a user has a permission, and why", "The exit code is 3 if the user does not have the permission.", cli.ExactArgs(3, "RESOURCE PERMISSION USER"),
 		func(ctx context.Context, p *Client, args []string) error {
+			if err := p.requirePast(ctx, at); err != nil {
+				return err
+			}
 			id, err := p.user(ctx, args[2])
 			if err != nil {
 				return err
 			}
-			r, err := p.audits.Explain(ctx, &portalv1.ExplainRequest{Resource: args[0], Permission: args[1], UserId: id})
+			r, err := p.audits.Explain(ctx, &portalv1.ExplainRequest{Resource: args[0], Permission: args[1], UserId: id, At: at})
 			if err != nil {
 				return err
 			}
@@ -225,4 +253,6 @@ func auditWhyCommand(a *cli.App) *cobra.Command {
 			}
 			return err
 		})
+	cli.AtFlag(c, &at)
+	return c
 }

@@ -218,6 +218,9 @@ func sentences(steps []*portalv1.Step) string {
 	all := make([]string, len(steps))
 	for i, s := range steps {
 		all[i] = s.GetSentence()
+		if s.GetWriteTime() != nil {
+			all[i] += " (by " + s.GetWrittenBy() + ", " + when(s.GetWriteTime()) + ")"
+		}
 	}
 	return strings.Join(all, "; ")
 }

@@ -215,7 +215,7 @@ func (p *Client) change(ctx context.Context, id string, m *portalv1.Member, role
 
 func workspaceShareCommand(a *cli.App) *cobra.Command {
 	var message string
-	var noMail, include bool
+	var noMail, include, dry bool
 	c := ask(a, "share WORKSPACE ROLE WHO...", "Grant a role to users or groups of the subscription", `The roles of a model are owner, editor and contributor, those of a project owner and
 developer. The change is atomic. They are notified by mail; without a mail
 server, the command prints the link to send them.`,
@@ -243,6 +243,13 @@ server, the command prints the link to send them.`,
 				}
 				r.Changes = append(r.Changes, &portalv1.AccessChange{Member: m, Role: args[1], Include: include})
 			}
+			if dry {
+				preview, err := p.Workspaces.PreviewAccess(ctx, r)
+				if err != nil {
+					return err
+				}
+				return effects(p.App, preview, preview.GetEffects(), preview.GetAllowed())
+			}
 			w, err := p.Workspaces.ChangeAccess(ctx, r)
 			if err != nil {
 				return err
@@ -250,6 +257,7 @@ server, the command prints the link to send them.`,
 			return did(p.App, w, "%s: %s for %s", args[0], args[1], strings.Join(args[2:], ", "))
 		})
 	declareMail(c, &message, &noMail)
+	c.Flags().BoolVar(&dry, "dry-run", false, "show the effects, with the members and licences of groups, without applying them")
 	c.Flags().BoolVar(&include, "include", false, "include those who are not in the subscription yet")
 	return c
 }

@@ -1,0 +1,62 @@
+package datacmd
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/moment"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+// writtenJSON is the last write of a relationship, as data.
+type writtenJSON struct {
+	Revision uint64 `json:"revision"`
+	Time     string `json:"time"`
+	Actor    string `json:"actor,omitempty"`
+}
+
+// authors has the retained writes of an explanation's relationships, by key.
+type authors map[engine.Relationship]*writtenJSON
+
+func authorsOf(steps []*pembav1.ExplainStep) authors {
+	out := authors{}
+	for _, s := range steps {
+		if w := s.GetWritten(); w != nil {
+			out[cli.RelationshipFrom(s.GetRelationship()).Key()] = &writtenJSON{w.GetRevision(), moment.Format(w.GetTime().AsTime()), w.GetActor()}
+		}
+	}
+	return out
+}
+
+// text lists the writes of the steps that an explanation shows; "" if none is retained.
+func (a authors) text(root *engine.Step) string {
+	var lines strings.Builder
+	listed := map[*writtenJSON]bool{}
+	var walk func(*engine.Step)
+	walk = func(s *engine.Step) {
+		if w := a.of(s); w != nil && !listed[w] {
+			listed[w] = true
+			fmt.Fprintf(&lines, "\n  %s  at %s, revision %d", s.Relationship.Key().String(), w.Time, w.Revision)
+			if w.Actor != "" {
+				lines.WriteString(", by " + w.Actor)
+			}
+		}
+		for _, child := range s.Steps {
+			walk(child)
+		}
+	}
+	walk(deciding(root, map[*engine.Step]bool{}))
+	if len(listed) == 0 {
+		return ""
+	}
+	return "\nWritten:" + lines.String()
+}
+
+func (a authors) of(s *engine.Step) *writtenJSON {
+	if s.Relationship == nil {
+		return nil
+	}
+	return a[s.Relationship.Key()]
+}
