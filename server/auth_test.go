@@ -153,11 +153,11 @@ var wantedRoles = map[string]string{
 		CompareAccess ReadSchema ReflectSchema ComputablePermissions DependentRelations DiffSchema ReadSchemaText
 		ExperimentalReflectSchema ExperimentalComputablePermissions ExperimentalDependentRelations ExperimentalDiffSchema
 		ExperimentalCountRelationships GetDocument ListDocuments Explain Expand Status GetAutopilot StateHash
-		DiagnoseSchema ReviewSchema ListSchemas DiffSchemas DescribeRelation ListAssertions RunAssertions ReadHistory
+		DiagnoseSchema ReviewSchema ListSchemas DiffSchemas DescribeRelation ListAssertions RunAssertions ReadHistory ListChanges PlanUndo
 		StartSandbox RunSandbox CheckSandbox ImportSandbox ExportSandbox ReadSeries ReadFollowed ListRows WatchRows
 		DescribeStore ExplainCheck`,
 	"write": `WriteRelationships DeleteRelationships ImportBulkRelationships BulkImportRelationships
-		ExperimentalRegisterRelationshipCounter ExperimentalUnregisterRelationshipCounter
+		Undo ExperimentalRegisterRelationshipCounter ExperimentalUnregisterRelationshipCounter
 		WriteDocument DeleteDocument WriteTransaction SaveAssertions DeleteAssertions DeleteTuples`,
 	"admin": `WriteFollowed WriteSchema Remove Promote Demote TransferLeader Drain Join SetAutopilot
 		ExportDocuments RestoreDocuments ImportTransaction ImportStore ImportModel ImportChanges

@@ -51,6 +51,9 @@ func (s *Server) admitUnary(ctx context.Context, req any, info *grpc.UnaryServer
 	if info.FullMethod == v1.PermissionsService_DeleteRelationships_FullMethodName || info.FullMethod == pembav1.StoreService_DeleteTuples_FullMethodName { // can have much to delete
 		limit = max(limit, s.backend.Limits.StreamTimeout)
 	}
+	if info.FullMethod == pembav1.ChangeService_PlanUndo_FullMethodName { // can have much history to read
+		limit = max(limit, s.backend.Limits.StreamTimeout)
+	}
 	limited := withDeadline(ctx, time.Now().Add(limit))
 	defer limited.end()
 	return next(limited, req)

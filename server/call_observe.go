@@ -56,6 +56,10 @@ func (s *Server) observe(ctx context.Context, m *metrics.Method, unary bool, res
 	case errors.Is(err, errTooManyFailures), errors.Is(err, throttle.ErrTooManyVisits): // an attacker must not be able to fill the log
 		level = slog.LevelDebug
 	}
+	deletions := c.Deletions.Load()
+	if deletions != nil { // also if the client left halfway
+		level = max(level, slog.LevelInfo)
+	}
 	if !s.backend.Log.Enabled(ctx, level) {
 		return
 	}
@@ -71,7 +75,9 @@ func (s *Server) observe(ctx context.Context, m *metrics.Method, unary bool, res
 	if err != nil {
 		attrs = append(attrs, slog.String("error", status.Convert(err).Message()))
 	}
-	if written, ok := resp.(interface{ GetWrittenAt() *v1.ZedToken }); ok && err == nil {
+	if deletions != nil {
+		attrs = append(attrs, deletions.Attrs()...)
+	} else if written, ok := resp.(interface{ GetWrittenAt() *v1.ZedToken }); ok && err == nil {
 		if rev, err := s.backend.Replica.ParseToken(written.GetWrittenAt().GetToken()); err == nil {
 			attrs = append(attrs, slog.Uint64("revision", uint64(rev)))
 		}

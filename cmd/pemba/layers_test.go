@@ -51,7 +51,7 @@ var layers = map[string]room{
 			"cmd/pemba/fgafile", "cmd/pemba/internal/cli", "cmd/pemba/migrate", "cmd/pemba/migrate/openfga", "engine", "internal/importgate",
 			"internal/pagesize", "internal/plural", "schema", "schema/syntax", "server", "server/api/pemba/console/v1", "server/api/pemba/v1",
 			"server/backup", "server/lsp", "server/openfga", "server/openfga/model", "server/replica", "server/store", "server/suite",
-			"server/textfile",
+			"server/textfile", "internal/moment",
 		},
 		others: []string{
 			"github.com/authzed/authzed-go", "github.com/openfga/api/proto", "github.com/spf13/cobra", "go.yaml.in/yaml/v3",
@@ -194,7 +194,7 @@ var layers = map[string]room{
 	"server/internal/pembaapi": {
 		ours: []string{
 			"engine", "server/api/pemba/v1", "server/backup", "server/internal/core", "server/internal/wire", "server/openfga", "server/portal",
-			"server/replica", "server/store",
+			"server/replica", "server/store", "server/internal/undo",
 		},
 		others: []string{"filippo.io/age", "github.com/authzed/authzed-go", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},
@@ -213,6 +213,7 @@ var layers = map[string]room{
 		ours:   []string{"server/bounded", "server/internal/wire"},
 		others: []string{"golang.org/x/time/rate", "google.golang.org/grpc"},
 	},
+	"server/internal/undo": {ours: []string{"engine", "schema", "server/store"}},
 	"server/internal/wire": {
 		ours: []string{
 			"engine", "engine/caveat", "schema", "schema/syntax", "server/api/pemba/console/v1", "server/api/pemba/v1", "server/openfga",

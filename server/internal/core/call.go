@@ -35,6 +35,7 @@ type Call struct {
 	Found  atomic.Pointer[decisions.Record] // of a lookup, for the decision log
 
 	Committed atomic.Pointer[Written] // what an import has written so far
+	Deletions atomic.Pointer[Deletions]
 
 	checked bool // the call is a check that was answered
 	reads   int  // reads of the store for the answer

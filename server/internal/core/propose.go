@@ -113,6 +113,9 @@ func (s *Backend) ProposeChecked(ctx context.Context, tx store.Transaction, key 
 	ctx, end := s.StartSpan(ctx, "replica.Propose")
 	defer end()
 	result, err := s.Replica.Propose(ctx, replica.Proposal{Tx: tx, RetryKey: key, Identity: tx.Actor, RequestID: RequestID(ctx)})
+	if err == nil {
+		CallOf(ctx).noteDeletions(&tx, result.Revision, result.Deleted)
+	}
 	if len(tx.Updates) > 0 {
 		err = WithoutSchema(err, tx.Updates[0].Relationship)
 	}

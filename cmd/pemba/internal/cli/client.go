@@ -35,6 +35,7 @@ type Client struct {
 	Clusters     pembav1.ClusterServiceClient
 	Tools        consolev1.SchemaToolsServiceClient
 	Histories    consolev1.HistoryServiceClient
+	Changes      pembav1.ChangeServiceClient
 	Nodes        consolev1.NodeServiceClient
 	Kept         consolev1.BackupServiceClient
 	Assertions   consolev1.AssertionServiceClient
@@ -58,6 +59,7 @@ func NewClient(conn grpc.ClientConnInterface) *Client {
 		Clusters:     pembav1.NewClusterServiceClient(conn),
 		Tools:        consolev1.NewSchemaToolsServiceClient(conn),
 		Histories:    consolev1.NewHistoryServiceClient(conn),
+		Changes:      pembav1.NewChangeServiceClient(conn),
 		Nodes:        consolev1.NewNodeServiceClient(conn),
 		Kept:         consolev1.NewBackupServiceClient(conn),
 		Assertions:   consolev1.NewAssertionServiceClient(conn),

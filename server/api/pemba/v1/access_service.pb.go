@@ -89,6 +89,7 @@ type CompareAccessRequest struct {
 	//	*CompareAccessRequest_Revision
 	//	*CompareAccessRequest_Schema
 	//	*CompareAccessRequest_Write
+	//	*CompareAccessRequest_Undo
 	After isCompareAccessRequest_After `protobuf_oneof:"after"`
 	// permissions restricts the comparison to these permissions or relations, as TYPE#NAME.
 	// The default is every permission and no relation.
@@ -182,6 +183,15 @@ func (x *CompareAccessRequest) GetWrite() *ProposedWrite {
 	return nil
 }
 
+func (x *CompareAccessRequest) GetUndo() *UndoSelection {
+	if x != nil {
+		if x, ok := x.After.(*CompareAccessRequest_Undo); ok {
+			return x.Undo
+		}
+	}
+	return nil
+}
+
 func (x *CompareAccessRequest) GetPermissions() []string {
 	if x != nil {
 		return x.Permissions
@@ -254,11 +264,17 @@ type CompareAccessRequest_Write struct {
 	Write *ProposedWrite `protobuf:"bytes,4,opt,name=write,proto3,oneof"`
 }
 
+type CompareAccessRequest_Undo struct {
+	Undo *UndoSelection `protobuf:"bytes,13,opt,name=undo,proto3,oneof"`
+}
+
 func (*CompareAccessRequest_Revision) isCompareAccessRequest_After() {}
 
 func (*CompareAccessRequest_Schema) isCompareAccessRequest_After() {}
 
 func (*CompareAccessRequest_Write) isCompareAccessRequest_After() {}
+
+func (*CompareAccessRequest_Undo) isCompareAccessRequest_After() {}
 
 // ProposedSchema is a schema write.
 type ProposedSchema struct {
@@ -939,12 +955,13 @@ var File_pemba_v1_access_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpemba/v1/access_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1epemba/v1/explain_service.proto\"\x80\x04\n" +
+	"\x1dpemba/v1/access_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1dpemba/v1/change_service.proto\x1a\x1epemba/v1/explain_service.proto\"\xaf\x04\n" +
 	"\x14CompareAccessRequest\x12=\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x129\n" +
 	"\brevision\x18\x02 \x01(\v2\x1b.authzed.api.v1.ConsistencyH\x00R\brevision\x122\n" +
 	"\x06schema\x18\x03 \x01(\v2\x18.pemba.v1.ProposedSchemaH\x00R\x06schema\x12/\n" +
-	"\x05write\x18\x04 \x01(\v2\x17.pemba.v1.ProposedWriteH\x00R\x05write\x12 \n" +
+	"\x05write\x18\x04 \x01(\v2\x17.pemba.v1.ProposedWriteH\x00R\x05write\x12-\n" +
+	"\x04undo\x18\r \x01(\v2\x17.pemba.v1.UndoSelectionH\x00R\x04undo\x12 \n" +
 	"\vpermissions\x18\x05 \x03(\tR\vpermissions\x12\x1a\n" +
 	"\bresource\x18\x06 \x01(\tR\bresource\x12\x18\n" +
 	"\asubject\x18\a \x01(\tR\asubject\x121\n" +
@@ -1051,46 +1068,48 @@ var file_pemba_v1_access_service_proto_goTypes = []any{
 	(*AccessSummary)(nil),                          // 8: pemba.v1.AccessSummary
 	(*AccessCount)(nil),                            // 9: pemba.v1.AccessCount
 	(*v1.Consistency)(nil),                         // 10: authzed.api.v1.Consistency
-	(*structpb.Struct)(nil),                        // 11: google.protobuf.Struct
-	(*v1.RelationshipUpdate)(nil),                  // 12: authzed.api.v1.RelationshipUpdate
-	(*v1.RelationshipFilter)(nil),                  // 13: authzed.api.v1.RelationshipFilter
-	(*v1.ObjectReference)(nil),                     // 14: authzed.api.v1.ObjectReference
-	(v1.CheckPermissionResponse_Permissionship)(0), // 15: authzed.api.v1.CheckPermissionResponse.Permissionship
-	(*v1.Relationship)(nil),                        // 16: authzed.api.v1.Relationship
-	(*ExplainResponse)(nil),                        // 17: pemba.v1.ExplainResponse
-	(*v1.ZedToken)(nil),                            // 18: authzed.api.v1.ZedToken
+	(*UndoSelection)(nil),                          // 11: pemba.v1.UndoSelection
+	(*structpb.Struct)(nil),                        // 12: google.protobuf.Struct
+	(*v1.RelationshipUpdate)(nil),                  // 13: authzed.api.v1.RelationshipUpdate
+	(*v1.RelationshipFilter)(nil),                  // 14: authzed.api.v1.RelationshipFilter
+	(*v1.ObjectReference)(nil),                     // 15: authzed.api.v1.ObjectReference
+	(v1.CheckPermissionResponse_Permissionship)(0), // 16: authzed.api.v1.CheckPermissionResponse.Permissionship
+	(*v1.Relationship)(nil),                        // 17: authzed.api.v1.Relationship
+	(*ExplainResponse)(nil),                        // 18: pemba.v1.ExplainResponse
+	(*v1.ZedToken)(nil),                            // 19: authzed.api.v1.ZedToken
 }
 var file_pemba_v1_access_service_proto_depIdxs = []int32{
 	10, // 0: pemba.v1.CompareAccessRequest.consistency:type_name -> authzed.api.v1.Consistency
 	10, // 1: pemba.v1.CompareAccessRequest.revision:type_name -> authzed.api.v1.Consistency
 	2,  // 2: pemba.v1.CompareAccessRequest.schema:type_name -> pemba.v1.ProposedSchema
 	3,  // 3: pemba.v1.CompareAccessRequest.write:type_name -> pemba.v1.ProposedWrite
-	11, // 4: pemba.v1.CompareAccessRequest.context:type_name -> google.protobuf.Struct
-	4,  // 5: pemba.v1.ProposedSchema.renames:type_name -> pemba.v1.ProposedMove
-	12, // 6: pemba.v1.ProposedWrite.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	13, // 7: pemba.v1.ProposedWrite.deletes:type_name -> authzed.api.v1.RelationshipFilter
-	4,  // 8: pemba.v1.ProposedWrite.moves:type_name -> pemba.v1.ProposedMove
-	6,  // 9: pemba.v1.CompareAccessResponse.differences:type_name -> pemba.v1.AccessDifference
-	7,  // 10: pemba.v1.CompareAccessResponse.progress:type_name -> pemba.v1.AccessProgress
-	8,  // 11: pemba.v1.CompareAccessResponse.summary:type_name -> pemba.v1.AccessSummary
-	0,  // 12: pemba.v1.AccessDifference.kind:type_name -> pemba.v1.AccessDifference.Kind
-	14, // 13: pemba.v1.AccessDifference.resource:type_name -> authzed.api.v1.ObjectReference
-	14, // 14: pemba.v1.AccessDifference.subject:type_name -> authzed.api.v1.ObjectReference
-	15, // 15: pemba.v1.AccessDifference.before:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
-	15, // 16: pemba.v1.AccessDifference.after:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
-	16, // 17: pemba.v1.AccessDifference.granted_by:type_name -> authzed.api.v1.Relationship
-	17, // 18: pemba.v1.AccessDifference.explanation_before:type_name -> pemba.v1.ExplainResponse
-	17, // 19: pemba.v1.AccessDifference.explanation_after:type_name -> pemba.v1.ExplainResponse
-	18, // 20: pemba.v1.AccessSummary.before_at:type_name -> authzed.api.v1.ZedToken
-	18, // 21: pemba.v1.AccessSummary.after_at:type_name -> authzed.api.v1.ZedToken
-	9,  // 22: pemba.v1.AccessSummary.permissions:type_name -> pemba.v1.AccessCount
-	1,  // 23: pemba.v1.AccessService.CompareAccess:input_type -> pemba.v1.CompareAccessRequest
-	5,  // 24: pemba.v1.AccessService.CompareAccess:output_type -> pemba.v1.CompareAccessResponse
-	24, // [24:25] is the sub-list for method output_type
-	23, // [23:24] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	11, // 4: pemba.v1.CompareAccessRequest.undo:type_name -> pemba.v1.UndoSelection
+	12, // 5: pemba.v1.CompareAccessRequest.context:type_name -> google.protobuf.Struct
+	4,  // 6: pemba.v1.ProposedSchema.renames:type_name -> pemba.v1.ProposedMove
+	13, // 7: pemba.v1.ProposedWrite.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	14, // 8: pemba.v1.ProposedWrite.deletes:type_name -> authzed.api.v1.RelationshipFilter
+	4,  // 9: pemba.v1.ProposedWrite.moves:type_name -> pemba.v1.ProposedMove
+	6,  // 10: pemba.v1.CompareAccessResponse.differences:type_name -> pemba.v1.AccessDifference
+	7,  // 11: pemba.v1.CompareAccessResponse.progress:type_name -> pemba.v1.AccessProgress
+	8,  // 12: pemba.v1.CompareAccessResponse.summary:type_name -> pemba.v1.AccessSummary
+	0,  // 13: pemba.v1.AccessDifference.kind:type_name -> pemba.v1.AccessDifference.Kind
+	15, // 14: pemba.v1.AccessDifference.resource:type_name -> authzed.api.v1.ObjectReference
+	15, // 15: pemba.v1.AccessDifference.subject:type_name -> authzed.api.v1.ObjectReference
+	16, // 16: pemba.v1.AccessDifference.before:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
+	16, // 17: pemba.v1.AccessDifference.after:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
+	17, // 18: pemba.v1.AccessDifference.granted_by:type_name -> authzed.api.v1.Relationship
+	18, // 19: pemba.v1.AccessDifference.explanation_before:type_name -> pemba.v1.ExplainResponse
+	18, // 20: pemba.v1.AccessDifference.explanation_after:type_name -> pemba.v1.ExplainResponse
+	19, // 21: pemba.v1.AccessSummary.before_at:type_name -> authzed.api.v1.ZedToken
+	19, // 22: pemba.v1.AccessSummary.after_at:type_name -> authzed.api.v1.ZedToken
+	9,  // 23: pemba.v1.AccessSummary.permissions:type_name -> pemba.v1.AccessCount
+	1,  // 24: pemba.v1.AccessService.CompareAccess:input_type -> pemba.v1.CompareAccessRequest
+	5,  // 25: pemba.v1.AccessService.CompareAccess:output_type -> pemba.v1.CompareAccessResponse
+	25, // [25:26] is the sub-list for method output_type
+	24, // [24:25] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_access_service_proto_init() }
@@ -1098,11 +1117,13 @@ func file_pemba_v1_access_service_proto_init() {
 	if File_pemba_v1_access_service_proto != nil {
 		return
 	}
+	file_pemba_v1_change_service_proto_init()
 	file_pemba_v1_explain_service_proto_init()
 	file_pemba_v1_access_service_proto_msgTypes[0].OneofWrappers = []any{
 		(*CompareAccessRequest_Revision)(nil),
 		(*CompareAccessRequest_Schema)(nil),
 		(*CompareAccessRequest_Write)(nil),
+		(*CompareAccessRequest_Undo)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -1,0 +1,61 @@
+package server_test
+
+import (
+	"log/slog"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+func TestDeleteIsLogged(t *testing.T) {
+	h := start(t, func(c *server.Config) { c.Limits.Delete = 6 })
+	h.log.level.Set(slog.LevelInfo)
+	h.writeSchema(ownedSchema)
+	h.write(documents(4)...)
+	if _, err := h.deleteAll(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if !regexp.MustCompile(`DeleteRelationships .* revision=\d+ deleted=12 first_revision=\d+ filter=document:`).MatchString(h.log.text()) {
+		t.Errorf("the log does not describe the delete:\n%s", h.log.text())
+	}
+}
+
+func TestUndoRefusesOtherData(t *testing.T) {
+	h := start(t, func(c *server.Config) { c.Reserved = &server.Reserved{Schema: ownedSchema} })
+	h.writeSchema(ownedSchema)
+	owner, err := engine.ParseRelationship("document:a#owner@user:ana")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for want, tx := range map[string]store.Transaction{
+		`relationships of "document"`: {Updates: []store.Update{{Op: store.Touch, Relationship: owner}}},
+		"it changed documents":        {Documents: []store.DocumentUpdate{{Key: "a", Class: store.ClassOpen, Value: []byte("1")}}},
+		"no matching changes":         {Documents: []store.DocumentUpdate{{Key: "b", Class: store.ClassSealed, Value: []byte("1")}}},
+	} {
+		written, err := h.replica.Propose(t.Context(), replica.Proposal{Tx: tx})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _, err = h.call(t.Context(), "Undo", &pembav1.UndoRequest{
+			Selection: &pembav1.UndoSelection{Revisions: []*pembav1.RevisionRange{{First: uint64(written.Revision)}}},
+		})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	list, err := pembav1.NewChangeServiceClient(h.conn).ListChanges(t.Context(), &pembav1.ListChangesRequest{})
+	if err != nil || len(list.Changes) != 3 {
+		t.Fatalf("got %v and %v, want the schema, the relationship and the open document", list, err)
+	}
+	for _, c := range list.Changes {
+		if c.UndoRefusal == "" {
+			t.Errorf("listed as undoable: %v", c)
+		}
+	}
+}

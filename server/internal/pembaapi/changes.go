@@ -1,0 +1,186 @@
+package pembaapi
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/protobuf/proto"
+
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/undo"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// changeService is pemba.v1.ChangeService.
+type changeService struct {
+	pembav1.UnimplementedChangeServiceServer
+	*core.Backend
+}
+
+const (
+	defaultChanges = 50
+	maxChanges     = 1_000   // revisions in a page, examples of a revision, ranges, and listed conflicts
+	changesBytes   = 1 << 20 // a page, or the examples of a revision, end after this size
+	changesWork    = 200_000 // a page ends after reading this many records and changes
+)
+
+// withLatest runs f as long work, on a state that includes all acknowledged writes.
+func (s *changeService) withLatest(ctx context.Context, f func(*core.ReadView) error) error {
+	v, err := s.NewReadView(ctx, &v1.Consistency{Requirement: &v1.Consistency_FullyConsistent{FullyConsistent: true}}, nil)
+	if err != nil {
+		return err
+	}
+	defer v.Close()
+	done, err := s.Work(ctx, core.LongWork)
+	if err != nil {
+		return err
+	}
+	defer done()
+	return f(v)
+}
+
+// ListChanges implements pemba.v1.
+func (s *changeService) ListChanges(ctx context.Context, req *pembav1.ListChangesRequest) (*pembav1.ListChangesResponse, error) {
+	filter, err := optionalFilter(req.Filter)
+	if err := cmp.Or(err, checkListChanges(req)); err != nil {
+		return nil, err
+	}
+	resp := &pembav1.ListChangesResponse{}
+	return resp, s.withLatest(ctx, func(v *core.ReadView) error {
+		floor, since, err := v.Snap.Retained()
+		if err != nil {
+			return err
+		}
+		resp.RetainedFrom, resp.RetainedSince = uint64(floor), wire.FromTime(since)
+		return s.list(ctx, v, req, filter, resp)
+	})
+}
+
+// optionalFilter accepts names that the schema no longer has.
+func optionalFilter(f *v1.RelationshipFilter) (*store.Filter, error) {
+	if f == nil {
+		return nil, nil
+	}
+	filter, err := wire.ToFilter(f)
+	return &filter, err
+}
+
+func checkListChanges(r *pembav1.ListChangesRequest) error {
+	switch {
+	case r.Limit > maxChanges:
+		return wire.Invalid("limit is %d; the maximum is %d", r.Limit, maxChanges)
+	case r.Examples > maxChanges:
+		return wire.Invalid("examples is %d; the maximum is %d", r.Examples, maxChanges)
+	case pembav1.ListChangesRequest_Kind_name[int32(r.Kind)] == "":
+		return wire.Invalid("kind %d is unknown; omit it to list all changes", r.Kind)
+	case r.Since != nil && !r.Since.IsValid(), r.Until != nil && !r.Until.IsValid():
+		return wire.Invalid("since and until must be valid times in the years 1 to 9999")
+	case r.ToRevision != 0 && r.FromRevision > r.ToRevision, r.Since != nil && r.Until != nil && r.Since.AsTime().After(r.Until.AsTime()):
+		return wire.Invalid("the range ends before it starts; swap its bounds")
+	}
+	return nil
+}
+
+func (s *changeService) list(ctx context.Context, v *core.ReadView, req *pembav1.ListChangesRequest, filter *store.Filter, resp *pembav1.ListChangesResponse) error {
+	work, size := 0, 0
+	for head, err := range v.Snap.HeadsBack(cmp.Or(store.Revision(req.ToRevision), v.Snap.Revision())) {
+		if err := cmp.Or(err, core.Pause(ctx)); err != nil {
+			return err
+		}
+		if uint64(head.Revision) < req.FromRevision || req.Since != nil && head.Time.Before(req.Since.AsTime()) {
+			break
+		}
+		if work++; work > changesWork || size > changesBytes || len(resp.Changes) == cmp.Or(int(req.Limit), defaultChanges) {
+			resp.NextRevision = uint64(head.Revision)
+			break
+		}
+		if !listsHead(req, &head) {
+			continue
+		}
+		r, err := v.Snap.RecordOf(head.Revision)
+		if err != nil {
+			return err
+		}
+		work += len(r.Changes) + len(r.Tuples) + len(r.Documents)
+		if filter != nil {
+			r.Changes = slices.DeleteFunc(r.Changes, func(c store.Change) bool { return !filter.Matches(&c.Relationship) })
+		}
+		if !listsRecord(req, r) {
+			continue
+		}
+		summary, err := s.summarize(r, int(req.Examples))
+		if err != nil {
+			return err
+		}
+		resp.Changes, size = append(resp.Changes, summary), size+proto.Size(summary)
+	}
+	return nil
+}
+
+func listsHead(req *pembav1.ListChangesRequest, h *store.RecordHead) bool {
+	return (req.Actor == "" || req.Actor == h.Actor) &&
+		(req.Until == nil || !h.Time.After(req.Until.AsTime())) &&
+		(req.Kind != pembav1.ListChangesRequest_KIND_SCHEMA || h.Schema) &&
+		(req.Kind == pembav1.ListChangesRequest_KIND_EXPIRED) == h.Expiry
+}
+
+func listsRecord(req *pembav1.ListChangesRequest, r *store.Record) bool {
+	has := func(op store.Op) bool {
+		return slices.ContainsFunc(r.Changes, func(c store.Change) bool { return c.Op == op })
+	}
+	switch req.Kind {
+	case pembav1.ListChangesRequest_KIND_CREATED:
+		return has(store.Create)
+	case pembav1.ListChangesRequest_KIND_REPLACED:
+		return has(store.Touch)
+	case pembav1.ListChangesRequest_KIND_DELETED:
+		return has(store.Delete)
+	}
+	return len(r.Changes) > 0 || req.Filter == nil && undo.Visible(r)
+}
+
+func (s *changeService) summarize(r *store.Record, examples int) (out *pembav1.RevisionChanges, err error) {
+	out = &pembav1.RevisionChanges{
+		Revision: uint64(r.Revision), WrittenAt: wire.FromToken(s.Replica.Token(r.Revision)), Time: wire.FromTime(r.Time),
+		Actor: r.Actor, Tuples: uint64(len(r.Tuples)), Schema: r.Schema, Expiry: r.Expiry, UndoRefusal: undo.Refusal(r),
+	}
+	for _, d := range r.Documents {
+		if d.Class == store.ClassOpen {
+			out.Documents++
+		}
+	}
+	var counts [store.Delete + 1]uint64
+	size := 0
+	for i := range r.Changes {
+		c := &r.Changes[i]
+		counts[c.Op]++
+		if s.Reserved.Check(&c.Relationship) != nil {
+			out.UndoRefusal = "it changed relationships that the portal manages"
+		}
+		if i < examples && size < changesBytes {
+			u, err := exampleUpdate(store.Update{Op: c.Op, Relationship: c.Relationship})
+			if err != nil {
+				return nil, err
+			}
+			out.Examples, size = append(out.Examples, u), size+proto.Size(u)
+		}
+	}
+	out.Created, out.Replaced, out.Deleted = counts[store.Create], counts[store.Touch], counts[store.Delete]
+	if len(r.Metadata) > 0 {
+		out.Metadata, err = wire.FromMetadata(r.Metadata)
+	}
+	return out, err
+}
+
+func exampleUpdate(u store.Update) (*v1.RelationshipUpdate, error) {
+	r, err := wire.FromRelationship(u.Relationship)
+	return &v1.RelationshipUpdate{Relationship: r, Operation: [...]v1.RelationshipUpdate_Operation{
+		store.Create: v1.RelationshipUpdate_OPERATION_CREATE,
+		store.Touch:  v1.RelationshipUpdate_OPERATION_TOUCH,
+		store.Delete: v1.RelationshipUpdate_OPERATION_DELETE,
+	}[u.Op]}, err
+}

@@ -1,0 +1,165 @@
+package pembaapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/undo"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+const undoExamples = 10
+
+func toUndoSelection(s *pembav1.UndoSelection) (undo.Selection, error) {
+	if n := len(s.GetRevisions()); n == 0 || n > maxChanges {
+		return undo.Selection{}, wire.Invalid("the selection has %d ranges of revisions; specify 1 to %d", n, maxChanges)
+	}
+	var ranges []undo.Range
+	for _, r := range s.Revisions {
+		first, last := r.GetFirst(), cmp.Or(r.GetLast(), r.GetFirst())
+		if first == 0 || last < first {
+			return undo.Selection{}, wire.Invalid("the range %d..%d is invalid: first must be at least 1, and not greater than last", first, last)
+		}
+		ranges = append(ranges, undo.Range{First: store.Revision(first), Last: store.Revision(last)})
+	}
+	filter, err := optionalFilter(s.Filter)
+	return undo.Selection{Ranges: undo.Merge(ranges), Actor: s.Actor, Filter: filter}, err
+}
+
+func planUndo(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pembav1.UndoSelection) (*undo.Plan, error) {
+	selection, err := toUndoSelection(sel)
+	if err != nil {
+		return nil, err
+	}
+	if err := b.Gates.Memory.Check(true); err != nil {
+		return nil, b.Overloaded(err)
+	}
+	plan, err := undo.New(ctx, v.Snap, selection, undo.Config{Schema: v.Engine.Schema, Now: b.Now, Allow: b.Reserved.Check, Pause: core.Pause})
+	if _, refused := errors.AsType[*undo.RefusedError](err); refused {
+		return nil, status.Error(codes.FailedPrecondition, wire.Shorten(err.Error()))
+	}
+	return plan, err
+}
+
+// undoUpdates returns the updates that an undo would write at the revision of v.
+func undoUpdates(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pembav1.UndoSelection) ([]store.Update, error) {
+	plan, err := planUndo(ctx, b, v, sel)
+	if err != nil {
+		return nil, err
+	}
+	return slices.Collect(plan.Updates()), nil
+}
+
+// PlanUndo implements pemba.v1.
+func (s *changeService) PlanUndo(ctx context.Context, req *pembav1.PlanUndoRequest) (*pembav1.PlanUndoResponse, error) {
+	resp := &pembav1.PlanUndoResponse{}
+	return resp, s.withLatest(ctx, func(v *core.ReadView) error {
+		plan, err := planUndo(ctx, s.Backend, v, req.Selection)
+		if err != nil {
+			return err
+		}
+		for u := range plan.Updates() {
+			example, err := exampleUpdate(u)
+			if err != nil {
+				return err
+			}
+			if resp.Examples = append(resp.Examples, example); len(resp.Examples) == undoExamples {
+				break
+			}
+		}
+		resp.ReadAt, resp.ChangedAt = v.Token(), wire.FromTime(plan.ChangedAt)
+		resp.Summary, err = undoSummary(plan)
+		return err
+	})
+}
+
+func undoCounts(plan *undo.Plan, c undo.Counts) *pembav1.UndoSummary {
+	return &pembav1.UndoSummary{
+		Revisions: uint64(plan.Revisions), Restored: c[undo.Restored], Reverted: c[undo.Reverted], Deleted: c[undo.Deleted],
+		Unchanged: c[undo.Unchanged], Expired: c[undo.Expired], Conflicted: c[undo.Conflicted],
+	}
+}
+
+func undoSummary(plan *undo.Plan) (*pembav1.UndoSummary, error) {
+	counts, conflicts := plan.Summary(maxChanges)
+	out := undoCounts(plan, counts)
+	for _, c := range conflicts {
+		r, err := wire.FromRelationship(c.Relationship)
+		if err != nil {
+			return nil, err
+		}
+		out.Conflicts = append(out.Conflicts, &pembav1.UndoConflict{Relationship: r, Revision: uint64(c.By.Revision), Actor: c.By.Actor, Time: wire.FromTime(c.By.Time)})
+	}
+	return out, nil
+}
+
+// Undo implements pemba.v1.
+func (s *changeService) Undo(req *pembav1.UndoRequest, stream pembav1.ChangeService_UndoServer) error {
+	ctx := stream.Context()
+	t := &undoTarget{backend: s.Backend, stream: stream, done: core.Written{What: "changed", Next: "repeat the undo to finish it"}}
+	err := s.withLatest(ctx, func(v *core.ReadView) (err error) {
+		t.token = v.Snap.Token()
+		t.plan, err = planUndo(ctx, s.Backend, v, req.Selection)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err := t.plan.Run(ctx, t); err != nil {
+		return t.done.Stopped(err)
+	}
+	summary, err := undoSummary(t.plan)
+	if err != nil {
+		return err
+	}
+	return t.send(&pembav1.UndoResponse{Summary: summary, Complete: true})
+}
+
+// undoTarget is the undo.Target of one call.
+type undoTarget struct {
+	backend     *core.Backend
+	stream      pembav1.ChangeService_UndoServer
+	plan        *undo.Plan
+	done        core.Written
+	token       string // of the last state read
+	first, last store.Revision
+}
+
+func (t *undoTarget) Read(ctx context.Context, f func(undo.Source) error) error {
+	snap, err := t.backend.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
+	if err != nil {
+		return err
+	}
+	defer snap.Close()
+	t.token = snap.Token()
+	return f(snap)
+}
+
+func (t *undoTarget) Write(ctx context.Context, tx store.Transaction) (store.Revision, error) {
+	result, err := t.backend.ProposeKeyed(ctx, tx, "") // an undo is idempotent without a key
+	if err != nil {
+		return 0, err
+	}
+	t.first, t.last = cmp.Or(t.first, result.Revision), result.Revision
+	t.done.Add(result, len(tx.Updates))
+	core.CallOf(ctx).Committed.Store(new(t.done))
+	return result.Revision, nil
+}
+
+func (t *undoTarget) Progress(written undo.Counts, remaining int) error {
+	return t.send(&pembav1.UndoResponse{Summary: undoCounts(t.plan, written), Remaining: uint64(remaining)})
+}
+
+func (t *undoTarget) send(r *pembav1.UndoResponse) error {
+	r.WrittenAt, r.FirstRevision, r.LastRevision = wire.FromToken(t.token), uint64(t.first), uint64(t.last)
+	return t.stream.Send(r)
+}

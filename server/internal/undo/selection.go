@@ -1,0 +1,85 @@
+package undo
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// Range is an inclusive range of revisions.
+type Range struct{ First, Last store.Revision }
+
+// Selection selects the changes to undo.
+type Selection struct {
+	Ranges []Range       // at least one, as returned by Merge
+	Actor  string        // "" for any
+	Filter *store.Filter // nil for any relationship
+}
+
+// Merge sorts ranges, and joins those that overlap or touch.
+func Merge(ranges []Range) (merged []Range) {
+	slices.SortFunc(ranges, func(a, b Range) int { return cmp.Compare(a.First, b.First) })
+	for _, r := range ranges {
+		if n := len(merged) - 1; n >= 0 && r.First-1 <= merged[n].Last {
+			merged[n].Last = max(merged[n].Last, r.Last)
+		} else {
+			merged = append(merged, r)
+		}
+	}
+	return merged
+}
+
+// Revisions returns the ranges as "3,5..8".
+func (s *Selection) Revisions() string {
+	parts := make([]string, len(s.Ranges))
+	for i, r := range s.Ranges {
+		if parts[i] = fmt.Sprint(r.First); r.Last > r.First {
+			parts[i] += fmt.Sprint("..", r.Last)
+		}
+	}
+	return strings.Join(parts, ",")
+}
+
+func (s *Selection) selects(r *store.Record) bool {
+	i, _ := slices.BinarySearchFunc(s.Ranges, r.Revision, func(x Range, rev store.Revision) int { return cmp.Compare(x.Last, rev) })
+	if i == len(s.Ranges) || r.Revision < s.Ranges[i].First || r.Expiry || s.Actor != "" && s.Actor != r.Actor {
+		return false
+	}
+	return Visible(r) && (s.Filter == nil || slices.ContainsFunc(r.Changes, s.matches))
+}
+
+func (s *Selection) matches(c store.Change) bool {
+	return s.Filter == nil || s.Filter.Matches(&c.Relationship)
+}
+
+// Visible reports whether a revision changed anything that callers can read. The others,
+// such as renewed sessions, are neither listed nor an obstacle within a range.
+func Visible(r *store.Record) bool {
+	return r.Schema || len(r.Changes)+len(r.Tuples) > 0 ||
+		slices.ContainsFunc(r.Documents, func(d store.DocumentChange) bool { return d.Class == store.ClassOpen })
+}
+
+// Refusal returns why a revision cannot be undone, or "".
+func Refusal(r *store.Record) string {
+	switch {
+	case r.Schema:
+		return "it changed the schema"
+	case len(r.Tuples) > 0:
+		return "it changed tuples of an OpenFGA store"
+	case len(r.Documents) > 0:
+		return "it changed documents"
+	case r.Expiry:
+		return "it removed expired relationships"
+	}
+	return ""
+}
+
+// RefusedError reports a selection that cannot be undone. Nothing was written.
+type RefusedError struct{ msg string }
+
+func (e *RefusedError) Error() string { return e.msg }
+
+func refuse(format string, args ...any) error { return &RefusedError{fmt.Sprintf(format, args...)} }
