@@ -82,12 +82,15 @@ type Limits struct {
 	DepthSetting, CandidatesSetting, CaveatCostSetting string
 }
 
+// DefaultDepth is the default of Limits.Depth.
+const DefaultDepth = 50
+
 // DefaultCandidates is the default of Limits.Candidates.
 const DefaultCandidates = 1_000_000
 
 func (l Limits) withDefaults() Limits {
 	if l.Depth <= 0 {
-		l.Depth = 50
+		l.Depth = DefaultDepth
 	}
 	if l.Reads <= 0 {
 		l.Reads = 10_000_000
@@ -169,6 +172,13 @@ type CycleError struct {
 func (e *CycleError) Error() string {
 	return fmt.Sprintf("the relationships form a cycle through the right side of an exclusion, so the result is undefined: %s -> %s",
 		strings.Join(e.Path, " -> "), e.Path[0])
+}
+
+// Unanswerable reports whether an error means that the data gives a question no answer: a
+// cycle through an exclusion, the depth limit, or a caveat that cannot be evaluated.
+func Unanswerable(err error) bool {
+	cycle, depth, failed := (*CycleError)(nil), (*DepthError)(nil), (*failure)(nil)
+	return errors.As(err, &cycle) || errors.As(err, &depth) || errors.As(err, &failed)
 }
 
 // merge returns the union of two sorted lists, which it does not change.

@@ -1,9 +1,6 @@
 package engine
 
-import (
-	"context"
-	"errors"
-)
+import "context"
 
 // SetRef names one set.
 type SetRef struct {
@@ -142,8 +139,7 @@ func (r *SetReader) anyone() *walk {
 // noAnswer reports whether an error says that a set has no answer because of its
 // data, and counts it: such a set has no members.
 func (r *SetReader) noAnswer(err error) bool {
-	cycle, depth, failed := (*CycleError)(nil), (*DepthError)(nil), (*failure)(nil)
-	if errors.As(err, &cycle) || errors.As(err, &depth) || errors.As(err, &failed) {
+	if Unanswerable(err) {
 		r.Unanswered++
 		return true
 	}
