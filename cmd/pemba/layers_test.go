@@ -193,6 +193,7 @@ var layers = map[string]room{
 	"server/internal/openapi": {},
 	"server/internal/pembaapi": {
 		ours: []string{
+			"engine/caveat", "internal/accessdiff", "schema", "server/textfile",
 			"engine", "server/api/pemba/v1", "server/backup", "server/internal/core", "server/internal/wire", "server/openfga", "server/portal",
 			"server/replica", "server/store", "server/internal/undo",
 		},
@@ -272,6 +273,7 @@ var layers = map[string]room{
 	"server/turns":               {},
 	"server/chaos":               {}, // tests alone
 	"internal/plural":            {},
+	"internal/accessdiff":        {ours: []string{"engine", "schema"}},
 	"internal/certwatch":         {},
 	"internal/importgate":        {ours: []string{"engine", "schema"}},
 	"internal/importstate":       {},

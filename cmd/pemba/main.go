@@ -73,7 +73,7 @@ func addCommands(a *cli.App, root *cobra.Command) {
 		commands []*cobra.Command
 	}{
 		{"Permissions and data:", []*cobra.Command{
-			datacmd.CheckCommand(a), datacmd.ExpandCommand(a), datacmd.LookupResourcesCommand(a),
+			datacmd.CheckCommand(a), datacmd.ExpandCommand(a), datacmd.LookupResourcesCommand(a), datacmd.AccessCommands(a),
 			datacmd.LookupSubjectsCommand(a), datacmd.PermissionCommands(a), datacmd.OpenFGACommands(a),
 			datacmd.RelationshipCommands(a), datacmd.SchemaCommands(a), datacmd.AssertionCommands(a),
 			datacmd.WatchCommand(a), synccmd.SetsCommands(a), synccmd.Commands(a),

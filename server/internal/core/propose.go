@@ -105,6 +105,17 @@ func (s *Backend) ProposeKeyed(ctx context.Context, tx store.Transaction, key st
 	return replica.Result{}, errSchemaChanges
 }
 
+// CheckWrite applies the checks that precede a write of relationships, without writing.
+func (s *Backend) CheckWrite(ctx context.Context, tx *store.Transaction) error {
+	if err := s.CheckFilters(ctx, tx); err != nil {
+		return err
+	}
+	if err := s.CheckNumbers(ctx, wire.OfUpdates(tx.Updates), nil); err != nil {
+		return err
+	}
+	return s.checkReserved(ctx, tx)
+}
+
 // ProposeChecked writes a transaction that was already checked for reserved names.
 func (s *Backend) ProposeChecked(ctx context.Context, tx store.Transaction, key string) (replica.Result, error) {
 	if err := s.Access.RecheckIfOld(ctx); err != nil {

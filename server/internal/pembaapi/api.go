@@ -12,6 +12,7 @@ import (
 // Register adds the services to r. drain is called when an operator drains this node.
 func Register(r grpc.ServiceRegistrar, b *core.Backend, drain func()) {
 	pembav1.RegisterClusterServiceServer(r, &clusterService{Backend: b, drain: drain})
+	pembav1.RegisterAccessServiceServer(r, newAccessService(b))
 	pembav1.RegisterExplainServiceServer(r, &explainService{Backend: b})
 	pembav1.RegisterRevisionServiceServer(r, &revisionService{Backend: b})
 	pembav1.RegisterTransactionServiceServer(r, &transactionService{Backend: b})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/backup"
 	"github.com/pemba-authz/pemba/server/suite"
 )
@@ -41,6 +42,7 @@ type writeFlags struct {
 
 func writeCommand(a *cli.App, op v1.RelationshipUpdate_Operation, name, short string) *cobra.Command {
 	var f writeFlags
+	var dry dryRun
 	c := &cobra.Command{
 		Use:   name + " RESOURCE RELATION SUBJECT | RELATIONSHIP… | -",
 		Short: short,
@@ -61,6 +63,9 @@ them from stdin (one per line, text or NDJSON). They are applied in one atomic t
 				return err
 			}
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+				if dry.enabled {
+					return dry.write(c.Context(), a, cl, &pembav1.ProposedWrite{Updates: request.Updates}, f.mustMatch, f.mustNotMatch)
+				}
 				r, err := cl.Permissions.WriteRelationships(c.Context(), request)
 				if err != nil {
 					return err
@@ -77,6 +82,7 @@ them from stdin (one per line, text or NDJSON). They are applied in one atomic t
 		c.MarkFlagsMutuallyExclusive("expires-at", "expiration-time")
 	}
 	preconditionFlags(c, &f.mustMatch, &f.mustNotMatch)
+	dry.declare(c)
 	return c
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/plural"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 const (
@@ -25,6 +26,7 @@ const (
 
 func bulkDeleteCommand(a *cli.App) *cobra.Command {
 	var force bool
+	var dry dryRun
 	var count int64
 	var subject string
 	var mustMatch, mustNotMatch []string
@@ -46,9 +48,13 @@ confirmed: by a "y" on a terminal, by --count with their number, or by --force. 
 				return err
 			}
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {
-				n, err := confirmDeletion(a, c, cl, f, count, force)
+				n, err := confirmDeletion(a, c, cl, f, count, force || dry.enabled)
 				if err != nil {
 					return err
+				}
+				if dry.enabled {
+					a.Note("%s would be deleted", plural.Count(int(n), "relationship"))
+					return dry.write(c.Context(), a, cl, &pembav1.ProposedWrite{Deletes: []*v1.RelationshipFilter{f.RelationshipFilter}}, mustMatch, mustNotMatch)
 				}
 				return deleteMatching(c.Context(), a, cl, f, conditions, n)
 			})
@@ -59,6 +65,7 @@ confirmed: by a "y" on a terminal, by --count with their number, or by --force. 
 	c.Flags().Int64Var(&count, "count", 0, "delete only if exactly this many match")
 	c.Flags().StringVar(&subject, "subject-filter", "", "select by subject, as SUBJECT_TYPE[:ID[#RELATION]], without naming a relation")
 	preconditionFlags(c, &mustMatch, &mustNotMatch)
+	dry.declare(c)
 	return c
 }
 

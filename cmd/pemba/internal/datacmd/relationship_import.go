@@ -23,6 +23,7 @@ import (
 type ImportFlags struct {
 	Create, touch, resume bool
 	batch                 int
+	dry                   dryRun
 }
 
 const (
@@ -56,6 +57,7 @@ If the server is overloaded or short of memory, each one is retried for two minu
 	c.MarkFlagsMutuallyExclusive("touch", "create")
 	c.Flags().BoolVar(&f.resume, "resume", false, "continue an interrupted import")
 	c.Flags().IntVar(&f.batch, "batch", 0, "relationships per transaction")
+	f.dry.declare(c)
 	return c
 }
 
@@ -84,6 +86,10 @@ func importFrom(ctx context.Context, a *cli.App, cl *cli.Client, name string, f 
 			return fmt.Errorf("nothing was written: %w", err)
 		}
 		source.lines, relationships = int64(len(found)), sound(found)
+	}
+	if f.dry.enabled {
+		bar.Finish()
+		return f.dry.load(ctx, a, cl, relationships, f.Create && !f.resume)
 	}
 	w := NewImporter(cl, f)
 	err = w.Write(ctx, importgate.Groups(s, relationships))

@@ -19,6 +19,7 @@ import (
 func SchemaCommands(a *cli.App) *cobra.Command {
 	return cli.Group("schema", "Read, write, format, check and compare schemas", "",
 		schemaReadCommand(a),
+		schemaPlanCommand(a),
 		schemaWriteCommand(a),
 		schemaFmtCommand(a),
 		schemaLintCommand(a),

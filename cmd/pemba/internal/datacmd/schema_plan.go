@@ -1,0 +1,127 @@
+package datacmd
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/plural"
+	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+func schemaPlanCommand(a *cli.App) *cobra.Command {
+	var compare comparison
+	var renames []string
+	c := &cobra.Command{
+		Use:   "plan FILE|-",
+		Short: "Show who would gain or lose access under a new schema",
+		Long: `Lists the changes that a schema would make, the relationships that block it (exit code 4),
+and the stored assertions that would fail (exit code 3). It then compares the results of all
+checks on the stored relationships under both schemas. It writes nothing.
+
+` + comparisonHelp,
+		Example: "  pemba schema plan next.zed\n  pemba schema plan next.zed --fail-on gain,loss",
+		Args:    cli.ExactArgs(1, "FILE or -"),
+		RunE: func(c *cobra.Command, args []string) error {
+			compiled, warnings, err := SchemaFromFile(a, args[0])
+			if err != nil {
+				return err
+			}
+			if len(compiled.Types()) == 0 {
+				return cli.Refusedf("%s defines nothing", cli.DisplayName(args[0]))
+			}
+			for _, w := range warnings {
+				a.Note("warning: %s", w)
+			}
+			text := compiled.Source()
+			if cli.HasImports(text) {
+				text = compiled.Canonical()
+			}
+			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+				warnOfFollowed(c.Context(), a, cl, compiled)
+				return compare.plan(c.Context(), a, cl, text, renames)
+			})
+		},
+	}
+	compare.flags(c)
+	renameFlag(c, &renames)
+	return c
+}
+
+// plan reviews a schema and compares access under it, both at one revision.
+func (c *comparison) plan(ctx context.Context, a *cli.App, cl *cli.Client, text string, renames []string) error {
+	moves, err := parseRenames(renames)
+	if err != nil {
+		return err
+	}
+	review, err := cl.Tools.ReviewSchema(ctx, &consolev1.ReviewSchemaRequest{SchemaText: text, RunAssertions: true, Renames: renames})
+	if err != nil {
+		return err
+	}
+	failing := failingAssertions(review)
+	out := a.Stdout
+	if a.Format != "auto" {
+		out = a.Stderr
+	}
+	if _, err := fmt.Fprintf(out, "%s\n\n", strings.Join(append(reviewLines(review), failing...), "\n")); err != nil {
+		return err
+	}
+	if review.Blocked {
+		return cli.Refusedf("the schema would be refused, so access was not compared")
+	}
+	_, err = c.run(ctx, a, cl, &pembav1.CompareAccessRequest{
+		Consistency: cli.ConsistencyAt(review.ReadAt.GetToken()),
+		After:       &pembav1.CompareAccessRequest_Schema{Schema: &pembav1.ProposedSchema{Text: text, Renames: moves}},
+	})
+	if err == nil && len(failing) > 0 {
+		return &cli.CodedError{Code: cli.ExitNegative, Err: fmt.Errorf("%s would fail", plural.Count(len(failing), "assertion"))}
+	}
+	return err
+}
+
+func reviewLines(review *consolev1.ReviewSchemaResponse) (lines []string) {
+	if len(review.Changes) == 0 {
+		lines = append(lines, "the schema is unchanged")
+	}
+	for _, c := range review.Changes {
+		lines = append(lines, c.Text)
+		if c.Class == consolev1.SchemaChange_CLASS_BLOCKED && len(c.Obstacles) == 0 {
+			lines = append(lines, "  blocked: "+strings.Join(c.Reasons, "; "))
+		}
+		for _, o := range c.Obstacles {
+			count := fmt.Sprint(o.Count)
+			if o.More {
+				count = "at least " + count
+			}
+			lines = append(lines, fmt.Sprintf("  blocked: %s (%s)", o.Reason, count))
+			for _, r := range o.Examples {
+				lines = append(lines, "    "+cli.RelationshipFrom(r).String())
+			}
+		}
+	}
+	for _, name := range review.Unjudged {
+		lines = append(lines, "too many relationships to check in advance; the write checks the constraint "+name)
+	}
+	return append(lines, renameLines(review)...)
+}
+
+func failingAssertions(review *consolev1.ReviewSchemaResponse) (lines []string) {
+	for _, r := range review.Assertions {
+		if r.Then.GetPassed() {
+			continue
+		}
+		line := fmt.Sprintf("assertion would fail: %s (set %s)", r.Assertion.GetText(), r.Set)
+		if r.Then.GetError() != "" {
+			line += ": " + r.Then.GetError()
+		}
+		if !r.Now.GetPassed() {
+			line += "; it already fails"
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}

@@ -1,0 +1,150 @@
+package pembaapi
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/accessdiff"
+	"github.com/pemba-authz/pemba/schema"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/store"
+	"github.com/pemba-authz/pemba/server/textfile"
+)
+
+const (
+	maxListedChanges = 200_000 // beyond that, a comparison examines every resource
+	maxProposed      = 100     // filters, and moves, in one request
+)
+
+// sides fills in the two states of a comparison, and what differs between them.
+func (s *accessService) sides(ctx context.Context, c *accessdiff.Comparison, r *pembav1.CompareAccessRequest, write *store.Transaction, v *accessViews) (err error) {
+	c.Before, c.After = v.before.Engine, v.after.Engine
+	c.Before.Reader, c.After.Reader = accessdiff.Uncached(v.before.Snap), accessdiff.Uncached(v.after.Snap)
+	c.Indexes = []engine.Enumerator{v.before.Snap}
+	switch after := r.After.(type) {
+	case *pembav1.CompareAccessRequest_Revision:
+		c.Indexes = append(c.Indexes, v.after.Snap)
+		return listChanged(ctx, c, changedBetween(ctx, v.before, v.after))
+	case *pembav1.CompareAccessRequest_Schema:
+		text := strings.TrimPrefix(after.Schema.GetText(), textfile.Mark)
+		if c.After.Schema, err = schema.Compile(text, schema.Options{Caveats: s.caveats}); err != nil {
+			return err
+		}
+		return proposeMoves(c, after.Schema.GetRenames(), true)
+	case *pembav1.CompareAccessRequest_Undo:
+		updates, err := undoUpdates(ctx, s.Backend, v.before, after.Undo)
+		proposeUpdates(c, updates)
+		return err
+	}
+	return proposeWrite(ctx, c, v.before, write, r.GetWrite().GetMoves())
+}
+
+// listChanged adds relationships to c.Changed, unless there are too many.
+func listChanged(ctx context.Context, c *accessdiff.Comparison, changed iter.Seq2[engine.Relationship, error]) error {
+	for r, err := range changed {
+		if err := cmp.Or(err, core.Pause(ctx)); err != nil {
+			return err
+		}
+		if len(c.Changed) >= maxListedChanges {
+			c.Unlisted = true
+			break
+		}
+		c.Changed = append(c.Changed, r.Key())
+	}
+	return nil
+}
+
+// changedBetween yields the relationships that were written, deleted or expired between two views.
+func changedBetween(ctx context.Context, older, newer *core.ReadView) iter.Seq2[engine.Relationship, error] {
+	if older.Snap.Revision() > newer.Snap.Revision() {
+		older, newer = newer, older
+	}
+	return func(yield func(engine.Relationship, error) bool) {
+		for record, err := range newer.Snap.Changes(ctx, older.Snap.Revision()) {
+			if err := cmp.Or(err, core.Pause(ctx)); err != nil {
+				yield(engine.Relationship{}, err)
+				return
+			}
+			for _, change := range record.Changes {
+				if !yield(change.Relationship, nil) {
+					return
+				}
+			}
+		}
+		for r, err := range newer.Snap.Expiring(ctx) {
+			err = cmp.Or(err, core.Pause(ctx))
+			if (err != nil || r.Trait.Alive(older.Engine.Now) != r.Trait.Alive(newer.Engine.Now)) && !yield(r, err) {
+				return
+			}
+		}
+	}
+}
+
+// proposeMoves applies moves or renames to the second state.
+func proposeMoves(c *accessdiff.Comparison, moves []*pembav1.ProposedMove, rename bool) error {
+	if len(moves) > maxProposed {
+		return wire.Invalid("the request has %d moves or renames; at most %d are allowed", len(moves), maxProposed)
+	}
+	for i, m := range moves {
+		name := fmt.Sprintf("%.200s#%.200s=%.200s", m.ResourceType, m.From, m.To)
+		from, errFrom := engine.Resolve(c.Before.Schema, m.ResourceType, m.From)
+		to, errTo := engine.Resolve(c.After.Schema, m.ResourceType, m.To)
+		if err := cmp.Or(errFrom, errTo); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		if to.IsPermission() && !from.IsPermission() {
+			return wire.Invalid("%s: the target is a permission, which cannot hold relationships", name)
+		}
+		for k, other := range moves {
+			if other.ResourceType == m.ResourceType && (other.From == m.To || k != i && other.From == m.From) {
+				return wire.Invalid("%s: a name can be moved only once, and cannot also be a target", name)
+			}
+		}
+		c.Renamings = append(c.Renamings, engine.Renaming{Type: m.ResourceType, From: m.From, To: m.To, Subjects: rename || m.Subjects})
+	}
+	if len(moves) > 0 {
+		c.After.Reader = engine.Renamed(c.After.Reader, c.Renamings, c.After.Now)
+	}
+	return nil
+}
+
+// proposeDeletes applies filter deletes to the second state.
+func proposeDeletes(ctx context.Context, c *accessdiff.Comparison, v *core.ReadView, deletes []store.FilterDelete) error {
+	for _, d := range deletes {
+		if err := listChanged(ctx, c, v.Snap.Relationships(ctx, d.Filter, nil)); err != nil {
+			return err
+		}
+	}
+	if len(deletes) > 0 {
+		c.After.Reader = engine.Without(c.After.Reader, func(r engine.Relationship) bool {
+			return slices.ContainsFunc(deletes, func(d store.FilterDelete) bool { return d.Filter.Matches(&r) })
+		})
+	}
+	return nil
+}
+
+// proposeUpdates applies updates to the second state.
+func proposeUpdates(c *accessdiff.Comparison, updates []store.Update) {
+	var written []engine.Relationship
+	deleted := map[engine.Relationship]bool{}
+	for _, u := range updates {
+		if c.Changed = append(c.Changed, u.Relationship); u.Op == store.Delete {
+			deleted[u.Relationship.Key()] = true
+		} else {
+			written = append(written, u.Relationship)
+		}
+	}
+	if len(deleted) > 0 {
+		c.After.Reader = engine.Without(c.After.Reader, func(r engine.Relationship) bool { return deleted[r] })
+	}
+	if len(written) > 0 {
+		c.After.Reader = engine.Overlay(c.After.Reader, written)
+	}
+}

@@ -1,0 +1,116 @@
+package pembaapi
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/pemba-authz/pemba/engine"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/replica"
+)
+
+// accessViews are the snapshots of a comparison. For a proposed change, both are the same.
+type accessViews struct {
+	before, after *core.ReadView
+	resume        engine.Object
+}
+
+func (v *accessViews) close() {
+	v.before.Close()
+	v.after.Close()
+}
+
+// pagedComparison is a request without its cursor, as a wire.PagedRequest.
+type pagedComparison struct{ proto.Message }
+
+// GetOptionalCursor implements wire.PagedRequest.
+func (pagedComparison) GetOptionalCursor() *v1.Cursor { return nil }
+
+func withoutCursor(r *pembav1.CompareAccessRequest) pagedComparison {
+	r = proto.CloneOf(r)
+	r.Cursor = ""
+	return pagedComparison{r}
+}
+
+// cursor pins both revisions and times, and names the last resource that was compared.
+func (v *accessViews) cursor(r *pembav1.CompareAccessRequest, last engine.Object) string {
+	place := fmt.Sprintf("%s %d %s %s", v.after.Snap.Token(), v.after.Engine.Now.UnixMicro(), last.Type, last.ID)
+	return wire.NewCursors(withoutCursor(r), v.before.Engine.Now, v.before.Snap.Token()).At(place).Token
+}
+
+func (s *accessService) openViews(ctx context.Context, r *pembav1.CompareAccessRequest) (*accessViews, error) {
+	if r.Cursor != "" {
+		return s.resumeViews(ctx, r)
+	}
+	from := cmp.Or(r.Consistency, wire.FullyConsistent)
+	if r.GetRevision() == nil {
+		view, err := s.NewReadView(ctx, from, r.Context)
+		return &accessViews{before: view, after: view}, err
+	}
+	v, err := s.openPair(ctx, r, from, r.GetRevision())
+	if err != nil {
+		return nil, err
+	}
+	if err := cmp.Or(useOwnTime(v.before, from), useOwnTime(v.after, r.GetRevision())); err != nil {
+		v.close()
+		return nil, err
+	}
+	return v, nil
+}
+
+// useOwnTime judges expirations at the time of the revision, unless its token names a time.
+func useOwnTime(v *core.ReadView, c *v1.Consistency) (err error) {
+	at, named := replica.TokenTime(c.GetAtExactSnapshot().GetToken())
+	if !named {
+		at, err = v.Snap.Time()
+	}
+	v.Engine.Now = at
+	return err
+}
+
+func (s *accessService) openPair(ctx context.Context, r *pembav1.CompareAccessRequest, from, to *v1.Consistency) (*accessViews, error) {
+	before, err := s.NewReadView(ctx, from, r.Context)
+	if err != nil {
+		return nil, err
+	}
+	after, err := s.NewReadView(ctx, to, r.Context)
+	if err != nil {
+		before.Close()
+		return nil, err
+	}
+	return &accessViews{before: before, after: after}, nil
+}
+
+func (s *accessService) resumeViews(ctx context.Context, r *pembav1.CompareAccessRequest) (*accessViews, error) {
+	c, place, err := wire.ParseCursor(withoutCursor(r), r.Cursor)
+	if err != nil {
+		return nil, err
+	}
+	parts := strings.SplitN(place, " ", 4)
+	if len(parts) != 4 {
+		return nil, wire.ErrMalformedCursor
+	}
+	micros, err := strconv.ParseInt(parts[1], 10, 64)
+	if err != nil {
+		return nil, wire.ErrMalformedCursor
+	}
+	at := func(token string) *v1.Consistency {
+		return &v1.Consistency{Requirement: &v1.Consistency_AtExactSnapshot{AtExactSnapshot: wire.FromToken(token)}}
+	}
+	v, err := s.openPair(ctx, r, at(c.Token), at(parts[0]))
+	if err != nil {
+		return nil, err
+	}
+	v.before.Engine.Now, v.after.Engine.Now = c.Now, time.UnixMicro(micros).UTC()
+	v.resume = engine.Object{Type: parts[2], ID: parts[3]}
+	return v, nil
+}
