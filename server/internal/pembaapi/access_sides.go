@@ -78,10 +78,16 @@ func changedBetween(ctx context.Context, older, newer *core.ReadView) iter.Seq2[
 				}
 			}
 		}
-		for r, err := range newer.Snap.Expiring(ctx) {
-			err = cmp.Or(err, core.Pause(ctx))
-			if (err != nil || r.Trait.Alive(older.Engine.Now) != r.Trait.Alive(newer.Engine.Now)) && !yield(r, err) {
-				return
+		// Snapshot.Expiring would miss relations that have no expirations left at the newest revision.
+		for _, q := range newer.Engine.Schema.Relations() {
+			if !slices.ContainsFunc(q.Allowed, func(a *schema.Allowed) bool { return a.Expiration }) {
+				continue
+			}
+			for r, err := range newer.Snap.Relationships(ctx, store.Filter{ResourceType: q.Type.Name, Relation: q.Name}, nil) {
+				err = cmp.Or(err, core.Pause(ctx))
+				if (err != nil || r.Trait.Alive(older.Engine.Now) != r.Trait.Alive(newer.Engine.Now)) && !yield(r, err) {
+					return
+				}
 			}
 		}
 	}

@@ -330,7 +330,7 @@ func (x *ProposedSchema) GetRenames() []*ProposedMove {
 }
 
 // ProposedWrite is a change of relationships: first deletes, then moves, then updates.
-// Constraints are not evaluated.
+// Updates and deletes that a write would refuse fail with the same error.
 type ProposedWrite struct {
 	state         protoimpl.MessageState   `protogen:"open.v1"`
 	Updates       []*v1.RelationshipUpdate `protobuf:"bytes,1,rep,name=updates,proto3" json:"updates,omitempty"`

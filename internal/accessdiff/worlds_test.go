@@ -1,0 +1,310 @@
+package accessdiff
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/engine/enginetest"
+	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/schema"
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// index lists the objects of relationships and, like a store, one that was deleted.
+type index []engine.Relationship
+
+func (x index) IDs(objectType string, asSubject bool, from string, limit int) ([]string, error) {
+	ids := []string{"deleted"}
+	for _, r := range x {
+		o := r.Resource
+		if asSubject {
+			o = r.Subject.Object
+		}
+		if o.Type == objectType {
+			ids = append(ids, o.ID)
+		}
+	}
+	ids = slices.DeleteFunc(sortedSet(ids), func(id string) bool { return id <= from })
+	return ids[:min(limit, len(ids))], nil
+}
+
+// programs compiles each caveat once.
+type programs map[string]schema.Program
+
+func (p programs) CompileCaveat(name string, params []schema.Param, body string) (schema.Program, []schema.CaveatFault) {
+	if p[name+body] == nil {
+		program, faults := caveat.New().CompileCaveat(name, params, body)
+		if len(faults) > 0 {
+			return nil, faults
+		}
+		p[name+body] = program
+	}
+	return p[name+body], nil
+}
+
+// trial is a random world before and after a random change.
+type trial struct {
+	Comparison
+	*rand.Rand
+	was, is enginetest.World
+	options schema.Options
+}
+
+func newTrial(seed uint64, options schema.Options) *trial {
+	x := &trial{Rand: rand.New(rand.NewPCG(seed, 1)), options: options}
+	x.was = []func(uint64) enginetest.World{enginetest.NewWorld, enginetest.NewFailingWorld}[x.IntN(2)](seed)
+	x.is = x.was
+	x.Before = engine.Engine{Schema: must(schema.Compile(x.was.Schema, options)), Reader: engine.NewMemory(x.was.Relationships...), Now: x.was.Now, Context: x.was.Context}
+	x.After = x.Before
+	switch x.IntN(7) {
+	case 0, 1:
+		x.changeSchema()
+	case 2:
+		x.changeRelationships()
+		x.changeSchema()
+	case 3:
+		x.rename()
+		x.changeSchema()
+	case 4:
+		x.is.Now = x.is.Now.Add(1000 * time.Hour)
+		x.After.Now, x.Unlisted = x.is.Now, true
+		fallthrough
+	default:
+		x.changeRelationships()
+	}
+	x.Indexes, x.mostSuspects = []engine.Enumerator{index(x.was.Relationships)}, x.IntN(2)
+	for _, q := range x.Before.Schema.Relations() {
+		if q.IsPermission() || x.IntN(4) == 0 || len(x.Permissions) == 0 {
+			x.Permissions = append(x.Permissions, nameOf(q))
+		}
+	}
+	return x
+}
+
+func (x *trial) changeRelationships() {
+	all, deleted := x.was.Relationships, map[engine.Relationship]bool{}
+	x.was.Relationships, x.is.Relationships = nil, nil
+	var written []engine.Relationship
+	for _, r := range all {
+		switch x.IntN(len(all)/2 + 2) {
+		case 0:
+			x.was.Relationships, deleted[r.Key()] = append(x.was.Relationships, r), true
+		case 1:
+			x.is.Relationships, written = append(x.is.Relationships, r), append(written, r)
+			if r.Trait = all[x.IntN(len(all))].Trait; x.IntN(2) == 0 && engine.Validate(x.Before.Schema, r) == nil {
+				x.was.Relationships = append(x.was.Relationships, r)
+			}
+		default:
+			x.was.Relationships, x.is.Relationships = append(x.was.Relationships, r), append(x.is.Relationships, r)
+			continue
+		}
+		x.Changed = append(x.Changed, r)
+	}
+	x.Before.Reader = engine.NewMemory(x.was.Relationships...)
+	x.After.Reader = engine.Overlay(engine.Without(x.Before.Reader, func(r engine.Relationship) bool { return deleted[r] }), written)
+}
+
+var (
+	viewer       = regexp.MustCompile(`\bviewer\b`)
+	replaceable  = regexp.MustCompile(` [-+&] |\.(any|all)\(| (==|!=|<=|>=) |\b(member|viewer|banned|view|edit|admin|act|self|nil)\b`)
+	alternatives = [][]string{
+		{" + ", " - ", " & "}, {".any(", ".all("}, {" == ", " != "}, {" <= ", " >= "},
+		{"member", "viewer", "banned", "view", "edit", "admin", "act", "self", "nil"},
+	}
+)
+
+// changeSchema replaces operators and names in permissions and caveats.
+func (x *trial) changeSchema() {
+	for range 20 {
+		text := x.is.Schema
+		places := replaceable.FindAllStringIndex(text, -1)
+		if len(places) == 0 {
+			return
+		}
+		at := places[x.IntN(len(places))]
+		if strings.Contains(text[strings.LastIndex(text[:at[0]], "\n")+1:at[0]], "relation ") {
+			continue
+		}
+		words := alternatives[slices.IndexFunc(alternatives, func(a []string) bool { return slices.Contains(a, text[at[0]:at[1]]) })]
+		next := x.is
+		if next.Schema = text[:at[0]] + words[x.IntN(len(words))] + text[at[1]:]; next.Schema == text {
+			continue
+		}
+		compiled, err := schema.Compile(next.Schema, x.options)
+		if err == nil {
+			_, err = next.Reference()
+		}
+		if err == nil {
+			if x.is, x.After.Schema = next, compiled; x.IntN(2) == 0 {
+				return
+			}
+		}
+	}
+}
+
+func (x *trial) rename() {
+	x.is.Schema, x.is.Relationships = viewer.ReplaceAllString(x.is.Schema, "reader"), nil
+	for _, r := range x.was.Relationships {
+		r.Relation, r.Subject.Relation = viewer.ReplaceAllString(r.Relation, "reader"), viewer.ReplaceAllString(r.Subject.Relation, "reader")
+		x.is.Relationships = append(x.is.Relationships, r)
+	}
+	for _, t := range x.Before.Schema.Types() {
+		x.Renamings = append(x.Renamings, engine.Renaming{Type: t.Name, From: "viewer", To: "reader", Subjects: true})
+	}
+	x.After.Schema, x.After.Reader = must(schema.Compile(x.is.Schema, x.options)), engine.Renamed(x.Before.Reader, x.Renamings, x.is.Now)
+}
+
+type pair struct {
+	resource   engine.Object
+	permission string
+	subject    engine.Object
+}
+
+// differences runs the comparison, and checks their order.
+func (x *trial) differences(t *testing.T, resume engine.Object) map[pair]Difference {
+	found, last := map[pair]Difference{}, pair{}
+	err := x.Run(t.Context(), resume, func(_ engine.Object, list []Difference) error {
+		for _, d := range list {
+			p := pair{d.Resource, d.Permission, d.Subject}
+			if cmp.Or(compareObjects(last.resource, p.resource), cmp.Compare(last.permission, p.permission), compareObjects(last.subject, p.subject)) >= 0 || p.resource.ID == "deleted" {
+				return fmt.Errorf("%v follows %v", p, last)
+			}
+			found[p], last = d, p
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatalf("world %d: %v", x.was.Seed, err)
+	}
+	return found
+}
+
+func outcomeOf(r Result) enginetest.Outcome {
+	if r.Err != nil {
+		return enginetest.Cycle
+	}
+	return enginetest.Outcome(r.State)
+}
+
+// outcomes asks the references about a pair. Cycle stands for every failure.
+func (x *trial) outcomes(t *testing.T, references [2]*enginetest.Reference, p pair) (out [2]enginetest.Outcome) {
+	names := [2]string{p.permission, x.Successor(Name{p.resource.Type, p.permission}).Relation}
+	for side, e := range []*engine.Engine{&x.Before, &x.After} {
+		switch {
+		case e.Schema.Relation(p.resource.Type, names[side]) == nil:
+		case e.Limits.Depth > 0: // the reference has no depth limit
+			a, err := e.Check(t.Context(), p.resource, names[side], engine.Subject{Object: p.subject})
+			out[side] = outcomeOf(Result{a.State, err})
+		default:
+			out[side] = min(references[side].Check(p.resource, names[side], engine.Subject{Object: p.subject}), enginetest.Cycle)
+		}
+	}
+	return out
+}
+
+func (x *trial) pairs(references [2]*enginetest.Reference) (all []pair) {
+	ids := map[string][]string{}
+	for _, name := range references[before].Types() {
+		ids[name] = sortedSet(slices.Concat(references[before].Objects(name), references[after].Objects(name)))
+	}
+	r := run{Comparison: &x.Comparison, sides: [2]*engine.Engine{&x.Before, &x.After}}
+	for _, n := range x.Permissions {
+		for _, subjectType := range r.target(n).subjectTypes {
+			for _, subject := range append([]string{"stranger"}, ids[subjectType]...) {
+				for _, id := range ids[n.Type] {
+					all = append(all, pair{engine.Object{Type: n.Type, ID: id}, n.Relation, engine.Object{Type: subjectType, ID: subject}})
+				}
+			}
+		}
+	}
+	return all
+}
+
+// verify compares the differences with the references over all pairs.
+func (x *trial) verify(t *testing.T, found map[pair]Difference, census map[string]int) {
+	references := [2]*enginetest.Reference{must(x.was.Reference()), must(x.is.Reference())}
+	was, is := x.was, x.is
+	was.Context = must(engine.ParseContext(fmt.Sprintf(`{"num":%d,"lim":2,"open":%t,"night":%t,"color":"red"}`, 1+x.IntN(3), x.IntN(2) == 0, x.IntN(2) == 0)))
+	maps.Copy(was.Context, x.was.Context)
+	is.Context = was.Context
+	informed := [2]*enginetest.Reference{must(was.Reference()), must(is.Reference())}
+	for _, p := range x.pairs(references) {
+		d, listed := found[p]
+		if all, ok := found[pair{p.resource, p.permission, wildcard(p.subject.Type)}]; ok && !listed && !slices.Contains(all.Exceptions, p.subject.ID) {
+			d, listed = all, true
+			census["wildcard"]++
+		}
+		want, kind, why := x.outcomes(t, references, p), Kind(0), "same"
+		switch {
+		case want[before] != want[after] && slices.Contains(want[:], enginetest.Cycle):
+			kind, why = Unsure, "failure"
+		case want[before] < want[after]:
+			kind, why = Gained, "gain"
+		case want[before] > want[after]:
+			kind, why = Lost, "loss"
+		case want[before] == enginetest.Conditional: // it must be listed if more context shows a difference
+			if decided := x.outcomes(t, informed, p); listed || decided[before] != decided[after] {
+				kind, why = Unsure, "condition"
+			}
+		case want[before] == enginetest.Cycle && listed:
+			kind = Unsure
+		}
+		if d.Kind != kind || listed && want != [2]enginetest.Outcome{outcomeOf(d.Before), outcomeOf(d.After)} {
+			t.Fatalf("world %d, %v: got %+v, want %s %v\n%s\n%s\n%v\nchanged: %v", x.was.Seed, p, d, why, want, x.was.Schema, x.is.Schema, x.was.Relationships, x.Changed)
+		}
+		if census[why]++; listed && p.resource == p.subject {
+			census["self"]++
+		}
+		if listed && x.was.Schema == x.is.Schema && !x.Unlisted && !slices.ContainsFunc(x.Changed, func(r engine.Relationship) bool { return r.Resource == p.resource }) {
+			census["linked"]++
+		}
+	}
+}
+
+func TestWorlds(t *testing.T) {
+	worlds := testenv.Size[uint64](200, 1500)
+	if os.Getenv("PEMBA_SOAK") != "" {
+		worlds = 10_000
+	}
+	first, options, census := testenv.Seed(t), schema.Options{Caveats: programs{}}, map[string]int{}
+	for i := range worlds {
+		x := newTrial(first+i, options)
+		found := x.differences(t, engine.Object{})
+		x.verify(t, found, census)
+		if x.IntN(8) > 0 {
+			continue
+		}
+		if len(x.was.Relationships) > 0 {
+			resume := x.was.Relationships[x.IntN(len(x.was.Relationships))].Resource
+			maps.DeleteFunc(found, func(p pair, _ Difference) bool { return compareObjects(p.resource, resume) <= 0 })
+			if rest := x.differences(t, resume); !maps.EqualFunc(found, rest, func(a, b Difference) bool { return a.Kind == b.Kind }) {
+				t.Fatalf("world %d after %s: got %v, want %v", x.was.Seed, resume, rest, found)
+			}
+		}
+		x.Before.Limits.Depth = 1 + x.IntN(3)
+		x.After.Limits = x.Before.Limits
+		x.verify(t, x.differences(t, engine.Object{}), census)
+	}
+	t.Log(census)
+	for _, feature := range strings.Fields("gain loss failure condition wildcard self linked") {
+		if census[feature] == 0 {
+			t.Errorf("no difference of the kind %q", feature)
+		}
+	}
+}
