@@ -20,10 +20,26 @@ func undated(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), writeTimes.ReplaceAll([]byte(ts.ReadFile("stdout")), nil), 0o600))
 }
 
-// keepNow keeps the current time: now VARIABLE.
+// keepNow keeps the current time, or a later one: now VARIABLE [OFFSET].
 func keepNow(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) != 1 {
-		ts.Fatalf("usage: now VARIABLE")
+	if neg || len(args) < 1 || len(args) > 2 {
+		ts.Fatalf("usage: now VARIABLE [OFFSET]")
 	}
-	ts.Setenv(args[0], moment.Format(time.Now()))
+	at := time.Now()
+	if len(args) == 2 {
+		offset, err := time.ParseDuration(args[1])
+		ts.Check(err)
+		at = at.Add(offset)
+	}
+	ts.Setenv(args[0], moment.Format(at))
+}
+
+// awaitTime returns when a time has passed: after TIME.
+func awaitTime(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 1 {
+		ts.Fatalf("usage: after TIME")
+	}
+	at, err := time.Parse(time.RFC3339, args[0])
+	ts.Check(err)
+	time.Sleep(time.Until(at))
 }

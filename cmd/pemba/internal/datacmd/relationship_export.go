@@ -1,6 +1,7 @@
 package datacmd
 
 import (
+	"cmp"
 	"context"
 	"io"
 
@@ -48,7 +49,7 @@ func export(ctx context.Context, a *cli.App, cl *cli.Client, at string) error {
 	}
 	defer bar.Finish()
 	p := a.List(relationshipColumns...)
-	for r, err := range cl.Exported(ctx, stored.ReadAt) {
+	for r, err := range cl.Exported(ctx, cmp.Or(at, stored.ReadAt)) { // at may also carry a time
 		if err != nil {
 			return err
 		}
