@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/plural"
+
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/textfile"
 )
@@ -139,7 +141,7 @@ func readKeys(file string) ([]Key, error) {
 func parseKeyLine(line string) (Key, error) {
 	fields := strings.Fields(line)
 	if len(fields) != 3 && len(fields) != 4 {
-		return Key{}, fmt.Errorf("%d fields; expected NAME ROLE sha256:HASH [until=TIME], as printed by `pemba key create`", len(fields))
+		return Key{}, fmt.Errorf("%s; expected NAME ROLE sha256:HASH [until=TIME], as printed by `pemba key create`", plural.Count(len(fields), "field"))
 	}
 	if err := checkKeyName(fields[0]); err != nil {
 		return Key{}, err

@@ -365,12 +365,12 @@ func TestKeyFileFaults(t *testing.T) {
 	}
 	for _, c := range []struct{ text, want string }{
 		{"", "contains no key"},
-		{"just-a-key", "keys:1: 1 words"},
+		{"just-a-key", "keys:1: 1 field"},
 		{line + "\nci boss sha256:00\n", "keys:2: \"boss\" is not a role"},
 		{"ci check secret-key-by-mistake", "never keys"},
 		{"ci check sha256:0011", "64 hexadecimal digits"},
 		{"c/i check " + strings.Fields(line)[2], "not a valid key name"},
-		{"a b\nc d", "keys:2: 2 words"},
+		{"a b\nc d", "keys:2: 2 fields"},
 	} {
 		file := filepath.Join(t.TempDir(), "keys")
 		if err := os.WriteFile(file, []byte(c.text), 0o600); err != nil {

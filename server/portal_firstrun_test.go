@@ -188,7 +188,7 @@ func TestFirstRunOutsideRefused(t *testing.T) {
 		{"name", http.StatusBadRequest, "authenticator.name: ", func(_, by map[string]any) { by["name"] = "" }},
 		{"no issuer", http.StatusBadRequest, "authenticator.issuer: ", func(_, by map[string]any) { delete(by, "issuer") }},
 		{"plain issuer", http.StatusBadRequest, "authenticator.issuer: an issuer must be https", func(_, by map[string]any) { by["issuer"] = "http://login.example.com" }},
-		{"silent issuer", http.StatusBadRequest, "authenticator.issuer: the identity provider", func(_, by map[string]any) { by["issuer"] = b.url }},
+		{"silent issuer", http.StatusBadRequest, "authenticator.issuer: discovery failed", func(_, by map[string]any) { by["issuer"] = b.url }},
 		{"client", http.StatusBadRequest, "authenticator.client_id: ", func(_, by map[string]any) { by["clientId"] = "" }},
 	} {
 		got := b.browser().post("/portal/v1/first-run/begin", b.request(c.change))

@@ -256,7 +256,7 @@ func TestOtherIssuer(t *testing.T) {
 	ada := f.ada()
 	for name, c := range map[string]struct{ enter, issuer, want string }{
 		"another host":   {"/" + tenant, "https://sts.example/" + tenant + "/", "reports the issuer https://sts.example/" + tenant + "/: if that is correct, enter it as the issuer"},
-		"another tenant": {"/" + tenant + "/v2.0", "SELF/" + another + "/v2.0", "calls itself http://127.0.0.1:"},
+		"another tenant": {"/" + tenant + "/v2.0", "SELF/" + another + "/v2.0", "reports the issuer http://127.0.0.1:"},
 		"nothing":        {"", "?", "failed for the identity provider"},
 		"a script":       {"", "https://x.example/<script>", "failed for the identity provider"},
 	} {
