@@ -158,8 +158,8 @@ var wantedRoles = map[string]string{
 		DescribeStore ExplainCheck`,
 	"write": `WriteRelationships DeleteRelationships ImportBulkRelationships BulkImportRelationships
 		Undo ExperimentalRegisterRelationshipCounter ExperimentalUnregisterRelationshipCounter
-		WriteDocument DeleteDocument WriteTransaction SaveAssertions DeleteAssertions DeleteTuples`,
-	"admin": `WriteFollowed WriteSchema Remove Promote Demote TransferLeader Drain Join SetAutopilot
+		WriteDocument DeleteDocument WriteTransaction SaveAssertions DeleteAssertions DeleteTuples MoveRelationships`,
+	"admin": `WriteFollowed WriteSchema RenameRelations Remove Promote Demote TransferLeader Drain Join SetAutopilot
 		ExportDocuments RestoreDocuments ImportTransaction ImportStore ImportModel ImportChanges
 		ListBackups TakeBackup VerifyBackup DescribeNode ReadSettings ReadLog Profile Verify Compact`,
 }

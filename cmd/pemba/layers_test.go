@@ -179,7 +179,7 @@ var layers = map[string]room{
 	"server/internal/core": {
 		ours: []string{
 			"engine", "engine/caveat", "internal/importstate", "schema", "server/api/pemba/v1", "server/decisions", "server/internal/metrics",
-			"server/internal/throttle", "server/internal/wire", "server/openfga", "server/replica", "server/store", "server/turns",
+			"server/internal/throttle", "server/internal/wire", "server/openfga", "server/permsets", "server/replica", "server/store", "server/turns",
 		},
 		others: []string{
 			"github.com/authzed/authzed-go", "github.com/grpc-ecosystem/grpc-gateway/v2", "github.com/prometheus/client_golang", "go.opentelemetry.io",
@@ -195,7 +195,7 @@ var layers = map[string]room{
 		ours: []string{
 			"engine/caveat", "internal/accessdiff", "schema", "server/textfile",
 			"engine", "server/api/pemba/v1", "server/backup", "server/internal/core", "server/internal/wire", "server/openfga", "server/portal",
-			"server/replica", "server/store", "server/internal/undo",
+			"server/replica", "server/store", "server/textfile", "server/internal/undo",
 		},
 		others: []string{"filippo.io/age", "github.com/authzed/authzed-go", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},

@@ -30,6 +30,7 @@ const (
 	formatGuards     = 6 // guards are evaluated from the cheaper side
 	formatContexts   = 6 // stored contexts up to store.MaxStoredContext
 	formatClocks     = 6 // kindTime; filter deletes remove expired relationships
+	formatMoves      = 6 // kindMoving; NamesChecked
 )
 
 // maxCommand is the largest encoded command, in bytes.
@@ -53,6 +54,7 @@ const (
 	kindTuples                      // the encoding of a kindTransaction with tuples
 	kindRedacting                   // the encoding of a kindTransaction that redacts records
 	kindTime                        // sets the log's time back to that of the command
+	kindMoving                      // the encoding of a kindTransaction with moves
 )
 
 // command is an entry of the log. Its encoding has the format, the kind, the time,
@@ -61,7 +63,7 @@ type command struct {
 	kind   kind
 	origin origin         // zero for none
 	time   int64          // by the leader's clock, in milliseconds since 1970
-	judged store.Revision // revision at which the schema of the transaction was judged
+	judged store.Revision // revision at which the schema of the transaction was judged; without a schema, its NamesChecked
 
 	cluster  uint64   // found
 	version  int      // found, version: of the cluster; 0 means 1
@@ -95,6 +97,8 @@ func (c *command) format() byte {
 	switch {
 	case c.kind == kindTime:
 		return formatClocks
+	case len(c.tx.Moves) > 0:
+		return formatMoves
 	case c.lineage.ID != 0:
 		return formatLineage
 	case c.tx.UsesRedaction():
@@ -114,6 +118,8 @@ func (c *command) written() kind {
 	switch {
 	case c.kind != kindTransaction:
 		return c.kind
+	case len(c.tx.Moves) > 0:
+		return kindMoving
 	case redacts(&c.tx):
 		return kindRedacting
 	case len(c.tx.Tuples) > 0:
@@ -134,6 +140,9 @@ func (c *command) encode() ([]byte, error) {
 	}
 	if redacts(&c.tx) && (len(c.tx.Tuples) > 0 || c.tx.SchemaSeen != nil) {
 		return nil, errors.New("a transaction that redacts records cannot write tuples, or rely on a schema")
+	}
+	if len(c.tx.Moves) > 0 && (c.kind != kindTransaction || len(c.tx.Tuples) > 0 || redacts(&c.tx)) {
+		return nil, errors.New("moves cannot be combined with an import, tuples or redactions")
 	}
 	const usualRelationship = 64 // bytes
 	e := &encoder{buf: make([]byte, 0, 256+usualRelationship*(len(c.updates)+len(c.tx.Updates)))}
@@ -165,6 +174,9 @@ func (c *command) encode() ([]byte, error) {
 		}
 		if c.written() == kindRedacting {
 			e.redactions(&c.tx)
+		}
+		if c.written() == kindMoving {
+			e.moves(&c.tx)
 		}
 		if seen := c.tx.SchemaSeen; seen != nil {
 			e.uvarint(uint64(*seen))
@@ -225,7 +237,7 @@ func decodeCommand(data []byte) (*command, error) {
 		judged: store.Revision(binary.BigEndian.Uint64(data[10:])),
 	}
 	d := &decoder{rest: data[commandHeader:]}
-	if last := newestKind(format); c.kind > last && c.kind <= kindTime {
+	if last := newestKind(format); c.kind > last && c.kind <= kindMoving {
 		return nil, fmt.Errorf("a command has kind %d, which its format %d does not have", c.kind, format)
 	}
 	if format >= formatOrigins {
@@ -249,12 +261,14 @@ func decodeCommand(data []byte) (*command, error) {
 			d.fail("it relies on no document")
 		}
 		c.kind, c.tx.Judged = kindTransaction, c.judged
-	case kindChaining, kindSeen, kindTuples, kindRedacting:
+	case kindChaining, kindSeen, kindTuples, kindRedacting, kindMoving:
 		copy(c.key[:], d.take(uint64(len(c.key))))
 		c.tx = d.transaction()
 		c.tx.DocumentPreconditions = d.documentPreconditions()
 		d.chains(&c.tx)
 		switch {
+		case c.kind == kindMoving:
+			d.moves(&c.tx)
 		case c.kind == kindRedacting:
 			d.redactions(&c.tx)
 		case c.kind == kindTuples:
@@ -299,8 +313,8 @@ func decodeCommand(data []byte) (*command, error) {
 // newestKind returns the last kind of command in a format.
 func newestKind(format byte) kind {
 	switch {
-	case format >= formatClocks:
-		return kindTime
+	case format >= formatMoves:
+		return kindMoving
 	case format >= formatTuples:
 		return kindTuples
 	case format >= formatChains:

@@ -139,6 +139,9 @@ func (e *Entry) transaction(tx *store.Transaction) {
 	for _, d := range tx.Deletes {
 		e.say("delete %s, at most %d", d.Filter, d.Limit)
 	}
+	for _, m := range tx.Moves {
+		e.say("move %s, subjects %v, at most %d", m, m.Subjects, tx.MoveLimit)
+	}
 	for _, u := range tx.Updates {
 		e.say("%s %s", u.Op, u.Relationship)
 	}

@@ -221,6 +221,9 @@ func (m *machine) applyTransaction(rev store.Revision, c *command) (*applied, er
 		}
 		c.tx.Updates = updates
 	}
+	if m.state.version >= formatMoves {
+		c.tx.NamesChecked = c.judged
+	}
 	return m.writeToStore(rev, &c.tx)
 }
 

@@ -51,6 +51,9 @@ const (
 func (r *Replica) Propose(ctx context.Context, p Proposal) (Result, error) {
 	ctx = withRequestID(ctx, p.RequestID)
 	c := &command{kind: kindTransaction, tx: p.Tx, key: newRetryKey(p.Identity, p.RetryKey)}
+	if p.Tx.Schema == nil {
+		c.judged = p.Tx.NamesChecked // in the header, so that it may differ under one retry key
+	}
 	if err := r.checkSpace(c); err != nil {
 		return Result{}, err
 	}
@@ -88,6 +91,7 @@ func (r *Replica) proposeSchema(ctx context.Context, c *command) (a *applied, er
 	swept := false
 	for range schemaTries {
 		refusal, doubt := r.refused(ctx, func() error {
+			c.tx.Time = r.config.Now() // renames skip what has expired
 			c.judged, err = r.store.JudgeSchema(&c.tx)
 			return err
 		})

@@ -38,6 +38,7 @@ func refusals() map[string]error {
 		"precondition":         &store.PreconditionError{},
 		"filter":               &store.FilterError{},
 		"delete-limit":         &store.DeleteLimitError{},
+		"move":                 &store.MoveError{},
 		"update":               &store.UpdateError{},
 		"context-too-large":    &store.ContextTooLargeError{},
 		"constraint":           &store.ConstraintError{},

@@ -15,6 +15,8 @@ func (r *Replica) checkRules(ctx context.Context, c *command) error {
 	switch version := r.version(); {
 	case version < formatRedactions && c.tx.UsesRedaction():
 		return r.requireVersion(ctx, formatRedactions)
+	case version < formatMoves && len(c.tx.Moves) > 0:
+		return r.requireVersion(ctx, formatMoves)
 	case version < formatGuards && c.tx.Schema != nil && schemaHas(*c.tx.Schema, (*schema.Schema).CaveatComments):
 		return r.requireVersion(ctx, formatGuards)
 	case version < formatTuples && len(c.tx.Tuples) > 0:
@@ -35,11 +37,16 @@ func (r *Replica) requireVersion(ctx context.Context, need int) error {
 	if version >= need {
 		return nil
 	}
-	if len(r.node.servers()) > 1 || need > r.config.versionLimit() {
+	if !r.raisesAlone(need) {
 		return needsVersion(need, version)
 	}
-	_, err := r.propose(ctx, &command{kind: kindVersion, version: need}) // a single node can raise the version itself
+	_, err := r.propose(ctx, &command{kind: kindVersion, version: need})
 	return err
+}
+
+// raisesAlone reports whether this is a single node that may raise the version itself.
+func (r *Replica) raisesAlone(version int) bool {
+	return len(r.node.servers()) <= 1 && version <= r.config.versionLimit()
 }
 
 // schemaHas reports whether a text is a valid schema with a feature.

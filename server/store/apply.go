@@ -108,14 +108,14 @@ func (s *Store) awaitInFlight(tx *Transaction) error {
 // plain reports whether a transaction only writes relationships.
 func (tx *Transaction) plain() bool {
 	return tx.Schema == nil && len(tx.Preconditions)+len(tx.DocumentPreconditions)+len(tx.Guards)+len(tx.Deletes)+len(tx.Expired)+
-		len(tx.Documents)+len(tx.Records)+len(tx.Forget)+len(tx.Counters)+len(tx.Tuples) == 0
+		len(tx.Documents)+len(tx.Records)+len(tx.Forget)+len(tx.Counters)+len(tx.Tuples)+len(tx.Moves) == 0
 }
 
 // OnlyDeletes reports whether a transaction frees space, at least after compaction.
 func (tx *Transaction) OnlyDeletes() bool {
 	grows := func(u Update) bool { return u.Op != Delete }
 	writes := func(u DocumentUpdate) bool { return u.Value != nil }
-	return tx.Schema == nil && len(tx.Records) == 0 && !slices.ContainsFunc(tx.Updates, grows) && !slices.ContainsFunc(tx.Documents, writes) &&
+	return tx.Schema == nil && len(tx.Records)+len(tx.Moves) == 0 && !slices.ContainsFunc(tx.Updates, grows) && !slices.ContainsFunc(tx.Documents, writes) &&
 		!slices.ContainsFunc(tx.Tuples, func(u TupleUpdate) bool { return u.Op != Delete })
 }
 
@@ -131,7 +131,7 @@ func (s *Store) judge(rev Revision, tx *Transaction, ready *prepared) (*judge, e
 	j := s.newJudge(rev, tx)
 	j.prepared, j.filter = ready, s.filterFor(j)
 	for _, step := range []func() error{
-		j.readSchema, j.preconditions, j.documentPreconditions, j.guards, j.filterDeletes, j.expired, j.updates, j.tuples,
+		j.readSchema, j.preconditions, j.documentPreconditions, j.guards, j.filterDeletes, j.moves, j.expired, j.updates, j.tuples,
 		j.settle, j.schemaChange, j.constraints, j.documents, j.chains, j.counters, j.finish,
 	} {
 		if err := step(); err != nil {

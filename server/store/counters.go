@@ -3,6 +3,8 @@ package store
 import (
 	"context"
 	"encoding/binary"
+	"maps"
+	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
 )
@@ -123,6 +125,20 @@ func (s *Store) Counter(name string) (c Counter, ok bool) {
 	c = *found
 	c.Revision = s.state.head
 	return c, true
+}
+
+// RegisteredCounters returns all counters at the newest revision, ordered by name.
+func (sn *Snapshot) RegisteredCounters() []Counter {
+	s := sn.db.store
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var all []Counter
+	for _, name := range slices.Sorted(maps.Keys(s.state.counters)) {
+		c := *s.state.counters[name]
+		c.Revision = s.state.head
+		all = append(all, c)
+	}
+	return all
 }
 
 func (c *Counter) append(buf []byte) []byte {

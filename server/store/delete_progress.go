@@ -49,11 +49,20 @@ func (s sweeps) index(f *Filter) int {
 	return slices.IndexFunc(s, func(w sweep) bool { return sameFilter(&w.filter, f) })
 }
 
+func (s *sweeps) forget(f *Filter) {
+	if at := s.index(f); at >= 0 {
+		*s = slices.Delete(*s, at, at+1)
+	}
+}
+
 // follow updates the sweeps after a transaction.
 func (s *sweeps) follow(j *judge) {
 	for i := range j.tx.Deletes {
-		if at := s.index(&j.tx.Deletes[i].Filter); at >= 0 {
-			*s = slices.Delete(*s, at, at+1)
+		s.forget(&j.tx.Deletes[i].Filter)
+	}
+	for _, m := range j.tx.Moves {
+		for _, f := range m.filters() {
+			s.forget(&f)
 		}
 	}
 	*s = append(slices.Clone(j.swept), *s...)

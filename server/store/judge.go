@@ -27,7 +27,7 @@ type judge struct {
 	filter   *keyFilter // nil if there is none
 
 	bare    bool               // the resource that is being checked is known to have nothing stored
-	byKey   map[string]*change // relationships that are removed before the updates, by forward key
+	byKey   map[string]*change // relationships that are removed or moved before the updates, by forward key
 	named   []*change          // all relationships that the transaction names, sorted by key
 	changes []*change          // those of them that change
 
@@ -79,6 +79,9 @@ func (j *judge) readSchema() error {
 	if seen := j.tx.SchemaSeen; seen != nil && written > *seen {
 		return &SchemaVersionError{Have: written, Seen: *seen}
 	}
+	if at := j.tx.NamesChecked; at > 0 && written > at && j.tx.Schema == nil {
+		return &SchemaMovedError{Judged: at}
+	}
 	j.schema = j.previous
 	if j.tx.Schema == nil || j.previous != nil && j.previous.Source() == *j.tx.Schema {
 		return nil
@@ -118,7 +121,7 @@ func (j *judge) matching(f *Filter, withExpired bool, visit func(r engine.Relati
 	}
 	plan := planFilter(f)
 	from := j.sweeps.from(f)
-	if from != nil && j.tx.DeleteExpired && j.sweeps[j.sweeps.index(f)].skipped {
+	if from != nil && (withExpired || j.tx.DeleteExpired) && j.sweeps[j.sweeps.index(f)].skipped {
 		from = nil
 	}
 	return j.view.walkFrom(context.Background(), f, &plan, from, func(r engine.Relationship, s *scan) (bool, error) {
@@ -238,6 +241,8 @@ func (j *judge) updates() error {
 				if u.Op == Create && c.had && c.Before.Alive(j.now) {
 					first.before(refusal{i, &AlreadyExistsError{Relationship: u.Relationship}})
 				}
+			} else if u.Op == Create && c.has { // the target of a move
+				first.before(refusal{i, &AlreadyExistsError{Relationship: u.Relationship}})
 			}
 			c.stamped, c.Relationship, c.has, c.after = true, u.Relationship, u.Op != Delete, values[i]
 			j.named[n] = c

@@ -27,7 +27,7 @@ func (s *Store) Precheck(tx *Transaction) error {
 		j.now = fromMillis(s.timeOf(tx))
 		s.mu.Unlock()
 	}
-	for _, step := range []func() error{j.readSchema, j.preconditions, j.documentPreconditions, func() error { return j.precheckGuards(sn) }, j.precheckUpdates} {
+	for _, step := range []func() error{j.readSchema, j.preconditions, j.documentPreconditions, func() error { return j.precheckGuards(sn) }, j.checkMoves, j.precheckUpdates} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -55,7 +55,7 @@ func (j *judge) precheckGuards(sn *Snapshot) error {
 // precheckUpdates validates all updates. If one is not valid, it judges them like
 // Apply, to return the same error.
 func (j *judge) precheckUpdates() error {
-	if len(j.tx.Deletes) > 0 {
+	if len(j.tx.Deletes)+len(j.tx.Moves) > 0 {
 		return nil // updates are judged on the state after these
 	}
 	for i := range j.tx.Updates {

@@ -17,19 +17,24 @@ const maxSince = 10_000
 // head, while other transactions continue. It returns the revision of that check,
 // for Judged, or the error that Apply would return.
 func (s *Store) JudgeSchema(tx *Transaction) (Revision, error) {
-	j, sn, err := s.schemaJudge(&Transaction{Schema: tx.Schema, SchemaSeen: tx.SchemaSeen})
+	j, sn, err := s.schemaJudge(&Transaction{Schema: tx.Schema, SchemaSeen: tx.SchemaSeen, Time: tx.Time, Moves: tx.Moves, MoveLimit: tx.MoveLimit})
 	if err != nil {
 		return 0, err
 	}
 	defer sn.Close()
-	if err := j.readSchema(); err != nil {
-		return 0, err
+	for _, step := range []func() error{j.readSchema, j.moves, j.updates, j.settle} {
+		if err := step(); err != nil {
+			return 0, err
+		}
 	}
-	return sn.rev, j.schemaChange()
+	if err := j.schemaChange(); err != nil {
+		return sn.rev, err
+	}
+	return sn.rev, j.constraints()
 }
 
 // OnlySchema reports whether a transaction replaces the schema and changes no
-// relationships. Only then can JudgeSchema decide.
+// relationships except by Moves. Only then can JudgeSchema decide.
 func (tx *Transaction) OnlySchema() bool {
 	return tx.Schema != nil && len(tx.Deletes)+len(tx.Expired)+len(tx.Updates) == 0
 }
@@ -46,7 +51,7 @@ func (s *Store) schemaJudge(tx *Transaction) (*judge, *Snapshot, error) {
 		return nil, nil, err
 	}
 	return &judge{
-		store: s, db: sn.db, tx: tx, view: sn.view, now: fromMillis(s.state.time),
+		store: s, db: sn.db, tx: tx, view: sn.view, now: fromMillis(s.timeOf(tx)),
 		byKey: map[string]*change{}, counts: maps.Clone(s.state.counts), record: Record{Previous: sn.rev},
 	}, sn, nil
 }

@@ -243,6 +243,14 @@ type Transaction struct {
 
 	DocumentPreconditions []DocumentPrecondition
 
+	// NamesChecked, unless 0, is the revision at which the caller validated the names in its
+	// deletes and filters. If a schema was written later, the result is a *SchemaMovedError:
+	// after a rename they would match nothing. It applies only without Schema.
+	NamesChecked Revision
+
+	Moves     []Move // applied after Deletes and before Updates; the outcome counts their sources as Deleted
+	MoveLimit int    // stop after this many relationships; with 0, more than MaxDelete are refused
+
 	Tuples   []TupleUpdate // instead of Updates, Deletes and Expired
 	TupleLog string        // the log that the changes of Tuples are appended to; "" for none
 
@@ -283,6 +291,6 @@ type Outcome struct {
 	Touched   int       // relationships with a new trait
 	Deleted   int
 	Unchanged int      // updates that changed nothing
-	More      bool     // a FilterDelete or a ForgetRecords stopped at its limit
+	More      bool     // a FilterDelete, a Move or a ForgetRecords stopped at its limit
 	Records   []uint64 // numbers of the appended records, in order
 }

@@ -26,7 +26,7 @@ type assertionService struct {
 }
 
 // assertionsPrefix is the start of the keys of sets; the name of the set follows.
-const assertionsPrefix = "pemba/console/assertions/"
+const assertionsPrefix = core.AssertionsPrefix
 
 // maxRunBytes is the largest total size of the sets in one run, as they are stored.
 // The answer contains all of them.

@@ -21,6 +21,10 @@ func (t *schemaTools) ReviewSchema(ctx context.Context, r *consolev1.ReviewSchem
 	if err != nil {
 		return nil, err
 	}
+	renames, err := core.ToRenames(r.Renames)
+	if err != nil {
+		return nil, err
+	}
 	live, counts, err := t.newestStored(ctx)
 	if err != nil {
 		return nil, err
@@ -39,13 +43,19 @@ func (t *schemaTools) ReviewSchema(ctx context.Context, r *consolev1.ReviewSchem
 	case !errors.Is(err, store.ErrNoSchema):
 		return nil, err
 	}
-	v := &review{ReadView: live, counts: counts, text: text, left: reviewReads, reserved: t.Reserved}
+	v := &review{ReadView: live, counts: counts, text: text, renames: renames, left: reviewReads, reserved: t.Reserved}
 	if resp.Changes, err = v.changes(ctx); err != nil {
+		return nil, err
+	}
+	if err := v.judgeRenames(ctx, t.API, resp); err != nil {
 		return nil, err
 	}
 	resp.Unjudged = v.unjudged
 	for _, c := range resp.Changes {
 		resp.Blocked = resp.Blocked || c.Class == consolev1.SchemaChange_CLASS_BLOCKED
+	}
+	if resp.Blocked {
+		resp.SuggestedRenames = v.suggestRenames()
 	}
 	if r.RunAssertions {
 		err = v.assertions(ctx, t.API, resp)
@@ -83,6 +93,7 @@ type review struct {
 	*core.ReadView
 	counts   map[store.Kind]int64
 	text     *schema.Schema
+	renames  []store.Move
 	left     int            // relationships that the review may still read
 	unjudged []string       // constraints that could not be checked completely
 	reserved *core.Reserved // definitions that only the portal may change; nil: none
@@ -94,6 +105,13 @@ type review struct {
 func (v *review) under() engine.Engine {
 	e := v.Engine
 	e.Schema, e.Reader = v.text, struct{ engine.Reader }{v.Snap}
+	if len(v.renames) > 0 {
+		renamings := make([]engine.Renaming, len(v.renames))
+		for i, m := range v.renames {
+			renamings[i] = engine.Renaming(m)
+		}
+		e.Reader = engine.Renamed(v.Snap, renamings, e.Now)
+	}
 	return e
 }
 
@@ -101,6 +119,9 @@ func (v *review) under() engine.Engine {
 func (v *review) changes(ctx context.Context) ([]*consolev1.SchemaChange, error) {
 	found := schema.Diff(v.Engine.Schema, v.text)
 	demands := schema.Compat(v.Engine.Schema, v.text)
+	if len(v.renames) > 0 {
+		demands.Judged = nil // see judgeRenames
+	}
 	violated, err := v.judge(ctx, demands.Judged)
 	if err != nil {
 		return nil, err

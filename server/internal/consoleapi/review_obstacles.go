@@ -25,7 +25,7 @@ func (v *review) obstacles(ctx context.Context, c *schema.Change, demands *schem
 		return err
 	}
 	for _, d := range demands.Absent {
-		if !concerns(c, &d) {
+		if !concerns(c, &d) || v.renamed(&d) {
 			continue
 		}
 		if err := add(store.Kind{

@@ -14,6 +14,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/schema"
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
+	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -21,8 +22,8 @@ import (
 )
 
 const (
-	maxReason      = 1_000 // bytes
-	reasonKey      = "reason"
+	maxReason      = core.MaxReason
+	reasonKey      = core.ReasonKey
 	defaultSchemas = 100 // in one list, when no limit is given
 )
 
@@ -44,8 +45,12 @@ func (t *schemaTools) WriteSchema(ctx context.Context, r *consolev1.WriteSchemaR
 			return nil, err
 		}
 	}
+	renames, err := core.ToRenames(r.Renames)
+	if err != nil {
+		return nil, err
+	}
 	text := strings.TrimPrefix(r.SchemaText, textfile.Mark)
-	tx := store.Transaction{Schema: &text, SchemaSeen: &seen, Metadata: map[string]any{reasonKey: r.Reason}}
+	tx := store.Transaction{Schema: &text, SchemaSeen: &seen, Moves: renames, Metadata: map[string]any{reasonKey: r.Reason}}
 	result, err := t.ProposeOnce(ctx, tx, r.IdempotencyKey)
 	if conflict, ok := errors.AsType[*store.SchemaVersionError](err); ok {
 		return nil, t.schemaConflict(conflict)

@@ -2,11 +2,14 @@ package core
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -31,6 +34,11 @@ func CheckFilter(s *schema.Schema, f store.Filter) error {
 // CheckFilters returns an error if a filter or a delete does not fit the newest schema.
 // What the filters select is determined later, when the transaction is applied.
 func (s *Backend) CheckFilters(ctx context.Context, tx *store.Transaction) error {
+	// The store itself refuses the delete of a relationship whose relation was renamed.
+	deletesUserset := func(u store.Update) bool { return u.Op == store.Delete && u.Relationship.Subject.Relation != "" }
+	if len(tx.Preconditions)+len(tx.Deletes) > 0 || slices.ContainsFunc(tx.Updates, deletesUserset) {
+		tx.NamesChecked = max(s.Replica.Head(), 1)
+	}
 	if err := s.CheckDeletes(ctx, tx.Updates); err != nil {
 		return err
 	}
@@ -56,6 +64,26 @@ func (s *Backend) CheckFilters(ctx context.Context, tx *store.Transaction) error
 		}
 	}
 	return nil
+}
+
+// namesTries is how often a write is validated again because the schema was replaced.
+const namesTries = 20
+
+// proposeFitting proposes a transaction, and repeats CheckFilters if a schema overtakes it.
+func (s *Backend) proposeFitting(ctx context.Context, tx store.Transaction, key string) (replica.Result, error) {
+	for range namesTries {
+		result, err := s.ProposeChecked(ctx, tx, key)
+		if _, overtaken := errors.AsType[*store.SchemaMovedError](err); !overtaken || tx.Schema != nil {
+			return result, err
+		}
+		if _, _, err := s.storedSchema(ctx); err != nil { // waits for the new schema
+			return replica.Result{}, err
+		}
+		if err := s.CheckFilters(ctx, &tx); err != nil {
+			return replica.Result{}, err
+		}
+	}
+	return replica.Result{}, errSchemaChanges
 }
 
 // checkFilterNames looks up a type and, if it is given, the relation.

@@ -90,6 +90,9 @@ func (s *Backend) ProposeKeyed(ctx context.Context, tx store.Transaction, key st
 	if err := checkStoreDocuments(ctx, &tx); err != nil {
 		return replica.Result{}, err
 	}
+	if err := s.checkMoves(ctx, &tx); err != nil {
+		return replica.Result{}, err
+	}
 	tx.Actor = CallerName(ctx)
 	seen := tx.SchemaSeen
 	for range reservedTries {
@@ -97,7 +100,7 @@ func (s *Backend) ProposeKeyed(ctx context.Context, tx store.Transaction, key st
 		if err := s.checkReserved(ctx, &tx); err != nil {
 			return replica.Result{}, err
 		}
-		result, err := s.ProposeChecked(ctx, tx, key)
+		result, err := s.proposeFitting(ctx, tx, key)
 		if _, replaced := errors.AsType[*store.SchemaVersionError](err); !replaced || seen != nil {
 			return result, err
 		}

@@ -6,7 +6,6 @@ import (
 	"os"
 	"strings"
 
-	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
@@ -73,6 +72,7 @@ type schemaJSON struct {
 
 func schemaWriteCommand(a *cli.App) *cobra.Command {
 	var reason string
+	var renames []string
 	var allowEmpty bool
 	c := &cobra.Command{
 		Use:   "write FILE|-",
@@ -84,9 +84,15 @@ it leaves the store as if it had no schema. Of a validation file (YAML), only th
 used. A schema can have up to 4 MiB.
 
 With --reason the reason is kept in the history, and the write is refused if another user
-replaced the schema in the meantime.`,
+replaced the schema in the meantime.
+
+--rename rewrites up to 100,000 relationships at the same revision: those of the relation, and
+those that have it as their subject. Preview it with "pemba schema plan --rename".`,
 		Args: cli.ExactArgs(1, "FILE or -"),
 		RunE: func(c *cobra.Command, args []string) error {
+			if _, err := parseRenames(renames); err != nil {
+				return err
+			}
 			compiled, warnings, err := SchemaFromFile(a, args[0])
 			if err != nil {
 				return err
@@ -103,21 +109,15 @@ replaced the schema in the meantime.`,
 			}
 			return a.WithNewClient(c.Context(), func(cl *cli.Client) error {
 				warnOfFollowed(c.Context(), a, cl, compiled)
-				if reason != "" {
-					written, err := writeSchemaFor(c.Context(), cl, text, reason)
-					if err != nil {
-						return err
-					}
-					return printRevision(c.Context(), a, cl, written)
-				}
-				r, err := cl.Schemas.WriteSchema(c.Context(), &v1.WriteSchemaRequest{Schema: text})
+				written, err := replaceSchema(c.Context(), a, cl, text, reason, renames)
 				if err != nil {
 					return err
 				}
-				return printRevision(c.Context(), a, cl, r.GetWrittenAt())
+				return printRevision(c.Context(), a, cl, written)
 			})
 		},
 	}
+	renameFlag(c, &renames)
 	c.Flags().BoolVar(&allowEmpty, "allow-empty", false, "allow a schema that defines nothing")
 	c.Flags().StringVar(&reason, "reason", "", "reason for the change, for the history; at most 1,000 bytes")
 	return c

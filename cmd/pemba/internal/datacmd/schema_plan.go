@@ -15,6 +15,7 @@ import (
 
 func schemaPlanCommand(a *cli.App) *cobra.Command {
 	var compare comparison
+	var renames []string
 	c := &cobra.Command{
 		Use:   "plan FILE|-",
 		Short: "Show who would gain or lose access under a new schema",
@@ -42,17 +43,22 @@ checks on the stored relationships under both schemas. It writes nothing.
 			}
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {
 				warnOfFollowed(c.Context(), a, cl, compiled)
-				return compare.plan(c.Context(), a, cl, text)
+				return compare.plan(c.Context(), a, cl, text, renames)
 			})
 		},
 	}
 	compare.flags(c)
+	renameFlag(c, &renames)
 	return c
 }
 
 // plan reviews a schema and compares access under it, both at one revision.
-func (c *comparison) plan(ctx context.Context, a *cli.App, cl *cli.Client, text string) error {
-	review, err := cl.Tools.ReviewSchema(ctx, &consolev1.ReviewSchemaRequest{SchemaText: text, RunAssertions: true})
+func (c *comparison) plan(ctx context.Context, a *cli.App, cl *cli.Client, text string, renames []string) error {
+	moves, err := parseRenames(renames)
+	if err != nil {
+		return err
+	}
+	review, err := cl.Tools.ReviewSchema(ctx, &consolev1.ReviewSchemaRequest{SchemaText: text, RunAssertions: true, Renames: renames})
 	if err != nil {
 		return err
 	}
@@ -69,7 +75,7 @@ func (c *comparison) plan(ctx context.Context, a *cli.App, cl *cli.Client, text 
 	}
 	_, err = c.run(ctx, a, cl, &pembav1.CompareAccessRequest{
 		Consistency: cli.ConsistencyAt(review.ReadAt.GetToken()),
-		After:       &pembav1.CompareAccessRequest_Schema{Schema: &pembav1.ProposedSchema{Text: text}},
+		After:       &pembav1.CompareAccessRequest_Schema{Schema: &pembav1.ProposedSchema{Text: text, Renames: moves}},
 	})
 	if err == nil && len(failing) > 0 {
 		return &cli.CodedError{Code: cli.ExitNegative, Err: fmt.Errorf("%s would fail", plural.Count(len(failing), "assertion"))}
@@ -100,7 +106,7 @@ func reviewLines(review *consolev1.ReviewSchemaResponse) (lines []string) {
 	for _, name := range review.Unjudged {
 		lines = append(lines, "too many relationships to check in advance; the write checks the constraint "+name)
 	}
-	return lines
+	return append(lines, renameLines(review)...)
 }
 
 func failingAssertions(review *consolev1.ReviewSchemaResponse) (lines []string) {

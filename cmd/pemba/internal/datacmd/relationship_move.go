@@ -1,0 +1,122 @@
+package datacmd
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/plural"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+type moveFlags struct{ subjects, force, dryRun bool }
+
+func moveCommand(a *cli.App) *cobra.Command {
+	var f moveFlags
+	c := &cobra.Command{
+		Use:   "move TYPE#OLD NEW",
+		Short: "Move all relationships of a relation to another",
+		Long: `Moves relationships to another relation of the same type, 10,000 per transaction, with their
+caveats and expirations. After an interruption, run it again. Applications must already
+write NEW and delete from both relations in one write.
+
+It compares access first, and requires --force if access would change, or could differ between
+two transactions. To rename a relation atomically, use "pemba schema write --rename".`,
+		Example: "  pemba relationship move document#viewer reader",
+		Args:    cli.ExactArgs(2, "TYPE#OLD NEW"),
+		RunE: func(c *cobra.Command, args []string) error {
+			m, err := store.ParseRename(strings.Join(args, "="))
+			if err != nil {
+				return cli.Usagef("expected TYPE#OLD NEW, such as document#viewer reader, but got %q", strings.Join(args, " "))
+			}
+			m.Subjects = f.subjects
+			return a.WithClient(c.Context(), func(cl *cli.Client) error { return f.run(c.Context(), a, cl, m) })
+		},
+	}
+	c.Flags().BoolVar(&f.subjects, "subjects", false, "also rewrite the subjects TYPE:ID#OLD")
+	c.Flags().BoolVar(&f.force, "force", false, "move even if access changes or the comparison is incomplete")
+	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show who would gain or lose access, and move nothing")
+	return c
+}
+
+func (f *moveFlags) run(ctx context.Context, a *cli.App, cl *cli.Client, m store.Move) error {
+	stored, err := cl.SchemaText(ctx, "")
+	if err != nil {
+		return err
+	}
+	compiled, err := stored.Compile()
+	if err != nil {
+		return err
+	}
+	if err := m.Check(compiled, compiled); err != nil {
+		return cli.Refusedf("%v", err)
+	}
+	summary, err := f.compare(ctx, a, cl, m)
+	var objection string
+	switch risk := moveRisk(compiled, m); {
+	case err != nil && (!f.force || f.dryRun || ctx.Err() != nil):
+		return err
+	case err != nil:
+		objection = err.Error()
+	case len(summary.GetPermissions()) > 0:
+		objection = "the move changes access"
+	case risk != "":
+		objection = "access could differ during the move, because " + risk
+	}
+	if objection != "" {
+		if !f.force && !f.dryRun {
+			return cli.Refusedf("%s: nothing was moved; pass --force to move anyway", objection)
+		}
+		a.Note("warning: %s", objection)
+	}
+	if f.dryRun {
+		return nil
+	}
+	return moveAll(ctx, a, cl, &pembav1.MoveRelationshipsRequest{
+		ResourceType: m.Type, FromRelation: m.From, ToRelation: m.To, Subjects: m.Subjects, OptionalSchemaSeen: &v1.ZedToken{Token: stored.Written},
+	})
+}
+
+// compare prints the comparison, to standard error unless it is the command's result.
+func (f *moveFlags) compare(ctx context.Context, a *cli.App, cl *cli.Client, m store.Move) (*pembav1.AccessSummary, error) {
+	if stdout := a.Stdout; !f.dryRun {
+		a.Stdout = a.Stderr
+		defer func() { a.Stdout = stdout }()
+	}
+	write := &pembav1.ProposedWrite{Moves: []*pembav1.ProposedMove{proposedMove(m)}}
+	return new(comparison).run(ctx, a, cl, &pembav1.CompareAccessRequest{After: &pembav1.CompareAccessRequest_Write{Write: write}})
+}
+
+// movedJSON is the result of a move.
+type movedJSON struct {
+	Revision string `json:"revision"` // the last
+	Moved    int64  `json:"moved"`
+}
+
+func moveAll(ctx context.Context, a *cli.App, cl *cli.Client, request *pembav1.MoveRelationshipsRequest) error {
+	bar := a.Progress(-1, "moving")
+	defer bar.Finish()
+	var done movedJSON
+	for more := true; more; {
+		r, err := pembav1.NewMoveServiceClient(cl.Conn).MoveRelationships(ctx, request)
+		if err != nil {
+			if done.Moved > 0 {
+				bar.Finish()
+				a.Note("stopped after moving %s; run the command again to continue", plural.Count(int(done.Moved), "relationship"))
+			}
+			return err
+		}
+		done, more = movedJSON{r.GetMovedAt().GetToken(), done.Moved + int64(r.GetMoved())}, r.GetMore()
+		bar.Add(int64(r.GetMoved()))
+	}
+	bar.Finish()
+	done.Revision = cl.Number(ctx, done.Revision)
+	return a.One([]string{"revision", "moved"}, cli.Item{
+		Text: fmt.Sprintf("revision %s: %d moved", done.Revision, done.Moved), Cells: []string{done.Revision, fmt.Sprint(done.Moved)}, Value: done,
+	})
+}

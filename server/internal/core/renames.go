@@ -1,0 +1,138 @@
+package core
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/permsets"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+const (
+	// AssertionsPrefix precedes the name of an assertion set in the key of its document.
+	AssertionsPrefix = "pemba/console/assertions/"
+
+	// ReasonKey is the metadata key for the reason of a schema write, of at most MaxReason bytes.
+	ReasonKey = "reason"
+	MaxReason = 1_000
+
+	maxRenames = 100
+)
+
+// ToRenames parses the renames of a request.
+func ToRenames(texts []string) ([]store.Move, error) {
+	if len(texts) > maxRenames {
+		return nil, wire.Invalid("the request has %d renames; at most %d are allowed", len(texts), maxRenames)
+	}
+	var renames []store.Move
+	for i, text := range texts {
+		m, err := store.ParseRename(text)
+		if err != nil {
+			return nil, wire.Invalid("renames[%d]: %w", i, err)
+		}
+		renames = append(renames, m)
+	}
+	return renames, nil
+}
+
+// checkMoves applies CheckMove to the moves of a transaction.
+func (s *Backend) checkMoves(ctx context.Context, tx *store.Transaction) error {
+	if len(tx.Moves) == 0 {
+		return nil
+	}
+	snap, err := s.Snapshot(ctx, wire.FullyConsistent)
+	if err != nil {
+		return err
+	}
+	defer snap.Close()
+	var next *schema.Schema
+	if tx.Schema != nil {
+		if next, err = schema.Compile(*tx.Schema, schema.Options{Caveats: caveat.New()}); err != nil {
+			return err
+		}
+	}
+	for _, m := range tx.Moves {
+		if err := s.CheckMove(ctx, snap, m, next); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CheckMove refuses a move for reasons that the store does not know. next is the new schema
+// of a rename, and otherwise nil.
+func (s *Backend) CheckMove(ctx context.Context, snap *replica.Snapshot, m store.Move, next *schema.Schema) error {
+	if slices.Contains(s.Reserved.Types(), m.Type) {
+		return reservedType(m.Type)
+	}
+	switch imported, err := s.importState(); {
+	case err != nil:
+		return err
+	case imported.Following: // its deletes would miss the moved relationships
+		return &store.MoveError{Move: m, Msg: "the relationships are copied from SpiceDB; run `pemba import spicedb --finish` first"}
+	}
+	if next == nil {
+		return nil
+	}
+	users := countersOf(snap, m) // they would count nothing even if the name remains as a permission
+	if next.Relation(m.Type, m.From) == nil {
+		readers, err := readersOf(ctx, snap, m)
+		if err != nil {
+			return err
+		}
+		users = append(users, readers...)
+	}
+	if len(users) > 0 {
+		return &store.MoveError{Move: m, Msg: "change or remove what uses the old name first: " + strings.Join(users, ", ")}
+	}
+	return nil
+}
+
+// countersOf lists the counters whose filter has the old name.
+func countersOf(snap *replica.Snapshot, m store.Move) (users []string) {
+	names := func(typ, relation string) bool { return (typ == "" || typ == m.Type) && relation == m.From }
+	for _, c := range snap.RegisteredCounters() {
+		f := c.Filter
+		if names(f.ResourceType, f.Relation) || f.Subject != nil && f.Subject.Relation != nil && names(f.Subject.Type, *f.Subject.Relation) {
+			users = append(users, fmt.Sprintf("counter %q", c.Name))
+		}
+	}
+	return users
+}
+
+// readersOf lists the followed permissions and assertion sets that have the old name.
+func readersOf(ctx context.Context, snap *replica.Snapshot, m store.Move) (users []string, err error) {
+	followed, err := permsets.Listed(snap)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range followed {
+		if p.ResourceType == m.Type && p.Permission == m.From {
+			users = append(users, "followed permission "+p.String())
+		}
+	}
+	for doc, err := range snap.Documents(ctx, AssertionsPrefix, "") {
+		if err != nil {
+			return nil, err
+		}
+		var set struct{ Assertions []struct{ Text string } }
+		if doc.Class != store.ClassOpen || json.Unmarshal(doc.Value, &set) != nil {
+			continue // it cannot be run either
+		}
+		for _, a := range set.Assertions {
+			if r, err := engine.ParseRelationship(strings.TrimSpace(a.Text)); err == nil && m.Rewrites(store.KindOf(&r)) {
+				users = append(users, fmt.Sprintf("assertion set %q (%s)", strings.TrimPrefix(doc.Key, AssertionsPrefix), r))
+				break
+			}
+		}
+	}
+	return users, nil
+}

@@ -1,0 +1,67 @@
+package pembaapi
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/store"
+	"github.com/pemba-authz/pemba/server/textfile"
+)
+
+// moveBatch bounds the time for which one call delays other writes.
+const moveBatch = 10_000
+
+// moveService is pemba.v1.MoveService.
+type moveService struct {
+	pembav1.UnimplementedMoveServiceServer
+	*core.Backend
+}
+
+// RenameRelations writes a schema and rewrites relationships at one revision.
+func (s *moveService) RenameRelations(ctx context.Context, r *pembav1.RenameRelationsRequest) (*pembav1.RenameRelationsResponse, error) {
+	renames, err := core.ToRenames(r.Renames)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(renames) == 0:
+		return nil, wire.Invalid("renames is empty: specify at least one TYPE#OLD=NEW")
+	case len(r.Reason) > core.MaxReason:
+		return nil, wire.Invalid("reason has %d bytes; at most %d are allowed", len(r.Reason), core.MaxReason)
+	}
+	reason := cmp.Or(r.Reason, wire.Shorten("rename "+strings.Join(r.Renames, ", ")))
+	result, err := s.Propose(ctx, store.Transaction{
+		Schema: new(strings.TrimPrefix(r.SchemaText, textfile.Mark)), Moves: renames, Metadata: map[string]any{core.ReasonKey: reason},
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &pembav1.RenameRelationsResponse{WrittenAt: wire.FromToken(result.Token), Moved: uint64(result.Deleted)}, nil
+}
+
+// MoveRelationships moves one batch of relationships.
+func (s *moveService) MoveRelationships(ctx context.Context, r *pembav1.MoveRelationshipsRequest) (*pembav1.MoveRelationshipsResponse, error) {
+	if r.ResourceType == "" || r.FromRelation == "" || r.ToRelation == "" {
+		return nil, wire.Invalid("resource_type, from_relation and to_relation are required")
+	}
+	if err := wire.CheckLimit(r.OptionalLimit, moveBatch); err != nil {
+		return nil, err
+	}
+	m := store.Move{Type: r.ResourceType, From: r.FromRelation, To: r.ToRelation, Subjects: r.Subjects}
+	tx := store.Transaction{Moves: []store.Move{m}, MoveLimit: cmp.Or(int(r.OptionalLimit), moveBatch), Metadata: map[string]any{"move": m.String()}}
+	if r.OptionalSchemaSeen != nil {
+		seen, err := s.Replica.ParseToken(r.OptionalSchemaSeen.Token)
+		if err != nil {
+			return nil, err
+		}
+		tx.SchemaSeen = &seen
+	}
+	result, err := s.Propose(ctx, tx)
+	if err != nil {
+		return nil, err
+	}
+	return &pembav1.MoveRelationshipsResponse{MovedAt: wire.FromToken(result.Token), Moved: uint64(result.Deleted), More: result.More}, nil
+}

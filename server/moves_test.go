@@ -1,0 +1,68 @@
+package server_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+
+	"github.com/pemba-authz/pemba/server"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+// TestRenameOvertakesDelete renames a relation between two transactions of a delete, which
+// must not report success while its relationships remain under another name.
+func TestRenameOvertakesDelete(t *testing.T) {
+	const docs = 100
+	for _, old := range []string{"viewer", "owner"} {
+		h := start(t, func(c *server.Config) { c.Limits.Delete = 1 })
+		h.writeSchema(ownedSchema)
+		h.write(documents(docs)...)
+		head, deleted := h.replica.Head(), make(chan error, 1)
+		go func() {
+			_, err := h.permissions.DeleteRelationships(t.Context(), &v1.DeleteRelationshipsRequest{
+				RelationshipFilter: &v1.RelationshipFilter{ResourceType: "document", OptionalRelation: "viewer"},
+			})
+			deleted <- err
+		}()
+		if _, err := h.replica.WaitFor(t.Context(), head+1); err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := h.call(t.Context(), "RenameRelations", &pembav1.RenameRelationsRequest{
+			SchemaText: strings.ReplaceAll(ownedSchema, old, "renamed"), Renames: []string{"document#" + old + "=renamed"},
+		}); err != nil {
+			t.Fatal(err)
+		}
+		err := <-deleted
+		t.Logf("renaming %s: %v", old, err)
+		if err == nil && h.left() != docs || err != nil && !strings.Contains(err.Error(), old) {
+			t.Errorf("renaming %s: %v, with %d relationships left", old, err, h.left())
+		}
+	}
+}
+
+func TestRenameListsUsers(t *testing.T) {
+	h := start(t, nil)
+	h.writeSchema(ownedSchema)
+	h.write(documents(1)...)
+	call := func(method, request string) string {
+		responses, _, err := h.call(t.Context(), method, parseRequest(t, findMethod(t, method).Input(), request))
+		return fmt.Sprint(responses, err)
+	}
+	call("ExperimentalRegisterRelationshipCounter", `name: "viewers" relationship_filter { resource_type: "document" optional_relation: "viewer" }`)
+	call("SaveAssertions", `set { name: "basic" assertions { text: "document:d00#viewer@user:bo" expected: ANSWER_YES } }`)
+	renamed := strings.ReplaceAll(ownedSchema, "viewer", "reader")
+	const request = `schema_text: %q renames: "document#viewer=reader"`
+	for _, method := range []string{"ReviewSchema", "RenameRelations"} {
+		if got := call(method, fmt.Sprintf(request, renamed)); !strings.Contains(got, "viewers") || !strings.Contains(got, "basic") {
+			t.Errorf("%s: %s", method, got)
+		}
+	}
+	call("ExperimentalUnregisterRelationshipCounter", `name: "viewers"`)
+	aliased := strings.Replace(renamed, "permission", "permission viewer = reader\npermission", 1)
+	got := call("ReviewSchema", fmt.Sprintf(request+" run_assertions: true", aliased))
+	if !strings.Contains(got, "assertions_run:1") || strings.Contains(got, "blocked") || strings.Contains(got, "basic") {
+		t.Errorf("with the old name as a permission: %s", got)
+	}
+}

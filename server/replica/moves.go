@@ -1,0 +1,37 @@
+package replica
+
+import "github.com/pemba-authz/pemba/server/store"
+
+// JudgeRenames returns the error with which a schema and its renames would be refused on the
+// newest state of this node. It writes nothing.
+func (r *Replica) JudgeRenames(text string, renames []store.Move) error {
+	if r.version() < formatMoves && !r.raisesAlone(formatMoves) {
+		return needsVersion(formatMoves, r.version())
+	}
+	_, err := r.store.JudgeSchema(&store.Transaction{Time: r.config.Now(), Schema: &text, Moves: renames})
+	return err
+}
+
+// moves follow the chains in kindMoving.
+func (e *encoder) moves(tx *store.Transaction) {
+	e.count(len(tx.Moves))
+	for _, m := range tx.Moves {
+		e.string(m.Type)
+		e.string(m.From)
+		e.string(m.To)
+		e.bool(m.Subjects)
+	}
+	e.count(min(max(tx.MoveLimit, 0), store.MaxDelete))
+}
+
+func (d *decoder) moves(tx *store.Transaction) {
+	tx.Moves = list(d, func() store.Move {
+		return store.Move{Type: d.string(), From: d.string(), To: d.string(), Subjects: d.bool()}
+	})
+	if tx.MoveLimit = d.number(); len(tx.Moves) == 0 || tx.MoveLimit > store.MaxDelete {
+		d.fail("it has %d moves with the limit %d", len(tx.Moves), tx.MoveLimit)
+	}
+	if len(d.rest) > 0 {
+		tx.SchemaSeen = new(store.Revision(d.uvarint()))
+	}
+}
