@@ -30,6 +30,8 @@ func RelationshipCommands(a *cli.App) *cobra.Command {
 		importCommand(a),
 		exportCommand(a),
 		relationshipHistoryCommand(a),
+		relationshipChangesCommand(a),
+		relationshipUndoCommand(a),
 	)
 	c.Aliases = []string{"rel"}
 	return c

@@ -113,6 +113,8 @@ func deleteMatching(ctx context.Context, a *cli.App, cl *cli.Client, f filter, c
 		request.OptionalLimit, request.OptionalAllowPartialDeletions = deleteBatch, true
 	}
 	var done deletedJSON // by all transactions
+	var tokens []string
+	defer func() { noteUndo(ctx, a, cl, tokens) }()
 	for {
 		r, err := cl.Permissions.DeleteRelationships(ctx, request)
 		switch {
@@ -125,6 +127,7 @@ func deleteMatching(ctx context.Context, a *cli.App, cl *cli.Client, f filter, c
 			return err
 		}
 		done.Revision, done.Deleted = r.GetDeletedAt().GetToken(), done.Deleted+int64(r.GetRelationshipsDeletedCount())
+		tokens = append(tokens, done.Revision)
 		bar.Add(int64(r.GetRelationshipsDeletedCount()))
 		if r.GetDeletionProgress() != v1.DeleteRelationshipsResponse_DELETION_PROGRESS_PARTIAL {
 			bar.Finish()

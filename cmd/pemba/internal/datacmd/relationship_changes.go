@@ -1,0 +1,189 @@
+package datacmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/moment"
+	"github.com/pemba-authz/pemba/internal/plural"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/backup"
+)
+
+const (
+	changeKinds = "created, replaced, deleted, schema or expired"
+	changesPage = 1_000
+)
+
+func relationshipChangesCommand(a *cli.App) *cobra.Command {
+	var from, to, kind, match string
+	var limit uint32
+	req := &pembav1.ListChangesRequest{}
+	c := &cobra.Command{
+		Use:   "changes",
+		Short: "List recent revisions with their time, actor and counts",
+		Long: `Lists the retained revisions, newest first. With --filter, counts and examples cover only
+matching relationships. To revert a revision, use "pemba relationship undo".`,
+		Example: "  pemba relationship changes --from 1h --kind deleted\n  pemba relationship changes --actor shop --filter group:eng --examples 10",
+		Args:    cli.ExactArgs(0, "no arguments; select relationships with --filter"),
+		RunE: func(c *cobra.Command, _ []string) (err error) {
+			req.Kind = pembav1.ListChangesRequest_Kind(pembav1.ListChangesRequest_Kind_value["KIND_"+strings.ToUpper(kind)])
+			if kind != "" && req.Kind == 0 {
+				return cli.Usagef("--kind %q: specify %s", kind, changeKinds)
+			}
+			if req.Filter, err = filterFlag(c, match); err != nil {
+				return err
+			}
+			ctx := c.Context()
+			return a.WithClient(ctx, func(cl *cli.Client) error {
+				if req.FromRevision, req.Since, err = changesBound(ctx, cl, "--from", from); err != nil {
+					return err
+				}
+				if req.ToRevision, req.Until, err = changesBound(ctx, cl, "--to", to); err != nil {
+					return err
+				}
+				return listChanges(ctx, a, cl, req, limit)
+			})
+		},
+	}
+	c.Flags().StringVar(&from, "from", "", "oldest revision to list: "+cli.RevisionForms)
+	c.Flags().StringVar(&to, "to", "", "newest revision to list, in the same forms")
+	c.Flags().StringVar(&req.Actor, "actor", "", "list only the revisions of this key or person")
+	c.Flags().StringVar(&match, "filter", "", "list only changes to matching relationships, such as document:plan or @user:ana")
+	c.Flags().StringVar(&kind, "kind", "", "list only revisions with this kind of change: "+changeKinds)
+	c.Flags().Uint32Var(&limit, "limit", 50, "maximum number of revisions; 0 for all")
+	c.Flags().Uint32Var(&req.Examples, "examples", 3, "relationships to show per revision, at most 1000")
+	return c
+}
+
+// filterFlag parses --filter. An empty value, as from an unset variable, is an error.
+func filterFlag(c *cobra.Command, text string) (*v1.RelationshipFilter, error) {
+	if !c.Flags().Changed("filter") {
+		return nil, nil
+	}
+	f, err := parseFilter(text)
+	return f.RelationshipFilter, err
+}
+
+// changesBound does not resolve a time to a revision, which would be older than that time.
+func changesBound(ctx context.Context, cl *cli.Client, flag, text string) (uint64, *timestamppb.Timestamp, error) {
+	if m, err := moment.Parse(text); err == nil {
+		if at, ok := m.At(time.Now()); ok {
+			return 0, timestamppb.New(at), nil
+		}
+	}
+	r, err := cl.Resolve(ctx, flag, text)
+	return r.GetRevision(), nil, err
+}
+
+func listChanges(ctx context.Context, a *cli.App, cl *cli.Client, req *pembav1.ListChangesRequest, limit uint32) error {
+	out := a.List("revision", "time", "actor", "created", "replaced", "deleted", "other")
+	for {
+		if req.Limit = changesPage; limit > 0 {
+			req.Limit = min(changesPage, limit-uint32(out.Items))
+		}
+		page, err := cl.Changes.ListChanges(ctx, req)
+		if err != nil {
+			return errors.Join(err, out.Close())
+		}
+		for _, r := range page.GetChanges() {
+			if err := out.Add(revisionItem(r)); err != nil {
+				return err
+			}
+		}
+		if req.ToRevision = page.GetNextRevision(); req.ToRevision != 0 && (limit == 0 || out.Items < int(limit)) {
+			continue
+		}
+		err = out.Close()
+		if req.ToRevision != 0 {
+			a.Note("stopped at --limit %d; continue with --to %d", limit, req.ToRevision)
+		} else if page.GetRetainedFrom() > 0 {
+			a.Note("changes up to revision %d (%s) are no longer retained", page.GetRetainedFrom(), moment.Format(page.GetRetainedSince().AsTime()))
+		}
+		return err
+	}
+}
+
+// changesJSON summarizes a revision.
+type changesJSON struct {
+	Revision    uint64          `json:"revision"`
+	Time        string          `json:"time"`
+	Actor       string          `json:"actor,omitempty"`
+	Created     uint64          `json:"created"`
+	Replaced    uint64          `json:"replaced"`
+	Deleted     uint64          `json:"deleted"`
+	Tuples      uint64          `json:"tuples,omitempty"`
+	Documents   uint64          `json:"documents,omitempty"`
+	Schema      bool            `json:"schema,omitempty"`
+	Expiry      bool            `json:"expiry,omitempty"`
+	Metadata    map[string]any  `json:"metadata,omitempty"`
+	Examples    []operationJSON `json:"examples,omitempty"`
+	UndoRefusal string          `json:"undo_refusal,omitempty"`
+}
+
+type operationJSON struct {
+	Operation    string              `json:"operation"` // create, touch or delete
+	Relationship backup.Relationship `json:"relationship"`
+}
+
+func revisionItem(r *pembav1.RevisionChanges) cli.Item {
+	d := changesJSON{
+		Revision: r.Revision, Time: moment.Format(r.Time.AsTime()), Actor: r.Actor, Created: r.Created, Replaced: r.Replaced, Deleted: r.Deleted,
+		Tuples: r.Tuples, Documents: r.Documents, Schema: r.Schema, Expiry: r.Expiry, Metadata: r.Metadata.AsMap(), UndoRefusal: r.UndoRefusal,
+	}
+	for _, u := range r.Examples {
+		d.Examples = append(d.Examples, operationJSON{operationWord(u), backup.RelationshipData(cli.RelationshipFrom(u.Relationship))})
+	}
+	var counts, other phrases
+	counts.count(d.Created, "created")
+	counts.count(d.Replaced, "replaced")
+	counts.count(d.Deleted, "deleted")
+	other.add(d.Schema, "schema")
+	other.add(d.Expiry, "expired")
+	other.add(d.Tuples > 0, plural.Count(int64(d.Tuples), "tuple"))
+	other.add(d.Documents > 0, plural.Count(int64(d.Documents), "document"))
+	undoes, _ := d.Metadata["undoes"].(string) // any writer can set it
+	other.add(undoes != "" && strings.Trim(undoes, "0123456789.,") == "", "undoes "+undoes)
+	return cli.Item{
+		Text:  cli.Words(fmt.Sprint(d.Revision), d.Time, d.Actor, append(counts, other...).String()) + updateLines(r.Examples, d.Created+d.Replaced+d.Deleted),
+		Cells: []string{fmt.Sprint(d.Revision), d.Time, d.Actor, fmt.Sprint(d.Created), fmt.Sprint(d.Replaced), fmt.Sprint(d.Deleted), other.String()},
+		Value: d,
+	}
+}
+
+func operationWord(u *v1.RelationshipUpdate) string {
+	return strings.ToLower(strings.TrimPrefix(u.GetOperation().String(), "OPERATION_"))
+}
+
+// updateLines returns the first of total updates, each after a line break.
+func updateLines(updates []*v1.RelationshipUpdate, total uint64) string {
+	var b strings.Builder
+	for _, u := range updates {
+		fmt.Fprintf(&b, "\n    %-6s %s", operationWord(u), cli.RelationshipFrom(u.GetRelationship()))
+	}
+	if n := uint64(len(updates)); n > 0 && n < total {
+		fmt.Fprintf(&b, "\n    and %d more", total-n)
+	}
+	return b.String()
+}
+
+// phrases is a comma-separated list of the facts that apply.
+type phrases []string
+
+func (p *phrases) add(applies bool, text string) {
+	if applies {
+		*p = append(*p, text)
+	}
+}
+
+func (p *phrases) count(n uint64, what string) { p.add(n > 0, fmt.Sprint(n, " ", what)) }
+
+func (p phrases) String() string { return strings.Join(p, ", ") }

@@ -1,0 +1,299 @@
+package datacmd
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/moment"
+	"github.com/pemba-authz/pemba/internal/plural"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/backup"
+)
+
+// undoRun is one run of "relationship undo".
+type undoRun struct {
+	app         *cli.App
+	selection   pembav1.UndoSelection
+	filter      string
+	dryRun, yes bool
+	comparison  comparison
+}
+
+func relationshipUndoCommand(a *cli.App) *cobra.Command {
+	u := &undoRun{app: a}
+	c := &cobra.Command{
+		Use:   "undo REVISION[..REVISION]…",
+		Short: "Revert the changes of revisions, keeping later ones",
+		Long: `Returns each relationship to its state before the first selected revision that changed it.
+The command shows who gains or loses access, and asks for confirmation. Ranges are inclusive,
+and their bounds can also be times. "pemba relationship changes" lists the revisions.
+
+A relationship that another revision has changed since is skipped and listed, and the exit
+code is 6. Deleting an absent relationship leaves no record: repeat such revocations afterwards.
+
+More than 1000 updates take several transactions. If interrupted, repeat the command.`,
+		Example: "  pemba relationship undo 1234 --dry-run\n  pemba relationship undo 1234..1240 --actor shop --yes\n  pemba relationship undo 30m..20m --filter group:eng",
+		Args:    cli.MinArgs(1, "REVISION or FIRST..LAST"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := u.checkFlags(c); err != nil {
+				return err
+			}
+			return a.WithClient(c.Context(), func(cl *cli.Client) error { return u.run(c.Context(), cl, args) })
+		},
+	}
+	c.Flags().StringVar(&u.selection.Actor, "actor", "", "undo only the revisions of this key or person")
+	c.Flags().StringVar(&u.filter, "filter", "", "undo only changes to matching relationships, such as document:plan or @user:ana")
+	c.Flags().BoolVar(&u.dryRun, "dry-run", false, "show who would gain or lose access, and write nothing")
+	c.Flags().BoolVar(&u.yes, "yes", false, "undo without comparison or confirmation")
+	u.comparison.flags(c)
+	return c
+}
+
+// checkFlags refuses flags that seem to narrow the undo, but would not.
+func (u *undoRun) checkFlags(c *cobra.Command) (err error) {
+	for _, name := range []string{"permission", "resource", "subject", "caveat-context", "fail-on"} {
+		if c.Flags().Changed(name) && !u.dryRun {
+			return cli.Usagef("--%s applies only to the comparison of --dry-run; to undo part of a revision, use --filter", name)
+		}
+	}
+	if c.Flags().Changed("actor") && u.selection.Actor == "" {
+		return cli.Usagef("--actor is empty: specify a name, or omit the flag to select all actors")
+	}
+	u.selection.Filter, err = filterFlag(c, u.filter)
+	return err
+}
+
+func (u *undoRun) run(ctx context.Context, cl *cli.Client, args []string) error {
+	for text := range strings.SplitSeq(strings.Join(args, ","), ",") {
+		r, err := revisionRange(ctx, cl, text)
+		if err != nil {
+			return err
+		}
+		u.selection.Revisions = append(u.selection.Revisions, r)
+	}
+	plan, err := cl.Changes.PlanUndo(ctx, &pembav1.PlanUndoRequest{Selection: &u.selection})
+	if err != nil {
+		return err
+	}
+	s := plan.GetSummary()
+	if u.dryRun || !u.yes && undoUpdates(s) > 0 {
+		if err := u.preview(ctx, cl, plan); err != nil {
+			return err
+		}
+	}
+	if s.GetRestored() > 0 {
+		u.app.Note("warning: the change was made %s ago. Deleting an absent relationship leaves no record, so revocations of the missing relationships since then must be repeated after the undo.",
+			max(0, time.Since(plan.GetChangedAt().AsTime())).Round(time.Second))
+	}
+	if u.dryRun {
+		return undoConflicts(s, "would be")
+	}
+	if !u.yes && undoUpdates(s) > 0 {
+		if err := u.confirm(ctx); err != nil {
+			return err
+		}
+	}
+	return u.write(ctx, cl, undoUpdates(s))
+}
+
+// revisionRange resolves REVISION or FIRST..LAST.
+func revisionRange(ctx context.Context, cl *cli.Client, text string) (*pembav1.RevisionRange, error) {
+	from, to, isRange := strings.Cut(text, "..")
+	if from == "" || isRange && to == "" {
+		return nil, cli.Usagef("%q: specify a revision such as 1234, or a range such as 1234..1240", text)
+	}
+	if m, err := moment.Parse(from); err == nil && !isRange && m.Revision == 0 && m.Token == "" {
+		return nil, cli.Usagef("%q is a time: specify a range such as 30m..20m, or a revision from \"pemba relationship changes\"", text)
+	}
+	first, err := cl.Resolve(ctx, "revision", from)
+	if err != nil {
+		return nil, err
+	}
+	last, err := cl.Resolve(ctx, "revision", to)
+	if err != nil {
+		return nil, err
+	}
+	r := &pembav1.RevisionRange{First: first.GetRevision(), Last: cmp.Or(last, first).GetRevision()}
+	if isRange && first.GetAsOf() != nil && first.GetTime().AsTime().Before(first.GetAsOf().AsTime()) {
+		r.First++ // it was written before the range
+	}
+	if r.First > r.Last {
+		return nil, cli.Usagef("the range %q contains no revision; the older bound comes first", text)
+	}
+	return r, nil
+}
+
+func rangesText(ranges ...*pembav1.RevisionRange) string {
+	parts := make([]string, len(ranges))
+	for i, r := range ranges {
+		if parts[i] = fmt.Sprint(r.First); r.Last > r.First {
+			parts[i] += fmt.Sprint("..", r.Last)
+		}
+	}
+	return strings.Join(parts, ",")
+}
+
+func undoUpdates(s *pembav1.UndoSummary) uint64 {
+	return s.GetRestored() + s.GetReverted() + s.GetDeleted()
+}
+
+// preview prints the plan and its comparison. Only in a dry run is that the command's output.
+func (u *undoRun) preview(ctx context.Context, cl *cli.Client, plan *pembav1.PlanUndoResponse) error {
+	a, s := u.app, plan.GetSummary()
+	a.Note("undo of %s: %s%s%s", plural.Count(int64(s.GetRevisions()), "revision"), undoCounts(s, "to be "), updateLines(plan.GetExamples(), undoUpdates(s)), conflictLines(s))
+	if !u.dryRun {
+		a = new(*a)
+		a.Stdout, a.Format = a.Stderr, "auto"
+	}
+	_, err := u.comparison.run(ctx, a, cl, &pembav1.CompareAccessRequest{
+		Consistency: cli.ConsistencyAt(plan.GetReadAt().GetToken()), After: &pembav1.CompareAccessRequest_Undo{Undo: &u.selection},
+	})
+	if err != nil && !u.dryRun {
+		return fmt.Errorf("%w; nothing was undone (--yes skips the comparison)", err)
+	}
+	return err
+}
+
+func (u *undoRun) confirm(ctx context.Context) error {
+	a := u.app
+	if !cli.IsTerminal(a.Stdin) || !cli.IsTerminal(a.Stderr) {
+		return cli.Usagef("nothing was undone: confirm with --yes")
+	}
+	a.Note("Undo? [y/N]")
+	answer, err := cli.UntilDone(ctx, func() (string, error) { return bufio.NewReader(a.Stdin).ReadString('\n') })
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	if !strings.EqualFold(strings.TrimSpace(answer), "y") {
+		return errors.New("nothing was undone")
+	}
+	return nil
+}
+
+func (u *undoRun) write(ctx context.Context, cl *cli.Client, total uint64) error {
+	stream, err := cl.Changes.Undo(ctx, &pembav1.UndoRequest{Selection: &u.selection})
+	if err != nil {
+		return err
+	}
+	bar := u.app.Progress(int64(total), "undoing")
+	defer bar.Finish()
+	var last *pembav1.UndoResponse
+	for {
+		r, err := stream.Recv()
+		switch {
+		case err == nil:
+			last = r
+			bar.Set(int64(undoUpdates(r.Summary)), int64(undoUpdates(r.Summary)+r.Remaining))
+		case last.GetComplete():
+			bar.Finish()
+			return cmp.Or(printUndone(u.app, last), undoConflicts(last.Summary, "were"))
+		case last == nil && cli.ExitCode(err) == cli.ExitRefused:
+			return err
+		default:
+			return fmt.Errorf("the undo is incomplete, with %d of %d updates confirmed; repeat the command for revision %s to finish it: %w",
+				undoUpdates(last.GetSummary()), total, rangesText(u.selection.Revisions...), err)
+		}
+	}
+}
+
+func undoConflicts(s *pembav1.UndoSummary, verb string) error {
+	if s.GetConflicted() == 0 {
+		return nil
+	}
+	return &cli.CodedError{Code: cli.ExitConflict, Err: fmt.Errorf("later changes to %s %s kept", plural.Count(int64(s.GetConflicted()), "relationship"), verb)}
+}
+
+func undoCounts(s *pembav1.UndoSummary, tense string) string {
+	var p phrases
+	p.count(s.GetRestored(), tense+"restored")
+	p.count(s.GetReverted(), tense+"reverted")
+	p.count(s.GetDeleted(), tense+"deleted")
+	p.count(s.GetConflicted(), tense+"skipped")
+	p.count(s.GetUnchanged(), "already undone")
+	p.count(s.GetExpired(), "expired")
+	return p.String()
+}
+
+func conflictLines(s *pembav1.UndoSummary) string {
+	var b strings.Builder
+	for _, c := range s.GetConflicts() {
+		fmt.Fprintf(&b, "\n    skip   %s: changed at revision %d", cli.RelationshipFrom(c.Relationship), c.Revision)
+		if c.Actor != "" {
+			b.WriteString(" by " + c.Actor)
+		}
+	}
+	if more := s.GetConflicted() - uint64(len(s.GetConflicts())); more > 0 {
+		fmt.Fprintf(&b, "\n    and %d more; list them with --dry-run and --filter", more)
+	}
+	return b.String()
+}
+
+// undoneJSON is the result of an undo.
+type undoneJSON struct {
+	FirstRevision uint64         `json:"first_revision,omitempty"`
+	Revision      uint64         `json:"revision,omitempty"` // the last one written
+	Restored      uint64         `json:"restored"`
+	Reverted      uint64         `json:"reverted"`
+	Deleted       uint64         `json:"deleted"`
+	Unchanged     uint64         `json:"unchanged"`
+	Expired       uint64         `json:"expired"`
+	Conflicted    uint64         `json:"conflicted"`
+	Conflicts     []conflictJSON `json:"conflicts,omitempty"`
+}
+
+type conflictJSON struct {
+	Relationship backup.Relationship `json:"relationship"`
+	Revision     uint64              `json:"revision"`
+	Time         string              `json:"time"`
+	Actor        string              `json:"actor,omitempty"`
+}
+
+func printUndone(a *cli.App, r *pembav1.UndoResponse) error {
+	s := r.Summary
+	d := undoneJSON{r.FirstRevision, r.LastRevision, s.Restored, s.Reverted, s.Deleted, s.Unchanged, s.Expired, s.Conflicted, nil}
+	for _, c := range s.Conflicts {
+		d.Conflicts = append(d.Conflicts, conflictJSON{backup.RelationshipData(cli.RelationshipFrom(c.Relationship)), c.Revision, moment.Format(c.Time.AsTime()), c.Actor})
+	}
+	written := "nothing written"
+	if d.Revision > 0 {
+		written = "revision " + rangesText(&pembav1.RevisionRange{First: d.FirstRevision, Last: d.Revision})
+	}
+	if d.Conflicted > 0 && (a.Format == "table" || a.Format == "csv") {
+		a.Note("conflicts:%s", conflictLines(s))
+	}
+	return a.One([]string{"revision", "restored", "reverted", "deleted", "unchanged", "expired", "conflicted"}, cli.Item{
+		Text:  written + ": " + undoCounts(s, "") + conflictLines(s),
+		Cells: strings.Fields(fmt.Sprint(d.Revision, d.Restored, d.Reverted, d.Deleted, d.Unchanged, d.Expired, d.Conflicted)),
+		Value: d,
+	})
+}
+
+// noteUndo names the revisions of a delete in several transactions. One range would also
+// select the revocations that others made in between.
+func noteUndo(ctx context.Context, a *cli.App, cl *cli.Client, tokens []string) {
+	if len(tokens) < 2 {
+		return
+	}
+	var ranges []*pembav1.RevisionRange
+	for _, token := range tokens {
+		r, err := cl.Resolve(ctx, "revision", token)
+		if err != nil {
+			return // only a hint is lost
+		}
+		if n := len(ranges) - 1; n >= 0 && ranges[n].Last+1 == r.GetRevision() {
+			ranges[n].Last++
+		} else {
+			ranges = append(ranges, &pembav1.RevisionRange{First: r.GetRevision(), Last: r.GetRevision()})
+		}
+	}
+	a.Note("the delete took %d transactions; to revert it: pemba relationship undo %s", len(tokens), rangesText(ranges...))
+}
