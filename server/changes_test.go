@@ -33,9 +33,12 @@ func TestUndoRefusesOtherData(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	moved := owner
+	moved.Resource.ID = "b"
 	for want, tx := range map[string]store.Transaction{
 		`relationships of "document"`: {Updates: []store.Update{{Op: store.Touch, Relationship: owner}}},
 		"it changed documents":        {Documents: []store.DocumentUpdate{{Key: "a", Class: store.ClassOpen, Value: []byte("1")}}},
+		"it moved relationships":      {Updates: []store.Update{{Op: store.Touch, Relationship: moved}}, Metadata: map[string]any{"pemba-move": "owner"}},
 		"no matching changes":         {Documents: []store.DocumentUpdate{{Key: "b", Class: store.ClassSealed, Value: []byte("1")}}},
 	} {
 		written, err := h.replica.Propose(t.Context(), replica.Proposal{Tx: tx})
@@ -50,8 +53,8 @@ func TestUndoRefusesOtherData(t *testing.T) {
 		}
 	}
 	list, err := pembav1.NewChangeServiceClient(h.conn).ListChanges(t.Context(), &pembav1.ListChangesRequest{})
-	if err != nil || len(list.Changes) != 3 {
-		t.Fatalf("got %v and %v, want the schema, the relationship and the open document", list, err)
+	if err != nil || len(list.Changes) != 4 {
+		t.Fatalf("got %v and %v, want all but the sealed document", list, err)
 	}
 	for _, c := range list.Changes {
 		if c.UndoRefusal == "" {

@@ -166,7 +166,7 @@ func after(c store.Change) state { return state{c.Op != store.Delete, c.Relation
 // add records a selected revision.
 func (p *Plan) add(r *store.Record) error {
 	if why := Refusal(r); why != "" {
-		return refuse("revision %d cannot be undone: %s; select revisions that changed only relationships", r.Revision, why)
+		return refuse("revision %d cannot be undone: %s; leave it out of the selection", r.Revision, why)
 	}
 	if p.Revisions++; p.Revisions == 1 {
 		p.ChangedAt = r.Time
