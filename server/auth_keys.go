@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/internal/plural"
-
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/textfile"
 )

@@ -152,7 +152,7 @@ var layers = map[string]room{
 	},
 	"server": {
 		ours: []string{
-			"console", "engine", "internal/certwatch", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1",
+			"console", "engine", "internal/certwatch", "internal/plural", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1",
 			"server/backup", "server/decisions", "server/internal/authzen", "server/internal/consoleapi", "server/internal/core",
 			"server/internal/metrics", "server/internal/openapi", "server/internal/pembaapi", "server/internal/spicedb", "server/internal/throttle",
 			"server/internal/wire", "server/openfga", "server/portal", "server/portal/idp", "server/portal/scim", "server/portal/session",
