@@ -51,7 +51,7 @@ func (s *moveService) MoveRelationships(ctx context.Context, r *pembav1.MoveRela
 		return nil, err
 	}
 	m := store.Move{Type: r.ResourceType, From: r.FromRelation, To: r.ToRelation, Subjects: r.Subjects}
-	tx := store.Transaction{Moves: []store.Move{m}, MoveLimit: cmp.Or(int(r.OptionalLimit), moveBatch), Metadata: map[string]any{"move": m.String()}}
+	tx := store.Transaction{Moves: []store.Move{m}, MoveLimit: cmp.Or(int(r.OptionalLimit), moveBatch), Metadata: map[string]any{"pemba-move": m.String()}}
 	if r.OptionalSchemaSeen != nil {
 		seen, err := s.Replica.ParseToken(r.OptionalSchemaSeen.Token)
 		if err != nil {
