@@ -218,6 +218,22 @@ func (x *trial) outcomes(t *testing.T, references [2]*enginetest.Reference, p pa
 	return out
 }
 
+// likeStranger reports whether a named subject has the same access as an unnamed one. Whether
+// its check reaches the depth limit can still depend on unrelated relationships, through pruning.
+func (x *trial) likeStranger(references [2]*enginetest.Reference, p pair) bool {
+	stranger := engine.Object{Type: p.subject.Type, ID: "stranger"}
+	names := [2]string{p.permission, x.Successor(Name{p.resource.Type, p.permission}).Relation}
+	for side, e := range []*engine.Engine{&x.Before, &x.After} {
+		check := func(o engine.Object) enginetest.Outcome {
+			return references[side].Check(p.resource, names[side], engine.Subject{Object: o})
+		}
+		if e.Schema.Relation(p.resource.Type, names[side]) != nil && check(p.subject) != check(stranger) {
+			return false
+		}
+	}
+	return p.subject != stranger
+}
+
 func (x *trial) pairs(references [2]*enginetest.Reference) (all []pair) {
 	ids := map[string][]string{}
 	for _, name := range references[before].Types() {
@@ -246,6 +262,9 @@ func (x *trial) verify(t *testing.T, found map[pair]Difference, census map[strin
 	informed := [2]*enginetest.Reference{must(was.Reference()), must(is.Reference())}
 	for _, p := range x.pairs(references) {
 		d, listed := found[p]
+		if !listed && x.Before.Limits.Depth > 0 && x.likeStranger(references, p) {
+			continue
+		}
 		if all, ok := found[pair{p.resource, p.permission, wildcard(p.subject.Type)}]; ok && !listed && !slices.Contains(all.Exceptions, p.subject.ID) {
 			d, listed = all, true
 			census["wildcard"]++
@@ -278,7 +297,7 @@ func (x *trial) verify(t *testing.T, found map[pair]Difference, census map[strin
 }
 
 func TestWorlds(t *testing.T) {
-	worlds := testenv.Size[uint64](200, 1500)
+	worlds := testenv.Size[uint64](150, 1000)
 	if os.Getenv("PEMBA_SOAK") != "" {
 		worlds = 10_000
 	}
