@@ -13,14 +13,18 @@ import (
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
-// TestUndoLargeDelete undoes a delete of several transactions, with and without killing the server.
+// TestUndoLargeDelete undoes a large delete, with and without killing the server.
 func TestUndoLargeDelete(t *testing.T) {
-	testenv.Long(t, "deletes and restores 150,000 relationships twice")
+	testenv.Long(t, "deletes and restores many relationships twice")
+	size := 30_000
+	if os.Getenv("PEMBA_SOAK") != "" {
+		size = 150_000
+	}
 	var data strings.Builder
-	for i := range 150_000 {
+	for i := range size {
 		fmt.Fprintf(&data, "document:d%d#viewer@user:u%d\n", i/3, i%1000)
 	}
-	hint := regexp.MustCompile(`relationship undo (\S+)`)
+	hint := regexp.MustCompile(`(?:relationship undo|revision) ([\d.,]+)`)
 	testscript.Run(t, testscript.Params{
 		Files: []string{"../../testdata/script/large/undo.txtar"},
 		Setup: func(e *testscript.Env) error {
@@ -36,7 +40,7 @@ func TestUndoLargeDelete(t *testing.T) {
 			"code": code, "up": up, "down": down, "until": until, "background": inBackground, "ended": ended,
 			// hinted VARIABLE keeps the revisions that bulk-delete named.
 			"hinted": func(ts *testscript.TestScript, _ bool, args []string) {
-				ts.Setenv(args[0], hint.FindStringSubmatch(ts.ReadFile("stderr"))[1])
+				ts.Setenv(args[0], hint.FindStringSubmatch(ts.ReadFile("stderr") + ts.ReadFile("stdout"))[1])
 			},
 			// without FILE LINE removes a line.
 			"without": func(ts *testscript.TestScript, _ bool, args []string) {
