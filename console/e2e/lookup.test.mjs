@@ -31,7 +31,7 @@ export const whatCompared = () => scenario(fixture, async ({ page }) => {
   // An address may have been written by hand: the field says what is wrong with it.
   await go(page, `${at}&at=zzz`, 'What can')
   await page.getByText('“zzz” is not a revision').waitFor()
-  assert.equal(await page.getByRole('textbox', { name: 'At revision' }).inputValue(), 'zzz')
+  assert.equal(await page.getByRole('textbox', { name: 'At revision or time', exact: true }).inputValue(), 'zzz')
   assert.equal(await page.getByRole('table', { name: 'Results' }).count(), 0)
 })
 

@@ -60,6 +60,7 @@ x.......  rail: Check
 x.......  rail: Who can
 x.......  rail: What can
 x.......  rail: Sandbox
+x.......  rail: Changes
 x.......  rail: Watch
 x.......  rail: Stores
 x.......  rail: Cluster

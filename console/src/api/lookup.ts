@@ -1,7 +1,7 @@
 import { useEffect, useReducer, useRef } from 'react'
 import { stream } from './client'
-import { at } from './explain'
-import type { LookupResourcesResponseJson, LookupSubjectsResponseJson, ResolvedSubjectJson } from './gen/authzed/api/v1/permission_service_pb'
+import type { ConsistencyJson, LookupResourcesResponseJson, LookupSubjectsResponseJson, ResolvedSubjectJson } from './gen/authzed/api/v1/permission_service_pb'
+import { at } from './revisions'
 import { parseContext, parseObject, parseSubject } from '../lib/relationship'
 
 /** Lookup is who can (resource is an object, subject a type), or what can (the other way round). */
@@ -18,10 +18,10 @@ function conditionOf(r: { permissionship?: string; partialCaveatInfo?: { missing
   return r?.permissionship === 'LOOKUP_PERMISSIONSHIP_CONDITIONAL_PERMISSION' ? (r.partialCaveatInfo?.missingRequiredContext ?? []) : undefined
 }
 
-async function* who(l: Lookup, signal: AbortSignal): AsyncGenerator<{ found: Found; token: string }> {
+async function* who(l: Lookup, consistency: ConsistencyJson, signal: AbortSignal): AsyncGenerator<{ found: Found; token: string }> {
   const [type = '', relation] = l.subject.split('#')
   const messages = stream<LookupSubjectsResponseJson>('POST', '/v1/permissions/subjects', {
-    consistency: await at(l.at, l.full ?? false, signal), resource: parseObject(l.resource), permission: l.permission, subjectObjectType: type,
+    consistency, resource: parseObject(l.resource), permission: l.permission, subjectObjectType: type,
     ...(relation ? { optionalSubjectRelation: relation } : {}), wildcardOption: 'WILDCARD_OPTION_INCLUDE_WILDCARDS',
     ...(l.context ? { context: parseContext(l.context) } : {}),
   }, { signal })
@@ -31,9 +31,9 @@ async function* who(l: Lookup, signal: AbortSignal): AsyncGenerator<{ found: Fou
   }
 }
 
-async function* what(l: Lookup, signal: AbortSignal): AsyncGenerator<{ found: Found; token: string }> {
+async function* what(l: Lookup, consistency: ConsistencyJson, signal: AbortSignal): AsyncGenerator<{ found: Found; token: string }> {
   const messages = stream<LookupResourcesResponseJson>('POST', '/v1/permissions/resources', {
-    consistency: await at(l.at, l.full ?? false, signal), resourceObjectType: l.resource, permission: l.permission, subject: parseSubject(l.subject),
+    consistency, resourceObjectType: l.resource, permission: l.permission, subject: parseSubject(l.subject),
     ...(l.context ? { context: parseContext(l.context) } : {}),
   }, { signal })
   for await (const m of messages) yield { found: { id: `${l.resource}:${m.resourceObjectId ?? ''}`, conditional: conditionOf(m), excluded: [] }, token: m.lookedUpAt?.token ?? '' }
@@ -65,9 +65,11 @@ export function useLookup(lookup: Lookup | undefined, round: number): State & { 
     show()
     const run = async () => {
       const l = JSON.parse(key) as Lookup
-      for await (const m of l.kind === 'who' ? who(l, c.signal) : what(l, c.signal)) {
+      const consistency = await at(l.at, l.full ?? false, c.signal)
+      now.token = consistency.atExactSnapshot?.token ?? '' // an empty result names no revision
+      for await (const m of l.kind === 'who' ? who(l, consistency, c.signal) : what(l, consistency, c.signal)) {
         rows.push(m.found)
-        now.token = m.token
+        now.token ||= m.token
       }
     }
     run().then(() => show({ running: false, time: Date.now() }), (error: unknown) => show({ running: false, time: Date.now(), ...(c.signal.aborted ? { stopped: true } : { error }) }))

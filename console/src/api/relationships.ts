@@ -1,6 +1,6 @@
 import { useMutation, useQueryClient } from '@tanstack/react-query'
 import { post } from './client'
-import type { RelationshipJson } from './gen/authzed/api/v1/core_pb'
+import type { RelationshipJson, ZedTokenJson } from './gen/authzed/api/v1/core_pb'
 import type { RelationshipUpdateJson, RelationshipUpdate_OperationJson } from './gen/authzed/api/v1/core_pb'
 import type { DeleteRelationshipsResponseJson, PreconditionJson, RelationshipFilterJson, WriteRelationshipsResponseJson } from './gen/authzed/api/v1/permission_service_pb'
 
@@ -8,6 +8,9 @@ export type Operation = 'create' | 'touch' | 'delete'
 const operations: Record<Operation, RelationshipUpdate_OperationJson> = { create: 'OPERATION_CREATE', touch: 'OPERATION_TOUCH', delete: 'OPERATION_DELETE' }
 
 export const update = (operation: Operation, relationship: RelationshipJson): RelationshipUpdateJson => ({ operation: operations[operation], relationship })
+
+/** Deletion is a finished delete: its message, and the tokens of its transactions. */
+export type Deletion = { text: string; tokens: ZedTokenJson[] }
 
 type Write = { updates: RelationshipUpdateJson[]; preconditions?: PreconditionJson[] }
 

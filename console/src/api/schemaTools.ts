@@ -43,12 +43,13 @@ export const useDiagnosis = (text: string) =>
     staleTime: Infinity,
   })
 
-export const useReview = (text: string, enabled: boolean) =>
+export const useReview = (text: string, renames: string[], enabled: boolean) =>
   useQuery({
-    queryKey: ['schema', 'review', text],
-    queryFn: ({ signal }) => post<ReviewSchemaResponseJson>(path + 'review', { schemaText: text, runAssertions: true }, { signal }),
+    queryKey: ['schema', 'review', text, renames],
+    queryFn: ({ signal }) => post<ReviewSchemaResponseJson>(path + 'review', { schemaText: text, renames, runAssertions: true }, { signal }),
     enabled,
     staleTime: 0,
+    refetchOnWindowFocus: (q) => !!q.state.data?.blocked, // otherwise it would restart the comparison
   })
 
 export const useSchemaHistory = () =>
@@ -87,6 +88,7 @@ export function useWriteSchema() {
   const client = useQueryClient()
   return useMutation({
     mutationFn: (w: WriteSchemaRequestJson) => post<WriteSchemaResponseJson>(path + 'write', w),
-    onSuccess: () => client.invalidateQueries(),
+    // A rename that is written would fail another review.
+    onSuccess: (_, w) => client.invalidateQueries({ predicate: (q) => !w.renames?.length || q.queryKey[1] !== 'review' }),
   })
 }

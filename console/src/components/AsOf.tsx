@@ -1,12 +1,12 @@
 import { Button, Group, Switch, Text, Tooltip } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
-import { post } from '../api/client'
-import type { ResolveRevisionResponseJson } from '../api/gen/pemba/v1/revision_service_pb'
+import { resolve } from '../api/revisions'
 import { clock, count } from '../lib/format'
 import { texts } from '../lib/texts'
+import { Instant } from './When'
 
 type Props = {
-  /** token is of the answer that is shown; time is when it came. */
+  /** token is of the answer that is shown; time is when it came, which is shown only without a token. */
   token: string | undefined
   time: number
   busy: boolean
@@ -15,12 +15,12 @@ type Props = {
   onFull?: (full: boolean) => void
 }
 
-/** AsOf says how old what is shown may be, and lets one ask again. */
+/** AsOf names the revision that is shown and when it was written, and lets one ask again. */
 export function AsOf({ token, time, busy, onRefresh, full, onFull }: Props) {
   const t = texts.common
   const revision = useQuery({
     queryKey: ['revision', token],
-    queryFn: ({ signal }) => post<ResolveRevisionResponseJson>('/pemba/v1/revisions/resolve', { token: { token } }, { signal }),
+    queryFn: ({ signal }) => resolve({ token: { token } }, signal),
     enabled: !!token,
     staleTime: Infinity,
   })
@@ -28,8 +28,9 @@ export function AsOf({ token, time, busy, onRefresh, full, onFull }: Props) {
   return (
     <Group gap="md" wrap="wrap">
       <Text size="sm" c="dimmed">
-        {time > 0 ? <>{t.asOf} <time dateTime={at.toISOString()}>{clock(at)}</time></> : t.loading}
-        {revision.data && `, ${t.revision(count(revision.data.revision ?? 0))}`}
+        {!token && (time > 0 ? <>{t.readAt} <time dateTime={at.toISOString()}>{clock(at)}</time></> : t.loading)}
+        {revision.data && <>{t.asOf} {revision.data.asOf && <><Instant at={revision.data.asOf} />, </>}{t.revision(count(revision.data.revision ?? 0))}</>}
+        {revision.data?.time && <>, {t.written} <Instant at={revision.data.time} /></>}
       </Text>
       <Button size="compact-sm" variant="default" loading={busy} onClick={() => void onRefresh()}>{t.refresh}</Button>
       {onFull && (

@@ -1,5 +1,5 @@
 import { useState, type ReactNode } from 'react'
-import { Button, Group, Stack, TextInput } from '@mantine/core'
+import { Button, Group, Stack, TextInput, type MantineSize } from '@mantine/core'
 import { texts } from '../lib/texts'
 import { Dialog } from './Dialog'
 import { Failure } from './Failure'
@@ -15,6 +15,7 @@ type Props = {
   /** onConfirm does it; a failure is shown in the dialog, which stays open. */
   onConfirm: () => Promise<unknown>
   danger?: boolean
+  size?: MantineSize
   /** stored is false where nothing is changed on the server, which can always be done. */
   stored?: boolean
   /** typeName has to be typed first: only for what cannot be made again. */
@@ -26,7 +27,7 @@ type Props = {
 /** Confirm asks before something that takes away; the focus starts on Cancel. */
 export function Confirm(p: Props) {
   return (
-    <Dialog opened={p.opened} onClose={p.onClose} title={p.title}>
+    <Dialog opened={p.opened} onClose={p.onClose} title={p.title} size={p.size}>
       {p.opened && <Body {...p} />}
     </Dialog>
   )

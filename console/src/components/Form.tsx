@@ -5,6 +5,7 @@ import { Paper } from '@mantine/core'
 export function Form({ onSubmit, card = false, children }: { onSubmit: () => unknown; card?: boolean; children: ReactNode }) {
   const onKeyDown = (e: KeyboardEvent<HTMLElement>) => {
     if (e.key !== 'Enter' || !(e.ctrlKey || e.metaKey)) return
+    if (e.target instanceof Element && e.target.closest('[aria-modal]')?.contains(e.currentTarget) === false) return // from a dialog above the form
     e.preventDefault()
     onSubmit()
   }

@@ -1,5 +1,5 @@
 import { Text } from '@mantine/core'
-import { ago, moment, utc } from '../lib/format'
+import { ago, instant, moment, utc } from '../lib/format'
 import { texts } from '../lib/texts'
 
 /** When shows a moment of the API in the time of the browser; its hint says it in UTC. */
@@ -18,3 +18,6 @@ export function Ago({ at, now }: { at: string; now: Date }) {
 /** AgoOrNever is a moment of the API relative to when the page was drawn. */
 export const AgoOrNever = ({ at }: { at: string | undefined }) =>
   (at ? <Ago at={at} now={new Date()} /> : <Text span size="sm" c="dimmed">{texts.company.never}</Text>)
+
+/** Instant is When to the second, which tells revisions apart. */
+export const Instant = ({ at }: { at: string }) => <time dateTime={at} title={utc(new Date(at))}>{instant(new Date(at))}</time>

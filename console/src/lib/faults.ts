@@ -1,5 +1,6 @@
 // What is wrong with the fields of a question, as typed or as an address has them.
-import { parseContext, parseObject, parseRevision, parseSubject } from './relationship'
+import { parseMoment } from './moment'
+import { parseContext, parseObject, parseSubject } from './relationship'
 
 type Parse = (text: string) => unknown
 type Faults<F extends string> = Partial<Record<F, string>>
@@ -15,7 +16,7 @@ export function faultOf(parse: Parse, text: string): string | undefined {
 }
 
 /** faultsOf is what parsers say of the fields that are not empty. */
-function faultsOf<F extends string>(parsers: Partial<Record<F, Parse>>, texts: Partial<Record<F, string>>): Faults<F> {
+export function faultsOf<F extends string>(parsers: Partial<Record<F, Parse>>, texts: Partial<Record<F, string>>): Faults<F> {
   const found: Faults<F> = {}
   for (const field of Object.keys(parsers) as F[]) {
     const parse = parsers[field]
@@ -29,10 +30,10 @@ function faultsOf<F extends string>(parsers: Partial<Record<F, Parse>>, texts: P
 type Check = { resource?: string; subject?: string; context?: string; at?: string }
 
 export const faultsOfCheck = (q: Check): Faults<keyof Check> =>
-  faultsOf({ resource: parseObject, subject: parseSubject, context: parseContext, at: parseRevision }, q)
+  faultsOf({ resource: parseObject, subject: parseSubject, context: parseContext, at: parseMoment }, q)
 
 type Look = { resource?: string; subject?: string; at?: string; vs?: string; vsAt?: string }
 
 /** faultsOfLookup leaves out the type that is looked for, which only a schema knows. */
 export const faultsOfLookup = (kind: 'who' | 'what', a: Look): Faults<keyof Look> =>
-  faultsOf<keyof Look>({ ...(kind === 'who' ? { resource: parseObject, vs: parseObject } : { subject: parseSubject, vs: parseSubject }), at: parseRevision, vsAt: parseRevision }, a)
+  faultsOf<keyof Look>({ ...(kind === 'who' ? { resource: parseObject, vs: parseObject } : { subject: parseSubject, vs: parseSubject }), at: parseMoment, vsAt: parseMoment }, a)

@@ -1,6 +1,7 @@
 const numbers = new Intl.NumberFormat('en')
 const times = new Intl.DateTimeFormat(undefined, { hour: '2-digit', minute: '2-digit', second: '2-digit' })
 const moments = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'short' })
+const instants = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'medium' })
 const lists = new Intl.ListFormat('en')
 const relative = new Intl.RelativeTimeFormat('en', { numeric: 'auto' })
 
@@ -12,6 +13,7 @@ export const plural = (n: number | string, one: string, many = one + 's'): strin
 
 export const clock = (d: Date): string => times.format(d)
 export const moment = (d: Date): string => moments.format(d)
+export const instant = (d: Date): string => instants.format(d)
 
 /** utc writes a moment in UTC, to the second: "2026-03-01 10:04:31 UTC". */
 export const utc = (d: Date): string => d.toISOString().replace('T', ' ').replace(/\.\d+Z$/, ' UTC')

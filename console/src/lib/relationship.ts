@@ -32,13 +32,6 @@ export function isObject(text: string): boolean {
   return colon > 0 && typeName.test(text.slice(0, colon)) && objectId.test(text.slice(colon + 1))
 }
 
-const lastRevision = 2n ** 64n - 1n
-
-export function parseRevision(text: string): string {
-  if (!/^[1-9][0-9]{0,19}$/.test(text) || BigInt(text) > lastRevision) fault(`“${text}” is not a revision: a whole number from 1 on, such as 12`)
-  return text
-}
-
 export function parseSubject(text: string): SubjectReferenceJson {
   const hash = text.indexOf('#')
   const object = hash < 0 ? text : text.slice(0, hash)

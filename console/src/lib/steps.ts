@@ -1,7 +1,7 @@
 // The walk that led to an answer, as the server tells it: nothing is decided
 // here, only put in an order for the eyes.
 import type { RelationshipJson } from '../api/gen/authzed/api/v1/core_pb'
-import type { ExplainStep_KindJson, ExplainStepJson } from '../api/gen/pemba/v1/explain_service_pb'
+import type { AuthorshipJson, ExplainStep_KindJson, ExplainStepJson } from '../api/gen/pemba/v1/explain_service_pb'
 import { relationshipText } from './relationship'
 
 export type Answer = 'yes' | 'no' | 'conditional' | 'undecided'
@@ -17,6 +17,7 @@ export type Step = {
   relation: string
   relationship: RelationshipJson | undefined
   stored: boolean
+  written?: AuthorshipJson
   all: boolean
   missing: string[]
   /** reason says why where the steps below do not show it; '' where they do. */
@@ -40,7 +41,7 @@ export function tree(list: ExplainStepJson[]): Step | undefined {
   const steps = list.map((s, id): Step => ({
     id, kind: s.kind ?? 'KIND_SET', answer: answerOf(s.permissionship),
     resource: s.resource ? `${s.resource.objectType ?? ''}:${s.resource.objectId ?? ''}` : '',
-    relation: s.relation ?? '', relationship: s.relationship ?? undefined, stored: s.stored ?? false, all: s.all ?? false,
+    relation: s.relation ?? '', relationship: s.relationship ?? undefined, stored: s.stored ?? false, written: s.written ?? undefined, all: s.all ?? false,
     missing: s.missing ?? [], reason: s.reason ?? '', repeated: s.repeated ?? false, answeredBy: s.answeredBy ?? undefined, children: [],
   }))
   list.forEach((s, i) => {

@@ -48,6 +48,16 @@ export const workbenchRoutes = [
   createRoute({ getParentRoute: () => shell, path: 'workbench/what', validateSearch: lookup, component: forReaders(t.pages.what, lazyRouteComponent(() => import('../pages/What'), 'What')) }),
   createRoute({
     getParentRoute: () => shell,
+    path: 'workbench/changes',
+    validateSearch: (s: Search) => optional({
+      view: oneOf(s, 'view', ['access']), from: text(s, 'from'), to: text(s, 'to'),
+      filter: text(s, 'filter'), actor: text(s, 'actor'), kind: oneOf(s, 'kind', ['created', 'replaced', 'deleted', 'schema', 'expired']),
+      permission: text(s, 'permission'), resource: text(s, 'resource'), subject: text(s, 'subject'), context: text(s, 'context'),
+    }),
+    component: forReaders(t.pages.changes, lazyRouteComponent(() => import('../pages/Changes'), 'Changes')),
+  }),
+  createRoute({
+    getParentRoute: () => shell,
     path: 'workbench/watch',
     validateSearch: (s: Search) => optional({ filter: text(s, 'filter') }),
     component: forReaders(t.pages.watch, lazyRouteComponent(() => import('../pages/Watch'), 'Watch')),

@@ -46,6 +46,7 @@ const groups: NavGroup[] = [
       { to: '/workbench/who', label: w.who, icon: 'who', keys: 'g w', show: bench },
       { to: '/workbench/what', label: w.what, icon: 'what', show: bench },
       { to: '/workbench/sandbox', label: w.sandbox, icon: 'sandbox', show: bench },
+      { to: '/workbench/changes', label: w.changes, icon: 'history', show: bench },
       { to: '/workbench/watch', label: w.watch, icon: 'watch', show: bench },
       { to: '/workbench/stores', label: w.stores, icon: 'store', show: bench },
     ],

@@ -6,6 +6,7 @@ import { plural } from '../../lib/format'
 import { objectsOf, spoken } from '../../lib/spoken'
 import { label, walk, type Step } from '../../lib/steps'
 import { texts } from '../../lib/texts'
+import { Written } from '../Written'
 import { colors, marks } from './AnswerLine'
 import { TreeRows } from './TreeRows'
 import { find, first, size } from './rows'
@@ -60,6 +61,7 @@ export function StepLine({ step: s }: { step: Step }) {
         {kind && <span className="app-step-kind">{kind} </span>}
         {text === label(s) ? <span className="app-mono">{text}</span> : <span title={label(s)}>{text}</span>}
         {remarks && <span className="app-step-kind"> · {remarks}</span>}
+        {s.written && <span className="app-step-kind"> · <Written of={s.written} /></span>}
       </Text>
     </>
   )

@@ -1,10 +1,11 @@
-import { Autocomplete, Button, Grid, TextInput } from '@mantine/core'
+import { Autocomplete, Button, Grid } from '@mantine/core'
 import { definitionOf, membersOf, useOutline, type Outline } from '../../api/schema'
 import { faultOf, faultsOfLookup } from '../../lib/faults'
 import { parseObject, parseSubject } from '../../lib/relationship'
 import { texts } from '../../lib/texts'
 import { useFollowing } from '../../lib/useFollowing'
 import { Form } from '../Form'
+import { MomentInput } from '../MomentInput'
 import { ObjectInput } from '../ObjectInput'
 
 const t = texts.lookup
@@ -45,7 +46,7 @@ export function LookupForm({ kind, initial, busy, onAsk }: { kind: 'who' | 'what
     <Autocomplete label={label} data={data} value={a[field]} onChange={(v) => set({ [field]: v })} autoComplete="off" spellCheck={false} classNames={{ input: 'app-mono' }} {...(hint ? { placeholder: hint } : {})} {...error(field)} />
   )
   const revision = (field: 'at' | 'vsAt', label: string, hint: string) => (
-    <TextInput label={label} description={hint} value={a[field]} onChange={(e) => set({ [field]: e.currentTarget.value.trim() })} inputMode="numeric" autoComplete="off" {...error(field)} />
+    <MomentInput label={label} description={hint} value={a[field]} onChange={(v) => set({ [field]: v })} {...error(field)} />
   )
   return (
     <Form card onSubmit={submit}>
@@ -58,8 +59,8 @@ export function LookupForm({ kind, initial, busy, onAsk }: { kind: 'who' | 'what
       <Button variant="subtle" size="compact-sm" mt="xs" aria-expanded={more} onClick={() => { if (more) set({ vs: '', vsAt: '', at: '' }); setMore(!more) }}>{more ? t.compareLess : t.compare}</Button>
       {more && (
         <Grid mt={4} align="flex-start">
-          <Grid.Col span={{ base: 12, sm: 3 }}>{revision('at', c.at, c.atHint)}</Grid.Col>
-          <Grid.Col span={{ base: 12, sm: 5 }}><ObjectInput kind={kind === 'who' ? 'resource' : 'subject'} label={words.vs} description={words.vsHint} value={a.vs} onChange={(vs) => set({ vs })} {...error('vs')} /></Grid.Col>
+          <Grid.Col span={{ base: 12, sm: 4 }}>{revision('at', c.at, c.atHint)}</Grid.Col>
+          <Grid.Col span={{ base: 12, sm: 4 }}><ObjectInput kind={kind === 'who' ? 'resource' : 'subject'} label={words.vs} description={words.vsHint} value={a.vs} onChange={(vs) => set({ vs })} {...error('vs')} /></Grid.Col>
           <Grid.Col span={{ base: 12, sm: 4 }}>{revision('vsAt', t.vsAt, t.vsAtHint)}</Grid.Col>
         </Grid>
       )}

@@ -1,6 +1,8 @@
+export { changes } from './changes'
 export { common } from './common'
 export { companies } from './companies'
 export { company } from './company'
+export { comparison } from './comparison'
 export { erasure } from './erasure'
 export { explanation } from './explanation'
 export { factor } from './factor'

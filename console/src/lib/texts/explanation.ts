@@ -46,6 +46,7 @@ export const explanation = {
     KIND_UNSPECIFIED: '', KIND_SET: '', KIND_UNION: 'any of', KIND_INTERSECTION: 'all of', KIND_EXCLUSION: 'the first without the second',
     KIND_ARROW: 'through', KIND_RELATIONSHIP: 'relationship', KIND_FOLLOW: 'followed', KIND_SELF: 'the subject itself', KIND_NIL: 'the empty set',
   },
+  authors: 'Who granted it, and when',
   detail: 'Details of the step',
   nearest: 'Nearest changes that would grant it',
   nearestHint: 'Any one of these would change the answer; each was checked.',

@@ -64,6 +64,7 @@ export const portal = {
     outside: 'not in this service yet', save: 'Save changes', saved: 'The access was changed',
     replaces: (n: string, was: string, is: string) => `${n}: ${is.toLowerCase()} instead of ${was.toLowerCase()}`, gets: (n: string, is: string) => `${n}: ${is.toLowerCase()}`, loses: (n: string, was: string) => `${n}: no longer ${was.toLowerCase()}`,
     pending: 'What will change', undo: 'Undo', notify: 'Message for the notification mail', counts: (role: string, group: string) => `${role} counts, through ${group}`, copy: 'Copy link', roleOf: (n: string) => `Role of ${n}`, removeOf: (n: string) => `Remove ${n}`,
+    counting: 'Counting members and licences', notCounted: 'Members and licences could not be counted.',
     noRights: 'Only people who may share this workspace can change who has access.',
   },
   diagram: {

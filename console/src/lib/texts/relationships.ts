@@ -35,7 +35,6 @@ export const relationships = {
   reserved: 'Only the Customer Portal changes relationships of this type.',
   delete: 'Delete',
   deleteTitle: (n: number) => (n === 1 ? 'Delete the relationship?' : `Delete ${plural(n, 'relationship')}?`),
-  deleteEffect: 'Permissions that depend only on it will end.',
   deleted: 'The relationship is deleted.',
   check: 'Check',
   who: 'Who can',

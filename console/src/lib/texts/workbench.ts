@@ -2,7 +2,7 @@ export const workbench = {
   permission: 'observe on the installation, or an API key with the role read',
   grantor: 'The operator of this installation',
   wildcard: 'Enter a specific subject, not a wildcard.',
-  pages: { relationships: 'Relationships', check: 'Check', who: 'Who can', what: 'What can', schema: 'Schema', sandbox: 'Sandbox', watch: 'Watch', stores: 'Stores' },
+  pages: { relationships: 'Relationships', check: 'Check', who: 'Who can', what: 'What can', schema: 'Schema', sandbox: 'Sandbox', changes: 'Changes', watch: 'Watch', stores: 'Stores' },
   check: {
     about: 'Check whether a subject has a permission, and see why.',
     nothing: 'Ask a question',
@@ -19,7 +19,7 @@ export const workbench = {
     caveat: 'Caveat',
     context: 'Values as JSON',
     contextHint: 'Values for caveats, such as {"ip": "10.0.0.1"}',
-    at: 'At revision',
+    at: 'At revision or time',
     atHint: 'Empty: now',
     copyCommand: 'Copy command',
     copyLink: 'Copy link',

@@ -1,7 +1,8 @@
-import { Autocomplete, Button, Collapse, Grid, Textarea, TextInput } from '@mantine/core'
+import { Autocomplete, Button, Collapse, Grid, Textarea } from '@mantine/core'
 import type { Question } from '../../api/explain'
 import { definitionOf, membersOf, useOutline } from '../../api/schema'
 import { Form } from '../../components/Form'
+import { MomentInput } from '../../components/MomentInput'
 import { ObjectInput } from '../../components/ObjectInput'
 import { faultOf, faultsOfCheck } from '../../lib/faults'
 import { parseObject, parseSubject } from '../../lib/relationship'
@@ -58,7 +59,7 @@ export function CheckForm({ initial, busy, onAsk }: { initial: Partial<Question>
             <Textarea label={t.context} description={t.contextHint} value={q.context} onChange={(e) => set({ context: e.currentTarget.value })} autosize minRows={2} maxRows={10} classNames={{ input: 'app-mono' }} spellCheck={false} {...(faults.context ? { error: faults.context } : {})} />
           </Grid.Col>
           <Grid.Col span={{ base: 12, sm: 4 }}>
-            <TextInput label={t.at} description={t.atHint} value={q.at} onChange={(e) => set({ at: e.currentTarget.value })} inputMode="numeric" autoComplete="off" {...(faults.at ? { error: faults.at } : {})} />
+            <MomentInput label={t.at} description={t.atHint} value={q.at} onChange={(at) => set({ at })} {...(faults.at ? { error: faults.at } : {})} />
           </Grid.Col>
         </Grid>
       </Collapse>

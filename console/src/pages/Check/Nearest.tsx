@@ -6,6 +6,7 @@ import { useNames } from '../../api/portal/names'
 import type { RelationshipUpdateJson } from '../../api/gen/authzed/api/v1/core_pb'
 import type { RemedyJson } from '../../api/gen/pemba/v1/explain_service_pb'
 import { saved } from '../../components/Announcer'
+import { Comparison } from '../../components/Comparison'
 import { Confirm } from '../../components/Confirm'
 import { WriteButton } from '../../components/WriteButton'
 import { relationshipText } from '../../lib/relationship'
@@ -41,8 +42,9 @@ export function Nearest({ remedies: all, past, subject }: { remedies: RemedyJson
   const grants = all.flatMap((r) => (ours.has(placeOf(r)) ? grantOf(r) ?? [] : []))
   const remedies = grants.length > 0 ? all.filter((r) => !ours.has(placeOf(r)) && !reservedBy(me, r)) : all
   if (remedies.length === 0) return grants.length > 0 ? <Mend grants={grants} subject={subject} /> : null
+  const updates = (chosen?.changes ?? []).map((c): RelationshipUpdateJson => ({ ...c, operation: c.operation === 'OPERATION_DELETE' ? c.operation : 'OPERATION_TOUCH' }))
   const apply = async () => {
-    await write.mutateAsync({ updates: (chosen?.changes ?? []).map((c) => ({ ...c, operation: c.operation === 'OPERATION_DELETE' ? c.operation : 'OPERATION_TOUCH' })) })
+    await write.mutateAsync({ updates })
     saved(t.applied)
   }
   return (
@@ -66,9 +68,10 @@ export function Nearest({ remedies: all, past, subject }: { remedies: RemedyJson
           )
         })}
       </List>
-      <Confirm opened={chosen !== undefined} onClose={() => setChosen(undefined)} title={t.applyTitle} action={t.addIt} danger={false} onConfirm={apply}>
+      <Confirm opened={chosen !== undefined} onClose={() => setChosen(undefined)} title={t.applyTitle} action={t.addIt} danger={false} size="lg" onConfirm={apply}>
         {(chosen?.changes ?? []).map((c) => <Text key={say(c)} className="app-mono" size="sm">{say(c)}</Text>)}
         <Text size="sm" mt="xs">{t.applyEffect}</Text>
+        <Comparison request={{ write: { updates } }} />
       </Confirm>
     </Paper>
     </>

@@ -1,8 +1,8 @@
 import { useEffect, useRef, useState } from 'react'
 import { Button, Group, Stack, Text } from '@mantine/core'
 import { countMatches } from '../../api/browse'
-import { useBulkDelete } from '../../api/relationships'
-import { saved } from '../../components/Announcer'
+import { useBulkDelete, type Deletion } from '../../api/relationships'
+import { Comparison } from '../../components/Comparison'
 import { Failure } from '../../components/Failure'
 import { filterText, toRequest, type Filter } from '../../lib/filter'
 import { count } from '../../lib/format'
@@ -15,10 +15,11 @@ const batch = 1000
 type State = { phase: 'counting' | 'ready' | 'deleting'; n: number; error?: unknown }
 
 /** BulkDelete counts what a filter selects, and deletes it in batches that can be stopped. */
-export function BulkDelete({ filter, onDone }: { filter: Filter; onDone: () => void }) {
+export function BulkDelete({ filter, onDeleted, onDone }: { filter: Filter; onDeleted: (d: Deletion) => void; onDone: () => void }) {
   const [state, setState] = useState<State>({ phase: 'counting', n: 0 })
   const remove = useBulkDelete()
   const stop = useRef(false)
+  const deleted = useRef({ n: 0, tokens: [] as Deletion['tokens'] }) // also by attempts that failed halfway
   const text = filterText(filter)
   useEffect(() => {
     const ctl = new AbortController()
@@ -30,19 +31,21 @@ export function BulkDelete({ filter, onDone }: { filter: Filter; onDone: () => v
   }, [text])
   useEffect(() => () => { stop.current = true }, []) // nobody looks any more
   const run = async () => {
-    let n = 0
+    let { n } = deleted.current
     stop.current = false
     setState({ phase: 'deleting', n })
     try {
       for (;;) {
         const r = await remove.mutateAsync({ filter: toRequest(filter), limit: batch })
         n += Number(r.relationshipsDeletedCount ?? 0)
+        if (n > deleted.current.n && r.deletedAt) deleted.current = { n, tokens: [...deleted.current.tokens, r.deletedAt] }
         setState({ phase: 'deleting', n })
         if (r.deletionProgress !== 'DELETION_PROGRESS_PARTIAL' || stop.current) break
       }
-      saved(stop.current ? t.bulkStopped(count(n)) : t.bulkDone(n))
+      onDeleted({ text: stop.current ? t.bulkStopped(count(n)) : t.bulkDone(n), tokens: deleted.current.tokens })
       onDone()
     } catch (error) {
+      if (n > 0) onDeleted({ text: t.bulkStopped(count(n)), tokens: deleted.current.tokens })
       setState({ phase: 'ready', n, error })
     }
   }
@@ -54,7 +57,7 @@ export function BulkDelete({ filter, onDone }: { filter: Filter; onDone: () => v
         {state.phase === 'ready' && !state.error && t.bulkEffect(Math.min(state.n, most), state.n > most)}
         {state.phase === 'deleting' && t.bulkProgress(count(state.n))}
       </Text>
-      {state.phase === 'ready' && !state.error && <Text size="sm">{t.deleteEffect}</Text>}
+      {state.phase === 'ready' && !state.error && <Comparison request={{ write: { deletes: [toRequest(filter)] } }} />}
       {state.error !== undefined && <Failure error={state.error} what={t.bulk} />}
       <Group justify="flex-end">
         <Button variant="default" data-autofocus onClick={() => (state.phase === 'deleting' ? (stop.current = true) : onDone())}>{state.phase === 'deleting' ? texts.common.stop : texts.common.cancel}</Button>

@@ -1,7 +1,7 @@
 import { Text } from '@mantine/core'
 import type { RelationshipJson } from '../../api/gen/authzed/api/v1/core_pb'
-import { update, useWrite } from '../../api/relationships'
-import { saved } from '../../components/Announcer'
+import { update, useWrite, type Deletion } from '../../api/relationships'
+import { Comparison } from '../../components/Comparison'
 import { Confirm } from '../../components/Confirm'
 import { Dialog } from '../../components/Dialog'
 import { History } from '../../components/History'
@@ -24,12 +24,11 @@ export type Open =
   | { kind: 'selected'; rows: RelationshipJson[] }
   | { kind: 'bulk' | 'import' | 'export' }
 
-export function Dialogs({ open, filter, onClose, onDeleted }: { open: Open | undefined; filter: Filter; onClose: () => void; onDeleted: () => void }) {
+export function Dialogs({ open, filter, onClose, onDeleted }: { open: Open | undefined; filter: Filter; onClose: () => void; onDeleted: (d: Deletion) => void }) {
   const write = useWrite()
   const erase = async (rows: RelationshipJson[]) => {
-    await write.mutateAsync({ updates: rows.map((r) => update('delete', r)) })
-    onDeleted()
-    saved(rows.length === 1 ? t.deleted : t.bulkDone(rows.length))
+    const { writtenAt } = await write.mutateAsync({ updates: rows.map((r) => update('delete', r)) })
+    onDeleted({ text: rows.length === 1 ? t.deleted : t.bulkDone(rows.length), tokens: writtenAt ? [writtenAt] : [] })
   }
   if (!open) return null
   switch (open.kind) {
@@ -41,15 +40,15 @@ export function Dialogs({ open, filter, onClose, onDeleted }: { open: Open | und
     case 'selected': {
       const rows = 'rows' in open ? open.rows : [open.relationship]
       return (
-        <Confirm opened onClose={onClose} title={t.deleteTitle(rows.length)} action={t.delete} onConfirm={() => erase(rows)}>
+        <Confirm opened onClose={onClose} title={t.deleteTitle(rows.length)} action={t.delete} size="lg" onConfirm={() => erase(rows)}>
           {rows.slice(0, shown).map((r) => <Said key={relationshipText(r)} of={r} />)}
           {rows.length > shown && <Text size="sm">{t.bulkEffect(rows.length, false)}</Text>}
-          <Text size="sm" mt="xs">{t.deleteEffect}</Text>
+          <Comparison request={{ write: { updates: rows.map((r) => update('delete', r)) } }} />
         </Confirm>
       )
     }
     case 'bulk':
-      return <Dialog opened onClose={onClose} title={t.bulkTitle}><BulkDelete filter={filter} onDone={onClose} /></Dialog>
+      return <Dialog opened onClose={onClose} title={t.bulkTitle} size="lg"><BulkDelete filter={filter} onDeleted={onDeleted} onDone={onClose} /></Dialog>
     case 'import':
       return <Dialog opened onClose={onClose} title={t.importTitle} size="lg"><Import onDone={onClose} /></Dialog>
     case 'export':

@@ -1,11 +1,12 @@
 import { useState } from 'react'
-import { Select, TextInput, Textarea } from '@mantine/core'
+import { Button, Select, TextInput, Textarea } from '@mantine/core'
 import { isApiError } from '../../api/errors'
 import type { RelationshipJson } from '../../api/gen/authzed/api/v1/core_pb'
 import { useMe } from '../../api/me'
 import { update, useWrite, type Operation } from '../../api/relationships'
 import { definitionOf, useOutline } from '../../api/schema'
 import { saved } from '../../components/Announcer'
+import { Comparison } from '../../components/Comparison'
 import { DialogForm } from '../../components/DialogForm'
 import { Failure } from '../../components/Failure'
 import { FormFailure } from '../../components/FormFailure'
@@ -13,19 +14,16 @@ import { ObjectInput } from '../../components/ObjectInput'
 import { Conflict } from '../../components/Outcome'
 import { Said } from '../../components/Said'
 import { exactly, type Filter } from '../../lib/filter'
+import { localTime } from '../../lib/moment'
 import { objectText, parseContext, parseObject, parseSubject, subjectText } from '../../lib/relationship'
 import { texts } from '../../lib/texts'
+import { useFollowing } from '../../lib/useFollowing'
 
 const t = texts.relationships
 const labels = { resource: texts.workbench.check.resource, relation: t.columns.relation, subject: texts.workbench.check.subject, values: t.values }
 type Faults = Partial<Record<keyof typeof labels, string>>
 
-/** localTime writes a moment as an input of the browser has it. */
-function localTime(at: string | undefined): string {
-  if (!at) return ''
-  const d = new Date(at)
-  return new Date(d.getTime() - d.getTimezoneOffset() * 60_000).toISOString().slice(0, 16)
-}
+const toMinute = (at: string | undefined): string => localTime(at).slice(0, 16)
 
 /** EditForm makes a relationship, or changes what one depends on. */
 export function EditForm({ relationship, filter, onDone }: { relationship?: RelationshipJson; filter: Filter; onDone: () => void }) {
@@ -38,10 +36,11 @@ export function EditForm({ relationship, filter, onDone }: { relationship?: Rela
     subject: relationship ? subjectText(relationship.subject) : filter.subjectType ? `${filter.subjectType}:${filter.subjectId}` : '',
     caveat: relationship?.optionalCaveat?.caveatName ?? '',
     values: relationship?.optionalCaveat?.context ? JSON.stringify(relationship.optionalCaveat.context) : '',
-    expires: localTime(relationship?.optionalExpiresAt),
+    expires: toMinute(relationship?.optionalExpiresAt),
   })
   const [f, setF] = useState(first)
   const [faults, setFaults] = useState<Faults>({})
+  const [previewed, preview] = useFollowing<RelationshipJson | undefined>(JSON.stringify(f), undefined)
   const before = relationship?.optionalExpiresAt // the input has no seconds: what nobody touched stays as it is
   const set = (change: Partial<typeof f>) => setF((old) => ({ ...old, ...change }))
   const relations = definitionOf(outline, f.resource.split(':')[0] ?? '')?.relations ?? []
@@ -66,7 +65,7 @@ export function EditForm({ relationship, filter, onDone }: { relationship?: Rela
     return {
       resource, relation: f.relation, subject,
       ...(f.caveat ? { optionalCaveat: { caveatName: f.caveat, ...(context ? { context } : {}) } } : {}),
-      ...(f.expires ? { optionalExpiresAt: f.expires === localTime(before) && before ? before : new Date(f.expires).toISOString() } : {}),
+      ...(f.expires ? { optionalExpiresAt: f.expires === toMinute(before) && before ? before : new Date(f.expires).toISOString() } : {}),
     }
   }
   const submit = (operation: Operation) => {
@@ -78,7 +77,8 @@ export function EditForm({ relationship, filter, onDone }: { relationship?: Rela
   const later = relationship ? { 'data-autofocus': true } : {} // the first that can be changed gets the focus
   const key = { ...(relationship ? { readOnly: true } : {}) }
   return (
-    <DialogForm onSubmit={() => submit(relationship ? 'touch' : 'create')} onCancel={onDone} action={relationship ? texts.common.save : t.add} dirty={dirty} busy={write.isPending}>
+    <DialogForm onSubmit={() => submit(relationship ? 'touch' : 'create')} onCancel={onDone} action={relationship ? texts.common.save : t.add} dirty={dirty} busy={write.isPending}
+      aside={<Button variant="subtle" onClick={() => preview(read())}>{texts.comparison.preview}</Button>}>
       {relationship
         ? <Said of={relationship} />
         : (
@@ -91,6 +91,7 @@ export function EditForm({ relationship, filter, onDone }: { relationship?: Rela
       {(outline?.caveats.length ?? 0) > 0 && <Select label={t.caveat} data={outline?.caveats.map((c) => c.name) ?? []} value={f.caveat || null} onChange={(caveat) => set({ caveat: caveat ?? '' })} placeholder={t.noCaveat} clearable {...later} />}
       {f.caveat && <Textarea label={labels.values} data-path="values" value={f.values} onChange={(e) => set({ values: e.currentTarget.value })} autosize minRows={2} classNames={{ input: 'app-mono' }} spellCheck={false} {...(faults.values ? { error: faults.values } : {})} />}
       <TextInput type="datetime-local" label={t.expires} description={t.expiresHint} value={f.expires} onChange={(e) => set({ expires: e.currentTarget.value })} {...later} />
+      {previewed && <Comparison request={{ write: { updates: [update('touch', previewed)] } }} />}
       <FormFailure error={undefined} what={t.add} errors={faults} labels={labels} />
       {isApiError(write.error, 'ALREADY_EXISTS')
         ? <Conflict onReload={onDone} onApply={() => submit('touch')}>{t.exists}</Conflict>

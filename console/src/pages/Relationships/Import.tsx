@@ -2,11 +2,13 @@ import { useEffect, useMemo, useRef, useState } from 'react'
 import { Alert, Button, FileButton, List, Progress, SegmentedControl, Text, Textarea } from '@mantine/core'
 import { update, useForget, write } from '../../api/relationships'
 import { announce } from '../../components/Announcer'
+import { Comparison } from '../../components/Comparison'
 import { DialogForm } from '../../components/DialogForm'
 import { Partial } from '../../components/Outcome'
 import { count } from '../../lib/format'
 import { importAll, readLines, type Fault } from '../../lib/importer'
 import { texts } from '../../lib/texts'
+import { useFollowing } from '../../lib/useFollowing'
 
 const t = texts.relationships
 const batch = 200
@@ -20,12 +22,14 @@ export function Import({ onDone }: { onDone: () => void }) {
   const [running, setRunning] = useState(false)
   const [done, setDone] = useState(0)
   const [result, setResult] = useState<{ done: number; failed: Fault[] }>()
+  const [previewing, setPreviewing] = useFollowing(text, false)
   const stop = useRef<AbortController>(null)
   const { lines, faults } = useMemo(() => readLines(text), [text])
   useEffect(() => () => stop.current?.abort(), []) // nobody looks any more
   const run = async () => {
     stop.current = new AbortController()
     setRunning(true)
+    setPreviewing(false)
     setResult(undefined)
     const r = await importAll(lines, batch, (some) => write({ updates: some.map((l) => update(mode, l.relationship)) }), setDone, stop.current.signal)
     void forget() // once, as redrawing the table takes longer than a write
@@ -35,7 +39,8 @@ export function Import({ onDone }: { onDone: () => void }) {
   }
   return (
     <DialogForm onSubmit={() => void run()} onCancel={() => (running ? stop.current?.abort() : onDone())} cancel={running ? texts.common.stop : texts.common.close}
-      action={t.importRun(count(lines.length))} dirty={text.trim() !== '' && !result} busy={running} ready={lines.length > 0}>
+      action={t.importRun(count(lines.length))} dirty={text.trim() !== '' && !result} busy={running} ready={lines.length > 0}
+      aside={<Button variant="subtle" disabled={running || lines.length === 0} onClick={() => setPreviewing(true)}>{texts.comparison.preview}</Button>}>
       <Text size="sm" c="dimmed">{t.importHint}</Text>
       <FileButton onChange={(f) => { if (f) void f.text().then(setText) }} accept=".txt,.zed,text/plain">
         {(props) => <Button {...props} variant="default" w="fit-content">{t.importFile}</Button>}
@@ -47,6 +52,7 @@ export function Import({ onDone }: { onDone: () => void }) {
           <List size="sm">{faults.slice(0, shown).map((f) => <List.Item key={f.item}><span className="app-mono">{f.item}</span>: {f.reason}</List.Item>)}</List>
         </Alert>
       )}
+      {previewing && <Comparison request={{ write: { updates: lines.map((l) => update(mode, l.relationship)) } }} />}
       {running && <div><Progress value={(100 * done) / Math.max(lines.length, 1)} aria-label={t.import} /><Text size="sm" mt={4}>{t.imported(count(done), count(lines.length))}</Text></div>}
       {result && (result.failed.length > 0 ? <Partial done={result.done} failed={result.failed} name="refused.tsv" /> : <Alert color="green" title={t.importDone(count(result.done))} role="status" />)}
     </DialogForm>

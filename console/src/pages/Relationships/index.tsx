@@ -4,6 +4,7 @@ import { getRouteApi } from '@tanstack/react-router'
 import { useBrowse } from '../../api/browse'
 import type { RelationshipJson } from '../../api/gen/authzed/api/v1/core_pb'
 import { atLeast, useMe } from '../../api/me'
+import type { Deletion } from '../../api/relationships'
 import { useOutline } from '../../api/schema'
 import { AsOf } from '../../components/AsOf'
 import { DataTable } from '../../components/DataTable'
@@ -19,6 +20,7 @@ import { count } from '../../lib/format'
 import { isObject, keyText, objectText, relationshipText } from '../../lib/relationship'
 import { texts } from '../../lib/texts'
 import { Around } from './Around'
+import { Deleted } from './Deleted'
 import { Dialogs, type Open } from './Dialogs'
 import { FilterBar } from './FilterBar'
 import { columns } from './columns'
@@ -45,6 +47,7 @@ export function Relationships() {
   const [full, setFull] = useState(false)
   const [selected, setSelected] = useState<Set<string>>(new Set())
   const [open, setOpen] = useState<Open>()
+  const [deletion, setDeletion] = useState<Deletion>()
   const browse = useBrowse(filter, full)
   const me = useMe()
   const mayWrite = atLeast(me.workbench, 'write')
@@ -80,6 +83,7 @@ export function Relationships() {
       )}
       {!view && <Stack gap="sm" className="app-fill">
         <FilterBar filter={filter} text={fault ? text : filterText(filter)} fault={fault} outline={outline.data} onChange={set} />
+        {deletion && <Deleted deletion={deletion} onClose={() => setDeletion(undefined)} />}
         {noSchema && !selects(filter) && <Empty kind="nothing" title={t.noSchemaTitle}>{t.noSchemaHint}</Empty>}
         {!noSchema && !selects(filter) && <Choose types={outline.data?.definitions.filter((d) => d.relations.length > 0).map((d) => d.name) ?? []} onChoose={(type) => set({ ...noFilter, type })} />}
         {selects(filter) && browse.isPending && <Loading rows={8} />}
@@ -105,7 +109,7 @@ export function Relationships() {
           </>
         )}
       </Stack>}
-      <Dialogs open={open} filter={filter} onClose={() => setOpen(undefined)} onDeleted={() => setSelected(new Set())} />
+      <Dialogs open={open} filter={filter} onClose={() => setOpen(undefined)} onDeleted={(d) => { setSelected(new Set()); setDeletion(d) }} />
     </Page>
   )
 }

@@ -1,30 +1,46 @@
 import { Alert, List, Stack, Text } from '@mantine/core'
 import type { ReviewSchemaResponseJson } from '../../api/gen/pemba/console/v1/schema_tools_pb'
 import { useReview } from '../../api/schemaTools'
+import { Comparison } from '../../components/Comparison'
 import { Failure } from '../../components/Failure'
 import { Loading } from '../../components/Loading'
 import { list } from '../../lib/format'
+import { sentence } from '../../lib/sentence'
 import { texts } from '../../lib/texts'
 import { Changes } from './Changes'
+import { moveOf, Renames } from './Renames'
 
 const t = texts.schema
 const answers = texts.explanation.words
 
+/** Proposal is a draft with its renames. first is true if there is no live schema to compare it with. */
+export type Proposal = { text: string; renames: string[]; first: boolean }
+
 /** Review is what a text would change, and what stands against it. */
-export function Review({ text, sound }: { text: string; sound: boolean }) {
-  const review = useReview(text, sound)
+export function Review({ proposal, sound, onRenames }: { proposal: Proposal; sound: boolean; onRenames: (renames: string[]) => void }) {
+  const review = useReview(proposal.text, proposal.renames, sound)
   if (!sound) return <Text size="sm" p="xs">{t.writeFirst}</Text>
-  if (review.isPending) return <Loading rows={3} label={t.reviewing} />
-  if (review.isError) return <Failure error={review.error} what={t.reviewing} retry={review.refetch} />
-  return <Reviewed review={review.data} />
+  return (
+    <>
+      {!proposal.first && <Renames value={proposal.renames} suggested={review.data?.suggestedRenames ?? []} onChange={onRenames} />}
+      {review.isPending && <Loading rows={3} label={t.reviewing} />}
+      {review.isError && <Failure error={review.error} what={t.reviewing} retry={review.refetch} />}
+      {review.isSuccess && <Reviewed review={review.data} proposal={proposal} />}
+    </>
+  )
 }
 
-export function Reviewed({ review: r }: { review: ReviewSchemaResponseJson }) {
+export function Reviewed({ review: r, proposal }: { review: ReviewSchemaResponseJson; proposal: Proposal }) {
   const changes = r.changes ?? []
   const assertions = r.assertions ?? []
   return (
     <Stack gap="xs" p="xs">
       {r.blocked && <Alert color="red" py={8} variant="light" title={t.blocked} />}
+      {r.renameRefusals?.map((why) => <Alert key={why} color="red" py={8} variant="light" title={texts.comparison.renames.refused}>{sentence(why)}</Alert>)}
+      {r.renames?.map((m) => <Text key={m.rename} size="sm">{texts.comparison.renames.moves(m.rename ?? '', m.relationships ?? '0')}</Text>)}
+      {!r.blocked && !proposal.first && changes.length + proposal.renames.length > 0 && (
+        <Comparison request={{ consistency: { atLeastAsFresh: r.readAt }, schema: { text: proposal.text, renames: proposal.renames.map(moveOf) } }} />
+      )}
       {changes.length === 0 ? <Text size="sm">{t.unchanged}</Text> : <Changes changes={changes} />}
       {(r.unjudged?.length ?? 0) > 0 && <Alert color="yellow" variant="light" title={t.unjudged(list(r.unjudged ?? []))} />}
       {(r.assertionsRun ?? 0) > 0 && (

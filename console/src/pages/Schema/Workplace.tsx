@@ -14,6 +14,7 @@ import { Views } from '../../components/Views'
 import { WriteButton } from '../../components/WriteButton'
 import { plural } from '../../lib/format'
 import { texts } from '../../lib/texts'
+import { useFollowing } from '../../lib/useFollowing'
 import { Editor, type Handle } from '../../schema/Editor'
 import { schemaSupport } from '../../schema/language'
 import { AssertionsTab } from './AssertionsTab'
@@ -33,7 +34,7 @@ import './schema.css'
 
 const t = texts.schema
 const Diagram = lazy(() => import('./Diagram'))
-const heights = { closed: 5, problems: 14, open: 30 } // of the panel, in percent of the window
+const heights = { closed: 5, problems: 14, open: 30, review: 45 } // of the panel, in percent of the window
 const reviewWaits = 700 // milliseconds without typing; a review reads relationships
 type Tab = 'problems' | 'review' | 'assertions' | 'history'
 
@@ -41,6 +42,7 @@ type Tab = 'problems' | 'review' | 'assertions' | 'history'
 export function Workplace({ live, begun, who }: { live: Live; begun: Kept | undefined; who: string }) {
   const draft = useDraft(live, begun, who)
   const diagnosis = useDiagnosis(draft.settled)
+  const [renames, setRenames] = useFollowing<string[]>(String(draft.dirty), []) // they end with the draft
   const places = usePlaces()
   const editor = useRef<Handle>(null)
   const [cursor, setCursor] = useState(0)
@@ -58,9 +60,9 @@ export function Workplace({ live, begun, who }: { live: Live; begun: Kept | unde
   const fresh = draft.settled === draft.text && diagnosis.isSuccess && !diagnosis.isPlaceholderData // it is of this text
   const sound = problems.every((p) => p.severity !== 'SEVERITY_ERROR') && fresh
   const [rested] = useDebouncedValue(draft.text, reviewWaits)
-  const review = useReview(draft.settled, draft.dirty && sound && rested === draft.text)
+  const review = useReview(draft.settled, renames, draft.dirty && sound && rested === draft.text)
   const blocked = draft.dirty && sound && !!review.data?.blocked
-  const height = dragged ?? (tab !== 'problems' ? heights.open : problems.length > 0 || diagnosis.isError ? heights.problems : heights.closed)
+  const height = dragged ?? (tab === 'review' ? heights.review : tab !== 'problems' ? heights.open : problems.length > 0 || diagnosis.isError ? heights.problems : heights.closed)
   const open = (next: Tab) => {
     setTab(next)
     if (height < heights.problems) setDragged(undefined)
@@ -126,12 +128,12 @@ export function Workplace({ live, begun, who }: { live: Live; begun: Kept | unde
             <div role="status" className="app-hidden">{plural(problems.length, 'problem')}</div>
             {diagnosis.isError ? <Failure error={diagnosis.error} what={t.checkFailed} retry={diagnosis.refetch} /> : <Problems problems={problems} onGo={(p) => go(p.range?.from ?? 0, p.range?.to)} {...(fresh ? { onFix: fix } : {})} />}
           </Tabs.Panel>
-          <Tabs.Panel value="review"><Review text={draft.settled} sound={sound} /></Tabs.Panel>
+          <Tabs.Panel value="review"><Review proposal={{ text: draft.settled, renames, first: !live }} onRenames={setRenames} sound={sound} /></Tabs.Panel>
           <Tabs.Panel value="assertions"><AssertionsTab /></Tabs.Panel>
           <Tabs.Panel value="history"><HistoryTab /></Tabs.Panel>
         </div>
       </Tabs>
-      {writing && <WriteDialog text={draft.text} base={draft.base} onClose={() => setWriting(false)} />}
+      {writing && <WriteDialog text={draft.text} renames={renames} base={draft.base} onClose={() => setWriting(false)} />}
       <Confirm opened={discarding} onClose={() => setDiscarding(false)} title={t.discard} action={t.discard} stored={false} onConfirm={() => { draft.discard(); return Promise.resolve() }}>{t.discardEffect}</Confirm>
       <Leaving dirty={draft.dirty && !draft.kept} />
     </Page>

@@ -16,16 +16,16 @@ import { Reviewed } from './Review'
 const t = texts.schema
 
 /** WriteDialog shows once more what a write changes, asks why, and writes. */
-export function WriteDialog({ text, base, onClose }: { text: string; base: Live; onClose: () => void }) {
+export function WriteDialog({ text, renames, base, onClose }: { text: string; renames: string[]; base: Live; onClose: () => void }) {
   const client = useQueryClient()
-  const review = useReview(text, true)
   const write = useWriteSchema()
+  const review = useReview(text, renames, true)
   const [reason, setReason] = useState('')
   const [missing, setMissing] = useState(false)
   const submit = () => {
     setMissing(reason.trim() === '')
     if (reason.trim() === '') return
-    write.mutate({ schemaText: text, reason: reason.trim(), ...(base ? { seen: { token: base.token } } : {}) }, { onSuccess: () => { saved(t.written); onClose() } })
+    write.mutate({ schemaText: text, renames, reason: reason.trim(), ...(base ? { seen: { token: base.token } } : {}) }, { onSuccess: () => { saved(t.written); onClose() } })
   }
   const reload = () => {
     void client.invalidateQueries({ queryKey: ['schema'] })
@@ -36,7 +36,7 @@ export function WriteDialog({ text, base, onClose }: { text: string; base: Live;
       <DialogForm onSubmit={submit} onCancel={onClose} action={t.write} dirty={reason !== ''} busy={write.isPending} ready={review.isSuccess && !review.data.blocked}>
         {review.isPending && <Loading rows={3} label={t.reviewing} />}
         {review.isError && <Failure error={review.error} what={t.reviewing} retry={review.refetch} />}
-        {review.data && <ScrollBox label={t.tabs.review} low><Reviewed review={review.data} /></ScrollBox>}
+        {review.data && <ScrollBox label={t.tabs.review} low><Reviewed review={review.data} proposal={{ text, renames, first: !base }} /></ScrollBox>}
         <TextInput label={t.reason} description={t.reasonHint} value={reason} onChange={(e) => setReason(e.currentTarget.value)} maxLength={500} required data-autofocus {...(missing ? { error: t.reasonNeeded } : {})} />
         {isApiError(write.error, 'ABORTED') ? <Conflict onReload={reload}>{write.error.message}</Conflict> : write.isError && <Failure error={write.error} what={t.writeTitle} />}
       </DialogForm>

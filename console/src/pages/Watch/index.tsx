@@ -9,6 +9,7 @@ import { Refused } from '../../components/Failure'
 import { History } from '../../components/History'
 import { Page } from '../../components/Page'
 import { Said } from '../../components/Said'
+import { Operation } from '../../components/Updates'
 import { parseFilter, type Filter } from '../../lib/filter'
 import { clock, count } from '../../lib/format'
 import { relationshipText } from '../../lib/relationship'
@@ -17,7 +18,6 @@ import { kept, useWatch, type Change } from './useWatch'
 
 const route = getRouteApi('/shell/workbench/watch')
 const t = texts.watch
-const hues = { OPERATION_UNSPECIFIED: 'gray', OPERATION_CREATE: 'green', OPERATION_TOUCH: 'blue', OPERATION_DELETE: 'red' } as const
 
 function read(text: string): { filter: Filter | undefined; fault: string } {
   try {
@@ -31,7 +31,7 @@ const textOf = (c: Change): string => (c.update?.relationship ? relationshipText
 
 const columns: Column<Change>[] = [
   { id: 'time', header: t.columns.time, width: '120px', cell: (c) => <time dateTime={new Date(c.time).toISOString()}>{clock(new Date(c.time))}</time> },
-  { id: 'operation', header: t.columns.operation, width: '110px', cell: (c) => (c.schema ? <Badge variant="light" color="violet">{t.columns.schema}</Badge> : <Badge variant="light" color={hues[c.update?.operation ?? 'OPERATION_UNSPECIFIED']}>{t.operations[c.update?.operation ?? 'OPERATION_UNSPECIFIED']}</Badge>) },
+  { id: 'operation', header: t.columns.operation, width: '110px', cell: (c) => (c.schema ? <Badge variant="light" color="violet">{t.columns.schema}</Badge> : <Operation of={c.update?.operation} />) },
   { id: 'relationship', header: t.columns.relationship, width: 'minmax(240px, 1fr)', cell: (c) => (c.update?.relationship ? <Said of={c.update.relationship} /> : textOf(c)) },
 ]
 

@@ -15,6 +15,8 @@ import { SearchField } from '../../components/SearchField'
 import { Views } from '../../components/Views'
 import { fold } from '../../lib/fold'
 import { texts } from '../../lib/texts'
+import { useFollowing } from '../../lib/useFollowing'
+import { AccessAt } from './AccessAt'
 import { AccessGraph } from './AccessGraph'
 import { Ticks, type TickRow } from './Ticks'
 import { waysOf, withPeople } from './ways'
@@ -56,9 +58,10 @@ function tickRow(h: AccessHolderJson, w: WorkspaceJson, permissions: readonly st
 export function Access({ of: w }: { of: WorkspaceJson }) {
   const [view, setView] = useState<keyof typeof t.views>('graph')
   const [search, setSearch] = useState('')
+  const [at, setAt] = useFollowing(view, '') // only the matrix can show the past
   const shares = can(w.allowed, 'share')
   const access = useAccess(w.id ?? '')
-  const holders = usePaged(path('access'), { resource: `${w.kind}:${w.id}`, permission: 'read', search }, (a: ListAccessToResponseJson) => a.holders, shares)
+  const holders = usePaged(path('access'), { resource: `${w.kind}:${w.id}`, permission: 'read', search, at }, (a: ListAccessToResponseJson) => a.holders, shares)
   if (access.isPending || holders.isLoading) return <Loading />
   if (access.isError) return <Refused error={access.error} what={texts.portal.share.present} permission="read" retry={access.refetch} />
   const fits = (name: string) => fold(name).includes(fold(search.trim()))
@@ -74,12 +77,13 @@ export function Access({ of: w }: { of: WorkspaceJson }) {
         <Views of={shares ? ['graph', 'list', 'rights'] : ['graph', 'list']} labels={t.views} value={view} onChange={setView} />
         <SearchField label={t.find} value={search} onChange={setSearch} />
       </Group>
+      {view === 'rights' && <AccessAt value={at} onChange={setAt} />}
       {holders.isError && <Failure error={holders.error} what={t.label} retry={holders.refetch} />}
       {holders.hasNextPage && <Group gap="xs"><Text size="sm">{t.partly(holders.rows.length, holders.total ?? 0)}</Text><Button size="compact-sm" variant="default" loading={holders.isFetchingNextPage} onClick={holders.more}>{t.load}</Button></Group>}
-      {!shown && <Empty kind="noMatch" title={texts.portal.nobody} />}
+      {!shown && !holders.isError && <Empty kind="noMatch" title={texts.portal.nobody} />}
       {shown === 'graph' && <AccessGraph ways={ways} service={w.service} />}
       {shown === 'list' && <DataTable label={texts.portal.share.present} columns={columns} rows={entries} rowKey={(e) => [memberKey(e.member), e.role, e.through?.group, e.inherited].join()} rowName={(e) => memberName(e.member)} />}
-      {shown === 'rights' && <Ticks label={t.views.rights} permissions={permissions} rows={strongestFirst.map((h) => tickRow(h, w, permissions))} />}
+      {shown === 'rights' && (at && holders.isPlaceholderData ? <Loading /> : <Ticks at={at} label={t.views.rights} permissions={permissions} rows={strongestFirst.map((h) => tickRow(h, w, permissions))} />)}
       {!shares && every.some((way) => way.group) && <Text size="sm" c="dimmed">{t.groupsClosed}</Text>}
     </Stack>
   )

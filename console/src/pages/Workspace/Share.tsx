@@ -21,6 +21,7 @@ import { list } from '../../lib/format'
 import { texts } from '../../lib/texts'
 import { changes, plan, sentences, type Pending } from './access'
 import { Inherited, Present, roleOption } from './Present'
+import { SharePreview } from './SharePreview'
 
 const t = texts.portal.share
 
@@ -101,6 +102,7 @@ function Form({ workspace, access, begin, outside: first, onReload, onClose }: F
       {all.size > 0 && (
         <Alert variant="light" color="sea" title={t.pending} role="status">
           <List size="sm">{sentences(all, entries).map((s) => <List.Item key={s}>{s}</List.Item>)}</List>
+          {[...all].some(([key, p]) => p.role && (p.member.group || outsiders.has(key))) && <SharePreview workspace={id} changes={changes(all, entries, outsiders)} />}
           <Textarea mt="sm" autosize minRows={2} maxRows={6} label={t.notify} value={message} maxLength={500} onChange={(e) => setMessage(e.currentTarget.value)} />
         </Alert>
       )}

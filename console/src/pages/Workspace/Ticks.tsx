@@ -9,6 +9,7 @@ import { Failure } from '../../components/Failure'
 import { Icon } from '../../components/Icon'
 import { TextLink } from '../../components/links'
 import { Loading } from '../../components/Loading'
+import { Why } from '../../components/portal/Why'
 import { texts } from '../../lib/texts'
 import './ticks.css'
 
@@ -22,7 +23,7 @@ type Cell = { row: string; permission: string }
 const keyOf = (r: TickRow): string => `${r.resource}@${r.user}`
 
 /** Ticks is a matrix of permissions with the reason for the selected cell below it. It is one tab stop; arrow keys move within it. */
-export function Ticks({ label, permissions, rows }: { label: string; permissions: readonly string[]; rows: TickRow[] }) {
+export function Ticks({ label, permissions, rows, at }: { at?: string; label: string; permissions: readonly string[]; rows: TickRow[] }) {
   const [selected, select] = useState<Cell>()
   const [focus, setFocus] = useState({ y: 0, x: 0 })
   const explained = rows.find((r) => keyOf(r) === selected?.row)
@@ -55,24 +56,25 @@ export function Ticks({ label, permissions, rows }: { label: string; permissions
         </table>
       </div>
       <div className="ticks-reason" role="status" aria-label={t.reason}>
-        {explained && selected ? <Reason of={explained} permission={selected.permission} /> : <Text size="sm" c="dimmed">{t.help}</Text>}
+        {explained && selected ? <Reason at={at || undefined} of={explained} permission={selected.permission} /> : <Text size="sm" c="dimmed">{t.help}</Text>}
       </div>
     </Paper>
   )
 }
 
-function Reason({ of: { resource, user }, permission }: { of: TickRow; permission: string }) {
+function Reason({ of: { resource, user }, permission, at }: { at?: string; of: TickRow; permission: string }) {
   const checks = atLeast(useMe().workbench, 'read')
-  const answer = useRead<ExplainResponseJson>(['reason', resource, permission, user], '/portal/v1/access:explain' + query({ resource, permission, userId: user }))
+  const answer = useRead<ExplainResponseJson>(['reason', resource, permission, user, at], '/portal/v1/access:explain' + query({ resource, permission, userId: user, at }))
   if (answer.isPending) return <Loading rows={1} height={20} />
   if (answer.isError) return <Failure error={answer.error} what={t.reason} retry={answer.refetch} />
-  const { sentence = '', remedies = [], grantors = [] } = answer.data
+  const { sentence = '', remedies = [], grantors = [], why = [] } = answer.data
   return (
     <>
       <Group justify="space-between" align="baseline" gap="xs">
         <Text size="sm" fw={500} className="app-grow">{sentence.replace(`permission ${permission} on`, `permission “${rightName(permission)}” on`)} {grantors.length > 0 && t.grantors(grantors.map(personName))}</Text>
-        {checks && <TextLink size="sm" mih={24} to="/workbench/check" search={{ resource, permission, subject: `user:${user}` }}>{t.check}</TextLink>}
+        {checks && <TextLink size="sm" mih={24} to="/workbench/check" search={{ resource, permission, subject: `user:${user}`, at }}>{t.check}</TextLink>}
       </Group>
+      {why.some((s) => s.writeTime) && <details><summary>{texts.explanation.authors}</summary><Why steps={why} /></details>}
       {remedies.length > 0 && <details><summary>{t.remedies}</summary><List size="sm">{remedies.map((r, i) => <List.Item key={i}>{r.sentence}</List.Item>)}</List></details>}
     </>
   )

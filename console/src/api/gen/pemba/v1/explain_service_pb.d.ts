@@ -322,6 +322,14 @@ export declare type ExplainStep = Message<"pemba.v1.ExplainStep"> & {
    * @generated from field: string reason = 12;
    */
   reason: string;
+
+  /**
+   * written describes the last write of a stored relationship. It is not set if that
+   * revision is no longer retained.
+   *
+   * @generated from field: pemba.v1.Authorship written = 13;
+   */
+  written?: Authorship;
 };
 
 /**
@@ -413,6 +421,14 @@ export declare type ExplainStepJson = {
    * @generated from field: string reason = 12;
    */
   reason?: string;
+
+  /**
+   * written describes the last write of a stored relationship. It is not set if that
+   * revision is no longer retained.
+   *
+   * @generated from field: pemba.v1.Authorship written = 13;
+   */
+  written?: AuthorshipJson;
 };
 
 /**
@@ -503,6 +519,60 @@ export declare type ExplainStep_KindJson = "KIND_UNSPECIFIED" | "KIND_SET" | "KI
  * Describes the enum pemba.v1.ExplainStep.Kind.
  */
 export declare const ExplainStep_KindSchema: GenEnum<ExplainStep_Kind, ExplainStep_KindJson>;
+
+/**
+ * Authorship says who wrote a relationship, and when.
+ *
+ * @generated from message pemba.v1.Authorship
+ */
+export declare type Authorship = Message<"pemba.v1.Authorship"> & {
+  /**
+   * @generated from field: uint64 revision = 1;
+   */
+  revision: bigint;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp time = 2;
+   */
+  time?: Timestamp;
+
+  /**
+   * empty if the writer was not authenticated
+   *
+   * @generated from field: string actor = 3;
+   */
+  actor: string;
+};
+
+/**
+ * Authorship says who wrote a relationship, and when.
+ *
+ * @generated from message pemba.v1.Authorship
+ */
+export declare type AuthorshipJson = {
+  /**
+   * @generated from field: uint64 revision = 1;
+   */
+  revision?: string;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp time = 2;
+   */
+  time?: TimestampJson;
+
+  /**
+   * empty if the writer was not authenticated
+   *
+   * @generated from field: string actor = 3;
+   */
+  actor?: string;
+};
+
+/**
+ * Describes the message pemba.v1.Authorship.
+ * Use `create(AuthorshipSchema)` to create a new message.
+ */
+export declare const AuthorshipSchema: GenMessage<Authorship, {jsonType: AuthorshipJson}>;
 
 /**
  * Remedy is a set of changes that together turn a denial into a grant.

@@ -339,6 +339,13 @@ export declare type ReviewSchemaRequest = Message<"pemba.console.v1.ReviewSchema
    * @generated from field: bool run_assertions = 2;
    */
   runAssertions: boolean;
+
+  /**
+   * renames are reviewed with the schema; see pemba.v1.RenameRelationsRequest.
+   *
+   * @generated from field: repeated string renames = 3;
+   */
+  renames: string[];
 };
 
 /**
@@ -357,6 +364,13 @@ export declare type ReviewSchemaRequestJson = {
    * @generated from field: bool run_assertions = 2;
    */
   runAssertions?: boolean;
+
+  /**
+   * renames are reviewed with the schema; see pemba.v1.RenameRelationsRequest.
+   *
+   * @generated from field: repeated string renames = 3;
+   */
+  renames?: string[];
 };
 
 /**
@@ -427,6 +441,28 @@ export declare type ReviewSchemaResponse = Message<"pemba.console.v1.ReviewSchem
    * @generated from field: uint32 assertions_run = 8;
    */
   assertionsRun: number;
+
+  /**
+   * renames are those of the request, in order.
+   *
+   * @generated from field: repeated pemba.console.v1.ReviewedRename renames = 9;
+   */
+  renames: ReviewedRename[];
+
+  /**
+   * rename_refusals say why the renames would be refused. If there are any, blocked is true.
+   *
+   * @generated from field: repeated string rename_refusals = 10;
+   */
+  renameRefusals: string[];
+
+  /**
+   * suggested_renames have the form TYPE#OLD=NEW. One is suggested if a blocked schema
+   * removes a relation and adds a similar one.
+   *
+   * @generated from field: repeated string suggested_renames = 11;
+   */
+  suggestedRenames: string[];
 };
 
 /**
@@ -491,6 +527,28 @@ export declare type ReviewSchemaResponseJson = {
    * @generated from field: uint32 assertions_run = 8;
    */
   assertionsRun?: number;
+
+  /**
+   * renames are those of the request, in order.
+   *
+   * @generated from field: repeated pemba.console.v1.ReviewedRename renames = 9;
+   */
+  renames?: ReviewedRenameJson[];
+
+  /**
+   * rename_refusals say why the renames would be refused. If there are any, blocked is true.
+   *
+   * @generated from field: repeated string rename_refusals = 10;
+   */
+  renameRefusals?: string[];
+
+  /**
+   * suggested_renames have the form TYPE#OLD=NEW. One is suggested if a blocked schema
+   * removes a relation and adds a similar one.
+   *
+   * @generated from field: repeated string suggested_renames = 11;
+   */
+  suggestedRenames?: string[];
 };
 
 /**
@@ -498,6 +556,50 @@ export declare type ReviewSchemaResponseJson = {
  * Use `create(ReviewSchemaResponseSchema)` to create a new message.
  */
 export declare const ReviewSchemaResponseSchema: GenMessage<ReviewSchemaResponse, {jsonType: ReviewSchemaResponseJson}>;
+
+/**
+ * ReviewedRename is a rename with the number of relationships that it would rewrite.
+ *
+ * @generated from message pemba.console.v1.ReviewedRename
+ */
+export declare type ReviewedRename = Message<"pemba.console.v1.ReviewedRename"> & {
+  /**
+   * @generated from field: string rename = 1;
+   */
+  rename: string;
+
+  /**
+   * relationships includes those that have expired but are still stored.
+   *
+   * @generated from field: uint64 relationships = 2;
+   */
+  relationships: bigint;
+};
+
+/**
+ * ReviewedRename is a rename with the number of relationships that it would rewrite.
+ *
+ * @generated from message pemba.console.v1.ReviewedRename
+ */
+export declare type ReviewedRenameJson = {
+  /**
+   * @generated from field: string rename = 1;
+   */
+  rename?: string;
+
+  /**
+   * relationships includes those that have expired but are still stored.
+   *
+   * @generated from field: uint64 relationships = 2;
+   */
+  relationships?: string;
+};
+
+/**
+ * Describes the message pemba.console.v1.ReviewedRename.
+ * Use `create(ReviewedRenameSchema)` to create a new message.
+ */
+export declare const ReviewedRenameSchema: GenMessage<ReviewedRename, {jsonType: ReviewedRenameJson}>;
 
 /**
  * SchemaChange is one difference between two schemas.
@@ -993,6 +1095,13 @@ export declare type WriteSchemaRequest = Message<"pemba.console.v1.WriteSchemaRe
    * @generated from field: string idempotency_key = 4;
    */
   idempotencyKey: string;
+
+  /**
+   * renames are applied at the same revision; see pemba.v1.RenameRelationsRequest.
+   *
+   * @generated from field: repeated string renames = 5;
+   */
+  renames: string[];
 };
 
 /**
@@ -1026,6 +1135,13 @@ export declare type WriteSchemaRequestJson = {
    * @generated from field: string idempotency_key = 4;
    */
   idempotencyKey?: string;
+
+  /**
+   * renames are applied at the same revision; see pemba.v1.RenameRelationsRequest.
+   *
+   * @generated from field: repeated string renames = 5;
+   */
+  renames?: string[];
 };
 
 /**

@@ -875,6 +875,15 @@ export declare type ListAccessToRequest = Message<"pemba.portal.v1.ListAccessToR
    * @generated from field: string search = 5;
    */
   search: string;
+
+  /**
+   * at selects an earlier state: a revision number, a ZedToken, an RFC 3339 timestamp, a
+   * date, or a duration before now such as "20m" or "30d". The caller's own permission
+   * is always checked in the current state.
+   *
+   * @generated from field: string at = 6;
+   */
+  at: string;
 };
 
 /**
@@ -909,6 +918,15 @@ export declare type ListAccessToRequestJson = {
    * @generated from field: string search = 5;
    */
   search?: string;
+
+  /**
+   * at selects an earlier state: a revision number, a ZedToken, an RFC 3339 timestamp, a
+   * date, or a duration before now such as "20m" or "30d". The caller's own permission
+   * is always checked in the current state.
+   *
+   * @generated from field: string at = 6;
+   */
+  at?: string;
 };
 
 /**
@@ -1123,6 +1141,13 @@ export declare type ExplainRequest = Message<"pemba.portal.v1.ExplainRequest"> &
    * @generated from field: string user_id = 3;
    */
   userId: string;
+
+  /**
+   * as in ListAccessToRequest
+   *
+   * @generated from field: string at = 4;
+   */
+  at: string;
 };
 
 /**
@@ -1143,6 +1168,13 @@ export declare type ExplainRequestJson = {
    * @generated from field: string user_id = 3;
    */
   userId?: string;
+
+  /**
+   * as in ListAccessToRequest
+   *
+   * @generated from field: string at = 4;
+   */
+  at?: string;
 };
 
 /**

@@ -361,6 +361,19 @@ export declare type Step = Message<"pemba.portal.v1.Step"> & {
    * @generated from field: string sentence = 4;
    */
   sentence: string;
+
+  /**
+   * written_by and write_time say who wrote the relationship, by name, and when.
+   * AuditService's ListAccessTo and Explain set them while that revision is retained.
+   *
+   * @generated from field: string written_by = 5;
+   */
+  writtenBy: string;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp write_time = 6;
+   */
+  writeTime?: Timestamp;
 };
 
 /**
@@ -394,6 +407,19 @@ export declare type StepJson = {
    * @generated from field: string sentence = 4;
    */
   sentence?: string;
+
+  /**
+   * written_by and write_time say who wrote the relationship, by name, and when.
+   * AuditService's ListAccessTo and Explain set them while that revision is retained.
+   *
+   * @generated from field: string written_by = 5;
+   */
+  writtenBy?: string;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp write_time = 6;
+   */
+  writeTime?: TimestampJson;
 };
 
 /**
@@ -486,7 +512,8 @@ export declare const WrittenSchema: GenMessage<Written, {jsonType: WrittenJson}>
 export declare type Effect = Message<"pemba.portal.v1.Effect"> & {
   /**
    * kind is one of "role_lost", "role_kept", "role_handed_over", "workspace_handed_over",
-   * "last_owner", "last_administrator", "diagram_deleted", "session_ended".
+   * "last_owner", "last_administrator", "diagram_deleted", "session_ended",
+   * "role_given", "users_included", "licences_used".
    *
    * @generated from field: string kind = 1;
    */
@@ -522,7 +549,8 @@ export declare type Effect = Message<"pemba.portal.v1.Effect"> & {
 export declare type EffectJson = {
   /**
    * kind is one of "role_lost", "role_kept", "role_handed_over", "workspace_handed_over",
-   * "last_owner", "last_administrator", "diagram_deleted", "session_ended".
+   * "last_owner", "last_administrator", "diagram_deleted", "session_ended",
+   * "role_given", "users_included", "licences_used".
    *
    * @generated from field: string kind = 1;
    */

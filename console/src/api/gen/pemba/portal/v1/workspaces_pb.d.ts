@@ -1177,6 +1177,100 @@ export declare type ChangeAccessRequestJson = {
 export declare const ChangeAccessRequestSchema: GenMessage<ChangeAccessRequest, {jsonType: ChangeAccessRequestJson}>;
 
 /**
+ * @generated from message pemba.portal.v1.PreviewAccessResponse
+ */
+export declare type PreviewAccessResponse = Message<"pemba.portal.v1.PreviewAccessResponse"> & {
+  /**
+   * effects describe the change in sentences, including the counts below and a refusal.
+   *
+   * @generated from field: repeated pemba.portal.v1.Effect effects = 1;
+   */
+  effects: Effect[];
+
+  /**
+   * @generated from field: bool allowed = 2;
+   */
+  allowed: boolean;
+
+  /**
+   * @generated from field: authzed.api.v1.ZedToken read_at = 3;
+   */
+  readAt?: ZedToken;
+
+  /**
+   * users is the number of distinct users who receive a role, directly or through groups.
+   *
+   * @generated from field: uint32 users = 4;
+   */
+  users: number;
+
+  /**
+   * licences_needed is the number of users who are new to the subscription.
+   *
+   * @generated from field: uint32 licences_needed = 5;
+   */
+  licencesNeeded: number;
+
+  /**
+   * licences_free is the number of unused licences before the change. It is set only if
+   * licences are needed.
+   *
+   * @generated from field: uint32 licences_free = 6;
+   */
+  licencesFree: number;
+};
+
+/**
+ * @generated from message pemba.portal.v1.PreviewAccessResponse
+ */
+export declare type PreviewAccessResponseJson = {
+  /**
+   * effects describe the change in sentences, including the counts below and a refusal.
+   *
+   * @generated from field: repeated pemba.portal.v1.Effect effects = 1;
+   */
+  effects?: EffectJson[];
+
+  /**
+   * @generated from field: bool allowed = 2;
+   */
+  allowed?: boolean;
+
+  /**
+   * @generated from field: authzed.api.v1.ZedToken read_at = 3;
+   */
+  readAt?: ZedTokenJson;
+
+  /**
+   * users is the number of distinct users who receive a role, directly or through groups.
+   *
+   * @generated from field: uint32 users = 4;
+   */
+  users?: number;
+
+  /**
+   * licences_needed is the number of users who are new to the subscription.
+   *
+   * @generated from field: uint32 licences_needed = 5;
+   */
+  licencesNeeded?: number;
+
+  /**
+   * licences_free is the number of unused licences before the change. It is set only if
+   * licences are needed.
+   *
+   * @generated from field: uint32 licences_free = 6;
+   */
+  licencesFree?: number;
+};
+
+/**
+ * Describes the message pemba.portal.v1.PreviewAccessResponse.
+ * Use `create(PreviewAccessResponseSchema)` to create a new message.
+ */
+export declare const PreviewAccessResponseSchema: GenMessage<PreviewAccessResponse, {jsonType: PreviewAccessResponseJson}>;
+
+/**
  * @generated from message pemba.portal.v1.SetOwnerRequest
  */
 export declare type SetOwnerRequest = Message<"pemba.portal.v1.SetOwnerRequest"> & {
@@ -1478,6 +1572,17 @@ export declare const WorkspaceService: GenService<{
     methodKind: "unary";
     input: typeof ChangeAccessRequestSchema;
     output: typeof WrittenSchema;
+  },
+  /**
+   * PreviewAccess returns the effects that ChangeAccess would have, including the members
+   * and licences that groups bring. It needs the same permissions, and changes nothing.
+   *
+   * @generated from rpc pemba.portal.v1.WorkspaceService.PreviewAccess
+   */
+  previewAccess: {
+    methodKind: "unary";
+    input: typeof ChangeAccessRequestSchema;
+    output: typeof PreviewAccessResponseSchema;
   },
   /**
    * SetOwner makes a user the owner of many workspaces of a subscription at once. It

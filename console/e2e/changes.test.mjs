@@ -1,0 +1,207 @@
+// Changing access safely: comparisons, renames, undo and earlier points in time.
+import assert from 'node:assert/strict'
+import { audit, go, scenario, show, until } from './harness.mjs'
+
+const schema = `definition user {}
+definition group {
+  relation member: user
+}
+definition document {
+  relation viewer: user | user:* | group#member
+  relation banned: user
+  permission view = viewer - banned
+}`
+
+const object = (text) => ({ objectType: text.split(':')[0], objectId: text.split(':')[1] })
+const press = (where, name) => where.getByRole('button', { name, exact: true }).last().click()
+const example = (where, name) => where.getByRole('list', { name: 'Examples' }).getByRole('button', { name })
+
+/** flow starts with a document that ann may view through her group; bo and eve are banned. */
+const flow = (run) => () => scenario([], async ({ page, server, browser }) => {
+  const write = async (operation, ...lines) => {
+    const updates = lines.map((line) => {
+      const [resource, relation, subject, optionalRelation] = line.split(/[#@]/)
+      return { operation: `OPERATION_${operation}`, relationship: { resource: object(resource), relation, subject: { object: object(subject), optionalRelation } } }
+    })
+    return server.api('/pemba/v1/revisions/resolve', { token: (await server.api('/v1/relationships/write', { updates })).writtenAt })
+  }
+  const views = async (user) => {
+    const answer = await server.api('/v1/permissions/check', { consistency: { fullyConsistent: true }, resource: object('document:plan'), permission: 'view', subject: { object: object(`user:${user}`) } })
+    return answer.permissionship === 'PERMISSIONSHIP_HAS_PERMISSION'
+  }
+  await server.api('/v1/schema/write', { schema })
+  const first = await write('TOUCH', 'group:eng#member@user:ann', 'group:eng#member@user:bo', 'document:plan#viewer@group:eng#member', 'document:plan#banned@user:bo', 'document:plan#banned@user:eve')
+  await run({ page, server, browser, write, views, first })
+})
+
+async function undo(page, outcome = 'The changes are undone') {
+  const dialog = page.getByRole('dialog', { name: 'Undo changes' })
+  await dialog.getByText('Complete, for the data').waitFor()
+  await press(dialog, 'Undo')
+  await dialog.getByText(outcome).waitFor()
+  await press(dialog, 'Close')
+  await dialog.waitFor({ state: 'detached' })
+}
+
+export const planAndRename = flow(async ({ page, server, views }) => {
+  const draft = async (text) => {
+    await page.locator('.cm-content').focus()
+    await page.keyboard.press('Control+a')
+    await page.keyboard.insertText(text)
+  }
+  await go(page, '/workbench/schema', 'Schema')
+  await draft(schema.replace('viewer - banned', 'viewer + banned'))
+  await press(page, 'Review changes')
+  await page.getByRole('row', { name: 'document#view 2 0 0 2 1' }).waitFor()
+  await audit(page, 'plan')
+  await example(page, 'user:bo gains view on document:plan').click()
+  await page.getByRole('region', { name: 'Before' }).locator('[data-answer=no]').waitFor()
+  await page.getByRole('region', { name: 'After' }).locator('[data-answer=yes]').waitFor()
+  await audit(page, 'plan-explained')
+  await press(page.getByRole('dialog'), 'Close')
+  assert.ok(!(await views('bo')))
+
+  await draft(schema.replaceAll('viewer', 'reader'))
+  await press(page, 'Rename document#viewer to reader')
+  await page.getByText('rewrites 1 relationship.').waitFor()
+  await page.getByText('Nobody gains or loses access.').waitFor()
+  await audit(page, 'plan-rename')
+  await press(page, 'Write')
+  const dialog = page.getByRole('dialog', { name: 'Write the schema' })
+  await dialog.getByLabel('Reason').fill('A better name')
+  await press(dialog, 'Write')
+  await dialog.waitFor({ state: 'detached' })
+  assert.match((await server.api('/v1/schema/read', {})).schemaText, /relation reader/)
+  assert.ok(await views('ann'))
+})
+
+export const deleteAndUndo = flow(async ({ page, write, views }) => {
+  await write('TOUCH', ...Array.from({ length: 1000 }, (_, i) => `group:eng#member@user:u${i}`)) // for two batches
+  await go(page, '/workbench/relationships?filter=group', 'Relationships')
+  await press(page, 'Delete all that match')
+  const dialog = page.getByRole('dialog', { name: /^Delete/ })
+  await dialog.getByRole('row', { name: 'document#view 0 1,001 0 1,001 1' }).waitFor()
+  await audit(page, 'delete-compared')
+  await example(dialog, 'user:ann loses view').click()
+  await page.getByRole('region', { name: 'After' }).locator('[data-answer=no]').waitFor()
+  await page.keyboard.press('Escape') // closes only the explanations
+  await press(dialog, 'Delete')
+  await page.getByText('1,002 relationships deleted.').waitFor()
+  await audit(page, 'deleted')
+
+  // A later revocation survives the undo.
+  await write('TOUCH', 'group:eng#member@user:u7')
+  await write('DELETE', 'group:eng#member@user:u7')
+  await press(page, 'Undo')
+  await page.getByText('Skipped because of later changes: 1 relationship').waitFor()
+  await page.getByText('leaves no record').waitFor()
+  await example(page, 'user:ann gains view').waitFor()
+  await audit(page, 'undo')
+  await undo(page, 'The changes are partly undone')
+  assert.deepEqual(await Promise.all(['ann', 'u999', 'u7'].map(views)), [true, true, false])
+
+  // If somebody else deleted it first, Undo does not revert their revision.
+  await page.getByRole('checkbox', { name: 'Select group:eng#member@user:ann' }).click()
+  await press(page, 'Delete 1 selected')
+  await example(dialog, 'user:ann loses view').waitFor()
+  await write('DELETE', 'group:eng#member@user:ann')
+  await press(dialog, 'Delete')
+  await press(page, 'Undo')
+  await page.getByText('There is nothing to undo.').waitFor()
+})
+
+export const previewAndHistory = flow(async ({ page, write, views }) => {
+  const { revision } = await write('TOUCH', 'document:plan#viewer@user:cy', 'document:plan#viewer@user:di')
+  await go(page, '/workbench/relationships?filter=document%3Aplan%23viewer', 'Relationships')
+  await press(page, 'Add')
+  await page.getByRole('dialog').getByRole('combobox', { name: 'Subject' }).fill('user:*')
+  await press(page, 'Preview access')
+  await example(page, /^Everybody \(user:\*\) except .*eve gains view/).click()
+  await page.getByRole('region', { name: 'After' }).locator('[data-answer=yes]').waitFor()
+  await page.keyboard.press('Control+Enter') // must not submit the form underneath
+  await page.keyboard.press('Escape')
+  await audit(page, 'add-compared')
+  await press(page, 'Cancel')
+  await press(page, 'Import')
+  await page.getByRole('textbox', { name: 'Or paste them' }).fill('document:plan#banned@user:ann')
+  await press(page, 'Preview access')
+  await example(page, 'user:ann loses view').waitFor()
+  await press(page, 'Close')
+
+  await press(page, 'Actions for document:plan#viewer@user:cy')
+  await page.getByRole('menuitem', { name: 'History' }).click()
+  await press(page, `Undo revision ${revision}`)
+  await undo(page)
+  assert.deepEqual(await Promise.all(['ann', 'cy', 'di'].map(views)), [true, false, true])
+})
+
+export const listAndCompare = flow(async ({ page, write, views, first }) => {
+  const unbanned = await write('DELETE', 'document:plan#banned@user:bo')
+  await write('TOUCH', 'document:plan#viewer@user:cy')
+  const removed = await write('DELETE', 'group:eng#member@user:ann')
+  await go(page, '/workbench/changes', 'Changes')
+  assert.ok(await page.getByRole('row').filter({ hasText: 'Schema' }).getByRole('button', { name: 'Undo' }).isDisabled())
+  await audit(page, 'changes')
+  await page.getByText('1 created').click()
+  await example(page, 'user:cy gains view').waitFor()
+  await audit(page, 'changes-detail')
+  await press(page, 'Close')
+
+  await page.getByLabel('Kind').selectOption('Deleted')
+  await press(page, 'Apply')
+  await page.getByText('1 created').waitFor({ state: 'detached' })
+  for (const { revision } of [unbanned, removed]) await page.getByRole('checkbox', { name: `Select Revision ${revision}` }).click()
+  await press(page, 'Undo 2 selected')
+  await undo(page)
+  assert.deepEqual(await Promise.all(['ann', 'bo', 'cy'].map(views)), [true, false, true])
+
+  await show(page, 'Compare access')
+  await page.getByText('Compare two points in time').waitFor()
+  await page.getByLabel('From', { exact: true }).fill(first.revision)
+  await press(page, 'Compare')
+  await page.getByRole('row', { name: 'document#view 1 0 0 1 1' }).waitFor()
+  await write('DELETE', 'document:plan#viewer@user:cy')
+  await press(page, 'Compare')
+  await page.getByText('Nobody gains or loses access.').waitFor()
+  await page.getByLabel('To', { exact: true }).fill(removed.revision)
+  await press(page, 'Compare')
+  await page.getByRole('row', { name: 'document#view 2 1 0 3 1' }).waitFor()
+  await audit(page, 'changes-compared')
+
+  // A comparison that is stopped does not look like one without differences.
+  await page.route('**/access/compare', () => undefined)
+  await press(page, 'Compare again')
+  await press(page, 'Stop')
+  await page.getByText('The comparison is incomplete').waitFor()
+  assert.equal(await page.getByText('Complete, from').count(), 0)
+})
+
+export const earlierTime = flow(async ({ page, browser, write, first }) => {
+  const then = Math.ceil((Date.parse(first.time) + 1) / 1000) * 1000 // the picker has whole seconds
+  await until(() => Date.now() > then + 1, () => 'the clock does not advance')
+  await write('DELETE', 'group:eng#member@user:ann')
+  const local = await page.evaluate((ms) => new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 19).replace(/:00$/, ''), then)
+  const picker = page.getByLabel('At revision or time: local date and time')
+  await go(page, '/workbench/check?resource=document:plan&permission=view&subject=user:ann', 'Check')
+  await page.locator('[data-answer=no]').waitFor()
+  await press(page, 'Caveat values and point in time')
+  await picker.fill(local)
+  await press(page, 'Check')
+  await page.locator('[data-answer=yes]').waitFor()
+  const written = `time[datetime="${first.time}"]`
+  await page.getByText(`revision ${first.revision}, written`).locator(written).waitFor()
+  await page.getByRole('treeitem').filter({ hasText: 'member@user:ann' }).locator(written).waitFor()
+  await audit(page, 'check-earlier')
+
+  await go(page, '/workbench/who?resource=document:plan&permission=view&subject=user', 'Who can')
+  await page.getByText('Nobody can').waitFor()
+  await press(page, 'Point in time and comparison')
+  await picker.fill(local)
+  await press(page, 'Look up')
+  await page.getByRole('row').filter({ hasText: 'user:ann' }).waitFor()
+  await audit(page, 'who-earlier')
+  browser.expect(/400 .*revisions\/resolve/)
+  await page.getByLabel('At revision or time', { exact: true }).fill('30d')
+  await press(page, 'Look up')
+  await page.getByRole('alert').getByText(/earliest/).waitFor()
+})

@@ -1,0 +1,41 @@
+import { useState } from 'react'
+import { useMutation, useQuery } from '@tanstack/react-query'
+import { texts } from '../lib/texts'
+import { post, stream } from './client'
+import { once } from './comparison'
+import { learn } from './freshness'
+import type { PlanUndoResponseJson, UndoResponseJson, UndoSelectionJson } from './gen/pemba/v1/change_service_pb'
+import { useForget } from './relationships'
+
+/** selectionOf selects exactly these revisions, as few ranges as possible. */
+export function selectionOf(revisions: readonly string[]): UndoSelectionJson {
+  const ranges: { first: string; last: string }[] = []
+  for (const r of revisions.toSorted((a, b) => Number(BigInt(a) - BigInt(b)))) {
+    const previous = ranges.at(-1)
+    if (previous && BigInt(r) <= BigInt(previous.last) + 1n) previous.last = r
+    else ranges.push({ first: r, last: r })
+  }
+  return { revisions: ranges }
+}
+
+export const useUndoPlan = (selection: UndoSelectionJson) =>
+  useQuery({ queryKey: ['undo', selection], queryFn: ({ signal }) => post<PlanUndoResponseJson>('/pemba/v1/changes/plan-undo', { selection }, { signal }), ...once })
+
+/** useUndo undoes the selected changes. It succeeds only if the server reports completion. */
+export function useUndo(selection: UndoSelectionJson) {
+  const forget = useForget()
+  const [progress, setProgress] = useState<UndoResponseJson>()
+  const undo = useMutation({
+    mutationFn: async () => {
+      setProgress(undefined)
+      for await (const m of stream<UndoResponseJson>('POST', '/pemba/v1/changes/undo', { selection })) {
+        learn(m)
+        setProgress(m)
+        if (m.complete) return m.summary ?? {}
+      }
+      throw new Error(texts.changes.undo.cutOff)
+    },
+    onSettled: forget, // a failed undo may have written some parts
+  })
+  return { undo, progress }
+}

@@ -1,0 +1,83 @@
+import { Alert, Button, Group, Progress, Stack, Text } from '@mantine/core'
+import type { PlanUndoResponseJson, UndoSelectionJson, UndoSummaryJson } from '../api/gen/pemba/v1/change_service_pb'
+import { useUndo, useUndoPlan } from '../api/undo'
+import { ago } from '../lib/format'
+import { texts } from '../lib/texts'
+import { Comparison } from './Comparison'
+import { Dialog } from './Dialog'
+import { Failure } from './Failure'
+import { Loading } from './Loading'
+import { Said } from './Said'
+import { ScrollBox } from './ScrollBox'
+import { Updates } from './Updates'
+import { WriteButton } from './WriteButton'
+import { Written } from './Written'
+
+const t = texts.changes.undo
+const writes = ['restored', 'reverted', 'deleted'] as const
+const updatesOf = (s: UndoSummaryJson | undefined): number => writes.reduce((n, field) => n + Number(s?.[field] ?? 0), 0)
+
+/** Undo shows what undoing some changes would do, asks, and reports the outcome. */
+export function Undo({ selection, onClose }: { selection: UndoSelectionJson; onClose: (undone: boolean) => void }) {
+  const plan = useUndoPlan(selection)
+  const { undo, progress } = useUndo(selection)
+  const total = updatesOf(plan.data?.summary)
+  const partly = Number(undo.data?.conflicted ?? 0) > 0
+  const close = () => onClose(undo.isSuccess)
+  return (
+    <Dialog opened onClose={undo.isPending ? undefined : close} title={t.title} size="xl">
+      <Stack gap="sm">
+        {plan.isPending && <Loading rows={3} label={t.planning} />}
+        {plan.isError && <Failure error={plan.error} what={t.planning} retry={plan.refetch} />}
+        {plan.data && undo.isIdle && <Plan plan={plan.data} selection={selection} now={new Date(plan.dataUpdatedAt)} />}
+        {undo.isPending && <div><Progress value={(100 * updatesOf(progress?.summary)) / total} aria-label={t.action} /><Text size="sm" mt={4}>{t.remaining(progress?.remaining ?? String(total))}</Text></div>}
+        {undo.isError && <><Failure error={undo.error} what={t.action} /><Text size="sm">{t.resume}</Text></>}
+        {undo.isSuccess && <><Alert color={partly ? 'yellow' : 'green'} variant="light" title={partly ? t.partly : t.done} /><Summary of={undo.data} done /></>}
+        <Group justify="flex-end">
+          {!undo.isSuccess && <Button variant="default" data-autofocus disabled={undo.isPending} onClick={close}>{texts.common.cancel}</Button>}
+          {undo.isSuccess
+            ? <Button ref={focus} onClick={close}>{texts.common.close}</Button>
+            : <WriteButton disabled={total === 0} loading={undo.isPending} onClick={() => undo.mutate()}>{t.action}</WriteButton>}
+        </Group>
+      </Stack>
+    </Dialog>
+  )
+}
+
+/** focus keeps the keyboard in the dialog when its focused button is replaced. */
+const focus = (button: HTMLButtonElement | null) => button?.focus()
+
+function Plan({ plan, selection, now }: { plan: PlanUndoResponseJson; selection: UndoSelectionJson; now: Date }) {
+  const summary = plan.summary ?? {}
+  const total = updatesOf(summary)
+  if (total === 0) return <><Text size="sm" fw={600}>{t.nothing}</Text><Summary of={summary} /></>
+  return (
+    <>
+      <Summary of={summary} />
+      <Updates first={plan.examples ?? []} total={total} />
+      {selection.filter && <Text size="sm">{t.filtered}</Text>}
+      {Number(summary.restored ?? 0) > 0 && plan.changedAt && <Alert color="yellow" variant="light" role="note">{t.unseen(ago(new Date(plan.changedAt), now))}</Alert>}
+      <Comparison request={{ undo: selection }} />
+    </>
+  )
+}
+
+function Summary({ of: s, done = false }: { of: UndoSummaryJson; done?: boolean }) {
+  const words = { ...(done ? t.written : t.planned), unchanged: t.unchanged, expired: t.expired }
+  const { conflicts = [], conflicted = '0' } = s
+  const unlisted = Number(conflicted) - conflicts.length
+  return (
+    <>
+      {Number(conflicted) > 0 && (
+        <div>
+          <Text size="sm" fw={600}>{t.conflicts(conflicted)}</Text>
+          <ScrollBox label={t.conflicts(conflicted)} low>
+            {conflicts.map((c, i) => <div key={i} className="app-change"><Said of={c.relationship ?? {}} /><Text size="xs" c="dimmed"><Written of={c} verb={t.changed} /></Text></div>)}
+            {unlisted > 0 && <Text size="sm">{texts.changes.moreUpdates(unlisted)}</Text>}
+          </ScrollBox>
+        </div>
+      )}
+      <div>{(['unchanged', 'expired', ...writes] as const).map((field) => Number(s[field] ?? 0) > 0 && <Text key={field} size="sm">{words[field](s[field] ?? '0')}</Text>)}</div>
+    </>
+  )
+}

@@ -1,0 +1,68 @@
+import { useState } from 'react'
+import { Button, Grid, Group, NativeSelect, Stack, Text, TextInput } from '@mantine/core'
+import type { RevisionChangesJson, UndoSelectionJson } from '../../api/gen/pemba/v1/change_service_pb'
+import { atLeast, useMe } from '../../api/me'
+import { selectionOf } from '../../api/undo'
+import { DataTable } from '../../components/DataTable'
+import { Empty } from '../../components/Empty'
+import { Refused } from '../../components/Failure'
+import { Form } from '../../components/Form'
+import { Loading } from '../../components/Loading'
+import { MomentInput } from '../../components/MomentInput'
+import { Undo } from '../../components/Undo'
+import { WriteButton } from '../../components/WriteButton'
+import { instant } from '../../lib/format'
+import { texts } from '../../lib/texts'
+import { useFollowing } from '../../lib/useFollowing'
+import { columns, refusalOf, revisionOf, undoColumn } from './columns'
+import { Detail } from './Detail'
+import { filterOf, useChangeList, useFields, type Props } from './query'
+
+const t = texts.changes
+const kinds = [{ value: '', label: t.anyKind }, ...Object.entries(t.kinds).map(([value, label]) => ({ value, label }))]
+
+/** List shows the revisions that match the filters, newest first. */
+export function List(props: Props) {
+  const { asked, onAsk } = props
+  const { field, valid, submit } = useFields(props)
+  const list = useChangeList(asked, valid)
+  const mayWrite = atLeast(useMe().workbench, 'write')
+  const [selected, select] = useFollowing(JSON.stringify(asked), new Set<string>())
+  const [opened, open] = useState<RevisionChangesJson>()
+  const [undoing, setUndoing] = useState<UndoSelectionJson>()
+  const rows = list.data?.pages.flatMap((p) => p.changes ?? []) ?? []
+  const chosen = rows.filter((r) => selected.has(revisionOf(r)))
+  const since = list.data?.pages[0]?.retainedSince
+  const undo = (some: RevisionChangesJson[]) => setUndoing({ ...selectionOf(some.map(revisionOf)), filter: filterOf(asked) })
+  return (
+    <Stack gap="sm" className="app-fill">
+      <Form card onSubmit={() => submit(list.refetch)}>
+        <Grid align="flex-start">
+          <Grid.Col span={{ base: 12, sm: 6 }}><MomentInput label={t.from} {...field('from')} /></Grid.Col>
+          <Grid.Col span={{ base: 12, sm: 6 }}><MomentInput label={t.to} {...field('to')} /></Grid.Col>
+          <Grid.Col span={{ base: 12, sm: 5 }}><TextInput label={t.filter} placeholder={texts.relationships.filterHint} classNames={{ input: 'app-mono' }} {...field('filter')} /></Grid.Col>
+          <Grid.Col span={{ base: 6, sm: 3 }}><TextInput label={t.columns.actor} {...field('actor')} /></Grid.Col>
+          <Grid.Col span={{ base: 6, sm: 2 }}><NativeSelect label={t.kind} data={kinds} {...field('kind')} /></Grid.Col>
+          <Grid.Col span={{ base: 12, sm: 2 }} className="app-beside-label"><Button type="submit" fullWidth>{texts.relationships.apply}</Button></Grid.Col>
+        </Grid>
+      </Form>
+      {list.isLoading && <Loading rows={6} />}
+      {list.isError && <Refused error={list.error} what={t.reading} permission={texts.workbench.permission} retry={list.refetch} />}
+      {list.isSuccess && (
+        <Group gap="xs">
+          <Text size="sm" c="dimmed" className="app-grow">{since && t.retained(instant(new Date(since)))} {asked.filter && t.filtered}</Text>
+          {chosen.length > 0 && <WriteButton size="compact-sm" reason={chosen.map(refusalOf).find(Boolean)} onClick={() => undo(chosen)}>{t.undo.selected(chosen.length)}</WriteButton>}
+          <Button size="compact-sm" variant="default" loading={list.isRefetching} onClick={() => void list.refetch()}>{texts.common.refresh}</Button>
+        </Group>
+      )}
+      {list.isSuccess && rows.length === 0 && <Empty kind="noMatch" title={t.none} />}
+      {list.isSuccess && rows.length > 0 && (
+        <DataTable<RevisionChangesJson> label={texts.workbench.pages.changes} rows={rows} columns={mayWrite ? [...columns, undoColumn((r) => undo([r]))] : columns} rowKey={revisionOf} rowName={(r) => t.title(revisionOf(r))}
+          hasMore={list.hasNextPage} loadingMore={list.isFetchingNextPage} onMore={() => void list.fetchNextPage()} onOpen={open} {...(mayWrite ? { selected, onSelect: select } : {})}
+          actions={(r) => [{ label: texts.common.details, onClick: () => open(r) }, ...(r.actor ? [{ label: t.sameAuthor, onClick: () => onAsk({ ...asked, actor: r.actor }) }] : [])]} />
+      )}
+      {opened && <Detail change={opened} onClose={() => open(undefined)} />}
+      {undoing && <Undo selection={undoing} onClose={(undone) => { setUndoing(undefined); if (undone) select(new Set()) }} />}
+    </Stack>
+  )
+}

@@ -1,0 +1,61 @@
+import { useInfiniteQuery } from '@tanstack/react-query'
+import { post } from '../../api/client'
+import type { ListChangesRequestJson, ListChangesResponseJson } from '../../api/gen/pemba/v1/change_service_pb'
+import { faultsOf } from '../../lib/faults'
+import { parseFilter, toRequest } from '../../lib/filter'
+import { parseMoment } from '../../lib/moment'
+import { parseContext } from '../../lib/relationship'
+import { useFollowing } from '../../lib/useFollowing'
+
+/** Asked holds the fields of both views, as in the URL. */
+export type Asked = Partial<Record<'from' | 'to' | 'filter' | 'actor' | 'permission' | 'resource' | 'subject' | 'context', string>> & { kind?: keyof typeof kinds }
+export type Props = { asked: Asked; onAsk: (a: Asked) => void }
+
+const kinds = { created: 'KIND_CREATED', replaced: 'KIND_REPLACED', deleted: 'KIND_DELETED', schema: 'KIND_SCHEMA', expired: 'KIND_EXPIRED' } as const
+
+/** useFields edits what is asked. valid and the errors describe the submitted values; onSame runs if those are submitted again. */
+export function useFields({ asked, onAsk }: Props) {
+  const [draft, setDraft] = useFollowing(JSON.stringify(asked), asked)
+  const faults = faultsOf<keyof Asked>({ from: parseMoment, to: parseMoment, filter: parseFilter, context: parseContext }, asked)
+  const field = (name: keyof Asked) => ({
+    value: draft[name] ?? '',
+    error: faults[name],
+    onChange: (to: string | { currentTarget: { value: string } }) => setDraft({ ...draft, [name]: typeof to === 'string' ? to : to.currentTarget.value }),
+  })
+  const valid = Object.keys(faults).length === 0
+  const submit = (onSame: () => unknown) => {
+    const next: Asked = Object.fromEntries(Object.entries(draft).map(([name, value]) => [name, value?.trim() || undefined]))
+    if (valid && JSON.stringify(next) === JSON.stringify(asked)) onSame()
+    else onAsk(next)
+  }
+  return { field, valid, submit }
+}
+
+export const filterOf = (a: Asked) => (a.filter ? toRequest(parseFilter(a.filter)) : undefined)
+
+function bound(text: string | undefined): { revision?: string; time?: string } {
+  const m = text ? parseMoment(text) : {}
+  return m.ago ? { time: new Date(Date.now() - 1000 * Number.parseFloat(m.ago)).toISOString() } : m
+}
+
+const nextOf = (page: ListChangesResponseJson) => (Number(page.nextRevision ?? 0) > 0 ? page.nextRevision : undefined)
+
+export const useChangeList = (a: Asked, enabled: boolean) =>
+  useInfiniteQuery({
+    queryKey: ['history', 'changes', a],
+    queryFn: async ({ signal, pageParam }) => {
+      const [from, to] = [bound(a.from), bound(a.to)]
+      const request: ListChangesRequestJson = {
+        fromRevision: from.revision, since: from.time, toRevision: pageParam || to.revision, until: to.time, actor: a.actor, filter: filterOf(a), kind: a.kind && kinds[a.kind], examples: 10,
+      }
+      for (;;) { // an empty page need not be the last
+        const page = await post<ListChangesResponseJson>('/pemba/v1/changes/list', request, { signal })
+        request.toRevision = nextOf(page)
+        if (page.changes?.length || !request.toRevision) return page
+      }
+    },
+    initialPageParam: '',
+    getNextPageParam: nextOf,
+    staleTime: 0,
+    enabled,
+  })
