@@ -1,5 +1,5 @@
 import { useState } from 'react'
-import { Alert, Button, Group, List, Select, Textarea } from '@mantine/core'
+import { Alert, Button, Group, Select, Textarea } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { post } from '../../api/client'
 import { isConflict } from '../../api/errors'
@@ -101,8 +101,7 @@ function Form({ workspace, access, begin, outside: first, onReload, onClose }: F
       <Inherited entries={access.inherited ?? []} />
       {all.size > 0 && (
         <Alert variant="light" color="sea" title={t.pending} role="status">
-          <List size="sm">{sentences(all, entries).map((s) => <List.Item key={s}>{s}</List.Item>)}</List>
-          {[...all].some(([key, p]) => p.role && (p.member.group || outsiders.has(key))) && <SharePreview workspace={id} changes={changes(all, entries, outsiders)} />}
+          <SharePreview workspace={id} changes={changes(all, entries, outsiders)} plain={sentences(all, entries)} />
           <Textarea mt="sm" autosize minRows={2} maxRows={6} label={t.notify} value={message} maxLength={500} onChange={(e) => setMessage(e.currentTarget.value)} />
         </Alert>
       )}

@@ -1,6 +1,7 @@
 import { List, Text } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { post } from '../../api/client'
+import type { EffectJson } from '../../api/gen/pemba/portal/v1/common_pb'
 import type { AccessChangeJson, PreviewAccessResponseJson } from '../../api/gen/pemba/portal/v1/workspaces_pb'
 import { path } from '../../api/portal/lists'
 import { sentence } from '../../lib/sentence'
@@ -8,14 +9,20 @@ import { texts } from '../../lib/texts'
 
 const t = texts.portal
 
-/** SharePreview counts the members and licences that a change of roles brings. */
-export function SharePreview({ workspace, changes }: { workspace: string; changes: AccessChangeJson[] }) {
+/** SharePreview describes changes of roles. For groups and new users, the server's counts of members and licences replace the plain sentences. */
+export function SharePreview({ workspace, changes, plain }: { workspace: string; changes: AccessChangeJson[]; plain: string[] }) {
   const preview = useQuery({
     queryKey: ['share', workspace, changes], // not under 'portal', or saving would preview the saved changes again
     queryFn: ({ signal }) => post<PreviewAccessResponseJson>(path('workspaces', workspace, 'access') + ':preview', { changes }, { signal }),
+    enabled: changes.some((c) => c.include || c.member?.group),
     gcTime: 0,
   })
-  if (preview.isPending) return <Text size="sm" aria-busy>{t.share.counting}</Text>
-  if (preview.isError) return <Text size="sm" fw={600}>{t.share.notCounted} {sentence(preview.error.message)}</Text>
-  return <List size="sm">{preview.data.effects?.map((e, i) => <List.Item key={i} fw={e.blocks ? 600 : undefined}>{e.blocks && `${t.blocks}: `}{e.sentence}</List.Item>)}</List>
+  const effects: EffectJson[] = preview.data?.effects ?? plain.map((text) => ({ sentence: text }))
+  return (
+    <>
+      <List size="sm">{effects.map((e, i) => <List.Item key={i} fw={e.blocks ? 600 : undefined}>{e.blocks && `${t.blocks}: `}{e.sentence}</List.Item>)}</List>
+      {preview.isLoading && <Text size="sm">{t.share.counting}</Text>}
+      {preview.isError && <Text size="sm" fw={600}>{t.share.notCounted} {sentence(preview.error.message)}</Text>}
+    </>
+  )
 }
