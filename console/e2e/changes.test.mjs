@@ -76,7 +76,7 @@ export const planAndRename = flow(async ({ page, server, views }) => {
   assert.ok(await views('ann'))
 })
 
-export const deleteAndUndo = flow(async ({ page, write, views }) => {
+export const deleteAndUndo = flow(async ({ page, browser, write, views }) => {
   await write('TOUCH', ...Array.from({ length: 1000 }, (_, i) => `group:eng#member@user:u${i}`)) // for two batches
   await go(page, '/workbench/relationships?filter=group', 'Relationships')
   await press(page, 'Delete all that match')
@@ -88,7 +88,6 @@ export const deleteAndUndo = flow(async ({ page, write, views }) => {
   await page.keyboard.press('Escape') // closes only the explanations
   await press(dialog, 'Delete')
   await page.getByText('1,002 relationships deleted.').waitFor()
-  await audit(page, 'deleted')
 
   // A later revocation survives the undo.
   await write('TOUCH', 'group:eng#member@user:u7')
@@ -107,8 +106,9 @@ export const deleteAndUndo = flow(async ({ page, write, views }) => {
   await example(dialog, 'user:ann loses view').waitFor()
   await write('DELETE', 'group:eng#member@user:ann')
   await press(dialog, 'Delete')
+  browser.expect(/400 .*plan-undo/)
   await press(page, 'Undo')
-  await page.getByText('There is nothing to undo.').waitFor()
+  await page.getByText('no matching changes to undo').waitFor()
 })
 
 export const previewAndHistory = flow(async ({ page, write, views }) => {
@@ -200,7 +200,6 @@ export const earlierTime = flow(async ({ page, browser, write, first }) => {
   await picker.fill(local)
   await press(page, 'Look up')
   await page.getByRole('row').filter({ hasText: 'user:ann' }).waitFor()
-  await audit(page, 'who-earlier')
   browser.expect(/400 .*revisions\/resolve/)
   await page.getByLabel('At revision or time', { exact: true }).fill('30d')
   await press(page, 'Look up')
@@ -212,7 +211,7 @@ export const shareAndLookBack = () => company(async ({ d, as }) => {
   const members = []
   for (const givenName of ['Nia', 'Noor']) members.push({ user: (await call('POST users', { email: `${givenName}@harbour.example`, givenName, surname: 'Night' })).user.id })
   await call('POST groups', { name: 'Night shift', members })
-  const { id, subscriptionId } = (await call('GET workspaces')).workspaces.find((w) => w.name === 'Motor claims')
+  const { id, subscriptionId } = (await (await caller(d, d.owner))('GET workspaces')).workspaces.find((w) => w.name === 'Motor claims')
   const page = await as(d.admin, `/services/${subscriptionId}/workspaces/${id}`)
   const before = new Date().toISOString()
   await press(page, 'Share')

@@ -72,7 +72,7 @@ export const browseAndChange = () => scenario(fixture, async ({ page, server, br
   await page.getByRole('menuitem', { name: 'Delete' }).click()
   dialog = page.getByRole('dialog', { name: 'Delete the relationship?' })
   await dialog.waitFor()
-  await dialog.getByRole('button', { name: 'Delete' }).click()
+  await dialog.getByRole('button', { name: 'Delete', exact: true }).click()
   await dialog.waitFor({ state: 'detached' })
   assert.ok(!(await has(server, 'model:sales', 'editor', 'user:new_one')))
 
@@ -116,7 +116,7 @@ export const importExportBulkDelete = () => scenario(fixture, async ({ page, ser
   const bulk = page.getByRole('dialog', { name: 'Delete all relationships that match?' })
   await bulk.getByText('451 relationships would be deleted.').waitFor()
   await audit(page, 'relationships-bulk')
-  await bulk.getByRole('button', { name: 'Delete' }).click()
+  await bulk.getByRole('button', { name: 'Delete', exact: true }).click()
   await bulk.waitFor({ state: 'detached' })
   await page.getByText('No relationship matches').waitFor()
   assert.ok(!(await has(server, 'group:many', 'direct_member', 'user:m7')))

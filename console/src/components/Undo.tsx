@@ -14,6 +14,7 @@ import { WriteButton } from './WriteButton'
 import { Written } from './Written'
 
 const t = texts.changes.undo
+const few = 3 // updates that are listed, to leave room for the comparison
 const writes = ['restored', 'reverted', 'deleted'] as const
 const updatesOf = (s: UndoSummaryJson | undefined): number => writes.reduce((n, field) => n + Number(s?.[field] ?? 0), 0)
 
@@ -54,7 +55,7 @@ function Plan({ plan, selection, now }: { plan: PlanUndoResponseJson; selection:
   return (
     <>
       <Summary of={summary} />
-      <Updates first={plan.examples ?? []} total={total} />
+      <Updates first={plan.examples?.slice(0, few) ?? []} total={total} />
       {selection.filter && <Text size="sm">{t.filtered}</Text>}
       {Number(summary.restored ?? 0) > 0 && plan.changedAt && <Alert color="yellow" variant="light" role="note">{t.unseen(ago(new Date(plan.changedAt), now))}</Alert>}
       <Comparison request={{ undo: selection }} />

@@ -7,6 +7,7 @@
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { JsonObject, Message } from "@bufbuild/protobuf";
 import type { CheckPermissionResponse_Permissionship, CheckPermissionResponse_PermissionshipJson, Consistency, ConsistencyJson, RelationshipFilter, RelationshipFilterJson } from "../../authzed/api/v1/permission_service_pb";
+import type { UndoSelection, UndoSelectionJson } from "./change_service_pb";
 import type { StructJson } from "@bufbuild/protobuf/wkt";
 import type { ObjectReference, ObjectReferenceJson, Relationship, RelationshipJson, RelationshipUpdate, RelationshipUpdateJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
 import type { ExplainResponse, ExplainResponseJson } from "./explain_service_pb";
@@ -50,6 +51,12 @@ export declare type CompareAccessRequest = Message<"pemba.v1.CompareAccessReques
      */
     value: ProposedWrite;
     case: "write";
+  } | {
+    /**
+     * @generated from field: pemba.v1.UndoSelection undo = 13;
+     */
+    value: UndoSelection;
+    case: "undo";
   } | { case: undefined; value?: undefined };
 
   /**
@@ -134,6 +141,11 @@ export declare type CompareAccessRequestJson = {
    * @generated from field: pemba.v1.ProposedWrite write = 4;
    */
   write?: ProposedWriteJson;
+
+  /**
+   * @generated from field: pemba.v1.UndoSelection undo = 13;
+   */
+  undo?: UndoSelectionJson;
 
   /**
    * permissions restricts the comparison to these permissions or relations, as TYPE#NAME.
@@ -240,7 +252,7 @@ export declare const ProposedSchemaSchema: GenMessage<ProposedSchema, {jsonType:
 
 /**
  * ProposedWrite is a change of relationships: first deletes, then moves, then updates.
- * Constraints are not evaluated.
+ * Updates and deletes that a write would refuse fail with the same error.
  *
  * @generated from message pemba.v1.ProposedWrite
  */
@@ -263,7 +275,7 @@ export declare type ProposedWrite = Message<"pemba.v1.ProposedWrite"> & {
 
 /**
  * ProposedWrite is a change of relationships: first deletes, then moves, then updates.
- * Constraints are not evaluated.
+ * Updates and deletes that a write would refuse fail with the same error.
  *
  * @generated from message pemba.v1.ProposedWrite
  */
