@@ -62,7 +62,7 @@ export const refusedAndTurned = () => scenario(fixture, async ({ page, server })
   await dialog.waitFor()
   assert.equal(await page.evaluate(() => document.activeElement.textContent), 'Cancel')
   await audit(page, 'check-turn')
-  await dialog.getByRole('button', { name: 'Add' }).click()
+  await dialog.getByRole('button', { name: 'Add', exact: true }).click()
   await page.locator('[data-answer=yes]').waitFor()
   const check = await server.api('/v1/permissions/check', {
     consistency: { fullyConsistent: true }, resource: { objectType: 'model', objectId: 'sales' }, permission: 'edit', subject: { object: { objectType: 'user', objectId: 'modeler_subscription_user' } },

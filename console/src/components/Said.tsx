@@ -4,11 +4,13 @@ import { useNames } from '../api/portal/names'
 import { relationshipText, shortened } from '../lib/relationship'
 import { objectsIn, saying } from '../lib/spoken'
 
-/** Said is a relationship in words, with how it is written beneath; without names as it is written alone. */
-export function Said({ of: r }: { of: RelationshipJson }) {
+/** Said is a relationship in words, with how it is written beneath; without names as it is written alone. brief keeps it to two lines. */
+export function Said({ of: r, brief = false }: { of: RelationshipJson; brief?: boolean }) {
   const names = useNames(objectsIn(r))
   const text = relationshipText(r)
-  if (names.size === 0) return <Text component="div" size="sm" className="app-mono">{text}</Text>
+  const clamp = brief ? { lineClamp: 2, title: text } : {}
+  if (names.size === 0) return <Text component="div" size="sm" className="app-mono" {...clamp}>{text}</Text>
+  if (brief) return <Text size="sm" {...clamp}>{saying(r, names)}</Text>
   return (
     <div>
       <Text size="sm">{saying(r, names)}</Text>

@@ -29,7 +29,7 @@ export const columns: Column<RevisionChangesJson>[] = [
   { id: 'time', header: t.columns.time, width: 'minmax(130px, 1fr)', cell: (c) => c.time && <Instant at={c.time} /> },
   { id: 'actor', header: t.columns.actor, width: 'minmax(160px, 1fr)', cell: (c) => (c.actor ? <Named of={c.actor} /> : <span className="app-step-kind">{texts.workbench.history.nobody}</span>) },
   { id: 'counts', header: t.columns.counts, width: 'minmax(120px, 1fr)', cell: summaryOf },
-  { id: 'example', header: t.columns.example, width: 'minmax(240px, 2.5fr)', cell: (c) => c.examples?.[0]?.relationship && <Said of={c.examples[0].relationship} /> },
+  { id: 'example', header: t.columns.example, width: 'minmax(240px, 2.5fr)', cell: (c) => c.examples?.[0]?.relationship && <Said brief of={c.examples[0].relationship} /> },
 ]
 
 export const undoColumn = (onUndo: (c: RevisionChangesJson) => void): Column<RevisionChangesJson> => ({
