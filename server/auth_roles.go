@@ -56,6 +56,8 @@ func needs(method string) Role {
 		fga.OpenFGAService_ListObjects_FullMethodName,
 		fga.OpenFGAService_StreamedListObjects_FullMethodName,
 		fga.OpenFGAService_ListUsers_FullMethodName,
+		pembav1.StoreQueryService_Evaluate_FullMethodName,
+		pembav1.StoreQueryService_Search_FullMethodName,
 		pembav1.LookupService_LookupResources_FullMethodName,
 		pembav1.LookupService_LookupSubjects_FullMethodName,
 		pembav1.RevisionService_ResolveRevision_FullMethodName,

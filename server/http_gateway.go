@@ -40,6 +40,7 @@ func (s *Server) newGateway(conn *grpc.ClientConn) (*runtime.ServeMux, error) {
 		pembav1.RegisterLookupServiceHandler,
 		pembav1.RegisterAccessServiceHandler,
 		pembav1.RegisterPermissionSetsServiceHandler,
+		pembav1.RegisterStoreQueryServiceHandler,
 		pembav1.RegisterRevisionServiceHandler,
 		pembav1.RegisterStoreServiceHandler,
 		pembav1.RegisterClusterServiceHandler,

@@ -158,8 +158,10 @@ func (x *FollowedPermission) GetWildcards() bool {
 }
 
 type ReadFollowedRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Consistency   *v1.Consistency        `protobuf:"bytes,1,opt,name=consistency,proto3" json:"consistency,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Consistency *v1.Consistency        `protobuf:"bytes,1,opt,name=consistency,proto3" json:"consistency,omitempty"`
+	// store_id selects an OpenFGA store instead of the main schema.
+	StoreId       string `protobuf:"bytes,2,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -201,11 +203,22 @@ func (x *ReadFollowedRequest) GetConsistency() *v1.Consistency {
 	return nil
 }
 
+func (x *ReadFollowedRequest) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
+}
+
 type ReadFollowedResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	ReadAt *v1.ZedToken           `protobuf:"bytes,1,opt,name=read_at,json=readAt,proto3" json:"read_at,omitempty"`
 	// followed are the permissions, ordered by name.
-	Followed      []*Followed `protobuf:"bytes,2,rep,name=followed,proto3" json:"followed,omitempty"`
+	Followed []*Followed `protobuf:"bytes,2,rep,name=followed,proto3" json:"followed,omitempty"`
+	// store_id confirms the store. Older servers ignore it in the request and omit it here.
+	StoreId string `protobuf:"bytes,3,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	// model_id is the store's newest model at read_at; empty if it has none.
+	ModelId       string `protobuf:"bytes,4,opt,name=model_id,json=modelId,proto3" json:"model_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -252,6 +265,20 @@ func (x *ReadFollowedResponse) GetFollowed() []*Followed {
 		return x.Followed
 	}
 	return nil
+}
+
+func (x *ReadFollowedResponse) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
+}
+
+func (x *ReadFollowedResponse) GetModelId() string {
+	if x != nil {
+		return x.ModelId
+	}
+	return ""
 }
 
 // Followed is a followed permission and how the current schema resolves it.
@@ -326,7 +353,9 @@ type WriteFollowedRequest struct {
 	// wildcards.
 	Follow []*FollowedPermission `protobuf:"bytes,1,rep,name=follow,proto3" json:"follow,omitempty"`
 	// unfollow are permissions to remove. One that is not followed is NOT_FOUND.
-	Unfollow      []*FollowedPermission `protobuf:"bytes,2,rep,name=unfollow,proto3" json:"unfollow,omitempty"`
+	Unfollow []*FollowedPermission `protobuf:"bytes,2,rep,name=unfollow,proto3" json:"unfollow,omitempty"`
+	// store_id selects an OpenFGA store instead of the main schema.
+	StoreId       string `protobuf:"bytes,3,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -375,9 +404,18 @@ func (x *WriteFollowedRequest) GetUnfollow() []*FollowedPermission {
 	return nil
 }
 
+func (x *WriteFollowedRequest) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
+}
+
 type WriteFollowedResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	WrittenAt     *v1.ZedToken           `protobuf:"bytes,1,opt,name=written_at,json=writtenAt,proto3" json:"written_at,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	WrittenAt *v1.ZedToken           `protobuf:"bytes,1,opt,name=written_at,json=writtenAt,proto3" json:"written_at,omitempty"`
+	// store_id confirms the store. Older servers ignore it in the request and omit it here.
+	StoreId       string `protobuf:"bytes,2,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -417,6 +455,13 @@ func (x *WriteFollowedResponse) GetWrittenAt() *v1.ZedToken {
 		return x.WrittenAt
 	}
 	return nil
+}
+
+func (x *WriteFollowedResponse) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
 }
 
 // PermissionSetRow says that a subject, or every subject of another set, is in a set.
@@ -492,8 +537,10 @@ type ListRowsRequest struct {
 	// optional_cursor continues an earlier call after the message that had the cursor, at
 	// the same revision.
 	OptionalCursor *v1.Cursor `protobuf:"bytes,3,opt,name=optional_cursor,json=optionalCursor,proto3" json:"optional_cursor,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// store_id selects an OpenFGA store instead of the main schema.
+	StoreId       string `protobuf:"bytes,4,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListRowsRequest) Reset() {
@@ -547,6 +594,13 @@ func (x *ListRowsRequest) GetOptionalCursor() *v1.Cursor {
 	return nil
 }
 
+func (x *ListRowsRequest) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
+}
+
 type ListRowsResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	ReadAt   *v1.ZedToken           `protobuf:"bytes,1,opt,name=read_at,json=readAt,proto3" json:"read_at,omitempty"`
@@ -561,7 +615,9 @@ type ListRowsResponse struct {
 	Complete bool `protobuf:"varint,6,opt,name=complete,proto3" json:"complete,omitempty"`
 	// resolved are the sets among these rows whose members are listed one by one, because
 	// an intersection, an exclusion or an "all" arrow affects them.
-	Resolved      []*v1.SubjectReference `protobuf:"bytes,7,rep,name=resolved,proto3" json:"resolved,omitempty"`
+	Resolved []*v1.SubjectReference `protobuf:"bytes,7,rep,name=resolved,proto3" json:"resolved,omitempty"`
+	// store_id confirms the store. Older servers ignore it in the request and omit it here.
+	StoreId       string `protobuf:"bytes,8,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -645,6 +701,13 @@ func (x *ListRowsResponse) GetResolved() []*v1.SubjectReference {
 	return nil
 }
 
+func (x *ListRowsResponse) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
+}
+
 type WatchRowsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// follow are the permissions to watch. If it is empty, these are the ones that the
@@ -652,7 +715,9 @@ type WatchRowsRequest struct {
 	Follow []*FollowedPermission `protobuf:"bytes,1,rep,name=follow,proto3" json:"follow,omitempty"`
 	// after is the revision after which to start. If it is not set, the watch starts at the
 	// newest revision.
-	After         *v1.ZedToken `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	After *v1.ZedToken `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	// store_id selects an OpenFGA store instead of the main schema.
+	StoreId       string `protobuf:"bytes,3,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -701,6 +766,13 @@ func (x *WatchRowsRequest) GetAfter() *v1.ZedToken {
 	return nil
 }
 
+func (x *WatchRowsRequest) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
+}
+
 // WatchRowsResponse has changed rows of one revision, or says that all rows must be
 // listed again. While nothing changes, messages without rows keep the connection open.
 type WatchRowsResponse struct {
@@ -714,7 +786,9 @@ type WatchRowsResponse struct {
 	Complete bool `protobuf:"varint,5,opt,name=complete,proto3" json:"complete,omitempty"`
 	// rebuild, if not empty, says why all rows must be listed again, at the revision
 	// changes_through. The watch continues from there.
-	Rebuild       string `protobuf:"bytes,6,opt,name=rebuild,proto3" json:"rebuild,omitempty"`
+	Rebuild string `protobuf:"bytes,6,opt,name=rebuild,proto3" json:"rebuild,omitempty"`
+	// store_id confirms the store. Older servers ignore it in the request and omit it here.
+	StoreId       string `protobuf:"bytes,7,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -791,6 +865,13 @@ func (x *WatchRowsResponse) GetRebuild() string {
 	return ""
 }
 
+func (x *WatchRowsResponse) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
+}
+
 var File_pemba_v1_permission_sets_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_permission_sets_service_proto_rawDesc = "" +
@@ -802,32 +883,38 @@ const file_pemba_v1_permission_sets_service_proto_rawDesc = "" +
 	"permission\x18\x02 \x01(\tR\n" +
 	"permission\x12!\n" +
 	"\fsubject_type\x18\x03 \x01(\tR\vsubjectType\x12\x1c\n" +
-	"\twildcards\x18\x04 \x01(\bR\twildcards\"T\n" +
+	"\twildcards\x18\x04 \x01(\bR\twildcards\"o\n" +
 	"\x13ReadFollowedRequest\x12=\n" +
-	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\"y\n" +
+	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x12\x19\n" +
+	"\bstore_id\x18\x02 \x01(\tR\astoreId\"\xaf\x01\n" +
 	"\x14ReadFollowedResponse\x121\n" +
 	"\aread_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\x12.\n" +
-	"\bfollowed\x18\x02 \x03(\v2\x12.pemba.v1.FollowedR\bfollowed\"z\n" +
+	"\bfollowed\x18\x02 \x03(\v2\x12.pemba.v1.FollowedR\bfollowed\x12\x19\n" +
+	"\bstore_id\x18\x03 \x01(\tR\astoreId\x12\x19\n" +
+	"\bmodel_id\x18\x04 \x01(\tR\amodelId\"z\n" +
 	"\bFollowed\x12<\n" +
 	"\n" +
 	"permission\x18\x01 \x01(\v2\x1c.pemba.v1.FollowedPermissionR\n" +
 	"permission\x12\x1a\n" +
 	"\bresolved\x18\x02 \x03(\tR\bresolved\x12\x14\n" +
-	"\x05fault\x18\x03 \x01(\tR\x05fault\"\x86\x01\n" +
+	"\x05fault\x18\x03 \x01(\tR\x05fault\"\xa1\x01\n" +
 	"\x14WriteFollowedRequest\x124\n" +
 	"\x06follow\x18\x01 \x03(\v2\x1c.pemba.v1.FollowedPermissionR\x06follow\x128\n" +
-	"\bunfollow\x18\x02 \x03(\v2\x1c.pemba.v1.FollowedPermissionR\bunfollow\"P\n" +
+	"\bunfollow\x18\x02 \x03(\v2\x1c.pemba.v1.FollowedPermissionR\bunfollow\x12\x19\n" +
+	"\bstore_id\x18\x03 \x01(\tR\astoreId\"k\n" +
 	"\x15WriteFollowedResponse\x127\n" +
 	"\n" +
-	"written_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\"\xac\x01\n" +
+	"written_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x12\x19\n" +
+	"\bstore_id\x18\x02 \x01(\tR\astoreId\"\xac\x01\n" +
 	"\x10PermissionSetRow\x122\n" +
 	"\x03set\x18\x01 \x01(\v2 .authzed.api.v1.SubjectReferenceR\x03set\x12:\n" +
 	"\asubject\x18\x02 \x01(\v2 .authzed.api.v1.SubjectReferenceR\asubject\x12(\n" +
-	"\x05state\x18\x03 \x01(\x0e2\x12.pemba.v1.RowStateR\x05state\"\xc7\x01\n" +
+	"\x05state\x18\x03 \x01(\x0e2\x12.pemba.v1.RowStateR\x05state\"\xe2\x01\n" +
 	"\x0fListRowsRequest\x12=\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x124\n" +
 	"\x06follow\x18\x02 \x03(\v2\x1c.pemba.v1.FollowedPermissionR\x06follow\x12?\n" +
-	"\x0foptional_cursor\x18\x03 \x01(\v2\x16.authzed.api.v1.CursorR\x0eoptionalCursor\"\xe3\x02\n" +
+	"\x0foptional_cursor\x18\x03 \x01(\v2\x16.authzed.api.v1.CursorR\x0eoptionalCursor\x12\x19\n" +
+	"\bstore_id\x18\x04 \x01(\tR\astoreId\"\xfe\x02\n" +
 	"\x10ListRowsResponse\x121\n" +
 	"\aread_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12.\n" +
@@ -835,17 +922,20 @@ const file_pemba_v1_permission_sets_service_proto_rawDesc = "" +
 	"\x04rows\x18\x04 \x03(\v2\x1a.pemba.v1.PermissionSetRowR\x04rows\x12F\n" +
 	"\x13after_result_cursor\x18\x05 \x01(\v2\x16.authzed.api.v1.CursorR\x11afterResultCursor\x12\x1a\n" +
 	"\bcomplete\x18\x06 \x01(\bR\bcomplete\x12<\n" +
-	"\bresolved\x18\a \x03(\v2 .authzed.api.v1.SubjectReferenceR\bresolved\"x\n" +
+	"\bresolved\x18\a \x03(\v2 .authzed.api.v1.SubjectReferenceR\bresolved\x12\x19\n" +
+	"\bstore_id\x18\b \x01(\tR\astoreId\"\x93\x01\n" +
 	"\x10WatchRowsRequest\x124\n" +
 	"\x06follow\x18\x01 \x03(\v2\x1c.pemba.v1.FollowedPermissionR\x06follow\x12.\n" +
-	"\x05after\x18\x02 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x05after\"\x88\x02\n" +
+	"\x05after\x18\x02 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x05after\x12\x19\n" +
+	"\bstore_id\x18\x03 \x01(\tR\astoreId\"\xa3\x02\n" +
 	"\x11WatchRowsResponse\x12A\n" +
 	"\x0fchanges_through\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x0echangesThrough\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12.\n" +
 	"\x04time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12.\n" +
 	"\x04rows\x18\x04 \x03(\v2\x1a.pemba.v1.PermissionSetRowR\x04rows\x12\x1a\n" +
 	"\bcomplete\x18\x05 \x01(\bR\bcomplete\x12\x18\n" +
-	"\arebuild\x18\x06 \x01(\tR\arebuild*y\n" +
+	"\arebuild\x18\x06 \x01(\tR\arebuild\x12\x19\n" +
+	"\bstore_id\x18\a \x01(\tR\astoreId*y\n" +
 	"\bRowState\x12\x19\n" +
 	"\x15ROW_STATE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eROW_STATE_GONE\x10\x01\x12\x10\n" +

@@ -40,6 +40,8 @@ const (
 // WatchPermissionSetsService of authzed.api.materialize.v0 serves the same rows for the
 // permissions that the cluster follows. This service also returns answers that depend on
 // caveats, and wildcards with exceptions.
+//
+// Each OpenFGA store has its own list, and its rows follow its newest model.
 type PermissionSetsServiceClient interface {
 	// ReadFollowed returns the permissions that the cluster follows.
 	ReadFollowed(ctx context.Context, in *ReadFollowedRequest, opts ...grpc.CallOption) (*ReadFollowedResponse, error)
@@ -132,6 +134,8 @@ type PermissionSetsService_WatchRowsClient = grpc.ServerStreamingClient[WatchRow
 // WatchPermissionSetsService of authzed.api.materialize.v0 serves the same rows for the
 // permissions that the cluster follows. This service also returns answers that depend on
 // caveats, and wildcards with exceptions.
+//
+// Each OpenFGA store has its own list, and its rows follow its newest model.
 type PermissionSetsServiceServer interface {
 	// ReadFollowed returns the permissions that the cluster follows.
 	ReadFollowed(context.Context, *ReadFollowedRequest) (*ReadFollowedResponse, error)
