@@ -178,6 +178,7 @@ var layers = map[string]room{
 	},
 	"server/internal/core": {
 		ours: []string{
+			"server/internal/scope",
 			"engine", "engine/caveat", "internal/importstate", "schema", "server/api/pemba/v1", "server/decisions", "server/internal/metrics",
 			"server/internal/throttle", "server/internal/wire", "server/openfga", "server/permsets", "server/replica", "server/store", "server/turns",
 		},
@@ -210,6 +211,7 @@ var layers = map[string]room{
 			"google.golang.org/grpc", "google.golang.org/protobuf",
 		},
 	},
+	"server/internal/scope": {others: []string{"google.golang.org/grpc"}},
 	"server/internal/throttle": {
 		ours:   []string{"server/bounded", "server/internal/wire"},
 		others: []string{"golang.org/x/time/rate", "google.golang.org/grpc"},

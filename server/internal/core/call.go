@@ -12,6 +12,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/server/decisions"
+	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/turns"
 )
@@ -24,6 +25,8 @@ type Call struct {
 	Caller string // set by authentication
 	Role   uint8  // the server.Role of the caller
 	Trace  string // of the check's walk through the graph, for the log of slow checks
+
+	Scope *scope.Scope // of the caller's key; nil if it has none
 
 	Stream    bool         // the call has more than one message each way
 	Staleness atomic.Int64 // age in milliseconds of the state that was read, plus 1; 0 if no state was read, or one at a revision of the caller's choice
@@ -89,6 +92,9 @@ type CallContext struct {
 func (c *CallContext) Value(key any) any {
 	if key == (CallKey{}) || key == (replica.ReaderKey{}) {
 		return &c.Call
+	}
+	if key == (scope.ContextKey{}) {
+		return c.Call.Scope
 	}
 	return c.Context.Value(key)
 }
