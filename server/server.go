@@ -102,6 +102,7 @@ func New(c Config) (*Server, error) {
 	s.unknown = wire.NewUnknownFields(c.Logger, s.backend.Metrics.Registry, isWrite)
 	s.registerCollectors()
 	s.openFGA, s.spiceDB, s.console = s.newOpenFGA(), spicedb.New(s.backend), s.newConsole()
+	s.backend.Stores = s.openFGA
 	return s, nil
 }
 

@@ -25,15 +25,23 @@ func (s *Service) openAnswering(ctx context.Context, want scope) (*view, error) 
 	if err != nil {
 		return nil, err
 	}
+	if err := v.suspension(); err != nil {
+		v.snap.Close()
+		return nil, err
+	}
+	return v, nil
+}
+
+// suspension returns the error of a store that must not answer now, or nil.
+func (v *view) suspension() error {
 	reason := v.Suspended
-	if reason == "" && !v.StaleAt.IsZero() && s.config.Now().After(v.StaleAt) {
+	if reason == "" && !v.StaleAt.IsZero() && v.service.config.Now().After(v.StaleAt) {
 		reason = "it has been stale since " + v.StaleAt.Format(time.RFC3339) + " (--max-staleness)"
 	}
 	if reason == "" {
-		return v, nil
+		return nil
 	}
-	v.snap.Close()
-	return nil, refuse(fga.InternalErrorCode_unavailable, "store '%s' is suspended until `pemba import openfga` has brought it up to date: %s", v.id, reason)
+	return refuse(fga.InternalErrorCode_unavailable, "store '%s' is suspended until `pemba import openfga` has brought it up to date: %s", v.id, reason)
 }
 
 func (v *view) importState() *pembav1.ImportState {

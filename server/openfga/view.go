@@ -128,8 +128,9 @@ func (s *Service) setHeaders(ctx context.Context, storeID, modelID, token string
 }
 
 func (s *Service) findStore(snap *store.Snapshot, id string) (*knownStore, error) {
-	if known, ok := s.stores.Get(id); ok && snap.DocumentUnchanged(known.key, known.seen) {
-		return known, nil
+	cached, ok := s.stores.Get(id)
+	if ok && snap.DocumentUnchanged(cached.key, cached.seen) {
+		return cached, nil
 	}
 	if !IsID(id) {
 		return nil, invalid("the store id %.40q is not a ULID", id)
@@ -146,7 +147,9 @@ func (s *Service) findStore(snap *store.Snapshot, id string) (*knownStore, error
 		return nil, storeNotFound(id)
 	}
 	known.prefix = known.Space.prefix()
-	s.stores.Set(id, known)
+	if !ok || cached.seen < known.seen { // a read of the past must not evict the present
+		s.stores.Set(id, known)
+	}
 	return known, nil
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/pemba-authz/pemba/server/internal/metrics"
 	"github.com/pemba-authz/pemba/server/internal/throttle"
 	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 	"github.com/pemba-authz/pemba/server/turns"
@@ -57,7 +58,8 @@ type Backend struct {
 	Metrics *metrics.Set
 	Series  metrics.Series
 	Gates   *Gates
-	Engine  engine.Engine // what the engines of all calls have in common
+	Engine  engine.Engine    // what the engines of all calls have in common
+	Stores  *openfga.Service // nil if OpenFGA's API is off
 
 	turns     *turns.Queue
 	seed      maphash.Seed // for the hashes of keys in turns

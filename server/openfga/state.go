@@ -1,0 +1,129 @@
+package openfga
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"slices"
+	"strings"
+
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/openfga/model"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// State is a store at one revision, for the features that stores share with the main schema.
+// It uses stored names (see package model), holds no snapshot, and is immutable.
+type State struct {
+	ID        string
+	Prefix    model.Prefix
+	Namespace store.Namespace
+	Model     *model.Model // nil if the store has none
+
+	service *Service
+	known   *knownStore
+}
+
+// StateAt returns a store at the revision of snap, with the given model, or else the newest
+// one at that revision. It fails if the store is absent or suspended, either then or now.
+// s is nil if OpenFGA's API is off.
+func (s *Service) StateAt(ctx context.Context, snap *replica.Snapshot, id, modelID string) (*State, error) {
+	if s == nil {
+		return nil, status.Error(codes.Unimplemented, "this server has no stores, because it runs with --openfga=false")
+	}
+	now, err := s.answering(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	v := &view{service: s, snap: snap}
+	if v.knownStore, err = s.findStore(snap.Snapshot, id); isNotFound(err) || err == nil && v.Space != now.Space {
+		return nil, refuse(fga.NotFoundErrorCode_store_id_not_found, "store '%s' did not exist at revision %d", id, snap.Revision())
+	}
+	if err != nil {
+		return nil, err
+	}
+	if v.Suspended != "" {
+		return nil, refuse(fga.InternalErrorCode_unavailable, "store '%s' was suspended at revision %d: %s", id, snap.Revision(), v.Suspended)
+	}
+	if modelID > v.Newest && IsID(modelID) { // the cache of models knows no revisions
+		return nil, refuse(fga.ErrorCode_authorization_model_not_found, "Authorization Model '%s' not found in store '%s' at revision %d", modelID, id, snap.Revision())
+	}
+	if modelID = cmp.Or(modelID, v.Newest); modelID != "" {
+		if v.model, err = v.findModel(ctx, modelID); err != nil {
+			return nil, err
+		}
+	}
+	return &State{ID: id, Prefix: v.prefix, Namespace: v.Space.namespace(), Model: v.model, service: s, known: v.knownStore}, nil
+}
+
+// answering returns the current state of a store, unless it is deleted or suspended.
+func (s *Service) answering(ctx context.Context, id string) (*knownStore, error) {
+	v, err := s.open(ctx, scope{store: id})
+	if err != nil {
+		return nil, err
+	}
+	defer v.snap.Close()
+	return v.knownStore, v.suspension()
+}
+
+// Recheck fails if the store has since been deleted or suspended. A store can become stale
+// without a revision, so streams also call it while they are idle.
+func (t *State) Recheck(ctx context.Context) error {
+	now, err := t.service.answering(ctx, t.ID)
+	if err == nil && now.Space != t.known.Space {
+		return storeNotFound(t.ID)
+	}
+	return err
+}
+
+// Schema returns the compiled model, or an empty schema if there is none.
+func (t *State) Schema() *schema.Schema {
+	if t.Model == nil {
+		return &schema.Schema{}
+	}
+	return t.Model.Schema
+}
+
+// Engine returns an engine that evaluates the model on r, with OpenFGA's semantics.
+func (t *State) Engine(r engine.Reader) engine.Engine {
+	e := t.service.config.Engine
+	e.OpenFGA, e.Schema, e.Reader = true, t.Schema(), r
+	return e
+}
+
+// Narrow returns the store's part of a record, in the form of the main schema: Changes has its
+// tuples, and Schema reports a new model. Of another's revision, only numbers and time remain.
+func (t *State) Narrow(r *store.Record) *store.Record {
+	own := &store.Record{Revision: r.Revision, Previous: r.Previous, Time: r.Time, Floor: r.Floor}
+	for _, c := range r.Tuples {
+		if strings.HasPrefix(c.Relationship.Resource.Type, string(t.Prefix)) {
+			own.Changes = append(own.Changes, c)
+		}
+	}
+	models := t.known.Space.models()
+	own.Schema = slices.ContainsFunc(r.Documents, func(d store.DocumentChange) bool { return strings.HasPrefix(d.Key, models) })
+	if own.Schema || len(own.Changes) > 0 {
+		own.Actor, own.Metadata = r.Actor, r.Metadata
+	}
+	return own
+}
+
+// Changes is Snapshot.Changes with every record narrowed.
+func (t *State) Changes(ctx context.Context, snap *store.Snapshot, after store.Revision) iter.Seq2[*store.Record, error] {
+	return func(yield func(*store.Record, error) bool) {
+		for r, err := range snap.Changes(ctx, after) {
+			if err == nil {
+				r = t.Narrow(r)
+			}
+			if !yield(r, err) {
+				return
+			}
+		}
+	}
+}
