@@ -108,6 +108,8 @@ func needs(method string) Role {
 		fga.OpenFGAService_ReadAuthorizationModels_FullMethodName,
 		fga.OpenFGAService_ReadAssertions_FullMethodName,
 		consolev1.SchemaToolsService_DiagnoseSchema_FullMethodName,
+		consolev1.ModelToolsService_DiagnoseModel_FullMethodName,
+		consolev1.ModelToolsService_ParseStoreFile_FullMethodName,
 		consolev1.SchemaToolsService_ReviewSchema_FullMethodName,
 		consolev1.SchemaToolsService_ListSchemas_FullMethodName,
 		consolev1.SchemaToolsService_ReadSchema_FullMethodName,

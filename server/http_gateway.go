@@ -47,6 +47,7 @@ func (s *Server) newGateway(conn *grpc.ClientConn) (*runtime.ServeMux, error) {
 		pembav1.RegisterChangeServiceHandler,
 
 		consolev1.RegisterSchemaToolsServiceHandler,
+		consolev1.RegisterModelToolsServiceHandler,
 		consolev1.RegisterAssertionServiceHandler,
 		consolev1.RegisterHistoryServiceHandler,
 		consolev1.RegisterSandboxServiceHandler,
