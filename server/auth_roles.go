@@ -99,6 +99,7 @@ func needs(method string) Role {
 		pembav1.DocumentService_ListDocuments_FullMethodName,
 		pembav1.StoreService_DescribeStore_FullMethodName,
 		pembav1.StoreService_ExplainCheck_FullMethodName,
+		pembav1.StoreService_WatchStore_FullMethodName,
 		fga.OpenFGAService_Read_FullMethodName,
 		fga.OpenFGAService_ReadChanges_FullMethodName,
 		fga.OpenFGAService_Expand_FullMethodName,

@@ -23,7 +23,7 @@ import (
 var watches = []string{
 	v1.WatchService_Watch_FullMethodName, pembav1.PermissionSetsService_WatchRows_FullMethodName,
 	materialize.WatchPermissionSetsService_WatchPermissionSets_FullMethodName, materialize.WatchPermissionsService_WatchPermissions_FullMethodName,
-	portalv1.SessionService_WatchChanges_FullMethodName,
+	portalv1.SessionService_WatchChanges_FullMethodName, pembav1.StoreService_WatchStore_FullMethodName,
 }
 
 // gateOf returns the gate for a stream.

@@ -90,6 +90,7 @@ type CompareAccessRequest struct {
 	//	*CompareAccessRequest_Schema
 	//	*CompareAccessRequest_Write
 	//	*CompareAccessRequest_Undo
+	//	*CompareAccessRequest_Model
 	After isCompareAccessRequest_After `protobuf_oneof:"after"`
 	// permissions restricts the comparison to these permissions or relations, as TYPE#NAME.
 	// The default is every permission and no relation.
@@ -107,7 +108,12 @@ type CompareAccessRequest struct {
 	// explain adds both explanations to each example.
 	Explain bool `protobuf:"varint,11,opt,name=explain,proto3" json:"explain,omitempty"`
 	// cursor continues an incomplete comparison at its revisions. The other fields must not change.
-	Cursor        string `protobuf:"bytes,12,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Cursor string `protobuf:"bytes,12,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// store_id compares the relations of an OpenFGA store instead of the main schema. Tuples
+	// are represented as relationships, and conditions as caveats. A store has no schema or moves.
+	StoreId string `protobuf:"bytes,14,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	// model_id selects the store's model. The default is the newest one at each revision.
+	ModelId       string `protobuf:"bytes,16,opt,name=model_id,json=modelId,proto3" json:"model_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -192,6 +198,15 @@ func (x *CompareAccessRequest) GetUndo() *UndoSelection {
 	return nil
 }
 
+func (x *CompareAccessRequest) GetModel() string {
+	if x != nil {
+		if x, ok := x.After.(*CompareAccessRequest_Model); ok {
+			return x.Model
+		}
+	}
+	return ""
+}
+
 func (x *CompareAccessRequest) GetPermissions() []string {
 	if x != nil {
 		return x.Permissions
@@ -248,6 +263,20 @@ func (x *CompareAccessRequest) GetCursor() string {
 	return ""
 }
 
+func (x *CompareAccessRequest) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
+}
+
+func (x *CompareAccessRequest) GetModelId() string {
+	if x != nil {
+		return x.ModelId
+	}
+	return ""
+}
+
 type isCompareAccessRequest_After interface {
 	isCompareAccessRequest_After()
 }
@@ -268,6 +297,11 @@ type CompareAccessRequest_Undo struct {
 	Undo *UndoSelection `protobuf:"bytes,13,opt,name=undo,proto3,oneof"`
 }
 
+type CompareAccessRequest_Model struct {
+	// model is a new model for the store, as the JSON of an openfga.v1.AuthorizationModel.
+	Model string `protobuf:"bytes,15,opt,name=model,proto3,oneof"`
+}
+
 func (*CompareAccessRequest_Revision) isCompareAccessRequest_After() {}
 
 func (*CompareAccessRequest_Schema) isCompareAccessRequest_After() {}
@@ -275,6 +309,8 @@ func (*CompareAccessRequest_Schema) isCompareAccessRequest_After() {}
 func (*CompareAccessRequest_Write) isCompareAccessRequest_After() {}
 
 func (*CompareAccessRequest_Undo) isCompareAccessRequest_After() {}
+
+func (*CompareAccessRequest_Model) isCompareAccessRequest_After() {}
 
 // ProposedSchema is a schema write.
 type ProposedSchema struct {
@@ -461,12 +497,13 @@ func (x *ProposedMove) GetSubjects() bool {
 	return false
 }
 
-// CompareAccessResponse has exactly one of its fields.
+// CompareAccessResponse has exactly one of differences, progress and summary.
 type CompareAccessResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Differences   []*AccessDifference    `protobuf:"bytes,1,rep,name=differences,proto3" json:"differences,omitempty"`
 	Progress      *AccessProgress        `protobuf:"bytes,2,opt,name=progress,proto3" json:"progress,omitempty"`
 	Summary       *AccessSummary         `protobuf:"bytes,3,opt,name=summary,proto3" json:"summary,omitempty"`
+	StoreId       string                 `protobuf:"bytes,4,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"` // as in the request
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -520,6 +557,13 @@ func (x *CompareAccessResponse) GetSummary() *AccessSummary {
 		return x.Summary
 	}
 	return nil
+}
+
+func (x *CompareAccessResponse) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
 }
 
 // AccessDifference is a check whose result differs, or may differ.
@@ -744,7 +788,9 @@ type AccessSummary struct {
 	// new_permissions exist only after the change, as TYPE#NAME. They are not compared.
 	NewPermissions []string `protobuf:"bytes,9,rep,name=new_permissions,json=newPermissions,proto3" json:"new_permissions,omitempty"`
 	// resources is the number of resources examined.
-	Resources     uint64 `protobuf:"varint,10,opt,name=resources,proto3" json:"resources,omitempty"`
+	Resources uint64 `protobuf:"varint,10,opt,name=resources,proto3" json:"resources,omitempty"`
+	// model_plan is set for a proposed model, in the call without a cursor.
+	ModelPlan     *ModelPlan `protobuf:"bytes,11,opt,name=model_plan,json=modelPlan,proto3" json:"model_plan,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -849,6 +895,100 @@ func (x *AccessSummary) GetResources() uint64 {
 	return 0
 }
 
+func (x *AccessSummary) GetModelPlan() *ModelPlan {
+	if x != nil {
+		return x.ModelPlan
+	}
+	return nil
+}
+
+// ModelPlan is what a new model changes in a store. Writing a model deletes no tuples.
+type ModelPlan struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	ModelId string                 `protobuf:"bytes,1,opt,name=model_id,json=modelId,proto3" json:"model_id,omitempty"` // the model that it was compared with; empty if the store has none
+	// Each entry is "type T", "relation T#R" or "condition C".
+	Added   []string `protobuf:"bytes,2,rep,name=added,proto3" json:"added,omitempty"`
+	Removed []string `protobuf:"bytes,3,rep,name=removed,proto3" json:"removed,omitempty"`
+	Changed []string `protobuf:"bytes,4,rep,name=changed,proto3" json:"changed,omitempty"`
+	// These count stored tuples by TYPE#RELATION.
+	IgnoredTuples map[string]uint64 `protobuf:"bytes,5,rep,name=ignored_tuples,json=ignoredTuples,proto3" json:"ignored_tuples,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // only the current model allows them
+	RevivedTuples map[string]uint64 `protobuf:"bytes,6,rep,name=revived_tuples,json=revivedTuples,proto3" json:"revived_tuples,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // only the new model allows them
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ModelPlan) Reset() {
+	*x = ModelPlan{}
+	mi := &file_pemba_v1_access_service_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ModelPlan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ModelPlan) ProtoMessage() {}
+
+func (x *ModelPlan) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_access_service_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ModelPlan.ProtoReflect.Descriptor instead.
+func (*ModelPlan) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ModelPlan) GetModelId() string {
+	if x != nil {
+		return x.ModelId
+	}
+	return ""
+}
+
+func (x *ModelPlan) GetAdded() []string {
+	if x != nil {
+		return x.Added
+	}
+	return nil
+}
+
+func (x *ModelPlan) GetRemoved() []string {
+	if x != nil {
+		return x.Removed
+	}
+	return nil
+}
+
+func (x *ModelPlan) GetChanged() []string {
+	if x != nil {
+		return x.Changed
+	}
+	return nil
+}
+
+func (x *ModelPlan) GetIgnoredTuples() map[string]uint64 {
+	if x != nil {
+		return x.IgnoredTuples
+	}
+	return nil
+}
+
+func (x *ModelPlan) GetRevivedTuples() map[string]uint64 {
+	if x != nil {
+		return x.RevivedTuples
+	}
+	return nil
+}
+
 // AccessCount counts the differences of one permission. A wildcard counts as one subject.
 type AccessCount struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -867,7 +1007,7 @@ type AccessCount struct {
 
 func (x *AccessCount) Reset() {
 	*x = AccessCount{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[8]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -879,7 +1019,7 @@ func (x *AccessCount) String() string {
 func (*AccessCount) ProtoMessage() {}
 
 func (x *AccessCount) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[8]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -892,7 +1032,7 @@ func (x *AccessCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessCount.ProtoReflect.Descriptor instead.
 func (*AccessCount) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{8}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AccessCount) GetResourceType() string {
@@ -955,13 +1095,14 @@ var File_pemba_v1_access_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpemba/v1/access_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1dpemba/v1/change_service.proto\x1a\x1epemba/v1/explain_service.proto\"\xaf\x04\n" +
+	"\x1dpemba/v1/access_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1dpemba/v1/change_service.proto\x1a\x1epemba/v1/explain_service.proto\"\xfd\x04\n" +
 	"\x14CompareAccessRequest\x12=\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x129\n" +
 	"\brevision\x18\x02 \x01(\v2\x1b.authzed.api.v1.ConsistencyH\x00R\brevision\x122\n" +
 	"\x06schema\x18\x03 \x01(\v2\x18.pemba.v1.ProposedSchemaH\x00R\x06schema\x12/\n" +
 	"\x05write\x18\x04 \x01(\v2\x17.pemba.v1.ProposedWriteH\x00R\x05write\x12-\n" +
-	"\x04undo\x18\r \x01(\v2\x17.pemba.v1.UndoSelectionH\x00R\x04undo\x12 \n" +
+	"\x04undo\x18\r \x01(\v2\x17.pemba.v1.UndoSelectionH\x00R\x04undo\x12\x16\n" +
+	"\x05model\x18\x0f \x01(\tH\x00R\x05model\x12 \n" +
 	"\vpermissions\x18\x05 \x03(\tR\vpermissions\x12\x1a\n" +
 	"\bresource\x18\x06 \x01(\tR\bresource\x12\x18\n" +
 	"\asubject\x18\a \x01(\tR\asubject\x121\n" +
@@ -970,7 +1111,9 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\x0fall_differences\x18\n" +
 	" \x01(\bR\x0eallDifferences\x12\x18\n" +
 	"\aexplain\x18\v \x01(\bR\aexplain\x12\x16\n" +
-	"\x06cursor\x18\f \x01(\tR\x06cursorB\a\n" +
+	"\x06cursor\x18\f \x01(\tR\x06cursor\x12\x19\n" +
+	"\bstore_id\x18\x0e \x01(\tR\astoreId\x12\x19\n" +
+	"\bmodel_id\x18\x10 \x01(\tR\amodelIdB\a\n" +
 	"\x05after\"V\n" +
 	"\x0eProposedSchema\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x120\n" +
@@ -983,11 +1126,12 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\rresource_type\x18\x01 \x01(\tR\fresourceType\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\tR\x02to\x12\x1a\n" +
-	"\bsubjects\x18\x04 \x01(\bR\bsubjects\"\xbe\x01\n" +
+	"\bsubjects\x18\x04 \x01(\bR\bsubjects\"\xd9\x01\n" +
 	"\x15CompareAccessResponse\x12<\n" +
 	"\vdifferences\x18\x01 \x03(\v2\x1a.pemba.v1.AccessDifferenceR\vdifferences\x124\n" +
 	"\bprogress\x18\x02 \x01(\v2\x18.pemba.v1.AccessProgressR\bprogress\x121\n" +
-	"\asummary\x18\x03 \x01(\v2\x17.pemba.v1.AccessSummaryR\asummary\"\xed\x05\n" +
+	"\asummary\x18\x03 \x01(\v2\x17.pemba.v1.AccessSummaryR\asummary\x12\x19\n" +
+	"\bstore_id\x18\x04 \x01(\tR\astoreId\"\xed\x05\n" +
 	"\x10AccessDifference\x123\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1f.pemba.v1.AccessDifference.KindR\x04kind\x12;\n" +
 	"\bresource\x18\x02 \x01(\v2\x1f.authzed.api.v1.ObjectReferenceR\bresource\x12\x1e\n" +
@@ -1015,7 +1159,7 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\x0eAccessProgress\x12\x1c\n" +
 	"\tresources\x18\x01 \x01(\x04R\tresources\x12 \n" +
 	"\vdifferences\x18\x02 \x01(\x04R\vdifferences\x12#\n" +
-	"\rresource_type\x18\x03 \x01(\tR\fresourceType\"\x95\x03\n" +
+	"\rresource_type\x18\x03 \x01(\tR\fresourceType\"\xc9\x03\n" +
 	"\rAccessSummary\x12\x1a\n" +
 	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\tR\x05limit\x12\x16\n" +
@@ -1027,7 +1171,22 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\vpermissions\x18\b \x03(\v2\x15.pemba.v1.AccessCountR\vpermissions\x12'\n" +
 	"\x0fnew_permissions\x18\t \x03(\tR\x0enewPermissions\x12\x1c\n" +
 	"\tresources\x18\n" +
-	" \x01(\x04R\tresources\"\xee\x01\n" +
+	" \x01(\x04R\tresources\x122\n" +
+	"\n" +
+	"model_plan\x18\v \x01(\v2\x13.pemba.v1.ModelPlanR\tmodelPlan\"\x92\x03\n" +
+	"\tModelPlan\x12\x19\n" +
+	"\bmodel_id\x18\x01 \x01(\tR\amodelId\x12\x14\n" +
+	"\x05added\x18\x02 \x03(\tR\x05added\x12\x18\n" +
+	"\aremoved\x18\x03 \x03(\tR\aremoved\x12\x18\n" +
+	"\achanged\x18\x04 \x03(\tR\achanged\x12M\n" +
+	"\x0eignored_tuples\x18\x05 \x03(\v2&.pemba.v1.ModelPlan.IgnoredTuplesEntryR\rignoredTuples\x12M\n" +
+	"\x0erevived_tuples\x18\x06 \x03(\v2&.pemba.v1.ModelPlan.RevivedTuplesEntryR\rrevivedTuples\x1a@\n" +
+	"\x12IgnoredTuplesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a@\n" +
+	"\x12RevivedTuplesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xee\x01\n" +
 	"\vAccessCount\x12#\n" +
 	"\rresource_type\x18\x01 \x01(\tR\fresourceType\x12\x1e\n" +
 	"\n" +
@@ -1055,7 +1214,7 @@ func file_pemba_v1_access_service_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_v1_access_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pemba_v1_access_service_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_pemba_v1_access_service_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_pemba_v1_access_service_proto_goTypes = []any{
 	(AccessDifference_Kind)(0),                     // 0: pemba.v1.AccessDifference.Kind
 	(*CompareAccessRequest)(nil),                   // 1: pemba.v1.CompareAccessRequest
@@ -1066,50 +1225,56 @@ var file_pemba_v1_access_service_proto_goTypes = []any{
 	(*AccessDifference)(nil),                       // 6: pemba.v1.AccessDifference
 	(*AccessProgress)(nil),                         // 7: pemba.v1.AccessProgress
 	(*AccessSummary)(nil),                          // 8: pemba.v1.AccessSummary
-	(*AccessCount)(nil),                            // 9: pemba.v1.AccessCount
-	(*v1.Consistency)(nil),                         // 10: authzed.api.v1.Consistency
-	(*UndoSelection)(nil),                          // 11: pemba.v1.UndoSelection
-	(*structpb.Struct)(nil),                        // 12: google.protobuf.Struct
-	(*v1.RelationshipUpdate)(nil),                  // 13: authzed.api.v1.RelationshipUpdate
-	(*v1.RelationshipFilter)(nil),                  // 14: authzed.api.v1.RelationshipFilter
-	(*v1.ObjectReference)(nil),                     // 15: authzed.api.v1.ObjectReference
-	(v1.CheckPermissionResponse_Permissionship)(0), // 16: authzed.api.v1.CheckPermissionResponse.Permissionship
-	(*v1.Relationship)(nil),                        // 17: authzed.api.v1.Relationship
-	(*ExplainResponse)(nil),                        // 18: pemba.v1.ExplainResponse
-	(*v1.ZedToken)(nil),                            // 19: authzed.api.v1.ZedToken
+	(*ModelPlan)(nil),                              // 9: pemba.v1.ModelPlan
+	(*AccessCount)(nil),                            // 10: pemba.v1.AccessCount
+	nil,                                            // 11: pemba.v1.ModelPlan.IgnoredTuplesEntry
+	nil,                                            // 12: pemba.v1.ModelPlan.RevivedTuplesEntry
+	(*v1.Consistency)(nil),                         // 13: authzed.api.v1.Consistency
+	(*UndoSelection)(nil),                          // 14: pemba.v1.UndoSelection
+	(*structpb.Struct)(nil),                        // 15: google.protobuf.Struct
+	(*v1.RelationshipUpdate)(nil),                  // 16: authzed.api.v1.RelationshipUpdate
+	(*v1.RelationshipFilter)(nil),                  // 17: authzed.api.v1.RelationshipFilter
+	(*v1.ObjectReference)(nil),                     // 18: authzed.api.v1.ObjectReference
+	(v1.CheckPermissionResponse_Permissionship)(0), // 19: authzed.api.v1.CheckPermissionResponse.Permissionship
+	(*v1.Relationship)(nil),                        // 20: authzed.api.v1.Relationship
+	(*ExplainResponse)(nil),                        // 21: pemba.v1.ExplainResponse
+	(*v1.ZedToken)(nil),                            // 22: authzed.api.v1.ZedToken
 }
 var file_pemba_v1_access_service_proto_depIdxs = []int32{
-	10, // 0: pemba.v1.CompareAccessRequest.consistency:type_name -> authzed.api.v1.Consistency
-	10, // 1: pemba.v1.CompareAccessRequest.revision:type_name -> authzed.api.v1.Consistency
+	13, // 0: pemba.v1.CompareAccessRequest.consistency:type_name -> authzed.api.v1.Consistency
+	13, // 1: pemba.v1.CompareAccessRequest.revision:type_name -> authzed.api.v1.Consistency
 	2,  // 2: pemba.v1.CompareAccessRequest.schema:type_name -> pemba.v1.ProposedSchema
 	3,  // 3: pemba.v1.CompareAccessRequest.write:type_name -> pemba.v1.ProposedWrite
-	11, // 4: pemba.v1.CompareAccessRequest.undo:type_name -> pemba.v1.UndoSelection
-	12, // 5: pemba.v1.CompareAccessRequest.context:type_name -> google.protobuf.Struct
+	14, // 4: pemba.v1.CompareAccessRequest.undo:type_name -> pemba.v1.UndoSelection
+	15, // 5: pemba.v1.CompareAccessRequest.context:type_name -> google.protobuf.Struct
 	4,  // 6: pemba.v1.ProposedSchema.renames:type_name -> pemba.v1.ProposedMove
-	13, // 7: pemba.v1.ProposedWrite.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	14, // 8: pemba.v1.ProposedWrite.deletes:type_name -> authzed.api.v1.RelationshipFilter
+	16, // 7: pemba.v1.ProposedWrite.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	17, // 8: pemba.v1.ProposedWrite.deletes:type_name -> authzed.api.v1.RelationshipFilter
 	4,  // 9: pemba.v1.ProposedWrite.moves:type_name -> pemba.v1.ProposedMove
 	6,  // 10: pemba.v1.CompareAccessResponse.differences:type_name -> pemba.v1.AccessDifference
 	7,  // 11: pemba.v1.CompareAccessResponse.progress:type_name -> pemba.v1.AccessProgress
 	8,  // 12: pemba.v1.CompareAccessResponse.summary:type_name -> pemba.v1.AccessSummary
 	0,  // 13: pemba.v1.AccessDifference.kind:type_name -> pemba.v1.AccessDifference.Kind
-	15, // 14: pemba.v1.AccessDifference.resource:type_name -> authzed.api.v1.ObjectReference
-	15, // 15: pemba.v1.AccessDifference.subject:type_name -> authzed.api.v1.ObjectReference
-	16, // 16: pemba.v1.AccessDifference.before:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
-	16, // 17: pemba.v1.AccessDifference.after:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
-	17, // 18: pemba.v1.AccessDifference.granted_by:type_name -> authzed.api.v1.Relationship
-	18, // 19: pemba.v1.AccessDifference.explanation_before:type_name -> pemba.v1.ExplainResponse
-	18, // 20: pemba.v1.AccessDifference.explanation_after:type_name -> pemba.v1.ExplainResponse
-	19, // 21: pemba.v1.AccessSummary.before_at:type_name -> authzed.api.v1.ZedToken
-	19, // 22: pemba.v1.AccessSummary.after_at:type_name -> authzed.api.v1.ZedToken
-	9,  // 23: pemba.v1.AccessSummary.permissions:type_name -> pemba.v1.AccessCount
-	1,  // 24: pemba.v1.AccessService.CompareAccess:input_type -> pemba.v1.CompareAccessRequest
-	5,  // 25: pemba.v1.AccessService.CompareAccess:output_type -> pemba.v1.CompareAccessResponse
-	25, // [25:26] is the sub-list for method output_type
-	24, // [24:25] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	18, // 14: pemba.v1.AccessDifference.resource:type_name -> authzed.api.v1.ObjectReference
+	18, // 15: pemba.v1.AccessDifference.subject:type_name -> authzed.api.v1.ObjectReference
+	19, // 16: pemba.v1.AccessDifference.before:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
+	19, // 17: pemba.v1.AccessDifference.after:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
+	20, // 18: pemba.v1.AccessDifference.granted_by:type_name -> authzed.api.v1.Relationship
+	21, // 19: pemba.v1.AccessDifference.explanation_before:type_name -> pemba.v1.ExplainResponse
+	21, // 20: pemba.v1.AccessDifference.explanation_after:type_name -> pemba.v1.ExplainResponse
+	22, // 21: pemba.v1.AccessSummary.before_at:type_name -> authzed.api.v1.ZedToken
+	22, // 22: pemba.v1.AccessSummary.after_at:type_name -> authzed.api.v1.ZedToken
+	10, // 23: pemba.v1.AccessSummary.permissions:type_name -> pemba.v1.AccessCount
+	9,  // 24: pemba.v1.AccessSummary.model_plan:type_name -> pemba.v1.ModelPlan
+	11, // 25: pemba.v1.ModelPlan.ignored_tuples:type_name -> pemba.v1.ModelPlan.IgnoredTuplesEntry
+	12, // 26: pemba.v1.ModelPlan.revived_tuples:type_name -> pemba.v1.ModelPlan.RevivedTuplesEntry
+	1,  // 27: pemba.v1.AccessService.CompareAccess:input_type -> pemba.v1.CompareAccessRequest
+	5,  // 28: pemba.v1.AccessService.CompareAccess:output_type -> pemba.v1.CompareAccessResponse
+	28, // [28:29] is the sub-list for method output_type
+	27, // [27:28] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_access_service_proto_init() }
@@ -1124,6 +1289,7 @@ func file_pemba_v1_access_service_proto_init() {
 		(*CompareAccessRequest_Schema)(nil),
 		(*CompareAccessRequest_Write)(nil),
 		(*CompareAccessRequest_Undo)(nil),
+		(*CompareAccessRequest_Model)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1131,7 +1297,7 @@ func file_pemba_v1_access_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_access_service_proto_rawDesc), len(file_pemba_v1_access_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   9,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -102,7 +102,10 @@ type ListChangesRequest struct {
 	Limit uint32 `protobuf:"varint,8,opt,name=limit,proto3" json:"limit,omitempty"`
 	// examples is the number of updates to return per revision, at most 1,000. Fewer are
 	// returned if they are large.
-	Examples      uint32 `protobuf:"varint,9,opt,name=examples,proto3" json:"examples,omitempty"`
+	Examples uint32 `protobuf:"varint,9,opt,name=examples,proto3" json:"examples,omitempty"`
+	// store_id lists only the changes of an OpenFGA store. Its tuples are then represented and
+	// counted as relationships, and a new model as a change of the schema.
+	StoreId       string `protobuf:"bytes,10,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -200,6 +203,13 @@ func (x *ListChangesRequest) GetExamples() uint32 {
 	return 0
 }
 
+func (x *ListChangesRequest) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
+}
+
 type ListChangesResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Changes []*RevisionChanges     `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
@@ -209,6 +219,7 @@ type ListChangesResponse struct {
 	// Only revisions after retained_from are listed. retained_since is its time.
 	RetainedFrom  uint64                 `protobuf:"varint,3,opt,name=retained_from,json=retainedFrom,proto3" json:"retained_from,omitempty"`
 	RetainedSince *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=retained_since,json=retainedSince,proto3" json:"retained_since,omitempty"`
+	StoreId       string                 `protobuf:"bytes,5,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"` // as in the request
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -269,6 +280,13 @@ func (x *ListChangesResponse) GetRetainedSince() *timestamppb.Timestamp {
 		return x.RetainedSince
 	}
 	return nil
+}
+
+func (x *ListChangesResponse) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
 }
 
 // RevisionChanges summarizes one revision.
@@ -538,8 +556,10 @@ func (x *RevisionRange) GetLast() uint64 {
 }
 
 type PlanUndoRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Selection     *UndoSelection         `protobuf:"bytes,1,opt,name=selection,proto3" json:"selection,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Selection *UndoSelection         `protobuf:"bytes,1,opt,name=selection,proto3" json:"selection,omitempty"`
+	// store_id selects an OpenFGA store, as in ListChangesRequest.
+	StoreId       string `protobuf:"bytes,2,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -581,6 +601,13 @@ func (x *PlanUndoRequest) GetSelection() *UndoSelection {
 	return nil
 }
 
+func (x *PlanUndoRequest) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
+}
+
 type PlanUndoResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	ReadAt  *v1.ZedToken           `protobuf:"bytes,1,opt,name=read_at,json=readAt,proto3" json:"read_at,omitempty"`
@@ -590,6 +617,7 @@ type PlanUndoResponse struct {
 	// changed_at is the time of the first selected revision. Deleting an absent relationship
 	// leaves no record, so Undo cannot see such revocations made since then.
 	ChangedAt     *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=changed_at,json=changedAt,proto3" json:"changed_at,omitempty"`
+	StoreId       string                 `protobuf:"bytes,5,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"` // as in the request
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -652,9 +680,18 @@ func (x *PlanUndoResponse) GetChangedAt() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *PlanUndoResponse) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
+}
+
 type UndoRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Selection     *UndoSelection         `protobuf:"bytes,1,opt,name=selection,proto3" json:"selection,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Selection *UndoSelection         `protobuf:"bytes,1,opt,name=selection,proto3" json:"selection,omitempty"`
+	// store_id selects an OpenFGA store, as in ListChangesRequest.
+	StoreId       string `protobuf:"bytes,2,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -696,6 +733,13 @@ func (x *UndoRequest) GetSelection() *UndoSelection {
 	return nil
 }
 
+func (x *UndoRequest) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
+}
+
 type UndoResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// summary is cumulative. Only the last response lists conflicts.
@@ -709,6 +753,7 @@ type UndoResponse struct {
 	// first_revision and last_revision are those that this call wrote; 0 for none.
 	FirstRevision uint64 `protobuf:"varint,5,opt,name=first_revision,json=firstRevision,proto3" json:"first_revision,omitempty"`
 	LastRevision  uint64 `protobuf:"varint,6,opt,name=last_revision,json=lastRevision,proto3" json:"last_revision,omitempty"`
+	StoreId       string `protobuf:"bytes,7,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"` // as in the request
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -783,6 +828,13 @@ func (x *UndoResponse) GetLastRevision() uint64 {
 		return x.LastRevision
 	}
 	return 0
+}
+
+func (x *UndoResponse) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
 }
 
 // UndoSummary counts the relationships that the selected revisions changed, by outcome.
@@ -960,7 +1012,7 @@ var File_pemba_v1_change_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpemba/v1/change_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf1\x03\n" +
+	"\x1dpemba/v1/change_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8c\x04\n" +
 	"\x12ListChangesRequest\x12#\n" +
 	"\rfrom_revision\x18\x01 \x01(\x04R\ffromRevision\x12\x1f\n" +
 	"\vto_revision\x18\x02 \x01(\x04R\n" +
@@ -971,19 +1023,22 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\x06filter\x18\x06 \x01(\v2\".authzed.api.v1.RelationshipFilterR\x06filter\x125\n" +
 	"\x04kind\x18\a \x01(\x0e2!.pemba.v1.ListChangesRequest.KindR\x04kind\x12\x14\n" +
 	"\x05limit\x18\b \x01(\rR\x05limit\x12\x1a\n" +
-	"\bexamples\x18\t \x01(\rR\bexamples\"v\n" +
+	"\bexamples\x18\t \x01(\rR\bexamples\x12\x19\n" +
+	"\bstore_id\x18\n" +
+	" \x01(\tR\astoreId\"v\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_CREATED\x10\x01\x12\x11\n" +
 	"\rKIND_REPLACED\x10\x02\x12\x10\n" +
 	"\fKIND_DELETED\x10\x03\x12\x0f\n" +
 	"\vKIND_SCHEMA\x10\x04\x12\x10\n" +
-	"\fKIND_EXPIRED\x10\x05\"\xd7\x01\n" +
+	"\fKIND_EXPIRED\x10\x05\"\xf2\x01\n" +
 	"\x13ListChangesResponse\x123\n" +
 	"\achanges\x18\x01 \x03(\v2\x19.pemba.v1.RevisionChangesR\achanges\x12#\n" +
 	"\rnext_revision\x18\x02 \x01(\x04R\fnextRevision\x12#\n" +
 	"\rretained_from\x18\x03 \x01(\x04R\fretainedFrom\x12A\n" +
-	"\x0eretained_since\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\rretainedSince\"\xfa\x03\n" +
+	"\x0eretained_since\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\rretainedSince\x12\x19\n" +
+	"\bstore_id\x18\x05 \x01(\tR\astoreId\"\xfa\x03\n" +
 	"\x0fRevisionChanges\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x127\n" +
 	"\n" +
@@ -1007,17 +1062,20 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\x06filter\x18\x03 \x01(\v2\".authzed.api.v1.RelationshipFilterR\x06filter\"9\n" +
 	"\rRevisionRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
-	"\x04last\x18\x02 \x01(\x04R\x04last\"H\n" +
+	"\x04last\x18\x02 \x01(\x04R\x04last\"c\n" +
 	"\x0fPlanUndoRequest\x125\n" +
-	"\tselection\x18\x01 \x01(\v2\x17.pemba.v1.UndoSelectionR\tselection\"\xf1\x01\n" +
+	"\tselection\x18\x01 \x01(\v2\x17.pemba.v1.UndoSelectionR\tselection\x12\x19\n" +
+	"\bstore_id\x18\x02 \x01(\tR\astoreId\"\x8c\x02\n" +
 	"\x10PlanUndoResponse\x121\n" +
 	"\aread_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\x12/\n" +
 	"\asummary\x18\x02 \x01(\v2\x15.pemba.v1.UndoSummaryR\asummary\x12>\n" +
 	"\bexamples\x18\x03 \x03(\v2\".authzed.api.v1.RelationshipUpdateR\bexamples\x129\n" +
 	"\n" +
-	"changed_at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tchangedAt\"D\n" +
+	"changed_at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tchangedAt\x12\x19\n" +
+	"\bstore_id\x18\x05 \x01(\tR\astoreId\"_\n" +
 	"\vUndoRequest\x125\n" +
-	"\tselection\x18\x01 \x01(\v2\x17.pemba.v1.UndoSelectionR\tselection\"\xfe\x01\n" +
+	"\tselection\x18\x01 \x01(\v2\x17.pemba.v1.UndoSelectionR\tselection\x12\x19\n" +
+	"\bstore_id\x18\x02 \x01(\tR\astoreId\"\x99\x02\n" +
 	"\fUndoResponse\x12/\n" +
 	"\asummary\x18\x01 \x01(\v2\x15.pemba.v1.UndoSummaryR\asummary\x12\x1c\n" +
 	"\tremaining\x18\x02 \x01(\x04R\tremaining\x12\x1a\n" +
@@ -1025,7 +1083,8 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\n" +
 	"written_at\x18\x04 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x12%\n" +
 	"\x0efirst_revision\x18\x05 \x01(\x04R\rfirstRevision\x12#\n" +
-	"\rlast_revision\x18\x06 \x01(\x04R\flastRevision\"\x8b\x02\n" +
+	"\rlast_revision\x18\x06 \x01(\x04R\flastRevision\x12\x19\n" +
+	"\bstore_id\x18\a \x01(\tR\astoreId\"\x8b\x02\n" +
 	"\vUndoSummary\x12\x1c\n" +
 	"\trevisions\x18\x01 \x01(\x04R\trevisions\x12\x1a\n" +
 	"\brestored\x18\x02 \x01(\x04R\brestored\x12\x1a\n" +
