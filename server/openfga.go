@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -41,7 +42,7 @@ func (s *Server) newOpenFGA() *openfga.Service {
 func (s *Server) registerOpenFGA(r grpc.ServiceRegistrar) {
 	if s.openFGA != nil {
 		fga.RegisterOpenFGAServiceServer(r, s.openFGA)
-		pembav1.RegisterStoreServiceServer(r, storeService{Service: s.openFGA})
+		pembav1.RegisterStoreServiceServer(r, storeService{Service: s.openFGA, server: s})
 	}
 }
 
@@ -111,6 +112,15 @@ func (s *Server) withOpenFGACode(ctx context.Context, method string, err error) 
 type storeService struct {
 	pembav1.UnsafeStoreServiceServer // the methods of the usual default would clash with those of Service
 	*openfga.Service
+	server *Server
+}
+
+// WatchStore streams the changes of a store.
+func (s storeService) WatchStore(r *pembav1.WatchStoreRequest, stream grpc.ServerStreamingServer[v1.WatchResponse]) error {
+	if r.StoreId == "" {
+		return wire.Invalid("store_id is missing")
+	}
+	return s.server.spiceDB.WatchIn(r.StoreId, cmp.Or(r.Watch, &v1.WatchRequest{}), stream)
 }
 
 // ExplainCheck answers a check in a store with its steps and, for a denial, its remedies.
@@ -129,6 +139,13 @@ func (s storeService) ExplainCheck(ctx context.Context, r *pembav1.ExplainCheckR
 	if resp.Steps, resp.StepsLeftOut, err = pembaapi.FromSteps(x.Root); err != nil {
 		return nil, err
 	}
-	resp.Remedies, err = pembaapi.FromRemedies(x.Remedies)
-	return resp, err
+	if resp.Remedies, err = pembaapi.FromRemedies(x.Remedies); err != nil {
+		return nil, err
+	}
+	snap, err := s.server.backend.Replica.SnapshotAt(x.Revision)
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	return resp, pembaapi.AddAuthors(ctx, snap.Snapshot, resp.Steps, x.Prefix.StoredKey)
 }

@@ -180,7 +180,7 @@ var layers = map[string]room{
 		ours: []string{
 			"server/internal/scope",
 			"engine", "engine/caveat", "internal/importstate", "schema", "server/api/pemba/v1", "server/decisions", "server/internal/metrics",
-			"server/internal/throttle", "server/internal/wire", "server/openfga", "server/permsets", "server/replica", "server/store", "server/turns",
+			"server/internal/throttle", "server/internal/wire", "server/openfga", "server/permsets", "server/replica", "server/store", "server/turns", "server/openfga/model",
 		},
 		others: []string{
 			"github.com/authzed/authzed-go", "github.com/grpc-ecosystem/grpc-gateway/v2", "github.com/prometheus/client_golang", "go.opentelemetry.io",
@@ -196,7 +196,7 @@ var layers = map[string]room{
 		ours: []string{
 			"engine/caveat", "internal/accessdiff", "schema", "server/textfile",
 			"engine", "server/api/pemba/v1", "server/backup", "server/internal/core", "server/internal/wire", "server/openfga", "server/portal",
-			"server/replica", "server/store", "server/textfile", "server/internal/undo",
+			"server/replica", "server/store", "server/textfile", "server/internal/undo", "server/openfga/model",
 		},
 		others: []string{"filippo.io/age", "github.com/authzed/authzed-go", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},
@@ -204,7 +204,7 @@ var layers = map[string]room{
 		ours: []string{
 			"engine", "engine/caveat", "internal/pagesize", "schema", "schema/syntax", "server/api/pemba/v1", "server/bounded", "server/decisions",
 			"server/internal/core", "server/internal/metrics", "server/internal/wire", "server/permsets", "server/replica", "server/store",
-			"server/textfile",
+			"server/textfile", "server/openfga",
 		},
 		others: []string{
 			"github.com/RoaringBitmap/roaring/v2", "github.com/authzed/authzed-go", "github.com/prometheus/client_golang", "go.opentelemetry.io",
@@ -228,7 +228,7 @@ var layers = map[string]room{
 		},
 	},
 	"server/openfga": {
-		ours: []string{"server/openfga/model", "server/api/pemba/v1", "server/bounded", "server/decisions", "server/replica", "server/store", "engine", "engine/caveat", "schema"},
+		ours: []string{"internal/moment", "server/openfga/model", "server/api/pemba/v1", "server/bounded", "server/decisions", "server/replica", "server/store", "engine", "engine/caveat", "schema"},
 		others: []string{
 			"github.com/grpc-ecosystem/grpc-gateway/v2", "github.com/oklog/ulid/v2", "github.com/openfga/api/proto",
 			"google.golang.org/grpc", "google.golang.org/protobuf",

@@ -48,7 +48,7 @@ func (s *Service) WriteAssertions(ctx context.Context, r *fga.WriteAssertionsReq
 
 // ReadAssertions returns the assertions of a model.
 func (s *Service) ReadAssertions(ctx context.Context, r *fga.ReadAssertionsRequest) (*fga.ReadAssertionsResponse, error) {
-	v, err := s.openModel(ctx, r.GetStoreId(), r.GetAuthorizationModelId())
+	v, err := s.openAt(ctx, scope{r.GetStoreId(), true, r.GetAuthorizationModelId(), true}, "", s.openCurrent)
 	if err != nil {
 		return nil, err
 	}

@@ -147,6 +147,7 @@ var sameCodes = []struct {
 }{
 	{codes.InvalidArgument, code(fga.ErrorCode_validation_error)},
 	{codes.FailedPrecondition, code(fga.ErrorCode_validation_error)},
+	{codes.OutOfRange, code(fga.ErrorCode_validation_error)},
 	{codes.Aborted, code(codes.Aborted)},
 	{codes.Canceled, code(fga.ErrorCode_cancelled)},
 	{codes.Unauthenticated, code(fga.AuthErrorCode_unauthenticated)},

@@ -21,7 +21,7 @@ const (
 // openAnswering is open for calls that decide access. A partial copy may have a grant
 // without its ban, so it must not answer them.
 func (s *Service) openAnswering(ctx context.Context, want scope) (*view, error) {
-	v, err := s.open(ctx, want)
+	v, err := s.openCurrent(ctx, want)
 	if err != nil {
 		return nil, err
 	}

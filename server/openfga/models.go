@@ -14,11 +14,8 @@ import (
 // WriteAuthorizationModel adds a model, which becomes the newest.
 func (s *Service) WriteAuthorizationModel(ctx context.Context, r *fga.WriteAuthorizationModelRequest) (*fga.WriteAuthorizationModelResponse, error) {
 	m := &fga.AuthorizationModel{Id: ulid.Make().String(), SchemaVersion: r.GetSchemaVersion(), TypeDefinitions: r.GetTypeDefinitions(), Conditions: r.GetConditions()}
-	if n := len(m.TypeDefinitions); n > s.limits.TypesPerModel {
-		return nil, refuse(fga.ErrorCode_exceeded_entity_limit, "the model has %d types; at most %d are allowed (--openfga-max-types-per-model)", n, s.limits.TypesPerModel)
-	}
-	if n := proto.Size(m); n > s.limits.ModelBytes {
-		return nil, refuse(fga.ErrorCode_exceeded_entity_limit, "the model has %d bytes; at most %d are allowed (--openfga-max-model-bytes)", n, s.limits.ModelBytes)
+	if err := s.checkModelSize(m); err != nil {
+		return nil, err
 	}
 	if err := s.checkModel(m); err != nil {
 		return nil, refuse(fga.ErrorCode_invalid_authorization_model, "%v", err)
@@ -33,6 +30,16 @@ func (s *Service) WriteAuthorizationModel(ctx context.Context, r *fga.WriteAutho
 		return nil, err
 	}
 	return &fga.WriteAuthorizationModelResponse{AuthorizationModelId: m.Id}, nil
+}
+
+func (s *Service) checkModelSize(m *fga.AuthorizationModel) error {
+	if n := len(m.TypeDefinitions); n > s.limits.TypesPerModel {
+		return refuse(fga.ErrorCode_exceeded_entity_limit, "the model has %d types; at most %d are allowed (--openfga-max-types-per-model)", n, s.limits.TypesPerModel)
+	}
+	if n := proto.Size(m); n > s.limits.ModelBytes {
+		return refuse(fga.ErrorCode_exceeded_entity_limit, "the model has %d bytes; at most %d are allowed (--openfga-max-model-bytes)", n, s.limits.ModelBytes)
+	}
+	return nil
 }
 
 // checkModel returns the first fault of a model, which is the same in every store.
@@ -66,7 +73,7 @@ func (v *view) addModel(ctx context.Context, m *fga.AuthorizationModel) error {
 
 // ReadAuthorizationModel returns a model as it was written.
 func (s *Service) ReadAuthorizationModel(ctx context.Context, r *fga.ReadAuthorizationModelRequest) (*fga.ReadAuthorizationModelResponse, error) {
-	v, err := s.openStore(ctx, r.GetStoreId())
+	v, err := s.openAt(ctx, scope{store: r.GetStoreId(), consistent: true}, "", s.openCurrent)
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +88,7 @@ func (s *Service) ReadAuthorizationModels(ctx context.Context, r *fga.ReadAuthor
 	if err != nil {
 		return nil, err
 	}
-	v, err := s.openStore(ctx, r.GetStoreId())
+	v, err := s.openAt(ctx, scope{store: r.GetStoreId(), consistent: true}, "", s.openCurrent)
 	if err != nil {
 		return nil, err
 	}

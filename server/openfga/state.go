@@ -64,7 +64,7 @@ func (s *Service) StateAt(ctx context.Context, snap *replica.Snapshot, id, model
 
 // answering returns the current state of a store, unless it is deleted or suspended.
 func (s *Service) answering(ctx context.Context, id string) (*knownStore, error) {
-	v, err := s.open(ctx, scope{store: id})
+	v, err := s.openCurrent(ctx, scope{store: id})
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +99,11 @@ func (t *State) Engine(r engine.Reader) engine.Engine {
 
 // Narrow returns the store's part of a record, in the form of the main schema: Changes has its
 // tuples, and Schema reports a new model. Of another's revision, only numbers and time remain.
+// A nil State returns r.
 func (t *State) Narrow(r *store.Record) *store.Record {
+	if t == nil {
+		return r
+	}
 	own := &store.Record{Revision: r.Revision, Previous: r.Previous, Time: r.Time, Floor: r.Floor}
 	for _, c := range r.Tuples {
 		if strings.HasPrefix(c.Relationship.Resource.Type, string(t.Prefix)) {

@@ -78,6 +78,8 @@ type Explanation struct {
 	Root      *engine.Step
 	Remedies  []engine.Remedy
 	Token     string
+	Revision  store.Revision
+	Prefix    model.Prefix // of the store
 }
 
 // Explain answers a check with its reasons.
@@ -89,7 +91,7 @@ func (s *Service) Explain(ctx context.Context, r *pembav1.ExplainCheckRequest) (
 	if err := Validate(contextual); err != nil {
 		return nil, err
 	}
-	v, err := s.openAnswering(ctx, scope{r.GetStoreId(), true, r.GetModelId(), true})
+	v, err := s.openAt(ctx, scope{r.GetStoreId(), true, r.GetModelId(), true}, r.GetAt(), s.openAnswering)
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +113,7 @@ func (v *view) explain(ctx context.Context, q *question, remedies int) (*Explana
 	answer, root, err := e.Explain(ctx, q.object, q.relation, q.user)
 	err = v.unanswered(err)
 	v.decided(ctx, q, decisions.Record{Time: begun, Call: "explain", State: answer.State, Missing: answer.Missing}, err)
-	x := &Explanation{Answer: answer, Root: root, Token: v.snap.Token()}
+	x := &Explanation{Answer: answer, Root: root, Token: v.snap.Token(), Revision: v.snap.Revision(), Prefix: v.prefix}
 	switch {
 	case root != nil && is[*refusal](err): // the steps show where it failed
 		x.Undecided, err = err.Error(), nil

@@ -106,7 +106,7 @@ func couldBeUser(text string) bool {
 
 // Read lists the stored tuples that match a filter.
 func (s *Service) Read(ctx context.Context, r *fga.ReadRequest) (*fga.ReadResponse, error) {
-	v, err := s.open(ctx, scope{store: r.GetStoreId(), consistent: r.GetConsistency() == fga.ConsistencyPreference_HIGHER_CONSISTENCY})
+	v, err := s.openAt(ctx, scope{store: r.GetStoreId(), consistent: r.GetConsistency() == fga.ConsistencyPreference_HIGHER_CONSISTENCY}, "", s.openCurrent)
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strconv"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc/metadata"
@@ -49,6 +50,7 @@ type view struct {
 	snap    *replica.Snapshot
 	model   *model.Model
 	written string // the token of what the call wrote
+	exact   bool   // the request named the revision
 }
 
 // scope says what to open.
@@ -67,7 +69,7 @@ type query interface {
 }
 
 func (s *Service) openQuery(ctx context.Context, r query) (*view, error) {
-	return s.openAnswering(ctx, scope{r.GetStoreId(), true, r.GetAuthorizationModelId(), r.GetConsistency() == fga.ConsistencyPreference_HIGHER_CONSISTENCY})
+	return s.openAt(ctx, scope{r.GetStoreId(), true, r.GetAuthorizationModelId(), r.GetConsistency() == fga.ConsistencyPreference_HIGHER_CONSISTENCY}, "", s.openAnswering)
 }
 
 // openStore and openModel are for calls whose clients cannot ask for consistency.
@@ -79,7 +81,15 @@ func (s *Service) openModel(ctx context.Context, storeID, modelID string) (*view
 	return s.open(ctx, scope{storeID, true, modelID, true})
 }
 
+// open is for the calls that cannot use an earlier state. See openAt for the others.
 func (s *Service) open(ctx context.Context, want scope) (*view, error) {
+	if len(metadata.ValueFromIncomingContext(ctx, HeaderAt)) > 0 {
+		return nil, invalid("Pemba-At applies only to checks, lists, Expand, and reads of tuples, models and assertions: omit it")
+	}
+	return s.openCurrent(ctx, want)
+}
+
+func (s *Service) openCurrent(ctx context.Context, want scope) (*view, error) {
 	snap, err := s.host.Snapshot(ctx, want.consistent, header(ctx, headerAtLeast))
 	if err != nil {
 		return nil, err
@@ -94,7 +104,7 @@ func (s *Service) open(ctx context.Context, want scope) (*view, error) {
 	snap.Close()
 	if !want.consistent && isNotFound(err) { // it may have been created a moment ago, on another node
 		want.consistent = true
-		return s.open(ctx, want)
+		return s.openCurrent(ctx, want)
 	}
 	return nil, err
 }
@@ -113,10 +123,18 @@ func (v *view) setHeaders(ctx context.Context) {
 	if v.model != nil {
 		modelID = v.model.ID
 	}
-	v.service.setHeaders(ctx, v.id, modelID, token)
+	md := responseHeaders(v.id, modelID, token)
+	if v.exact {
+		md[HeaderAt] = []string{strconv.FormatUint(uint64(v.snap.Revision()), 10)}
+	}
+	v.service.host.SetHeader(ctx, md)
 }
 
 func (s *Service) setHeaders(ctx context.Context, storeID, modelID, token string) {
+	s.host.SetHeader(ctx, responseHeaders(storeID, modelID, token))
+}
+
+func responseHeaders(storeID, modelID, token string) metadata.MD {
 	values := []string{storeID, modelID, token}
 	md := make(metadata.MD, len(values)+2)
 	for i, key := range [...]string{headerStore, headerModel, headerToken} {
@@ -124,7 +142,7 @@ func (s *Service) setHeaders(ctx context.Context, storeID, modelID, token string
 			md[key] = values[i : i+1 : i+1]
 		}
 	}
-	s.host.SetHeader(ctx, md)
+	return md
 }
 
 func (s *Service) findStore(snap *store.Snapshot, id string) (*knownStore, error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -20,6 +21,7 @@ import (
 type ReadView struct {
 	Snap   *replica.Snapshot
 	Engine engine.Engine
+	Store  *openfga.State // nil for the main schema
 }
 
 // Close releases the snapshot.
@@ -116,7 +118,7 @@ func (s *Backend) ViewOfSnapshot(snap *replica.Snapshot, now time.Time, values m
 		snap.Close()
 		return nil, err
 	}
-	a := &ReadView{snap, s.Engine}
+	a := &ReadView{Snap: snap, Engine: s.Engine}
 	a.Engine.Schema, a.Engine.Reader, a.Engine.Now, a.Engine.Context = current, snap, now, values
 	return a, nil
 }

@@ -1,6 +1,7 @@
 package pembaapi
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/store"
 )
 
 // accessService is pemba.v1.AccessService.
@@ -32,9 +34,11 @@ func (s *accessService) CompareAccess(r *pembav1.CompareAccessRequest, stream pe
 	if err != nil {
 		return err
 	}
-	write, err := s.toWrite(ctx, r.GetWrite())
-	if err != nil {
-		return err
+	var write *store.Transaction
+	if r.StoreId == "" {
+		if write, err = s.toWrite(ctx, r.GetWrite()); err != nil {
+			return err
+		}
 	}
 	if err := s.Gates.Comparisons.Enter(); err != nil {
 		return s.Overloaded(err)
@@ -51,34 +55,66 @@ func (s *accessService) CompareAccess(r *pembav1.CompareAccessRequest, stream pe
 	}
 	defer done()
 	if err := s.sides(ctx, c, r, write, views); err != nil {
-		return err
+		return s.reworded(ctx, views.before.Store, err)
 	}
-	report := &accessReport{comparison: c, request: r, send: stream.Send, last: views.resume}
+	return s.reworded(ctx, views.before.Store, sendComparison(stream, c, r, views, deadline))
+}
+
+func sendComparison(stream pembav1.AccessService_CompareAccessServer, c *accessdiff.Comparison, r *pembav1.CompareAccessRequest, views *accessViews, deadline time.Time) (err error) {
+	ctx, before, after := stream.Context(), views.before.Store, cmp.Or(views.proposed, views.after.Store)
+	send := stream.Send
+	if before != nil {
+		if err := restrictToStore(c, before, after); err != nil {
+			return err
+		}
+		send = func(m *pembav1.CompareAccessResponse) error {
+			if err := before.Recheck(ctx); err != nil {
+				return err
+			}
+			m.StoreId = before.ID
+			return stream.Send(m)
+		}
+	}
+	var plan *pembav1.ModelPlan
+	if views.proposed != nil && r.Cursor == "" {
+		if plan, err = before.Plan(ctx, views.before.Snap.Snapshot, after); err != nil {
+			return err
+		}
+	}
+	report := &accessReport{comparison: c, request: r, send: send, last: views.resume, before: before, after: after}
 	summary, err := report.run(ctx, deadline)
 	if err != nil {
 		return err
 	}
+	summary.ModelPlan = plan
 	summary.BeforeAt, summary.BeforeRevision = views.before.Token(), uint64(views.before.Snap.Revision())
 	summary.AfterAt, summary.AfterRevision = views.after.Token(), uint64(views.after.Snap.Revision())
 	if !summary.Complete {
 		summary.Cursor = views.cursor(r, report.last)
 	}
-	return stream.Send(&pembav1.CompareAccessResponse{Summary: summary})
+	return send(&pembav1.CompareAccessResponse{Summary: summary})
 }
 
 // toComparison converts the restrictions of a request.
 func toComparison(r *pembav1.CompareAccessRequest) (c *accessdiff.Comparison, err error) {
 	if r.After == nil {
-		return nil, wire.Invalid("nothing to compare with: specify revision, schema, write or undo")
+		return nil, wire.Invalid("nothing to compare with: specify revision, schema, model, write or undo")
 	}
 	if r.Examples > maxExamples {
 		return nil, wire.Invalid("examples is %d; at most %d are allowed", r.Examples, maxExamples)
 	}
-	c = &accessdiff.Comparison{}
-	if c.Resource, err = toTypeOrObject("resource", r.Resource); err != nil {
+	if err := checkStoreFields(r); err != nil {
 		return nil, err
 	}
-	if c.Subject, err = toTypeOrObject("subject", r.Subject); err != nil {
+	convert := toTypeOrObject
+	if r.StoreId != "" {
+		convert = toStoreTypeOrObject
+	}
+	c = &accessdiff.Comparison{}
+	if c.Resource, err = convert("resource", r.Resource); err != nil {
+		return nil, err
+	}
+	if c.Subject, err = convert("subject", r.Subject); err != nil {
 		return nil, err
 	}
 	selects := len(r.Permissions) == 0 || r.Resource == ""

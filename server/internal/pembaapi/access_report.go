@@ -15,6 +15,7 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/openfga"
 )
 
 const (
@@ -26,10 +27,11 @@ const (
 
 // accessReport runs a comparison of any origin, and sends its differences and progress.
 type accessReport struct {
-	comparison *accessdiff.Comparison
-	request    *pembav1.CompareAccessRequest // for examples, all_differences and explain
-	send       func(*pembav1.CompareAccessResponse) error
-	last       engine.Object // the last resource that is completely reported
+	comparison    *accessdiff.Comparison
+	request       *pembav1.CompareAccessRequest // for examples, all_differences and explain
+	send          func(*pembav1.CompareAccessResponse) error
+	last          engine.Object  // the last resource that is completely reported
+	before, after *openfga.State // nil for the main schema
 
 	tallies                map[accessdiff.Name]*accessTally
 	resources, differences uint64
@@ -75,7 +77,7 @@ func (p *accessReport) run(ctx context.Context, deadline time.Time) (*pembav1.Ac
 	case err == nil:
 		summary.Complete = true
 	case atLimit || undefined:
-		summary.Limit = err.Error()
+		summary.Limit = p.before.Reword(err.Error())
 	case errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil:
 		summary.Limit = "the time limit of one call was reached (set by --stream-timeout)"
 	default:
@@ -94,7 +96,7 @@ func (p *accessReport) summary() *pembav1.AccessSummary {
 		return cmp.Or(cmp.Compare(a.ResourceType, b.ResourceType), cmp.Compare(a.Permission, b.Permission))
 	})
 	for _, n := range p.comparison.NewPermissions() {
-		s.NewPermissions = append(s.NewPermissions, n.String())
+		s.NewPermissions = append(s.NewPermissions, p.before.PlainType(n.String()))
 	}
 	return s
 }
@@ -108,7 +110,7 @@ func (p *accessReport) progress() error {
 		return err
 	}
 	return p.send(&pembav1.CompareAccessResponse{
-		Progress: &pembav1.AccessProgress{Resources: p.resources, Differences: p.differences, ResourceType: p.last.Type},
+		Progress: &pembav1.AccessProgress{Resources: p.resources, Differences: p.differences, ResourceType: p.before.PlainType(p.last.Type)},
 	})
 }
 
@@ -125,7 +127,7 @@ func (p *accessReport) count(d *accessdiff.Difference) bool {
 	name := accessdiff.Name{Type: d.Resource.Type, Relation: d.Permission}
 	t := p.tallies[name]
 	if t == nil {
-		t = &accessTally{count: pembav1.AccessCount{ResourceType: name.Type, Permission: name.Relation}, subjects: map[engine.Object]bool{}}
+		t = &accessTally{count: pembav1.AccessCount{ResourceType: p.before.PlainType(name.Type), Permission: name.Relation}, subjects: map[engine.Object]bool{}}
 		p.tallies[name] = t
 	}
 	switch p.differences++; d.Kind {
@@ -154,11 +156,13 @@ func (p *accessReport) add(ctx context.Context, d *accessdiff.Difference) error 
 		return nil
 	}
 	out := fromDifference(d)
+	out.Resource.ObjectType, out.Subject.ObjectType = p.before.PlainType(d.Resource.Type), p.before.PlainType(d.Subject.Type)
+	out.Reason = p.before.Reword(out.Reason)
 	if out.Example = example; example {
 		name := accessdiff.Name{Type: d.Resource.Type, Relation: d.Permission}
 		var errBefore, errAfter error
-		out.ExplanationBefore, errBefore = p.explain(ctx, &p.comparison.Before, name, d, d.Kind == accessdiff.Lost, out)
-		out.ExplanationAfter, errAfter = p.explain(ctx, &p.comparison.After, p.comparison.Successor(name), d, d.Kind == accessdiff.Gained, out)
+		out.ExplanationBefore, errBefore = p.explain(ctx, p.before, &p.comparison.Before, name, d, d.Kind == accessdiff.Lost, out)
+		out.ExplanationAfter, errAfter = p.explain(ctx, p.after, &p.comparison.After, p.comparison.Successor(name), d, d.Kind == accessdiff.Gained, out)
 		if err := cmp.Or(errBefore, errAfter); err != nil {
 			return err
 		}
@@ -172,15 +176,18 @@ func (p *accessReport) add(ctx context.Context, d *accessdiff.Difference) error 
 
 // explain returns the explanation of one side, if it was requested. For the side that grants,
 // it also sets out.GrantedBy.
-func (p *accessReport) explain(ctx context.Context, e *engine.Engine, name accessdiff.Name, d *accessdiff.Difference, grants bool, out *pembav1.AccessDifference) (*pembav1.ExplainResponse, error) {
+func (p *accessReport) explain(ctx context.Context, in *openfga.State, e *engine.Engine, name accessdiff.Name, d *accessdiff.Difference, grants bool, out *pembav1.AccessDifference) (*pembav1.ExplainResponse, error) {
 	if !grants && !p.request.Explain || e.Schema.Relation(name.Type, name.Relation) == nil || e.Schema.Type(d.Subject.Type) == nil {
 		return nil, nil
 	}
 	answer, root, err := e.Explain(ctx, d.Resource, name.Relation, accessdiff.CheckedAs(d.Subject))
+	if in != nil && root != nil {
+		in.Model.Retell(root, nil)
+	}
 	resp := &pembav1.ExplainResponse{Permissionship: fromResult(accessdiff.Result{State: answer.State, Err: err}), PartialCaveatInfo: wire.FromMissing(answer.Missing)}
 	switch {
 	case limited(err) || engine.Unanswerable(err):
-		resp.Undecided = err.Error()
+		resp.Undecided = in.Reword(err.Error())
 	case err != nil:
 		return nil, err
 	case grants:

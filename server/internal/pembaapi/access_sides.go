@@ -38,10 +38,20 @@ func (s *accessService) sides(ctx context.Context, c *accessdiff.Comparison, r *
 			return err
 		}
 		return proposeMoves(c, after.Schema.GetRenames(), true)
+	case *pembav1.CompareAccessRequest_Model:
+		if v.proposed, err = v.before.Store.WithModel(after.Model); err == nil {
+			c.After.Schema = v.proposed.Schema()
+		}
+		return err
 	case *pembav1.CompareAccessRequest_Undo:
 		updates, err := undoUpdates(ctx, s.Backend, v.before, after.Undo)
 		proposeUpdates(c, updates)
 		return err
+	}
+	if v.before.Store != nil {
+		if write, err = toStoreWrite(v.before.Store, r.GetWrite()); err != nil {
+			return err
+		}
 	}
 	return proposeWrite(ctx, c, v.before, write, r.GetWrite().GetMoves())
 }
@@ -67,7 +77,7 @@ func changedBetween(ctx context.Context, older, newer *core.ReadView) iter.Seq2[
 		older, newer = newer, older
 	}
 	return func(yield func(engine.Relationship, error) bool) {
-		for record, err := range newer.Snap.Changes(ctx, older.Snap.Revision()) {
+		for record, err := range newer.Store.Changes(ctx, newer.Snap.Snapshot, older.Snap.Revision()) {
 			if err := cmp.Or(err, core.Pause(ctx)); err != nil {
 				yield(engine.Relationship{}, err)
 				return

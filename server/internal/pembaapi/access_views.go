@@ -15,12 +15,14 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/replica"
 )
 
 // accessViews are the snapshots of a comparison. For a proposed change, both are the same.
 type accessViews struct {
 	before, after *core.ReadView
+	proposed      *openfga.State // the store with a proposed model
 	resume        engine.Object
 }
 
@@ -53,7 +55,7 @@ func (s *accessService) openViews(ctx context.Context, r *pembav1.CompareAccessR
 	}
 	from := cmp.Or(r.Consistency, wire.FullyConsistent)
 	if r.GetRevision() == nil {
-		view, err := s.NewReadView(ctx, from, r.Context)
+		view, err := s.ReadViewIn(ctx, r.StoreId, r.ModelId, from, r.Context)
 		return &accessViews{before: view, after: view}, err
 	}
 	v, err := s.openPair(ctx, r, from, r.GetRevision())
@@ -78,11 +80,11 @@ func useOwnTime(v *core.ReadView, c *v1.Consistency) (err error) {
 }
 
 func (s *accessService) openPair(ctx context.Context, r *pembav1.CompareAccessRequest, from, to *v1.Consistency) (*accessViews, error) {
-	before, err := s.NewReadView(ctx, from, r.Context)
+	before, err := s.ReadViewIn(ctx, r.StoreId, r.ModelId, from, r.Context)
 	if err != nil {
 		return nil, err
 	}
-	after, err := s.NewReadView(ctx, to, r.Context)
+	after, err := s.ReadViewIn(ctx, r.StoreId, r.ModelId, to, r.Context)
 	if err != nil {
 		before.Close()
 		return nil, err

@@ -12,27 +12,38 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
 // toWrite converts a proposed write, which may be nil. Only the message size limits its
 // updates, because it may stand for an import.
 func (s *accessService) toWrite(ctx context.Context, w *pembav1.ProposedWrite) (*store.Transaction, error) {
-	if n := len(w.GetDeletes()); n > maxProposed {
-		return nil, wire.Invalid("the request has %d filters; at most %d are allowed", n, maxProposed)
-	}
 	tx, err := s.ToTransaction(&v1.WriteRelationshipsRequest{Updates: w.GetUpdates()}, len(w.GetUpdates()))
 	if err != nil {
 		return nil, err
 	}
+	if tx.Deletes, err = toDeletes(nil, w); err != nil {
+		return nil, err
+	}
+	return &tx, s.CheckWrite(ctx, &tx)
+}
+
+func toDeletes(in *openfga.State, w *pembav1.ProposedWrite) (deletes []store.FilterDelete, err error) {
+	if n := len(w.GetDeletes()); n > maxProposed {
+		return nil, wire.Invalid("the request has %d filters; at most %d are allowed", n, maxProposed)
+	}
 	for i, d := range w.GetDeletes() {
 		f, err := wire.ToFilter(d)
+		if err == nil {
+			f, err = in.StoredFilter(f)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("delete %d: %w", i, err)
 		}
-		tx.Deletes = append(tx.Deletes, store.FilterDelete{Filter: f})
+		deletes = append(deletes, store.FilterDelete{Filter: f})
 	}
-	return &tx, s.CheckWrite(ctx, &tx)
+	return deletes, nil
 }
 
 // proposeWrite applies a write to the second state, or returns why the store would refuse it.
@@ -43,7 +54,7 @@ func proposeWrite(ctx context.Context, c *accessdiff.Comparison, v *core.ReadVie
 	if err := proposeMoves(c, moves, false); err != nil {
 		return err
 	}
-	if err := checkProposedUpdates(ctx, &c.After, tx.Updates); err != nil {
+	if err := checkProposedUpdates(ctx, v, &c.After, tx.Updates); err != nil {
 		return err
 	}
 	if proposeUpdates(c, tx.Updates); len(moves) > 0 {
@@ -66,7 +77,7 @@ func proposeWrite(ctx context.Context, c *accessdiff.Comparison, v *core.ReadVie
 	return nil
 }
 
-func checkProposedUpdates(ctx context.Context, e *engine.Engine, updates []store.Update) error {
+func checkProposedUpdates(ctx context.Context, v *core.ReadView, e *engine.Engine, updates []store.Update) error {
 	seen := map[engine.Relationship]bool{}
 	for _, u := range updates {
 		r := u.Relationship
@@ -74,8 +85,10 @@ func checkProposedUpdates(ctx context.Context, e *engine.Engine, updates []store
 			return &store.DuplicateUpdateError{Relationship: r}
 		}
 		seen[r.Key()] = true
-		err := engine.Validate(e.Schema, r)
-		if u.Op == store.Delete { // it need not repeat the caveat
+		var err error
+		if u.Op != store.Delete {
+			err = v.Validate(r)
+		} else if v.Store == nil { // a delete need not repeat the caveat, nor fit a store's model
 			err = core.CheckFilter(e.Schema, store.Filter{ResourceType: r.Resource.Type, Relation: r.Relation})
 		}
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/undo"
 	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -29,8 +30,8 @@ const (
 )
 
 // withLatest runs f as long work, on a state that includes all acknowledged writes.
-func (s *changeService) withLatest(ctx context.Context, f func(*core.ReadView) error) error {
-	v, err := s.NewReadView(ctx, &v1.Consistency{Requirement: &v1.Consistency_FullyConsistent{FullyConsistent: true}}, nil)
+func (s *changeService) withLatest(ctx context.Context, storeID string, f func(*core.ReadView) error) error {
+	v, err := s.ReadViewIn(ctx, storeID, "", wire.FullyConsistent, nil)
 	if err != nil {
 		return err
 	}
@@ -45,12 +46,15 @@ func (s *changeService) withLatest(ctx context.Context, f func(*core.ReadView) e
 
 // ListChanges implements pemba.v1.
 func (s *changeService) ListChanges(ctx context.Context, req *pembav1.ListChangesRequest) (*pembav1.ListChangesResponse, error) {
-	filter, err := optionalFilter(req.Filter)
-	if err := cmp.Or(err, checkListChanges(req)); err != nil {
+	if err := checkListChanges(req); err != nil {
 		return nil, err
 	}
-	resp := &pembav1.ListChangesResponse{}
-	return resp, s.withLatest(ctx, func(v *core.ReadView) error {
+	resp := &pembav1.ListChangesResponse{StoreId: req.StoreId}
+	return resp, s.withLatest(ctx, req.StoreId, func(v *core.ReadView) error {
+		filter, err := optionalFilter(v.Store, req.Filter)
+		if err != nil {
+			return err
+		}
 		floor, since, err := v.Snap.Retained()
 		if err != nil {
 			return err
@@ -61,11 +65,14 @@ func (s *changeService) ListChanges(ctx context.Context, req *pembav1.ListChange
 }
 
 // optionalFilter accepts names that the schema no longer has.
-func optionalFilter(f *v1.RelationshipFilter) (*store.Filter, error) {
+func optionalFilter(in *openfga.State, f *v1.RelationshipFilter) (*store.Filter, error) {
 	if f == nil {
 		return nil, nil
 	}
 	filter, err := wire.ToFilter(f)
+	if err == nil {
+		filter, err = in.StoredFilter(filter)
+	}
 	return &filter, err
 }
 
@@ -106,13 +113,13 @@ func (s *changeService) list(ctx context.Context, v *core.ReadView, req *pembav1
 			return err
 		}
 		work += len(r.Changes) + len(r.Tuples) + len(r.Documents)
-		if filter != nil {
+		if r = v.Store.Narrow(r); filter != nil {
 			r.Changes = slices.DeleteFunc(r.Changes, func(c store.Change) bool { return !filter.Matches(&c.Relationship) })
 		}
 		if !listsRecord(req, r) {
 			continue
 		}
-		summary, err := s.summarize(r, int(req.Examples))
+		summary, err := s.summarize(v.Store, r, int(req.Examples))
 		if err != nil {
 			return err
 		}
@@ -124,7 +131,7 @@ func (s *changeService) list(ctx context.Context, v *core.ReadView, req *pembav1
 func listsHead(req *pembav1.ListChangesRequest, h *store.RecordHead) bool {
 	return (req.Actor == "" || req.Actor == h.Actor) &&
 		(req.Until == nil || !h.Time.After(req.Until.AsTime())) &&
-		(req.Kind != pembav1.ListChangesRequest_KIND_SCHEMA || h.Schema) &&
+		(req.Kind != pembav1.ListChangesRequest_KIND_SCHEMA || h.Schema || req.StoreId != "") &&
 		(req.Kind == pembav1.ListChangesRequest_KIND_EXPIRED) == h.Expiry
 }
 
@@ -133,6 +140,10 @@ func listsRecord(req *pembav1.ListChangesRequest, r *store.Record) bool {
 		return slices.ContainsFunc(r.Changes, func(c store.Change) bool { return c.Op == op })
 	}
 	switch req.Kind {
+	case pembav1.ListChangesRequest_KIND_SCHEMA:
+		if !r.Schema { // the head does not show a new model
+			return false
+		}
 	case pembav1.ListChangesRequest_KIND_CREATED:
 		return has(store.Create)
 	case pembav1.ListChangesRequest_KIND_REPLACED:
@@ -143,10 +154,10 @@ func listsRecord(req *pembav1.ListChangesRequest, r *store.Record) bool {
 	return len(r.Changes) > 0 || req.Filter == nil && undo.Visible(r)
 }
 
-func (s *changeService) summarize(r *store.Record, examples int) (out *pembav1.RevisionChanges, err error) {
+func (s *changeService) summarize(in *openfga.State, r *store.Record, examples int) (out *pembav1.RevisionChanges, err error) {
 	out = &pembav1.RevisionChanges{
 		Revision: uint64(r.Revision), WrittenAt: wire.FromToken(s.Replica.Token(r.Revision)), Time: wire.FromTime(r.Time),
-		Actor: r.Actor, Tuples: uint64(len(r.Tuples)), Schema: r.Schema, Expiry: r.Expiry, UndoRefusal: undo.Refusal(r),
+		Actor: r.Actor, Tuples: uint64(len(r.Tuples)), Schema: r.Schema, Expiry: r.Expiry, UndoRefusal: in.Reword(undo.Refusal(r)),
 	}
 	for _, d := range r.Documents {
 		if d.Class == store.ClassOpen {
@@ -162,7 +173,7 @@ func (s *changeService) summarize(r *store.Record, examples int) (out *pembav1.R
 			out.UndoRefusal = "it changed relationships that the portal manages"
 		}
 		if i < examples && size < changesBytes {
-			u, err := exampleUpdate(store.Update{Op: c.Op, Relationship: c.Relationship})
+			u, err := exampleUpdate(in, store.Update{Op: c.Op, Relationship: c.Relationship})
 			if err != nil {
 				return nil, err
 			}
@@ -176,8 +187,8 @@ func (s *changeService) summarize(r *store.Record, examples int) (out *pembav1.R
 	return out, err
 }
 
-func exampleUpdate(u store.Update) (*v1.RelationshipUpdate, error) {
-	r, err := wire.FromRelationship(u.Relationship)
+func exampleUpdate(in *openfga.State, u store.Update) (*v1.RelationshipUpdate, error) {
+	r, err := wire.FromRelationship(in.Plain(u.Relationship))
 	return &v1.RelationshipUpdate{Relationship: r, Operation: [...]v1.RelationshipUpdate_Operation{
 		store.Create: v1.RelationshipUpdate_OPERATION_CREATE,
 		store.Touch:  v1.RelationshipUpdate_OPERATION_TOUCH,

@@ -13,13 +13,14 @@ import (
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/undo"
 	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
 const undoExamples = 10
 
-func toUndoSelection(s *pembav1.UndoSelection) (undo.Selection, error) {
+func toUndoSelection(in *openfga.State, s *pembav1.UndoSelection) (undo.Selection, error) {
 	if n := len(s.GetRevisions()); n == 0 || n > maxChanges {
 		return undo.Selection{}, wire.Invalid("the selection has %d ranges of revisions; specify 1 to %d", n, maxChanges)
 	}
@@ -31,21 +32,23 @@ func toUndoSelection(s *pembav1.UndoSelection) (undo.Selection, error) {
 		}
 		ranges = append(ranges, undo.Range{First: store.Revision(first), Last: store.Revision(last)})
 	}
-	filter, err := optionalFilter(s.Filter)
+	filter, err := optionalFilter(in, s.Filter)
 	return undo.Selection{Ranges: undo.Merge(ranges), Actor: s.Actor, Filter: filter}, err
 }
 
 func planUndo(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pembav1.UndoSelection) (*undo.Plan, error) {
-	selection, err := toUndoSelection(sel)
+	selection, err := toUndoSelection(v.Store, sel)
 	if err != nil {
 		return nil, err
 	}
 	if err := b.Gates.Memory.Check(true); err != nil {
 		return nil, b.Overloaded(err)
 	}
-	plan, err := undo.New(ctx, v.Snap, selection, undo.Config{Schema: v.Engine.Schema, Now: b.Now, Allow: b.Reserved.Check, Pause: core.Pause})
+	plan, err := undo.New(ctx, undoSource{v.Snap.Snapshot, v.Store}, selection, undo.Config{
+		Schema: v.Engine.Schema, Now: b.Now, Allow: b.Reserved.Check, Pause: core.Pause, Validate: v.Validate,
+	})
 	if _, refused := errors.AsType[*undo.RefusedError](err); refused {
-		return nil, status.Error(codes.FailedPrecondition, wire.Shorten(err.Error()))
+		return nil, status.Error(codes.FailedPrecondition, wire.Shorten(v.Store.Reword(err.Error())))
 	}
 	return plan, err
 }
@@ -61,14 +64,14 @@ func undoUpdates(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pe
 
 // PlanUndo implements pemba.v1.
 func (s *changeService) PlanUndo(ctx context.Context, req *pembav1.PlanUndoRequest) (*pembav1.PlanUndoResponse, error) {
-	resp := &pembav1.PlanUndoResponse{}
-	return resp, s.withLatest(ctx, func(v *core.ReadView) error {
+	resp := &pembav1.PlanUndoResponse{StoreId: req.StoreId}
+	return resp, s.withLatest(ctx, req.StoreId, func(v *core.ReadView) error {
 		plan, err := planUndo(ctx, s.Backend, v, req.Selection)
 		if err != nil {
 			return err
 		}
 		for u := range plan.Updates() {
-			example, err := exampleUpdate(u)
+			example, err := exampleUpdate(v.Store, u)
 			if err != nil {
 				return err
 			}
@@ -77,7 +80,7 @@ func (s *changeService) PlanUndo(ctx context.Context, req *pembav1.PlanUndoReque
 			}
 		}
 		resp.ReadAt, resp.ChangedAt = v.Token(), wire.FromTime(plan.ChangedAt)
-		resp.Summary, err = undoSummary(plan)
+		resp.Summary, err = undoSummary(v.Store, plan)
 		return err
 	})
 }
@@ -89,11 +92,11 @@ func undoCounts(plan *undo.Plan, c undo.Counts) *pembav1.UndoSummary {
 	}
 }
 
-func undoSummary(plan *undo.Plan) (*pembav1.UndoSummary, error) {
+func undoSummary(in *openfga.State, plan *undo.Plan) (*pembav1.UndoSummary, error) {
 	counts, conflicts := plan.Summary(maxChanges)
 	out := undoCounts(plan, counts)
 	for _, c := range conflicts {
-		r, err := wire.FromRelationship(c.Relationship)
+		r, err := wire.FromRelationship(in.Plain(c.Relationship))
 		if err != nil {
 			return nil, err
 		}
@@ -106,8 +109,8 @@ func undoSummary(plan *undo.Plan) (*pembav1.UndoSummary, error) {
 func (s *changeService) Undo(req *pembav1.UndoRequest, stream pembav1.ChangeService_UndoServer) error {
 	ctx := stream.Context()
 	t := &undoTarget{backend: s.Backend, stream: stream, done: core.Written{What: "changed", Next: "repeat the undo to finish it"}}
-	err := s.withLatest(ctx, func(v *core.ReadView) (err error) {
-		t.token = v.Snap.Token()
+	err := s.withLatest(ctx, req.StoreId, func(v *core.ReadView) (err error) {
+		t.token, t.in = v.Snap.Token(), v.Store
 		t.plan, err = planUndo(ctx, s.Backend, v, req.Selection)
 		return err
 	})
@@ -117,7 +120,7 @@ func (s *changeService) Undo(req *pembav1.UndoRequest, stream pembav1.ChangeServ
 	if err := t.plan.Run(ctx, t); err != nil {
 		return t.done.Stopped(err)
 	}
-	summary, err := undoSummary(t.plan)
+	summary, err := undoSummary(t.in, t.plan)
 	if err != nil {
 		return err
 	}
@@ -128,6 +131,7 @@ func (s *changeService) Undo(req *pembav1.UndoRequest, stream pembav1.ChangeServ
 type undoTarget struct {
 	backend     *core.Backend
 	stream      pembav1.ChangeService_UndoServer
+	in          *openfga.State // nil for the main schema
 	plan        *undo.Plan
 	done        core.Written
 	token       string // of the last state read
@@ -140,12 +144,17 @@ func (t *undoTarget) Read(ctx context.Context, f func(undo.Source) error) error 
 		return err
 	}
 	defer snap.Close()
+	if t.in != nil {
+		if err := t.in.Recheck(ctx); err != nil {
+			return err
+		}
+	}
 	t.token = snap.Token()
-	return f(snap)
+	return f(undoSource{snap.Snapshot, t.in})
 }
 
 func (t *undoTarget) Write(ctx context.Context, tx store.Transaction) (store.Revision, error) {
-	result, err := t.backend.ProposeKeyed(ctx, tx, "") // an undo is idempotent without a key
+	result, err := t.propose(ctx, tx)
 	if err != nil {
 		return 0, err
 	}
@@ -161,5 +170,8 @@ func (t *undoTarget) Progress(written undo.Counts, remaining int) error {
 
 func (t *undoTarget) send(r *pembav1.UndoResponse) error {
 	r.WrittenAt, r.FirstRevision, r.LastRevision = wire.FromToken(t.token), uint64(t.first), uint64(t.last)
+	if t.in != nil {
+		r.StoreId = t.in.ID
+	}
 	return t.stream.Send(r)
 }

@@ -51,20 +51,21 @@ func (e *explainService) Explain(ctx context.Context, r *pembav1.ExplainRequest)
 		return nil, err
 	}
 	resp.CheckedAt = a.Token()
-	return resp, AddAuthors(ctx, a.Snap.Snapshot, resp.Steps)
+	return resp, AddAuthors(ctx, a.Snap.Snapshot, resp.Steps, engine.Relationship.Key)
 }
 
-// AddAuthors records in each step who wrote its relationship, and when.
-func AddAuthors(ctx context.Context, snap *store.Snapshot, steps []*pembav1.ExplainStep) error {
+// AddAuthors records in each step who wrote its relationship, and when. key returns the
+// stored key of a relationship.
+func AddAuthors(ctx context.Context, snap *store.Snapshot, steps []*pembav1.ExplainStep, key func(engine.Relationship) engine.Relationship) error {
 	for _, s := range steps {
 		r := s.Relationship
 		if r == nil || !s.Stored {
 			continue
 		}
-		h, ok, err := snap.LastWrite(engine.Relationship{
+		h, ok, err := snap.LastWrite(key(engine.Relationship{
 			Resource: engine.Object{Type: r.Resource.ObjectType, ID: r.Resource.ObjectId}, Relation: r.Relation,
 			Subject: engine.Subject{Object: engine.Object{Type: r.Subject.Object.ObjectType, ID: r.Subject.Object.ObjectId}, Relation: r.Subject.OptionalRelation},
-		})
+		}))
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package spicedb
 
 import (
+	"cmp"
 	"context"
 	"iter"
 
@@ -11,6 +12,7 @@ import (
 
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -33,13 +35,22 @@ const (
 
 // Watch sends all changes after a revision, until the client leaves or is too slow.
 func (s *watchService) Watch(r *v1.WatchRequest, stream grpc.ServerStreamingServer[v1.WatchResponse]) error {
-	a, err := s.NewReadView(stream.Context(), nil, nil)
+	return s.WatchIn("", r, stream)
+}
+
+// WatchIn is Watch for an OpenFGA store, or for the main schema if storeID is "".
+func (s *API) WatchIn(storeID string, r *v1.WatchRequest, stream grpc.ServerStreamingServer[v1.WatchResponse]) error {
+	var consistency *v1.Consistency
+	if storeID != "" { // it may just have been created on another member
+		consistency = wire.FullyConsistent
+	}
+	a, err := s.ReadViewIn(stream.Context(), storeID, "", consistency, nil)
 	if err != nil {
 		return err
 	}
 	current := a.Engine.Schema
 	a.Close()
-	w := &watcher{API: s.API, stream: stream}
+	w := &watcher{API: s, stream: stream, in: a.Store}
 	if err := w.choose(r, current); err != nil {
 		return err
 	}
@@ -57,6 +68,7 @@ func (s *watchService) Watch(r *v1.WatchRequest, stream grpc.ServerStreamingServ
 type watcher struct {
 	*API
 	stream grpc.ServerStreamingServer[v1.WatchResponse]
+	in     *openfga.State // nil for the main schema
 
 	schemas, checkpoints bool            // what to send in addition to relationship updates
 	types                map[string]bool // nil: all types
@@ -87,16 +99,28 @@ func (w *watcher) choose(r *v1.WatchRequest, current *schema.Schema) error {
 		if w.types == nil {
 			w.types = map[string]bool{}
 		}
-		w.types[name] = true
+		w.types[w.in.StoredType(name)] = true
 	}
 	for _, f := range r.OptionalRelationshipFilters {
-		filter, err := filterOf(current, f)
+		filter, err := w.filter(current, f)
 		if err != nil {
 			return err
 		}
 		w.filters = append(w.filters, filter)
 	}
 	return nil
+}
+
+func (w *watcher) filter(current *schema.Schema, f *v1.RelationshipFilter) (store.Filter, error) {
+	if w.in == nil {
+		return filterOf(current, f)
+	}
+	filter, err := wire.ToFilter(f)
+	s := f.GetOptionalSubjectFilter()
+	if err := cmp.Or(err, w.in.Defines(filter.ResourceType, filter.Relation), w.in.Defines(s.GetSubjectType(), s.GetOptionalRelation().GetRelation())); err != nil {
+		return filter, err
+	}
+	return w.in.StoredFilter(filter)
 }
 
 // start finds the revision after which the watch begins; without a cursor, this is
@@ -121,6 +145,9 @@ func (w *watcher) follow() error {
 	ctx := w.stream.Context()
 	for {
 		head, err := w.next(ctx)
+		if err == nil && w.in != nil {
+			err = w.in.Recheck(ctx)
+		}
 		if err != nil {
 			return err
 		}
@@ -161,7 +188,7 @@ func (w *watcher) catchUp(ctx context.Context, head store.Revision) error {
 		return err
 	}
 	defer snap.Close()
-	for record, err := range snap.Changes(ctx, w.sent) {
+	for record, err := range w.in.Changes(ctx, snap.Snapshot, w.sent) {
 		if err != nil {
 			return err
 		}
@@ -245,7 +272,7 @@ func (w *watcher) updates(record *store.Record) ([]*v1.RelationshipUpdate, error
 		if !w.selects(c) {
 			continue
 		}
-		r, err := wire.FromRelationship(c.Relationship)
+		r, err := wire.FromRelationship(w.in.Plain(c.Relationship))
 		if err != nil {
 			return nil, err
 		}

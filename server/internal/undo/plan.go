@@ -30,12 +30,15 @@ type Source interface {
 	Relationships(ctx context.Context, f store.Filter, after *engine.Relationship) iter.Seq2[engine.Relationship, error]
 }
 
-// Config is the environment of a plan. All fields are required.
+// Config is the environment of a plan. All fields but Validate are required.
 type Config struct {
 	Schema *schema.Schema
 	Now    func() time.Time
 	Allow  func(*engine.Relationship) error // refuses what the caller may not write
 	Pause  func(context.Context) error      // called regularly; an error ends the work
+
+	// Validate replaces engine.Validate for the relationships to restore.
+	Validate func(engine.Relationship) error
 }
 
 // Plan is the inverse of a selection. It is not safe for concurrent use.
@@ -130,6 +133,9 @@ func New(ctx context.Context, src Source, s Selection, c Config) (*Plan, error) 
 		return nil, refuse("revision %d is too old: only revisions after %d can be undone (see --retention); recover older data from a backup", first, floor)
 	case last > src.Revision():
 		return nil, refuse("revision %d does not exist yet; the newest is %d", last, src.Revision())
+	}
+	if c.Validate == nil {
+		c.Validate = func(r engine.Relationship) error { return engine.Validate(c.Schema, r) }
 	}
 	p := &Plan{config: c, selection: s, seen: first - 1, byKey: map[engine.Relationship]*entry{}}
 	if err := p.follow(ctx, src); err != nil {

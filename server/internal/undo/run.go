@@ -15,7 +15,8 @@ type Target interface {
 	// Read calls f with a state that includes all acknowledged writes.
 	Read(ctx context.Context, f func(Source) error) error
 
-	// Write commits a transaction. A *store.PreconditionError has the part planned again.
+	// Write commits a transaction, in which precondition i says whether the relationship of
+	// update i exists. A *store.PreconditionError has the part planned again.
 	Write(ctx context.Context, tx store.Transaction) (store.Revision, error)
 
 	// Progress is called after each part.

@@ -68,7 +68,7 @@ func Refusal(r *store.Record) string {
 	case r.Schema:
 		return "it changed the schema"
 	case len(r.Tuples) > 0:
-		return "it changed tuples of an OpenFGA store"
+		return "it changed tuples of an OpenFGA store, which are undone in that store (--store)"
 	case len(r.Documents) > 0:
 		return "it changed documents"
 	case r.Metadata["pemba-move"] != nil: // the inverse would restore what was since revoked under the new name

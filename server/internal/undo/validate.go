@@ -17,7 +17,7 @@ func (p *Plan) validate(ctx context.Context, src Source) error {
 		var written []engine.Relationship
 		for _, e := range group {
 			if u := e.update(e.next(now)); u.Op != store.Delete {
-				if err := engine.Validate(p.config.Schema, u.Relationship); err != nil {
+				if err := p.config.Validate(u.Relationship); err != nil {
 					return refuse("the schema no longer allows %s: %v; restore the schema first, or undo the rest with a filter", e.key, err)
 				}
 				written = append(written, u.Relationship)

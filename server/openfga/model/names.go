@@ -116,6 +116,12 @@ func (p Prefix) Plain(r engine.Relationship) engine.Relationship {
 	return r
 }
 
+// StoredKey is the inverse of Plain, for a relationship without its condition.
+func (p Prefix) StoredKey(r engine.Relationship) engine.Relationship {
+	r.Resource.Type, r.Subject.Type, r.Relation = string(p)+r.Resource.Type, string(p)+r.Subject.Type, r.Relation+directMark
+	return r.Key()
+}
+
 // Type returns the model's name for a stored type.
 func (p Prefix) Type(stored string) string { return strings.TrimPrefix(stored, string(p)) }
 

@@ -1,0 +1,108 @@
+package pembaapi
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/accessdiff"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/openfga"
+	"github.com/pemba-authz/pemba/server/openfga/model"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// checkStoreFields refuses the fields that only the other kind of comparison has.
+func checkStoreFields(r *pembav1.CompareAccessRequest) error {
+	_, hasModel := r.After.(*pembav1.CompareAccessRequest_Model)
+	_, hasSchema := r.After.(*pembav1.CompareAccessRequest_Schema)
+	switch {
+	case r.StoreId == "" && (hasModel || r.ModelId != ""):
+		return wire.Invalid("model and model_id require store_id")
+	case r.StoreId != "" && (hasSchema || len(r.GetWrite().GetMoves()) > 0):
+		return wire.Invalid("a store has no schema or moves: specify model, revision, undo, or a write without moves")
+	}
+	return nil
+}
+
+// toStoreTypeOrObject is toTypeOrObject with OpenFGA's rules for names.
+func toStoreTypeOrObject(field, text string) (engine.Object, error) {
+	if !strings.Contains(text, ":") {
+		return engine.Object{Type: text}, nil
+	}
+	o, err := model.ParseObject(text)
+	if err != nil {
+		return o, wire.Invalid("%s: expected TYPE or TYPE:ID: %v", field, err)
+	}
+	return o, nil
+}
+
+// restrictToStore gives the restrictions their stored names. One of the models must define each.
+func restrictToStore(c *accessdiff.Comparison, before, after *openfga.State) error {
+	convert := func(typeName *string, relation string) error {
+		if err := after.Defines(*typeName, relation); err != nil && before.Defines(*typeName, relation) != nil {
+			return err
+		}
+		*typeName = before.StoredType(*typeName)
+		return nil
+	}
+	for i, n := range c.Permissions {
+		if err := convert(&c.Permissions[i].Type, n.Relation); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(convert(&c.Resource.Type, ""), convert(&c.Subject.Type, ""))
+}
+
+// toStoreWrite is toWrite for a store.
+func toStoreWrite(in *openfga.State, w *pembav1.ProposedWrite) (tx *store.Transaction, err error) {
+	tx = &store.Transaction{Updates: make([]store.Update, len(w.GetUpdates()))}
+	for i, u := range w.GetUpdates() {
+		if tx.Updates[i], err = toStoreUpdate(in, u); err != nil {
+			return nil, fmt.Errorf("update %d: %w", i, err)
+		}
+	}
+	tx.Deletes, err = toDeletes(in, w)
+	return tx, err
+}
+
+func toStoreUpdate(in *openfga.State, u *v1.RelationshipUpdate) (out store.Update, err error) {
+	switch u.GetOperation() {
+	case v1.RelationshipUpdate_OPERATION_CREATE:
+		out.Op = store.Create
+	case v1.RelationshipUpdate_OPERATION_TOUCH:
+		out.Op = store.Touch
+	case v1.RelationshipUpdate_OPERATION_DELETE:
+		out.Op = store.Delete
+	default:
+		return out, wire.Invalid("the operation must be create, touch or delete")
+	}
+	r := u.GetRelationship()
+	if r.GetOptionalExpiresAt() != nil {
+		return out, wire.Invalid("a tuple cannot expire; use a condition")
+	}
+	object := func(o *v1.ObjectReference) engine.Object {
+		return engine.Object{Type: o.GetObjectType(), ID: o.GetObjectId()}
+	}
+	out.Relationship, err = in.Relationship(&pembav1.Tuple{
+		Object: object(r.GetResource()).String(), Relation: r.GetRelation(),
+		User:      engine.Subject{Object: object(r.GetSubject().GetObject()), Relation: r.GetSubject().GetOptionalRelation()}.String(),
+		Condition: r.GetOptionalCaveat().GetCaveatName(), Context: r.GetOptionalCaveat().GetContext(),
+	})
+	return out, err
+}
+
+// reworded removes stored names from an error, along with its details, which repeat them.
+func (s *accessService) reworded(ctx context.Context, in *openfga.State, err error) error {
+	if err == nil || in == nil || !strings.Contains(err.Error(), string(in.Prefix)) {
+		return err
+	}
+	st := status.Convert(s.Status(ctx, pembav1.AccessService_CompareAccess_FullMethodName, err))
+	return status.Error(st.Code(), in.Reword(st.Message()))
+}
