@@ -90,6 +90,31 @@ func TestPlanBesideChecks(t *testing.T) {
 	check()
 }
 
+func TestCompareAccessAuthors(t *testing.T) {
+	h := start(t, nil)
+	h.writeSchema(comparedSchema)
+	const viewer, ban = "document:a#viewer@user:ana", "document:a#banned@user:ana"
+	written := h.revision(h.write(viewer+"[expiration:2200-01-01T00:00:00Z]", ban))
+	revisionIn := func(e *pembav1.ExplainResponse) (revision uint64) {
+		for _, s := range e.GetSteps() {
+			if s.Relationship.GetRelation() == "viewer" {
+				revision = max(revision, s.Written.GetRevision())
+			}
+		}
+		return revision
+	}
+	updates := []*v1.RelationshipUpdate{
+		{Operation: v1.RelationshipUpdate_OPERATION_DELETE, Relationship: relationship(t, ban)},
+		{Operation: v1.RelationshipUpdate_OPERATION_TOUCH, Relationship: relationship(t, viewer)}, // nobody has written this version
+	}
+	for i, after := range []uint64{written, 0} {
+		found, _ := h.compareAccess(&pembav1.CompareAccessRequest{Explain: true, After: &pembav1.CompareAccessRequest_Write{Write: &pembav1.ProposedWrite{Updates: updates[:i+1]}}})
+		if len(found) != 1 || revisionIn(found[0].ExplanationBefore) != written || revisionIn(found[0].ExplanationAfter) != after {
+			t.Errorf("got %v, want the revisions %d and %d", found, written, after)
+		}
+	}
+}
+
 func TestCompareAccessAtLimit(t *testing.T) {
 	h := start(t, func(c *server.Config) { c.Limits.Engine.Candidates = 2 })
 	h.writeSchema(comparedSchema)

@@ -91,6 +91,10 @@ func (r *requestMaker) wanted(f protoreflect.FieldDescriptor) bool {
 	switch {
 	case strings.HasPrefix(name, "optional_"), name == "context", name == "with_tracing", name == "with_debug", name == "guards", name == "preconditions":
 		return r.chance(25)
+	case f.Parent().Name() == "CompareAccessRequest": // all are optional, and few combinations are valid
+		return r.chance(20)
+	case f.FullName() == "pemba.v1.RevisionRange.last", f.FullName() == "pemba.v1.UndoSelection.filter", f.Parent().Name() == "ListChangesRequest":
+		return r.chance(25)
 	case name == "consistency":
 		return r.chance(60)
 	}
@@ -144,11 +148,28 @@ func (r *requestMaker) scalar(f protoreflect.FieldDescriptor) protoreflect.Value
 	return f.Default()
 }
 
+// fieldWords has the values of fields for which the general words are rarely valid.
+var fieldWords = map[protoreflect.FullName][]string{
+	"pemba.v1.CompareAccessRequest.permissions":       {"doc#view", "doc#viewer", "folder#view"},
+	"pemba.v1.CompareAccessRequest.resource":          {"doc", "doc:a"},
+	"pemba.v1.CompareAccessRequest.subject":           {"user", "user:a"},
+	"pemba.v1.ProposedMove.resource_type":             {"doc"},
+	"pemba.v1.ProposedMove.from":                      {"banned", "teams", "edit"},
+	"pemba.v1.ProposedMove.to":                        {"viewer"},
+	"pemba.v1.RenameRelationsRequest.renames":         {"doc#edit=view", "doc#edit=viewer", "folder#view=viewer", "doc#banned=viewer"},
+	"pemba.v1.MoveRelationshipsRequest.resource_type": {"doc"},
+	"pemba.v1.MoveRelationshipsRequest.from_relation": {"banned", "teams"},
+	"pemba.v1.MoveRelationshipsRequest.to_relation":   {"viewer", "parent"},
+}
+
 // text returns a word for a field. One in a hundred is empty or meant for another
 // field.
 func (r *requestMaker) text(f protoreflect.FieldDescriptor) string {
 	if r.chance(1) {
 		return oneOf(r, "", "*", "...", "ä", "\x00", " ", "Upper", "a", "user:anne", "a/b/", strings.Repeat("x", 200), strings.Repeat("y", 2000), "(╯°□°)")
+	}
+	if words := fieldWords[f.FullName()]; words != nil && r.chance(90) {
+		return oneOf(r, words...)
 	}
 	name := strings.TrimPrefix(string(f.Name()), "optional_")
 	switch {
@@ -163,7 +184,7 @@ func (r *requestMaker) text(f protoreflect.FieldDescriptor) string {
 		return oneOf(r, "member", "viewer", "viewer", "teams", "parent", "banned", "view", "view", "edit", "flies")
 	case name == "caveat_name", strings.HasPrefix(name, "caveat"):
 		return oneOf(r, "limited", "limited", "named", "unknown")
-	case name == "schema", name == "comparison_schema", strings.HasPrefix(name, "schema"):
+	case name == "schema", name == "comparison_schema", f.Parent().Name() == "ProposedSchema", strings.HasPrefix(name, "schema"):
 		return r.schema()
 	case name == "token":
 		return r.token(f.Parent().Name() == "Cursor")

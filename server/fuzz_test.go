@@ -64,6 +64,8 @@ func TestRandomRequests(t *testing.T) {
 		{"console", []protoreflect.FullName{"pemba.console.v1.SchemaToolsService", "pemba.console.v1.AssertionService", "pemba.console.v1.HistoryService", "pemba.console.v1.SandboxService"}, 1},
 		{"node", []protoreflect.FullName{"pemba.console.v1.NodeService"}, 20},
 		{"changes", []protoreflect.FullName{"pemba.v1.ChangeService"}, 20},
+		{"moves", []protoreflect.FullName{"pemba.v1.MoveService"}, 5},
+		{"access", []protoreflect.FullName{"pemba.v1.AccessService"}, 5},
 		{"backups", []protoreflect.FullName{"pemba.console.v1.BackupService"}, 20},
 	} {
 		t.Run(group.name, func(t *testing.T) {

@@ -2,10 +2,13 @@ package server_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/server"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -64,5 +67,54 @@ func TestRenameListsUsers(t *testing.T) {
 	got := call("ReviewSchema", fmt.Sprintf(request+" run_assertions: true", aliased))
 	if !strings.Contains(got, "assertions_run:1") || strings.Contains(got, "blocked") || strings.Contains(got, "basic") {
 		t.Errorf("with the old name as a permission: %s", got)
+	}
+}
+
+// A watcher must never see a relationship under both names, or under neither.
+func TestWatchAcrossMoves(t *testing.T) {
+	h := start(t, nil)
+	h.writeSchema(comparedSchema)
+	from := h.write("document:a#viewer@user:ana", "document:b#viewer@user:ana")
+	for range 2 {
+		if _, _, err := h.call(t.Context(), "MoveRelationships", &pembav1.MoveRelationshipsRequest{
+			ResourceType: "document", FromRelation: "viewer", ToRelation: "banned", OptionalLimit: 1,
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, _, err := h.call(t.Context(), "RenameRelations", &pembav1.RenameRelationsRequest{
+		SchemaText: strings.ReplaceAll(comparedSchema, "banned", "blocked"), Renames: []string{"document#banned=blocked"},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	want := []string{"DELETE a#viewer, TOUCH a#banned", "DELETE b#viewer, TOUCH b#banned", "DELETE a#banned, DELETE b#banned, TOUCH a#blocked, TOUCH b#blocked"}
+	all, err := h.watched(t, &v1.WatchRequest{OptionalStartCursor: &v1.ZedToken{Token: from}}, func(all []*v1.WatchResponse) bool { return len(all) == len(want) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, r := range all {
+		var got []string
+		for _, u := range r.Updates {
+			got = append(got, strings.TrimPrefix(u.Operation.String(), "OPERATION_")+" "+u.Relationship.Resource.ObjectId+"#"+u.Relationship.Relation)
+		}
+		if slices.Sort(got); strings.Join(got, ", ") != want[i] {
+			t.Errorf("response %d has %q, want %s", i, got, want[i])
+		}
+	}
+}
+
+func TestMovesRefusePortalTypes(t *testing.T) {
+	h := start(t, func(c *server.Config) { c.Reserved = &server.Reserved{Schema: ownedSchema} })
+	h.writeSchema(ownedSchema)
+	head := h.head()
+	for method, request := range map[string]string{
+		"MoveRelationships": `resource_type: "document" from_relation: "viewer" to_relation: "owner"`,
+		"RenameRelations":   fmt.Sprintf(`schema_text: %q renames: "document#view=owner"`, ownedSchema),
+		"CompareAccess":     `write { moves { resource_type: "document" from: "viewer" to: "owner" } }`,
+	} {
+		_, _, err := h.call(t.Context(), method, parseRequest(t, findMethod(t, method).Input(), request))
+		if status.Code(err) != codes.PermissionDenied || h.head() != head {
+			t.Errorf("%s: got %v, want a refusal that writes nothing", method, err)
+		}
 	}
 }

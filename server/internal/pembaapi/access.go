@@ -82,6 +82,10 @@ func sendComparison(stream pembav1.AccessService_CompareAccessServer, c *accessd
 		}
 	}
 	report := &accessReport{comparison: c, request: r, send: send, last: views.resume, before: before, after: after}
+	report.addAuthors = func(d *pembav1.AccessDifference) error {
+		return cmp.Or(addComparedAuthors(ctx, views.before, c.Before.Reader, d.ExplanationBefore.GetSteps()),
+			addComparedAuthors(ctx, views.after, c.After.Reader, d.ExplanationAfter.GetSteps()))
+	}
 	summary, err := report.run(ctx, deadline)
 	if err != nil {
 		return err

@@ -33,6 +33,8 @@ type accessReport struct {
 	last          engine.Object  // the last resource that is completely reported
 	before, after *openfga.State // nil for the main schema
 
+	addAuthors func(*pembav1.AccessDifference) error // optional
+
 	tallies                map[accessdiff.Name]*accessTally
 	resources, differences uint64
 	batch                  []*pembav1.AccessDifference
@@ -164,6 +166,11 @@ func (p *accessReport) add(ctx context.Context, d *accessdiff.Difference) error 
 		out.ExplanationBefore, errBefore = p.explain(ctx, p.before, &p.comparison.Before, name, d, d.Kind == accessdiff.Lost, out)
 		out.ExplanationAfter, errAfter = p.explain(ctx, p.after, &p.comparison.After, p.comparison.Successor(name), d, d.Kind == accessdiff.Gained, out)
 		if err := cmp.Or(errBefore, errAfter); err != nil {
+			return err
+		}
+	}
+	if example && p.addAuthors != nil {
+		if err := p.addAuthors(out); err != nil {
 			return err
 		}
 	}

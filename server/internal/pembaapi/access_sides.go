@@ -53,6 +53,11 @@ func (s *accessService) sides(ctx context.Context, c *accessdiff.Comparison, r *
 			return err
 		}
 	}
+	for _, m := range r.GetWrite().GetMoves() {
+		if err := s.CheckMove(ctx, v.before.Snap, store.Move{Type: m.ResourceType, From: m.From, To: m.To}, nil); err != nil {
+			return err
+		}
+	}
 	return proposeWrite(ctx, c, v.before, write, r.GetWrite().GetMoves())
 }
 

@@ -58,14 +58,10 @@ func (e *explainService) Explain(ctx context.Context, r *pembav1.ExplainRequest)
 // stored key of a relationship.
 func AddAuthors(ctx context.Context, snap *store.Snapshot, steps []*pembav1.ExplainStep, key func(engine.Relationship) engine.Relationship) error {
 	for _, s := range steps {
-		r := s.Relationship
-		if r == nil || !s.Stored {
+		if s.Relationship == nil || !s.Stored {
 			continue
 		}
-		h, ok, err := snap.LastWrite(key(engine.Relationship{
-			Resource: engine.Object{Type: r.Resource.ObjectType, ID: r.Resource.ObjectId}, Relation: r.Relation,
-			Subject: engine.Subject{Object: engine.Object{Type: r.Subject.Object.ObjectType, ID: r.Subject.Object.ObjectId}, Relation: r.Subject.OptionalRelation},
-		}))
+		h, ok, err := snap.LastWrite(key(stepKey(s)))
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
@@ -74,6 +70,14 @@ func AddAuthors(ctx context.Context, snap *store.Snapshot, steps []*pembav1.Expl
 		}
 	}
 	return nil
+}
+
+func stepKey(s *pembav1.ExplainStep) engine.Relationship {
+	r := s.Relationship
+	return engine.Relationship{
+		Resource: engine.Object{Type: r.Resource.ObjectType, ID: r.Resource.ObjectId}, Relation: r.Relation,
+		Subject: engine.Subject{Object: engine.Object{Type: r.Subject.Object.ObjectType, ID: r.Subject.Object.ObjectId}, Relation: r.Subject.OptionalRelation},
+	}
 }
 
 // Explained runs a check, and returns its steps and at most a number of remedies.

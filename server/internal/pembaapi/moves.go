@@ -47,7 +47,7 @@ func (s *moveService) MoveRelationships(ctx context.Context, r *pembav1.MoveRela
 	if r.ResourceType == "" || r.FromRelation == "" || r.ToRelation == "" {
 		return nil, wire.Invalid("resource_type, from_relation and to_relation are required")
 	}
-	if err := wire.CheckLimit(r.OptionalLimit, moveBatch); err != nil {
+	if err := wire.CheckBatchLimit(r.OptionalLimit, moveBatch); err != nil {
 		return nil, err
 	}
 	m := store.Move{Type: r.ResourceType, From: r.FromRelation, To: r.ToRelation, Subjects: r.Subjects}

@@ -194,12 +194,21 @@ func TooMany(reason v1.ErrorReason, what string, count, limit int) error {
 
 // CheckLimit refuses an optional_limit that is too large.
 func CheckLimit(given uint32, limit int) error {
+	return checkLimit(given, limit, "to get more results, continue with the cursor of the last one")
+}
+
+// CheckBatchLimit is CheckLimit for a write that has no cursor.
+func CheckBatchLimit(given uint32, limit int) error {
+	return checkLimit(given, limit, "repeat the call for the remaining relationships")
+}
+
+func checkLimit(given uint32, limit int, advice string) error {
 	if uint64(given) <= uint64(limit) {
 		return nil
 	}
 	return &RequestError{v1.ErrorReason_ERROR_REASON_EXCEEDS_MAXIMUM_ALLOWABLE_LIMIT, map[string]string{
 		"limit_provided": strconv.FormatUint(uint64(given), 10), "maximum_limit_allowed": strconv.Itoa(limit),
-	}, fmt.Errorf("the limit is %d; at most %d is allowed: to get more results, continue with the cursor of the last one", given, limit)}
+	}, fmt.Errorf("the limit is %d; at most %d is allowed: %s", given, limit, advice)}
 }
 
 func tooLargeMetadata(size, limit int) error {
