@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -66,7 +67,7 @@ func (c *comparison) run(ctx context.Context, a *cli.App, cl *cli.Client, r *pem
 	err = out.receiveAll(ctx, cl, r)
 	total := out.total
 	if err != nil {
-		if !out.started {
+		if !out.started && !cli.IsCode(err, codes.DeadlineExceeded) {
 			return nil, err
 		}
 		total.Limit = cli.Message(err)
@@ -76,6 +77,9 @@ func (c *comparison) run(ctx context.Context, a *cli.App, cl *cli.Client, r *pem
 	}
 	if !total.Complete {
 		return total, cli.Refusedf("the comparison is incomplete: %s", total.Limit)
+	}
+	if len(total.Permissions) == 0 && len(c.permissions) == 0 {
+		a.Note("only permissions were compared; relations that applications check directly require --permission TYPE#NAME")
 	}
 	if i := slices.IndexFunc(total.Permissions, c.failOn.applies); i >= 0 {
 		return total, &cli.CodedError{Code: cli.ExitNegative, Err: fmt.Errorf("--fail-on %s applies to %s", &c.failOn, countedName(total.Permissions[i]))}

@@ -102,7 +102,9 @@ func listChanges(ctx context.Context, a *cli.App, cl *cli.Client, req *pembav1.L
 		if req.ToRevision = page.GetNextRevision(); req.ToRevision != 0 && (limit == 0 || out.Items < int(limit)) {
 			continue
 		}
-		err = out.Close()
+		if err = out.Close(); out.Items == 0 {
+			a.Note("no retained revision matches")
+		}
 		if req.ToRevision != 0 {
 			a.Note("stopped at --limit %d; continue with --to %d", limit, req.ToRevision)
 		} else if page.GetRetainedFrom() > 0 {
@@ -147,6 +149,7 @@ func revisionItem(r *pembav1.RevisionChanges) cli.Item {
 	counts.count(d.Replaced, "replaced")
 	counts.count(d.Deleted, "deleted")
 	other.add(d.Schema, "schema")
+	other.add(d.Metadata["pemba-move"] != nil, "move")
 	other.add(d.Expiry, "expired")
 	other.add(d.Tuples > 0, plural.Count(int64(d.Tuples), "tuple"))
 	other.add(d.Documents > 0, plural.Count(int64(d.Documents), "document"))

@@ -14,7 +14,10 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-type moveFlags struct{ subjects, force, dryRun bool }
+type moveFlags struct {
+	subjects, force bool
+	dry             dryRun
+}
 
 func moveCommand(a *cli.App) *cobra.Command {
 	var f moveFlags
@@ -40,7 +43,7 @@ two transactions. To rename a relation atomically, use "pemba schema write --ren
 	}
 	c.Flags().BoolVar(&f.subjects, "subjects", false, "also rewrite the subjects TYPE:ID#OLD")
 	c.Flags().BoolVar(&f.force, "force", false, "move even if access changes or the comparison is incomplete")
-	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show who would gain or lose access, and move nothing")
+	f.dry.declare(c)
 	return c
 }
 
@@ -59,7 +62,7 @@ func (f *moveFlags) run(ctx context.Context, a *cli.App, cl *cli.Client, m store
 	summary, err := f.compare(ctx, a, cl, m)
 	var objection string
 	switch risk := moveRisk(compiled, m); {
-	case err != nil && (!f.force || f.dryRun || ctx.Err() != nil):
+	case err != nil && (!f.force || f.dry.enabled || ctx.Err() != nil):
 		return err
 	case err != nil:
 		objection = err.Error()
@@ -69,12 +72,13 @@ func (f *moveFlags) run(ctx context.Context, a *cli.App, cl *cli.Client, m store
 		objection = "access could differ during the move, because " + risk
 	}
 	if objection != "" {
-		if !f.force && !f.dryRun {
+		if !f.force && !f.dry.enabled {
 			return cli.Refusedf("%s: nothing was moved; pass --force to move anyway", objection)
 		}
 		a.Note("warning: %s", objection)
 	}
-	if f.dryRun {
+	if f.dry.enabled {
+		a.Note("dry run: nothing was moved")
 		return nil
 	}
 	return moveAll(ctx, a, cl, &pembav1.MoveRelationshipsRequest{
@@ -84,12 +88,12 @@ func (f *moveFlags) run(ctx context.Context, a *cli.App, cl *cli.Client, m store
 
 // compare prints the comparison, to standard error unless it is the command's result.
 func (f *moveFlags) compare(ctx context.Context, a *cli.App, cl *cli.Client, m store.Move) (*pembav1.AccessSummary, error) {
-	if stdout := a.Stdout; !f.dryRun {
+	if stdout := a.Stdout; !f.dry.enabled {
 		a.Stdout = a.Stderr
 		defer func() { a.Stdout = stdout }()
 	}
 	write := &pembav1.ProposedWrite{Moves: []*pembav1.ProposedMove{proposedMove(m)}}
-	return new(comparison).run(ctx, a, cl, &pembav1.CompareAccessRequest{After: &pembav1.CompareAccessRequest_Write{Write: write}})
+	return f.dry.run(ctx, a, cl, &pembav1.CompareAccessRequest{After: &pembav1.CompareAccessRequest_Write{Write: write}})
 }
 
 // movedJSON is the result of a move.
@@ -105,9 +109,9 @@ func moveAll(ctx context.Context, a *cli.App, cl *cli.Client, request *pembav1.M
 	for more := true; more; {
 		r, err := pembav1.NewMoveServiceClient(cl.Conn).MoveRelationships(ctx, request)
 		if err != nil {
-			if done.Moved > 0 {
+			if done.Moved > 0 || cli.ExitCode(err) != cli.ExitRefused { // an unanswered batch may have committed
 				bar.Finish()
-				a.Note("stopped after moving %s; run the command again to continue", plural.Count(int(done.Moved), "relationship"))
+				a.Note("stopped after moving at least %s; run the command again to continue", plural.Count(int(done.Moved), "relationship"))
 			}
 			return err
 		}
@@ -115,6 +119,9 @@ func moveAll(ctx context.Context, a *cli.App, cl *cli.Client, request *pembav1.M
 		bar.Add(int64(r.GetMoved()))
 	}
 	bar.Finish()
+	if done.Moved > 0 {
+		a.Note("checks and deletes of %s#%s no longer find the moved relationships: applications must use %s", request.ResourceType, request.FromRelation, request.ToRelation)
+	}
 	done.Revision = cl.Number(ctx, done.Revision)
 	return a.One([]string{"revision", "moved"}, cli.Item{
 		Text: fmt.Sprintf("revision %s: %d moved", done.Revision, done.Moved), Cells: []string{done.Revision, fmt.Sprint(done.Moved)}, Value: done,

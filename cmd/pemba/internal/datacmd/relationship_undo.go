@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/moment"
@@ -199,6 +200,9 @@ func (u *undoRun) write(ctx context.Context, cl *cli.Client, total uint64) error
 		case last == nil && cli.ExitCode(err) == cli.ExitRefused:
 			return err
 		default:
+			if last == nil && cli.IsCode(err, codes.DeadlineExceeded) {
+				err = fmt.Errorf("%w; if it again confirms nothing, raise the timeout or narrow the undo with --filter", err)
+			}
 			return fmt.Errorf("the undo is incomplete, with %d of %d updates confirmed; repeat the command for revision %s to finish it: %w",
 				undoUpdates(last.GetSummary()), total, rangesText(u.selection.Revisions...), err)
 		}
