@@ -10,6 +10,7 @@ import (
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	keyscope "github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -79,7 +80,7 @@ func (s *Service) DeleteStore(ctx context.Context, r *fga.DeleteStoreRequest) (*
 	return &fga.DeleteStoreResponse{}, nil
 }
 
-// ListStores lists stores, the oldest first.
+// ListStores lists the caller's stores, the oldest first.
 func (s *Service) ListStores(ctx context.Context, r *fga.ListStoresRequest) (*fga.ListStoresResponse, error) {
 	after, err := parseToken(r.GetContinuationToken(), "stores", 1)
 	if err != nil {
@@ -91,12 +92,12 @@ func (s *Service) ListStores(ctx context.Context, r *fga.ListStoresRequest) (*fg
 	}
 	defer snap.Close()
 	s.setHeaders(ctx, "", "", snap.Token())
-	resp := &fga.ListStoresResponse{}
+	resp, sc := &fga.ListStoresResponse{}, keyscope.Of(ctx)
 	for found, err := range storesAfter(ctx, snap.Snapshot, after[0]) {
 		if err != nil {
 			return nil, err
 		}
-		if r.GetName() != "" && r.GetName() != found.Name {
+		if !sc.Store(found.id) || r.GetName() != "" && r.GetName() != found.Name {
 			continue
 		}
 		if n := len(resp.Stores); n == pageSize(r.GetPageSize()) {

@@ -222,8 +222,12 @@ func (z *API) searchAction(ctx context.Context, r *authZENRequest) (any, error) 
 	if err != nil {
 		return nil, err
 	}
+	asked := actions
+	if len(asked) == 0 { // a type outside the key's scope must be refused whether or not it exists
+		asked = []string{"any_action"}
+	}
 	var items []*v1.CheckBulkPermissionsRequestItem
-	for _, name := range actions {
+	for _, name := range asked {
 		item, err := z.toCheck(r.Subject, &action{Name: name}, r.Resource, r.Context)
 		if err != nil {
 			return z.searchError(ctx, err)
@@ -235,7 +239,7 @@ func (z *API) searchAction(ctx context.Context, r *authZENRequest) (any, error) 
 		return nil, err
 	}
 	page, place := &found{Results: []any{}}, p.place
-	for i, d := range decisions {
+	for i, d := range decisions[:len(actions)] {
 		if !d.Decision {
 			continue
 		}

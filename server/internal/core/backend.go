@@ -113,7 +113,7 @@ func (s *Backend) Status(ctx context.Context, method string, err error) error {
 			slog.String("request_id", RequestID(ctx)), slog.String("method", method), slog.Any("error", err))
 		return status.Errorf(codes.Internal, "internal error; search the server log for request id %s", RequestID(ctx))
 	}
-	msg := err.Error()
+	msg := ErrorText(ctx, err)
 	if full, ok := errors.AsType[*store.DiskFullError](err); ok && full.Dir != "" && CallerName(ctx) == "" {
 		msg = strings.ReplaceAll(msg, full.Dir, "this server") // anonymous callers must not learn the directory of the data
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -87,6 +88,14 @@ func (s *Backend) Propose(ctx context.Context, tx store.Transaction) (replica.Re
 
 // ProposeKeyed is propose with an idempotency key; "" means none.
 func (s *Backend) ProposeKeyed(ctx context.Context, tx store.Transaction, key string) (replica.Result, error) {
+	if tx.Schema != nil && !scope.Of(ctx).Writes("", "") {
+		return s.proposePart(ctx, tx, key)
+	}
+	return s.proposeWhole(ctx, tx, key)
+}
+
+// proposeWhole writes a transaction whose schema, if any, replaces the stored one.
+func (s *Backend) proposeWhole(ctx context.Context, tx store.Transaction, key string) (replica.Result, error) {
 	if err := checkStoreDocuments(ctx, &tx); err != nil {
 		return replica.Result{}, err
 	}

@@ -12,6 +12,7 @@ import (
 
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/store"
@@ -152,7 +153,13 @@ func (s *schemaTextService) ReadSchemaText(ctx context.Context, r *pembav1.ReadS
 	if err != nil {
 		return nil, err
 	}
+	text := written.Source()
+	if !scope.Of(ctx).AllTypes() {
+		if text, err = core.VisibleSchema(ctx, written); err != nil {
+			return nil, err
+		}
+	}
 	return &pembav1.ReadSchemaTextResponse{
-		ReadAt: wire.FromToken(snap.Token()), SchemaText: written.Source(), WrittenAt: wire.FromToken(s.Replica.Token(rev)),
+		ReadAt: wire.FromToken(snap.Token()), SchemaText: text, WrittenAt: wire.FromToken(s.Replica.Token(rev)),
 	}, nil
 }

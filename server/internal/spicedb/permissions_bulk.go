@@ -204,7 +204,7 @@ func (b *bulk) answerItem(ctx context.Context, a *core.ReadView, checker *engine
 	if !known || ctx.Err() != nil {
 		return err
 	}
-	item.pair.Response = &v1.CheckBulkPermissionsPair_Error{Error: v.Status(err.Error()).Proto()}
+	item.pair.Response = &v1.CheckBulkPermissionsPair_Error{Error: v.Status(core.ErrorText(ctx, err)).Proto()}
 	return nil
 }
 

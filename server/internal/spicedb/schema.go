@@ -9,8 +9,11 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/schemapart"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/schema/syntax"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -40,13 +43,14 @@ func (s *schemaService) ReadSchema(ctx context.Context, _ *v1.ReadSchemaRequest)
 	if err != nil {
 		return nil, err
 	}
-	if len(current.Types())+len(current.Caveats()) == 0 {
-		return nil, store.ErrNoSchema
+	text, err := core.VisibleSchema(ctx, current)
+	if err != nil {
+		return nil, err
 	}
-	return &v1.ReadSchemaResponse{SchemaText: current.Canonical(), ReadAt: wire.FromToken(snap.Token())}, nil
+	return &v1.ReadSchemaResponse{SchemaText: text, ReadAt: wire.FromToken(snap.Token())}, nil
 }
 
-// WriteSchema replaces the schema.
+// WriteSchema replaces the schema, or a scoped key's part of it.
 func (s *schemaService) WriteSchema(ctx context.Context, r *v1.WriteSchemaRequest) (*v1.WriteSchemaResponse, error) {
 	text := strings.TrimPrefix(r.Schema, textfile.Mark)
 	result, err := s.Propose(ctx, store.Transaction{Schema: &text})
@@ -71,13 +75,14 @@ func (s *schemaService) ReflectSchema(ctx context.Context, r *v1.ReflectSchemaRe
 	}
 	defer a.Close()
 	resp := &v1.ReflectSchemaResponse{ReadAt: a.Token()}
+	visible := schemapart.Visible(a.Engine.Schema, scope.Of(ctx).Type)
 	for _, t := range a.Engine.Schema.Types() {
-		if filters.selectType(t.Name) {
+		if visible(t.Name) && filters.selectType(t.Name) {
 			resp.Definitions = append(resp.Definitions, fromType(t, filters))
 		}
 	}
 	for _, c := range a.Engine.Schema.Caveats() {
-		if filters.selectCaveat(c.Name) {
+		if visible(c.Name) && filters.selectCaveat(c.Name) {
 			resp.Caveats = append(resp.Caveats, fromCaveat(c))
 		}
 	}
@@ -107,7 +112,7 @@ func (s *schemaService) ComputablePermissions(ctx context.Context, r *v1.Computa
 		users = a.Engine.Schema.NeededBy(relation)
 	}
 	return &v1.ComputablePermissionsResponse{
-		Permissions: fromRelationNames(users, r.OptionalDefinitionNameFilter), ReadAt: a.Token(),
+		Permissions: fromRelationNames(scope.Of(ctx), users, r.OptionalDefinitionNameFilter), ReadAt: a.Token(),
 	}, nil
 }
 
@@ -127,7 +132,7 @@ func (s *schemaService) DependentRelations(ctx context.Context, r *v1.DependentR
 		return nil, notPermission(permission)
 	}
 	return &v1.DependentRelationsResponse{
-		Relations: fromRelationNames(a.Engine.Schema.Needs(permission), ""), ReadAt: a.Token(),
+		Relations: fromRelationNames(scope.Of(ctx), a.Engine.Schema.Needs(permission), ""), ReadAt: a.Token(),
 	}, nil
 }
 
@@ -144,7 +149,14 @@ func (s *schemaService) DiffSchema(ctx context.Context, r *v1.DiffSchemaRequest)
 	}
 	defer a.Close()
 	resp := &v1.DiffSchemaResponse{ReadAt: a.Token()}
+	sc := scope.Of(ctx)
+	visible := schemapart.Visible(a.Engine.Schema, sc.Type)
 	for _, c := range schema.Diff(a.Engine.Schema, other) {
+		name := schemapart.Changed(c)
+		omitted := c.Kind == schema.DefinitionRemoved || c.Kind == schema.CaveatRemoved
+		if !visible(name) || omitted && !sc.Writes(name, "") { // a write would keep it
+			continue
+		}
 		if d := fromChange(c); d != nil {
 			resp.Diffs = append(resp.Diffs, d)
 		}

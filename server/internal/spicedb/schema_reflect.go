@@ -7,6 +7,7 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
 	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 )
 
@@ -144,11 +145,11 @@ func fromParam(c *schema.Caveat, p *schema.Param) *v1.ReflectionCaveatParameter 
 	return &v1.ReflectionCaveatParameter{Name: p.Name, Type: p.Type.String(), ParentCaveatName: c.Name}
 }
 
-// fromRelationNames converts the relations whose definition starts with a prefix.
-func fromRelationNames(relations []*schema.Relation, prefix string) []*v1.ReflectionRelationReference {
+// fromRelationNames converts the relations whose definition is in scope and starts with a prefix.
+func fromRelationNames(sc *scope.Scope, relations []*schema.Relation, prefix string) []*v1.ReflectionRelationReference {
 	var out []*v1.ReflectionRelationReference
 	for _, r := range relations {
-		if strings.HasPrefix(r.Type.Name, prefix) {
+		if sc.Type(r.Type.Name) && strings.HasPrefix(r.Type.Name, prefix) {
 			out = append(out, &v1.ReflectionRelationReference{
 				DefinitionName: r.Type.Name, RelationName: r.Name, IsPermission: r.IsPermission(),
 			})

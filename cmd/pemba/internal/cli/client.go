@@ -159,8 +159,22 @@ func (c *Client) Schema(ctx context.Context) (*schema.Schema, error) {
 	return stored.Compile()
 }
 
-// Compile compiles what was stored. It has no imports.
-func (s StoredSchema) Compile() (*schema.Schema, error) { return CompileSchema("", s.Text) }
+// Compile compiles what was stored. It has no imports. Types that are hidden from a scoped key
+// become placeholders.
+func (s StoredSchema) Compile() (*schema.Schema, error) {
+	compiled, err := CompileSchema("", s.Text)
+	if err != nil {
+		compiled, _, err = CompilePart("", s.Text)
+	}
+	return compiled, err
+}
+
+// Declared is Compile without placeholders, only for printing and comparing.
+func (s StoredSchema) Declared() (*schema.Schema, error) {
+	options := schemaOptions("")
+	options.Lenient = true
+	return schema.Compile(s.Text, options)
+}
 
 // Exported gives all relationships of a revision.
 func (c *Client) Exported(ctx context.Context, at string) iter.Seq2[engine.Relationship, error] {

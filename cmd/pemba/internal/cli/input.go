@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/schemapart"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/schema/syntax"
 	"github.com/pemba-authz/pemba/server/suite"
@@ -82,13 +83,22 @@ func (a *App) OpenInput(name string) (io.ReadCloser, int64, error) {
 
 // CompileSchema compiles the text of the file name; imports are relative to it.
 func CompileSchema(name, text string) (*schema.Schema, error) {
-	return schema.Compile(text, schema.Options{
+	return schema.Compile(text, schemaOptions(name))
+}
+
+// CompilePart is CompileSchema with placeholders for missing names; see schemapart.Complete.
+func CompilePart(name, text string) (*schema.Schema, schemapart.Names, error) {
+	return schemapart.Complete(text, schemaOptions(name))
+}
+
+func schemaOptions(name string) schema.Options {
+	return schema.Options{
 		Caveats: caveat.New(),
 		Import: func(path string) (string, error) {
 			data, err := textfile.ReadFile(filepath.Join(filepath.Dir(name), filepath.FromSlash(path)))
 			return string(data), err
 		},
-	})
+	}
 }
 
 // SchemaErrors returns the faults of an error from compiling one by one.

@@ -44,7 +44,7 @@ func schemaReadCommand(a *cli.App) *cobra.Command {
 				}
 				text := stored.Text
 				if !source {
-					compiled, err := stored.Compile()
+					compiled, err := stored.Declared()
 					if err != nil {
 						return err
 					}
@@ -83,6 +83,9 @@ form, with the imports resolved. A schema without definitions needs --allow-empt
 it leaves the store as if it had no schema. Of a validation file (YAML), only the schema is
 used. A schema can have up to 4 MiB.
 
+A scoped key replaces only the definitions and caveats that it may write. The file may then
+refer to stored definitions without repeating them.
+
 With --reason the reason is kept in the history, and the write is refused if another user
 replaced the schema in the meantime.
 
@@ -93,7 +96,14 @@ those that have it as their subject. Preview it with "pemba schema plan --rename
 			if _, err := parseRenames(renames); err != nil {
 				return err
 			}
-			compiled, warnings, err := SchemaFromFile(a, args[0])
+			input, err := a.ReadInput(args[0])
+			if err != nil {
+				return err
+			}
+			if part := asPart(a, args[0], input); part != nil {
+				return part.write(c.Context(), a, reason, renames)
+			}
+			compiled, warnings, err := schemaFromText(a, args[0], input)
 			if err != nil {
 				return err
 			}
@@ -131,24 +141,18 @@ func schemaDiffCommand(a *cli.App) *cobra.Command {
 file. Layout and order are ignored. The exit code is 3 if anything differs.`,
 		Args: cli.RangeArgs(1, 2, "[OLD] NEW"),
 		RunE: func(c *cobra.Command, args []string) error {
-			after, _, err := SchemaFromFile(a, args[len(args)-1])
+			if len(args) == 1 {
+				return diffStored(c.Context(), a, args[0])
+			}
+			after, _, err := SchemaFromFile(a, args[1])
 			if err != nil {
 				return err
 			}
-			if len(args) == 2 {
-				before, _, err := SchemaFromFile(a, args[0])
-				if err != nil {
-					return err
-				}
-				return printDiff(a, before, after)
+			before, _, err := SchemaFromFile(a, args[0])
+			if err != nil {
+				return err
 			}
-			return a.WithClient(c.Context(), func(cl *cli.Client) error {
-				before, err := cl.Schema(c.Context())
-				if err != nil {
-					return err
-				}
-				return printDiff(a, before, after)
-			})
+			return printDiff(a, schema.Diff(before, after))
 		},
 	}
 }
@@ -160,6 +164,10 @@ func SchemaFromFile(a *cli.App, name string) (*schema.Schema, []suite.Problem, e
 	if err != nil {
 		return nil, nil, err
 	}
+	return schemaFromText(a, name, text)
+}
+
+func schemaFromText(a *cli.App, name, text string) (*schema.Schema, []suite.Problem, error) {
 	if yes, _ := cli.IsValidation(text); yes {
 		compiled, err := a.SchemaOf(name, text) // which says itself what is odd
 		return compiled, nil, err
@@ -180,8 +188,7 @@ type changeJSON struct {
 	Change string `json:"change"`
 }
 
-func printDiff(a *cli.App, before, after *schema.Schema) error {
-	changes := schema.Diff(before, after)
+func printDiff(a *cli.App, changes []schema.Change) error {
 	p := a.List("change")
 	for _, c := range changes {
 		if err := p.Add(cli.Item{Text: c.String(), Cells: []string{c.String()}, Value: changeJSON{c.String()}}); err != nil {

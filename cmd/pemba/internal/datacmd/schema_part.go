@@ -1,0 +1,138 @@
+package datacmd
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/schemapart"
+	"github.com/pemba-authz/pemba/schema"
+)
+
+// schemaPart is a file whose only errors are references to definitions or caveats that it
+// lacks. With a scoped key, the server supplies those.
+type schemaPart struct {
+	name, text string
+	faults     error // of the file alone
+}
+
+// asPart returns nil if the text is a whole schema, has other errors, or is not for a server.
+func asPart(a *cli.App, name, text string) *schemaPart {
+	if t, err := a.Target(); err != nil || t.Dir != "" {
+		return nil
+	}
+	_, faults := cli.CompileSchema(name, text)
+	if faults == nil {
+		return nil
+	}
+	completed, own, err := cli.CompilePart(name, text)
+	if err == nil && cli.HasImports(text) {
+		text, err = schemapart.Text(completed, own)
+	}
+	if err != nil {
+		return nil
+	}
+	return &schemaPart{name, text, faults}
+}
+
+func (p *schemaPart) write(ctx context.Context, a *cli.App, reason string, renames []string) error {
+	return a.WithClient(ctx, func(cl *cli.Client) error {
+		written, err := replaceSchema(ctx, a, cl, p.text, reason, renames)
+		if err == nil {
+			return printRevision(ctx, a, cl, written)
+		}
+		if strings.Contains(status.Convert(err).Message(), p.faults.Error()) {
+			return schemaRefused(a, p.name, p.faults) // the same errors, with their source lines
+		}
+		return err
+	})
+}
+
+// diffStored prints what writing a file would change.
+func diffStored(ctx context.Context, a *cli.App, name string) error {
+	text, err := a.ReadInput(name)
+	if err != nil {
+		return err
+	}
+	var after *schema.Schema
+	part := asPart(a, name, text)
+	if part != nil {
+		after, err = cli.StoredSchema{Text: part.text}.Declared()
+	} else {
+		after, _, err = schemaFromText(a, name, text)
+	}
+	if err != nil {
+		return err
+	}
+	return a.WithClient(ctx, func(cl *cli.Client) error {
+		stored, err := cl.SchemaText(ctx, "")
+		if err != nil {
+			return err
+		}
+		before, err := stored.Declared()
+		if err != nil {
+			return err
+		}
+		changes, err := withoutKept(ctx, cl, stored.ReadAt, schema.Diff(before, after))
+		if err != nil {
+			return err
+		}
+		if part != nil && !resolves(before, after, changes) {
+			return schemaRefused(a, name, part.faults)
+		}
+		return printDiff(a, changes)
+	})
+}
+
+func isRemoval(c schema.Change) bool {
+	return c.Kind == schema.DefinitionRemoved || c.Kind == schema.CaveatRemoved
+}
+
+// withoutKept drops the removals of what the key does not own, which only the server knows.
+func withoutKept(ctx context.Context, cl *cli.Client, at string, changes []schema.Change) ([]schema.Change, error) {
+	if !slices.ContainsFunc(changes, isRemoval) {
+		return changes, nil
+	}
+	toEmpty, err := cl.Schemas.DiffSchema(ctx, &v1.DiffSchemaRequest{Consistency: cli.ConsistencyAt(at)})
+	if cli.IsCode(err, codes.Unimplemented) {
+		return changes, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	owned := map[string]bool{}
+	for _, d := range toEmpty.GetDiffs() {
+		owned[d.GetDefinitionRemoved().GetName()], owned[d.GetCaveatRemoved().GetName()] = true, true
+	}
+	return slices.DeleteFunc(changes, func(c schema.Change) bool { return isRemoval(c) && !owned[schemapart.Changed(c)] }), nil
+}
+
+// resolves reports whether every name that after refers to is known and survives the changes.
+func resolves(before, after *schema.Schema, changes []schema.Change) bool {
+	known := map[string]bool{}
+	for _, s := range []*schema.Schema{before, after} {
+		for _, t := range s.Types() {
+			known[t.Name] = true
+		}
+		for _, c := range s.Caveats() {
+			known[c.Name] = true
+		}
+	}
+	for _, r := range before.Relations() {
+		for _, a := range r.Allowed {
+			known[a.Type.Name] = true // it may be hidden from the key
+		}
+	}
+	for _, c := range changes {
+		if isRemoval(c) {
+			delete(known, schemapart.Changed(c))
+		}
+	}
+	unknown := func(a *schema.Allowed) bool { return !known[a.Type.Name] || a.Caveat != nil && !known[a.Caveat.Name] }
+	return !slices.ContainsFunc(after.Relations(), func(r *schema.Relation) bool { return slices.ContainsFunc(r.Allowed, unknown) })
+}
