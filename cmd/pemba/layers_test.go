@@ -33,7 +33,7 @@ var layers = map[string]room{
 		ours: []string{
 			"engine", "engine/caveat", "schema", "schema/syntax", "server", "server/api/pemba/console/v1", "server/api/pemba/v1",
 			"server/backup", "server/openfga", "server/permsets", "server/replica", "server/store", "server/suite", "server/textfile",
-			"internal/moment",
+			"internal/moment", "internal/schemapart",
 		},
 		others: []string{
 			"github.com/authzed/authzed-go", "github.com/openfga/api/proto", "github.com/prometheus/client_golang",
@@ -51,7 +51,7 @@ var layers = map[string]room{
 			"cmd/pemba/fgafile", "cmd/pemba/internal/cli", "cmd/pemba/migrate", "cmd/pemba/migrate/openfga", "engine", "internal/importgate",
 			"internal/pagesize", "internal/plural", "schema", "schema/syntax", "server", "server/api/pemba/console/v1", "server/api/pemba/v1",
 			"server/backup", "server/lsp", "server/openfga", "server/openfga/model", "server/replica", "server/store", "server/suite",
-			"server/textfile", "internal/moment",
+			"server/textfile", "internal/moment", "internal/schemapart",
 		},
 		others: []string{
 			"github.com/authzed/authzed-go", "github.com/openfga/api/proto", "github.com/spf13/cobra", "go.yaml.in/yaml/v3",
@@ -180,7 +180,7 @@ var layers = map[string]room{
 		ours: []string{
 			"server/internal/scope",
 			"engine", "engine/caveat", "internal/importstate", "schema", "server/api/pemba/v1", "server/decisions", "server/internal/metrics",
-			"server/internal/throttle", "server/internal/wire", "server/openfga", "server/permsets", "server/replica", "server/store", "server/turns", "server/openfga/model",
+			"server/internal/throttle", "server/internal/wire", "server/openfga", "server/permsets", "server/replica", "server/store", "server/turns", "server/openfga/model", "internal/schemapart",
 		},
 		others: []string{
 			"github.com/authzed/authzed-go", "github.com/grpc-ecosystem/grpc-gateway/v2", "github.com/prometheus/client_golang", "go.opentelemetry.io",
@@ -196,7 +196,7 @@ var layers = map[string]room{
 		ours: []string{
 			"engine/caveat", "internal/accessdiff", "schema", "server/textfile",
 			"engine", "server/api/pemba/v1", "server/backup", "server/internal/core", "server/internal/wire", "server/openfga", "server/portal",
-			"server/replica", "server/store", "server/textfile", "server/internal/undo", "server/openfga/model",
+			"server/replica", "server/store", "server/textfile", "server/internal/undo", "server/openfga/model", "server/internal/scope",
 		},
 		others: []string{"filippo.io/age", "github.com/authzed/authzed-go", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},
@@ -204,7 +204,7 @@ var layers = map[string]room{
 		ours: []string{
 			"engine", "engine/caveat", "internal/pagesize", "schema", "schema/syntax", "server/api/pemba/v1", "server/bounded", "server/decisions",
 			"server/internal/core", "server/internal/metrics", "server/internal/wire", "server/permsets", "server/replica", "server/store",
-			"server/textfile", "server/openfga",
+			"server/textfile", "server/openfga", "internal/schemapart", "server/internal/scope",
 		},
 		others: []string{
 			"github.com/RoaringBitmap/roaring/v2", "github.com/authzed/authzed-go", "github.com/prometheus/client_golang", "go.opentelemetry.io",
@@ -228,7 +228,7 @@ var layers = map[string]room{
 		},
 	},
 	"server/openfga": {
-		ours: []string{"internal/moment", "server/openfga/model", "server/api/pemba/v1", "server/bounded", "server/decisions", "server/replica", "server/store", "engine", "engine/caveat", "schema"},
+		ours: []string{"internal/moment", "server/openfga/model", "server/api/pemba/v1", "server/bounded", "server/decisions", "server/replica", "server/store", "engine", "engine/caveat", "schema", "server/internal/scope"},
 		others: []string{
 			"github.com/grpc-ecosystem/grpc-gateway/v2", "github.com/oklog/ulid/v2", "github.com/openfga/api/proto",
 			"google.golang.org/grpc", "google.golang.org/protobuf",
@@ -275,6 +275,7 @@ var layers = map[string]room{
 	"server/turns":               {},
 	"server/chaos":               {}, // tests alone
 	"internal/plural":            {},
+	"internal/schemapart":        {ours: []string{"schema", "schema/syntax"}},
 	"internal/accessdiff":        {ours: []string{"engine", "schema"}},
 	"internal/certwatch":         {},
 	"internal/importgate":        {ours: []string{"engine", "schema"}},
