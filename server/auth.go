@@ -2,12 +2,12 @@ package server
 
 import (
 	"context"
+	"crypto/sha256"
 	"crypto/subtle"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
 
@@ -48,10 +48,10 @@ func (c AuthConfig) tokens() bool { return len(c.Keys) > 0 || c.KeyFile != "" ||
 type Auth struct {
 	tokens bool // callers must send a token; a certificate is not enough
 	keys   []Key
-	file   *reload.Value[[]Key] // nil without a key file
-	oidc   *issuer              // nil without an issuer
+	file   *reload.Value[*keyFile] // nil without a key file
+	oidc   *issuer                 // nil without an issuer
 	peers  *throttle.Failures
-	calls  keyCalls
+	usage  keyUsage
 	now    func() time.Time
 }
 
@@ -71,21 +71,15 @@ func NewAuth(c AuthConfig) (*Auth, error) {
 	a := &Auth{tokens: c.tokens(), keys: c.Keys, peers: throttle.NewFailures(), now: c.Now}
 	var err error
 	if c.KeyFile != "" {
-		load := func() ([]Key, error) {
-			keys, err := readKeys(c.KeyFile)
-			for i := range keys {
-				keys[i].counts = a.calls.of(keys[i].Name)
-			}
-			return keys, err
-		}
+		load := func() (*keyFile, error) { return a.loadKeys(&c) }
 		if a.file, err = reload.New(c.Logger, c.Now, load, c.KeyFile); err != nil {
 			faults = append(faults, err)
-		} else if len(a.file.Get()) == 0 { // only at the start: later, this revokes the last key
+		} else if len(a.file.Get().keys) == 0 { // only at the start: later, this revokes the last key
 			faults = append(faults, fmt.Errorf("%s: the file contains no key; generate one with `pemba key create`", c.KeyFile))
 		}
 	}
 	if c.OIDC != nil {
-		if a.oidc, err = newIssuer(*c.OIDC, c.Now); err != nil {
+		if a.oidc, err = newIssuer(*c.OIDC, c.Now, a.file != nil && a.file.Get().subjects); err != nil {
 			faults = append(faults, err)
 		}
 	}
@@ -146,52 +140,93 @@ func bearer(authorization string) string {
 	return strings.TrimSpace(token)
 }
 
-// key finds the configured key that equals a token.
-func (a *Auth) key(token string) (Key, bool) {
-	if k, ok := find(a.keys, token); ok || a.file == nil {
-		return k, ok
+// key returns the configured key that equals a token, or nil.
+func (a *Auth) key(token string) *Key {
+	hash := sha256.Sum256([]byte(token))
+	if k := find(a.keys, hash); k != nil {
+		return k
 	}
-	return find(a.file.Get(), token)
+	return a.line(keyID{hash: hash})
 }
 
-// proves reports whether the key that a session began with still exists, with the
-// same name and role.
-func (a *Auth) proves(name, role, proof string) bool {
-	keys := a.keys
-	if a.file != nil {
-		keys = slices.Concat(keys, a.file.Get())
+// line returns a line of the key file, or nil.
+func (a *Auth) line(id keyID) *Key {
+	if a.file == nil {
+		return nil
 	}
-	return slices.ContainsFunc(keys, func(k Key) bool {
-		return !k.expired(a.now()) && k.Name == name && k.Role.String() == role && subtle.ConstantTimeCompare([]byte(k.proof()), []byte(proof)) == 1
-	})
+	return a.file.Get().byID[id]
+}
+
+// proves reports whether the key that a session began with still exists, with the same name
+// and role, and without a scope. The call is then charged to the key's rate.
+func (a *Auth) proves(ctx context.Context, name, role, proof string) bool {
+	matches := func(k *Key) bool {
+		return k.Name == name && k.Role.String() == role && k.scope == nil && k.subject == "" && !k.expired(a.now()) &&
+			subtle.ConstantTimeCompare([]byte(k.proof()), []byte(proof)) == 1
+	}
+	for i := range a.keys {
+		if matches(&a.keys[i]) {
+			return true
+		}
+	}
+	if a.file == nil {
+		return false
+	}
+	for _, k := range a.file.Get().keys {
+		if matches(k) {
+			if c := core.CallOf(ctx); c != nil {
+				c.Key = k
+			}
+			return true
+		}
+	}
+	return false
 }
 
 // identify returns the owner of a token.
 func (a *Auth) identify(ctx context.Context, token string) (Identity, error) {
-	if k, ok := a.key(token); ok {
-		return a.admitKey(ctx, &k)
+	if k := a.key(token); k != nil {
+		return a.admitKey(ctx, k)
 	}
-	if a.oidc != nil && strings.Count(token, ".") == 2 { // it looks like a JWT
-		return a.oidc.identify(ctx, token)
+	if a.oidc == nil || strings.Count(token, ".") != 2 { // it does not look like a JWT
+		return Identity{}, errWrongToken
 	}
-	return Identity{}, errWrongToken
+	verified, err := a.oidc.verify(ctx, token)
+	if err != nil {
+		return Identity{}, err
+	}
+	if k := a.line(keyID{subject: verified.Subject}); k != nil && k.subject != "" {
+		return a.admitKey(ctx, k)
+	}
+	return a.oidc.identify(verified)
 }
 
-// admitKey refuses a key that has expired, and counts the call.
+// admitKey gives the call its key's scope, and counts it. It refuses an expired key, and a scoped
+// key for a method without a rule, which includes the portal and signing in to the console.
 func (a *Auth) admitKey(ctx context.Context, k *Key) (Identity, error) {
-	expired := !k.until.IsZero() && k.expired(a.now())
-	switch c := core.CallOf(ctx); {
-	case k.counts == nil || c == nil || session.IsPassive(ctx):
-	case expired:
-		k.counts.expired.Add(1)
-	case k.Role < needs(c.Method) && !anyKeyMayCall(c.Method):
-		k.counts.refused.Add(1)
-	default:
-		k.counts.allowed.Add(1)
+	if k.shared == nil { // not from the key file
+		return Identity{k.Name, k.Role}, nil
 	}
-	if expired {
+	c, calls := core.CallOf(ctx), uint64(1)
+	if session.IsPassive(ctx) {
+		calls = 0
+	} else if now := c.Start.Unix(); k.own.last.Load() != now {
+		k.own.last.Store(now)
+	}
+	switch {
+	case !k.until.IsZero() && k.expired(a.now()):
+		k.shared.expired.Add(calls)
 		return Identity{}, &wire.Denial{Code: codes.PermissionDenied, Why: wire.ExpiredKey, Msg: "the key expired at " + k.until.UTC().Format(time.RFC3339), Retry: 0}
+	case k.scope != nil && scopeRules[c.Method] == nil:
+		k.shared.refused.Add(calls)
+		c.Caller = k.Name
+		return Identity{}, refuseMethod(k.scope, c.Method)
+	case k.Role < needs(c.Method) && !anyKeyMayCall(c.Method):
+		k.shared.refused.Add(calls)
+	case !k.restricted(): // otherwise by countOutcome
+		k.shared.allowed.Add(calls)
 	}
+	c.Key, c.Scope = k, k.scope
 	return Identity{k.Name, k.Role}, nil
 }
 

@@ -75,6 +75,8 @@ func (s *Server) authenticate(ctx context.Context, method string) (context.Conte
 	if d, ok := errors.AsType[*wire.Denial](err); ok {
 		err = httpDenial(ctx, err)
 		s.backend.Metrics.Denials.WithLabelValues(d.Why).Inc()
+	} else if outOfScope(err) {
+		s.backend.Metrics.Denials.WithLabelValues(whyScope).Inc()
 	} else if r, ok := errors.AsType[*portal.Refusal](err); ok && r.Fault == portal.NotSignedIn {
 		s.backend.Metrics.Denials.WithLabelValues("session").Inc()
 	}
@@ -134,7 +136,7 @@ func (s *Server) signedIn(ctx context.Context, token string) (*portal.Caller, er
 	if err != nil {
 		return nil, err
 	}
-	if c.Operator != "" && (s.config.Auth == nil || !s.config.Auth.proves(c.Operator, c.Role, proof)) {
+	if c.Operator != "" && (s.config.Auth == nil || !s.config.Auth.proves(ctx, c.Operator, c.Role, proof)) {
 		return nil, portal.ErrEnded
 	}
 	return c, nil

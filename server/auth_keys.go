@@ -10,20 +10,27 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pemba-authz/pemba/internal/plural"
 	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/textfile"
+	"github.com/pemba-authz/pemba/server/internal/scope"
 )
 
 // Key is a preshared key. The server keeps only its hash.
 type Key struct {
 	Name string // appears in logs; idempotency keys are scoped to it
 	Role Role
-	hash [sha256.Size]byte
+	keyID
 
-	until  time.Time  // zero: no expiry
-	counts *keyCounts // nil unless the key is from the key file
+	// The rest is set only for a line of the key file.
+	line   int
+	until  time.Time // zero: no expiry
+	scope  *scope.Scope
+	rate   int // as written; 0: no limit
+	shared *nameUsage
+	own    *lineUsage
 }
+
+// restricted reports whether admitting a call depends on its request.
+func (k *Key) restricted() bool { return k.scope != nil || k.rate > 0 }
 
 func (k *Key) expired(now time.Time) bool { return !k.until.IsZero() && !now.Before(k.until) }
 
@@ -111,70 +118,16 @@ func checkKeyName(name string) error {
 	return nil
 }
 
-// readKeys reads a key file. Each line holds a key in the form of NewKey; empty
-// lines and lines that begin with # are ignored. All faults are reported.
-func readKeys(file string) ([]Key, error) {
-	data, err := textfile.ReadFile(file)
-	if err != nil {
-		return nil, fmt.Errorf("reading the key file: %w", err)
-	}
-	var keys []Key
-	var faults []error
-	for i, line := range strings.Split(string(data), "\n") {
-		line = strings.TrimSpace(line)
-		if line == "" || line[0] == '#' {
-			continue
-		}
-		key, err := parseKeyLine(line)
-		if err != nil {
-			faults = append(faults, fmt.Errorf("%s:%d: %w", file, i+1, err))
-			continue
-		}
-		keys = append(keys, key)
-	}
-	return keys, errors.Join(faults...)
-}
-
-// parseKeyLine parses "NAME ROLE sha256:HASH [until=TIME]". Errors do not repeat the
-// line, because it can hold a plain key by mistake.
-func parseKeyLine(line string) (Key, error) {
-	fields := strings.Fields(line)
-	if len(fields) != 3 && len(fields) != 4 {
-		return Key{}, fmt.Errorf("%s; expected NAME ROLE sha256:HASH [until=TIME], as printed by `pemba key create`", plural.Count(len(fields), "field"))
-	}
-	if err := checkKeyName(fields[0]); err != nil {
-		return Key{}, err
-	}
-	role, err := ParseRole(fields[1])
-	if err != nil {
-		return Key{}, err
-	}
-	k := Key{Name: fields[0], Role: role}
-	text, ok := strings.CutPrefix(fields[2], hashPrefix)
-	hash, err := hex.DecodeString(text)
-	if !ok || err != nil || copy(k.hash[:], hash) != len(k.hash) || len(hash) != len(k.hash) {
-		return Key{}, errors.New("the third field must be sha256: and 64 hexadecimal digits; the file contains hashes, never keys")
-	}
-	if len(fields) == 4 {
-		if text, ok = strings.CutPrefix(fields[3], "until="); !ok {
-			return Key{}, errors.New("the fourth field must be until=TIME")
-		}
-		k.until, err = ParseKeyExpiry(text)
-	}
-	return k, err
-}
-
-// find returns the key that equals a token. It compares hashes, and compares with
-// every key, so that the time it takes reveals nothing about the keys.
-func find(keys []Key, token string) (Key, bool) {
-	hash := sha256.Sum256([]byte(token))
+// find returns the last key with a hash, or nil. It compares with every key, so that the time
+// it takes reveals nothing about keys that people chose.
+func find(keys []Key, hash [sha256.Size]byte) *Key {
 	found := -1
 	for i := range keys {
 		same := subtle.ConstantTimeCompare(hash[:], keys[i].hash[:])
 		found = subtle.ConstantTimeSelect(same, i, found)
 	}
 	if found < 0 {
-		return Key{}, false
+		return nil
 	}
-	return keys[found], true
+	return &keys[found]
 }

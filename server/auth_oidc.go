@@ -39,8 +39,9 @@ const (
 	oidcRetry   = 5 * time.Second // how long to wait after the issuer did not answer
 )
 
-// validate reports all faults and sets the defaults.
-func (c *OIDCConfig) validate() error {
+// validate reports all faults and sets the defaults. subjects says that the key file
+// assigns roles to subjects.
+func (c *OIDCConfig) validate(subjects bool) error {
 	var faults []error
 	switch u, err := url.Parse(c.Issuer); {
 	case err != nil:
@@ -51,8 +52,8 @@ func (c *OIDCConfig) validate() error {
 	if c.Audience == "" {
 		faults = append(faults, errors.New("OIDC audience is missing: without it, tokens for other services would be accepted"))
 	}
-	if len(c.Roles) == 0 {
-		faults = append(faults, errors.New("OIDC roles are missing: without them, no token would have a role"))
+	if len(c.Roles) == 0 && !subjects {
+		faults = append(faults, errors.New("OIDC roles are missing: without them or oidc: lines in the key file, no token would have a role"))
 	}
 	if slices.Contains(c.Aliases, "") {
 		faults = append(faults, errors.New("an OIDC issuer alias is empty: it would match tokens without an issuer"))
@@ -77,8 +78,8 @@ type issuer struct {
 	fault    error                 // why the discovery document could not be read
 }
 
-func newIssuer(c OIDCConfig, now func() time.Time) (*issuer, error) {
-	if err := c.validate(); err != nil {
+func newIssuer(c OIDCConfig, now func() time.Time, subjects bool) (*issuer, error) {
+	if err := c.validate(subjects); err != nil {
 		return nil, err
 	}
 	return &issuer{config: c, now: now}, nil
@@ -113,19 +114,24 @@ func (i *issuer) discover(ctx context.Context) (*oidc.IDTokenVerifier, error) {
 	return i.verifier, nil
 }
 
-// identify returns the owner of a token, or a *denial.
-func (i *issuer) identify(ctx context.Context, token string) (Identity, error) {
+// verify returns the content of a valid token, or a *wire.Denial.
+func (i *issuer) verify(ctx context.Context, token string) (*oidc.IDToken, error) {
 	verifier, err := i.discover(ctx)
 	if err != nil {
-		return Identity{}, err
+		return nil, err
 	}
 	verified, err := verifier.Verify(oidc.ClientContext(ctx, i.config.Client), token)
 	if err != nil {
-		return Identity{}, notVerified(err)
+		return nil, notVerified(err)
 	}
 	if aliases := i.config.Aliases; len(aliases) > 0 && verified.Issuer != i.config.Issuer && !slices.Contains(aliases, verified.Issuer) {
-		return Identity{}, errWrongToken
+		return nil, errWrongToken
 	}
+	return verified, nil
+}
+
+// identify derives the role from a token's claims.
+func (i *issuer) identify(verified *oidc.IDToken) (Identity, error) {
 	var claims map[string]any
 	if err := verified.Claims(&claims); err != nil {
 		return Identity{}, notVerified(err)

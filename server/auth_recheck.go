@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/throttle"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/portal/session"
@@ -46,7 +47,33 @@ func (s *Server) recheck(ctx context.Context) error {
 		// After this code, clients reconnect, and get a new token for that.
 		return &wire.Denial{Code: codes.Unavailable, Why: "expired_stream", Msg: d.Msg + "; reconnect with a new token", Retry: 0}
 	}
+	if now := again.Call.Scope; err == nil && !now.Covers(c.Scope) {
+		return &narrowedError{now.Refuse("had its scope narrowed during the call"), now}
+	}
 	return err
+}
+
+// narrowedError ends a call that was admitted under a wider scope.
+type narrowedError struct {
+	error
+	now *scope.Scope
+}
+
+func (e *narrowedError) Unwrap() error { return e.error }
+
+var errNarrowed = &wire.Denial{Code: codes.Unavailable, Why: whyScope, Msg: "the scope of the key was narrowed; reconnect", Retry: 0}
+
+// streamError turns the end of a lease into the error for one of its streams. req is the stream's
+// request, or nil. A read that may still be allowed is told to reconnect.
+func streamError(cause error, method string, req any) error {
+	narrowed, ok := errors.AsType[*narrowedError](cause)
+	if !ok || req == nil || needs(method) > RoleRead {
+		return cause
+	}
+	if err := checkScope(narrowed.now, method, req); err != nil {
+		return err
+	}
+	return errNarrowed
 }
 
 // recheckIfOld is recheck for a unary call, which is usually over before that is due.
@@ -67,6 +94,7 @@ type leases struct {
 type leaseKey struct {
 	authorization, method string
 	http                  bool
+	scope                 *scope.Scope // under which the streams began
 }
 
 // lease is the right of some streams to go on.
@@ -85,7 +113,7 @@ func (s *Server) lease(ctx context.Context) (valid context.Context, release func
 		return context.Background(), func() {}
 	}
 	p, known := peer.FromContext(ctx)
-	key := leaseKey{wire.Header(ctx, "authorization"), c.Method, known && throttle.InProcess(p)}
+	key := leaseKey{wire.Header(ctx, "authorization"), c.Method, known && throttle.InProcess(p), c.Scope}
 	s.leases.mu.Lock()
 	defer s.leases.mu.Unlock()
 	l := s.leases.open[key]

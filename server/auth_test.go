@@ -161,7 +161,7 @@ var wantedRoles = map[string]string{
 		WriteDocument DeleteDocument WriteTransaction SaveAssertions DeleteAssertions DeleteTuples MoveRelationships`,
 	"admin": `WriteFollowed WriteSchema RenameRelations Remove Promote Demote TransferLeader Drain Join SetAutopilot
 		ExportDocuments RestoreDocuments ImportTransaction ImportStore ImportModel ImportChanges
-		ListBackups TakeBackup VerifyBackup DescribeNode ReadSettings ReadLog Profile Verify Compact`,
+		ListKeys ListBackups TakeBackup VerifyBackup DescribeNode ReadSettings ReadLog Profile Verify Compact`,
 }
 
 func wantedRole(method string) string {

@@ -34,7 +34,7 @@ func (s *Server) interceptors() []interceptor {
 		{s.mapErrorUnary, s.mapErrorStream},         // converts errors to statuses; no other place does this
 		{s.authenticateUnary, s.authenticateStream}, // identifies the caller and checks its role
 		{s.admitUnary, s.admitStream},               // limits concurrent calls; sets the deadline
-		{nil, validateStream},                       // checks the rules in the definition of each message
+		{nil, s.validateStream},                     // validates each message; applies the key's scope and rate
 	}
 }
 
@@ -162,30 +162,60 @@ func (s *Server) authenticateStream(srv any, ss grpc.ServerStream, info *grpc.St
 	return next(srv, &stream{ss, ctx})
 }
 
-// takeMessage tells the portal about the request, and validates it.
-func takeMessage(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+// takeMessage tells the portal about the request, validates it, and applies the key's scope and rate.
+func (s *Server) takeMessage(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	if m, ok := req.(proto.Message); ok {
 		var err error
 		if ctx, err = portal.Asked(ctx, info.FullMethod, m); err != nil {
 			return nil, err
 		}
 	}
-	if err := wire.Validate(req); err != nil {
-		return nil, err
+	k, err := s.checkMessage(ctx, req)
+	var resp any
+	if err == nil {
+		resp, err = next(ctx, req)
 	}
-	return next(ctx, req)
+	if k != nil {
+		s.countOutcome(k, err)
+	}
+	return resp, err
 }
 
-func validateStream(srv any, ss grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) error {
-	return next(srv, &validatingStream{ss})
+// checkMessage also returns the call's line of the key file, or nil.
+func (s *Server) checkMessage(ctx context.Context, req any) (*Key, error) {
+	c := core.CallOf(ctx)
+	k, err := keyOf(c), wire.Validate(req)
+	if k != nil && err == nil {
+		err = s.admitMessage(ctx, k, c.Method, req)
+	}
+	return k, err
 }
 
-// validatingStream validates each message that it receives.
-type validatingStream struct{ grpc.ServerStream }
+func (s *Server) validateStream(srv any, ss grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) error {
+	stream := &validatingStream{ServerStream: ss, server: s}
+	err := next(srv, stream)
+	if stream.admitted != nil && outOfScope(err) {
+		s.countOutcome(stream.admitted, err)
+	}
+	return err
+}
+
+// validatingStream checks each message that it receives.
+type validatingStream struct {
+	grpc.ServerStream
+	server   *Server
+	admitted *Key // set once the first message has passed
+}
 
 func (s *validatingStream) RecvMsg(m any) error {
 	if err := s.ServerStream.RecvMsg(m); err != nil {
 		return err
 	}
-	return wire.Validate(m)
+	k, err := s.server.checkMessage(s.Context(), m)
+	if k != nil && s.admitted == nil {
+		if s.server.countOutcome(k, err); err == nil {
+			s.admitted = k
+		}
+	}
+	return err
 }

@@ -53,7 +53,7 @@ func (s *Server) observe(ctx context.Context, m *metrics.Method, unary bool, res
 	switch {
 	case errors.Is(err, errDraining): // expected during a shutdown
 		level = slog.LevelInfo
-	case errors.Is(err, errTooManyFailures), errors.Is(err, throttle.ErrTooManyVisits): // an attacker must not be able to fill the log
+	case errors.Is(err, errTooManyFailures), errors.Is(err, throttle.ErrTooManyVisits), overRate(err): // an attacker must not be able to fill the log
 		level = slog.LevelDebug
 	}
 	deletions := c.Deletions.Load()

@@ -85,6 +85,7 @@ type registrar struct {
 
 func (r registrar) RegisterService(d *grpc.ServiceDesc, impl any) {
 	own := *d // a copy, because all servers share the generated one
+	take := r.server.takeMessage
 	own.Methods = make([]grpc.MethodDesc, len(d.Methods))
 	for n, m := range d.Methods {
 		info := &grpc.UnaryServerInfo{Server: impl, FullMethod: "/" + d.ServiceName + "/" + m.MethodName}
@@ -95,7 +96,7 @@ func (r registrar) RegisterService(d *grpc.ServiceDesc, impl any) {
 						return err
 					}
 					return r.server.recheckIfOld(ctx) // the client decides how late the message comes
-				}, takeMessage)
+				}, take)
 			})
 		}}
 	}

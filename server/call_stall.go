@@ -30,6 +30,7 @@ type supervised struct {
 	ctx     context.Context
 	call    *core.Call // can be nil
 	began   time.Time
+	request atomic.Value // the last message received
 	waiting atomic.Int64 // when the wait began, in nanoseconds after began; 0: not waiting
 }
 
@@ -61,7 +62,11 @@ func (s *supervised) SendMsg(m any) error {
 
 func (s *supervised) RecvMsg(m any) error {
 	defer s.wait()()
-	return s.ServerStream.RecvMsg(m)
+	err := s.ServerStream.RecvMsg(m)
+	if err == nil {
+		s.request.Store(m)
+	}
+	return err
 }
 
 // wait records that the stream waits for its client, until the returned function is
@@ -111,7 +116,7 @@ func (s *Server) supervise(srv any, ss grpc.ServerStream, next grpc.StreamHandle
 			if committed := stream.call.Committed.Load(); committed != nil {
 				return committed.Stopped(context.Cause(valid))
 			}
-			return context.Cause(valid)
+			return streamError(context.Cause(valid), stream.call.Method, stream.request.Load())
 		case <-end:
 			return errStreamTimeout
 		case <-draining:

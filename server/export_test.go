@@ -2,6 +2,8 @@ package server
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"testing"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -52,3 +54,15 @@ func (s *Server) BulkPauses(ctx context.Context, items []*v1.CheckBulkPermission
 type servicesByName map[string]any
 
 func (s servicesByName) RegisterService(d *grpc.ServiceDesc, service any) { s[d.ServiceName] = service }
+
+// HasScopeRule reports whether a method has a rule that fits the type of its request.
+func HasScopeRule(method string, req any) bool {
+	k, err := parseKeyLine("test admin oidc:test types=user")
+	return err == nil && scopeRules[method] != nil && !strings.Contains(fmt.Sprint(checkScope(k.scope, method, req)), "no rule")
+}
+
+// IsAnonymous reports whether a method of the portal needs no credential.
+func IsAnonymous(method string) bool {
+	_, open := anonymous[method]
+	return open
+}

@@ -33,6 +33,7 @@ func (s *Server) newGateway(conn *grpc.ClientConn) (*runtime.ServeMux, error) {
 		v1.RegisterExperimentalServiceHandler,
 		pembav1.RegisterTransactionServiceHandler,
 		pembav1.RegisterDocumentServiceHandler,
+		pembav1.RegisterKeyServiceHandler,
 		pembav1.RegisterMoveServiceHandler,
 		pembav1.RegisterBackupServiceHandler,
 		pembav1.RegisterSchemaServiceHandler,

@@ -1,22 +1,8 @@
 package server
 
 import (
-	"sync"
-	"sync/atomic"
-	"time"
-
 	"github.com/prometheus/client_golang/prometheus"
 )
-
-// keyCalls counts the calls of the keys in the key file, by name.
-type keyCalls struct{ byName sync.Map }
-
-type keyCounts struct{ allowed, refused, expired atomic.Uint64 }
-
-func (k *keyCalls) of(name string) *keyCounts {
-	counts, _ := k.byName.LoadOrStore(name, &keyCounts{})
-	return counts.(*keyCounts)
-}
 
 // keyCollector reports the state of the key file. Its labels are names from that file.
 type keyCollector struct {
@@ -28,7 +14,7 @@ func newKeyCollector(a *Auth) *keyCollector {
 	return &keyCollector{
 		auth:   a,
 		valid:  prometheus.NewDesc("pemba_key_file_valid", "0 while the key file has an error, so that the previous keys stay in effect; otherwise 1.", nil, nil),
-		calls:  prometheus.NewDesc("pemba_key_calls_total", "Requests using a key from the key file, by outcome: allowed, refused (insufficient role) or expired.", []string{"key", "outcome"}, nil),
+		calls:  prometheus.NewDesc("pemba_key_calls_total", "Requests using a key from the key file, by outcome: allowed, refused (role or scope), limited (rate) or expired.", []string{"key", "outcome"}, nil),
 		expiry: prometheus.NewDesc("pemba_key_expiry_timestamp_seconds", "Expiry time of a key; the earliest if several share the name.", []string{"key"}, nil),
 	}
 }
@@ -42,10 +28,10 @@ func (c *keyCollector) Describe(out chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c *keyCollector) Collect(out chan<- prometheus.Metric) {
-	expiries := map[string]time.Time{}
-	for _, k := range c.auth.file.Get() {
-		if first := expiries[k.Name]; first.IsZero() || k.expired(first) {
-			expiries[k.Name] = k.until
+	expiries := map[string]*Key{}
+	for _, k := range c.auth.file.Get().keys {
+		if first := expiries[k.Name]; first == nil || first.until.IsZero() || k.expired(first.until) {
+			expiries[k.Name] = k
 		}
 	}
 	valid := 0.0
@@ -53,9 +39,9 @@ func (c *keyCollector) Collect(out chan<- prometheus.Metric) {
 		valid = 1
 	}
 	out <- prometheus.MustNewConstMetric(c.valid, prometheus.GaugeValue, valid)
-	for name, until := range expiries {
-		counts := c.auth.calls.of(name)
-		for outcome, n := range map[string]uint64{"allowed": counts.allowed.Load(), "refused": counts.refused.Load(), "expired": counts.expired.Load()} {
+	for name, k := range expiries {
+		counts, until := k.shared, k.until
+		for outcome, n := range map[string]uint64{"allowed": counts.allowed.Load(), "refused": counts.refused.Load(), "limited": counts.limited.Load(), "expired": counts.expired.Load()} {
 			out <- prometheus.MustNewConstMetric(c.calls, prometheus.CounterValue, float64(n), name, outcome)
 		}
 		if !until.IsZero() {

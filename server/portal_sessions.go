@@ -60,26 +60,28 @@ var (
 )
 
 // checkKey returns the key that a text is. Wrong ones count like wrong tokens.
-func (s *Server) checkKey(ctx context.Context, text string) (Key, error) {
+func (s *Server) checkKey(ctx context.Context, text string) (*Key, error) {
 	if s.config.Auth == nil {
-		return Key{}, errNoKeys
+		return nil, errNoKeys
 	}
 	record := s.config.Auth.peers.Record(s.backend.From(ctx))
 	if record.Blocked() {
-		return Key{}, errTooManyFailures
+		return nil, errTooManyFailures
 	}
-	key, ok := s.config.Auth.key(text)
+	key := s.config.Auth.key(text)
 	switch {
-	case ok:
-		if _, err := s.config.Auth.admitKey(ctx, &key); err != nil {
-			return Key{}, &portal.Refusal{Fault: portal.NotSignedIn, Msg: err.Error()}
+	case key != nil:
+		if _, err := s.config.Auth.admitKey(ctx, key); outOfScope(err) {
+			return nil, err
+		} else if err != nil {
+			return nil, &portal.Refusal{Fault: portal.NotSignedIn, Msg: err.Error()}
 		}
 		record.Succeeded()
 		return key, nil
 	case record.Failed():
-		return Key{}, errTooManyFailures
+		return nil, errTooManyFailures
 	}
-	return Key{}, errWrongKey
+	return nil, errWrongKey
 }
 
 // GetMe says who calls. Without the portal that is an operator.

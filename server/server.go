@@ -9,7 +9,7 @@
 //   - server.go connects the APIs; portal_*.go and openfga.go connect packages portal and openfga.
 //   - call_*.go has the steps that every call passes: limits, logs, metrics, and reading
 //     messages. Start with call_interceptors.go.
-//   - auth*.go identifies callers and checks their roles.
+//   - auth*.go identifies callers and checks their roles, scopes and rates.
 //   - http*.go is the HTTP side. It calls the interceptors and handlers of the gRPC side.
 package server
 
@@ -29,6 +29,7 @@ import (
 
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/consoleapi"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/metrics"
@@ -166,6 +167,7 @@ func (s *Server) register(g *grpc.Server, through grpc.ServiceRegistrar) {
 		s.drained.Store(true)
 		s.Drain()
 	})
+	pembav1.RegisterKeyServiceServer(r, keyService{auth: s.config.Auth})
 	s.console.Register(r)
 	portalv1.RegisterSessionServiceServer(r, newSessionService(s))
 	if s.config.Portal != nil {

@@ -156,7 +156,7 @@ var layers = map[string]room{
 			"server/backup", "server/decisions", "server/internal/authzen", "server/internal/consoleapi", "server/internal/core",
 			"server/internal/metrics", "server/internal/openapi", "server/internal/pembaapi", "server/internal/spicedb", "server/internal/throttle",
 			"server/internal/wire", "server/openfga", "server/portal", "server/portal/idp", "server/portal/scim", "server/portal/session",
-			"server/reload", "server/replica", "server/replica/peer", "server/store", "server/textfile",
+			"server/reload", "server/replica", "server/replica/peer", "server/store", "server/textfile", "server/internal/scope",
 		},
 		others: []string{
 			"github.com/authzed/authzed-go", "github.com/coreos/go-oidc/v3", "github.com/grpc-ecosystem/grpc-gateway/v2",

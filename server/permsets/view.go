@@ -30,6 +30,9 @@ type Source struct {
 	// Unanswered, unless nil, is told how often sets had no answer because of their data.
 	Unanswered func(n int)
 
+	// Select, unless nil, narrows or refuses the list of each view.
+	Select func(*schema.Schema, List) (List, error)
+
 	// Pace is the least pause between two steps of a follower. Comparing many changes
 	// together costs little more than comparing one, so without it frequent writes would
 	// keep a processor busy.
@@ -69,6 +72,9 @@ func (s *Source) View(snap *replica.Snapshot, list List) (*View, error) {
 // are the same.
 func (s *Source) viewAfter(before *View, snap *replica.Snapshot, list List) (*View, error) {
 	v, err := newView(snap, list)
+	if err == nil && s.Select != nil {
+		v.List, err = s.Select(v.Schema, v.List)
+	}
 	if err != nil {
 		snap.Close()
 		return nil, err

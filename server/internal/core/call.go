@@ -26,6 +26,7 @@ type Call struct {
 	Role   uint8  // the server.Role of the caller
 	Trace  string // of the check's walk through the graph, for the log of slow checks
 
+	Key   any          // the caller's *server.Key, if it is from the key file
 	Scope *scope.Scope // of the caller's key; nil if it has none
 
 	Stream    bool         // the call has more than one message each way

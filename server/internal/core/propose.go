@@ -45,6 +45,9 @@ func (s *Backend) CheckNumbers(ctx context.Context, relationships iter.Seq[*engi
 					continue
 				}
 				if err := c.Program.CheckContext(map[string]any{p.Name: values[p.Name]}, false); err != nil {
+					if name == "" && !scope.Of(ctx).Type(c.Name) { // it may be another team's caveat
+						return wire.Invalid("context: %q has a number that is too large to be exact; send it as a string", p.Name)
+					}
 					return err
 				}
 			}

@@ -93,11 +93,21 @@ func partError(sc *scope.Scope, err error) error {
 	return err
 }
 
-// ErrorText returns the text of an error, without the suggestion of a type that is hidden from
-// the caller.
+// ErrorText returns the text of an error, without suggestions and cycle paths in types that are
+// hidden from the caller.
 func ErrorText(ctx context.Context, err error) string {
 	if e, ok := errors.AsType[*engine.UnknownTypeError](err); ok && !scope.Of(ctx).Type(e.Nearest) {
 		return strings.ReplaceAll(err.Error(), e.Error(), (&engine.UnknownTypeError{Type: e.Type}).Error())
+	}
+	if e, ok := errors.AsType[*engine.CycleError](err); ok {
+		shown := &engine.CycleError{}
+		for _, set := range e.Path {
+			if name, _, _ := strings.Cut(set, ":"); !scope.Of(ctx).Type(name) {
+				set = "(outside the key's types)"
+			}
+			shown.Path = append(shown.Path, set)
+		}
+		return strings.ReplaceAll(err.Error(), e.Error(), shown.Error())
 	}
 	return err.Error()
 }

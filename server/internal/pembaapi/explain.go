@@ -44,6 +44,9 @@ func (e *explainService) Explain(ctx context.Context, r *pembav1.ExplainRequest)
 		return nil, err
 	}
 	defer done()
+	if err := core.MayReveal(ctx, a.Engine.Schema, q.Resource.Type, q.Permission); err != nil {
+		return nil, err
+	}
 	begun := e.Decisions.Begin()
 	resp, err := Explained(ctx, &a.Engine, q, int(r.Remedies))
 	e.LogExplained(ctx, a, q, resp, err, begun)
@@ -133,6 +136,9 @@ func (e *explainService) Expand(ctx context.Context, r *pembav1.ExpandRequest) (
 		return nil, err
 	}
 	defer done()
+	if err := core.MayReveal(ctx, a.Engine.Schema, resource.Type, r.Permission); err != nil {
+		return nil, err
+	}
 	tree, err := a.Engine.Expand(ctx, resource, r.Permission, r.Recursive)
 	if err != nil {
 		return nil, err

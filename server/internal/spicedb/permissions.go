@@ -79,6 +79,9 @@ func checkResponse(a *core.ReadView, answer engine.Answer) *v1.CheckPermissionRe
 
 // tracedCheck answers one check with its trace.
 func (p *permissionsService) tracedCheck(ctx context.Context, a *core.ReadView, q wire.CheckQuestion, legacy bool) (*v1.CheckPermissionResponse, error) {
+	if err := core.MayReveal(ctx, a.Engine.Schema, q.Resource.Type, q.Permission); err != nil {
+		return nil, err
+	}
 	begun := p.Decisions.Begin()
 	answer, trace, err := p.explain(ctx, a, q)
 	p.Checked(metrics.SingleCheck, answer, err)
@@ -87,6 +90,9 @@ func (p *permissionsService) tracedCheck(ctx context.Context, a *core.ReadView, 
 		return nil, err
 	}
 	core.CallOf(ctx).Answered(answer)
+	if trace.SchemaUsed, err = tracedSchema(ctx, a.Engine.Schema); err != nil {
+		return nil, err
+	}
 	if legacy {
 		setLegacyTrace(ctx, trace)
 	}
@@ -111,6 +117,9 @@ func (p *permissionsService) ExpandPermissionTree(ctx context.Context, r *v1.Exp
 		return nil, err
 	}
 	defer done()
+	if err := core.MayReveal(ctx, a.Engine.Schema, resource.Type, r.Permission); err != nil {
+		return nil, err
+	}
 	ctx, end := p.StartSpan(ctx, "engine.Expand")
 	tree, err := a.Engine.Expand(ctx, resource, r.Permission, false)
 	end()

@@ -34,6 +34,11 @@ func (p *permissionsService) CheckBulkPermissions(ctx context.Context, r *v1.Che
 	if err := b.convert(r.Items); err != nil {
 		return nil, err
 	}
+	if b.traced {
+		if err := b.prepareTraces(ctx, a); err != nil {
+			return nil, err
+		}
+	}
 	ctx, end := p.StartSpan(ctx, "engine.Check")
 	err = b.answer(ctx, a)
 	end()
@@ -52,9 +57,10 @@ const (
 type bulk struct {
 	*API
 	traced bool
-	left   int // reads that traced checks may still use
-	begun  int // checks so far
-	schema int // bytes of the schemas in the traces so far
+	left   int    // reads that traced checks may still use
+	begun  int    // checks so far
+	schema int    // bytes of the schemas in the traces so far
+	source string // the schema for the traces
 	items  []bulkItem
 	groups []bulkGroup
 }
@@ -218,6 +224,18 @@ func (b *bulk) responses(items []*v1.CheckBulkPermissionsRequestItem) []*v1.Chec
 	return pairs
 }
 
+// prepareTraces refuses the whole request if the caller may not see one of its traces.
+func (b *bulk) prepareTraces(ctx context.Context, a *core.ReadView) (err error) {
+	for i := range b.items {
+		q := &b.items[i].question
+		if err := core.MayReveal(ctx, a.Engine.Schema, q.Resource.Type, q.Permission); err != nil {
+			return err
+		}
+	}
+	b.source, err = tracedSchema(ctx, a.Engine.Schema)
+	return err
+}
+
 // explainItem answers one check with its trace. All traces of a request share one
 // limit of reads.
 func (b *bulk) explainItem(ctx context.Context, a *core.ReadView, q wire.CheckQuestion) (engine.Answer, *v1.DebugInformation, error) {
@@ -231,6 +249,7 @@ func (b *bulk) explainItem(ctx context.Context, a *core.ReadView, q wire.CheckQu
 		return engine.Answer{}, nil, err
 	}
 	b.left -= answer.Reads
+	trace.SchemaUsed = b.source
 	if b.schema += len(trace.SchemaUsed); b.schema > len(trace.SchemaUsed) && b.schema > maxTracedSchemas {
 		trace.SchemaUsed = "" // the same as in the first trace
 	}

@@ -69,7 +69,7 @@ func (p *permissionsService) lookUpResources(ctx context.Context, r *v1.LookupRe
 	defer end()
 	at := &lookedUp{a.Token(), cursors}
 	for resource, err := range found.Results(ctx, &a.Engine, after) {
-		if err != nil && r.WithDebug && p.Access.MayTrace(ctx) {
+		if err != nil && r.WithDebug && p.Access.MayTrace(ctx) && core.MayReveal(ctx, a.Engine.Schema, r.ResourceObjectType, r.Permission) == nil {
 			err = p.withCycle(ctx, a, wire.CheckQuestion{Resource: engine.Object{Type: r.ResourceObjectType, ID: resource.ID}, Permission: r.Permission, Subject: subject}, err)
 		}
 		if err != nil {

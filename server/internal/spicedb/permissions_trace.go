@@ -15,8 +15,10 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/schemapart"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 )
 
@@ -66,7 +68,15 @@ func (s *API) explain(ctx context.Context, a *core.ReadView, q wire.CheckQuestio
 		s.Log.LogAttrs(ctx, slog.LevelWarn, "trace is incomplete",
 			slog.String("request_id", core.RequestID(ctx)), slog.Any("error", t.err))
 	}
-	return answer, &v1.DebugInformation{Check: check, SchemaUsed: a.Engine.Schema.Source()}, nil
+	return answer, &v1.DebugInformation{Check: check}, nil
+}
+
+// tracedSchema returns the part of the schema that the caller may see in a trace.
+func tracedSchema(ctx context.Context, s *schema.Schema) (string, error) {
+	if key := scope.Of(ctx); !key.AllTypes() {
+		return schemapart.Text(s, schemapart.Visible(s, key.Type))
+	}
+	return s.Source(), nil
 }
 
 // tracer converts the steps of a check to the trace of the API. That trace has only

@@ -34,7 +34,7 @@ func (s *answersService) WatchPermissions(r *materialize.WatchPermissionsRequest
 	if err != nil {
 		return err
 	}
-	f, err := s.permissionSets().Follow(ctx, list, r.OptionalStartingAfter.GetToken())
+	f, err := s.callerSets(ctx).Follow(ctx, list, r.OptionalStartingAfter.GetToken())
 	if err != nil {
 		return s.notReached(r.OptionalStartingAfter, err)
 	}
@@ -95,6 +95,9 @@ func (s *answersService) watched(ctx context.Context, all []*materialize.Watched
 			return nil, status.Errorf(codes.FailedPrecondition, "%s is not materialized; run `pemba sets follow %[1]s`", p)
 		}
 		list[i] = followed[at]
+	}
+	if err := mayRevealSets(ctx, a.Engine.Schema, list); err != nil {
+		return nil, err
 	}
 	if err := list.Check(a.Engine.Schema); err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())

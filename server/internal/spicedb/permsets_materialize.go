@@ -101,7 +101,7 @@ func (s *materializeService) listedAt(ctx context.Context, r *materialize.Lookup
 	if err != nil {
 		return nil, err
 	}
-	view, err := s.permissionSets().View(snap, nil)
+	view, err := s.callerSets(ctx).View(snap, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -258,7 +258,7 @@ func namesOf(c *materialize.PermissionSetChange) []string {
 // listed again.
 func (s *materializeService) WatchPermissionSets(r *materialize.WatchPermissionSetsRequest, out grpc.ServerStreamingServer[materialize.WatchPermissionSetsResponse]) error {
 	ctx := out.Context()
-	f, err := s.permissionSets().Follow(ctx, nil, r.OptionalStartingAfter.GetToken())
+	f, err := s.callerSets(ctx).Follow(ctx, nil, r.OptionalStartingAfter.GetToken())
 	if err != nil {
 		return s.notReached(r.OptionalStartingAfter, err)
 	}

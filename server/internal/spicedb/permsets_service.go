@@ -45,6 +45,9 @@ func (s *permissionSetsService) ReadFollowed(ctx context.Context, r *pembav1.Rea
 	if err != nil {
 		return nil, err
 	}
+	if r.StoreId == "" {
+		list = visibleSets(ctx, list)
+	}
 	resp := &pembav1.ReadFollowedResponse{ReadAt: a.Token()}
 	for _, p := range list {
 		f := &pembav1.Followed{Permission: &pembav1.FollowedPermission{
@@ -55,6 +58,9 @@ func (s *permissionSetsService) ReadFollowed(ctx context.Context, r *pembav1.Rea
 		}
 		if err != nil {
 			f.Fault = err.Error()
+		}
+		if err := mayRevealSets(ctx, a.Engine.Schema, permsets.List{p}); err != nil && r.StoreId == "" {
+			f.Resolved, f.Fault = nil, err.Error()
 		}
 		resp.Followed = append(resp.Followed, f)
 	}
@@ -79,6 +85,9 @@ func (s *permissionSetsService) WriteFollowed(ctx context.Context, r *pembav1.Wr
 		return nil, err
 	}
 	defer a.Close()
+	if err := mayRevealSets(ctx, a.Engine.Schema, follow); err != nil && r.StoreId == "" {
+		return nil, err
+	}
 	if err := follow.Check(a.Engine.Schema); err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
@@ -150,7 +159,7 @@ func (s *permissionSetsService) ListRows(r *pembav1.ListRowsRequest, out grpc.Se
 	if err != nil {
 		return err
 	}
-	view, err := s.permissionSets().View(a.Snap, own)
+	view, err := s.callerSets(ctx).View(a.Snap, own)
 	if err != nil {
 		return err
 	}
@@ -205,7 +214,7 @@ func (s *permissionSetsService) WatchRows(r *pembav1.WatchRowsRequest, out grpc.
 	if err != nil {
 		return err
 	}
-	f, err := s.permissionSets().Follow(ctx, own, r.After.GetToken())
+	f, err := s.callerSets(ctx).Follow(ctx, own, r.After.GetToken())
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -230,6 +231,9 @@ func (w *watcher) revision(record *store.Record) error {
 		}
 	}
 	if w.schemas && record.Schema {
+		if !scope.Of(w.stream.Context()).AllTypes() { // it may describe another team's change
+			metadata, all = nil, nil
+		}
 		resp := &v1.WatchResponse{SchemaUpdated: true, OptionalTransactionMetadata: metadata, FullRevisionMetadata: all}
 		if err := w.send(resp, record.Revision); err != nil {
 			return err

@@ -56,6 +56,9 @@ func (e *ServerError) Error() string {
 	case codes.Unauthenticated:
 		return fmt.Sprintf("the server at %s requires a token: %s (set it with --token, PEMBA_TOKEN or a context)", e.where, msg)
 	case codes.PermissionDenied:
+		if strings.Contains(msg, `the key "`) { // a valid key, outside its scope
+			return msg
+		}
 		return fmt.Sprintf("the server at %s rejected the token: %s", e.where, msg)
 	case codes.Unimplemented:
 		return fmt.Sprintf("the server at %s does not implement this method: %s", e.where, msg)

@@ -1,12 +1,17 @@
 package opscmd
 
 import (
+	"errors"
+	"io/fs"
+	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/plural"
 	"github.com/pemba-authz/pemba/server"
 )
 
@@ -19,11 +24,12 @@ type keyJSON struct {
 }
 
 func KeyCommands(a *cli.App) *cobra.Command {
-	return cli.Group("key", "Create API keys for a server", "", keyCreateCommand(a))
+	return cli.Group("key", "Create, check and list API keys", "", keyCreateCommand(a), keyCheckCommand(a), keyListCommand(a))
 }
 
 func keyCreateCommand(a *cli.App) *cobra.Command {
-	var roleName, until string
+	var roleName string
+	var limits keyLimits
 	c := &cobra.Command{
 		Use:   "create NAME",
 		Short: "Create a key, and its line for the key file",
@@ -34,8 +40,11 @@ one, move the clients, and remove the line of the old one.
 
 Roles: check may query permissions; read may also see schema, relationships
 and changes; write may also change relationships; admin may also change the
-schema.`,
-		Example: "  pemba key create portal --role write\n  pemba key create ci -o json",
+schema.
+
+--types, --writes, --stores and --documents give the key a scope. A scoped key cannot
+use the console, the portal, backups or cluster commands. See docs/scoped-keys.md.`,
+		Example: "  pemba key create portal --role write\n  pemba key create ci -o json\n  pemba key create billing --role write --types 'billing/*,user' --writes 'billing/*' --rate 2000",
 		Args:    cli.ExactArgs(1, "NAME"),
 		RunE: func(c *cobra.Command, args []string) error {
 			role, err := server.ParseRole(roleName)
@@ -46,15 +55,8 @@ schema.`,
 			if err != nil {
 				return cli.Usagef("%w", err)
 			}
-			if c.Flags().Changed("until") {
-				end, err := server.ParseKeyExpiry(until)
-				if err != nil {
-					return cli.Usagef("--until %q: %w", until, err)
-				}
-				if !end.After(time.Now()) {
-					return cli.Usagef("--until %s is in the past", until)
-				}
-				line += " until=" + until
+			if line, err = limits.extend(c, line); err != nil {
+				return err
 			}
 			return a.One([]string{"name", "role", "key", "line"}, cli.Item{
 				Text:  strings.Join([]string{"key:  " + key, "line: " + line}, "\n"),
@@ -64,7 +66,92 @@ schema.`,
 		},
 	}
 	c.Flags().StringVar(&roleName, "role", "check", "role of the key: check, read, write or admin")
-	c.Flags().StringVar(&until, "until", "", "expiry of the key: an RFC 3339 timestamp, or a date for the end of that day in UTC")
+	limits.declare(c)
 	cli.Complete(c, "role", "check", "read", "write", "admin")
 	return c
+}
+
+// keyLimits holds the flags that become words on a key's line.
+type keyLimits struct {
+	types, writes, stores, documents []string
+	rate                             int
+	until                            string
+}
+
+func (l *keyLimits) declare(c *cobra.Command) {
+	c.Flags().StringArrayVar(&l.types, "types", nil, "types that requests may name, comma-separated: TYPE or PREFIX/*")
+	c.Flags().StringArrayVar(&l.writes, "writes", nil, "what the key may change within --types, comma-separated: TYPE, PREFIX/* or TYPE#RELATION")
+	c.Flags().StringArrayVar(&l.stores, "stores", nil, "ids of the OpenFGA stores that the key may access, comma-separated")
+	c.Flags().StringArrayVar(&l.documents, "documents", nil, "prefixes of the document keys that the key may access, comma-separated")
+	c.Flags().IntVar(&l.rate, "rate", 0, "requests, or items of bulk requests, per second on each node")
+	c.Flags().StringVar(&l.until, "until", "", "expiry of the key: an RFC 3339 timestamp, or a date for the end of that day in UTC")
+}
+
+// words returns names and values in the order of a line.
+func (l *keyLimits) words() [][2]string {
+	rate := ""
+	if l.rate != 0 {
+		rate = strconv.Itoa(l.rate)
+	}
+	return [][2]string{
+		{"types", strings.Join(l.types, ",")}, {"writes", strings.Join(l.writes, ",")},
+		{"stores", strings.Join(l.stores, ",")}, {"documents", strings.Join(l.documents, ",")}, {"rate", rate}, {"until", l.until},
+	}
+}
+
+// extend adds the flags to a line. An empty flag is an error, so that an unset shell variable
+// cannot yield an unrestricted key.
+func (l *keyLimits) extend(c *cobra.Command, line string) (string, error) {
+	if c.Flags().Changed("until") {
+		end, err := server.ParseKeyExpiry(l.until)
+		if err != nil {
+			return "", cli.Usagef("--until %q: %w", l.until, err)
+		}
+		if !end.After(time.Now()) {
+			return "", cli.Usagef("--until %s is in the past", l.until)
+		}
+	}
+	if c.Flags().Changed("rate") && l.rate == 0 {
+		return "", cli.Usagef("--rate must be at least 1; omit it for no limit")
+	}
+	for _, word := range l.words() {
+		if strings.ContainsFunc(word[1], unicode.IsSpace) {
+			return "", cli.Usagef("--%s %q: separate entries with commas, without spaces", word[0], word[1])
+		}
+		if c.Flags().Changed(word[0]) {
+			line += " " + word[0] + "=" + word[1]
+		}
+	}
+	if err := server.CheckKeyLine(line); err != nil {
+		return "", cli.Usagef("%w", err)
+	}
+	return line, nil
+}
+
+func keyCheckCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "check FILE",
+		Short: "Check a key file for errors",
+		Long: `Reports every invalid line of a file for serve --key-file, without contacting a server.
+Run it before you deploy the file: a server keeps its previous keys if the file has an error.
+
+Exit codes: 0 valid, 3 the file has errors or no key.`,
+		Example: "  pemba key check /etc/pemba/keys",
+		Args:    cli.ExactArgs(1, "FILE"),
+		RunE: func(_ *cobra.Command, args []string) error {
+			n, err := server.CheckKeyFile(args[0])
+			switch _, unreadable := errors.AsType[*fs.PathError](err); {
+			case unreadable:
+				return err
+			case err != nil:
+				return cli.Refusedf("%w", err)
+			case n == 0:
+				return cli.Refusedf("%s contains no key: a server cannot start with it, and a running one revokes all its keys", args[0])
+			}
+			return a.One([]string{"file", "keys"}, cli.Item{
+				Text: args[0] + " is valid: " + plural.Count(n, "key"), Cells: []string{args[0], strconv.Itoa(n)},
+				Value: map[string]any{"file": args[0], "keys": n},
+			})
+		},
+	}
 }

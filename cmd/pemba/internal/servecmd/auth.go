@@ -81,7 +81,7 @@ func (f *serveFlags) authConfig(faults *[]error) server.AuthConfig {
 		}
 		return c
 	}
-	if len(f.oidcRoles) == 0 {
+	if len(f.oidcRoles) == 0 && f.keyFile == "" {
 		fault(fmt.Errorf("--oidc-issuer needs --oidc-role; to give every token for the audience full access, as OpenFGA does, add --oidc-role-claim aud --oidc-role %s=admin", cmp.Or(f.oidcAudience, "AUDIENCE")))
 	}
 	c.OIDC = &server.OIDCConfig{Issuer: f.oidcIssuer, Aliases: f.oidcAliases, Audience: f.oidcAudience, Claim: f.oidcClaim, Roles: map[string]server.Role{}}

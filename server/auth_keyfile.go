@@ -1,0 +1,186 @@
+package server
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/pemba-authz/pemba/internal/plural"
+	"github.com/pemba-authz/pemba/server/internal/scope"
+	"github.com/pemba-authz/pemba/server/portal"
+	"github.com/pemba-authz/pemba/server/textfile"
+)
+
+const (
+	maxScopedKeys = 10_000
+	maxKeyRate    = 1_000_000_000
+)
+
+// keyID is what a line of the key file applies to: the hash of a key, or the subject of JWTs.
+type keyID struct {
+	hash    [sha256.Size]byte
+	subject string
+}
+
+// keyFile is the content of a key file. The time of a lookup can reveal something about a hash,
+// but not about a key.
+type keyFile struct {
+	keys     []*Key
+	byID     map[keyID]*Key
+	subjects bool // it has oidc: lines
+}
+
+// CheckKeyFile returns the number of keys in a key file, or all errors with their lines.
+func CheckKeyFile(file string) (int, error) {
+	f, err := readKeys(file)
+	if err != nil {
+		return 0, err
+	}
+	return len(f.keys), nil
+}
+
+// CheckKeyLine returns an error if a key file cannot contain the line.
+func CheckKeyLine(line string) error {
+	_, err := parseKeyLine(line)
+	return err
+}
+
+// readKeys ignores empty lines and lines that begin with #. All faults are reported.
+func readKeys(file string) (*keyFile, error) {
+	data, err := textfile.ReadFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("reading the key file: %w", err)
+	}
+	f, scoped := &keyFile{byID: map[keyID]*Key{}}, 0
+	var faults []error
+	for i, line := range strings.Split(string(data), "\n") {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
+			continue
+		}
+		k, err := parseKeyLine(line)
+		if err == nil {
+			k.line = i + 1
+			err = f.add(k)
+		}
+		if err != nil {
+			faults = append(faults, fmt.Errorf("%s:%d: %w", file, i+1, err))
+		} else if k.scope != nil {
+			scoped++
+		}
+	}
+	if scoped > maxScopedKeys {
+		faults = append(faults, fmt.Errorf("%s: %d keys have a scope; at most %d are allowed", file, scoped, maxScopedKeys))
+	}
+	f.keys = slices.DeleteFunc(f.keys, func(k *Key) bool { return f.byID[k.keyID] != k })
+	return f, errors.Join(faults...)
+}
+
+// add lets the last of several plain lines for one key win, as released versions do.
+func (f *keyFile) add(k *Key) error {
+	if first := f.byID[k.keyID]; first != nil && (first.restricted() || k.restricted() || k.subject != "") {
+		return fmt.Errorf("line %d has the same hash or subject; keep one of the lines", first.line)
+	}
+	f.keys, f.byID[k.keyID], f.subjects = append(f.keys, k), k, f.subjects || k.subject != ""
+	return nil
+}
+
+// loadKeys reads the key file of a configuration. It refuses lines that would have no effect.
+func (a *Auth) loadKeys(c *AuthConfig) (*keyFile, error) {
+	f, err := readKeys(c.KeyFile)
+	if err != nil {
+		return nil, err
+	}
+	for _, k := range f.keys {
+		switch {
+		case k.subject != "" && c.OIDC == nil:
+			return nil, fmt.Errorf("%s:%d: an oidc: line requires --oidc-issuer", c.KeyFile, k.line)
+		case k.restricted() && find(a.keys, k.hash) != nil:
+			return nil, fmt.Errorf("%s:%d: this key is also a --grpc-preshared-key, which has no scope or rate; remove it there", c.KeyFile, k.line)
+		}
+	}
+	a.usage.attach(f.keys)
+	return f, nil
+}
+
+// parseKeyLine parses "NAME ROLE sha256:HASH|oidc:SUBJECT [WORD=VALUE]...". Errors do not
+// repeat the line, because it can hold a plain key by mistake.
+func parseKeyLine(line string) (*Key, error) {
+	fields := strings.Fields(line)
+	if len(fields) < 3 {
+		return nil, fmt.Errorf("%s; expected NAME ROLE sha256:HASH [WORD=VALUE]..., as printed by `pemba key create`", plural.Count(len(fields), "field"))
+	}
+	if err := checkKeyName(fields[0]); err != nil {
+		return nil, err
+	}
+	role, err := ParseRole(fields[1])
+	if err != nil {
+		return nil, err
+	}
+	k := &Key{Name: fields[0], Role: role}
+	if subject, ok := strings.CutPrefix(fields[2], "oidc:"); ok && subject != "" {
+		k.subject = subject
+		return k, k.parseWords(fields[3:])
+	}
+	text, ok := strings.CutPrefix(fields[2], hashPrefix)
+	hash, err := hex.DecodeString(text)
+	if !ok || err != nil || len(hash) != len(k.hash) {
+		return nil, errors.New("the third field must be sha256: and 64 hexadecimal digits, or oidc:SUBJECT; the file contains hashes, never keys")
+	}
+	copy(k.hash[:], hash)
+	return k, k.parseWords(fields[3:])
+}
+
+func (k *Key) parseWords(fields []string) (err error) {
+	var w scope.Words
+	lists := map[string]*[]string{"types": &w.Types, "writes": &w.Writes, "stores": &w.Stores, "documents": &w.Documents}
+	var seen []string
+	for i, field := range fields {
+		switch word, value, _ := strings.Cut(field, "="); {
+		case lists[word] == nil && word != "rate" && word != "until":
+			return fmt.Errorf("field %d must begin with types=, writes=, stores=, documents=, rate= or until=; lists have commas and no spaces", i+4)
+		case slices.Contains(seen, word):
+			return fmt.Errorf("%s is repeated; specify it once", word)
+		case value == "":
+			return fmt.Errorf("%s is empty; specify a value or omit it", word)
+		default:
+			seen = append(seen, word)
+			if list := lists[word]; list != nil {
+				*list = strings.Split(value, ",")
+			} else if err := k.parseLimit(word, value); err != nil {
+				return err
+			}
+		}
+	}
+	if k.scope, err = scope.New(k.Name, w); err != nil {
+		return err
+	}
+	return checkDocumentPrefixes(w.Documents)
+}
+
+func (k *Key) parseLimit(word, value string) (err error) {
+	if word == "until" {
+		k.until, err = ParseKeyExpiry(value)
+		return err
+	}
+	if k.rate, err = strconv.Atoi(value); err != nil || k.rate < 1 || k.rate > maxKeyRate {
+		return fmt.Errorf("rate must be an integer from 1 to %d, in units per second", maxKeyRate)
+	}
+	return nil
+}
+
+// checkDocumentPrefixes keeps scopes away from sessions, stores and cluster-wide settings.
+func checkDocumentPrefixes(prefixes []string) error {
+	for i, prefix := range prefixes {
+		for _, own := range []string{portal.DocumentPrefix, "fga/", "pemba/", "pemba-import/"} {
+			if strings.HasPrefix(own, prefix) || strings.HasPrefix(prefix, own) {
+				return fmt.Errorf("documents: entry %d overlaps the server's own documents under %s; choose another prefix", i+1, own)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,231 @@
+package server
+
+import (
+	"cmp"
+	"fmt"
+
+	materialize "github.com/authzed/authzed-go/proto/authzed/api/materialize/v0"
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/scope"
+)
+
+// Rules read only the request, so a refusal is the same whether or not what it names exists.
+
+// place names a part of a request. It is formatted only for a refusal.
+type place struct {
+	what  string
+	index int // -1 outside a list
+}
+
+func (p place) String() string {
+	if p.index < 0 {
+		return p.what
+	}
+	return fmt.Sprintf("%s %d", p.what, p.index)
+}
+
+// eachInScope applies a rule to the items of a list.
+func eachInScope[T any](s *scope.Scope, what string, list []T, rule func(*scope.Scope, place, T) error) error {
+	for i, item := range list {
+		if err := rule(s, place{what, i}, item); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func typeRule(s *scope.Scope, at place, name string) error {
+	switch {
+	case s.Type(name):
+		return nil
+	case name == "":
+		return s.RefuseType("%s omits a type, which requires access to all types", at)
+	}
+	return s.RefuseType("%s names %.130q", at, name)
+}
+
+type (
+	resourceRequest interface{ GetResource() *v1.ObjectReference }
+	subjectRequest  interface{ GetSubject() *v1.SubjectReference }
+	storeRequest    interface{ GetStoreId() string }
+	importRequest   interface{ GetRelationships() []*v1.Relationship }
+	documentRequest interface{ GetKey() string }
+	checkRequest    interface {
+		resourceRequest
+		subjectRequest
+	}
+	lookupRequest interface {
+		GetResourceObjectType() string
+		subjectRequest
+	}
+	followedPermission interface {
+		GetResourceType() string
+		GetSubjectType() string
+	}
+)
+
+func resourceRule(s *scope.Scope, at place, r resourceRequest) error {
+	return typeRule(s, at, r.GetResource().GetObjectType())
+}
+
+func subjectRule(s *scope.Scope, at place, r *v1.SubjectReference) error {
+	return typeRule(s, at, r.GetObject().GetObjectType())
+}
+
+func checkRule[T checkRequest](s *scope.Scope, at place, r T) error {
+	return cmp.Or(typeRule(s, at, r.GetResource().GetObjectType()), subjectRule(s, at, r.GetSubject()))
+}
+
+func bulkCheckRule[T checkRequest](s *scope.Scope, _ place, r interface{ GetItems() []T }) error {
+	return eachInScope(s, "item", r.GetItems(), checkRule[T])
+}
+
+func lookupResourcesRule(s *scope.Scope, at place, r lookupRequest) error {
+	return cmp.Or(typeRule(s, at, r.GetResourceObjectType()), subjectRule(s, at, r.GetSubject()))
+}
+
+func lookupSubjectsRule(s *scope.Scope, at place, r *v1.LookupSubjectsRequest) error {
+	return cmp.Or(resourceRule(s, at, r), typeRule(s, at, r.SubjectObjectType))
+}
+
+func filterRule(s *scope.Scope, at place, f *v1.RelationshipFilter) error {
+	err := typeRule(s, at, f.GetResourceType())
+	if subject := f.GetOptionalSubjectFilter().GetSubjectType(); err == nil && subject != "" {
+		return typeRule(s, at, subject)
+	}
+	return err
+}
+
+func readRule(s *scope.Scope, at place, r interface{ GetRelationshipFilter() *v1.RelationshipFilter }) error {
+	return filterRule(s, at, r.GetRelationshipFilter())
+}
+
+func exportRule(s *scope.Scope, at place, r interface{ GetOptionalRelationshipFilter() *v1.RelationshipFilter }) error {
+	return filterRule(s, at, r.GetOptionalRelationshipFilter())
+}
+
+func filteredRule[T interface{ GetFilter() *v1.RelationshipFilter }](s *scope.Scope, at place, r T) error {
+	return filterRule(s, at, r.GetFilter())
+}
+
+func watchRule(s *scope.Scope, at place, r *v1.WatchRequest) error {
+	if len(r.OptionalObjectTypes)+len(r.OptionalRelationshipFilters) == 0 {
+		return typeRule(s, at, "")
+	}
+	return cmp.Or(eachInScope(s, "object type", r.OptionalObjectTypes, typeRule), eachInScope(s, "filter", r.OptionalRelationshipFilters, filterRule))
+}
+
+func relationRule(s *scope.Scope, at place, name, relation string) error {
+	switch {
+	case s.Writes(name, relation):
+		return nil
+	case name == "":
+		return s.RefuseWrite("%s names no resource type", at)
+	case relation == "":
+		return s.RefuseWrite("%s covers all relations of %.130s", at, name)
+	}
+	return s.RefuseWrite("%s is of %.130s#%.64s", at, name, relation)
+}
+
+func relationshipRule(s *scope.Scope, at place, r *v1.Relationship) error {
+	return cmp.Or(relationRule(s, at, r.GetResource().GetObjectType(), r.GetRelation()), subjectRule(s, at, r.GetSubject()))
+}
+
+func updateRule(s *scope.Scope, at place, u *v1.RelationshipUpdate) error {
+	return relationshipRule(s, at, u.GetRelationship())
+}
+
+func writeRule(s *scope.Scope, at place, r *v1.WriteRelationshipsRequest) error {
+	return cmp.Or(schemaRule(s, at, r), eachInScope(s, "update", r.Updates, updateRule), eachInScope(s, "precondition", r.OptionalPreconditions, filteredRule))
+}
+
+func importRule(s *scope.Scope, _ place, r importRequest) error {
+	return eachInScope(s, "this batch's relationship", r.GetRelationships(), relationshipRule)
+}
+
+func deleteRule(s *scope.Scope, at place, r *v1.DeleteRelationshipsRequest) error {
+	f := r.RelationshipFilter
+	return cmp.Or(relationRule(s, at, f.GetResourceType(), f.GetOptionalRelation()), filterRule(s, at, f),
+		eachInScope(s, "precondition", r.OptionalPreconditions, filteredRule))
+}
+
+func transactionRule(s *scope.Scope, _ place, r *pembav1.WriteTransactionRequest) error {
+	return cmp.Or(eachInScope(s, "update", r.Updates, updateRule), eachInScope(s, "precondition", r.Preconditions, filteredRule),
+		eachInScope(s, "guard", r.Guards, checkRule), eachInScope(s, "document update", r.DocumentUpdates, documentRule),
+		eachInScope(s, "document precondition", r.DocumentPreconditions, documentRule))
+}
+
+func planUndoRule(s *scope.Scope, at place, r *pembav1.PlanUndoRequest) error {
+	return filteredRule(s, at, r.Selection)
+}
+
+// undoRule also requires a subject type, because an undo creates relationships.
+func undoRule(s *scope.Scope, _ place, r *pembav1.UndoRequest) error {
+	f := r.Selection.GetFilter()
+	return cmp.Or(relationRule(s, place{"the filter", -1}, f.GetResourceType(), f.GetOptionalRelation()),
+		typeRule(s, place{"the filter's subject", -1}, f.GetOptionalSubjectFilter().GetSubjectType()))
+}
+
+func documentRule[T documentRequest](s *scope.Scope, at place, r T) error {
+	if !s.Document(r.GetKey()) {
+		return s.Refuse("may not access the document %.200q, which %s names; documents= lists its prefixes", r.GetKey(), at)
+	}
+	return nil
+}
+
+func listDocumentsRule(s *scope.Scope, _ place, r *pembav1.ListDocumentsRequest) error {
+	if !s.Document(r.Prefix) {
+		return s.Refuse("may not list the documents under %.200q; documents= lists its prefixes", r.Prefix)
+	}
+	return nil
+}
+
+// schemaRule admits a key that has any type. The handler applies the scope to the schema.
+func schemaRule(s *scope.Scope, at place, _ any) error {
+	if !s.AnyType() {
+		return s.Refuse("may access only its stores; %s names no store", at)
+	}
+	return nil
+}
+
+func allTypesRule(s *scope.Scope, at place, _ any) error {
+	if !s.AllTypes() {
+		return s.RefuseType("%s requires access to all types", at)
+	}
+	return nil
+}
+
+func definitionRule(s *scope.Scope, at place, r interface{ GetDefinitionName() string }) error {
+	return typeRule(s, at, r.GetDefinitionName())
+}
+
+func followedRule[T followedPermission](s *scope.Scope, at place, p T) error {
+	return cmp.Or(typeRule(s, at, p.GetResourceType()), typeRule(s, at, p.GetSubjectType()))
+}
+
+func rowsRule(s *scope.Scope, at place, r interface {
+	GetFollow() []*pembav1.FollowedPermission
+}) error {
+	return cmp.Or(schemaRule(s, at, r), eachInScope(s, "permission", r.GetFollow(), followedRule))
+}
+
+func watchPermissionsRule(s *scope.Scope, at place, r *materialize.WatchPermissionsRequest) error {
+	return cmp.Or(schemaRule(s, at, r), eachInScope(s, "permission", r.Permissions, followedRule))
+}
+
+// writeFollowedRule requires the whole type, because others may depend on its sets.
+func writeFollowedRule(s *scope.Scope, _ place, r *pembav1.WriteFollowedRequest) error {
+	owned := func(s *scope.Scope, at place, p *pembav1.FollowedPermission) error {
+		return cmp.Or(relationRule(s, at, p.GetResourceType(), ""), followedRule(s, at, p))
+	}
+	return cmp.Or(eachInScope(s, "follow", r.Follow, owned), eachInScope(s, "unfollow", r.Unfollow, owned))
+}
+
+func storeRule(s *scope.Scope, _ place, r storeRequest) error {
+	if !s.Store(r.GetStoreId()) {
+		return s.Refuse("may not access the store %.40q; stores= lists the ids of its stores", r.GetStoreId())
+	}
+	return nil
+}

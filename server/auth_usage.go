@@ -1,0 +1,145 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/grpc/codes"
+
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/scope"
+	"github.com/pemba-authz/pemba/server/internal/throttle"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+)
+
+// keyUsage carries the state of keys over reloads of the key file, which never overlap.
+type keyUsage struct {
+	names map[string]*nameUsage
+	lines map[keyID]*lineUsage
+}
+
+// nameUsage is shared by the lines with one name.
+type nameUsage struct {
+	allowed, refused, limited, expired atomic.Uint64
+	bucket                             throttle.Bucket
+}
+
+type lineUsage struct {
+	last atomic.Int64 // Unix time of the last request
+	rate atomic.Int64 // in effect, also for open imports; 0: no limit
+}
+
+// attach gives keys their state, and forgets that of removed keys.
+func (u *keyUsage) attach(keys []*Key) {
+	next, lowest := keyUsage{map[string]*nameUsage{}, map[keyID]*lineUsage{}}, map[string]int{}
+	for _, k := range keys {
+		k.shared = cmp.Or(next.names[k.Name], u.names[k.Name], &nameUsage{})
+		k.own = cmp.Or(u.lines[k.keyID], &lineUsage{})
+		next.names[k.Name], next.lines[k.keyID] = k.shared, k.own
+		if k.rate > 0 {
+			lowest[k.Name] = min(k.rate, cmp.Or(lowest[k.Name], k.rate))
+		}
+	}
+	for _, k := range keys {
+		k.own.rate.Store(int64(min(k.rate, lowest[k.Name])))
+	}
+	*u = next
+}
+
+// keyOf returns the line of the key file that authenticated a call, or nil.
+func keyOf(c *core.Call) *Key {
+	if c == nil {
+		return nil
+	}
+	k, _ := c.Key.(*Key)
+	return k
+}
+
+const whyKeyRate = "key_rate"
+
+// admitMessage applies a key's scope and rate to a request. An import waits for its rate,
+// because it cannot repeat a single message.
+func (s *Server) admitMessage(ctx context.Context, k *Key, method string, req any) error {
+	if err := checkScope(k.scope, method, req); err != nil {
+		return err
+	}
+	for {
+		rate := int(k.own.rate.Load())
+		if rate == 0 {
+			return nil
+		}
+		wait := k.shared.bucket.Take(s.config.Auth.now(), max(items(req), 1), rate)
+		if wait == 0 {
+			return nil
+		}
+		if _, ok := req.(importRequest); !ok {
+			return &wire.Denial{Code: codes.ResourceExhausted, Why: whyKeyRate, Retry: wait,
+				Msg: fmt.Sprintf("the key %q exceeded its rate of %d per second; retry in %s", k.Name, rate, wait)}
+		}
+		select {
+		case <-time.After(min(wait, recheckInterval)):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// items returns the size of a bulk request, and 0 for others.
+func items(req any) int {
+	switch r := req.(type) {
+	case *v1.CheckBulkPermissionsRequest:
+		return len(r.Items)
+	case *v1.BulkCheckPermissionRequest:
+		return len(r.GetItems())
+	case *v1.WriteRelationshipsRequest:
+		return len(r.Updates)
+	case *pembav1.WriteTransactionRequest:
+		return len(r.Updates) + len(r.DocumentUpdates) + len(r.Guards)
+	case *pembav1.ImportTransactionRequest:
+		return len(r.Updates)
+	case *pembav1.ImportChangesRequest:
+		return len(r.Changes)
+	case *pembav1.EvaluateRequest:
+		return len(r.Checks)
+	case *fga.BatchCheckRequest:
+		return len(r.Checks)
+	case *fga.WriteRequest:
+		return len(r.Writes.GetTupleKeys()) + len(r.Deletes.GetTupleKeys())
+	case importRequest:
+		return len(r.GetRelationships())
+	}
+	return 0
+}
+
+// countOutcome counts a call of a restricted key. Others are counted at authentication.
+func (s *Server) countOutcome(k *Key, err error) {
+	switch {
+	case !k.restricted():
+	case outOfScope(err):
+		k.shared.refused.Add(1)
+		s.backend.Metrics.Denials.WithLabelValues(whyScope).Inc()
+	case overRate(err):
+		k.shared.limited.Add(1)
+	default:
+		k.shared.allowed.Add(1)
+	}
+}
+
+const whyScope = "scope"
+
+func outOfScope(err error) bool {
+	_, ok := errors.AsType[*scope.Error](err)
+	return ok
+}
+
+func overRate(err error) bool {
+	d, ok := errors.AsType[*wire.Denial](err)
+	return ok && d.Why == whyKeyRate
+}

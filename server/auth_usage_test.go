@@ -1,0 +1,177 @@
+package server_test
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/server"
+	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+func (s *scopeServer) firstKey() *pembav1.ApiKey {
+	return s.must("root", "/ListKeys", "")[0].(*pembav1.ListKeysResponse).Keys[0]
+}
+
+// endOfStream discards messages and returns the stream's error.
+func endOfStream(stream grpc.ClientStream) (err error) {
+	for err == nil {
+		err = stream.RecvMsg(&emptypb.Empty{})
+	}
+	return err
+}
+
+func TestKeyRate(t *testing.T) {
+	s := startScopeServer(t, nil, "busy rate=100", "calm rate=100")
+	check := parseRequest(t, s.method("/CheckPermission").Input(), ownCheck).(*v1.CheckPermissionRequest)
+	passed := uint64(0)
+	for i := range 10_000 {
+		s.keyTime.move(time.Millisecond)
+		if _, err := s.permissions.CheckPermission(as(s.ctx, "busy"), check); err == nil {
+			passed++
+		} else if status.Code(err) != codes.ResourceExhausted || retryDelay(err) <= 0 {
+			t.Fatal(err)
+		}
+		if i%50 == 0 {
+			s.must("calm", "/CheckPermission", ownCheck)
+		}
+	}
+	if k := s.firstKey(); passed < 1000 || passed > 1100 || k.Allowed != passed || k.Limited != 10_000-passed || k.LastUsed == nil {
+		t.Errorf("%d calls passed: %v", passed, k)
+	}
+
+	s.keyTime.move(time.Second)
+	session := s.must("root", "/SignInWithKey", "key: 'busy'")[0].(*portalv1.SignInResponse).Token
+	s.must("busy", "/WriteRelationships", touchMany("d", 500))
+	s.setKeys(t, "busy rate=100")
+	for _, token := range []string{"busy", session} {
+		if _, err := s.ask(token, "/CheckPermission", ownCheck); retryDelay(err).Round(time.Second) != 3*time.Second {
+			t.Errorf("the debt after a reload: %v", err)
+		}
+	}
+	began, done := s.keyTime.now(), make(chan error, 1)
+	go func() {
+		_, err := s.ask("busy", "/ImportBulkRelationships", "relationships `one/doc:slow#viewer@user:ana`")
+		done <- err
+	}()
+	testenv.Eventually(t, "the import ends", func() bool {
+		s.keyTime.move(100 * time.Millisecond)
+		return len(done) > 0
+	})
+	if err, took := <-done, s.keyTime.now().Sub(began); err != nil || took < 3*time.Second {
+		t.Errorf("the import took %s: %v", took, err)
+	}
+	s.setKeys(t, "busy types=one/*,user")
+	testenv.Eventually(t, "a scope ends the key's session", func() bool {
+		_, err := s.ask(session, "/CheckPermission", otherCheck)
+		return status.Code(err) == codes.Unauthenticated
+	})
+}
+
+func TestScopeEndsStreams(t *testing.T) {
+	s := startScopeServer(t, nil)
+	s.must("root", "/WriteRelationships", touchMany(strings.Repeat("x", 900), 300))
+	conn := s.dial(grpc.WithStaticStreamWindowSize(64 << 10)) // blocks the export
+	for _, c := range []struct {
+		key, after string
+		unaffected codes.Code
+	}{
+		{"removed types=one/*,user", "another", codes.PermissionDenied},
+		{"narrowed types=one/*,user", "narrowed types=user", codes.Unavailable},
+		{"full", "full types=user", codes.Unavailable},
+	} {
+		name := strings.Fields(c.key)[0]
+		s.setKeys(t, c.key, "wider types=one/*")
+		testenv.Eventually(t, "the key is loaded", func() bool { return s.firstKey().Name == name })
+		importing := s.open(conn, name, "/ImportBulkRelationships", "relationships `one/doc:imported#viewer@user:ana`")
+		export := s.open(conn, name, "/ExportBulkRelationships", "optional_limit: 1 optional_relationship_filter { resource_type: 'one/doc' }")
+		watch, users := s.open(conn, name, "/Watch", "optional_object_types: 'one/doc'"), s.open(conn, name, "/Watch", "optional_object_types: 'user'")
+		wider := s.open(conn, "wider", "/Watch", "optional_object_types: 'one/doc'")
+		for _, stream := range []grpc.ClientStream{export, watch, users, wider} {
+			if md, err := stream.Header(); md == nil {
+				t.Fatalf("a stream was refused: %v", err)
+			}
+		}
+		testenv.Eventually(t, "all streams are open", func() bool { return s.firstKey().Allowed == 4 })
+		const exportEnded = "ExportBulkRelationships code=PermissionDenied"
+		ended := strings.Count(s.log.text(), exportEnded)
+		s.setKeys(t, c.after, "wider types=one/*,user")
+		testenv.Eventually(t, "the export ends unread", func() bool { return strings.Count(s.log.text(), exportEnded) > ended })
+		for stream, want := range map[grpc.ClientStream]codes.Code{importing: codes.PermissionDenied, export: codes.PermissionDenied, watch: codes.PermissionDenied, users: c.unaffected} {
+			if err := endOfStream(stream); status.Code(err) != want {
+				t.Errorf("%s: %v, want %s", name, err, want)
+			}
+		}
+		s.must("root", "/WriteRelationships", touchMany(name, 1))
+		var next v1.WatchResponse
+		if err := wider.RecvMsg(&next); err != nil || next.Updates[0].Relationship.Resource.ObjectId != name+"0" {
+			t.Errorf("%s: the watch of a widened key got %v, %v", name, &next, err)
+		}
+	}
+}
+
+func TestScopeEndsSetsAfterSchemaChange(t *testing.T) {
+	s := startScopeServer(t, nil, "one types=one/*,user")
+	rows := s.open(s.conn, "one", "/WatchRows", "follow { resource_type: 'one/doc' permission: 'view' subject_type: 'user' }")
+	if md, _ := rows.Header(); md == nil {
+		t.Fatal(endOfStream(rows))
+	}
+	s.must("root", "/WriteSchema", fmt.Sprintf("schema: %q", strings.Replace(scopeSchema, "editor: user", "editor: marker/doc#marker_viewer", 1)))
+	if err := endOfStream(rows); status.Code(err) != codes.PermissionDenied {
+		t.Error(err)
+	}
+}
+
+func keyFileWith(t *testing.T, text string) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "keys")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+func TestScopeOfJWT(t *testing.T) {
+	issuer, file := newTestIssuer(t), keyFileWith(t, "reports check oidc:ana types=user\nold admin oidc:ben until=2001-01-01")
+	for _, roles := range []map[string]server.Role{nil, {"admins": server.RoleAdmin}} {
+		h := start(t, func(c *server.Config) {
+			c.Auth = mustAuth(t, server.AuthConfig{KeyFile: file, OIDC: &server.OIDCConfig{Issuer: issuer.URL, Audience: "pemba", Roles: roles}})
+		})
+		for sub, want := range map[string]string{"ana": `the key "reports" may access user`, "ben": "expired", "eve": []string{"no role", "FailedPrecondition"}[len(roles)]} {
+			token := sign(t, issuer.key, map[string]any{"iss": issuer.URL, "aud": "pemba", "sub": sub, "exp": time.Now().Add(time.Hour).Unix(), "roles": "admins"})
+			if _, err := h.permissions.CheckPermission(as(t.Context(), token), viewed("plan", "ana")); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: %v, want %q", sub, err, want)
+			}
+		}
+	}
+}
+
+func TestScopeFileFaults(t *testing.T) {
+	line := fmt.Sprintf("app write sha256:%x ", sha256.Sum256([]byte("plain")))
+	for words, want := range map[string]string{
+		"type=user": "keys:1: field 4", "types=": "empty", "types=doc,": "entry 2", "types=doc, user": "field 5", "rate=1 rate=2": "repeated",
+		"types=one*": "PREFIX/*", "types=doc#viewer": "PREFIX/*", "types='doc'": "PREFIX/*", "writes=one/*#viewer": "TYPE#RELATION",
+		"types=one/eu/* writes=one/*": "within types", "stores=acme": "not its name", "rate=0": "integer", "rate=1.5": "integer",
+		"documents=p": "overlaps", "documents=fga/stores/": "overlaps", "documents=one/*": "without *",
+		"types=doc" + strings.Repeat(",doc", 100): "at most 100",
+		"types=doc\n" + line:                      "keys:2: line 1 has the same",
+		"types=doc":                               "--grpc-preshared-key", "\nci read oidc:ci": "--oidc-issuer", "\nci read oidc:": "third field",
+	} {
+		_, err := server.NewAuth(server.AuthConfig{Keys: []server.Key{mustKey(t, "plain")}, KeyFile: keyFileWith(t, line+words)})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v, want %q", words, err, want)
+		}
+	}
+}

@@ -1,0 +1,29 @@
+package throttle
+
+import (
+	"sync"
+	"time"
+)
+
+// Bucket is a token bucket that holds one second of its rate. Unlike a rate.Limiter, it admits a
+// larger request when it is full, and keeps the excess as a debt. The zero Bucket is full.
+type Bucket struct {
+	mu   sync.Mutex
+	used float64
+	at   time.Time
+}
+
+// Take removes units and returns 0, or removes none and returns how long to wait for them.
+func (b *Bucket) Take(now time.Time, units, perSecond int) time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	rate := float64(perSecond)
+	if now.After(b.at) {
+		b.used, b.at = max(b.used-now.Sub(b.at).Seconds()*rate, 0), now
+	}
+	if missing := b.used + min(float64(units), rate) - rate; missing > 0 {
+		return time.Duration(missing/rate*float64(time.Second)).Truncate(time.Millisecond) + time.Millisecond
+	}
+	b.used += float64(units)
+	return 0
+}
