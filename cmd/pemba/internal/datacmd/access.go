@@ -14,6 +14,7 @@ func AccessCommands(a *cli.App) *cobra.Command {
 
 func accessDiffCommand(a *cli.App) *cobra.Command {
 	var from, to string
+	var store storeFlag
 	var compare comparison
 	c := &cobra.Command{
 		Use:   "diff --from REVISION [--to REVISION]",
@@ -37,6 +38,9 @@ and its own time for expirations.
 				if err != nil {
 					return err
 				}
+				if compare.storeID, err = store.id(c.Context(), cl); err != nil {
+					return err
+				}
 				_, err = compare.run(c.Context(), a, cl, &pembav1.CompareAccessRequest{
 					Consistency: cli.ConsistencyAt(before), After: &pembav1.CompareAccessRequest_Revision{Revision: cli.ConsistencyAt(after)},
 				})
@@ -46,6 +50,7 @@ and its own time for expirations.
 	}
 	c.Flags().StringVar(&from, "from", "", "the first revision: "+cli.RevisionForms)
 	c.Flags().StringVar(&to, "to", "", "the second revision (default: the latest)")
+	store.declare(c)
 	compare.flags(c)
 	return c
 }

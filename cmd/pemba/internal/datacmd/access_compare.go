@@ -24,6 +24,7 @@ type comparison struct {
 	permissions                []string
 	resource, subject, context string
 	failOn                     failOn
+	storeID                    string // "" for the main schema
 }
 
 // failOn is the value of --fail-on.
@@ -64,6 +65,7 @@ func (c *comparison) run(ctx context.Context, a *cli.App, cl *cli.Client, r *pem
 	}
 	out := newAccessOutput(a)
 	r.Permissions, r.Resource, r.Subject, r.AllDifferences = c.permissions, c.resource, c.subject, out.list != nil
+	r.StoreId = c.storeID
 	err = out.receiveAll(ctx, cl, r)
 	total := out.total
 	if err != nil {
@@ -129,6 +131,9 @@ func (o *accessOutput) receive(ctx context.Context, cl *cli.Client, r *pembav1.C
 	})
 	var summary *pembav1.AccessSummary
 	for ; err == nil; m, err = stream.Recv() {
+		if err := confirmedStore(r.StoreId, m); err != nil {
+			return nil, err
+		}
 		if o.started, summary = true, m.Summary; m.Progress != nil {
 			progress(m.Progress)
 		}

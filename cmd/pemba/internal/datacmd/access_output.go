@@ -67,6 +67,7 @@ type comparisonJSON struct {
 	Permissions    []accessCountJSON `json:"permissions"`
 	NewPermissions []string          `json:"new_permissions,omitempty"`
 	Examples       []differenceJSON  `json:"examples"`
+	Model          *modelPlanJSON    `json:"model,omitempty"`
 }
 
 func accessWord(p v1.CheckPermissionResponse_Permissionship) string {
@@ -106,6 +107,7 @@ func countedName(c *pembav1.AccessCount) string { return c.ResourceType + "#" + 
 // addSummary makes the summary of the latest call the total, by adding the earlier counts.
 func (o *accessOutput) addSummary(s *pembav1.AccessSummary) {
 	s.Resources += o.total.Resources
+	s.ModelPlan = cmp.Or(s.ModelPlan, o.total.ModelPlan)
 	for _, earlier := range o.total.Permissions {
 		name := countedName(earlier)
 		i, found := slices.BinarySearchFunc(s.Permissions, name, func(c *pembav1.AccessCount, name string) int { return cmp.Compare(countedName(c), name) })
@@ -121,21 +123,21 @@ func (o *accessOutput) addSummary(s *pembav1.AccessSummary) {
 }
 
 func (o *accessOutput) print(r *pembav1.CompareAccessRequest) error {
-	s := o.total
+	s, plan := o.total, modelPlanData(o.total.ModelPlan)
 	if o.list != nil {
 		err := o.list.Close()
-		o.app.Note("%s", comparisonVerdict(r, s))
+		o.app.Note("%s", plan.text()+comparisonVerdict(r, s))
 		return err
 	}
 	j := comparisonJSON{
 		Complete: s.Complete, Limit: s.Limit, From: s.BeforeRevision, To: s.AfterRevision, NewPermissions: s.NewPermissions,
-		Permissions: []accessCountJSON{}, Examples: append(append([]differenceJSON{}, o.everybody...), o.named...),
+		Permissions: []accessCountJSON{}, Examples: append(append([]differenceJSON{}, o.everybody...), o.named...), Model: plan,
 	}
 	for _, c := range s.Permissions {
 		name := countedName(c)
 		j.Permissions = append(j.Permissions, accessCountJSON{name, c.Gained, c.Lost, c.Unsure, c.Subjects, o.continued[name], c.Everybody, c.Resources})
 	}
-	return o.app.One(nil, cli.Item{Value: j, Text: j.countsText() + j.examplesText() + comparisonVerdict(r, s)})
+	return o.app.One(nil, cli.Item{Value: j, Text: plan.text() + j.countsText() + j.examplesText() + comparisonVerdict(r, s)})
 }
 
 func (j *comparisonJSON) countsText() string {
@@ -233,6 +235,8 @@ func comparisonVerdict(r *pembav1.CompareAccessRequest, s *pembav1.AccessSummary
 		}
 		if r.GetSchema() != nil {
 			text += " for this revision's relationships; this does not prove the schemas equivalent"
+		} else if r.GetModel() != "" {
+			text += " for this revision's tuples; this does not prove the models equivalent"
 		}
 		text += "\n"
 	}

@@ -20,9 +20,12 @@ import (
 
 func OpenFGACommands(a *cli.App) *cobra.Command {
 	return cli.Group("openfga", "Manage OpenFGA stores", `OpenFGA's SDKs and its CLI, fga, work with Pemba unchanged. These commands add
-what they lack: explanations, deletes by filter, and counting and renaming stores.`,
+what they lack: explanations, plans, deletes by filter, and counting and renaming stores.
+See also "pemba export openfga", and --store of "pemba watch", "pemba access diff",
+"pemba relationship changes" and "pemba relationship undo".`,
 		storeExplainCommand(a),
 		cli.Group("store", "List, rename and resume stores", "", storeListCommand(a), storeRenameCommand(a), storeResumeCommand(a)),
+		cli.Group("model", "Plan a new model", "", modelPlanCommand(a)),
 		cli.Group("tuple", "Delete tuples by a filter", "", tupleDeleteCommand(a)),
 	)
 }
@@ -146,7 +149,7 @@ func tupleDeleteCommand(a *cli.App) *cobra.Command {
 		Short: "Delete all tuples of a user, a relation or an object",
 		Long: `Counts the tuples that match, and deletes them once that is confirmed: by a "y" on a
 terminal, by --count with their number, or by --force. Up to 1,000 are one transaction.`,
-		Example: "  pemba openfga tuple delete --user user:anne\n  pemba openfga tuple delete --object document: --relation viewer --force",
+		Example: "  pemba openfga tuple delete --user user:anne --dry-run\n  pemba openfga tuple delete --object document: --relation viewer --force",
 		Args:    cli.ExactArgs(0, ""),
 	}
 	withStore, r := inStore(a, c), &pembav1.DeleteTuplesRequest{DryRun: true}
@@ -155,6 +158,8 @@ terminal, by --count with their number, or by --force. Up to 1,000 are one trans
 	c.Flags().StringVar(&r.Object, "object", "", "an object, or TYPE: for all of a type")
 	force := c.Flags().Bool("force", false, "delete without confirmation")
 	count := c.Flags().Int64("count", 0, "delete only if exactly this many match")
+	var dry dryRun
+	dry.declare(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		for _, name := range []string{"user", "relation", "object"} {
 			if f := c.Flag(name); f.Changed && f.Value.String() == "" { // an unset variable of a script must not widen the filter
@@ -171,6 +176,13 @@ terminal, by --count with their number, or by --force. Up to 1,000 are one trans
 				return err
 			}
 			n := int64(found.GetDeleted())
+			if dry.storeID = id; dry.enabled {
+				a.Note("the filter matches %s", plural.Count(n, "tuple"))
+				if err := confirmCount(a, c, "the filter matches "+plural.Count(n, "tuple"), n, *count, true); err != nil {
+					return err
+				}
+				return dry.write(c.Context(), a, cl, proposedTupleDelete(r), nil, nil)
+			}
 			if err := confirmCount(a, c, "the filter matches "+plural.Count(int(n), "tuple"), n, *count, *force); err != nil {
 				return err
 			}
@@ -199,6 +211,8 @@ tuple, and for a denial the smallest changes that would allow it.`,
 	}
 	withStore, r := inStore(a, c), &pembav1.ExplainCheckRequest{Remedies: nearestShown}
 	c.Flags().StringVar(&r.ModelId, "model-id", "", "id of the model (default: FGA_MODEL_ID, or the newest)")
+	var at string
+	cli.AtFlag(c, &at)
 	values := c.Flags().String("condition-context", "", "values for conditions, as a JSON object")
 	contextual := c.Flags().StringArray("contextual-tuple", nil, `"USER RELATION OBJECT [CONDITION]": contextual tuple for this check; may be repeated`)
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -220,7 +234,7 @@ tuple, and for a denial the smallest changes that would allow it.`,
 		}
 		return withStore(func(cl *cli.Client, id string) error {
 			r.StoreId = id
-			explained, err := cl.Stores.ExplainCheck(c.Context(), r)
+			explained, err := explainAt(c.Context(), cl, r, at)
 			if err != nil {
 				return err
 			}
@@ -228,4 +242,18 @@ tuple, and for a denial the smallest changes that would allow it.`,
 		})
 	}
 	return c
+}
+
+// explainAt explains a check at the revision of --at, which an older server would ignore.
+func explainAt(ctx context.Context, cl *cli.Client, r *pembav1.ExplainCheckRequest, at string) (*pembav1.ExplainResponse, error) {
+	then, err := cl.Resolve(ctx, "--at", at)
+	if err != nil {
+		return nil, err
+	}
+	r.At = then.GetToken().GetToken()
+	explained, err := cl.Stores.ExplainCheck(ctx, r)
+	if err == nil && then != nil && cl.Number(ctx, explained.GetCheckedAt().GetToken()) != fmt.Sprint(then.GetRevision()) {
+		return nil, cli.Refusedf("the server does not support --at for stores: upgrade it")
+	}
+	return explained, err
 }

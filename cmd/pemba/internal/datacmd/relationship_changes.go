@@ -1,6 +1,7 @@
 package datacmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ const (
 func relationshipChangesCommand(a *cli.App) *cobra.Command {
 	var from, to, kind, match string
 	var limit uint32
+	var store storeFlag
 	req := &pembav1.ListChangesRequest{}
 	c := &cobra.Command{
 		Use:   "changes",
@@ -39,11 +41,14 @@ matching relationships. To revert a revision, use "pemba relationship undo".`,
 			if kind != "" && req.Kind == 0 {
 				return cli.Usagef("--kind %q: specify %s", kind, changeKinds)
 			}
-			if req.Filter, err = filterFlag(c, match); err != nil {
+			if req.Filter, err = filterFlag(c, store, match); err != nil {
 				return err
 			}
 			ctx := c.Context()
 			return a.WithClient(ctx, func(cl *cli.Client) error {
+				if req.StoreId, err = store.id(ctx, cl); err != nil {
+					return err
+				}
 				if req.FromRevision, req.Since, err = changesBound(ctx, cl, "--from", from); err != nil {
 					return err
 				}
@@ -61,16 +66,16 @@ matching relationships. To revert a revision, use "pemba relationship undo".`,
 	c.Flags().StringVar(&kind, "kind", "", "list only revisions with this kind of change: "+changeKinds)
 	c.Flags().Uint32Var(&limit, "limit", 50, "maximum number of revisions; 0 for all")
 	c.Flags().Uint32Var(&req.Examples, "examples", 3, "relationships to show per revision, at most 1000")
+	store.declare(c)
 	return c
 }
 
 // filterFlag parses --filter. An empty value, as from an unset variable, is an error.
-func filterFlag(c *cobra.Command, text string) (*v1.RelationshipFilter, error) {
+func filterFlag(c *cobra.Command, store storeFlag, text string) (*v1.RelationshipFilter, error) {
 	if !c.Flags().Changed("filter") {
 		return nil, nil
 	}
-	f, err := parseFilter(text)
-	return f.RelationshipFilter, err
+	return store.filter(text)
 }
 
 // changesBound does not resolve a time to a revision, which would be older than that time.
@@ -91,7 +96,7 @@ func listChanges(ctx context.Context, a *cli.App, cl *cli.Client, req *pembav1.L
 			req.Limit = min(changesPage, limit-uint32(out.Items))
 		}
 		page, err := cl.Changes.ListChanges(ctx, req)
-		if err != nil {
+		if err := cmp.Or(err, confirmedStore(req.StoreId, page)); err != nil {
 			return errors.Join(err, out.Close())
 		}
 		for _, r := range page.GetChanges() {

@@ -25,6 +25,7 @@ type undoRun struct {
 	app         *cli.App
 	selection   pembav1.UndoSelection
 	filter      string
+	store       storeFlag
 	dryRun, yes bool
 	comparison  comparison
 }
@@ -55,6 +56,7 @@ More than 1000 updates take several transactions. If interrupted, repeat the com
 	c.Flags().StringVar(&u.filter, "filter", "", "undo only changes to matching relationships, such as document:plan or @user:ana")
 	c.Flags().BoolVar(&u.dryRun, "dry-run", false, "show who would gain or lose access, and write nothing")
 	c.Flags().BoolVar(&u.yes, "yes", false, "undo without comparison or confirmation")
+	u.store.declare(c)
 	u.comparison.flags(c)
 	return c
 }
@@ -69,7 +71,7 @@ func (u *undoRun) checkFlags(c *cobra.Command) (err error) {
 	if c.Flags().Changed("actor") && u.selection.Actor == "" {
 		return cli.Usagef("--actor is empty: specify a name, or omit the flag to select all actors")
 	}
-	u.selection.Filter, err = filterFlag(c, u.filter)
+	u.selection.Filter, err = filterFlag(c, u.store, u.filter)
 	return err
 }
 
@@ -81,8 +83,13 @@ func (u *undoRun) run(ctx context.Context, cl *cli.Client, args []string) error 
 		}
 		u.selection.Revisions = append(u.selection.Revisions, r)
 	}
-	plan, err := cl.Changes.PlanUndo(ctx, &pembav1.PlanUndoRequest{Selection: &u.selection})
+	id, err := u.store.id(ctx, cl)
 	if err != nil {
+		return err
+	}
+	u.comparison.storeID = id
+	plan, err := cl.Changes.PlanUndo(ctx, &pembav1.PlanUndoRequest{Selection: &u.selection, StoreId: id})
+	if err := cmp.Or(err, confirmedStore(id, plan)); err != nil {
 		return err
 	}
 	s := plan.GetSummary()
@@ -103,7 +110,7 @@ func (u *undoRun) run(ctx context.Context, cl *cli.Client, args []string) error 
 			return err
 		}
 	}
-	return u.write(ctx, cl, undoUpdates(s))
+	return u.write(ctx, cl, id, undoUpdates(s))
 }
 
 // revisionRange resolves REVISION or FIRST..LAST.
@@ -180,8 +187,8 @@ func (u *undoRun) confirm(ctx context.Context) error {
 	return nil
 }
 
-func (u *undoRun) write(ctx context.Context, cl *cli.Client, total uint64) error {
-	stream, err := cl.Changes.Undo(ctx, &pembav1.UndoRequest{Selection: &u.selection})
+func (u *undoRun) write(ctx context.Context, cl *cli.Client, storeID string, total uint64) error {
+	stream, err := cl.Changes.Undo(ctx, &pembav1.UndoRequest{Selection: &u.selection, StoreId: storeID})
 	if err != nil {
 		return err
 	}
@@ -190,6 +197,9 @@ func (u *undoRun) write(ctx context.Context, cl *cli.Client, total uint64) error
 	var last *pembav1.UndoResponse
 	for {
 		r, err := stream.Recv()
+		if err == nil {
+			err = confirmedStore(storeID, r)
+		}
 		switch {
 		case err == nil:
 			last = r

@@ -3,12 +3,14 @@ package datacmd
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/backup"
 )
 
@@ -16,6 +18,7 @@ import (
 type watchFlags struct {
 	types, filters []string
 	from           string
+	store          storeFlag
 }
 
 func WatchCommand(a *cli.App) *cobra.Command {
@@ -44,13 +47,18 @@ a duplicate, until Ctrl-C. With -o jsonl it prints one JSON object per line.`,
 				if from != "" {
 					request.OptionalStartCursor = &v1.ZedToken{Token: from}
 				}
-				return watch(c.Context(), a, cl, request)
+				id, err := f.store.id(c.Context(), cl)
+				if err != nil {
+					return err
+				}
+				return watch(c.Context(), a, cl, id, request)
 			})
 		},
 	}
 	c.Flags().StringArrayVar(&f.types, "type", nil, "only relationships of resources of this type (repeatable)")
 	c.Flags().StringArrayVar(&f.filters, "filter", nil, "only relationships that match, such as document:plan#owner@user; parts can be omitted (repeatable)")
 	c.Flags().StringVar(&f.from, "from", "", "start after this revision instead of now: "+cli.RevisionForms)
+	f.store.declare(c)
 	c.MarkFlagsMutuallyExclusive("type", "filter")
 	return c
 }
@@ -65,31 +73,31 @@ func (f *watchFlags) request() (*v1.WatchRequest, error) {
 		},
 	}
 	for _, name := range f.types {
-		if err := checkNames(name, "", false); err != nil || name == "" {
+		if err := checkNames(name, "", false); err != nil && f.store == "" || name == "" || strings.ContainsAny(name, ":#@ ") {
 			return nil, cli.Usagef("--type %q is not a type name", name)
 		}
 	}
 	for _, text := range f.filters {
-		parsed, err := parseFilter(text)
+		parsed, err := f.store.filter(text)
 		if err != nil {
 			return nil, err
 		}
-		request.OptionalRelationshipFilters = append(request.OptionalRelationshipFilters, parsed.RelationshipFilter)
+		request.OptionalRelationshipFilters = append(request.OptionalRelationshipFilters, parsed)
 	}
 	return request, nil
 }
 
 // watch follows the changes until ctx ends. It goes on after a connection was
 // lost, once one was made.
-func watch(ctx context.Context, a *cli.App, cl *cli.Client, request *v1.WatchRequest) error {
+func watch(ctx context.Context, a *cli.App, cl *cli.Client, storeID string, request *v1.WatchRequest) error {
 	if request.OptionalStartCursor == nil { // a place to go on from, whatever comes
-		stored, err := cl.SchemaText(ctx, "")
+		token, err := newestToken(ctx, cl, storeID)
 		if err != nil {
 			return err
 		}
-		request.OptionalStartCursor = &v1.ZedToken{Token: stored.ReadAt}
+		request.OptionalStartCursor = &v1.ZedToken{Token: token}
 	}
-	w := &watcher{app: a, out: a.List(), request: request}
+	w := &watcher{app: a, out: a.List(), request: request, storeID: storeID}
 	pause, reported := cli.FirstPause, ""
 	for {
 		before := w.received
@@ -114,21 +122,41 @@ func watch(ctx context.Context, a *cli.App, cl *cli.Client, request *v1.WatchReq
 	}
 }
 
+func newestToken(ctx context.Context, cl *cli.Client, storeID string) (string, error) {
+	if storeID != "" {
+		_, token, err := storeNow(ctx, cl, storeID)
+		return token, err
+	}
+	stored, err := cl.SchemaText(ctx, "")
+	if err != nil {
+		return "", err
+	}
+	return stored.ReadAt, nil
+}
+
 // watcher is one watch over all of its connections.
 type watcher struct {
 	app     *cli.App
 	out     *cli.Printer
 	request *v1.WatchRequest // its cursor is the last checkpoint
+	storeID string           // "" for the main schema
 
 	received int // responses
 	printed  int // events since the checkpoint
 	skip     int // events after the checkpoint that an earlier connection printed
 }
 
+func (w *watcher) open(ctx context.Context, cl *cli.Client) (v1.WatchService_WatchClient, error) {
+	if w.storeID != "" {
+		return cl.Stores.WatchStore(ctx, &pembav1.WatchStoreRequest{StoreId: w.storeID, Watch: w.request})
+	}
+	return cl.Watches.Watch(ctx, w.request)
+}
+
 // follow prints what one connection brings.
 func (w *watcher) follow(ctx context.Context, cl *cli.Client) error {
 	w.skip, w.printed = w.printed, 0
-	stream, err := cl.Watches.Watch(ctx, w.request)
+	stream, err := w.open(ctx, cl)
 	if err != nil {
 		return err
 	}

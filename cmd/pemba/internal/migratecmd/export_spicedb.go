@@ -13,12 +13,13 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/datacmd"
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate/spicedb"
 )
 
 func ExportCommands(a *cli.App) *cobra.Command {
-	return cli.Group("export", "Migrate back to SpiceDB", `Copies Pemba's data into another engine. To write relationships to a file, see
-pemba relationship export.`, exportSpiceDBCommand(a))
+	return cli.Group("export", "Migrate back to SpiceDB, or export an OpenFGA store", `Copies Pemba's data into another engine. To write relationships to a file, see
+pemba relationship export.`, exportSpiceDBCommand(a), datacmd.ExportStoreCommand(a))
 }
 
 func exportSpiceDBCommand(a *cli.App) *cobra.Command {

@@ -30,7 +30,7 @@ const (
 // files, so everything goes through the calls that validate it.
 func (m *Import) File(ctx context.Context, file *fgafile.Store) (Result, error) {
 	s := &store{Import: m, Result: Result{Name: file.Name, Models: 1}}
-	created, err := s.openForFile(ctx, file.Unnamed)
+	created, err := s.openForFile(ctx, file)
 	if err != nil {
 		return Result{}, err
 	}
@@ -38,6 +38,9 @@ func (m *Import) File(ctx context.Context, file *fgafile.Store) (Result, error) 
 	if invalid(err) && created {
 		_, undone := s.to.DeleteStore(ctx, &fga.DeleteStoreRequest{StoreId: s.ID})
 		return Result{}, errors.Join(fmt.Errorf("nothing was imported: %w", err), undone)
+	}
+	if err == nil && s.progress.File && s.state.GetSuspended() == incomplete().Suspended {
+		err = s.write(ctx, batch{after: s.progress, state: &pembav1.ImportState{}})
 	}
 	if err == nil && m.Checks > 0 {
 		err = s.runTests(ctx, model, file)
@@ -53,7 +56,7 @@ func (m *Import) File(ctx context.Context, file *fgafile.Store) (Result, error) 
 
 // openForFile finds the store that was named, or the one of this name that a file has made.
 // Otherwise it creates one. Files without a name never share a store: they may be unrelated.
-func (s *store) openForFile(ctx context.Context, unnamed bool) (created bool, err error) {
+func (s *store) openForFile(ctx context.Context, file *fgafile.Store) (created bool, err error) {
 	if len(s.Stores) > 0 {
 		s.ID = s.Stores[0]
 	} else {
@@ -65,7 +68,7 @@ func (s *store) openForFile(ctx context.Context, unnamed bool) (created bool, er
 			if other.GetName() != s.Name {
 				continue
 			}
-			if unnamed {
+			if file.Unnamed {
 				s.Reporter.Note("warning: the file has no name, so it gets a new store; --store %s would update the existing store %q", other.GetId(), s.Name)
 				break
 			}
@@ -83,7 +86,11 @@ func (s *store) openForFile(ctx context.Context, unnamed bool) (created bool, er
 	if err != nil || !imported.Created {
 		return false, err
 	}
-	return true, s.write(ctx, batch{after: progress{File: true}})
+	first := batch{after: progress{File: true}}
+	if oneWrite(file.Tuples) < len(file.Tuples) { // a part of the tuples may have a grant without its ban
+		first.state = incomplete()
+	}
+	return true, s.write(ctx, first)
 }
 
 // writeFile writes the model, the tuples and the assertions, and returns the model's id.

@@ -1,0 +1,74 @@
+package datacmd
+
+import (
+	"context"
+	"errors"
+	"regexp"
+	"strings"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+)
+
+// storeFlag is --store of a command that otherwise uses the main schema. It ignores
+// FGA_STORE_ID, which would silently redirect that command.
+type storeFlag string
+
+func (f *storeFlag) declare(c *cobra.Command) {
+	c.Flags().Var(f, "store", "id or name of an OpenFGA store to use instead of the main schema")
+}
+
+func (f *storeFlag) String() string { return string(*f) }
+func (f *storeFlag) Type() string   { return "string" }
+
+// Set refuses an empty value, so that an unset variable does not select the main schema.
+func (f *storeFlag) Set(text string) error {
+	if *f = storeFlag(text); text == "" {
+		return errors.New("expected the id or name of a store")
+	}
+	return nil
+}
+
+// id returns "" for the main schema.
+func (f *storeFlag) id(ctx context.Context, cl *cli.Client) (string, error) {
+	if *f == "" {
+		return "", nil
+	}
+	return findStore(ctx, cl, string(*f))
+}
+
+// confirmedStore fails if a server ignored the store of a request.
+func confirmedStore(id string, response interface{ GetStoreId() string }) error {
+	if response.GetStoreId() != id {
+		return cli.Refusedf("the server does not support --store for this command: upgrade it")
+	}
+	return nil
+}
+
+// tupleFilter is TYPE:ID#RELATION@TYPE:ID#RELATION, with optional parts. An id can contain '@'.
+var tupleFilter = regexp.MustCompile(`^([^:#@\s]*)(?::([^:#\s]+))?(?:#([^:#@\s]+))?(?:@([^:#@\s]+)(?::([^:#\s]+))?(?:#([^:#@\s]+))?)?$`)
+
+// filter is parseFilter, with OpenFGA's rules for names if there is a store.
+func (f *storeFlag) filter(text string) (*v1.RelationshipFilter, error) {
+	if *f == "" {
+		parsed, err := parseFilter(text)
+		return parsed.RelationshipFilter, err
+	}
+	m := tupleFilter.FindStringSubmatch(text)
+	if m == nil || m[1]+m[4] == "" {
+		return nil, cli.Usagef("%q is not a filter: specify parts of a tuple, such as document:plan#viewer@user:ana, document or @user:ana", text)
+	}
+	out := &v1.RelationshipFilter{ResourceType: m[1], OptionalResourceId: m[2], OptionalRelation: m[3]}
+	if prefix, ok := strings.CutSuffix(m[2], "%"); ok {
+		out.OptionalResourceId, out.OptionalResourceIdPrefix = "", prefix
+	}
+	if m[4] != "" {
+		out.OptionalSubjectFilter = &v1.SubjectFilter{SubjectType: m[4], OptionalSubjectId: m[5]}
+	}
+	if m[6] != "" {
+		out.OptionalSubjectFilter.OptionalRelation = &v1.SubjectFilter_RelationFilter{Relation: strings.TrimSuffix(m[6], "...")}
+	}
+	return out, nil
+}

@@ -1,0 +1,109 @@
+package datacmd
+
+import (
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/fgafile"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/plural"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+func modelPlanCommand(a *cli.App) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "plan FILE",
+		Short: "Show who would gain or lose access through a new model",
+		Long: `Compares a store's model with FILE, on the stored tuples, and writes nothing. FILE is in the
+modelling language, JSON, or an fga.mod. The plan also counts the tuples that the new model
+would ignore, and those that it would put back in force.
+
+` + comparisonHelp,
+		Example: "  pemba openfga model plan model.fga --store docs --fail-on gain",
+		Args:    cli.ExactArgs(1, "FILE"),
+	}
+	withStore, compare := inStore(a, c), &comparison{}
+	compare.flags(c)
+	modelID := c.Flags().String("model-id", "", "id of the model to compare with (default: the newest)")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		m, err := cli.UntilDone(c.Context(), func() (*fga.AuthorizationModel, error) { return fgafile.ReadModel(args[0]) })
+		if cli.Is[*fs.PathError](err) {
+			return err
+		} else if err != nil {
+			return cli.Refusedf("%w", err)
+		}
+		text, err := protojson.Marshal(m)
+		if err != nil {
+			return err
+		}
+		return withStore(func(cl *cli.Client, id string) error {
+			compare.storeID = id
+			_, err := compare.run(c.Context(), a, cl, &pembav1.CompareAccessRequest{ModelId: *modelID, After: &pembav1.CompareAccessRequest_Model{Model: string(text)}})
+			return err
+		})
+	}
+	return c
+}
+
+// modelPlanJSON is what a new model changes, as data.
+type modelPlanJSON struct {
+	Added   []string          `json:"added,omitempty"`
+	Changed []string          `json:"changed,omitempty"`
+	Removed []string          `json:"removed,omitempty"`
+	Ignored map[string]uint64 `json:"ignored_tuples,omitempty"`
+	Revived map[string]uint64 `json:"revived_tuples,omitempty"`
+}
+
+func modelPlanData(p *pembav1.ModelPlan) *modelPlanJSON {
+	if p == nil {
+		return nil
+	}
+	return &modelPlanJSON{p.Added, p.Changed, p.Removed, p.IgnoredTuples, p.RevivedTuples}
+}
+
+func (p *modelPlanJSON) text() string {
+	if p == nil {
+		return ""
+	}
+	var b strings.Builder
+	declarations := func(verb string, names []string) {
+		for _, name := range names {
+			fmt.Fprintln(&b, verb, name)
+		}
+	}
+	tuples := func(effect string, counts map[string]uint64) {
+		for _, name := range slices.Sorted(maps.Keys(counts)) {
+			fmt.Fprintf(&b, "%s of %s would %s\n", plural.Count(int64(counts[name]), "stored tuple"), name, effect)
+		}
+	}
+	declarations("add", p.Added)
+	declarations("change", p.Changed)
+	declarations("remove", p.Removed)
+	tuples("be ignored", p.Ignored)
+	tuples("be in force again", p.Revived)
+	if b.Len() == 0 {
+		return "the model is unchanged\n"
+	}
+	return b.String() + "\n"
+}
+
+// proposedTupleDelete converts a filter that DeleteTuples has accepted.
+func proposedTupleDelete(r *pembav1.DeleteTuplesRequest) *pembav1.ProposedWrite {
+	f := &v1.RelationshipFilter{OptionalRelation: r.Relation}
+	f.ResourceType, f.OptionalResourceId, _ = strings.Cut(r.Object, ":")
+	if typeName, rest, ok := strings.Cut(r.User, ":"); ok {
+		id, relation, _ := strings.Cut(rest, "#")
+		if f.OptionalSubjectFilter = (&v1.SubjectFilter{SubjectType: typeName, OptionalSubjectId: id}); id != "" {
+			f.OptionalSubjectFilter.OptionalRelation = &v1.SubjectFilter_RelationFilter{Relation: relation}
+		}
+	}
+	return &pembav1.ProposedWrite{Deletes: []*v1.RelationshipFilter{f}}
+}
