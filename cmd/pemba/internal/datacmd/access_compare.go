@@ -80,7 +80,7 @@ func (c *comparison) run(ctx context.Context, a *cli.App, cl *cli.Client, r *pem
 	if !total.Complete {
 		return total, cli.Refusedf("the comparison is incomplete: %s", total.Limit)
 	}
-	if len(total.Permissions) == 0 && len(c.permissions) == 0 {
+	if len(total.Permissions) == 0 && len(c.permissions) == 0 && c.storeID == "" {
 		a.Note("only permissions were compared; relations that applications check directly require --permission TYPE#NAME")
 	}
 	if i := slices.IndexFunc(total.Permissions, c.failOn.applies); i >= 0 {

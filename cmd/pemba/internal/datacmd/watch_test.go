@@ -52,7 +52,7 @@ func startWatch(t *testing.T, endpoint, from string) <-chan string {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
-		if err := watch(ctx, a, cli.NewClient(conn), request); err != nil {
+		if err := watch(ctx, a, cli.NewClient(conn), "", request); err != nil {
 			t.Error(err)
 		}
 	})
