@@ -179,7 +179,7 @@ func (s *scopeServer) probeIsolation(t *testing.T, m protoreflect.MethodDescript
 		}
 		calls.Go(func() {
 			responses, trailer, err := s.invoke(as(ctx, "one"), m, r)
-			inspect(fmt.Sprintln(responses, trailer, err, status.Convert(err).Details()))
+			inspect(fmt.Sprintln(responses, map[string][]string(trailer), err, status.Convert(err).Details()))
 			answered[i] = len(responses) > 0
 			inStore, _ := r.(interface{ GetStoreId() string })
 			if answered[i] && (strings.Contains(sent, otherStore) || secret.MatchString(sent) && (inStore == nil || inStore.GetStoreId() == "") && !strings.Contains(sent, "comparisonSchema")) {

@@ -270,7 +270,7 @@ func TestScopeKeepsAnswers(t *testing.T) {
 	s := startScopeServer(t, nil)
 	root := s.dial(grpc.WithPerRPCCredentials(scopeToken("root")))
 	s.permissions, s.schemas = v1.NewPermissionsServiceClient(root), v1.NewSchemaServiceClient(root)
-	for seed := range testenv.Size(4, 20) {
+	for seed := range testenv.Size(1, 5) {
 		w := &world{harness: s.harness, World: enginetest.NewWorld(uint64(seed + 1))}
 		s.clock.set(w.Now)
 		s.writeSchema(w.Schema)

@@ -85,12 +85,12 @@ func TestScopeEndsStreams(t *testing.T) {
 	s.must("root", "/WriteRelationships", touchMany(strings.Repeat("x", 900), 300))
 	conn := s.dial(grpc.WithStaticStreamWindowSize(64 << 10)) // blocks the export
 	for _, c := range []struct {
-		key, after string
-		unaffected codes.Code
+		key, after          string
+		refused, unaffected codes.Code
 	}{
-		{"removed types=one/*,user", "another", codes.PermissionDenied},
-		{"narrowed types=one/*,user", "narrowed types=user", codes.Unavailable},
-		{"full", "full types=user", codes.Unavailable},
+		{"removed types=one/*,user", "another", codes.Unauthenticated, codes.Unauthenticated}, // an in-process connection gets the codes of HTTP
+		{"narrowed types=one/*,user", "narrowed types=user", codes.PermissionDenied, codes.Unavailable},
+		{"full", "full types=user", codes.PermissionDenied, codes.Unavailable},
 	} {
 		name := strings.Fields(c.key)[0]
 		s.setKeys(t, c.key, "wider types=one/*")
@@ -105,11 +105,11 @@ func TestScopeEndsStreams(t *testing.T) {
 			}
 		}
 		testenv.Eventually(t, "all streams are open", func() bool { return s.firstKey().Allowed == 4 })
-		const exportEnded = "ExportBulkRelationships code=PermissionDenied"
+		exportEnded := "ExportBulkRelationships code=" + c.refused.String()
 		ended := strings.Count(s.log.text(), exportEnded)
 		s.setKeys(t, c.after, "wider types=one/*,user")
 		testenv.Eventually(t, "the export ends unread", func() bool { return strings.Count(s.log.text(), exportEnded) > ended })
-		for stream, want := range map[grpc.ClientStream]codes.Code{importing: codes.PermissionDenied, export: codes.PermissionDenied, watch: codes.PermissionDenied, users: c.unaffected} {
+		for stream, want := range map[grpc.ClientStream]codes.Code{importing: c.refused, export: c.refused, watch: c.refused, users: c.unaffected} {
 			if err := endOfStream(stream); status.Code(err) != want {
 				t.Errorf("%s: %v, want %s", name, err, want)
 			}
