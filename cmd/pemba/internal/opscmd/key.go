@@ -2,6 +2,7 @@ package opscmd
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"strconv"
 	"strings"
@@ -144,9 +145,9 @@ Exit codes: 0 valid, 3 the file has errors or no key.`,
 			case unreadable:
 				return err
 			case err != nil:
-				return cli.Refusedf("%w", err)
+				return &cli.CodedError{Code: cli.ExitNegative, Err: err}
 			case n == 0:
-				return cli.Refusedf("%s contains no key: a server cannot start with it, and a running one revokes all its keys", args[0])
+				return &cli.CodedError{Code: cli.ExitNegative, Err: fmt.Errorf("%s contains no key: a server cannot start with it, and a running one revokes all its keys", args[0])}
 			}
 			return a.One([]string{"file", "keys"}, cli.Item{
 				Text: args[0] + " is valid: " + plural.Count(n, "key"), Cells: []string{args[0], strconv.Itoa(n)},
