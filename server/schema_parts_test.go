@@ -13,6 +13,7 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	fga "github.com/openfga/api/proto/openfga/v1"
+	"github.com/openfga/language/pkg/go/transformer"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
@@ -177,5 +178,44 @@ func TestListStoresInScope(t *testing.T) {
 	}
 	if token != "" {
 		t.Error("the last page has a continuation token")
+	}
+}
+
+// TestTenantWorkflows makes the calls of zed and fga with scoped keys: each writes a schema or
+// model, then writes, checks and reads.
+func TestTenantWorkflows(t *testing.T) {
+	h := start(t, nil)
+	h.writeSchema("definition user {}")
+	created, err := fga.NewOpenFGAServiceClient(h.conn).CreateStore(t.Context(), &fga.CreateStoreRequest{Name: "tenant"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	keys, auth := teamKeys(t, "types=team/*,user writes=team/*", "stores="+created.Id)
+	conn := secondServer(t, h.replica, auth)
+	succeeds := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	permissions, r := v1.NewPermissionsServiceClient(conn), relationship(t, "team/doc:one#viewer@user:ana")
+	succeeds(v1.NewSchemaServiceClient(conn).WriteSchema(keys[0], &v1.WriteSchemaRequest{Schema: "definition team/doc { relation viewer: user; }"}))
+	succeeds(permissions.WriteRelationships(keys[0], &v1.WriteRelationshipsRequest{Updates: []*v1.RelationshipUpdate{{Operation: v1.RelationshipUpdate_OPERATION_CREATE, Relationship: r}}}))
+	if got, err := permissions.CheckPermission(keys[0], &v1.CheckPermissionRequest{Resource: r.Resource, Permission: "viewer", Subject: r.Subject}); got.GetPermissionship() != v1.CheckPermissionResponse_PERMISSIONSHIP_HAS_PERMISSION {
+		t.Errorf("check: %v, %v", got, err)
+	}
+	if n, err := countResults(permissions.ReadRelationships(keys[0], &v1.ReadRelationshipsRequest{RelationshipFilter: &v1.RelationshipFilter{ResourceType: "team/doc"}})); n != 1 {
+		t.Errorf("read %d relationships: %v", n, err)
+	}
+
+	stores, model := fga.NewOpenFGAServiceClient(conn), transformer.MustTransformDSLToProto("model\n schema 1.1\ntype user\n relations\n  define manager: [user]")
+	succeeds(stores.WriteAuthorizationModel(keys[1], &fga.WriteAuthorizationModelRequest{StoreId: created.Id, SchemaVersion: "1.1", TypeDefinitions: model.TypeDefinitions}))
+	succeeds(stores.Write(keys[1], &fga.WriteRequest{StoreId: created.Id, Writes: &fga.WriteRequestWrites{TupleKeys: []*fga.TupleKey{{Object: "user:al", Relation: "manager", User: "user:jo"}}}}))
+	if got, err := stores.Check(keys[1], &fga.CheckRequest{StoreId: created.Id, TupleKey: &fga.CheckRequestTupleKey{Object: "user:al", Relation: "manager", User: "user:jo"}}); !got.GetAllowed() {
+		t.Errorf("check in the store: %v, %v", got, err)
+	}
+	if got, err := stores.Read(keys[1], &fga.ReadRequest{StoreId: created.Id}); len(got.GetTuples()) != 1 {
+		t.Errorf("read in the store: %v, %v", got, err)
 	}
 }
