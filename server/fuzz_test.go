@@ -61,7 +61,7 @@ func TestRandomRequests(t *testing.T) {
 		{"watch", []protoreflect.FullName{"authzed.api.v1.WatchService"}, 1},
 		{"experimental", []protoreflect.FullName{"authzed.api.v1.ExperimentalService"}, 1},
 		{"pemba", []protoreflect.FullName{"pemba.v1.TransactionService", "pemba.v1.DocumentService", "pemba.v1.SchemaService", "pemba.v1.ExplainService", "pemba.v1.LookupService", "pemba.v1.RevisionService"}, 1},
-		{"console", []protoreflect.FullName{"pemba.console.v1.SchemaToolsService", "pemba.console.v1.AssertionService", "pemba.console.v1.HistoryService", "pemba.console.v1.SandboxService"}, 1},
+		{"console", []protoreflect.FullName{"pemba.console.v1.SchemaToolsService", "pemba.console.v1.AssertionService", "pemba.console.v1.HistoryService", "pemba.console.v1.SandboxService", "pemba.console.v1.ModelToolsService"}, 1},
 		{"node", []protoreflect.FullName{"pemba.console.v1.NodeService", "pemba.v1.KeyService"}, 20},
 		{"changes", []protoreflect.FullName{"pemba.v1.ChangeService"}, 20},
 		{"moves", []protoreflect.FullName{"pemba.v1.MoveService"}, 5},

@@ -322,7 +322,7 @@ var services = []protoreflect.FullName{
 	"pemba.v1.TransactionService", "pemba.v1.DocumentService", "pemba.v1.BackupService", "pemba.v1.SchemaService", "pemba.v1.ClusterService",
 	"pemba.v1.MoveService", "pemba.v1.AccessService",
 	"pemba.console.v1.SchemaToolsService", "pemba.console.v1.AssertionService", "pemba.console.v1.HistoryService",
-	"pemba.console.v1.SandboxService", "pemba.console.v1.NodeService",
+	"pemba.console.v1.SandboxService", "pemba.console.v1.ModelToolsService", "pemba.console.v1.NodeService",
 	"pemba.console.v1.BackupService", "pemba.v1.ChangeService",
 }
 

@@ -122,8 +122,9 @@ var layers = map[string]room{
 	"cmd/pemba/pgsync":  {ours: []string{"cmd/pemba/setrows", "engine", "internal/pgwriter"}, others: []string{"github.com/jackc/pgx/v5"}},
 	"internal/moment":   {},
 	"internal/pgwriter": {others: []string{"github.com/jackc/pgx/v5"}},
-	"cmd/pemba/fgafile": {
-		ours:   []string{"server/suite", "server/table", "server/textfile"},
+	"cmd/pemba/fgafile": {ours: []string{"internal/fgafile"}, others: []string{"github.com/openfga/api/proto"}},
+	"internal/fgafile": {
+		ours:   []string{"schema", "schema/syntax", "server/suite", "server/table", "server/textfile"},
 		others: []string{"github.com/openfga/api/proto", "github.com/openfga/language/pkg/go", "go.yaml.in/yaml/v3", "google.golang.org/protobuf"},
 	},
 	"cmd/pemba/migrate": {others: []string{"golang.org/x/sync/errgroup", "google.golang.org/grpc"}},
@@ -176,7 +177,7 @@ var layers = map[string]room{
 		ours: []string{
 			"engine", "engine/caveat", "schema", "schema/syntax", "server/api/pemba/console/v1", "server/backup", "server/internal/core",
 			"server/internal/metrics", "server/internal/pembaapi", "server/internal/wire", "server/openfga", "server/replica", "server/store",
-			"server/suite", "server/textfile", "server/turns",
+			"server/suite", "server/textfile", "server/turns", "server/api/pemba/v1", "internal/fgafile",
 		},
 		others: []string{"github.com/authzed/authzed-go", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},

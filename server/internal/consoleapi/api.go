@@ -46,4 +46,7 @@ func (s *API) Register(r grpc.ServiceRegistrar) {
 	consolev1.RegisterSandboxServiceServer(r, newSandboxService(s))
 	consolev1.RegisterNodeServiceServer(r, &nodeService{API: s})
 	consolev1.RegisterBackupServiceServer(r, &backupDirectory{API: s})
+	if s.Stores != nil {
+		consolev1.RegisterModelToolsServiceServer(r, &modelTools{API: s})
+	}
 }

@@ -52,7 +52,7 @@ func (t *schemaTools) DiagnoseSchema(_ context.Context, r *consolev1.DiagnoseSch
 	if n := len(resp.Problems); n > maxProblems {
 		resp.Problems, resp.MoreProblems = resp.Problems[:maxProblems], uint32(n-maxProblems)
 	}
-	in.outline(resp)
+	resp.Symbols, resp.MoreSymbols, resp.UsesCut = in.symbols(schema.Outline(in.text))
 	if formatted, err := syntax.Format(r.SchemaText); err == nil {
 		resp.Formatted = formatted
 	}
@@ -77,11 +77,10 @@ func (r *ranges) problems(severity consolev1.Problem_Severity, found syntax.Erro
 	return out
 }
 
-// outline adds the declarations in the text to resp.
-func (r *ranges) outline(resp *consolev1.DiagnoseSchemaResponse) {
-	symbols := schema.Outline(r.text)
+// symbols converts declarations, and reports what the limits omit.
+func (r *ranges) symbols(symbols []schema.Symbol) (converted []*consolev1.Symbol, more uint32, usesCut bool) {
 	if n := len(symbols); n > maxSymbols {
-		symbols, resp.MoreSymbols = symbols[:maxSymbols], uint32(n-maxSymbols)
+		symbols, more = symbols[:maxSymbols], uint32(n-maxSymbols)
 	}
 	uses := maxUses
 	for _, s := range symbols {
@@ -93,12 +92,13 @@ func (r *ranges) outline(resp *consolev1.DiagnoseSchemaResponse) {
 			out.Parent = new(uint32(s.Parent))
 		}
 		if len(s.Used) > uses {
-			s.Used, resp.UsesCut = slices.Clip(s.Used[:uses]), true
+			s.Used, usesCut = slices.Clip(s.Used[:uses]), true
 		}
 		uses -= len(s.Used)
 		for _, at := range s.Used {
 			out.Used = append(out.Used, r.word(at))
 		}
-		resp.Symbols = append(resp.Symbols, out)
+		converted = append(converted, out)
 	}
+	return converted, more, usesCut
 }

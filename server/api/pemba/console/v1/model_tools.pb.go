@@ -75,9 +75,8 @@ type DiagnoseModelResponse struct {
 	// symbols are the types, relations and conditions of a text in the modelling language. A
 	// relation that takes no tuples has KIND_PERMISSION. The limits are those of DiagnoseSchema.
 	Symbols []*Symbol `protobuf:"bytes,2,rep,name=symbols,proto3" json:"symbols,omitempty"`
-	// The remaining fields are set only for a valid model.
-	ModelJson     string `protobuf:"bytes,3,opt,name=model_json,json=modelJson,proto3" json:"model_json,omitempty"` // the body of a WriteAuthorizationModel request
-	Model         []byte `protobuf:"bytes,4,opt,name=model,proto3" json:"model,omitempty"`                          // an openfga.v1.AuthorizationModel in protobuf's wire format
+	// model_json is the body of a WriteAuthorizationModel request. It is empty after an error.
+	ModelJson     string `protobuf:"bytes,3,opt,name=model_json,json=modelJson,proto3" json:"model_json,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -131,13 +130,6 @@ func (x *DiagnoseModelResponse) GetModelJson() string {
 		return x.ModelJson
 	}
 	return ""
-}
-
-func (x *DiagnoseModelResponse) GetModel() []byte {
-	if x != nil {
-		return x.Model
-	}
-	return nil
 }
 
 type ParseStoreFileRequest struct {
@@ -259,13 +251,12 @@ const file_pemba_console_v1_model_tools_proto_rawDesc = "" +
 	"\"pemba/console/v1/model_tools.proto\x12\x10pemba.console.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1dpemba/console/v1/common.proto\x1a#pemba/console/v1/schema_tools.proto\x1a\x15pemba/v1/stores.proto\"5\n" +
 	"\x14DiagnoseModelRequest\x12\x1d\n" +
 	"\n" +
-	"model_text\x18\x01 \x01(\tR\tmodelText\"\xb7\x01\n" +
+	"model_text\x18\x01 \x01(\tR\tmodelText\"\xa1\x01\n" +
 	"\x15DiagnoseModelResponse\x125\n" +
 	"\bproblems\x18\x01 \x03(\v2\x19.pemba.console.v1.ProblemR\bproblems\x122\n" +
 	"\asymbols\x18\x02 \x03(\v2\x18.pemba.console.v1.SymbolR\asymbols\x12\x1d\n" +
 	"\n" +
-	"model_json\x18\x03 \x01(\tR\tmodelJson\x12\x14\n" +
-	"\x05model\x18\x04 \x01(\fR\x05model\"E\n" +
+	"model_json\x18\x03 \x01(\tR\tmodelJson\"E\n" +
 	"\x15ParseStoreFileRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\acontent\x18\x02 \x01(\fR\acontent\"v\n" +

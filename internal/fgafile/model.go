@@ -37,7 +37,7 @@ func parseModel(path string, line int, text string, modular bool) (model *fga.Au
 		err = errors.New("the model is empty")
 	case modular:
 		return readModules(path, text)
-	case strings.HasPrefix(strings.TrimSpace(text), "{"):
+	case isJSON(text):
 		model, err = transformer.LoadJSONStringToProto(text)
 	default:
 		model, err = transformer.TransformDSLToProto(text)
@@ -47,6 +47,8 @@ func parseModel(path string, line int, text string, modular bool) (model *fga.Au
 	}
 	return model, located(path, line, err)
 }
+
+func isJSON(text string) bool { return strings.HasPrefix(strings.TrimSpace(text), "{") }
 
 func readModules(path, text string) (*fga.AuthorizationModel, error) {
 	list, err := transformer.TransformModFile(text)
@@ -73,8 +75,17 @@ func readModules(path, text string) (*fga.AuthorizationModel, error) {
 	return model, located(path, 1, err)
 }
 
+// SyntaxError is an error in the text of a model. Lines and columns count from 1.
+type SyntaxError struct {
+	File         string
+	Line, Column int
+	Msg          string
+}
+
+func (e *SyntaxError) Error() string { return fmt.Sprintf("%s:%d: %s", e.File, e.Line, e.Msg) }
+
 // libraryPlace finds the first error in a message of the library, which counts lines from 0.
-var libraryPlace = regexp.MustCompile(`error at line=(\d+), column=-?\d+: (.*)`)
+var libraryPlace = regexp.MustCompile(`error at line=(\d+), column=(-?\d+): (.*)`)
 
 // located gives an error of the library its file and line; nil stays nil.
 func located(path string, first int, err error) error {
@@ -83,7 +94,8 @@ func located(path string, first int, err error) error {
 	}
 	if found := libraryPlace.FindStringSubmatch(err.Error()); found != nil {
 		line, _ := strconv.Atoi(found[1]) // digits
-		return fmt.Errorf("%s:%d: %s", path, first+line, found[2])
+		column, _ := strconv.Atoi(found[2])
+		return &SyntaxError{File: path, Line: first + line, Column: max(column, 0) + 1, Msg: found[3]}
 	}
 	return fmt.Errorf("%s: %w", path, err)
 }

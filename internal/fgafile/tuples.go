@@ -34,12 +34,23 @@ func ReadTuples(path string) ([]*fga.TupleKey, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := checkText(path, data); err != nil {
+		return nil, err
+	}
+	return parseTuples(path, data)
+}
+
+func checkText(path string, data []byte) error {
 	if len(bytes.TrimSpace(data)) == 0 { // as a failed export leaves it
-		return nil, fmt.Errorf("%s is empty", path)
+		return fmt.Errorf("%s is empty", path)
 	}
 	if line := suite.InvalidUTF8(data); line > 0 { // a guess could change ids
-		return nil, fmt.Errorf("%s:%d: the text is not UTF-8; save the file as UTF-8", path, line)
+		return fmt.Errorf("%s:%d: the text is not UTF-8; save the file as UTF-8", path, line)
 	}
+	return nil
+}
+
+func parseTuples(path string, data []byte) (_ []*fga.TupleKey, err error) {
 	var tuples []tuple
 	switch strings.ToLower(filepath.Ext(path)) {
 	case ".yaml", ".yml":

@@ -107,7 +107,13 @@ func FuzzFiles(tf *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		_, ofCSV := csvTuples("FILE", data)
 		_, ofJSON := jsonTuples("FILE", data)
-		for _, err := range []error{ofCSV, ofJSON, decodeYAML("FILE", data, &storeFile{})} {
+		_, ofUpload := ParseUpload("FILE.yaml", data)
+		for _, s := range Outline(string(data)) {
+			if !strings.HasPrefix(string(data[s.NamePos.Offset:s.End.Offset]), s.Name) {
+				t.Errorf("%q is not at its position", s.Name)
+			}
+		}
+		for _, err := range []error{ofCSV, ofJSON, ofUpload, decodeYAML("FILE", data, &storeFile{})} {
 			if err != nil && !strings.HasPrefix(err.Error(), "FILE") {
 				t.Errorf("%v does not name the file", err)
 			}
