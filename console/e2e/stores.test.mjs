@@ -1,37 +1,8 @@
 import assert from 'node:assert/strict'
 import { audit, go, scenario, until } from './harness.mjs'
+import { answered, button, marked, model, shown, submit, tab } from './stores.mjs'
 
 const keys = { admin: 'a-key-of-an-administrator', write: 'a-key-of-a-writer', read: 'a-key-of-a-reader' }
-const marked = 'user:<img/src=x>&amp;zoë'
-
-const model = (...viewers) => ({
-  schema_version: '1.1',
-  type_definitions: [
-    { type: 'user' },
-    { type: 'team', relations: { member: { this: {} } }, metadata: { relations: { member: { directly_related_user_types: [{ type: 'user' }] } } } },
-    {
-      type: 'page',
-      relations: { owner: { this: {} }, viewer: { union: { child: [{ this: {} }, { computedUserset: { relation: 'owner' } }] } } },
-      metadata: { relations: { owner: { directly_related_user_types: [{ type: 'user', condition: 'below' }] }, viewer: { directly_related_user_types: viewers } } },
-    },
-  ],
-  conditions: { below: { name: 'below', expression: 'used < most', parameters: { used: { type_name: 'TYPE_NAME_INT' }, most: { type_name: 'TYPE_NAME_INT' } } } },
-})
-
-const button = (within, name) => within.getByRole('button', { name, exact: true })
-const tab = (page, name) => page.getByRole('tab', { name, exact: true }).click()
-const shown = (page, text) => page.getByText(text).first().waitFor()
-const answered = (page, answer) => page.locator(`[data-answer=${answer}]`).waitFor()
-
-/** submit fills fields by their labels, and sends their form. */
-async function submit(within, fields) {
-  let field
-  for (const [label, value] of Object.entries(fields)) {
-    field = within.getByLabel(label, { exact: true }).first()
-    await field.fill(value)
-  }
-  await field.press('Control+Enter')
-}
 
 async function signIn(page, role) {
   await page.getByLabel('API key').first().fill(keys[role])
@@ -76,7 +47,7 @@ async function check(page) {
   await answered(page, 'yes')
   await submit(page, { Relation: 'veiwer' })
   await shown(page, "did you mean 'viewer'?")
-  await button(page, 'Context and contextual tuples').click()
+  await button(page, 'Context, contextual tuples and time').click()
   await submit(page, { User: 'user:jo', Relation: 'viewer', 'Contextual tuples': 'user:jo owner page:home below {"most": 3}' })
   await shown(page, 'Depends on used')
   await submit(page, { Context: '{"used": 1}' })
@@ -131,8 +102,8 @@ async function tuples(page) {
 
 /** roles ends the session, and signs in again with each key. */
 async function roles(page) {
-  const changes = ['Rename', 'Delete store', 'Add tuple']
-  for (const [role, offered] of [['read', []], ['write', ['Add tuple']], ['admin', changes]]) {
+  const changes = ['Import', 'Rename', 'Delete store', 'Add tuple']
+  for (const [role, offered] of [['read', []], ['write', ['Import', 'Add tuple']], ['admin', changes]]) {
     await page.context().clearCookies()
     await page.reload()
     await signIn(page, role)

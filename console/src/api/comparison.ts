@@ -1,9 +1,11 @@
 // Who gains or loses access through a change.
+import { use } from 'react'
 import { CancelledError, useQuery, useQueryClient } from '@tanstack/react-query'
 import { objectText } from '../lib/relationship'
 import { texts } from '../lib/texts'
 import { stream } from './client'
 import type { AccessCountJson, AccessDifferenceJson, AccessSummaryJson, CompareAccessRequestJson, CompareAccessResponseJson } from './gen/pemba/v1/access_service_pb'
+import { confirmed, InStore } from './inStore'
 
 const examplesPerPermission = 10
 
@@ -31,6 +33,7 @@ export async function compare(request: CompareAccessRequestJson, signal: AbortSi
   const counts = new Map<string, Counts>()
   const examples = new Map<string, AccessDifferenceJson[]>()
   let examined = 0
+  let modelPlan: AccessSummaryJson['modelPlan'] // only the first call returns it
   const state = (resources = '0', differences = '0'): Compared => ({
     counts: [...counts.values()], examples: [...examples.values()].flat(), examined: examined + Number(resources),
     found: [...counts.values()].reduce((n, c) => n + c.gained + c.lost + c.unsure, Number(differences)),
@@ -38,12 +41,13 @@ export async function compare(request: CompareAccessRequestJson, signal: AbortSi
   for (let cursor = ''; ;) {
     let summary: AccessSummaryJson | undefined
     for await (const m of stream<CompareAccessResponseJson>('POST', '/pemba/v1/access/compare', { ...request, cursor }, { signal })) {
-      for (const d of m.differences ?? []) {
+      for (const d of confirmed(m, request.storeId).differences ?? []) {
         const key = `${permissionOf(d)} ${isWildcard(d)}`
         examples.set(key, [...(examples.get(key) ?? []), d].slice(0, examplesPerPermission))
       }
       if (m.progress) onProgress?.(state(m.progress.resources, m.progress.differences))
-      if (m.summary) summary = m.summary
+      modelPlan ??= m.summary?.modelPlan
+      if (m.summary) summary = { ...m.summary, modelPlan }
     }
     for (const c of summary?.permissions ?? []) add(counts, c)
     examined += Number(summary?.resources ?? 0)
@@ -56,7 +60,8 @@ export async function compare(request: CompareAccessRequestJson, signal: AbortSi
 export const once = { staleTime: 'static', gcTime: 0, retry: false } as const
 
 /** useComparison runs a comparison while it is shown. Components with the same request share one run. */
-export function useComparison(request: CompareAccessRequestJson) {
+export function useComparison(asked: CompareAccessRequestJson) {
+  const request = { ...asked, storeId: use(InStore) }
   const client = useQueryClient()
   const queryKey = ['comparison', request]
   const q = useQuery({ queryKey, queryFn: ({ signal }) => compare(request, signal, (c) => client.setQueryData(queryKey, c)), ...once })
@@ -72,7 +77,7 @@ export function useComparison(request: CompareAccessRequestJson) {
 
 /** useExplained repeats a comparison for one difference, at the same revisions, to get both explanations. */
 export function useExplained(request: CompareAccessRequestJson, summary: AccessSummaryJson | undefined, d: AccessDifferenceJson) {
-  const narrow = { ...request, explain: true, permissions: [permissionOf(d)], resource: objectText(d.resource), subject: isWildcard(d) ? d.subject?.objectType : objectText(d.subject) }
+  const narrow = { ...request, storeId: use(InStore), explain: true, permissions: [permissionOf(d)], resource: objectText(d.resource), subject: isWildcard(d) ? d.subject?.objectType : objectText(d.subject) }
   if (summary && !request.consistency?.atExactSnapshot) narrow.consistency = { atExactSnapshot: summary.beforeAt }
   if (summary && request.revision && !request.revision.atExactSnapshot) narrow.revision = { atExactSnapshot: summary.afterAt }
   return useQuery({

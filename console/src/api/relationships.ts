@@ -15,7 +15,7 @@ export type Deletion = { text: string; tokens: ZedTokenJson[] }
 type Write = { updates: RelationshipUpdateJson[]; preconditions?: PreconditionJson[] }
 
 /** what a write makes old: everything that was asked of relationships. */
-export const answers = [['relationships'], ['explain'], ['ids'], ['history'], ['assertions']] as const
+export const answers = [['stores'], ['relationships'], ['explain'], ['ids'], ['history'], ['assertions']] as const
 
 /** useForget has the page ask again for all that a write may have changed. */
 export function useForget(): () => Promise<void> {

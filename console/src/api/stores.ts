@@ -1,10 +1,13 @@
 // The stores of OpenFGA's API. Its messages are not in our protos, so the fields that pages use
 // are declared here. Every read is fully consistent, as those of pemba.v1.StoreService are.
 import { useInfiniteQuery, useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
-import { get, patch, post, query, send } from './client'
+import { parseMoment } from '../lib/moment'
+import { texts } from '../lib/texts'
+import { get, patch, post, query, send, type Options } from './client'
 import type { ExplainResponseJson } from './gen/pemba/v1/explain_service_pb'
 import type { DeleteTuplesResponseJson, DescribeStoreResponseJson, TupleJson } from './gen/pemba/v1/stores_pb'
 import { kept } from './portal/lists'
+import { resolve } from './revisions'
 
 export type Store = { id: string; name: string; created_at: string }
 export type Context = NonNullable<TupleJson['context']>
@@ -25,10 +28,10 @@ export type Model = {
 export type Scope = { storeId: string; modelId: string }
 
 /** Question is a check or a list. A list has a type, or "type#relation", in place of its user or its object. */
-export type Question = Key & { type: string; context: Context; tuples: Tuple[] }
+export type Question = Key & { type: string; context: Context; tuples: Tuple[]; at?: string }
 
 type Continued = { continuation_token: string }
-type Page<T> = { rows: T[]; next: string }
+type Page<T> = { rows: T[]; next: string; /** at is the token of an earlier state that all pages share. */ at?: string }
 
 const consistency = 'HIGHER_CONSISTENCY'
 const pageSize = 100
@@ -37,12 +40,21 @@ const remedies = 5
 
 const path = (...parts: string[]): string => '/stores/' + parts.map(encodeURIComponent).join('/')
 
-function usePages<T>(key: readonly unknown[], read: (after: string, signal: AbortSignal) => Promise<Page<T>>) {
+/** sendAt reads the state of a token or, without one, the present. An older node ignores the header, so the answer must repeat it. */
+async function sendAt(at: string, to: string, body: unknown, o: Options): Promise<Response> {
+  const answer = await send('POST', to, body, { ...o, headers: { ...o.headers, ...(at ? { 'Pemba-At': at } : {}) } })
+  if (at && !answer.headers.has('Pemba-At')) throw new Error(texts.common.olderNode)
+  return answer
+}
+
+const describe = (storeId: string, modelId: string, signal?: AbortSignal) => post<DescribeStoreResponseJson>('/pemba/v1/stores/describe', { storeId, modelId }, { signal })
+
+function usePages<T>(key: readonly unknown[], read: (after: string, signal: AbortSignal, at: string) => Promise<Page<T>>) {
   const list = useInfiniteQuery({
     queryKey: ['stores', ...key],
-    queryFn: ({ pageParam, signal }) => read(pageParam, signal),
-    initialPageParam: '',
-    getNextPageParam: (last) => last.next || undefined,
+    queryFn: ({ pageParam, signal }) => read(pageParam.after, signal, pageParam.at),
+    initialPageParam: { after: '', at: '' },
+    getNextPageParam: (last) => (last.next ? { after: last.next, at: last.at ?? '' } : undefined),
   })
   return { ...list, rows: list.data?.pages.flatMap((p) => p.rows) ?? [] }
 }
@@ -57,7 +69,7 @@ export const useStores = (name: string) => usePages(['', name], async (after, si
 /** useStore describes a store with one of its models, by default the newest. */
 export const useStore = (storeId: string, modelId = '') => kept(useQuery({
   queryKey: ['stores', storeId, 'described', modelId],
-  queryFn: ({ signal }) => post<DescribeStoreResponseJson>('/pemba/v1/stores/describe', { storeId, modelId }, { signal }),
+  queryFn: ({ signal }) => describe(storeId, modelId, signal),
 }))
 
 /** useModelIds lists the models of a store, the newest first. It reads them again when there is a newer one. */
@@ -85,29 +97,54 @@ export const useTuples = (storeId: string, filter: Key) => usePages([storeId, 't
 
 export const useExplanation = (scope: Scope, q: Question) => useQuery({
   queryKey: ['stores', scope.storeId, 'check', scope.modelId, q],
-  queryFn: ({ signal }) => post<ExplainResponseJson>('/pemba/v1/stores/explain', {
-    ...scope, user: q.user, relation: q.relation, object: q.object, context: q.context, remedies,
-    contextualTuples: q.tuples.map(({ condition, ...key }) => ({ ...key, condition: condition?.name, context: condition?.context })),
-  }, { signal }),
+  queryFn: async ({ signal }) => {
+    const past = q.at ? await resolve(parseMoment(q.at), signal) : undefined
+    const answer = await post<ExplainResponseJson>('/pemba/v1/stores/explain', {
+      ...scope, user: q.user, relation: q.relation, object: q.object, context: q.context, ...(past ? { at: past.token?.token } : { remedies }),
+      contextualTuples: q.tuples.map(({ condition, ...key }) => ({ ...key, condition: condition?.name, context: condition?.context })),
+    }, { signal })
+    if (past && (await resolve({ token: answer.checkedAt }, signal)).revision !== past.revision) throw new Error(texts.common.olderNode)
+    return answer
+  },
 })
 
 type User = { object?: { id: string }; userset?: { id: string } } // neither: the wildcard
 
 /** useList lists the users who have a relation to an object, or the objects to which a user has one. */
-export const useList = (kind: 'who' | 'what', scope: Scope, q: Question) => usePages([scope.storeId, kind, scope.modelId, q], async (after, signal) => {
+export const useList = (kind: 'who' | 'what', scope: Scope, q: Question) => usePages([scope.storeId, kind, scope.modelId, q], async (after, signal, pinned) => {
+  const at = pinned || (q.at && (await resolve(parseMoment(q.at), signal)).token?.token) || ''
   const [type = '', relation = ''] = q.type.split(/#(.*)/)
   const [objectType, id] = q.object.split(/:(.*)/)
   const [call, asked] = kind === 'who'
     ? ['list-users', { object: { type: objectType, id }, user_filters: [{ type, relation }], contextual_tuples: q.tuples }]
     : ['list-objects', { user: q.user, type: q.type, contextual_tuples: { tuple_keys: q.tuples } }]
   const body = { ...asked, relation: q.relation, context: q.context, authorization_model_id: scope.modelId, consistency }
-  const answer = await send('POST', path(scope.storeId, call), body, { signal, headers: { 'Pemba-Limit': String(pageSize), 'Pemba-Next': after } })
+  const answer = await sendAt(at, path(scope.storeId, call), body, { signal, headers: { 'Pemba-Limit': String(pageSize), 'Pemba-Next': after } })
   const { objects, users = [] } = (await answer.json()) as { objects?: string[]; users?: User[] }
   return {
     rows: objects ?? users.map((u) => (u.userset ? `${type}:${u.userset.id}#${relation}` : `${type}:${u.object?.id ?? '*'}`)),
     next: answer.headers.get('Pemba-Next') ?? '',
+    at,
   }
 })
+
+/** readStore reads the newest model and all tuples at one revision. */
+export async function readStore(storeId: string, onProgress: (tuples: number) => void, signal: AbortSignal) {
+  const { name = '', modelId = '', modelText: text = '' } = await describe(storeId, '', signal)
+  const at = (await resolve({}, signal)).token?.token ?? ''
+  if ((await describe(storeId, '', signal)).modelId !== modelId) throw new Error(texts.stores.editor.conflict)
+  const { authorization_model: model } = await get<{ authorization_model: Model }>(path(storeId, 'authorization-models', modelId), { signal })
+  const tuples: Tuple[] = []
+  let after = ''
+  do {
+    const answer = await sendAt(at, path(storeId, 'read'), { page_size: pageSize, continuation_token: after }, { signal })
+    const page = (await answer.json()) as { tuples: StoredTuple[] } & Continued
+    tuples.push(...page.tuples.map((row) => row.key))
+    onProgress(tuples.length)
+    after = page.continuation_token
+  } while (after)
+  return { name, text, model, tuples }
+}
 
 /** useRefresh returns a function that reads again what is shown of a store. */
 export function useRefresh(storeId: string): () => Promise<void> {
@@ -116,7 +153,7 @@ export function useRefresh(storeId: string): () => Promise<void> {
 }
 
 /** useChange makes a change and reads all stores again, except one that it deletes: that one's page is still open. */
-function useChange<V, R>(change: (variables: V) => Promise<R>, deleted?: string) {
+export function useChange<V, R>(change: (variables: V) => Promise<R>, deleted?: string) {
   const client = useQueryClient()
   return useMutation({
     mutationFn: change,
@@ -134,6 +171,16 @@ export const useDeleteStore = (id: string) => useChange<void, Response>(() => se
 
 export const useAddTuple = ({ storeId, modelId }: Scope) =>
   useChange((tuple: Tuple) => post(path(storeId, 'write'), { writes: { tuple_keys: [tuple] }, authorization_model_id: modelId }))
+
+/** writeTuples skips tuples that exist with the same condition. */
+export const writeTuples = ({ storeId, modelId }: Scope, tuples: Tuple[]) =>
+  post(path(storeId, 'write'), { writes: { tuple_keys: tuples, on_duplicate: 'ignore' }, authorization_model_id: modelId })
+
+/** writeModel returns the new model's id. OpenFGA's API has no conditional write, so it first verifies that seen is still the newest. */
+export async function writeModel(storeId: string, json: string, seen: string): Promise<string> {
+  if (((await describe(storeId, '')).modelId ?? '') !== seen) throw new Error(texts.stores.editor.conflict)
+  return (await post<{ authorization_model_id: string }>(path(storeId, 'authorization-models'), json)).authorization_model_id
+}
 
 const deleteTuples = async (storeId: string, filter: Key, dryRun: boolean): Promise<number> =>
   Number((await post<DeleteTuplesResponseJson>('/pemba/v1/stores/delete-tuples', { storeId, ...filter, dryRun })).deleted ?? 0)

@@ -1,10 +1,11 @@
-import { useState } from 'react'
+import { use, useState } from 'react'
 import { useMutation, useQuery } from '@tanstack/react-query'
 import { texts } from '../lib/texts'
 import { post, stream } from './client'
 import { once } from './comparison'
 import { learn } from './freshness'
 import type { PlanUndoResponseJson, UndoResponseJson, UndoSelectionJson } from './gen/pemba/v1/change_service_pb'
+import { confirmed, InStore } from './inStore'
 import { useForget } from './relationships'
 
 /** selectionOf selects exactly these revisions, as few ranges as possible. */
@@ -18,18 +19,25 @@ export function selectionOf(revisions: readonly string[]): UndoSelectionJson {
   return { revisions: ranges }
 }
 
-export const useUndoPlan = (selection: UndoSelectionJson) =>
-  useQuery({ queryKey: ['undo', selection], queryFn: ({ signal }) => post<PlanUndoResponseJson>('/pemba/v1/changes/plan-undo', { selection }, { signal }), ...once })
+export function useUndoPlan(selection: UndoSelectionJson) {
+  const storeId = use(InStore)
+  return useQuery({
+    queryKey: ['undo', storeId, selection],
+    queryFn: async ({ signal }) => confirmed(await post<PlanUndoResponseJson>('/pemba/v1/changes/plan-undo', { selection, storeId }, { signal }), storeId),
+    ...once,
+  })
+}
 
 /** useUndo undoes the selected changes. It succeeds only if the server reports completion. */
 export function useUndo(selection: UndoSelectionJson) {
+  const storeId = use(InStore)
   const forget = useForget()
   const [progress, setProgress] = useState<UndoResponseJson>()
   const undo = useMutation({
     mutationFn: async () => {
       setProgress(undefined)
-      for await (const m of stream<UndoResponseJson>('POST', '/pemba/v1/changes/undo', { selection })) {
-        learn(m)
+      for await (const m of stream<UndoResponseJson>('POST', '/pemba/v1/changes/undo', { selection, storeId })) {
+        learn(confirmed(m, storeId))
         setProgress(m)
         if (m.complete) return m.summary ?? {}
       }

@@ -1,5 +1,5 @@
 import type { AuthorshipJson } from '../api/gen/pemba/v1/explain_service_pb'
-import { useNames } from '../api/portal/names'
+import { PortalNames, useNames } from '../api/portal/names'
 import { count } from '../lib/format'
 import { isObject } from '../lib/relationship'
 import { texts } from '../lib/texts'
@@ -7,8 +7,9 @@ import { Instant } from './When'
 
 const t = texts.common
 
-/** Written says who wrote something, and when. */
+const By = ({ actor }: { actor: string }) => ` ${t.by(useNames(isObject(actor) ? [actor] : []).get(actor)?.name ?? actor)}`
+
+/** Written says who wrote something, and when. Authors are the portal's people, even in a store. */
 export function Written({ of: { actor = '', time, revision }, verb = t.written }: { of: AuthorshipJson; verb?: string }) {
-  const name = useNames(isObject(actor) ? [actor] : []).get(actor)?.name ?? actor
-  return <>{verb}{name && ` ${t.by(name)}`} {time && <Instant at={time} />}{revision && `, ${t.revision(count(revision))}`}</>
+  return <>{verb}{actor && <PortalNames value><By actor={actor} /></PortalNames>} {time && <Instant at={time} />}{revision && `, ${t.revision(count(revision))}`}</>
 }

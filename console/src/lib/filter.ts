@@ -23,10 +23,12 @@ const cut = (text: string, at: string): [string, string] => {
   return i < 0 ? [text, ''] : [text.slice(0, i), text.slice(i + 1)]
 }
 
-const name = /^[a-z][a-z0-9_/]*$/
+const schemaName = /^[a-z][a-z0-9_/]*$/
+const modelName = /^[^:#@\s]+$/
 
 /** parseFilter reads "model:cl%#editor@user:maria"; it throws a TextFault. */
-export function parseFilter(text: string): Filter {
+export function parseFilter(text: string, storeId?: string): Filter {
+  const name = storeId ? modelName : schemaName
   const [left, subject] = cut(text.trim(), '@')
   const [resource, relation] = cut(left, '#')
   const [type, id] = cut(resource, ':')

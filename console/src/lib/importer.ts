@@ -23,17 +23,17 @@ export function readLines(text: string): { lines: Line[]; faults: Fault[] } {
 // Halves would need twice as many requests as lines when every line is refused.
 const parts = 16
 
-type Send = (lines: Line[]) => Promise<unknown>
+type Send<L> = (lines: L[]) => Promise<unknown>
 
 /**
  * importAll sends lines in batches. A batch that is refused is sent again in
  * parts, so that only the lines that are at fault stay behind, with the reason. When
  * the signal is aborted nothing more is sent.
  */
-export async function importAll(lines: Line[], size: number, send: Send, onProgress: (done: number) => void, signal: AbortSignal): Promise<{ done: number; failed: Fault[] }> {
+export async function importAll<L extends { text: string }>(lines: L[], size: number, send: Send<L>, onProgress: (done: number) => void, signal: AbortSignal): Promise<{ done: number; failed: Fault[] }> {
   const failed: Fault[] = []
   let done = 0
-  const write = async (batch: Line[]) => {
+  const write = async (batch: L[]) => {
     if (signal.aborted) return
     try {
       await send(batch)

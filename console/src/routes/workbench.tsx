@@ -11,6 +11,12 @@ const lookup = (s: Search) => optional({
   context: text(s, 'context'), at: text(s, 'at'), vs: text(s, 'vs'), vsAt: text(s, 'vsAt'),
 })
 
+const changes = (s: Search) => ({
+  from: text(s, 'from'), to: text(s, 'to'),
+  filter: text(s, 'filter'), actor: text(s, 'actor'), kind: oneOf(s, 'kind', ['created', 'replaced', 'deleted', 'schema', 'expired']),
+  permission: text(s, 'permission'), resource: text(s, 'resource'), subject: text(s, 'subject'), context: text(s, 'context'),
+})
+
 const t = texts.workbench
 const stores = () => import('../pages/Stores')
 
@@ -49,11 +55,7 @@ export const workbenchRoutes = [
   createRoute({
     getParentRoute: () => shell,
     path: 'workbench/changes',
-    validateSearch: (s: Search) => optional({
-      view: oneOf(s, 'view', ['access']), from: text(s, 'from'), to: text(s, 'to'),
-      filter: text(s, 'filter'), actor: text(s, 'actor'), kind: oneOf(s, 'kind', ['created', 'replaced', 'deleted', 'schema', 'expired']),
-      permission: text(s, 'permission'), resource: text(s, 'resource'), subject: text(s, 'subject'), context: text(s, 'context'),
-    }),
+    validateSearch: (s: Search) => optional({ view: oneOf(s, 'view', ['access']), ...changes(s) }),
     component: forReaders(t.pages.changes, lazyRouteComponent(() => import('../pages/Changes'), 'Changes')),
   }),
   createRoute({
@@ -72,9 +74,9 @@ export const workbenchRoutes = [
     getParentRoute: () => shell,
     path: 'workbench/stores/$id',
     validateSearch: (s: Search) => optional({
-      tab: oneOf(s, 'tab', ['model', 'tuples', 'check', 'who', 'what']), model: text(s, 'model'), view: oneOf(s, 'view', ['tree', 'graph', 'raw']),
+      tab: oneOf(s, 'tab', ['model', 'tuples', 'check', 'who', 'what', 'changes']), model: text(s, 'model'), view: oneOf(s, 'view', ['tree', 'graph', 'raw']),
       user: text(s, 'user'), userType: text(s, 'userType'), relation: text(s, 'relation'), object: text(s, 'object'), objectType: text(s, 'objectType'),
-      context: text(s, 'context'), tuples: text(s, 'tuples'),
+      tuples: text(s, 'tuples'), at: text(s, 'at'), edit: flag(s, 'edit'), compare: flag(s, 'compare'), ...changes(s),
     }),
     component: forReaders(t.pages.stores, lazyRouteComponent(stores, 'Store')),
   }),

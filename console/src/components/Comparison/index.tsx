@@ -27,7 +27,7 @@ export function Comparison({ request }: { request: CompareAccessRequestJson }) {
       <div aria-live="polite" aria-busy={running}>
         {running && <Group gap="xs" wrap="nowrap"><Loader size="xs" /><Text size="sm">{result && !result.summary ? t.progress(result.examined, result.found) : t.progress(0, 0)}</Text></Group>}
         {same && <Text size="sm">{t.none}</Text>}
-        {complete && <Text size="sm" c="dimmed">{request.revision ? t.completeBetween(beforeRevision, afterRevision) : t.completeAt(beforeRevision)} {same && request.schema && t.noProof}</Text>}
+        {complete && <Text size="sm" c="dimmed">{request.revision ? t.completeBetween(beforeRevision, afterRevision) : t.completeAt(beforeRevision)} {same && (request.schema ?? request.model) && t.noProof}</Text>}
       </div>
       {!running && !complete && <Alert color="yellow" variant="light" title={t.incomplete}>{limit && sentence(limit)} {t.incompleteHint}</Alert>}
       {!running && error && <Failure error={error} what={t.what} />}

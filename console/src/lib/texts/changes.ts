@@ -8,6 +8,7 @@ export const changes = {
   reading: 'Reading the changes',
   columns: { revision: 'Revision', time: 'Time', actor: 'Author', counts: 'Change', example: 'Example' },
   filter: 'Relationships',
+  inStore: { filter: 'Tuples', model: 'Model' },
   kind: 'Kind',
   anyKind: 'Any',
   kinds: { created: 'Created', replaced: 'Replaced', deleted: 'Deleted', schema: 'Schema', expired: 'Expired' },

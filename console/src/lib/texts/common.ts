@@ -41,6 +41,7 @@ export const common = {
   readAt: 'Read at',
   written: 'written',
   by: (name: string) => `by ${name},`,
+  olderNode: 'The node that answered runs an older version, which cannot do this for a store. Upgrade all nodes.',
   momentExample: 'Revision, or 20m, 3d',
   pickTime: (field: string) => `${field}: local date and time`,
   full: 'Fully consistent',

@@ -5,7 +5,7 @@ import { Dialog } from '../../components/Dialog'
 import { Updates } from '../../components/Updates'
 import { Written } from '../../components/Written'
 import { texts } from '../../lib/texts'
-import { revisionOf, summaryOf } from './columns'
+import { revisionOf, Summary } from './columns'
 
 const t = texts.changes
 
@@ -16,7 +16,7 @@ export function Detail({ change: c, onClose }: { change: RevisionChangesJson; on
   return (
     <Dialog opened onClose={onClose} title={t.title(revisionOf(c))} size="xl">
       <Stack gap="sm">
-        <Text size="sm">{summaryOf(c)} · <Written of={{ actor: c.actor, time: c.time }} /></Text>
+        <Text size="sm"><Summary of={c} /> · <Written of={{ actor: c.actor, time: c.time }} /></Text>
         {Object.keys(c.metadata ?? {}).length > 0 && <Text size="sm" className="app-mono">{JSON.stringify(c.metadata)}</Text>}
         {total > 0 && <Updates first={c.examples ?? []} total={total} />}
         {previous > 0n && (total > 0 || c.schema) && <ComparisonBetween from={String(previous)} to={revisionOf(c)} />}

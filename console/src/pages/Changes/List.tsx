@@ -1,6 +1,7 @@
-import { useState } from 'react'
+import { use, useState } from 'react'
 import { Button, Grid, Group, NativeSelect, Stack, Text, TextInput } from '@mantine/core'
 import type { RevisionChangesJson, UndoSelectionJson } from '../../api/gen/pemba/v1/change_service_pb'
+import { InStore } from '../../api/inStore'
 import { atLeast, useMe } from '../../api/me'
 import { selectionOf } from '../../api/undo'
 import { DataTable } from '../../components/DataTable'
@@ -20,12 +21,14 @@ import { filterOf, useChangeList, useFields, type Props } from './query'
 
 const t = texts.changes
 const kinds = [{ value: '', label: t.anyKind }, ...Object.entries(t.kinds).map(([value, label]) => ({ value, label }))]
+const storeKinds = kinds.filter((k) => k.value !== 'expired').map((k) => (k.value === 'schema' ? { ...k, label: t.inStore.model } : k))
 
 /** List shows the revisions that match the filters, newest first. */
 export function List(props: Props) {
   const { asked, onAsk } = props
   const { field, valid, submit } = useFields(props)
-  const list = useChangeList(asked, valid)
+  const storeId = use(InStore)
+  const list = useChangeList(asked, storeId, valid)
   const mayWrite = atLeast(useMe().workbench, 'write')
   const [selected, select] = useFollowing(JSON.stringify(asked), new Set<string>())
   const [opened, open] = useState<RevisionChangesJson>()
@@ -33,16 +36,16 @@ export function List(props: Props) {
   const rows = list.data?.pages.flatMap((p) => p.changes ?? []) ?? []
   const chosen = rows.filter((r) => selected.has(revisionOf(r)))
   const since = list.data?.pages[0]?.retainedSince
-  const undo = (some: RevisionChangesJson[]) => setUndoing({ ...selectionOf(some.map(revisionOf)), filter: filterOf(asked) })
+  const undo = (some: RevisionChangesJson[]) => setUndoing({ ...selectionOf(some.map(revisionOf)), filter: filterOf(asked, storeId) })
   return (
     <Stack gap="sm" className="app-fill">
       <Form card onSubmit={() => submit(list.refetch)}>
         <Grid align="flex-start">
           <Grid.Col span={{ base: 12, sm: 6 }}><MomentInput label={t.from} {...field('from')} /></Grid.Col>
           <Grid.Col span={{ base: 12, sm: 6 }}><MomentInput label={t.to} {...field('to')} /></Grid.Col>
-          <Grid.Col span={{ base: 12, sm: 5 }}><TextInput label={t.filter} placeholder={texts.relationships.filterHint} classNames={{ input: 'app-mono' }} {...field('filter')} /></Grid.Col>
+          <Grid.Col span={{ base: 12, sm: 5 }}><TextInput label={storeId ? t.inStore.filter : t.filter} placeholder={texts.relationships.filterHint} classNames={{ input: 'app-mono' }} {...field('filter')} /></Grid.Col>
           <Grid.Col span={{ base: 6, sm: 3 }}><TextInput label={t.columns.actor} {...field('actor')} /></Grid.Col>
-          <Grid.Col span={{ base: 6, sm: 2 }}><NativeSelect label={t.kind} data={kinds} {...field('kind')} /></Grid.Col>
+          <Grid.Col span={{ base: 6, sm: 2 }}><NativeSelect label={t.kind} data={storeId ? storeKinds : kinds} {...field('kind')} /></Grid.Col>
           <Grid.Col span={{ base: 12, sm: 2 }} className="app-beside-label"><Button type="submit" fullWidth>{texts.relationships.apply}</Button></Grid.Col>
         </Grid>
       </Form>

@@ -1,4 +1,7 @@
+import { use } from 'react'
 import type { RevisionChangesJson } from '../../api/gen/pemba/v1/change_service_pb'
+import { InStore } from '../../api/inStore'
+import { PortalNames } from '../../api/portal/names'
 import type { Column } from '../../components/DataTable'
 import { Named } from '../../components/Named'
 import { Said } from '../../components/Said'
@@ -13,12 +16,13 @@ const t = texts.changes
 export const revisionOf = (c: RevisionChangesJson): string => c.revision ?? '0'
 export const refusalOf = (c: RevisionChangesJson): string => (c.undoRefusal ? sentence(c.undoRefusal) : '')
 
-/** summaryOf counts what a revision changed: "2 created, 1 deleted". */
-export function summaryOf(c: RevisionChangesJson): string {
+/** Summary counts what a revision changed: "2 created, 1 deleted". */
+export function Summary({ of: c }: { of: RevisionChangesJson }) {
+  const schema = use(InStore) ? t.inStore.model : t.kinds.schema
   const counted = (['created', 'replaced', 'deleted', 'tuples', 'documents'] as const).filter((field) => Number(c[field] ?? 0) > 0)
   const undoes = c.metadata?.['undoes']
   return [
-    c.schema && t.kinds.schema,
+    c.schema && schema,
     ...counted.map((field) => t.counts[field === 'deleted' && c.expiry ? 'expired' : field](c[field] ?? '0')),
     typeof undoes === 'string' && t.undoes(undoes),
   ].filter(Boolean).join(', ')
@@ -27,8 +31,8 @@ export function summaryOf(c: RevisionChangesJson): string {
 export const columns: Column<RevisionChangesJson>[] = [
   { id: 'revision', header: t.columns.revision, width: '90px', cell: (c) => count(revisionOf(c)) },
   { id: 'time', header: t.columns.time, width: 'minmax(130px, 1fr)', cell: (c) => c.time && <Instant at={c.time} /> },
-  { id: 'actor', header: t.columns.actor, width: 'minmax(160px, 1fr)', cell: (c) => (c.actor ? <Named of={c.actor} /> : <span className="app-step-kind">{texts.workbench.history.nobody}</span>) },
-  { id: 'counts', header: t.columns.counts, width: 'minmax(120px, 1fr)', cell: summaryOf },
+  { id: 'actor', header: t.columns.actor, width: 'minmax(160px, 1fr)', cell: (c) => (c.actor ? <PortalNames value><Named of={c.actor} /></PortalNames> : <span className="app-step-kind">{texts.workbench.history.nobody}</span>) },
+  { id: 'counts', header: t.columns.counts, width: 'minmax(120px, 1fr)', cell: (c) => <Summary of={c} /> },
   { id: 'example', header: t.columns.example, width: 'minmax(240px, 2.5fr)', cell: (c) => c.examples?.[0]?.relationship && <Said brief of={c.examples[0].relationship} /> },
 ]
 

@@ -1,6 +1,8 @@
+import { use } from 'react'
 import { useInfiniteQuery } from '@tanstack/react-query'
 import { post } from '../../api/client'
 import type { ListChangesRequestJson, ListChangesResponseJson } from '../../api/gen/pemba/v1/change_service_pb'
+import { confirmed, InStore } from '../../api/inStore'
 import { faultsOf } from '../../lib/faults'
 import { parseFilter, toRequest } from '../../lib/filter'
 import { parseMoment } from '../../lib/moment'
@@ -16,7 +18,8 @@ const kinds = { created: 'KIND_CREATED', replaced: 'KIND_REPLACED', deleted: 'KI
 /** useFields edits what is asked. valid and the errors describe the submitted values; onSame runs if those are submitted again. */
 export function useFields({ asked, onAsk }: Props) {
   const [draft, setDraft] = useFollowing(JSON.stringify(asked), asked)
-  const faults = faultsOf<keyof Asked>({ from: parseMoment, to: parseMoment, filter: parseFilter, context: parseContext }, asked)
+  const storeId = use(InStore)
+  const faults = faultsOf<keyof Asked>({ from: parseMoment, to: parseMoment, filter: (text) => parseFilter(text, storeId), context: parseContext }, asked)
   const field = (name: keyof Asked) => ({
     value: draft[name] ?? '',
     error: faults[name],
@@ -31,7 +34,7 @@ export function useFields({ asked, onAsk }: Props) {
   return { field, valid, submit }
 }
 
-export const filterOf = (a: Asked) => (a.filter ? toRequest(parseFilter(a.filter)) : undefined)
+export const filterOf = (a: Asked, storeId: string | undefined) => (a.filter ? toRequest(parseFilter(a.filter, storeId)) : undefined)
 
 function bound(text: string | undefined): { revision?: string; time?: string } {
   const m = text ? parseMoment(text) : {}
@@ -40,16 +43,16 @@ function bound(text: string | undefined): { revision?: string; time?: string } {
 
 const nextOf = (page: ListChangesResponseJson) => (Number(page.nextRevision ?? 0) > 0 ? page.nextRevision : undefined)
 
-export const useChangeList = (a: Asked, enabled: boolean) =>
+export const useChangeList = (a: Asked, storeId: string | undefined, enabled: boolean) =>
   useInfiniteQuery({
-    queryKey: ['history', 'changes', a],
+    queryKey: storeId ? ['stores', storeId, 'changes', a] : ['history', 'changes', a],
     queryFn: async ({ signal, pageParam }) => {
       const [from, to] = [bound(a.from), bound(a.to)]
       const request: ListChangesRequestJson = {
-        fromRevision: from.revision, since: from.time, toRevision: pageParam || to.revision, until: to.time, actor: a.actor, filter: filterOf(a), kind: a.kind && kinds[a.kind], examples: 10,
+        fromRevision: from.revision, since: from.time, toRevision: pageParam || to.revision, until: to.time, actor: a.actor, filter: filterOf(a, storeId), kind: a.kind && kinds[a.kind], examples: 10, storeId,
       }
       for (;;) { // an empty page need not be the last
-        const page = await post<ListChangesResponseJson>('/pemba/v1/changes/list', request, { signal })
+        const page = confirmed(await post<ListChangesResponseJson>('/pemba/v1/changes/list', request, { signal }), storeId)
         request.toRevision = nextOf(page)
         if (page.changes?.length || !request.toRevision) return page
       }

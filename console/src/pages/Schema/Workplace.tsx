@@ -27,6 +27,7 @@ import { Review } from './Review'
 import { Splitter } from './Splitter'
 import { WriteDialog } from './WriteDialog'
 import type { Kept } from './kept'
+import { fixed, markOf } from './marks'
 import { parentOf, symbolAt } from './symbols'
 import { useDraft } from './useDraft'
 import { usePlaces } from './usePlaces'
@@ -68,7 +69,7 @@ export function Workplace({ live, begun, who }: { live: Live; begun: Kept | unde
     if (height < heights.problems) setDragged(undefined)
   }
   const symbol = symbolAt(symbols, pinned ?? cursor)
-  const marks = useMemo(() => problems.map((p) => ({ from: p.range?.from ?? 0, to: Math.max(p.range?.to ?? 0, p.range?.from ?? 0), severity: p.severity === 'SEVERITY_ERROR' ? ('error' as const) : ('warning' as const), message: p.message ?? '' })), [problems])
+  const marks = useMemo(() => problems.map(markOf), [problems])
   const { leave } = places
   const go = useCallback((from: number, to?: number) => {
     leave(editor.current?.cursor() ?? 0)
@@ -77,10 +78,7 @@ export function Workplace({ live, begun, who }: { live: Live; begun: Kept | unde
   }, [leave])
   const choose = useCallback((s: SymbolJson) => go(s.nameRange?.from ?? 0, s.nameRange?.to), [go])
   const step = (to: number | undefined) => { if (to !== undefined) editor.current?.goTo(to) }
-  const fix = (p: ProblemJson) => {
-    const { from = 0, to = 0 } = p.range ?? {}
-    draft.replace(draft.text.slice(0, from) + (p.suggestion ?? '') + draft.text.slice(to))
-  }
+  const fix = (p: ProblemJson) => draft.replace(fixed(draft.text, p))
   const whyNot = !draft.dirty ? t.nothingToWrite : !sound ? t.writeFirst : blocked ? t.blocked : ''
   return (
     <Page title={texts.workbench.pages.schema} fill actions={

@@ -5,6 +5,7 @@ import { Coded } from '../../components/Coded'
 import { Empty } from '../../components/Empty'
 import { Form } from '../../components/Form'
 import { Icon } from '../../components/Icon'
+import { MomentInput } from '../../components/MomentInput'
 import { optional } from '../../lib/search'
 import { texts } from '../../lib/texts'
 import { useFollowing } from '../../lib/useFollowing'
@@ -22,19 +23,19 @@ export function Ask({ kind, scope }: { kind: Kind; scope: Scope }) {
   const navigate = route.useNavigate()
   const refresh = useRefresh(scope.storeId)
   const parts = partsOf[kind]
-  const names = [...parts, 'context', 'tuples'] as const
+  const names = [...parts, 'context', 'tuples', 'at'] as const
   const asked = pick(search, names)
   const key = JSON.stringify(asked)
   const [fields, set] = useFollowing(key, asked)
   const [faults, setFaults] = useFollowing(key, faultsOf(asked, parts.filter((part) => asked[part])))
-  const hasMore = !!(asked.context ?? asked.tuples)
+  const hasMore = !!(asked.context ?? asked.tuples ?? asked.at)
   const [more, setMore] = useFollowing(String(hasMore), hasMore)
   const draft = { fields, faults, set }
   const submit = () => {
     const given = pick(fields, names)
     const found = faultsOf(given, parts)
     setFaults(found)
-    if (found.context ?? found.tuples) setMore(true)
+    if (found.context ?? found.tuples ?? found.at) setMore(true)
     if (!isEmpty(found)) return
     if (JSON.stringify(given) === key) void refresh()
     else void navigate({ search: optional({ tab: kind, model: search.model, view: search.view, ...given }) })
@@ -52,6 +53,7 @@ export function Ask({ kind, scope }: { kind: Kind; scope: Scope }) {
           <SimpleGrid cols={{ base: 1, md: 2 }} mt="xs">
             <LinesInput field="context" draft={draft} label={t.context} description={t.contextHint} />
             <LinesInput field="tuples" draft={draft} label={t.tuples} description={t.tuplesHint} placeholder={t.tupleForm} />
+            <MomentInput label={texts.workbench.check.at} description={texts.workbench.check.atHint} value={fields.at ?? ''} error={faults.at} onChange={(at) => set({ ...fields, at })} />
           </SimpleGrid>
         )}
       </Form>

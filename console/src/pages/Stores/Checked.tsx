@@ -1,7 +1,6 @@
 import { Group, List, Paper, Text, Title } from '@mantine/core'
 import { getRouteApi } from '@tanstack/react-router'
 import type { RelationshipUpdateJson } from '../../api/gen/authzed/api/v1/core_pb'
-import { PortalNames } from '../../api/portal/names'
 import { useExplanation, useRefresh, type Question, type Scope } from '../../api/stores'
 import { AsOf } from '../../components/AsOf'
 import { CopyButton } from '../../components/CopyButton'
@@ -32,7 +31,7 @@ export function Checked({ scope, question }: { scope: Scope; question: Question 
   if (answer.isError) return <Failed query={answer} what={texts.workbench.check.checking} />
   const remedies = (answer.data.remedies ?? []).map((r) => list((r.changes ?? []).map(say)))
   return (
-    <PortalNames value={false}>
+    <>
       <AnswerLine question={{ subject: question.user, permission: question.relation, resource: question.object }} answer={answer.data} />
       <Group justify="space-between">
         <AsOf token={answer.data.checkedAt?.token} time={answer.dataUpdatedAt} busy={answer.isFetching} onRefresh={refresh} />
@@ -46,6 +45,6 @@ export function Checked({ scope, question }: { scope: Scope; question: Question 
         </Paper>
       )}
       <Explanation answer={answer.data} live={false} view={view} onView={(to) => void navigate({ search: (old) => ({ ...old, view: to }), replace: true, resetScroll: false })} />
-    </PortalNames>
+    </>
   )
 }

@@ -27,7 +27,7 @@ export function Listed({ kind, scope, question }: { kind: 'who' | 'what'; scope:
   ]
   return (
     <>
-      {found.data && <AsOf token={undefined} time={found.dataUpdatedAt} busy={found.isRefetching} onRefresh={refresh} />}
+      {found.data && <AsOf token={found.data.pages[0]?.at} time={found.dataUpdatedAt} busy={found.isRefetching} onRefresh={refresh} />}
       <Rows list={found} what={t.listing} empty={<Empty kind="noMatch" title={kind === 'who' ? t.nobody : t.nothing} />} label={texts.stores.tabs[kind]} columns={columns}
         rows={found.rows.map((name) => ({ name }))} rowKey={(row) => row.name} rowName={(row) => row.name} onOpen={(row) => void navigate({ search: check(row) })} />
     </>

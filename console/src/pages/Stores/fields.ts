@@ -1,6 +1,7 @@
 // What people type into the forms of a store. Only its form is checked here: the server checks it against the model.
 import type { Key, Question, Tuple } from '../../api/stores'
 import { faultOf } from '../../lib/faults'
+import { parseMoment } from '../../lib/moment'
 import { parseContext, TextFault } from '../../lib/relationship'
 import { texts } from '../../lib/texts'
 
@@ -16,7 +17,7 @@ const patterns = {
 
 /** Part is a field that names something in the model. */
 export type Part = keyof typeof patterns
-export type Field = Part | 'context' | 'tuples'
+export type Field = Part | 'context' | 'tuples' | 'at'
 export type Fields = Partial<Record<Field, string>>
 
 export const keyParts = ['user', 'relation', 'object'] as const
@@ -42,7 +43,7 @@ export function faultsOf(fields: Fields, parts: readonly Part[]): Fields {
   for (const part of parts) {
     if (!patterns[part].test(fields[part] ?? '')) faults[part] = t.faults[part]
   }
-  for (const [name, parse] of [['context', parseContext], ['tuples', parseTuples]] as const) {
+  for (const [name, parse] of [['context', parseContext], ['tuples', parseTuples], ['at', parseMoment]] as const) {
     const fault = fields[name] && faultOf(parse, fields[name])
     if (fault) faults[name] = fault
   }
@@ -74,5 +75,5 @@ export function parseTuples(text: string): Tuple[] {
 
 /** questionOf converts fields that have no faults. */
 export const questionOf = (fields: Fields): Question => ({
-  ...keyOf(fields), type: fields.userType ?? fields.objectType ?? '', context: parseContext(fields.context ?? '{}'), tuples: parseTuples(fields.tuples ?? ''),
+  ...keyOf(fields), type: fields.userType ?? fields.objectType ?? '', context: parseContext(fields.context ?? '{}'), tuples: parseTuples(fields.tuples ?? ''), at: fields.at,
 })

@@ -57,6 +57,14 @@ export declare type CompareAccessRequest = Message<"pemba.v1.CompareAccessReques
      */
     value: UndoSelection;
     case: "undo";
+  } | {
+    /**
+     * model is a new model for the store, as the JSON of an openfga.v1.AuthorizationModel.
+     *
+     * @generated from field: string model = 15;
+     */
+    value: string;
+    case: "model";
   } | { case: undefined; value?: undefined };
 
   /**
@@ -114,6 +122,21 @@ export declare type CompareAccessRequest = Message<"pemba.v1.CompareAccessReques
    * @generated from field: string cursor = 12;
    */
   cursor: string;
+
+  /**
+   * store_id compares the relations of an OpenFGA store instead of the main schema. Tuples
+   * are represented as relationships, and conditions as caveats. A store has no schema or moves.
+   *
+   * @generated from field: string store_id = 14;
+   */
+  storeId: string;
+
+  /**
+   * model_id selects the store's model. The default is the newest one at each revision.
+   *
+   * @generated from field: string model_id = 16;
+   */
+  modelId: string;
 };
 
 /**
@@ -146,6 +169,13 @@ export declare type CompareAccessRequestJson = {
    * @generated from field: pemba.v1.UndoSelection undo = 13;
    */
   undo?: UndoSelectionJson;
+
+  /**
+   * model is a new model for the store, as the JSON of an openfga.v1.AuthorizationModel.
+   *
+   * @generated from field: string model = 15;
+   */
+  model?: string;
 
   /**
    * permissions restricts the comparison to these permissions or relations, as TYPE#NAME.
@@ -202,6 +232,21 @@ export declare type CompareAccessRequestJson = {
    * @generated from field: string cursor = 12;
    */
   cursor?: string;
+
+  /**
+   * store_id compares the relations of an OpenFGA store instead of the main schema. Tuples
+   * are represented as relationships, and conditions as caveats. A store has no schema or moves.
+   *
+   * @generated from field: string store_id = 14;
+   */
+  storeId?: string;
+
+  /**
+   * model_id selects the store's model. The default is the newest one at each revision.
+   *
+   * @generated from field: string model_id = 16;
+   */
+  modelId?: string;
 };
 
 /**
@@ -367,7 +412,7 @@ export declare type ProposedMoveJson = {
 export declare const ProposedMoveSchema: GenMessage<ProposedMove, {jsonType: ProposedMoveJson}>;
 
 /**
- * CompareAccessResponse has exactly one of its fields.
+ * CompareAccessResponse has exactly one of differences, progress and summary.
  *
  * @generated from message pemba.v1.CompareAccessResponse
  */
@@ -386,10 +431,17 @@ export declare type CompareAccessResponse = Message<"pemba.v1.CompareAccessRespo
    * @generated from field: pemba.v1.AccessSummary summary = 3;
    */
   summary?: AccessSummary;
+
+  /**
+   * as in the request
+   *
+   * @generated from field: string store_id = 4;
+   */
+  storeId: string;
 };
 
 /**
- * CompareAccessResponse has exactly one of its fields.
+ * CompareAccessResponse has exactly one of differences, progress and summary.
  *
  * @generated from message pemba.v1.CompareAccessResponse
  */
@@ -408,6 +460,13 @@ export declare type CompareAccessResponseJson = {
    * @generated from field: pemba.v1.AccessSummary summary = 3;
    */
   summary?: AccessSummaryJson;
+
+  /**
+   * as in the request
+   *
+   * @generated from field: string store_id = 4;
+   */
+  storeId?: string;
 };
 
 /**
@@ -756,6 +815,13 @@ export declare type AccessSummary = Message<"pemba.v1.AccessSummary"> & {
    * @generated from field: uint64 resources = 10;
    */
   resources: bigint;
+
+  /**
+   * model_plan is set for a proposed model, in the call without a cursor.
+   *
+   * @generated from field: pemba.v1.ModelPlan model_plan = 11;
+   */
+  modelPlan?: ModelPlan;
 };
 
 /**
@@ -827,6 +893,13 @@ export declare type AccessSummaryJson = {
    * @generated from field: uint64 resources = 10;
    */
   resources?: string;
+
+  /**
+   * model_plan is set for a proposed model, in the call without a cursor.
+   *
+   * @generated from field: pemba.v1.ModelPlan model_plan = 11;
+   */
+  modelPlan?: ModelPlanJson;
 };
 
 /**
@@ -834,6 +907,106 @@ export declare type AccessSummaryJson = {
  * Use `create(AccessSummarySchema)` to create a new message.
  */
 export declare const AccessSummarySchema: GenMessage<AccessSummary, {jsonType: AccessSummaryJson}>;
+
+/**
+ * ModelPlan is what a new model changes in a store. Writing a model deletes no tuples.
+ *
+ * @generated from message pemba.v1.ModelPlan
+ */
+export declare type ModelPlan = Message<"pemba.v1.ModelPlan"> & {
+  /**
+   * the model that it was compared with; empty if the store has none
+   *
+   * @generated from field: string model_id = 1;
+   */
+  modelId: string;
+
+  /**
+   * Each entry is "type T", "relation T#R" or "condition C".
+   *
+   * @generated from field: repeated string added = 2;
+   */
+  added: string[];
+
+  /**
+   * @generated from field: repeated string removed = 3;
+   */
+  removed: string[];
+
+  /**
+   * @generated from field: repeated string changed = 4;
+   */
+  changed: string[];
+
+  /**
+   * These count stored tuples by TYPE#RELATION.
+   *
+   * only the current model allows them
+   *
+   * @generated from field: map<string, uint64> ignored_tuples = 5;
+   */
+  ignoredTuples: { [key: string]: bigint };
+
+  /**
+   * only the new model allows them
+   *
+   * @generated from field: map<string, uint64> revived_tuples = 6;
+   */
+  revivedTuples: { [key: string]: bigint };
+};
+
+/**
+ * ModelPlan is what a new model changes in a store. Writing a model deletes no tuples.
+ *
+ * @generated from message pemba.v1.ModelPlan
+ */
+export declare type ModelPlanJson = {
+  /**
+   * the model that it was compared with; empty if the store has none
+   *
+   * @generated from field: string model_id = 1;
+   */
+  modelId?: string;
+
+  /**
+   * Each entry is "type T", "relation T#R" or "condition C".
+   *
+   * @generated from field: repeated string added = 2;
+   */
+  added?: string[];
+
+  /**
+   * @generated from field: repeated string removed = 3;
+   */
+  removed?: string[];
+
+  /**
+   * @generated from field: repeated string changed = 4;
+   */
+  changed?: string[];
+
+  /**
+   * These count stored tuples by TYPE#RELATION.
+   *
+   * only the current model allows them
+   *
+   * @generated from field: map<string, uint64> ignored_tuples = 5;
+   */
+  ignoredTuples?: { [key: string]: string };
+
+  /**
+   * only the new model allows them
+   *
+   * @generated from field: map<string, uint64> revived_tuples = 6;
+   */
+  revivedTuples?: { [key: string]: string };
+};
+
+/**
+ * Describes the message pemba.v1.ModelPlan.
+ * Use `create(ModelPlanSchema)` to create a new message.
+ */
+export declare const ModelPlanSchema: GenMessage<ModelPlan, {jsonType: ModelPlanJson}>;
 
 /**
  * AccessCount counts the differences of one permission. A wildcard counts as one subject.

@@ -75,6 +75,14 @@ export declare type ListChangesRequest = Message<"pemba.v1.ListChangesRequest"> 
    * @generated from field: uint32 examples = 9;
    */
   examples: number;
+
+  /**
+   * store_id lists only the changes of an OpenFGA store. Its tuples are then represented and
+   * counted as relationships, and a new model as a change of the schema.
+   *
+   * @generated from field: string store_id = 10;
+   */
+  storeId: string;
 };
 
 /**
@@ -137,6 +145,14 @@ export declare type ListChangesRequestJson = {
    * @generated from field: uint32 examples = 9;
    */
   examples?: number;
+
+  /**
+   * store_id lists only the changes of an OpenFGA store. Its tuples are then represented and
+   * counted as relationships, and a new model as a change of the schema.
+   *
+   * @generated from field: string store_id = 10;
+   */
+  storeId?: string;
 };
 
 /**
@@ -222,6 +238,13 @@ export declare type ListChangesResponse = Message<"pemba.v1.ListChangesResponse"
    * @generated from field: google.protobuf.Timestamp retained_since = 4;
    */
   retainedSince?: Timestamp;
+
+  /**
+   * as in the request
+   *
+   * @generated from field: string store_id = 5;
+   */
+  storeId: string;
 };
 
 /**
@@ -252,6 +275,13 @@ export declare type ListChangesResponseJson = {
    * @generated from field: google.protobuf.Timestamp retained_since = 4;
    */
   retainedSince?: TimestampJson;
+
+  /**
+   * as in the request
+   *
+   * @generated from field: string store_id = 5;
+   */
+  storeId?: string;
 };
 
 /**
@@ -554,6 +584,13 @@ export declare type PlanUndoRequest = Message<"pemba.v1.PlanUndoRequest"> & {
    * @generated from field: pemba.v1.UndoSelection selection = 1;
    */
   selection?: UndoSelection;
+
+  /**
+   * store_id selects an OpenFGA store, as in ListChangesRequest.
+   *
+   * @generated from field: string store_id = 2;
+   */
+  storeId: string;
 };
 
 /**
@@ -564,6 +601,13 @@ export declare type PlanUndoRequestJson = {
    * @generated from field: pemba.v1.UndoSelection selection = 1;
    */
   selection?: UndoSelectionJson;
+
+  /**
+   * store_id selects an OpenFGA store, as in ListChangesRequest.
+   *
+   * @generated from field: string store_id = 2;
+   */
+  storeId?: string;
 };
 
 /**
@@ -600,6 +644,13 @@ export declare type PlanUndoResponse = Message<"pemba.v1.PlanUndoResponse"> & {
    * @generated from field: google.protobuf.Timestamp changed_at = 4;
    */
   changedAt?: Timestamp;
+
+  /**
+   * as in the request
+   *
+   * @generated from field: string store_id = 5;
+   */
+  storeId: string;
 };
 
 /**
@@ -630,6 +681,13 @@ export declare type PlanUndoResponseJson = {
    * @generated from field: google.protobuf.Timestamp changed_at = 4;
    */
   changedAt?: TimestampJson;
+
+  /**
+   * as in the request
+   *
+   * @generated from field: string store_id = 5;
+   */
+  storeId?: string;
 };
 
 /**
@@ -646,6 +704,13 @@ export declare type UndoRequest = Message<"pemba.v1.UndoRequest"> & {
    * @generated from field: pemba.v1.UndoSelection selection = 1;
    */
   selection?: UndoSelection;
+
+  /**
+   * store_id selects an OpenFGA store, as in ListChangesRequest.
+   *
+   * @generated from field: string store_id = 2;
+   */
+  storeId: string;
 };
 
 /**
@@ -656,6 +721,13 @@ export declare type UndoRequestJson = {
    * @generated from field: pemba.v1.UndoSelection selection = 1;
    */
   selection?: UndoSelectionJson;
+
+  /**
+   * store_id selects an OpenFGA store, as in ListChangesRequest.
+   *
+   * @generated from field: string store_id = 2;
+   */
+  storeId?: string;
 };
 
 /**
@@ -707,6 +779,13 @@ export declare type UndoResponse = Message<"pemba.v1.UndoResponse"> & {
    * @generated from field: uint64 last_revision = 6;
    */
   lastRevision: bigint;
+
+  /**
+   * as in the request
+   *
+   * @generated from field: string store_id = 7;
+   */
+  storeId: string;
 };
 
 /**
@@ -752,6 +831,13 @@ export declare type UndoResponseJson = {
    * @generated from field: uint64 last_revision = 6;
    */
   lastRevision?: string;
+
+  /**
+   * as in the request
+   *
+   * @generated from field: string store_id = 7;
+   */
+  storeId?: string;
 };
 
 /**

@@ -89,6 +89,13 @@ export declare type ReadFollowedRequest = Message<"pemba.v1.ReadFollowedRequest"
    * @generated from field: authzed.api.v1.Consistency consistency = 1;
    */
   consistency?: Consistency;
+
+  /**
+   * store_id selects an OpenFGA store instead of the main schema.
+   *
+   * @generated from field: string store_id = 2;
+   */
+  storeId: string;
 };
 
 /**
@@ -99,6 +106,13 @@ export declare type ReadFollowedRequestJson = {
    * @generated from field: authzed.api.v1.Consistency consistency = 1;
    */
   consistency?: ConsistencyJson;
+
+  /**
+   * store_id selects an OpenFGA store instead of the main schema.
+   *
+   * @generated from field: string store_id = 2;
+   */
+  storeId?: string;
 };
 
 /**
@@ -122,6 +136,20 @@ export declare type ReadFollowedResponse = Message<"pemba.v1.ReadFollowedRespons
    * @generated from field: repeated pemba.v1.Followed followed = 2;
    */
   followed: Followed[];
+
+  /**
+   * store_id confirms the store. Older servers ignore it in the request and omit it here.
+   *
+   * @generated from field: string store_id = 3;
+   */
+  storeId: string;
+
+  /**
+   * model_id is the store's newest model at read_at; empty if it has none.
+   *
+   * @generated from field: string model_id = 4;
+   */
+  modelId: string;
 };
 
 /**
@@ -139,6 +167,20 @@ export declare type ReadFollowedResponseJson = {
    * @generated from field: repeated pemba.v1.Followed followed = 2;
    */
   followed?: FollowedJson[];
+
+  /**
+   * store_id confirms the store. Older servers ignore it in the request and omit it here.
+   *
+   * @generated from field: string store_id = 3;
+   */
+  storeId?: string;
+
+  /**
+   * model_id is the store's newest model at read_at; empty if it has none.
+   *
+   * @generated from field: string model_id = 4;
+   */
+  modelId?: string;
 };
 
 /**
@@ -229,6 +271,13 @@ export declare type WriteFollowedRequest = Message<"pemba.v1.WriteFollowedReques
    * @generated from field: repeated pemba.v1.FollowedPermission unfollow = 2;
    */
   unfollow: FollowedPermission[];
+
+  /**
+   * store_id selects an OpenFGA store instead of the main schema.
+   *
+   * @generated from field: string store_id = 3;
+   */
+  storeId: string;
 };
 
 /**
@@ -249,6 +298,13 @@ export declare type WriteFollowedRequestJson = {
    * @generated from field: repeated pemba.v1.FollowedPermission unfollow = 2;
    */
   unfollow?: FollowedPermissionJson[];
+
+  /**
+   * store_id selects an OpenFGA store instead of the main schema.
+   *
+   * @generated from field: string store_id = 3;
+   */
+  storeId?: string;
 };
 
 /**
@@ -265,6 +321,13 @@ export declare type WriteFollowedResponse = Message<"pemba.v1.WriteFollowedRespo
    * @generated from field: authzed.api.v1.ZedToken written_at = 1;
    */
   writtenAt?: ZedToken;
+
+  /**
+   * store_id confirms the store. Older servers ignore it in the request and omit it here.
+   *
+   * @generated from field: string store_id = 2;
+   */
+  storeId: string;
 };
 
 /**
@@ -275,6 +338,13 @@ export declare type WriteFollowedResponseJson = {
    * @generated from field: authzed.api.v1.ZedToken written_at = 1;
    */
   writtenAt?: ZedTokenJson;
+
+  /**
+   * store_id confirms the store. Older servers ignore it in the request and omit it here.
+   *
+   * @generated from field: string store_id = 2;
+   */
+  storeId?: string;
 };
 
 /**
@@ -367,6 +437,13 @@ export declare type ListRowsRequest = Message<"pemba.v1.ListRowsRequest"> & {
    * @generated from field: authzed.api.v1.Cursor optional_cursor = 3;
    */
   optionalCursor?: Cursor;
+
+  /**
+   * store_id selects an OpenFGA store instead of the main schema.
+   *
+   * @generated from field: string store_id = 4;
+   */
+  storeId: string;
 };
 
 /**
@@ -393,6 +470,13 @@ export declare type ListRowsRequestJson = {
    * @generated from field: authzed.api.v1.Cursor optional_cursor = 3;
    */
   optionalCursor?: CursorJson;
+
+  /**
+   * store_id selects an OpenFGA store instead of the main schema.
+   *
+   * @generated from field: string store_id = 4;
+   */
+  storeId?: string;
 };
 
 /**
@@ -449,6 +533,13 @@ export declare type ListRowsResponse = Message<"pemba.v1.ListRowsResponse"> & {
    * @generated from field: repeated authzed.api.v1.SubjectReference resolved = 7;
    */
   resolved: SubjectReference[];
+
+  /**
+   * store_id confirms the store. Older servers ignore it in the request and omit it here.
+   *
+   * @generated from field: string store_id = 8;
+   */
+  storeId: string;
 };
 
 /**
@@ -499,6 +590,13 @@ export declare type ListRowsResponseJson = {
    * @generated from field: repeated authzed.api.v1.SubjectReference resolved = 7;
    */
   resolved?: SubjectReferenceJson[];
+
+  /**
+   * store_id confirms the store. Older servers ignore it in the request and omit it here.
+   *
+   * @generated from field: string store_id = 8;
+   */
+  storeId?: string;
 };
 
 /**
@@ -526,6 +624,13 @@ export declare type WatchRowsRequest = Message<"pemba.v1.WatchRowsRequest"> & {
    * @generated from field: authzed.api.v1.ZedToken after = 2;
    */
   after?: ZedToken;
+
+  /**
+   * store_id selects an OpenFGA store instead of the main schema.
+   *
+   * @generated from field: string store_id = 3;
+   */
+  storeId: string;
 };
 
 /**
@@ -547,6 +652,13 @@ export declare type WatchRowsRequestJson = {
    * @generated from field: authzed.api.v1.ZedToken after = 2;
    */
   after?: ZedTokenJson;
+
+  /**
+   * store_id selects an OpenFGA store instead of the main schema.
+   *
+   * @generated from field: string store_id = 3;
+   */
+  storeId?: string;
 };
 
 /**
@@ -598,6 +710,13 @@ export declare type WatchRowsResponse = Message<"pemba.v1.WatchRowsResponse"> & 
    * @generated from field: string rebuild = 6;
    */
   rebuild: string;
+
+  /**
+   * store_id confirms the store. Older servers ignore it in the request and omit it here.
+   *
+   * @generated from field: string store_id = 7;
+   */
+  storeId: string;
 };
 
 /**
@@ -643,6 +762,13 @@ export declare type WatchRowsResponseJson = {
    * @generated from field: string rebuild = 6;
    */
   rebuild?: string;
+
+  /**
+   * store_id confirms the store. Older servers ignore it in the request and omit it here.
+   *
+   * @generated from field: string store_id = 7;
+   */
+  storeId?: string;
 };
 
 /**
@@ -712,6 +838,8 @@ export declare const RowStateSchema: GenEnum<RowState, RowStateJson>;
  * WatchPermissionSetsService of authzed.api.materialize.v0 serves the same rows for the
  * permissions that the cluster follows. This service also returns answers that depend on
  * caveats, and wildcards with exceptions.
+ *
+ * Each OpenFGA store has its own list, and its rows follow its newest model.
  *
  * @generated from service pemba.v1.PermissionSetsService
  */

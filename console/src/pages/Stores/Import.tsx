@@ -1,0 +1,100 @@
+import { useEffect, useRef, useState } from 'react'
+import { Alert, Button, Checkbox, FileButton, Group, Progress, Stack, Text } from '@mantine/core'
+import { useMutation } from '@tanstack/react-query'
+import { getRouteApi } from '@tanstack/react-router'
+import { atLeast, useMe } from '../../api/me'
+import { parseStoreFile, useModelDiagnosis, type StoreFile } from '../../api/modelTools'
+import { useChange, writeModel, writeTuples } from '../../api/stores'
+import { Coded } from '../../components/Coded'
+import { Dialog } from '../../components/Dialog'
+import { DialogForm } from '../../components/DialogForm'
+import { Failure } from '../../components/Failure'
+import { Loading } from '../../components/Loading'
+import { Partial } from '../../components/Outcome'
+import { importAll } from '../../lib/importer'
+import { texts } from '../../lib/texts'
+import { example, exampleCheck } from './example'
+import { keyText } from './fields'
+import { Plan } from './Plan'
+import { Failed } from './states'
+
+const t = texts.stores.importing
+const route = getRouteApi('/shell/workbench/stores/$id')
+const batch = 100 // OpenFGA's default limit; a refused batch is split
+
+type Props = { storeId: string; newest: string; onClose: () => void }
+
+/** Import adds the model and the tuples of a file to a store. Without given, it asks for the file. */
+export function Import({ given, ...props }: Props & { given?: StoreFile }) {
+  const parse = useMutation({ mutationFn: parseStoreFile })
+  const reset = useRef<() => void>(null) // so that a corrected file can be chosen again
+  const file = given ?? parse.data
+  return (
+    <Dialog opened onClose={props.onClose} title={t.title} size="xl">
+      {file ? <Content file={file} {...props} /> : (
+        <Stack>
+          <Text size="sm">{t.hint}</Text>
+          <FileButton resetRef={reset} accept=".fga,.yaml,.yml,.json,.jsonl,.ndjson,.csv" onChange={(f) => { if (f) parse.mutate(f); reset.current?.() }}>
+            {(button) => <Button {...button} w="fit-content" loading={parse.isPending} data-autofocus>{texts.relationships.importFile}</Button>}
+          </FileButton>
+          {parse.isError && <Failure error={parse.error} what={t.reading} />}
+        </Stack>
+      )}
+    </Dialog>
+  )
+}
+
+function Content({ file, storeId, newest, onClose }: Props & { file: StoreFile }) {
+  const admin = atLeast(useMe().workbench, 'admin')
+  const [withModel, setWithModel] = useState(admin && file.model !== '')
+  const diagnosis = useModelDiagnosis(file.model, withModel)
+  const model = withModel ? diagnosis.data?.modelJson : undefined
+  const [done, setDone] = useState(0)
+  const stop = useRef<AbortController>(null)
+  useEffect(() => () => stop.current?.abort(), [])
+  const run = useChange(async (signal: AbortSignal) => {
+    const modelId = model ? await writeModel(storeId, model, newest) : ''
+    const lines = file.tuples.map((tuple) => ({ tuple, text: keyText(tuple) }))
+    return importAll(lines, batch, (some) => writeTuples({ storeId, modelId }, some.map((l) => l.tuple)), setDone, signal)
+  })
+  const begin = () => {
+    stop.current = new AbortController()
+    run.mutate(stop.current.signal)
+  }
+  const total = file.tuples.length
+  if (run.isSuccess) return <Result file={file} withModel={withModel} {...run.data} onClose={onClose} />
+  return (
+    <DialogForm action={t.action} dirty={run.isPending} busy={run.isPending} ready={withModel ? !!model : total > 0 && newest !== ''} onSubmit={begin}
+      cancel={run.isPending ? texts.common.stop : texts.common.cancel} onCancel={() => (run.isPending ? stop.current?.abort() : onClose())}>
+      <Text size="sm" className="app-wrap" ref={focus} tabIndex={-1} style={{ outline: 'none' }}>{t.contains(file.name, file.model !== '', total)} {total > 0 && t.keeps} {file.tests > 0 && t.tests}</Text>
+      {file.model !== '' && <Checkbox label={t.withModel} description={!admin && t.adminOnly} checked={withModel} disabled={!admin || run.isPending} onChange={(e) => setWithModel(e.currentTarget.checked)} />}
+      {!withModel && newest === '' && <Alert color="yellow" variant="light" title={texts.stores.model.none} />}
+      {diagnosis.isLoading && <Loading rows={2} />}
+      {withModel && <Failed query={diagnosis} what={t.reading} />}
+      {withModel && diagnosis.data?.problems?.map(({ range, message = '' }) => (
+        <Alert key={message} color="red" variant="light" title={t.invalid}><Coded>{range?.startLine ? texts.stores.ask.line(range.startLine, message) : message}</Coded></Alert>
+      ))}
+      {model && newest !== '' && !run.isPending && <>{total > 0 && <Text size="sm" c="dimmed">{t.planHint}</Text>}<Plan model={model} newest={newest} /></>}
+      {run.isPending && <div><Progress value={(100 * done) / Math.max(total, 1)} aria-label={t.action} /><Text size="sm" mt={4}>{t.imported(done, total)}</Text></div>}
+      {run.isError && <Failure error={run.error} what={t.action} />}
+    </DialogForm>
+  )
+}
+
+/** focus keeps the keyboard in the dialog when its content is replaced. */
+const focus = (element: HTMLElement | null) => element?.focus()
+
+function Result({ file, withModel, done, failed, onClose }: Awaited<ReturnType<typeof importAll>> & { file: StoreFile; withModel: boolean; onClose: () => void }) {
+  const navigate = route.useNavigate()
+  const total = file.tuples.length
+  return (
+    <Stack>
+      <Alert color={done === total ? 'green' : 'yellow'} variant="light" role="status">{withModel && texts.stores.editor.saved} {total > 0 && t.imported(done, total)}</Alert>
+      <Partial done={done} failed={failed} name="refused.tsv" />
+      <Group justify="flex-end">
+        <Button variant="default" ref={focus} onClick={onClose}>{texts.common.close}</Button>
+        {file === example && <Button onClick={() => { onClose(); void navigate({ search: { tab: 'check', ...exampleCheck } }) }}>{t.tryCheck}</Button>}
+      </Group>
+    </Stack>
+  )
+}
