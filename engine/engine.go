@@ -43,6 +43,9 @@ type Engine struct {
 	// do not say whom a wildcard excludes.
 	OpenFGA bool
 
+	// WildcardExceptions makes lookups say whom a wildcard excludes even with OpenFGA.
+	WildcardExceptions bool
+
 	// Pause is called at intervals during long questions, so that other requests
 	// can go first. It gets the context of the question, and its error ends the
 	// question. If it is nil, only the context can end one.

@@ -153,13 +153,6 @@ func (d *differ) within() error {
 // change marks what one relationship may have changed: first the sets of its own
 // object, then the links of those above, then the members of those above.
 func (d *differ) change(c *Relationship) error {
-	rel := d.plan.schema.Relation(c.Resource.Type, c.Relation)
-	if rel == nil {
-		return nil
-	}
-	if d.after.Resolved != nil && (c.Subject.Relation != "" || d.plan.kinds[rel.Index].leads) {
-		d.after.Resolved.outdate(rel.Type, c.Resource.ID)
-	}
 	if err := d.mentioned(c.Resource); err != nil {
 		return err
 	}
@@ -167,6 +160,13 @@ func (d *differ) change(c *Relationship) error {
 		if err := d.mentioned(c.Subject.Object); err != nil {
 			return err
 		}
+	}
+	rel := d.plan.schema.Relation(c.Resource.Type, c.Relation)
+	if rel == nil || d.plan.schema.Type(c.Subject.Type) == nil { // a tuple of another model only mentions its objects
+		return nil
+	}
+	if d.after.Resolved != nil && (c.Subject.Relation != "" || d.plan.kinds[rel.Index].leads) {
+		d.after.Resolved.outdate(rel.Type, c.Resource.ID)
 	}
 	var todo []node
 	for _, k := range d.plan.kinds[rel.Index].readers {

@@ -71,7 +71,7 @@ func (s *shapes) expr(x schema.Expr, of *schema.Relation) error {
 		if err != nil {
 			return err
 		}
-		if idle {
+		if idle && (!s.Engine.OpenFGA || !of.Unstratified) { // in a model, a cyclic right side denies even if it is empty
 			return s.expr(x.Base, of)
 		}
 		s.resolved = append(s.resolved, operation{x, of})

@@ -139,7 +139,7 @@ func (s *subjectResults) result(c listed) (SubjectResult, error) {
 		return result, nil
 	}
 	result, err := s.check(c)
-	if err == nil && c.id == Wildcard && result.State != No && !s.walk.engine.OpenFGA {
+	if err == nil && c.id == Wildcard && result.State != No && (!s.walk.engine.OpenFGA || s.walk.engine.WildcardExceptions) {
 		result.Excluded, err = s.excluded(result.State)
 	}
 	return result, err

@@ -148,7 +148,7 @@ func withKeys(t *testing.T, texts ...string) func(*server.Config) {
 
 // wantedRoles is the contract: the lowest role for each method.
 var wantedRoles = map[string]string{
-	"check": `CheckPermission CheckBulkPermissions LookupResources LookupSubjects BulkCheckPermission ResolveRevision`,
+	"check": `CheckPermission CheckBulkPermissions LookupResources LookupSubjects BulkCheckPermission ResolveRevision Evaluate Search`,
 	"read": `ExpandPermissionTree ReadRelationships ExportBulkRelationships BulkExportRelationships Watch
 		CompareAccess ReadSchema ReflectSchema ComputablePermissions DependentRelations DiffSchema ReadSchemaText
 		ExperimentalReflectSchema ExperimentalComputablePermissions ExperimentalDependentRelations ExperimentalDiffSchema

@@ -95,6 +95,10 @@ func (r *requestMaker) wanted(f protoreflect.FieldDescriptor) bool {
 		return r.chance(20)
 	case f.FullName() == "pemba.v1.RevisionRange.last", f.FullName() == "pemba.v1.UndoSelection.filter", f.Parent().Name() == "ListChangesRequest":
 		return r.chance(25)
+	case name == "model_id":
+		return r.chance(5)
+	case name == "store_id" && f.Number() > 1: // optional
+		return r.chance(25)
 	case name == "consistency":
 		return r.chance(60)
 	}
@@ -173,6 +177,8 @@ func (r *requestMaker) text(f protoreflect.FieldDescriptor) string {
 	}
 	name := strings.TrimPrefix(string(f.Name()), "optional_")
 	switch {
+	case name == "store_id":
+		return randomStore
 	case strings.HasSuffix(name, "type"), strings.HasSuffix(name, "types"), name == "definition_name", name == "definition_name_filter":
 		return oneOf(r, "user", "user", "doc", "doc", "doc", "team", "folder", "nothing")
 	case strings.HasSuffix(name, "id"), strings.HasSuffix(name, "ids"), name == "resource_id_prefix":
@@ -211,6 +217,12 @@ func (r *requestMaker) token(cursor bool) string {
 	}
 	return text
 }
+
+// The store for random requests, and its model.
+const (
+	randomStore = "01ARZ3NDEKTSV4RRFFQ69G5FAV"
+	randomModel = "model\n  schema 1.1\ntype user\ntype doc\n relations\n  define banned: [user]\n  define view: [user, user:*] but not banned"
+)
 
 // randomSchema is the schema for random requests.
 const randomSchema = `use expiration

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"github.com/openfga/language/pkg/go/transformer"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -26,6 +28,7 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/server"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 var randomSeed = flag.Uint64("requests-seed", 1, "of the random requests of TestRandomRequests")
@@ -59,6 +62,7 @@ func TestRandomRequests(t *testing.T) {
 		{"permissions", []protoreflect.FullName{"authzed.api.v1.PermissionsService"}, 1},
 		{"schema", []protoreflect.FullName{"authzed.api.v1.SchemaService"}, 1},
 		{"watch", []protoreflect.FullName{"authzed.api.v1.WatchService"}, 1},
+		{"queries", []protoreflect.FullName{"pemba.v1.StoreQueryService"}, 20},
 		{"experimental", []protoreflect.FullName{"authzed.api.v1.ExperimentalService"}, 1},
 		{"pemba", []protoreflect.FullName{"pemba.v1.TransactionService", "pemba.v1.DocumentService", "pemba.v1.SchemaService", "pemba.v1.ExplainService", "pemba.v1.LookupService", "pemba.v1.RevisionService"}, 1},
 		{"console", []protoreflect.FullName{"pemba.console.v1.SchemaToolsService", "pemba.console.v1.AssertionService", "pemba.console.v1.HistoryService", "pemba.console.v1.SandboxService", "pemba.console.v1.ModelToolsService"}, 1},
@@ -114,6 +118,13 @@ func startFuzz(t *testing.T, names []protoreflect.FullName) *fuzz {
 		}
 	}
 	if _, err := f.schemas.WriteSchema(f.ctx, &v1.WriteSchemaRequest{Schema: randomSchema}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := pembav1.NewStoreServiceClient(f.conn).ImportStore(f.ctx, &pembav1.ImportStoreRequest{StoreId: randomStore, Name: "random"}); err != nil {
+		t.Fatal(err)
+	}
+	model := &fga.WriteAuthorizationModelRequest{StoreId: randomStore, SchemaVersion: "1.1", TypeDefinitions: transformer.MustTransformDSLToProto(randomModel).TypeDefinitions}
+	if _, err := fga.NewOpenFGAServiceClient(f.conn).WriteAuthorizationModel(f.ctx, model); err != nil {
 		t.Fatal(err)
 	}
 	return f

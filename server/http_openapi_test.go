@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	authzedproto "github.com/authzed/authzed-go/proto"
+	fga "github.com/openfga/api/proto/openfga/v1"
 
 	"github.com/pemba-authz/pemba/server"
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
@@ -118,6 +119,12 @@ func TestOpenAPIIsCurrent(t *testing.T) {
 			}
 		}
 	}
+	for _, m := range fga.OpenFGAService_ServiceDesc.Methods {
+		if !strings.Contains(text, `"OpenFGAService_`+m.MethodName+`"`) {
+			t.Errorf("%s of OpenFGA is not described: run make gen", m.MethodName)
+		}
+	}
+	maps.DeleteFunc(served.Definitions, func(name string, _ any) bool { return strings.HasPrefix(name, "openfga.v1.") })
 	if !reflect.DeepEqual(served.Definitions, definitions) {
 		t.Error("the definitions are outdated: run make gen")
 	}

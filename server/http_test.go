@@ -366,7 +366,8 @@ func TestHTTPIdentity(t *testing.T) {
 	// Callers without access must learn that first, even if the request is invalid.
 	for _, path := range []string{"evaluation", "evaluations", "search/subject", "search/resource", "search/action"} {
 		for _, body := range []string{evaluation, nonsense, "{}", "no JSON", `{"evaluations":[{}]}`, `{"evaluations":[` + nonsense + `]}`} {
-			questions = append(questions, question{"POST", "/access/v1/" + path, body, "", http.StatusUnauthorized})
+			questions = append(questions, question{"POST", "/access/v1/" + path, body, "", http.StatusUnauthorized},
+				question{"POST", "/stores/01ARZ3NDEKTSV4RRFFQ69G5FAV/access/v1/" + path, body, "", http.StatusUnauthorized})
 		}
 	}
 	for _, c := range questions {

@@ -104,10 +104,12 @@ var layers = map[string]room{
 	},
 	"cmd/pemba/internal/synccmd": {
 		ours: []string{
+			"engine/caveat", "server/openfga/model",
 			"cmd/pemba/internal/cli", "cmd/pemba/ossync", "cmd/pemba/pgsync", "cmd/pemba/setrows", "engine", "internal/pgwriter", "schema",
 			"server/api/pemba/v1", "server/permsets", "server/replica",
 		},
 		others: []string{
+			"github.com/openfga/api/proto",
 			"github.com/authzed/authzed-go", "github.com/prometheus/client_golang", "github.com/spf13/cobra", "google.golang.org/grpc",
 		},
 	},
@@ -170,7 +172,7 @@ var layers = map[string]room{
 		},
 	},
 	"server/internal/authzen": {
-		ours:   []string{"engine", "internal/pagesize", "server/internal/core", "server/internal/wire"},
+		ours:   []string{"server/api/pemba/v1", "engine", "internal/pagesize", "server/internal/core", "server/internal/wire"},
 		others: []string{"github.com/authzed/authzed-go", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},
 	"server/internal/consoleapi": {
@@ -199,6 +201,7 @@ var layers = map[string]room{
 	"server/internal/openapi": {},
 	"server/internal/pembaapi": {
 		ours: []string{
+			"internal/pagesize",
 			"engine/caveat", "internal/accessdiff", "schema", "server/textfile",
 			"engine", "server/api/pemba/v1", "server/backup", "server/internal/core", "server/internal/wire", "server/openfga", "server/portal",
 			"server/replica", "server/store", "server/textfile", "server/internal/undo", "server/openfga/model", "server/internal/scope",
@@ -207,6 +210,7 @@ var layers = map[string]room{
 	},
 	"server/internal/spicedb": {
 		ours: []string{
+			"server/openfga/model",
 			"engine", "engine/caveat", "internal/pagesize", "schema", "schema/syntax", "server/api/pemba/v1", "server/bounded", "server/decisions",
 			"server/internal/core", "server/internal/metrics", "server/internal/wire", "server/permsets", "server/replica", "server/store",
 			"server/textfile", "server/openfga", "internal/schemapart", "server/internal/scope",

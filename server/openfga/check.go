@@ -86,14 +86,20 @@ func (v *view) check(ctx context.Context, call string, r checkRequest) (bool, er
 	if err != nil {
 		return false, err
 	}
-	begun := v.service.config.Decisions.Begin()
-	answer, err := v.engine(&q).Check(ctx, q.object, q.relation, q.user)
-	err = v.unanswered(err)
-	v.decided(ctx, &q, decisions.Record{Time: begun, Call: call, State: answer.State, Missing: answer.Missing}, err)
+	answer, err := v.decide(ctx, call, &q)
 	if answer.State == engine.Conditional {
 		return false, missingValues(model.KeyText(r.GetTupleKey()), answer.Missing)
 	}
 	return answer.State == engine.Yes, err
+}
+
+// decide answers a check and logs the decision.
+func (v *view) decide(ctx context.Context, call string, q *question) (engine.Answer, error) {
+	begun := v.service.config.Decisions.Begin()
+	answer, err := v.engine(q).Check(ctx, q.object, q.relation, q.user)
+	err = v.unanswered(err)
+	v.decided(ctx, q, decisions.Record{Time: begun, Call: call, State: answer.State, Missing: answer.Missing}, err)
+	return answer, err
 }
 
 // BatchCheck answers several checks at one revision. A check that fails has its error in its

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/server/openfga/model"
+	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -25,6 +26,7 @@ import (
 //	fga/data/SPACE/assertions/ID/PART the Assertions of a model
 //	fga/data/SPACE/changes/PAGE       the log of its tuples
 //	fga/data/SPACE/import             how far an import has come
+//	fga/data/SPACE/sets               the permissions that it materializes
 //	fga/spaces/SPACE                  exists until all data of the store has been removed
 //	fga/tuples/PAGE                   only in backups: the tuples of all stores
 const (
@@ -85,6 +87,15 @@ func (s space) model(id string) string      { return s.models() + id + "/" }
 func (s space) assertions(id string) string { return s.key("assertions/" + id + "/") }
 func (s space) namespace() store.Namespace  { return store.NewNamespace(string(s)) }
 func (s space) prefix() model.Prefix        { return model.Prefix(s.namespace()) }
+
+// SetsKey returns the key of the document that lists the store's materialized permissions.
+func (t *State) SetsKey() string { return t.known.Space.key("sets") }
+
+// WriteSets replaces that document if it has the given version, and the store still exists.
+func (t *State) WriteSets(ctx context.Context, value []byte, version store.Revision) (replica.Result, error) {
+	v := &view{knownStore: t.known, service: t.service}
+	return v.commit(ctx, store.Transaction{Documents: []store.DocumentUpdate{{Key: t.SetsKey(), Class: store.ClassOpen, Value: value, IfVersion: &version}}})
+}
 
 type storeDocument struct {
 	Name    string    `json:"name"`

@@ -96,19 +96,22 @@ func Listed(snap *replica.Snapshot) (List, error) {
 
 // Stored returns the same as Listed, and the version of the document, which is 0 if there
 // is none.
-func Stored(snap *replica.Snapshot) (List, store.Revision, error) {
-	doc, ok, err := snap.Document(Key)
+func Stored(snap *replica.Snapshot) (List, store.Revision, error) { return StoredIn(snap, Key) }
+
+// StoredIn is Stored for the list in any document.
+func StoredIn(snap *replica.Snapshot, key string) (List, store.Revision, error) {
+	doc, ok, err := snap.Document(key)
 	if !ok || err != nil {
 		return nil, 0, err
 	}
 	var d document
 	if err := json.Unmarshal(doc.Value, &d); err != nil {
-		return nil, 0, fmt.Errorf("the document %q: %w", Key, err)
+		return nil, 0, fmt.Errorf("the document %q: %w", key, err)
 	}
 	list := make(List, len(d.Follow))
 	for i, e := range d.Follow {
 		if list[i], err = ParsePermission(e.Permission); err != nil {
-			return nil, 0, fmt.Errorf("the document %q: %w", Key, err)
+			return nil, 0, fmt.Errorf("the document %q: %w", key, err)
 		}
 		list[i].Wildcards = e.Wildcards
 	}

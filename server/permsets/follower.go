@@ -242,7 +242,7 @@ func (f *Follower) changed(ctx context.Context) ([]engine.Relationship, error) {
 		if err != nil {
 			return nil, err
 		}
-		for _, c := range record.Changes {
+		for _, c := range f.view.snap.changesIn(record) {
 			written.add(&c)
 			if c.Op != store.Delete {
 				f.expiries.add(&c.Relationship)

@@ -3,6 +3,8 @@ package permsets
 import (
 	"context"
 	"iter"
+	"slices"
+	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/schema"
@@ -19,7 +21,8 @@ import (
 // goroutine.
 type scanned struct {
 	*replica.Snapshot
-	current []engine.Relationship // all of one resource, in the order of the index; or none
+	namespace store.Namespace
+	current   []engine.Relationship // all of one resource, in the order of the index; or none
 
 	sets       map[engine.SetRef]*engine.Set // nil for one that is too large
 	remembered int                           // roughly the entries in sets
@@ -38,6 +41,22 @@ const (
 
 // mostScanned is the largest number of relationships of one object that a scan keeps.
 const mostScanned = 1000
+
+// Relationships is that of the snapshot, within the namespace.
+func (s *scanned) Relationships(ctx context.Context, f store.Filter, after *engine.Relationship) iter.Seq2[engine.Relationship, error] {
+	f.Namespace = s.namespace
+	return s.Snapshot.Relationships(ctx, f, after)
+}
+
+// changesIn returns the changes of a record within the namespace.
+func (s *scanned) changesIn(r *store.Record) []store.Change {
+	if s.namespace == "" {
+		return r.Changes
+	}
+	return slices.DeleteFunc(slices.Clone(r.Tuples), func(c store.Change) bool {
+		return !strings.HasPrefix(c.Relationship.Resource.Type, string(s.namespace))
+	})
+}
 
 // resources yields the objects of a type that are the resource of a relationship,
 // starting with the id first.

@@ -27,6 +27,9 @@ type Source struct {
 	Pause   func(context.Context) error // see engine.Engine.Pause
 	Log     *slog.Logger                // nil: the default logger
 
+	// Store, unless nil, returns the store whose rows are computed instead of the main schema's.
+	Store func(*replica.Snapshot) (*Store, error)
+
 	// Unanswered, unless nil, is told how often sets had no answer because of their data.
 	Unanswered func(n int)
 
@@ -71,7 +74,7 @@ func (s *Source) View(snap *replica.Snapshot, list List) (*View, error) {
 // viewAfter is View, but reuses the plan of the view before if the schema and the list
 // are the same.
 func (s *Source) viewAfter(before *View, snap *replica.Snapshot, list List) (*View, error) {
-	v, err := newView(snap, list)
+	v, err := s.newView(snap, list)
 	if err == nil && s.Select != nil {
 		v.List, err = s.Select(v.Schema, v.List)
 	}
@@ -88,20 +91,23 @@ func (s *Source) viewAfter(before *View, snap *replica.Snapshot, list List) (*Vi
 	return v, nil
 }
 
-func newView(snap *replica.Snapshot, list List) (v *View, err error) {
+func (s *Source) newView(snap *replica.Snapshot, list List) (v *View, err error) {
+	owner := &Store{Key: Key}
+	if s.Store != nil {
+		owner, err = s.Store(snap)
+	} else if owner.Schema, err = snap.Schema(); errors.Is(err, store.ErrNoSchema) {
+		owner.Schema, err = &schema.Schema{}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
 	if list == nil {
-		if list, err = Listed(snap); err != nil {
+		if list, _, err = StoredIn(snap, owner.Key); err != nil {
 			return nil, err
 		}
 	}
-	v = &View{List: list, snap: &scanned{Snapshot: snap, usersets: &pages{}}}
-	if v.Time, err = snap.Time(); err != nil {
-		return nil, err
-	}
-	v.Schema, err = snap.Schema()
-	if errors.Is(err, store.ErrNoSchema) {
-		v.Schema, err = &schema.Schema{}, nil
-	}
+	v = &View{List: list.In(owner.Namespace), Schema: owner.Schema, snap: &scanned{Snapshot: snap, namespace: owner.Namespace, usersets: &pages{}}}
+	v.Time, err = snap.Time()
 	return v, err
 }
 
@@ -137,7 +143,7 @@ func (s *Source) reader(v *View, plan *engine.SetPlan) *engine.SetReader {
 	limits.Depth = depth
 	return &engine.SetReader{
 		Plan:      plan,
-		Engine:    &engine.Engine{Schema: plan.Schema(), Reader: v.snap, Now: v.Time, Limits: limits, Pause: s.Pause},
+		Engine:    &engine.Engine{Schema: plan.Schema(), Reader: v.snap, Now: v.Time, Limits: limits, Pause: s.Pause, OpenFGA: s.Store != nil},
 		Mentioned: v.mentioned,
 	}
 }

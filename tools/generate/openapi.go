@@ -43,7 +43,7 @@ func openAPI() (map[string]any, error) {
 		return nil, err
 	}
 	all["externalDocs"] = map[string]any{"description": "The same in OpenAPI 3.1", "url": publicURL + pathOpenAPI3}
-	maps.Copy(all["paths"].(map[string]any), otherPaths())
+	maps.Copy(all["paths"].(map[string]any), withStoreAuthZEN(otherPaths(), maps.Clone))
 	return all, nil
 }
 
@@ -56,13 +56,14 @@ func describeRPCs() (map[string]any, error) {
 	}
 	all["info"] = map[string]any{
 		"title": "Pemba", "version": "v1",
-		"description": "authzed.api.v1, pemba.v1, pemba.console.v1, pemba.portal.v1 and the OpenID AuthZEN Authorization API 1.0 over HTTP.",
+		"description": "authzed.api.v1, openfga.v1, pemba.v1, pemba.console.v1, pemba.portal.v1 and the OpenID AuthZEN Authorization API 1.0 over HTTP.",
 	}
 	for _, c := range clients {
 		if err := describeToo(all, c.dir+c.name+".swagger.json"); err != nil {
 			return nil, err
 		}
 	}
+	describeStores(all)
 	completeOperations(all["paths"].(map[string]any))
 	return all, nil
 }

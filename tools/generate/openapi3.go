@@ -36,7 +36,7 @@ func openAPI3() (map[string]any, error) {
 	for path, item := range all["paths"].(map[string]any) {
 		paths[path] = item3(item.(map[string]any))
 	}
-	maps.Copy(paths, plain.Paths)
+	maps.Copy(paths, withStoreAuthZEN(plain.Paths, parameter3))
 	schemas := all["definitions"].(map[string]any)
 	for name, s := range schemas {
 		schemas[name] = schema3(s)

@@ -32,7 +32,7 @@ func (x *Indexes) plan() (all collections, err error) {
 // fieldsOf returns the index of each permission in a list such as "document#view@user".
 func (x *Indexes) fieldsOf(follow string) map[string]string {
 	indexes := map[string]string{}
-	for name := range strings.FieldsSeq(follow) {
+	for _, name := range setrows.Permissions(follow) {
 		set, _, _ := strings.Cut(name, "@")
 		typ, _, _ := strings.Cut(set, "#")
 		indexes[set] = x.indexOf(typ)

@@ -116,7 +116,12 @@ func (c *Config) indexOf(objects string) string {
 
 // FieldOf returns the field of a followed set: document_view for document#view.
 func FieldOf(set string) string {
-	return strings.ReplaceAll(strings.ReplaceAll(set, "#", "_"), "/", "_")
+	return strings.Map(func(r rune) rune {
+		if r == '#' || r == '/' || r == '.' { // a dot would nest the field
+			return '_'
+		}
+		return r
+	}, set)
 }
 
 // places calls f for each document that stores a row.

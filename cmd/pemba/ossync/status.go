@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
 )
 
 // statusID is the ID of the status document in the index of subjects. No subject has this name.
@@ -110,6 +112,9 @@ func (x *Indexes) moved(stored position) []string {
 // does so at once, unless it would abandon a permission or an index of a running one.
 func (x *Indexes) awaitTurn(ctx context.Context) (position, error) {
 	s, err := x.readStatus(ctx)
+	if owner, differs := setrows.OtherOwner(s.Source.Kept.Follow, x.Follow); differs {
+		return position{}, fmt.Errorf("%s holds the permissions of %s; check --store, or use another --prefix and --index", x.subjects(), owner)
+	}
 	drops := slices.ContainsFunc(strings.Fields(s.Source.Kept.Follow), func(name string) bool { return !slices.Contains(strings.Fields(x.Follow), name) })
 	if err != nil || s.Source.Kept.Writer == x.writer.id {
 		return s.Source.Kept, err

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
 )
 
 // longestName is how long a table's name may be, with room for what is appended to it.
@@ -153,7 +155,7 @@ func (t *Tables) assignTables(ctx context.Context, tx pgx.Tx, stored string) err
 			return fmt.Errorf("%s.%s was not created by pemba sync: choose another --schema", t.schema, name)
 		}
 	}
-	for p := range strings.FieldsSeq(stored) { // release 0.2.0 has no registry
+	for _, p := range setrows.Permissions(stored) { // release 0.2.0 has no registry
 		if set, _, _ := strings.Cut(p, "@"); t.tables[set] == "" {
 			t.tables[set] = TableOf(set)
 		}

@@ -36,7 +36,7 @@ func (t *Tables) functions(sizes map[string]int) string {
 	END IF; `, literal(t.name(table)), t.name(table))
 	}
 	all.WriteString(t.expand(freshnessSQL+subjectsSQL, "{exceptions}", exceptions.String()))
-	for _, r := range t.Roots { // the schema language allows no quotes in names
+	for _, r := range t.Roots { // neither schemas nor the command allow quotes in names
 		all.WriteString(t.expand(permissionSQL, "{permission}", r.Set, "{prefix}", prefixOf(r.Set), "{table}", t.tables[r.Set], "{few}", strconv.Itoa(fewRows(sizes[r.Set]))))
 	}
 	return all.String()

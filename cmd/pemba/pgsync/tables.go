@@ -11,7 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -130,8 +129,14 @@ func (t *Tables) Abandoned(ctx context.Context, follow string) ([]string, error)
 	if err != nil || s.ClusterList && t.options.ClusterList {
 		return nil, err
 	}
-	wanted := strings.Fields(follow)
-	return slices.DeleteFunc(strings.Fields(s.Follow), func(p string) bool { return slices.Contains(wanted, p) }), nil
+	wanted := setrows.Permissions(follow)
+	return slices.DeleteFunc(setrows.Permissions(s.Follow), func(p string) bool { return slices.Contains(wanted, p) }), nil
+}
+
+// StoredFollow returns the Followed.Follow of the stored rows; "" if there are none.
+func (t *Tables) StoredFollow(ctx context.Context) (string, error) {
+	s, err := t.readState(ctx)
+	return s.Follow, err
 }
 
 // Position returns the revision of the tables. ok is false if there are none, or if they

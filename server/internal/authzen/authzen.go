@@ -10,6 +10,7 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"net/url"
 	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -18,6 +19,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 )
@@ -32,11 +34,14 @@ const (
 )
 
 // API serves the AuthZEN API. It makes gRPC calls to the same server.
-// search.go has the searches; names.go maps names and contexts.
+// search.go has the searches; names.go maps names and contexts; store.go adapts stores.
 type API struct {
 	config      Config
 	actions     actionTable
-	permissions v1.PermissionsServiceClient
+	ids         code
+	permissions permissionsClient
+	queries     pembav1.StoreQueryServiceClient
+	store       *storeClient  // nil for the main schema
 	backend     *core.Backend // for its schema only; gRPC calls authenticate the caller
 }
 
@@ -52,19 +57,27 @@ type Config struct {
 // New returns the API. conn leads to the gRPC side of the same server.
 func New(b *core.Backend, c Config, conn *grpc.ClientConn) *API {
 	return &API{
-		config: c, actions: newActionTable(c.Actions),
+		config: c, actions: newActionTable(c.Actions), ids: idCode,
+		queries:     pembav1.NewStoreQueryServiceClient(core.TellingConn{ClientConnInterface: conn}),
 		permissions: v1.NewPermissionsServiceClient(core.TellingConn{ClientConnInterface: conn}), backend: b,
 	}
 }
 
 // Register adds the endpoints to mux.
 func (z *API) Register(mux *http.ServeMux) {
-	mux.HandleFunc("POST "+pathEvaluation, z.handle(z.evaluation))
-	mux.HandleFunc("POST "+pathEvaluations, z.handle(z.evaluations))
-	mux.HandleFunc("POST "+pathSearchSubject, z.handle(z.searchSubject))
-	mux.HandleFunc("POST "+pathSearchResource, z.handle(z.searchResource))
-	mux.HandleFunc("POST "+pathSearchAction, z.handle(z.searchAction))
-	mux.HandleFunc("GET "+pathDiscovery, z.discovery)
+	bases := []string{""}
+	if z.backend.Stores != nil {
+		bases = append(bases, pathStores+"{store}")
+		mux.HandleFunc("GET "+pathDiscovery+"/{store}", z.discovery) // where OpenFGA has it
+	}
+	for _, base := range bases {
+		mux.HandleFunc("POST "+base+pathEvaluation, z.handle((*API).evaluation))
+		mux.HandleFunc("POST "+base+pathEvaluations, z.handle((*API).evaluations))
+		mux.HandleFunc("POST "+base+pathSearchSubject, z.handle((*API).searchSubject))
+		mux.HandleFunc("POST "+base+pathSearchResource, z.handle((*API).searchResource))
+		mux.HandleFunc("POST "+base+pathSearchAction, z.handle((*API).searchAction))
+		mux.HandleFunc("GET "+pathDiscovery+base, z.discovery)
+	}
 }
 
 // entity is a subject or a resource.
@@ -110,15 +123,16 @@ func errorDecision(code int, msg string) decision {
 
 // handle returns the handler of an endpoint. Requests and responses are JSON; an
 // error is a JSON string.
-func (z *API) handle(answer func(context.Context, *authZENRequest) (any, error)) http.HandlerFunc {
+func (z *API) handle(answer func(*API, context.Context, *authZENRequest) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
+		z := z.addressed(r)
 		ctx := metadata.NewOutgoingContext(context.WithValue(r.Context(), core.HeaderKey{}, w.Header()), passHeaders(r))
 		request, err := z.read(w, r)
 		var resp any
 		if _, large := errors.AsType[*wire.TooLargeError](err); err != nil && !large {
 			err = status.Error(codes.InvalidArgument, err.Error())
 		} else if err == nil {
-			resp, err = answer(ctx, request)
+			resp, err = answer(z, ctx, request)
 		}
 		if status.Code(err) == codes.InvalidArgument {
 			err = z.refuse(ctx, err)
@@ -206,6 +220,8 @@ func httpStatus(code codes.Code) int {
 		return http.StatusUnauthorized
 	case codes.PermissionDenied:
 		return http.StatusForbidden
+	case codes.NotFound:
+		return http.StatusNotFound
 	case codes.ResourceExhausted:
 		return http.StatusTooManyRequests
 	case codes.Unavailable:
@@ -353,8 +369,11 @@ func isUnknownName(st *status.Status) bool {
 }
 
 // discovery lists the endpoints.
-func (z *API) discovery(w http.ResponseWriter, _ *http.Request) {
+func (z *API) discovery(w http.ResponseWriter, r *http.Request) {
 	base := z.config.PublicURL
+	if id := r.PathValue("store"); id != "" { // needs no token, so it does not reveal whether the store exists
+		base += pathStores + url.PathEscape(id)
+	}
 	document := map[string]any{
 		"policy_decision_point":       base,
 		"access_evaluation_endpoint":  base + pathEvaluation,

@@ -30,7 +30,7 @@ func remoteHost(r *http.Request) string {
 // accepts. An acceptable name stays as it is, unless it begins with the prefix. Any
 // other name becomes the prefix followed by its bytes: plain bytes unchanged, all
 // others as the escape character and two hexadecimal digits. Every name has exactly
-// one encoded form, and decoding returns the name.
+// one encoded form, and decoding returns the name. The zero value changes nothing.
 type code struct {
 	prefix string
 	escape byte
@@ -54,7 +54,7 @@ func isIDByte(b byte) bool {
 }
 
 func (c code) encode(name string) string {
-	if c.accept(name) && !strings.HasPrefix(name, c.prefix) {
+	if c.prefix == "" || c.accept(name) && !strings.HasPrefix(name, c.prefix) {
 		return name
 	}
 	var b strings.Builder
@@ -73,7 +73,7 @@ func (c code) encode(name string) string {
 // decode reverses encode. It returns a name that was not encoded unchanged.
 func (c code) decode(stored string) string {
 	rest, ok := strings.CutPrefix(stored, c.prefix)
-	if !ok {
+	if !ok || c.prefix == "" {
 		return stored
 	}
 	var name []byte
@@ -101,10 +101,11 @@ func (c code) decode(stored string) string {
 type actionTable struct {
 	to   map[string]string
 	from map[string][]string // sorted
+	code code
 }
 
 func newActionTable(configured map[string]string) actionTable {
-	t := actionTable{configured, map[string][]string{}}
+	t := actionTable{configured, map[string][]string{}, actionCode}
 	for _, name := range slices.Sorted(maps.Keys(configured)) {
 		t.from[configured[name]] = append(t.from[configured[name]], name)
 	}
@@ -116,7 +117,7 @@ func (t actionTable) permission(name string) string {
 	if p, ok := t.to[name]; ok {
 		return p
 	}
-	return actionCode.encode(name)
+	return t.code.encode(name)
 }
 
 // names returns the actions that require a permission.
@@ -124,7 +125,7 @@ func (t actionTable) names(permission string) []string {
 	if names, ok := t.from[permission]; ok {
 		return names
 	}
-	return []string{actionCode.decode(permission)}
+	return []string{t.code.decode(permission)}
 }
 
 // unknownNameError reports a name that no schema can define, because its syntax is
@@ -146,10 +147,10 @@ func (z *API) toCheck(subject *entity, act *action, resource *entity, context ma
 	}
 	item := &v1.CheckBulkPermissionsRequestItem{}
 	var err error
-	if item.Resource, err = toReference(resource); err != nil {
+	if item.Resource, err = z.toReference(resource); err != nil {
 		return nil, err
 	}
-	object, err := toReference(subject)
+	object, err := z.toReference(subject)
 	if err != nil {
 		return nil, err
 	}
@@ -180,7 +181,10 @@ func missingFields(fields ...field) error {
 	return errors.New("missing: " + strings.Join(names, ", "))
 }
 
-func toReference(e *entity) (*v1.ObjectReference, error) {
+func (z *API) toReference(e *entity) (*v1.ObjectReference, error) {
+	if z.store != nil { // its model validates the names
+		return &v1.ObjectReference{ObjectType: e.Type, ObjectId: e.ID}, nil
+	}
 	if engine.CheckTypeName(e.Type) != nil {
 		return nil, &unknownNameError{"type", e.Type}
 	}
@@ -193,7 +197,7 @@ func toReference(e *entity) (*v1.ObjectReference, error) {
 
 func (z *API) toPermission(a *action) (string, error) {
 	name := z.actions.permission(a.Name)
-	if engine.CheckRelationName(name) != nil {
+	if z.store == nil && engine.CheckRelationName(name) != nil {
 		return "", &unknownNameError{"action", a.Name}
 	}
 	return name, nil

@@ -105,7 +105,7 @@ func (z *API) searchResource(ctx context.Context, r *authZENRequest) (any, error
 		if err != nil || resp.Permissionship != v1.LookupPermissionship_LOOKUP_PERMISSIONSHIP_HAS_PERMISSION {
 			return nil, nil, err
 		}
-		return foundEntity{r.Resource.Type, idCode.decode(resp.ResourceObjectId)}, resp.AfterResultCursor, nil
+		return foundEntity{r.Resource.Type, z.ids.decode(resp.ResourceObjectId)}, resp.AfterResultCursor, nil
 	})
 }
 
@@ -116,10 +116,10 @@ func (z *API) toLookupResources(r *authZENRequest, p searchPage) (*v1.LookupReso
 	if err != nil {
 		return nil, err
 	}
-	if engine.CheckTypeName(r.Resource.Type) != nil {
+	if z.store == nil && engine.CheckTypeName(r.Resource.Type) != nil {
 		return nil, &unknownNameError{"type", r.Resource.Type}
 	}
-	object, err := toReference(r.Subject)
+	object, err := z.toReference(r.Subject)
 	if err != nil {
 		return nil, err
 	}
@@ -158,10 +158,10 @@ func (z *API) searchSubject(ctx context.Context, r *authZENRequest) (any, error)
 			return nil, nil, err
 		}
 		if resp.Subject.SubjectObjectId == engine.Wildcard {
-			everyone = toEveryone(resp.ExcludedSubjects)
+			everyone = z.toEveryone(resp.ExcludedSubjects)
 			return nil, nil, nil
 		}
-		return foundEntity{r.Subject.Type, idCode.decode(resp.Subject.SubjectObjectId)}, resp.AfterResultCursor, nil
+		return foundEntity{r.Subject.Type, z.ids.decode(resp.Subject.SubjectObjectId)}, resp.AfterResultCursor, nil
 	})
 	if err != nil {
 		return nil, err
@@ -172,10 +172,10 @@ func (z *API) searchSubject(ctx context.Context, r *authZENRequest) (any, error)
 
 // toEveryone returns the context that reports access for everyone, with its
 // exceptions.
-func toEveryone(excluded []*v1.ResolvedSubject) map[string]any {
+func (z *API) toEveryone(excluded []*v1.ResolvedSubject) map[string]any {
 	ids := make([]string, len(excluded))
 	for i, e := range excluded {
-		ids[i] = idCode.decode(e.SubjectObjectId)
+		ids[i] = z.ids.decode(e.SubjectObjectId)
 	}
 	return map[string]any{"everyone": map[string]any{"except": ids}}
 }
@@ -187,11 +187,11 @@ func (z *API) toLookupSubjects(r *authZENRequest, p searchPage) (*v1.LookupSubje
 	if err != nil {
 		return nil, err
 	}
-	if engine.CheckTypeName(r.Subject.Type) != nil {
+	if z.store == nil && engine.CheckTypeName(r.Subject.Type) != nil {
 		return nil, &unknownNameError{"type", r.Subject.Type}
 	}
 	request := &v1.LookupSubjectsRequest{SubjectObjectType: r.Subject.Type, OptionalCursor: p.cursor()}
-	if request.Resource, err = toReference(r.Resource); err != nil {
+	if request.Resource, err = z.toReference(r.Resource); err != nil {
 		return nil, err
 	}
 	if request.Permission, err = z.toPermission(r.Action); err != nil {
@@ -253,9 +253,22 @@ func (z *API) searchAction(ctx context.Context, r *authZENRequest) (any, error) 
 }
 
 // actionsOf returns the sorted names of the actions of a type that come after a
-// given name: its permissions, and also its relations if so configured. It returns
-// none for an unknown type.
+// given name. It returns none for an unknown type.
 func (z *API) actionsOf(ctx context.Context, typeName, after string) ([]string, error) {
+	permissions, err := z.permissionsOf(ctx, typeName)
+	var names []string
+	for _, p := range permissions {
+		names = append(names, z.actions.names(p)...)
+	}
+	slices.Sort(names)
+	return slices.DeleteFunc(names, func(name string) bool { return name <= after }), err
+}
+
+// permissionsOf returns the permissions of a type, and also its relations if so configured.
+func (z *API) permissionsOf(ctx context.Context, typeName string) ([]string, error) {
+	if z.store != nil {
+		return z.storeRelations(ctx, typeName)
+	}
 	newest, err := z.backend.NewestSchema(ctx)
 	if err != nil {
 		return nil, z.backend.Status(ctx, pathSearchAction, err)
@@ -264,10 +277,9 @@ func (z *API) actionsOf(ctx context.Context, typeName, after string) ([]string, 
 	if t := newest.Type(typeName); t != nil {
 		for _, r := range t.Members {
 			if r.IsPermission() || z.config.Relations {
-				names = append(names, z.actions.names(r.Name)...)
+				names = append(names, r.Name)
 			}
 		}
 	}
-	slices.Sort(names)
-	return slices.DeleteFunc(names, func(name string) bool { return name <= after }), nil
+	return names, nil
 }

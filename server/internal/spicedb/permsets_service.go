@@ -17,7 +17,6 @@ import (
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/permsets"
-	"github.com/pemba-authz/pemba/server/store"
 )
 
 // permissionSetsService is pemba.v1.PermissionSetsService. permsets_materialize.go has the
@@ -41,23 +40,35 @@ func (s *permissionSetsService) ReadFollowed(ctx context.Context, r *pembav1.Rea
 		return nil, err
 	}
 	defer a.Close()
-	list, err := permsets.Listed(a.Snap)
+	owner := &setsOwner{API: s.API, storeID: r.StoreId}
+	at, err := owner.at(ctx, a)
+	if err != nil {
+		return nil, err
+	}
+	list, _, err := permsets.StoredIn(a.Snap, at.Key)
 	if err != nil {
 		return nil, err
 	}
 	if r.StoreId == "" {
 		list = visibleSets(ctx, list)
 	}
-	resp := &pembav1.ReadFollowedResponse{ReadAt: a.Token()}
+	resp := &pembav1.ReadFollowedResponse{ReadAt: a.Token(), StoreId: r.StoreId}
+	if owner.state != nil && owner.state.Model != nil {
+		resp.ModelId = owner.state.Model.ID
+	}
 	for _, p := range list {
 		f := &pembav1.Followed{Permission: &pembav1.FollowedPermission{
 			ResourceType: p.ResourceType, Permission: p.Permission, SubjectType: p.SubjectType, Wildcards: p.Wildcards,
 		}}
-		if err = (permsets.List{p}).Check(a.Engine.Schema); err == nil {
-			f.Resolved, err = p.Resolved(a.Engine.Schema)
+		one := permsets.List{p}.In(at.Namespace)
+		if err = one.Check(at.Schema); err == nil {
+			f.Resolved, err = one[0].Resolved(at.Schema)
+		}
+		for i, name := range f.Resolved {
+			f.Resolved[i] = owner.reword(name)
 		}
 		if err != nil {
-			f.Fault = err.Error()
+			f.Fault = owner.reword(err.Error())
 		}
 		if err := mayRevealSets(ctx, a.Engine.Schema, permsets.List{p}); err != nil && r.StoreId == "" {
 			f.Resolved, f.Fault = nil, err.Error()
@@ -85,13 +96,18 @@ func (s *permissionSetsService) WriteFollowed(ctx context.Context, r *pembav1.Wr
 		return nil, err
 	}
 	defer a.Close()
+	owner := &setsOwner{API: s.API, storeID: r.StoreId}
+	at, err := owner.at(ctx, a)
+	if err != nil {
+		return nil, err
+	}
 	if err := mayRevealSets(ctx, a.Engine.Schema, follow); err != nil && r.StoreId == "" {
 		return nil, err
 	}
-	if err := follow.Check(a.Engine.Schema); err != nil {
-		return nil, status.Error(codes.FailedPrecondition, err.Error())
+	if err := follow.In(at.Namespace).Check(at.Schema); err != nil {
+		return nil, owner.refuse(err)
 	}
-	stored, version, err := permsets.Stored(a.Snap)
+	stored, version, err := permsets.StoredIn(a.Snap, at.Key)
 	if err != nil {
 		return nil, err
 	}
@@ -110,12 +126,11 @@ func (s *permissionSetsService) WriteFollowed(ctx context.Context, r *pembav1.Wr
 	if err != nil {
 		return nil, err
 	}
-	u := store.DocumentUpdate{Key: permsets.Key, Class: store.ClassOpen, Value: value, IfVersion: &version}
-	result, err := s.ProposeOnce(ctx, store.Transaction{Documents: []store.DocumentUpdate{u}}, "")
+	result, err := owner.writeList(ctx, value, version)
 	if err != nil {
 		return nil, err
 	}
-	return &pembav1.WriteFollowedResponse{WrittenAt: wire.FromToken(result.Token)}, nil
+	return &pembav1.WriteFollowedResponse{WrittenAt: wire.FromToken(result.Token), StoreId: r.StoreId}, nil
 }
 
 // toFollowed converts permissions of a request; nil for none.
@@ -129,6 +144,9 @@ func toFollowed(all []*pembav1.FollowedPermission) (permsets.List, error) {
 		if err != nil {
 			return nil, wire.Invalid("permission %d: %w", i, err)
 		}
+		if strings.HasSuffix(p.Permission, ":") { // the hidden relations of a model
+			return nil, wire.Invalid("permission %d: the name %.100q must not end with a colon", i, p.Permission)
+		}
 		p.Wildcards = f.Wildcards
 		list = append(list, p)
 	}
@@ -138,12 +156,12 @@ func toFollowed(all []*pembav1.FollowedPermission) (permsets.List, error) {
 // check returns why rows of a view cannot be given, nil if they can. A list that a
 // request brings has to fit the schema; of the cluster's, entries that do not are left
 // out.
-func (s *permissionSetsService) check(view *permsets.View, own permsets.List) error {
+func (o *setsOwner) check(view *permsets.View, own permsets.List) error {
 	if len(view.List) == 0 {
-		return status.Error(codes.FailedPrecondition, permsets.ErrNothing.Error())
+		return o.refuse(permsets.ErrNothing)
 	}
-	if err := own.Known(view.Schema); err != nil {
-		return status.Error(codes.FailedPrecondition, err.Error())
+	if err := own.In(view.Namespace()).Known(view.Schema); err != nil {
+		return o.refuse(err)
 	}
 	return nil
 }
@@ -159,15 +177,16 @@ func (s *permissionSetsService) ListRows(r *pembav1.ListRowsRequest, out grpc.Se
 	if err != nil {
 		return err
 	}
-	view, err := s.callerSets(ctx).View(a.Snap, own)
+	owner := &setsOwner{API: s.API, storeID: r.StoreId}
+	view, err := owner.source(ctx).View(a.Snap, own)
 	if err != nil {
 		return err
 	}
 	defer view.Close()
-	if err := s.check(view, own); err != nil {
+	if err := owner.check(view, own); err != nil {
 		return err
 	}
-	from, err := engine.ParseObject(after)
+	from, err := owner.parsePlace(after)
 	if after != "" && err != nil {
 		return wire.ErrMalformedCursor
 	}
@@ -177,9 +196,15 @@ func (s *permissionSetsService) ListRows(r *pembav1.ListRowsRequest, out grpc.Se
 	}
 	defer done()
 	make := func() *pembav1.ListRowsResponse {
-		return &pembav1.ListRowsResponse{ReadAt: wire.FromToken(view.Token()), Revision: uint64(view.Revision()), Time: timestamppb.New(view.Time)}
+		return &pembav1.ListRowsResponse{ReadAt: wire.FromToken(view.Token()), Revision: uint64(view.Revision()), Time: timestamppb.New(view.Time), StoreId: r.StoreId}
 	}
 	resp := make()
+	send := func() error {
+		if err := owner.recheck(ctx); err != nil {
+			return err
+		}
+		return out.Send(resp)
+	}
 	for rows, err := range view.Rows(ctx, from) {
 		if err != nil {
 			return err
@@ -187,24 +212,25 @@ func (s *permissionSetsService) ListRows(r *pembav1.ListRowsRequest, out grpc.Se
 		if after != "" && rows.Object == from { // sent before
 			continue
 		}
-		resp.Rows = append(resp.Rows, fromRows(rows.SetRows)...)
+		resp.Rows = append(resp.Rows, plainRows(view, fromRows(rows.SetRows))...)
 		resolved, err := view.Resolved(ctx, rows.Object)
 		if err != nil {
 			return err
 		}
 		for _, set := range resolved {
+			set.Object.Type = plainType(view, set.Object.Type)
 			resp.Resolved = append(resp.Resolved, fromSetRef(set))
 		}
 		if len(resp.Rows) >= rowsOfMessage {
-			resp.AfterResultCursor = cursors.At(rows.Object.String())
-			if err := out.Send(resp); err != nil {
+			resp.AfterResultCursor = cursors.At(plainType(view, rows.Object.String()))
+			if err := send(); err != nil {
 				return err
 			}
 			resp = make()
 		}
 	}
 	resp.Complete = true
-	return out.Send(resp)
+	return send()
 }
 
 // WatchRows sends the rows that each revision changes.
@@ -214,12 +240,13 @@ func (s *permissionSetsService) WatchRows(r *pembav1.WatchRowsRequest, out grpc.
 	if err != nil {
 		return err
 	}
-	f, err := s.callerSets(ctx).Follow(ctx, own, r.After.GetToken())
+	owner := &setsOwner{API: s.API, storeID: r.StoreId}
+	f, err := owner.source(ctx).Follow(ctx, own, r.After.GetToken())
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	if err := s.check(f.View(), own); err != nil {
+	if err := owner.check(f.View(), own); err != nil {
 		return err
 	}
 	if err := out.SendHeader(nil); err != nil { // everything from here on will be sent
@@ -227,6 +254,9 @@ func (s *permissionSetsService) WatchRows(r *pembav1.WatchRowsRequest, out grpc.
 	}
 	for {
 		step, err := f.Next(ctx, s.Limits.Heartbeat)
+		if err == nil {
+			err = owner.recheck(ctx)
+		}
 		if err != nil {
 			return err
 		}
@@ -235,11 +265,12 @@ func (s *permissionSetsService) WatchRows(r *pembav1.WatchRowsRequest, out grpc.
 		}
 		view := f.View()
 		if step != nil && step.Rebuild != "" {
-			if err := s.check(view, own); err != nil {
+			if err := owner.check(view, own); err != nil {
 				return err
 			}
 		}
 		for resp := range responses(view, step) {
+			resp.StoreId = r.StoreId
 			if err := out.Send(resp); err != nil {
 				return err
 			}
@@ -255,7 +286,7 @@ func responses(view *permsets.View, step *permsets.Step) func(func(*pembav1.Watc
 		var rows []*pembav1.PermissionSetRow
 		rebuild := ""
 		if step != nil {
-			rows, rebuild = fromChanges(&step.Changes), string(step.Rebuild)
+			rows, rebuild = plainRows(view, fromChanges(&step.Changes)), string(step.Rebuild)
 		}
 		for {
 			part := rows[:min(len(rows), rowsOfMessage)]

@@ -2,7 +2,6 @@ package datacmd
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"os"
 	"strings"
@@ -14,7 +13,6 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/plural"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
-	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/openfga/model"
 )
 
@@ -36,48 +34,12 @@ func inStore(a *cli.App, c *cobra.Command) func(f func(cl *cli.Client, storeID s
 	named := c.Flags().String("store", "", "id or name of the store (default: FGA_STORE_ID, or the only store)")
 	return func(f func(*cli.Client, string) error) error {
 		return a.WithClient(c.Context(), func(cl *cli.Client) error {
-			id, err := findStore(c.Context(), cl, cmp.Or(*named, os.Getenv("FGA_STORE_ID")))
+			id, err := cl.FindStore(c.Context(), cmp.Or(*named, os.Getenv("FGA_STORE_ID")))
 			if err != nil {
 				return err
 			}
 			return f(cl, id)
 		})
-	}
-}
-
-// findStore returns the id of the store with an id or a name; of the only store for "".
-func findStore(ctx context.Context, c *cli.Client, named string) (string, error) {
-	if openfga.IsID(named) {
-		return named, nil
-	}
-	stores, err := allStores(ctx, c)
-	if err != nil {
-		return "", err
-	}
-	var ids []string
-	for _, s := range stores {
-		if named == "" || s.GetName() == named {
-			ids = append(ids, s.GetId())
-		}
-	}
-	switch {
-	case len(ids) == 1:
-		return ids[0], nil
-	case len(stores) == 0:
-		return "", cli.Refusedf("there are no stores: `fga store create` or `pemba import openfga` creates one")
-	case len(ids) == 0:
-		return "", cli.Refusedf("there is no store %q: `pemba openfga store list` shows the stores", named)
-	}
-	return "", cli.Usagef("%d stores match: pass --store with an id from `pemba openfga store list`", len(ids))
-}
-
-func allStores(ctx context.Context, c *cli.Client) (all []*fga.Store, err error) {
-	for r := (&fga.ListStoresRequest{}); ; {
-		page, err := c.OpenFGA.ListStores(ctx, r)
-		all = append(all, page.GetStores()...)
-		if r.ContinuationToken = page.GetContinuationToken(); r.ContinuationToken == "" {
-			return all, err
-		}
 	}
 }
 
@@ -98,7 +60,7 @@ func storeListCommand(a *cli.App) *cobra.Command {
 		Args:  cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {
-				stores, err := allStores(c.Context(), cl)
+				stores, err := cl.AllStores(c.Context())
 				if err != nil {
 					return err
 				}

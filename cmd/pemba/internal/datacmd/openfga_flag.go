@@ -36,7 +36,7 @@ func (f *storeFlag) id(ctx context.Context, cl *cli.Client) (string, error) {
 	if *f == "" {
 		return "", nil
 	}
-	return findStore(ctx, cl, string(*f))
+	return cl.FindStore(ctx, string(*f))
 }
 
 // confirmedStore fails if a server ignored the store of a request.

@@ -25,7 +25,7 @@ type rowsPart struct {
 func (s *syncer) rows(ctx context.Context, at string, f func([]setrows.Row) error) (setrows.Position, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stream, err := s.cl.Sets.ListRows(ctx, &pembav1.ListRowsRequest{Consistency: cli.ConsistencyAt(at), Follow: s.follow})
+	stream, err := s.cl.Sets.ListRows(ctx, &pembav1.ListRowsRequest{Consistency: cli.ConsistencyAt(at), Follow: s.follow, StoreId: s.cl.store})
 	if err != nil {
 		return setrows.Position{}, err
 	}
@@ -33,8 +33,8 @@ func (s *syncer) rows(ctx context.Context, at string, f func([]setrows.Row) erro
 	go func() { // it ends with the stream, which ends with ctx
 		for last := false; !last; {
 			m, err := stream.Recv()
-			part := rowsPart{err: err}
-			if err == nil {
+			part := rowsPart{err: s.cl.confirm(m, err)}
+			if part.err == nil {
 				part = rowsPart{toRows(m.GetRows()), setrows.Position{Revision: m.GetRevision(), Token: m.GetReadAt().GetToken(), Time: m.GetTime().AsTime()}, m.GetComplete(), nil}
 			}
 			select {

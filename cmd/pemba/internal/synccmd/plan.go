@@ -42,11 +42,14 @@ func (s *syncer) plan(ctx context.Context) error {
 			wanted = append(wanted, f.GetPermission())
 		}
 	}
+	if wanted, err = s.safeNames(wanted); err != nil {
+		return err
+	}
 	if len(wanted) == 0 { // tables that are in use must not be left behind
 		wanted = s.wanted
 	}
 	if len(wanted) == 0 {
-		return cli.Usagef("no permissions to materialize: pass --follow document#view@user, or `pemba sets follow` it for the cluster")
+		return cmp.Or(head.gone, cli.Usagef("no permissions to materialize: pass --follow document#view@user, or `pemba sets follow` it for the cluster"))
 	}
 	s.wanted = wanted
 	plan, err := s.planAt(ctx, head.Token)
@@ -59,13 +62,11 @@ func (s *syncer) plan(ctx context.Context) error {
 
 func (s *syncer) planAt(ctx context.Context, token string) (syncPlan, error) {
 	p := syncPlan{wanted: s.wanted, followed: setrows.Followed{Linked: map[string]bool{}}}
-	stored, err := s.cl.SchemaText(ctx, token)
+	compiled, err := s.cl.schemaAt(ctx, token)
 	if cli.IsCode(err, codes.NotFound) {
 		p.fault = err
-	} else if err != nil {
-		return p, err
+		compiled, err = cli.CompileSchema("", "")
 	}
-	compiled, err := stored.Compile()
 	if err != nil {
 		return p, err
 	}
@@ -86,7 +87,7 @@ func (s *syncer) planAt(ctx context.Context, token string) (syncPlan, error) {
 		root.Wild = root.Wild || engine.WildcardSource(r, t) != nil
 	}
 	slices.Sort(names)
-	p.followed.Follow = strings.Join(names, " ")
+	p.followed.Follow = setrows.InStore(strings.Join(names, " "), s.cl.store)
 	sets := engine.NewSetPlan(compiled, roots, subjects)
 	for _, r := range compiled.Relations() {
 		if sets.Linked(r) {

@@ -15,16 +15,16 @@ import (
 )
 
 func SetsCommands(a *cli.App) *cobra.Command {
-	return cli.Group("sets", "Manage permission sets, for joins in another database", `Permission sets are rows that say who has which permission. An application keeps a copy of
+	return withStoreFlag(cli.Group("sets", "Manage permission sets, for joins in another database", `Permission sets are rows that say who has which permission. An application keeps a copy of
 them in its own database and joins them with its own tables, to filter, sort and paginate what a
 user may see. A cluster has a list of permissions that it materializes (follows). It sends their rows, and
 every change to them, to clients of authzed.api.materialize.v0 and
-pemba.v1.PermissionSetsService.`,
+pemba.v1.PermissionSetsService. Each OpenFGA store has its own list (--store).`,
 		setsListCommand(a),
 		setsFollowCommand(a),
 		setsUnfollowCommand(a),
 		setsStatusCommand(a),
-	)
+	))
 }
 
 // followedJSON is a followed permission, as data.
@@ -44,8 +44,8 @@ that combine sets with &, - or all(). Where such an operator affects an object, 
 with the permission on that object has a row of its own.`,
 		Args: cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
-			return a.WithClient(c.Context(), func(cl *cli.Client) error {
-				r, err := cl.Sets.ReadFollowed(c.Context(), &pembav1.ReadFollowedRequest{Consistency: cli.ConsistencyAt("")})
+			return withSets(a, c, func(cl setsClient) error {
+				r, err := cl.readFollowed(c.Context(), "")
 				if err != nil {
 					return err
 				}
@@ -84,7 +84,7 @@ other servers do not handle the subject *. Pass --wildcards if yours do.`,
 			for _, f := range follow {
 				f.Wildcards = wildcards
 			}
-			return writeFollowed(c.Context(), a, &pembav1.WriteFollowedRequest{Follow: follow}, "following "+strings.Join(args, ", "))
+			return writeFollowed(a, c, &pembav1.WriteFollowedRequest{Follow: follow}, "following "+strings.Join(args, ", "))
 		},
 	}
 	c.Flags().BoolVar(&wildcards, "wildcards", false, "allow permissions with wildcards; queries must handle the subject *")
@@ -102,7 +102,7 @@ func setsUnfollowCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return writeFollowed(c.Context(), a, &pembav1.WriteFollowedRequest{Unfollow: unfollow}, "no longer following "+strings.Join(args, ", "))
+			return writeFollowed(a, c, &pembav1.WriteFollowedRequest{Unfollow: unfollow}, "no longer following "+strings.Join(args, ", "))
 		},
 	}
 }
@@ -119,9 +119,14 @@ func toFollowed(args []string) ([]*pembav1.FollowedPermission, error) {
 	return out, nil
 }
 
-func writeFollowed(ctx context.Context, a *cli.App, r *pembav1.WriteFollowedRequest, done string) error {
-	return a.WithClient(ctx, func(cl *cli.Client) error {
-		if _, err := cl.Sets.WriteFollowed(ctx, r); err != nil {
+func writeFollowed(a *cli.App, c *cobra.Command, r *pembav1.WriteFollowedRequest, done string) error {
+	return withSets(a, c, func(cl setsClient) error {
+		if r.StoreId = cl.store; cl.store != "" { // an older server would change the list of the main schema
+			if _, err := cl.readFollowed(c.Context(), ""); err != nil {
+				return err
+			}
+		}
+		if err := cl.confirm(cl.Sets.WriteFollowed(c.Context(), r)); err != nil {
 			return err
 		}
 		a.Note("%s", done)
@@ -147,7 +152,7 @@ objects that have rows, subjects that are listed one by one, links to other sets
 objects on which &, - or all() makes it necessary to list every subject ("resolved").`,
 		Args: cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
-			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+			return withSets(a, c, func(cl setsClient) error {
 				counts, err := countRows(c.Context(), cl)
 				if err != nil {
 					return err
@@ -166,8 +171,8 @@ objects on which &, - or all() makes it necessary to list every subject ("resolv
 }
 
 // countRows counts by set, in the order in which the sets come.
-func countRows(ctx context.Context, cl *cli.Client) ([]*setsJSON, error) {
-	stream, err := cl.Sets.ListRows(ctx, &pembav1.ListRowsRequest{Consistency: cli.ConsistencyAt("")})
+func countRows(ctx context.Context, cl setsClient) ([]*setsJSON, error) {
+	stream, err := cl.Sets.ListRows(ctx, &pembav1.ListRowsRequest{Consistency: cli.ConsistencyAt(""), StoreId: cl.store})
 	if err != nil {
 		return nil, err
 	}
@@ -178,7 +183,7 @@ func countRows(ctx context.Context, cl *cli.Client) ([]*setsJSON, error) {
 		if errors.Is(err, io.EOF) {
 			return order, nil
 		}
-		if err != nil {
+		if err := cl.confirm(m, err); err != nil {
 			return nil, err
 		}
 		for _, row := range m.GetRows() {

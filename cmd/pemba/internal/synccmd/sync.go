@@ -16,12 +16,12 @@ import (
 )
 
 func Commands(a *cli.App) *cobra.Command {
-	return cli.Group("sync", "Synchronize permission sets to another database", `Copies the rows of followed permissions into an application's own database and keeps them up
+	return withStoreFlag(cli.Group("sync", "Synchronize permission sets to another database", `Copies the rows of followed permissions into an application's own database and keeps them up
 to date, so that the application can join them with its own tables. "pemba sets" manages the
 list of followed permissions.`,
 		syncPostgresCommand(a),
 		syncOpenSearchCommand(a),
-	)
+	))
 }
 
 // syncFlags are what a synchronisation may be given.
@@ -38,7 +38,7 @@ func (f *syncFlags) command(a *cli.App, k *keeper, print string) *cobra.Command 
 	c := &cobra.Command{
 		Args: cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
-			return a.WithClient(c.Context(), func(cl *cli.Client) error { return (&syncer{app: a, cl: cl, flags: f, keeper: k}).run(c.Context()) })
+			return withSets(a, c, func(cl setsClient) error { return (&syncer{app: a, cl: cl, flags: f, keeper: k}).run(c.Context()) })
 		},
 	}
 	flags := c.Flags()
@@ -69,7 +69,7 @@ type keeper struct {
 // syncer keeps the rows of one list of permissions.
 type syncer struct {
 	app   *cli.App
-	cl    *cli.Client
+	cl    setsClient
 	flags *syncFlags
 	syncPlan
 
@@ -123,6 +123,9 @@ func (s *syncer) run(ctx context.Context) (err error) {
 }
 
 func (s *syncer) retries(err error) bool {
+	if s.started && !s.flags.once && s.cl.storeRecovers(err) {
+		return true
+	}
 	return cli.ConnectionLost(err) || s.keeper.lost(err) || s.started && !s.flags.once && s.keeper.repairable != nil && s.keeper.repairable(err)
 }
 
@@ -203,6 +206,7 @@ func (s *syncer) write(ctx context.Context) error {
 type sharedTarget interface {
 	TryAcquire(ctx context.Context) (bool, error)
 	Abandoned(ctx context.Context, follow string) ([]string, error)
+	StoredFollow(ctx context.Context) (string, error)
 }
 
 const (
@@ -229,6 +233,13 @@ func (s *syncer) acquire(ctx context.Context, waiting func()) error {
 		acquired, err := t.TryAcquire(ctx)
 		if err != nil {
 			return fmt.Errorf("the database: %w", err)
+		}
+		stored, err := t.StoredFollow(ctx)
+		if err != nil {
+			return err
+		}
+		if owner, differs := setrows.OtherOwner(stored, s.followed.Follow); differs && (s.rebuild != "--rebuild" || s.fault != nil) {
+			return cmp.Or(s.fault, cli.Refusedf("the tables hold the permissions of %s: check --store, use another --schema, or pass --rebuild to replace them", owner))
 		}
 		switch abandoned, err := t.Abandoned(ctx, s.followed.Follow); {
 		case err != nil:

@@ -27,19 +27,25 @@ const (
 type clusterHead struct {
 	setrows.Position
 	followed []*pembav1.Followed
+	gone     error // why the store was not found
 }
 
-func readHead(ctx context.Context, c *cli.Client) (clusterHead, error) {
+func readHead(ctx context.Context, c setsClient) (clusterHead, error) {
 	ctx, cancel := context.WithTimeout(ctx, headTimeout)
 	defer cancel()
 	asked := time.Now()
-	r, err := c.Sets.ReadFollowed(ctx, &pembav1.ReadFollowedRequest{Consistency: cli.ConsistencyAt("")})
+	r, err := c.readFollowed(ctx, "")
 	token := r.GetReadAt().GetToken()
+	var gone error
+	if c.storeGone(err) { // its rows must be removed as of some revision
+		newest, failed := pembav1.NewRevisionServiceClient(c.Conn).ResolveRevision(ctx, &pembav1.ResolveRevisionRequest{})
+		gone, token, err = err, newest.GetToken().GetToken(), failed
+	}
 	_, revision := replica.SplitToken(token)
 	if err == nil && revision == 0 {
 		err = fmt.Errorf("the server's token %q has an unknown format: upgrade this program", token)
 	}
-	return clusterHead{setrows.Position{Revision: revision, Token: token, Time: asked}, r.GetFollowed()}, err
+	return clusterHead{setrows.Position{Revision: revision, Token: token, Time: asked}, r.GetFollowed(), gone}, err
 }
 
 func sameHistory(a, b string) bool {
@@ -86,13 +92,13 @@ func (s *syncer) events(ctx context.Context, after string) (<-chan syncEvent, er
 	if len(s.follow) == 0 {
 		return events, nil
 	}
-	stream, err := s.cl.Sets.WatchRows(ctx, &pembav1.WatchRowsRequest{Follow: s.follow, After: &v1.ZedToken{Token: after}})
+	stream, err := s.cl.Sets.WatchRows(ctx, &pembav1.WatchRowsRequest{Follow: s.follow, After: &v1.ZedToken{Token: after}, StoreId: s.cl.store})
 	if err != nil {
 		return nil, err
 	}
 	go func() {
 		for {
-			if m, err := stream.Recv(); !send(syncEvent{err: err, message: m, arrived: time.Now()}) {
+			if m, err := stream.Recv(); !send(syncEvent{err: s.cl.confirm(m, err), message: m, arrived: time.Now()}) {
 				return
 			}
 		}
@@ -158,6 +164,8 @@ func (w *syncWatch) take(ctx context.Context, e *syncEvent) error {
 	switch {
 	case cli.IsCode(e.err, codes.FailedPrecondition): // a followed permission was removed
 		return w.again(ctx, string(permsets.SchemaChanged))
+	case w.cl.storeGone(e.err):
+		return w.again(ctx, "the store was deleted")
 	case e.err != nil:
 		return e.err
 	case m == nil:

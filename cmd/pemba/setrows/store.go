@@ -1,0 +1,30 @@
+package setrows
+
+import "strings"
+
+const storeMark = " store:"
+
+// InStore marks a value of Followed.Follow as that of an OpenFGA store. Earlier releases then
+// see another list, and do not apply the main schema's changes to these rows.
+func InStore(follow, storeID string) string {
+	if storeID == "" {
+		return follow
+	}
+	return follow + storeMark + storeID
+}
+
+// Permissions returns the entries in a value of Followed.Follow.
+func Permissions(follow string) []string {
+	list, _, _ := strings.Cut(follow, storeMark)
+	return strings.Fields(list)
+}
+
+// OtherOwner names the owner of stored rows if it differs from that of the wanted ones.
+func OtherOwner(stored, wanted string) (name string, differs bool) {
+	_, was, _ := strings.Cut(stored, storeMark)
+	_, is, _ := strings.Cut(wanted, storeMark)
+	if name = "the main schema"; was != "" {
+		name = "store " + was
+	}
+	return name, stored != "" && was != is
+}

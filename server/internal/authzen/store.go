@@ -1,0 +1,110 @@
+package authzen
+
+import (
+	"context"
+	"net/http"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc"
+
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+const (
+	pathStores  = "/stores/"
+	headerModel = "Openfga-Authorization-Model-Id"
+)
+
+// permissionsClient is the part of authzed.api.v1.PermissionsService that the endpoints use.
+type permissionsClient interface {
+	CheckBulkPermissions(context.Context, *v1.CheckBulkPermissionsRequest, ...grpc.CallOption) (*v1.CheckBulkPermissionsResponse, error)
+	LookupResources(context.Context, *v1.LookupResourcesRequest, ...grpc.CallOption) (grpc.ServerStreamingClient[v1.LookupResourcesResponse], error)
+	LookupSubjects(context.Context, *v1.LookupSubjectsRequest, ...grpc.CallOption) (grpc.ServerStreamingClient[v1.LookupSubjectsResponse], error)
+}
+
+// addressed returns the API for the store in a request's path, or z if there is none. Names
+// in a store are not encoded: they must match the tuples that OpenFGA's clients write.
+func (z *API) addressed(r *http.Request) *API {
+	id := r.PathValue("store")
+	if id == "" {
+		return z
+	}
+	own := *z
+	own.store = &storeClient{queries: z.queries, id: id, model: r.Header.Get(headerModel)}
+	own.permissions, own.ids, own.actions.code = own.store, code{}, code{}
+	return &own
+}
+
+// storeRelations returns the relations of a type in the store's model.
+func (z *API) storeRelations(ctx context.Context, typeName string) ([]string, error) {
+	if err := z.refuse(ctx, nil); err != nil { // strangers must not learn whether the store exists
+		return nil, err
+	}
+	queries, err := z.backend.Stores.OpenQueries(ctx, z.store.id, z.store.model, "")
+	if err != nil {
+		return nil, z.backend.Status(ctx, pathSearchAction, err)
+	}
+	defer queries.Close()
+	return queries.Relations(typeName), nil
+}
+
+// storeClient is the permissionsClient of a store.
+type storeClient struct {
+	queries   pembav1.StoreQueryServiceClient
+	id, model string
+}
+
+func (c *storeClient) CheckBulkPermissions(ctx context.Context, r *v1.CheckBulkPermissionsRequest, _ ...grpc.CallOption) (*v1.CheckBulkPermissionsResponse, error) {
+	request := &pembav1.EvaluateRequest{StoreId: c.id, ModelId: c.model}
+	for _, item := range r.Items {
+		request.Checks = append(request.Checks, &pembav1.StoreQuery{
+			ObjectType: item.Resource.ObjectType, ObjectId: item.Resource.ObjectId, Relation: item.Permission,
+			UserType: item.Subject.Object.ObjectType, UserId: item.Subject.Object.ObjectId, Context: item.Context,
+		})
+	}
+	resp, err := c.queries.Evaluate(ctx, request)
+	return &v1.CheckBulkPermissionsResponse{Pairs: resp.GetResults()}, err
+}
+
+const allowed = v1.LookupPermissionship_LOOKUP_PERMISSIONSHIP_HAS_PERMISSION
+
+func (c *storeClient) LookupResources(ctx context.Context, r *v1.LookupResourcesRequest, _ ...grpc.CallOption) (grpc.ServerStreamingClient[v1.LookupResourcesResponse], error) {
+	query := &pembav1.StoreQuery{
+		ObjectType: r.ResourceObjectType, Relation: r.Permission, UserType: r.Subject.Object.ObjectType, UserId: r.Subject.Object.ObjectId, Context: r.Context,
+	}
+	return searchStore(ctx, c, query, r.OptionalCursor, func(m *pembav1.SearchResponse) *v1.LookupResourcesResponse {
+		return &v1.LookupResourcesResponse{ResourceObjectId: m.Id, Permissionship: allowed, AfterResultCursor: m.AfterResultCursor}
+	})
+}
+
+func (c *storeClient) LookupSubjects(ctx context.Context, r *v1.LookupSubjectsRequest, _ ...grpc.CallOption) (grpc.ServerStreamingClient[v1.LookupSubjectsResponse], error) {
+	query := &pembav1.StoreQuery{
+		ObjectType: r.Resource.ObjectType, ObjectId: r.Resource.ObjectId, Relation: r.Permission, UserType: r.SubjectObjectType, Context: r.Context,
+	}
+	return searchStore(ctx, c, query, r.OptionalCursor, func(m *pembav1.SearchResponse) *v1.LookupSubjectsResponse {
+		resp := &v1.LookupSubjectsResponse{Subject: &v1.ResolvedSubject{SubjectObjectId: m.Id, Permissionship: allowed}, AfterResultCursor: m.AfterResultCursor}
+		for _, id := range m.ExcludedIds {
+			resp.ExcludedSubjects = append(resp.ExcludedSubjects, &v1.ResolvedSubject{SubjectObjectId: id})
+		}
+		return resp
+	})
+}
+
+func searchStore[T any](ctx context.Context, c *storeClient, query *pembav1.StoreQuery, cursor *v1.Cursor, convert func(*pembav1.SearchResponse) *T) (grpc.ServerStreamingClient[T], error) {
+	stream, err := c.queries.Search(ctx, &pembav1.SearchRequest{StoreId: c.id, ModelId: c.model, Query: query, OptionalCursor: cursor})
+	return convertedSearch[T]{stream, convert}, err
+}
+
+// convertedSearch presents a search as a lookup.
+type convertedSearch[T any] struct {
+	grpc.ServerStreamingClient[pembav1.SearchResponse]
+	convert func(*pembav1.SearchResponse) *T
+}
+
+func (s convertedSearch[T]) Recv() (*T, error) {
+	m, err := s.ServerStreamingClient.Recv()
+	if err != nil {
+		return nil, err
+	}
+	return s.convert(m), nil
+}

@@ -1,0 +1,102 @@
+package spicedb
+
+import (
+	"context"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/engine"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/openfga"
+	"github.com/pemba-authz/pemba/server/openfga/model"
+	"github.com/pemba-authz/pemba/server/permsets"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// setsOwner is the main schema or the store whose permission sets one call addresses.
+type setsOwner struct {
+	*API
+	storeID string         // "" for the main schema
+	state   *openfga.State // as last read; nil for the main schema
+}
+
+func (o *setsOwner) readStore(ctx context.Context, snap *replica.Snapshot) (*permsets.Store, error) {
+	state, err := o.Stores.StateAt(ctx, snap, o.storeID, "")
+	if err != nil {
+		return nil, err
+	}
+	o.state = state
+	return &permsets.Store{Namespace: state.Namespace, Schema: state.Schema(), Key: state.SetsKey()}, nil
+}
+
+// at returns the owner at the revision of a view.
+func (o *setsOwner) at(ctx context.Context, a *core.ReadView) (*permsets.Store, error) {
+	if o.storeID == "" {
+		return &permsets.Store{Schema: a.Engine.Schema, Key: permsets.Key}, nil
+	}
+	return o.readStore(ctx, a.Snap)
+}
+
+func (o *setsOwner) source(ctx context.Context) *permsets.Source {
+	if o.storeID == "" {
+		return o.callerSets(ctx)
+	}
+	source := o.permissionSets()
+	source.Store = func(snap *replica.Snapshot) (*permsets.Store, error) { return o.readStore(ctx, snap) }
+	return source
+}
+
+func (o *setsOwner) writeList(ctx context.Context, value []byte, version store.Revision) (replica.Result, error) {
+	if o.state != nil {
+		return o.state.WriteSets(ctx, value, version)
+	}
+	u := store.DocumentUpdate{Key: permsets.Key, Class: store.ClassOpen, Value: value, IfVersion: &version}
+	return o.ProposeOnce(ctx, store.Transaction{Documents: []store.DocumentUpdate{u}}, "")
+}
+
+// recheck fails if the store has been deleted or suspended during a stream.
+func (o *setsOwner) recheck(ctx context.Context) error {
+	if o.state == nil {
+		return nil
+	}
+	return o.state.Recheck(ctx)
+}
+
+// reword puts a message into the names of the store's model.
+func (o *setsOwner) reword(text string) string {
+	if o.state == nil {
+		return text
+	}
+	return strings.NewReplacer("sets follow ", "sets follow --store "+o.storeID+" ", ": allows ", " allows ").Replace(o.state.Prefix.Reword(text))
+}
+
+func (o *setsOwner) refuse(err error) error {
+	return status.Error(codes.FailedPrecondition, o.reword(err.Error()))
+}
+
+// parsePlace reads the object in a cursor.
+func (o *setsOwner) parsePlace(text string) (engine.Object, error) {
+	if o.state == nil || text == "" {
+		return engine.ParseObject(text)
+	}
+	object, err := model.ParseObject(text)
+	object.Type = string(o.state.Prefix) + object.Type
+	return object, err
+}
+
+// plainType returns a stored type, or a name that begins with one, without its namespace.
+func plainType(view *permsets.View, stored string) string {
+	return strings.TrimPrefix(stored, string(view.Namespace()))
+}
+
+func plainRows(view *permsets.View, rows []*pembav1.PermissionSetRow) []*pembav1.PermissionSetRow {
+	for _, row := range rows {
+		set, subject := row.Set.Object, row.Subject.Object
+		set.ObjectType, subject.ObjectType = plainType(view, set.ObjectType), plainType(view, subject.ObjectType)
+	}
+	return rows
+}

@@ -1,0 +1,122 @@
+package openfga
+
+import (
+	"context"
+
+	"github.com/pemba-authz/pemba/engine"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/decisions"
+	"github.com/pemba-authz/pemba/server/openfga/model"
+	"github.com/pemba-authz/pemba/server/replica"
+)
+
+// Queries answers pemba.v1.StoreQueryService at one revision. It must be closed. A name that
+// the model lacks is a *model.NotFoundError.
+type Queries struct{ v *view }
+
+// OpenQueries opens a store at the revision of a token or, without one, at the current revision.
+func (s *Service) OpenQueries(ctx context.Context, storeID, modelID, token string) (Queries, error) {
+	if token == "" {
+		v, err := s.openAnswering(ctx, scope{store: storeID, withModel: true, model: modelID})
+		return Queries{v}, err
+	}
+	snap, err := s.config.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.AtExactSnapshot, Token: token})
+	if err != nil {
+		return Queries{}, err
+	}
+	t, err := s.StateAt(ctx, snap, storeID, modelID)
+	if err == nil && t.Model == nil {
+		err = errToken
+	}
+	if err != nil {
+		snap.Close()
+		return Queries{}, err
+	}
+	return Queries{&view{knownStore: t.known, service: s, snap: snap, model: t.Model}}, nil
+}
+
+// Close releases the snapshot.
+func (s Queries) Close() { s.v.snap.Close() }
+
+// Token returns the token of the revision.
+func (s Queries) Token() string { return s.v.snap.Token() }
+
+// Relations returns the names of a type's relations; none for an unknown type.
+func (s Queries) Relations(typeName string) (names []string) {
+	if t := s.v.model.Schema.Type(string(s.v.prefix) + typeName); t != nil {
+		for _, r := range t.Members {
+			if r.IsPermission() {
+				names = append(names, r.Name)
+			}
+		}
+	}
+	return names
+}
+
+func (s Queries) question(r *pembav1.StoreQuery) (q question, err error) {
+	q = question{relation: r.GetRelation(), values: model.Values(r.GetContext())}
+	if q.relation == "" {
+		return q, invalid("the relation is missing")
+	}
+	if q.object.Type, err = s.v.model.Type(r.GetObjectType(), q.relation); err != nil {
+		return q, err
+	}
+	if q.user.Type, err = s.v.model.Type(r.GetUserType(), ""); err != nil {
+		return q, err
+	}
+	if q.object.ID = r.GetObjectId(); q.object.ID != "" {
+		if _, err := model.ParseObject(r.GetObjectType() + ":" + q.object.ID); err != nil {
+			return q, invalid("%v", err)
+		}
+	}
+	if q.user.ID = r.GetUserId(); q.user.ID != "" { // an id must not pass for a userset
+		if u, err := model.ParseUser(r.GetUserType() + ":" + q.user.ID); err != nil || u.Relation != "" || u.IsWildcard() {
+			return q, invalid("the user id %.600q is malformed: it must not be '*', contain spaces, ':' or '#', or exceed 512 characters with its type", q.user.ID)
+		}
+	}
+	return q, nil
+}
+
+// Check answers a query that has both ids.
+func (s Queries) Check(ctx context.Context, r *pembav1.StoreQuery) (engine.Answer, error) {
+	if r.GetObjectId() == "" || r.GetUserId() == "" {
+		return engine.Answer{}, invalid("a check needs both object_id and user_id")
+	}
+	q, err := s.question(r)
+	if err != nil {
+		return engine.Answer{}, err
+	}
+	return s.v.decide(ctx, "bulk_check", &q)
+}
+
+// Search calls found for each certain result after a place. size is the number of results
+// that the caller expects to read; 0 for all.
+func (s Queries) Search(ctx context.Context, r *pembav1.StoreQuery, after string, size int, found func(id, place string, excluded []engine.SubjectResult) error) (err error) {
+	if (r.GetObjectId() == "") == (r.GetUserId() == "") {
+		return invalid("a search needs either object_id or user_id")
+	}
+	q, err := s.question(r)
+	if err != nil {
+		return err
+	}
+	e := page{limit: size, after: after}.engine(s.v, &q)
+	e.WildcardExceptions = true
+	record := decisions.Record{Time: s.v.service.config.Decisions.Begin(), Call: "lookup_resources"}
+	defer func() { s.v.decided(ctx, &q, record, err) }()
+	take := func(state engine.State, id, place string, excluded []engine.SubjectResult) error {
+		if state != engine.Yes {
+			return nil
+		}
+		record.Results++
+		return found(id, place, excluded)
+	}
+	if q.object.ID == "" {
+		return s.v.unanswered(forEach(e.LookupResources(ctx, q.object.Type, q.relation, q.user, after), func(o engine.Resource) error {
+			return take(o.State, o.ID, o.Place(), nil)
+		}))
+	}
+	record.Call = "lookup_subjects"
+	return s.v.unanswered(forEach(e.LookupSubjects(ctx, q.object, q.relation, q.user.Type, "", after), func(u engine.SubjectResult) error {
+		return take(u.State, u.ID, u.Place(), u.Excluded)
+	}))
+}
