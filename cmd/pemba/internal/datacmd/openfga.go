@@ -2,6 +2,7 @@ package datacmd
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"os"
 	"strings"
