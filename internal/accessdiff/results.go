@@ -54,7 +54,7 @@ func (q *question) key(p purpose) vertexKey { return vertexKey{p, q.resource, q.
 
 func (q *question) compare() error {
 	change, err := q.summarize(q.key(forChanges))
-	if err != nil || !change.changed {
+	if err != nil || !change.changed && !q.target.reachDiffers {
 		return err
 	}
 	shape, err := q.summarize(q.key(forHeight))

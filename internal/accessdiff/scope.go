@@ -127,6 +127,7 @@ type target struct {
 	names        [2]string // on each side
 	subjectTypes []string  // sorted
 	unstratified bool
+	reachDiffers bool // a check may enter an unchanged set on one side only, and fail there
 }
 
 // targets returns the selected and affected permissions in order, grouped by type.
@@ -163,6 +164,12 @@ func (r *run) target(n Name) target {
 		}
 	}
 	t.subjectTypes = sortedSet(t.subjectTypes)
+	if q := r.Before.Schema.Relation(n.Type, n.Relation); q != nil && r.Before.Schema != r.After.Schema {
+		t.reachDiffers = slices.ContainsFunc(append(r.Before.Schema.Needs(q), q), func(was *schema.Relation) bool {
+			is := r.After.Schema.Relation(was.Type.Name, was.Name)
+			return is != nil && slices.ContainsFunc(t.subjectTypes, func(s string) bool { return was.Reaches(s, "") != is.Reaches(s, "") })
+		})
+	}
 	return t
 }
 

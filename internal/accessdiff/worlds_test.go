@@ -296,6 +296,15 @@ func (x *trial) verify(t *testing.T, found map[pair]Difference, census map[strin
 	}
 }
 
+// In this world, the new schema lets a subject type reach an unchanged set that is too deep.
+func TestNewlyReachableSet(t *testing.T) {
+	for depth := 1; depth <= 3; depth++ {
+		x := newTrial(3634, schema.Options{Caveats: programs{}})
+		x.Before.Limits.Depth, x.After.Limits.Depth = depth, depth
+		x.verify(t, x.differences(t, engine.Object{}), map[string]int{})
+	}
+}
+
 func TestWorlds(t *testing.T) {
 	worlds := testenv.Size[uint64](150, 1000)
 	if os.Getenv("PEMBA_SOAK") != "" {
