@@ -41,8 +41,8 @@ func bundleCommand(a *cli.App) *cobra.Command {
 node information, settings, recent log lines, metrics of the last 15 minutes, and profiles of
 its memory and goroutines. It needs a token with the role admin.
 
-The file holds no token, password, key, schema or relationship. Logs and settings name
-hosts, addresses and sometimes people: review them before sharing the file.
+The file holds no token, password, key, schema or stored relationship. Logs and settings name
+hosts, addresses, objects and sometimes people: review them before sharing the file.
 
 Members are found through the one that --endpoint names. Name several, separated by commas,
 if the cluster is partitioned or partly down.
