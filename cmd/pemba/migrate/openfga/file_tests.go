@@ -65,7 +65,7 @@ func (s *store) checksOf(model string, test *fgafile.Test) (checks []migrate.Che
 		checks = append(checks, s.check(model, a))
 	}
 	for _, l := range test.Lists {
-		checks = append(checks, s.listCheck(model, l))
+		checks = append(checks, s.listCheck(model, fgafile.List(l)))
 	}
 	return checks
 }
