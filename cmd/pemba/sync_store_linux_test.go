@@ -55,7 +55,7 @@ func (w *pgWorld) ofStore() {
 	w.refused("permissions of store "+id, w.sync("--once")...)
 	w.expect("d1", pgIDs, ana)
 
-	w.start(sync...)
+	running := w.start(sync...)
 	change("document:d2", "view", "user:"+ana, false)
 	w.await("d1 d2", pgIDs, ana)
 	define("[user]")
@@ -69,4 +69,16 @@ func (w *pgWorld) ofStore() {
 	w.await("d3", pgIDs, ana)
 	change("document:d3", "view", "user:"+ana, true)
 	w.await("", pgIDs, ana)
+
+	// The store is deleted while sync is down.
+	change("document:d4", "view", "user:"+ana, false)
+	w.await("d4", pgIDs, ana)
+	running.kill()
+	_, err = w.cl.OpenFGA.DeleteStore(w.Context(), &fga.DeleteStoreRequest{StoreId: id})
+	w.ok(err)
+	w.refused("still grant access", sync...)
+	w.refused("not found", append(sync, "--once", "--store", id[:25]+"W")...)
+	w.expect("d4", pgIDs, ana)
+	w.refused("not found", append(sync, "--once", "--store", id)...)
+	w.expect("PM002", pgIDs, ana)
 }

@@ -34,6 +34,7 @@ func DialOne(server Access) (*grpc.ClientConn, error) {
 	}
 	options := append(callOptions(server.Endpoint),
 		grpc.WithTransportCredentials(transport),
+		grpc.WithChainUnaryInterceptor(paceCall), grpc.WithChainStreamInterceptor(paceStream),
 		grpc.WithUserAgent("pemba/"+BuildVersion().Version),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveEvery, Timeout: keepaliveTimeout}),
 	)

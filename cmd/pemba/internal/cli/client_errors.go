@@ -54,6 +54,9 @@ func (e *ServerError) Error() string {
 			return fmt.Sprintf("the server at %s cannot be reached: %s%s", e.where, detail, transportHint(detail))
 		}
 	case codes.Unauthenticated:
+		if strings.Contains(msg, "is not valid here") { // OpenFGA's API has this code for a wrong token too
+			return fmt.Sprintf("the server at %s rejected the token: %s", e.where, msg)
+		}
 		return fmt.Sprintf("the server at %s requires a token: %s (set it with --token, PEMBA_TOKEN or a context)", e.where, msg)
 	case codes.PermissionDenied:
 		if strings.Contains(msg, `the key "`) { // a valid key, outside its scope

@@ -27,12 +27,17 @@ func (c *Client) FindStore(ctx context.Context, named string) (string, error) {
 	case len(ids) == 1:
 		return ids[0], nil
 	case len(stores) == 0:
-		return "", Refusedf("there are no stores: `fga store create` or `pemba import openfga` creates one")
+		return "", NoStoreError{Refusedf("there are no stores: `fga store create` or `pemba import openfga` creates one")}
 	case len(ids) == 0:
-		return "", Refusedf("there is no store %q: `pemba openfga store list` shows the stores", named)
+		return "", NoStoreError{Refusedf("there is no store %q: `pemba openfga store list` shows the stores", named)}
 	}
 	return "", Usagef("%d stores match: pass --store with an id from `pemba openfga store list`", len(ids))
 }
+
+// NoStoreError means that the caller sees no store of a name.
+type NoStoreError struct{ error }
+
+func (e NoStoreError) Unwrap() error { return e.error }
 
 // AllStores returns the stores that the caller may see.
 func (c *Client) AllStores(ctx context.Context) (all []*fga.Store, err error) {

@@ -69,6 +69,9 @@ func (c *comparison) run(ctx context.Context, a *cli.App, cl *cli.Client, r *pem
 	err = out.receiveAll(ctx, cl, r)
 	total := out.total
 	if err != nil {
+		if !out.started && cli.IsCode(err, codes.PermissionDenied) {
+			return nil, fmt.Errorf("access was not compared: %w", err)
+		}
 		if !out.started && !cli.IsCode(err, codes.DeadlineExceeded) {
 			return nil, err
 		}

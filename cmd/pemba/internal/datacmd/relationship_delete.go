@@ -118,7 +118,7 @@ func deleteMatching(ctx context.Context, a *cli.App, cl *cli.Client, f filter, c
 	for {
 		r, err := cl.Permissions.DeleteRelationships(ctx, request)
 		switch {
-		case cli.IsCode(err, codes.ResourceExhausted) && request.OptionalLimit != 1: // fewer may fit
+		case cli.IsCode(err, codes.ResourceExhausted) && !cli.RateLimited(err) && request.OptionalLimit != 1: // fewer may fit
 			request.OptionalLimit, request.OptionalAllowPartialDeletions = fewer(request.OptionalLimit), true
 			continue
 		case err != nil && done.Deleted > 0:

@@ -27,8 +27,15 @@ checks on the stored relationships under both schemas. It writes nothing.
 		Example: "  pemba schema plan next.zed\n  pemba schema plan next.zed --fail-on gain,loss",
 		Args:    cli.ExactArgs(1, "FILE or -"),
 		RunE: func(c *cobra.Command, args []string) error {
-			compiled, warnings, err := SchemaFromFile(a, args[0])
+			source, err := a.ReadInput(args[0])
 			if err != nil {
+				return err
+			}
+			compiled, warnings, err := schemaFromText(a, args[0], source)
+			if err != nil {
+				if _, _, invalid := cli.CompilePart(args[0], source); invalid == nil {
+					a.Note("a plan requires the whole schema and an unscoped key; for a team's part, use `pemba schema diff`")
+				}
 				return err
 			}
 			if len(compiled.Types()) == 0 {

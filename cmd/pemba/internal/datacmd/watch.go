@@ -8,6 +8,7 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -105,9 +106,9 @@ func watch(ctx context.Context, a *cli.App, cl *cli.Client, storeID string, requ
 		switch {
 		case ctx.Err() != nil:
 			return w.out.Close()
-		case w.received == 0 || !cli.ConnectionLost(err):
+		case !w.resumes(err):
 			return errors.Join(w.out.Close(), err)
-		case w.received > before:
+		case w.received > before, reported == "":
 			pause = cli.FirstPause
 			fallthrough
 		case pause == cli.MaxPause && cli.Message(err) != reported: // such as a certificate that is now refused
@@ -141,9 +142,16 @@ type watcher struct {
 	request *v1.WatchRequest // its cursor is the last checkpoint
 	storeID string           // "" for the main schema
 
-	received int // responses
-	printed  int // events since the checkpoint
-	skip     int // events after the checkpoint that an earlier connection printed
+	opened   bool // a request has reached a server
+	received int  // responses
+	printed  int  // events since the checkpoint
+	skip     int  // events after the checkpoint that an earlier connection printed
+}
+
+// resumes reports whether to reconnect after an error. An idle watch can lose its server
+// before the first response.
+func (w *watcher) resumes(err error) bool {
+	return w.received > 0 && cli.ConnectionLost(err) || w.opened && cli.IsCode(err, codes.Unavailable)
 }
 
 func (w *watcher) open(ctx context.Context, cl *cli.Client) (v1.WatchService_WatchClient, error) {
@@ -160,6 +168,7 @@ func (w *watcher) follow(ctx context.Context, cl *cli.Client) error {
 	if err != nil {
 		return err
 	}
+	w.opened = true
 	for {
 		r, err := stream.Recv()
 		if err != nil {

@@ -3,6 +3,8 @@ package synccmd
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -48,6 +50,11 @@ func (s *syncer) plan(ctx context.Context) error {
 	if len(wanted) == 0 { // tables that are in use must not be left behind
 		wanted = s.wanted
 	}
+	if len(wanted) == 0 && head.gone != nil && !s.flags.print && !s.flags.verify {
+		if wanted, err = s.storedPermissions(ctx); err != nil {
+			return err
+		}
+	}
 	if len(wanted) == 0 {
 		return cmp.Or(head.gone, cli.Usagef("no permissions to materialize: pass --follow document#view@user, or `pemba sets follow` it for the cluster"))
 	}
@@ -58,6 +65,25 @@ func (s *syncer) plan(ctx context.Context) error {
 		s.syncPlan = plan
 	}
 	return err
+}
+
+// storedPermissions returns what the tables hold. A store that was deleted while sync was
+// down has no list of followed permissions, but its rows must still be removed.
+func (s *syncer) storedPermissions(ctx context.Context) (_ []*pembav1.FollowedPermission, err error) {
+	target, err := s.keeper.open(ctx, func() {})
+	if err != nil {
+		return nil, fmt.Errorf("the database: %w", err)
+	}
+	defer func() { err = errors.Join(err, target.Close()) }()
+	t, ok := target.(sharedTarget)
+	if !ok {
+		return nil, nil
+	}
+	stored, err := t.StoredFollow(ctx)
+	if _, other := setrows.OtherOwner(stored, setrows.InStore("", s.cl.store)); err != nil || other {
+		return nil, err
+	}
+	return toFollowed(setrows.Permissions(stored))
 }
 
 func (s *syncer) planAt(ctx context.Context, token string) (syncPlan, error) {
@@ -111,6 +137,9 @@ const otherHistory = "the cluster was restored or replaced"
 
 // checkResumable returns setrows.ErrAgain if changes cannot be applied to the stored rows.
 func (s *syncer) checkResumable(ctx context.Context, at setrows.Position) error {
+	if s.cl.storeGone(s.fault) { // its earlier models are gone too, so checkPlan would see no change
+		return s.again(ctx, "the store was deleted")
+	}
 	head, err := readHead(ctx, s.cl) // the previous writer may have passed the head of the plan
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
@@ -38,7 +39,13 @@ func (f *syncFlags) command(a *cli.App, k *keeper, print string) *cobra.Command 
 	c := &cobra.Command{
 		Args: cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
-			return withSets(a, c, func(cl setsClient) error { return (&syncer{app: a, cl: cl, flags: f, keeper: k}).run(c.Context()) })
+			s := &syncer{app: a, flags: f, keeper: k}
+			err := withSets(a, c, func(cl setsClient) error {
+				s.cl = cl
+				return s.run(c.Context())
+			})
+			s.warnOfStaleRows(err)
+			return err
 		},
 	}
 	flags := c.Flags()
@@ -119,6 +126,18 @@ func (s *syncer) run(ctx context.Context) (err error) {
 		case <-ctx.Done():
 		case <-time.After(pause):
 		}
+	}
+}
+
+// warnOfStaleRows says what it means for the application that sync has lost its key or its store.
+func (s *syncer) warnOfStaleRows(err error) {
+	const stale = "warning: revocations are not synchronized, and rows written earlier still grant access, up to any staleness limit"
+	switch {
+	case s.flags.print, s.flags.verify:
+	case cli.IsCode(err, codes.PermissionDenied), cli.IsCode(err, codes.Unauthenticated):
+		s.app.Note("%s; restart sync with a key that may read them", stale)
+	case s.target == nil && s.cl.storeGone(err), cli.Is[cli.NoStoreError](err):
+		s.app.Note("%s; if the store was deleted, remove them by running sync with --store ID and --follow", stale)
 	}
 }
 

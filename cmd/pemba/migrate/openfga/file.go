@@ -59,6 +59,9 @@ func (m *Import) File(ctx context.Context, file *fgafile.Store) (Result, error) 
 func (s *store) openForFile(ctx context.Context, file *fgafile.Store) (created bool, err error) {
 	if len(s.Stores) > 0 {
 		s.ID = s.Stores[0]
+		if _, err := s.to.GetStore(ctx, &fga.GetStoreRequest{StoreId: s.ID}); err == nil {
+			return false, s.loadProgress(ctx) // the store's own key may not call ImportStore
+		}
 	} else {
 		all, err := listStores(ctx, s.to)
 		if err != nil {
