@@ -91,12 +91,14 @@ func (r *requestMaker) wanted(f protoreflect.FieldDescriptor) bool {
 	switch {
 	case strings.HasPrefix(name, "optional_"), name == "context", name == "with_tracing", name == "with_debug", name == "guards", name == "preconditions":
 		return r.chance(25)
+	case name == "model_id", f.FullName() == "pemba.v1.CompareAccessRequest.cursor":
+		return r.chance(3)
 	case f.Parent().Name() == "CompareAccessRequest": // all are optional, and few combinations are valid
-		return r.chance(20)
+		return r.chance(15)
+	case f.Parent().Name() == "ProposedWrite", f.FullName() == "pemba.v1.ProposedSchema.renames":
+		return r.chance(40)
 	case f.FullName() == "pemba.v1.RevisionRange.last", f.FullName() == "pemba.v1.UndoSelection.filter", f.Parent().Name() == "ListChangesRequest":
 		return r.chance(25)
-	case name == "model_id":
-		return r.chance(5)
 	case name == "store_id" && f.Number() > 1: // optional
 		return r.chance(25)
 	case name == "consistency":
