@@ -45,13 +45,15 @@ func startWatch(t *testing.T, endpoint, from string) <-chan string {
 	}
 	out := &lineWriter{lines: make(chan string, 100)}
 	a := &cli.App{Stdout: out, Stderr: io.Discard, Format: "auto"}
-	request, err := (&watchFlags{from: from}).request()
+	request, err := (&watchFlags{}).request()
 	if err != nil {
 		t.Fatal(err)
 	}
+	request.OptionalStartCursor = &v1.ZedToken{Token: from}
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
+		defer close(out.lines)
 		if err := watch(ctx, a, cli.NewClient(conn), "", request); err != nil {
 			t.Error(err)
 		}
