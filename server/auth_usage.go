@@ -97,6 +97,7 @@ func items(req any) int {
 	case *v1.CheckBulkPermissionsRequest:
 		return len(r.Items)
 	case *v1.BulkCheckPermissionRequest:
+		//lint:ignore SA1019 clients still send it
 		return len(r.GetItems())
 	case *v1.WriteRelationshipsRequest:
 		return len(r.Updates)

@@ -200,7 +200,7 @@ func (d *demo) startModeler(ctx context.Context, publicURL, key string) (stop fu
 	}()
 	stop = func() error {
 		if err := <-ended; err != nil && ctx.Err() == nil {
-			return fmt.Errorf("Modeler Services process: %w", err)
+			return fmt.Errorf("the Modeler Services process: %w", err)
 		}
 		return nil
 	}
@@ -208,7 +208,7 @@ func (d *demo) startModeler(ctx context.Context, publicURL, key string) (stop fu
 	case <-serves:
 		return stop, nil
 	case err := <-ended:
-		return nil, fmt.Errorf("Modeler Services exited during startup: %w", errors.Join(err, ctx.Err()))
+		return nil, fmt.Errorf("the Modeler Services process exited during startup: %w", errors.Join(err, ctx.Err()))
 	}
 }
 
