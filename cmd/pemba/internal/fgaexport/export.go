@@ -51,7 +51,9 @@ func (e *Export) Write(ctx context.Context, to io.Writer) error {
 		return err
 	}
 	w := bufio.NewWriter(to)
-	fmt.Fprintln(w, "tuples:")
+	if _, err := w.WriteString("tuples:\n"); err != nil {
+		return err
+	}
 	if err := e.writeTuples(ctx, w, compiled); err != nil {
 		return err
 	}
