@@ -370,7 +370,7 @@ func (s *synced) takesOver(sync []string) {
 	s.until(second, sees("u1"))
 	_, address, _ := strings.Cut(second.stderr.String(), "metrics are at ")
 	address, _, _ = strings.Cut(address, "\n")
-	for _, want := range []string{`pemba_sync_loads_total{reason="a schema change affected a materialized permission"} 1`, "pemba_sync_revision ", "pemba_sync_rows_total ", "pemba_sync_lag_seconds "} {
+	for _, want := range []string{`pemba_sync_loads_total{reason="the schema changed what is followed"} 1`, "pemba_sync_revision ", "pemba_sync_rows_total ", "pemba_sync_lag_seconds "} {
 		s.until(second, func() bool { return strings.Contains(s.get(address), want) })
 	}
 	if err := second.cmd.Process.Signal(os.Interrupt); err != nil {

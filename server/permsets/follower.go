@@ -21,10 +21,10 @@ type Reason string
 
 // The possible reasons.
 const (
-	SchemaChanged Reason = "a schema change affected a materialized permission"
-	ListChanged   Reason = "the list of materialized permissions changed"
-	TokenTooOld   Reason = "the changes after the token are no longer retained"
-	TooMuch       Reason = "one change affects too many rows for an incremental update"
+	SchemaChanged Reason = "the schema changed what is followed"
+	ListChanged   Reason = "the list of what is followed changed"
+	TokenTooOld   Reason = "the changes after the token are no longer kept"
+	TooMuch       Reason = "one change touches more rows than are compared"
 )
 
 // Step is the difference between two revisions.
