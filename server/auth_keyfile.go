@@ -176,7 +176,7 @@ func (k *Key) parseLimit(word, value string) (err error) {
 // checkDocumentPrefixes keeps scopes away from sessions, stores and cluster-wide settings.
 func checkDocumentPrefixes(prefixes []string) error {
 	for i, prefix := range prefixes {
-		for _, own := range []string{portal.DocumentPrefix, "fga/", "pemba/", "pemba-import/"} {
+		for _, own := range []string{portal.DocumentPrefix, "fga/", "pemba/", "pemba-import/", "pemba-bootstrap/"} {
 			if strings.HasPrefix(own, prefix) || strings.HasPrefix(prefix, own) {
 				return fmt.Errorf("documents: entry %d overlaps the server's own documents under %s; choose another prefix", i+1, own)
 			}

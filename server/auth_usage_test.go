@@ -175,3 +175,11 @@ func TestScopeFileFaults(t *testing.T) {
 		}
 	}
 }
+
+// Deleting a bootstrap record would load its revoked tuples again at the next start.
+func TestScopeExcludesBootstrapRecords(t *testing.T) {
+	err := server.CheckKeyLine("app write oidc:app documents=pemba-bootstrap/")
+	if err == nil || !strings.Contains(err.Error(), "overlaps") {
+		t.Errorf("got %v, want a refusal of the prefix", err)
+	}
+}
