@@ -177,6 +177,12 @@ func (op operator) of(a, b *idSet) *idSet {
 	if op != union && a.finite() {
 		return &idSet{rest: rest, list: op.narrow(a.list, b)}
 	}
+	if op == union && len(a.list) < len(b.list) {
+		a, b = b, a
+	}
+	if op == union && rest == outside && len(a.list) > sparse*len(b.list) {
+		return &idSet{rest: rest, list: joinSparse(a.list, b.list)}
+	}
 	out := make([]listed, 0, len(a.list)+len(b.list))
 	for x, y := a.list, b.list; len(x) > 0 || len(y) > 0; {
 		order := -1
@@ -239,15 +245,40 @@ func (op operator) narrow(list []listed, b *idSet) []listed {
 	return out
 }
 
-// allOf returns the union of many sets. It splits them in halves, so that large
-// sets are copied only a few times.
+// joinSparse is the union of two finite lists, of which one is much shorter. Comparing ids
+// misses the processor's cache, so it searches the long list and copies the runs between.
+func joinSparse(long, short []listed) []listed {
+	out := make([]listed, 0, len(long)+len(short))
+	for _, m := range short {
+		reach := sparse
+		for reach < len(long) && long[reach-1].id < m.id {
+			reach *= 2
+		}
+		at, found := slices.BinarySearchFunc(long[:min(reach, len(long))], m.id, compareListed)
+		if out, long = append(out, long[:at]...), long[at:]; found {
+			m.verdict, long = eitherOf(m.verdict, long[0].verdict), long[1:]
+		}
+		out = append(out, m)
+	}
+	return append(out, long...)
+}
+
+// allOf returns the union of many sets. It splits them into halves with equally many ids, so that
+// one large set among thousands of small ones is copied twice, not once for each level.
 func allOf(sets []*idSet) *idSet {
-	switch half := len(sets) / 2; len(sets) {
+	switch len(sets) {
 	case 0:
 		return nobody
 	case 1:
 		return sets[0]
-	default:
-		return union.of(allOf(sets[:half]), allOf(sets[half:]))
 	}
+	total := 0
+	for _, s := range sets {
+		total += len(s.list) + 1
+	}
+	half := 1
+	for left := len(sets[0].list) + 1; half < len(sets)-1 && 2*left+len(sets[half].list) < total; half++ {
+		left += len(sets[half].list) + 1
+	}
+	return union.of(allOf(sets[:half]), allOf(sets[half:]))
 }

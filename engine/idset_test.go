@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -39,6 +40,30 @@ func TestIDSets(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestUnevenUnion joins sets whose sizes differ by orders of magnitude.
+func TestUnevenUnion(t *testing.T) {
+	verdicts := []*verdict{nil, unclear, {[]string{"a"}}, {[]string{"b"}}}
+	for seed := range uint64(200) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		var all []listed
+		sets := make([]*idSet, random.IntN(8))
+		for i := range sets {
+			sets[i] = &idSet{rest: outside}
+			for id, gap := 999, 1<<random.IntN(11); ; {
+				if id += 1 + random.IntN(gap); id > 1500 {
+					break
+				}
+				sets[i].list = append(sets[i].list, listed{fmt.Sprint(id), verdicts[random.IntN(len(verdicts))]})
+			}
+			all = append(all, sets[i].list...)
+		}
+		same := func(a, b listed) bool { return a.id == b.id && text(a.verdict) == text(b.verdict) }
+		if got, want := allOf(sets).list, sorted(all); !slices.EqualFunc(got, want, same) {
+			t.Fatalf("seed %d: %v, want %v", seed, got, want)
+		}
+	}
 }
 
 // TestVerdicts checks that operators on verdicts give the same results as on

@@ -150,3 +150,32 @@ func TestFruitlessScanIsCheap(t *testing.T) {
 		t.Errorf("%d reads with a hint, %d without", hinted, plain)
 	}
 }
+
+// TestSelectiveExclusionPage: if bans leave one member in a hundred, a page does not collect all.
+func TestSelectiveExclusionPage(t *testing.T) {
+	const size, teams, people = 20, 100, 60000
+	page := engine.Object{Type: "page", ID: "p"}
+	var all []engine.Relationship
+	for i := range people {
+		team := engine.Object{Type: "unit", ID: fmt.Sprint(i % teams)}
+		all = append(all, engine.Relationship{Resource: team, Relation: "member", Subject: engine.Subject{Object: engine.Object{Type: "person", ID: fmt.Sprintf("%06d", i)}}})
+		for _, relation := range []string{"viewer", "banned"} {
+			if i < teams && (i > 0 || relation == "viewer") {
+				all = append(all, engine.Relationship{Resource: page, Relation: relation, Subject: engine.Subject{Object: team, Relation: "member"}})
+			}
+		}
+	}
+	e := shapeEngine(t, all)
+	want := firstOf(size, e.LookupSubjects(t.Context(), page, "view", "person", "", ""))
+	e.Page.Size = size
+	c, err := e.SubjectCandidates(t.Context(), page, "view", "person", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !c.Covers(e.Page) || c.Covers(engine.PageHint{Size: people / teams / 2}) {
+		t.Error("the candidates should cover the first page, and not half of all results")
+	}
+	if got := firstOf(size, c.Results(t.Context(), e, "")); !slices.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
+	}
+}

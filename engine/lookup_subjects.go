@@ -73,12 +73,17 @@ func (c *SubjectCandidates) collect(w *walk, root node, wild map[*schema.Relatio
 	if !wild[root.relation] {
 		window := w.engine.window()
 		set, err := w.subjectsOf(root, mostUnread, window)
+		earlier := 0
+		if err == nil && window.widen(set, w.engine.Page.Size) {
+			earlier, w.reads = w.reads, 0
+			set, err = w.subjectsOf(root, mostUnread, window)
+		}
 		if err == nil {
 			if window != nil && window.used {
 				c.covers = window.idRange
 			}
 			c.take(set)
-			w.engine.Cost.collected(c.known, w.reads)
+			w.engine.Cost.collected(c.known, earlier+w.reads)
 			return nil
 		}
 		if !leftToChecks(err) {

@@ -61,7 +61,7 @@ func (s *subjectSets) plain(from *source, within *idSet) (*idSet, error) {
 		}
 		s.copied += len(page)
 	}
-	found := &idSet{rest: outside, list: make([]listed, 0, len(page))}
+	found := &idSet{rest: outside}
 	subject := s.everyone
 	for read := 0; ; {
 		s.ids += len(page)
@@ -70,6 +70,7 @@ func (s *subjectSets) plain(from *source, within *idSet) (*idSet, error) {
 			page, more = s.window.clip(page, more)
 			subject.ID = s.window.from // where to go on if the whole page is before it
 		}
+		found.list = slices.Grow(found.list, len(page))
 		for i := range page {
 			subject.ID = page[i].ID
 			if err := s.addSubject(found, from, &subject, page[i].Trait); err != nil {

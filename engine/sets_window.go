@@ -44,3 +44,17 @@ func (w *window) clip(page []Entry, more bool) ([]Entry, bool) {
 	}
 	return page, more
 }
+
+// widen prepares a second attempt if an intersection or exclusion has left less than a page in
+// the window. The share that was left predicts the size; with none left, all ids are collected.
+func (w *window) widen(found *idSet, pageSize int) bool {
+	if w == nil || w.to == "" {
+		return false
+	}
+	left := upTo(found.list, w.to) - upTo(found.list, w.from)
+	if left <= 0 || left >= pageSize {
+		return false
+	}
+	*w = window{idRange: idRange{from: w.from}, size: 2 * w.size * (pageSize/left + 1), threshold: w.threshold}
+	return true
+}
