@@ -107,6 +107,35 @@ func compareHolders(t *testing.T, sn *Snapshot, first int) {
 	}
 }
 
+// TestHoldersWithGaps asks for subjects that are near each other and far apart.
+func TestHoldersWithGaps(t *testing.T) {
+	s, random, text := open(t, Config{InMemory: true, CacheBytes: -1}), rand.New(rand.NewPCG(1, 0)), testSchema
+	tx, want := &Transaction{Schema: &text}, map[string][]engine.Entry{}
+	for user := 100; user < 400; user++ {
+		for document := range random.IntN(4) {
+			r := raceRelationship(document)
+			r.Subject.ID = fmt.Sprint(user)
+			tx.Updates, want[r.Subject.ID] = append(tx.Updates, Update{Touch, r}), append(want[r.Subject.ID], engine.Entry{ID: r.Resource.ID})
+		}
+	}
+	apply(t, s, tx)
+	sn, err := s.Snapshot(s.Head())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer sn.Close()
+	for gap := 1; gap < 40; gap++ {
+		var ids []string
+		for user := 100; user < 450; user += 1 + random.IntN(gap) {
+			ids = append(ids, fmt.Sprint(user))
+		}
+		pages, err := sn.Holders("user", "", ids, "document", "viewer")
+		if err != nil || !slices.EqualFunc(pages, ids, func(p engine.Page, id string) bool { return slices.Equal(p.Entries, want[id]) }) {
+			t.Fatalf("%v: %v (%v)", ids, pages, err)
+		}
+	}
+}
+
 // TestCacheLoadRace loads a set at a revision, and changes the set before it adds
 // the loaded one to the cache. The cache must refuse it.
 func TestCacheLoadRace(t *testing.T) {

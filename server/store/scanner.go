@@ -70,6 +70,7 @@ func (sn *Snapshot) Holders(subjectType, subjectRelation string, ids []string, r
 	}
 	defer s.close()
 	var b entriesBuilder
+	var steps stepper
 	var prefix []byte // nil until the scan has a position
 	pages, entries := make([]engine.Page, 0, len(ids)), 0
 	for i := 0; i < len(ids) && entries < mostHolders; i++ {
@@ -77,8 +78,10 @@ func (sn *Snapshot) Holders(subjectType, subjectRelation string, ids []string, r
 		page, err := sn.db.cache.holders(sn.rev, holdersKey(subject, resourceType, relation, ""), func() (entriesBuilder, bool, error) {
 			first := prefix == nil
 			prefix = holdersPrefix(prefix[:0], subject, resourceType, relation)
-			if first || s.valid() && bytes.Compare(s.key(), prefix) < 0 {
+			if first {
 				s.seek(prefix)
+			} else {
+				steps.skipTo(s, prefix)
 			}
 			more, err := sn.view.collect(&b, s, prefix, pageSize)
 			return b, more, err
@@ -91,8 +94,27 @@ func (sn *Snapshot) Holders(subjectType, subjectRelation string, ids []string, r
 	return pages, nil
 }
 
-// keysBeforeSeek is the number of keys of one object that IDs steps over before it seeks.
+// keysBeforeSeek is the number of keys that a scan steps over before it seeks, which costs
+// about as much.
 const keysBeforeSeek = 8
+
+// stepper moves a scan forward by steps while its targets are near, and by seeks otherwise.
+type stepper struct{ misses int } // targets in a row that steps did not reach
+
+func (st *stepper) skipTo(s *scan, key []byte) {
+	steps := 0
+	if st.misses&(st.misses-1) == 0 { // exponential backoff
+		steps = keysBeforeSeek
+	}
+	for ; s.valid() && bytes.Compare(s.key(), key) < 0; s.next() {
+		if steps--; steps < 0 {
+			st.misses++
+			s.seek(key)
+			return
+		}
+	}
+	st.misses = 0
+}
 
 // IDs implements engine.Enumerator. It includes the objects of removed relationships, because
 // skipping these would take unbounded time.
