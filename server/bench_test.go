@@ -206,15 +206,21 @@ type contender struct {
 func contest(b *testing.B, callers int, contenders ...contender) {
 	allowSpare(b)
 	rates, costs := make([][]float64, len(contenders)), make([][]float64, len(contenders))
+	latencies := make([][]time.Duration, len(contenders))
 	for b.Loop() {
 		for i, c := range contenders {
-			rate, cost := takeTurn(b, callers, c)
-			rates[i], costs[i] = append(rates[i], rate), append(costs[i], cost)
+			rate, cost, calls := takeTurn(b, callers, c)
+			rates[i], costs[i], latencies[i] = append(rates[i], rate), append(costs[i], cost), append(latencies[i], calls...)
 		}
 	}
 	for i, c := range contenders {
 		b.ReportMetric(median(rates[i]), c.name+"/s")
 		b.ReportMetric(median(costs[i]), c.name+"-cpu-µs")
+		if calls := latencies[i]; len(calls) > 0 {
+			slices.Sort(calls)
+			b.ReportMetric(calls[len(calls)/2].Seconds()*1000, c.name+"-p50-ms")
+			b.ReportMetric(calls[len(calls)*99/100].Seconds()*1000, c.name+"-p99-ms")
+		}
 		if i > 0 {
 			ratios := make([]float64, len(rates[i]))
 			for round, rate := range rates[i] {
@@ -226,28 +232,31 @@ func contest(b *testing.B, callers int, contenders ...contender) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// takeTurn returns the operations per second of a contender, and the CPU time of
-// each in microseconds.
-func takeTurn(b *testing.B, callers int, c contender) (rate, cost float64) {
+// takeTurn returns the operations per second of a contender, the CPU time of
+// each in microseconds, and the latency of every call.
+func takeTurn(b *testing.B, callers int, c contender) (rate, cost float64, latencies []time.Duration) {
+	calls := make([][]time.Duration, callers)
 	var count atomic.Int64
 	var wg sync.WaitGroup
 	began, cpu := time.Now(), cpuTime()
 	for i := range callers {
 		wg.Go(func() {
 			random := rand.New(rand.NewPCG(uint64(i), 1))
-			for time.Since(began) < turn {
+			for start := time.Since(began); start < turn; {
 				n, err := c.do(random)
 				if err != nil {
 					b.Errorf("%s: %v", c.name, err)
 					return
 				}
 				count.Add(int64(n))
+				end := time.Since(began)
+				calls[i], start = append(calls[i], end-start), end
 			}
 		})
 	}
 	wg.Wait()
 	took, done := time.Since(began), float64(max(count.Load(), 1))
-	return done / took.Seconds(), float64((cpuTime() - cpu).Microseconds()) / done
+	return done / took.Seconds(), float64((cpuTime() - cpu).Microseconds()) / done, slices.Concat(calls...)
 }
 
 func median(values []float64) float64 {
