@@ -10,8 +10,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: The node, its machine or the way to it is gone. The others serve as long as a majority of the voters is left.
+          summary: "{{ $labels.instance }} is down"
+          description: The node or its host is down or unreachable. The cluster stays available while it has a quorum.
       - alert: PembaClusterDown
         expr: max by (namespace, job) (up{job=~"pemba.*"}) == 0
         for: 1m
@@ -41,21 +41,21 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }}: {{ $value }} nodes lead at once"
+          summary: "{{ $labels.job }}: {{ $value }} nodes are leaders at the same time"
           description: Each may acknowledge writes that the others lack. Stop writes and keep every data directory.
       - alert: PembaHistoryConflict
         expr: pemba_history_conflict == 1
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} met another history of its cluster and serves nothing"
-          description: A restore or recovery ran on several nodes, or a restored copy met the original. Keep every data directory.
+          summary: "{{ $labels.instance }} detected a conflicting cluster history and refuses requests"
+          description: A restore or recovery ran on several nodes, or a restored copy connected to the original. Keep every data directory.
       - alert: PembaNoLeader
         expr: max by (namespace, job) (pemba_raft_leader) == 0
         for: 20s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }}: no node leads, writes and fully consistent reads fail"
-          description: No voter finds a majority. Reads of bounded staleness go on where nodes are up.
+          summary: "{{ $labels.job }}: no leader; writes and fully consistent reads fail"
+          description: No voter can reach a quorum. Running nodes still serve bounded-staleness reads.
       - alert: PembaQuorumLost
         expr: max by (namespace, job) (pemba_cluster_healthy_voters - pemba_cluster_quorum) < 0
         for: 30s
@@ -68,8 +68,8 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }}: the next voter that is lost stops writes"
-          description: A voter is away or unhealthy, or was removed and not replaced.
+          summary: "{{ $labels.job }}: losing one more voter will stop writes"
+          description: A voter is unreachable or unhealthy, or was removed and not replaced.
       - alert: PembaTwoClusters
         # Nodes of two clusters; or of one cluster and two of its epochs, by either metric:
         # older nodes have the epoch in pemba_cluster_epoch alone.
@@ -86,14 +86,14 @@ groups:
           summary: "{{ $labels.job }}: nodes belong to {{ $value }} different {{ or $labels.differ \"clusters\" }}"
           description: >-
             Writes to one are not seen by the other.
-            {{ if $labels.differ }}The cluster was recovered or restored, and a node of before still runs with its old data.{{ else }}A node was started with a foreign or restored directory, or two clusters are scraped as one job.{{ end }}
+            {{ if $labels.differ }}The cluster was recovered or restored, and a former member still runs with its old data.{{ else }}A node was started with a foreign or restored directory, or two clusters are scraped as one job.{{ end }}
       - alert: PembaNodeWithoutLeader
         expr: pemba_raft_has_leader == 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} knows no leader"
-          description: If others have one, this node is cut off from them; it serves older and older data and is not ready after --max-staleness.
+          summary: "{{ $labels.instance }} has no leader"
+          description: If others have one, this node is partitioned from them; it serves increasingly stale data and becomes unready after --max-staleness.
       - alert: PembaNotReady
         expr: pemba_readyz == 0
         for: 5m
@@ -106,28 +106,28 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: no node finds member {{ $labels.member }} healthy"
-          description: It is not reached, is behind, or has heard of no leader. `pemba cluster status` gives the reason.
+          summary: "{{ $labels.job }}: no node reports member {{ $labels.member }} as healthy"
+          description: It is unreachable, is lagging, or has no leader. `pemba cluster status` gives the reason.
       - alert: PembaLeaderChanges
         expr: max by (namespace, job) (increase(pemba_raft_leader_changes_total[15m])) > 4
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }}: leadership moved {{ $value | humanize }} times in 15 minutes"
-          description: Each time writes stop for a moment. A slow disk, a starved processor, or a network that loses packets.
+          description: Each election briefly interrupts writes. Check for a slow disk, CPU starvation or packet loss.
       - alert: PembaMemberLags
         expr: min by (namespace, job, member) (pemba_cluster_member_lag_entries) > 5000
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }}: member {{ $labels.member }} is {{ $value | humanize }} entries behind"
-          description: It answers from older data and cannot take over. Far behind, it is sent a snapshot of everything.
+          description: It serves stale data and cannot become leader. If it lags too far, it receives a full snapshot.
       - alert: PembaApplyLags
         expr: pemba_raft_apply_lag > 5000
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize }} unapplied log entries"
-          description: The log comes in faster than the database takes it.
+          description: Log entries arrive faster than the database can apply them.
       - alert: PembaSnapshotInstalls
         expr: increase(pemba_raft_snapshot_installs_total[1h]) > 2
         labels: {severity: warning}
@@ -176,7 +176,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }}: nodes run {{ $value }} different versions"
-          description: An upgrade was not finished. What only the new version can do stays off until it is.
+          description: An upgrade was not finished. Features of the new version stay disabled until it is.
       - alert: PembaVersionHeld
         expr: max by (namespace, job) (pemba_cluster_version_holders) > 0
         for: 1d
@@ -189,27 +189,27 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }}: nodes hold different data at one revision"
-          description: One of them answers wrongly. Find it with `pemba debug state-hash` and take it out.
+          description: One of them returns incorrect results. Identify it with `pemba debug state-hash` and remove it.
       - alert: PembaDataDamaged
         expr: pemba_store_damaged == 1
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} found corrupt data and refuses requests"
-          description: Its disk or memory changed data, or it applied a write wrongly. Replace it from the other nodes.
+          description: Its disk or memory corrupted data, or it applied a write incorrectly. Replace it from the other nodes.
       - alert: PembaNotVerified
         expr: pemba_store_verified_age_seconds > 3 * pemba_store_verify_interval_seconds and pemba_store_verify_interval_seconds > 0
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has not verified its data for {{ $value | humanizeDuration }}"
-          description: Damage on its disk would not be noticed. Its log says why no pass comes to its end.
+          description: Disk corruption would go undetected. Its log shows why verification does not complete.
       - alert: PembaStatusOld
         expr: pemba_cluster_status_age_seconds > 60
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has not refreshed peer status for {{ $value | humanizeDuration }}"
-          description: Its figures of the cluster, and the alerts on them, are old.
+          description: Its cluster metrics, and the alerts based on them, are stale.
 
   - name: pemba-machine
     rules:
@@ -218,7 +218,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: the disk is nearly full, the cluster refuses writes"
-          description: Deletes and reads go on. Below an eighth of --min-free-disk the node stops.
+          description: Deletes and reads still succeed. Below an eighth of --min-free-disk the node stops.
       - alert: PembaDiskFilling
         expr: >-
           pemba_store_free_bytes / pemba_store_total_bytes < 0.15
@@ -241,26 +241,26 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: p99 raft append latency is {{ $value | humanizeDuration }}"
-          description: The disk is slow to make writes durable. Every write waits for it on a majority of the voters.
+          description: Disk sync latency is high. Every write waits for it on a majority of the voters.
       - alert: PembaDiskStalled
         expr: max_over_time(pemba_disk_pending_seconds[2m]) > 5
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }}: a write to the disk had not ended after {{ $value | humanizeDuration }}"
-          description: The disk hangs. The node hands over the lead if there is another voter, is not ready, and ends if it goes on.
+          summary: "{{ $labels.instance }}: a disk write had not completed after {{ $value | humanizeDuration }}"
+          description: Disk I/O is stalled. The node transfers leadership if there is another voter, becomes unready, and exits if the stall persists.
       - alert: PembaStoreStalls
         expr: pemba_badger_stalled == 1
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: writes are stalled by compaction"
-          description: More comes in than the disk and the processors can put in order.
+          description: The write rate exceeds compaction throughput. Check disk and CPU load.
       - alert: PembaRestarts
         expr: changes(process_start_time_seconds{job=~"pemba.*"}[30m]) > 2
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} was started {{ $value }} times in 30 minutes"
-          description: It crashes, is killed for memory, or its liveness probe fails.
+          description: It crashes, runs out of memory, or its liveness probe fails.
       - alert: PembaFileDescriptors
         expr: process_open_fds{job=~"pemba.*"} / process_max_fds{job=~"pemba.*"} > 0.8
         for: 5m
@@ -276,8 +276,8 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }}: {{ $value | humanize }} calls a second fail with server errors"
-          description: Each is in the log once, with its request id.
+          summary: "{{ $labels.instance }}: {{ $value | humanize }} requests per second fail with server errors"
+          description: Each is logged once, with its request id.
       - alert: PembaUnavailable
         expr: >-
           sum by (namespace, job) (rate(grpc_server_handled_total{job=~"pemba.*",grpc_code=~"Unavailable|DeadlineExceeded"}[5m]))
@@ -286,7 +286,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of all calls are unavailable or time out"
-          description: No leader, a node that waits for revisions, or calls that are too heavy.
+          description: Check for a missing leader, replication lag or expensive requests.
       - alert: PembaSlowChecks
         expr: >-
           histogram_quantile(0.99, sum by (namespace, job, instance, le)
@@ -295,7 +295,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: p99 check latency is {{ $value | humanizeDuration }}"
-          description: The log has slow requests with the trace of the walk.
+          description: Slow requests are logged with their evaluation trace.
       - alert: PembaSlowWrites
         expr: >-
           histogram_quantile(0.99, sum by (namespace, job, instance, le)
@@ -304,14 +304,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: p99 write latency is {{ $value | humanizeDuration }}"
-          description: The disk of the leader, or those of a majority, are slow, or the network between nodes is.
+          description: Check disk latency on the leader and the other voters, and network latency between nodes.
       - alert: PembaOverload
         expr: sum by (namespace, job, instance, kind) (rate(pemba_overload_refused_total[5m])) > 0.1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} refuses {{ $value | humanize }} calls a second: {{ $labels.kind }}"
-          description: More than it may take at once.
+          summary: "{{ $labels.instance }} refuses {{ $value | humanize }} requests per second: {{ $labels.kind }}"
+          description: The load exceeds its limits.
       - alert: PembaDecisionsDropped
         expr: increase(pemba_decisions_dropped_total[10m]) > 0
         labels: {severity: warning}
@@ -337,8 +337,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }}: {{ $value | humanize }} calls a second fail authentication or authorization: {{ $labels.reason }}"
-          description: A client with an old key, or somebody who guesses.
+          summary: "{{ $labels.job }}: {{ $value | humanize }} requests per second fail authentication or authorization: {{ $labels.reason }}"
+          description: A client is using an outdated key, or someone is guessing keys.
 
   - name: pemba-certificates
     rules:

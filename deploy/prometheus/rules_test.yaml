@@ -24,7 +24,7 @@ tests:
         instance: n2:9090
         severity: warning
       exp_annotations:
-        summary: n2:9090 does not answer
+        summary: n2:9090 is down
         description: The node, its machine or the way to it is gone. The others serve as long as a majority of the
           voters is left.
 - name: the leader is lost, and another found
@@ -49,8 +49,8 @@ tests:
         job: pemba
         severity: critical
       exp_annotations:
-        summary: 'pemba: no node leads, writes and fully consistent reads fail'
-        description: No voter finds a majority. Reads of bounded staleness go on where nodes are up.
+        summary: 'pemba: no leader; writes and fully consistent reads fail'
+        description: No voter can reach a quorum. Running nodes still serve bounded-staleness reads.
   - eval_time: 4m
     alertname: PembaNodeWithoutLeader
     exp_alerts:
@@ -59,7 +59,7 @@ tests:
         instance: n1:9090
         severity: warning
       exp_annotations:
-        summary: n1:9090 knows no leader
+        summary: n1:9090 has no leader
         description: If others have one, this node is cut off from them; it serves older and older data and is not
           ready after --max-staleness.
     - exp_labels:
@@ -67,7 +67,7 @@ tests:
         instance: n2:9090
         severity: warning
       exp_annotations:
-        summary: n2:9090 knows no leader
+        summary: n2:9090 has no leader
         description: If others have one, this node is cut off from them; it serves older and older data and is not
           ready after --max-staleness.
   - eval_time: 12m
@@ -98,8 +98,8 @@ tests:
         job: pemba
         severity: critical
       exp_annotations:
-        summary: 'pemba: the next voter that is lost stops writes'
-        description: A voter is away or unhealthy, or was removed and not replaced.
+        summary: 'pemba: losing one more voter will stop writes'
+        description: A voter is unreachable or unhealthy, or was removed and not replaced.
   - eval_time: 15m
     alertname: PembaQuorumLost
     exp_alerts: []
@@ -130,8 +130,8 @@ tests:
         job: pemba
         severity: critical
       exp_annotations:
-        summary: 'pemba: the next voter that is lost stops writes'
-        description: A voter is away or unhealthy, or was removed and not replaced.
+        summary: 'pemba: losing one more voter will stop writes'
+        description: A voter is unreachable or unhealthy, or was removed and not replaced.
 - name: one node alone risks no quorum
   interval: 1m
   input_series:
@@ -264,8 +264,8 @@ tests:
         member: bb
         severity: warning
       exp_annotations:
-        summary: 'pemba: no node finds member bb healthy'
-        description: It is not reached, is behind, or has heard of no leader. `pemba cluster status` gives the reason.
+        summary: 'pemba: no node reports member bb as healthy'
+        description: It is unreachable, is lagging, or has no leader. `pemba cluster status` gives the reason.
 - name: leadership moves again and again
   interval: 1m
   input_series:
@@ -316,7 +316,7 @@ tests:
         severity: warning
       exp_annotations:
         summary: 'pemba: member aa is 20k entries behind'
-        description: It answers from older data and cannot take over. Far behind, it is sent a snapshot of everything.
+        description: It serves stale data and cannot become leader. If it lags too far, it receives a full snapshot.
   - eval_time: 10m
     alertname: PembaApplyLags
     exp_alerts:
@@ -326,7 +326,7 @@ tests:
         severity: warning
       exp_annotations:
         summary: n2:9090 has 20k unapplied log entries
-        description: The log comes in faster than the database takes it.
+        description: Log entries arrive faster than the database can apply them.
   - eval_time: 20m
     alertname: PembaMemberLags
     exp_alerts: []
@@ -381,7 +381,7 @@ tests:
         severity: warning
       exp_annotations:
         summary: 'pemba: nodes run 2 different versions'
-        description: An upgrade was not finished. What only the new version can do stays off until it is.
+        description: An upgrade was not finished. Features of the new version stay disabled until it is.
 - name: states differ
   interval: 1m
   input_series:
@@ -399,7 +399,7 @@ tests:
         severity: critical
       exp_annotations:
         summary: 'pemba: nodes hold different data at one revision'
-        description: One of them answers wrongly. Find it with `pemba debug state-hash` and take it out.
+        description: One of them returns incorrect results. Identify it with `pemba debug state-hash` and remove it.
 - name: a node is damaged
   interval: 1m
   input_series:
@@ -418,7 +418,7 @@ tests:
         severity: critical
       exp_annotations:
         summary: n1:9090 found corrupt data and refuses requests
-        description: Its disk or memory changed data, or it applied a write wrongly. Replace it from the other nodes.
+        description: Its disk or memory corrupted data, or it applied a write incorrectly. Replace it from the other nodes.
 - name: data are not verified
   interval: 1m
   input_series:
@@ -443,7 +443,7 @@ tests:
         severity: warning
       exp_annotations:
         summary: n1:9090 has not verified its data for 5h 0m 0s
-        description: Damage on its disk would not be noticed. Its log says why no pass comes to its end.
+        description: Disk corruption would go undetected. Its log shows why verification does not complete.
 - name: the figures of the cluster are old
   interval: 1m
   input_series:
@@ -462,7 +462,7 @@ tests:
         severity: warning
       exp_annotations:
         summary: n1:9090 has not refreshed peer status for 4m 5s
-        description: Its figures of the cluster, and the alerts on them, are old.
+        description: Its cluster metrics, and the alerts based on them, are stale.
 - name: a disk fills up
   interval: 1m
   input_series:
@@ -498,7 +498,7 @@ tests:
         severity: critical
       exp_annotations:
         summary: 'n1:9090: the disk is nearly full, the cluster refuses writes'
-        description: Deletes and reads go on. Below an eighth of --min-free-disk the node stops.
+        description: Deletes and reads still succeed. Below an eighth of --min-free-disk the node stops.
   - eval_time: 140m
     alertname: PembaDiskFilling
     exp_alerts:
@@ -533,7 +533,7 @@ tests:
         severity: warning
       exp_annotations:
         summary: 'n1:9090: p99 raft append latency is 981ms'
-        description: The disk is slow to make writes durable. Every write waits for it on a majority of the voters.
+        description: Disk sync latency is high. Every write waits for it on a majority of the voters.
   - eval_time: 10m
     alertname: PembaStoreStalls
     exp_alerts: []
@@ -546,7 +546,7 @@ tests:
         severity: warning
       exp_annotations:
         summary: 'n1:9090: writes are stalled by compaction'
-        description: More comes in than the disk and the processors can put in order.
+        description: The write rate exceeds compaction throughput. Check disk and CPU load.
 - name: a disk hangs
   interval: 15s
   input_series:
@@ -566,8 +566,8 @@ tests:
         instance: n1:9090
         severity: critical
       exp_annotations:
-        summary: 'n1:9090: a write to the disk had not ended after 27s'
-        description: The disk hangs. The node hands over the lead if there is another voter, is not ready, and ends if it goes on.
+        summary: 'n1:9090: a disk write had not completed after 27s'
+        description: Disk I/O is stalled. The node transfers leadership if there is another voter, becomes unready, and exits if the stall persists.
   - eval_time: 10m
     alertname: PembaDiskStalled
     exp_alerts: []
@@ -595,7 +595,7 @@ tests:
         severity: warning
       exp_annotations:
         summary: n1:9090 was started 3 times in 30 minutes
-        description: It crashes, is killed for memory, or its liveness probe fails.
+        description: It crashes, runs out of memory, or its liveness probe fails.
   - eval_time: 15m
     alertname: PembaFileDescriptors
     exp_alerts: []
@@ -633,8 +633,8 @@ tests:
         instance: n1:9090
         severity: critical
       exp_annotations:
-        summary: 'n1:9090: 100m calls a second fail with server errors'
-        description: Each is in the log once, with its request id.
+        summary: 'n1:9090: 100m requests per second fail with server errors'
+        description: Each is logged once, with its request id.
   - eval_time: 40m
     alertname: PembaUnavailable
     exp_alerts:
@@ -643,7 +643,7 @@ tests:
         severity: warning
       exp_annotations:
         summary: 'pemba: 24.81% of all calls are unavailable or time out'
-        description: No leader, a node that waits for revisions, or calls that are too heavy.
+        description: Check for a missing leader, replication lag or expensive requests.
 - name: checks and writes are slow
   interval: 1m
   input_series:
@@ -675,7 +675,7 @@ tests:
         severity: warning
       exp_annotations:
         summary: 'n1:9090: p99 check latency is 981ms'
-        description: The log has slow requests with the trace of the walk.
+        description: Slow requests are logged with their evaluation trace.
   - eval_time: 50m
     alertname: PembaSlowWrites
     exp_alerts:
@@ -685,7 +685,7 @@ tests:
         severity: warning
       exp_annotations:
         summary: 'n1:9090: p99 write latency is 981ms'
-        description: The disk of the leader, or those of a majority, are slow, or the network between nodes is.
+        description: Check disk latency on the leader and the other voters, and network latency between nodes.
 - name: too many call, or the wrong ones
   interval: 1m
   input_series:
@@ -709,8 +709,8 @@ tests:
         kind: calls
         severity: warning
       exp_annotations:
-        summary: 'n1:9090 refuses 1 calls a second: calls'
-        description: More than it may take at once.
+        summary: 'n1:9090 refuses 1 requests per second: calls'
+        description: The load exceeds its limits.
   - eval_time: 40m
     alertname: PembaAuthFailures
     exp_alerts:
@@ -719,8 +719,8 @@ tests:
         reason: wrong_token
         severity: warning
       exp_annotations:
-        summary: 'pemba: 2 calls a second fail authentication or authorization: wrong_token'
-        description: A client with an old key, or somebody who guesses.
+        summary: 'pemba: 2 requests per second fail authentication or authorization: wrong_token'
+        description: A client is using an outdated key, or someone is guessing keys.
 - name: key file
   interval: 1m
   input_series:
@@ -885,7 +885,7 @@ tests:
         job: pemba
         severity: critical
       exp_annotations:
-        summary: 'pemba: 2 nodes lead at once'
+        summary: 'pemba: 2 nodes are leaders at the same time'
         description: Each may acknowledge writes that the others lack. Stop writes and keep every data directory.
 - name: other releases neither mask nor raise alerts
   interval: 1m
@@ -923,8 +923,8 @@ tests:
         job: pemba
         severity: critical
       exp_annotations:
-        summary: 'pemba: no node leads, writes and fully consistent reads fail'
-        description: No voter finds a majority. Reads of bounded staleness go on where nodes are up.
+        summary: 'pemba: no leader; writes and fully consistent reads fail'
+        description: No voter can reach a quorum. Running nodes still serve bounded-staleness reads.
   - eval_time: 3m
     alertname: PembaQuorumLost
     exp_alerts:
@@ -956,7 +956,7 @@ tests:
         severity: critical
       exp_annotations:
         summary: 'pemba: nodes belong to 2 different histories of one cluster'
-        description: Writes to one are not seen by the other. The cluster was recovered or restored, and a node of before still runs with its
+        description: Writes to one are not seen by the other. The cluster was recovered or restored, and a former member still runs with its
           old data.
 - name: histories conflict
   interval: 1m
@@ -976,8 +976,8 @@ tests:
         instance: n1
         severity: critical
       exp_annotations:
-        summary: n1 met another history of its cluster and serves nothing
-        description: A restore or recovery ran on several nodes, or a restored copy met the original. Keep every data directory.
+        summary: n1 detected a conflicting cluster history and refuses requests
+        description: A restore or recovery ran on several nodes, or a restored copy connected to the original. Keep every data directory.
 - name: a clock is behind the majority
   interval: 1m
   input_series:
