@@ -29,11 +29,11 @@ func (v Violation) String() string {
 	demand := fmt.Sprintf("constraint %q of %q is violated by %s: ", v.Constraint.Name, v.Resource.Type, v.Resource)
 	switch v.Constraint.Kind {
 	case schema.Exclusive:
-		return demand + fmt.Sprintf("a subject may be in one of %s only, and %s is in more", strings.Join(names, ", "), who)
+		return demand + fmt.Sprintf("a subject may be in only one of %s, but %s is in several", strings.Join(names, ", "), who)
 	case schema.AtMostOne:
-		return demand + fmt.Sprintf("%s holds at most one subject, and would hold %s", names[0], who)
+		return demand + fmt.Sprintf("%s allows at most one subject, but would have %s", names[0], who)
 	default:
-		return demand + fmt.Sprintf("%s must hold a subject as long as the resource has any relationship", names[0])
+		return demand + fmt.Sprintf("%s must have a subject as long as the resource has any relationship", names[0])
 	}
 }
 

@@ -24,7 +24,7 @@ func CheckObjectID(id string) error {
 	for i := 0; i < len(id); i++ {
 		if !idByte(id[i]) {
 			r, _ := utf8.DecodeRuneInString(id[i:])
-			return fmt.Errorf("the object id %.80q has %q: letters, digits and / _ | - = + are allowed", id, r)
+			return fmt.Errorf("the object id %.80q contains %q: only letters, digits and / _ | - = + are allowed", id, r)
 		}
 	}
 	return nil
@@ -57,7 +57,7 @@ func CheckTypeName(name string) error {
 			most = 63
 		}
 		if !nameSegment(segment, most) {
-			return fmt.Errorf("%.80q is not a type name: 3 to 64 lower-case letters, digits and _ that begin with a letter and do not end with _, prefixes before /", name)
+			return fmt.Errorf("%.80q is not a type name: expected 3 to 64 lower-case letters, digits and _ that begin with a letter and do not end with _, with optional prefixes separated by /", name)
 		}
 	}
 	return nil
@@ -67,7 +67,7 @@ func CheckTypeName(name string) error {
 // permission.
 func CheckRelationName(name string) error {
 	if !nameSegment(name, 64) {
-		return fmt.Errorf("%.80q is not a relation name: 3 to 64 lower-case letters, digits and _ that begin with a letter and do not end with _", name)
+		return fmt.Errorf("%.80q is not a relation name: expected 3 to 64 lower-case letters, digits and _ that begin with a letter and do not end with _", name)
 	}
 	return nil
 }

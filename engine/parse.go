@@ -101,7 +101,7 @@ func ParseObject(text string) (Object, error) {
 		return Object{}, t.fail(t.pos, "unexpected trailing text, the form is %s", objectForm)
 	}
 	if o.ID == Wildcard {
-		return Object{}, t.fail(len(text)-1, "the wildcard * is not an object: name one id")
+		return Object{}, t.fail(len(text)-1, "the wildcard * is not an object: specify an id")
 	}
 	return o, nil
 }
@@ -222,7 +222,7 @@ func (t *textReader) caveat(trait *Trait) error {
 	start := t.pos
 	trait.Caveat = t.until(":]")
 	if err := CheckTypeName(trait.Caveat); err != nil {
-		return t.fail(start, "%.80q is not a valid caveat name: 3 to 64 lower-case letters, digits and _, prefixes before /", trait.Caveat)
+		return t.fail(start, "%.80q is not a valid caveat name: expected 3 to 64 lower-case letters, digits and _, with optional prefixes separated by /", trait.Caveat)
 	}
 	if t.pos < len(t.text) && t.text[t.pos] == ':' {
 		t.pos++

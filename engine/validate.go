@@ -40,7 +40,7 @@ func didYouMean(name string) string {
 type PermissionWriteError struct{ Type, Permission string }
 
 func (e *PermissionWriteError) Error() string {
-	return fmt.Sprintf("%q of %q is a permission: it is computed, relationships are written to relations", e.Permission, e.Type)
+	return fmt.Sprintf("%q of %q is a permission: relationships can be written only to relations", e.Permission, e.Type)
 }
 
 // SubjectTypeError means that a relation does not allow this kind of subject.

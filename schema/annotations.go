@@ -36,7 +36,7 @@ func (c *compiler) checkAnnotations(g *graph) {
 			}
 		}
 		if len(missing) > 0 {
-			c.typeFault(m.place(n.Types[0].Pos), "permission %s can also hold %s: add it to the annotation", syntax.Quote(m.rel.Name), and(missing))
+			c.typeFault(m.place(n.Types[0].Pos), "permission %s can also contain %s: add it to the type annotation", syntax.Quote(m.rel.Name), and(missing))
 		}
 	}
 }

@@ -41,7 +41,7 @@ type Demand struct {
 type CaveatDemand struct {
 	Caveat string
 	Param  string // the parameter that is removed or changes its type; "" when the caveat is removed
-	Reason string // for people: `caveat "limit" loses its parameter "max"`
+	Reason string // for people: `caveat "limit" no longer has parameter "max"`
 }
 
 // Compat returns the conditions that the relationships stored under old must meet
@@ -122,9 +122,9 @@ func (d *Demands) unused(c, now *Caveat) {
 		other := now.Param(p.Name)
 		switch {
 		case other == nil:
-			d.Unused = append(d.Unused, CaveatDemand{c.Name, p.Name, fmt.Sprintf("caveat %q loses its parameter %q", c.Name, p.Name)})
+			d.Unused = append(d.Unused, CaveatDemand{c.Name, p.Name, fmt.Sprintf("caveat %q no longer has parameter %q", c.Name, p.Name)})
 		case other.Type.String() != p.Type.String():
-			d.Unused = append(d.Unused, CaveatDemand{c.Name, p.Name, fmt.Sprintf("parameter %q of caveat %q was %s and becomes %s", p.Name, c.Name, p.Type, other.Type)})
+			d.Unused = append(d.Unused, CaveatDemand{c.Name, p.Name, fmt.Sprintf("parameter %q of caveat %q changes from %s to %s", p.Name, c.Name, p.Type, other.Type)})
 		}
 	}
 }

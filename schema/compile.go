@@ -162,7 +162,7 @@ func (c *compiler) fault(p place, kind syntax.Kind, format string, args ...any) 
 		c.errs = append(c.errs, p.note(kind, fmt.Sprintf(format, args...)))
 	case !c.full:
 		c.full = true
-		c.errs = append(c.errs, p.note(kind, fmt.Sprintf("there are more than %d faults: the rest is not shown", syntax.MaxErrors)))
+		c.errs = append(c.errs, p.note(kind, fmt.Sprintf("too many errors: only the first %d are shown", syntax.MaxErrors)))
 	}
 }
 
@@ -217,7 +217,7 @@ func (c *compiler) unknown(p place, kind syntax.Kind, name, what string, known f
 	case near != "":
 		c.fault(p, kind, "%s is not defined; did you mean %s?", what, syntax.Quote(near))
 	case name == "self" || name == "expiration":
-		c.fault(p, kind, "%s is not defined; for its special meaning write %q before the first definition", what, "use "+name)
+		c.fault(p, kind, "%s is not defined; to use it as a keyword, add %q before the first definition", what, "use "+name)
 	default:
 		c.fault(p, kind, "%s is not defined", what)
 	}

@@ -42,7 +42,7 @@ func (c *compiler) constraint(m *member, n *syntax.Constraint) *Constraint {
 	case !sound:
 		return nil
 	case kind == Exclusive && len(k.Relations) < 2:
-		c.typeFault(m.place(n.Kind.Pos), "exclusive needs at least two relations: a subject is in at most one of them")
+		c.typeFault(m.place(n.Kind.Pos), "exclusive requires at least two relations: a subject may be in at most one of them")
 		return nil
 	case kind != Exclusive && len(k.Relations) != 1:
 		c.typeFault(m.place(n.Kind.Pos), "%s takes one relation: write a constraint for each", kind)
@@ -65,10 +65,10 @@ func (c *compiler) constrained(m *member, name syntax.Ident) *Relation {
 		}
 		return nil
 	case r.IsPermission():
-		c.typeFault(m.place(name.Pos), "%s is a permission: a constraint binds stored relationships, so it takes relations", syntax.Quote(r.Name))
+		c.typeFault(m.place(name.Pos), "%s is a permission: constraints apply only to relations", syntax.Quote(r.Name))
 		return nil
 	case slices.ContainsFunc(r.Allowed, func(a *Allowed) bool { return a.Expiration }):
-		c.typeFault(m.place(name.Pos), "relation %s allows subjects with expiration: a constraint counts what is stored, so its relations must not expire", syntax.Quote(r.Name))
+		c.typeFault(m.place(name.Pos), "relation %s allows subjects with expiration: constraints cannot apply to expiring relationships", syntax.Quote(r.Name))
 		return nil
 	}
 	return r

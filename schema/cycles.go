@@ -40,11 +40,11 @@ func (c *compiler) checkCycles() {
 		first := relations[members[0]]
 		switch {
 		case !other && len(members) == 1:
-			c.typeFault(at[first.Index], "permission %s refers only to itself: it can never hold anything", names[0])
+			c.typeFault(at[first.Index], "permission %s refers only to itself: it is always empty", names[0])
 		case !other:
-			c.typeFault(at[first.Index], "permissions %s refer only to each other: they can never hold anything", and(names))
+			c.typeFault(at[first.Index], "permissions %s refer only to each other: they are always empty", and(names))
 		case len(members) == 1:
-			c.warn(at[first.Index], "self-reference", "permission %s refers to itself on the same object: that adds nothing", names[0])
+			c.warn(at[first.Index], "self-reference", "permission %s refers to itself on the same object, which has no effect", names[0])
 		default:
 			c.warn(at[first.Index], "permission-cycle", "permissions %s refer to each other in a cycle on the same object", and(names))
 		}

@@ -111,7 +111,7 @@ func (c *compiler) declareCaveat(u *unit, d *syntax.Caveat) {
 			continue
 		}
 		if named[p.Name.Name] {
-			c.parseFault(place{u, p.Name.Pos}, "caveat %s has two parameters %s", syntax.Quote(cav.Name), syntax.Quote(p.Name.Name))
+			c.parseFault(place{u, p.Name.Pos}, "caveat %s has a duplicate parameter %s", syntax.Quote(cav.Name), syntax.Quote(p.Name.Name))
 			sound = false
 			continue
 		}
@@ -172,7 +172,7 @@ func (c *compiler) paramType(u *unit, t *syntax.TypeRef) (ParamType, bool) {
 		}
 		if len(t.Args) != k.args {
 			if k.args == 1 {
-				c.parseFault(at, "type %s takes one argument, the type of its items: %s<string>", k.name, k.name)
+				c.parseFault(at, "type %s takes one argument, the element type: %s<string>", k.name, k.name)
 			} else {
 				c.parseFault(at, "type %s takes no argument", k.name)
 			}

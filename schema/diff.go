@@ -218,7 +218,7 @@ func (c Change) String() string {
 	case RelationDocChanged, PermissionDocChanged:
 		return c.Relation.String() + ": comment changed"
 	case SubjectTypeAdded:
-		return c.Relation.String() + " allows now: " + c.Allowed.String()
+		return c.Relation.String() + " now allows: " + c.Allowed.String()
 	case SubjectTypeRemoved:
 		return c.Relation.String() + " no longer allows: " + c.Allowed.String()
 	case PermissionExprChanged:

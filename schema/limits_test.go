@@ -48,7 +48,7 @@ func TestTooManyErrors(t *testing.T) {
 	text := "definition document {\n" + strings.Repeat("\tpermission view = a1b & c2d\n", syntax.MaxErrors) + "}\n"
 	found := false
 	for _, e := range compileErrors(t, text) {
-		found = found || strings.Contains(e.Msg, "the rest is not shown")
+		found = found || strings.Contains(e.Msg, "too many errors: only the first")
 	}
 	if !found {
 		t.Error("nothing says that errors are missing")

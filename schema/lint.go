@@ -59,7 +59,7 @@ func (c *compiler) warnTargets(at place, left *Relation, right string, targets [
 	switch {
 	case len(without) == 0:
 	case slices.ContainsFunc(targets, func(t *Relation) bool { return t != nil }):
-		c.warn(at, "partial-arrow", "%s of relation %s has no %s: it adds nothing to this arrow, and makes all(…) false",
+		c.warn(at, "partial-arrow", "%s of relation %s has no %s: it contributes no subjects to this arrow and makes all(…) false",
 			and(without), syntax.Quote(left.Name), syntax.Quote(right))
 	default:
 		c.warn(at, "empty-arrow", "no type of relation %s has %s: this arrow is always empty", syntax.Quote(left.Name), syntax.Quote(right))
@@ -100,7 +100,7 @@ func (c *compiler) warnEmpty() {
 			})
 		}
 		if !known {
-			c.warn(m.place(m.rel.Pos), "empty-set", "no subject can ever be in %s", syntax.Quote(m.rel.Name))
+			c.warn(m.place(m.rel.Pos), "empty-set", "no subject can ever be a member of %s", syntax.Quote(m.rel.Name))
 		}
 	}
 }

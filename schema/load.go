@@ -55,14 +55,14 @@ func (c *compiler) loadImport(u *unit, d *syntax.Import, seen map[string]*unit) 
 		return
 	}
 	if c.o.Import == nil {
-		c.parseFault(at, "import of %s: imports are resolved by the tools; write the schema with its imports in one text", syntax.Quote(d.Path))
+		c.parseFault(at, "import of %s: imports are resolved by the client; submit the schema with its imports inlined", syntax.Quote(d.Path))
 		c.lostAll = true
 		return
 	}
 	name := path.Join(path.Dir(u.path), d.Path)
 	if old := seen[name]; old != nil {
 		if !old.done {
-			c.parseFault(at, "import of %s: the files import each other in a cycle", syntax.Quote(name))
+			c.parseFault(at, "import of %s: circular import", syntax.Quote(name))
 		}
 		return
 	}

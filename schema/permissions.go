@@ -116,11 +116,11 @@ func (c *compiler) arrow(m *member, x *syntax.Arrow) Expr {
 	case c.o.Lenient:
 		return &ArrowExpr{Left: left, Right: x.Right.Name, All: x.Op == syntax.ArrowAll, Function: x.Op != syntax.ArrowPlain}
 	case left.IsPermission():
-		c.typeFault(m.place(x.Left.Pos), "%s is a permission: only a relation may stand on the left of an arrow", syntax.Quote(left.Name))
+		c.typeFault(m.place(x.Left.Pos), "%s is a permission: the left side of an arrow must be a relation", syntax.Quote(left.Name))
 	case left.allowsWildcard():
-		c.typeFault(m.place(x.Left.Pos), "relation %s allows a wildcard: it must not stand on the left of an arrow", syntax.Quote(left.Name))
+		c.typeFault(m.place(x.Left.Pos), "relation %s allows a wildcard: it cannot be used on the left side of an arrow", syntax.Quote(left.Name))
 	case c.wildcards[left] != nil:
-		c.typeFault(m.place(x.Left.Pos), "relation %s brings in the wildcard that %s allows: it must not stand on the left of an arrow",
+		c.typeFault(m.place(x.Left.Pos), "relation %s transitively includes the wildcard that %s allows: it cannot be used on the left side of an arrow",
 			syntax.Quote(left.Name), c.wildcards[left])
 	default:
 		a := &ArrowExpr{Left: left, Right: x.Right.Name, All: x.Op == syntax.ArrowAll, Function: x.Op != syntax.ArrowPlain}
@@ -136,7 +136,7 @@ func (c *compiler) arrowTargets(at place, left *Relation, right string) []*Relat
 	over := c.targetSum > maxTargets
 	if c.targetSum += len(left.Allowed); c.targetSum > maxTargets {
 		if !over {
-			c.typeFault(at, "the arrows of the schema lead to more than %d types in total", maxTargets)
+			c.typeFault(at, "the schema's arrows target more than %d types in total", maxTargets)
 		}
 		return nil
 	}

@@ -143,10 +143,10 @@ func (c *compiler) checkWildcards() {
 			case a.Type == m.typ:
 				c.s.ownWildcards = true
 			case from == a.Relation:
-				c.typeFault(m.place(a.Pos), "relation %s must not allow %s: it allows a wildcard, which a userset must not bring into another definition",
+				c.typeFault(m.place(a.Pos), "relation %s must not allow %s: it allows a wildcard, which another definition cannot include through a userset",
 					syntax.Quote(m.rel.Name), a.subject())
 			default:
-				c.typeFault(m.place(a.Pos), "relation %s must not allow %s: it brings in the wildcard that %s allows",
+				c.typeFault(m.place(a.Pos), "relation %s must not allow %s: it transitively includes the wildcard that %s allows",
 					syntax.Quote(m.rel.Name), a.subject(), from)
 			}
 		}

@@ -55,7 +55,7 @@ func (c *compiler) resolveType(u *unit, d *syntax.Definition) bool {
 		c.partly[t.Name] = true
 	}
 	if len(c.members)+len(sources) > maxMembers {
-		c.parseFault(place{u, d.Name.Pos}, "the schema has more than %d members, counting those of a partial wherever it is spread", maxMembers)
+		c.parseFault(place{u, d.Name.Pos}, "the schema has more than %d members, after expanding partials", maxMembers)
 		return false
 	}
 	for _, src := range sources {
@@ -129,7 +129,7 @@ func (c *compiler) spread(at place, name string) (members []source, whole bool) 
 		return nil, false
 	}
 	if p.open {
-		c.parseFault(at, "partial %s spreads itself, directly or through others", syntax.Quote(name))
+		c.parseFault(at, "partial %s includes itself, directly or indirectly", syntax.Quote(name))
 		return nil, false
 	}
 	return c.membersOf(p)

@@ -292,7 +292,7 @@ func TestReservedSchema(t *testing.T) {
 		"a definition dropped": {change(company, ""), `definition "company"`},
 		"a relation added":     {change("relation owner", "relation guest: user\n\trelation owner"), `company#guest added`},
 		"a relation dropped":   {change("view = member + owner", "view = owner") + otherSchema, `company#view is now owner`},
-		"a subject added":      {change("relation owner: user", "relation owner: user | user:*"), `company#owner allows now`},
+		"a subject added":      {change("relation owner: user", "relation owner: user | user:*"), `company#owner now allows`},
 		"a constraint dropped": {change("constraint one_owner = at_most_one(owner)", ""), `one_owner = at_most_one(owner) removed`},
 		"a caveat changed":     {change(`"monday"`, `"friday"`), `caveat "by_day"`},
 		"a definition reused":  {change("definition user {}", "definition user { relation friend: user }"), `definition "user"`},

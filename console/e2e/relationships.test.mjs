@@ -25,7 +25,7 @@ export const browseAndChange = () => scenario(fixture, async ({ page, server, br
   const filter = page.getByRole('searchbox', { name: 'Filter' })
   await filter.fill('model#Editor')
   await page.keyboard.press('Enter')
-  await page.getByText('is not the name of a relation', { exact: false }).waitFor()
+  await page.getByText('is not a valid relation name', { exact: false }).waitFor()
   await filter.fill('model:sales#editor@user')
   await page.keyboard.press('Enter')
   await page.getByRole('button', { name: 'Remove Subject type from the filter' }).click()

@@ -159,9 +159,9 @@ func (p *program) inspect(env *cel.Env, checked *cel.Ast, body string) []schema.
 
 func notBool(got *cel.Type) string {
 	if got.Kind() == cel.DynKind {
-		return "the type of the result is not known before evaluation, but a caveat must be bool: compare it, or convert it with bool(...)"
+		return "the result type is dynamic, but a caveat must return bool: compare it, or convert it with bool(...)"
 	}
-	return fmt.Sprintf("the result is %s, but a caveat must be bool", cel.FormatCELType(got))
+	return fmt.Sprintf("the result is %s, but a caveat must return bool", cel.FormatCELType(got))
 }
 
 // canonical prints the body on one line.

@@ -46,12 +46,13 @@ func (p *program) evalError(with plan, err error) error {
 	if errors.As(err, &cancelled) {
 		switch cancelled.Cause {
 		case interpreter.CostLimitExceeded:
+			// `pemba import spicedb` matches "costs more than".
 			err = fmt.Errorf("it costs more than %d units under this context", with.cost)
 			if with.setting != "" {
 				err = fmt.Errorf("%w (set by %s)", err, with.setting)
 			}
 		case interpreter.MemoryLimitExceeded:
-			err = fmt.Errorf("it makes a value of more than %d items and characters", ValueLimit)
+			err = fmt.Errorf("a value exceeds the limit of %d elements and characters", ValueLimit)
 		}
 	}
 	return &EvalError{Caveat: p.name, Err: err}

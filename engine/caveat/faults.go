@@ -38,13 +38,13 @@ func faultsOf(body string, errs []*common.Error, known func() []string) []schema
 func message(msg string) string {
 	switch {
 	case strings.Contains(msg, "recursion"):
-		return fmt.Sprintf("the body nests too deeply: at most %d levels are allowed", maxNesting)
+		return fmt.Sprintf("the expression is nested too deeply: at most %d levels are allowed", maxNesting)
 	case msg == "invalid timestamp argument":
-		return `the timestamp is not in RFC 3339, such as "2006-01-02T15:04:05Z"`
+		return `invalid timestamp: expected RFC 3339 format, such as "2006-01-02T15:04:05Z"`
 	case msg == "invalid duration argument":
-		return `the duration is not one such as "1h30m"`
+		return `invalid duration: expected a value such as "1h30m"`
 	case msg == "invalid matches argument":
-		return "the regular expression is not valid in RE2 syntax"
+		return "invalid regular expression: expected RE2 syntax"
 	}
 	return strings.ReplaceAll(msg, "Syntax error: ", "syntax error: ")
 }

@@ -42,7 +42,7 @@ func (ip ipAddress) ConvertToNative(t reflect.Type) (any, error) {
 	if t == reflect.TypeFor[netip.Addr]() {
 		return ip.addr, nil
 	}
-	return nil, fmt.Errorf("an ipaddress cannot become %s", t)
+	return nil, fmt.Errorf("cannot convert ipaddress to %s", t)
 }
 
 // ConvertToType implements ref.Val.
@@ -53,7 +53,7 @@ func (ip ipAddress) ConvertToType(t ref.Type) ref.Val {
 	case types.StringType:
 		return types.String(ip.addr.String())
 	}
-	return types.NewErr("an ipaddress cannot become %s", t.TypeName())
+	return types.NewErr("cannot convert ipaddress to %s", t.TypeName())
 }
 
 // Equal implements ref.Val.
@@ -93,7 +93,7 @@ func inCIDRFunction(ignoreZone bool) cel.EnvOption {
 func parseCIDR(s string) (netip.Prefix, error) {
 	p, err := netip.ParsePrefix(s)
 	if err != nil {
-		return p, fmt.Errorf("%s is not a network such as 10.0.0.0/8", describe(s))
+		return p, fmt.Errorf("%s is not a CIDR range such as 10.0.0.0/8", describe(s))
 	}
 	const mapped = 96 // bits before the IPv4 address
 	if p.Addr().Is4In6() && p.Bits() >= mapped {

@@ -14,7 +14,7 @@ import (
 // exceed a limit, without a panic.
 func TestHugeBodies(t *testing.T) {
 	testenv.Long(t, "runs into the cost limits")
-	const deep = "nests too deeply"
+	const deep = "nested too deeply"
 	rep := strings.Repeat
 	params := parseParams(t, "a bool, i int, l list<int>, m map<any>")
 	for _, tt := range []struct{ name, body, fault string }{
@@ -80,7 +80,7 @@ func TestWorkIsLimited(t *testing.T) {
 		{"l.all(x, x in l || true)", cost},
 		{"l.all(x, s.contains(s + 'b') || true)", cost},
 		{"l.all(x, s.matches('(a|b)*c') || true)", cost},
-		{"l.map(x, s) == l.map(x, s)", "a value of more than 1000000"},
+		{"l.map(x, s) == l.map(x, s)", "a value exceeds the limit of 1000000"},
 		{"size(" + strings.Repeat("[", 20) + "s" + strings.Repeat("].map(v, v + v)[0]", 20) + ") > 0", "more than 1000000"},
 	} {
 		p := compile(t, "c(s string, l list<int>, m map<list<int>>)", tt.body)

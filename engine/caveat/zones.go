@@ -70,7 +70,7 @@ func checkZone(zone string) error {
 		if got := epoch.Receive(overloads.TimeGetHours, overloads.TimestampToHoursWithTz, []ref.Val{types.String(zone)}); !types.IsError(got) {
 			return nil
 		}
-		return fmt.Errorf("%s is not an offset from UTC such as \"+02:00\"", describe(zone))
+		return fmt.Errorf("%s is not a UTC offset such as \"+02:00\"", describe(zone))
 	}
 	_, err := location(zone)
 	return err
@@ -115,7 +115,7 @@ func location(name string) (*time.Location, error) {
 	}
 	file, ok := zoneFiles()[name]
 	if !ok {
-		return nil, fmt.Errorf("%s is not a time zone: give a name such as \"Europe/Paris\", an offset from UTC such as \"+02:00\", or \"UTC\"", describe(name))
+		return nil, fmt.Errorf("%s is not a time zone: specify a name such as \"Europe/Paris\", a UTC offset such as \"+02:00\", or \"UTC\"", describe(name))
 	}
 	in, err := file.Open()
 	if err != nil {

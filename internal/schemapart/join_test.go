@@ -91,7 +91,7 @@ func TestJoinRefusals(t *testing.T) {
 		{doc("relation one: team/orgs"), `line 1, column 37: definition "team/orgs" is not defined; did you mean "team/org"?`},
 		{doc("relation one: team/secre"), `"team/secre" is not defined`},
 		{doc("\nrelation one: group#members"), `line 2, column 21: relation or permission "members"`},
-		{"use typechecking\n" + doc("relation one: group#member; permission two: user = one"), "can also hold a definition outside"},
+		{"use typechecking\n" + doc("relation one: group#member; permission two: user = one"), "can also contain a definition outside"},
 		{"", "team/org cannot be removed"},
 		{strings.Replace(own, "banned", "other", 1), "team/org#banned cannot be removed"},
 		{strings.Replace(own, "member", "other", 1), "team/org#member cannot be removed"},

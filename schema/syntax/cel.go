@@ -61,7 +61,7 @@ func (s *scanner) celComment() {
 	start := s.pos
 	n := strings.Index(s.src[start.Offset+2:], "*/")
 	if n < 0 {
-		s.report(start, `this comment is not closed: "*/" is missing`)
+		s.report(start, `unterminated comment: missing "*/"`)
 		s.pos = start.After(s.src[start.Offset:])
 		return
 	}
@@ -134,7 +134,7 @@ func (s *scanner) celString(raw bool) {
 				s.pos.step(s.src)
 			}
 		case (c == '\n' || c == '\r') && len(quote) == 1:
-			s.report(start, "this string is not closed on its line")
+			s.report(start, "unterminated string at end of line")
 			return
 		case c == '\n' || c == '\r':
 			s.long = true
@@ -143,7 +143,7 @@ func (s *scanner) celString(raw bool) {
 			s.pos.step(s.src)
 		}
 	}
-	s.report(start, "this string is not closed")
+	s.report(start, "unterminated string")
 }
 
 // celEscapedName reads a name in backquotes, which may contain slashes.

@@ -38,7 +38,7 @@ func (p *parser) declaration() {
 		p.next()
 		return
 	case tRBrace:
-		p.errorf(p.tok.pos, `unexpected "}": nothing is open here`)
+		p.errorf(p.tok.pos, `unexpected "}": no matching opening brace`)
 		p.next()
 		return
 	}
@@ -64,7 +64,7 @@ func (p *parser) declarationWord() string {
 	}
 	hint := suggest(p.tok.text, words)
 	if hint == "" {
-		hint = ": a declaration begins with " + strings.Join(words, ", ")
+		hint = ": a declaration must begin with " + strings.Join(words, ", ")
 	}
 	p.errorf(p.tok.pos, "unknown declaration %s%s", Quote(p.tok.text), hint)
 	near := Nearest(p.tok.text, words)
@@ -93,7 +93,7 @@ func (p *parser) declared(d Decl) { p.file.Decls = append(p.file.Decls, d) }
 // needsFlag reports an element that needs a flag, unless the flag is in force.
 func (p *parser) needsFlag(flag, what string) {
 	if !p.used[flag] {
-		p.errorf(p.tok.pos, "%s needs %q before the first definition", what, "use "+flag)
+		p.errorf(p.tok.pos, "%s requires %q before the first definition", what, "use "+flag)
 	}
 }
 
@@ -105,7 +105,7 @@ func (p *parser) use() bool {
 	}
 	d.Flag = Ident{Pos: p.tok.pos, Name: p.tok.text}
 	if p.sealed {
-		p.errorf(d.Pos, `"use" must stand before the first definition or caveat`)
+		p.errorf(d.Pos, `"use" must appear before the first definition or caveat`)
 	}
 	p.declared(d)
 	if flagOf(d.Flag.Name) != d.Flag.Name {
@@ -146,14 +146,14 @@ func (p *parser) definition(word string) bool {
 	}
 	p.next()
 	var ok bool
-	if d.Name, ok = p.path("the name of a " + word); !ok {
+	if d.Name, ok = p.path("the " + word + " name"); !ok {
 		return p.unnamed()
 	}
-	p.check(d.Name, "the name of a "+word, definitionFault(d.Name.Name))
+	p.check(d.Name, "the "+word+" name", definitionFault(d.Name.Name))
 	p.declared(d)
 	d.Open = p.tok.pos
 	if p.tok.kind == tNewline {
-		p.errorf(p.tok.pos, `the "{" must stand on the line of the name`)
+		p.errorf(p.tok.pos, `the "{" must be on the same line as the name`)
 		p.next()
 		d.Open = p.tok.pos
 		if p.tok.kind != tLBrace {
@@ -199,25 +199,25 @@ func (p *parser) caveat() bool {
 
 func (p *parser) caveatHead(c *Caveat) bool {
 	var ok bool
-	if c.Name, ok = p.path("the name of a caveat"); !ok {
+	if c.Name, ok = p.path("the caveat name"); !ok {
 		c.Name = Ident{}
 		return false
 	}
-	p.check(c.Name, "the name of a caveat", caveatFault(c.Name.Name))
+	p.check(c.Name, "the caveat name", caveatFault(c.Name.Name))
 	if !p.take(tLParen, `"(" and the caveat's parameters`) {
 		return false
 	}
 	if p.tok.kind == tRParen {
-		p.errorf(p.tok.pos, "a caveat needs at least one parameter, as in %s(limit int)", c.Name.Name)
+		p.errorf(p.tok.pos, "a caveat requires at least one parameter, as in %s(limit int)", c.Name.Name)
 		p.next()
 		return true
 	}
 	for {
 		param := &Param{}
-		if param.Name, ok = p.name("the name of a parameter"); !ok {
+		if param.Name, ok = p.name("the parameter name"); !ok {
 			return false
 		}
-		p.check(param.Name, "the name of a parameter", paramFault(param.Name.Name))
+		p.check(param.Name, "the parameter name", paramFault(param.Name.Name))
 		if param.Type, ok = p.typeRef(0); !ok {
 			return false
 		}
@@ -231,12 +231,12 @@ func (p *parser) caveatHead(c *Caveat) bool {
 // typeRef reads the type of a parameter; depth is the number of types around it.
 func (p *parser) typeRef(depth int) (*TypeRef, bool) {
 	if depth > MaxTypeNesting {
-		p.errorf(p.tok.pos, "the type is nested too deeply: at most %d arguments inside one another are allowed", MaxTypeNesting)
+		p.errorf(p.tok.pos, "the type is nested too deeply: at most %d levels of type arguments are allowed", MaxTypeNesting)
 		return nil, false
 	}
 	t := &TypeRef{}
 	var ok bool
-	if t.Name, ok = p.name("the type of the parameter"); !ok {
+	if t.Name, ok = p.name("the parameter type"); !ok {
 		return nil, false
 	}
 	if !p.accept(tLess) {
@@ -260,7 +260,7 @@ func (p *parser) caveatBody(c *Caveat) bool {
 	body := p.scanner.scanCEL()
 	closed := !p.scanner.eof()
 	if !closed {
-		p.errorf(open, `this "{" is not closed: "}" is missing`)
+		p.errorf(open, `unclosed "{": missing "}"`)
 		p.scanner.giveUp(&body)
 	}
 	if p.record {

@@ -48,7 +48,7 @@ func (p *parser) operandOf() (Expr, bool) {
 	case tArrow, tDot:
 		return p.arrow(name)
 	case tPipe:
-		p.errorf(p.tok.pos, `a union in a permission is written with "+"; "|" joins the types of a relation`)
+		p.errorf(p.tok.pos, `a union in a permission is written with "+"; "|" separates the subject types of a relation`)
 		return nil, false
 	}
 	return &Name{Ident: name}, true
@@ -57,7 +57,7 @@ func (p *parser) operandOf() (Expr, bool) {
 func (p *parser) paren() (Expr, bool) {
 	x := &Paren{Pos: p.tok.pos}
 	if p.parens++; p.parens > MaxParens {
-		p.errorf(p.tok.pos, "the expression is nested too deeply: at most %d parentheses inside one another are allowed", MaxParens)
+		p.errorf(p.tok.pos, "the expression is nested too deeply: at most %d levels of parentheses are allowed", MaxParens)
 		return nil, false
 	}
 	p.next()
@@ -78,7 +78,7 @@ func (p *parser) noArrow(left string) bool {
 	if p.tok.kind != tArrow && p.tok.kind != tDot {
 		return true
 	}
-	p.errorf(p.tok.pos, "an arrow starts at a relation of the same definition, not at %s", left)
+	p.errorf(p.tok.pos, "the left side of an arrow must be a relation of the same definition, not %s", left)
 	return false
 }
 
@@ -97,7 +97,7 @@ func (p *parser) arrow(left Ident) (Expr, bool) {
 	}
 	p.check(x.Right, "the name", nameFault(x.Right.Name))
 	if p.tok.kind == tArrow || p.tok.kind == tDot {
-		p.errorf(p.tok.pos, "an arrow cannot go on from another arrow: write the second one as a permission of the definition that %s leads to", Quote(x.Left.Name))
+		p.errorf(p.tok.pos, "arrows cannot be chained: define the second one as a permission of the definition that %s refers to", Quote(x.Left.Name))
 		return nil, false
 	}
 	return x, true

@@ -88,7 +88,7 @@ func (p *parser) member(d *Definition) bool {
 		return p.spread(d)
 	}
 	if p.tok.kind.joins() {
-		p.errorf(p.tok.pos, "a line cannot begin with %s: write it at the end of the line before", p.tok.describe())
+		p.errorf(p.tok.pos, "a line cannot begin with %s: move it to the end of the previous line", p.tok.describe())
 		return false
 	}
 	if p.tok.kind != tWord {
@@ -102,7 +102,7 @@ func (p *parser) member(d *Definition) bool {
 	default:
 		hint := suggest(word, memberWords())
 		if hint == "" {
-			hint = ": a member begins with relation or permission"
+			hint = ": a member must begin with relation or permission"
 		}
 		p.errorf(p.tok.pos, "unknown member %s%s", Quote(word), hint)
 		near := Nearest(word, memberWords())
@@ -124,16 +124,16 @@ func (p *parser) relation(d *Definition) bool {
 	m := &Relation{Pos: p.tok.pos, Doc: p.tok.comments}
 	p.next()
 	var ok bool
-	if m.Name, ok = p.name("the name of a relation"); !ok {
+	if m.Name, ok = p.name("the relation name"); !ok {
 		return false
 	}
-	p.check(m.Name, "the name of a relation", nameFault(m.Name.Name))
+	p.check(m.Name, "the relation name", nameFault(m.Name.Name))
 	d.Members = append(d.Members, m)
 	if p.tok.kind == tEquals {
-		p.errorf(p.tok.pos, `a relation has ":" and the types it allows; "=" belongs to a permission`)
+		p.errorf(p.tok.pos, `a relation is declared with ":" and its subject types; "=" is for permissions`)
 		return false
 	}
-	if !p.take(tColon, `":" and the types that the relation allows`) {
+	if !p.take(tColon, `":" and the allowed subject types`) {
 		return false
 	}
 	for {
@@ -149,7 +149,7 @@ func (p *parser) relation(d *Definition) bool {
 		}
 	}
 	if p.tok.kind.isOperator() || p.tok.kind == tComma {
-		p.errorf(p.tok.pos, `the types of a relation are joined with "|", not %s`, p.tok.describe())
+		p.errorf(p.tok.pos, `the subject types of a relation are separated by "|", not %s`, p.tok.describe())
 		return false
 	}
 	return true
@@ -190,7 +190,7 @@ func (p *parser) traits(a *Allowed) bool {
 		a.Expiration = true
 		p.next()
 		if p.at("and") {
-			p.errorf(p.tok.pos, `the caveat comes first: "with name and expiration"`)
+			p.errorf(p.tok.pos, `the caveat must come first: "with name and expiration"`)
 			return false
 		}
 		return true
@@ -220,10 +220,10 @@ func (p *parser) permission(d *Definition) bool {
 	m := &Permission{Pos: p.tok.pos, Doc: p.tok.comments}
 	p.next()
 	var ok bool
-	if m.Name, ok = p.name("the name of a permission"); !ok {
+	if m.Name, ok = p.name("the permission name"); !ok {
 		return false
 	}
-	p.check(m.Name, "the name of a permission", nameFault(m.Name.Name))
+	p.check(m.Name, "the permission name", nameFault(m.Name.Name))
 	d.Members = append(d.Members, m)
 	if p.accept(tColon) {
 		for {
@@ -238,7 +238,7 @@ func (p *parser) permission(d *Definition) bool {
 			}
 		}
 	}
-	if !p.take(tEquals, `"=" and the expression of the permission`) {
+	if !p.take(tEquals, `"=" and the permission's expression`) {
 		return false
 	}
 	p.parens, p.operand = 0, 0
@@ -252,7 +252,7 @@ func (p *parser) spread(d *Definition) bool {
 	p.needsFlag("partial", "spreading a partial")
 	p.next()
 	var ok bool
-	if m.Name, ok = p.path("the name of a partial"); ok {
+	if m.Name, ok = p.path("the partial name"); ok {
 		d.Members = append(d.Members, m)
 	}
 	return ok
@@ -263,23 +263,23 @@ func (p *parser) constraint(d *Definition) bool {
 	p.needsFlag("constraint", "a constraint")
 	p.next()
 	var ok bool
-	if m.Name, ok = p.name("the name of a constraint"); !ok {
+	if m.Name, ok = p.name("the constraint name"); !ok {
 		return false
 	}
-	p.check(m.Name, "the name of a constraint", nameFault(m.Name.Name))
-	if !p.take(tEquals, `"=" and the kind of the constraint`) {
+	p.check(m.Name, "the constraint name", nameFault(m.Name.Name))
+	if !p.take(tEquals, `"=" and the constraint kind`) {
 		return false
 	}
 	kinds := ConstraintKinds()
-	if m.Kind, ok = p.name("the kind of a constraint: " + strings.Join(kinds, ", ")); !ok {
+	if m.Kind, ok = p.name("a constraint kind: " + strings.Join(kinds, ", ")); !ok {
 		return false
 	}
 	if !isOneOf(m.Kind.Name, kinds) {
-		p.errorf(m.Kind.Pos, "unknown kind of constraint %s; the kinds are %s%s", Quote(m.Kind.Name), strings.Join(kinds, ", "), suggest(m.Kind.Name, kinds))
+		p.errorf(m.Kind.Pos, "unknown constraint kind %s; the kinds are %s%s", Quote(m.Kind.Name), strings.Join(kinds, ", "), suggest(m.Kind.Name, kinds))
 		p.fix(m.Kind.Pos, Nearest(m.Kind.Name, kinds))
 	}
 	d.Members = append(d.Members, m)
-	if !p.take(tLParen, `"(" and the relations of the constraint`) {
+	if !p.take(tLParen, `"(" and the constraint's relations`) {
 		return false
 	}
 	for {

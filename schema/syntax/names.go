@@ -53,12 +53,12 @@ func nameFault(name string) string {
 		c := name[i]
 		if (c < 'a' || c > 'z') && c != '_' && (c < '0' || c > '9') {
 			r, _ := utf8.DecodeRuneInString(name[i:])
-			return fmt.Sprintf("has %q, but only a to z, 0 to 9 and _ are allowed", r)
+			return fmt.Sprintf("contains %q, but only a-z, 0-9 and _ are allowed", r)
 		}
 	}
 	switch {
 	case len(name) < minName:
-		return fmt.Sprintf("is too short: at least %d characters are needed", minName)
+		return fmt.Sprintf("is too short: at least %d characters are required", minName)
 	case len(name) > maxName:
 		return fmt.Sprintf("is too long: it has %d characters, at most %d are allowed", len(name), maxName)
 	case name[0] < 'a' || name[0] > 'z':
@@ -79,7 +79,7 @@ func definitionFault(path string) string {
 			if part == path {
 				return fault
 			}
-			return "has the part " + Quote(part) + ", which " + fault
+			return "has the segment " + Quote(part) + ", which " + fault
 		}
 	}
 	return ""
@@ -92,7 +92,7 @@ func caveatFault(path string) string {
 	}
 	for _, r := range path {
 		if r >= utf8.RuneSelf {
-			return fmt.Sprintf("has %q, but only letters from a to z and A to Z, digits, _ and / are allowed", r)
+			return fmt.Sprintf("contains %q, but only ASCII letters, digits, _ and / are allowed", r)
 		}
 	}
 	return ""
@@ -101,11 +101,11 @@ func caveatFault(path string) string {
 // paramFault says what is wrong with the name of a caveat's parameter.
 func paramFault(name string) string {
 	if celReserved[name] {
-		return "is a reserved word of CEL"
+		return "is a reserved word in CEL"
 	}
 	for i, r := range name {
 		if r >= utf8.RuneSelf {
-			return fmt.Sprintf("has %q, but only letters from a to z and A to Z, digits and _ are allowed", r)
+			return fmt.Sprintf("contains %q, but only ASCII letters, digits and _ are allowed", r)
 		}
 		if i == 0 && '0' <= r && r <= '9' {
 			return "must not begin with a digit"

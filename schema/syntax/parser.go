@@ -49,11 +49,11 @@ func newParser(src string) *parser {
 func (p *parser) parse() {
 	start := Pos{Line: 1, Column: 1}
 	if len(p.src) > MaxText {
-		p.errorf(start, "the text is too long: it has %d bytes, at most %d are allowed", len(p.src), MaxText)
+		p.errorf(start, "the schema is too long: it has %d bytes, at most %d are allowed", len(p.src), MaxText)
 		return
 	}
 	if n := validPrefix(p.src); n < len(p.src) {
-		p.errorf(start.After(p.src[:n]), "the text is not UTF-8: it has the byte 0x%02x here", p.src[n])
+		p.errorf(start.After(p.src[:n]), "the schema is not valid UTF-8: unexpected byte 0x%02x", p.src[n])
 		return
 	}
 	p.next()
@@ -82,7 +82,7 @@ func (p *parser) errorAt(pos Pos, msg string) {
 		return
 	}
 	if len(p.errs) == MaxErrors {
-		msg = fmt.Sprintf("too many errors: reading stops here, after %d", MaxErrors)
+		msg = fmt.Sprintf("too many errors: parsing stopped after %d", MaxErrors)
 		p.scanner.stop()
 	}
 	p.errs = append(p.errs, &Error{Pos: pos, Kind: ParseError, Msg: msg, Source: SourceLine(p.src, pos)})
@@ -121,7 +121,7 @@ func (p *parser) expected(what string) bool {
 	switch {
 	case p.tok.kind == tIllegal:
 	case p.brokenOff():
-		p.errorf(p.end, "expected %s, but nothing follows", what)
+		p.errorf(p.end, "expected %s, found the end of the input", what)
 	default:
 		p.errorf(p.tok.pos, "expected %s, found %s", what, p.found())
 	}
@@ -193,7 +193,7 @@ func (p *parser) path(what string) (Ident, bool) {
 	parts := []string{id.Name}
 	for ok && p.accept(tSlash) {
 		var part Ident
-		part, ok = p.name("the next part of " + what)
+		part, ok = p.name("the next segment of " + what)
 		parts = append(parts, part.Name)
 	}
 	id.Name = strings.Join(parts, "/")

@@ -109,7 +109,7 @@ func (s *scanner) comment() {
 	} else if n = strings.Index(rest[2:], "*/"); n >= 0 {
 		n += len("/**/")
 	} else {
-		s.report(s.pos, "this comment is not closed: */ is missing")
+		s.report(s.pos, "unterminated comment: missing */")
 	}
 	if n < 0 {
 		n = len(rest)
@@ -155,7 +155,7 @@ func (s *scanner) quoted(quote byte) tokenKind {
 	rest := s.src[s.pos.Offset:]
 	n := strings.IndexAny(rest[1:], string(quote)+"\r\n")
 	if n < 0 || rest[1+n] != quote {
-		s.report(s.pos, "this string is not closed on its line")
+		s.report(s.pos, "unterminated string at end of line")
 		if n < 0 {
 			n = len(rest) - 1
 		}

@@ -90,7 +90,7 @@ func (k tokenKind) joins() bool {
 func (t token) describe() string {
 	switch t.kind {
 	case tEOF:
-		return "the end of the text"
+		return "the end of the input"
 	case tNewline:
 		return "the end of the line"
 	case tString:

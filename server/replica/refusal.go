@@ -15,6 +15,10 @@ import (
 // A refusal that is remembered under a retry key must survive a restart as the same
 // error. It is stored as JSON: the name of its type, its fields, and the error that
 // it wraps.
+//
+// Refusals are not part of the state hash, and members never compare their snapshots, so
+// messages may be reworded between versions. Kinds, field names and values that code
+// compares, such as store.TupleFault, must not change.
 type refusalForm struct {
 	Kind  string          `json:"kind"`
 	Value json.RawMessage `json:"value,omitempty"`

@@ -57,7 +57,7 @@ func (s *stages) add(c *command, now int64) *applied {
 	if s.total+len(c.updates) > maxStaged {
 		s.drop([]uint64{c.stage})
 		return &applied{refusal: &UnavailableError{
-			Msg:        fmt.Sprintf("the imports under way hold %d relationships, and %d are allowed", s.total, maxStaged),
+			Msg:        fmt.Sprintf("imports in progress have staged %d relationships; at most %d are allowed", s.total, maxStaged),
 			RetryAfter: time.Second,
 		}}
 	}

@@ -109,7 +109,7 @@ type linkJSON struct {
 	Original   string `json:"original"`
 }
 
-var errLink = errors.New("it is not a record of a chain in the form that stores write")
+var errLink = errors.New("malformed chain record")
 
 // ParseLink reads the value of a document that is a record of a chain. It returns
 // an error unless a store has written the value.

@@ -91,7 +91,7 @@ func (s *scan) link(chain string) (Link, error) {
 	}
 	l, err := ParseLink(doc.Value)
 	if err == nil && (doc.Key != recordKey(chain, l.Number) || !doc.Chained) {
-		err = fmt.Errorf("it says that it is number %d", l.Number)
+		err = fmt.Errorf("its record number is %d", l.Number)
 	}
 	if err != nil {
 		return l, &CorruptError{Msg: fmt.Sprintf("document %q is not a record of its chain", doc.Key), Err: err}
@@ -115,7 +115,7 @@ func (j *judge) chains() error {
 	for i := range j.tx.Documents {
 		key := j.tx.Documents[i].Key
 		if chain := chainAbove(key, j.isChain); chain != "" {
-			return &DocumentError{Key: key, Msg: fmt.Sprintf("lies in the chain %q, whose records are only appended; choose another key", chain)}
+			return &DocumentError{Key: key, Msg: fmt.Sprintf("is inside the append-only chain %q; choose another key", chain)}
 		}
 	}
 	return nil
@@ -145,7 +145,7 @@ func (j *judge) setChain(name string, c ChainState) {
 // appendRecord appends a record to its chain, which may be new.
 func (j *judge) appendRecord(r *ChainRecord) error {
 	if len(r.Value) > MaxRecord && !r.Stored {
-		return &ChainError{Chain: r.Chain, Msg: fmt.Sprintf("gets a record of %d bytes; at most %d are allowed", len(r.Value), MaxRecord)}
+		return &ChainError{Chain: r.Chain, Msg: fmt.Sprintf("cannot accept a record of %d bytes; at most %d are allowed", len(r.Value), MaxRecord)}
 	}
 	c, ok := j.chain(r.Chain)
 	if !ok {
@@ -163,7 +163,7 @@ func (j *judge) appendRecord(r *ChainRecord) error {
 	}
 	value := l.encode()
 	if len(value) > MaxDocument {
-		return &ChainError{Chain: r.Chain, Msg: fmt.Sprintf("gets a record that takes %d bytes; at most %d are allowed", len(value), MaxDocument)}
+		return &ChainError{Chain: r.Chain, Msg: fmt.Sprintf("cannot accept a record whose encoding has %d bytes; at most %d are allowed", len(value), MaxDocument)}
 	}
 	c.Next, c.LastHash = l.Number+1, l.Hash()
 	j.setChain(r.Chain, c)
@@ -182,7 +182,7 @@ func (j *judge) newLink(r *ChainRecord, c *ChainState, known bool) (Link, error)
 		l := Link{Number: c.Next, Revision: j.record.Revision, Time: j.record.Time, Previous: c.LastHash}
 		var compact bytes.Buffer
 		if err := json.Compact(&compact, r.Value); err != nil {
-			return l, &ChainError{Chain: r.Chain, Msg: "gets a record that is not valid JSON"}
+			return l, &ChainError{Chain: r.Chain, Msg: "cannot accept a record that is not valid JSON"}
 		}
 		l.Record = compact.Bytes()
 		return l, nil
@@ -190,11 +190,11 @@ func (j *judge) newLink(r *ChainRecord, c *ChainState, known bool) (Link, error)
 	l, err := ParseLink(r.Value)
 	switch {
 	case err != nil || l.Number == 0 || l.Number == 1<<64-1 || (l.Number == 1) != (l.Previous == ChainHash{}):
-		return l, &ChainError{Chain: r.Chain, Msg: "gets a stored record that no store has written"}
+		return l, &ChainError{Chain: r.Chain, Msg: "cannot accept a malformed stored record"}
 	case !known:
 		c.First, c.FloorHash = l.Number, l.Previous
 	case l.Number != c.Next || l.Previous != c.LastHash:
-		return l, &ChainError{Chain: r.Chain, Msg: fmt.Sprintf("gets the stored record %d, which does not follow its newest, %d", l.Number, c.Next-1)}
+		return l, &ChainError{Chain: r.Chain, Msg: fmt.Sprintf("cannot accept stored record %d, which does not follow its last record, %d", l.Number, c.Next-1)}
 	}
 	return l, nil
 }
@@ -203,14 +203,14 @@ func (j *judge) newLink(r *ChainRecord, c *ChainState, known bool) (Link, error)
 // records, and it must not be inside another chain.
 func (j *judge) newChain(name string) error {
 	if name == "" || len(name) > maxChain || strings.IndexByte(name, 0) >= 0 || !utf8.ValidString(name) {
-		return &ChainError{Chain: name, Msg: fmt.Sprintf("has a bad name; 1 to %d bytes of UTF-8 without a zero byte are allowed", maxChain)}
+		return &ChainError{Chain: name, Msg: fmt.Sprintf("has an invalid name; 1 to %d bytes of UTF-8 without a zero byte are allowed", maxChain)}
 	}
 	if above := chainAbove(name, j.isChain); above != "" {
-		return &ChainError{Chain: name, Msg: fmt.Sprintf("would lie in the chain %q; choose another name", above)}
+		return &ChainError{Chain: name, Msg: fmt.Sprintf("would be nested in the chain %q; choose another name", above)}
 	}
 	for _, other := range slices.Sorted(maps.Keys(j.heads)) {
 		if strings.HasPrefix(other, name+"/") {
-			return &ChainError{Chain: name, Msg: fmt.Sprintf("would hold the chain %q; choose another name", other)}
+			return &ChainError{Chain: name, Msg: fmt.Sprintf("would contain the chain %q; choose another name", other)}
 		}
 	}
 	s, err := j.view.scan(documentKey(name + "/"))
@@ -223,7 +223,7 @@ func (j *judge) newChain(name string) error {
 		if err != nil {
 			return err
 		}
-		return &ChainError{Chain: name, Msg: fmt.Sprintf("would hold the document %q; choose another name", key)}
+		return &ChainError{Chain: name, Msg: fmt.Sprintf("would contain the document %q; choose another name", key)}
 	}
 	return nil
 }
@@ -232,7 +232,7 @@ func (j *judge) newChain(name string) error {
 func (j *judge) forget(f *ForgetRecords) error {
 	c, ok := j.chain(f.Chain)
 	if !ok {
-		return &ChainError{Chain: f.Chain, Msg: "has no records; nothing can be removed from it"}
+		return &ChainError{Chain: f.Chain, Msg: "has no records to remove"}
 	}
 	for through := min(f.Through, c.Next-2); c.First <= through; c.First++ {
 		if j.forgotten == maxForget || j.forgottenBytes >= maxForgetBytes {

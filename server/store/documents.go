@@ -214,14 +214,14 @@ func (u *DocumentUpdate) validate() error {
 	case !json.Valid(u.Value):
 		return &DocumentError{Key: u.Key, Msg: "is not valid JSON"}
 	case u.Class != ClassOpen && u.Class != ClassSealed:
-		return &DocumentError{Key: u.Key, Msg: "has no class; give open or sealed"}
+		return &DocumentError{Key: u.Key, Msg: "has no class; specify open or sealed"}
 	}
 	return nil
 }
 
 func checkDocumentKey(key string) error {
 	if key == "" || len(key) > maxDocumentKey || strings.IndexByte(key, 0) >= 0 || !utf8.ValidString(key) {
-		return &DocumentError{Key: key, Msg: fmt.Sprintf("has a bad key; 1 to %d bytes of UTF-8 without a zero byte are allowed", maxDocumentKey)}
+		return &DocumentError{Key: key, Msg: fmt.Sprintf("has an invalid key; 1 to %d bytes of UTF-8 without a zero byte are allowed", maxDocumentKey)}
 	}
 	return nil
 }

@@ -35,9 +35,9 @@ type PreconditionError struct{ Precondition Precondition }
 
 func (e *PreconditionError) Error() string {
 	if e.Precondition.MustMatch {
-		return fmt.Sprintf("precondition failed: no relationship matches %s, and one must", e.Precondition.Filter)
+		return fmt.Sprintf("precondition failed: no relationship matches %s, but a match is required", e.Precondition.Filter)
 	}
-	return fmt.Sprintf("precondition failed: a relationship matches %s, and none may", e.Precondition.Filter)
+	return fmt.Sprintf("precondition failed: a relationship matches %s, but no match is allowed", e.Precondition.Filter)
 }
 
 // FilterError is a fault of a filter.
@@ -96,9 +96,9 @@ func (e *ConstraintError) Error() string {
 	case schema.Exclusive:
 		what = fmt.Sprintf("%s would be in more than one of %s", joinSubjects(e.Subjects), relations)
 	case schema.AtMostOne:
-		what = fmt.Sprintf("%s may have one subject, and would have %s", relations, joinSubjects(e.Subjects))
+		what = fmt.Sprintf("%s allows at most one subject, but would have %s", relations, joinSubjects(e.Subjects))
 	case schema.AtLeastOne:
-		what = fmt.Sprintf("%s must have a subject, and would have none", relations)
+		what = fmt.Sprintf("%s must have a subject, but would have none", relations)
 	}
 	return fmt.Sprintf("constraint %s#%s is violated by %s: %s", e.Resource.Type, e.Constraint, e.Resource, what)
 }
@@ -156,10 +156,10 @@ func (e *SchemaInUseError) Error() string {
 	b.WriteString("stored relationships depend on what the new schema removes; delete them first:")
 	for _, c := range e.Conflicts {
 		if c.Count == 1 {
-			fmt.Fprintf(&b, "\n\t%s, and a relationship needs it: %s", c.Reason, c.Example)
+			fmt.Fprintf(&b, "\n\t%s, but a relationship depends on it: %s", c.Reason, c.Example)
 			continue
 		}
-		fmt.Fprintf(&b, "\n\t%s, and %d relationships need it, among them %s", c.Reason, c.Count, c.Example)
+		fmt.Fprintf(&b, "\n\t%s, but %d relationships depend on it, including %s", c.Reason, c.Count, c.Example)
 	}
 	return b.String()
 }

@@ -25,7 +25,7 @@ func newGate(sn *Snapshot, s *schema.Schema) *gate {
 func (g *gate) admit(r engine.Relationship) (together, rest []engine.Relationship, err error) {
 	together, rest, err = g.Admit(r)
 	if g.Held() > importgate.MaxHeld {
-		err = fmt.Errorf("%d relationships wait for others that constraints require; import those first: %w", g.Held(), g.leftover())
+		err = fmt.Errorf("%d relationships depend on others that constraints require; import those first: %w", g.Held(), g.leftover())
 	}
 	return together, rest, err
 }

@@ -347,7 +347,7 @@ func checkUpdate(before, after *schema.Schema, u *Update, rules updateRules) ([]
 		}
 		return nil, err
 	}
-	return nil, fmt.Errorf("operation %d is unknown; give create, touch or delete", u.Op)
+	return nil, fmt.Errorf("operation %d is unknown; specify create, touch or delete", u.Op)
 }
 
 // change returns what the transaction does to a relationship, nil if it does not

@@ -21,7 +21,7 @@ import (
 // registrations are those of the delta before it.
 
 // ErrSealed refuses to ship a sealed document to a destination that is not encrypted.
-var ErrSealed = errors.New("the store has sealed documents, and a backup holds them only encrypted")
+var ErrSealed = errors.New("the store has sealed documents, which can be backed up only encrypted")
 
 // Point identifies a revision. Stores that have diverged have different points for it.
 type Point struct {

@@ -105,11 +105,11 @@ func (f *Filter) Matches(r *engine.Relationship) bool {
 
 func (f *Filter) validate() error {
 	if f.ResourceID != "" && f.ResourceIDPrefix != "" {
-		return &FilterError{Filter: *f, Msg: "has both a resource id and a prefix of it; give one"}
+		return &FilterError{Filter: *f, Msg: "has both a resource id and a resource id prefix; specify only one"}
 	}
 	for _, part := range f.parts() {
 		if strings.IndexByte(part, 0) >= 0 {
-			return &FilterError{Filter: *f, Msg: "has a zero byte; no name or id contains one"}
+			return &FilterError{Filter: *f, Msg: "contains a zero byte, which is not allowed in names or ids"}
 		}
 	}
 	return nil

@@ -62,7 +62,8 @@ type TupleUpdate struct {
 // TupleFault is the reason why a TupleUpdate was refused.
 type TupleFault string
 
-// The faults are stored with remembered refusals, so their texts must not change.
+// These values are stored in raft snapshots, sent between members and compared after
+// decoding, so they must not change.
 const (
 	TupleExists    TupleFault = "exists already"
 	TupleDiffers   TupleFault = "exists already with another condition or context"
@@ -83,7 +84,7 @@ func (u *TupleUpdate) refuse(f TupleFault) error {
 	return &TupleError{Relationship: u.Relationship.Key(), Fault: f}
 }
 
-var errMixedTuples = errors.New("a transaction changes either tuples or other relationships, not both")
+var errMixedTuples = errors.New("a transaction cannot change both tuples and other relationships")
 
 // tuples judges the updates of tuples in the order of their keys. Several updates of one
 // tuple apply one after the other, so that an import can replay a history.

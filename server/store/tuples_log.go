@@ -98,7 +98,7 @@ func ParseTuplePage(value []byte) (TuplePage, error) {
 	dec.UseNumber()
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(&form); err != nil {
-		return TuplePage{}, fmt.Errorf("it is not a page of tuples: %w", err)
+		return TuplePage{}, fmt.Errorf("malformed tuple log page: %w", err)
 	}
 	page := TuplePage{Latest: time.Unix(0, form.Latest).UTC(), Updates: make([]TupleUpdate, len(form.Tuples))}
 	for i, t := range form.Tuples {
@@ -162,7 +162,7 @@ func (v view) lastPage(log string) (number uint64, latest int64, err error) {
 	number, badNumber := strconv.ParseUint(doc.Key[len(log)+1:], 16, 64)
 	latest, badTime := strconv.ParseInt(string(digits), 10, 64)
 	if badNumber != nil || badTime != nil || doc.Key != recordKey(log, number) {
-		return 0, 0, &DocumentError{Key: doc.Key, Msg: "lies in a log of tuples, but is not a page of it"}
+		return 0, 0, &DocumentError{Key: doc.Key, Msg: "is inside a tuple log, but is not a valid page"}
 	}
 	return number, latest, nil
 }

@@ -12,7 +12,7 @@ BEGIN
 	ELSIF permission = ANY (s.missing) THEN
 		RAISE 'the schema in Pemba lacks %', permission USING ERRCODE = 'PM002';
 	ELSIF strpos(' ' || s.follow || ' ', ' ' || permission || ' ') = 0 THEN
-		RAISE '% is not followed, only %', permission, s.follow USING ERRCODE = 'PM002';
+		RAISE '% is not synchronized; the synchronized permissions are %', permission, s.follow USING ERRCODE = 'PM002';
 	END IF;
 END $$;
 GRANT EXECUTE ON FUNCTION {schema}.assert_fresh(text) TO PUBLIC;
@@ -31,7 +31,7 @@ BEGIN
 		END LOOP;
 	END IF;
 	IF b IS NULL OR get_byte(b, 0) NOT IN (1, 2) OR substr(b, size + 1) <> substr(int8send(crc # 4294967295), 5) THEN
-		RAISE '% is not a token of Pemba', quote_nullable(left(token, 64))
+		RAISE '% is not a Pemba token', quote_nullable(left(token, 64))
 			USING ERRCODE = 'invalid_parameter_value', HINT = 'Pass the ZedToken that a write returned.';
 	END IF;
 	FOR n IN 1 .. 2 LOOP -- two varints
@@ -64,7 +64,7 @@ BEGIN
 				USING ERRCODE = 'PM003', HINT = 'Call wait_for before the transaction, in READ COMMITTED.';
 		ELSIF (clock_timestamp() - began < timeout) IS NOT TRUE THEN
 			RAISE 'permissions did not reach revision % within %', want.revision, timeout USING ERRCODE = 'PM003',
-				DETAIL = CASE WHEN same THEN format('They are at revision %s.', have.revision) ELSE 'The token is of another cluster or history.' END;
+				DETAIL = CASE WHEN same THEN format('They are at revision %s.', have.revision) ELSE 'The token is from another cluster or history.' END;
 		END IF;
 		PERFORM pg_sleep(0.01);
 	END LOOP;

@@ -35,7 +35,7 @@ export function parseFilter(text: string, storeId?: string): Filter {
   const [object, subjectRelation] = cut(subject, '#')
   const [subjectType, subjectId] = cut(object, ':')
   for (const [what, word] of [['type', type], ['relation', relation], ['type', subjectType]] as const) {
-    if (word && !name.test(word)) throw new TextFault(`“${word}” is not the name of a ${what}; a filter is like model:claims#editor@user:maria, with parts left out`)
+    if (word && !name.test(word)) throw new TextFault(`“${word}” is not a valid ${what} name; expected a filter such as model:claims#editor@user:maria, in which parts may be omitted`)
   }
   if (id && !type) throw new TextFault('an id needs a type before it: model:claims')
   if ((subjectId || subjectRelation) && !subjectType) throw new TextFault('the subject needs a type: @user:maria')

@@ -19,13 +19,13 @@ test.each([
   ['model:claims#editor', 'the “@” before'],
   ['claims#editor@user:x', 'no “:”'],
   ['model:#editor@user:x', 'the id is missing'],
-  ['model:a b#editor@user:x', 'not an id'],
-  ['Model:a#editor@user:x', 'name of a type'],
-  ['model:a#Editor@user:x', 'name of a relation'],
+  ['model:a b#editor@user:x', 'not a valid id'],
+  ['Model:a#editor@user:x', 'valid type name'],
+  ['model:a#Editor@user:x', 'valid relation name'],
   ['model:a#editor@user:*#member', 'wildcard'],
-  ['model:a#editor@user:x[c:{"a":]', 'after the subject'],
+  ['model:a#editor@user:x[c:{"a":]', 'followed only by'],
   ['model:a#editor@user:x[cav:{"a":}]', 'not JSON'],
-  ['model:a#editor@user:x[expiration:soon]', 'not a moment'],
+  ['model:a#editor@user:x[expiration:soon]', 'not an RFC 3339 timestamp'],
 ])('%s is refused: %s', (text, why) => {
   expect(() => parseRelationship(text)).toThrow(TextFault)
   expect(() => parseRelationship(text)).toThrow(why)

@@ -16,13 +16,13 @@ const fault = (message: string): never => {
 }
 
 export function parseObject(text: string): ObjectReferenceJson {
-  if (text === '') fault('it is missing; an object is TYPE:ID, such as model:claims')
+  if (text === '') fault('an object is required; expected TYPE:ID, such as model:claims')
   const colon = text.indexOf(':')
-  if (colon < 0) fault(`“${text}” has no “:”; an object is TYPE:ID, such as model:claims`)
+  if (colon < 0) fault(`“${text}” has no “:”; expected TYPE:ID, such as model:claims`)
   const objectType = text.slice(0, colon)
   const id = text.slice(colon + 1)
-  if (!typeName.test(objectType)) fault(`“${objectType}” is not the name of a type: small letters, digits and _`)
-  if (!objectId.test(id)) fault(id === '' ? 'the id is missing after the “:”' : `“${id}” is not an id: letters, digits and / _ | - = +`)
+  if (!typeName.test(objectType)) fault(`“${objectType}” is not a valid type name: use lower-case letters, digits and _`)
+  if (!objectId.test(id)) fault(id === '' ? 'the id is missing after the “:”' : `“${id}” is not a valid id: use letters, digits and / _ | - = +`)
   return { objectType, objectId: id }
 }
 
@@ -36,11 +36,11 @@ export function parseSubject(text: string): SubjectReferenceJson {
   const hash = text.indexOf('#')
   const object = hash < 0 ? text : text.slice(0, hash)
   const relation = hash < 0 ? '' : text.slice(hash + 1)
-  if (hash >= 0 && relation !== '...' && !relationName.test(relation)) fault(`“${relation}” is not the name of a relation`)
+  if (hash >= 0 && relation !== '...' && !relationName.test(relation)) fault(`“${relation}” is not a valid relation name`)
   const wildcard = /^(.+):\*$/.exec(object)
   if (wildcard?.[1]) {
     if (relation) fault('the wildcard * has no relation')
-    if (!typeName.test(wildcard[1])) fault(`“${wildcard[1]}” is not the name of a type`)
+    if (!typeName.test(wildcard[1])) fault(`“${wildcard[1]}” is not a valid type name`)
     return { object: { objectType: wildcard[1], objectId: '*' } }
   }
   return { object: parseObject(object), ...(relation && relation !== '...' ? { optionalRelation: relation } : {}) }
@@ -53,7 +53,7 @@ export function parseRelationship(text: string): RelationshipJson {
   const at = text.indexOf('@', hash)
   if (at < 0) fault('the “@” before the subject is missing; the form is type:id#relation@type:id')
   const relation = text.slice(hash + 1, at)
-  if (!relationName.test(relation)) fault(`“${relation}” is not the name of a relation`)
+  if (!relationName.test(relation)) fault(`“${relation}” is not a valid relation name`)
   const bracket = text.indexOf('[', at)
   const subject = bracket < 0 ? text.slice(at + 1) : text.slice(at + 1, bracket)
   return {
@@ -68,13 +68,13 @@ function parseTrait(text: string): Pick<RelationshipJson, 'optionalCaveat' | 'op
   const result: Pick<RelationshipJson, 'optionalCaveat' | 'optionalExpiresAt'> = {}
   const expires = expiration.exec(text)
   if (expires?.[1]) {
-    if (Number.isNaN(Date.parse(expires[1]))) fault(`“${expires[1]}” is not a moment such as 2030-01-31T12:00:00Z`)
+    if (Number.isNaN(Date.parse(expires[1]))) fault(`“${expires[1]}” is not an RFC 3339 timestamp, such as 2030-01-31T12:00:00Z`)
     result.optionalExpiresAt = expires[1]
   }
   const caveat = expires ? text.slice(0, expires.index) : text
   if (caveat === '') return result
   const m = /^\[([^:\]]+)(?::(\{.*\}))?\]$/.exec(caveat)
-  if (!m?.[1] || !typeName.test(m[1])) return fault('after the subject come only [caveat] or [caveat:{…}], then [expiration:TIME]')
+  if (!m?.[1] || !typeName.test(m[1])) return fault('the subject may be followed only by [caveat] or [caveat:{…}], then [expiration:TIME]')
   result.optionalCaveat = { caveatName: m[1], ...(m[2] ? { context: parseContext(m[2]) } : {}) }
   return result
 }
@@ -87,7 +87,7 @@ export function parseContext(text: string): Context {
   } catch (e) {
     fault(`not JSON: ${e instanceof Error ? e.message : ''}`)
   }
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) fault('the values are a JSON object, such as {"ip": "10.0.0.1"}')
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) fault('the context must be a JSON object, such as {"ip": "10.0.0.1"}')
   return value as Context
 }
 

@@ -32,7 +32,7 @@ type backupService struct {
 
 // errNoRecipient refuses a backup with sealed documents if the caller gives no key.
 var errNoRecipient = status.Error(codes.FailedPrecondition,
-	"the store has sealed documents, and a backup holds them only encrypted: pass --backup-key FILE, with a key from `pemba backup key`")
+	"the store has sealed documents, which can be backed up only encrypted: pass --backup-key FILE, with a key from `pemba backup key`")
 
 // ExportDocuments streams all documents of one revision.
 func (b *backupService) ExportDocuments(r *pembav1.ExportDocumentsRequest, out grpc.ServerStreamingServer[pembav1.ExportDocumentsResponse]) error {

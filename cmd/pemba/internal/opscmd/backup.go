@@ -30,7 +30,7 @@ func BackupCommands(a *cli.App) *cobra.Command {
 revision. It is text: a line with the schema and its origin, a line for each
 document and each relationship as NDJSON, and a line with their counts and the SHA-256
 of all preceding lines. Sealed documents are encrypted to a key (`+"`pemba backup key`"+`) before they
-leave the server: a store that has some is backed up with --backup-key, and the backup is
+leave the server: a store that contains any must be backed up with --backup-key, and
 restored with it.
 
 A server with --backup-to LOCATION backs up continuously. list, verify and restore take that location.`,

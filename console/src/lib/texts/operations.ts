@@ -108,7 +108,7 @@ export const operations = {
     restoreHint: 'A backup is restored on the command line, while no node runs on the directory:',
     restoreCommand: (file: string) => `pemba backup restore ${file} --data-dir DIR`,
     encrypted: 'Sealed documents go into backups, encrypted.',
-    notEncrypted: 'The node was given no key for sealed documents, such as those of the Customer Portal: a store that has some is backed up only with `pemba serve --backup-key FILE`.',
+    notEncrypted: 'The node has no backup key. Backing up sealed documents, such as those of the Customer Portal, requires `pemba serve --backup-key FILE`.',
     needsKey: 'The Customer Portal has sealed documents, which leave the server only encrypted. Serve with --backup-key FILE; `pemba backup key` makes one.',
   },
   runtime: {
