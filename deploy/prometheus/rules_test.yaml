@@ -25,8 +25,7 @@ tests:
         severity: warning
       exp_annotations:
         summary: n2:9090 is down
-        description: The node, its machine or the way to it is gone. The others serve as long as a majority of the
-          voters is left.
+        description: The node or its host is down or unreachable. The cluster stays available while it has a quorum.
 - name: the leader is lost, and another found
   interval: 1m
   input_series:
@@ -60,16 +59,14 @@ tests:
         severity: warning
       exp_annotations:
         summary: n1:9090 has no leader
-        description: If others have one, this node is cut off from them; it serves older and older data and is not
-          ready after --max-staleness.
+        description: If others have one, this node is partitioned from them; it serves increasingly stale data and becomes unready after --max-staleness.
     - exp_labels:
         job: pemba
         instance: n2:9090
         severity: warning
       exp_annotations:
         summary: n2:9090 has no leader
-        description: If others have one, this node is cut off from them; it serves older and older data and is not
-          ready after --max-staleness.
+        description: If others have one, this node is partitioned from them; it serves increasingly stale data and becomes unready after --max-staleness.
   - eval_time: 12m
     alertname: PembaNoLeader
     exp_alerts: []
@@ -188,8 +185,7 @@ tests:
         differ: histories of one cluster
       exp_annotations:
         summary: 'pemba: nodes belong to 2 different histories of one cluster'
-        description: Writes to one are not seen by the other. The cluster was recovered or restored, and a node of
-          before still runs with its old data.
+        description: Writes to one are not seen by the other. The cluster was recovered or restored, and a former member still runs with its old data.
 - name: the same with nodes that do not have the epoch as a label yet
   interval: 1m
   input_series:
@@ -214,8 +210,7 @@ tests:
         differ: histories of one cluster
       exp_annotations:
         summary: 'pemba: nodes belong to 2 different histories of one cluster'
-        description: Writes to one are not seen by the other. The cluster was recovered or restored, and a node of
-          before still runs with its old data.
+        description: Writes to one are not seen by the other. The cluster was recovered or restored, and a former member still runs with its old data.
 - name: a node is not ready
   interval: 1m
   input_series:
@@ -283,8 +278,7 @@ tests:
         severity: warning
       exp_annotations:
         summary: 'pemba: leadership moved 10.71 times in 15 minutes'
-        description: Each time writes stop for a moment. A slow disk, a starved processor, or a network that loses
-          packets.
+        description: Each election briefly interrupts writes. Check for a slow disk, CPU starvation or packet loss.
   - eval_time: 45m
     alertname: PembaLeaderChanges
     exp_alerts: []

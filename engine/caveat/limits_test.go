@@ -81,7 +81,7 @@ func TestWorkIsLimited(t *testing.T) {
 		{"l.all(x, s.contains(s + 'b') || true)", cost},
 		{"l.all(x, s.matches('(a|b)*c') || true)", cost},
 		{"l.map(x, s) == l.map(x, s)", "a value exceeds the limit of 1000000"},
-		{"size(" + strings.Repeat("[", 20) + "s" + strings.Repeat("].map(v, v + v)[0]", 20) + ") > 0", "more than 1000000"},
+		{"size(" + strings.Repeat("[", 20) + "s" + strings.Repeat("].map(v, v + v)[0]", 20) + ") > 0", "a value exceeds the limit of 1000000"},
 	} {
 		p := compile(t, "c(s string, l list<int>, m map<list<int>>)", tt.body)
 		_, _, err := p.Evaluate(context, nil)
