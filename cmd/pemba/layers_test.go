@@ -288,6 +288,7 @@ var layers = map[string]room{
 	"internal/accessdiff":        {ours: []string{"engine", "schema"}},
 	"internal/certwatch":         {},
 	"internal/importgate":        {ours: []string{"engine", "schema"}},
+	"internal/sourcestate":       {},
 	"internal/importstate":       {},
 	"internal/pagesize":          {others: []string{"google.golang.org/grpc"}},
 	"internal/planted":           {},

@@ -328,8 +328,12 @@ type WriteTransactionRequest struct {
 	// document_preconditions are the versions of documents that the transaction relies on
 	// but does not write; at most 1,000.
 	DocumentPreconditions []*DocumentPrecondition `protobuf:"bytes,7,rep,name=document_preconditions,json=documentPreconditions,proto3" json:"document_preconditions,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// deletes remove all matching relationships before the updates are applied; at most
+	// 1,000 filters that match 100,000 relationships. A relationship that is deleted and
+	// touched again unchanged is not a change. See deletes_applied in the response.
+	Deletes       []*v1.RelationshipFilter `protobuf:"bytes,8,rep,name=deletes,proto3" json:"deletes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WriteTransactionRequest) Reset() {
@@ -411,6 +415,13 @@ func (x *WriteTransactionRequest) GetDocumentPreconditions() []*DocumentPrecondi
 	return nil
 }
 
+func (x *WriteTransactionRequest) GetDeletes() []*v1.RelationshipFilter {
+	if x != nil {
+		return x.Deletes
+	}
+	return nil
+}
+
 type WriteTransactionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// written_at is the revision of the transaction.
@@ -420,9 +431,12 @@ type WriteTransactionResponse struct {
 	DocumentVersion uint64 `protobuf:"varint,2,opt,name=document_version,json=documentVersion,proto3" json:"document_version,omitempty"`
 	// repeated is true if this is the answer to an earlier request with the same
 	// idempotency key. This request then wrote nothing.
-	Repeated      bool `protobuf:"varint,3,opt,name=repeated,proto3" json:"repeated,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Repeated bool `protobuf:"varint,3,opt,name=repeated,proto3" json:"repeated,omitempty"`
+	// deletes_applied is true in every response of a server that supports deletes. Servers
+	// before 0.3.0 ignore deletes over gRPC; an empty transaction detects them.
+	DeletesApplied bool `protobuf:"varint,4,opt,name=deletes_applied,json=deletesApplied,proto3" json:"deletes_applied,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *WriteTransactionResponse) Reset() {
@@ -472,6 +486,13 @@ func (x *WriteTransactionResponse) GetDocumentVersion() uint64 {
 func (x *WriteTransactionResponse) GetRepeated() bool {
 	if x != nil {
 		return x.Repeated
+	}
+	return false
+}
+
+func (x *WriteTransactionResponse) GetDeletesApplied() bool {
+	if x != nil {
+		return x.DeletesApplied
 	}
 	return false
 }
@@ -706,7 +727,7 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\x19ImportTransactionResponse\x127\n" +
 	"\n" +
 	"written_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x12)\n" +
-	"\x10document_version\x18\x02 \x01(\x04R\x0fdocumentVersion\"\xf0\x03\n" +
+	"\x10document_version\x18\x02 \x01(\x04R\x0fdocumentVersion\"\xae\x04\n" +
 	"\x17WriteTransactionRequest\x12B\n" +
 	"\rpreconditions\x18\x01 \x03(\v2\x1c.authzed.api.v1.PreconditionR\rpreconditions\x121\n" +
 	"\x06guards\x18\x02 \x03(\v2\x19.pemba.v1.PermissionGuardR\x06guards\x12<\n" +
@@ -714,12 +735,14 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\x10document_updates\x18\x04 \x03(\v2\x18.pemba.v1.DocumentUpdateR\x0fdocumentUpdates\x12'\n" +
 	"\x0fidempotency_key\x18\x05 \x01(\tR\x0eidempotencyKey\x12[\n" +
 	"\x1doptional_transaction_metadata\x18\x06 \x01(\v2\x17.google.protobuf.StructR\x1boptionalTransactionMetadata\x12U\n" +
-	"\x16document_preconditions\x18\a \x03(\v2\x1e.pemba.v1.DocumentPreconditionR\x15documentPreconditions\"\x9a\x01\n" +
+	"\x16document_preconditions\x18\a \x03(\v2\x1e.pemba.v1.DocumentPreconditionR\x15documentPreconditions\x12<\n" +
+	"\adeletes\x18\b \x03(\v2\".authzed.api.v1.RelationshipFilterR\adeletes\"\xc3\x01\n" +
 	"\x18WriteTransactionResponse\x127\n" +
 	"\n" +
 	"written_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x12)\n" +
 	"\x10document_version\x18\x02 \x01(\x04R\x0fdocumentVersion\x12\x1a\n" +
-	"\brepeated\x18\x03 \x01(\bR\brepeated\"S\n" +
+	"\brepeated\x18\x03 \x01(\bR\brepeated\x12'\n" +
+	"\x0fdeletes_applied\x18\x04 \x01(\bR\x0edeletesApplied\"S\n" +
 	"\x14DocumentPrecondition\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1d\n" +
 	"\aversion\x18\x02 \x01(\x04H\x00R\aversion\x88\x01\x01B\n" +
@@ -786,9 +809,10 @@ var file_pemba_v1_transaction_service_proto_goTypes = []any{
 	(*v1.ZedToken)(nil),               // 11: authzed.api.v1.ZedToken
 	(*v1.Precondition)(nil),           // 12: authzed.api.v1.Precondition
 	(*structpb.Struct)(nil),           // 13: google.protobuf.Struct
-	(*v1.ObjectReference)(nil),        // 14: authzed.api.v1.ObjectReference
-	(*v1.SubjectReference)(nil),       // 15: authzed.api.v1.SubjectReference
-	(*structpb.Value)(nil),            // 16: google.protobuf.Value
+	(*v1.RelationshipFilter)(nil),     // 14: authzed.api.v1.RelationshipFilter
+	(*v1.ObjectReference)(nil),        // 15: authzed.api.v1.ObjectReference
+	(*v1.SubjectReference)(nil),       // 16: authzed.api.v1.SubjectReference
+	(*structpb.Value)(nil),            // 17: google.protobuf.Value
 }
 var file_pemba_v1_transaction_service_proto_depIdxs = []int32{
 	10, // 0: pemba.v1.ImportTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
@@ -800,23 +824,24 @@ var file_pemba_v1_transaction_service_proto_depIdxs = []int32{
 	9,  // 6: pemba.v1.WriteTransactionRequest.document_updates:type_name -> pemba.v1.DocumentUpdate
 	13, // 7: pemba.v1.WriteTransactionRequest.optional_transaction_metadata:type_name -> google.protobuf.Struct
 	7,  // 8: pemba.v1.WriteTransactionRequest.document_preconditions:type_name -> pemba.v1.DocumentPrecondition
-	11, // 9: pemba.v1.WriteTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	1,  // 10: pemba.v1.PermissionGuard.requirement:type_name -> pemba.v1.PermissionGuard.Requirement
-	14, // 11: pemba.v1.PermissionGuard.resource:type_name -> authzed.api.v1.ObjectReference
-	15, // 12: pemba.v1.PermissionGuard.subject:type_name -> authzed.api.v1.SubjectReference
-	13, // 13: pemba.v1.PermissionGuard.context:type_name -> google.protobuf.Struct
-	2,  // 14: pemba.v1.DocumentUpdate.operation:type_name -> pemba.v1.DocumentUpdate.Operation
-	0,  // 15: pemba.v1.DocumentUpdate.document_class:type_name -> pemba.v1.DocumentClass
-	16, // 16: pemba.v1.DocumentUpdate.value:type_name -> google.protobuf.Value
-	5,  // 17: pemba.v1.TransactionService.WriteTransaction:input_type -> pemba.v1.WriteTransactionRequest
-	3,  // 18: pemba.v1.TransactionService.ImportTransaction:input_type -> pemba.v1.ImportTransactionRequest
-	6,  // 19: pemba.v1.TransactionService.WriteTransaction:output_type -> pemba.v1.WriteTransactionResponse
-	4,  // 20: pemba.v1.TransactionService.ImportTransaction:output_type -> pemba.v1.ImportTransactionResponse
-	19, // [19:21] is the sub-list for method output_type
-	17, // [17:19] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	14, // 9: pemba.v1.WriteTransactionRequest.deletes:type_name -> authzed.api.v1.RelationshipFilter
+	11, // 10: pemba.v1.WriteTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	1,  // 11: pemba.v1.PermissionGuard.requirement:type_name -> pemba.v1.PermissionGuard.Requirement
+	15, // 12: pemba.v1.PermissionGuard.resource:type_name -> authzed.api.v1.ObjectReference
+	16, // 13: pemba.v1.PermissionGuard.subject:type_name -> authzed.api.v1.SubjectReference
+	13, // 14: pemba.v1.PermissionGuard.context:type_name -> google.protobuf.Struct
+	2,  // 15: pemba.v1.DocumentUpdate.operation:type_name -> pemba.v1.DocumentUpdate.Operation
+	0,  // 16: pemba.v1.DocumentUpdate.document_class:type_name -> pemba.v1.DocumentClass
+	17, // 17: pemba.v1.DocumentUpdate.value:type_name -> google.protobuf.Value
+	5,  // 18: pemba.v1.TransactionService.WriteTransaction:input_type -> pemba.v1.WriteTransactionRequest
+	3,  // 19: pemba.v1.TransactionService.ImportTransaction:input_type -> pemba.v1.ImportTransactionRequest
+	6,  // 20: pemba.v1.TransactionService.WriteTransaction:output_type -> pemba.v1.WriteTransactionResponse
+	4,  // 21: pemba.v1.TransactionService.ImportTransaction:output_type -> pemba.v1.ImportTransactionResponse
+	20, // [20:22] is the sub-list for method output_type
+	18, // [18:20] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_transaction_service_proto_init() }

@@ -1,0 +1,109 @@
+// Package sourcestate defines what `pemba source` and the server share: the document of a
+// source (state.go), and its position and tokens (token.go).
+package sourcestate
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"time"
+)
+
+const (
+	// Prefix begins the key of a source's document. A transaction that writes this document
+	// with if_version is the source's own.
+	Prefix = "pemba-source/"
+
+	MaxRules   = 100    // of one source
+	MaxUpdates = 10_000 // of a source's transaction, and likewise its filter deletes
+)
+
+var (
+	namePattern  = regexp.MustCompile(`^[a-z][a-z0-9_]{0,39}$`)
+	givesPattern = regexp.MustCompile(`^([\w/]+)#(\w+)@([\w/]+)(?:#(\w+)|(:\*))?$`)
+)
+
+// Key returns the key of a source's document.
+func Key(name string) string { return Prefix + name }
+
+// CheckName validates the name of a source.
+func CheckName(name string) error {
+	if !namePattern.MatchString(name) {
+		return fmt.Errorf("invalid source name %.60q: use up to 40 lowercase letters, digits and underscores, beginning with a letter", name)
+	}
+	return nil
+}
+
+// State is the value of a source's document.
+type State struct {
+	ID       string   `json:"id"` // identifies the setup in PostgreSQL
+	Owns     []Gives  `json:"owns"`
+	Begun    int64    `json:"begun"`
+	Done     int64    `json:"done"`
+	Position Position `json:"position,omitzero"` // of round Done
+
+	Created time.Time `json:"created,omitzero"`  // the lag counts from here until a round is done
+	Problem string    `json:"problem,omitempty"` // why no round completes
+}
+
+// Parse decodes and validates a document. It ignores fields that only the follower uses.
+func Parse(value []byte) (State, error) {
+	var s State
+	if err := json.Unmarshal(value, &s); err != nil {
+		return State{}, err
+	}
+	if s.ID == "" {
+		return State{}, errors.New("id is missing")
+	}
+	if len(s.Owns) > MaxRules {
+		return State{}, fmt.Errorf("owns has %d entries; at most %d are allowed", len(s.Owns), MaxRules)
+	}
+	return s, nil
+}
+
+// Lag returns the age of the last complete round, or of the source if it has none.
+func (s *State) Lag(now time.Time) time.Duration {
+	since := s.Position.Time
+	if since.IsZero() {
+		since = s.Created
+	}
+	return max(now.Sub(since), 0)
+}
+
+// Gives is the kind of relationship that a rule owns. @user and @user:* are distinct kinds.
+type Gives struct {
+	Type, Relation               string
+	SubjectType, SubjectRelation string
+	Wildcard                     bool
+}
+
+// ParseGives parses the result of Gives.String.
+func ParseGives(text string) (Gives, error) {
+	m := givesPattern.FindStringSubmatch(text)
+	if m == nil {
+		return Gives{}, fmt.Errorf("%.200q is not of the form document#viewer@user, document#viewer@group#member or document#viewer@user:*", text)
+	}
+	return Gives{m[1], m[2], m[3], m[4], m[5] != ""}, nil
+}
+
+// String returns, for example, document#viewer@group#member.
+func (g Gives) String() string {
+	text := g.Type + "#" + g.Relation + "@" + g.SubjectType
+	switch {
+	case g.Wildcard:
+		return text + ":*"
+	case g.SubjectRelation != "":
+		return text + "#" + g.SubjectRelation
+	}
+	return text
+}
+
+// MarshalText implements encoding.TextMarshaler.
+func (g Gives) MarshalText() ([]byte, error) { return []byte(g.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (g *Gives) UnmarshalText(text []byte) (err error) {
+	*g, err = ParseGives(string(text))
+	return err
+}
