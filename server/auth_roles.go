@@ -158,6 +158,12 @@ func needs(method string) Role {
 	return RoleAdmin // writes of schemas, changes of the cluster, backups, facts about nodes, and methods that are not listed
 }
 
+// isAdmin is for handlers whose required role depends on stored data.
+func (s *Server) isAdmin(ctx context.Context) bool {
+	c := core.CallOf(ctx)
+	return s.config.Auth == nil || c != nil && Role(c.Role) >= RoleAdmin
+}
+
 // evaluates reports whether the call of ctx evaluates permissions.
 func evaluates(ctx context.Context) bool {
 	c := core.CallOf(ctx)

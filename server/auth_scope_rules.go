@@ -145,16 +145,18 @@ func importRule(s *scope.Scope, _ place, r importRequest) error {
 	return eachInScope(s, "this batch's relationship", r.GetRelationships(), relationshipRule)
 }
 
+func deleteFilterRule(s *scope.Scope, at place, f *v1.RelationshipFilter) error {
+	return cmp.Or(relationRule(s, at, f.GetResourceType(), f.GetOptionalRelation()), filterRule(s, at, f))
+}
+
 func deleteRule(s *scope.Scope, at place, r *v1.DeleteRelationshipsRequest) error {
-	f := r.RelationshipFilter
-	return cmp.Or(relationRule(s, at, f.GetResourceType(), f.GetOptionalRelation()), filterRule(s, at, f),
-		eachInScope(s, "precondition", r.OptionalPreconditions, filteredRule))
+	return cmp.Or(deleteFilterRule(s, at, r.RelationshipFilter), eachInScope(s, "precondition", r.OptionalPreconditions, filteredRule))
 }
 
 func transactionRule(s *scope.Scope, _ place, r *pembav1.WriteTransactionRequest) error {
 	return cmp.Or(eachInScope(s, "update", r.Updates, updateRule), eachInScope(s, "precondition", r.Preconditions, filteredRule),
 		eachInScope(s, "guard", r.Guards, checkRule), eachInScope(s, "document update", r.DocumentUpdates, documentRule),
-		eachInScope(s, "document precondition", r.DocumentPreconditions, documentRule))
+		eachInScope(s, "document precondition", r.DocumentPreconditions, documentRule), eachInScope(s, "delete", r.Deletes, deleteFilterRule))
 }
 
 func planUndoRule(s *scope.Scope, at place, r *pembav1.PlanUndoRequest) error {

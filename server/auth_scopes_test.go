@@ -210,6 +210,8 @@ func TestScopeRequests(t *testing.T) {
 		{"hr", "/GetDocument", "key: 'one/a'", "document"},
 		{"one", "/ExportBulkRelationships", "", "all types"},
 		{"one", "/Watch", "", "all types"},
+		{"one", "/WriteTransaction", "deletes { resource_type: 'two/doc' }", "delete 0"},
+		{"one", "/WriteTransaction", "deletes { optional_relation: 'viewer' }", "delete 0"},
 		{"one", "/WriteTransaction", foreign, "precondition 0"},
 		{"one", "/WriteTransaction", "guards {" + otherCheck + "}", "guard 0"},
 		{"one", "/WriteTransaction", "document_updates { key: 'two/a' }", "document update 0"},

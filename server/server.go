@@ -112,7 +112,7 @@ func (s *Server) newBackend() (*core.Backend, error) {
 	b := core.Config{
 		Replica: c.Replica, Log: c.Logger, Clock: c.Now, Limits: core.Limits(c.Limits.withDefaults()),
 		Tracer: tracerOf(c.Tracing), Decisions: c.Decisions, TrustedProxies: c.TrustedProxies,
-		Access: core.Access{Recheck: s.recheck, RecheckIfOld: s.recheckIfOld, MayTrace: s.mayTrace, Evaluates: evaluates},
+		Access: core.Access{Recheck: s.recheck, RecheckIfOld: s.recheckIfOld, MayTrace: s.mayTrace, Evaluates: evaluates, IsAdmin: s.isAdmin},
 	}
 	switch c.MismatchedToken {
 	case MismatchFullConsistency:

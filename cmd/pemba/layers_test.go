@@ -185,6 +185,7 @@ var layers = map[string]room{
 	},
 	"server/internal/core": {
 		ours: []string{
+			"internal/sourcestate",
 			"server/internal/scope",
 			"engine", "engine/caveat", "internal/importstate", "schema", "server/api/pemba/v1", "server/decisions", "server/internal/metrics",
 			"server/internal/throttle", "server/internal/wire", "server/openfga", "server/permsets", "server/replica", "server/store", "server/turns", "server/openfga/model", "internal/schemapart",
@@ -201,6 +202,7 @@ var layers = map[string]room{
 	"server/internal/openapi": {},
 	"server/internal/pembaapi": {
 		ours: []string{
+			"internal/sourcestate",
 			"internal/pagesize",
 			"engine/caveat", "internal/accessdiff", "schema", "server/textfile",
 			"engine", "server/api/pemba/v1", "server/backup", "server/internal/core", "server/internal/wire", "server/openfga", "server/portal",

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// TokenPrefix begins a source's token. No other token contains a period.
+// TokenPrefix begins a source's token.
 const TokenPrefix = "pg."
 
 // Token identifies a PostgreSQL transaction. Its text is pg.NAME.START.TIME.XID.

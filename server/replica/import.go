@@ -122,8 +122,8 @@ func (i *Import) arrive() error {
 func (i *Import) Total() int { return i.total }
 
 // Commit creates all relationships that were added at one revision, or none. Of the
-// proposal's transaction, only Actor and Metadata are used. The results are those
-// of Propose, and *ImportLostError.
+// proposal's transaction, only Actor, Metadata and NamesChecked are used. The results are
+// those of Propose, and *ImportLostError.
 func (i *Import) Commit(ctx context.Context, p Proposal) (Result, error) {
 	err := i.send(ctx)
 	if err == nil {
@@ -138,7 +138,7 @@ func (i *Import) Commit(ctx context.Context, p Proposal) (Result, error) {
 	}
 	ctx = withRequestID(ctx, p.RequestID)
 	c := &command{kind: kindImport, stage: i.id, part: i.parts, key: newRetryKey(p.Identity, p.RetryKey)}
-	c.tx.Actor, c.tx.Metadata = p.Tx.Actor, p.Tx.Metadata
+	c.tx.Actor, c.tx.Metadata, c.judged = p.Tx.Actor, p.Tx.Metadata, p.Tx.NamesChecked
 	a, err := i.replica.propose(ctx, c)
 	if err != nil {
 		return Result{}, err

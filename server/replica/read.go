@@ -158,6 +158,9 @@ func (r *Replica) WaitFor(ctx context.Context, rev store.Revision) (store.Revisi
 	return head, err
 }
 
+// MaxTokenWait returns how long a read may wait for its token.
+func (r *Replica) MaxTokenWait() time.Duration { return r.config.MaxTokenWait }
+
 // Head returns the newest revision that can be read on this node.
 func (r *Replica) Head() store.Revision { return r.store.Head() }
 

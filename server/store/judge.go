@@ -80,10 +80,12 @@ func (j *judge) readSchema() error {
 		return &SchemaVersionError{Have: written, Seen: *seen}
 	}
 	if at := j.tx.NamesChecked; at > 0 && written > at && j.tx.Schema == nil {
-		return &SchemaMovedError{Judged: at}
+		if err := j.overtaken(); err != nil {
+			return err
+		}
 	}
 	j.schema = j.previous
-	if j.tx.Schema == nil || j.previous != nil && j.previous.Source() == *j.tx.Schema {
+	if j.tx.Schema == nil || j.previous != nil && j.previous.Source() == *j.tx.Schema && !j.tx.claims() {
 		return nil
 	}
 	if len(*j.tx.Schema) > MaxSchema {

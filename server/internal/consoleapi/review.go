@@ -43,7 +43,11 @@ func (t *schemaTools) ReviewSchema(ctx context.Context, r *consolev1.ReviewSchem
 	case !errors.Is(err, store.ErrNoSchema):
 		return nil, err
 	}
-	v := &review{ReadView: live, counts: counts, text: text, renames: renames, left: reviewReads, reserved: t.Reserved}
+	sources, err := t.Sources()
+	if err != nil {
+		return nil, err
+	}
+	v := &review{ReadView: live, counts: counts, text: text, renames: renames, left: reviewReads, reserved: t.Reserved, sources: *sources}
 	if resp.Changes, err = v.changes(ctx); err != nil {
 		return nil, err
 	}
@@ -97,6 +101,7 @@ type review struct {
 	left     int            // relationships that the review may still read
 	unjudged []string       // constraints that could not be checked completely
 	reserved *core.Reserved // definitions that only the portal may change; nil: none
+	sources  core.Sources
 }
 
 // under returns an engine that uses the stored relationships with the new schema.
@@ -142,6 +147,9 @@ func (v *review) changes(ctx context.Context) ([]*consolev1.SchemaChange, error)
 				out[i].Class = consolev1.SchemaChange_CLASS_BLOCKED
 				out[i].Reasons = append(out[i].Reasons, name+" belongs to the Customer Portal: do not change it")
 			}
+		}
+		if reasons := v.sources.Blocks(c, v.text); len(reasons) > 0 {
+			out[i].Class, out[i].Reasons = consolev1.SchemaChange_CLASS_BLOCKED, append(out[i].Reasons, reasons...)
 		}
 		if len(out[i].Obstacles) > 0 {
 			out[i].Class = consolev1.SchemaChange_CLASS_BLOCKED

@@ -50,6 +50,7 @@ type Access struct {
 	RecheckIfOld func(context.Context) error // the same, unless it was just checked
 	MayTrace     func(context.Context) bool  // the caller may see traces
 	Evaluates    func(context.Context) bool  // the call evaluates permissions
+	IsAdmin      func(context.Context) bool  // the caller has the role admin
 }
 
 // Backend is what the handlers of all APIs share. It is safe for concurrent use.
@@ -65,6 +66,7 @@ type Backend struct {
 	seed      maphash.Seed // for the hashes of keys in turns
 	postponed *postponed
 	imported  atomic.Pointer[importAt] // see importState
+	sources   atomic.Pointer[Sources]  // see Sources
 }
 
 // New returns a backend, which must be closed.
@@ -73,6 +75,7 @@ func New(c Config, m *metrics.Set) *Backend {
 	s.postponed = startPostponed(c.Replica, s.turns)
 	s.Engine = engine.Engine{Limits: c.Limits.Engine, Pause: Pause, Postpone: s.postponed.take}
 	s.registerImportMetrics()
+	s.registerSourceMetrics()
 	return s
 }
 

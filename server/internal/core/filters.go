@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/schema"
@@ -34,9 +33,7 @@ func CheckFilter(s *schema.Schema, f store.Filter) error {
 // CheckFilters returns an error if a filter or a delete does not fit the newest schema.
 // What the filters select is determined later, when the transaction is applied.
 func (s *Backend) CheckFilters(ctx context.Context, tx *store.Transaction) error {
-	// The store itself refuses the delete of a relationship whose relation was renamed.
-	deletesUserset := func(u store.Update) bool { return u.Op == store.Delete && u.Relationship.Subject.Relation != "" }
-	if len(tx.Preconditions)+len(tx.Deletes) > 0 || slices.ContainsFunc(tx.Updates, deletesUserset) {
+	if tx.MatchesNames() {
 		tx.NamesChecked = max(s.Replica.Head(), 1)
 	}
 	if err := s.CheckDeletes(ctx, tx.Updates); err != nil {
@@ -69,10 +66,16 @@ func (s *Backend) CheckFilters(ctx context.Context, tx *store.Transaction) error
 // namesTries is how often a write is validated again because the schema was replaced.
 const namesTries = 20
 
-// proposeFitting proposes a transaction, and repeats CheckFilters if a schema overtakes it.
+// proposeFitting proposes a transaction, and repeats its checks if a schema or a claim overtakes it.
 func (s *Backend) proposeFitting(ctx context.Context, tx store.Transaction, key string) (replica.Result, error) {
 	for range namesTries {
-		result, err := s.ProposeChecked(ctx, tx, key)
+		checked := tx
+		if claim, err := s.checkSources(ctx, &checked); err != nil {
+			return replica.Result{}, err
+		} else if claim {
+			key = "" // a repetition is no longer a claim, so it would not match; if_version stops it
+		}
+		result, err := s.ProposeChecked(ctx, checked, key)
 		if _, overtaken := errors.AsType[*store.SchemaMovedError](err); !overtaken || tx.Schema != nil {
 			return result, err
 		}

@@ -128,6 +128,9 @@ func (s *Backend) CheckWrite(ctx context.Context, tx *store.Transaction) error {
 	if err := s.CheckNumbers(ctx, wire.OfUpdates(tx.Updates), nil); err != nil {
 		return err
 	}
+	if _, err := s.checkSources(ctx, new(*tx)); err != nil {
+		return err
+	}
 	return s.checkReserved(ctx, tx)
 }
 

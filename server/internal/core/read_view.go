@@ -3,12 +3,14 @@ package core
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/sourcestate"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
@@ -132,6 +134,12 @@ func (s *Backend) Snapshot(ctx context.Context, consistency *v1.Consistency) (*r
 	ctx, end := s.StartSpan(ctx, "replica.Snapshot")
 	defer end()
 	start := time.Now()
+	if strings.HasPrefix(c.Token, sourcestate.TokenPrefix) {
+		if err := s.awaitSource(ctx, c); err != nil {
+			return nil, err
+		}
+		c = replica.Consistency{Mode: replica.MinimizeLatency}
+	}
 	snap, err := s.Replica.Snapshot(ctx, c)
 	s.Metrics.Waited.Observe(time.Since(start).Seconds())
 	if c.Mode != replica.AtLeastAsFresh {

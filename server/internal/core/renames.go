@@ -73,6 +73,11 @@ func (s *Backend) CheckMove(ctx context.Context, snap *replica.Snapshot, m store
 	if slices.Contains(s.Reserved.Types(), m.Type) {
 		return reservedType(m.Type)
 	}
+	if all, err := s.sourcesAt(snap); err != nil {
+		return err
+	} else if err := all.checkMove(m); err != nil {
+		return err
+	}
 	switch imported, err := s.importState(); {
 	case err != nil:
 		return err

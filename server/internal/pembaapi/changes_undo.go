@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/pemba-authz/pemba/engine"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/undo"
@@ -44,8 +45,13 @@ func planUndo(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pemba
 	if err := b.Gates.Memory.Check(true); err != nil {
 		return nil, b.Overloaded(err)
 	}
+	sources, err := b.Sources()
+	if err != nil {
+		return nil, err
+	}
+	allow := func(r *engine.Relationship) error { return cmp.Or(b.Reserved.Check(r), sources.Check(r)) }
 	plan, err := undo.New(ctx, undoSource{v.Snap.Snapshot, v.Store}, selection, undo.Config{
-		Schema: v.Engine.Schema, Now: b.Now, Allow: b.Reserved.Check, Pause: core.Pause, Validate: v.Validate,
+		Schema: v.Engine.Schema, Now: b.Now, Allow: allow, Pause: core.Pause, Validate: v.Validate,
 	})
 	if _, refused := errors.AsType[*undo.RefusedError](err); refused {
 		return nil, status.Error(codes.FailedPrecondition, wire.Shorten(v.Store.Reword(err.Error())))

@@ -10,6 +10,7 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/pemba-authz/pemba/internal/sourcestate"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
@@ -44,7 +45,7 @@ func (t *transactionService) WriteTransaction(ctx context.Context, r *pembav1.Wr
 	if err != nil {
 		return nil, err
 	}
-	resp := &pembav1.WriteTransactionResponse{WrittenAt: wire.FromToken(result.Token), Repeated: result.Repeated}
+	resp := &pembav1.WriteTransactionResponse{WrittenAt: wire.FromToken(result.Token), Repeated: result.Repeated, DeletesApplied: true}
 	for _, u := range tx.Documents {
 		if u.Value != nil {
 			resp.DocumentVersion = uint64(result.Revision)
@@ -64,8 +65,15 @@ func (t *transactionService) guarded(r *pembav1.WriteTransactionRequest) (store.
 		}
 		return store.Transaction{}, err
 	}
-	tx, err := t.ToTransaction(shared, t.Limits.Updates)
+	most := t.Limits.Updates
+	if len(r.DocumentUpdates) == 1 && strings.HasPrefix(r.DocumentUpdates[0].GetKey(), sourcestate.Prefix) {
+		most = max(most, sourcestate.MaxUpdates)
+	}
+	tx, err := t.ToTransaction(shared, most)
 	if err != nil {
+		return tx, err
+	}
+	if tx.Deletes, err = toFilterDeletes(r.Deletes, most); err != nil {
 		return tx, err
 	}
 	if tx.Guards, err = t.toGuards(r.Guards); err != nil {
@@ -85,6 +93,24 @@ func (t *transactionService) guarded(r *pembav1.WriteTransactionRequest) (store.
 		tx.Documents = append(tx.Documents, update)
 	}
 	return tx, nil
+}
+
+// toFilterDeletes converts filters whose matches are all deleted, or else the transaction fails.
+func toFilterDeletes(filters []*v1.RelationshipFilter, most int) (out []store.FilterDelete, _ error) {
+	if len(filters) > most {
+		return nil, wire.Invalid("the request has %d deletes; at most %d are allowed", len(filters), most)
+	}
+	for i, f := range filters {
+		filter, err := wire.ToFilter(f)
+		if err == nil {
+			err = wire.Validate(f)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("delete %d: %w", i, err)
+		}
+		out = append(out, store.FilterDelete{Filter: filter})
+	}
+	return out, nil
 }
 
 // toGuards converts permissions that must or must not hold.

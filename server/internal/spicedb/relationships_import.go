@@ -25,7 +25,9 @@ func (p *permissionsService) ImportBulkRelationships(in grpc.ClientStreamingServ
 		r, err := in.Recv()
 		return r.GetRelationships(), err
 	})
-	if err != nil {
+	if _, claimed := errors.AsType[*store.SchemaMovedError](err); claimed {
+		return core.ErrSourcesChanged
+	} else if err != nil {
 		return err
 	}
 	return in.SendAndClose(&v1.ImportBulkRelationshipsResponse{NumLoaded: n})
@@ -38,7 +40,8 @@ const importPart = 50_000
 // bulkImport is an import stream that is being written.
 type bulkImport struct {
 	*API
-	done core.Written
+	done    core.Written
+	sources *core.Sources // what the relationships were checked against
 
 	tx    *replica.Import // the current transaction
 	most  int             // largest number of relationships in tx
@@ -100,6 +103,9 @@ func (b *bulkImport) read(ctx context.Context, receive func() ([]*v1.Relationshi
 				return fmt.Errorf("relationship %d: %w", before+k, err)
 			}
 		}
+		if b.sources, err = b.CheckImported(b.sources, batch); err != nil {
+			return err
+		}
 		if err := b.CheckNumbers(ctx, wire.Each(batch), nil); err != nil {
 			return err
 		}
@@ -147,7 +153,7 @@ func (b *bulkImport) commit(ctx context.Context) error {
 	ctx, end := b.StartSpan(ctx, "replica.Commit")
 	defer end()
 	result, err := b.tx.Commit(ctx, replica.Proposal{
-		Tx:       store.Transaction{Actor: core.CallerName(ctx)},
+		Tx:       store.Transaction{Actor: core.CallerName(ctx), NamesChecked: b.sources.Revision},
 		RetryKey: partKey(wire.Header(ctx, wire.IdempotencyKey), b.parts), Identity: core.CallerName(ctx), RequestID: core.RequestID(ctx),
 	})
 	if err != nil {

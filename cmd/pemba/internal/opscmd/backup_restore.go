@@ -146,7 +146,7 @@ func load(ctx context.Context, a *cli.App, cl *cli.Client, b *backupSource) erro
 		if err := sortAll(ctx, b.sorted, lines.Relationships(b.file)); err != nil {
 			return err
 		}
-		return d.flush()
+		return d.finish()
 	}
 	s, err := cli.CompileSchema("", b.head.Schema)
 	if err != nil {
@@ -155,7 +155,7 @@ func load(ctx context.Context, a *cli.App, cl *cli.Client, b *backupSource) erro
 	w := datacmd.NewImporter(cl, datacmd.ImportFlags{Create: true})
 	err = w.Write(ctx, importgate.Groups(s, lines.Relationships(b.file)))
 	if err == nil {
-		err = d.flush()
+		err = d.finish()
 	}
 	if err != nil {
 		return fmt.Errorf("stopped after %s, and the store contains a partial restore%s: restore it into a new one: %w",
@@ -188,6 +188,7 @@ type documentLoader struct {
 	client *cli.Client
 	batch  []*pembav1.StoredDocument
 	bytes  int
+	last   []*pembav1.StoredDocument // see finish
 }
 
 func (d *documentLoader) add(doc *backup.Document) error {
@@ -195,10 +196,21 @@ func (d *documentLoader) add(doc *backup.Document) error {
 	if doc.Sealed {
 		class = pembav1.DocumentClass_DOCUMENT_CLASS_SEALED
 	}
-	d.batch = append(d.batch, &pembav1.StoredDocument{Key: doc.Key, DocumentClass: class, Value: doc.Value, Chain: doc.Chain})
+	stored := &pembav1.StoredDocument{Key: doc.Key, DocumentClass: class, Value: doc.Value, Chain: doc.Chain}
+	if doc.Key == store.ClaimsKey {
+		d.last = append(d.last, stored)
+		return nil
+	}
+	d.batch = append(d.batch, stored)
 	if d.bytes += len(doc.Key) + len(doc.Value); len(d.batch) < documentBatch && d.bytes < documentBytes {
 		return nil
 	}
+	return d.flush()
+}
+
+// finish writes the list of sources last, because from then on their relationships are refused.
+func (d *documentLoader) finish() error {
+	d.batch = append(d.batch, d.last...)
 	return d.flush()
 }
 

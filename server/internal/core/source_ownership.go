@@ -1,0 +1,241 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/sourcestate"
+	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// checkSources refuses a transaction that changes what a source owns, unless it is that
+// source's. It amends tx so that the store refuses it if the ownership changes meanwhile.
+// claim reports that tx itself changes the ownership.
+func (s *Backend) checkSources(ctx context.Context, tx *store.Transaction) (claim bool, err error) {
+	w, err := sourceWriteOf(ctx, tx)
+	if err != nil || w == nil && tx.Schema == nil && !changesRelationships(tx) {
+		return false, err
+	}
+	if all, err := s.Sources(); err == nil && !all.changedBy(w) && !all.concernsSchema(tx) && s.checkOwned(ctx, all, tx, w) == nil {
+		return false, nil
+	}
+	// Only the newest state justifies a refusal.
+	snap, err := s.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
+	if err != nil {
+		return false, err
+	}
+	defer snap.Close()
+	all, err := s.sourcesAt(snap)
+	if err != nil {
+		return false, err
+	}
+	if all.changedBy(w) {
+		return true, s.claim(ctx, snap, all, tx, w)
+	}
+	if all.concernsSchema(tx) && tx.SchemaSeen == nil && snap.ClusterVersion() >= sourcesVersion {
+		tx.SchemaSeen = new(all.Revision)
+	}
+	return false, s.checkOwned(ctx, all, tx, w)
+}
+
+// concernsSchema reports whether tx writes a schema that must not cross a claim. Without
+// sources, plain schema writes do not conflict: one that crosses the first claim can remove
+// only an empty relation, and the follower reports that.
+func (o *Sources) concernsSchema(tx *store.Transaction) bool {
+	return tx.Schema != nil && (len(o.owned) > 0 || changesRelationships(tx))
+}
+
+func changesRelationships(tx *store.Transaction) bool {
+	return len(tx.Updates)+len(tx.Deletes)+len(tx.Moves) > 0
+}
+
+func (s *Backend) checkOwned(ctx context.Context, all *Sources, tx *store.Transaction, w *sourceWrite) (err error) {
+	if w != nil {
+		err = s.checkRound(ctx, all, tx, w.name)
+	} else if len(all.owned) > 0 {
+		err = all.checkForeign(tx)
+	}
+	if err == nil && tx.Schema == nil {
+		tx.NamesChecked = min(cmp.Or(tx.NamesChecked, all.Revision), all.Revision)
+	}
+	return err
+}
+
+// checkRound confines a source's transaction to what the source owns.
+func (s *Backend) checkRound(ctx context.Context, all *Sources, tx *store.Transaction, name string) error {
+	refuse := func(what string, i int, g sourcestate.Gives) error {
+		return status.Errorf(codes.FailedPrecondition, "%s %d reaches %s, which source %q does not own", what, i, g, name)
+	}
+	for i := range tx.Updates {
+		if g := givesOf(&tx.Updates[i].Relationship); all.owner[g] != name {
+			return refuse("update", i, g)
+		}
+	}
+	if len(tx.Deletes) == 0 {
+		return nil
+	}
+	current, err := s.NewestSchema(ctx)
+	if err != nil {
+		return err
+	}
+	for i := range tx.Deletes {
+		f := &tx.Deletes[i].Filter
+		if f.ResourceType == "" || f.Relation == "" {
+			return wire.Invalid("delete %d: a source's filter must name a resource type and a relation", i)
+		}
+		for _, g := range allowedGives(current, f.ResourceType, f.Relation) {
+			if reaches(f, g) && all.owner[g] != name {
+				return refuse("delete", i, g)
+			}
+		}
+	}
+	return nil
+}
+
+// checkForeign checks a transaction that is not a source's.
+func (o *Sources) checkForeign(tx *store.Transaction) error {
+	for i := range tx.Updates {
+		if err := o.Check(&tx.Updates[i].Relationship); err != nil {
+			return fmt.Errorf("update %d: %w", i, err)
+		}
+	}
+	for i := range tx.Deletes {
+		for _, g := range o.owned {
+			if f := &tx.Deletes[i].Filter; reaches(f, g) {
+				return fmt.Errorf("the filter %s can match owned relationships: %w", f, o.refusal(g))
+			}
+		}
+	}
+	for _, m := range tx.Moves {
+		if err := o.checkMove(m); err != nil {
+			return err
+		}
+	}
+	if tx.Schema != nil {
+		if next, err := schema.Compile(*tx.Schema, schema.Options{Caveats: caveat.New()}); err == nil { // the store reports errors
+			return o.checkSchema(next)
+		}
+	}
+	return nil
+}
+
+// Check refuses a relationship that a source owns.
+func (o *Sources) Check(r *engine.Relationship) error {
+	if len(o.owned) > 0 && o.owner[givesOf(r)] != "" {
+		return o.refusal(givesOf(r))
+	}
+	return nil
+}
+
+// checkSchema refuses a schema that does not allow everything that sources own.
+func (o *Sources) checkSchema(next *schema.Schema) error {
+	for _, g := range o.owned {
+		if !slices.Contains(allowedGives(next, g.Type, g.Relation), g) {
+			return status.Errorf(codes.FailedPrecondition, "the schema removes %s, which is owned by source %q; remove its rule first", g, o.owner[g])
+		}
+	}
+	return nil
+}
+
+// Blocks returns the reasons for which checkSchema refuses a change that leads to next.
+func (o *Sources) Blocks(c *schema.Change, next *schema.Schema) (reasons []string) {
+	if c.Kind != schema.DefinitionRemoved && c.Kind != schema.RelationRemoved && c.Kind != schema.SubjectTypeRemoved {
+		return nil
+	}
+	for _, g := range o.owned {
+		if c.Type.Name == g.Type && (c.Relation == nil || c.Relation.Name == g.Relation) && !slices.Contains(allowedGives(next, g.Type, g.Relation), g) {
+			reasons = append(reasons, fmt.Sprintf("%s is owned by source %q; remove its rule first", g, o.owner[g]))
+		}
+	}
+	return reasons
+}
+
+// checkMove refuses a move from or to what a source owns.
+func (o *Sources) checkMove(m store.Move) error {
+	back := m
+	back.From = m.To
+	for _, g := range o.owned {
+		k := store.Kind{Type: g.Type, Relation: g.Relation, SubjectType: g.SubjectType, SubjectRelation: g.SubjectRelation}
+		if m.Rewrites(k) || back.Rewrites(k) {
+			return ownedMoveError{&store.MoveError{Move: m, Msg: fmt.Sprintf("%s is owned by source %q; remove its rule first", g, o.owner[g])}}
+		}
+	}
+	return nil
+}
+
+// ownedMoveError is a *store.MoveError, which reviews show, with the code of the other refusals.
+type ownedMoveError struct{ error }
+
+func (e ownedMoveError) Unwrap() error { return e.error }
+
+func (e ownedMoveError) GRPCStatus() *status.Status {
+	return status.New(codes.FailedPrecondition, e.Error())
+}
+
+func (o *Sources) refusal(g sourcestate.Gives) error {
+	return status.Errorf(codes.FailedPrecondition, "%s is owned by source %q; change its rows in PostgreSQL instead", g, o.owner[g])
+}
+
+// CheckImported checks relationships of an import, which was last checked against since (nil
+// for never). Its earlier relationships are no longer at hand, so any new claim fails it.
+func (s *Backend) CheckImported(since *Sources, batch []engine.Relationship) (*Sources, error) {
+	all, err := s.Sources()
+	if err != nil {
+		return nil, err
+	}
+	if since != nil && since.version != all.version {
+		return nil, ErrSourcesChanged
+	}
+	for i := range batch {
+		if err := all.Check(&batch[i]); err != nil {
+			return nil, fmt.Errorf("%s: %w", batch[i].Key(), err)
+		}
+	}
+	return all, nil
+}
+
+// ErrSourcesChanged ends an import that a claim has overtaken.
+var ErrSourcesChanged = status.Error(codes.Aborted, "a source was set up or removed during the import; retry it")
+
+func givesOf(r *engine.Relationship) sourcestate.Gives {
+	return sourcestate.Gives{
+		Type: r.Resource.Type, Relation: r.Relation,
+		SubjectType: r.Subject.Type, SubjectRelation: r.Subject.Relation, Wildcard: r.Subject.IsWildcard(),
+	}
+}
+
+// allowedGives lists the kinds of relationships that a relation can have.
+func allowedGives(s *schema.Schema, typeName, relation string) (all []sourcestate.Gives) {
+	r := s.Relation(typeName, relation)
+	if r == nil {
+		return nil
+	}
+	for _, a := range r.Allowed {
+		g := sourcestate.Gives{Type: typeName, Relation: relation, SubjectType: a.Type.Name, Wildcard: a.Wildcard}
+		if a.Relation != nil {
+			g.SubjectRelation = a.Relation.Name
+		}
+		all = append(all, g)
+	}
+	return all
+}
+
+// reaches reports whether a filter can match relationships of a kind.
+func reaches(f *store.Filter, g sourcestate.Gives) bool {
+	if f.ResourceType != "" && f.ResourceType != g.Type || f.Relation != "" && f.Relation != g.Relation {
+		return false
+	}
+	s := f.Subject
+	return s == nil || (s.Type == "" || s.Type == g.SubjectType) &&
+		(s.ID == "" || (s.ID == "*") == g.Wildcard) && (s.Relation == nil || *s.Relation == g.SubjectRelation)
+}

@@ -1,0 +1,133 @@
+package core
+
+import (
+	"encoding/json"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/pemba-authz/pemba/internal/sourcestate"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// Sources is the ownership of relations at a revision. The document store.ClaimsKey lists
+// the names, so that no write has to scan the sources' documents, which change every round.
+type Sources struct {
+	Revision store.Revision
+
+	version store.Revision // of the list
+	byName  map[string]*source
+	owner   map[sourcestate.Gives]string
+	owned   []sourcestate.Gives // in a stable order
+}
+
+type source struct {
+	id     string
+	owns   []sourcestate.Gives
+	latest atomic.Pointer[sourceAt]
+}
+
+// sourceAt is the document of a source at a revision.
+type sourceAt struct {
+	*sourcestate.State
+	revision store.Revision
+}
+
+// Sources returns the ownership at this node's head.
+func (s *Backend) Sources() (*Sources, error) {
+	known, head := s.sources.Load(), s.Replica.Head()
+	if known != nil && known.Revision == head {
+		return known, nil
+	} else if head == 0 {
+		return &Sources{Revision: 1}, nil // the first revision is empty
+	}
+	snap, err := s.Replica.SnapshotAt(head)
+	if err != nil {
+		if s.Replica.Head() > head { // the revision may have expired meanwhile
+			return s.Sources()
+		}
+		return nil, err
+	}
+	defer snap.Close()
+	return s.sourcesAt(snap)
+}
+
+func (s *Backend) sourcesAt(snap *replica.Snapshot) (*Sources, error) {
+	known := s.sources.Load()
+	if known == nil || !snap.DocumentUnchanged(store.ClaimsKey, known.Revision) {
+		list, _, err := snap.Document(store.ClaimsKey)
+		if err == nil && (known == nil || known.version != list.Version) {
+			known, err = readSources(snap, list)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	next := *known
+	next.Revision = snap.Revision()
+	s.sources.Store(&next)
+	return &next, nil
+}
+
+func readSources(snap *replica.Snapshot, list store.Document) (*Sources, error) {
+	all := &Sources{version: list.Version, byName: map[string]*source{}, owner: map[sourcestate.Gives]string{}}
+	var names []string
+	if json.Unmarshal(list.Value, &names) != nil {
+		return all, nil // missing, or an application's document from before the key was reserved
+	}
+	for _, name := range names {
+		state, err := readSource(snap, name)
+		if err != nil {
+			return nil, err
+		} else if state == nil {
+			continue
+		}
+		all.byName[name] = &source{id: state.ID, owns: state.Owns}
+		all.owned = append(all.owned, state.Owns...)
+		for _, g := range state.Owns {
+			all.owner[g] = name
+		}
+	}
+	return all, nil
+}
+
+func readSource(snap *replica.Snapshot, name string) (*sourcestate.State, error) {
+	doc, ok, err := snap.Document(sourcestate.Key(name))
+	if !ok || err != nil {
+		return nil, err
+	}
+	state, err := sourcestate.Parse(doc.Value)
+	if err != nil {
+		return nil, fmt.Errorf("document %q: %w", doc.Key, err)
+	}
+	return &state, nil
+}
+
+// sourceState returns a source's document at the head. Its State is nil for an unknown source.
+func (s *Backend) sourceState(name string) (*sourceAt, error) {
+	all, err := s.Sources()
+	if err != nil {
+		return nil, err
+	}
+	src := all.byName[name]
+	if src == nil {
+		return &sourceAt{}, nil
+	}
+	known := src.latest.Load()
+	if known != nil && known.revision >= all.Revision {
+		return known, nil
+	}
+	snap, err := s.Replica.SnapshotAt(all.Revision)
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	next := &sourceAt{revision: all.Revision}
+	if known != nil && snap.DocumentUnchanged(sourcestate.Key(name), known.revision) {
+		next.State = known.State
+	} else if next.State, err = readSource(snap, name); err != nil {
+		return nil, err
+	}
+	src.latest.Store(next)
+	return next, nil
+}
