@@ -54,6 +54,24 @@ sync: {app: {args: [postgres, "--follow=document#view@user", --max-staleness=1m]
 	}
 }
 
+func TestChartSources(t *testing.T) {
+	files, err := render("sources: {my_app: {existingSecret: app, replicas: 2}}\nnetworkPolicy: {clientsFrom: [{podSelector: {matchLabels: {app: web}}}]}")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var deployment apps.Deployment
+	if err := yaml.UnmarshalStrict([]byte(strings.Split(files["sync.yaml"], "---\n")[1]), &deployment); err != nil {
+		t.Fatal(err)
+	}
+	pod := deployment.Spec.Template
+	admitted := decode(t, files["networkpolicy.yaml"]).policies[0].Spec.Ingress[1].From[1].PodSelector.MatchLabels
+	args := pod.Spec.Containers[0].Args
+	if _, err := run(t, pemba, append(args, "--help")...); err != nil || deployment.Name != "pemba-source-my-app" ||
+		!slices.Equal(args[:3], []string{"source", "follow", "my_app"}) || !labels.SelectorFromSet(admitted).Matches(labels.Set(pod.Labels)) {
+		t.Errorf("%v:\n%s", err, files["sync.yaml"])
+	}
+}
+
 // addSyncMetrics adds the metrics of the unit's command, whose database is unreachable.
 func (n *process) addSyncMetrics(t *testing.T, names map[string]bool) {
 	t.Helper()

@@ -283,10 +283,6 @@ func TestSyncPostgres(t *testing.T) {
 
 // example runs examples/documents. Its two pages show the same, which is what lookups say.
 func (s *synced) example(sync []string) {
-	program := filepath.Join(s.TempDir(), "documents")
-	if out, err := exec.Command("go", "build", "-ldflags=-w", "-o", program, "../../examples/documents").CombinedOutput(); err != nil {
-		s.Fatalf("%v\n%s", err, out)
-	}
 	s.run("relationship", "bulk-delete", "document", "--force")
 	s.run("relationship", "import", s.file("document:d3#viewer@user:ana\ndocument:d4#viewer@user:ana\ndocument:d5#viewer@user:ana\n"))
 	s.run(append(sync, "--once")...)
@@ -302,15 +298,7 @@ func (s *synced) example(sync []string) {
 			s.Fatal(err)
 		}
 	}
-	b := &background{cmd: exec.Command(program)}
-	b.cmd.Stderr, b.cmd.Env = &b.stderr, append(os.Environ(), "DATABASE_URL="+s.url, "PEMBA_ENDPOINT="+s.endpoint, "LISTEN=127.0.0.1:0")
-	if err := b.cmd.Start(); err != nil {
-		s.Fatal(err)
-	}
-	s.Cleanup(b.kill)
-	s.until(b, func() bool { return strings.Contains(b.stderr.String(), "/?user") })
-	_, address, _ := strings.Cut(b.stderr.String(), "listening on ")
-	address, _, _ = strings.Cut(address, "/?user")
+	address := s.startExample()
 	for _, c := range []struct {
 		query string
 		want  []string
@@ -329,6 +317,24 @@ func (s *synced) example(sync []string) {
 			s.Errorf("%s shows %q, want %q; the naive page:\n%s", c.query, found, c.want, naive)
 		}
 	}
+}
+
+// startExample builds and starts examples/documents, and returns its URL.
+func (s *synced) startExample() string {
+	program := filepath.Join(s.TempDir(), "documents")
+	if out, err := exec.Command("go", "build", "-ldflags=-w", "-o", program, "../../examples/documents").CombinedOutput(); err != nil {
+		s.Fatalf("%v\n%s", err, out)
+	}
+	b := &background{cmd: exec.Command(program)}
+	b.cmd.Stderr, b.cmd.Env = &b.stderr, append(os.Environ(), "DATABASE_URL="+s.url, "PEMBA_ENDPOINT="+s.endpoint, "LISTEN=127.0.0.1:0")
+	if err := b.cmd.Start(); err != nil {
+		s.Fatal(err)
+	}
+	s.Cleanup(b.kill)
+	s.until(b, func() bool { return strings.Contains(b.stderr.String(), "/?user") })
+	_, address, _ := strings.Cut(b.stderr.String(), "listening on ")
+	address, _, _ = strings.Cut(address, "/?user")
+	return address
 }
 
 var listItem = regexp.MustCompile(`<li id="[^"]*">(.*)</li>`)

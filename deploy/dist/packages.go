@@ -79,7 +79,7 @@ func (r *release) packageFiles(ctx context.Context) (files.Contents, error) {
 	const byHand = "/usr/local/bin/pemba"
 	docs := "/usr/share/doc/pemba/"
 	made := map[string]string{docs + noticesFile: string(r.notices)}
-	for _, name := range []string{"pemba.service", "pemba-sync@.service"} {
+	for _, name := range []string{"pemba.service", "pemba-sync@.service", "pemba-source@.service"} {
 		unit, err := os.ReadFile(filepath.Join(r.root, "deploy", "systemd", name))
 		if err != nil {
 			return nil, err

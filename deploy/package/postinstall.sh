@@ -57,7 +57,7 @@ elif [ -d /run/systemd/system ]; then
 fi
 
 if [ -n "$before" ] && [ -d /run/systemd/system ]; then
-	systemctl try-restart 'pemba-sync@*.service' || true
+	systemctl try-restart 'pemba-sync@*.service' 'pemba-source@*.service' || true
 fi
 
 if [ -z "$before" ]; then

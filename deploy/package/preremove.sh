@@ -9,7 +9,7 @@ remove | 0) ;;
 esac
 
 if [ -d /run/systemd/system ]; then
-	systemctl stop 'pemba-sync@*.service' || true
+	systemctl stop 'pemba-sync@*.service' 'pemba-source@*.service' || true
 	if command -v deb-systemd-invoke >/dev/null; then
 		deb-systemd-invoke stop pemba.service || true
 	else

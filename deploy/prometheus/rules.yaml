@@ -394,7 +394,6 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: a backup attempt failed"
           description: The log has the cause.
-  # Scrape `pemba sync` as a job whose name begins with "sync-pemba".
   - name: pemba-import
     rules:
       - alert: PembaImportStale
@@ -404,6 +403,14 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: the copy of SpiceDB is stale"
           description: Revocations do not arrive. Checks answer from old data, or fail.
+      - alert: PembaSourceStale
+        expr: min by (namespace, job, source) (pemba_source_lag_seconds) > 30
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: source {{ $labels.source }} is stale"
+          description: Revocations do not arrive. Checks answer from old data, or fail if they have its token.
+  # Scrape `pemba sync` as a job whose name begins with "sync-pemba".
   - name: pemba-sync
     rules:
       - alert: PembaSyncStale

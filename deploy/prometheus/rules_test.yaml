@@ -1383,3 +1383,27 @@ tests:
   - eval_time: 13m
     alertname: PembaImportStale
     exp_alerts: []
+- name: the follower of a source stops, and is restarted
+  interval: 1m
+  input_series:
+  - series: pemba_source_lag_seconds{job="pemba",instance="n1",source="app"}
+    values: 1x5 60+60x4 1x5
+  - series: pemba_source_lag_seconds{job="pemba",instance="n2",source="app"}
+    values: 60+60x16
+  alert_rule_test:
+  - eval_time: 5m
+    alertname: PembaSourceStale
+    exp_alerts: []
+  - eval_time: 9m
+    alertname: PembaSourceStale
+    exp_alerts:
+    - exp_labels:
+        job: pemba
+        source: app
+        severity: critical
+      exp_annotations:
+        summary: 'pemba: source app is stale'
+        description: Revocations do not arrive. Checks answer from old data, or fail if they have its token.
+  - eval_time: 13m
+    alertname: PembaSourceStale
+    exp_alerts: []

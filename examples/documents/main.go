@@ -135,6 +135,7 @@ func main() {
 	a := &application{db, v1.NewPermissionsServiceClient(conn), template.Must(template.New("page").Parse(pageHTML))}
 	http.HandleFunc("GET /{$}", a.serve(a.list))
 	http.HandleFunc("GET /naive", a.serve(a.naive))
+	http.HandleFunc("POST /share", a.serveShare)
 	listener, err := net.Listen("tcp", os.Getenv("LISTEN"))
 	if err != nil {
 		log.Fatal(err)

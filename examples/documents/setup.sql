@@ -3,6 +3,10 @@ CREATE TABLE documents (id text PRIMARY KEY, title text NOT NULL, created timest
 CREATE INDEX ON documents (created DESC, id);
 CREATE INDEX ON documents (title, id);
 
+-- source.yaml turns these rows into relationships.
+CREATE TABLE shares (document text REFERENCES documents ON DELETE CASCADE, login text, PRIMARY KEY (document, login));
+CREATE INDEX ON shares (login);
+
 -- What a user sees, for pages of a sorted list. The body is that of `pemba sync postgres --follow document#view@user
 -- --print-sql`, without its order and limit: PostgreSQL puts it into the query that calls it.
 CREATE FUNCTION visible_documents(who text) RETURNS SETOF documents LANGUAGE sql STABLE AS $$

@@ -183,6 +183,9 @@ networkPolicy:
 # and optionally replicas, resources, volumes and volumeMounts. See deploy/README.md.
 sync: {}
 
+# Deployments of `pemba source follow`, by source name. As for sync, but args is optional.
+sources: {}
+
 # For the Prometheus operator.
 serviceMonitor:
   enabled: false

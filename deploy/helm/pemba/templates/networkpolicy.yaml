@@ -25,7 +25,7 @@ spec:
       {{- with .Values.networkPolicy.clientsFrom }}
       from:
         {{- toYaml . | nindent 8 }}
-        {{- if $.Values.sync }}
+        {{- if or $.Values.sync $.Values.sources }}
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: pemba-sync

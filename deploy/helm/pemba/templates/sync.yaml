@@ -1,17 +1,21 @@
 {{- $full := include "pemba.fullname" . }}
-{{- range $name, $sync := .Values.sync }}
+{{- range $command, $entries := dict "sync" .Values.sync "source" .Values.sources }}
+{{- range $key, $sync := $entries }}
+{{- $source := eq $command "source" }}
+{{- $name := replace "_" "-" $key }}
+{{- $args := concat (ternary (list "follow" $key) (list) $source) (.args | default (list)) }}
 {{- /* Another name than the nodes have, or their services would select these pods. */}}
-{{- $selector := dict "app.kubernetes.io/name" "pemba-sync" "app.kubernetes.io/instance" $.Release.Name "app.kubernetes.io/component" $name }}
+{{- $selector := dict "app.kubernetes.io/name" "pemba-sync" "app.kubernetes.io/instance" $.Release.Name "app.kubernetes.io/component" (ternary (print "source." $name) $name $source) }}
 {{- $labels := merge (dict) $selector (include "pemba.labels" $ | fromYaml) }}
 {{- $tls := $.Values.tls }}
-{{- $postgres := eq (first .args) "postgres" }}
+{{- $postgres := or $source (eq (first $args) "postgres") }}
 {{- $replicas := int (dig "replicas" 1 $sync) }}
 {{- if and (not $postgres) (gt $replicas 1) }}{{ fail (printf "sync.%s.replicas: only postgres supports more than one" $name) }}{{ end }}
 ---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: {{ $full }}-sync-{{ $name }}
+  name: {{ $full }}-{{ $command }}-{{ $name }}
   labels: {{ toJson $labels }}
 spec:
   replicas: {{ $replicas }}
@@ -26,13 +30,13 @@ spec:
     spec:
       {{- with include "pemba.pod" $ | trim }}{{ . | nindent 6 }}{{ end }}
       containers:
-        - name: sync
+        - name: {{ $command }}
           {{- include "pemba.image" $ | trim | nindent 10 }}
           securityContext: {{ toJson $.Values.securityContext }}
           resources: {{ .resources | default dict | toJson }}
           args:
-            - sync
-            {{- toYaml .args | nindent 12 }}
+            - {{ $command }}
+            {{- toYaml $args | nindent 12 }}
             - --metrics-addr=:9091
             - --endpoint={{ $full }}.{{ $.Release.Namespace }}.svc:50051
             {{- if not $tls.enabled }}
@@ -51,11 +55,17 @@ spec:
             - name: metrics
               containerPort: 9091
           volumeMounts:
+            {{- if $source }}
+            - {name: spool, mountPath: /tmp}
+            {{- end }}
             {{- if $tls.enabled }}
             - {name: tls, mountPath: /etc/pemba/tls, readOnly: true}
             {{- end }}
             {{- with .volumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
+        {{- if $source }}
+        - {name: spool, emptyDir: {}}
+        {{- end }}
         {{- if $tls.enabled }}
         - name: tls
           projected:
@@ -76,7 +86,7 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ $full }}-sync-{{ $name }}
+  name: {{ $full }}-{{ $command }}-{{ $name }}
   labels: {{ merge (dict) $.Values.serviceMonitor.labels $labels | toJson }}
 spec:
   jobLabel: prometheus-job
@@ -85,5 +95,6 @@ spec:
   podMetricsEndpoints:
     - port: metrics
       interval: {{ $.Values.serviceMonitor.interval }}
+{{- end }}
 {{- end }}
 {{- end }}
