@@ -31,6 +31,8 @@ func scrape(t *testing.T, p *port) map[string]*dto.MetricFamily {
 
 // allowedLabels are all labels that metrics can have; each has few values.
 var allowedLabels = map[string]bool{
+	"source": true, // set up by an admin, at most 100
+
 	"grpc_type": true, "grpc_service": true, "grpc_method": true, "grpc_code": true,
 	"result": true, "reason": true, "kind": true, "version": true, "quantile": true,
 	"check": true, "cause": true, "member": true, "node": true, "name": true, "cluster": true, "epoch": true, "history": true, "state": true, "level": true,
