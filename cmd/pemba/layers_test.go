@@ -25,7 +25,7 @@ var layers = map[string]room{
 	"cmd/pemba": {
 		ours: []string{
 			"cmd/pemba/internal/cli", "cmd/pemba/internal/datacmd", "cmd/pemba/internal/migratecmd", "cmd/pemba/internal/opscmd",
-			"cmd/pemba/internal/portalcmd", "cmd/pemba/internal/servecmd", "cmd/pemba/internal/synccmd",
+			"cmd/pemba/internal/portalcmd", "cmd/pemba/internal/servecmd", "cmd/pemba/internal/sourcecmd", "cmd/pemba/internal/synccmd",
 		},
 		others: []string{"github.com/spf13/cobra"},
 	},
@@ -101,6 +101,21 @@ var layers = map[string]room{
 			"github.com/oklog/ulid/v2", "github.com/openfga/api/proto", "github.com/spf13/cobra", "github.com/spf13/pflag",
 			"go.yaml.in/yaml/v3", "google.golang.org/grpc",
 		},
+	},
+	"internal/effect": {ours: []string{"schema"}},
+	"cmd/pemba/internal/pgsource": {
+		ours: []string{
+			"cmd/pemba/internal/cli", "cmd/pemba/migrate", "engine", "internal/effect", "internal/pgwriter", "internal/sourcestate", "schema",
+			"server/api/pemba/v1",
+		},
+		others: []string{
+			"github.com/authzed/authzed-go", "github.com/jackc/pgx/v5", "github.com/prometheus/client_golang", "go.yaml.in/yaml/v3",
+			"google.golang.org/grpc", "google.golang.org/protobuf",
+		},
+	},
+	"cmd/pemba/internal/sourcecmd": {
+		ours:   []string{"cmd/pemba/internal/cli", "cmd/pemba/internal/pgsource", "internal/sourcestate"},
+		others: []string{"github.com/spf13/cobra"},
 	},
 	"cmd/pemba/internal/synccmd": {
 		ours: []string{
@@ -227,7 +242,7 @@ var layers = map[string]room{
 		ours:   []string{"server/bounded", "server/internal/wire"},
 		others: []string{"golang.org/x/time/rate", "google.golang.org/grpc"},
 	},
-	"server/internal/undo": {ours: []string{"engine", "schema", "server/store"}},
+	"server/internal/undo": {ours: []string{"engine", "internal/effect", "schema", "server/store"}},
 	"server/internal/wire": {
 		ours: []string{
 			"engine", "engine/caveat", "schema", "schema/syntax", "server/api/pemba/console/v1", "server/api/pemba/v1", "server/openfga",

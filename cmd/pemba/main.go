@@ -20,6 +20,7 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/opscmd"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/portalcmd"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/servecmd"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/sourcecmd"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/synccmd"
 )
 
@@ -76,7 +77,7 @@ func addCommands(a *cli.App, root *cobra.Command) {
 			datacmd.CheckCommand(a), datacmd.ExpandCommand(a), datacmd.LookupResourcesCommand(a), datacmd.AccessCommands(a),
 			datacmd.LookupSubjectsCommand(a), datacmd.PermissionCommands(a), datacmd.OpenFGACommands(a),
 			datacmd.RelationshipCommands(a), datacmd.SchemaCommands(a), datacmd.AssertionCommands(a),
-			datacmd.WatchCommand(a), synccmd.SetsCommands(a), synccmd.Commands(a),
+			datacmd.WatchCommand(a), synccmd.SetsCommands(a), synccmd.Commands(a), sourcecmd.Commands(a),
 		}},
 		{"Server and cluster:", []*cobra.Command{
 			servecmd.Command(a), servecmd.TestingCommand(a), opscmd.HealthCommand(a),

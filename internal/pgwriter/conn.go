@@ -24,9 +24,13 @@ const responseTimeout = 15 * time.Second
 // begin overrides the application's defaults. The idle timeout releases the locks of a
 // frozen writer. Without row_security a policy raises an error instead of hiding rows
 // from a DELETE.
-const begin = `BEGIN ISOLATION LEVEL READ COMMITTED;
+const begin = "BEGIN ISOLATION LEVEL READ COMMITTED;" + settings + firstQuery
+
+const settings = `
 SET LOCAL statement_timeout = 0; SET LOCAL lock_timeout = '5s'; SET LOCAL row_security = off;
-SET LOCAL idle_in_transaction_session_timeout = '30s';
+SET LOCAL idle_in_transaction_session_timeout = '30s';`
+
+const firstQuery = `
 SELECT set_config('transaction_timeout', '0', true) WHERE current_setting('transaction_timeout', true) IS NOT NULL`
 
 // Conn is a connection to a primary server. After an error, close it and connect again.
@@ -36,6 +40,7 @@ type Conn struct {
 	mu      sync.Mutex // the lease is renewed in the background
 	conn    *pgx.Conn
 	owner   string // of the lease; "" until it is acquired
+	begin   string // replaces the default during Snapshot
 	renewed time.Time
 	failed  error  // of a renewal
 	stop    func() // ends the renewals
@@ -71,6 +76,19 @@ func (c *Conn) Read(ctx context.Context, f func(pgx.Tx) error) error {
 	return c.transact(ctx, f)
 }
 
+// Snapshot runs f in a REPEATABLE READ transaction: like Write once the lease was acquired,
+// otherwise like Read. The statements in prelude run before the snapshot is taken.
+func (c *Conn) Snapshot(ctx context.Context, prelude string, f func(pgx.Tx) error) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.begin = "BEGIN ISOLATION LEVEL REPEATABLE READ;" + settings + prelude + ";" + firstQuery
+	defer func() { c.begin = "" }()
+	if c.owner == "" {
+		return c.transact(ctx, f)
+	}
+	return c.write(ctx, f)
+}
+
 func (c *Conn) transact(ctx context.Context, f func(pgx.Tx) error) error {
 	if c.failed != nil {
 		return c.failed
@@ -90,7 +108,7 @@ var errDisconnected = errors.New("the connection was lost")
 func (c *Conn) attempt(ctx context.Context, f func(pgx.Tx) error) error {
 	starting, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
-	tx, err := c.conn.BeginTx(starting, pgx.TxOptions{BeginQuery: begin})
+	tx, err := c.conn.BeginTx(starting, pgx.TxOptions{BeginQuery: cmp.Or(c.begin, begin)})
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/effect"
 	"github.com/pemba-authz/pemba/schema"
 )
 
@@ -25,23 +26,23 @@ func (u unit) bytes() (n int) {
 }
 
 // phases has units by their effect.
-type phases [mixed + 1][]unit
+type phases [effect.Mixed + 1][]unit
 
 // ordered puts revocations first, so that an unfinished undo grants nothing that neither the
 // state before it nor the state after it grants.
-func (p *phases) ordered() []unit { return slices.Concat(p[narrows], p[mixed], p[widens]) }
+func (p *phases) ordered() []unit { return slices.Concat(p[effect.Narrows], p[effect.Mixed], p[effect.Widens]) }
 
 // divider divides the updates of a plan into units.
 type divider struct {
 	schema  *schema.Schema
-	effects *effects
+	effects *effect.Table
 	now     time.Time
 	phases  phases
 }
 
 // parts returns the transactions of the plan, in order.
 func (p *Plan) parts() (parts []unit) {
-	d := divider{schema: p.config.Schema, effects: effectsOf(p.config.Schema), now: p.config.Now()}
+	d := divider{schema: p.config.Schema, effects: effect.Analyze(p.config.Schema), now: p.config.Now()}
 	for resource := range p.resources(d.now) {
 		d.add(resource)
 	}
@@ -60,13 +61,13 @@ func (d *divider) relation(e *entry) *schema.Relation {
 	return d.schema.Relation(e.key.Resource.Type, e.key.Relation)
 }
 
-func (d *divider) effect(entries ...*entry) (sum effect) {
+func (d *divider) effect(entries ...*entry) (sum effect.Direction) {
 	for _, e := range entries {
-		switch adding, o := d.effects.of[d.relation(e)], e.next(d.now); {
+		switch adding, o := d.effects.Of[d.relation(e)], e.next(d.now); {
 		case adding == 0 || o == Reverted:
-			return mixed
+			return effect.Mixed
 		case o == Deleted:
-			sum |= adding.inverse()
+			sum |= adding.Inverse()
 		default:
 			sum |= adding
 		}
@@ -80,9 +81,9 @@ func (d *divider) add(resource unit) {
 	t, sum := d.schema.Type(resource[0].key.Resource.Type), d.effect(resource...)
 	constrained := t != nil && len(t.Constraints) > 0
 	fits := len(resource) == 1 || len(resource) <= partUpdates && resource.bytes() <= partBytes
-	remote := func(e *entry) bool { return d.effects.remote[d.relation(e)] }
+	remote := func(e *entry) bool { return d.effects.Remote[d.relation(e)] }
 	switch {
-	case fits && (constrained || sum != mixed || !slices.ContainsFunc(resource, remote)):
+	case fits && (constrained || sum != effect.Mixed || !slices.ContainsFunc(resource, remote)):
 		d.phases[sum] = append(d.phases[sum], resource)
 	case constrained:
 		d.phases[sum] = append(d.phases[sum], d.split(t, resource)...)

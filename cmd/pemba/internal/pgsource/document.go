@@ -1,0 +1,176 @@
+package pgsource
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/internal/sourcestate"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+// callTimeout detects a server that has vanished.
+const callTimeout = time.Minute
+
+var errOldServer = errors.New("the server does not support sources: upgrade every member to 0.3.0 or newer")
+
+// Document is the state of a source in Pemba.
+type Document struct {
+	sourcestate.State
+	BadRows int    `json:"bad_rows"`
+	BadRow  string `json:"bad_row,omitempty"` // an example
+	Warning string `json:"warning,omitempty"`
+}
+
+func decode(d *pembav1.Document) (doc Document, err error) {
+	text, err := json.Marshal(d.GetValue().AsInterface())
+	if err == nil {
+		err = json.Unmarshal(text, &doc)
+	}
+	if err != nil {
+		return doc, fmt.Errorf("the document %s: %w", d.GetKey(), err)
+	}
+	return doc, nil
+}
+
+// List returns all sources by name.
+func List(ctx context.Context, cl *cli.Client) (map[string]Document, error) {
+	all := map[string]Document{}
+	request := &pembav1.ListDocumentsRequest{Consistency: cli.ConsistencyAt(""), Prefix: sourcestate.Prefix}
+	for {
+		page, err := cl.Documents.ListDocuments(ctx, request)
+		if err != nil {
+			return nil, err
+		}
+		for _, d := range page.Documents {
+			if all[strings.TrimPrefix(d.Key, sourcestate.Prefix)], err = decode(d); err != nil {
+				return nil, err
+			}
+		}
+		if request.OptionalCursor = page.AfterResultCursor; request.OptionalCursor == nil || len(page.Documents) == 0 {
+			return all, nil
+		}
+	}
+}
+
+// readDocument returns the token of the revision that it read.
+func (s *Source) readDocument(ctx context.Context) (at string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	r, err := s.Client.Documents.GetDocument(ctx, &pembav1.GetDocumentRequest{Consistency: cli.ConsistencyAt(""), Key: sourcestate.Key(s.Name)})
+	if err != nil && !cli.IsCode(err, codes.NotFound) {
+		return "", err
+	}
+	s.version = r.GetDocument().GetVersion()
+	s.doc, err = decode(r.GetDocument())
+	return r.GetReadAt().GetToken(), err
+}
+
+func (s *Source) readSchema(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	stored, err := s.Client.SchemaText(ctx, "")
+	if err != nil || s.schema != nil && stored.Text == s.schemaText {
+		return err
+	}
+	compiled, err := stored.Compile()
+	if err != nil {
+		return err
+	}
+	s.schema, s.effects = compiled, effect.Analyze(compiled)
+	s.schemaText, s.schemaHash = stored.Text, fmt.Sprintf("%x", sha256.Sum256([]byte(stored.Text)))
+	return nil
+}
+
+// direction returns the effect of adding a relationship.
+func (s *Source) direction(g sourcestate.Gives) effect.Direction {
+	return cmp.Or(s.effects.Of[s.schema.Relation(g.Type, g.Relation)], effect.Mixed)
+}
+
+func (s *Source) transact(ctx context.Context, request *pembav1.WriteTransactionRequest) (version uint64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	r, err := pembav1.NewTransactionServiceClient(s.Client.Conn).WriteTransaction(ctx, request)
+	if err == nil && !r.DeletesApplied {
+		err = errOldServer
+	}
+	return r.GetDocumentVersion(), err
+}
+
+// write applies a transaction, unless another process has written the document meanwhile.
+func (s *Source) write(ctx context.Context, doc Document, deletes []*v1.RelationshipFilter, updates []*v1.RelationshipUpdate) error {
+	text, err := json.Marshal(doc)
+	value := &structpb.Value{}
+	if err := cmp.Or(err, value.UnmarshalJSON(text)); err != nil {
+		return err
+	}
+	version, err := s.transact(ctx, &pembav1.WriteTransactionRequest{Deletes: deletes, Updates: updates, DocumentUpdates: []*pembav1.DocumentUpdate{{
+		Operation: pembav1.DocumentUpdate_OPERATION_WRITE, DocumentClass: pembav1.DocumentClass_DOCUMENT_CLASS_OPEN,
+		Key: sourcestate.Key(s.Name), Value: value, IfVersion: new(s.version),
+	}}})
+	if err == nil {
+		s.doc, s.version = doc, version
+	}
+	return err
+}
+
+func (s *Source) checkID() error {
+	if s.doc.ID != s.id && s.doc.Begun > 0 && !s.Replace {
+		return cli.Refusedf("the source %s follows another database (id %s, not %s): check --url, or use --replace with setup or follow", s.Name, s.doc.ID, s.id)
+	}
+	return nil
+}
+
+// claim makes the source own what its rules give.
+func (s *Source) claim(ctx context.Context) error {
+	if _, err := s.transact(ctx, &pembav1.WriteTransactionRequest{}); err != nil { // detects an old server
+		return err
+	}
+	if _, err := s.readDocument(ctx); err != nil {
+		return err
+	}
+	var owns []sourcestate.Gives
+	for _, r := range s.rules {
+		owns = append(owns, r.Gives)
+	}
+	if err := s.checkID(); err != nil || s.doc.ID == s.id && slices.Equal(owns, s.doc.Owns) {
+		return err
+	}
+	before := s.doc
+	claimed := sourcestate.State{ID: s.id, Owns: owns, Begun: before.Begun, Created: cmp.Or(before.Position.Time, before.Created, time.Now().UTC())}
+	if err := s.write(ctx, Document{State: claimed}, nil, nil); err != nil {
+		return fmt.Errorf("claiming the relationships: %w", err)
+	}
+	for _, g := range before.Owns {
+		if !slices.Contains(owns, g) {
+			s.Reporter.Note("warning: no rule gives %s any longer; its relationships remain until you delete them", g)
+		}
+	}
+	return nil
+}
+
+// Release ends the ownership of the relationships, which remain.
+func (s *Source) Release(ctx context.Context) error {
+	if _, err := s.readDocument(ctx); err != nil {
+		return err
+	}
+	if s.version == 0 {
+		return fmt.Errorf("the server has no source %s; pemba source status lists them", s.Name)
+	}
+	_, err := s.transact(ctx, &pembav1.WriteTransactionRequest{DocumentUpdates: []*pembav1.DocumentUpdate{{
+		Operation: pembav1.DocumentUpdate_OPERATION_DELETE, Key: sourcestate.Key(s.Name), IfVersion: new(s.version),
+	}}})
+	return err
+}

@@ -1,0 +1,151 @@
+package pgsource
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/internal/sourcestate"
+)
+
+const (
+	maxBadRows = 10_000 // recorded by one round
+	maxContext = 64_000 // bytes of JSON, above which the server would refuse the whole round
+)
+
+// row merges the rows of a view that have the same resource and subject.
+type row struct {
+	key
+	expires         pgtype.Int8 // Unix microseconds
+	caveat, context string
+	conflict        bool
+}
+
+type badRow struct {
+	key
+	gives, reason string
+}
+
+// rowsSQL selects the fields of row. Expirations beyond the API's range count as never.
+func (s *Source) rowsSQL(r *rule, conditions []string) string {
+	column := func(name string) string {
+		if r.Columns[name] == "" {
+			return "NULL"
+		}
+		return name
+	}
+	selection := fmt.Sprintf(`SELECT resource::text COLLATE "C", %s::text COLLATE "C", coalesce(%s::timestamptz, 'infinity'),
+		coalesce(%s::text, '') COLLATE "C", coalesce(nullif(nullif(%s::jsonb, 'null'), '{}')::text, '') COLLATE "C" FROM %s WHERE `,
+		column("subject"), column("expires"), column("caveat"), column("context"), s.view(r))
+	return fmt.Sprintf(`SELECT r, coalesce(s, ''), CASE WHEN max(e) < '10000-01-01Z' THEN (extract(epoch FROM max(e)) * 1000000)::bigint END,
+		min(c), min(x), min(c) <> max(c) OR min(x) <> max(x)
+		FROM (%s) v (r, s, e, c, x) WHERE r <> '' AND (%t OR s <> '') AND e > now() GROUP BY r, s ORDER BY r, s`,
+		selection+strings.Join(conditions, " UNION ALL "+selection), r.Gives.Wildcard)
+}
+
+// readRows reads the views in the round's scope.
+func (s *Source) readRows(ctx context.Context, tx pgx.Tx, rd *round) error {
+	for _, r := range s.rules {
+		if err := s.readRule(ctx, tx, rd, r); err != nil {
+			return fmt.Errorf("the rule for %s: %w", r.Gives, err)
+		}
+	}
+	return nil
+}
+
+func (s *Source) readRule(ctx context.Context, tx pgx.Tx, rd *round, r *rule) error {
+	conditions, args := rd.scope(r).conditions(r.Columns["resource"], r.Columns["subject"])
+	if conditions == nil {
+		return nil
+	}
+	rows, err := tx.Query(ctx, s.rowsSQL(r, conditions), args...)
+	if err != nil {
+		return err
+	}
+	var v row
+	_, err = pgx.ForEachRow(rows, []any{&v.resource, &v.subject, &v.expires, &v.caveat, &v.context, &v.conflict}, func() error {
+		relationship, err := v.relationship(r.Gives)
+		if err == nil {
+			err = engine.Validate(s.schema, relationship)
+		}
+		switch {
+		case err == nil:
+			if rd.rows.add(relationship.String()); rd.rows.lines%sourcestate.MaxUpdates == 0 {
+				s.Reporter.Progress("rows read", sourcestate.MaxUpdates)
+			}
+		case s.direction(r.Gives) != effect.Widens:
+			return fmt.Errorf("bad row (%.80q, %.80q), whose omission could grant access: %w", v.resource, v.subject, err)
+		case len(rd.bad) < maxBadRows:
+			rd.bad = append(rd.bad, badRow{v.key, r.Gives.String(), strings.ToValidUTF8(fmt.Sprintf("(%.80q, %.80q): %.300v", v.resource, v.subject, err), "?")})
+		}
+		return nil
+	})
+	return err
+}
+
+func (v *row) relationship(g sourcestate.Gives) (r engine.Relationship, err error) {
+	k := key{encodeID(v.resource), encodeID(v.subject)}
+	r.Resource, r.Relation = engine.Object{Type: g.Type, ID: k.resource}, g.Relation
+	r.Subject = engine.Subject{Object: engine.Object{Type: g.SubjectType, ID: k.subject}, Relation: g.SubjectRelation}
+	if g.Wildcard {
+		r.Subject.ID = engine.Wildcard
+	}
+	switch {
+	case v.conflict:
+		return r, errors.New("duplicate rows have different caveats or contexts")
+	case v.context != "" && v.caveat == "":
+		return r, errors.New("it has a context but no caveat")
+	case v.caveat == "" && !v.expires.Valid:
+		return r, k.check()
+	}
+	r.Trait = &engine.Trait{Caveat: v.caveat}
+	if v.expires.Valid {
+		r.Trait.Expires = time.UnixMicro(v.expires.Int64)
+	}
+	if v.context != "" {
+		if r.Trait.Context, err = engine.ParseContext(v.context); err != nil {
+			return r, err
+		}
+	}
+	if text, err := json.Marshal(r.Trait.Context); err != nil || len(text) > maxContext {
+		return r, cmp.Or(err, fmt.Errorf("its context has %d bytes; at most %d are allowed", len(text), maxContext))
+	}
+	// The round trip spells numbers as the server returns them.
+	wire, err := cli.WireRelationship(r)
+	return cli.RelationshipFrom(wire), cmp.Or(err, k.check())
+}
+
+func (s *Source) badRowsSQL() string {
+	return s.sql("SELECT count(*), coalesce(min(gives || ' ' || reason), '') FROM @.bad_rows")
+}
+
+// recordBadRows replaces the bad rows in the round's scope.
+func (s *Source) recordBadRows(ctx context.Context, tx pgx.Tx, rd *round) error {
+	if rd.next.BadRows+len(rd.bad) == 0 {
+		return nil
+	}
+	b := &pgx.Batch{}
+	if rd.all { // including those of former rules
+		b.Queue(s.sql("DELETE FROM @.bad_rows"))
+	}
+	for _, r := range s.rules {
+		if conditions, args := rd.scope(r).conditions("text", "text"); conditions != nil {
+			b.Queue(s.sql("DELETE FROM @.bad_rows WHERE gives = %s AND (%s)", literal(r.Gives.String()), strings.Join(conditions, " OR ")), args...)
+		}
+	}
+	for _, v := range rd.bad {
+		b.Queue(s.sql("INSERT INTO @.bad_rows VALUES ($1, $2, $3, $4)"), v.gives, v.resource, v.subject, v.reason)
+	}
+	b.Queue(s.badRowsSQL()).QueryRow(func(r pgx.Row) error { return r.Scan(&rd.next.BadRows, &rd.next.BadRow) })
+	return tx.SendBatch(ctx, b).Close()
+}

@@ -1,0 +1,203 @@
+package pgsource
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/pemba-authz/pemba/internal/sourcestate"
+)
+
+// Rules is a parsed rules file.
+type Rules struct {
+	Name  string
+	rules []*rule
+}
+
+// rule defines one kind of relationship. Its exported fields are stored in the database.
+type rule struct {
+	Number  int               `json:"number"`
+	Gives   sourcestate.Gives `json:"gives"`
+	Entries []*entry          `json:"entries"`
+	Columns map[string]string `json:"columns"` // the view's, with the types of columnTypes
+
+	query string
+	place string // file:line
+}
+
+// entry says which relationships a changed row of a table can concern; if empty, all.
+type entry struct {
+	Number   int    `json:"number"` // unique in the source, from 1
+	Resource string `json:"resource,omitempty"`
+	Subject  string `json:"subject,omitempty"`
+	Key      string `json:"key,omitempty"`
+	KeyType  string `json:"key_type,omitempty"`
+
+	table     string // quoted
+	resources string
+	place     string
+}
+
+// parser keeps the first error.
+type parser struct {
+	file    string
+	entries int
+	err     error
+}
+
+// ParseRules parses a rules file. Errors name the file and line.
+func ParseRules(file, text string) (*Rules, error) {
+	var root, second yaml.Node
+	decoder := yaml.NewDecoder(strings.NewReader(text))
+	if err := decoder.Decode(&root); errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("%s:1: the file is empty; it needs name and rules", file)
+	} else if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	p := &parser{file: file}
+	if err := decoder.Decode(&second); err == nil {
+		p.fail(&second, "a file has one document, for one source")
+	} else if !errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	top := root.Content[0]
+	fields := p.fields(top, "name", "rules")
+	out := &Rules{Name: p.required(top, fields, "name")}
+	if err := sourcestate.CheckName(out.Name); err != nil {
+		p.fail(fields["name"], "%v", err)
+	}
+	list := fields["rules"]
+	if list == nil || list.Kind != yaml.SequenceNode || len(list.Content) == 0 || len(list.Content) > sourcestate.MaxRules {
+		p.fail(top, "rules must be a list of 1 to %d rules", sourcestate.MaxRules)
+		return nil, p.err
+	}
+	for i, n := range list.Content {
+		r := p.rule(resolved(n))
+		if slices.ContainsFunc(out.rules, func(o *rule) bool { return o.Gives == r.Gives }) {
+			p.fail(n, "an earlier rule also gives %s; combine their queries with UNION", r.Gives)
+		}
+		r.Number, out.rules = i+1, append(out.rules, r)
+	}
+	return out, p.err
+}
+
+func (p *parser) place(n *yaml.Node) string { return fmt.Sprintf("%s:%d", p.file, n.Line) }
+
+func (p *parser) fail(n *yaml.Node, format string, args ...any) {
+	if p.err == nil {
+		p.err = fmt.Errorf("%s: %s", p.place(n), fmt.Sprintf(format, args...))
+	}
+}
+
+func resolved(n *yaml.Node) *yaml.Node {
+	if n.Kind == yaml.AliasNode {
+		return n.Alias
+	}
+	return n
+}
+
+func (p *parser) fields(n *yaml.Node, known ...string) map[string]*yaml.Node {
+	if n.Kind != yaml.MappingNode {
+		p.fail(n, "expected a mapping with keys among %s", strings.Join(known, ", "))
+		return nil
+	}
+	fields := map[string]*yaml.Node{}
+	for pair := range slices.Chunk(n.Content, 2) {
+		key := pair[0]
+		if !slices.Contains(known, key.Value) {
+			p.fail(key, "unexpected key %q; expected one of %s", key.Value, strings.Join(known, ", "))
+		} else if fields[key.Value] != nil {
+			p.fail(key, "%s appears twice", key.Value)
+		}
+		fields[key.Value] = resolved(pair[1])
+	}
+	return fields
+}
+
+// text returns "" only for an absent key: an empty where must not select every row.
+func (p *parser) text(n *yaml.Node) string {
+	if n == nil {
+		return ""
+	}
+	// YAML reads the first word of "!deleted AND x" as a tag.
+	if n.Kind != yaml.ScalarNode || n.Tag == "!!null" || !strings.HasPrefix(n.Tag, "!!") || strings.TrimSpace(n.Value) == "" || strings.Contains(n.Value, "\x00") {
+		p.fail(n, "expected non-empty text")
+	}
+	return strings.TrimSpace(n.Value)
+}
+
+func (p *parser) statement(n *yaml.Node) string { return strings.TrimRight(p.text(n), ";") }
+
+func (p *parser) required(n *yaml.Node, fields map[string]*yaml.Node, key string) string {
+	if fields[key] == nil {
+		p.fail(n, "%s is missing", key)
+	}
+	return p.text(fields[key])
+}
+
+func (p *parser) rule(n *yaml.Node) *rule {
+	fields := p.fields(n, "gives", "query", "tables", "table", "resource", "subject", "where")
+	gives, err := sourcestate.ParseGives(p.required(n, fields, "gives"))
+	if err != nil {
+		p.fail(fields["gives"], "%v", err)
+	}
+	r := &rule{Gives: gives, place: p.place(n)}
+	if fields["table"] != nil {
+		p.shortRule(r, n)
+		return r
+	}
+	tables := fields["tables"]
+	if fields["query"] == nil || tables == nil || tables.Kind != yaml.MappingNode {
+		p.fail(n, "a rule needs either table, or query and the mapping tables")
+		return r
+	}
+	r.query = p.statement(p.fields(n, "gives", "query", "tables")["query"])
+	for pair := range slices.Chunk(tables.Content, 2) {
+		items := []*yaml.Node{resolved(pair[1])}
+		if items[0].Kind == yaml.SequenceNode {
+			items = items[0].Content
+		}
+		for _, item := range items {
+			p.entry(p.addEntry(r, pair[0]), resolved(item))
+		}
+	}
+	return r
+}
+
+func (p *parser) shortRule(r *rule, n *yaml.Node) {
+	fields := p.fields(n, "gives", "table", "resource", "subject", "where")
+	e := p.addEntry(r, fields["table"])
+	e.Resource = p.required(n, fields, "resource")
+	r.query = "SELECT " + identifier(e.Resource) + " AS resource"
+	if !r.Gives.Wildcard || fields["subject"] != nil {
+		e.Subject = p.required(n, fields, "subject")
+		r.query += ", " + identifier(e.Subject) + " AS subject"
+	}
+	r.query += " FROM " + e.table
+	if fields["where"] != nil {
+		r.query += " WHERE (" + p.statement(fields["where"]) + "\n)"
+	}
+}
+
+func (p *parser) addEntry(r *rule, table *yaml.Node) *entry {
+	p.entries++
+	e := &entry{Number: p.entries, place: p.place(table), table: pgx.Identifier(strings.SplitN(p.text(table), ".", 2)).Sanitize()}
+	r.Entries = append(r.Entries, e)
+	return e
+}
+
+func (p *parser) entry(e *entry, n *yaml.Node) {
+	if n.Value == "all" {
+		return
+	}
+	f := p.fields(n, "resource", "subject", "key", "resources")
+	e.Resource, e.Subject, e.Key, e.resources = p.text(f["resource"]), p.text(f["subject"]), p.text(f["key"]), p.statement(f["resources"])
+	if direct, indirect := e.Resource+e.Subject != "", e.Key != ""; direct == indirect || indirect != (e.resources != "") {
+		p.fail(n, "expected resource, subject or both; or key with resources; or the word all")
+	}
+}

@@ -1,0 +1,114 @@
+package pgsource
+
+import (
+	"fmt"
+	"strings"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/sourcestate"
+)
+
+// key selects relationships of a rule. An empty part matches any id.
+type key struct{ resource, subject string }
+
+// scope is the marked part of a rule. It maps keys with encoded ids to the database's values.
+type scope map[key]key
+
+func (sc scope) add(k key) { sc[key{encodeID(k.resource), encodeID(k.subject)}] = k }
+
+func (sc scope) whole() bool {
+	_, ok := sc[key{}]
+	return ok
+}
+
+// match returns the widest key that selects a relationship.
+func (sc scope) match(r engine.Relationship) (key, bool) {
+	for _, k := range [...]key{{}, {r.Resource.ID, ""}, {"", r.Subject.ID}, {r.Resource.ID, r.Subject.ID}} {
+		if _, ok := sc[k]; ok {
+			return k, true
+		}
+	}
+	return key{}, false
+}
+
+// conditions returns SQL conditions whose union is the scope. They cast the keys rather
+// than the columns, so that indexes apply.
+func (sc scope) conditions(resourceType, subjectType string) (conditions []string, args []any) {
+	if sc.whole() {
+		return []string{"true"}, nil
+	}
+	var resources, subjects, left, right []string
+	for _, k := range sc {
+		switch {
+		case k.subject == "":
+			resources = append(resources, k.resource)
+		case k.resource == "":
+			subjects = append(subjects, k.subject)
+		default:
+			left, right = append(left, k.resource), append(right, k.subject)
+		}
+	}
+	array := func(values []string, of string) string {
+		args = append(args, values)
+		return fmt.Sprintf("$%d::%s[]", len(args), of)
+	}
+	if resources != nil {
+		conditions = append(conditions, "resource = ANY ("+array(resources, resourceType)+")")
+	}
+	if subjects != nil {
+		conditions = append(conditions, "subject = ANY ("+array(subjects, subjectType)+")")
+	}
+	if left != nil { // the planner can push ANY into a UNION, but not a join
+		conditions = append(conditions, fmt.Sprintf("resource = ANY (%[1]s) AND (resource, subject) IN (SELECT * FROM unnest(%[1]s, %[2]s))",
+			array(left, resourceType), array(right, subjectType)))
+	}
+	return conditions, args
+}
+
+// check fails if an encoded id is too long to be stored.
+func (k key) check() error {
+	for _, id := range [...]string{k.resource, k.subject} {
+		if id == "" {
+			continue
+		}
+		if err := engine.CheckObjectID(id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// filter also matches the wildcard if the key has no subject.
+func (k key) filter(g sourcestate.Gives) *v1.RelationshipFilter {
+	if g.Wildcard {
+		k.subject = engine.Wildcard
+	}
+	return &v1.RelationshipFilter{
+		ResourceType: g.Type, OptionalResourceId: k.resource, OptionalRelation: g.Relation,
+		OptionalSubjectFilter: &v1.SubjectFilter{
+			SubjectType: g.SubjectType, OptionalSubjectId: k.subject, OptionalRelation: &v1.SubjectFilter_RelationFilter{Relation: g.SubjectRelation},
+		},
+	}
+}
+
+func givesOf(r engine.Relationship) sourcestate.Gives {
+	return sourcestate.Gives{Type: r.Resource.Type, Relation: r.Relation, SubjectType: r.Subject.Type, SubjectRelation: r.Subject.Relation, Wildcard: r.Subject.IsWildcard()}
+}
+
+// encodeID encodes like the AuthZEN API and the SQL function id.
+func encodeID(id string) string {
+	if id == "" || engine.CheckObjectID(id) == nil && !strings.HasPrefix(id, "=_") {
+		return id
+	}
+	out := []byte("=_")
+	for _, b := range []byte(id) {
+		if 'a' <= b && b <= 'z' || 'A' <= b && b <= 'Z' || '0' <= b && b <= '9' || strings.IndexByte("/_|-+", b) >= 0 {
+			out = append(out, b)
+		} else {
+			out = fmt.Appendf(out, "=%02x", b)
+		}
+	}
+	return string(out)
+}

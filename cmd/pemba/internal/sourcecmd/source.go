@@ -1,0 +1,155 @@
+// Package sourcecmd implements `pemba source`, the command line of package pgsource.
+package sourcecmd
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/pgsource"
+	"github.com/pemba-authz/pemba/internal/sourcestate"
+)
+
+// Commands returns `pemba source`.
+func Commands(a *cli.App) *cobra.Command {
+	return cli.Group("source", "Derive relationships from PostgreSQL tables", `Keeps relationships equal to SQL queries on an application's tables, so that the application
+writes only to PostgreSQL. Without --url, these commands use the environment variables of
+PostgreSQL's own tools: PGHOST, PGUSER, PGSERVICE and the others.`,
+		setupCommand(a), followCommand(a), verifyCommand(a), statusCommand(a), removeCommand(a))
+}
+
+const replaceUsage = "accept a database other than the one that the source has followed"
+
+func newSource(a *cli.App, c *cobra.Command) *pgsource.Source {
+	s := &pgsource.Source{Reporter: &reporter{app: a}}
+	c.Flags().StringVar(&s.URL, "url", "", "address of the database, as postgres://USER:PASSWORD@HOST/DATABASE")
+	return s
+}
+
+// run calls f once the source has its name and a client.
+func run(a *cli.App, c *cobra.Command, s *pgsource.Source, name string, f func() error) error {
+	if err := sourcestate.CheckName(name); err != nil {
+		return cli.Usagef("%v", err)
+	}
+	return a.WithClient(c.Context(), func(cl *cli.Client) error {
+		s.Name, s.Client = name, cl
+		return f()
+	})
+}
+
+func setupCommand(a *cli.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "setup FILE", Short: "Install or update the views and triggers of a rules file", Args: cli.ExactArgs(1, "FILE"),
+		Long: `Creates views and triggers in one transaction, and makes the source the only writer of the
+relationships that its rules give. The first round deletes those that the queries lack.
+Requires the role admin, and ownership of the tables.`,
+		Example: "  pemba source setup app.yaml --url postgres://app@db/app",
+	}
+	s := newSource(a, c)
+	printSQL := c.Flags().Bool("print-sql", false, "check the rules in the database, roll back, and print the SQL for a migration")
+	down := c.Flags().Bool("down", false, "with --print-sql, print the SQL that drops the views and triggers")
+	c.Flags().BoolVar(&s.Replace, "replace", false, replaceUsage)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if *down && !*printSQL {
+			return cli.Usagef("--down requires --print-sql; to remove a source, use pemba source remove")
+		}
+		text, err := a.ReadInput(args[0])
+		if err != nil {
+			return err
+		}
+		rules, err := pgsource.ParseRules(cli.DisplayName(args[0]), text)
+		if err != nil {
+			return err
+		}
+		if s.Name = rules.Name; *down {
+			_, err := fmt.Fprintln(a.Stdout, s.DownSQL()+";")
+			return err
+		}
+		return run(a, c, s, rules.Name, func() error {
+			script, err := s.Setup(c.Context(), rules, *printSQL)
+			if err == nil && *printSQL {
+				_, err = fmt.Fprintln(a.Stdout, "-- Run these statements in one transaction.\n"+script)
+			} else if err == nil {
+				a.Note("%s is set up; pemba source follow %[1]s applies its rows", s.Name)
+			}
+			return err
+		})
+	}
+	return c
+}
+
+func followCommand(a *cli.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "follow NAME", Short: "Apply a source's changes continuously", Args: cli.ExactArgs(1, "NAME"),
+		Long: `Loads the relationships and applies every change, until Ctrl-C. It may be killed at any
+moment. If several processes follow a source, one writes and the others wait to take over.`,
+		Example: "  pemba source follow app --url postgres://app@db/app",
+	}
+	f, flags := &pgsource.Follower{Source: newSource(a, c)}, c.Flags()
+	address := flags.String("metrics-addr", "", "address of Prometheus metrics, such as 127.0.0.1:9091 (default: none)")
+	flags.BoolVar(&f.Once, "once", false, "exit after one round")
+	flags.BoolVar(&f.Replace, "replace", false, replaceUsage)
+	flags.BoolVar(&f.AllowDeletes, "allow-deletes", false, "let a full comparison delete most relationships of a rule")
+	flags.DurationVar(&f.VerifyEvery, "verify-every", 24*time.Hour, "interval of full comparisons that repair differences; 0 disables them")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if f.VerifyEvery < 0 {
+			return cli.Usagef("--verify-every is %v, but must not be negative", f.VerifyEvery)
+		}
+		if f.Metrics = pgsource.NewMetrics(); *address != "" {
+			stop, err := a.ServeMetrics(f.Metrics.Registry, *address)
+			if err != nil {
+				return err
+			}
+			defer stop()
+		}
+		return run(a, c, f.Source, args[0], func() error { return f.Run(c.Context()) })
+	}
+	return c
+}
+
+func removeCommand(a *cli.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "remove NAME", Short: "Remove a source, keeping its relationships", Args: cli.ExactArgs(1, "NAME"),
+		Long: `Drops everything that setup created, including the function token. The relationships remain,
+and can be written through the API again. Stop the followers first. Requires the role admin.`,
+	}
+	s := newSource(a, c)
+	releaseOnly := c.Flags().Bool("release-only", false, "only end the ownership in Pemba, if the database is gone")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		remove := s.Remove
+		if *releaseOnly {
+			remove = s.Release
+		}
+		if err := run(a, c, s, args[0], func() error { return remove(c.Context()) }); err != nil {
+			return err
+		}
+		a.Note("%s is removed; its relationships remain", s.Name)
+		return nil
+	}
+	return c
+}
+
+// reporter prints progress as lines, because a follower usually writes to a log.
+type reporter struct {
+	app     *cli.App
+	what    string
+	count   int
+	printed time.Time
+}
+
+func (r *reporter) Note(format string, args ...any) {
+	r.what = ""
+	r.app.Note(format, args...)
+}
+
+func (r *reporter) Progress(what string, n int) {
+	if what != r.what {
+		*r = reporter{app: r.app, what: what}
+	}
+	if r.count += n; time.Since(r.printed) >= 2*time.Second {
+		r.app.Note("%d %s", r.count, what)
+		r.printed = time.Now()
+	}
+}

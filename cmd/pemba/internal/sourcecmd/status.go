@@ -1,0 +1,101 @@
+package sourcecmd
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/pgsource"
+)
+
+// staleAfter is the lag at which the alert fires.
+const staleAfter = 30 * time.Second
+
+func statusCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use: "status", Short: "Show each source's lag, relationships and problems", Args: cli.ExactArgs(0, ""),
+		RunE: func(c *cobra.Command, _ []string) error {
+			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+				all, err := pgsource.List(c.Context(), cl)
+				if err != nil {
+					return err
+				}
+				if len(all) == 0 {
+					a.Note("there are no sources; pemba source setup creates one")
+				}
+				out := a.List("name", "state", "lag", "bad_rows", "problem")
+				for _, name := range slices.Sorted(maps.Keys(all)) {
+					if err := out.Add(statusItem(name, all[name])); err != nil {
+						return err
+					}
+				}
+				return out.Close()
+			})
+		},
+	}
+}
+
+func statusItem(name string, d pgsource.Document) cli.Item {
+	state, lag := "current", d.Lag(time.Now()).Round(time.Millisecond)
+	switch {
+	case d.Problem != "":
+		state = "blocked"
+	case d.Done == 0:
+		state = "not loaded"
+	case lag > staleAfter:
+		state = "stale"
+	case d.Begun > d.Done:
+		state = "applying"
+	}
+	lines := []string{fmt.Sprintf("%s: %s, lag %v, round %d", name, state, lag, d.Done)}
+	for _, g := range d.Owns {
+		lines = append(lines, "owns "+g.String())
+	}
+	if d.BadRows > 0 {
+		lines = append(lines, fmt.Sprintf("bad rows: %d, such as %s", d.BadRows, d.BadRow))
+	}
+	if d.Warning != "" {
+		lines = append(lines, "warning: "+d.Warning)
+	}
+	if d.Problem != "" {
+		lines = append(lines, "problem: "+d.Problem)
+	}
+	return cli.Item{Text: strings.Join(lines, "\n  "), Cells: []string{name, state, lag.String(), strconv.Itoa(d.BadRows), d.Problem}, Value: struct {
+		Name   string  `json:"name"`
+		Status string  `json:"state"`
+		Lag    float64 `json:"lag_seconds"`
+		pgsource.Document
+	}{name, state, lag.Seconds(), d}}
+}
+
+func verifyCommand(a *cli.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "verify NAME", Short: "Compare a source's queries with the stored relationships", Args: cli.ExactArgs(1, "NAME"),
+		Long: `Writes nothing, and exits with 3 if relationships are missing or surplus. Changes that wait
+for the next round count as pending, so it can run beside a follower.`,
+	}
+	s := newSource(a, c)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return run(a, c, s, args[0], func() error {
+			v, err := s.Verify(c.Context())
+			if err != nil {
+				return err
+			}
+			counts := []any{v.Relationships, v.Missing, v.Surplus, v.Pending, v.BadRows}
+			summary := fmt.Sprintf("relationships: %d, missing: %d, surplus: %d, pending: %d, bad rows: %d", counts...)
+			err = a.One([]string{"relationships", "missing", "surplus", "pending", "bad_rows"},
+				cli.Item{Text: strings.Join(append([]string{summary}, v.Examples...), "\n  "), Cells: strings.Fields(fmt.Sprint(counts...)), Value: v})
+			if err == nil && v.Missing+v.Surplus > 0 {
+				return cli.ErrNegative
+			}
+			return err
+		})
+	}
+	return c
+}
