@@ -30,9 +30,10 @@ type Follower struct {
 	AllowDeletes bool
 	VerifyEvery  time.Duration // 0 for never
 
-	started  bool // it has found its source, so its settings are right
-	failures int  // since the last complete round
-	ignored  bool // an old server may have ignored deletes
+	started  bool          // it has found its source, so its settings are right
+	failures int           // since the last complete round
+	wasted   time.Duration // by the round that just failed
+	ignored  bool          // an old server may have ignored deletes
 }
 
 // Run follows until ctx ends. Once started it retries every error, because an exit would
@@ -50,6 +51,10 @@ func (f *Follower) Run(ctx context.Context) error {
 			return err
 		}
 		pause := min(cli.FirstPause<<min(f.failures-1, 10), cli.MaxPause)
+		if !transient { // a failing comparison must not keep the database busy
+			pause += min(f.wasted, time.Minute).Round(time.Second)
+		}
+		f.wasted = 0
 		f.Reporter.Note("pemba: %s; retrying in %v", cli.Message(err), pause)
 		_ = migrate.Pause(ctx, pause) // the next attempt notices a cancellation
 	}
@@ -84,6 +89,7 @@ func (f *Follower) session(ctx context.Context) error {
 	for first, vacuumed := true, time.Now(); ; first = false {
 		began := time.Now()
 		if err := f.round(ctx, first); err != nil {
+			f.wasted = time.Since(began)
 			f.report(ctx, err)
 			return err
 		}

@@ -1,0 +1,69 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// BenchmarkSource measures the first load, the follower's peak memory, and the time from a
+// commit to an answer with its token, at up to 500 commits a second.
+func BenchmarkSource(b *testing.B) {
+	pg := &pgWorld{synced: newSynced(b, startPostgres(b))}
+	pg.serve("--data-dir", b.TempDir(), "--raft-addr", "127.0.0.1:0")
+	pg.connect()
+	pg.dial()
+	w, size := newAppWorld(pg), 200_000**benchScale
+	w.exec(fmt.Sprintf("CREATE TABLE grants AS SELECT n / 10 AS doc, 'u' || n %% 9973 AS login FROM generate_series(1, %d) n; CREATE INDEX ON grants (doc); ANALYZE", size))
+	w.run(w.command("setup", w.file(grantRules))...)
+	began := time.Now()
+	w.run(w.command("follow", "app", "--once")...)
+	load := time.Since(began)
+
+	w.exec("UPDATE pemba_app.state SET compared = '2000-01-01'") // a full comparison needs the most memory
+	follower := w.start(w.command("follow", "app")...)
+	for tick := time.Tick(100 * time.Millisecond); !strings.Contains(follower.stderr.String(), "up to date"); <-tick {
+		if strings.Contains(follower.stderr.String(), "pemba:") {
+			b.Fatal(&follower.stderr)
+		}
+	}
+	var delays []time.Duration
+	for b.Loop() {
+		delays = append(delays, w.commitDelays(len(delays))...)
+	}
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", follower.cmd.Process.Pid))
+	w.ok(err)
+	var kilobytes float64
+	_, peak, _ := strings.Cut(string(status), "VmHWM:")
+	_, err = fmt.Sscan(peak, &kilobytes)
+	w.ok(err)
+	slices.Sort(delays)
+	b.ReportMetric(float64(size)/load.Seconds(), "loaded/s")
+	b.ReportMetric(kilobytes/1000, "follower-MB")
+	b.ReportMetric(float64(len(delays))/b.Elapsed().Seconds(), "commits/s")
+	b.ReportMetric(delays[len(delays)/2].Seconds()*1000, "p50-ms")
+	b.ReportMetric(delays[len(delays)*99/100].Seconds()*1000, "p99-ms")
+}
+
+func (w *appWorld) commitDelays(first int) []time.Duration {
+	delays, tick := make([]time.Duration, 1000), time.Tick(2*time.Millisecond)
+	var checks sync.WaitGroup
+	defer checks.Wait()
+	for i := range delays {
+		<-tick
+		var token string
+		w.ok(w.db.QueryRow(w.Context(), "INSERT INTO grants VALUES ($1, 'new') RETURNING pemba_app.token()", first+i).Scan(&token))
+		committed := time.Now()
+		checks.Go(func() {
+			if allowed, err := w.viewAt(fmt.Sprint(first+i), "new", token); !allowed {
+				w.Errorf("the grant is not visible with its token: %v", err)
+			}
+			delays[i] = time.Since(committed)
+		})
+	}
+	return delays
+}

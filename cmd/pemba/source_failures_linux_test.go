@@ -1,0 +1,234 @@
+package main
+
+import (
+	"context"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+func TestSourceFailures(t *testing.T) {
+	appCases(t, map[string]func(*appWorld){
+		"refusals": (*appWorld).refusals, "triggers": (*appWorld).triggers, "partitions": (*appWorld).partitions, "blocked": (*appWorld).blocked,
+		"restores": (*appWorld).restores, "followers": (*appWorld).followers, "strict": (*appWorld).strict, "repairs": (*appWorld).repairs,
+		"migrations": (*appWorld).migrations, "older_member": (*appWorld).olderMember,
+	})
+}
+
+func (w *appWorld) refusals() {
+	w.exec(`CREATE MATERIALIZED VIEW frozen AS TABLE bans; CREATE VIEW nested AS TABLE bans; CREATE UNLOGGED TABLE fleeting (LIKE bans);
+		CREATE FUNCTION lucky() RETURNS bool LANGUAGE sql AS 'SELECT true'`)
+	w.admin.exec("CREATE FOREIGN DATA WRAPPER nothing; CREATE SERVER nowhere FOREIGN DATA WRAPPER nothing; CREATE FOREIGN TABLE far (doc int, login text) SERVER nowhere")
+	for _, c := range [][3]string{
+		{"o.paid", "EXISTS (TABLE nested)", ":3: the query reads public.bans"},
+		{"o.paid", "lucky()", "not immutable"},
+		{"o.paid", "true; DROP TABLE bans", "multiple commands"},
+		{"AS subject", "AS subject, now() AS expiry", `:3: the query has a column "expiry"`},
+		{"table: bans", "table: frozen", ":14: the query uses public.frozen"},
+		{"table: bans", "table: far", "foreign table"},
+		{"table: bans", "table: fleeting", "unlogged"},
+		{"{subject: login}", "{subject: name}", ":11: public.users has no column"},
+		{"#banned", "#view", ":14: the schema does not allow"},
+	} {
+		w.refused(c[2], w.command("setup", w.file(strings.Replace(appRules, c[0], c[1], 1)))...)
+	}
+	w.define("permission view", "relation owner: user\nconstraint single = at_most_one(owner)\npermission view", "definition user", "use constraint\ndefinition user")
+	w.refused("under the constraint", w.command("setup", w.file(strings.Replace(appRules, "#banned", "#owner", 1)))...)
+	w.refused("has no source", w.command("follow", "app")...)
+	w.expect("", "SELECT to_regnamespace('pemba_app')")
+	w.exec("DROP INDEX users_login_idx")
+	if out := w.prints("now()", w.command("setup", w.file(strings.Replace(appRules, "o.paid", "now() IS NOT NULL", 1)))...); !strings.Contains(out, ":11: warning: public.users has no index") {
+		w.Error(out)
+	}
+}
+
+func (w *appWorld) triggers() {
+	w.install(appRules)
+	w.exec(`UPDATE users SET bio = '{}', login = login`)
+	w.expect("0", "SELECT count(*) FROM pemba_app.marks WHERE round IS NULL")
+	w.expect("0", "SELECT count(*) FROM pg_proc WHERE pronamespace = 'pemba_app'::regnamespace AND prosrc ~* 'notify'") // it would break PREPARE TRANSACTION
+
+	w.admin.exec("BEGIN; INSERT INTO shares VALUES (2, 2)")
+	w.gives("", "DELETE FROM users WHERE id = 1")
+	w.admin.exec("COMMIT")
+	w.gives("2#viewer@u2", "-- a late commit")
+	w.admin.exec("SET session_replication_role = replica; DELETE FROM shares; RESET session_replication_role")
+	w.admin.exec("CREATE ROLE clerk; GRANT INSERT ON shares TO clerk; SET ROLE clerk; INSERT INTO shares VALUES (3, 3); SELECT pemba_app.token(); RESET ROLE")
+	w.gives("3#viewer@u3", "-- a replicated write, and a role without rights on marks")
+	w.gives("3#viewer@x", "ALTER TABLE users RENAME login TO handle; ALTER TABLE users RENAME TO people; UPDATE people SET handle = 'x'")
+
+	const fingerprint = "SELECT fingerprint FROM pemba_app.state"
+	before := w.answer(fingerprint)
+	w.gives("3#viewer@x", "VACUUM FREEZE shares")
+	w.expect(before, fingerprint)
+	w.gives("", "ALTER TABLE shares DISABLE TRIGGER USER; DELETE FROM shares; ALTER TABLE shares ENABLE TRIGGER USER")
+	w.prints("ENABLE ALWAYS", "source", "status")
+
+	w.exec("BEGIN; TRUNCATE shares; INSERT INTO shares VALUES (4, 4)")
+	w.logs(w.start(w.command("follow", "app")...), "could not obtain lock")
+	w.arrives("COMMIT")
+}
+
+func (w *appWorld) partitions() {
+	w.exec(`CREATE TABLE grants (doc int, login text) PARTITION BY LIST (doc); CREATE TABLE one PARTITION OF grants FOR VALUES IN (1);
+		CREATE TABLE two (login text, doc int); INSERT INTO two VALUES ('b', 2)`)
+	w.install(grantRules)
+	w.gives("2#viewer@b", "ALTER TABLE grants ATTACH PARTITION two FOR VALUES IN (2)")
+	w.gives("2#viewer@c", "UPDATE two SET login = 'c'")
+	w.gives("1#viewer@c", "UPDATE grants SET doc = 1")
+	w.gives("1#viewer@c", "CREATE TABLE three PARTITION OF grants FOR VALUES IN (3)")
+	w.gives("1#viewer@c 2#viewer@b 3#viewer@a", "INSERT INTO grants VALUES (2, 'b'), (3, 'a')")
+	w.gives("2#viewer@b 3#viewer@a", "TRUNCATE one")
+	w.gives("3#viewer@a", "ALTER TABLE grants DETACH PARTITION two; INSERT INTO two VALUES ('d', 2)")
+	w.gives("", "DROP TABLE three")
+	w.run(w.command("remove", "app")...)
+}
+
+func (w *appWorld) blocked() {
+	w.install(strings.Replace(appRules, "o.paid", "1 / (length(u.login) - 3) < 9", 1))
+	w.blocks("could grant access", "INSERT INTO bans VALUES (1, repeat('x', 1025))")
+	w.blocks("division by zero", "DELETE FROM bans; UPDATE users SET login = 'abc'; INSERT INTO shares VALUES (1, 2)")
+	w.gives("", "UPDATE users SET login = repeat('x', 1025)")
+	w.prints("bad rows: 1", "source", "status")
+	w.blocks("row-level security", "UPDATE users SET login = 'a'; ALTER TABLE users ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY")
+	w.blocks("trigger on shares", `ALTER TABLE users DISABLE ROW LEVEL SECURITY; DROP TRIGGER "pemba_app:1:rows" ON shares`)
+	w.exec("INSERT INTO bans SELECT generate_series(1, 1001), 'a'")
+	w.install(appRules)
+	w.blocks("1001 of 1001", "TRUNCATE bans")
+	w.run(w.command("follow", "app", "--once", "--allow-deletes")...)
+	w.gives("1#viewer@a", "-- the deletes were allowed")
+}
+
+func (w *appWorld) restores() {
+	backup, dir := filepath.Join(w.TempDir(), "backup"), w.TempDir()
+	server := w.serve("--data-dir", w.TempDir(), "--raft-addr", "127.0.0.1:0")
+	w.dial()
+	w.define()
+	w.install(appRules)
+	w.gives("1#viewer@u1", "-- clears the first load's mark")
+	w.run("backup", "create", backup)
+	w.ok(w.admin.db.Close(w.Context()))
+	w.exec("RESET ROLE")
+	w.exec("CREATE DATABASE older TEMPLATE restores")
+	b := w.start(w.command("follow", "app")...)
+	w.arrives("DELETE FROM shares")
+	w.arrives("INSERT INTO shares VALUES (2, 2)")
+	server.kill()
+	w.exec("INSERT INTO shares VALUES (3, 3)")
+	w.run("backup", "restore", backup, "--data-dir", dir, "--supersede")
+	w.serve("--data-dir", dir, "--raft-addr", "127.0.0.1:0", "--grpc-addr", w.endpoint)
+	w.dial()
+	w.logs(b, "Pemba was restored")
+	w.arrives("-- Pemba is back")
+	b.kill()
+
+	w.exec("UPDATE pemba_app.state SET id = 'another'")
+	replaced := w.command("follow", "app", "--once")
+	w.url += " dbname=older"
+	w.gives("1#viewer@u1", "-- a failover that lost commits")
+	w.refused("another database", replaced...)
+	w.run(append(replaced, "--replace")...)
+	w.arrives("-- the other database was accepted")
+}
+
+func (w *appWorld) followers() {
+	w.install(appRules)
+	w.exec("INSERT INTO shares VALUES (2, 2)")
+	late := w.intercepted(func(send func() error) error {
+		w.admin.exec("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'pemba source' AND datname = current_database()")
+		w.gives("", "DELETE FROM shares")
+		return send()
+	})
+	if err := late.Run(w.Context()); err == nil || w.stored() != "" {
+		w.Fatalf("a displaced follower wrote %q: %v", w.stored(), err)
+	}
+	first := w.start(w.command("follow", "app")...)
+	w.logs(first, "up to date")
+	w.logs(w.start(w.command("follow", "app", "--url", w.pooler("transaction"))...), "waiting to take over")
+	first.kill()
+	w.arrives("INSERT INTO shares VALUES (3, 3)")
+	w.run(w.command("verify", "app")...)
+	w.run(w.command("setup", w.file(strings.Replace(appRules, "u.active", "NOT u.active", 1)))...)
+	w.arrives("-- new rules")
+	w.refused("pool_mode", w.command("follow", "app", "--url", w.pooler("statement"))...)
+}
+
+// withoutDeletes imitates a load balancer that sends a round to release 0.2.0.
+type withoutDeletes struct{ grpc.ClientConnInterface }
+
+func (c withoutDeletes) Invoke(ctx context.Context, method string, request, reply any, options ...grpc.CallOption) error {
+	if r, ok := request.(*pembav1.WriteTransactionRequest); ok && r.Deletes != nil {
+		r.Deletes = nil
+		defer func() { reply.(*pembav1.WriteTransactionResponse).DeletesApplied = false }()
+	}
+	return c.ClientConnInterface.Invoke(ctx, method, request, reply, options...)
+}
+
+func (w *appWorld) olderMember() {
+	w.install(appRules)
+	w.exec("DELETE FROM shares")
+	f := w.follower()
+	f.Client = cli.NewClient(withoutDeletes{w.cl.Conn})
+	if err := f.Run(w.Context()); err == nil || !strings.Contains(err.Error(), "upgrade") {
+		w.Errorf("ignored deletes gave %v", err)
+	}
+	w.gives("", "-- the next round repairs it")
+}
+
+func (w *appWorld) strict() {
+	w.admin.exec(`CREATE PUBLICATION everything FOR ALL TABLES; REVOKE CREATE ON DATABASE strict FROM strict_app;
+		ALTER ROLE strict_app SET statement_timeout = '500ms'; ALTER ROLE strict_app SET default_transaction_isolation = serializable`)
+	w.refused("own the schema", w.command("setup", w.file(appRules))...)
+	w.admin.exec("CREATE SCHEMA pemba_app AUTHORIZATION strict_app")
+	w.install(appRules)
+	w.gives("", `CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.6); RETURN NULL; END';
+		CREATE TRIGGER slow AFTER DELETE ON pemba_app.marks EXECUTE FUNCTION slow(); UPDATE orgs SET paid = false`)
+	w.admin.exec("DROP FUNCTION slow CASCADE; ALTER ROLE strict_app SET default_transaction_read_only = on") // as on a standby
+	w.refused("read only", w.command("setup", w.file(appRules))...)
+	b := w.start(w.command("follow", "app")...)
+	w.logs(b, "read only")
+	w.admin.exec("ALTER ROLE strict_app RESET default_transaction_read_only; UPDATE pemba_app.state SET round = 1::bigint << 40")
+	w.arrives("UPDATE orgs SET paid = true")
+	b.kill()
+	w.run(w.command("remove", "app")...)
+	w.expect("pemba_app", "SELECT to_regnamespace('pemba_app')")
+}
+
+func (w *appWorld) repairs() {
+	w.install(strings.Replace(appRules, "{subject: login}", "{subject: id}", 1))
+	w.gives("1#viewer@u1", "UPDATE users SET active = false")
+	w.exec("INSERT INTO bans VALUES (1, 'a'); UPDATE pemba_app.state SET compared = now() - interval '25 hours'")
+	w.refused("missing: 0, surplus: 1, pending: 1", w.command("verify", "app")...)
+	b := w.start(w.command("follow", "app", "--metrics-addr", "127.0.0.1:0")...)
+	w.logs(b, "up to date")
+	if text := w.get(regexp.MustCompile(`http://\S+`).FindString(b.stderr.String())); !strings.Contains(text, "pemba_source_repaired_total 1\n") {
+		w.Error(text)
+	}
+	w.run(w.command("verify", "app")...)
+}
+
+func (w *appWorld) migrations() {
+	const objects = "SELECT oid FROM pg_trigger UNION SELECT oid FROM pg_namespace"
+	const retype = "ALTER TABLE users ALTER login TYPE varchar USING upper(login)"
+	before, setup := w.answer(objects), w.command("setup", w.file(appRules), "--print-sql")
+	up, down := w.prints("CREATE TRIGGER", setup...), w.prints("DROP VIEW", append(setup, "--down")...)
+	w.expect(before, objects)
+	w.gives("1#viewer@u1", up)
+	if _, err := w.db.Exec(w.Context(), retype); err == nil {
+		w.Error("a column of a view was retyped")
+	}
+	w.blocks("setup again", down+retype+"; SELECT pemba_app.token()")
+	w.gives("1#viewer@U1", up)
+	w.run(w.command("remove", "app")...)
+	w.expect(before, objects)
+	w.change("document:2#viewer@user:a")
+	if got := w.stored(); got != "1#viewer@U1 2#viewer@a" {
+		w.Errorf("after remove: %s", got)
+	}
+}
