@@ -10,7 +10,7 @@ func TestRulesErrorsNameTheirLine(t *testing.T) {
 	const long = "- gives: doc#viewer@user\n  query: TABLE t\n  tables:\n    t: "
 	for text, want := range map[string]string{
 		"":                                 "f:1: the file is empty",
-		"---":                              "f:1: expected a mapping",
+		"- a":                              "f:1: expected a mapping",
 		"rules: []":                        "f:1: name is missing",
 		"name: My App":                     "f:1: invalid source name",
 		head:                               "f:1: rules must be a list",
