@@ -105,7 +105,7 @@ var layers = map[string]room{
 	"internal/effect": {ours: []string{"schema"}},
 	"cmd/pemba/internal/pgsource": {
 		ours: []string{
-			"cmd/pemba/internal/cli", "cmd/pemba/migrate", "engine", "internal/effect", "internal/pgwriter", "internal/sourcestate", "schema",
+			"cmd/pemba/internal/cli", "cmd/pemba/migrate", "engine", "internal/effect", "internal/namecode", "internal/pgwriter", "internal/sourcestate", "schema",
 			"server/api/pemba/v1",
 		},
 		others: []string{
@@ -187,7 +187,7 @@ var layers = map[string]room{
 		},
 	},
 	"server/internal/authzen": {
-		ours:   []string{"server/api/pemba/v1", "engine", "internal/pagesize", "server/internal/core", "server/internal/wire"},
+		ours:   []string{"server/api/pemba/v1", "engine", "internal/namecode", "internal/pagesize", "server/internal/core", "server/internal/wire"},
 		others: []string{"github.com/authzed/authzed-go", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},
 	"server/internal/consoleapi": {
@@ -305,7 +305,8 @@ var layers = map[string]room{
 	"internal/accessdiff":        {ours: []string{"engine", "schema"}},
 	"internal/certwatch":         {},
 	"internal/importgate":        {ours: []string{"engine", "schema"}},
-	"internal/sourcestate":       {},
+	"internal/sourcestate":       {ours: []string{"engine"}},
+	"internal/namecode":          {ours: []string{"engine"}},
 	"internal/importstate":       {},
 	"internal/pagesize":          {others: []string{"google.golang.org/grpc"}},
 	"internal/planted":           {},

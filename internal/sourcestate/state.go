@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"regexp"
 	"time"
+
+	"github.com/pemba-authz/pemba/engine"
 )
 
 const (
@@ -76,6 +78,14 @@ type Gives struct {
 	Type, Relation               string
 	SubjectType, SubjectRelation string
 	Wildcard                     bool
+}
+
+// GivesOf returns the kind of a relationship.
+func GivesOf(r *engine.Relationship) Gives {
+	return Gives{
+		Type: r.Resource.Type, Relation: r.Relation,
+		SubjectType: r.Subject.Type, SubjectRelation: r.Subject.Relation, Wildcard: r.Subject.IsWildcard(),
+	}
 }
 
 // ParseGives parses the result of Gives.String.

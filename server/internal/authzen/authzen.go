@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/pemba-authz/pemba/internal/namecode"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
@@ -38,7 +39,7 @@ const (
 type API struct {
 	config      Config
 	actions     actionTable
-	ids         code
+	ids         namecode.Code
 	permissions permissionsClient
 	queries     pembav1.StoreQueryServiceClient
 	store       *storeClient  // nil for the main schema
@@ -57,7 +58,7 @@ type Config struct {
 // New returns the API. conn leads to the gRPC side of the same server.
 func New(b *core.Backend, c Config, conn *grpc.ClientConn) *API {
 	return &API{
-		config: c, actions: newActionTable(c.Actions), ids: idCode,
+		config: c, actions: newActionTable(c.Actions), ids: namecode.ID,
 		queries:     pembav1.NewStoreQueryServiceClient(core.TellingConn{ClientConnInterface: conn}),
 		permissions: v1.NewPermissionsServiceClient(core.TellingConn{ClientConnInterface: conn}), backend: b,
 	}

@@ -1,7 +1,6 @@
 package authzen
 
 import (
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/namecode"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 )
 
@@ -26,86 +26,15 @@ func remoteHost(r *http.Request) string {
 	return host
 }
 
-// code is a reversible encoding of arbitrary names into names that a grammar
-// accepts. An acceptable name stays as it is, unless it begins with the prefix. Any
-// other name becomes the prefix followed by its bytes: plain bytes unchanged, all
-// others as the escape character and two hexadecimal digits. Every name has exactly
-// one encoded form, and decoding returns the name. The zero value changes nothing.
-type code struct {
-	prefix string
-	escape byte
-	plain  func(byte) bool
-	accept func(string) bool
-}
-
-// idCode encodes object ids: "beth@the-smiths.com" is stored as
-// "=_beth=40the-smiths=2ecom". "*" is not a wildcard in AuthZEN, so it is stored as
-// "=_=2a".
-var idCode = code{"=_", '=', func(b byte) bool { return b != '=' && isIDByte(b) },
-	func(s string) bool { return engine.CheckObjectID(s) == nil }}
-
-// actionCode encodes action names as permission names: "GET" is the permission
-// "enc__47_45_54".
-var actionCode = code{"enc_", '_', func(b byte) bool { return 'a' <= b && b <= 'z' || '0' <= b && b <= '9' },
-	func(s string) bool { return engine.CheckRelationName(s) == nil }}
-
-func isIDByte(b byte) bool {
-	return 'a' <= b && b <= 'z' || 'A' <= b && b <= 'Z' || '0' <= b && b <= '9' || strings.IndexByte("/_|-=+", b) >= 0
-}
-
-func (c code) encode(name string) string {
-	if c.prefix == "" || c.accept(name) && !strings.HasPrefix(name, c.prefix) {
-		return name
-	}
-	var b strings.Builder
-	b.WriteString(c.prefix)
-	for i := range len(name) {
-		if c.plain(name[i]) {
-			b.WriteByte(name[i])
-			continue
-		}
-		b.WriteByte(c.escape)
-		b.WriteString(hex.EncodeToString([]byte{name[i]}))
-	}
-	return b.String()
-}
-
-// decode reverses encode. It returns a name that was not encoded unchanged.
-func (c code) decode(stored string) string {
-	rest, ok := strings.CutPrefix(stored, c.prefix)
-	if !ok || c.prefix == "" {
-		return stored
-	}
-	var name []byte
-	for len(rest) > 0 {
-		if rest[0] != c.escape {
-			name, rest = append(name, rest[0]), rest[1:]
-			continue
-		}
-		if len(rest) < 3 {
-			return stored
-		}
-		b, err := hex.DecodeString(rest[1:3])
-		if err != nil {
-			return stored
-		}
-		name, rest = append(name, b...), rest[3:]
-	}
-	if c.encode(string(name)) != stored {
-		return stored
-	}
-	return string(name)
-}
-
 // actionTable maps actions to permissions and back.
 type actionTable struct {
 	to   map[string]string
 	from map[string][]string // sorted
-	code code
+	code namecode.Code
 }
 
 func newActionTable(configured map[string]string) actionTable {
-	t := actionTable{configured, map[string][]string{}, actionCode}
+	t := actionTable{configured, map[string][]string{}, namecode.Action}
 	for _, name := range slices.Sorted(maps.Keys(configured)) {
 		t.from[configured[name]] = append(t.from[configured[name]], name)
 	}
@@ -117,7 +46,7 @@ func (t actionTable) permission(name string) string {
 	if p, ok := t.to[name]; ok {
 		return p
 	}
-	return t.code.encode(name)
+	return t.code.Encode(name)
 }
 
 // names returns the actions that require a permission.
@@ -125,7 +54,7 @@ func (t actionTable) names(permission string) []string {
 	if names, ok := t.from[permission]; ok {
 		return names
 	}
-	return []string{t.code.decode(permission)}
+	return []string{t.code.Decode(permission)}
 }
 
 // unknownNameError reports a name that no schema can define, because its syntax is
@@ -188,7 +117,7 @@ func (z *API) toReference(e *entity) (*v1.ObjectReference, error) {
 	if engine.CheckTypeName(e.Type) != nil {
 		return nil, &unknownNameError{"type", e.Type}
 	}
-	id := idCode.encode(e.ID)
+	id := namecode.ID.Encode(e.ID)
 	if err := engine.CheckObjectID(id); err != nil {
 		return nil, fmt.Errorf("id of type %s: %w", e.Type, err)
 	}

@@ -105,7 +105,7 @@ func (z *API) searchResource(ctx context.Context, r *authZENRequest) (any, error
 		if err != nil || resp.Permissionship != v1.LookupPermissionship_LOOKUP_PERMISSIONSHIP_HAS_PERMISSION {
 			return nil, nil, err
 		}
-		return foundEntity{r.Resource.Type, z.ids.decode(resp.ResourceObjectId)}, resp.AfterResultCursor, nil
+		return foundEntity{r.Resource.Type, z.ids.Decode(resp.ResourceObjectId)}, resp.AfterResultCursor, nil
 	})
 }
 
@@ -161,7 +161,7 @@ func (z *API) searchSubject(ctx context.Context, r *authZENRequest) (any, error)
 			everyone = z.toEveryone(resp.ExcludedSubjects)
 			return nil, nil, nil
 		}
-		return foundEntity{r.Subject.Type, z.ids.decode(resp.Subject.SubjectObjectId)}, resp.AfterResultCursor, nil
+		return foundEntity{r.Subject.Type, z.ids.Decode(resp.Subject.SubjectObjectId)}, resp.AfterResultCursor, nil
 	})
 	if err != nil {
 		return nil, err
@@ -175,7 +175,7 @@ func (z *API) searchSubject(ctx context.Context, r *authZENRequest) (any, error)
 func (z *API) toEveryone(excluded []*v1.ResolvedSubject) map[string]any {
 	ids := make([]string, len(excluded))
 	for i, e := range excluded {
-		ids[i] = z.ids.decode(e.SubjectObjectId)
+		ids[i] = z.ids.Decode(e.SubjectObjectId)
 	}
 	return map[string]any{"everyone": map[string]any{"except": ids}}
 }

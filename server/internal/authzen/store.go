@@ -7,6 +7,7 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
 
+	"github.com/pemba-authz/pemba/internal/namecode"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -31,7 +32,7 @@ func (z *API) addressed(r *http.Request) *API {
 	}
 	own := *z
 	own.store = &storeClient{queries: z.queries, id: id, model: r.Header.Get(headerModel)}
-	own.permissions, own.ids, own.actions.code = own.store, code{}, code{}
+	own.permissions, own.ids, own.actions.code = own.store, namecode.Code{}, namecode.Code{}
 	return &own
 }
 

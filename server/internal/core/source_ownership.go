@@ -77,7 +77,7 @@ func (s *Backend) checkRound(ctx context.Context, all *Sources, tx *store.Transa
 		return status.Errorf(codes.FailedPrecondition, "%s %d reaches %s, which source %q does not own", what, i, g, name)
 	}
 	for i := range tx.Updates {
-		if g := givesOf(&tx.Updates[i].Relationship); all.owner[g] != name {
+		if g := sourcestate.GivesOf(&tx.Updates[i].Relationship); all.owner[g] != name {
 			return refuse("update", i, g)
 		}
 	}
@@ -131,8 +131,8 @@ func (o *Sources) checkForeign(tx *store.Transaction) error {
 
 // Check refuses a relationship that a source owns.
 func (o *Sources) Check(r *engine.Relationship) error {
-	if len(o.owned) > 0 && o.owner[givesOf(r)] != "" {
-		return o.refusal(givesOf(r))
+	if len(o.owned) > 0 && o.owner[sourcestate.GivesOf(r)] != "" {
+		return o.refusal(sourcestate.GivesOf(r))
 	}
 	return nil
 }
@@ -206,13 +206,6 @@ func (s *Backend) CheckImported(since *Sources, batch []engine.Relationship) (*S
 
 // ErrSourcesChanged ends an import that a claim has overtaken.
 var ErrSourcesChanged = status.Error(codes.Aborted, "a source was set up or removed during the import; retry it")
-
-func givesOf(r *engine.Relationship) sourcestate.Gives {
-	return sourcestate.Gives{
-		Type: r.Resource.Type, Relation: r.Relation,
-		SubjectType: r.Subject.Type, SubjectRelation: r.Subject.Relation, Wildcard: r.Subject.IsWildcard(),
-	}
-}
 
 // allowedGives lists the kinds of relationships that a relation can have.
 func allowedGives(s *schema.Schema, typeName, relation string) (all []sourcestate.Gives) {

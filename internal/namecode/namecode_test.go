@@ -1,4 +1,4 @@
-package authzen
+package namecode
 
 import (
 	"testing"
@@ -15,15 +15,15 @@ func FuzzCodes(tf *testing.F) {
 		f.Add(name)
 	}
 	f.Fuzz(func(t *testing.T, name string) {
-		for _, c := range []code{idCode, actionCode} {
-			stored := c.encode(name)
-			if back := c.decode(stored); back != name {
+		for _, c := range []Code{ID, Action} {
+			stored := c.Encode(name)
+			if back := c.Decode(stored); back != name {
 				t.Errorf("%q became %q and then %q", name, stored, back)
 			}
 			if len(stored) <= 64 && len(name) > 0 && !c.accept(stored) {
 				t.Errorf("%q became %q, which is not a name", name, stored)
 			}
-			if back := c.encode(c.decode(name)); c.accept(name) && back != name && len(name) <= len(c.prefix) {
+			if back := c.Encode(c.Decode(name)); c.accept(name) && back != name && len(name) <= len(c.prefix) {
 				t.Errorf("%q is found as %q", name, back)
 			}
 		}
