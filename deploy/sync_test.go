@@ -72,6 +72,15 @@ func TestChartSources(t *testing.T) {
 	}
 }
 
+func TestSourceUnit(t *testing.T) {
+	flags := regexp.MustCompile(`SOURCE_ARGS="(.*)"`).FindStringSubmatch(read(t, "deploy/systemd/source.env"))[1]
+	command := regexp.MustCompile(`ExecStart=\S+ (.*)`).FindStringSubmatch(read(t, "deploy/systemd/pemba-source@.service"))[1]
+	args := strings.Fields(strings.NewReplacer("%i", "app", "$SOURCE_ARGS", flags).Replace(command))
+	if out, err := run(t, pemba, append(args, "--help")...); err != nil || !strings.Contains(out, "--allow-deletes") {
+		t.Errorf("%s: %v\n%s", args, err, out)
+	}
+}
+
 // addSyncMetrics adds the metrics of the unit's command, whose database is unreachable.
 func (n *process) addSyncMetrics(t *testing.T, names map[string]bool) {
 	t.Helper()

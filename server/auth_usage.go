@@ -102,7 +102,7 @@ func items(req any) int {
 	case *v1.WriteRelationshipsRequest:
 		return len(r.Updates)
 	case *pembav1.WriteTransactionRequest:
-		return len(r.Updates) + len(r.DocumentUpdates) + len(r.Guards)
+		return len(r.Updates) + len(r.Deletes) + len(r.DocumentUpdates) + len(r.Guards)
 	case *pembav1.ImportTransactionRequest:
 		return len(r.Updates)
 	case *pembav1.ImportChangesRequest:

@@ -1,15 +1,14 @@
 package server_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc/codes"
@@ -31,6 +30,10 @@ definition doc {
 }`
 	ownsViewers = `"id": "1", "owns": ["doc#viewer@user"]`
 )
+
+func constrainedSchema(relation string) string {
+	return "use constraint\n" + strings.Replace(sourceSchema, " | user:*", "\nconstraint single = at_most_one("+relation+")", 1)
+}
 
 // sourceRequest writes the document of a source, and touches relationships.
 func sourceRequest(t testing.TB, name string, version uint64, fields string, touches ...string) *pembav1.WriteTransactionRequest {
@@ -99,6 +102,7 @@ func TestTransactionDeletes(t *testing.T) {
 	h.replies(codes.InvalidArgument, "delete 0", "WriteTransaction", `deletes { resource_type: "doc" optional_resource_id: "a b" }`)
 	h.replies(codes.InvalidArgument, "1001 deletes", "WriteTransaction", strings.Repeat(viewers, 1001))
 	h.replies(codes.FailedPrecondition, "veiwer", "WriteTransaction", strings.Replace(viewers, "viewer", "veiwer", 1))
+	h.replies(codes.FailedPrecondition, "delete 1", "WriteTransaction", viewers+`deletes { resource_type: "dog" }`)
 	h.replies(codes.FailedPrecondition, "nope", "WriteTransaction", viewers+updateText(t, "TOUCH", "doc:a#nope@user:cy"))
 	h.replies(codes.OK, "deletes_applied", "WriteTransaction", "")
 	h.replies(codes.OK, "deletes_applied", "WriteTransaction", viewers+viewers+updateText(t, "TOUCH", "doc:a#viewer@user:ana")+updateText(t, "TOUCH", "doc:a#viewer@user:cy"))
@@ -127,17 +131,19 @@ func TestSourceOwnership(t *testing.T) {
 		{"MoveRelationships", `resource_type: "doc" from_relation: "editor" to_relation: "viewer"`},
 		{"RenameRelations", fmt.Sprintf(`schema_text: %q renames: "doc#viewer=reader"`, strings.Replace(sourceSchema, "viewer", "reader", 1))},
 		{"WriteSchema", fmt.Sprintf("schema: %q", without)},
+		{"WriteSchema", fmt.Sprintf("schema: %q", constrainedSchema("viewer"))},
 		{"PlanUndo", undo},
 		{"Undo", undo},
 	} {
 		h.replies(codes.FailedPrecondition, `owned by source "app"`, c[0], c[1])
 	}
 	h.replies(codes.OK, "owned by source", "ReviewSchema", fmt.Sprintf("schema_text: %q", without))
+	h.replies(codes.OK, "owned by source", "ReviewSchema", fmt.Sprintf("schema_text: %q", constrainedSchema("viewer")))
 	h.replies(codes.PermissionDenied, "reserved", "DeleteDocument", `key: "pemba-sources"`)
 	h.transact(ctx, codes.FailedPrecondition, sourceRequest(t, "other", 0, ownsViewers))
 	h.transact(ctx, codes.FailedPrecondition, sourceRequest(t, "other", 0, `"id": "2", "owns": ["doc#editor@user:*"]`))
 	h.transact(ctx, codes.InvalidArgument, sourceRequest(t, "other", 0, `"id": "2", "owns": ["doc"]`))
-	h.transact(ctx, codes.InvalidArgument, sourceRequest(t, "other", 0, `"id": "2"`, ana))
+	h.transact(ctx, codes.InvalidArgument, sourceRequest(t, "other", 0, `"id": "2", "owns": []`, ana))
 	h.transact(ctx, codes.FailedPrecondition, sourceRequest(t, "app", version, ownsViewers, "doc:b#editor@user:bo"))
 	h.transact(ctx, codes.FailedPrecondition, sourceRequest(t, "app", version-1, ownsViewers, "doc:b#viewer@user:bo"))
 	wide := sourceRequest(t, "app", version, ownsViewers)
@@ -149,7 +155,8 @@ func TestSourceOwnership(t *testing.T) {
 
 	h.write("doc:a#viewer@user:*", "doc:b#editor@user:bo")
 	h.replies(codes.OK, "", "WriteTransaction", `deletes { optional_subject_filter { subject_type: "user" optional_subject_id: "*" } }`)
-	h.writeSchema(sourceSchema + "\ndefinition team {}")
+	h.writeSchema(constrainedSchema("editor"))
+	h.transact(ctx, codes.FailedPrecondition, sourceRequest(t, "other", 0, `"id": "2", "owns": ["doc#editor@user"]`))
 	var many []string
 	for i := range 1001 {
 		many = append(many, fmt.Sprintf("doc:d%d#viewer@user:bo", i))
@@ -222,54 +229,84 @@ func TestSourceClaimOvertakesWrites(t *testing.T) {
 			t.Errorf("a late proposal: %v", err)
 		}
 	}
+	p.Tx.Updates, p.Tx.Schema = nil, new(sourceSchema)
+	if _, err := h.replica.Propose(ctx, p); !errors.As(err, new(*store.SchemaMovedError)) {
+		t.Errorf("a late schema: %v", err)
+	}
 	if got := h.changesAfter(store.Revision(claimed)); got != nil {
 		t.Errorf("written after the claim: %q", got)
 	}
 }
 
-func TestSourceTokenPositions(t *testing.T) {
-	h := &harness{TB: t}
-	h.clock.set(startOfTime)
-	r, err := replica.Open(t.Context(), replica.Config{
-		InMemory: true, MaxClockSkew: -1, Store: smallStore, Logger: slog.New(slog.DiscardHandler), Now: h.clock.now, MaxTokenWait: 50 * time.Millisecond,
-	})
-	if err != nil {
-		t.Fatal(err)
+// Of a first claim and a schema that removes its relation, exactly one succeeds.
+func TestSourceClaimRacesSchema(t *testing.T) {
+	h, ctx := start(t, nil), t.Context()
+	for range 30 {
+		h.writeSchema(sourceSchema)
+		written := make(chan error)
+		go func() {
+			_, err := h.schemas.WriteSchema(ctx, &v1.WriteSchemaRequest{Schema: "definition user {}"})
+			written <- err
+		}()
+		_, claim := pembav1.NewTransactionServiceClient(h.conn).WriteTransaction(ctx, sourceRequest(t, "app", 0, ownsViewers))
+		if write := <-written; (claim == nil) == (write == nil) || status.Code(cmp.Or(claim, write)) != codes.FailedPrecondition {
+			t.Fatalf("claim: %v; schema: %v", claim, write)
+		}
+		h.replies(codes.OK, "", "DeleteDocument", `key: "pemba-source/app"`)
 	}
-	h.serve(r, func(c *server.Config) { c.MismatchedToken = server.MismatchMinLatency })
-	h.writeSchema(sourceSchema)
-	check := func(code codes.Code, text, mode, token string) {
-		t.Helper()
-		h.replies(code, text, "CheckPermission", fmt.Sprintf(`consistency { %s { token: %q } } resource { %v } permission: "viewer" subject { %v }`,
-			mode, token, object(t, "doc:a"), subject(t, "user:ana")))
-	}
-	const fresh, position = "at_least_as_fresh", `, "position": {"snapshot": "10:20:10,15", "start": "1970-01-01T00:00:01Z", "time": "2026-01-02T03:03:25Z"}`
-	check(codes.FailedPrecondition, `"app"`, fresh, "pg.app.1000000.1.12")
-	version := h.transact(t.Context(), codes.OK, sourceRequest(t, "app", 0, ownsViewers))
-	check(codes.Unavailable, `"app"`, fresh, "pg.app.1000000.1.12")
-	h.transact(t.Context(), codes.OK, sourceRequest(t, "app", version, ownsViewers+position, "doc:a#viewer@user:ana"))
-	for _, reached := range []string{"1000000.1.9", "1000000.1.12", "5.1.99"} {
-		check(codes.OK, "HAS_PERMISSION", fresh, "pg.app."+reached)
-	}
-	for _, ahead := range []string{"1000000.1.15", "1000000.1.20", fmt.Sprintf("5.%d.9", startOfTime.UnixMicro())} {
-		check(codes.Unavailable, "lag is 40s", fresh, "pg.app."+ahead)
-	}
-	for _, malformed := range []string{"pg.", "pg.app.1.1", "pg.app.1.-1.1", "pg.app.1.1.1.1"} {
-		check(codes.InvalidArgument, "pg.NAME", fresh, malformed)
-	}
-	check(codes.InvalidArgument, fresh, "at_exact_snapshot", "pg.app.1000000.1.12")
-	h.replies(codes.InvalidArgument, "token", "WatchService.Watch", `optional_start_cursor { token: "pg.app.1000000.1.12" }`)
 }
 
-func TestSourceLagMetric(t *testing.T) {
-	p := listen(t, func(c *server.Config) { c.Now = func() time.Time { return startOfTime } })
-	h := &harness{TB: t, conn: p.dial(t)}
-	h.replies(codes.OK, "", "WriteSchema", fmt.Sprintf("schema: %q", sourceSchema))
-	var version uint64
-	for i, field := range []string{`"created": "2026-01-02T03:03:05Z"`, `"position": {"time": "2026-01-02T03:03:06Z"}`} {
-		version = h.transact(t.Context(), codes.OK, sourceRequest(t, "app", version, ownsViewers+","+field))
-		if got := scrape(t, p)["pemba_source_lag_seconds"].GetMetric(); len(got) != 1 || got[0].GetGauge().GetValue() != float64(60-i) {
-			t.Errorf("with %s: %v", field, got)
+func TestSourceScopes(t *testing.T) {
+	s := startScopeServer(t, nil, "team types=one/*,user writes=one/* documents=pemba-source/app", "plain types=one/*,user",
+		"other types=marker/*,user documents=pemba-source/")
+	const owns = `"id": "1", "owns": ["one/doc#viewer@user"]`
+	team := as(s.ctx, "team")
+	s.transact(team, codes.PermissionDenied, sourceRequest(t, "app", 0, `"id": "1", "owns": ["marker/doc#marker_viewer@user"]`))
+	version := s.transact(team, codes.OK, sourceRequest(t, "app", 0, owns))
+	for _, key := range []string{"plain", "other"} {
+		s.transact(as(s.ctx, key), codes.PermissionDenied, sourceRequest(t, "app", version, owns+reachedPosition))
+		if _, err := s.ask(key, "/DeleteDocument", `key: "pemba-source/app"`); status.Code(err) != codes.PermissionDenied {
+			t.Errorf("%s removes the source: %v", key, err)
 		}
+	}
+	round := sourceRequest(t, "app", version, owns, "one/doc:a#viewer@user:ana")
+	round.Deletes = []*v1.RelationshipFilter{{ResourceType: "one/doc", OptionalRelation: "viewer"}}
+	s.transact(team, codes.OK, round)
+	if strings.Contains(s.log.text(), "deleted=") {
+		t.Error("a round was logged as a deletion")
+	}
+	s.must("team", "/DeleteDocument", `key: "pemba-source/app"`)
+	s.must("other", "/WriteRelationships", touchText("marker/doc:a#marker_viewer@user:ana")) // the rest of the schema remains
+}
+
+// Version 0.2.0 did not reserve the keys of sources.
+func TestSourceKeysOfApplications(t *testing.T) {
+	h, ctx := start(t, nil), t.Context()
+	h.writeSchema(sourceSchema)
+	list := sourceRequest(t, "", 0, `"pemba_sources": ["app"]`)
+	list.DocumentUpdates[0].Key = store.ClaimsKey
+	h.transact(ctx, codes.PermissionDenied, list)
+	list.DocumentUpdates[0].Value = toStruct(t, map[string]any{"list": []any{"app"}}).Fields["list"]
+	h.transact(ctx, codes.OK, list)
+	version := h.transact(ctx, codes.OK, sourceRequest(t, "app", 0, `"colour": "red"`, "doc:a#viewer@user:ana"))
+	h.write("doc:a#viewer@user:bo")
+	for _, key := range []string{store.ClaimsKey, "pemba-source/app"} {
+		h.replies(codes.FailedPrecondition, key, "WriteTransaction", sourceRequest(t, "app", version, ownsViewers).String())
+		h.replies(codes.OK, "", "DeleteDocument", fmt.Sprintf("key: %q", key))
+	}
+	h.transact(ctx, codes.OK, sourceRequest(t, "app", 0, ownsViewers))
+}
+
+// The ownership check must not change what a command needs, nor its idempotency digest.
+func TestSourceChecksInOlderVersions(t *testing.T) {
+	for version, claim := range map[int]codes.Code{5: codes.FailedPrecondition, 6: codes.OK} {
+		h := &harness{TB: t, conn: startNodeWith(t, replica.Config{MaxVersion: version, Store: smallStore}).conn}
+		h.replies(codes.OK, "", "WriteSchema", fmt.Sprintf("schema: %q", sourceSchema))
+		once := `idempotency_key: "once" deletes { optional_relation: "editor" } ` + updateText(t, "CREATE", "doc:a#editor@user:ana")
+		h.replies(codes.OK, "", "WriteTransaction", once)
+		h.replies(codes.OK, "", "ImportBulkRelationships", "")
+		h.replies(codes.OK, "num_loaded", "ImportBulkRelationships", "relationships `doc:b#viewer@user:bo`")
+		h.transact(t.Context(), claim, sourceRequest(t, "app", 0, ownsViewers))
+		h.replies(codes.OK, "repeated", "WriteTransaction", once)
 	}
 }

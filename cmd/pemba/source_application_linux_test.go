@@ -23,7 +23,9 @@ const exampleSourceRules = "../../examples/documents/source.yaml"
 
 // TestSourceApplication uses a source as an application does.
 func TestSourceApplication(t *testing.T) {
-	pgCases(t, map[string]func(*pgWorld){"tokens": (*pgWorld).tokensOnOtherMembers, "example": (*pgWorld).sharingExample})
+	pgCases(t, map[string]func(*pgWorld){
+		"tokens": (*pgWorld).tokensOnOtherMembers, "example": (*pgWorld).sharingExample, "restores": (*pgWorld).restoresWithSource,
+	})
 }
 
 func (w *pgWorld) tokensOnOtherMembers() {
@@ -119,11 +121,50 @@ func (w *pgWorld) sharingExample() {
 	w.exec("DELETE FROM shares WHERE login = 'bo'")
 	share("bo", "di", "only documents that you can view")
 	w.await("", pgIDs, "bo")
+}
 
-	// A restore is exempt from the ownership, and preserves it.
-	backup := filepath.Join(w.TempDir(), "backup")
-	w.run("backup", "create", backup)
-	w.serve("--data-dir", w.TempDir(), "--raft-addr", "127.0.0.1:0")
-	w.run("backup", "restore", backup)
-	w.refused(`owned by source "app"`, "relationship", "import", w.file("document:plan#viewer@user:bo\n"))
+// Every kind of restore preserves the ownership, and the follower repeats what the backup lacks.
+func (w *pgWorld) restoresWithSource() {
+	file, location := filepath.Join(w.TempDir(), "backup"), w.TempDir()
+	first := w.serve("--data-dir", w.TempDir(), "--raft-addr", "127.0.0.1:0", "--backup-to", location, "--backup-interval", "100ms")
+	w.dial()
+	w.define()
+	w.exec("CREATE TABLE shares (document text, login text, PRIMARY KEY (document, login)); INSERT INTO shares VALUES ('plan', 'ana')")
+	w.run("source", "setup", exampleSourceRules, "--url", w.url)
+	follow := []string{"source", "follow", "app", "--url", w.url, "--once"}
+	testenv.Eventually(w, "the full backup exists", func() bool {
+		out, _ := w.pemba("backup", "list", location).Output()
+		return strings.Contains(string(out), "revisions")
+	})
+	w.run(follow...)
+	point := w.cl.Number(w.Context(), w.change("group:g#member@user:cy"))
+	w.run("backup", "create", file)
+	w.exec("UPDATE shares SET login = 'bo'")
+	w.run(follow...)
+	w.run(follow...) // clears the marks
+
+	online, offline, earlier := w.TempDir(), w.TempDir(), w.TempDir()
+	w.run("backup", "restore", file, "--data-dir", offline, "--new-cluster")
+	testenv.Eventually(w, "the revision is shipped", func() bool {
+		return w.pemba("backup", "restore", location, "--at", point, "--data-dir", earlier, "--new-cluster").Run() == nil
+	})
+	first.kill()
+	viewer := func(want string) {
+		w.Helper()
+		out, err := w.pemba("relationship", "read", "document").Output()
+		if err != nil || strings.Count(string(out), "user:") != 1 || !strings.Contains(string(out), want) {
+			w.Errorf("%v, want only %s:\n%s", err, want, out)
+		}
+	}
+	for _, dir := range []string{online, offline, earlier} {
+		restored := w.serve("--data-dir", dir, "--raft-addr", "127.0.0.1:0")
+		if dir == online {
+			w.run("backup", "restore", file)
+		}
+		viewer("user:ana")
+		w.refused(`owned by source "app"`, "relationship", "import", w.file("document:plan#viewer@user:di\n"))
+		w.run(follow...)
+		viewer("user:bo")
+		restored.kill()
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -28,6 +29,13 @@ var (
 
 // Key returns the key of a source's document.
 func Key(name string) string { return Prefix + name }
+
+// IsDocument distinguishes the document of a source, valid or not, from an application's own
+// under Prefix: it has the field owns.
+func IsDocument(key string, value []byte) bool {
+	var fields map[string]json.RawMessage
+	return strings.HasPrefix(key, Prefix) && json.Unmarshal(value, &fields) == nil && fields["owns"] != nil
+}
 
 // CheckName validates the name of a source.
 func CheckName(name string) error {

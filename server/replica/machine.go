@@ -222,7 +222,7 @@ func (m *machine) applyTransaction(rev store.Revision, c *command) (*applied, er
 		c.tx.Updates = updates
 	}
 	if m.state.version >= formatMoves {
-		c.tx.NamesChecked = c.judged
+		c.tx.NamesChecked = c.judged // for a schema, JudgeSchema has covered the time before
 	}
 	return m.writeToStore(rev, &c.tx)
 }

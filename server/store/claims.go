@@ -23,7 +23,7 @@ func (tx *Transaction) MatchesNames() bool {
 
 // overtaken judges a transaction that was validated before the current schema was written.
 func (j *judge) overtaken() error {
-	if !j.tx.MatchesNames() {
+	if j.tx.Schema != nil || !j.tx.MatchesNames() {
 		claims, _, err := j.view.document(ClaimsKey)
 		if err != nil || claims.Version <= j.tx.NamesChecked {
 			return err

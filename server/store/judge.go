@@ -79,7 +79,7 @@ func (j *judge) readSchema() error {
 	if seen := j.tx.SchemaSeen; seen != nil && written > *seen {
 		return &SchemaVersionError{Have: written, Seen: *seen}
 	}
-	if at := j.tx.NamesChecked; at > 0 && written > at && j.tx.Schema == nil {
+	if at := j.tx.NamesChecked; at > 0 && written > at {
 		if err := j.overtaken(); err != nil {
 			return err
 		}

@@ -17,7 +17,9 @@ const maxSince = 10_000
 // head, while other transactions continue. It returns the revision of that check,
 // for Judged, or the error that Apply would return.
 func (s *Store) JudgeSchema(tx *Transaction) (Revision, error) {
-	j, sn, err := s.schemaJudge(&Transaction{Schema: tx.Schema, SchemaSeen: tx.SchemaSeen, Time: tx.Time, Moves: tx.Moves, MoveLimit: tx.MoveLimit})
+	j, sn, err := s.schemaJudge(&Transaction{
+		Schema: tx.Schema, SchemaSeen: tx.SchemaSeen, NamesChecked: tx.NamesChecked, Time: tx.Time, Moves: tx.Moves, MoveLimit: tx.MoveLimit,
+	})
 	if err != nil {
 		return 0, err
 	}

@@ -3,6 +3,7 @@ package core
 import (
 	"log/slog"
 
+	"github.com/pemba-authz/pemba/internal/sourcestate"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -21,6 +22,9 @@ func (c *Call) noteDeletions(tx *store.Transaction, rev store.Revision, count in
 	before := c.Deletions.Load()
 	if before == nil && count+len(tx.Deletes) == 0 {
 		return
+	}
+	if len(tx.Documents) == 1 && sourcestate.IsDocument(tx.Documents[0].Key, tx.Documents[0].Value) {
+		return // a source makes many rounds a second, and they cannot be undone
 	}
 	d := &Deletions{first: rev}
 	if before != nil {

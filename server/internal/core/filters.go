@@ -47,11 +47,14 @@ func (s *Backend) CheckFilters(ctx context.Context, tx *store.Transaction) error
 		return err
 	}
 	defer a.Close()
-	for _, d := range tx.Deletes {
-		if err := CheckFilter(a.Engine.Schema, d.Filter); err != nil {
-			return err
+	for i, d := range tx.Deletes {
+		err := CheckFilter(a.Engine.Schema, d.Filter)
+		if err == nil {
+			err = a.checkDeleteFilter(ctx, d.Filter)
 		}
-		if err := a.checkDeleteFilter(ctx, d.Filter); err != nil {
+		if err != nil && len(tx.Deletes) > 1 {
+			return fmt.Errorf("delete %d: %w", i, err)
+		} else if err != nil {
 			return err
 		}
 	}
@@ -76,13 +79,17 @@ func (s *Backend) proposeFitting(ctx context.Context, tx store.Transaction, key 
 			key = "" // a repetition is no longer a claim, so it would not match; if_version stops it
 		}
 		result, err := s.ProposeChecked(ctx, checked, key)
-		if _, overtaken := errors.AsType[*store.SchemaMovedError](err); !overtaken || tx.Schema != nil {
+		if _, overtaken := errors.AsType[*store.SchemaMovedError](err); !overtaken {
 			return result, err
 		}
 		if _, _, err := s.storedSchema(ctx); err != nil { // waits for the new schema
 			return replica.Result{}, err
 		}
-		if err := s.CheckFilters(ctx, &tx); err != nil {
+		if tx.Schema != nil {
+			if all, fault := s.Sources(); fault != nil || all.version <= checked.NamesChecked {
+				return result, err // overtaken by something other than a claim
+			}
+		} else if err := s.CheckFilters(ctx, &tx); err != nil {
 			return replica.Result{}, err
 		}
 	}

@@ -67,8 +67,11 @@ func (a *ReadView) checkDeleteFilter(ctx context.Context, f store.Filter) error 
 	}
 	relation := *f.Subject.Relation
 	for _, t := range a.Engine.Schema.Types() {
+		if f.ResourceType != "" && f.ResourceType != t.Name {
+			continue
+		}
 		for _, r := range t.Members {
-			selected := (f.ResourceType == "" || f.ResourceType == t.Name) && (f.Relation == "" || f.Relation == r.Name)
+			selected := f.Relation == "" || f.Relation == r.Name
 			if selected && slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool { return isKind(a, f.Subject.Type, relation) }) {
 				return nil
 			}

@@ -30,17 +30,23 @@ type sourceWrite struct {
 	state *sourcestate.State // nil for a delete
 }
 
-// sourceWriteOf validates and returns the transaction's update of a source's document, if any.
-func sourceWriteOf(ctx context.Context, tx *store.Transaction) (*sourceWrite, error) {
+// isSourceKey reports whether a document can be the list of sources, or a source's.
+func isSourceKey(u store.DocumentUpdate) bool {
+	return u.Key == store.ClaimsKey || strings.HasPrefix(u.Key, sourcestate.Prefix)
+}
+
+// writeOf validates and returns the transaction's update of a source's document, if any.
+// Applications may use these keys as long as no source does.
+func (o *Sources) writeOf(ctx context.Context, tx *store.Transaction) (*sourceWrite, error) {
 	if c := CallOf(ctx); c != nil && c.Method == pembav1.BackupService_RestoreDocuments_FullMethodName {
 		return nil, nil
 	}
 	for _, u := range tx.Documents {
 		name, ok := strings.CutPrefix(u.Key, sourcestate.Prefix)
 		switch {
-		case u.Key == store.ClaimsKey:
+		case u.Key == store.ClaimsKey && (o.listed || listedSources(u.Value) != nil):
 			return nil, status.Errorf(codes.PermissionDenied, "the key %q is reserved for the list of sources: choose another", u.Key)
-		case !ok:
+		case !ok || o.byName[name] == nil && !sourcestate.IsDocument(u.Key, u.Value):
 			continue
 		case len(tx.Documents) > 1 || tx.Schema != nil:
 			return nil, wire.Invalid("%.200q is a source's document; write it without other documents or a schema", u.Key)
@@ -85,6 +91,10 @@ func (s *Backend) claim(ctx context.Context, snap *replica.Snapshot, all *Source
 		return wire.Invalid("a transaction that adds, removes or redefines source %.60q cannot also change relationships", w.name)
 	case snap.ClusterVersion() < sourcesVersion:
 		return status.Errorf(codes.FailedPrecondition, "sources need version %d of the cluster; upgrade all members first", sourcesVersion)
+	case all.version > 0 && !all.listed:
+		return keyTaken(store.ClaimsKey)
+	case doc.Version > 0 && all.byName[w.name] == nil && !sourcestate.IsDocument(u.Key, doc.Value):
+		return keyTaken(u.Key)
 	}
 	current, err := snap.Schema()
 	if err != nil {
@@ -101,13 +111,27 @@ func (s *Backend) claim(ctx context.Context, snap *replica.Snapshot, all *Source
 	if len(names) > maxSources {
 		return status.Errorf(codes.FailedPrecondition, "a cluster can have at most %d sources", maxSources)
 	}
-	list, err := json.Marshal(names)
-	tx.Documents = []store.DocumentUpdate{u, {Key: store.ClaimsKey, Class: store.ClassOpen, Value: list}}
+	list, err := json.Marshal(sourceList{names})
+	tx.Documents = []store.DocumentUpdate{u, {Key: store.ClaimsKey, Class: store.ClassOpen, Value: list, IfVersion: new(all.version)}}
 	tx.Schema, tx.SchemaSeen = new(current.Source()), new(snap.Revision())
 	if tx.Metadata == nil {
 		tx.Metadata = map[string]any{ReasonKey: reason + w.name}
 	}
 	return err
+}
+
+func keyTaken(key string) error {
+	return status.Errorf(codes.FailedPrecondition, "the source needs the key %q, which holds an application's document; move that to another key first", key)
+}
+
+// checkSourceScope refuses a key that may not write everything that a source owns.
+func checkSourceScope(key *scope.Scope, name string, owns []sourcestate.Gives) error {
+	for _, g := range owns {
+		if !key.Writes(g.Type, g.Relation) || !key.Type(g.SubjectType) {
+			return key.RefuseWrite("source %q has rules outside this scope", name)
+		}
+	}
+	return nil
 }
 
 func (s *Backend) checkClaim(key *scope.Scope, current *schema.Schema, all *Sources, w *sourceWrite) error {
@@ -118,10 +142,8 @@ func (s *Backend) checkClaim(key *scope.Scope, current *schema.Schema, all *Sour
 	if w.state != nil {
 		after = w.state.Owns
 	}
-	for _, g := range slices.Concat(before, after) {
-		if !key.Writes(g.Type, g.Relation) || !key.Type(g.SubjectType) {
-			return key.RefuseWrite("source %q has a rule for %.400s", w.name, g)
-		}
+	if err := checkSourceScope(key, w.name, slices.Concat(before, after)); err != nil {
+		return err
 	}
 	for _, g := range after {
 		switch owner := all.owner[g]; {
@@ -131,6 +153,8 @@ func (s *Backend) checkClaim(key *scope.Scope, current *schema.Schema, all *Sour
 			return status.Errorf(codes.FailedPrecondition, "%s is already owned by source %q", g, owner)
 		case !slices.Contains(allowedGives(current, g.Type, g.Relation), g):
 			return status.Errorf(codes.FailedPrecondition, "the schema does not allow %.400s; write the schema first", g)
+		case constraintOn(current, g) != nil:
+			return status.Errorf(codes.FailedPrecondition, "%s is under the constraint %s; enforce that in the database instead", g, constraintOn(current, g).Name)
 		}
 	}
 	return nil

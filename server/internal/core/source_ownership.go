@@ -13,6 +13,7 @@ import (
 	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/internal/sourcestate"
 	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -22,12 +23,14 @@ import (
 // source's. It amends tx so that the store refuses it if the ownership changes meanwhile.
 // claim reports that tx itself changes the ownership.
 func (s *Backend) checkSources(ctx context.Context, tx *store.Transaction) (claim bool, err error) {
-	w, err := sourceWriteOf(ctx, tx)
-	if err != nil || w == nil && tx.Schema == nil && !changesRelationships(tx) {
-		return false, err
-	}
-	if all, err := s.Sources(); err == nil && !all.changedBy(w) && !all.concernsSchema(tx) && s.checkOwned(ctx, all, tx, w) == nil {
+	if tx.Schema == nil && !changesRelationships(tx) && !slices.ContainsFunc(tx.Documents, isSourceKey) {
 		return false, nil
+	}
+	combined := tx.Schema != nil && !tx.OnlySchema() // its command cannot carry NamesChecked
+	if all, err := s.Sources(); err == nil && !combined {
+		if w, err := all.writeOf(ctx, tx); err == nil && !all.changedBy(w) && s.checkOwned(ctx, all, tx, w) == nil {
+			return false, nil
+		}
 	}
 	// Only the newest state justifies a refusal.
 	snap, err := s.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
@@ -39,20 +42,17 @@ func (s *Backend) checkSources(ctx context.Context, tx *store.Transaction) (clai
 	if err != nil {
 		return false, err
 	}
+	w, err := all.writeOf(ctx, tx)
+	if err != nil {
+		return false, err
+	}
 	if all.changedBy(w) {
 		return true, s.claim(ctx, snap, all, tx, w)
 	}
-	if all.concernsSchema(tx) && tx.SchemaSeen == nil && snap.ClusterVersion() >= sourcesVersion {
+	if combined && tx.SchemaSeen == nil && snap.ClusterVersion() >= sourcesVersion {
 		tx.SchemaSeen = new(all.Revision)
 	}
 	return false, s.checkOwned(ctx, all, tx, w)
-}
-
-// concernsSchema reports whether tx writes a schema that must not cross a claim. Without
-// sources, plain schema writes do not conflict: one that crosses the first claim can remove
-// only an empty relation, and the follower reports that.
-func (o *Sources) concernsSchema(tx *store.Transaction) bool {
-	return tx.Schema != nil && (len(o.owned) > 0 || changesRelationships(tx))
 }
 
 func changesRelationships(tx *store.Transaction) bool {
@@ -65,7 +65,7 @@ func (s *Backend) checkOwned(ctx context.Context, all *Sources, tx *store.Transa
 	} else if len(all.owned) > 0 {
 		err = all.checkForeign(tx)
 	}
-	if err == nil && tx.Schema == nil {
+	if err == nil {
 		tx.NamesChecked = min(cmp.Or(tx.NamesChecked, all.Revision), all.Revision)
 	}
 	return err
@@ -73,6 +73,10 @@ func (s *Backend) checkOwned(ctx context.Context, all *Sources, tx *store.Transa
 
 // checkRound confines a source's transaction to what the source owns.
 func (s *Backend) checkRound(ctx context.Context, all *Sources, tx *store.Transaction, name string) error {
+	// The position vouches for every rule, whatever this round changes.
+	if err := checkSourceScope(scope.Of(ctx), name, all.byName[name].owns); err != nil {
+		return err
+	}
 	refuse := func(what string, i int, g sourcestate.Gives) error {
 		return status.Errorf(codes.FailedPrecondition, "%s %d reaches %s, which source %q does not own", what, i, g, name)
 	}
@@ -137,11 +141,14 @@ func (o *Sources) Check(r *engine.Relationship) error {
 	return nil
 }
 
-// checkSchema refuses a schema that does not allow everything that sources own.
+// checkSchema refuses a schema that removes or constrains what a source owns.
 func (o *Sources) checkSchema(next *schema.Schema) error {
 	for _, g := range o.owned {
 		if !slices.Contains(allowedGives(next, g.Type, g.Relation), g) {
 			return status.Errorf(codes.FailedPrecondition, "the schema removes %s, which is owned by source %q; remove its rule first", g, o.owner[g])
+		}
+		if c := constraintOn(next, g); c != nil { // one violating row would stop all revocations
+			return status.Errorf(codes.FailedPrecondition, "the constraint %s covers %s, which is owned by source %q; enforce it in the database instead", c.Name, g, o.owner[g])
 		}
 	}
 	return nil
@@ -149,11 +156,15 @@ func (o *Sources) checkSchema(next *schema.Schema) error {
 
 // Blocks returns the reasons for which checkSchema refuses a change that leads to next.
 func (o *Sources) Blocks(c *schema.Change, next *schema.Schema) (reasons []string) {
-	if c.Kind != schema.DefinitionRemoved && c.Kind != schema.RelationRemoved && c.Kind != schema.SubjectTypeRemoved {
-		return nil
-	}
 	for _, g := range o.owned {
-		if c.Type.Name == g.Type && (c.Relation == nil || c.Relation.Name == g.Relation) && !slices.Contains(allowedGives(next, g.Type, g.Relation), g) {
+		blocked := false
+		switch c.Kind {
+		case schema.DefinitionRemoved, schema.RelationRemoved, schema.SubjectTypeRemoved:
+			blocked = c.Type.Name == g.Type && (c.Relation == nil || c.Relation.Name == g.Relation) && !slices.Contains(allowedGives(next, g.Type, g.Relation), g)
+		case schema.ConstraintAdded, schema.ConstraintChanged:
+			blocked = slices.Contains(c.Constraint.Relations, next.Relation(g.Type, g.Relation))
+		}
+		if blocked {
 			reasons = append(reasons, fmt.Sprintf("%s is owned by source %q; remove its rule first", g, o.owner[g]))
 		}
 	}
@@ -193,7 +204,7 @@ func (s *Backend) CheckImported(since *Sources, batch []engine.Relationship) (*S
 	if err != nil {
 		return nil, err
 	}
-	if since != nil && since.version != all.version {
+	if since != nil && all.listed && since.version != all.version {
 		return nil, ErrSourcesChanged
 	}
 	for i := range batch {
@@ -221,6 +232,18 @@ func allowedGives(s *schema.Schema, typeName, relation string) (all []sourcestat
 		all = append(all, g)
 	}
 	return all
+}
+
+// constraintOn returns a constraint that covers the relation of g, or nil.
+func constraintOn(s *schema.Schema, g sourcestate.Gives) *schema.Constraint {
+	if r := s.Relation(g.Type, g.Relation); r != nil {
+		for _, c := range r.Type.Constraints {
+			if slices.Contains(c.Relations, r) {
+				return c
+			}
+		}
+	}
+	return nil
 }
 
 // reaches reports whether a filter can match relationships of a kind.

@@ -2,7 +2,6 @@ package core
 
 import (
 	"encoding/json"
-	"fmt"
 	"sync/atomic"
 
 	"github.com/pemba-authz/pemba/internal/sourcestate"
@@ -16,6 +15,7 @@ type Sources struct {
 	Revision store.Revision
 
 	version store.Revision // of the list
+	listed  bool           // the list exists, and is not an application's document
 	byName  map[string]*source
 	owner   map[sourcestate.Gives]string
 	owned   []sourcestate.Gives // in a stable order
@@ -69,12 +69,24 @@ func (s *Backend) sourcesAt(snap *replica.Snapshot) (*Sources, error) {
 	return &next, nil
 }
 
+// sourceList is the value of the document store.ClaimsKey.
+type sourceList struct {
+	Names []string `json:"pemba_sources"`
+}
+
+// listedSources returns nil if the value is missing or an application's own.
+func listedSources(value []byte) []string {
+	var list sourceList
+	if json.Unmarshal(value, &list) != nil {
+		return nil
+	}
+	return list.Names
+}
+
 func readSources(snap *replica.Snapshot, list store.Document) (*Sources, error) {
 	all := &Sources{version: list.Version, byName: map[string]*source{}, owner: map[sourcestate.Gives]string{}}
-	var names []string
-	if json.Unmarshal(list.Value, &names) != nil {
-		return all, nil // missing, or an application's document from before the key was reserved
-	}
+	names := listedSources(list.Value)
+	all.listed = names != nil
 	for _, name := range names {
 		state, err := readSource(snap, name)
 		if err != nil {
@@ -98,7 +110,7 @@ func readSource(snap *replica.Snapshot, name string) (*sourcestate.State, error)
 	}
 	state, err := sourcestate.Parse(doc.Value)
 	if err != nil {
-		return nil, fmt.Errorf("document %q: %w", doc.Key, err)
+		return nil, nil // only a restore can store this; an error would block all writes, including its repair
 	}
 	return &state, nil
 }

@@ -14,6 +14,19 @@ import (
 	"github.com/pemba-authz/pemba/server/replica"
 )
 
+// sourceWait returns how long a call may wait for a source. While a follower is down, waiting
+// calls would otherwise fill their gate and lock out those without a token.
+func (s *Backend) sourceWait(ctx context.Context) time.Duration {
+	gate := &s.Gates.Calls
+	if c := CallOf(ctx); c != nil && c.Stream {
+		gate = &s.Gates.Streams
+	}
+	if gate.Inside.Load() > gate.most-gate.most/4 {
+		return 0
+	}
+	return s.Replica.MaxTokenWait()
+}
+
 // awaitSource waits until this node has the PostgreSQL transaction that c's token names.
 func (s *Backend) awaitSource(ctx context.Context, c replica.Consistency) error {
 	if c.Mode != replica.AtLeastAsFresh {
@@ -32,7 +45,7 @@ func (s *Backend) awaitSource(ctx context.Context, c replica.Consistency) error 
 	if err != nil || at.State != nil && at.Position.Reached(token) {
 		return err
 	}
-	bounded, cancel := context.WithTimeout(ctx, s.Replica.MaxTokenWait())
+	bounded, cancel := context.WithTimeout(ctx, s.sourceWait(ctx))
 	defer cancel()
 	for at.State != nil {
 		if at.Position.Reached(token) {

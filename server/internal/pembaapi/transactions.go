@@ -66,8 +66,10 @@ func (t *transactionService) guarded(r *pembav1.WriteTransactionRequest) (store.
 		return store.Transaction{}, err
 	}
 	most := t.Limits.Updates
-	if len(r.DocumentUpdates) == 1 && strings.HasPrefix(r.DocumentUpdates[0].GetKey(), sourcestate.Prefix) {
-		most = max(most, sourcestate.MaxUpdates)
+	if len(r.DocumentUpdates) == 1 && max(len(r.Updates), len(r.Deletes)) > most {
+		if u, err := toDocumentUpdate(r.DocumentUpdates[0]); err == nil && sourcestate.IsDocument(u.Key, u.Value) {
+			most = max(most, sourcestate.MaxUpdates)
+		}
 	}
 	tx, err := t.ToTransaction(shared, most)
 	if err != nil {

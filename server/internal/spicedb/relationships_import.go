@@ -25,9 +25,7 @@ func (p *permissionsService) ImportBulkRelationships(in grpc.ClientStreamingServ
 		r, err := in.Recv()
 		return r.GetRelationships(), err
 	})
-	if _, claimed := errors.AsType[*store.SchemaMovedError](err); claimed {
-		return core.ErrSourcesChanged
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	return in.SendAndClose(&v1.ImportBulkRelationshipsResponse{NumLoaded: n})
@@ -156,7 +154,9 @@ func (b *bulkImport) commit(ctx context.Context) error {
 		Tx:       store.Transaction{Actor: core.CallerName(ctx), NamesChecked: b.sources.Revision},
 		RetryKey: partKey(wire.Header(ctx, wire.IdempotencyKey), b.parts), Identity: core.CallerName(ctx), RequestID: core.RequestID(ctx),
 	})
-	if err != nil {
+	if _, claimed := errors.AsType[*store.SchemaMovedError](err); claimed {
+		return core.ErrSourcesChanged
+	} else if err != nil {
 		return err
 	}
 	b.done.Add(result, b.tx.Total())
