@@ -106,11 +106,11 @@ var layers = map[string]room{
 	"cmd/pemba/internal/pgsource": {
 		ours: []string{
 			"cmd/pemba/internal/cli", "cmd/pemba/migrate", "engine", "internal/effect", "internal/namecode", "internal/pgwriter", "internal/sourcestate", "schema",
-			"server/api/pemba/v1",
+			"server/api/pemba/v1", "server/suite",
 		},
 		others: []string{
 			"github.com/authzed/authzed-go", "github.com/jackc/pgx/v5", "github.com/prometheus/client_golang", "go.yaml.in/yaml/v3",
-			"google.golang.org/grpc", "google.golang.org/protobuf",
+			"golang.org/x/sync/errgroup", "google.golang.org/grpc", "google.golang.org/protobuf",
 		},
 	},
 	"cmd/pemba/internal/sourcecmd": {

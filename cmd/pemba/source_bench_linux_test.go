@@ -21,32 +21,48 @@ func BenchmarkSource(b *testing.B) {
 	w.exec(fmt.Sprintf("CREATE TABLE grants AS SELECT n / 10 AS doc, 'u' || n %% 9973 AS login FROM generate_series(1, %d) n; CREATE INDEX ON grants (doc); ANALYZE", size))
 	w.run(w.command("setup", w.file(grantRules))...)
 	began := time.Now()
-	w.run(w.command("follow", "app", "--once")...)
-	load := time.Since(began)
+	loader := w.start(w.command("follow", "app")...)
+	w.awaitLoad(loader)
+	load, loadMB := time.Since(began), w.peakMB(loader)
+	loader.kill()
 
-	w.exec("UPDATE pemba_app.state SET compared = '2000-01-01'") // a full comparison needs the most memory
+	w.exec("UPDATE pemba_app.state SET compared = '2000-01-01'") // a full comparison is due
+	began = time.Now()
 	follower := w.start(w.command("follow", "app")...)
-	for tick := time.Tick(100 * time.Millisecond); !strings.Contains(follower.stderr.String(), "up to date"); <-tick {
-		if strings.Contains(follower.stderr.String(), "pemba:") {
-			b.Fatal(&follower.stderr)
-		}
-	}
+	w.awaitLoad(follower)
+	comparison := time.Since(began)
 	var delays []time.Duration
 	for b.Loop() {
 		delays = append(delays, w.commitDelays(len(delays))...)
 	}
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", follower.cmd.Process.Pid))
-	w.ok(err)
-	var kilobytes float64
-	_, peak, _ := strings.Cut(string(status), "VmHWM:")
-	_, err = fmt.Sscan(peak, &kilobytes)
-	w.ok(err)
 	slices.Sort(delays)
 	b.ReportMetric(float64(size)/load.Seconds(), "loaded/s")
-	b.ReportMetric(kilobytes/1000, "follower-MB")
+	b.ReportMetric(float64(size)/comparison.Seconds(), "compared/s")
+	b.ReportMetric(max(loadMB, w.peakMB(follower)), "follower-MB")
 	b.ReportMetric(float64(len(delays))/b.Elapsed().Seconds(), "commits/s")
 	b.ReportMetric(delays[len(delays)/2].Seconds()*1000, "p50-ms")
 	b.ReportMetric(delays[len(delays)*99/100].Seconds()*1000, "p99-ms")
+}
+
+// awaitLoad has no deadline, because the time depends on the scale.
+func (w *appWorld) awaitLoad(follower *background) {
+	for tick := time.Tick(20 * time.Millisecond); !strings.Contains(follower.stderr.String(), "up to date"); <-tick {
+		if log := follower.stderr.String(); strings.Count(log, "pemba:") > 3 || w.peakMB(follower) == 0 {
+			w.Fatal(log)
+		}
+	}
+}
+
+// peakMB returns 0 for a process that has exited.
+func (w *appWorld) peakMB(b *background) float64 {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", b.cmd.Process.Pid))
+	w.ok(err)
+	var kilobytes float64
+	if _, peak, found := strings.Cut(string(status), "VmHWM:"); found {
+		_, err = fmt.Sscan(peak, &kilobytes)
+		w.ok(err)
+	}
+	return kilobytes / 1000
 }
 
 func (w *appWorld) commitDelays(first int) []time.Duration {

@@ -52,7 +52,8 @@ func (w *appWorld) triggers() {
 	w.install(appRules)
 	w.exec(`UPDATE users SET bio = '{}', login = login`)
 	w.expect("0", "SELECT count(*) FROM pemba_app.marks WHERE round IS NULL")
-	w.expect("0", "SELECT count(*) FROM pg_proc WHERE pronamespace = 'pemba_app'::regnamespace AND prosrc ~* 'notify'") // it would break PREPARE TRANSACTION
+	w.gives("1#viewer@u1", "BEGIN; INSERT INTO shares VALUES (5, 1); SELECT pemba_app.token(); PREPARE TRANSACTION 'p'")
+	w.gives("1#viewer@u1 5#viewer@u1", "COMMIT PREPARED 'p'")
 
 	w.admin.exec("BEGIN; INSERT INTO shares VALUES (2, 2)")
 	w.gives("", "DELETE FROM users WHERE id = 1")
@@ -67,6 +68,8 @@ func (w *appWorld) triggers() {
 	before := w.answer(fingerprint)
 	w.gives("3#viewer@x", "VACUUM FREEZE shares")
 	w.expect(before, fingerprint)
+	w.gives("3#viewer@x", "VACUUM FULL shares")
+	w.expect("", fingerprint+" WHERE fingerprint = $1", before)
 	w.gives("", "ALTER TABLE shares DISABLE TRIGGER USER; DELETE FROM shares; ALTER TABLE shares ENABLE TRIGGER USER")
 	w.prints("ENABLE ALWAYS", "source", "status")
 
@@ -131,7 +134,7 @@ func (w *appWorld) restores() {
 	w.exec("UPDATE pemba_app.state SET id = 'another'")
 	replaced := w.command("follow", "app", "--once")
 	w.url += " dbname=older"
-	w.gives("1#viewer@u1", "-- a failover that lost commits")
+	w.gives("1#viewer@u1", "-- the database was restored")
 	w.refused("another database", replaced...)
 	w.run(append(replaced, "--replace")...)
 	w.arrives("-- the other database was accepted")
@@ -189,7 +192,7 @@ func (w *appWorld) strict() {
 	w.install(appRules)
 	w.gives("", `CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.6); RETURN NULL; END';
 		CREATE TRIGGER slow AFTER DELETE ON pemba_app.marks EXECUTE FUNCTION slow(); UPDATE orgs SET paid = false`)
-	w.admin.exec("DROP FUNCTION slow CASCADE; ALTER ROLE strict_app SET default_transaction_read_only = on") // as on a standby
+	w.admin.exec("DROP FUNCTION slow CASCADE; ALTER ROLE strict_app SET default_transaction_read_only = on")
 	w.refused("read only", w.command("setup", w.file(appRules))...)
 	b := w.start(w.command("follow", "app")...)
 	w.logs(b, "read only")
@@ -222,6 +225,9 @@ func (w *appWorld) migrations() {
 	w.gives("1#viewer@u1", up)
 	if _, err := w.db.Exec(w.Context(), retype); err == nil {
 		w.Error("a column of a view was retyped")
+	}
+	if _, err := w.db.Exec(w.Context(), "ALTER TABLE users DROP active"); err == nil {
+		w.Error("a column of a view was dropped")
 	}
 	w.blocks("setup again", down+retype+"; SELECT pemba_app.token()")
 	w.gives("1#viewer@U1", up)

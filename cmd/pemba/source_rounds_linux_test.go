@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -17,11 +18,13 @@ import (
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
+var sourceRounds = flag.Int("source-rounds", 10_000, "random rounds of TestSourceRounds with PEMBA_SOAK")
+
 func TestSourceRounds(t *testing.T) {
 	appCases(t, map[string]func(*appWorld){
 		"random": func(w *appWorld) {
 			w.install(appRules)
-			w.ok(w.randomRounds(appSize(30, 10_000)))
+			w.ok(w.randomRounds(appSize(60, *sourceRounds)))
 		},
 		"planted": func(w *appWorld) {
 			w.install(appRules)
@@ -48,11 +51,11 @@ func appTransaction(r *rand.Rand) string {
 		text += strings.NewReplacer("$a", fmt.Sprint(r.IntN(8)), "$b", fmt.Sprint(r.IntN(8))).Replace(statements[r.IntN(len(statements))]) + ";"
 	}
 	// The pause keeps transactions open across snapshots.
-	return text + "SELECT pg_sleep(0.03);" + []string{"COMMIT", "COMMIT", "COMMIT", "ROLLBACK"}[r.IntN(4)]
+	return text + "SELECT pg_sleep(0.02);" + []string{"COMMIT", "COMMIT", "COMMIT", "ROLLBACK"}[r.IntN(4)]
 }
 
 // randomRounds compares Pemba with the views after each round, during concurrent writes. A
-// trigger records the views in the round's own snapshot. An interrupted round precedes each.
+// trigger records the views in the round's own snapshot. Followers are cut off at each step in turn.
 func (w *appWorld) randomRounds(rounds int) error {
 	w.exec(`CREATE TABLE seen AS SELECT '' AS views;
 		CREATE FUNCTION see() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN UPDATE seen SET views = (` + appViews + `); RETURN NULL; END $$;
@@ -75,16 +78,37 @@ func (w *appWorld) randomRounds(rounds int) error {
 			}
 		})
 	}
-	for round, step := 0, 0; round < rounds; round++ {
+	between := appSize(2, 20) // a new connection costs as much as several rounds
+	for round, step := 0, 0; round < rounds; round += between {
 		if step++; !w.interrupt(step) {
 			step = 0
 		}
-		w.ok(w.once())
-		if got, want := w.stored(), w.answer("TABLE seen"); got != want {
-			return fmt.Errorf("round %d:\n got %s\nwant %s", round, got, want)
+		if err := w.checkedRounds(between); err != nil {
+			return fmt.Errorf("after round %d: %w", round, err)
 		}
 	}
 	return nil
+}
+
+func (w *appWorld) checkedRounds(n int) (failed error) {
+	ctx, cancel := context.WithCancel(w.Context())
+	defer cancel()
+	f := w.intercepted(func(send func() error) error {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		failed = send()
+		if got, want := w.stored(), w.answer("TABLE seen"); failed == nil && got != want {
+			failed = fmt.Errorf("got %s\nwant %s", got, want)
+		}
+		if n--; n == 0 || failed != nil {
+			cancel()
+		}
+		return failed
+	})
+	f.Once = false
+	w.ok(f.Run(ctx))
+	return failed
 }
 
 // interrupt cuts a follower off at a step: a reply of the database, or before or after its

@@ -34,7 +34,9 @@ func postgresBin(t testing.TB) string {
 		return dir
 	}
 	if path, err := exec.LookPath("initdb"); err == nil {
-		return filepath.Dir(path)
+		if target, err := filepath.EvalSymlinks(path); err == nil { // not every program has a link
+			return filepath.Dir(target)
+		}
 	}
 	// Debian does not put the server's programs on PATH.
 	out, err := exec.CommandContext(t.Context(), "pg_config", "--bindir").Output()
@@ -47,6 +49,12 @@ func postgresBin(t testing.TB) string {
 
 // startPostgres starts a PostgreSQL of its own and returns its address.
 func startPostgres(t testing.TB) string {
+	t.Helper()
+	return startPostgresFrom(t, "initdb", "-A", "trust", "-U", "pemba", "-N")
+}
+
+// startPostgresFrom starts a PostgreSQL whose data directory a program creates.
+func startPostgresFrom(t testing.TB, program string, args ...string) string {
 	t.Helper()
 	testenv.Long(t, "needs PostgreSQL")
 	bin := postgresBin(t)
@@ -78,8 +86,8 @@ func startPostgres(t testing.TB) string {
 	}
 	data := filepath.Join(dir, "data")
 	for _, c := range []*exec.Cmd{
-		as("initdb", "-D", data, "-A", "trust", "-U", "pemba", "-N"),
-		as("pg_ctl", "-D", data, "-w", "-l", filepath.Join(dir, "log"), "-o", "-h '' -F -k "+dir, "start"),
+		as(program, append(args, "-D", data)...),
+		as("pg_ctl", "-D", data, "-w", "-l", filepath.Join(dir, "log"), "-o", "-h '' -F -c max_prepared_transactions=1 -k "+dir, "start"),
 	} {
 		c.Dir = dir
 		if out, err := c.CombinedOutput(); err != nil {

@@ -130,7 +130,9 @@ func (c *Conn) renew(ctx context.Context) {
 		}
 		c.mu.Lock()
 		if time.Since(c.renewed) > renewEvery {
-			c.failed = c.write(ctx, func(pgx.Tx) error { return nil })
+			renewing, cancel := context.WithTimeout(ctx, responseTimeout) // every other call waits for mu
+			c.failed = c.write(renewing, func(pgx.Tx) error { return nil })
+			cancel()
 		}
 		c.mu.Unlock()
 	}

@@ -16,10 +16,8 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 )
 
-const (
-	partBytes   = 1 << 20
-	freeDeletes = 1_000 // of a rule in a full comparison, without AllowDeletes
-)
+// freeDeletes is how many unmarked relationships of a rule a round may always delete.
+const freeDeletes = 1_000
 
 // apply makes Pemba equal to the round's rows, without reading it if the round is small.
 func (f *Follower) apply(ctx context.Context, rd *round) error {
@@ -37,7 +35,7 @@ func (f *Follower) apply(ctx context.Context, rd *round) error {
 		return err
 	}
 	err = f.write(ctx, rd.next, deletes, updates)
-	if err == nil || errors.Is(err, errOldServer) || cli.ConnectionLost(err) {
+	if err == nil || errors.Is(err, errOldServer) || errors.Is(err, errStalled) || cli.ConnectionLost(err) && !cli.TooLarge(err) {
 		return err
 	}
 	return f.applyDifferences(ctx, rd) // the filters may have matched too much; other errors recur
@@ -102,13 +100,14 @@ func (f *Follower) applyDifferences(ctx context.Context, rd *round) error {
 	deleted, repaired, example := map[sourcestate.Gives]int{}, 0, ""
 	stored, err := f.compare(ctx, "", rd, func(d difference) {
 		r := d.relationship()
-		g, line := givesOf(r), r.String()
-		if rd.audit && !rd.all && !rd.explains(d) {
-			repaired, example = repaired+1, r.Key().String()
+		g, line, unmarked := givesOf(r), d.line, rd.all || rd.audit && !rd.explains(d)
+		if unmarked && !rd.all {
+			repaired, example = repaired+1, keyOf(line)
 		}
 		if d.wanted == nil {
-			line = "-" + r.Key().String()
-			deleted[g]++
+			if line = "-" + keyOf(line); unmarked { // the application's own revocations never wait
+				deleted[g]++
+			}
 		}
 		phases[d.direction(f.direction(g))].add(line)
 	})
@@ -116,7 +115,7 @@ func (f *Follower) applyDifferences(ctx context.Context, rd *round) error {
 		return err
 	}
 	for _, r := range f.rules {
-		if n := deleted[r.Gives]; rd.scope(r).whole() && n > freeDeletes && 2*n > stored[r.Gives] && !f.AllowDeletes {
+		if n := deleted[r.Gives]; n > freeDeletes && 2*n > stored[r.Gives] && !f.AllowDeletes {
 			return cli.Refusedf("the round would delete %d of %d relationships %s; if that is intended, run pemba source follow %s --once --allow-deletes", n, stored[r.Gives], r.Gives, f.Name)
 		}
 	}
@@ -126,40 +125,4 @@ func (f *Follower) applyDifferences(ctx context.Context, rd *round) error {
 		f.Reporter.Note("warning: repaired %d relationships that no trigger had marked, such as %s; check the rule's tables", repaired, example)
 	}
 	return err
-}
-
-func (f *Follower) writeParts(ctx context.Context, rd *round, phases ...*spool) error {
-	begun := f.doc
-	begun.Begun, begun.Problem = rd.next.Begun, ""
-	var part []*v1.RelationshipUpdate
-	size := 0
-	for _, phase := range phases {
-		err := phase.each(func(line string) error {
-			if len(part) == sourcestate.MaxUpdates || size > partBytes {
-				if err := f.writePart(ctx, begun, begun, part); err != nil {
-					return err
-				}
-				f.Reporter.Progress("updates written", len(part))
-				part, size = nil, 0
-			}
-			u, err := update(line)
-			part, size = append(part, u), size+len(line)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return f.writePart(ctx, begun, rd.next, part)
-}
-
-// writePart halves a part that the server or a proxy finds too large.
-func (f *Follower) writePart(ctx context.Context, during, after Document, part []*v1.RelationshipUpdate) error {
-	if err := f.write(ctx, after, nil, part); !cli.TooLarge(err) || len(part) < 2 {
-		return err
-	}
-	if err := f.writePart(ctx, during, during, part[:len(part)/2]); err != nil {
-		return err
-	}
-	return f.writePart(ctx, during, after, part[len(part)/2:])
 }

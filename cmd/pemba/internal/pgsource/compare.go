@@ -4,21 +4,32 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"hash/maphash"
 	"io"
 	"strings"
 	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
-	"github.com/jackc/pgx/v5"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/sourcestate"
 )
 
+const (
+	scanAbove   = 1_000    // keys, above which one scan of a rule may be cheaper than a call for each
+	scanPerKey  = 50       // relationships that a scan reads in the time of one call
+	bucketBytes = 16 << 20 // of stored relationships in memory
+	entryBytes  = 64       // overhead of each
+)
+
+var errLongScan = errors.New("the scan exceeds its budget")
+
 // difference is a relationship as it is stored and as it should be. One may be nil.
-type difference struct{ stored, wanted *engine.Relationship }
+type difference struct {
+	stored, wanted *engine.Relationship
+	line           string // the text of relationship()
+}
 
 func (d difference) relationship() engine.Relationship {
 	if d.wanted != nil {
@@ -34,166 +45,167 @@ func (rd *round) explains(d difference) bool {
 	return marked || !r.Trait.Alive(time.Now())
 }
 
-// stored visits each stored relationship in a scope once.
-func (s *Source) stored(ctx context.Context, at string, g sourcestate.Gives, sc scope, visit func(engine.Relationship)) error {
-	reads, scan := sc, sc.whole() || len(sc) > sourcestate.MaxUpdates
-	if scan {
-		reads = scope{{}: {}}
-	}
-	for k := range reads {
-		if k.check() != nil {
-			continue
-		}
+// export visits the stored relationships of a rule at a key.
+func (s *Source) export(ctx context.Context, at string, g sourcestate.Gives, k key, visit func(engine.Relationship) error) error {
+	return s.watched(ctx, "Pemba", func(ctx context.Context) error {
 		stream, err := s.Client.Permissions.ExportBulkRelationships(ctx, &v1.ExportBulkRelationshipsRequest{
 			Consistency: cli.ConsistencyAt(at), OptionalRelationshipFilter: k.filter(g),
 		})
 		for err == nil {
+			if s.allow(1); k == (key{}) { // the server may have to skip many of other relations
+				s.allow(longStep)
+			}
 			var page *v1.ExportBulkRelationshipsResponse
 			page, err = stream.Recv()
 			for _, wire := range page.GetRelationships() {
-				r := cli.RelationshipFrom(wire)
-				if widest, ok := sc.match(r); ok && givesOf(r) == g && (scan || widest == k) {
-					visit(r)
+				if r := cli.RelationshipFrom(wire); err == nil && givesOf(r) == g {
+					err = visit(r)
 				}
 			}
 		}
-		if !errors.Is(err, io.EOF) {
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		return err
+	})
+}
+
+// stored visits each stored relationship in a scope once. Its cost must depend on the scope
+// rather than the rule's size, or each round after a backlog would cause the next backlog.
+func (s *Source) stored(ctx context.Context, at string, g sourcestate.Gives, sc scope, visit func(line string) error) error {
+	if sc.whole() {
+		return s.export(ctx, at, g, key{}, func(r engine.Relationship) error { return visit(r.String()) })
+	}
+	if len(sc) > scanAbove {
+		if err := s.scan(ctx, at, g, sc, visit); !errors.Is(err, errLongScan) {
+			return err
+		}
+	}
+	for k := range sc {
+		if k.check() != nil {
+			continue
+		}
+		err := s.export(ctx, at, g, k, func(r engine.Relationship) error {
+			if widest, _ := sc.match(r); widest != k {
+				return nil
+			}
+			return visit(r.String())
+		})
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// compare visits the differences in the round's scope, and counts what is stored there.
-func (s *Source) compare(ctx context.Context, at string, rd *round, visit func(difference)) (map[sourcestate.Gives]int, error) {
-	var stored spool
-	defer stored.close()
-	counts, inventory := map[sourcestate.Gives]int{}, migrate.NewInventory()
-	for _, r := range s.rules {
-		before := stored.lines
-		err := s.stored(ctx, at, r.Gives, rd.scope(r), func(found engine.Relationship) {
-			line := found.String()
-			inventory.Add(line)
-			if stored.add(line); stored.lines%sourcestate.MaxUpdates == 0 {
-				s.Reporter.Progress("relationships compared", sourcestate.MaxUpdates)
-			}
-		})
-		if err != nil {
-			return nil, err
-		}
-		counts[r.Gives] = stored.lines - before
-	}
-	inventory.Seal()
-	return counts, differences(&stored, &rd.rows, inventory, visit)
-}
-
-// differences keeps in memory only hashes, and the relationships whose traits change.
-func differences(stored, wanted *spool, inventory *migrate.Inventory, visit func(difference)) error {
-	keyOf := func(line string) string {
-		k, _, _ := strings.Cut(line, "[")
-		return k
-	}
-	written, changed := migrate.NewInventory(), map[string]*engine.Relationship{}
-	err := wanted.each(func(line string) error {
-		if stored.lines > 0 && !inventory.Tick(line) {
-			written.Add(keyOf(line))
+// scan reads a scope in one call. It visits nothing if too much lies outside the scope.
+func (s *Source) scan(ctx context.Context, at string, g sourcestate.Gives, sc scope, visit func(line string) error) error {
+	var found spool
+	defer found.close()
+	budget := scanPerKey * len(sc)
+	err := s.export(ctx, at, g, key{}, func(r engine.Relationship) error {
+		if _, ok := sc.match(r); ok {
+			found.add(r.String())
+		} else if budget--; budget < 0 {
+			return errLongScan
 		}
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	written.Seal()
-	err = stored.each(func(line string) error {
-		if !inventory.Left(line) {
+	return found.each(visit)
+}
+
+// compare visits the differences in the round's scope, and counts what is stored there.
+func (s *Source) compare(ctx context.Context, at string, rd *round, visit func(difference)) (map[sourcestate.Gives]int, error) {
+	var stored spool
+	defer stored.close()
+	counts, size := map[sourcestate.Gives]int{}, int64(0)
+	for _, r := range s.rules {
+		before := stored.lines
+		err := s.stored(ctx, at, r.Gives, rd.scope(r), func(line string) error {
+			size += int64(len(line) + entryBytes)
+			if stored.add(line); stored.lines%sourcestate.MaxUpdates == 0 {
+				s.Reporter.Progress("relationships compared", sourcestate.MaxUpdates)
+			}
 			return nil
+		})
+		if err != nil {
+			return nil, err
 		}
-		r, err := engine.ParseRelationship(line)
-		if written.Tick(keyOf(line)) {
-			changed[keyOf(line)] = &r
-		} else if err == nil {
-			visit(difference{stored: &r})
-		}
-		return err
-	})
-	if err != nil {
-		return err
+		counts[r.Gives] = stored.lines - before
 	}
-	return wanted.each(func(line string) error {
-		if inventory.Tick(line) {
-			return nil
-		}
-		r, err := engine.ParseRelationship(line)
-		if err == nil {
-			visit(difference{changed[keyOf(line)], &r})
-		}
-		return err
-	})
+	return counts, differences(ctx, &stored, &rd.rows, int(size/bucketBytes)+1, visit)
 }
 
-// Verification is the result of Verify.
-type Verification struct {
-	Relationships int      `json:"relationships"`
-	Missing       int      `json:"missing"`
-	Surplus       int      `json:"surplus"`
-	Pending       int      `json:"pending"` // differences that the next round applies
-	BadRows       int      `json:"bad_rows"`
-	Examples      []string `json:"examples,omitempty"`
+// keyOf removes the caveat and expiration from the text of a relationship.
+func keyOf(line string) string {
+	k, _, _ := strings.Cut(line, "[")
+	return k
 }
 
-// Verify compares the views with Pemba, and writes nothing.
-func (s *Source) Verify(ctx context.Context) (Verification, error) {
-	var at string
-	rd := &round{}
-	defer rd.rows.close()
-	err := s.connected(ctx, func() (err error) {
-		if err := cmp.Or(s.load(ctx), s.readSchema(ctx)); err != nil {
+// differences is a hash join that holds one bucket in memory at a time.
+func differences(ctx context.Context, stored, wanted *spool, buckets int, visit func(difference)) error {
+	if buckets == 1 {
+		return bucketDifferences(stored, wanted, visit)
+	}
+	seed, pairs := maphash.MakeSeed(), make([][2]spool, buckets)
+	for side, all := range []*spool{stored, wanted} {
+		for i := range pairs {
+			pairs[i][side].memory = 32 << 10
+			defer pairs[i][side].close()
+		}
+		err := all.each(func(line string) error {
+			pairs[maphash.String(seed, keyOf(line))%uint64(buckets)][side].add(line)
+			return ctx.Err()
+		})
+		if err != nil {
 			return err
 		}
-		at, err = s.readAll(ctx, rd)
-		return err
-	})
-	if err != nil {
-		return Verification{}, err
 	}
-	var verdict migrate.Verdict
-	pending := 0
-	_, err = s.compare(ctx, at, rd, func(d difference) {
-		if rd.explains(d) {
-			pending++
-			return
+	for i := range pairs {
+		if err := cmp.Or(bucketDifferences(&pairs[i][0], &pairs[i][1], visit), ctx.Err()); err != nil {
+			return err
 		}
-		if d.wanted != nil {
-			verdict.AddMissing(d.wanted.String())
-		}
-		if d.stored != nil {
-			verdict.AddSurplus(d.stored.String())
-		}
-	})
-	return Verification{rd.rows.lines, verdict.Missing, verdict.Surplus, pending, len(rd.bad), verdict.Examples}, err
+	}
+	return nil
 }
 
-// readAll reads the views, and returns a revision of Pemba whose later marks still exist.
-// It starts again if a running follower deletes them first.
-func (s *Source) readAll(ctx context.Context, rd *round) (at string, err error) {
-	const attempts = 50 // after these, Pemba is behind because it was restored
-	for attempt := 1; err == nil && !rd.all; attempt++ {
-		at, err = s.readDocument(ctx)
-		if err := cmp.Or(err, s.checkID()); err != nil {
-			return "", err
+func bucketDifferences(stored, wanted *spool, visit func(difference)) error {
+	report := func(before, after string) error {
+		if before == after {
+			return nil
 		}
-		err = s.snapshot(ctx, rd, func(tx pgx.Tx) error {
-			if rd.cleared > s.doc.Done && attempt < attempts {
-				return nil
-			}
-			if !rd.altered {
-				if err := s.readMarks(ctx, tx, rd); err != nil {
+		var sides [2]*engine.Relationship
+		for i, line := range [...]string{before, after} {
+			if line != "" {
+				r, err := engine.ParseRelationship(line)
+				if err != nil {
 					return err
 				}
+				sides[i] = &r
 			}
-			rd.all = true
-			return s.readRows(ctx, tx, rd)
-		})
+		}
+		visit(difference{sides[0], sides[1], cmp.Or(after, before)})
+		return nil
 	}
-	return at, err
+	left := make(map[string]string, stored.lines)
+	err := stored.each(func(line string) error {
+		left[keyOf(line)] = line
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	err = wanted.each(func(line string) error {
+		k := keyOf(line)
+		before := left[k]
+		delete(left, k)
+		return report(before, line)
+	})
+	if err != nil || len(left) == 0 {
+		return err
+	}
+	return stored.each(func(line string) error { return report(left[keyOf(line)], "") })
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -21,9 +22,6 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// callTimeout detects a server that has vanished.
-const callTimeout = time.Minute
-
 var errOldServer = errors.New("the server does not support sources: upgrade every member to 0.3.0 or newer")
 
 // Document is the state of a source in Pemba.
@@ -32,6 +30,10 @@ type Document struct {
 	BadRows int    `json:"bad_rows"`
 	BadRow  string `json:"bad_row,omitempty"` // an example
 	Warning string `json:"warning,omitempty"`
+
+	// Nonce identifies round Begun, whose number a copy of the database may also use.
+	Nonce        string    `json:"nonce,omitempty"`
+	CloneRefused time.Time `json:"clone_refused,omitzero"`
 }
 
 func decode(d *pembav1.Document) (doc Document, err error) {
@@ -67,9 +69,11 @@ func List(ctx context.Context, cl *cli.Client) (map[string]Document, error) {
 
 // readDocument returns the token of the revision that it read.
 func (s *Source) readDocument(ctx context.Context) (at string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	r, err := s.Client.Documents.GetDocument(ctx, &pembav1.GetDocumentRequest{Consistency: cli.ConsistencyAt(""), Key: sourcestate.Key(s.Name)})
+	var r *pembav1.GetDocumentResponse
+	err = s.watched(ctx, "Pemba", func(ctx context.Context) (err error) {
+		r, err = s.Client.Documents.GetDocument(ctx, &pembav1.GetDocumentRequest{Consistency: cli.ConsistencyAt(""), Key: sourcestate.Key(s.Name)})
+		return err
+	})
 	if err != nil && !cli.IsCode(err, codes.NotFound) {
 		return "", err
 	}
@@ -79,9 +83,14 @@ func (s *Source) readDocument(ctx context.Context) (at string, err error) {
 }
 
 func (s *Source) readSchema(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	stored, err := s.Client.SchemaText(ctx, "")
+	var stored cli.StoredSchema
+	err := s.watched(ctx, "Pemba", func(ctx context.Context) (err error) {
+		stored, err = s.Client.SchemaText(ctx, "")
+		if err == nil && (stored.Text != s.schemaText || time.Since(s.scopeChecked) > time.Minute) {
+			err = s.checkScope(ctx)
+		}
+		return err
+	})
 	if err != nil || s.schema != nil && stored.Text == s.schemaText {
 		return err
 	}
@@ -94,15 +103,36 @@ func (s *Source) readSchema(ctx context.Context) error {
 	return nil
 }
 
+// checkScope refuses a key that sees only a part of the schema: a hidden type may subtract
+// a relation that appears only to grant. Exactly such keys may not export without a filter.
+func (s *Source) checkScope(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := s.Client.Permissions.ExportBulkRelationships(ctx, &v1.ExportBulkRelationshipsRequest{Consistency: cli.ConsistencyAt(""), OptionalLimit: 1})
+	if err == nil {
+		_, err = stream.Recv()
+	}
+	switch {
+	case cli.IsCode(err, codes.PermissionDenied):
+		return cli.Refusedf("a source must see the entire schema to tell which relations exclude: restrict its key with writes= instead of types=")
+	case err != nil && !errors.Is(err, io.EOF):
+		return err
+	}
+	s.scopeChecked = time.Now()
+	return nil
+}
+
 // direction returns the effect of adding a relationship.
 func (s *Source) direction(g sourcestate.Gives) effect.Direction {
 	return cmp.Or(s.effects.Of[s.schema.Relation(g.Type, g.Relation)], effect.Mixed)
 }
 
 func (s *Source) transact(ctx context.Context, request *pembav1.WriteTransactionRequest) (version uint64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	r, err := pembav1.NewTransactionServiceClient(s.Client.Conn).WriteTransaction(ctx, request)
+	var r *pembav1.WriteTransactionResponse
+	err = s.watched(ctx, "Pemba", func(ctx context.Context) (err error) {
+		r, err = pembav1.NewTransactionServiceClient(s.Client.Conn).WriteTransaction(ctx, request)
+		return err
+	})
 	if err == nil && !r.DeletesApplied {
 		err = errOldServer
 	}
@@ -133,44 +163,61 @@ func (s *Source) checkID() error {
 	return nil
 }
 
+// amend reads the document and calls f, again if a follower's round got ahead of f's write.
+func (s *Source) amend(ctx context.Context, f func() error) (failed error) {
+	for range 20 {
+		version := s.version
+		if _, err := s.readDocument(ctx); err != nil || failed != nil && s.version == version {
+			return cmp.Or(failed, err)
+		}
+		if failed = f(); failed == nil {
+			break
+		}
+	}
+	return failed
+}
+
 // claim makes the source own what its rules give.
 func (s *Source) claim(ctx context.Context) error {
 	if _, err := s.transact(ctx, &pembav1.WriteTransactionRequest{}); err != nil { // detects an old server
-		return err
-	}
-	if _, err := s.readDocument(ctx); err != nil {
 		return err
 	}
 	var owns []sourcestate.Gives
 	for _, r := range s.rules {
 		owns = append(owns, r.Gives)
 	}
-	if err := s.checkID(); err != nil || s.doc.ID == s.id && slices.Equal(owns, s.doc.Owns) {
-		return err
-	}
-	before := s.doc
-	claimed := sourcestate.State{ID: s.id, Owns: owns, Begun: before.Begun, Created: cmp.Or(before.Position.Time, before.Created, time.Now().UTC())}
-	if err := s.write(ctx, Document{State: claimed}, nil, nil); err != nil {
-		return fmt.Errorf("claiming the relationships: %w", err)
-	}
-	for _, g := range before.Owns {
-		if !slices.Contains(owns, g) {
-			s.Reporter.Note("warning: no rule gives %s any longer; its relationships remain until you delete them", g)
+	return s.own(ctx, owns)
+}
+
+// own records a changed id or ownership, which makes the next round a full comparison.
+func (s *Source) own(ctx context.Context, owns []sourcestate.Gives) error {
+	return s.amend(ctx, func() error {
+		if err := s.checkID(); err != nil || s.doc.ID == s.id && slices.Equal(owns, s.doc.Owns) {
+			return err
 		}
-	}
-	return nil
+		before := s.doc
+		claimed := sourcestate.State{ID: s.id, Owns: owns, Begun: before.Begun, Created: cmp.Or(before.Position.Time, before.Created, time.Now().UTC())}
+		if err := s.write(ctx, Document{State: claimed}, nil, nil); err != nil {
+			return fmt.Errorf("claiming the relationships: %w", err)
+		}
+		for _, g := range before.Owns {
+			if !slices.Contains(owns, g) {
+				s.Reporter.Note("warning: no rule gives %s any longer; its relationships remain until you delete them", g)
+			}
+		}
+		return nil
+	})
 }
 
 // Release ends the ownership of the relationships, which remain.
 func (s *Source) Release(ctx context.Context) error {
-	if _, err := s.readDocument(ctx); err != nil {
+	return s.amend(ctx, func() error {
+		if s.version == 0 {
+			return fmt.Errorf("the server has no source %s; pemba source status lists them", s.Name)
+		}
+		_, err := s.transact(ctx, &pembav1.WriteTransactionRequest{DocumentUpdates: []*pembav1.DocumentUpdate{{
+			Operation: pembav1.DocumentUpdate_OPERATION_DELETE, Key: sourcestate.Key(s.Name), IfVersion: new(s.version),
+		}}})
 		return err
-	}
-	if s.version == 0 {
-		return fmt.Errorf("the server has no source %s; pemba source status lists them", s.Name)
-	}
-	_, err := s.transact(ctx, &pembav1.WriteTransactionRequest{DocumentUpdates: []*pembav1.DocumentUpdate{{
-		Operation: pembav1.DocumentUpdate_OPERATION_DELETE, Key: sourcestate.Key(s.Name), IfVersion: new(s.version),
-	}}})
-	return err
+	})
 }

@@ -33,6 +33,8 @@ type Follower struct {
 	started  bool          // it has found its source, so its settings are right
 	failures int           // since the last complete round
 	wasted   time.Duration // by the round that just failed
+	marks    int           // that the last round found
+	deleted  int64         // marks, since the last vacuum
 	ignored  bool          // an old server may have ignored deletes
 }
 
@@ -46,7 +48,7 @@ func (f *Follower) Run(ctx context.Context) error {
 		}
 		f.failures++
 		f.Metrics.failures.Inc()
-		transient := pgwriter.Transient(err) || cli.ConnectionLost(err) || errors.Is(err, errNewRules)
+		transient := pgwriter.Transient(err) || cli.ConnectionLost(err) || errors.Is(err, errNewRules) || errors.Is(err, errStalled)
 		if !transient && (f.Once || !f.started) || f.Once && (f.failures == onceAttempts || ctx.Err() != nil) {
 			return err
 		}
@@ -61,32 +63,41 @@ func (f *Follower) Run(ctx context.Context) error {
 }
 
 func (f *Follower) acquire(ctx context.Context) error {
-	for waited := false; ; waited = true {
+	for pause := pollEvery; ; pause = min(2*pause, 250*time.Millisecond) {
 		// Loading first keeps the lease from creating the schema in a wrong database.
 		if err := f.load(ctx); err != nil {
 			return err
 		}
-		if acquired, err := f.db.TryAcquire(ctx); acquired || err != nil {
+		var acquired bool
+		err := f.watched(ctx, "PostgreSQL", func(ctx context.Context) (err error) {
+			acquired, err = f.db.TryAcquire(ctx)
+			return err
+		})
+		if acquired || err != nil {
 			return err
 		}
-		if !waited {
+		if pause == pollEvery {
 			f.Reporter.Note("another process follows this source; waiting to take over")
 		}
-		if err := migrate.Pause(ctx, 250*time.Millisecond); err != nil {
+		if err := migrate.Pause(ctx, pause); err != nil {
 			return err
 		}
 	}
 }
 
 func (f *Follower) session(ctx context.Context) error {
-	if err := f.acquire(ctx); err != nil {
-		return err
+	for _, step := range []func(context.Context) error{f.acquire, f.claim, f.checkClone} {
+		if err := step(ctx); err != nil {
+			return err
+		}
 	}
-	if err := f.claim(ctx); err != nil {
-		return err
+	if !f.started { // an unsuitable key is a wrong setting
+		if err := f.readSchema(ctx); err != nil {
+			return err
+		}
 	}
 	f.started, f.Replace = true, false
-	for first, vacuumed := true, time.Now(); ; first = false {
+	for first, vacuumAt := true, time.Now().Add(vacuumEvery); ; first = false {
 		began := time.Now()
 		if err := f.round(ctx, first); err != nil {
 			f.wasted = time.Since(began)
@@ -96,9 +107,9 @@ func (f *Follower) session(ctx context.Context) error {
 		if f.Once {
 			return nil
 		}
-		if time.Since(vacuumed) > vacuumEvery {
+		if now := time.Now(); now.After(vacuumAt) || f.deleted > maxMarks {
 			f.vacuum(ctx)
-			vacuumed = time.Now()
+			vacuumAt, f.deleted = now.Add(max(vacuumEvery, min(200*time.Since(now), time.Minute))), 0
 		}
 		if err := f.awaitMarks(ctx, began); err != nil {
 			return err
@@ -117,7 +128,7 @@ func (f *Follower) round(ctx context.Context, first bool) error {
 	}
 	rd, before := &round{}, f.doc
 	defer rd.rows.close()
-	err := f.snapshot(ctx, rd, func(tx pgx.Tx) error {
+	err := f.snapshot(ctx, rd, func(ctx context.Context, tx pgx.Tx) error {
 		for _, step := range []func(context.Context, pgx.Tx, *round) error{f.stamp, f.readMarks, f.readRows, f.recordBadRows} {
 			if err := step(ctx, tx, rd); err != nil {
 				return err
@@ -132,7 +143,7 @@ func (f *Follower) round(ctx context.Context, first bool) error {
 		f.ignored = errors.Is(err, errOldServer)
 		return errors.Join(err, f.markIgnored(ctx))
 	}
-	f.failures = 0
+	f.failures, f.stalls, f.marks = 0, 0, rd.marks
 	f.Metrics.rounds.Inc()
 	f.Metrics.badRows.Set(float64(f.doc.BadRows))
 	if f.doc.BadRows > 0 && (first || f.doc.BadRows > before.BadRows) {
@@ -152,10 +163,7 @@ func (f *Follower) markIgnored(ctx context.Context) error {
 	if !f.ignored {
 		return nil
 	}
-	err := f.db.Read(ctx, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, f.sql("INSERT INTO @.marks (entry) VALUES ($1)"), markAll)
-		return err
-	})
+	err := f.query(ctx, f.sql("INSERT INTO @.marks (entry) VALUES (%d) RETURNING entry", markAll), new(int))
 	f.ignored = err != nil
 	return err
 }
@@ -173,28 +181,21 @@ func (f *Follower) report(ctx context.Context, cause error) {
 // awaitMarks returns when there are new marks or a heartbeat is due.
 func (f *Follower) awaitMarks(ctx context.Context, lastRound time.Time) error {
 	for polled, found := lastRound, false; !found && time.Since(lastRound) < heartbeatEvery; polled = time.Now() {
-		if err := migrate.Pause(ctx, pollEvery-time.Since(polled)); err != nil {
+		if err := migrate.Pause(ctx, pollEvery-time.Since(polled)); err != nil || f.marks > 1 { // under load, polling only adds delay
 			return err
 		}
-		err := f.db.Read(ctx, func(tx pgx.Tx) error {
-			return tx.QueryRow(ctx, f.sql("SELECT EXISTS (SELECT FROM @.marks WHERE round IS NULL)")).Scan(&found)
-		})
-		if err != nil {
+		if err := f.query(ctx, f.sql("SELECT EXISTS (SELECT FROM @.marks WHERE round IS NULL)"), &found); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// vacuum keeps polling cheap. It truncates only after a backlog, as that briefly blocks writers.
+// vacuum keeps polling cheap, which autovacuum runs too rarely to do.
 func (f *Follower) vacuum(ctx context.Context) {
-	var large bool
-	err := f.db.Read(ctx, func(tx pgx.Tx) error {
-		return tx.QueryRow(ctx, f.sql("SELECT pg_relation_size('@.marks') > 16 << 20")).Scan(&large)
+	err := f.watched(ctx, "PostgreSQL", func(ctx context.Context) error {
+		return f.db.Maintain(ctx, f.sql("VACUUM (SKIP_LOCKED, INDEX_CLEANUP ON, TRUNCATE false) @.marks, @.state"))
 	})
-	if err == nil {
-		err = f.db.Maintain(ctx, f.sql("VACUUM (SKIP_LOCKED, TRUNCATE %t) @.marks, @.state", large))
-	}
 	if err != nil && ctx.Err() == nil {
 		f.Reporter.Note("warning: vacuuming the marks: %v", err)
 	}

@@ -36,7 +36,10 @@ type badRow struct {
 	gives, reason string
 }
 
-// rowsSQL selects the fields of row. Expirations beyond the API's range count as never.
+// plain reports whether the rule's rows are only keys, which need no aggregation.
+func (r *rule) plain() bool { return r.Columns["expires"] == "" && r.Columns["caveat"] == "" }
+
+// rowsSQL selects the fields of row, ordered by key. Expirations beyond the API's range count as never.
 func (s *Source) rowsSQL(r *rule, conditions []string) string {
 	column := func(name string) string {
 		if r.Columns[name] == "" {
@@ -44,13 +47,17 @@ func (s *Source) rowsSQL(r *rule, conditions []string) string {
 		}
 		return name
 	}
-	selection := fmt.Sprintf(`SELECT resource::text COLLATE "C", %s::text COLLATE "C", coalesce(%s::timestamptz, 'infinity'),
+	if r.plain() {
+		selection := fmt.Sprintf(`SELECT coalesce(resource::text, '') COLLATE "C", coalesce(%s::text, '') COLLATE "C" FROM %s WHERE `, column("subject"), s.view(r))
+		return selection + strings.Join(conditions, " UNION ALL "+selection) + " ORDER BY 1, 2"
+	}
+	selection := fmt.Sprintf(`SELECT coalesce(resource::text, '') COLLATE "C", coalesce(%s::text, '') COLLATE "C", coalesce(%s::timestamptz, 'infinity'),
 		coalesce(%s::text, '') COLLATE "C", coalesce(nullif(nullif(%s::jsonb, 'null'), '{}')::text, '') COLLATE "C" FROM %s WHERE `,
 		column("subject"), column("expires"), column("caveat"), column("context"), s.view(r))
-	return fmt.Sprintf(`SELECT r, coalesce(s, ''), CASE WHEN max(e) < '10000-01-01Z' THEN (extract(epoch FROM max(e)) * 1000000)::bigint END,
+	return fmt.Sprintf(`SELECT r, s, CASE WHEN max(e) < '10000-01-01Z' THEN (extract(epoch FROM max(e)) * 1000000)::bigint END,
 		min(c), min(x), min(c) <> max(c) OR min(x) <> max(x)
-		FROM (%s) v (r, s, e, c, x) WHERE r <> '' AND (%t OR s <> '') AND e > now() GROUP BY r, s ORDER BY r, s`,
-		selection+strings.Join(conditions, " UNION ALL "+selection), r.Gives.Wildcard)
+		FROM (%s) v (r, s, e, c, x) WHERE e > now() GROUP BY r, s ORDER BY r, s`,
+		selection+strings.Join(conditions, " UNION ALL "+selection))
 }
 
 // readRows reads the views in the round's scope.
@@ -68,12 +75,24 @@ func (s *Source) readRule(ctx context.Context, tx pgx.Tx, rd *round, r *rule) er
 	if conditions == nil {
 		return nil
 	}
+	if s.allow(1); rd.scope(r).whole() {
+		s.allow(longStep)
+	}
 	rows, err := tx.Query(ctx, s.rowsSQL(r, conditions), args...)
 	if err != nil {
 		return err
 	}
 	var v row
-	_, err = pgx.ForEachRow(rows, []any{&v.resource, &v.subject, &v.expires, &v.caveat, &v.context, &v.conflict}, func() error {
+	var last key
+	fields := []any{&v.resource, &v.subject, &v.expires, &v.caveat, &v.context, &v.conflict}
+	if r.plain() {
+		fields = fields[:2]
+	}
+	_, err = pgx.ForEachRow(rows, fields, func() error {
+		if v.key == last || v.resource == "" || v.subject == "" && !r.Gives.Wildcard {
+			return nil
+		}
+		last = v.key
 		relationship, err := v.relationship(r.Gives)
 		if err == nil {
 			err = engine.Validate(s.schema, relationship)
@@ -81,6 +100,7 @@ func (s *Source) readRule(ctx context.Context, tx pgx.Tx, rd *round, r *rule) er
 		switch {
 		case err == nil:
 			if rd.rows.add(relationship.String()); rd.rows.lines%sourcestate.MaxUpdates == 0 {
+				s.allow(1)
 				s.Reporter.Progress("rows read", sourcestate.MaxUpdates)
 			}
 		case s.direction(r.Gives) != effect.Widens:

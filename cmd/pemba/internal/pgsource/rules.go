@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/pemba-authz/pemba/internal/sourcestate"
+	"github.com/pemba-authz/pemba/server/suite"
 )
 
 // Rules is a parsed rules file.
@@ -57,13 +58,13 @@ func ParseRules(file, text string) (*Rules, error) {
 	if err := decoder.Decode(&root); errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("%s:1: the file is empty; it needs name and rules", file)
 	} else if err != nil {
-		return nil, fmt.Errorf("%s: %w", file, err)
+		return nil, syntaxError(file, text, err)
 	}
 	p := &parser{file: file}
 	if err := decoder.Decode(&second); err == nil {
 		p.fail(&second, "a file has one document, for one source")
 	} else if !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%s: %w", file, err)
+		return nil, syntaxError(file, text, err)
 	}
 	top := root.Content[0]
 	fields := p.fields(top, "name", "rules")
@@ -84,6 +85,11 @@ func ParseRules(file, text string) (*Rules, error) {
 		r.Number, out.rules = i+1, append(out.rules, r)
 	}
 	return out, p.err
+}
+
+func syntaxError(file, text string, err error) error {
+	line, message := suite.YAMLFault([]byte(text), err)
+	return fmt.Errorf("%s:%d: %s", file, max(line, 1), message)
 }
 
 func (p *parser) place(n *yaml.Node) string { return fmt.Sprintf("%s:%d", p.file, n.Line) }

@@ -10,6 +10,10 @@ func TestRulesErrorsNameTheirLine(t *testing.T) {
 	const long = "- gives: doc#viewer@user\n  query: TABLE t\n  tables:\n    t: "
 	for text, want := range map[string]string{
 		"":                                 "f:1: the file is empty",
+		"name: a: b":                       "f:1: mapping values",
+		"\tname: a":                        "f:1: found character",
+		head + "- *missing":                "f:3: unknown anchor",
+		head + short + " where: x":         "f:7: did not find",
 		"- a":                              "f:1: expected a mapping",
 		"rules: []":                        "f:1: name is missing",
 		"name: My App":                     "f:1: invalid source name",

@@ -37,23 +37,66 @@ func (s *Source) Setup(ctx context.Context, rules *Rules, dryRun bool) (script s
 		return "", err
 	}
 	var in *installer
-	err = s.alter(ctx, func(tx pgx.Tx) error {
-		in = &installer{Source: s, tx: tx}
-		if err := in.install(ctx); err != nil || dryRun {
-			return cmp.Or(err, errDryRun)
-		}
-		// A refusal must undo the setup, but the tables are locked meanwhile.
-		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-		defer cancel()
-		return s.locate(s.claim(ctx))
-	})
-	if err != nil && !errors.Is(err, errDryRun) {
+	install := func() error {
+		return s.alter(ctx, func(tx pgx.Tx) error {
+			in = &installer{Source: s, tx: tx}
+			if err := in.addViews(ctx); err != nil {
+				return err
+			}
+			if err := in.addTriggers(ctx); err != nil || dryRun {
+				return cmp.Or(err, errDryRun)
+			}
+			_, err := tx.Exec(ctx, s.sql("UPDATE @.state SET id = $1"), s.id)
+			return err
+		})
+	}
+	if dryRun {
+		err = install()
+	} else {
+		err = s.withClaim(ctx, install)
+	}
+	if err != nil {
 		return "", err
 	}
 	for _, w := range in.warnings {
 		s.Reporter.Note("%s", w)
 	}
 	return strings.Join(in.script, ";\n") + ";", nil
+}
+
+// withClaim validates the rules and claims their relationships before install, so that the
+// application's tables are never locked during a call to Pemba. A failure undoes the claim.
+func (s *Source) withClaim(ctx context.Context, install func() error) error {
+	err := s.alter(ctx, func(tx pgx.Tx) error {
+		if err := (&installer{Source: s, tx: tx}).addViews(ctx); err != nil {
+			return err
+		}
+		return cmp.Or(tx.QueryRow(ctx, s.sql("SELECT id FROM @.state")).Scan(&s.id), errDryRun)
+	})
+	if err == nil {
+		_, err = s.readDocument(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	before := s.doc
+	if err := s.claim(ctx); err != nil {
+		return s.locate(err)
+	}
+	failed := install()
+	if failed == nil {
+		return s.claim(ctx) // a follower may have claimed the former rules meanwhile
+	}
+	if ctx = context.WithoutCancel(ctx); before.ID == "" {
+		err = s.Release(ctx)
+	} else {
+		s.id = before.ID
+		err = s.own(ctx, before.Owns)
+	}
+	if err != nil {
+		return fmt.Errorf("%w; the relationships remain claimed until setup succeeds: %w", failed, err)
+	}
+	return failed
 }
 
 // locate adds the place of the rule that the server's refusal names.
@@ -72,12 +115,14 @@ func (s *Source) alter(ctx context.Context, f func(pgx.Tx) error) error {
 		for attempt := 1; ; attempt++ {
 			err := s.db.Read(ctx, f)
 			switch code := pgwriter.Code(err); {
+			case errors.Is(err, errDryRun):
+				return nil
 			case code == notPermitted:
 				return fmt.Errorf("%w; the role must own the tables, be exempt from their row security, and own the schema %s or have CREATE on the database", err, s.namespace())
-			case code != lockNotAvailable:
+			case code != lockNotAvailable && code != deadlockDetected:
 				return err
 			case attempt == lockAttempts:
-				return fmt.Errorf("%w; nothing was changed: try again when long transactions have ended", err)
+				return fmt.Errorf("%w; the database is unchanged: try again when long transactions have ended", err)
 			case attempt == 1:
 				s.Reporter.Note("waiting for transactions that use the tables")
 			}
@@ -99,7 +144,8 @@ func (in *installer) exec(ctx context.Context, statements ...string) error {
 	return nil
 }
 
-func (in *installer) install(ctx context.Context) error {
+// addViews does the part of a setup that does not block the application.
+func (in *installer) addViews(ctx context.Context) error {
 	var version int
 	if err := in.tx.QueryRow(ctx, "SELECT current_setting('server_version_num')::int / 10000").Scan(&version); err != nil {
 		return err
@@ -107,13 +153,20 @@ func (in *installer) install(ctx context.Context) error {
 	if version < 14 {
 		return fmt.Errorf("the server is PostgreSQL %d; sources need 14 or newer", version)
 	}
-	if err := in.exec(ctx, append([]string{shortLocks, in.DownSQL()}, in.baseSQL()...)...); err != nil {
+	if err := in.exec(ctx, append([]string{shortLocks, in.dropViewsSQL(), in.dropFunctionsSQL("find")}, in.baseSQL()...)...); err != nil {
 		return err
 	}
 	for _, r := range in.rules {
 		if err := in.addRule(ctx, r); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+func (in *installer) addTriggers(ctx context.Context) error {
+	if err := in.exec(ctx, in.lockSQL(in.tables), in.dropFunctionsSQL("mark|key")); err != nil {
+		return err
 	}
 	for i, t := range in.tables {
 		if err := in.exec(ctx, in.triggerSQL(i+1, t)...); err != nil {
@@ -127,10 +180,7 @@ func (in *installer) install(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := in.exec(ctx, in.sql("UPDATE @.state SET rules = %s", literal(string(stored)))); err != nil {
-		return err
-	}
-	return in.tx.QueryRow(ctx, in.sql("SELECT id FROM @.state")).Scan(&in.id)
+	return in.exec(ctx, in.sql("UPDATE @.state SET rules = %s", literal(string(stored))))
 }
 
 func (in *installer) addRule(ctx context.Context, r *rule) error {
@@ -172,7 +222,7 @@ func (s *Source) Remove(ctx context.Context) error {
 		s.Reporter.Note("Pemba follows another database as %s, which keeps its relationships", s.Name)
 	}
 	err := s.alter(ctx, func(tx pgx.Tx) error {
-		return (&installer{Source: s, tx: tx}).exec(ctx, shortLocks, s.DownSQL(), s.removeSQL())
+		return (&installer{Source: s, tx: tx}).exec(ctx, slices.Concat([]string{shortLocks}, s.downSQL(), []string{s.removeSQL()})...)
 	})
 	if err != nil || s.doc.ID != s.id {
 		return err

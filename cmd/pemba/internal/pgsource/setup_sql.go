@@ -12,19 +12,61 @@ const shortLocks = "SET LOCAL lock_timeout = '200ms'"
 
 // DownSQL drops the views and triggers, which block some migrations. token() keeps working.
 // Views go first: waiting for a round must not keep the application's tables locked.
-func (s *Source) DownSQL() string {
+func (s *Source) DownSQL() string { return strings.Join(s.downSQL(), ";\n") }
+
+func (s *Source) downSQL() []string {
+	return []string{s.dropViewsSQL(), s.dropFunctionsSQL("find"), s.lockSQL(nil), s.dropFunctionsSQL("mark|key")}
+}
+
+func (s *Source) dropViewsSQL() string {
 	return s.sql(`DO $$ DECLARE o text; BEGIN
   FOR o IN SELECT oid::regclass FROM pg_class WHERE relnamespace = to_regnamespace('@') AND relname ~ '^rule_[0-9]+$' LOOP
     EXECUTE 'DROP VIEW ' || o;
   END LOOP;
-  FOR o IN SELECT oid::regprocedure FROM pg_proc WHERE pronamespace = to_regnamespace('@') AND proname ~ '^(mark|key|find)_[0-9_]+$' LOOP
-    EXECUTE 'DROP FUNCTION ' || o || CASE WHEN o LIKE '%%()' THEN ' CASCADE' ELSE '' END;
-  END LOOP;
 END $$`)
 }
 
+// dropFunctionsSQL also drops the triggers that call the functions.
+func (s *Source) dropFunctionsSQL(prefixes string) string {
+	return s.sql(`DO $$ DECLARE o text; BEGIN
+  FOR o IN SELECT oid::regprocedure FROM pg_proc WHERE pronamespace = to_regnamespace('@') AND proname ~ '^(%s)_[0-9_]+$' LOOP
+    EXECUTE 'DROP FUNCTION ' || o || CASE WHEN o LIKE '%%()' THEN ' CASCADE' ELSE '' END;
+  END LOOP;
+END $$`, prefixes)
+}
+
+// lockSQL locks the tables that lose or get triggers. The application queues behind a lock
+// request, so none is made behind a long transaction. All waits share one limit, so that
+// they end before a statement of the application looks for a deadlock.
+func (s *Source) lockSQL(tables []*table) string {
+	var names []string
+	for _, t := range tables {
+		names = append(names, strings.ReplaceAll(literal(t.name), "$", `\x24`))
+	}
+	return s.sql(`DO $$ DECLARE
+  losing oid[] := ARRAY(SELECT tgrelid FROM pg_trigger WHERE starts_with(tgname, '@:'));
+  tables oid[] := losing || ARRAY(SELECT coalesce(relid, n)::oid FROM unnest(ARRAY[%s]::regclass[]) n LEFT JOIN pg_partition_tree(n) ON true);
+  holders text[] := ARRAY(SELECT virtualtransaction FROM pg_locks JOIN pg_database d ON d.oid = database
+    WHERE datname = current_database() AND pid IS DISTINCT FROM pg_backend_pid() AND relation = ANY (tables) AND mode <> 'SIReadLock'
+    AND (relation = ANY (losing) OR mode NOT IN ('AccessShareLock', 'RowShareLock')));
+  saved text := current_setting('lock_timeout'); deadline timestamptz; t oid;
+BEGIN
+  PERFORM pg_sleep(0.2) WHERE holders <> '{}';
+  IF EXISTS (SELECT FROM pg_locks WHERE virtualtransaction = ANY (holders) AND mode <> 'SIReadLock') THEN
+    RAISE lock_not_available USING MESSAGE = 'a long transaction uses the tables';
+  END IF;
+  deadline := clock_timestamp() + interval '200ms';
+  FOR t IN SELECT oid FROM pg_class WHERE oid = ANY (tables) AND relkind IN ('r', 'p') ORDER BY relispartition, random() LOOP
+    PERFORM set_config('lock_timeout', greatest(1, 1000 * extract(epoch FROM deadline - clock_timestamp()))::int::text, true);
+    EXECUTE 'LOCK ONLY ' || t::regclass || CASE WHEN t = ANY (losing) THEN '' ELSE ' IN SHARE ROW EXCLUSIVE MODE' END;
+  END LOOP;
+  PERFORM set_config('lock_timeout', saved, true);
+END $$`, strings.Join(names, ", "))
+}
+
 // baseSQL creates what does not depend on the rules. Every table has a replica identity,
-// which a publication FOR ALL TABLES requires.
+// which a publication FOR ALL TABLES requires. Vacuum must not truncate marks: its exclusive
+// lock would fail writes that have a short lock_timeout.
 func (s *Source) baseSQL() []string {
 	return []string{s.sql(`DO $$ BEGIN
   IF to_regnamespace('@') IS NULL THEN
@@ -33,9 +75,10 @@ func (s *Source) baseSQL() []string {
   END IF;
   IF to_regclass('@.marks') IS NULL THEN
     CREATE TABLE @.state (id text PRIMARY KEY DEFAULT gen_random_uuid(), rules text, round bigint DEFAULT 0, cleared bigint DEFAULT 0,
-      fingerprint text DEFAULT '', schema_hash text DEFAULT '', compared timestamptz DEFAULT now());
+      nonce text DEFAULT '', base text DEFAULT '', fingerprint text DEFAULT '', schema_hash text DEFAULT '', compared timestamptz DEFAULT now());
     INSERT INTO @.state DEFAULT VALUES;
-    CREATE TABLE @.marks (entry int NOT NULL, key text, subject text, round bigint);
+    CREATE TABLE @.marks (entry int NOT NULL, key text, subject text, round bigint) WITH (vacuum_truncate = false);
+    CREATE INDEX ON @.marks (round);
     ALTER TABLE @.marks REPLICA IDENTITY FULL;
     CREATE TABLE @.bad_rows (gives text, resource text, subject text, reason text);
     ALTER TABLE @.bad_rows REPLICA IDENTITY FULL;

@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -27,7 +28,11 @@ type Source struct {
 	URL      string
 	Client   *cli.Client
 	Reporter migrate.Reporter
-	Replace  bool // accept a database with another id
+	Replace  bool          // accept a database with another id
+	Patience time.Duration // replaces defaultPatience
+
+	watchdog *time.Timer
+	stalls   int // since the last complete round
 
 	db        *pgwriter.Conn
 	id        string
@@ -39,6 +44,7 @@ type Source struct {
 
 	schemaText, schemaHash string
 	schema                 *schema.Schema
+	scopeChecked           time.Time
 	effects                *effect.Table
 }
 
@@ -76,9 +82,7 @@ func (s *Source) connected(ctx context.Context, f func() error) (err error) {
 
 // load reads what setup stored.
 func (s *Source) load(ctx context.Context) error {
-	err := s.db.Read(ctx, func(tx pgx.Tx) error {
-		return tx.QueryRow(ctx, s.sql("SELECT id, rules FROM @.state")).Scan(&s.id, &s.rulesJSON)
-	})
+	err := s.query(ctx, s.sql("SELECT id, rules FROM @.state"), &s.id, &s.rulesJSON)
 	if pgwriter.Code(err) == undefinedTable {
 		return cli.Refusedf("this database has no source %s: check --url, or run pemba source setup", s.Name)
 	}
@@ -93,5 +97,6 @@ func (s *Source) load(ctx context.Context) error {
 const (
 	undefinedTable   = "42P01"
 	lockNotAvailable = "55P03"
+	deadlockDetected = "40P01"
 	notPermitted     = "42501"
 )

@@ -3,6 +3,7 @@ package pgsource
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"math"
@@ -13,15 +14,16 @@ const spoolMemory = 1 << 20
 
 // spool is a list of lines that moves to a temporary file when it is large.
 type spool struct {
-	lines int
-	tail  []byte
-	file  *os.File
-	err   error // of a write; each returns it
+	memory int // replaces spoolMemory
+	lines  int
+	tail   []byte
+	file   *os.File
+	err    error // of a write; each returns it
 }
 
 func (s *spool) add(line string) {
 	s.lines++
-	if s.tail = append(append(s.tail, line...), '\n'); len(s.tail) < spoolMemory {
+	if s.tail = append(append(s.tail, line...), '\n'); len(s.tail) < cmp.Or(s.memory, spoolMemory) {
 		return
 	}
 	if s.file == nil && s.err == nil {
@@ -44,7 +46,7 @@ func (s *spool) each(f func(line string) error) error {
 		in = io.MultiReader(io.NewSectionReader(s.file, 0, math.MaxInt64), in)
 	}
 	// Unlike a Scanner, ReadString never passes off a partial line as complete.
-	lines := bufio.NewReader(in)
+	lines := bufio.NewReaderSize(in, min(64*s.lines, 64<<10))
 	for range s.lines {
 		line, err := lines.ReadString('\n')
 		if err != nil {

@@ -1,0 +1,78 @@
+package pgsource
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
+)
+
+const (
+	rivalSilence = 3 * heartbeatEvery // after which a copy counts as a restore or failover
+	rivalShown   = 24 * time.Hour
+)
+
+// checkClone refuses a database while a copy of it is being followed. The database gets a
+// new id, so that it cannot take over when the other follower restarts.
+func (f *Follower) checkClone(ctx context.Context) error {
+	if found, err := f.hasRival(ctx); err != nil || !found {
+		return err
+	}
+	err := f.watched(ctx, "PostgreSQL", func(ctx context.Context) error {
+		return f.db.Write(ctx, func(tx pgx.Tx) error { // proves that the lease was held throughout
+			return tx.QueryRow(ctx, f.sql("UPDATE @.state SET id = DEFAULT RETURNING id")).Scan(&f.id)
+		})
+	})
+	if err != nil {
+		return err
+	}
+	if f.Replace {
+		return f.claim(ctx)
+	}
+	err = f.amend(ctx, func() error {
+		doc := f.doc
+		doc.CloneRefused = doc.Position.Time
+		return f.write(ctx, doc, nil, nil)
+	})
+	return errors.Join(cli.Refusedf("another process follows a copy of this database as %s: check --url, or use --replace if this is the right one", f.Name), err)
+}
+
+// hasRival reports whether rounds arrive although this process has the database's lease.
+// One round may be a displaced follower's last; a second must come from another database.
+func (f *Follower) hasRival(ctx context.Context) (bool, error) {
+	var known bool
+	err := f.query(ctx, f.sql("SELECT %s IN ('', nonce, base) FROM @.state", literal(f.doc.Nonce)), &known)
+	if err != nil || known {
+		return false, err
+	}
+	for rounds, written := 0, time.Now(); time.Since(written) < rivalSilence; {
+		version, nonce := f.version, f.doc.Nonce
+		if err := migrate.Pause(ctx, 5*pollEvery); err != nil {
+			return false, err
+		}
+		if _, err := f.readDocument(ctx); err != nil {
+			return false, err
+		}
+		if f.version != version {
+			written = time.Now()
+		}
+		if f.doc.Nonce != nonce && f.doc.Nonce != "" {
+			if rounds++; rounds == 2 {
+				return true, nil
+			}
+		}
+	}
+	return false, f.claim(ctx) // the document may have been replaced meanwhile
+}
+
+// cloneWarning tells the operators of the database that was kept, which may be the wrong one.
+func (d *Document) cloneWarning() string {
+	if d.Position.Time.Sub(d.CloneRefused) > rivalShown {
+		return ""
+	}
+	return "a follower on a copy of the database was refused at " + d.CloneRefused.UTC().Format(time.RFC3339) + ": check that the right database is followed"
+}
