@@ -41,8 +41,11 @@ func decode(d *pembav1.Document) (doc Document, err error) {
 	if err == nil {
 		err = json.Unmarshal(text, &doc)
 	}
+	if err == nil && d != nil {
+		_, err = sourcestate.Parse(text)
+	}
 	if err != nil {
-		return doc, fmt.Errorf("the document %s: %w", d.GetKey(), err)
+		return doc, fmt.Errorf("the document %s is not that of a source; choose another name: %w", d.GetKey(), err)
 	}
 	return doc, nil
 }
@@ -57,8 +60,8 @@ func List(ctx context.Context, cl *cli.Client) (map[string]Document, error) {
 			return nil, err
 		}
 		for _, d := range page.Documents {
-			if all[strings.TrimPrefix(d.Key, sourcestate.Prefix)], err = decode(d); err != nil {
-				return nil, err
+			if doc, err := decode(d); err == nil { // release 0.2.0 let applications use the prefix
+				all[strings.TrimPrefix(d.Key, sourcestate.Prefix)] = doc
 			}
 		}
 		if request.OptionalCursor = page.AfterResultCursor; request.OptionalCursor == nil || len(page.Documents) == 0 {
