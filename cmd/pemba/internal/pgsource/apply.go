@@ -25,16 +25,11 @@ func (f *Follower) apply(ctx context.Context, rd *round) error {
 	if !ok || rd.rows.file != nil || rd.rows.lines > sourcestate.MaxUpdates {
 		return f.applyDifferences(ctx, rd)
 	}
-	var updates []*v1.RelationshipUpdate
-	err := rd.rows.each(func(line string) error {
-		u, err := update(line)
-		updates = append(updates, u)
-		return err
-	})
-	if err != nil {
+	var updates batch
+	if err := rd.rows.each(updates.add); err != nil {
 		return err
 	}
-	err = f.write(ctx, rd.next, deletes, updates)
+	err := f.write(ctx, rd.next, deletes, updates)
 	if err == nil || errors.Is(err, errOldServer) || errors.Is(err, errStalled) || cli.ConnectionLost(err) && !cli.TooLarge(err) {
 		return err
 	}
@@ -57,19 +52,6 @@ func (f *Follower) filters(rd *round) (filters []*v1.RelationshipFilter, ok bool
 		}
 	}
 	return filters, true
-}
-
-// update touches a relationship, or deletes it after a minus sign.
-func update(line string) (*v1.RelationshipUpdate, error) {
-	u := &v1.RelationshipUpdate{Operation: v1.RelationshipUpdate_OPERATION_TOUCH}
-	if line[0] == '-' {
-		u.Operation, line = v1.RelationshipUpdate_OPERATION_DELETE, line[1:]
-	}
-	r, err := engine.ParseRelationship(line)
-	if err == nil {
-		u.Relationship, err = cli.WireRelationship(r)
-	}
-	return u, err
 }
 
 // direction returns the effect of a change, given that of adding the relationship.

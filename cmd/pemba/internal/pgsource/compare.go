@@ -145,6 +145,19 @@ func keyOf(line string) string {
 	return k
 }
 
+// parse reads a spooled relationship, which needs no second validation.
+func parse(line string) (r engine.Relationship, err error) {
+	if strings.HasSuffix(line, "]") {
+		return engine.ParseRelationship(line)
+	}
+	r.Resource.Type, line, _ = strings.Cut(line, ":")
+	r.Resource.ID, line, _ = strings.Cut(line, "#")
+	r.Relation, line, _ = strings.Cut(line, "@")
+	r.Subject.Type, line, _ = strings.Cut(line, ":")
+	r.Subject.ID, r.Subject.Relation, _ = strings.Cut(line, "#")
+	return r, nil
+}
+
 // differences is a hash join that holds one bucket in memory at a time.
 func differences(ctx context.Context, stored, wanted *spool, buckets int, visit func(difference)) error {
 	if buckets == 1 {
@@ -180,7 +193,7 @@ func bucketDifferences(stored, wanted *spool, visit func(difference)) error {
 		var sides [2]*engine.Relationship
 		for i, line := range [...]string{before, after} {
 			if line != "" {
-				r, err := engine.ParseRelationship(line)
+				r, err := parse(line)
 				if err != nil {
 					return err
 				}

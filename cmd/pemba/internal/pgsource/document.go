@@ -143,16 +143,16 @@ func (s *Source) transact(ctx context.Context, request *pembav1.WriteTransaction
 }
 
 // write applies a transaction, unless another process has written the document meanwhile.
-func (s *Source) write(ctx context.Context, doc Document, deletes []*v1.RelationshipFilter, updates []*v1.RelationshipUpdate) error {
+func (s *Source) write(ctx context.Context, doc Document, deletes []*v1.RelationshipFilter, updates batch) error {
 	text, err := json.Marshal(doc)
 	value := &structpb.Value{}
 	if err := cmp.Or(err, value.UnmarshalJSON(text)); err != nil {
 		return err
 	}
-	version, err := s.transact(ctx, &pembav1.WriteTransactionRequest{Deletes: deletes, Updates: updates, DocumentUpdates: []*pembav1.DocumentUpdate{{
+	version, err := s.transact(ctx, updates.attach(&pembav1.WriteTransactionRequest{Deletes: deletes, DocumentUpdates: []*pembav1.DocumentUpdate{{
 		Operation: pembav1.DocumentUpdate_OPERATION_WRITE, DocumentClass: pembav1.DocumentClass_DOCUMENT_CLASS_OPEN,
 		Key: sourcestate.Key(s.Name), Value: value, IfVersion: new(s.version),
-	}}})
+	}}}))
 	if err == nil {
 		s.doc, s.version = doc, version
 	}

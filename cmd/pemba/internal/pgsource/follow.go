@@ -33,7 +33,6 @@ type Follower struct {
 	started  bool          // it has found its source, so its settings are right
 	failures int           // since the last complete round
 	wasted   time.Duration // by the round that just failed
-	marks    int           // that the last round found
 	deleted  int64         // marks, since the last vacuum
 	ignored  bool          // an old server may have ignored deletes
 }
@@ -143,7 +142,7 @@ func (f *Follower) round(ctx context.Context, first bool) error {
 		f.ignored = errors.Is(err, errOldServer)
 		return errors.Join(err, f.markIgnored(ctx))
 	}
-	f.failures, f.stalls, f.marks = 0, 0, rd.marks
+	f.failures, f.stalls = 0, 0
 	f.Metrics.rounds.Inc()
 	f.Metrics.badRows.Set(float64(f.doc.BadRows))
 	if f.doc.BadRows > 0 && (first || f.doc.BadRows > before.BadRows) {
@@ -181,7 +180,7 @@ func (f *Follower) report(ctx context.Context, cause error) {
 // awaitMarks returns when there are new marks or a heartbeat is due.
 func (f *Follower) awaitMarks(ctx context.Context, lastRound time.Time) error {
 	for polled, found := lastRound, false; !found && time.Since(lastRound) < heartbeatEvery; polled = time.Now() {
-		if err := migrate.Pause(ctx, pollEvery-time.Since(polled)); err != nil || f.marks > 1 { // under load, polling only adds delay
+		if err := migrate.Pause(ctx, pollEvery-time.Since(polled)); err != nil {
 			return err
 		}
 		if err := f.query(ctx, f.sql("SELECT EXISTS (SELECT FROM @.marks WHERE round IS NULL)"), &found); err != nil {
@@ -194,6 +193,7 @@ func (f *Follower) awaitMarks(ctx context.Context, lastRound time.Time) error {
 // vacuum keeps polling cheap, which autovacuum runs too rarely to do.
 func (f *Follower) vacuum(ctx context.Context) {
 	err := f.watched(ctx, "PostgreSQL", func(ctx context.Context) error {
+		f.allow(1 + int(f.deleted/(10*maxMarks)))
 		return f.db.Maintain(ctx, f.sql("VACUUM (SKIP_LOCKED, INDEX_CLEANUP ON, TRUNCATE false) @.marks, @.state"))
 	})
 	if err != nil && ctx.Err() == nil {

@@ -5,12 +5,46 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/sourcestate"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 const partBytes = 1 << 20
+
+// batch holds encoded updates, so that sending a part needs no further work.
+type batch [][]byte
+
+// add touches a relationship, or deletes it after a minus sign.
+func (b *batch) add(line string) error {
+	u := &v1.RelationshipUpdate{Operation: v1.RelationshipUpdate_OPERATION_TOUCH}
+	if line[0] == '-' {
+		u.Operation, line = v1.RelationshipUpdate_OPERATION_DELETE, line[1:]
+	}
+	r, err := parse(line)
+	if err == nil {
+		u.Relationship, err = cli.WireRelationship(r)
+	}
+	if err != nil {
+		return err
+	}
+	encoded, err := u.MarshalVT()
+	*b = append(*b, encoded)
+	return err
+}
+
+// attach adds the updates to a request as unknown fields, which are sent verbatim.
+func (b batch) attach(request *pembav1.WriteTransactionRequest) *pembav1.WriteTransactionRequest {
+	m := request.ProtoReflect()
+	field, raw := m.Descriptor().Fields().ByName("updates").Number(), make([]byte, 0, 64*len(b))
+	for _, u := range b {
+		raw = protowire.AppendBytes(protowire.AppendTag(raw, field, protowire.BytesType), u)
+	}
+	m.SetUnknown(raw)
+	return request
+}
 
 // writeParts writes updates in order, preparing each part while the previous one is written.
 func (f *Follower) writeParts(ctx context.Context, rd *round, phases ...*spool) error {
@@ -18,7 +52,7 @@ func (f *Follower) writeParts(ctx context.Context, rd *round, phases ...*spool) 
 	begun.Begun, begun.Nonce, begun.Problem = rd.next.Begun, rd.next.Nonce, ""
 	var writing errgroup.Group
 	defer func() { _ = writing.Wait() }() // only after another error
-	var part []*v1.RelationshipUpdate
+	var part batch
 	size := 0
 	for _, phase := range phases {
 		err := phase.each(func(line string) error {
@@ -33,11 +67,10 @@ func (f *Follower) writeParts(ctx context.Context, rd *round, phases ...*spool) 
 					}
 					return err
 				})
-				part, size = make([]*v1.RelationshipUpdate, 0, len(full)), 0
+				part, size = make(batch, 0, len(full)), 0
 			}
-			u, err := update(line)
-			part, size = append(part, u), size+len(line)
-			return err
+			size += len(line)
+			return part.add(line)
 		})
 		if err != nil {
 			return err
@@ -50,7 +83,7 @@ func (f *Follower) writeParts(ctx context.Context, rd *round, phases ...*spool) 
 }
 
 // writePart halves a part that the server or a proxy finds too large.
-func (f *Follower) writePart(ctx context.Context, during, after Document, part []*v1.RelationshipUpdate) error {
+func (f *Follower) writePart(ctx context.Context, during, after Document, part batch) error {
 	if err := f.write(ctx, after, nil, part); !cli.TooLarge(err) || len(part) < 2 {
 		return err
 	}

@@ -36,7 +36,6 @@ var errNewRules = errors.New("the rules have changed")
 type round struct {
 	next       Document // to be stored when the round is complete
 	marked     map[sourcestate.Gives]scope
-	marks      int // distinct keys
 	all, audit bool
 	rows       spool // the relationships in scope
 	bad        []badRow
@@ -79,15 +78,17 @@ func (s *Source) snapshot(ctx context.Context, rd *round, f func(context.Context
 
 func (s *Source) readState(ctx context.Context, tx pgx.Tx, rd *round) error {
 	var id, rules, snapshot, fingerprint, warning string
+	var backlog int
 	rd.next = s.doc
 	at := &rd.next.Position
 	err := tx.QueryRow(ctx, s.sql(`SELECT id, rules, round, cleared, nonce, base, fingerprint, schema_hash, compared,
-		pg_current_snapshot()::text, pg_postmaster_start_time(), now(), b.* FROM @.state, (%s) b`, s.badRowsSQL())).
+		pg_current_snapshot()::text, pg_postmaster_start_time(), now(), pg_relation_size('@.marks') >> 25, b.* FROM @.state, (%s) b`, s.badRowsSQL())).
 		Scan(&id, &rules, &rd.number, &rd.cleared, &rd.nonce, &rd.base, &fingerprint, &rd.schemaHash, &rd.compared,
-			&snapshot, &at.Start, &at.Time, &rd.next.BadRows, &rd.next.BadRow)
+			&snapshot, &at.Start, &at.Time, &backlog, &rd.next.BadRows, &rd.next.BadRow)
 	if err != nil {
 		return err
 	}
+	s.allow(min(1+backlog, longStep)) // for each 32 MB of marks
 	if id != s.id || rules != s.rulesJSON {
 		return errNewRules
 	}
@@ -162,7 +163,6 @@ func (s *Source) pendingMarks(ctx context.Context, tx pgx.Tx) (keys map[int][]ke
 		})
 		b.Queue("SET LOCAL enable_seqscan TO DEFAULT") // ends indexesOnly
 		b.Queue("SET LOCAL enable_bitmapscan TO DEFAULT")
-		s.allow(1)
 		return tx.SendBatch(ctx, b).Close()
 	}
 	err = read(fmt.Sprintf(`SELECT DISTINCT entry, coalesce(key, '') COLLATE "C", coalesce(subject, '') COLLATE "C" FROM %s LIMIT %d`, pending, maxMarks+1))
@@ -178,7 +178,7 @@ func (s *Source) readMarks(ctx context.Context, tx pgx.Tx, rd *round) error {
 	if err != nil {
 		return err
 	}
-	if rd.marks, rd.all, rd.audit = n, keys[markAll] != nil, keys[markAudit] != nil; rd.all {
+	if rd.all, rd.audit = keys[markAll] != nil, keys[markAudit] != nil; rd.all {
 		return nil // the other marks may be of earlier rules
 	}
 	rd.marked = map[sourcestate.Gives]scope{}
