@@ -42,6 +42,22 @@ func BenchmarkSource(b *testing.B) {
 	b.ReportMetric(float64(len(delays))/b.Elapsed().Seconds(), "commits/s")
 	b.ReportMetric(delays[len(delays)/2].Seconds()*1000, "p50-ms")
 	b.ReportMetric(delays[len(delays)*99/100].Seconds()*1000, "p99-ms")
+
+	follower.kill()
+	w.exec("CREATE TABLE plain (LIKE bans INCLUDING ALL)")
+	plainTime, plainWAL := w.insertCost("plain")
+	markedTime, markedWAL := w.insertCost("bans")
+	b.ReportMetric(markedTime-plainTime, "trigger-µs")
+	b.ReportMetric(markedWAL-plainWAL, "trigger-WAL-B")
+}
+
+// insertCost returns the time and WAL for each inserted row.
+func (w *appWorld) insertCost(table string) (microseconds, bytes float64) {
+	const rows = 50_000
+	before, began := w.answer("SELECT pg_current_wal_insert_lsn()"), time.Now()
+	w.exec(fmt.Sprintf("INSERT INTO %s SELECT generate_series(1, %d), 'a'", table, rows))
+	w.ok(w.db.QueryRow(w.Context(), "SELECT pg_current_wal_insert_lsn() - $1::text::pg_lsn", before).Scan(&bytes))
+	return float64(time.Since(began).Microseconds()) / rows, bytes / rows
 }
 
 // awaitLoad has no deadline, because the time depends on the scale.

@@ -8,8 +8,10 @@ import (
 	"testing"
 
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/pgwriter"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -40,6 +42,12 @@ func (w *appWorld) refusals() {
 	}
 	w.define("permission view", "relation owner: user\nconstraint single = at_most_one(owner)\npermission view", "definition user", "use constraint\ndefinition user")
 	w.refused("under the constraint", w.command("setup", w.file(strings.Replace(appRules, "#banned", "#owner", 1)))...)
+	_, err := pembav1.NewTransactionServiceClient(w.cl.Conn).WriteTransaction(w.Context(), &pembav1.WriteTransactionRequest{DocumentUpdates: []*pembav1.DocumentUpdate{{
+		Operation: pembav1.DocumentUpdate_OPERATION_WRITE, DocumentClass: pembav1.DocumentClass_DOCUMENT_CLASS_OPEN, Key: "pemba-source/notes", Value: structpb.NewBoolValue(true),
+	}}})
+	w.ok(err)
+	w.prints("no sources", "source", "status")
+	w.refused("application's document", "source", "remove", "notes", "--release-only")
 	w.refused("has no source", w.command("follow", "app")...)
 	w.expect("", "SELECT to_regnamespace('pemba_app')")
 	w.exec("DROP INDEX users_login_idx")
@@ -87,10 +95,26 @@ func (w *appWorld) partitions() {
 	w.gives("1#viewer@c", "UPDATE grants SET doc = 1")
 	w.gives("1#viewer@c", "CREATE TABLE three PARTITION OF grants FOR VALUES IN (3)")
 	w.gives("1#viewer@c 2#viewer@b 3#viewer@a", "INSERT INTO grants VALUES (2, 'b'), (3, 'a')")
+	w.truncateDuringRound()
 	w.gives("2#viewer@b 3#viewer@a", "TRUNCATE one")
 	w.gives("3#viewer@a", "ALTER TABLE grants DETACH PARTITION two; INSERT INTO two VALUES ('d', 2)")
 	w.gives("", "DROP TABLE three")
 	w.run(w.command("remove", "app")...)
+}
+
+// truncateDuringRound pauses a round between its snapshot and its queries, when a reload
+// would make a partition appear empty.
+func (w *appWorld) truncateDuringRound() {
+	w.exec(`CREATE FUNCTION pause() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_xact_lock(1); RETURN NULL; END';
+		CREATE TRIGGER pause AFTER DELETE ON pemba_app.marks EXECUTE FUNCTION pause(); SELECT pg_advisory_lock(1)`)
+	done := make(chan error, 1)
+	go func() { done <- w.once() }()
+	w.await("advisory", "SELECT locktype FROM pg_locks WHERE NOT granted")
+	if _, err := w.db.Exec(w.Context(), "SET LOCAL lock_timeout = 1; TRUNCATE one"); pgwriter.Code(err) != "55P03" {
+		w.Errorf("TRUNCATE did not wait for the round: %v", err)
+	}
+	w.exec("SELECT pg_advisory_unlock(1)")
+	w.ok(<-done)
 }
 
 func (w *appWorld) blocked() {

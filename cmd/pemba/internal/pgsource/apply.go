@@ -82,7 +82,7 @@ func (f *Follower) applyDifferences(ctx context.Context, rd *round) error {
 	deleted, repaired, example := map[sourcestate.Gives]int{}, 0, ""
 	stored, err := f.compare(ctx, "", rd, func(d difference) {
 		r := d.relationship()
-		g, line, unmarked := givesOf(r), d.line, rd.all || rd.audit && !rd.explains(d)
+		g, line, unmarked := sourcestate.GivesOf(&r), d.line, rd.all || rd.audit && !rd.explains(d)
 		if unmarked && !rd.all {
 			repaired, example = repaired+1, keyOf(line)
 		}

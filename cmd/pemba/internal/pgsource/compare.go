@@ -41,7 +41,7 @@ func (d difference) relationship() engine.Relationship {
 // explains reports whether a mark or the passage of time accounts for a difference.
 func (rd *round) explains(d difference) bool {
 	r := d.relationship()
-	_, marked := rd.marked[givesOf(r)].match(r)
+	_, marked := rd.marked[sourcestate.GivesOf(&r)].match(r)
 	return marked || !r.Trait.Alive(time.Now())
 }
 
@@ -58,7 +58,7 @@ func (s *Source) export(ctx context.Context, at string, g sourcestate.Gives, k k
 			var page *v1.ExportBulkRelationshipsResponse
 			page, err = stream.Recv()
 			for _, wire := range page.GetRelationships() {
-				if r := cli.RelationshipFrom(wire); err == nil && givesOf(r) == g {
+				if r := cli.RelationshipFrom(wire); err == nil && sourcestate.GivesOf(&r) == g {
 					err = visit(r)
 				}
 			}

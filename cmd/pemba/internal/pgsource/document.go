@@ -22,6 +22,8 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
+var errForeignDocument = errors.New("is an application's document: give the source another name")
+
 var errOldServer = errors.New("the server does not support sources: upgrade every member to 0.3.0 or newer")
 
 // Document is the state of a source in Pemba.
@@ -38,14 +40,11 @@ type Document struct {
 
 func decode(d *pembav1.Document) (doc Document, err error) {
 	text, err := json.Marshal(d.GetValue().AsInterface())
-	if err == nil {
-		err = json.Unmarshal(text, &doc)
+	if d != nil && !sourcestate.IsDocument(d.Key, text) {
+		return doc, fmt.Errorf("%s %w", d.Key, errForeignDocument)
 	}
-	if err == nil && d != nil {
-		_, err = sourcestate.Parse(text)
-	}
-	if err != nil {
-		return doc, fmt.Errorf("the document %s is not that of a source; choose another name: %w", d.GetKey(), err)
+	if err := cmp.Or(err, json.Unmarshal(text, &doc)); err != nil {
+		return doc, fmt.Errorf("the document %s: %w", d.GetKey(), err)
 	}
 	return doc, nil
 }
@@ -60,8 +59,10 @@ func List(ctx context.Context, cl *cli.Client) (map[string]Document, error) {
 			return nil, err
 		}
 		for _, d := range page.Documents {
-			if doc, err := decode(d); err == nil { // release 0.2.0 let applications use the prefix
+			if doc, err := decode(d); err == nil {
 				all[strings.TrimPrefix(d.Key, sourcestate.Prefix)] = doc
+			} else if !errors.Is(err, errForeignDocument) {
+				return nil, err
 			}
 		}
 		if request.OptionalCursor = page.AfterResultCursor; request.OptionalCursor == nil || len(page.Documents) == 0 {

@@ -2,11 +2,11 @@ package pgsource
 
 import (
 	"fmt"
-	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/namecode"
 	"github.com/pemba-authz/pemba/internal/sourcestate"
 )
 
@@ -93,22 +93,10 @@ func (k key) filter(g sourcestate.Gives) *v1.RelationshipFilter {
 	}
 }
 
-func givesOf(r engine.Relationship) sourcestate.Gives {
-	return sourcestate.Gives{Type: r.Resource.Type, Relation: r.Relation, SubjectType: r.Subject.Type, SubjectRelation: r.Subject.Relation, Wildcard: r.Subject.IsWildcard()}
-}
-
 // encodeID encodes like the AuthZEN API and the SQL function id.
 func encodeID(id string) string {
-	if id == "" || engine.CheckObjectID(id) == nil && !strings.HasPrefix(id, "=_") {
-		return id
+	if id == "" {
+		return ""
 	}
-	out := []byte("=_")
-	for _, b := range []byte(id) {
-		if 'a' <= b && b <= 'z' || 'A' <= b && b <= 'Z' || '0' <= b && b <= '9' || strings.IndexByte("/_|-+", b) >= 0 {
-			out = append(out, b)
-		} else {
-			out = fmt.Appendf(out, "=%02x", b)
-		}
-	}
-	return string(out)
+	return namecode.ID.Encode(id)
 }
