@@ -11,13 +11,13 @@ func TestDifferencesDoNotDependOnBuckets(t *testing.T) {
 	want := map[string][2]bool{}
 	for i := range 3000 {
 		line := fmt.Sprintf("doc:%d#viewer@user:", i)
-		for _, id := range []string{"same", "gone", "changed[a]"} {
+		for _, id := range []string{"same", "gone", "changed[before]"} {
 			stored.add(line + id)
 		}
-		for _, id := range []string{"changed[b]", "new", "same"} {
+		for _, id := range []string{"changed[after]", "new", "same"} {
 			wanted.add(line + id)
 		}
-		want[line+"gone"], want[line+"new"], want[line+"changed[b]"] = [2]bool{true, false}, [2]bool{false, true}, [2]bool{true, true}
+		want[line+"gone"], want[line+"new"], want[line+"changed[after]"] = [2]bool{true, false}, [2]bool{false, true}, [2]bool{true, true}
 	}
 	for _, buckets := range []int{1, 3} {
 		got, visits := map[string][2]bool{}, 0

@@ -6,6 +6,7 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/sourcestate"
@@ -30,7 +31,7 @@ func (b *batch) add(line string) error {
 	if err != nil {
 		return err
 	}
-	encoded, err := u.MarshalVT()
+	encoded, err := proto.Marshal(u) // MarshalVT would drop the exact digits of large numbers
 	*b = append(*b, encoded)
 	return err
 }
