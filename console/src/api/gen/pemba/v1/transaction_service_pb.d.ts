@@ -8,7 +8,7 @@
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { JsonObject, Message } from "@bufbuild/protobuf";
 import type { ObjectReference, ObjectReferenceJson, RelationshipUpdate, RelationshipUpdateJson, SubjectReference, SubjectReferenceJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
-import type { Precondition, PreconditionJson } from "../../authzed/api/v1/permission_service_pb";
+import type { Precondition, PreconditionJson, RelationshipFilter, RelationshipFilterJson } from "../../authzed/api/v1/permission_service_pb";
 import type { StructJson, Value, ValueJson } from "@bufbuild/protobuf/wkt";
 
 /**
@@ -193,6 +193,15 @@ export declare type WriteTransactionRequest = Message<"pemba.v1.WriteTransaction
    * @generated from field: repeated pemba.v1.DocumentPrecondition document_preconditions = 7;
    */
   documentPreconditions: DocumentPrecondition[];
+
+  /**
+   * deletes remove all matching relationships before the updates are applied; at most
+   * 1,000 filters that match 100,000 relationships. A relationship that is deleted and
+   * touched again unchanged is not a change. See deletes_applied in the response.
+   *
+   * @generated from field: repeated authzed.api.v1.RelationshipFilter deletes = 8;
+   */
+  deletes: RelationshipFilter[];
 };
 
 /**
@@ -254,6 +263,15 @@ export declare type WriteTransactionRequestJson = {
    * @generated from field: repeated pemba.v1.DocumentPrecondition document_preconditions = 7;
    */
   documentPreconditions?: DocumentPreconditionJson[];
+
+  /**
+   * deletes remove all matching relationships before the updates are applied; at most
+   * 1,000 filters that match 100,000 relationships. A relationship that is deleted and
+   * touched again unchanged is not a change. See deletes_applied in the response.
+   *
+   * @generated from field: repeated authzed.api.v1.RelationshipFilter deletes = 8;
+   */
+  deletes?: RelationshipFilterJson[];
 };
 
 /**
@@ -288,6 +306,14 @@ export declare type WriteTransactionResponse = Message<"pemba.v1.WriteTransactio
    * @generated from field: bool repeated = 3;
    */
   repeated: boolean;
+
+  /**
+   * deletes_applied is true in every response of a server that supports deletes. Servers
+   * before 0.3.0 ignore deletes over gRPC; an empty transaction detects them.
+   *
+   * @generated from field: bool deletes_applied = 4;
+   */
+  deletesApplied: boolean;
 };
 
 /**
@@ -316,6 +342,14 @@ export declare type WriteTransactionResponseJson = {
    * @generated from field: bool repeated = 3;
    */
   repeated?: boolean;
+
+  /**
+   * deletes_applied is true in every response of a server that supports deletes. Servers
+   * before 0.3.0 ignore deletes over gRPC; an empty transaction detects them.
+   *
+   * @generated from field: bool deletes_applied = 4;
+   */
+  deletesApplied?: boolean;
 };
 
 /**
