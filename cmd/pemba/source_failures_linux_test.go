@@ -40,6 +40,13 @@ func (w *appWorld) refusals() {
 	} {
 		w.refused(c[2], w.command("setup", w.file(strings.Replace(appRules, c[0], c[1], 1)))...)
 	}
+	limited := strings.Replace(appRules, "o.paid", "o.paid LIMIT 5", 1)
+	w.prints(":3: warning: with LIMIT", w.command("setup", w.file(limited), "--print-sql")...)
+	w.define("permission view", "relation guest: user with expiration\nrelation trial: user with funded\npermission view",
+		"definition user", "use expiration\ncaveat funded(ok bool) { ok }\ndefinition user")
+	for relation, column := range map[string]string{"#guest": "expires", "#trial": "caveat"} {
+		w.refused(":14: the rule needs a query with a column "+column, w.command("setup", w.file(strings.Replace(appRules, "#banned", relation, 1)))...)
+	}
 	w.define("permission view", "relation owner: user\nconstraint single = at_most_one(owner)\npermission view", "definition user", "use constraint\ndefinition user")
 	w.refused("under the constraint", w.command("setup", w.file(strings.Replace(appRules, "#banned", "#owner", 1)))...)
 	_, err := pembav1.NewTransactionServiceClient(w.cl.Conn).WriteTransaction(w.Context(), &pembav1.WriteTransactionRequest{DocumentUpdates: []*pembav1.DocumentUpdate{{
@@ -53,6 +60,10 @@ func (w *appWorld) refusals() {
 	w.exec("DROP INDEX users_login_idx")
 	if out := w.prints("now()", w.command("setup", w.file(strings.Replace(appRules, "o.paid", "now() IS NOT NULL", 1)))...); !strings.Contains(out, ":11: warning: public.users has no index") {
 		w.Error(out)
+	}
+	w.exec("REVOKE SELECT ON pemba_app.state FROM CURRENT_USER")
+	for _, command := range []string{"follow", "verify", "remove"} {
+		w.refused("connect as the role that ran", w.command(command, "app")...)
 	}
 }
 

@@ -215,7 +215,9 @@ func (s *Source) Remove(ctx context.Context) error {
 	if _, err := s.readDocument(ctx); err != nil {
 		return err
 	}
-	if err := s.connected(ctx, func() error { return s.load(ctx) }); err != nil {
+	if err := s.connected(ctx, func() error { return s.load(ctx) }); pgwriter.Code(err) == notPermitted || err != nil && s.version == 0 {
+		return err // releasing would leave the triggers behind, or there is nothing to release
+	} else if err != nil {
 		return fmt.Errorf("%w; --release-only releases the relationships without the database", err)
 	}
 	if s.version != 0 && s.doc.ID != s.id {

@@ -1,6 +1,7 @@
 package pgsource
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,9 @@ import (
 // unstable matches built-in functions whose results change without a write.
 var unstable = regexp.MustCompile(`\b(now|age|random|\w+_timestamp|timeofday|current_setting)\(|\b(CURRENT_(DATE|TIME|TIMESTAMP|USER|ROLE)|LOCALTIME(STAMP)?|SESSION_USER)\b`)
 
+// crossRow matches clauses, as pg_get_viewdef prints them, by which one row can displace or add others.
+var crossRow = regexp.MustCompile(`\b(LIMIT|OFFSET|FETCH FIRST|DISTINCT ON|OVER|WITH RECURSIVE)\b`)
+
 func idTypes() []string { return []string{"text", "bigint", "uuid"} }
 
 func (in *installer) warn(place, format string, args ...any) {
@@ -30,10 +34,7 @@ func (s *Source) checkGives(r *rule) error {
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(relation.Allowed, func(a *schema.Allowed) bool {
-		return a.Type.Name == g.SubjectType && a.Wildcard == g.Wildcard &&
-			(a.Relation == nil && g.SubjectRelation == "" || a.Relation != nil && a.Relation.Name == g.SubjectRelation)
-	}) {
+	if !slices.ContainsFunc(relation.Allowed, r.givesSubject) {
 		return fmt.Errorf("the schema does not allow %s; it has: %s", g, relation.Declaration())
 	}
 	for _, c := range relation.Type.Constraints {
@@ -42,6 +43,33 @@ func (s *Source) checkGives(r *rule) error {
 		}
 	}
 	return nil
+}
+
+func (r *rule) givesSubject(a *schema.Allowed) bool {
+	g := r.Gives
+	return a.Type.Name == g.SubjectType && a.Wildcard == g.Wildcard &&
+		(a.Relation == nil && g.SubjectRelation == "" || a.Relation != nil && a.Relation.Name == g.SubjectRelation)
+}
+
+// checkRequired refuses a query of which every row would lack a required expiration or caveat.
+func (s *Source) checkRequired(r *rule) error {
+	relation, err := engine.Resolve(s.schema, r.Gives.Type, r.Gives.Relation)
+	if err != nil {
+		return err
+	}
+	var missing string
+	for _, a := range relation.Allowed {
+		switch {
+		case !r.givesSubject(a):
+		case a.Expiration && r.Columns["expires"] == "":
+			missing = "expires"
+		case a.Caveat != nil && r.Columns["caveat"] == "":
+			missing = "caveat"
+		default:
+			return nil
+		}
+	}
+	return fmt.Errorf("the rule needs a query with a column %s, because the schema has: %s", missing, relation.Declaration())
 }
 
 // addView creates the view of a rule and returns the tables that it reads.
@@ -56,7 +84,7 @@ func (in *installer) addView(ctx context.Context, r *rule) (tables []dependency,
 	if r.Columns, err = columnTypes(ctx, in.tx, view); err != nil {
 		return nil, err
 	}
-	if err := r.checkColumns(); err != nil {
+	if err := cmp.Or(r.checkColumns(), in.checkRequired(r)); err != nil {
 		return nil, err
 	}
 	const unordered = "during a round in several transactions, a check may allow what neither the old nor the new rows allow"
@@ -70,12 +98,16 @@ func (in *installer) addView(ctx context.Context, r *rule) (tables []dependency,
 		return nil, err
 	}
 	wholeRows := slices.ContainsFunc(reads, func(d dependency) bool { return d.WholeRows })
+	byColumn := slices.ContainsFunc(r.Entries, func(e *entry) bool { return e.Resource != "" || e.Subject != "" })
 	for _, d := range reads {
 		if d.Unfit != "" {
 			return nil, fmt.Errorf("the query uses %s, which is %s: triggers cannot observe its changes", d.Name, d.Unfit)
 		}
 		if name := unstable.FindString(d.Definition); name != "" {
 			in.warn(r.place, "the result of %s changes without a write, which only a full comparison notices; for deadlines, select a column expires", strings.Replace(name, "(", "()", 1))
+		}
+		if clause := crossRow.FindString(d.Definition); clause != "" && byColumn {
+			in.warn(r.place, "with %s, a changed row can affect the relationships of other rows: revocations are missed unless its entry in tables covers them, as the entry all does", clause)
 		}
 		if d.Definition == "" {
 			d.WholeRows = wholeRows

@@ -86,6 +86,9 @@ func (s *Source) load(ctx context.Context) error {
 	if pgwriter.Code(err) == undefinedTable {
 		return cli.Refusedf("this database has no source %s: check --url, or run pemba source setup", s.Name)
 	}
+	if pgwriter.Code(err) == notPermitted {
+		return fmt.Errorf("%w; connect as the role that ran pemba source setup", err)
+	}
 	if err != nil {
 		return err
 	}

@@ -57,6 +57,9 @@ func statusItem(name string, d pgsource.Document) cli.Item {
 	for _, g := range d.Owns {
 		lines = append(lines, "owns "+g.String())
 	}
+	if state == "stale" {
+		lines = append(lines, "no recent round: the follower is stopped, disconnected or in a long round; see its log")
+	}
 	if d.BadRows > 0 {
 		lines = append(lines, fmt.Sprintf("bad rows: %d, such as %s", d.BadRows, d.BadRow))
 	}
