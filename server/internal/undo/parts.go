@@ -30,7 +30,9 @@ type phases [effect.Mixed + 1][]unit
 
 // ordered puts revocations first, so that an unfinished undo grants nothing that neither the
 // state before it nor the state after it grants.
-func (p *phases) ordered() []unit { return slices.Concat(p[effect.Narrows], p[effect.Mixed], p[effect.Widens]) }
+func (p *phases) ordered() []unit {
+	return slices.Concat(p[effect.Narrows], p[effect.Mixed], p[effect.Widens])
+}
 
 // divider divides the updates of a plan into units.
 type divider struct {
