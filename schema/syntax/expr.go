@@ -112,7 +112,7 @@ func (p *parser) function(x *Arrow) bool {
 	case fn.kind == tWord && fn.text == "all":
 		x.Op = ArrowAll
 	case fn.kind == tWord:
-		p.errorf(fn.pos, "unknown function %s: only any and all may follow the dot", Quote(fn.text))
+		p.errorf(fn.pos, "unknown function %s: only any and all may follow the dot; to traverse a relation, use ->", Quote(fn.text))
 		return false
 	default:
 		return p.expected("any or all")

@@ -227,7 +227,7 @@ func (p *parser) permission(d *Definition) bool {
 	d.Members = append(d.Members, m)
 	if p.accept(tColon) {
 		for {
-			t, ok := p.path("a type")
+			t, ok := p.path(`a subject type (the expression follows "=")`)
 			if !ok {
 				return false
 			}
