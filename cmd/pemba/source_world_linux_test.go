@@ -165,7 +165,7 @@ func (w *appWorld) blocks(reason, statements string) {
 	if err := w.once(); err == nil || w.stored() != before {
 		w.Fatalf("a round was applied after %s: %v", statements, err)
 	}
-	w.prints(reason, "source", "status")
+	w.refused(reason, "source", "status")
 }
 
 // arrives waits for a running follower to apply statements.

@@ -1,6 +1,7 @@
 package sourcecmd
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -20,6 +21,7 @@ const staleAfter = 30 * time.Second
 func statusCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "Show each source's lag, relationships and problems", Args: cli.ExactArgs(0, ""),
+		Long: "Exits with 3 if a source is blocked, stale or not loaded.",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {
 				all, err := pgsource.List(c.Context(), cl)
@@ -30,18 +32,23 @@ func statusCommand(a *cli.App) *cobra.Command {
 					a.Note("there are no sources; pemba source setup creates one")
 				}
 				out := a.List("name", "state", "lag", "bad_rows", "problem")
+				var verdict error
 				for _, name := range slices.Sorted(maps.Keys(all)) {
-					if err := out.Add(statusItem(name, all[name])); err != nil {
+					item, healthy := statusItem(name, all[name])
+					if err := out.Add(item); err != nil {
 						return err
 					}
+					if !healthy {
+						verdict = cli.ErrNegative
+					}
 				}
-				return out.Close()
+				return cmp.Or(out.Close(), verdict)
 			})
 		},
 	}
 }
 
-func statusItem(name string, d pgsource.Document) cli.Item {
+func statusItem(name string, d pgsource.Document) (_ cli.Item, healthy bool) {
 	state, lag := "current", d.Lag(time.Now()).Round(time.Millisecond)
 	switch {
 	case d.Problem != "":
@@ -74,7 +81,7 @@ func statusItem(name string, d pgsource.Document) cli.Item {
 		Status string  `json:"state"`
 		Lag    float64 `json:"lag_seconds"`
 		pgsource.Document
-	}{name, state, lag.Seconds(), d}}
+	}{name, state, lag.Seconds(), d}}, state == "current" || state == "applying"
 }
 
 func verifyCommand(a *cli.App) *cobra.Command {
