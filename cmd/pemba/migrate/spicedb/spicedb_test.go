@@ -138,6 +138,8 @@ func TestAbandonedCopyKeepsRevocations(t *testing.T) {
 		w.write(0, touch(relationship("viewer", 2, "")))
 		w.mu.Lock()
 		w.collected = 3
+		// The follower may save its position before the watch fails, but must change nothing.
+		w.states, w.reached = []string{w.stateOf(w.target)}, 0
 		w.mu.Unlock()
 		r := (&run{world: w}).start(true)
 		testenv.Eventually(t, "the import ends", r.ended.Load)
