@@ -175,7 +175,7 @@ func (e *Engine) ResourceCandidates(ctx context.Context, resourceType, relation 
 	w.scanResources(r)
 	c, err := w.collectResources(r)
 	if errors.Is(err, errPageFound) {
-		found, covers := w.scan.page()
+		found, covers := w.scan.page(w.reads)
 		c, err = newResourceCandidates(r, subject, found), nil
 		c.covers = covers
 	}

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/pemba-authz/pemba/internal/idprefix"
 	"github.com/pemba-authz/pemba/schema"
 )
 
@@ -16,15 +17,23 @@ import (
 const (
 	scanAfter     = 512  // reads of the collection before the scan starts
 	scanShare     = 16   // to sample, the scan gets one read in this many
+	boundsShare   = 2    // and the search for its bounds, one in this many
+	scanDiscount  = 2    // reads of checks that cost as much as one of the collection, which merges
 	scanHeadStart = 4096 // reads that it may need beyond those of the collection
-	scanBatch     = 64   // ids in one read
+	stepsPerPause = 16
+	scanBatch     = 64 // ids in one read
 )
 
 // errPageFound ends a collection that the scan has overtaken.
 var errPageFound = errors.New("the page was found by a scan")
 
-// subjectFirst is the pacing of checks whose resource is known to be the wide side.
-var subjectFirst = pacing{initial: 256, perVisit: 4, probes: 16, maxFound: defaultPacing.maxFound}
+// The checks of a scan know which side is wide: the one that the lookup starts from.
+var (
+	subjectFirst  = pacing{fanOut: 1, initial: 256, perVisit: 4, probes: 16, maxFound: defaultPacing.maxFound}
+	resourceFirst = pacing{fanOut: 32, initial: 16, perVisit: 1, probes: 16, maxFound: defaultPacing.maxFound}
+)
+
+var everyID = idprefix.Set{""}
 
 // orderedScan checks the ids of one type in ascending order.
 type orderedScan struct {
@@ -33,6 +42,11 @@ type orderedScan struct {
 	check func(id string) (Answer, error)
 	own   string // the id in the question, which can be a result without being stored
 
+	objectType string
+	newBounds  func(idprefix.Index) *bounds // nil once it was called
+	bounds     *bounds                      // nil unless its search is in progress
+	within     idprefix.Set                 // matches all results
+
 	idRange            // what has been checked
 	pending   []string // listed, but not yet checked
 	exhausted bool     // no id follows pending
@@ -40,6 +54,7 @@ type orderedScan struct {
 	found     []listed
 
 	collected, spent int // reads of the two plans
+	bounding         int // reads until the bounds were known
 	retryAt          int // reads of the collection at which a check that was cut short is repeated
 }
 
@@ -50,7 +65,7 @@ func (e *Engine) canScan(r *schema.Relation) (Enumerator, bool) {
 }
 
 func (w *walk) startScan(index Enumerator, objectType string, asSubject bool, own Object) *orderedScan {
-	s := &orderedScan{walk: w.engine.walk(w.ctx, w.subject)}
+	s := &orderedScan{walk: w.engine.walk(w.ctx, w.subject), objectType: objectType, within: everyID}
 	s.list = func(after string) ([]string, error) { return index.IDs(objectType, asSubject, after, scanBatch) }
 	s.from, _ = resumeAt(w.engine.Page.After)
 	if s.to = s.from; own.Type == objectType && own.ID != Wildcard {
@@ -67,7 +82,9 @@ func (w *walk) scanResources(r *schema.Relation) {
 		return
 	}
 	s := w.startScan(index, r.Type.Name, false, w.subject.Object)
+	s.walk.pacing = &resourceFirst
 	s.check = func(id string) (Answer, error) { return s.walk.next(r, id) }
+	s.newBounds = func(index idprefix.Index) *bounds { return upwardBounds(index, w.engine.Schema, r, w.subject) }
 }
 
 // scanSubjects lets the reads of the walk pay for a scan of the subjects of its type.
@@ -78,6 +95,7 @@ func (w *walk) scanSubjects(root node, mayHoldWildcard bool) {
 	}
 	s := w.startScan(index, w.subject.Type, true, root.object())
 	s.walk.pacing = &subjectFirst
+	s.newBounds = func(index idprefix.Index) *bounds { return downwardBounds(index, root, w.subject) }
 	s.check = func(id string) (Answer, error) {
 		if id == Wildcard {
 			return Answer{}, nil
@@ -97,53 +115,90 @@ func (w *walk) scanSubjects(root node, mayHoldWildcard bool) {
 	}
 }
 
-// charge counts the entries of a page that the collection has read.
-func (s *orderedScan) charge(entries int) {
+// charge counts work of the collection besides its reads.
+func (s *orderedScan) charge(reads int) {
 	if s != nil {
-		s.collected += entries / idsPerRead
+		s.collected += reads
 	}
 }
 
 // advance counts a read of the collection, and gives the scan its turn.
 func (s *orderedScan) advance() error {
 	e := s.walk.engine
-	for s.collected++; !s.abandoned && (e.smallPages || s.spent < s.allowance()); {
-		if len(s.found) == e.Page.Size {
-			return errPageFound
+	if s.collected++; s.collected < scanAfter && !e.smallPages {
+		return nil
+	}
+	if s.newBounds != nil {
+		if index, ok := e.Reader.(idprefix.Index); ok {
+			s.bounds = s.newBounds(index)
 		}
-		if s.exhausted && len(s.pending) == 0 {
+		s.newBounds = nil
+	}
+	for steps := 1; !s.abandoned; steps++ {
+		switch {
+		case steps%stepsPerPause == 0:
+			if err := e.pause(s.walk.ctx); err != nil {
+				return err
+			}
+		case len(s.found) == e.Page.Size:
+			return errPageFound
+		case s.exhausted && len(s.pending) == 0:
 			s.to = ""
 			return errPageFound
+		case (e.smallPages || s.bounding < s.collected/boundsShare) && s.maySkipNext():
+			s.narrow()
+		case e.smallPages || s.spent < s.allowance():
+			// The collection decides how a lookup fails, and meets errors of the Reader itself.
+			s.abandoned = s.step() != nil
+		default:
+			return nil
 		}
-		// The collection decides how a lookup fails, and meets errors of the Reader itself.
-		s.abandoned = s.step() != nil
 	}
 	return nil
 }
 
+// maySkipNext reports whether finishing the search for bounds could exclude the next id.
+func (s *orderedScan) maySkipNext() bool {
+	return s.bounds != nil && len(s.pending) > 0 && !s.bounds.reached[s.objectType].Matches(s.pending[0])
+}
+
+// narrow continues the search for bounds. The Reader keeps the summaries of large ranges, so
+// later lookups benefit even if this one ends first.
+func (s *orderedScan) narrow() {
+	if s.bounds.done() {
+		s.within, s.bounds, s.retryAt = s.bounds.reached[s.objectType], nil, 0
+		if len(s.found) == 0 { // the sample says nothing about the ids within the bounds
+			s.bounding, s.spent = s.bounding+s.spent, 0
+		}
+		return
+	}
+	reads, err := s.bounds.step()
+	if s.bounding += reads; err != nil {
+		s.bounds = nil
+	}
+}
+
 // allowance returns the number of reads below which the scan takes another step.
 func (s *orderedScan) allowance() int {
-	if s.collected < max(scanAfter, s.retryAt) {
+	if s.collected < s.retryAt {
 		return 0
 	}
-	if budget := s.collected + scanHeadStart; len(s.found) > 0 && s.spent*s.walk.engine.Page.Size/len(s.found) <= budget {
+	if budget := scanDiscount*s.collected + scanHeadStart; len(s.found) > 0 && s.spent*s.walk.engine.Page.Size/len(s.found) <= budget {
 		return math.MaxInt
 	}
 	return scanAfter/4 + s.collected/scanShare
 }
 
-func (s *orderedScan) step() (err error) {
+func (s *orderedScan) step() error {
 	s.walk.limits.Reads = max(s.collected, scanAfter) // one wide check must not outlast the collection
 	if len(s.pending) == 0 {
-		s.spent += scanBatch / idsPerRead
-		s.pending, err = s.list(s.to)
-		s.exhausted = len(s.pending) < scanBatch
-		if at, stored := slices.BinarySearch(s.pending, s.own); !stored && s.own > s.to && (at < len(s.pending) || s.exhausted) {
-			s.pending = slices.Insert(s.pending, at, s.own)
-		}
-		return err
+		return s.listMore()
 	}
 	id := s.pending[0]
+	if !s.within.Matches(id) {
+		s.to, s.pending = id, s.pending[1:]
+		return nil
+	}
 	a, err := s.check(id)
 	s.spent += 1 + s.walk.reads
 	if s.walk.reads > s.walk.limits.Reads && !s.walk.engine.smallPages {
@@ -161,16 +216,30 @@ func (s *orderedScan) step() (err error) {
 	return err
 }
 
+func (s *orderedScan) listMore() (err error) {
+	after, more := s.within.Skip(s.to)
+	if s.exhausted = !more; s.exhausted {
+		return nil
+	}
+	s.spent += scanBatch / idsPerRead
+	s.pending, err = s.list(after)
+	s.exhausted = len(s.pending) < scanBatch
+	if at, stored := slices.BinarySearch(s.pending, s.own); !stored && s.own > s.to && (at < len(s.pending) || s.exhausted) {
+		s.pending = slices.Insert(s.pending, at, s.own)
+	}
+	return err
+}
+
 // page returns what the scan has found, and the range for which that is complete.
-func (s *orderedScan) page() (*idSet, idRange) {
-	s.walk.engine.Cost.collected(len(s.found), s.collected)
+func (s *orderedScan) page(collectionReads int) (*idSet, idRange) {
+	s.walk.engine.Cost.collected(len(s.found), collectionReads)
 	return &idSet{rest: outside, list: s.found}, s.idRange
 }
 
 // release ends the scan, and adds its reads to the cost of the lookup.
 func (s *orderedScan) release() {
 	if cost := s.walk.engine.Cost; cost != nil {
-		cost.Finding += s.spent
+		cost.Finding += s.spent + s.bounding
 	}
 	s.walk.release()
 }

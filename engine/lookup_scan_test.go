@@ -13,6 +13,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/idprefix"
 	"github.com/pemba-authz/pemba/internal/shapes"
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
@@ -49,6 +50,25 @@ func (x indexed) IDs(objectType string, asSubject bool, after string, limit int)
 	return slices.Clone(ids[from:min(from+limit, len(ids))]), nil
 }
 
+// summarized is also an idprefix.Index.
+type summarized struct {
+	indexed
+	relationships []engine.Relationship
+}
+
+func (x summarized) Summarize(of idprefix.Range) (links idprefix.Summary, complete bool, err error) {
+	for _, r := range x.relationships {
+		from, to := r.Resource, r.Subject.Object
+		if of.AsSubject {
+			from, to = to, from
+		}
+		if from.Type == of.Type && of.Prefix.Matches(from.ID) {
+			links = links.With(r.Relation, to.Type, idprefix.Of(to.ID))
+		}
+	}
+	return links, true, nil
+}
+
 // In a cycle, the parameters that a conditional result names depend on the set at which the walk
 // entered it, and so on where a page starts.
 var missingParameters = regexp.MustCompile(`conditional \[[^]]+\]`)
@@ -61,7 +81,7 @@ func lookUpBoth(e *engine.Engine, resource engine.Object, relation string, subje
 	return missingParameters.ReplaceAllString(strings.Join(all, "; "), "conditional")
 }
 
-// TestScannedWorlds: with the scan or the window forced on, a hint changes no result and no
+// TestScannedWorlds: with the scan, its bounds or the window forced on, a hint changes no result and no
 // error, even if the caller reads another page than it announced.
 func TestScannedWorlds(t *testing.T) {
 	caveats := &cachedCaveats{compiler: caveat.New()}
@@ -71,9 +91,10 @@ func TestScannedWorlds(t *testing.T) {
 		hinted := plain
 		hinted.SmallPages()
 		hinted.ReadAtOnce(int(t.Seed % 3))
-		readers := []engine.Reader{withIndex(plain.Reader, t.Relationships), shortPages{plain.Reader, 1 + int(t.Seed%5)}}
-		for i, q := range t.Questions[:min(len(t.Questions), 24)] {
-			hinted.Reader = readers[i/4%2]
+		index := withIndex(plain.Reader, t.Relationships)
+		readers := []engine.Reader{summarized{index, t.Relationships}, index, shortPages{plain.Reader, 1 + int(t.Seed%5)}}
+		for i, q := range t.Questions[:min(len(t.Questions), 36)] {
+			hinted.Reader = readers[i/4%3]
 			places := []string{"", q.Resource.ID}
 			hinted.Page = engine.PageHint{After: places[i%2], Size: []int{1, 2, 100}[i%3]}
 			after := places[i/2%2]
@@ -136,14 +157,14 @@ func TestFirstPageCost(t *testing.T) {
 		small, _ := pageReads(t, shapes.New(name, 1500), nil)
 		large, plain := pageReads(t, shapes.New(name, 15000), nil)
 		t.Logf("%s: %d reads; with ten times the data %d, and %d without a hint", name, small, large, plain)
-		// In these two, results are a small share of all ids, so the scan wins only at larger sizes.
-		if sparse := name == "drive" || name == "joiners"; sparse && large > plain || !sparse && large > 2*small {
+		// In drive, results are a small share of all ids, so the scan wins only at larger sizes.
+		if sparse := name == "drive"; sparse && large > plain || !sparse && large > 2*small {
 			t.Errorf("%s: the cost grows with the data", name)
 		}
 	}
 }
 
-// TestFruitlessScanIsCheap: the ids of another tenant come first.
+// TestFruitlessScanIsCheap: the ids of another tenant come first, and the Reader has no summaries.
 func TestFruitlessScanIsCheap(t *testing.T) {
 	hinted, plain := pageReads(t, shapes.New("teams", 3000), shapes.New("company", 1000).Relationships)
 	if hinted <= plain || hinted > plain+plain/5 {

@@ -61,7 +61,7 @@ func (e *Engine) SubjectCandidates(ctx context.Context, resource Object, relatio
 	switch err := c.collect(w, root, wild); {
 	case errors.Is(err, errPageFound):
 		var found *idSet
-		found, c.covers = w.scan.page()
+		found, c.covers = w.scan.page(w.reads)
 		c.take(found)
 	case err != nil:
 		return nil, err
@@ -390,12 +390,12 @@ func wildcards(r *schema.Relation, subjectType, subjectRelation string) map[*sch
 	}
 	below := []*schema.Relation{r}
 	for i := 0; i < len(below); i++ {
-		for _, dep := range dependencies(below[i]) {
+		eachDependency(below[i], func(dep, _ *schema.Relation) {
 			if _, known := d.wild[dep]; !known && dep.Reaches(subjectType, "") {
 				d.wild[dep] = false
 				below = append(below, dep)
 			}
-		}
+		})
 	}
 	for changed := true; changed; {
 		changed = false
@@ -408,23 +408,23 @@ func wildcards(r *schema.Relation, subjectType, subjectRelation string) map[*sch
 	return d.wild
 }
 
-// dependencies returns the sets that a set is made of.
-func dependencies(r *schema.Relation) []*schema.Relation {
-	var out []*schema.Relation
+// eachDependency calls f for the sets that a set is made of. via is the left side of an arrow,
+// or nil.
+func eachDependency(r *schema.Relation, f func(dep, via *schema.Relation)) {
 	for _, a := range r.Allowed {
 		if a.Relation != nil {
-			out = append(out, a.Relation)
+			f(a.Relation, nil)
 		}
 	}
 	var add func(x schema.Expr)
 	add = func(x schema.Expr) {
 		switch x := x.(type) {
 		case *schema.Ref:
-			out = append(out, x.Relation)
+			f(x.Relation, nil)
 		case *schema.ArrowExpr:
 			for _, t := range x.Targets {
 				if t != nil {
-					out = append(out, t)
+					f(t, x.Left)
 				}
 			}
 		case *schema.Union:
@@ -441,7 +441,6 @@ func dependencies(r *schema.Relation) []*schema.Relation {
 		}
 	}
 	add(r.Plan)
-	return out
 }
 
 // holdsWildcard reports whether an expression may hold the wildcard of the

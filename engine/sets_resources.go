@@ -296,6 +296,9 @@ func (s *resourceSets) across(via *schema.Relation, targets []*schema.Relation, 
 	return found, nil
 }
 
+// seekCost is the cost of reading the holders of a set, which are rarely cached, in reads.
+const seekCost = 4
+
 // up returns the resources whose relation via holds one of the objects inside.
 func (s *resourceSets) up(inside *idSet, a *schema.Allowed, via *schema.Relation) (*idSet, error) {
 	of := &reverseList{subject: Subject{Object: Object{Type: a.Type.Name}}, via: via}
@@ -304,6 +307,7 @@ func (s *resourceSets) up(inside *idSet, a *schema.Allowed, via *schema.Relation
 	}
 	var found []listed
 	var rests []*idSet
+	s.scan.charge(seekCost * len(inside.list)) // in advance, while a scan can still save it
 	for list := inside.list; len(list) > 0; {
 		pages, err := s.pages(&of.subject, list[:min(len(list), idsAtOnce)], via)
 		if err != nil {
@@ -383,7 +387,7 @@ func (s *resourceSets) take(found []listed, page Page, of storedList, mayStop bo
 		if s.left -= len(page.Entries) + 1; s.left < 0 {
 			return nil, "", errCostly
 		}
-		s.scan.charge(len(page.Entries))
+		s.scan.charge(len(page.Entries) / idsPerRead)
 		err := s.count()
 		if err == nil {
 			found, err = of.holding(s.walk, found, page.Entries)

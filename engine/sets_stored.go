@@ -31,10 +31,14 @@ func allowsCaveat(r *schema.Relation) bool {
 // plain returns the subjects without a relation that a relation names.
 func (s *subjectSets) plain(from *source, within *idSet) (*idSet, error) {
 	most := s.limits.Candidates
-	clip := s.window != nil && s.ids >= s.window.threshold && within == nil && !allowsWildcard(from.relation, s.walk.plain)
+	wild := allowsWildcard(from.relation, s.walk.plain)
+	mayLeave := s.mayLeave > 0 && !wild
+	clip := s.window != nil && s.ids >= s.window.threshold && within == nil && !wild
 	if clip {
 		most = idsAtOnce
 		s.unlistable++
+	} else if s.window != nil && mayLeave {
+		most = min(most, s.engine.readAtOnce())
 	}
 	if within != nil {
 		n := node{from.relation, from.id}
@@ -65,7 +69,7 @@ func (s *subjectSets) plain(from *source, within *idSet) (*idSet, error) {
 	subject := s.everyone
 	for read := 0; ; {
 		s.ids += len(page)
-		s.scan.charge(len(page))
+		s.scan.charge(len(page) / idsPerRead)
 		if clip {
 			page, more = s.window.clip(page, more)
 			subject.ID = s.window.from // where to go on if the whole page is before it
@@ -80,7 +84,7 @@ func (s *subjectSets) plain(from *source, within *idSet) (*idSet, error) {
 		if !more {
 			return found.spread(), spend(&s.budget, found.list)
 		}
-		if read += len(page); read >= s.engine.readAtOnce() && s.mayLeave > 0 && !allowsWildcard(from.relation, s.walk.plain) {
+		if read += len(page); read >= s.engine.readAtOnce() && mayLeave {
 			s.mayLeave--
 			s.unlistable++ // the rest may have caveats
 			return union.of(found, restOf(&forwardList{from.relation, from.id}, subject.ID)), spend(&s.budget, found.list)
