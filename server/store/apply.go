@@ -198,6 +198,7 @@ func (s *Store) finishWriting() error {
 	for _, f := range landed {
 		j := f.judge
 		s.db().cache.noteDocuments(&j.record)
+		s.db().summaries.written(j.changes)
 		if j.record.Schema {
 			s.db().schemas.add(j.record.Revision, j.schema)
 		}

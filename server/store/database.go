@@ -17,6 +17,8 @@ type database struct {
 	readers readers
 	loads   int // how many Loads came before it
 
+	summaries summaries
+
 	// Guarded by the store's mu.
 	filter     *keyFilter // nil unless an import is under way
 	unfiltered bool       // too much is stored to make one
