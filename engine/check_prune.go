@@ -42,13 +42,21 @@ func (w *walk) candidatesOf(r *schema.Relation) *candidateSets {
 	return w.side.of(r)
 }
 
+// nestedBranch is the weight of a branch within one type, such as to a subgroup, which is likely
+// to branch again.
+const nestedBranch = 4
+
 // fannedOut counts a list that leads to n of the sets.
-func (w *walk) fannedOut(c *candidateSets, n int) {
+func (w *walk) fannedOut(from *source, c *candidateSets, n int) {
 	if c == nil || c.wanted || n == 0 {
 		return
 	}
 	c.lists++
-	c.branches += n - 1
+	if from.relation.Type == c.relation.Type {
+		c.branches += nestedBranch * (n - 1)
+	} else {
+		c.branches += n - 1
+	}
 	if c.branches >= w.pacing.fanOut || c.lists/2 > w.limits.Depth {
 		c.wanted = true
 		if !c.complete {

@@ -123,9 +123,9 @@ func (w *walk) eachTowards(s *source, a *schema.Allowed, c *candidateSets, f vis
 		if err := w.count(); err != nil {
 			return err
 		}
-		w.fannedOut(c, len(page))
+		w.fannedOut(s, c, len(page))
 	} else if page = nil; s.set != nil { // too long for the cache
-		w.fannedOut(c, w.pacing.fanOut+1)
+		w.fannedOut(s, c, w.pacing.fanOut+1)
 	}
 	for len(page) > 0 || more {
 		if len(page) > 0 || s.set != nil { // otherwise the list may be short or empty
@@ -140,7 +140,7 @@ func (w *walk) eachTowards(s *source, a *schema.Allowed, c *candidateSets, f vis
 			if page, more, err = w.readPage(s, &subject); err != nil {
 				return err
 			}
-			w.fannedOut(c, len(page))
+			w.fannedOut(s, c, len(page))
 			continue
 		}
 		if stop, err := w.visit(s, &subject, &page[0], f); stop || err != nil {
