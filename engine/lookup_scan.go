@@ -19,7 +19,7 @@ const (
 	scanShare     = 16   // to sample, the scan gets one read in this many
 	boundsShare   = 2    // and the search for its bounds, one in this many
 	scanDiscount  = 2    // reads of checks that cost as much as one of the collection, which merges
-	scanHeadStart = 4096 // reads that it may need beyond those of the collection
+	scanHeadStart = 4096 // reads that the scan may need beyond those of the collection
 	stepsPerPause = 16
 	scanBatch     = 64 // ids in one read
 )
