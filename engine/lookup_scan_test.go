@@ -96,7 +96,7 @@ func TestScannedWorlds(t *testing.T) {
 		for i, q := range t.Questions[:min(len(t.Questions), 36)] {
 			hinted.Reader = readers[i/4%3]
 			places := []string{"", q.Resource.ID}
-			hinted.Page = engine.PageHint{After: places[i%2], Size: []int{1, 2, 100}[i%3]}
+			hinted.Page = engine.PageHint{After: places[i%2], Size: []int{1, 2, 100}[(i+i/12)%3]}
 			after := places[i/2%2]
 			if got, want := lookUpBoth(&hinted, q.Resource, q.Relation, q.Subject, after), lookUpBoth(&plain, q.Resource, q.Relation, q.Subject, after); got != want {
 				return fmt.Errorf("%s after %q, with %+v: %q, want %q", q, after, hinted.Page, got, want)
