@@ -162,7 +162,10 @@ func readFirstPage[M any](stream interface{ Recv() (M, error) }, err error) erro
 
 func spiceDBTarget(b testing.TB, name string, c v1.PermissionsServiceClient) shapeTarget {
 	full := modes["fully_consistent"]
-	subjectLimit := map[string]uint32{"pemba": firstPage}[name] // SpiceDB refuses one
+	subjectLimit := uint32(firstPage)
+	if name == "spicedb" { // it refuses one
+		subjectLimit = 0
+	}
 	ref := func(o engine.Object) *v1.ObjectReference {
 		return &v1.ObjectReference{ObjectType: o.Type, ObjectId: o.ID}
 	}
