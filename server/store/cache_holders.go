@@ -36,6 +36,53 @@ func (c *cache) popular(hash uint64) bool {
 	return reads == readsBefore
 }
 
+// holders returns a page from the entry of a small userset, or else as cache.holders does.
+func (sn *Snapshot) holders(k lookupKey, versions *stepper, read func() (entriesBuilder, bool, error)) (engine.Page, error) {
+	all, err := sn.usersetHolders(k.subject, versions)
+	if err != nil {
+		return engine.Page{}, err
+	}
+	if all == nil || !all.found {
+		return sn.db.cache.holders(sn.rev, k, read)
+	}
+	if section := all.set.Section(k.set.resource.Type, k.set.relation); section != nil {
+		return engine.Page{Entries: entriesAfter(section, k.set.resource.ID)}, nil
+	}
+	return engine.Page{}, nil
+}
+
+// usersetHolders returns the entry with all holders of a userset, nil if it cannot be cached. An
+// upward search reads every relation that allows a group, and most are empty, so one seek and one
+// entry serve them all. If there are too many holders, the entry is not marked as found.
+func (sn *Snapshot) usersetHolders(subject engine.Subject, versions *stepper) (*cached, error) {
+	c, k := sn.db.cache, lookupKey{subject: subject}
+	if c == nil || subject.Relation == "" {
+		return nil, nil
+	}
+	hash := c.holdersHash(&k)
+	if v, ok := c.held.GetIfPresent(hash); ok && v.key == k && (!v.found || v.from <= sn.rev && c.untouched(&subject, v.from)) {
+		return v, nil
+	}
+	if !c.untouched(&subject, sn.rev) {
+		return nil, nil
+	}
+	prefix := subjectPrefix(make([]byte, 0, 64), subject)
+	if err := versions.skipTo(sn.view, prefix); err != nil {
+		return nil, err
+	}
+	o, err := sn.view.readObject(versions.scan, subject.Object, prefix, len(prefix)-len(subject.Relation)-1)
+	if err != nil {
+		return nil, err
+	}
+	v := &cached{from: sn.rev, found: o.small}
+	if len(o.sets) > 0 {
+		v.set, v.traits = o.sets[0].set, o.sets[0].traits
+	}
+	v.setKey(k)
+	c.held.Set(hash, v)
+	return v, nil
+}
+
 // holders returns a page at a revision, from the cache or else from read.
 func (c *cache) holders(rev Revision, k lookupKey, read func() (entriesBuilder, bool, error)) (engine.Page, error) {
 	var hash uint64

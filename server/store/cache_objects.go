@@ -71,15 +71,21 @@ func (v view) loadObject(object engine.Object) (*storedObject, error) {
 		return nil, err
 	}
 	defer s.close()
+	s.seek(nil)
+	return v.readObject(s, object, prefix, len(prefix))
+}
+
+// readObject reads the keys with a prefix from a scan of versions. After the object, which takes
+// skip bytes, the keys of both tables have the same form.
+func (v view) readObject(s *scan, object engine.Object, prefix []byte, skip int) (*storedObject, error) {
 	o := &storedObject{object: object, small: true}
 	b := entriesBuilder{ids: make([]byte, 0, 256), ends: make([]int, 0, maxSmallObject)}
 	previous, section := make([]byte, 0, 128), make([]byte, 0, 64)
-	s.seek(nil)
-	for n := 0; s.valid(); s.next() {
+	for n := 0; s.valid() && bytes.HasPrefix(s.key(), prefix); s.next() {
 		if n++; n > maxSmallObject {
 			return &storedObject{object: object}, v.fault()
 		}
-		rest := s.key()[len(prefix):]
+		rest := s.key()[skip:]
 		older := bytes.Equal(rest, previous)
 		if previous = append(previous[:0], rest...); older || s.removed() {
 			continue

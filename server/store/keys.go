@@ -83,10 +83,15 @@ func sectionPrefix(buf []byte, resource engine.Object, relation, subjectType, su
 	return appendParts(setPrefix(buf, resource, relation), subjectType, subjectRelation)
 }
 
+// subjectPrefix appends the prefix of all relationships of a subject.
+func subjectPrefix(buf []byte, subject engine.Subject) []byte {
+	return appendParts(append(buf, tableReverse), subject.Type, subject.ID, subject.Relation)
+}
+
 // holdersPrefix appends the prefix of the relationships of a subject to one type
 // and relation. The resource's id follows.
 func holdersPrefix(buf []byte, subject engine.Subject, resourceType, relation string) []byte {
-	return appendParts(append(buf, tableReverse), subject.Type, subject.ID, subject.Relation, resourceType, relation)
+	return appendParts(subjectPrefix(buf, subject), resourceType, relation)
 }
 
 // splitForward returns the relationship of a forward key.

@@ -59,31 +59,26 @@ func (c *cache) first(sn *Snapshot, k *lookupKey, prefix []byte, most int) ([]en
 // subjects to the next call.
 const mostHolders = 4096
 
-// Holders implements engine.Scanner with one scan of the index of subjects.
+// Holders implements engine.Scanner with one pass over the index of subjects.
 func (sn *Snapshot) Holders(subjectType, subjectRelation string, ids []string, resourceType, relation string) ([]engine.Page, error) {
 	if err := sn.usable(); err != nil {
 		return nil, err
 	}
-	s, err := sn.view.scan(appendParts([]byte{tableReverse}, subjectType))
-	if err != nil {
-		return nil, err
-	}
-	defer s.close()
+	ofType := appendParts([]byte{tableReverse}, subjectType)
+	current, versions := stepper{open: view.scan, prefix: ofType}, stepper{open: view.scanVersions, prefix: ofType}
+	defer current.close()
+	defer versions.close()
 	var b entriesBuilder
-	var steps stepper
-	var prefix []byte // nil until the scan has a position
+	var prefix []byte
 	pages, entries := make([]engine.Page, 0, len(ids)), 0
 	for i := 0; i < len(ids) && entries < mostHolders; i++ {
 		subject := engine.Subject{Object: engine.Object{Type: subjectType, ID: ids[i]}, Relation: subjectRelation}
-		page, err := sn.db.cache.holders(sn.rev, holdersKey(subject, resourceType, relation, ""), func() (entriesBuilder, bool, error) {
-			first := prefix == nil
+		page, err := sn.holders(holdersKey(subject, resourceType, relation, ""), &versions, func() (entriesBuilder, bool, error) {
 			prefix = holdersPrefix(prefix[:0], subject, resourceType, relation)
-			if first {
-				s.seek(prefix)
-			} else {
-				steps.skipTo(s, prefix)
+			if err := current.skipTo(sn.view, prefix); err != nil {
+				return b, false, err
 			}
-			more, err := sn.view.collect(&b, s, prefix, pageSize)
+			more, err := sn.view.collect(&b, current.scan, prefix, pageSize)
 			return b, more, err
 		})
 		if err != nil {
@@ -99,10 +94,30 @@ func (sn *Snapshot) Holders(subjectType, subjectRelation string, ids []string, r
 const keysBeforeSeek = 8
 
 // stepper moves a scan forward by steps while its targets are near, and by seeks otherwise.
-type stepper struct{ misses int } // targets in a row that steps did not reach
+type stepper struct {
+	open   func(v view, prefix []byte) (*scan, error)
+	prefix []byte // of all targets; nil if there is only one
+	scan   *scan  // nil until the first target
+	misses int    // targets in a row that steps did not reach
+}
 
-func (st *stepper) skipTo(s *scan, key []byte) {
-	steps := 0
+func (st *stepper) close() {
+	if st.scan != nil {
+		st.scan.close()
+	}
+}
+
+func (st *stepper) skipTo(v view, key []byte) (err error) {
+	if st.scan == nil {
+		if st.prefix == nil {
+			st.prefix = key
+		}
+		if st.scan, err = st.open(v, st.prefix); err == nil {
+			st.scan.seek(key)
+		}
+		return err
+	}
+	s, steps := st.scan, 0
 	if st.misses&(st.misses-1) == 0 { // exponential backoff
 		steps = keysBeforeSeek
 	}
@@ -110,10 +125,11 @@ func (st *stepper) skipTo(s *scan, key []byte) {
 		if steps--; steps < 0 {
 			st.misses++
 			s.seek(key)
-			return
+			return nil
 		}
 	}
 	st.misses = 0
+	return nil
 }
 
 // IDs implements engine.Enumerator. It includes the objects of removed relationships, because
