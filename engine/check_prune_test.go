@@ -78,7 +78,7 @@ func TestShapesCost(t *testing.T) {
 		n := testenv.Size(300, 1000)
 		small, large := cost(n), cost(10*n)
 		t.Logf("%s: %d reads, and %d with ten times the data", name, small, large)
-		if large > 2*small || large > 200 {
+		if large > 2*small || large > 200 || large > 80 && name != "joiners" { // there, no side is small
 			t.Errorf("%s: the cost grows with the data", name)
 		}
 	}

@@ -47,6 +47,10 @@ type orderedScan struct {
 	bounds     *bounds                      // nil unless its search is in progress
 	within     idprefix.Set                 // matches all results
 
+	// survivors is nil if it does not apply; see lookup_exclusion.go.
+	survivors   func(maxReads int) (ids []string, reads int, err error)
+	survivorsAt int // reads of the collection at which it is called next
+
 	idRange            // what has been checked
 	pending   []string // listed, but not yet checked
 	exhausted bool     // no id follows pending
@@ -55,6 +59,7 @@ type orderedScan struct {
 
 	collected, spent int // reads of the two plans
 	bounding         int // reads until the bounds were known
+	lastFoundAt      int // reads of the scan at its last result
 	retryAt          int // reads of the collection at which a check that was cut short is repeated
 }
 
@@ -103,6 +108,10 @@ func (w *walk) scanSubjects(root node, mayHoldWildcard bool) {
 		return s.walk.nextSubject(root, id)
 	}
 	if !mayHoldWildcard {
+		s.survivors = func(maxReads int) ([]string, int, error) { return w.survivors(root, maxReads) }
+		if !w.engine.smallPages {
+			s.survivorsAt = survivorsAfter
+		}
 		return
 	}
 	list := s.list
@@ -145,6 +154,8 @@ func (s *orderedScan) advance() error {
 		case s.exhausted && len(s.pending) == 0:
 			s.to = ""
 			return errPageFound
+		case s.survivors != nil && s.collected >= s.survivorsAt && s.spent >= 2*s.lastFoundAt:
+			s.listSurvivors()
 		case (e.smallPages || s.bounding < s.collected/boundsShare) && s.maySkipNext():
 			s.narrow()
 		case e.smallPages || s.spent < s.allowance():
@@ -207,9 +218,9 @@ func (s *orderedScan) step() error {
 	}
 	switch a.State {
 	case Yes:
-		s.found = append(s.found, listed{id: id})
+		s.found, s.lastFoundAt = append(s.found, listed{id: id}), s.spent
 	case Conditional:
-		s.found = append(s.found, listed{id, &verdict{a.Missing}})
+		s.found, s.lastFoundAt = append(s.found, listed{id, &verdict{a.Missing}}), s.spent
 	case No:
 	}
 	s.to, s.pending = id, s.pending[1:]

@@ -136,10 +136,15 @@ type descent struct {
 	walk  *walk
 	root  node
 	seen  map[node]uint8       // the levels at which each set was visited, as bits
-	found map[string]certainty // by subject id
+	found map[string]certainty // by subject id; nil if only the sets matter
 	bytes int64
 	queue []visit
 	wild  map[*schema.Relation]bool // the relations that may hold the wildcard of the requested type
+
+	// For lookup_exclusion.go.
+	subtracts bool     // skip the sets that an exclusion removes
+	metered   bool     // long lists count as several reads
+	outer     *descent // its sets are skipped too
 }
 
 type visit struct {
@@ -192,12 +197,17 @@ func (d *descent) visit(n node, level certainty) {
 	if !d.walk.reachable(n.relation) || seen&(1<<level) != 0 || level == candidate && seen&(1<<certain) != 0 {
 		return
 	}
+	for outer := d.outer; outer != nil; outer = outer.outer {
+		if outer.seen[n] != 0 {
+			return
+		}
+	}
 	d.seen[n] = seen | 1<<level
 	d.queue = append(d.queue, visit{n, level})
 }
 
 func (d *descent) add(id string, level certainty) {
-	if was, known := d.found[id]; !known || was < level {
+	if was, known := d.found[id]; d.found != nil && was < level {
 		d.found[id] = level
 		if !known {
 			d.bytes += int64(len(id))
@@ -217,7 +227,7 @@ func (d *descent) members(n node, level certainty) error {
 		if !firstOfKind(n.relation.Allowed, i) {
 			continue
 		}
-		direct := a.Type.Name == s.Type && (a.Relation == nil && s.Relation == "" || a.Relation != nil && a.Relation.Name == s.Relation)
+		direct := d.found != nil && a.Type.Name == s.Type && (a.Relation == nil && s.Relation == "" || a.Relation != nil && a.Relation.Name == s.Relation)
 		follow := a.Relation != nil && d.walk.reachable(a.Relation)
 		if !direct && !follow || a.Wildcard && plainToo(n.relation.Allowed, a.Type) {
 			continue
@@ -240,6 +250,7 @@ func (d *descent) members(n node, level certainty) error {
 // each calls f for the subjects of one kind whose relationships may hold for this
 // request.
 func (d *descent) each(r *schema.Relation, id string, a *schema.Allowed, level certainty, f func(id string, level certainty)) error {
+	entries := 0
 	return d.walk.each(r, id, a, func(held value, subjectID string) (bool, error) {
 		switch {
 		case held.most == no:
@@ -247,6 +258,9 @@ func (d *descent) each(r *schema.Relation, id string, a *schema.Allowed, level c
 			f(subjectID, level)
 		default:
 			f(subjectID, min(level, candidate))
+		}
+		if entries++; d.metered && entries%idsPerRead == 0 {
+			return false, d.walk.count()
 		}
 		return false, nil
 	})
@@ -265,6 +279,9 @@ func (d *descent) expr(x schema.Expr, n node, level certainty) error {
 	case *schema.Intersection:
 		return d.intersection(x.Of, n, min(level, candidate))
 	case *schema.Exclusion:
+		if d.subtracts {
+			return d.difference(x, n)
+		}
 		if err := d.expr(x.Base, n, min(level, candidate)); err != nil {
 			return err
 		}

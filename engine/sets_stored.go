@@ -113,6 +113,7 @@ func (s *subjectSets) readRest(l *listRest) (found []listed, err error) {
 		if page, err = l.pageAfter(s.walk, page.Entries[len(page.Entries)-1].ID); err != nil {
 			return nil, err
 		}
+		s.scan.charge(len(page.Entries) / idsPerRead)
 		if found, err = l.holding(s.walk, found, page.Entries); err != nil {
 			return nil, err
 		}
