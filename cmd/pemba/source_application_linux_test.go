@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -29,13 +28,7 @@ func TestSourceApplication(t *testing.T) {
 }
 
 func (w *pgWorld) tokensOnOtherMembers() {
-	var addresses []string
-	for range 3 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		w.ok(err)
-		addresses = append(addresses, l.Addr().String())
-		w.ok(l.Close())
-	}
+	addresses := testenv.FreeAddresses(w, 3)
 	var members []*cli.Client
 	for _, address := range addresses {
 		w.serve("--data-dir", w.TempDir(), "--raft-addr", address, "--bootstrap-expect", "3", "--join", strings.Join(addresses, ","), "--max-token-wait", "25s")

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"net"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -204,13 +203,7 @@ func (w *pgWorld) renamed() {
 
 // lostQuorum follows a member that is cut off, but keeps its watches open.
 func (w *pgWorld) lostQuorum() {
-	var addresses []string
-	for range 3 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		w.ok(err)
-		addresses = append(addresses, l.Addr().String())
-		w.ok(l.Close())
-	}
+	addresses := testenv.FreeAddresses(w, 3)
 	var members []*background
 	for _, address := range addresses {
 		members = append(members, w.serve("--data-dir", w.TempDir(), "--raft-addr", address, "--bootstrap-expect", "3", "--join", strings.Join(addresses, ","), "--max-staleness", "off"))
