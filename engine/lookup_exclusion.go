@@ -12,7 +12,7 @@ import (
 // The ordered scan then finds nothing, and the collection reads all members only to discard them.
 // So the scan searches for the survivors: the subjects that the base reaches without entering a
 // removed set. If they are few, it checks only these. Other subjects are denied whatever their
-// caveats evaluate to, so a failure of those caveats goes unnoticed.
+// caveats evaluate to, so their stored values are not evaluated.
 
 const (
 	survivorsAfter = 2048 // reads of the collection before the first search
@@ -34,7 +34,7 @@ func (s *orderedScan) listSurvivors() {
 	}
 }
 
-// survivors returns a sorted superset of the subjects in a set that cannot hold the wildcard.
+// survivors returns a sorted superset of the subjects in a set.
 func (w *walk) survivors(root node, maxReads int) (ids []string, reads int, err error) {
 	if !w.engine.canSubtractSets(root.relation) {
 		return nil, 0, errUnclear
@@ -49,17 +49,19 @@ func (w *walk) survivors(root node, maxReads int) (ids []string, reads int, err 
 	if err := d.collect(); err != nil {
 		return nil, search.reads, err
 	}
+	if _, everyone := d.found[Wildcard]; everyone {
+		return nil, search.reads, errUnclear
+	}
 	return slices.Sorted(maps.Keys(d.found)), search.reads, nil
 }
 
-// canSubtractSets reports whether r depends on an exclusion, and no membership can be conditional:
-// a check reports a subject that is conditionally on both sides as conditional.
+// canSubtractSets reports whether r depends on an exclusion, and the request alone decides its
+// caveats. Otherwise a subject on both sides can be conditional, or an error to report.
 func (e *Engine) canSubtractSets(r *schema.Relation) bool {
-	missing := func(p schema.Param) bool { return e.Context[p.Name] == nil }
 	below, excludes := []*schema.Relation{r}, false
 	for i := 0; i < len(below); i++ {
 		for _, a := range below[i].Allowed {
-			if a.Caveat != nil && slices.ContainsFunc(a.Caveat.Params, missing) {
+			if a.Caveat != nil && !e.decides(a.Caveat) {
 				return false
 			}
 		}
@@ -73,6 +75,15 @@ func (e *Engine) canSubtractSets(r *schema.Relation) bool {
 		})
 	}
 	return excludes
+}
+
+// decides reports whether the request has valid values for all parameters of a caveat.
+func (e *Engine) decides(c *schema.Caveat) bool {
+	if slices.ContainsFunc(c.Params, func(p schema.Param) bool { return e.Context[p.Name] == nil }) {
+		return false
+	}
+	_, _, err := e.Evaluate(c, nil)
+	return err == nil
 }
 
 func hasExclusion(x schema.Expr) bool {
@@ -93,7 +104,7 @@ func (d *descent) difference(x *schema.Exclusion, n node) error {
 	if err := d.walk.count(); err != nil {
 		return err
 	}
-	removed := &descent{walk: d.walk, seen: map[node]uint8{}, wild: d.wild, metered: true}
+	removed := &descent{walk: d.walk, seen: map[node]uint8{}, wild: d.wild, metered: true, exceptions: d}
 	err := removed.expr(x.Minus, n, certain)
 	for i := 0; err == nil && i < min(len(removed.queue), maxRemovedSets); i++ {
 		if v := removed.queue[i]; v.level == certain {
@@ -109,4 +120,12 @@ func (d *descent) difference(x *schema.Exclusion, n node) error {
 		return err
 	}
 	return base.drain()
+}
+
+// except reads an exclusion on the right of another: a - (b - c) is within (a - b) + c.
+func (d *descent) except(x *schema.Exclusion, n node) error {
+	if err := d.expr(x.Base, n, certain); err != nil {
+		return err
+	}
+	return d.exceptions.expr(x.Minus, n, candidate)
 }

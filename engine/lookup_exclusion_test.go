@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -25,12 +26,16 @@ definition page {
 	relation owner: person | unit#member
 	relation banned: unit#member | unit#member with on_site | unit#member with expiration
 	relation pardoned: person | unit#member
+	relation public: person:*
+	permission open = (viewer + public) - banned
 	permission blocked = banned + parent->blocked
 	permission view = viewer - banned
 	permission inherited = (viewer + parent->inherited) - blocked
+	permission passed = (viewer + parent->passed) - banned
 	permission owned = (viewer - banned) + owner
 	permission lenient = viewer - (banned - pardoned)
 	permission both = (viewer - (banned & owner)) - pardoned
+	permission nested = (view - (blocked - (pardoned - owner))) - (owner - parent->view)
 	permission guest = viewer - (viewer & owner)
 }`
 
@@ -56,7 +61,7 @@ func TestSuspendedCompanyCost(t *testing.T) {
 		}
 		e := suspensionEngine(t)
 		e.Reader = withIndex(shortPages{engine.NewMemory(all...), 512}, all)
-		for _, permission := range []string{"view", "inherited", "owned"} {
+		for _, permission := range []string{"view", "inherited", "owned", "lenient", "open"} {
 			e.Cost = &engine.LookupCost{}
 			got := subjectStates(t, e, all[0].Resource, permission)
 			if want := []string{fmt.Sprint("auditor", engine.Yes), fmt.Sprint("support", engine.Yes)}; !slices.Equal(got, want) {
@@ -100,7 +105,7 @@ func TestSurvivorsAgreeWithChecks(t *testing.T) {
 			all[i] = relationship(t, kinds[random.IntN(len(kinds))], random.IntN(ids), random.IntN(ids))
 		}
 		e.Reader, e.Context = withIndex(engine.NewMemory(all...), all), []map[string]any{nil, {"office": true}, {"office": false}}[world%3]
-		for _, permission := range []string{"view", "inherited", "owned", "lenient", "both", "guest"} {
+		for _, permission := range []string{"view", "inherited", "owned", "lenient", "both", "guest", "nested", "passed"} {
 			var want []string
 			for i := range ids {
 				person := engine.Subject{Object: engine.Object{Type: "person", ID: fmt.Sprint(i)}}
@@ -116,5 +121,18 @@ func TestSurvivorsAgreeWithChecks(t *testing.T) {
 				t.Fatalf("%s with %v in %v: %q, want %q", permission, e.Context, all, got, want)
 			}
 		}
+	}
+}
+
+// TestSurvivorsReportInvalidContext: skipping a group must not hide a mistake in the request.
+func TestSurvivorsReportInvalidContext(t *testing.T) {
+	all := []engine.Relationship{
+		relationship(t, "page:p#viewer@unit:0#member"), relationship(t, "page:p#banned@unit:0#member"), relationship(t, "unit:0#member@person:ana[on_site]"),
+	}
+	e := suspensionEngine(t)
+	e.Reader, e.Context["office"] = withIndex(engine.NewMemory(all...), all), "yes"
+	e.SmallPages()
+	if got := lines(e.LookupSubjects(t.Context(), all[0].Resource, "view", "person", "", "")); len(got) != 1 || !strings.Contains(got[0], "on_site") {
+		t.Errorf("%q, want the error of the caveat", got)
 	}
 }

@@ -107,11 +107,11 @@ func (w *walk) scanSubjects(root node, mayHoldWildcard bool) {
 		}
 		return s.walk.nextSubject(root, id)
 	}
+	s.survivors = func(maxReads int) ([]string, int, error) { return w.survivors(root, maxReads) }
+	if !w.engine.smallPages {
+		s.survivorsAt = survivorsAfter
+	}
 	if !mayHoldWildcard {
-		s.survivors = func(maxReads int) ([]string, int, error) { return w.survivors(root, maxReads) }
-		if !w.engine.smallPages {
-			s.survivorsAt = survivorsAfter
-		}
 		return
 	}
 	list := s.list

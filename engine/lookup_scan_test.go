@@ -81,8 +81,27 @@ func lookUpBoth(e *engine.Engine, resource engine.Object, relation string, subje
 	return missingParameters.ReplaceAllString(strings.Join(all, "; "), "conditional")
 }
 
-// TestScannedWorlds: with the scan, its bounds or the window forced on, a hint changes no result and no
-// error, even if the caller reads another page than it announced.
+// settled returns an engine in which the caveats that fail on stored values hold, or do not.
+func settled(e engine.Engine, relationships []engine.Relationship, hold bool) *engine.Engine {
+	var kept []engine.Relationship
+	for _, r := range relationships {
+		if r.Trait != nil && len(r.Trait.Context) > 0 {
+			if _, _, err := e.Evaluate(e.Schema.Caveat(r.Trait.Caveat), r.Trait.Context); err != nil {
+				if !hold {
+					continue
+				}
+				r.Trait = &engine.Trait{Expires: r.Trait.Expires}
+			}
+		}
+		kept = append(kept, r)
+	}
+	e.Reader, e.OpenFGA = engine.NewMemory(kept...), false // OpenFGA ignores a tuple that lacks its condition
+	return &e
+}
+
+// TestScannedWorlds: with the scan, its bounds or the window forced on, a hint changes no result,
+// even if the caller reads another page than it announced. The only error that it may avoid is
+// that of stored values on which no result depends.
 func TestScannedWorlds(t *testing.T) {
 	caveats := &cachedCaveats{compiler: caveat.New()}
 	same := property{"a page hint changes no result", func(t *trial) error {
@@ -98,7 +117,12 @@ func TestScannedWorlds(t *testing.T) {
 			places := []string{"", q.Resource.ID}
 			hinted.Page = engine.PageHint{After: places[i%2], Size: []int{1, 2, 100}[(i+i/12)%3]}
 			after := places[i/2%2]
-			if got, want := lookUpBoth(&hinted, q.Resource, q.Relation, q.Subject, after), lookUpBoth(&plain, q.Resource, q.Relation, q.Subject, after); got != want {
+			ask := func(e *engine.Engine) string { return lookUpBoth(e, q.Resource, q.Relation, q.Subject, after) }
+			got, want := ask(&hinted), ask(&plain)
+			if got == want {
+				continue
+			}
+			if !strings.HasPrefix(want, got) || got != ask(settled(plain, t.Relationships, true)) || got != ask(settled(plain, t.Relationships, false)) {
 				return fmt.Errorf("%s after %q, with %+v: %q, want %q", q, after, hinted.Page, got, want)
 			}
 		}

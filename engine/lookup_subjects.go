@@ -142,9 +142,10 @@ type descent struct {
 	wild  map[*schema.Relation]bool // the relations that may hold the wildcard of the requested type
 
 	// For lookup_exclusion.go.
-	subtracts bool     // skip the sets that an exclusion removes
-	metered   bool     // long lists count as several reads
-	outer     *descent // its sets are skipped too
+	subtracts  bool     // skip the sets that an exclusion removes
+	metered    bool     // long lists count as several reads
+	outer      *descent // its sets are skipped too
+	exceptions *descent // on the right of an exclusion: collects those who are exempt from it
 }
 
 type visit struct {
@@ -259,8 +260,11 @@ func (d *descent) each(r *schema.Relation, id string, a *schema.Allowed, level c
 		default:
 			f(subjectID, min(level, candidate))
 		}
-		if entries++; d.metered && entries%idsPerRead == 0 {
-			return false, d.walk.count()
+		if entries++; entries%idsPerRead == 0 {
+			if d.metered {
+				return false, d.walk.count()
+			}
+			d.walk.scan.charge(1)
 		}
 		return false, nil
 	})
@@ -281,6 +285,9 @@ func (d *descent) expr(x schema.Expr, n node, level certainty) error {
 	case *schema.Exclusion:
 		if d.subtracts {
 			return d.difference(x, n)
+		}
+		if d.exceptions != nil && level == certain {
+			return d.except(x, n)
 		}
 		if err := d.expr(x.Base, n, min(level, candidate)); err != nil {
 			return err
