@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -184,5 +185,24 @@ func TestGrantInKnotIsExplained(t *testing.T) {
 	}
 	if err != nil || length != 3 || !step.Stored || *step.Relationship != q {
 		t.Errorf("after %d steps, the explanation ends with %+v: %v", length, step, err)
+	}
+}
+
+// TestLongDenialKeepsItsCause: the ban comes after more steps than an explanation keeps.
+func TestLongDenialKeepsItsCause(t *testing.T) {
+	ban := relationship(t, "unit:out#member@person:ana")
+	world := []engine.Relationship{ban, relationship(t, "page:69#viewer@person:ana"), relationship(t, "page:69#banned@unit:out#member")}
+	for i := range 70 * 70 {
+		world = append(world, relationship(t, "page:%d#parent@page:%d", i/70, i%70))
+	}
+	e := suspensionEngine(t)
+	e.Reader = engine.NewMemory(world...)
+	var shows func(s *engine.Step) bool
+	shows = func(s *engine.Step) bool {
+		return s.Stored && *s.Relationship == ban || slices.ContainsFunc(s.Steps, shows)
+	}
+	a, root, err := e.Explain(t.Context(), engine.Object{Type: "page", ID: "0"}, "passed", ban.Subject)
+	if err != nil || a.State != engine.No || !shows(root) {
+		t.Errorf("%v (%v), want a denial that shows %s", a.State, err, ban)
 	}
 }

@@ -16,7 +16,7 @@ const tooFar = "not evaluated: beyond the depth limit"
 // Reasons for steps that a long walk leaves out.
 const (
 	detour         = "not evaluated here: a shorter path leads to it"
-	onlyCandidates = "large set: relationships that cannot lead to the subject may be omitted"
+	onlyCandidates = "relationships that cannot lead to the subject may be omitted"
 )
 
 // kind returns the kind of the subject: "service", or "group#member".

@@ -47,12 +47,15 @@ type Step struct {
 	Elsewhere *Step    // Repeated: where it was answered; nil if it was still being answered, as in a cycle
 	LeftOut   int      // number of steps directly below that are not shown, see Explain
 	Steps     []*Step
+
+	namesSubject bool // a stored relationship at or below it does, such as a ban or an expired grant
 }
 
-// The limits of an explanation, in steps. Above the first, steps that granted
-// nothing are left out; above the second, all steps.
+// The limits of an explanation, in steps. Above the first, steps that granted nothing are
+// omitted unless they lead to the subject; above the second, those too; above the third, all.
 const (
 	mostInVain = 2000
+	maxCauses  = mostInVain + 500
 	mostSteps  = 2 * mostInVain
 )
 
@@ -132,7 +135,7 @@ func (r *recorder) restart() {
 	if r != nil {
 		top := r.stack[len(r.stack)-1]
 		r.size -= top.size() - 1
-		top.Steps, top.LeftOut, top.Reason = nil, 0, ""
+		top.Steps, top.LeftOut, top.Reason, top.namesSubject = nil, 0, "", false
 	}
 }
 
@@ -162,6 +165,7 @@ func (r *recorder) look(rel *schema.Relation, id string, subject Subject, trait 
 		r.follow(rel, id, subject, trait, v)
 		s := r.stack[len(r.stack)-1]
 		s.Kind, s.Stored = StepRelationship, stored
+		s.namesSubject = stored && !subject.IsWildcard() && r.size <= maxCauses
 		r.end()
 	}
 }
@@ -190,10 +194,14 @@ func (r *recorder) end() {
 	s := r.stack[last]
 	r.stack = r.stack[:last]
 	deadEnd := r.decidedOnly && s.Kind == StepFollow && len(s.Steps) > 0 && s.Steps[0].Undecided
-	if last == 0 || !deadEnd && (r.size <= mostInVain || r.size <= mostSteps && !s.inVain()) {
+	if last == 0 {
 		return
 	}
 	above := r.stack[last-1]
+	if !deadEnd && (r.size <= mostInVain || r.size <= mostSteps && (s.namesSubject || !s.inVain())) {
+		above.namesSubject = above.namesSubject || s.namesSubject
+		return
+	}
 	r.size -= s.size()
 	above.Steps = above.Steps[:len(above.Steps)-1]
 	above.LeftOut++
