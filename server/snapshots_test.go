@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/pemba-authz/pemba/internal/shapes"
 	"github.com/pemba-authz/pemba/server"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -110,5 +112,39 @@ func TestTracesAreBounded(t *testing.T) {
 	first, last := resp.Pairs[0].GetItem().GetDebugTrace(), resp.Pairs[9_999].GetItem().GetDebugTrace()
 	if first.GetSchemaUsed() == "" || last.GetSchemaUsed() != "" || last.GetCheck().GetPermission() != "view" {
 		t.Errorf("the first trace has %d bytes of schema, the last %d", len(first.GetSchemaUsed()), len(last.GetSchemaUsed()))
+	}
+}
+
+// TestTracingChangesNoAnswer exceeds the reads that the traces of a bulk check share.
+func TestTracingChangesNoAnswer(t *testing.T) {
+	h := start(t, nil)
+	h.writeSchema(shapes.Schema)
+	h.write("unit:a9#member@person:bo", "unit:a9#member@person:cy[on_site]", "unit:a8#member@person:di", "page:p#banned@unit:a8#member")
+	var wide []string
+	for i := range 500 {
+		wide = append(wide, fmt.Sprintf("page:p#viewer@unit:a%d#member", i), fmt.Sprintf("unit:b%d#member@person:ana", i))
+	}
+	h.write(wide...)
+	r := &v1.CheckBulkPermissionsRequest{Consistency: modes["fully_consistent"]}
+	for _, user := range strings.Fields(strings.Repeat("ana ", 120) + "bo cy di") {
+		r.Items = append(r.Items, &v1.CheckBulkPermissionsRequestItem{Resource: object(t, "page:p"), Permission: "view", Subject: subject(t, "person:"+user)})
+	}
+	plain, err := h.permissions.CheckBulkPermissions(t.Context(), r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.WithTracing = true
+	traced, err := h.permissions.CheckBulkPermissions(t.Context(), r, grpc.MaxCallRecvMsgSize(64<<20))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, pair := range traced.Pairs {
+		if got, want := pair.GetItem().GetPermissionship(), plain.Pairs[i].GetItem().GetPermissionship(); got != want || pair.GetError() != nil {
+			t.Fatalf("item %d: %v (%v), want %v", i, got, pair.GetError(), want)
+		}
+		source := pair.GetItem().GetDebugTrace().GetCheck().GetSource()
+		if i == 0 && source != "pemba:local" || i >= 120 && source != "pemba:truncated" {
+			t.Errorf("item %d has the source %q", i, source)
+		}
 	}
 }

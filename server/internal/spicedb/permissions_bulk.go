@@ -2,6 +2,7 @@ package spicedb
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -192,7 +193,7 @@ func (b *bulk) answerItem(ctx context.Context, a *core.ReadView, checker *engine
 	var err error
 	begun := b.Decisions.Begin()
 	if b.traced {
-		answer, item.body.DebugTrace, err = b.explainItem(ctx, a, *q)
+		answer, item.body.DebugTrace, err = b.explainItem(ctx, a, checker, *q)
 	} else if held, ok := b.fromSets(a, q); ok {
 		answer = held
 	} else {
@@ -237,14 +238,21 @@ func (b *bulk) prepareTraces(ctx context.Context, a *core.ReadView) (err error) 
 }
 
 // explainItem answers one check with its trace. All traces of a request share one
-// limit of reads.
-func (b *bulk) explainItem(ctx context.Context, a *core.ReadView, q wire.CheckQuestion) (engine.Answer, *v1.DebugInformation, error) {
-	if b.left <= 0 {
-		return engine.Answer{}, nil, &engine.LimitError{What: "relationship reads for traced checks", Limit: maxTracedReads}
+// limit of reads; beyond it, checks are still answered.
+func (b *bulk) explainItem(ctx context.Context, a *core.ReadView, checker *engine.Checker, q wire.CheckQuestion) (answer engine.Answer, trace *v1.DebugInformation, err error) {
+	if b.left > 0 {
+		within := *a
+		within.Engine.Limits.Reads = b.left
+		answer, trace, err = b.explain(ctx, &within, q)
+		if limit, ok := errors.AsType[*engine.LimitError](err); ok && limit.Limit == int64(b.left) {
+			b.left = 0
+		}
 	}
-	within := *a
-	within.Engine.Limits.Reads = b.left
-	answer, trace, err := b.explain(ctx, &within, q)
+	if b.left <= 0 {
+		if answer, err = checker.Check(q.Resource, q.Permission); err == nil {
+			trace = truncatedTrace(&a.Engine, q, answer)
+		}
+	}
 	if err != nil {
 		return engine.Answer{}, nil, err
 	}

@@ -60,7 +60,7 @@ func (s *API) explain(ctx context.Context, a *core.ReadView, q wire.CheckQuestio
 	if err != nil {
 		return engine.Answer{}, nil, withChain(err, step, q.Subject)
 	}
-	t := &tracer{engine: &a.Engine, subject: q.Subject, ids: map[*engine.Step]string{}, open: map[string]*v1.CaveatEvalInfo{}}
+	t := newTracer(&a.Engine, q.Subject)
 	check := t.set(step)
 	check.Duration = durationpb.New(time.Since(start))
 	check.OptionalExpiresAt = wire.FromTime(answer.Until)
@@ -69,6 +69,13 @@ func (s *API) explain(ctx context.Context, a *core.ReadView, q wire.CheckQuestio
 			slog.String("request_id", core.RequestID(ctx)), slog.Any("error", t.err))
 	}
 	return answer, &v1.DebugInformation{Check: check}, nil
+}
+
+// truncatedTrace has only the answer, and says so in its source.
+func truncatedTrace(e *engine.Engine, q wire.CheckQuestion, a engine.Answer) *v1.DebugInformation {
+	check := newTracer(e, q.Subject).set(&engine.Step{Resource: q.Resource, Relation: q.Permission, State: a.State, Missing: a.Missing})
+	check.Source, check.OptionalExpiresAt = "pemba:truncated", wire.FromTime(a.Until)
+	return &v1.DebugInformation{Check: check}
 }
 
 // tracedSchema returns the part of the schema that the caller may see in a trace.
@@ -88,6 +95,10 @@ type tracer struct {
 	ids     map[*engine.Step]string       // operation id of each set, to refer to it when it occurs again
 	open    map[string]*v1.CaveatEvalInfo // caveat of each conditional set, by operation id
 	err     error                         // first error
+}
+
+func newTracer(e *engine.Engine, subject engine.Subject) *tracer {
+	return &tracer{engine: e, subject: subject, ids: map[*engine.Step]string{}, open: map[string]*v1.CaveatEvalInfo{}}
 }
 
 func (t *tracer) set(s *engine.Step) *v1.CheckDebugTrace {
