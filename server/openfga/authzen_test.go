@@ -45,6 +45,14 @@ condition office(inside: bool) {
 	expect("evaluations", jo("b", `,"evaluations":[{},{"action":{"name":"banned"}}]`), 200, `[{"decision":true},{"decision":false}]`)
 	expect("search/subject", jo("b", ""), 200, `"everyone":{"except":["al"]}`)
 	expect("search/subject", jo("a.txt", ""), 200, `[{"type":"user","id":"jo@x.org"}]`)
+	for _, path := range []string{"search/subject", "search/action"} {
+		expect(path, jo("c", ""), 200, `"context":{"missing_context":["inside"]},"results":[]`)
+	}
+	expect("search/resource", jo("", ""), 200, `"context":{"missing_context":["inside"]},"results":[{"type":"Doc","id":"a.txt"},{"type":"Doc","id":"b"}]`)
+	search := fmt.Sprintf(`{"storeId":%q,"query":{"objectType":"Doc","relation":"can-read","userType":"user","userId":"jo@x.org"}}`, id)
+	if _, got := n.request(t, "POST", "/pemba/v1/stores/search", search); !strings.Contains(got, `"b"`) || strings.Contains(got, `"c"`) {
+		t.Errorf("a search without with_conditional: %s", got)
+	}
 	expect("search/action", jo("b", ""), 200, `[{"name":"can-read"}]`)
 	expect("search/resource", body("al", "nope", "", ""), 200, `"results":[]`)
 

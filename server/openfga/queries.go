@@ -89,9 +89,9 @@ func (s Queries) Check(ctx context.Context, r *pembav1.StoreQuery) (engine.Answe
 	return s.v.decide(ctx, "bulk_check", &q)
 }
 
-// Search calls found for each certain result after a place. size is the number of results
+// Search calls found for each certain or conditional result after a place. size is the number of results
 // that the caller expects to read; 0 for all.
-func (s Queries) Search(ctx context.Context, r *pembav1.StoreQuery, after string, size int, found func(id, place string, excluded []engine.SubjectResult) error) (err error) {
+func (s Queries) Search(ctx context.Context, r *pembav1.StoreQuery, after string, size int, found func(result engine.SubjectResult, place string) error) (err error) {
 	if (r.GetObjectId() == "") == (r.GetUserId() == "") {
 		return invalid("a search needs either object_id or user_id")
 	}
@@ -103,20 +103,19 @@ func (s Queries) Search(ctx context.Context, r *pembav1.StoreQuery, after string
 	e.WildcardExceptions = true
 	record := decisions.Record{Time: s.v.service.config.Decisions.Begin(), Call: "lookup_resources"}
 	defer func() { s.v.decided(ctx, &q, record, err) }()
-	take := func(state engine.State, id, place string, excluded []engine.SubjectResult) error {
-		if state != engine.Yes {
-			return nil
+	take := func(result engine.SubjectResult, place string) error {
+		if result.State == engine.Yes {
+			record.Results++
 		}
-		record.Results++
-		return found(id, place, excluded)
+		return found(result, place)
 	}
 	if q.object.ID == "" {
 		return s.v.unanswered(forEach(e.LookupResources(ctx, q.object.Type, q.relation, q.user, after), func(o engine.Resource) error {
-			return take(o.State, o.ID, o.Place(), nil)
+			return take(engine.SubjectResult{ID: o.ID, State: o.State, Missing: o.Missing}, o.Place())
 		}))
 	}
 	record.Call = "lookup_subjects"
 	return s.v.unanswered(forEach(e.LookupSubjects(ctx, q.object, q.relation, q.user.Type, "", after), func(u engine.SubjectResult) error {
-		return take(u.State, u.ID, u.Place(), u.Excluded)
+		return take(u, u.Place())
 	}))
 }

@@ -336,6 +336,8 @@ func (z *API) decide(ctx context.Context, items []*v1.CheckBulkPermissionsReques
 	return out, nil
 }
 
+const missingContext = "missing_context"
+
 // toDecision converts an answer. If the answer depends on missing context, the
 // decision is false and lists what is missing.
 func toDecision(pair *v1.CheckBulkPermissionsPair) decision {
@@ -346,7 +348,7 @@ func toDecision(pair *v1.CheckBulkPermissionsPair) decision {
 	case v1.CheckPermissionResponse_PERMISSIONSHIP_HAS_PERMISSION:
 		return decision{Decision: true}
 	case v1.CheckPermissionResponse_PERMISSIONSHIP_CONDITIONAL_PERMISSION:
-		return decision{Context: map[string]any{"missing_context": item.GetPartialCaveatInfo().GetMissingRequiredContext()}}
+		return decision{Context: map[string]any{missingContext: item.GetPartialCaveatInfo().GetMissingRequiredContext()}}
 	}
 	return decision{}
 }

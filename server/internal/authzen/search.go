@@ -35,13 +35,13 @@ type foundAction struct {
 	Name string `json:"name"`
 }
 
-// collect reads results until the page is full. next returns a result, or nil to
-// skip one, and the cursor after it.
-func collect(p searchPage, next func() (any, *v1.Cursor, error)) (*found, error) {
+// collect reads results until the page is full. next returns a result and the cursor after it,
+// or nil for one that it skips or notes in the page's context.
+func collect(p searchPage, next func(*found) (any, *v1.Cursor, error)) (*found, error) {
 	page := &found{Results: []any{}}
 	after := p.cursor()
 	for {
-		result, cursor, err := next()
+		result, cursor, err := next(page)
 		switch {
 		case errors.Is(err, io.EOF):
 			return page.counted(), nil
@@ -68,6 +68,24 @@ func collect(p searchPage, next func() (any, *v1.Cursor, error)) (*found, error)
 // before it are then still valid.
 func isUnanswered(code codes.Code) bool {
 	return code == codes.InvalidArgument || code == codes.FailedPrecondition || code == codes.ResourceExhausted
+}
+
+func (f *found) note(key string, value any) {
+	if f.Context == nil {
+		f.Context = map[string]any{}
+	}
+	f.Context[key] = value
+}
+
+// noteMissing tells the caller that a result was omitted for lack of these parameters.
+func (f *found) noteMissing(parameters []string) {
+	if len(parameters) == 0 {
+		return
+	}
+	all, _ := f.Context[missingContext].([]string)
+	all = append(all, parameters...)
+	slices.Sort(all)
+	f.note(missingContext, slices.Compact(all))
 }
 
 func (f *found) counted() *found {
@@ -100,9 +118,10 @@ func (z *API) searchResource(ctx context.Context, r *authZENRequest) (any, error
 	if err != nil {
 		return nil, err
 	}
-	return collect(p, func() (any, *v1.Cursor, error) {
+	return collect(p, func(page *found) (any, *v1.Cursor, error) {
 		resp, err := stream.Recv()
 		if err != nil || resp.Permissionship != v1.LookupPermissionship_LOOKUP_PERMISSIONSHIP_HAS_PERMISSION {
+			page.noteMissing(resp.GetPartialCaveatInfo().GetMissingRequiredContext())
 			return nil, nil, err
 		}
 		return foundEntity{r.Resource.Type, z.ids.Decode(resp.ResourceObjectId)}, resp.AfterResultCursor, nil
@@ -151,23 +170,18 @@ func (z *API) searchSubject(ctx context.Context, r *authZENRequest) (any, error)
 	if err != nil {
 		return nil, err
 	}
-	var everyone map[string]any
-	page, err := collect(p, func() (any, *v1.Cursor, error) {
+	return collect(p, func(page *found) (any, *v1.Cursor, error) {
 		resp, err := stream.Recv()
 		if err != nil || resp.Subject.Permissionship != v1.LookupPermissionship_LOOKUP_PERMISSIONSHIP_HAS_PERMISSION {
+			page.noteMissing(resp.GetSubject().GetPartialCaveatInfo().GetMissingRequiredContext())
 			return nil, nil, err
 		}
 		if resp.Subject.SubjectObjectId == engine.Wildcard {
-			everyone = z.toEveryone(resp.ExcludedSubjects)
+			page.note("everyone", z.toEveryone(resp.ExcludedSubjects))
 			return nil, nil, nil
 		}
 		return foundEntity{r.Subject.Type, z.ids.Decode(resp.Subject.SubjectObjectId)}, resp.AfterResultCursor, nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	page.Context = everyone
-	return page, nil
 }
 
 // toEveryone returns the context that reports access for everyone, with its
@@ -177,7 +191,7 @@ func (z *API) toEveryone(excluded []*v1.ResolvedSubject) map[string]any {
 	for i, e := range excluded {
 		ids[i] = z.ids.Decode(e.SubjectObjectId)
 	}
-	return map[string]any{"everyone": map[string]any{"except": ids}}
+	return map[string]any{"except": ids}
 }
 
 func (z *API) toLookupSubjects(r *authZENRequest, p searchPage) (*v1.LookupSubjectsRequest, error) {
@@ -241,6 +255,8 @@ func (z *API) searchAction(ctx context.Context, r *authZENRequest) (any, error) 
 	page, place := &found{Results: []any{}}, p.place
 	for i, d := range decisions[:len(actions)] {
 		if !d.Decision {
+			missing, _ := d.Context[missingContext].([]string)
+			page.noteMissing(missing)
 			continue
 		}
 		if len(page.Results) == p.limit {

@@ -67,14 +67,19 @@ func (c *storeClient) CheckBulkPermissions(ctx context.Context, r *v1.CheckBulkP
 	return &v1.CheckBulkPermissionsResponse{Pairs: resp.GetResults()}, err
 }
 
-const allowed = v1.LookupPermissionship_LOOKUP_PERMISSIONSHIP_HAS_PERMISSION
+func permissionshipOf(m *pembav1.SearchResponse) v1.LookupPermissionship {
+	if m.Conditional != nil {
+		return v1.LookupPermissionship_LOOKUP_PERMISSIONSHIP_CONDITIONAL_PERMISSION
+	}
+	return v1.LookupPermissionship_LOOKUP_PERMISSIONSHIP_HAS_PERMISSION
+}
 
 func (c *storeClient) LookupResources(ctx context.Context, r *v1.LookupResourcesRequest, _ ...grpc.CallOption) (grpc.ServerStreamingClient[v1.LookupResourcesResponse], error) {
 	query := &pembav1.StoreQuery{
 		ObjectType: r.ResourceObjectType, Relation: r.Permission, UserType: r.Subject.Object.ObjectType, UserId: r.Subject.Object.ObjectId, Context: r.Context,
 	}
 	return searchStore(ctx, c, query, r.OptionalCursor, func(m *pembav1.SearchResponse) *v1.LookupResourcesResponse {
-		return &v1.LookupResourcesResponse{ResourceObjectId: m.Id, Permissionship: allowed, AfterResultCursor: m.AfterResultCursor}
+		return &v1.LookupResourcesResponse{ResourceObjectId: m.Id, Permissionship: permissionshipOf(m), PartialCaveatInfo: m.Conditional, AfterResultCursor: m.AfterResultCursor}
 	})
 }
 
@@ -83,7 +88,8 @@ func (c *storeClient) LookupSubjects(ctx context.Context, r *v1.LookupSubjectsRe
 		ObjectType: r.Resource.ObjectType, ObjectId: r.Resource.ObjectId, Relation: r.Permission, UserType: r.SubjectObjectType, Context: r.Context,
 	}
 	return searchStore(ctx, c, query, r.OptionalCursor, func(m *pembav1.SearchResponse) *v1.LookupSubjectsResponse {
-		resp := &v1.LookupSubjectsResponse{Subject: &v1.ResolvedSubject{SubjectObjectId: m.Id, Permissionship: allowed}, AfterResultCursor: m.AfterResultCursor}
+		subject := &v1.ResolvedSubject{SubjectObjectId: m.Id, Permissionship: permissionshipOf(m), PartialCaveatInfo: m.Conditional}
+		resp := &v1.LookupSubjectsResponse{Subject: subject, AfterResultCursor: m.AfterResultCursor}
 		for _, id := range m.ExcludedIds {
 			resp.ExcludedSubjects = append(resp.ExcludedSubjects, &v1.ResolvedSubject{SubjectObjectId: id})
 		}
@@ -92,7 +98,7 @@ func (c *storeClient) LookupSubjects(ctx context.Context, r *v1.LookupSubjectsRe
 }
 
 func searchStore[T any](ctx context.Context, c *storeClient, query *pembav1.StoreQuery, cursor *v1.Cursor, convert func(*pembav1.SearchResponse) *T) (grpc.ServerStreamingClient[T], error) {
-	stream, err := c.queries.Search(ctx, &pembav1.SearchRequest{StoreId: c.id, ModelId: c.model, Query: query, OptionalCursor: cursor})
+	stream, err := c.queries.Search(ctx, &pembav1.SearchRequest{StoreId: c.id, ModelId: c.model, Query: query, OptionalCursor: cursor, WithConditional: true})
 	return convertedSearch[T]{stream, convert}, err
 }
 

@@ -83,9 +83,15 @@ func (s *storeQueryService) Search(r *pembav1.SearchRequest, out grpc.ServerStre
 	}
 	defer done()
 	cursors := wire.NewCursors(r, s.Now(), queries.Token())
-	return withUnknownReason(queries.Search(ctx, r.Query, after, pagesize.Expected(ctx), func(id, place string, excluded []engine.SubjectResult) error {
-		resp := &pembav1.SearchResponse{StoreId: r.StoreId, Id: id, AfterResultCursor: cursors.At(place)}
-		for _, user := range excluded {
+	return withUnknownReason(queries.Search(ctx, r.Query, after, pagesize.Expected(ctx), func(found engine.SubjectResult, place string) error {
+		resp := &pembav1.SearchResponse{StoreId: r.StoreId, Id: found.ID, AfterResultCursor: cursors.At(place)}
+		if found.State != engine.Yes {
+			if !r.WithConditional {
+				return nil
+			}
+			resp.Conditional = &v1.PartialCaveatInfo{MissingRequiredContext: found.Missing}
+		}
+		for _, user := range found.Excluded {
 			resp.ExcludedIds = append(resp.ExcludedIds, user.ID)
 		}
 		return out.Send(resp)

@@ -224,13 +224,14 @@ func (x *EvaluateResponse) GetResults() []*v1.CheckBulkPermissionsPair {
 }
 
 type SearchRequest struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	StoreId        string                 `protobuf:"bytes,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
-	ModelId        string                 `protobuf:"bytes,2,opt,name=model_id,json=modelId,proto3" json:"model_id,omitempty"`                      // empty for the newest
-	Query          *StoreQuery            `protobuf:"bytes,3,opt,name=query,proto3" json:"query,omitempty"`                                         // with either object_id or user_id
-	OptionalCursor *v1.Cursor             `protobuf:"bytes,4,opt,name=optional_cursor,json=optionalCursor,proto3" json:"optional_cursor,omitempty"` // continues after a result, at its revision
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	StoreId         string                 `protobuf:"bytes,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	ModelId         string                 `protobuf:"bytes,2,opt,name=model_id,json=modelId,proto3" json:"model_id,omitempty"`                          // empty for the newest
+	Query           *StoreQuery            `protobuf:"bytes,3,opt,name=query,proto3" json:"query,omitempty"`                                             // with either object_id or user_id
+	OptionalCursor  *v1.Cursor             `protobuf:"bytes,4,opt,name=optional_cursor,json=optionalCursor,proto3" json:"optional_cursor,omitempty"`     // continues after a result, at its revision
+	WithConditional bool                   `protobuf:"varint,5,opt,name=with_conditional,json=withConditional,proto3" json:"with_conditional,omitempty"` // also return those whose check depends on missing context
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *SearchRequest) Reset() {
@@ -291,12 +292,20 @@ func (x *SearchRequest) GetOptionalCursor() *v1.Cursor {
 	return nil
 }
 
+func (x *SearchRequest) GetWithConditional() bool {
+	if x != nil {
+		return x.WithConditional
+	}
+	return false
+}
+
 type SearchResponse struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
 	StoreId           string                 `protobuf:"bytes,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	Id                string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`                                      // * for all users of the type
 	ExcludedIds       []string               `protobuf:"bytes,3,rep,name=excluded_ids,json=excludedIds,proto3" json:"excluded_ids,omitempty"` // with *: the users who are denied, or allowed only conditionally
 	AfterResultCursor *v1.Cursor             `protobuf:"bytes,4,opt,name=after_result_cursor,json=afterResultCursor,proto3" json:"after_result_cursor,omitempty"`
+	Conditional       *v1.PartialCaveatInfo  `protobuf:"bytes,5,opt,name=conditional,proto3" json:"conditional,omitempty"` // only with with_conditional: if set, the check is not allowed
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -359,6 +368,13 @@ func (x *SearchResponse) GetAfterResultCursor() *v1.Cursor {
 	return nil
 }
 
+func (x *SearchResponse) GetConditional() *v1.PartialCaveatInfo {
+	if x != nil {
+		return x.Conditional
+	}
+	return nil
+}
+
 var File_pemba_v1_store_query_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_store_query_service_proto_rawDesc = "" +
@@ -379,17 +395,19 @@ const file_pemba_v1_store_query_service_proto_rawDesc = "" +
 	"\x06checks\x18\x03 \x03(\v2\x14.pemba.v1.StoreQueryR\x06checks\"q\n" +
 	"\x10EvaluateResponse\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12B\n" +
-	"\aresults\x18\x02 \x03(\v2(.authzed.api.v1.CheckBulkPermissionsPairR\aresults\"\xb2\x01\n" +
+	"\aresults\x18\x02 \x03(\v2(.authzed.api.v1.CheckBulkPermissionsPairR\aresults\"\xdd\x01\n" +
 	"\rSearchRequest\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12\x19\n" +
 	"\bmodel_id\x18\x02 \x01(\tR\amodelId\x12*\n" +
 	"\x05query\x18\x03 \x01(\v2\x14.pemba.v1.StoreQueryR\x05query\x12?\n" +
-	"\x0foptional_cursor\x18\x04 \x01(\v2\x16.authzed.api.v1.CursorR\x0eoptionalCursor\"\xa6\x01\n" +
+	"\x0foptional_cursor\x18\x04 \x01(\v2\x16.authzed.api.v1.CursorR\x0eoptionalCursor\x12)\n" +
+	"\x10with_conditional\x18\x05 \x01(\bR\x0fwithConditional\"\xeb\x01\n" +
 	"\x0eSearchResponse\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12!\n" +
 	"\fexcluded_ids\x18\x03 \x03(\tR\vexcludedIds\x12F\n" +
-	"\x13after_result_cursor\x18\x04 \x01(\v2\x16.authzed.api.v1.CursorR\x11afterResultCursor2\xdf\x01\n" +
+	"\x13after_result_cursor\x18\x04 \x01(\v2\x16.authzed.api.v1.CursorR\x11afterResultCursor\x12C\n" +
+	"\vconditional\x18\x05 \x01(\v2!.authzed.api.v1.PartialCaveatInfoR\vconditional2\xdf\x01\n" +
 	"\x11StoreQueryService\x12g\n" +
 	"\bEvaluate\x12\x19.pemba.v1.EvaluateRequest\x1a\x1a.pemba.v1.EvaluateResponse\"$\x82\xd3\xe4\x93\x02\x1e:\x01*\"\x19/pemba/v1/stores/evaluate\x12a\n" +
 	"\x06Search\x12\x17.pemba.v1.SearchRequest\x1a\x18.pemba.v1.SearchResponse\"\"\x82\xd3\xe4\x93\x02\x1c:\x01*\"\x17/pemba/v1/stores/search0\x01B:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
@@ -416,6 +434,7 @@ var file_pemba_v1_store_query_service_proto_goTypes = []any{
 	(*structpb.Struct)(nil),             // 5: google.protobuf.Struct
 	(*v1.CheckBulkPermissionsPair)(nil), // 6: authzed.api.v1.CheckBulkPermissionsPair
 	(*v1.Cursor)(nil),                   // 7: authzed.api.v1.Cursor
+	(*v1.PartialCaveatInfo)(nil),        // 8: authzed.api.v1.PartialCaveatInfo
 }
 var file_pemba_v1_store_query_service_proto_depIdxs = []int32{
 	5, // 0: pemba.v1.StoreQuery.context:type_name -> google.protobuf.Struct
@@ -424,15 +443,16 @@ var file_pemba_v1_store_query_service_proto_depIdxs = []int32{
 	0, // 3: pemba.v1.SearchRequest.query:type_name -> pemba.v1.StoreQuery
 	7, // 4: pemba.v1.SearchRequest.optional_cursor:type_name -> authzed.api.v1.Cursor
 	7, // 5: pemba.v1.SearchResponse.after_result_cursor:type_name -> authzed.api.v1.Cursor
-	1, // 6: pemba.v1.StoreQueryService.Evaluate:input_type -> pemba.v1.EvaluateRequest
-	3, // 7: pemba.v1.StoreQueryService.Search:input_type -> pemba.v1.SearchRequest
-	2, // 8: pemba.v1.StoreQueryService.Evaluate:output_type -> pemba.v1.EvaluateResponse
-	4, // 9: pemba.v1.StoreQueryService.Search:output_type -> pemba.v1.SearchResponse
-	8, // [8:10] is the sub-list for method output_type
-	6, // [6:8] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	8, // 6: pemba.v1.SearchResponse.conditional:type_name -> authzed.api.v1.PartialCaveatInfo
+	1, // 7: pemba.v1.StoreQueryService.Evaluate:input_type -> pemba.v1.EvaluateRequest
+	3, // 8: pemba.v1.StoreQueryService.Search:input_type -> pemba.v1.SearchRequest
+	2, // 9: pemba.v1.StoreQueryService.Evaluate:output_type -> pemba.v1.EvaluateResponse
+	4, // 10: pemba.v1.StoreQueryService.Search:output_type -> pemba.v1.SearchResponse
+	9, // [9:11] is the sub-list for method output_type
+	7, // [7:9] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_store_query_service_proto_init() }

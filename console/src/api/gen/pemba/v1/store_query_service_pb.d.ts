@@ -8,7 +8,7 @@ import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegen
 import type { JsonObject, Message } from "@bufbuild/protobuf";
 import type { StructJson } from "@bufbuild/protobuf/wkt";
 import type { CheckBulkPermissionsPair, CheckBulkPermissionsPairJson } from "../../authzed/api/v1/permission_service_pb";
-import type { Cursor, CursorJson } from "../../authzed/api/v1/core_pb";
+import type { Cursor, CursorJson, PartialCaveatInfo, PartialCaveatInfoJson } from "../../authzed/api/v1/core_pb";
 
 /**
  * Describes the file pemba/v1/store_query_service.proto.
@@ -218,6 +218,13 @@ export declare type SearchRequest = Message<"pemba.v1.SearchRequest"> & {
    * @generated from field: authzed.api.v1.Cursor optional_cursor = 4;
    */
   optionalCursor?: Cursor;
+
+  /**
+   * also return those whose check depends on missing context
+   *
+   * @generated from field: bool with_conditional = 5;
+   */
+  withConditional: boolean;
 };
 
 /**
@@ -249,6 +256,13 @@ export declare type SearchRequestJson = {
    * @generated from field: authzed.api.v1.Cursor optional_cursor = 4;
    */
   optionalCursor?: CursorJson;
+
+  /**
+   * also return those whose check depends on missing context
+   *
+   * @generated from field: bool with_conditional = 5;
+   */
+  withConditional?: boolean;
 };
 
 /**
@@ -284,6 +298,13 @@ export declare type SearchResponse = Message<"pemba.v1.SearchResponse"> & {
    * @generated from field: authzed.api.v1.Cursor after_result_cursor = 4;
    */
   afterResultCursor?: Cursor;
+
+  /**
+   * only with with_conditional: if set, the check is not allowed
+   *
+   * @generated from field: authzed.api.v1.PartialCaveatInfo conditional = 5;
+   */
+  conditional?: PartialCaveatInfo;
 };
 
 /**
@@ -313,6 +334,13 @@ export declare type SearchResponseJson = {
    * @generated from field: authzed.api.v1.Cursor after_result_cursor = 4;
    */
   afterResultCursor?: CursorJson;
+
+  /**
+   * only with with_conditional: if set, the check is not allowed
+   *
+   * @generated from field: authzed.api.v1.PartialCaveatInfo conditional = 5;
+   */
+  conditional?: PartialCaveatInfoJson;
 };
 
 /**
