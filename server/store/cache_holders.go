@@ -36,8 +36,9 @@ func (c *cache) popular(hash uint64) bool {
 	return reads == readsBefore
 }
 
-// holders returns a page from the entry of a small userset, or else as cache.holders does.
-func (sn *Snapshot) holders(k lookupKey, versions *stepper, read func() (entriesBuilder, bool, error)) (engine.Page, error) {
+// firstHolders returns a first page from the entry of a small userset, or else as cache.holders
+// does. Checks do not use it: they read one relation of a group, and the others would slow them.
+func (sn *Snapshot) firstHolders(k lookupKey, versions *stepper, read func() (entriesBuilder, bool, error)) (engine.Page, error) {
 	all, err := sn.usersetHolders(k.subject, versions)
 	if err != nil {
 		return engine.Page{}, err
@@ -46,13 +47,13 @@ func (sn *Snapshot) holders(k lookupKey, versions *stepper, read func() (entries
 		return sn.db.cache.holders(sn.rev, k, read)
 	}
 	if section := all.set.Section(k.set.resource.Type, k.set.relation); section != nil {
-		return engine.Page{Entries: entriesAfter(section, k.set.resource.ID)}, nil
+		return engine.Page{Entries: section.Entries}, nil
 	}
 	return engine.Page{}, nil
 }
 
-// usersetHolders returns the entry with all holders of a userset, nil if it cannot be cached. An
-// upward search reads every relation that allows a group, and most are empty, so one seek and one
+// usersetHolders returns the entry with all holders of a userset, nil if it cannot be cached. A
+// lookup reads every relation that allows a group, and most are empty, so one seek and one
 // entry serve them all. If there are too many holders, the entry is not marked as found.
 func (sn *Snapshot) usersetHolders(subject engine.Subject, versions *stepper) (*cached, error) {
 	c, k := sn.db.cache, lookupKey{subject: subject}

@@ -29,32 +29,23 @@ func TestUsersetHoldersFollowWrites(t *testing.T) {
 		apply(t, s, &Transaction{Updates: updates(t, []Op{Touch, Delete}[random.IntN(2)], change)})
 		for range 2 {
 			_, sn := engineAt(t, s, s.Head()-min(s.Head()-1, Revision(random.Uint64N(3))))
-			compareUsersetHolders(t, sn, groups, in[0], in[1], random.IntN(2) == 0)
+			compareUsersetHolders(t, sn, groups, in[0], in[1])
 			sn.Close()
 		}
 	}
 }
 
-func compareUsersetHolders(t *testing.T, sn *Snapshot, groups []string, resourceType, relation string, together bool) {
+func compareUsersetHolders(t *testing.T, sn *Snapshot, groups []string, resourceType, relation string) {
 	t.Helper()
-	var pages []engine.Page
-	var err error
-	if together {
-		if pages, err = sn.Holders("unit", "member", groups, resourceType, relation); err != nil {
-			t.Fatal(err)
-		}
+	pages, err := sn.Holders("unit", "member", groups, resourceType, relation)
+	if err != nil {
+		t.Fatal(err)
 	}
 	for i, id := range groups {
 		group := engine.Subject{Object: engine.Object{Type: "unit", ID: id}, Relation: "member"}
-		for _, after := range []string{"", "r0"} {
-			want, _, err := built(sn.view.page(holdersPrefix(nil, group, resourceType, relation), after, pageSize))
-			if err != nil {
-				t.Fatal(err)
-			}
-			got, more, err := sn.Resources(group, resourceType, relation, after)
-			if err != nil || more || !slices.Equal(got, want) || together && after == "" && !slices.Equal(pages[i].Entries, want) {
-				t.Fatalf("%s after %q at %d: %v and %v (%v), want %v", group, after, sn.Revision(), got, pages, err, want)
-			}
+		want, _, err := built(sn.view.page(holdersPrefix(nil, group, resourceType, relation), "", pageSize))
+		if err != nil || pages[i].More || !slices.Equal(pages[i].Entries, want) {
+			t.Fatalf("%s at %d: %v, want %v (%v)", group, sn.Revision(), pages[i], want, err)
 		}
 	}
 }
@@ -64,11 +55,11 @@ func TestUsersetHoldersAreReadOnce(t *testing.T) {
 	_, sn := engineAt(t, wideStore(t, 3), 0)
 	defer sn.Close()
 	group := parse(t, "page:p#viewer@unit:a1#member").Subject
-	if _, _, err := sn.Resources(group, "unit", "member", ""); err != nil {
+	if _, err := sn.Holders(group.Type, group.Relation, []string{group.ID}, "unit", "member"); err != nil {
 		t.Fatal(err)
 	}
 	closed := &stepper{open: func(view, []byte) (*scan, error) { return nil, errKey }}
-	got, err := sn.holders(holdersKey(group, "page", "viewer", ""), closed, func() (entriesBuilder, bool, error) { return entriesBuilder{}, false, errKey })
+	got, err := sn.firstHolders(holdersKey(group, "page", "viewer", ""), closed, func() (entriesBuilder, bool, error) { return entriesBuilder{}, false, errKey })
 	if want := (engine.Page{Entries: []engine.Entry{{ID: "p"}}}); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("without the database: %v (%v), want %v", got, err, want)
 	}

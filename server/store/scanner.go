@@ -73,7 +73,7 @@ func (sn *Snapshot) Holders(subjectType, subjectRelation string, ids []string, r
 	pages, entries := make([]engine.Page, 0, len(ids)), 0
 	for i := 0; i < len(ids) && entries < mostHolders; i++ {
 		subject := engine.Subject{Object: engine.Object{Type: subjectType, ID: ids[i]}, Relation: subjectRelation}
-		page, err := sn.holders(holdersKey(subject, resourceType, relation, ""), &versions, func() (entriesBuilder, bool, error) {
+		page, err := sn.firstHolders(holdersKey(subject, resourceType, relation, ""), &versions, func() (entriesBuilder, bool, error) {
 			prefix = holdersPrefix(prefix[:0], subject, resourceType, relation)
 			if err := current.skipTo(sn.view, prefix); err != nil {
 				return b, false, err
@@ -96,7 +96,7 @@ const keysBeforeSeek = 8
 // stepper moves a scan forward by steps while its targets are near, and by seeks otherwise.
 type stepper struct {
 	open   func(v view, prefix []byte) (*scan, error)
-	prefix []byte // of all targets; nil if there is only one
+	prefix []byte // of all targets
 	scan   *scan  // nil until the first target
 	misses int    // targets in a row that steps did not reach
 }
@@ -109,9 +109,6 @@ func (st *stepper) close() {
 
 func (st *stepper) skipTo(v view, key []byte) (err error) {
 	if st.scan == nil {
-		if st.prefix == nil {
-			st.prefix = key
-		}
 		if st.scan, err = st.open(v, st.prefix); err == nil {
 			st.scan.seek(key)
 		}

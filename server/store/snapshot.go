@@ -130,9 +130,7 @@ func (sn *Snapshot) Resources(subject engine.Subject, resourceType, relation, af
 	if err := sn.usable(); err != nil {
 		return nil, false, err
 	}
-	versions := stepper{open: view.scanVersions}
-	defer versions.close()
-	page, err := sn.holders(holdersKey(subject, resourceType, relation, after), &versions, func() (entriesBuilder, bool, error) {
+	page, err := sn.db.cache.holders(sn.rev, holdersKey(subject, resourceType, relation, after), func() (entriesBuilder, bool, error) {
 		return sn.view.page(holdersPrefix(nil, subject, resourceType, relation), after, pageSize)
 	})
 	return page.Entries, page.More, err
