@@ -37,12 +37,18 @@ const (
 	answerShards = 64
 )
 
+const (
+	unfilteredBytes = 32 << 20 // of answers that are admitted on the first request
+	seenPerBucket   = slots    // so that any working set that fits is admitted
+)
+
 type answers struct {
 	seed    maphash.Seed
 	from    Revision        // earlier changes are not recorded, so older answers are not kept
 	noted   []atomic.Uint64 // by mark: the last revision that changed something under it
 	newest  atomic.Uint64   // the last revision that changed anything
 	all     atomic.Uint64   // the last revision that counts as a change under every mark
+	seen    []atomic.Uint32 // fingerprints of the questions that admits refused
 	buckets []bucket
 	shards  [answerShards]answerShard
 	most    int64 // bytes of answers in one shard
@@ -96,7 +102,8 @@ func newAnswers(maxBytes int64, head Revision) *answers {
 		return nil
 	}
 	a.buckets = make([]bucket, n)
-	a.fixed += n * bucketWeight
+	a.seen = make([]atomic.Uint32, n*seenPerBucket)
+	a.fixed += n*bucketWeight + int64(len(a.seen))*4
 	a.most = (share - a.fixed) / answerShards
 	return a
 }
@@ -202,10 +209,34 @@ func (a *answers) get(rev Revision, count *recalls, r *schema.Relation, id strin
 	return x
 }
 
-// put keeps an answer that was found at a revision, unless something that it
-// depends on has changed since, or there is a later answer.
+// admits reports whether an answer is worth caching. Beyond unfilteredBytes, its question
+// must have been asked before: otherwise one-time checks fill a large cache with millions
+// of objects that every garbage collection has to mark.
+func (a *answers) admits(hash uint64, r *schema.Relation, id string, subject *engine.Subject) bool {
+	n, tag := a.place(hash)
+	if a.shards[n%answerShards].bytes.Load() < unfilteredBytes/answerShards {
+		return true
+	}
+	if stale, _ := a.buckets[n].find(tag, hash, r, id, subject); stale != nil {
+		return true
+	}
+	// Newest first, so that questions of one bucket that alternate do not displace each other.
+	// A race can lose a fingerprint, which only delays an admission.
+	fingerprint := uint32(hash)
+	displaced := fingerprint
+	for i := range seenPerBucket {
+		if displaced = a.seen[n*seenPerBucket+i].Swap(displaced); displaced == fingerprint {
+			return true
+		}
+	}
+	return false
+}
+
+// put keeps an answer that was found at a revision, unless it is not admitted, something
+// that it depends on has changed since, or there is a later answer.
 func (a *answers) put(rev Revision, r *schema.Relation, id string, subject *engine.Subject, mark engine.Mark, kept engine.Kept) {
-	if rev < a.from {
+	hash := a.hash(r, id, mark)
+	if rev < a.from || !a.admits(hash, r, id, subject) {
 		return
 	}
 	for _, m := range kept.Marks {
@@ -213,7 +244,7 @@ func (a *answers) put(rev Revision, r *schema.Relation, id string, subject *engi
 			return
 		}
 	}
-	x := &answer{hash: a.hash(r, id, mark), relation: r, found: rev, kept: kept}
+	x := &answer{hash: hash, relation: r, found: rev, kept: kept}
 	x.kept.Marks = append(make([]engine.Mark, 0, len(kept.Marks)), kept.Marks...)
 	x.setKey(id, subject)
 	x.known.Store(uint64(rev))

@@ -283,3 +283,43 @@ func TestAnswersAllocate(t *testing.T) {
 		t.Errorf("%v allocations", n)
 	}
 }
+
+// TestAnswersAdmission floods a large cache with one-time checks. It must stop growing,
+// still admit repeated checks, and replace a revoked answer at once.
+func TestAnswersAdmission(t *testing.T) {
+	s := open(t, Config{InMemory: true, CacheBytes: 512 << 20})
+	text := answersSchema
+	apply(t, s, &Transaction{Schema: &text})
+	apply(t, s, &Transaction{Updates: updates(t, Create, "group:g#direct@user:anne")})
+	e, _ := engineAt(t, s, 0)
+	recalls := func(id string, want engine.State) int {
+		a, err := e.Check(t.Context(), engine.Object{Type: "group", ID: id}, "member", engine.Subject{Object: engine.Object{Type: "user", ID: "anne"}})
+		if err != nil || a.State != want {
+			t.Fatal(id, a, err)
+		}
+		return a.Recalls
+	}
+	recalls("g", engine.Yes)
+	const idBytes = 900 // so that few checks fill the cache
+	for i := range 2 * unfilteredBytes / idBytes {
+		recalls(fmt.Sprintf("%0*d", idBytes, i), engine.No)
+	}
+	if held := int64(s.Stats().Cache.Answers.Bytes) - s.db().cache.answers.fixed; held < unfilteredBytes || held > unfilteredBytes*11/10 {
+		t.Errorf("one-time checks hold %d bytes, want about %d", held, unfilteredBytes)
+	}
+	const repeated = 5000
+	for pass, want := range []int{0, 0, repeated} {
+		got := 0
+		for i := range repeated {
+			got += recalls(fmt.Sprint("again", i), engine.No)
+		}
+		if got < want-repeated/100 || got > want+repeated/100 {
+			t.Errorf("pass %d: %d cached answers, want about %d", pass, got, want)
+		}
+	}
+	apply(t, s, &Transaction{Updates: updates(t, Delete, "group:g#direct@user:anne")})
+	e, _ = engineAt(t, s, 0)
+	if first, second := recalls("g", engine.No), recalls("g", engine.No); first != 0 || second != 1 {
+		t.Errorf("after the revocation: %d and %d cached answers, want 0 and 1", first, second)
+	}
+}
