@@ -2,6 +2,7 @@ package wire
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -105,14 +106,18 @@ func (j *requestJSON) message(from *json.Decoder, m proto.Message) error {
 	if protojson.Unmarshal(text, m) == nil { // the message has no unknown fields or names
 		return nil
 	}
+	d := m.ProtoReflect().Descriptor()
 	if err := j.Unmarshal(text, m); err != nil {
-		return err
+		var object map[string]any
+		if j.openFGA || json.Unmarshal(text, &object) != nil {
+			return err
+		}
+		return cmp.Or(misshapenField(d, object, ""), err)
 	}
 	var value any
 	if err := json.Unmarshal(text, &value); err != nil {
 		return err
 	}
-	d := m.ProtoReflect().Descriptor()
 	return jsonNames{j, d.FullName()}.message(d, value, "")
 }
 
