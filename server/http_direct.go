@@ -5,6 +5,7 @@ import (
 	"net"
 	"time"
 
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/encoding"
@@ -114,6 +115,12 @@ func (d *directCalls) intercept(ctx context.Context, req any, info *grpc.UnarySe
 // passRequest sends a request through the codec, which refuses invalid UTF-8 from a path or
 // query. Those of authzed.api.v1 come from JSON alone, so they are valid.
 func (d *directCalls) passRequest(req any, into *envelope) error {
+	if r, ok := req.(*v1.CheckPermissionRequest); ok { // the gateway does not use it again
+		to := into.message.(*v1.CheckPermissionRequest)
+		to.Resource, to.Permission, to.Subject = r.Resource, r.Permission, r.Subject
+		to.Consistency, to.Context, to.WithTracing = r.Consistency, r.Context, r.WithTracing
+		return nil
+	}
 	if m, ok := req.(generated); ok {
 		proto.Merge(into.message.(proto.Message), m)
 		return nil

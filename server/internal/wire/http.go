@@ -43,6 +43,10 @@ func SetRetryAfter(h http.Header, err error) {
 // PassHeader reports whether a header of a request becomes metadata of the gRPC
 // call, and returns its name there.
 func PassHeader(key string) (string, bool) {
+	switch key {
+	case "Accept", "Accept-Encoding", "Content-Length", "Content-Type", "Authorization":
+		return "", false // nothing reads their prefixed copies; callers pass the credential themselves
+	}
 	switch name := strings.ToLower(textproto.CanonicalMIMEHeaderKey(key)); {
 	case name == IdempotencyKey, name == "x-request-id", strings.HasPrefix(name, "io.spicedb."),
 		name == "traceparent", name == "tracestate", name == AtLeastHeader:
