@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// releaseCommit is the last release, as RELEASE in the Makefile.
+// releaseCommit is 0.2.0, the last release with an earlier cluster version.
 const releaseCommit = "9a9af25"
 
 // released returns the program of the last release: PEMBA_CHAOS_RELEASED, or a build of its commit.
