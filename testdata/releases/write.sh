@@ -1,0 +1,123 @@
+#!/bin/bash
+# Records what a released binary stores, for the tests in cmd/pemba/release_linux_test.go.
+# DATABASE is the URL of an empty PostgreSQL database, for a superuser named pemba.
+# Needs psql, pg_dump and python3. All keys and passwords are for these tests only.
+#
+#     testdata/releases/write.sh BINARY VERSION DATABASE
+set -euo pipefail
+database=${3:?usage: write.sh BINARY VERSION DATABASE}
+binary=$(realpath "$1") out=$(realpath "$(dirname "$0")")/$2
+mkdir "$out"
+work=$(mktemp -d) server=
+trap '[ -z "$server" ] || stop; rm -rf "$work"' EXIT
+cd "$work"
+unset "${!PEMBA_@}"
+export XDG_CONFIG_HOME=$work/config PEMBA_INSECURE=true
+pemba() { "$binary" "$@"; }
+sql() { psql -Xq -v ON_ERROR_STOP=1 "$database" -c "$1"; }
+serve() {
+    exec 3< <(exec "$binary" serve -o jsonl --node-name one --{grpc,http,metrics,raft}-addr=127.0.0.1:0 "$@")
+    server=$!
+    PEMBA_ENDPOINT=$(head -1 <&3 | sed 's/.*"grpc":"\([^"]*\)".*/\1/')
+    export PEMBA_ENDPOINT
+}
+stop() { kill "$server" && wait "$server" && server=; }
+
+cat >schema.zed <<'END'
+use expiration
+caveat office(floor int) { floor == 3 }
+definition person {}
+definition team { relation member: person }
+definition page {
+    relation viewer: person | person:* | team#member | person with office and expiration
+    relation banned: person
+    permission view = viewer - banned
+}
+END
+cat >docs.fga.yaml <<'END'
+name: docs
+model: |
+  model
+    schema 1.1
+  type user
+  type document
+    relations
+      define viewer: [user]
+tuples:
+  - {user: "user:ana", relation: viewer, object: "document:plan"}
+END
+
+# A node with the portal. The erasure gives its backups format 5.
+pemba backup key >backup.key
+pemba schema write schema.zed --data-dir data
+serve --data-dir data --portal --dns-server 127.0.0.1:9 --grpc-preshared-key secret-key-of-operator \
+    --backup-to continuous --backup-key backup.key
+export PEMBA_TOKEN=secret-key-of-operator
+for _ in {1..60}; do pemba backup list continuous | grep revisions && break || sleep 1; done
+pemba relationship touch team:staff member person:ana
+pemba relationship touch page:plan viewer team:staff#member
+pemba relationship touch page:plan viewer person:cy --caveat office --expires-at 2999-01-01T00:00:00Z
+pemba relationship touch page:news viewer 'person:*'
+pemba relationship touch page:news banned person:eve
+pemba relationship touch page:plan viewer person:bo -o json >granted.json
+pemba relationship delete page:plan viewer person:bo
+pemba import openfga docs.fga.yaml
+link=$(pemba company create Acme --admin ada@acme.example --given-name Ada | grep -o 'http[^ ]*/invite/[^ ]*')
+(
+    endpoint=$PEMBA_ENDPOINT
+    unset PEMBA_TOKEN PEMBA_ENDPOINT
+    pemba login "$endpoint" --insecure --link "$link" --password-stdin <<<'korrekt Pferd 77 Klammer'
+    pemba user create zelda@acme.example --given-name Zelda --no-invitation
+    pemba user deactivate zelda@acme.example
+    pemba user erase zelda@acme.example --yes
+)
+rm -r config
+pemba backup create single.backup --backup-key backup.key
+pemba relationship export >relationships.txt
+stop
+unset PEMBA_TOKEN
+python3 -m zipfile -c "$out/node.zip" data continuous single.backup backup.key granted.json relationships.txt
+rm -r data
+
+# A source and a sync in one database, each with a revocation that it has yet to apply.
+cat >schema.zed <<'END'
+definition user {}
+definition group { relation member: user }
+definition document {
+    relation viewer: user | user:* | group#member
+    relation banned: user
+    permission view = viewer - banned
+}
+END
+cat >app.yaml <<'END'
+name: app
+rules:
+  - {gives: group#member@user, table: memberships, resource: team, subject: login}
+  - gives: document#viewer@user
+    query: SELECT doc AS resource, login AS subject FROM shares JOIN users ON id = usr WHERE active
+    tables:
+      shares: {resource: doc}
+      users: {key: id, resources: "SELECT doc FROM shares WHERE usr = ANY($1)"}
+END
+sql "CREATE TABLE documents (id text PRIMARY KEY, created timestamptz);
+    CREATE TABLE memberships (team text, login text, PRIMARY KEY (team, login));
+    CREATE TABLE users (id int PRIMARY KEY, login text, active bool);
+    CREATE TABLE shares (doc text, usr int, PRIMARY KEY (doc, usr));
+    INSERT INTO documents VALUES ('d1'), ('d2'), ('d3');
+    INSERT INTO memberships VALUES ('staff', 'ana'), ('staff', 'bo');
+    INSERT INTO users VALUES (1, 'ana', true), (2, 'eve', true);
+    INSERT INTO shares VALUES ('d2', 1), ('d2', 2)"
+serve --data-dir data
+pemba schema write schema.zed
+pemba relationship touch document:d1 viewer group:staff#member
+pemba relationship touch document:d3 viewer 'user:*'
+pemba relationship touch document:d3 banned user:eve
+pemba source setup app.yaml --url "$database"
+pemba source follow app --url "$database" --once
+pemba sync postgres --follow document#view@user --url "$database" --once
+pemba sync postgres --follow document#view@user --print-sql --table documents >query.sql
+pemba relationship touch document:d3 banned user:bo
+sql "DELETE FROM memberships WHERE login = 'bo'"
+stop
+python3 -m zipfile -c "$out/postgres.zip" data app.yaml query.sql
+pg_dump --inserts --no-owner "$database" | grep -vE '^(--|\\|$)' >"$out/postgres.sql"
