@@ -12,7 +12,8 @@ SCALE    ?= 1
 ROUNDS   ?= 9
 SIZES    ?= 10000,100000
 # The last release, whose Go API `make test-api` guards.
-RELEASE  := 9a9af25
+RELEASE  := ca00e4c
+VERSION  ?= $(shell sed -n 's/^const Version = "\(.*\)"/\1/p' cmd/pemba/internal/cli/version.go)
 # No debugger looks at what is built here. Without its tables, compiling and linking are faster.
 GCFLAGS  := -gcflags=all=-dwarf=false
 # The race detector's checks of unsafe pointers are off: they are slow in Badger and
@@ -137,6 +138,7 @@ test-inputs: ## seeded mutations for every fuzz target, MUTATIONS=20000 each
 
 test-api: ## compare the exported Go API with that of the last release
 	@$(call need,git,git)
+	cd tools && $(TEST) ./apicheck
 	$(ROOMY) tools/apidiff.sh $(RELEASE)
 
 lint: ## gofmt, go vet, staticcheck, errcheck, ineffassign
@@ -151,9 +153,9 @@ lint: ## gofmt, go vet, staticcheck, errcheck, ineffassign
 fmt: ## format all Go files
 	gofmt -w .
 
-gen: console/node_modules/.package-lock.json ## make what is generated from server/api/**/*.proto again
+gen: console/node_modules/.package-lock.json ## regenerate code from server/api/**/*.proto, docs/reference, and the copies of the version
 	$(GO) run -C tools ./generate
-	$(GO) test ./cmd/pemba -run TestDocsReference -write-reference
+	$(GO) test ./cmd/pemba -run 'TestDocsReference|TestVersion' -write-reference
 	cd console && npm run --silent gen
 
 # One build for all targets, in which the packages that have them guide the fuzzers: `go
@@ -188,7 +190,7 @@ bench: ## benchmarks, BENCH=regexp, SCALE=times the data, ROUNDS=turns of each c
 	$(MEASURE) ./server/replica -scale $(SCALE) $(if $(GROW),-grow $(GROW)) $(if $(PART),-part $(PART))
 	$(MEASURE) -benchtime 3x ./cmd/pemba -scale $(SCALE)
 
-dist: ## the files of a release, in dist/, VERSION=0.2.0
+dist: ## the files of a release, in dist/; VERSION=X.Y.Z-rc.1 overrides the version
 	cd deploy && $(GO) run ./dist -version '$(VERSION)' -out ../dist
 
 clean: ## remove what make built

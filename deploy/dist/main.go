@@ -1,6 +1,6 @@
 // Dist makes the files of a release: an archive for each platform, packages for
 // Debian and for rpm, a container image, packages for npm, the Helm chart, a bill of
-// materials and checksums. `make dist VERSION=0.2.0` runs it.
+// materials and checksums. `make dist` runs it.
 //
 // The same commit gives the same bytes: every time stamp is that of the commit, or
 // SOURCE_DATE_EPOCH, and no file depends on the machine.
@@ -75,7 +75,7 @@ type order struct {
 
 func main() {
 	o := order{root: "..", level: 6}
-	flag.StringVar(&o.version, "version", "", "version to make, such as 0.2.0")
+	flag.StringVar(&o.version, "version", "", "version to make, such as 1.2.3")
 	flag.StringVar(&o.out, "out", "../dist", "directory of the files, which is replaced")
 	flag.StringVar(&o.platforms, "platforms", "", "platforms, with commas between, such as linux/amd64 (default: all)")
 	flag.Parse()
@@ -156,7 +156,7 @@ func (r *release) make(ctx context.Context) error {
 func parseVersion(text string) (string, error) {
 	v, err := semver.StrictNewVersion(strings.TrimPrefix(text, "v"))
 	if err != nil {
-		return "", fmt.Errorf("version %q: it should be a semantic version, such as 0.2.0 or 0.2.0-rc.1 (make dist VERSION=0.2.0)", text)
+		return "", fmt.Errorf("version %q: it should be a semantic version, such as 1.2.3 or 1.2.3-rc.1 (make dist VERSION=1.2.3)", text)
 	}
 	return v.String(), nil
 }

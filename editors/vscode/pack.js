@@ -9,7 +9,7 @@ const read = (path) => readFileSync(new URL(path, import.meta.url));
 const about = JSON.parse(read("package.json"));
 const [file, version = about.version] = process.argv.slice(2);
 if (!file || !/^\d+\.\d+\.\d+$/.test(version)) {
-  console.error("usage: node pack.js FILE [VERSION], such as pemba.vsix 0.2.0: VS Code takes three numbers");
+  console.error("usage: node pack.js FILE [VERSION], such as pemba.vsix 1.2.3: VS Code takes three numbers");
   process.exit(2);
 }
 about.version = version;

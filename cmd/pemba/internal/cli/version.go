@@ -4,16 +4,21 @@ import (
 	"fmt"
 	"runtime"
 	"runtime/debug"
+	"strings"
 
 	"github.com/spf13/cobra"
 )
+
+// Version is the version of this source. The Makefile reads it, and `make gen` copies it
+// to the files that name it.
+const Version = "0.4.0"
 
 // Release identifies a release build. Package main sets it before any command runs.
 var Release struct{ Version, Revision string }
 
 // versionJSON is what the binary knows of its own making.
 type versionJSON struct {
-	Version  string `json:"version"` // of the module; "devel" when built from a checkout
+	Version  string `json:"version"` // with "-devel" when built from an untagged checkout
 	Revision string `json:"revision,omitempty"`
 	Modified bool   `json:"modified,omitempty"` // built from files that were not committed
 	Go       string `json:"go"`
@@ -41,12 +46,14 @@ func VersionCommand(a *App) *cobra.Command {
 }
 
 func BuildVersion() versionJSON {
-	v := versionJSON{Version: "devel", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	v := versionJSON{Version: "v" + Version + "-devel", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return v
 	}
-	if info.Main.Version != "" && info.Main.Version != "(devel)" {
+	if commit, untagged := strings.CutPrefix(info.Main.Version, "v0.0.0-"); untagged {
+		v.Version += "." + commit
+	} else if info.Main.Version != "" && info.Main.Version != "(devel)" {
 		v.Version = info.Main.Version
 	}
 	for _, s := range info.Settings {
