@@ -3,7 +3,6 @@ package store
 import (
 	"errors"
 	"os"
-	"path/filepath"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
@@ -65,7 +64,7 @@ func openWith(o badger.Options, c *Config) (*backend, error) {
 	// When Badger opens, it queues the write-ahead logs that it finds. With more
 	// logs than memory tables it would wait for a compaction, which waits for the
 	// watch.
-	logs, err := filepath.Glob(filepath.Join(o.Dir, walPattern))
+	logs, err := filesMatching(o.Dir, walPattern)
 	if err != nil {
 		return nil, err
 	}
@@ -298,7 +297,7 @@ func (b *backend) barrier() error {
 		return err
 	}
 	for _, pattern := range []string{walPattern, valueLogPattern} {
-		names, err := filepath.Glob(filepath.Join(b.dir, pattern))
+		names, err := filesMatching(b.dir, pattern)
 		if err != nil {
 			return err
 		}

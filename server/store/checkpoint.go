@@ -79,7 +79,7 @@ func (d *directory) setAside() error {
 	if err := os.WriteFile(filepath.Join(aside, badgerguard.Manifest), manifest, 0o600); err != nil {
 		return describe(d.path, err)
 	}
-	tables, err := filepath.Glob(filepath.Join(d.database(d.origin), tablePattern))
+	tables, err := filesMatching(d.database(d.origin), tablePattern)
 	if err != nil {
 		return err
 	}

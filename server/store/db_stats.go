@@ -1,7 +1,5 @@
 package store
 
-import "path/filepath"
-
 // Internals are statistics of the database itself.
 type Internals struct {
 	Levels    []Level // of tables, the newest first
@@ -24,7 +22,7 @@ func (b *backend) internals() Internals {
 		in.Levels = append(in.Levels, Level{Tables: l.NumTables, Bytes: l.Size, StaleBytes: l.StaleDatSize, Score: l.Score})
 	}
 	if b.dir != "" {
-		if logs, err := filepath.Glob(filepath.Join(b.dir, walPattern)); err == nil {
+		if logs, err := filesMatching(b.dir, walPattern); err == nil {
 			in.Memtables = len(logs)
 		}
 	}

@@ -68,6 +68,21 @@ func describe(path string, err error) error {
 	return fmt.Errorf("data directory %s: %w", path, err)
 }
 
+// filesMatching returns the paths in dir whose names match. Unlike filepath.Glob, it takes dir
+// literally, and reports a directory that exists but cannot be read.
+func filesMatching(dir, pattern string) (paths []string, err error) {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		if ok, _ := filepath.Match(pattern, e.Name()); ok { // the patterns are constants
+			paths = append(paths, filepath.Join(dir, e.Name()))
+		}
+	}
+	return paths, err
+}
+
 // database returns the directory of a database.
 func (d *directory) database(o origin) string { return filepath.Join(d.path, o.name) }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"sync"
 	"time"
 )
@@ -117,7 +116,7 @@ func (b *backend) roomToClose() error {
 	if b.requireSpace() == nil {
 		return nil
 	}
-	names, err := filepath.Glob(filepath.Join(b.dir, walPattern))
+	names, err := filesMatching(b.dir, walPattern)
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func Resync(dir string, patterns ...string) error {
 		return err
 	}
 	for _, pattern := range patterns {
-		names, err := filepath.Glob(filepath.Join(dir, pattern))
+		names, err := filesMatching(dir, pattern)
 		if err != nil {
 			return err
 		}

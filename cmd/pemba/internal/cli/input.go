@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -55,13 +56,33 @@ func UntilDone[T any](ctx context.Context, read func() (T, error)) (T, error) {
 func Matched(names []string) []string {
 	var files []string
 	for _, name := range names {
-		found, err := filepath.Glob(name)
+		found, err := glob(name)
 		if _, absent := os.Lstat(name); absent == nil || err != nil || len(found) == 0 {
 			found = []string{name}
 		}
 		files = append(files, found...)
 	}
 	return files
+}
+
+// glob is filepath.Glob, except that an existing directory is never a pattern.
+func glob(pattern string) ([]string, error) {
+	dir := filepath.Dir(pattern)
+	for dir != filepath.Dir(dir) {
+		if _, err := os.Stat(dir); err == nil {
+			break
+		}
+		dir = filepath.Dir(dir)
+	}
+	rest, err := filepath.Rel(dir, pattern)
+	if err != nil {
+		return nil, err
+	}
+	names, err := fs.Glob(os.DirFS(dir), filepath.ToSlash(rest))
+	for i, name := range names {
+		names[i] = filepath.Join(dir, name)
+	}
+	return names, err
 }
 
 // OpenInput opens a file, or stdin for "-", and returns its size in bytes, -1

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -262,8 +263,12 @@ func formatFiles(a *cli.App, names []string, write, check bool) error {
 }
 
 // replaceFile writes a file by way of another one, so that a full disk or an
-// interruption leaves the old text.
+// interruption leaves the old text. It follows symbolic links.
 func replaceFile(name, text string) error {
+	name, err := filepath.EvalSymlinks(name)
+	if err != nil {
+		return err
+	}
 	info, err := os.Stat(name)
 	if err != nil {
 		return err
