@@ -119,11 +119,21 @@ func series(families map[string]*dto.MetricFamily) map[string]float64 {
 }
 
 func TestProfiles(t *testing.T) {
-	p := listen(t, nil)
-	out := httptest.NewRecorder()
-	p.MetricsHandler().ServeHTTP(out, httptest.NewRequest(http.MethodGet, "/debug/pprof/goroutine?debug=1", nil))
-	if out.Code != http.StatusOK || !strings.Contains(out.Body.String(), "goroutine profile") {
-		t.Errorf("%d %.200s", out.Code, out.Body)
+	handler := listen(t, nil).MetricsHandler()
+	const gzipped = "\x1f\x8b"
+	for path, want := range map[string]struct {
+		code int
+		text string
+	}{
+		"": {200, "heap"}, "goroutine?debug=1": {200, "goroutine profile"}, "heap?gc=1": {200, gzipped},
+		"profile?seconds=0.01": {200, gzipped}, "trace?seconds=0.01": {200, " trace"}, "cmdline": {200, "test"}, "symbol": {200, "num_symbols"},
+		"profile?seconds=x": {400, "positive"}, "heap?seconds=1": {400, "-base"}, "other": {404, "unknown profile"},
+	} {
+		out := httptest.NewRecorder()
+		handler.ServeHTTP(out, httptest.NewRequest(http.MethodGet, "/debug/pprof/"+path, nil))
+		if out.Code != want.code || !strings.Contains(out.Body.String(), want.text) {
+			t.Errorf("%s: %d %.200q", path, out.Code, out.Body)
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/pprof"
 	"sync"
 	"time"
 
@@ -78,7 +79,7 @@ func (l *listeners) serve(s *server.Server, inner *server.HTTP, tlsConfig *tls.C
 		// As with gRPC: what there is too much of is refused, and does not wait.
 		HTTP2: &http.HTTP2Config{MaxConcurrentStreams: httpStreams},
 	}
-	l.metricsServer = &http.Server{Handler: s.MetricsHandler(), ReadHeaderTimeout: readTimeout}
+	l.metricsServer = &http.Server{Handler: withDeltaProfiles(s.MetricsHandler()), ReadHeaderTimeout: readTimeout}
 	l.failed = make(chan error, 3)
 	// Metrics and health stay reachable when there are too many clients.
 	connections := s.NewConnections(openFiles())
@@ -91,6 +92,18 @@ func (l *listeners) serve(s *server.Server, inner *server.HTTP, tlsConfig *tls.C
 		return l.httpServer.Serve(l.http)
 	})
 	l.run("metrics", func() error { return l.metricsServer.Serve(l.metrics) })
+}
+
+// withDeltaProfiles adds profiles such as heap?seconds=30 and the HTML index. They need
+// net/http/pprof, which a library must not import.
+func withDeltaProfiles(metrics http.Handler) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("/", metrics)
+	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
+	for _, name := range []string{"cmdline", "profile", "symbol", "trace"} {
+		mux.Handle("GET /debug/pprof/"+name, metrics)
+	}
+	return mux
 }
 
 func (l *listeners) run(what string, serve func() error) {
