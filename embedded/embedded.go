@@ -32,7 +32,7 @@ import (
 // Config holds the optional settings of a DB.
 type Config struct {
 	CacheBytes int64         // 0 means 64 MiB; a negative number disables the cache
-	Retention  time.Duration // how long old revisions stay readable; 0 means 24 h
+	Retention  time.Duration // how long old revisions stay readable; 0 keeps the directory's, initially 24 h
 	Logger     *slog.Logger  // nil logs errors to standard error
 }
 
@@ -57,6 +57,7 @@ func OpenConfig(ctx context.Context, dir string, c Config) (*DB, error) {
 	}
 	r, err := replica.Open(ctx, replica.Config{
 		Dir: dir, Logger: c.Logger, Store: store.Config{CacheBytes: c.CacheBytes, Retention: c.Retention, Sync: true},
+		OwnsRetention: c.Retention != 0,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("opening Pemba: %w", err)

@@ -59,6 +59,10 @@ type Config struct {
 	// it. 0 keeps the limit that the directory last had; a negative number removes it.
 	MaxVersion int
 
+	// The directory records its retention, which applies where Store specifies none. With
+	// OwnsRetention, that of Store replaces the record; without, it can only raise it.
+	OwnsRetention bool
+
 	// Certificates returns when this node's certificates expire, by kind, to show to others.
 	// It may be nil.
 	Certificates func() map[string]time.Time

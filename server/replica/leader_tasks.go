@@ -90,17 +90,22 @@ func (r *Replica) proposeOwn(ctx context.Context, tx store.Transaction) error {
 
 // moveFloor raises the floor above revisions that the retention does not require.
 func (r *Replica) moveFloor(ctx context.Context, now time.Time, done *leaderTasks) error {
-	target, err := r.store.RetentionFloor(r.ConfirmedTime(now))
+	keep, err := r.resolveRetention()
+	if err != nil {
+		return err
+	}
+	target, err := r.store.FloorFor(r.ConfirmedTime(now), keep.age, keep.revisions)
 	if err != nil {
 		return err
 	}
 	head := r.Head()
-	target = max(target, done.ages.floor(r.wall.uptime(), head, r.store.Retention()))
+	target = max(target, done.ages.floor(r.wall.uptime(), head, keep.age))
 	floor := r.store.Floor()
 	if target <= floor || target-floor < floorStep && now.Sub(done.floor).Abs() < floorRest && r.store.HistoryBytes(floor, target) < floorBytes {
 		return nil
 	}
 	done.floor = now
+	r.recordInferred()
 	return r.proposeOwn(ctx, store.Transaction{Floor: target})
 }
 

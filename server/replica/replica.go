@@ -60,6 +60,7 @@ type Replica struct {
 	verifying verifying
 
 	compactions compactions
+	retention   retentionState
 
 	complained atomic.Int64 // when complain last logged, by clock; 0 for never
 	counts
@@ -141,6 +142,7 @@ func (r *Replica) open(ctx context.Context) error {
 	}
 	if err == nil {
 		r.loadClock(f)
+		r.loadRetention(f.fresh)
 		err = r.startNode(f)
 	}
 	if err != nil {

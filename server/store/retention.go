@@ -76,18 +76,29 @@ func (sn *Snapshot) Record() (r *Record, ok bool, err error) {
 // RetentionFloor returns the floor that the configured retention allows at a time,
 // for the Floor of a transaction. It is never below the current floor.
 func (s *Store) RetentionFloor(now time.Time) (Revision, error) {
+	return s.FloorFor(now, s.config.Retention, s.config.RetentionRevisions)
+}
+
+// The defaults of Config.Retention and Config.RetentionRevisions.
+const (
+	DefaultRetention          = defaultRetention
+	DefaultRetentionRevisions = defaultRetentionRevisions
+)
+
+// FloorFor is RetentionFloor for the given retention.
+func (s *Store) FloorFor(now time.Time, age time.Duration, revisions uint64) (Revision, error) {
 	sn, err := s.Snapshot(0)
 	if err != nil {
 		return 0, err
 	}
 	defer sn.Close()
 	floor := s.Floor()
-	if keep := Revision(s.config.RetentionRevisions); sn.rev > keep {
+	if keep := Revision(revisions); sn.rev > keep {
 		floor = max(floor, sn.rev-keep)
 	}
 	// Readers at the start of the retention time still see the last revision before
 	// it.
-	cut := now.Add(-s.config.Retention)
+	cut := now.Add(-age)
 	var fault error
 	n := sort.Search(int(sn.rev-floor), func(i int) bool {
 		at, err := sn.view.timeAfter(floor+Revision(i), sn.rev)

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -67,10 +68,23 @@ func (a *App) StoreConfig() (store.Config, error) {
 	if a.Retention < 0 {
 		return store.Config{}, Usagef("--retention %v: must not be negative", a.Retention)
 	}
-	return store.Config{
-		CacheBytes: size, Sync: true,
-		Retention: a.Retention, RetentionRevisions: a.RetentionRevisions,
-	}, nil
+	c := store.Config{CacheBytes: size, Sync: true}
+	if a.Root != nil {
+		c.Retention, c.RetentionRevisions = a.ExplicitRetention(a.Root.PersistentFlags().Changed)
+	}
+	return c, nil
+}
+
+// ExplicitRetention returns the retention flags, with 0 for one that was not given: a default
+// must not override the retention of a data directory.
+func (a *App) ExplicitRetention(given func(flag string) bool) (age time.Duration, revisions uint64) {
+	if given("retention") {
+		age = a.Retention
+	}
+	if given("retention-revisions") {
+		revisions = a.RetentionRevisions
+	}
+	return age, revisions
 }
 
 // QuietLog is the log of a node in this process: what went wrong comes back with

@@ -59,6 +59,7 @@ func restoreConfig(a *cli.App, dir string, s *swap, head backup.Head, flags rest
 		return replica.Config{}, err
 	}
 	c := replica.Config{Dir: s.next, Store: config, Logger: a.QuietLog()}
+	c.InheritRetention(dir)
 	c.BackupTime, _ = time.Parse(time.RFC3339, head.Time) // zero if the backup has no time
 	found, err := replica.Inspect(dir)
 	if err != nil {

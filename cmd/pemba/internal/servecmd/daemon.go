@@ -83,6 +83,7 @@ func (n *daemon) start(ctx context.Context, f *serveFlags, s *settings) error {
 		n.shipper = archive.Start(n.replica, *s.archive)
 		s.server.Backups.Continuous = n.shipper
 	}
+	n.showRetention(s.server.Settings)
 	s.server.Surface = n.surface(f, s)
 	if n.server, err = server.New(s.server); err != nil {
 		return err
@@ -118,6 +119,21 @@ func (n *daemon) surface(f *serveFlags, s *settings) []server.Surface {
 		{Name: "HTTP", On: true, Detail: "http" + secure + "://" + n.http.Addr().String()},
 		{Name: "metrics and profiles", On: true, Detail: "http://" + n.metrics.Addr().String()},
 		{Name: "other nodes", On: n.raft != "", Detail: n.raft},
+	}
+}
+
+// showRetention replaces the flags' defaults by the retention of the data directory.
+func (n *daemon) showRetention(settings []server.Setting) {
+	age, revisions := n.replica.Retention()
+	values := map[string]string{"retention": age.String()}
+	if revisions > 0 {
+		values["retention-revisions"] = fmt.Sprint(revisions)
+	}
+	for i, s := range settings {
+		if value, ok := values[s.Name]; ok && value != s.Value {
+			settings[i].Value, settings[i].Source, settings[i].Origin = value, server.FromFile, "raft/retention"
+			n.log.Info("using the setting recorded in the data directory", "setting", s.Name, "value", value)
+		}
 	}
 }
 

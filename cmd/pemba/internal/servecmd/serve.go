@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -79,6 +80,9 @@ func serve(ctx context.Context, a *cli.App, f *serveFlags) error {
 		return err
 	}
 	s.server.Log, s.server.Settings = ring, f.inForce
+	s.replica.Store.Retention, s.replica.Store.RetentionRevisions = a.ExplicitRetention(func(flag string) bool {
+		return slices.ContainsFunc(f.inForce, func(s server.Setting) bool { return s.Name == flag && s.Source != server.FromDefault })
+	})
 	for _, w := range f.warnings() {
 		log.Warn(w)
 	}

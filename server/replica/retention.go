@@ -1,0 +1,174 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+const (
+	retentionFile   = "retention" // in raftDir
+	retentionFormat = "age %s\nrevisions %d\n"
+
+	// How far pruning may lag behind a retention.
+	pruneLag          = floorRest + time.Minute
+	pruneLagRevisions = 100_000
+)
+
+// retention limits the history. A zero field is unknown.
+type retention struct {
+	age       time.Duration
+	revisions uint64
+}
+
+func defaultRetention() retention {
+	return retention{store.DefaultRetention, store.DefaultRetentionRevisions}
+}
+
+func unlimitedRetention() retention { return retention{math.MaxInt64, math.MaxUint64} }
+
+// or takes the unknown fields from other.
+func (k retention) or(other retention) retention {
+	return retention{cmp.Or(k.age, other.age), cmp.Or(k.revisions, other.revisions)}
+}
+
+// retentionState is what a node knows about the retention of its directory.
+type retentionState struct {
+	mu        sync.Mutex
+	effective retention
+	recorded  retention
+	inferred  retention // defaults that the history is consistent with
+	lastRun   time.Time // the confirmed time at which the previous process ended
+}
+
+func retentionPath(dir string) string { return filepath.Join(dir, raftDir, retentionFile) }
+
+// readRetention returns the zero value if the directory has no record.
+func readRetention(dir string) (k retention, err error) {
+	text, err := os.ReadFile(retentionPath(dir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return k, nil
+	} else if err != nil {
+		return k, err
+	}
+	var age string
+	if _, err = fmt.Sscanf(string(text), retentionFormat, &age, &k.revisions); err == nil {
+		k.age, err = time.ParseDuration(age)
+	}
+	if err != nil || k.age < 0 || text[len(text)-1] != '\n' {
+		return retention{}, fmt.Errorf("%s has unexpected contents: %.80q", retentionPath(dir), text)
+	}
+	return k, nil
+}
+
+// InheritRetention raises the retention to that recorded in dir, for a new directory that
+// replaces it. An unreadable record is ignored, because dir may be damaged.
+func (c *Config) InheritRetention(dir string) {
+	if k, err := readRetention(dir); err == nil {
+		c.Store.Retention, c.Store.RetentionRevisions = max(c.Store.Retention, k.age), max(c.Store.RetentionRevisions, k.revisions)
+	}
+}
+
+// loadRetention combines the configured retention with the recorded one. It follows loadClock.
+func (r *Replica) loadRetention(fresh bool) {
+	c, s := &r.config, &r.retention
+	explicit := retention{c.Store.Retention, c.Store.RetentionRevisions}
+	if c.InMemory {
+		s.effective = explicit.or(defaultRetention())
+		return
+	}
+	s.lastRun = r.wall.confirmed.base
+	var err error
+	if s.recorded, err = readRetention(c.Dir); err != nil && (!c.OwnsRetention || explicit.age == 0) {
+		c.Logger.Error("the recorded retention is unreadable, so no default limits the history; serve with --retention, or set Config.Retention, to replace it", "error", err)
+		s.effective = explicit.or(unlimitedRetention())
+		return
+	}
+	record := s.recorded
+	switch {
+	case fresh && c.OwnsRetention:
+		record = explicit.or(record).or(defaultRetention())
+	case c.OwnsRetention:
+		record = explicit.or(record).or(retention{age: store.DefaultRetention})
+	default:
+		if fresh {
+			record = record.or(defaultRetention())
+		}
+		record = retention{raiseKnown(record.age, explicit.age), raiseKnown(record.revisions, explicit.revisions)}
+	}
+	s.effective = explicit.or(record)
+	r.recordRetention(record)
+}
+
+// raiseKnown leaves an unknown limit unknown, because it may be higher still.
+func raiseKnown[T time.Duration | uint64](limit, to T) T {
+	if limit == 0 {
+		return 0
+	}
+	return max(limit, to)
+}
+
+// recordRetention only logs a failure, so that a full disk does not prevent reads. It then
+// removes the outdated record, which may be too short.
+func (r *Replica) recordRetention(k retention) {
+	if k == r.retention.recorded {
+		return
+	}
+	name := retentionPath(r.config.Dir)
+	if err := writeFile(name, fmt.Appendf(nil, retentionFormat, k.age, k.revisions)); err != nil {
+		r.config.Logger.Error("the retention could not be recorded", "error", errors.Join(err, os.RemoveAll(name)))
+	}
+	r.retention.recorded = k
+}
+
+// Retention returns the limits on the history that this node applies; 0 for one that is not
+// determined yet.
+func (r *Replica) Retention() (age time.Duration, revisions uint64) {
+	r.retention.mu.Lock()
+	defer r.retention.mu.Unlock()
+	return r.retention.effective.age, r.retention.effective.revisions
+}
+
+// resolveRetention returns the retention to prune by. Releases before 0.4.0 recorded none: if
+// they left history that a default would have removed, that limit was higher, and none applies.
+func (r *Replica) resolveRetention() (retention, error) {
+	s := &r.retention
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	floor, slack := r.store.Floor(), retention{}
+	if floor > 0 { // the first pruning is not delayed
+		slack = retention{pruneLag, pruneLagRevisions}
+	}
+	if s.effective.age == 0 {
+		expected, err := r.store.FloorFor(s.lastRun, store.DefaultRetention+slack.age, math.MaxUint64)
+		if err != nil {
+			return retention{}, err
+		}
+		if expected <= floor {
+			s.inferred.age = store.DefaultRetention
+		} else {
+			r.config.Logger.Warn("the directory has history beyond the default retention, and no recorded retention; it is kept until one is configured")
+		}
+	}
+	if s.effective.revisions == 0 && uint64(r.Head()-floor) <= store.DefaultRetentionRevisions+slack.revisions {
+		s.inferred.revisions = store.DefaultRetentionRevisions
+	}
+	s.effective = s.effective.or(s.inferred).or(unlimitedRetention())
+	return s.effective, nil
+}
+
+// recordInferred records inferred defaults once they are pruned by, so that a later delay in
+// pruning is not mistaken for a longer retention.
+func (r *Replica) recordInferred() {
+	r.retention.mu.Lock()
+	defer r.retention.mu.Unlock()
+	r.recordRetention(r.retention.recorded.or(r.retention.inferred))
+}
