@@ -15,7 +15,7 @@ type UnknownTypeError struct {
 }
 
 func (e *UnknownTypeError) Error() string {
-	return fmt.Sprintf("the schema defines no %q%s", e.Type, didYouMean(e.Nearest))
+	return fmt.Sprintf("object definition %#q not found%s", e.Type, didYouMean(e.Nearest)) // clients match SpiceDB's phrase
 }
 
 // UnknownRelationError means that a type has no such relation or permission.
@@ -25,7 +25,7 @@ type UnknownRelationError struct {
 }
 
 func (e *UnknownRelationError) Error() string {
-	return fmt.Sprintf("%q has no relation or permission %q%s", e.Type, e.Relation, didYouMean(e.Nearest))
+	return fmt.Sprintf("relation/permission %#q not found under definition %#q%s", e.Relation, e.Type, didYouMean(e.Nearest))
 }
 
 func didYouMean(name string) string {

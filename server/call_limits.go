@@ -112,7 +112,7 @@ const (
 func (s *Server) limitOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.InTapHandle(s.tap),
-		grpc.MaxRecvMsgSize(s.backend.Limits.Message),
+		grpc.MaxRecvMsgSize(s.backend.Limits.Message), acceptS2(s.backend.Limits.Message),
 		grpc.MaxConcurrentStreams(uint32(s.backend.Limits.ConnectionStreams)),
 		grpc.MaxHeaderListSize(64 << 10),
 		grpc.StaticStreamWindowSize(callWindow), grpc.StaticConnWindowSize(clientWindow),

@@ -149,9 +149,9 @@ func TestSchemaPartsHideOthers(t *testing.T) {
 	shows("team/doc")(h.schemas.ComputablePermissions(team, &v1.ComputablePermissionsRequest{DefinitionName: "user"}))
 	shows("relationships outside")(h.schemas.WriteSchema(team, &v1.WriteSchemaRequest{Schema: strings.ReplaceAll(own, "hour", "minute")}))
 	shows("PermissionDenied")(h.schemas.WriteSchema(team, &v1.WriteSchemaRequest{Schema: own + "definition other {}"}))
-	shows("defines no")(touch(team, "team/secre:one#viewer@user:ana"))
+	shows("object definition")(touch(team, "team/secre:one#viewer@user:ana"))
 	shows(`did you mean "team/doc"`)(touch(team, "team/docs:one#viewer@user:ana"))
-	shows("defines no")(h.permissions.CheckBulkPermissions(team, &v1.CheckBulkPermissionsRequest{Items: []*v1.CheckBulkPermissionsRequestItem{{
+	shows("object definition")(h.permissions.CheckBulkPermissions(team, &v1.CheckBulkPermissionsRequest{Items: []*v1.CheckBulkPermissionsRequestItem{{
 		Resource: object(t, "team/secre:one"), Permission: "view", Subject: subject(t, "user:ana"),
 	}}}))
 }

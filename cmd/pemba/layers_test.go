@@ -183,7 +183,7 @@ var layers = map[string]room{
 		others: []string{
 			"github.com/authzed/authzed-go", "github.com/coreos/go-oidc/v3", "github.com/grpc-ecosystem/grpc-gateway/v2",
 			"github.com/openfga/api/proto", "github.com/prometheus/client_golang", "github.com/rs/cors", "go.opentelemetry.io",
-			"google.golang.org/grpc", "google.golang.org/protobuf",
+			"github.com/klauspost/compress/s2", "google.golang.org/grpc", "google.golang.org/protobuf",
 		},
 	},
 	"server/internal/authzen": {

@@ -163,7 +163,7 @@ func TestSetsOfOneStore(t *testing.T) {
 		tuples[i] = fmt.Sprintf("node:é.%d#a@user:jo", i)
 	}
 	own, other := n.newStore(t, publicNodes, tuples...), n.newStore(t, publicNodes, "node:x#a@user:al")
-	for relation, want := range map[string]string{"a": "because node#a allows user:*", "a:": "colon", "nope": `"node" has no relation`} {
+	for relation, want := range map[string]string{"a": "because node#a allows user:*", "a:": "colon", "nope": "not found under definition `node`"} {
 		if err := n.follow(ctx, own, relation, false); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("following %s: %v", relation, err)
 		}

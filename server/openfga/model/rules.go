@@ -130,6 +130,9 @@ func (r *rules) checkRelation(s set) error {
 			return err
 		}
 		if name := a.GetCondition(); name != "" && r.conditions[name] == nil {
+			if name == "$expression" {
+				return errors.New("inline conditions (with $expression) are not supported; declare a named condition")
+			}
 			return fmt.Errorf("condition '%s' not found", name)
 		}
 	}
