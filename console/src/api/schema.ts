@@ -1,4 +1,5 @@
 import { useQuery } from '@tanstack/react-query'
+import type { Shape } from '../lib/filter'
 import { post } from './client'
 import { isApiError } from './errors'
 import { consistency } from './freshness'
@@ -47,6 +48,9 @@ export const useOutline = (enabled = true) =>
   })
 
 export const definitionOf = (o: Outline | undefined, type: string): Definition | undefined => o?.definitions.find((d) => d.name === type)
+
+export const shapesOf = (o: Outline | undefined): Shape[] =>
+  o?.definitions.flatMap((d) => d.relations.flatMap((r) => r.subjects.map((s) => ({ type: d.name, relation: r.name, subjectType: s.type })))) ?? []
 
 /** membersOf are the relations and permissions of a type: what can be asked for. */
 export function membersOf(o: Outline | undefined, type: string): string[] {

@@ -78,6 +78,10 @@ export const useModelIds = (storeId: string, newest: string) => usePages([storeI
   return { rows: r.authorization_models.map((m) => m.id), next: r.continuation_token }
 })
 
+/** useShapes lists the kinds of tuples that a model allows. */
+export const useShapes = (scope: Scope) => (useModel(scope)?.type_definitions ?? []).flatMap(({ type, metadata }) =>
+  Object.entries(metadata?.relations ?? {}).flatMap(([relation, r]) => r.directly_related_user_types.map((user) => ({ type, relation, subjectType: user.type }))))
+
 /** useModel is for suggestions, so forms must work without it. */
 export function useModel({ storeId, modelId }: Scope): Model | undefined {
   const newest = useStore(storeId).data?.modelId ?? ''

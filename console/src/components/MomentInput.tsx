@@ -1,7 +1,8 @@
 import { useState } from 'react'
-import { Input, TextInput } from '@mantine/core'
+import { TextInput } from '@mantine/core'
 import { fromLocalTime, localTime } from '../lib/moment'
 import { texts } from '../lib/texts'
+import { DateInput } from './DateInput'
 
 const t = texts.common
 type Props = { label: string; description?: string; error?: string; value: string; onChange: (value: string) => void }
@@ -9,16 +10,21 @@ type Props = { label: string; description?: string; error?: string; value: strin
 /** MomentInput takes a revision or a time. Its date picker enters local time as UTC, so that a link means the same everywhere. */
 export function MomentInput({ value, onChange, ...field }: Props) {
   const [picked, setPicked] = useState('') // as typed: a partial year does not survive the conversion
+  const [edits, setEdits] = useState(0) // typed text replaces an incomplete date in the picker
+  const type = (text: string) => {
+    setEdits(edits + 1)
+    onChange(text.trim())
+  }
   const pick = (local: string) => {
     setPicked(local)
     onChange(fromLocalTime(local))
   }
   return (
-    <TextInput {...field} value={value} onChange={(e) => onChange(e.currentTarget.value.trim())} placeholder={t.momentExample} autoComplete="off" spellCheck={false}
+    <TextInput {...field} value={value} onChange={(e) => type(e.currentTarget.value)} placeholder={t.momentExample} autoComplete="off" spellCheck={false}
       inputContainer={(text) => (
         <div className="app-moment">
           {text}
-          <Input type="datetime-local" step={1} max="9999-12-31T23:59:59" withAria={false} aria-label={t.pickTime(field.label)} value={fromLocalTime(picked) === value ? picked : localTime(value)} onChange={(e) => pick(e.currentTarget.value)} />
+          <DateInput key={edits} type="datetime-local" step={1} aria-label={t.pickTime(field.label)} value={fromLocalTime(picked) === value ? picked : localTime(value)} onChange={pick} />
         </div>
       )} />
   )

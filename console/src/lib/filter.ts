@@ -39,7 +39,23 @@ export function parseFilter(text: string, storeId?: string): Filter {
   }
   if (id && !type) throw new TextFault('an id needs a type before it: model:claims')
   if ((subjectId || subjectRelation) && !subjectType) throw new TextFault('the subject needs a type: @user:maria')
-  return { type, id, relation, subjectType, subjectId, subjectRelation }
+  const filter = { type, id, relation, subjectType, subjectId, subjectRelation }
+  if (id === '%' || filterText(filter) !== text.trim()) throw new TextFault(`“${text.trim()}” has an empty part; complete it, or omit it with its separator`)
+  return filter
+}
+
+/** Shape is a kind of relationship that a schema or a model allows. */
+export type Shape = Pick<Filter, 'type' | 'relation' | 'subjectType'>
+
+/** neverMatches says why a filter, such as user:bo for @user:bo, can match no shape. It is empty if it can, or if no shape is known. */
+export function neverMatches({ type, id, relation, subjectType }: Filter, shapes: Shape[], subjectField?: string): string {
+  const allows = (f: Partial<Shape>) => shapes.some((s) => (['type', 'relation', 'subjectType'] as const).every((part) => !f[part] || f[part] === s[part]))
+  if (shapes.length === 0 || allows({ type, relation, subjectType })) return ''
+  const never = 'This filter can never match:'
+  if (allows({ type, relation })) return `${never} no relation that it selects allows subjects of type “${subjectType}”`
+  if (allows({ type })) return `${never} no type that it selects stores a relation “${relation}”`
+  if (!allows({ subjectType: type })) return `${never} type “${type}” is not defined or has no relations`
+  return `${never} type “${type}” has no relations; to select it as the subject, use ${subjectField ?? filterText({ ...noFilter, subjectType: type, subjectId: id.endsWith('%') ? '' : id })}`
 }
 
 export function filterText(f: Filter): string {

@@ -55,6 +55,6 @@ test('a filter becomes a request', () => {
   expect(toRequest(parseFilter('@user#...'))).toEqual({ optionalSubjectFilter: { subjectType: 'user', optionalRelation: { relation: '' } } })
 })
 
-test.each([':x', '@#member', 'Model', 'model#Ed'])('filter %s is refused', (text) => {
+test.each([':x', '@#member', 'Model', 'model#Ed', 'model:', 'model:%', 'model#', 'model@', 'model@user:', '@group:staff#'])('filter %s is refused', (text) => {
   expect(() => parseFilter(text)).toThrow(TextFault)
 })

@@ -2,6 +2,7 @@ import { useState } from 'react'
 import { Button, Group, Select, SimpleGrid, TextInput } from '@mantine/core'
 import { useMediaQuery } from '@mantine/hooks'
 import { allServices, serviceName } from '../../api/portal/words'
+import { DateInput } from '../../components/DateInput'
 import { Icon } from '../../components/Icon'
 import { ObjectFilter } from '../../components/ObjectFilter'
 import { texts } from '../../lib/texts'
@@ -36,8 +37,8 @@ export function Filters({ value, onChange }: Props) {
           <>
             <Select label={texts.company.service} placeholder={t.any} clearable value={value.service ?? null} onChange={(v) => onChange({ service: v })} data={allServices.map((s) => ({ value: s, label: serviceName(s) }))} />
             <Select label={t.result} placeholder={t.any} clearable value={value.result ?? null} onChange={(v) => onChange({ result: v })} data={[{ value: 'allowed', label: t.allowed }, { value: 'refused', label: t.refused }]} />
-            <TextInput label={t.since} type="date" value={value.since ?? ''} onChange={(e) => onChange({ since: e.currentTarget.value })} />
-            <TextInput label={t.until} type="date" value={value.until ?? ''} onChange={(e) => onChange({ until: e.currentTarget.value })} />
+            <DateInput label={t.since} type="date" value={value.since ?? ''} onChange={(since) => onChange({ since })} />
+            <DateInput label={t.until} type="date" value={value.until ?? ''} onChange={(until) => onChange({ until })} />
           </>
         )}
       </SimpleGrid>

@@ -12,6 +12,7 @@ import { Loading } from '../../components/Loading'
 import { MomentInput } from '../../components/MomentInput'
 import { Undo } from '../../components/Undo'
 import { WriteButton } from '../../components/WriteButton'
+import { neverMatches, parseFilter, type Shape } from '../../lib/filter'
 import { instant } from '../../lib/format'
 import { texts } from '../../lib/texts'
 import { useFollowing } from '../../lib/useFollowing'
@@ -24,7 +25,7 @@ const kinds = [{ value: '', label: t.anyKind }, ...Object.entries(t.kinds).map((
 const storeKinds = kinds.filter((k) => k.value !== 'expired').map((k) => (k.value === 'schema' ? { ...k, label: t.inStore.model } : k))
 
 /** List shows the revisions that match the filters, newest first. */
-export function List(props: Props) {
+export function List({ shapes, ...props }: Props & { shapes: Shape[] }) {
   const { asked, onAsk } = props
   const { field, valid, submit } = useFields(props)
   const storeId = use(InStore)
@@ -34,6 +35,8 @@ export function List(props: Props) {
   const [opened, open] = useState<RevisionChangesJson>()
   const [undoing, setUndoing] = useState<UndoSelectionJson>()
   const rows = list.data?.pages.flatMap((p) => p.changes ?? []) ?? []
+  // Only after an empty result: the history can hold relationships that the schema no longer allows.
+  const unmatchable = valid && asked.filter && list.isSuccess && rows.length === 0 && neverMatches(parseFilter(asked.filter, storeId), shapes)
   const chosen = rows.filter((r) => selected.has(revisionOf(r)))
   const since = list.data?.pages[0]?.retainedSince
   const undo = (some: RevisionChangesJson[]) => setUndoing({ ...selectionOf(some.map(revisionOf)), filter: filterOf(asked, storeId) })
@@ -43,7 +46,7 @@ export function List(props: Props) {
         <Grid align="flex-start">
           <Grid.Col span={{ base: 12, sm: 6 }}><MomentInput label={t.from} {...field('from')} /></Grid.Col>
           <Grid.Col span={{ base: 12, sm: 6 }}><MomentInput label={t.to} {...field('to')} /></Grid.Col>
-          <Grid.Col span={{ base: 12, sm: 5 }}><TextInput label={storeId ? t.inStore.filter : t.filter} placeholder={texts.relationships.filterHint} classNames={{ input: 'app-mono' }} {...field('filter')} /></Grid.Col>
+          <Grid.Col span={{ base: 12, sm: 5 }}><TextInput label={storeId ? t.inStore.filter : t.filter} placeholder={texts.relationships.filterHint} classNames={{ input: 'app-mono' }} {...field('filter')} {...(unmatchable ? { error: unmatchable } : {})} /></Grid.Col>
           <Grid.Col span={{ base: 6, sm: 3 }}><TextInput label={t.columns.actor} {...field('actor')} /></Grid.Col>
           <Grid.Col span={{ base: 6, sm: 2 }}><NativeSelect label={t.kind} data={storeId ? storeKinds : kinds} {...field('kind')} /></Grid.Col>
           <Grid.Col span={{ base: 12, sm: 2 }} className="app-beside-label"><Button type="submit" fullWidth>{texts.relationships.apply}</Button></Grid.Col>
@@ -51,14 +54,14 @@ export function List(props: Props) {
       </Form>
       {list.isLoading && <Loading rows={6} />}
       {list.isError && <Refused error={list.error} what={t.reading} permission={texts.workbench.permission} retry={list.refetch} />}
-      {list.isSuccess && (
+      {list.isSuccess && !unmatchable && (
         <Group gap="xs">
           <Text size="sm" c="dimmed" className="app-grow">{since && t.retained(instant(new Date(since)))} {asked.filter && t.filtered}</Text>
           {chosen.length > 0 && <WriteButton size="compact-sm" reason={chosen.map(refusalOf).find(Boolean)} onClick={() => undo(chosen)}>{t.undo.selected(chosen.length)}</WriteButton>}
           <Button size="compact-sm" variant="default" loading={list.isRefetching} onClick={() => void list.refetch()}>{texts.common.refresh}</Button>
         </Group>
       )}
-      {list.isSuccess && rows.length === 0 && <Empty kind="noMatch" title={t.none} />}
+      {list.isSuccess && rows.length === 0 && !unmatchable && <Empty kind="noMatch" title={t.none} />}
       {list.isSuccess && rows.length > 0 && (
         <DataTable<RevisionChangesJson> label={texts.workbench.pages.changes} rows={rows} columns={mayWrite ? [...columns, undoColumn((r) => undo([r]))] : columns} rowKey={revisionOf} rowName={(r) => t.title(revisionOf(r))}
           hasMore={list.hasNextPage} loadingMore={list.isFetchingNextPage} onMore={() => void list.fetchNextPage()} onOpen={open} {...(mayWrite ? { selected, onSelect: select } : {})}

@@ -1,4 +1,5 @@
 import { getRouteApi } from '@tanstack/react-router'
+import { shapesOf, useOutline } from '../../api/schema'
 import { Page } from '../../components/Page'
 import { Views } from '../../components/Views'
 import { texts } from '../../lib/texts'
@@ -13,11 +14,12 @@ const t = texts.changes
 export function Changes() {
   const { view, ...asked } = route.useSearch()
   const navigate = route.useNavigate()
+  const shapes = shapesOf(useOutline(!!asked.filter).data)
   const ask = (a: Asked) => void navigate({ search: { ...a, view } })
   const show = (v: 'list' | 'access') => void navigate({ search: { from: asked.from, to: asked.to, view: v === 'access' ? v : undefined } })
   return (
     <Page title={texts.workbench.pages.changes} about={t.about} fill={!view} actions={<Views of={['list', 'access']} labels={t.views} value={view ?? 'list'} onChange={show} />}>
-      {view ? <Between asked={asked} onAsk={ask} /> : <List asked={asked} onAsk={ask} />}
+      {view ? <Between asked={asked} onAsk={ask} /> : <List shapes={shapes} asked={asked} onAsk={ask} />}
     </Page>
   )
 }

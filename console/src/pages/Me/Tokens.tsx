@@ -13,6 +13,7 @@ import { Loading } from '../../components/Loading'
 import { Secret } from '../../components/portal/Secret'
 import { TokenTable } from '../../components/portal/TokenTable'
 import { WriteButton } from '../../components/WriteButton'
+import { neededNumber } from '../../lib/needed'
 import { texts } from '../../lib/texts'
 
 const t = texts.company.tokens
@@ -38,8 +39,8 @@ export function Tokens() {
 }
 
 function Create({ onMade }: { onMade: (m: CreateMyTokenResponseJson) => void }) {
-  const form = useForm({ initialValues: { name: '', days: 90 as number | string }, validate: { name: (n) => (n.trim() ? null : texts.common.required) } })
-  const create = useChange((v: typeof form.values) => post<CreateMyTokenResponseJson>(path('me', 'tokens'), { name: v.name, days: Number(v.days) || 0 }))
+  const form = useForm({ initialValues: { name: '', days: 90 as number | string }, validate: { name: (n) => (n.trim() ? null : texts.common.required), days: neededNumber } })
+  const create = useChange((v: typeof form.values) => post<CreateMyTokenResponseJson>(path('me', 'tokens'), { name: v.name, days: Number(v.days) }))
   const submit = async (v: typeof form.values) => {
     try {
       onMade(await create.mutateAsync(v))

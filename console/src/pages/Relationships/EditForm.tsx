@@ -1,5 +1,5 @@
-import { useState } from 'react'
-import { Button, Select, TextInput, Textarea } from '@mantine/core'
+import { useRef, useState } from 'react'
+import { Button, Select, Textarea } from '@mantine/core'
 import { isApiError } from '../../api/errors'
 import type { RelationshipJson } from '../../api/gen/authzed/api/v1/core_pb'
 import { useMe } from '../../api/me'
@@ -7,8 +7,10 @@ import { update, useWrite, type Operation } from '../../api/relationships'
 import { definitionOf, useOutline } from '../../api/schema'
 import { saved } from '../../components/Announcer'
 import { Comparison } from '../../components/Comparison'
+import { DateInput } from '../../components/DateInput'
 import { DialogForm } from '../../components/DialogForm'
 import { Failure } from '../../components/Failure'
+import { readable } from '../../components/Form'
 import { FormFailure } from '../../components/FormFailure'
 import { ObjectInput } from '../../components/ObjectInput'
 import { Conflict } from '../../components/Outcome'
@@ -39,12 +41,14 @@ export function EditForm({ relationship, filter, onDone }: { relationship?: Rela
     expires: toMinute(relationship?.optionalExpiresAt),
   })
   const [f, setF] = useState(first)
+  const expiry = useRef<HTMLInputElement>(null)
   const [faults, setFaults] = useState<Faults>({})
   const [previewed, preview] = useFollowing<RelationshipJson | undefined>(JSON.stringify(f), undefined)
   const before = relationship?.optionalExpiresAt // the input has no seconds: what nobody touched stays as it is
   const set = (change: Partial<typeof f>) => setF((old) => ({ ...old, ...change }))
   const relations = definitionOf(outline, f.resource.split(':')[0] ?? '')?.relations ?? []
   const read = (): RelationshipJson | undefined => {
+    if (!readable(expiry.current?.form)) return undefined // previews and conflicts do not submit the form
     const found: Faults = {}
     write.reset() // what was refused before was another
     const attempt = <T,>(field: keyof Faults, parse: () => T): T | undefined => {
@@ -90,7 +94,7 @@ export function EditForm({ relationship, filter, onDone }: { relationship?: Rela
         )}
       {(outline?.caveats.length ?? 0) > 0 && <Select label={t.caveat} data={outline?.caveats.map((c) => c.name) ?? []} value={f.caveat || null} onChange={(caveat) => set({ caveat: caveat ?? '' })} placeholder={t.noCaveat} clearable {...later} />}
       {f.caveat && <Textarea label={labels.values} data-path="values" value={f.values} onChange={(e) => set({ values: e.currentTarget.value })} autosize minRows={2} classNames={{ input: 'app-mono' }} spellCheck={false} {...(faults.values ? { error: faults.values } : {})} />}
-      <TextInput type="datetime-local" label={t.expires} description={t.expiresHint} value={f.expires} onChange={(e) => set({ expires: e.currentTarget.value })} {...later} />
+      <DateInput ref={expiry} type="datetime-local" label={t.expires} description={t.expiresHint} value={f.expires} onChange={(expires) => set({ expires })} {...later} />
       {previewed && <Comparison request={{ write: { updates: [update('touch', previewed)] } }} />}
       <FormFailure error={undefined} what={t.add} errors={faults} labels={labels} />
       {isApiError(write.error, 'ALREADY_EXISTS')

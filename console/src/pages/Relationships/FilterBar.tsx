@@ -12,7 +12,7 @@ const parts = ['type', 'id', 'relation', 'subjectType', 'subjectId', 'subjectRel
 /** FilterBar shows a filter as text and as chips; both say the same. An address may have a text that is none, and why. */
 export function FilterBar({ filter, text: asked, fault: wrong, outline, onChange }: { filter: Filter; text: string; fault: string; outline: Outline | undefined; onChange: (f: Filter) => void }) {
   const [text, setText] = useFollowing(asked, asked)
-  const [fault, setFault] = useFollowing(asked, wrong)
+  const [fault, setFault] = useFollowing(asked, '')
   const apply = () => {
     try {
       onChange(parseFilter(text))
@@ -31,7 +31,7 @@ export function FilterBar({ filter, text: asked, fault: wrong, outline, onChange
       <Group gap="xs" align="flex-start">
         <form role="search" className="app-grow" onSubmit={(e) => { e.preventDefault(); apply() }}>
           <Group gap="xs" wrap="nowrap" align="flex-start">
-            <TextInput type="search" className="app-grow" aria-label={t.filter} placeholder={t.filterHint} value={text} onChange={(e) => setText(e.currentTarget.value)} error={fault || undefined} leftSection={<Icon name="filter" size={16} />} classNames={{ input: 'app-mono' }} spellCheck={false} autoComplete="off" />
+            <TextInput type="search" className="app-grow" aria-label={t.filter} placeholder={t.filterHint} value={text} onChange={(e) => setText(e.currentTarget.value)} error={fault || wrong || undefined} leftSection={<Icon name="filter" size={16} />} classNames={{ input: 'app-mono' }} spellCheck={false} autoComplete="off" />
             <Button type="submit" variant="default" className="app-no-shrink">{t.apply}</Button>
           </Group>
         </form>

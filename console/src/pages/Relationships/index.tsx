@@ -5,7 +5,7 @@ import { useBrowse } from '../../api/browse'
 import type { RelationshipJson } from '../../api/gen/authzed/api/v1/core_pb'
 import { atLeast, useMe } from '../../api/me'
 import type { Deletion } from '../../api/relationships'
-import { useOutline } from '../../api/schema'
+import { shapesOf, useOutline } from '../../api/schema'
 import { AsOf } from '../../components/AsOf'
 import { DataTable } from '../../components/DataTable'
 import { Empty } from '../../components/Empty'
@@ -15,7 +15,7 @@ import { ObjectFilter } from '../../components/ObjectFilter'
 import { Page } from '../../components/Page'
 import { Views } from '../../components/Views'
 import { WriteButton } from '../../components/WriteButton'
-import { filterText, noFilter, parseFilter, selects, type Filter } from '../../lib/filter'
+import { filterText, neverMatches, noFilter, parseFilter, selects, type Filter } from '../../lib/filter'
 import { count } from '../../lib/format'
 import { isObject, keyText, objectText, relationshipText } from '../../lib/relationship'
 import { texts } from '../../lib/texts'
@@ -53,6 +53,7 @@ export function Relationships() {
   const mayWrite = atLeast(me.workbench, 'write')
   const isReserved = (r: RelationshipJson) => me.reserved.includes(r.resource?.objectType ?? '')
   const rows = browse.data?.pages.flatMap((p) => p.rows) ?? []
+  const unmatchable = browse.isSuccess && rows.length === 0 ? neverMatches(filter, shapesOf(outline.data)) : ''
   const actions = useRowActions({ mayWrite, isReserved, onOpen: setOpen })
   const set = (f: Filter) => {
     setSelected(new Set())
@@ -82,13 +83,13 @@ export function Relationships() {
         </Stack>
       )}
       {!view && <Stack gap="sm" className="app-fill">
-        <FilterBar filter={filter} text={fault ? text : filterText(filter)} fault={fault} outline={outline.data} onChange={set} />
+        <FilterBar filter={filter} text={fault ? text : filterText(filter)} fault={fault || unmatchable} outline={outline.data} onChange={set} />
         {deletion && <Deleted deletion={deletion} onClose={() => setDeletion(undefined)} />}
         {noSchema && !selects(filter) && <Empty kind="nothing" title={t.noSchemaTitle}>{t.noSchemaHint}</Empty>}
         {!noSchema && !selects(filter) && <Choose types={outline.data?.definitions.filter((d) => d.relations.length > 0).map((d) => d.name) ?? []} onChoose={(type) => set({ ...noFilter, type })} />}
         {selects(filter) && browse.isPending && <Loading rows={8} />}
         {browse.isError && <Refused error={browse.error} what={t.reading} permission={texts.workbench.permission} retry={browse.refetch} />}
-        {browse.isSuccess && (
+        {browse.isSuccess && !unmatchable && (
           <>
             <Group justify="space-between">
               <AsOf token={browse.data.pages[0]?.token} time={browse.dataUpdatedAt} busy={browse.isFetching} onRefresh={browse.refetch} full={full} onFull={setFull} />

@@ -14,6 +14,7 @@ import { Loading } from '../../components/Loading'
 import { Conflict } from '../../components/Outcome'
 import { Differences } from '../../components/portal/Differences'
 import { WriteButton } from '../../components/WriteButton'
+import { neededNumber } from '../../lib/needed'
 import { texts } from '../../lib/texts'
 
 const t = texts.settings.policies
@@ -38,9 +39,9 @@ export function Policies() {
 
 /** stored is the newest that is known, also while one types; what was loaded first is what the form changes. */
 function Limits({ stored, version }: { stored: PoliciesJson; version: string }) {
-  const form = useForm({ initialValues: { ...valuesOf(stored), version } })
+  const form = useForm({ initialValues: { ...valuesOf(stored), version }, validate: Object.fromEntries(names.map((n) => [n, neededNumber])) })
   const set = useChange(({ values, seen }: { values: Values; seen: string }) =>
-    put(path('policies'), { policies: { ...Object.fromEntries(names.map((n) => [n, Number(values[n]) || 0])), secondFactor: values.secondFactor }, ifVersion: seen }))
+    put(path('policies'), { policies: { ...Object.fromEntries(names.map((n) => [n, Number(values[n])])), secondFactor: values.secondFactor }, ifVersion: seen }))
   const begin = (values: Values, seen: string) => {
     form.setInitialValues({ ...values, version: seen })
     form.reset()
@@ -71,7 +72,7 @@ function Limits({ stored, version }: { stored: PoliciesJson; version: string }) 
         ))}
         <Switch label={t.secondFactor} description={t.secondFactorHint} {...form.getInputProps('secondFactor', { type: 'checkbox' })} />
         {conflict && (
-          <Conflict onReload={() => begin(valuesOf(stored), version)} onApply={() => void send(form.values, version)}>
+          <Conflict onReload={() => begin(valuesOf(stored), version)} onApply={() => form.onSubmit((v) => void send(v, version))()}>
             {set.error?.message}
             <Differences of={[...names.map((n) => ({ label: t.fields[n], stored: String(stored[n] ?? 0), mine: String(form.values[n]) })), { label: t.secondFactor, stored: yesNo(stored.secondFactor), mine: yesNo(form.values.secondFactor) }]} />
           </Conflict>

@@ -2,7 +2,7 @@ import { useState } from 'react'
 import { Button, Group, Stack } from '@mantine/core'
 import { getRouteApi } from '@tanstack/react-router'
 import { atLeast, useMe } from '../../api/me'
-import { useRefresh, useTuples, type Key, type Scope, type StoredTuple } from '../../api/stores'
+import { useRefresh, useShapes, useTuples, type Key, type Scope, type StoredTuple } from '../../api/stores'
 import { AsOf } from '../../components/AsOf'
 import { Coded } from '../../components/Coded'
 import type { Column } from '../../components/DataTable'
@@ -10,6 +10,7 @@ import { Empty } from '../../components/Empty'
 import { Form } from '../../components/Form'
 import { When } from '../../components/When'
 import { WriteButton } from '../../components/WriteButton'
+import { neverMatches, noFilter } from '../../lib/filter'
 import { optional } from '../../lib/search'
 import { texts } from '../../lib/texts'
 import { useFollowing } from '../../lib/useFollowing'
@@ -53,9 +54,11 @@ export function Tuples({ scope, hasModel }: { scope: Scope; hasModel: boolean })
     { label: texts.stores.tabs.check, onClick: () => go('check', key) },
     ...(writer ? [{ label: texts.common.delete, danger: true, onClick: () => setDeleting(keyOf(key)) }] : []),
   ]
+  const typeOf = (object = '') => object.split(':')[0] ?? ''
+  const unmatchable = neverMatches({ ...noFilter, type: typeOf(given.object), relation: given.relation ?? '', subjectType: typeOf(given.user) }, useShapes(scope), `“${texts.stores.fields.user}”`)
   const empty = isEmpty(given)
     ? <Empty kind="nothing" title={t.none}><Coded>{t.noneHint}</Coded></Empty>
-    : <Empty kind="noMatch" title={t.noMatch} action={<Button variant="default" onClick={() => go('tuples', {})}>{texts.common.clear}</Button>} />
+    : <Empty kind="noMatch" title={t.noMatch} action={<Button variant="default" onClick={() => go('tuples', {})}>{texts.common.clear}</Button>}>{unmatchable}</Empty>
   return (
     <Stack gap="sm">
       <Form card onSubmit={submit}>

@@ -2,6 +2,7 @@ import { useState } from 'react'
 import { Badge, Button, Group, Stack, Text, TextInput } from '@mantine/core'
 import { getRouteApi } from '@tanstack/react-router'
 import type { RelationshipJson } from '../../api/gen/authzed/api/v1/core_pb'
+import { shapesOf, useOutline } from '../../api/schema'
 import { DataTable, type Column } from '../../components/DataTable'
 import { Dialog } from '../../components/Dialog'
 import { Empty } from '../../components/Empty'
@@ -10,7 +11,7 @@ import { History } from '../../components/History'
 import { Page } from '../../components/Page'
 import { Said } from '../../components/Said'
 import { Operation } from '../../components/Updates'
-import { parseFilter, type Filter } from '../../lib/filter'
+import { neverMatches, parseFilter, type Filter, type Shape } from '../../lib/filter'
 import { clock, count } from '../../lib/format'
 import { relationshipText } from '../../lib/relationship'
 import { texts } from '../../lib/texts'
@@ -19,9 +20,11 @@ import { kept, useWatch, type Change } from './useWatch'
 const route = getRouteApi('/shell/workbench/watch')
 const t = texts.watch
 
-function read(text: string): { filter: Filter | undefined; fault: string } {
+function read(text: string, shapes: Shape[]): { filter: Filter | undefined; fault: string } {
   try {
-    return { filter: parseFilter(text), fault: '' }
+    const filter = parseFilter(text)
+    const fault = neverMatches(filter, shapes)
+    return { filter: fault ? undefined : filter, fault }
   } catch (e) {
     return { filter: undefined, fault: e instanceof Error ? e.message : String(e) }
   }
@@ -43,7 +46,7 @@ export function Watch() {
   const [paused, setPaused] = useState(false)
   const [round, setRound] = useState(0)
   const [opened, open] = useState<RelationshipJson>()
-  const { filter, fault } = read(text)
+  const { filter, fault } = read(text, shapesOf(useOutline(text !== '').data))
   const tail = useWatch(filter, paused, round)
   return (
     <Page title={texts.workbench.pages.watch} about={t.about} fill>
