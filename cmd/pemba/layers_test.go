@@ -37,7 +37,7 @@ var layers = map[string]room{
 		},
 		others: []string{
 			"github.com/authzed/authzed-go", "github.com/openfga/api/proto", "github.com/prometheus/client_golang",
-			"github.com/schollz/progressbar/v3", "github.com/spf13/cobra", "go.yaml.in/yaml/v3", "golang.org/x/sys/windows",
+			"github.com/schollz/progressbar/v3", "github.com/spf13/cobra", "github.com/spf13/pflag", "go.yaml.in/yaml/v3", "golang.org/x/sys/windows",
 			"golang.org/x/term", "google.golang.org/genproto/googleapis/rpc", "google.golang.org/grpc", "google.golang.org/protobuf",
 		},
 	},

@@ -101,7 +101,10 @@ func (a *App) SetRoot(root *cobra.Command) {
 	a.declareFlags(root)
 	Complete(root, "output", formats...)
 	completeFrom(root, "context", CompleteContexts)
-	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
+	root.PersistentPreRunE = func(c *cobra.Command, args []string) error {
+		if err := checkEmpty(c, args); err != nil {
+			return err
+		}
 		if err := c.ValidateFlagGroups(); err != nil {
 			return Usagef("%w", err)
 		}

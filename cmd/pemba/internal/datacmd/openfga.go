@@ -112,21 +112,23 @@ func tupleDeleteCommand(a *cli.App) *cobra.Command {
 		Short: "Delete all tuples of a user, a relation or an object",
 		Long: `Counts the tuples that match, and deletes them once that is confirmed: by a "y" on a
 terminal, by --count with their number, or by --force. Up to 1,000 are one transaction.`,
-		Example: "  pemba openfga tuple delete --user user:anne --dry-run\n  pemba openfga tuple delete --object document: --relation viewer --force",
+		Example: "  pemba openfga tuple delete --user user:anne --dry-run\n  pemba openfga tuple delete --object document --relation viewer --force",
 		Args:    cli.ExactArgs(0, ""),
 	}
 	withStore, r := inStore(a, c), &pembav1.DeleteTuplesRequest{DryRun: true}
-	c.Flags().StringVar(&r.User, "user", "", "a user, or TYPE: for all of a type")
+	c.Flags().StringVar(&r.User, "user", "", "a user, or TYPE for all of a type")
 	c.Flags().StringVar(&r.Relation, "relation", "", "a relation")
-	c.Flags().StringVar(&r.Object, "object", "", "an object, or TYPE: for all of a type")
+	c.Flags().StringVar(&r.Object, "object", "", "an object, or TYPE for all of a type")
 	force := c.Flags().Bool("force", false, "delete without confirmation")
 	count := c.Flags().Int64("count", 0, "delete only if exactly this many match")
 	var dry dryRun
 	dry.declare(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		for _, name := range []string{"user", "relation", "object"} {
-			if f := c.Flag(name); f.Changed && f.Value.String() == "" { // an unset variable of a script must not widen the filter
-				return cli.Usagef("--%s is empty: specify a value, or omit the flag", name)
+		for _, part := range []*string{&r.User, &r.Object} {
+			if typeName, id, ok := strings.Cut(*part, ":"); !ok && typeName != "" {
+				*part += ":"
+			} else if ok && id == "" && *force && !dry.enabled && !c.Flags().Changed("count") {
+				return cli.Usagef("%q has an empty id: specify one, or %q for all of that type", *part, typeName)
 			}
 		}
 		if r.User+r.Relation+r.Object == "" {
@@ -139,6 +141,11 @@ terminal, by --count with their number, or by --force. Up to 1,000 are one trans
 				return err
 			}
 			n := int64(found.GetDeleted())
+			if n == 0 {
+				if err := checkMatchable(c.Context(), cl, id, "", proposedTupleDelete(r).Deletes[0], "--user "); err != nil {
+					return err
+				}
+			}
 			if dry.storeID = id; dry.enabled {
 				a.Note("the filter matches %s", plural.Count(n, "tuple"))
 				if err := confirmCount(a, c, "the filter matches "+plural.Count(n, "tuple"), n, *count, true); err != nil {

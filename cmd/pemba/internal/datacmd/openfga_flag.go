@@ -2,7 +2,6 @@ package datacmd
 
 import (
 	"context"
-	"errors"
 	"regexp"
 	"strings"
 
@@ -17,18 +16,7 @@ import (
 type storeFlag string
 
 func (f *storeFlag) declare(c *cobra.Command) {
-	c.Flags().Var(f, "store", "id or name of an OpenFGA store to use instead of the main schema")
-}
-
-func (f *storeFlag) String() string { return string(*f) }
-func (f *storeFlag) Type() string   { return "string" }
-
-// Set refuses an empty value, so that an unset variable does not select the main schema.
-func (f *storeFlag) Set(text string) error {
-	if *f = storeFlag(text); text == "" {
-		return errors.New("expected the id or name of a store")
-	}
-	return nil
+	c.Flags().StringVar((*string)(f), "store", "", "id or name of an OpenFGA store to use instead of the main schema")
 }
 
 // id returns "" for the main schema.
@@ -50,14 +38,17 @@ func confirmedStore(id string, response interface{ GetStoreId() string }) error 
 // tupleFilter is TYPE:ID#RELATION@TYPE:ID#RELATION, with optional parts. An id can contain '@'.
 var tupleFilter = regexp.MustCompile(`^([^:#@\s]*)(?::([^:#\s]+))?(?:#([^:#@\s]+))?(?:@([^:#@\s]+)(?::([^:#\s]+))?(?:#([^:#@\s]+))?)?$`)
 
-// filter is parseFilter, with OpenFGA's rules for names if there is a store.
+// filter is parseFilter, with OpenFGA's rules for names if there is a store. It returns nil for "".
 func (f *storeFlag) filter(text string) (*v1.RelationshipFilter, error) {
+	if text == "" {
+		return nil, nil
+	}
 	if *f == "" {
 		parsed, err := parseFilter(text)
 		return parsed.RelationshipFilter, err
 	}
 	m := tupleFilter.FindStringSubmatch(text)
-	if m == nil || m[1]+m[4] == "" {
+	if m == nil || m[1]+m[4] == "" || m[2] == "%" || m[1] == "" && m[2] != "" {
 		return nil, cli.Usagef("%q is not a filter: specify parts of a tuple, such as document:plan#viewer@user:ana, document or @user:ana", text)
 	}
 	out := &v1.RelationshipFilter{ResourceType: m[1], OptionalResourceId: m[2], OptionalRelation: m[3]}

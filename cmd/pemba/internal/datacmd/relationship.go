@@ -250,7 +250,7 @@ func readCommand(a *cli.App) *cobra.Command {
 		Short: "Print stored relationships",
 		Long: `Prints the stored relationships that match and have not expired. An ID that ends with %
 matches every id with that prefix.`,
-		Example: "  pemba relationship read document:plan\n  pemba relationship read document viewer user:ana",
+		Example: "  pemba relationship read document:plan\n  pemba relationship read document viewer user:ana\n  pemba relationship read @user:ana",
 		Args:    cli.RangeArgs(1, 3, filterArgs),
 		RunE: func(c *cobra.Command, args []string) error {
 			f, err := filterOf(args, subject)
@@ -268,6 +268,11 @@ matches every id with that prefix.`,
 						break
 					}
 					if err := p.Add(relationshipItem(r)); err != nil {
+						return err
+					}
+				}
+				if p.Items == 0 {
+					if err := checkMatchable(c.Context(), cl, "", at, f.RelationshipFilter, "@"); err != nil {
 						return err
 					}
 				}

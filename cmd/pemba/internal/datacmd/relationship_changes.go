@@ -41,7 +41,7 @@ matching relationships. To revert a revision, use "pemba relationship undo".`,
 			if kind != "" && req.Kind == 0 {
 				return cli.Usagef("--kind %q: specify %s", kind, changeKinds)
 			}
-			if req.Filter, err = filterFlag(c, store, match); err != nil {
+			if req.Filter, err = store.filter(match); err != nil {
 				return err
 			}
 			ctx := c.Context()
@@ -68,14 +68,6 @@ matching relationships. To revert a revision, use "pemba relationship undo".`,
 	c.Flags().Uint32Var(&req.Examples, "examples", 3, "relationships to show per revision, at most 1000")
 	store.declare(c)
 	return c
-}
-
-// filterFlag parses --filter. An empty value, as from an unset variable, is an error.
-func filterFlag(c *cobra.Command, store storeFlag, text string) (*v1.RelationshipFilter, error) {
-	if !c.Flags().Changed("filter") {
-		return nil, nil
-	}
-	return store.filter(text)
 }
 
 // changesBound does not resolve a time to a revision, which would be older than that time.
@@ -106,6 +98,11 @@ func listChanges(ctx context.Context, a *cli.App, cl *cli.Client, req *pembav1.L
 		}
 		if req.ToRevision = page.GetNextRevision(); req.ToRevision != 0 && (limit == 0 || out.Items < int(limit)) {
 			continue
+		}
+		if out.Items == 0 {
+			if err := checkMatchable(ctx, cl, req.StoreId, "", req.Filter, "@"); err != nil {
+				return err
+			}
 		}
 		if err = out.Close(); out.Items == 0 {
 			a.Note("no retained revision matches")

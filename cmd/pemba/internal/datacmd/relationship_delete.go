@@ -35,8 +35,10 @@ func bulkDeleteCommand(a *cli.App) *cobra.Command {
 		Short: "Delete all relationships that match",
 		Long: fmt.Sprintf(`Counts the relationships that match and have not expired, and deletes them once that is
 confirmed: by a "y" on a terminal, by --count with their number, or by --force. Up to
-%d are deleted atomically, size permitting; larger deletes use several transactions.`, deleteWhole),
-		Example: "  pemba relationship bulk-delete document:plan --count 3",
+%d are deleted atomically, size permitting; larger deletes use several transactions.
+
+@SUBJECT_TYPE:ID selects the relationships of a subject, on resources of all types.`, deleteWhole),
+		Example: "  pemba relationship bulk-delete document:plan --count 3\n  pemba relationship bulk-delete @user:bo --dry-run",
 		Args:    cli.RangeArgs(1, 3, filterArgs),
 		RunE: func(c *cobra.Command, args []string) error {
 			f, err := filterOf(args, subject)
@@ -77,6 +79,11 @@ func confirmDeletion(a *cli.App, c *cobra.Command, cl *cli.Client, f filter, cou
 			return 0, err
 		}
 		n++
+	}
+	if n == 0 {
+		if err := checkMatchable(c.Context(), cl, "", "", f.RelationshipFilter, "@"); err != nil {
+			return 0, err
+		}
 	}
 	return n, confirmCount(a, c, fmt.Sprintf("%s match %s", plural.Count(int(n), "relationship"), f.text), n, count, force)
 }

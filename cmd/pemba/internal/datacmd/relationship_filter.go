@@ -1,6 +1,7 @@
 package datacmd
 
 import (
+	"errors"
 	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -47,7 +48,10 @@ func parseFilter(text string) (filter, error) {
 		return fault(err)
 	}
 	prefix, hasPrefix := strings.CutSuffix(id, "%")
-	if prefix != "" || hasID && !hasPrefix {
+	if hasID {
+		if typeName == "" {
+			return fault(errors.New("the type before the id is empty"))
+		}
 		if err := engine.CheckObjectID(prefix); err != nil {
 			return fault(err)
 		}

@@ -68,10 +68,7 @@ func (u *undoRun) checkFlags(c *cobra.Command) (err error) {
 			return cli.Usagef("--%s applies only to the comparison of --dry-run; to undo part of a revision, use --filter", name)
 		}
 	}
-	if c.Flags().Changed("actor") && u.selection.Actor == "" {
-		return cli.Usagef("--actor is empty: specify a name, or omit the flag to select all actors")
-	}
-	u.selection.Filter, err = filterFlag(c, u.store, u.filter)
+	u.selection.Filter, err = u.store.filter(u.filter)
 	return err
 }
 
@@ -89,6 +86,9 @@ func (u *undoRun) run(ctx context.Context, cl *cli.Client, args []string) error 
 	}
 	u.comparison.storeID = id
 	plan, err := cl.Changes.PlanUndo(ctx, &pembav1.PlanUndoRequest{Selection: &u.selection, StoreId: id})
+	if cli.ExitCode(err) == cli.ExitRefused { // as when nothing matches
+		return errors.Join(err, checkMatchable(ctx, cl, id, "", u.selection.Filter, "@"))
+	}
 	if err := cmp.Or(err, confirmedStore(id, plan)); err != nil {
 		return err
 	}

@@ -52,6 +52,9 @@ a duplicate, until Ctrl-C. With -o jsonl it prints one JSON object per line.`,
 				if err != nil {
 					return err
 				}
+				if err := checkWatchable(c.Context(), cl, id, request); err != nil {
+					return err
+				}
 				return watch(c.Context(), a, cl, id, request)
 			})
 		},
@@ -74,7 +77,7 @@ func (f *watchFlags) request() (*v1.WatchRequest, error) {
 		},
 	}
 	for _, name := range f.types {
-		if err := checkNames(name, "", false); err != nil && f.store == "" || name == "" || strings.ContainsAny(name, ":#@ ") {
+		if err := checkNames(name, "", false); err != nil && f.store == "" || strings.ContainsAny(name, ":#@ ") {
 			return nil, cli.Usagef("--type %q is not a type name", name)
 		}
 	}
@@ -86,6 +89,24 @@ func (f *watchFlags) request() (*v1.WatchRequest, error) {
 		request.OptionalRelationshipFilters = append(request.OptionalRelationshipFilters, parsed)
 	}
 	return request, nil
+}
+
+// checkWatchable refuses a filter that can match neither now nor at the start of the watch.
+func checkWatchable(ctx context.Context, cl *cli.Client, storeID string, request *v1.WatchRequest) error {
+	filters := request.OptionalRelationshipFilters
+	for _, name := range request.OptionalObjectTypes {
+		filters = append(filters, &v1.RelationshipFilter{ResourceType: name})
+	}
+	for _, f := range filters {
+		err := checkMatchable(ctx, cl, storeID, "", f, "--filter @")
+		if from := request.OptionalStartCursor; err != nil && from != nil {
+			err = checkMatchable(ctx, cl, storeID, from.Token, f, "--filter @")
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // watch follows the changes until ctx ends. It goes on after a connection was

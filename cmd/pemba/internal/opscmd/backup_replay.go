@@ -33,7 +33,7 @@ type backupOpener func(work func() (string, error)) (*backupSource, error)
 
 // newBackupOpener checks the arguments of a restore before the target is touched.
 func newBackupOpener(a *cli.App, c *cobra.Command, name string, key backup.Key, f pointFlags) (backupOpener, error) {
-	ctx, targeted := c.Context(), c.Flags().Changed("at") // an empty variable must not mean the end
+	ctx, targeted := c.Context(), f.at != ""
 	open := func(dir string) (*backupSource, error) { return spoolBackup(ctx, a, name, dir, key) }
 	switch {
 	case isLocation(name):

@@ -100,10 +100,9 @@ func (l *keyLimits) words() [][2]string {
 	}
 }
 
-// extend adds the flags to a line. An empty flag is an error, so that an unset shell variable
-// cannot yield an unrestricted key.
+// extend adds the flags to a line.
 func (l *keyLimits) extend(c *cobra.Command, line string) (string, error) {
-	if c.Flags().Changed("until") {
+	if l.until != "" {
 		end, err := server.ParseKeyExpiry(l.until)
 		if err != nil {
 			return "", cli.Usagef("--until %q: %w", l.until, err)
@@ -119,7 +118,7 @@ func (l *keyLimits) extend(c *cobra.Command, line string) (string, error) {
 		if strings.ContainsFunc(word[1], unicode.IsSpace) {
 			return "", cli.Usagef("--%s %q: separate entries with commas, without spaces", word[0], word[1])
 		}
-		if c.Flags().Changed(word[0]) {
+		if word[1] != "" {
 			line += " " + word[0] + "=" + word[1]
 		}
 	}

@@ -53,9 +53,6 @@ limit (ulimit -n) as connections. docs/limits.md lists them all.`,
 				a.DataDir = f.ownDataDir()
 			}
 			f.inForce = inForce(flags, origins)
-			if c.Flags().Changed("grpc-preshared-key") && len(f.keys) == 0 {
-				return cli.Usagef("--grpc-preshared-key: the key is empty; omit the flag to serve without keys")
-			}
 			f.dataDir, f.cacheSize = a.DataDir, a.CacheSize
 			f.retention, f.retentionRevisions = a.Retention, a.RetentionRevisions
 			return serve(c.Context(), a, &f)

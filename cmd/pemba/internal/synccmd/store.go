@@ -32,9 +32,6 @@ func withStoreFlag(group *cobra.Command) *cobra.Command {
 
 func withSets(a *cli.App, c *cobra.Command, f func(setsClient) error) error {
 	flag := c.Flag("store")
-	if flag.Changed && flag.Value.String() == "" {
-		return cli.Usagef("--store is empty: specify an id or a name, or omit it for the main schema")
-	}
 	return a.WithClient(c.Context(), func(cl *cli.Client) (err error) {
 		sets := setsClient{Client: cl}
 		if flag.Changed {
