@@ -127,8 +127,8 @@ terminal, by --count with their number, or by --force. Up to 1,000 are one trans
 		for _, part := range []*string{&r.User, &r.Object} {
 			if typeName, id, ok := strings.Cut(*part, ":"); !ok && typeName != "" {
 				*part += ":"
-			} else if ok && id == "" && *force && !dry.enabled && !c.Flags().Changed("count") {
-				return cli.Usagef("%q has an empty id: specify one, or %q for all of that type", *part, typeName)
+			} else if ok && id == "" {
+				a.Note("%q selects all of that type; this form is deprecated, use %q", *part, typeName)
 			}
 		}
 		if r.User+r.Relation+r.Object == "" {

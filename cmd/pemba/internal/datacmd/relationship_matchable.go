@@ -52,6 +52,8 @@ func checkMatchable(ctx context.Context, cl *cli.Client, storeID, at string, f *
 	switch {
 	case len(shapes) == 0 || allows(typeName, relation, subjectType):
 		return nil
+	case allows(typeName, relation, "") && allows("", "", subjectType):
+		return nil // a script that removes a subject from every type must not stop halfway
 	case allows(typeName, relation, ""):
 		return cli.Refusedf(never+"no relation that it selects allows subjects of type %s", named(subjectType, func(s shape) string { return s.subjectType }))
 	case allows(typeName, "", ""):
