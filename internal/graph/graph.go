@@ -1,0 +1,119 @@
+// Package graph holds relationships as a graph of integers. It is derived from the store, does
+// not depend on a schema, and uses neither disk nor clock.
+//
+// A View is the graph at one revision: a Base (base.go), which is a sequence of bytes and may be
+// memory-mapped, and a delta of later changes (delta.go). Build writes a base from the store's
+// indexes, and View.Merge from a view.
+//
+// # Invariants
+//
+//   - A View never changes. Apply and Overlay return a new one that shares memory with it, so
+//     readers need no revision numbers and never visit earlier versions of an edge.
+//   - Every relationship is two edges with the same trait: Down from its resource, and Up from
+//     its subject. Expired relationships are included.
+//   - The nodes of a base are numbered by type and id. Nodes added later follow in order of
+//     arrival. A node may have no edges. Numbers mean nothing outside their view.
+//   - A row lists its nodes by id, wherever they are stored, so the order of evaluation does not
+//     depend on when the last merge ran.
+//   - The delta has one entry for each edge that differs from the base, and no other.
+//   - A base node whose dirty bit is clear has no delta entry in any view of that base.
+//   - Returned strings and slices may point into the base. Use them only within Guard, and copy
+//     what is kept.
+package graph
+
+import (
+	"cmp"
+	"fmt"
+	"runtime"
+	"runtime/debug"
+	"strings"
+)
+
+// Node is the number of an object.
+type Node = uint32
+
+// None is the node of an object that the graph lacks. Its rows are empty.
+const None = ^Node(0)
+
+// Span is the nodes from First up to, but not including, End.
+type Span struct{ First, End Node }
+
+// Direction selects one of the two edges of a relationship.
+type Direction uint8
+
+const (
+	Down Direction = iota // from the resource to the subject
+	Up                    // from the subject to the resource
+)
+
+// Kind is a relationship without its ids.
+type Kind struct{ Type, Relation, SubjectType, SubjectRelation string }
+
+// KindID is the number of a Kind.
+type KindID = uint32
+
+// Change writes or deletes a relationship.
+type Change struct {
+	Kind
+	Resource, Subject string // ids
+	Trait             Trait
+	Deleted           bool
+}
+
+type object struct{ typ, id string }
+
+func (o object) compare(p object) int {
+	return cmp.Or(strings.Compare(o.typ, p.typ), strings.Compare(o.id, p.id))
+}
+
+func (c *Change) ends(d Direction) (from, to object) {
+	from, to = object{c.Type, c.Resource}, object{c.SubjectType, c.Subject}
+	if d == Up {
+		return to, from
+	}
+	return from, to
+}
+
+// Provider is an optional interface of an engine.Reader.
+type Provider interface {
+	// GraphSource returns nil if the Reader will never have a graph.
+	GraphSource() Source
+}
+
+// Source gives access to the graph of one revision. It is safe for concurrent use.
+type Source interface {
+	// View returns nil while there is no graph.
+	View() *View
+	// Count records reads that the graph served.
+	Count(reads int)
+	// Discard reports that the graph cannot be read.
+	Discard(cause error)
+	// Cached returns what Cache stored under a key at this revision, or nil.
+	Cached(key any) any
+	Cache(key, value any, bytes int64)
+}
+
+// SourceOf returns the Source of a Reader, or nil.
+func SourceOf(reader any) Source {
+	if p, ok := reader.(Provider); ok {
+		return p.GraphSource()
+	}
+	return nil
+}
+
+// Guard calls read, and returns an error if it faults, as it may on a mapped file that was
+// truncated or cannot be paged in.
+func Guard(read func()) (err error) {
+	defer func(before bool) {
+		debug.SetPanicOnFault(before)
+		switch p := recover().(type) {
+		case nil:
+		case runtime.Error:
+			err = fmt.Errorf("reading the graph: %w\n%s", p, debug.Stack())
+		default:
+			panic(p)
+		}
+	}(debug.SetPanicOnFault(true))
+	read()
+	return nil
+}

@@ -1,0 +1,144 @@
+package graph
+
+import (
+	"io"
+	"maps"
+	"slices"
+)
+
+// Merge writes the view as a base, without the objects and kinds that no relationship uses.
+func (v *View) Merge(out io.Writer, at Stamp) error {
+	m := &merger{writer: newWriter(out, at), view: v, shifts: []shift{{}}, kinds: make([]KindID, v.kinds.end())}
+	m.objects()
+	for range 2 {
+		for _, s := range m.kept {
+			for n := s.First; n < s.End && m.err == nil; n++ {
+				m.copyRows(n)
+			}
+		}
+		m.endDirection()
+	}
+	// The new checksum must not vouch for damaged input.
+	if err := v.base.CheckSum(); err != nil {
+		return mismatch(err)
+	}
+	return m.finish()
+}
+
+type merger struct {
+	*writer
+	view *View
+	kept []Span // the old nodes, in their new order
+
+	// The new numbers. Those of base nodes differ by a step function, which is as small as the delta.
+	added      []Node
+	shifts     []shift
+	firstShift []uint32 // for every shiftStride nodes, the shift that applies before them
+	kinds      []KindID // plus 1; 0 until it is used
+
+	rowKinds []KindID
+}
+
+// shift is added, modulo 2^32, to the base nodes from one on.
+type shift struct{ from, by Node }
+
+const shiftStride = 8
+
+func (m *merger) objects() {
+	v := m.view
+	m.added = make([]Node, v.ids.end()-v.base.Nodes)
+	types := map[string]bool{}
+	for k := range v.kinds.end() {
+		kind := v.kinds.at(k)
+		types[kind.Type], types[kind.SubjectType] = true, true
+	}
+	for _, typ := range slices.Sorted(maps.Keys(types)) {
+		for s := range v.Spans(typ, "") {
+			for n := s.First; n < s.End && m.err == nil; n++ {
+				m.number(typ, n)
+			}
+		}
+	}
+	m.endObjects()
+	m.shifts = append(m.shifts, shift{from: None})
+}
+
+func (m *merger) number(typ string, n Node) {
+	v, b := m.view, m.view.base
+	if n < b.Nodes && n%shiftStride == 0 {
+		m.firstShift = append(m.firstShift, uint32(len(m.shifts)-1))
+	}
+	if unchanged := b.clean(Down, n) && b.clean(Up, n); !unchanged && v.degree(Down, n) == 0 && v.degree(Up, n) == 0 {
+		return
+	}
+	if n >= b.Nodes {
+		m.added[n-b.Nodes] = m.Nodes
+	} else if by := m.Nodes - n; by != m.shifts[len(m.shifts)-1].by {
+		m.shifts = append(m.shifts, shift{n, by})
+	}
+	if last := len(m.kept) - 1; last >= 0 && m.kept[last].End == n {
+		m.kept[last].End++
+	} else {
+		m.kept = append(m.kept, Span{n, n + 1})
+	}
+	m.object(object{typ, v.ID(n)})
+}
+
+func (m *merger) renumber(n Node) Node {
+	if first := m.view.base.Nodes; n >= first {
+		return m.added[n-first]
+	}
+	i := m.firstShift[n/shiftStride]
+	for m.shifts[i+1].from <= n {
+		i++
+	}
+	return n + m.shifts[i].by
+}
+
+func (m *merger) copyRows(n Node) {
+	var row Row
+	m.rowKinds = m.view.kindsOf(m.rowKinds[:0], m.direction, n)
+	for _, kind := range m.rowKinds {
+		row.Open(m.view, m.direction, n, kind)
+		for row.Next() {
+			for _, to := range row.Nodes {
+				m.edge(m.renumber(to), row.Trait)
+			}
+		}
+		if len(m.nodes) > 0 && m.kinds[kind] == 0 {
+			m.Kinds = append(m.Kinds, m.view.kinds.at(kind))
+			m.kinds[kind] = KindID(len(m.Kinds))
+		}
+		m.endRow(m.kinds[kind] - 1)
+	}
+	m.skipTo(m.node + 1)
+}
+
+// kindsOf appends the kinds of a node's rows, some of which may be empty.
+func (v *View) kindsOf(kinds []KindID, d Direction, n Node) []KindID {
+	if n < v.base.Nodes {
+		_, rows := v.base.rows(d, n)
+		for _, r := range rows {
+			kinds = append(kinds, r.tag>>formBits)
+		}
+	}
+	if v.base.clean(d, n) {
+		return kinds
+	}
+	first := rowKey(d, n, 0)
+	for rest := v.delta.seekRow(first); len(rest) > 0 && rest[0].row-first < maxKinds; rest = v.delta.seekRow(rest[0].row + 1) {
+		kinds = append(kinds, KindID(rest[0].row-first))
+	}
+	slices.Sort(kinds)
+	return slices.Compact(kinds)
+}
+
+func (v *View) degree(d Direction, n Node) (edges int) {
+	var row Row
+	for _, kind := range v.kindsOf(make([]KindID, 0, 16), d, n) {
+		for row.Open(v, d, n, kind); row.Next(); {
+			edges += len(row.Nodes)
+		}
+	}
+	return edges
+}

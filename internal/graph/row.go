@@ -1,0 +1,144 @@
+package graph
+
+import (
+	"slices"
+	"sort"
+)
+
+// Row iterates over the edges of one node and kind, by id, in runs that share a trait.
+type Row struct {
+	Nodes []Node // the current run; it must not be changed
+	Trait Trait
+
+	view     *View
+	side     *side
+	base     []Node
+	traits   []uint32 // nil if no edge of base has one
+	position int      // in base
+
+	key     uint64
+	changed bool    // the delta has entries for the row
+	more    bool    // they may continue in the next leaf
+	delta   []entry // the unread ones of the current leaf
+}
+
+// maxRun bounds the traits that Next compares.
+const maxRun = 256
+
+// Open positions the row before its first edge.
+func (r *Row) Open(v *View, d Direction, n Node, kind KindID) {
+	*r = Row{view: v}
+	if n < v.base.Nodes {
+		r.openBase(d, n, kind)
+	}
+	if v.delta != nil && !v.base.clean(d, n) {
+		r.key = rowKey(d, n, kind)
+		r.enter(v.delta.seekRow(r.key))
+		r.changed = len(r.delta) > 0
+	}
+}
+
+func (r *Row) openBase(d Direction, n Node, kind KindID) {
+	s, rows := r.view.base.rows(d, n)
+	for len(rows) > 1 {
+		if half := len(rows) / 2; rows[half].tag>>formBits <= kind {
+			rows = rows[half:]
+		} else {
+			rows = rows[:half]
+		}
+	}
+	if len(rows) == 0 || rows[0].tag>>formBits != kind {
+		return
+	}
+	form := rows[0].tag % (1 << formBits)
+	if form == formInline {
+		r.base = rows[0].at[:]
+		return
+	}
+	data := s.data[rows[0].at[0]:]
+	length := int(data[0])
+	if r.base = data[1 : 1+length]; form == formTraits {
+		r.side, r.traits = s, data[1+length:1+2*length]
+	}
+}
+
+func (r *Row) enter(leaf []entry) {
+	n := searchRow(leaf, r.key+1)
+	r.delta, r.more = leaf[:n], n > 0 && n == len(leaf)
+}
+
+func (r *Row) seekDelta(reached func(Node) bool) []entry {
+	return r.view.delta.seek(func(e *entry) bool { return e.row > r.key || e.row == r.key && reached(e.to[0]) })
+}
+
+func (r *Row) baseTrait(i int) Trait {
+	if r.traits == nil {
+		return ""
+	}
+	return r.side.trait(r.traits[i])
+}
+
+// MaxLen returns an upper bound of the number of edges. Call it before Next or Seek.
+func (r *Row) MaxLen() int {
+	if r.more {
+		return len(r.base) + r.view.delta.rank(r.key+1) - r.view.delta.rank(r.key)
+	}
+	return len(r.base) + len(r.delta)
+}
+
+// Find returns the trait of the edge to a node. It does not depend on the position of the row.
+func (r *Row) Find(to Node) (Trait, bool) {
+	if r.changed && to != None {
+		rest := r.seekDelta(func(n Node) bool { return r.view.Compare(n, to) >= 0 })
+		if len(rest) > 0 && rest[0].row == r.key && rest[0].to[0] == to {
+			return r.view.traitOf(&rest[0]), rest[0].effect != removes
+		}
+	}
+	if i, ok := slices.BinarySearch(r.base, to); ok {
+		return r.baseTrait(i), true
+	}
+	return "", false
+}
+
+// Seek positions the row after an id.
+func (r *Row) Seek(after string) {
+	reached := func(n Node) bool { return r.view.ID(n) > after }
+	r.position = sort.Search(len(r.base), func(i int) bool { return reached(r.base[i]) })
+	if r.changed {
+		r.enter(r.seekDelta(reached))
+	}
+}
+
+// Next advances to the next run, and reports whether there is one.
+func (r *Row) Next() bool {
+	end := len(r.base)
+	for len(r.delta) > 0 {
+		e := &r.delta[0]
+		if int(e.position) > r.position {
+			end = int(e.position)
+			break
+		}
+		if r.delta = r.delta[1:]; len(r.delta) == 0 && r.more {
+			r.enter(r.view.delta.seek(func(next *entry) bool { return r.view.compareEntries(next, e) > 0 }))
+		}
+		if e.effect != inserts {
+			r.position++
+		}
+		if e.effect != removes {
+			r.Nodes, r.Trait = e.to[:], r.view.traitOf(e)
+			return true
+		}
+	}
+	from := r.position
+	if from == end {
+		return false
+	}
+	if r.traits != nil {
+		limit := min(end, from+maxRun)
+		for end = from + 1; end < limit && r.traits[end] == r.traits[from]; {
+			end++
+		}
+	}
+	r.Nodes, r.Trait, r.position = r.base[from:end], r.baseTrait(from), end
+	return true
+}
