@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/pemba-authz/pemba/internal/graph"
 	"github.com/pemba-authz/pemba/schema"
 )
 
@@ -37,11 +38,7 @@ type entry struct {
 	place  int32 // open: its place on the stack
 	hops   int   // the hops to the set when the value was found; matters for deep values
 	round  int   // assumed: the round in which the value was found
-
-	// In walks that cache answers: the part of the log that the value depends on,
-	// and the hops from the set to the furthest object that was read for it.
-	basisFrom, basisTo int32
-	reach              int
+	reach  int   // hops from the set to the furthest object that was read for it
 
 	question    uint32 // the question of the walk for which the value was found
 	reachUnsure bool   // reach depends on which sets were open when the value was found
@@ -69,32 +66,24 @@ type walk struct {
 	spare []entry  // entries to hand out, so that a walk allocates few times
 	below []*entry // the assumed sets, in the order in which they were answered
 
-	depth   int32 // the number of open sets
-	round   int
-	changed bool // the assumed value of an open set was used and was too low
-	rose    bool // an assumed set was answered again with another value
-	reads   int
-	recalls int
-	deepest int // hops to the furthest set that was read
-
-	cache              Keeper     // nil if the Reader has none
-	lists              ListKeeper // nil if there is none, or none for this subject
-	caching            bool       // cached answers are used, and new ones are cached
-	log                *basis     // of what the walk uses; nil until the first one that caches
-	mark, everyoneMark Mark       // of subject and everyone, if caching
-	furthest           int        // hops to the furthest object that the current set depends on
+	depth    int32 // the number of open sets
+	round    int
+	changed  bool // the assumed value of an open set was used and was too low
+	rose     bool // an assumed set was answered again with another value
+	reads    int
+	deepest  int // hops to the furthest set that was read
+	furthest int // hops to the furthest object that the current set depends on
 
 	independent bool   // each question gets the answer that it would get in a walk of its own
 	question    uint32 // counts the questions of the walk
 	reachUnsure bool   // the reach of the current set depends on which sets are open
 	failed      bool   // a caveat could not be evaluated
-	unlistable  int    // caveats, expirations and cycles that were met
-	onlyLists   bool   // the walk is there to make member lists, and ends at the first of those
 
 	record *recorder // nil unless the answer is to be explained
 	ground *ground   // what leadsBack has read; nil before
 
-	scan *orderedScan // takes turns with this walk; nil if there is none
+	negations *negations   // nil until a cycle through an exclusion is met
+	awaited   graph.Source // if not nil, the walk ends once it has a view
 
 	side       subjectSide
 	pacing     *pacing
@@ -119,43 +108,18 @@ func (e *Engine) walk(ctx context.Context, subject Subject) *walk {
 		w.plain = e.Schema.Type(subject.Type)
 	}
 	w.everyone = Subject{Object: Object{Type: subject.Type, ID: Wildcard}}
-	if keeping, ok := e.Reader.(Keeping); ok {
-		w.cache = keeping.Keeper()
-	}
-	if w.plain != nil && !subject.IsWildcard() && !e.Strict {
-		w.lists, _ = w.cache.(ListKeeper)
-	}
-	return w
-}
-
-// cachingWalk returns a walk that uses cached answers and caches new ones.
-func (e *Engine) cachingWalk(ctx context.Context, subject Subject) *walk {
-	w := e.walk(ctx, subject)
-	if w.cache == nil {
-		return w
-	}
-	w.caching = true
-	w.mark = w.cache.Mark(&w.subject)
-	if subject.Relation == "" {
-		w.everyoneMark = w.cache.Mark(&w.everyone)
-	}
-	if w.log == nil {
-		w.log = &basis{}
-	}
 	return w
 }
 
 // release returns the walk to the pool. It must not be used afterwards.
 func (w *walk) release() {
-	if w.scan != nil {
-		w.scan.release()
-	}
+
 	if len(w.memo) > mostKept {
 		return
 	}
 	w.forget()
 	w.side.reset()
-	*w = walk{side: w.side, memo: w.memo, spare: w.spare, below: w.below, log: w.log}
+	*w = walk{side: w.side, memo: w.memo, spare: w.spare, below: w.below}
 	walks.Put(w)
 }
 
@@ -165,50 +129,59 @@ func (w *walk) forget() {
 	clear(w.spare)
 	w.spare = w.spare[:0]
 	w.below = w.below[:0]
-	if w.log != nil {
-		w.log.notes = w.log.notes[:0]
-	}
+
 }
 
 // ask answers a question of the walk. An independent walk reuses the values of earlier
 // questions only if everything that they depend on lies within the depth limit from here.
-func (w *walk) ask(r *schema.Relation, id string) (value, error) {
+func (w *walk) ask(op operation, id string) (value, error) {
 	w.question++
-	if r.Unstratified {
-		record := w.record
-		w.record = nil // the steps of this are not part of the explanation
-		err := w.stratified(node{r, id})
-		w.record = record
-		if err != nil {
+	if w.engine.rejectsCycles(op.of) {
+		if err := w.stratified(node{op.of, id}); err != nil {
 			return value{}, err
 		}
 	}
-	return w.evaluateRoot(operation{nil, r}, id)
+	v, err := w.evaluateOperation(op, id)
+	if err == errNegativeCycle {
+		return w.evaluateWellFounded(op, id)
+	}
+	return v, err
 }
 
-// arrive answers a set that was asked for, or that a relationship leads to. These
-// answers are cached. Those of other sets of the same object are parts of them, and
-// are not cached.
-func (w *walk) arrive(r *schema.Relation, id string, hops int) (value, error) {
-	return w.recorded(r, id, hops, w.caching)
+// restart prepares the walk for the next question after an error, which leaves sets
+// marked as being answered.
+func (w *walk) restart() {
+	w.forget()
+	w.changed, w.rose = false, false
+}
+
+// next answers one of many questions about the same subject. It keeps the memo
+// while that is small, and resets the counts.
+func (w *walk) next(op operation, id string) (Answer, error) {
+	if len(w.memo) > mostKept {
+		w.forget()
+	}
+	w.reads, w.deepest = 0, 0
+	v, err := w.ask(op, id)
+	if err != nil {
+		w.restart()
+		return Answer{}, err
+	}
+	return w.answer(v)
 }
 
 // set answers a set; hops is the number of objects before it.
 func (w *walk) set(r *schema.Relation, id string, hops int) (value, error) {
-	return w.recorded(r, id, hops, false)
-}
-
-func (w *walk) recorded(r *schema.Relation, id string, hops int, keep bool) (value, error) {
 	if w.record != nil {
 		w.record.enter(node{r, id})
-		v, err := w.setValue(r, id, hops, keep)
+		v, err := w.setValue(r, id, hops)
 		w.record.answer(node{r, id}, v)
 		return v, err
 	}
-	return w.setValue(r, id, hops, keep)
+	return w.setValue(r, id, hops)
 }
 
-func (w *walk) setValue(r *schema.Relation, id string, hops int, keep bool) (value, error) {
+func (w *walk) setValue(r *schema.Relation, id string, hops int) (value, error) {
 	s := &w.subject
 	if s.Relation == r.Name && s.ID == id && s.Type == r.Type.Name {
 		return valueYes, nil // a subject is a member of the userset of its own name
@@ -247,33 +220,14 @@ func (w *walk) setValue(r *schema.Relation, id string, hops int, keep bool) (val
 			return v, nil
 		}
 	} else {
-		if keep {
-			if v, ok := w.listedAnswer(r, id, hops); ok {
-				return v, nil
-			}
-			keep = hops == 0 || !w.oneOfMany(r)
-		}
-		if keep {
-			if v, ok := w.cachedAnswer(r, id, hops); ok {
-				return v, nil
-			}
-		}
 		known = w.newEntry()
 		w.memo[n] = known
 	}
-	outer, depth, unsure, reads, pruned := w.furthest, w.depth, w.reachUnsure, w.reads, w.pruned
-	w.furthest, w.reachUnsure, known.basisFrom = hops, false, w.log.length()
-	known.question = w.question
+	outer, unsure := w.furthest, w.reachUnsure
+	w.furthest, w.reachUnsure, known.question = hops, false, w.question
 	v, err := w.answerSet(n, known, hops)
-	known.basisTo, known.reach = w.log.length(), w.furthest-hops
-	known.reachUnsure = w.reachUnsure
+	known.reach, known.reachUnsure = w.furthest-hops, w.reachUnsure
 	w.furthest, w.reachUnsure = max(w.furthest, outer), w.reachUnsure || unsure
-	if keep && err == nil {
-		w.cacheAnswer(n, known, hops, depth)
-		if w.pruned == pruned { // a list would have to read all that was skipped
-			err = w.walked(n, w.reads-reads)
-		}
-	}
 	return v, err
 }
 
@@ -381,7 +335,7 @@ func (w *walk) exclusion(x *schema.Exclusion, r *schema.Relation, id string, hop
 			return and(base, value{standing: standing{no, yes, closed}, until: never, failed: paradox}), err
 		}
 	}
-	minus, err := w.expr(x.Minus, r, id, hops)
+	minus, err := w.subtrahend(x, node{r, id}, hops)
 	if err != nil {
 		return value{}, err
 	}
@@ -391,10 +345,7 @@ func (w *walk) exclusion(x *schema.Exclusion, r *schema.Relation, id string, hop
 // direct answers a relation: for the subject itself, then its wildcard, then
 // usersets.
 func (w *walk) direct(r *schema.Relation, id string, hops int) (value, error) {
-	s, err := w.source(r, id)
-	if err != nil {
-		return value{}, err
-	}
+	s := source{r, id}
 	acc, err := w.named(&s)
 	if err != nil || acc.truth == yes {
 		return acc, err
@@ -413,7 +364,7 @@ func (w *walk) through(s *source, acc value, target func(i int) *schema.Relation
 		}
 		err := w.eachTowards(s, a, w.candidatesOf(r), func(held value, subjectID string) (bool, error) {
 			if held.most != no {
-				v, err := w.arrive(r, subjectID, hops+1)
+				v, err := w.set(r, subjectID, hops+1)
 				if err != nil {
 					return true, err
 				}
@@ -450,20 +401,14 @@ func firstOfKind(allowed []*schema.Allowed, i int) bool {
 
 // arrow answers left->right and left.any(right).
 func (w *walk) arrow(x *schema.ArrowExpr, id string, hops int) (value, error) {
-	s, err := w.source(x.Left, id)
-	if err != nil {
-		return value{}, err
-	}
+	s := source{x.Left, id}
 	return w.through(&s, valueNo, func(i int) *schema.Relation { return x.Targets[i] }, hops)
 }
 
 // arrowAll answers left.all(right): left must hold an object, and every object in
 // it must grant. A relationship whose caveat is false denies.
 func (w *walk) arrowAll(x *schema.ArrowExpr, id string, hops int) (value, error) {
-	s, err := w.source(x.Left, id)
-	if err != nil {
-		return value{}, err
-	}
+	s := source{x.Left, id}
 	acc, some := valueYes, false
 	for i, a := range x.Left.Allowed {
 		if !firstOfKind(x.Left.Allowed, i) {
@@ -477,7 +422,7 @@ func (w *walk) arrowAll(x *schema.ArrowExpr, id string, hops int) (value, error)
 				held = valueNo
 			}
 			if held.most != no {
-				v, err := w.arrive(target, subjectID, hops+1)
+				v, err := w.set(target, subjectID, hops+1)
 				if err != nil {
 					return true, err
 				}

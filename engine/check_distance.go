@@ -25,8 +25,8 @@ type distances struct {
 	shortestOnly bool // such paths count as undecided
 }
 
-// evaluateRoot answers a question: a set of an object, or a part of its expression.
-func (w *walk) evaluateRoot(op operation, id string) (value, error) {
+// evaluateOperation answers a question: a set of an object, or a part of its expression.
+func (w *walk) evaluateOperation(op operation, id string) (value, error) {
 	for _, c := range w.side.used {
 		c.demand = demand{}
 	}
@@ -43,21 +43,21 @@ func (w *walk) evaluateRoot(op operation, id string) (value, error) {
 
 func (w *walk) attempt(op operation, id string) (value, error) {
 	if op.x == nil {
-		return w.arrive(op.of, id, 0)
+		return w.set(op.of, id, 0)
 	}
 	return w.expr(op.x, op.of, id, 0)
 }
 
 // evaluateByDistance first follows only shortest paths, which finds most grants in linear
 // time and with a short explanation, and then all. Its values hold for this resource only,
-// so none is cached or remembered.
+// so none is remembered.
 func (w *walk) evaluateByDistance(op operation, id string) (value, error) {
-	caching, record := w.caching, w.record
+	record := w.record
 	defer func() {
 		w.restart()
-		w.caching, w.record, w.distances = caching, record, nil
+		w.record, w.distances = record, nil
 	}()
-	w.caching, w.record = false, nil
+	w.record = nil
 	w.startAgain()
 	d, err := w.measure(node{op.of, id})
 	if err != nil {
@@ -80,7 +80,7 @@ func (w *walk) startAgain() {
 		c.demand = demand{wanted: c.wanted} // what was pruned has no distance, and stays pruned
 	}
 	if w.record != nil {
-		*w.record = recorder{answered: map[node]*Step{}, decidedOnly: w.distances.shortestOnly && w.distances.detours}
+		*w.record = recorder{answered: map[node]*Step{}, decidedOnly: w.distances != nil && w.distances.shortestOnly && w.distances.detours}
 	}
 }
 
@@ -108,35 +108,37 @@ func (w *walk) measure(root node) (*distances, error) {
 
 // neighbors appends the sets that n is made of: those on its own object, and those one hop away.
 func (w *walk) neighbors(n node, same, next *[]node) (err error) {
-	follow := func(via *schema.Relation, i int, target *schema.Relation) {
+	sameObject := func(r *schema.Relation) { *same = append(*same, node{r, n.id}) }
+	eachNeighbor(n.relation, n.relation.Plan, sameObject, func(via *schema.Relation, i int, target *schema.Relation) {
 		if err != nil || target == nil || !firstOfKind(via.Allowed, i) || !w.reachable(target) {
 			return
 		}
-		var s source
-		if s, err = w.source(via, n.id); err != nil {
-			return
-		}
-		err = w.eachTowards(&s, via.Allowed[i], w.candidatesOf(target), func(held value, id string) (bool, error) {
+		err = w.eachTowards(&source{via, n.id}, via.Allowed[i], w.candidatesOf(target), func(held value, id string) (bool, error) {
 			if held.most != no {
 				*next = append(*next, node{target, id})
 			}
 			return false, nil
 		})
+	})
+	return err
+}
+
+// eachNeighbor calls same for the sets that x names on its own object, and follow for each
+// allowed type of r and of the arrows in x. The target is nil for a type that leads to no set.
+func eachNeighbor(r *schema.Relation, x schema.Expr, same func(*schema.Relation), follow func(via *schema.Relation, i int, target *schema.Relation)) {
+	for i, a := range r.Allowed {
+		follow(r, i, a.Relation)
 	}
-	for i, a := range n.relation.Allowed {
-		follow(n.relation, i, a.Relation)
-	}
-	eachLeaf(n.relation.Plan, 0, func(x schema.Expr, _ place) {
+	eachLeaf(x, 0, func(x schema.Expr, _ place) {
 		switch x := x.(type) {
 		case *schema.Ref:
-			*same = append(*same, node{x.Relation, n.id})
+			same(x.Relation)
 		case *schema.ArrowExpr:
 			for i, target := range x.Targets {
 				follow(x.Left, i, target)
 			}
 		}
 	})
-	return err
 }
 
 // cutOff is the value of a set that the walk does not enter.

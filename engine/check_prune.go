@@ -65,15 +65,7 @@ func (w *walk) fannedOut(from *source, c *candidateSets, n int) {
 	}
 }
 
-// oneOfMany reports whether the question fans out to so many sets of r that caching each of
-// them would cost more time and memory than it saves.
-func (w *walk) oneOfMany(r *schema.Relation) bool {
-	c := w.candidatesOf(r)
-	return c != nil && c.branches >= w.pacing.fanOut/4
-}
-
-// canPrune pays for one visit, and reports whether all candidates are known. The current
-// set then depends on everything that the search has read.
+// canPrune pays for one visit, and reports whether all candidates are known.
 func (w *walk) canPrune(c *candidateSets) (bool, error) {
 	if c == nil || !c.wanted || w.reads < w.pruneAfter {
 		return false, nil
@@ -85,15 +77,6 @@ func (w *walk) canPrune(c *candidateSets) (bool, error) {
 		}
 	}
 	w.pruned++
-	if !w.caching {
-		return true, nil
-	}
-	// Only a ListKeeper promises to note changes under the marks of subjects.
-	if _, notes := w.cache.(ListKeeper); notes && len(w.side.marks) <= mostMarks {
-		w.log.recalled(w.side.marks)
-	} else {
-		w.log.bar()
-	}
 	return true, nil
 }
 

@@ -18,8 +18,7 @@ type subjectSide struct {
 	byRelation []*candidateSets // by Relation.Index
 	used       []*candidateSets
 	found      map[node]struct{}
-	marks      []Mark // of the subjects whose holders were read
-	credit     int    // work that the search may still do
+	credit     int // work that the search may still do
 }
 
 // candidateSets are the candidates of one relation or permission.
@@ -73,7 +72,7 @@ func (s *subjectSide) reset() {
 		*c = candidateSets{ids: c.ids[:0], sorted: c.sorted[:0], inputs: c.inputs[:0], needs: c.needs[:0]}
 	}
 	clear(s.found)
-	s.used, s.marks, s.credit = s.used[:0], s.marks[:0], 0
+	s.used, s.credit = s.used[:0], 0
 }
 
 func (s *subjectSide) add(to *candidateSets, id string) {
@@ -211,8 +210,5 @@ func (w *walk) readHolders(e *upwardEdge) error {
 	}
 	e.page, e.more = page, more
 	w.side.credit -= upwardReadCost
-	if w.cache != nil && e.after == "" && len(w.side.marks) <= mostMarks {
-		w.side.marks = append(w.side.marks, w.cache.Mark(&e.holding.subject))
-	}
 	return nil
 }

@@ -2,41 +2,145 @@ package engine
 
 import (
 	"context"
+	"errors"
 
+	"github.com/pemba-authz/pemba/internal/graph"
 	"github.com/pemba-authz/pemba/schema"
 )
 
 // Checker answers many questions about one subject, and reuses what it found for
 // earlier ones. It must not be used concurrently.
 type Checker struct {
-	walk     *walk
+	engine   *Engine
+	ctx      context.Context
+	source   graph.Source     // nil if the Reader has no graph
 	relation *schema.Relation // of the last valid question; nil before the first
+
+	// Each is nil until it is needed.
+	evaluator *evaluator
+	walk      *walk
+	chained   bool // the walk may extend its depth with earlier answers, as a lookup does
+
+	// The current question.
+	query      query
+	newSubject bool // the evaluator has the previous one
+	start      int  // the evaluator's reads before it
+	reads      int
+	recalled   value
 }
 
 // Checker returns a Checker for a subject. The caller must call Release.
 func (e *Engine) Checker(ctx context.Context, subject Subject) *Checker {
-	w := e.cachingWalk(ctx, subject)
-	w.independent = true
-	return &Checker{walk: w}
+	return &Checker{engine: e, ctx: ctx, source: e.graphSource(), query: query{subject: subject}}
 }
 
 // Check answers like Engine.Check, with the same errors. The limits apply to each
 // question, and Reads counts the reads for this one.
 func (c *Checker) Check(resource Object, relation string) (Answer, error) {
-	w := c.walk
 	r := c.relation
-	if r == nil || r.Name != relation || r.Type.Name != resource.Type || resource.ID == Wildcard || w.ctx.Err() != nil {
+	if r == nil || r.Name != relation || r.Type.Name != resource.Type || resource.ID == Wildcard || c.ctx.Err() != nil {
 		var err error
-		if r, err = w.engine.question(w.ctx, resource, relation, w.subject); err != nil {
+		if r, err = c.engine.question(c.ctx, resource, relation, c.query.subject); err != nil {
 			return Answer{}, err
 		}
-		if err := w.engine.checkSubject(w.subject); err != nil {
+		if err := c.engine.checkSubject(c.query.subject); err != nil {
 			return Answer{}, err
 		}
 		c.relation = r
 	}
-	return w.next(r, resource.ID)
+	return c.answer(operation{nil, r}, resource.ID)
 }
 
 // Release frees the Checker, which must not be used afterwards.
-func (c *Checker) Release() { c.walk.release() }
+func (c *Checker) Release() {
+	if c.evaluator != nil {
+		c.evaluator.release()
+	}
+	if c.walk != nil {
+		c.walk.release()
+	}
+	c.evaluator, c.walk = nil, nil
+}
+
+// setSubject continues with another subject of the same kind.
+func (c *Checker) setSubject(id string) {
+	c.query.subject.ID, c.newSubject = id, true
+	if c.walk != nil {
+		c.walk.release()
+		c.walk = nil
+	}
+}
+
+// answer uses the graph if it can, and otherwise the walk.
+func (c *Checker) answer(op operation, id string) (Answer, error) {
+	c.query.op, c.query.resource = op, id
+	if c.evaluator == nil {
+		c.evaluator = c.engine.evaluator(c.ctx, c.source, c.query.subject)
+	}
+	if c.evaluator != nil && !c.engine.rejectsCycles(op.of) {
+		if a, err := c.answerOnGraph(); err != errNeedsWalk {
+			return a, err
+		}
+	}
+	w := c.generalWalk()
+	a, err := w.next(op, id)
+	c.reads = w.reads
+	return a, err
+}
+
+func (c *Checker) generalWalk() *walk {
+	if c.walk == nil {
+		c.walk = c.engine.walk(c.ctx, c.query.subject)
+	}
+	c.walk.ctx, c.walk.independent = c.ctx, !c.chained
+	return c.walk
+}
+
+var errCached = errors.New("the answer is cached")
+
+func (c *Checker) answerOnGraph() (Answer, error) {
+	e, q := c.evaluator, &c.query
+	resource, n := Object{q.op.of.Type.Name, q.resource}, graph.None
+	if c.source.View() != e.view {
+		return Answer{}, errNeedsWalk
+	}
+	err := e.run(func() {
+		if c.newSubject {
+			e.reset()
+			e.subject, c.newSubject = e.findSubject(q.subject.ID), false
+		}
+		n = e.view.Find(resource.Type, resource.ID)
+	})
+	if err != nil || n == graph.None && resource == q.subject.Object {
+		return Answer{}, errNeedsWalk
+	}
+	if c.reads = 1; n == graph.None {
+		return Answer{Reads: 1}, nil
+	}
+	e.ctx, e.observer, c.start = c.ctx, c, e.reads
+	v, err := e.check(q.op, n)
+	c.reads = e.reads - c.start
+	a := Answer{Reads: c.reads, Depth: e.furthest}
+	switch {
+	case err == errCached:
+		v, a.Recalls = c.recalled, 1
+	case err != nil:
+		return Answer{}, err
+	case c.reads > 2*e.tuning.expensive:
+		c.engine.cache(c.source, q, v, v.until, 0)
+	}
+	return v.answer(a), nil
+}
+
+// paused consults the cache once a check has proved expensive. Others are cheaper than their key.
+func (c *Checker) paused() {
+	e := c.evaluator
+	if e.reads-c.start < e.tuning.expensive {
+		return
+	}
+	e.observer = nil
+	if v, ok := c.engine.cached(c.source, &c.query).(value); ok {
+		c.recalled = v
+		abort(errCached)
+	}
+}

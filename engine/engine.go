@@ -37,6 +37,11 @@ type Engine struct {
 	// Caveats accept only the values that ValidateBefore6 accepts.
 	TopDown bool
 
+	// RejectCycles applies the rule of guards: a cycle through the right side of an exclusion
+	// fails every question above it, even one whose answer does not depend on it. TopDown and
+	// Strict imply it.
+	RejectCycles bool
+
 	// OpenFGA applies the rules of OpenFGA's models. A wildcard may be the subject of a
 	// question. Stored relationships that the schema does not allow are ignored. A cycle
 	// through the right side of an exclusion denies, instead of being a CycleError. Lookups
@@ -51,15 +56,13 @@ type Engine struct {
 	// question. If it is nil, only the context can end one.
 	Pause func(context.Context) error
 
-	// Postpone is offered work that only helps later checks, so that this one does not
-	// wait for it. It gets the context of the check and its Reader, and reports whether
-	// it takes the work. It may then drop it, or run it at any time with a Reader of the
-	// same revision. If it is nil or declines, the check does the work.
+	// Postpone is never called.
+	//
+	// Deprecated: checks leave no work for later.
 	Postpone func(ctx context.Context, from Reader, work func(context.Context, Reader)) bool
 
-	longList   int     // lowers readAtOnce, so that tests can use small worlds
-	pacing     *pacing // replaces defaultPacing, for the same reason
-	smallPages bool    // every paginated lookup counts as wide, for the same reason
+	pacing *pacing // replaces defaultPacing, so that tests can use small worlds
+	tuning *tuning // replaces defaultTuning, for the same reason
 }
 
 // pause lets other requests go first, and returns an error if the question has to
@@ -77,12 +80,12 @@ type Limits struct {
 	Depth          int   // hops on the shortest path to a set, by userset or arrow; default 50
 	Reads          int   // questions to the Reader; default 10,000,000
 	Candidates     int   // candidates of a lookup, or nodes of an expansion; default 1,000,000
-	CandidateBytes int64 // bytes of ids that a lookup keeps; default 256 MiB
+	CandidateBytes int64 // memory for the search of a question; default 256 MiB
 	CaveatCost     int   // of one evaluation of a caveat, in CEL's units; default: the limit that it was compiled with
 
 	// The names of the settings behind these limits, for error messages; "" if
 	// there is none.
-	DepthSetting, CandidatesSetting, CaveatCostSetting string
+	DepthSetting, CandidatesSetting, CaveatCostSetting, CandidateBytesSetting string
 }
 
 // DefaultDepth is the default of Limits.Depth.
@@ -124,7 +127,7 @@ type Answer struct {
 	State   State
 	Missing []string  // of Conditional: the caveat parameters that are still needed, sorted
 	Until   time.Time // the earliest time at which an expiration may change the answer; zero if none can
-	Reads   int       // questions to the Reader, including those that the cache answered
+	Reads   int       // questions to the Reader, or rows of its graph
 	Recalls int       // answers from the cache
 	Depth   int       // hops to the furthest object that was read
 }
@@ -200,15 +203,19 @@ func merge(a, b []string) []string {
 // answer turns the walk's result into an Answer, or into the reason why there is
 // none.
 func (w *walk) answer(v value) (Answer, error) {
-	a := Answer{Reads: w.reads, Recalls: w.recalls, Depth: w.deepest}
-	if v.until != never {
-		a.Until = time.UnixMicro(v.until).UTC()
-	}
 	switch {
 	case v.cut(): // without the limit, a caveat that failed might not have mattered
 		return Answer{}, w.tooDeep()
 	case v.undecided() && v.failed != paradox:
-		return Answer{}, v.failed
+		return Answer{}, w.explainFailure(v.failed)
+	}
+	return v.answer(Answer{Reads: w.reads, Depth: w.deepest}), nil
+}
+
+// answer completes an Answer that has its costs.
+func (v *value) answer(a Answer) Answer {
+	if v.until != never {
+		a.Until = time.UnixMicro(v.until).UTC()
 	}
 	switch v.truth {
 	case yes:
@@ -217,7 +224,7 @@ func (w *walk) answer(v value) (Answer, error) {
 		a.State, a.Missing = Conditional, v.needs()
 	case no, deep:
 	}
-	return a, nil
+	return a
 }
 
 // question validates what all questions about a set have in common.
@@ -248,19 +255,7 @@ func (e *Engine) question(ctx context.Context, resource Object, relation string,
 // *LimitError, *CycleError, those of the Reader and of ctx, and that of a caveat
 // which cannot be evaluated, if the answer depends on it.
 func (e *Engine) Check(ctx context.Context, resource Object, relation string, subject Subject) (Answer, error) {
-	r, err := e.question(ctx, resource, relation, subject)
-	if err != nil {
-		return Answer{}, err
-	}
-	if err := e.checkSubject(subject); err != nil {
-		return Answer{}, err
-	}
-	w := e.cachingWalk(ctx, subject)
-	defer w.release()
-	w.independent = true
-	v, err := w.ask(r, resource.ID)
-	if err != nil {
-		return Answer{}, err
-	}
-	return w.answer(v)
+	c := e.Checker(ctx, subject)
+	defer c.Release()
+	return c.Check(resource, relation)
 }

@@ -1,10 +1,9 @@
 package engine
 
+import "math/rand/v2"
+
 // KeepAtMost lowers the size from which the resolved sets of a kind are given up.
 func (r *Resolved) KeepAtMost(size int) { r.most = size }
-
-// ReadAtOnce lowers the length from which a lookup leaves the rest of a list unread.
-func (e *Engine) ReadAtOnce(n int) { e.longList = n }
 
 // Hurry makes a plan treat every set as large, so that small worlds test that path.
 func (p *SetPlan) Hurry() { p.mostOneByOne = 0 }
@@ -18,5 +17,11 @@ func (e *Engine) PruneEarly(variant uint64) {
 	}
 }
 
-// SmallPages makes every paginated lookup scan first, and then collect in the smallest window.
-func (e *Engine) SmallPages() { e.smallPages = true }
+// Tune draws the thresholds of the graph evaluator, so that small worlds reach all of its paths.
+func (e *Engine) Tune(random *rand.Rand) {
+	of := func(values ...int) int { return values[random.IntN(len(values))] }
+	e.tuning = &tuning{
+		pauseEvery: of(1, 3), expensive: of(0, 3, 1024), fanOut: of(0, 0, 1, 4), credit: of(0, 4, 1000), probeCost: of(0, 8),
+		splits: of(0, 1, 8, 8), scanShare: of(0, 1), denseWords: of(0, 4),
+	}
+}

@@ -21,9 +21,6 @@ func (w *walk) remembered(known *entry, hops int) (value, bool) {
 		known.used, w.reachUnsure = true, true
 		v := known.value
 		v.low = known.place
-		if w.caching {
-			w.log.open(known.place)
-		}
 		return v, true
 	case w.independent && known.question != w.question && !w.reaches(known, hops):
 		// The set is answered anew, and must not start from the old value.
@@ -36,13 +33,6 @@ func (w *walk) remembered(known *entry, hops int) (value, bool) {
 	}
 	w.reachUnsure = w.reachUnsure || known.reachUnsure
 	w.furthest = max(w.furthest, hops+known.reach)
-	if w.caching {
-		if known.status == assumed {
-			w.log.open(known.value.low)
-		} else {
-			w.log.refer(known.basisFrom, known.basisTo)
-		}
-	}
 	return known.value, true
 }
 

@@ -9,6 +9,8 @@ type LookupCost struct {
 
 	Slowest      string // the candidate whose check took the most reads; "" if none was checked
 	SlowestReads int
+
+	Cached bool // the candidates were found by an earlier request
 }
 
 // collected records the cost of finding candidates.
@@ -18,11 +20,10 @@ func (c *LookupCost) collected(candidates, reads int) {
 	}
 }
 
-// readOn records a read for further candidates.
-func (c *LookupCost) readOn(candidates int) {
+// recalled records that an earlier request had found the candidates.
+func (c *LookupCost) recalled(candidates int) {
 	if c != nil {
-		c.Candidates += candidates
-		c.Finding++
+		c.Candidates, c.Cached = candidates, true
 	}
 }
 

@@ -40,7 +40,7 @@ definition document {
 	for _, c := range []struct {
 		permission         string
 		candidates, checks int
-	}{{"view", 2, 0}, {"read", 1, 0}, {"agree", 2, 2}} {
+	}{{"view", 2, 0}, {"read", 2, 2}, {"agree", 2, 2}} {
 		var cost engine.LookupCost
 		e := engine.Engine{Schema: sch, Reader: m, Cost: &cost}
 		for _, err := range e.LookupResources(context.Background(), "document", c.permission, anne, "") {
@@ -81,7 +81,7 @@ func TestLookupSkipsWhatIsCertain(t *testing.T) {
 			}
 		}
 		var cost engine.LookupCost
-		e := engine.Engine{Schema: sch, Reader: engine.NewMemory(stored...), Cost: &cost}
+		e := engine.Engine{Schema: sch, Reader: newIndexed(stored...), Cost: &cost}
 		for _, err := range e.LookupResources(t.Context(), "document", "view", user("anne"), "") {
 			if err != nil {
 				t.Fatal(err)
@@ -94,7 +94,7 @@ func TestLookupSkipsWhatIsCertain(t *testing.T) {
 }
 
 // TestLookupBesideLargeRelation: where most documents are published, a lookup asks that relation
-// for the few that somebody reads, under whichever name. It checks none of them.
+// for the few that somebody reads, under whichever name.
 func TestLookupBesideLargeRelation(t *testing.T) {
 	const read = 10
 	user := func(id string) engine.Subject { return engine.Subject{Object: engine.Object{Type: "user", ID: id}} }
@@ -113,7 +113,7 @@ func TestLookupBesideLargeRelation(t *testing.T) {
 	} {
 		sch := compile(t, "definition user {}\ndefinition document {\nrelation reader: user\nrelation published: user:*\npermission public = published\npermission view = "+view+"\n}")
 		var cost engine.LookupCost
-		e := engine.Engine{Schema: sch, Reader: engine.NewMemory(stored...), Cost: &cost}
+		e := engine.Engine{Schema: sch, Reader: newIndexed(stored...), Cost: &cost}
 		got := ""
 		for r, err := range e.LookupResources(t.Context(), "document", "view", user("anne"), "") {
 			if err != nil {
@@ -121,8 +121,8 @@ func TestLookupBesideLargeRelation(t *testing.T) {
 			}
 			got += r.ID
 		}
-		if got != want || cost.Checks != 0 {
-			t.Errorf("%s: found %s, want %s, with %d checks", view, got, want, cost.Checks)
+		if got != want || cost.Finding+cost.Checking > 4*read {
+			t.Errorf("%s: found %s, want %s, at a cost of %+v", view, got, want, cost)
 		}
 	}
 }

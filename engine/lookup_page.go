@@ -16,15 +16,3 @@ func (e *Engine) withoutHint() *Engine {
 
 // idRange is the ids after from, up to and including to. The zero value has all ids.
 type idRange struct{ from, to string }
-
-func (r idRange) endsBefore(id string) bool { return r.to != "" && r.to < id }
-
-// hasPage reports whether a set that is right within the range has enough ids for a page.
-func (r idRange) hasPage(set formula, page PageHint) bool {
-	after, _ := resumeAt(page.After)
-	if after < r.from || r.to == "" {
-		return after >= r.from
-	}
-	known := set[len(set)-1].known
-	return known != nil && page.Size > 0 && upTo(known.list, r.to)-upTo(known.list, after) >= page.Size
-}

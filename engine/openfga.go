@@ -44,9 +44,6 @@ var paradox = &failure{cause: errors.New("the right side of this exclusion is cy
 // leadsBack reports whether relationships lead from the right side of an exclusion back to
 // the set that it belongs to.
 func (w *walk) leadsBack(x *schema.Exclusion, n node) (bool, error) {
-	if w.caching {
-		w.log.bar() // the answer depends on the whole graph, which is read only once for a walk
-	}
 	record := w.record
 	w.record = nil // these reads are not part of the explanation
 	defer func() { w.record = record }()
@@ -55,20 +52,22 @@ func (w *walk) leadsBack(x *schema.Exclusion, n node) (bool, error) {
 		g = &ground{walk: w, index: map[node]int{}}
 	}
 	w.ground = nil // an error leaves the graph incomplete
-	if _, known := g.index[n]; !known {
-		if err := g.explore(n); err != nil {
-			return false, err
-		}
-	}
-	side := len(g.sets)
+	own, side := g.add(n), len(g.sets)
 	g.sets = append(g.sets, vertex{node: n})
 	if err := g.expr(side, x.Minus, true); err != nil {
 		return false, err
 	}
 	edges := g.sets[side].edges
-	g.sets, w.ground = g.sets[:side], g
+	for _, e := range edges { // the right side is usually much smaller than the base
+		if to := &g.sets[e.to]; to.number == 0 {
+			if err := g.explore(to.node); err != nil {
+				return false, err
+			}
+		}
+	}
+	w.ground = g
 	for _, e := range edges {
-		if g.sets[e.to].component == g.sets[g.index[n]].component {
+		if g.sets[e.to].component == g.sets[own].component {
 			return true, nil
 		}
 	}

@@ -3,23 +3,52 @@ package engine
 import (
 	"slices"
 	"strings"
+	"sync"
+
+	"github.com/pemba-authz/pemba/internal/graph"
 )
 
 // Overlay returns a Reader in which more relationships count as stored. One with the
-// key of a stored relationship replaces it; of several with one key, the first counts. The
-// Reader has no Keeper, because its answers are true for one request only.
+// key of a stored relationship replaces it; of several with one key, the first counts.
 func Overlay(stored Reader, more []Relationship) Reader {
 	more = slices.Clone(more)
-	slices.Reverse(more) // in a Memory, the last one counts
-	return &overlay{stored, NewMemory(more...)}
+	slices.Reverse(more) // in a Memory and in a graph, the last one counts
+	return &overlay{stored, sync.OnceValue(func() Reader { return NewMemory(more...) }), overlayGraph(stored, more, false)}
+}
+
+// overlayGraph returns the graph of a Reader with private changes, or nil.
+func overlayGraph(stored Reader, changed []Relationship, deleted bool) graph.Source {
+	under := graph.SourceOf(stored)
+	if under == nil {
+		return nil
+	}
+	changes := make([]graph.Change, len(changed))
+	for i, r := range changed {
+		trait, _, err := (*graph.TraitFields)(r.Trait).Encode()
+		if err != nil {
+			return nil // the walk reports a value that is not JSON, if it matters
+		}
+		changes[i] = graph.Change{
+			Kind:     graph.Kind{Type: r.Resource.Type, Relation: r.Relation, SubjectType: r.Subject.Type, SubjectRelation: r.Subject.Relation},
+			Resource: r.Resource.ID, Subject: r.Subject.ID, Trait: graph.Trait(trait), Deleted: deleted,
+		}
+	}
+	return graph.Overlay(under, changes)
 }
 
 // overlay is the union of two Readers, in which top takes precedence.
-type overlay struct{ stored, top Reader }
+type overlay struct {
+	stored Reader
+	top    func() Reader
+	graph  graph.Source
+}
+
+// GraphSource implements graph.Provider.
+func (o *overlay) GraphSource() graph.Source { return o.graph }
 
 // Find implements Reader.
 func (o *overlay) Find(resource Object, relation string, subject Subject) (*Trait, bool, error) {
-	if trait, ok, err := o.top.Find(resource, relation, subject); ok || err != nil {
+	if trait, ok, err := o.top().Find(resource, relation, subject); ok || err != nil {
 		return trait, ok, err
 	}
 	return o.stored.Find(resource, relation, subject)
@@ -27,14 +56,14 @@ func (o *overlay) Find(resource Object, relation string, subject Subject) (*Trai
 
 // Subjects implements Reader.
 func (o *overlay) Subjects(resource Object, relation, subjectType, subjectRelation, after string) ([]Entry, bool, error) {
-	return mergePages([]Reader{o.top, o.stored}, func(r Reader) ([]Entry, bool, error) {
+	return mergePages([]Reader{o.top(), o.stored}, func(r Reader) ([]Entry, bool, error) {
 		return r.Subjects(resource, relation, subjectType, subjectRelation, after)
 	})
 }
 
 // Resources implements Reader.
 func (o *overlay) Resources(subject Subject, resourceType, relation, after string) ([]Entry, bool, error) {
-	return mergePages([]Reader{o.top, o.stored}, func(r Reader) ([]Entry, bool, error) {
+	return mergePages([]Reader{o.top(), o.stored}, func(r Reader) ([]Entry, bool, error) {
 		return r.Resources(subject, resourceType, relation, after)
 	})
 }
@@ -73,15 +102,28 @@ func mergePages[L any](lists []L, read func(L) ([]Entry, bool, error)) ([]Entry,
 }
 
 // Without returns a Reader that lacks the relationships for whose key deleted returns true.
-// Like an Overlay, it has no Keeper.
+// Questions to it cannot use the graph index, unlike those to WithoutKeys.
 func Without(stored Reader, deleted func(key Relationship) bool) Reader {
-	return &deleting{stored, deleted}
+	return &deleting{stored, deleted, nil}
+}
+
+// WithoutKeys returns a Reader that lacks the given relationships, whatever their traits.
+func WithoutKeys(stored Reader, deleted []Relationship) Reader {
+	keys := make(map[Relationship]bool, len(deleted))
+	for _, r := range deleted {
+		keys[r.Key()] = true
+	}
+	return &deleting{stored, func(key Relationship) bool { return keys[key] }, overlayGraph(stored, deleted, true)}
 }
 
 type deleting struct {
 	stored  Reader
 	deleted func(Relationship) bool
+	graph   graph.Source
 }
+
+// GraphSource implements graph.Provider.
+func (d *deleting) GraphSource() graph.Source { return d.graph }
 
 // Find implements Reader.
 func (d *deleting) Find(resource Object, relation string, subject Subject) (*Trait, bool, error) {

@@ -10,7 +10,7 @@ type Renaming struct {
 
 // Renamed returns a Reader in which relationships are renamed. Renamings must not form chains.
 // Where relationships merge, those that have expired at now are ignored, and an existing target
-// takes precedence. Like an Overlay, the Reader has no Keeper.
+// takes precedence.
 func Renamed(stored Reader, renamings []Renaming, now time.Time) Reader {
 	return &renamingReader{stored, renamings, now}
 }

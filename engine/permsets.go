@@ -54,9 +54,9 @@ type SetReader struct {
 	// members.
 	Unanswered int
 
-	ctx   context.Context
-	walks map[Subject]*walk
-	steps map[node]*steps
+	ctx      context.Context
+	checkers map[Subject]*Checker
+	steps    map[node]*steps
 }
 
 // Rows adds the rows of all sets of one object.
@@ -102,31 +102,35 @@ func (r *SetReader) Members(ctx context.Context, set SetRef) (map[Object]State, 
 
 func (n node) ref() SetRef { return SetRef{n.object(), n.relation.Name} }
 
-// mostKeptWalks bounds the subjects whose walks are kept.
-const mostKeptWalks = 256
+// maxCheckers bounds the subjects whose checkers are kept.
+const maxCheckers = 256
 
-// walk returns a walk that keeps what it finds for other questions about the subject.
-func (r *SetReader) walk(s Subject) *walk {
-	w := r.walks[s]
-	if w == nil {
-		if r.walks == nil || len(r.walks) >= mostKeptWalks {
-			r.walks = map[Subject]*walk{}
+// checker returns a Checker that keeps what it finds for other questions about the subject.
+func (r *SetReader) checker(s Subject) *Checker {
+	c := r.checkers[s]
+	if c == nil {
+		if r.checkers == nil || len(r.checkers) >= maxCheckers {
+			r.checkers = map[Subject]*Checker{}
 		}
-		w = r.Engine.walk(r.ctx, s)
-		r.walks[s] = w
+		c = r.Engine.Checker(r.ctx, s)
+		c.chained, r.checkers[s] = true, c
 	}
-	if len(w.memo) > mostKept {
-		w.forget()
-	}
-	w.ctx, w.reads, w.recalls, w.deepest = r.ctx, 0, 0, 0
+	c.ctx = r.ctx
+	return c
+}
+
+// walk returns the walk of the subject's checker, to read relationships.
+func (r *SetReader) walk(s Subject) *walk {
+	w := r.checker(s).generalWalk()
+	w.reads, w.deepest = 0, 0
 	return w
 }
 
-// done ends the questions about a subject, so that the memory of its walk serves the next.
+// done ends the questions about a subject, so that the memory of its checker serves the next.
 func (r *SetReader) done(s Subject) {
-	if w := r.walks[s]; w != nil {
-		delete(r.walks, s)
-		w.release()
+	if c := r.checkers[s]; c != nil {
+		delete(r.checkers, s)
+		c.Release()
 	}
 }
 

@@ -202,13 +202,13 @@ func (c *ascent) find() error {
 		who.all = set.Unstratified
 		for _, r := range []*SetReader{c.before, c.after} {
 			for _, s := range c.plan.subjects {
-				found := map[string]bool{}
-				if err := r.candidates(operation{nil, set}, subject.ID, s, found); err != nil {
-					return err
-				}
-				for id := range found {
+				err := r.eachCandidate(operation{nil, set}, subject.ID, s, func(id string, _ certainty) error {
 					who.all = who.all || id == Wildcard
 					who.some[Object{s.Name, id}] = true
+					return nil
+				})
+				if err != nil {
+					return err
 				}
 			}
 		}

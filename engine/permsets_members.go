@@ -29,12 +29,8 @@ func (r *SetReader) makeup(n node) (s shape, there bool, err error) {
 // members returns the members of a set, and the exceptions to its wildcards.
 func (r *SetReader) members(n node) (map[Object]State, error) { return r.membersInstead(n, 0) }
 
-// What listing a set may take for each subject that would be checked instead.
-const (
-	readsInstead = 2
-	idsInstead   = 20
-	bytesInstead = 400
-)
+// idsPerCheck is the number of members that can be listed in the time of one check.
+const idsPerCheck = 20
 
 // errChecksCheaper means that listing a set would take longer than checking some subjects.
 var errChecksCheaper = errors.New("checks are cheaper than a list")
@@ -48,164 +44,100 @@ func (r *SetReader) membersInstead(n node, subjects int) (map[Object]State, erro
 	}
 	out := map[Object]State{}
 	for _, t := range r.Plan.subjects {
-		set, err := r.setOf(n, &s, t, subjects)
-		if subjects > 0 && leftToChecks(err) {
-			return nil, errChecksCheaper
-		}
-		if errors.Is(err, errUnclear) {
-			set, err = r.checkedSet(n, &s, t)
+		named, err := r.named(n, &s, t, idsPerCheck*subjects)
+		if err == nil {
+			err = r.addMembers(out, n, &s, t, named)
 		}
 		if err != nil {
 			return nil, err
-		}
-		rest, err := r.state(n, &s, t, Wildcard, set.rest)
-		if err != nil {
-			return nil, err
-		}
-		if rest != No {
-			out[Object{t.Name, Wildcard}] = rest
-		}
-		for _, m := range set.list {
-			state, err := r.state(n, &s, t, m.id, m.verdict)
-			if err != nil {
-				return nil, err
-			}
-			if state != rest {
-				out[Object{t.Name, m.id}] = state
-			}
 		}
 	}
 	return out, nil
 }
 
-// state returns what a verdict says of a subject, and asks where it says nothing.
-func (r *SetReader) state(n node, s *shape, t *schema.Type, id string, v *verdict) (State, error) {
-	if v == unclear {
-		return r.valueOf(n, s, Object{t.Name, id})
+// addMembers adds the wildcard, and the named subjects that differ from it.
+func (r *SetReader) addMembers(to map[Object]State, n node, s *shape, t *schema.Type, named map[string]certainty) (err error) {
+	rest := No
+	if everyone := (Object{t.Name, Wildcard}); named[Wildcard] != absent {
+		if rest, err = r.valueOf(n, s, everyone); err != nil {
+			return err
+		} else if rest != No {
+			to[everyone] = rest
+		}
+		delete(named, Wildcard)
 	}
-	state, _ := v.state()
-	return state, nil
+	for id, level := range named {
+		member, state := Object{t.Name, id}, Yes
+		if level != certain {
+			if state, err = r.valueOf(n, s, member); err != nil {
+				return err
+			}
+			r.done(Subject{Object: member})
+		}
+		if state != rest {
+			to[member] = state
+		}
+	}
+	return nil
 }
 
-// setOf finds the members of one type as a whole, within the limits that a number of subjects
-// sets; see membersInstead.
-func (r *SetReader) setOf(n node, s *shape, t *schema.Type, subjects int) (*idSet, error) {
-	if r.Engine.Strict {
-		return nil, errUnclear
+// named returns the subjects of a type that may be members, or exceptions to the wildcard. Unless
+// limit is 0, it returns errChecksCheaper instead of more than so many.
+func (r *SetReader) named(n node, s *shape, t *schema.Type, limit int) (map[string]certainty, error) {
+	named := map[string]certainty{}
+	add := func(id string, level certainty) error {
+		if named[id] = max(named[id], level); limit > 0 && len(named) > limit {
+			return errChecksCheaper
+		}
+		return nil
 	}
-	w := r.Engine.walk(r.ctx, Subject{Object: Object{Type: t.Name}})
-	defer w.release()
-	if l := &w.limits; subjects > 0 {
-		l.Reads, l.Candidates = min(l.Reads, readsInstead*subjects), min(l.Candidates, idsInstead*subjects)
-		l.CandidateBytes = min(l.CandidateBytes, bytesInstead*int64(subjects))
-	}
-	sets := w.subjectSets()
-	var parts []*idSet
 	if s.self && t == n.relation.Type {
-		parts = append(parts, only(n.id))
+		named[n.id] = certain
 	}
-	for _, q := range s.relations {
-		if !holdsPlain(q, t) {
-			continue
-		}
-		from, err := w.source(q, n.id)
-		if err != nil {
-			return nil, err
-		}
-		found, err := sets.plain(&from, nil)
-		if err != nil {
-			return nil, err
-		}
-		parts = append(parts, found)
-	}
-	for _, op := range s.resolved {
-		found, err := sets.operation(op, n.id)
-		if err != nil {
-			return nil, err
-		}
-		parts = append(parts, found)
-	}
-	return allOf(parts), nil
-}
-
-func holdsPlain(q *schema.Relation, t *schema.Type) bool {
-	for _, a := range q.Allowed {
-		if a.Type == t && a.Relation == nil {
-			return true
-		}
-	}
-	return false
-}
-
-func (s *subjectSets) operation(op operation, id string) (*idSet, error) {
-	switch {
-	case op.of.Unstratified:
-		return nil, errUnclear
-	case op.x == nil:
-		return s.set(op.of, id, 0, nil)
-	}
-	return s.expr(op.x, op.of, id, 0, nil)
-}
-
-// checkedSet finds all who may be members, whom a check then decides about.
-func (r *SetReader) checkedSet(n node, s *shape, t *schema.Type) (*idSet, error) {
-	found := map[string]bool{Wildcard: true}
-	if s.self && t == n.relation.Type {
-		found[n.id] = true
-	}
-	w := r.anyone()
 	for _, q := range s.relations {
 		for i, a := range q.Allowed {
 			if a.Type != t || a.Relation != nil || !firstOfKind(q.Allowed, i) || a.Wildcard && plainToo(q.Allowed, t) {
 				continue
 			}
-			err := w.each(q, n.id, a, func(_ value, id string) (bool, error) {
-				found[id] = true
-				return false, nil
-			})
-			if err != nil {
+			if err := r.anyone().each(q, n.id, a, func(held value, id string) (bool, error) { return false, add(id, certaintyOf(held)) }); err != nil {
 				return nil, err
 			}
 		}
 	}
 	for _, op := range s.resolved {
-		if err := r.candidates(op, n.id, t, found); err != nil {
+		if err := r.eachCandidate(op, n.id, t, add); err != nil {
 			return nil, err
 		}
 	}
-	set := &idSet{rest: unclear}
-	for id := range found {
-		if id != Wildcard {
-			set.list = append(set.list, listed{id, unclear})
-		}
-	}
-	return set, nil
+	return named, nil
 }
 
-// candidates adds everybody who may be in what an operation holds, or may be an
+// eachCandidate calls f for everybody who may be in what an operation holds, or may be an
 // exception to its wildcard.
-func (r *SetReader) candidates(op operation, id string, t *schema.Type, to map[string]bool) error {
+func (r *SetReader) eachCandidate(op operation, id string, t *schema.Type, f func(string, certainty) error) error {
 	if !op.of.ReachesType(t) {
 		return nil
 	}
-	w := r.Engine.walk(r.ctx, Subject{Object: Object{Type: t.Name}})
-	defer w.release()
-	d := &descent{walk: w, root: node{op.of, id}, seen: map[node]uint8{}, found: map[string]certainty{}, wild: wildcards(op.of, t.Name, "")}
-	var err error
-	if op.x == nil {
-		err = d.collect()
-	} else if err = d.stratified(); err == nil {
-		if err = d.expr(op.x, d.root, certain); err == nil {
-			err = d.drain()
+	q := &query{findsSubjects, op, id, Subject{Object: Object{Type: t.Name}}}
+	c, err := r.Engine.collect(r.ctx, q, 0)
+	if err != nil {
+		if r.noAnswer(err) {
+			return nil
+		}
+		return err
+	}
+	for m, err := range c.each(r.ctx, r.Engine, q, "") {
+		if c.far { // later changes to a row are found by checks, which stop at the depth limit
+			m.level = candidate
+		}
+		if err == nil {
+			err = f(m.id, m.level)
+		}
+		if err != nil {
+			return err
 		}
 	}
-	for id := range d.found {
-		to[id] = true
-	}
-	if r.noAnswer(err) {
-		return nil
-	}
-	return err
+	return nil
 }
 
 // value answers whether a subject is a member of a set; "*" stands for one that is
@@ -248,30 +180,12 @@ func (r *SetReader) valueOf(n node, s *shape, member Object) (State, error) {
 
 // check answers whether a subject is in what an operation holds.
 func (r *SetReader) check(op operation, id string, s Subject) (State, error) {
-	w := r.walk(s)
-	if !w.reachable(op.of) {
+	if !op.of.Reaches(s.Type, s.Relation) {
 		return No, nil
 	}
-	a, err := w.answerTo(op, id)
-	if err == nil {
-		return a.State, nil
-	}
-	w.forget()
-	if r.noAnswer(err) {
+	a, err := r.checker(s).answer(op, id)
+	if err != nil && r.noAnswer(err) {
 		return No, nil
 	}
-	return No, err
-}
-
-func (w *walk) answerTo(op operation, id string) (Answer, error) {
-	if op.of.Unstratified {
-		if err := w.stratified(node{op.of, id}); err != nil {
-			return Answer{}, err
-		}
-	}
-	v, err := w.evaluateRoot(op, id)
-	if err != nil {
-		return Answer{}, err
-	}
-	return w.answer(v)
+	return a.State, err
 }

@@ -11,22 +11,9 @@ import (
 type source struct {
 	relation *schema.Relation
 	id       string
-	set      *Set // nil if the Reader has to be asked
-	mark     Mark // of the set, if there is a Keeper
 }
 
 func (s *source) resource() Object { return Object{s.relation.Type.Name, s.id} }
-
-// source prepares reading a relation of an object.
-func (w *walk) source(r *schema.Relation, id string) (source, error) {
-	s := source{relation: r, id: id}
-	if w.cache == nil {
-		return s, nil
-	}
-	var err error
-	s.set, s.mark, err = w.cache.Set(s.resource(), r.Name)
-	return s, err
-}
 
 // named answers whether the relation names the subject or the wildcard of its type.
 func (w *walk) named(s *source) (value, error) {
@@ -35,20 +22,17 @@ func (w *walk) named(s *source) (value, error) {
 		if a.Type.Name != w.subject.Type || !firstOfKind(s.relation.Allowed, i) {
 			continue
 		}
-		asked, mark := &w.subject, w.mark
+		asked := &w.subject
 		switch {
 		case a.Wildcard:
 			if asked.Relation != "" {
 				continue
 			}
-			asked, mark = &w.everyone, w.everyoneMark
+			asked = &w.everyone
 		case asked.ID == Wildcard:
 			continue
 		case a.Relation == nil && asked.Relation != "", a.Relation != nil && a.Relation.Name != asked.Relation:
 			continue
-		}
-		if w.caching {
-			w.log.mark(s.mark.Of(mark))
 		}
 		v, err := w.find(s, asked)
 		if err != nil || v.truth == yes {
@@ -82,22 +66,13 @@ func (w *walk) find(s *source, subject *Subject) (value, error) {
 }
 
 func (s *source) find(reader Reader, subject *Subject) (*Trait, bool, error) {
-	if s.set != nil {
-		if trait, ok, known := s.set.Find(subject); known {
-			return trait, ok, nil
-		}
-	}
 	return reader.Find(s.resource(), s.relation.Name, *subject)
 }
 
 // each calls f for every subject of one kind in a relation, with whether its
 // relationship holds, until f stops. Expired relationships are left out.
 func (w *walk) each(r *schema.Relation, id string, a *schema.Allowed, f func(held value, subjectID string) (stop bool, err error)) error {
-	s, err := w.source(r, id)
-	if err != nil {
-		return err
-	}
-	return w.eachOf(&s, a, f)
+	return w.eachOf(&source{r, id}, a, f)
 }
 
 // visitor is called for a subject with whether its relationship holds.
@@ -114,21 +89,9 @@ func (w *walk) eachTowards(s *source, a *schema.Allowed, c *candidateSets, f vis
 	if a.Relation != nil {
 		subject.Relation = a.Relation.Name
 	}
-	if w.caching {
-		w.log.mark(s.mark.All(a.Relation != nil))
-	}
-	page, whole := s.inMemory(&subject)
-	more := !whole
-	if whole {
-		if err := w.count(); err != nil {
-			return err
-		}
-		w.fannedOut(s, c, len(page))
-	} else if page = nil; s.set != nil { // too long for the cache
-		w.fannedOut(s, c, w.pacing.fanOut+1)
-	}
+	page, more := []Entry(nil), true
 	for len(page) > 0 || more {
-		if len(page) > 0 || s.set != nil { // otherwise the list may be short or empty
+		if len(page) > 0 { // otherwise the list may be short or empty
 			if prune, err := w.canPrune(c); prune {
 				return w.eachCandidate(s, subject, page, more, c, f)
 			} else if err != nil {
@@ -155,7 +118,7 @@ func (w *walk) readPage(s *source, after *Subject) ([]Entry, bool, error) {
 	if err := w.count(); err != nil {
 		return nil, false, err
 	}
-	return s.page(w.engine.Reader, after)
+	return w.engine.Reader.Subjects(s.resource(), s.relation.Name, after.Type, after.Relation, after.ID)
 }
 
 // visit moves subject to an entry, and calls f for it unless it has expired.
@@ -175,27 +138,6 @@ func (w *walk) visit(s *source, subject *Subject, e *Entry, f visitor) (stop boo
 	return stop, err
 }
 
-// inMemory returns the subjects of a kind. whole is false if they are not all in
-// memory.
-func (s *source) inMemory(kind *Subject) (page []Entry, whole bool) {
-	if s.set == nil {
-		return nil, false
-	}
-	section := s.set.Section(kind.Type, kind.Relation)
-	if section == nil {
-		return nil, true
-	}
-	return section.Entries, section.Whole
-}
-
-// page returns the subjects of a kind after the given one.
-func (s *source) page(reader Reader, after *Subject) ([]Entry, bool, error) {
-	if page, whole := s.inMemory(after); whole {
-		return page, false, nil
-	}
-	return reader.Subjects(s.resource(), s.relation.Name, after.Type, after.Relation, after.ID)
-}
-
 // held answers whether a stored relationship holds for this request.
 func (w *walk) held(t *Trait, s *source, subject *Subject) (value, error) {
 	if w.engine.OpenFGA && !Conforms(s.relation, subject, t) {
@@ -203,12 +145,6 @@ func (w *walk) held(t *Trait, s *source, subject *Subject) (value, error) {
 	}
 	if t == nil {
 		return valueYes, nil
-	}
-	if w.unlistable++; w.onlyLists {
-		return value{}, errUnclear
-	}
-	if w.caching {
-		w.log.bar()
 	}
 	v := valueYes
 	if !t.Expires.IsZero() {
@@ -290,8 +226,8 @@ func (w *walk) count() error {
 	if w.reads%ctxEvery == 0 {
 		return w.engine.pause(w.ctx)
 	}
-	if w.scan != nil {
-		return w.scan.advance()
+	if w.awaited != nil && w.awaited.View() != nil {
+		return errGraphReady
 	}
 	return nil
 }

@@ -29,30 +29,10 @@ type Entry struct {
 	Trait *Trait // nil if there is neither
 }
 
-// Scanner is an optional interface of a Reader that can read many subjects or
-// resources at once, which makes lookups faster.
-type Scanner interface {
-	// First returns the first subjects of a kind in resource#relation, like
-	// Subjects: all of them if they are in memory, otherwise at most most.
-	First(resource Object, relation, subjectType, subjectRelation string, most int) (page []Entry, more bool, err error)
-
-	// Holders returns the resources of several subjects that differ only in their
-	// ids, which must ascend. It returns the first page of each, like Resources,
-	// for at least the first subject.
-	Holders(subjectType, subjectRelation string, ids []string, resourceType, relation string) ([]Page, error)
-}
-
-// Enumerator is an optional interface of a Reader that can list the objects of a type, which
-// makes pages of wide lookups faster.
+// Enumerator is an optional interface of a Reader that can list the objects of a type.
 type Enumerator interface {
 	// IDs returns, in ascending order, the ids after the given one that relationships have as
 	// their resource or, with asSubject, as their subject. It may include other ids. It returns
 	// limit ids, and fewer only at the end. The caller may change the slice.
 	IDs(objectType string, asSubject bool, after string, limit int) ([]string, error)
-}
-
-// Page is a page of a list.
-type Page struct {
-	Entries []Entry
-	More    bool // there may be entries after the last one
 }

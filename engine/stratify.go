@@ -7,10 +7,8 @@ import (
 )
 
 // stratified returns a *CycleError if relationships close a cycle through the right
-// side of an exclusion anywhere below the set, because then no answer would be well
-// founded. It reads everything that the set depends on, for any subject, so that
-// the result does not depend on the order of the walk. Only schemas with a warning
-// about such cycles need it.
+// side of an exclusion anywhere below the set. It reads everything that the set depends on, for
+// any subject, so it serves only Engine.RejectCycles, Found, and the text of an error.
 //
 // The cycles are strongly connected components (R. Tarjan, Depth-first search and
 // linear graph algorithms, 1972). The search has its own stack, because the graph
@@ -19,6 +17,8 @@ func (w *walk) stratified(root node) error {
 	if w.engine.OpenFGA {
 		return nil // each exclusion asks leadsBack
 	}
+	defer func(record *recorder) { w.record = record }(w.record)
+	w.record = nil // these reads are not part of an explanation
 	g := &ground{walk: w, index: map[node]int{}}
 	if err := g.explore(root); err != nil {
 		return err
@@ -115,7 +115,7 @@ func (g *ground) explore(root node) error {
 // read finds the sets that a set depends on, if they can be part of such a cycle.
 func (g *ground) read(i int) error {
 	n := g.sets[i].node
-	if len(g.sets) > g.walk.limits.Candidates {
+	if len(g.index) > g.walk.limits.Candidates {
 		return &LimitError{What: "sets below one that can recurse through an exclusion", Limit: int64(g.walk.limits.Candidates)}
 	}
 	if n.relation.IsPermission() {

@@ -272,7 +272,7 @@ func (e *Engine) explain(ctx context.Context, n node, subject Subject, pruneAfte
 	w := e.walk(ctx, subject)
 	defer w.release()
 	w.record, w.pruneAfter = &recorder{answered: map[node]*Step{}}, pruneAfter
-	v, err := w.ask(n.relation, n.id)
+	v, err := w.ask(operation{nil, n.relation}, n.id)
 	if err == nil {
 		a, err = w.answer(v)
 	}

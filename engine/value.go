@@ -149,7 +149,7 @@ func (f *failure) Error() string { return fmt.Sprintf("%s: %v", f.relationship, 
 // Unwrap returns the caveat's own error.
 func (f *failure) Unwrap() error { return f.cause }
 
-// compare orders failures by their relationships; paradox and nil come last.
+// compare orders failures by their relationships; cycles, paradox and nil come last.
 func (f *failure) compare(g *failure) int {
 	switch {
 	case f == g:
@@ -158,8 +158,10 @@ func (f *failure) compare(g *failure) int {
 		return 1
 	case g == nil, g == paradox:
 		return -1
-	case f == paradox:
+	case f == paradox, f.cause == errNegativeCycle && g.cause != errNegativeCycle:
 		return 1
+	case g.cause == errNegativeCycle && f.cause != errNegativeCycle:
+		return -1
 	}
 	return f.relationship.Compare(g.relationship)
 }

@@ -109,38 +109,6 @@ func resourcesAgree(t *trial) error {
 	return nil
 }
 
-// readLate makes every list of a world a long one, whose rest a lookup leaves unread. The
-// results must be the same as without that, down to the missing parameters, also if kept
-// candidates are resumed at any result.
-func readLate(t *trial) error {
-	ctx, late := context.Background(), *t.engine
-	late.Reader = shortPages{late.Reader, 1 + int(t.Seed%2)}
-	late.ReadAtOnce(1)
-	for _, q := range t.Questions[:min(len(t.Questions), 20)] {
-		resources, err := late.ResourceCandidates(ctx, q.Resource.Type, q.Relation, q.Subject)
-		if err != nil {
-			return err
-		}
-		for _, after := range []string{q.Resource.ID, ""} {
-			got, want := lines(resources.Results(ctx, &late, after)), lines(t.engine.LookupResources(ctx, q.Resource.Type, q.Relation, q.Subject, after))
-			if !slices.Equal(got, want) {
-				return fmt.Errorf("resources for %s, after %q: %q, want %q", q, after, got, want)
-			}
-		}
-		subjects, err := late.SubjectCandidates(ctx, q.Resource, q.Relation, q.Subject.Type, q.Subject.Relation)
-		for _, after := range []string{q.Subject.ID, ""} {
-			got := []string{fmt.Sprint(engine.SubjectResult{}, err)}
-			if err == nil {
-				got = lines(subjects.Results(ctx, &late, after))
-			}
-			if want := lines(t.engine.LookupSubjects(ctx, q.Resource, q.Relation, q.Subject.Type, q.Subject.Relation, after)); !slices.Equal(got, want) {
-				return fmt.Errorf("subjects for %s, after %q: %q, want %q", q, after, got, want)
-			}
-		}
-	}
-	return nil
-}
-
 // lines prints all that a lookup returns.
 func lines[R any](results iter.Seq2[R, error]) (all []string) {
 	for r, err := range results {
@@ -221,8 +189,7 @@ func (t *trial) resourcesAre(typeName, relation string, subject engine.Subject, 
 	if !slices.Equal(got, want) {
 		return fmt.Errorf("results %v, want %v", got, want)
 	}
-	// A cycle does not affect the lookup if no path leads from the subject to it.
-	if why != enginetest.No && !open[why] || why == enginetest.No && open[enginetest.Failed] {
+	if (why != enginetest.No) != (len(open) > 0) {
 		return fmt.Errorf("after the results it is %s, and among the resources are %v", why, open)
 	}
 	return nil
@@ -242,7 +209,7 @@ func subjectsAgree(t *trial) error {
 		}
 		from := func(after string) ([]result, error) { return collect(t, results(after), convertSubject) }
 		got, err := from("")
-		if why, other := enginetest.Answered(engine.No, err); other == nil && why != enginetest.Cycle {
+		if err == nil || engine.Unanswerable(err) {
 			whole := err == nil
 			err = t.subjectsAre(l.set, l.typeName, l.relation, results(""))
 			if err == nil && whole && i < few {
@@ -252,10 +219,7 @@ func subjectsAgree(t *trial) error {
 				err = onePage(t, got, results, func(r engine.SubjectResult) string { return r.Place() }, convertSubject)
 			}
 		}
-		cycle := t.ref.Check(l.resource, l.set.relation, engine.Subject{Object: l.resource}) == enginetest.Cycle
-		switch {
-		case cycle && err != nil && notCycle(err) == nil:
-		case cycle || err != nil:
+		if err != nil {
 			return fmt.Errorf("%s#%s: subjects %s#%s: %v, %w", l.resource, l.set.relation, l.typeName, l.relation, got, err)
 		}
 	}
@@ -269,7 +233,7 @@ func (t *trial) subjectsAre(s set, typeName, relation string, results iter.Seq2[
 	open, failed := false, false
 	for r, err := range results {
 		if err != nil {
-			if o, _ := enginetest.Answered(engine.No, err); o != enginetest.Failed {
+			if o, _ := enginetest.Answered(engine.No, err); o <= enginetest.Yes {
 				return err
 			}
 			open = true
@@ -298,7 +262,7 @@ func (t *trial) subjectsAre(s set, typeName, relation string, results iter.Seq2[
 			got = said[engine.Wildcard]
 		}
 		want := t.ref.Check(s.resource, s.relation, subject)
-		if want == enginetest.Failed {
+		if want > enginetest.Yes {
 			failed, want = true, enginetest.No // and a final error
 		}
 		if got != want {
@@ -323,7 +287,7 @@ func foundAgrees(t *trial) error {
 	e := *t.engine
 	e.Limits.Reads = 2000
 	for _, s := range t.sets() {
-		if blind.Check(s.resource, s.relation, engine.Subject{Object: s.resource}) == enginetest.Cycle {
+		if blind.Cyclic(s.resource, s.relation) {
 			continue
 		}
 		found, err := e.Found(context.Background(), s.resource, s.relation)

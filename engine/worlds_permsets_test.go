@@ -117,6 +117,9 @@ func newFollowing(t *trial, random *rand.Rand) *following {
 func (f *following) reader(m moment) *engine.SetReader {
 	objects := m.objects()
 	var reader engine.Reader = engine.NewMemory(m.list()...)
+	if len(objects)%3 > 0 { // so the two sides of a change may differ in their evaluator
+		reader = newIndexed(m.list()...)
+	}
 	if f.page > 0 {
 		reader = shortPages{reader, f.page}
 	}

@@ -21,7 +21,8 @@ func properties() []property {
 		{"Expand shows the sets", expandAgrees},
 		{"Found lists the subjects", foundAgrees},
 		{"LookupResources lists what Check grants", resourcesAgree},
-		{"lists that are read late give the same results", readLate},
+		{"the graph answers like the reference and the walk", graphAgrees},
+		{"guards reject every cycle through an exclusion", cyclesRejected},
 		{"LookupSubjects lists what Check grants", subjectsAgree},
 		{"a reformatted schema answers the same", reformatted},
 		{"reordered operands answer the same", reordered},
@@ -114,7 +115,7 @@ func explainAgrees(t *trial) error {
 		b, step, err := t.engine.Explain(context.Background(), q.Resource, q.Relation, q.Subject)
 		switch {
 		case err != nil:
-			if got, err := enginetest.Answered(b.State, err); got != want || err != nil {
+			if got, err := enginetest.Answered(b.State, err); t.attribute(q, got) != want || err != nil {
 				return fmt.Errorf("%s: explained as %s, want %s (%v)", q, got, want, err)
 			}
 			continue
@@ -197,7 +198,7 @@ func expandAgrees(t *trial) error {
 	e.Limits.Reads = 2000
 	for _, s := range t.sets() {
 		subjects := t.subjectsToAsk()
-		if t.ref.Check(s.resource, s.relation, subjects[0]) == enginetest.Cycle {
+		if t.ref.Cyclic(s.resource, s.relation) {
 			continue
 		}
 		for _, recursive := range []bool{false, true} {
@@ -232,4 +233,21 @@ func (t *trial) subjectsToAsk() []engine.Subject {
 		}
 	}
 	return all
+}
+
+func cyclesRejected(t *trial) error {
+	if !t.Unstratified {
+		return nil
+	}
+	guard := t.with(func(e *engine.Engine) { e.RejectCycles = true })
+	for _, q := range t.Questions {
+		want := t.want(q)
+		if t.ref.Cyclic(q.Resource, q.Relation) {
+			want = enginetest.Cycle
+		}
+		if _, got, err := guard.check(q); got != want || err != nil {
+			return fmt.Errorf("%s: %s (%v), want %s", q, got, err, want)
+		}
+	}
+	return nil
 }

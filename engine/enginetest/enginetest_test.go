@@ -69,10 +69,12 @@ func TestReference(t *testing.T) {
 		{"doc:d#own@doc:e", No, ""},
 		{"doc:d#own@doc:d#view", No, ""},
 		{"doc:d#odd@user:ann", No, "doc:d#parent@doc:e doc:d#staff@user:ann doc:e#staff@user:ann"},
-		{"doc:d#odd@user:ann", Cycle, "doc:d#parent@doc:e doc:e#parent@doc:d"},
-		{"doc:f#odd@user:ann", Cycle, "doc:f#parent@doc:d doc:d#parent@doc:d"},
+		{"doc:d#odd@user:ann", Cycle, "doc:d#parent@doc:e doc:e#parent@doc:d doc:d#staff@user:ann doc:e#staff@user:ann"},
+		{"doc:d#odd@user:ann", Yes, "doc:d#parent@doc:e doc:e#parent@doc:d doc:d#staff@user:ann"},
+		{"doc:d#odd@user:ann", No, "doc:d#parent@doc:e doc:e#parent@doc:d"},
+		{"doc:f#odd@user:ann", Cycle, "doc:f#parent@doc:d doc:d#parent@doc:d doc:d#staff@user:ann doc:f#staff@user:ann"},
 		{"doc:d#odd@user:ann", No, `doc:d#parent@doc:d[small:{"num":9}]`},
-		{"doc:d#odd@user:ann", Cycle, "doc:d#parent@doc:d[small]"},
+		{"doc:d#odd@user:ann", Conditional, "doc:d#parent@doc:d[small] doc:d#staff@user:ann"},
 	} {
 		w := World{Schema: schema, Now: time.Date(2031, 7, 1, 12, 0, 0, 0, time.UTC)}
 		for text := range strings.FieldsSeq(c.rels) {

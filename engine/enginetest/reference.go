@@ -18,8 +18,8 @@ const (
 	No Outcome = iota
 	Conditional
 	Yes
-	// Cycle means that relationships close a cycle through the right side of an
-	// exclusion, so that the question has no answer.
+	// Cycle means that the question has no answer, and relationships below it close a cycle
+	// through the right side of an exclusion.
 	Cycle
 	// Failed means that the answer depends on a caveat that cannot be evaluated.
 	Failed
@@ -165,15 +165,21 @@ func (r *Reference) Relations(typeName string) []string {
 // Check answers one question. The objects need not occur in relationships, but the
 // type must have the relation, and the subject must not be a wildcard.
 func (r *Reference) Check(resource engine.Object, relation string, subject engine.Subject) Outcome {
-	n := r.place(resource, relation)
-	if r.groups[r.in[n]].cyclic {
+	o := r.possible(resource, relation, subject).outcome()
+	if o == Failed && r.Cyclic(resource, relation) {
 		return Cycle
 	}
-	return r.possible(resource, relation, subject).outcome()
+	return o
 }
 
-// possible returns the possible outcomes of a question that does not depend on a
-// cycle.
+// Cyclic reports whether relationships below a set close a cycle through the right side of an
+// exclusion.
+func (r *Reference) Cyclic(resource engine.Object, relation string) bool {
+	n := r.place(resource, relation)
+	return r.groups[r.in[n]].cyclic
+}
+
+// possible returns the possible outcomes of a question.
 func (r *Reference) possible(resource engine.Object, relation string, subject engine.Subject) possible {
 	n := r.place(resource, relation)
 	v := r.values[subject]
@@ -193,19 +199,26 @@ func (r *Reference) place(resource engine.Object, relation string) int {
 	return r.index[node{resource, relation}]
 }
 
-// solve computes every set for one subject.
+// solve computes every set for one subject. The right sides of exclusions read the previous
+// estimate, which starts as "anything": this is the alternating fixpoint.
 func (r *Reference) solve(subject engine.Subject) []possible {
-	values := make([]possible, len(r.nodes))
-	for i := range values {
-		values[i] = only(No)
-	}
+	values, estimate := slices.Repeat([]possible{only(No)}, len(r.nodes)), slices.Repeat([]possible{anything}, len(r.nodes))
 	for _, g := range r.groups {
-		for again := !g.cyclic; again; {
-			again = false
+		for refined := true; refined; {
 			for _, n := range g.nodes {
-				v := r.next(n, subject, values)
-				again = again || (v != values[n] && g.recursive)
-				values[n] = v
+				values[n] = only(No)
+			}
+			for again := true; again; {
+				again = false
+				for _, n := range g.nodes {
+					v := r.next(n, subject, values, estimate)
+					again = again || (v != values[n] && g.recursive)
+					values[n] = v
+				}
+			}
+			refined = false
+			for _, n := range g.nodes {
+				refined, estimate[n] = refined || g.cyclic && estimate[n] != values[n], values[n]
 			}
 		}
 	}
@@ -213,14 +226,14 @@ func (r *Reference) solve(subject engine.Subject) []possible {
 }
 
 // next computes one set for one subject from the values of the others.
-func (r *Reference) next(i int, subject engine.Subject, values []possible) possible {
+func (r *Reference) next(i int, subject engine.Subject, values, estimate []possible) possible {
 	n := r.nodes[i]
 	if subject.Object == n.object && subject.Relation == n.relation {
 		return only(Yes)
 	}
 	switch m := r.types[n.object.Type][n.relation].(type) {
 	case *syntax.Permission:
-		return r.eval(m.Expr, n.object, subject, values)
+		return r.eval(m.Expr, n.object, subject, values, estimate)
 	default:
 		return r.stored(n, subject, values)
 	}
@@ -243,18 +256,22 @@ func (r *Reference) stored(n node, subject engine.Subject, values []possible) po
 }
 
 // eval is the value of an expression on one object.
-func (r *Reference) eval(x syntax.Expr, o engine.Object, subject engine.Subject, values []possible) possible {
+func (r *Reference) eval(x syntax.Expr, o engine.Object, subject engine.Subject, values, estimate []possible) possible {
 	switch x := x.(type) {
 	case *syntax.Self:
 		return truth(subject.Object == o && subject.Relation == "")
 	case *syntax.Name:
 		return values[r.index[node{o, x.Name}]]
 	case *syntax.Paren:
-		return r.eval(x.X, o, subject, values)
+		return r.eval(x.X, o, subject, values, estimate)
 	case *syntax.Arrow:
 		return r.arrow(x, o, values)
 	case *syntax.Binary:
-		a, b := r.eval(x.X, o, subject, values), r.eval(x.Y, o, subject, values)
+		a := r.eval(x.X, o, subject, values, estimate)
+		if x.Op == '-' {
+			values = estimate
+		}
+		b := r.eval(x.Y, o, subject, values, estimate)
 		switch x.Op {
 		case '+':
 			return either(a, b)

@@ -1,0 +1,303 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/pemba-authz/pemba/internal/graph"
+	"github.com/pemba-authz/pemba/schema"
+)
+
+// evaluator answers checks and collects candidates on the graph index, for one subject at a
+// time. It gives the walk's answers, and leaves to the walk every question that may have none:
+// at the depth limit, on a cycle through an exclusion, or with a caveat that fails.
+//
+// Its methods run within run, and fail by calling abort.
+type evaluator struct {
+	request
+	plans      []*graphPlan // most recently used first
+	conditions map[condition]value
+	memo       memo
+	stack      []graph.Node
+	ascended   []*setPlan // sets with search state
+}
+
+// request is the part of an evaluator that is not reused.
+type request struct {
+	engine *Engine
+	ctx    context.Context
+	source graph.Source
+	view   *graph.View
+	plan   *graphPlan
+	limits Limits
+	tuning *tuning
+
+	subject, wildcard graph.Node
+	search            searchState
+	pass              pass
+	passes            uint32
+	furthest          int   // hops to the furthest set that the current one depends on
+	nextExpiry        int64 // of all relationships that were read
+
+	reads, maxReads, nextPause int
+	bytes                      int64
+	observer                   interface{ paused() } // may be nil
+	verifier                   *evaluator            // checks sets on the way of a lookup
+}
+
+// tuning holds thresholds that change costs, never results. Tests lower them for small worlds.
+type tuning struct {
+	pauseEvery int // reads
+	expensive  int // reads from which a result is cached, and a page may be scanned for
+	fanOut     int // branches from which a check also searches from the subject
+	credit     int // reads that this search starts with
+	probeCost  int // nodes of a row that cost as much as finding one
+	splits     int // intersections and exclusions that a lookup evaluates as sets
+	scanShare  int // to sample, a scan gets one read in this many
+	denseWords int // a bitmap replaces a hash table if it is at most this many times as large
+}
+
+var defaultTuning = tuning{pauseEvery: 512, expensive: 1024, fanOut: 4, credit: 32, probeCost: 8, splits: 8, scanShare: 12, denseWords: 4}
+
+const (
+	nodesPerRead   = 8 // processing so many nodes of a row counts as a read
+	maxPlans       = 8
+	maxPooledBytes = 1 << 20
+	maxConditions  = 1024
+)
+
+// errNeedsWalk means that the evaluator cannot answer a question.
+var errNeedsWalk = errors.New("the query cannot be evaluated on the graph index")
+
+var evaluators = sync.Pool{New: func() any { return &evaluator{conditions: map[condition]value{}} }}
+
+// graphSource returns nil unless the graph may be used. The rules of older clusters count reads.
+func (e *Engine) graphSource() graph.Source {
+	if e.Strict || e.TopDown {
+		return nil
+	}
+	return graph.SourceOf(e.Reader)
+}
+
+// evaluator returns nil if there is no graph. Otherwise the caller must call release.
+func (e *Engine) evaluator(ctx context.Context, source graph.Source, subject Subject) *evaluator {
+	if source == nil {
+		return nil
+	}
+	view := source.View()
+	if view == nil {
+		return nil
+	}
+	g := e.evaluatorOn(ctx, source, view, subject)
+	if g.run(func() { g.subject, g.wildcard = g.findSubject(subject.ID), view.Find(subject.Type, Wildcard) }) != nil {
+		return nil
+	}
+	return g
+}
+
+func (e *Engine) evaluatorOn(ctx context.Context, source graph.Source, view *graph.View, kind Subject) *evaluator {
+	g := evaluators.Get().(*evaluator)
+	g.request = request{
+		engine: e, ctx: ctx, source: source, view: view, limits: e.Limits.withDefaults(), tuning: cmp.Or(e.tuning, &defaultTuning),
+		nextExpiry: never,
+	}
+	g.nextPause = g.tuning.pauseEvery
+	key := planKey{e.Schema, view.Layout(), kind.Type, kind.Relation, e.OpenFGA}
+	i := slices.IndexFunc(g.plans, func(p *graphPlan) bool { return p.planKey == key })
+	if i < 0 {
+		i = min(len(g.plans), maxPlans-1)
+		g.plans = append(g.plans[:i], newGraphPlan(key))
+	}
+	g.plan = g.plans[i]
+	copy(g.plans[1:i+1], g.plans)
+	g.plans[0] = g.plan
+	return g
+}
+
+// sibling returns another evaluator for the same view and subject.
+func (e *evaluator) sibling() *evaluator {
+	s := e.engine.evaluatorOn(e.ctx, e.source, e.view, Subject{Object{Type: e.plan.subjectType}, e.plan.subjectRelation})
+	s.subject, s.wildcard = e.subject, e.wildcard
+	return s
+}
+
+// findSubject treats the wildcard as a subject that is named nowhere.
+func (e *evaluator) findSubject(id string) graph.Node {
+	if id == Wildcard || id == "" {
+		return graph.None
+	}
+	return e.view.Find(e.plan.subjectType, id)
+}
+
+func (e *evaluator) release() {
+	e.source.Count(e.reads)
+	e.reset()
+	clear(e.conditions)
+	e.request = request{}
+	evaluators.Put(e)
+}
+
+// reset forgets all that is known of the subject.
+func (e *evaluator) reset() {
+	large := e.bytes > maxPooledBytes
+	for _, s := range e.ascended {
+		s.reset(large)
+	}
+	if large {
+		e.memo, e.stack = memo{}, nil
+	}
+	e.memo.reset()
+	e.ascended, e.stack, e.search, e.pass, e.bytes = e.ascended[:0], e.stack[:0], searchState{}, pass{}, 0
+}
+
+type aborted struct{ err error }
+
+// abort ends the current call of run. Returning errors instead would slow every step.
+func abort(err error) { panic(aborted{err}) }
+
+// run calls f with the full limit of reads.
+func (e *evaluator) run(f func()) (err error) {
+	e.maxReads = e.reads + min(e.limits.Reads, math.MaxInt-e.reads)
+	fault := graph.Guard(func() {
+		defer func() {
+			switch p := recover().(type) {
+			case nil:
+			case aborted:
+				err = p.err
+			default:
+				panic(p)
+			}
+		}()
+		f()
+	})
+	if fault != nil {
+		e.source.Discard(fault)
+		e.plans, e.memo = nil, memo{} // they may be half made
+	}
+	if fault != nil || e.source.View() != e.view {
+		err = errNeedsWalk
+	}
+	if err != nil {
+		e.reset()
+	}
+	return err
+}
+
+func (e *evaluator) count(reads int) {
+	if e.reads += reads; e.reads > e.maxReads || e.reads >= e.nextPause {
+		e.pause()
+	}
+}
+
+func (e *evaluator) pause() {
+	if e.reads > e.maxReads {
+		abort(&LimitError{What: "relationship reads", Limit: int64(e.limits.Reads)})
+	}
+	e.nextPause = e.reads + e.tuning.pauseEvery
+	if err := e.engine.pause(e.ctx); err != nil {
+		abort(err)
+	}
+	if e.observer != nil {
+		e.observer.paused()
+	}
+}
+
+// charge counts memory before it is allocated.
+func (e *evaluator) charge(bytes int) {
+	if e.bytes += int64(bytes); e.bytes > e.limits.CandidateBytes {
+		abort(tooMuchMemory(&e.limits))
+	}
+}
+
+func (e *evaluator) open(row *graph.Row, d graph.Direction, n graph.Node, l *link) {
+	e.count(1)
+	row.Open(e.view, d, n, l.kind)
+}
+
+// named returns the node that a termNamed looks for.
+func (e *evaluator) named(l *link) graph.Node {
+	if l.subject.ID != "" {
+		return e.wildcard
+	}
+	return e.subject
+}
+
+// condition is a caveat with its stored context.
+type condition struct {
+	link    *link
+	encoded string
+}
+
+// held answers whether a stored relationship holds for this request.
+func (e *evaluator) held(l *link, t graph.Trait) value {
+	if t == "" && l.plain {
+		return valueYes
+	}
+	if t == "" || e.expired(t) {
+		return valueNo
+	}
+	v := valueYes
+	expires, encoded := t.Split()
+	if encoded != "" || e.plan.openFGA {
+		var known bool
+		if v, known = e.conditions[condition{l, encoded}]; !known {
+			if len(e.conditions) == maxConditions {
+				clear(e.conditions)
+			}
+			v = e.evaluateCaveat(l, t)
+			e.conditions[condition{l, strings.Clone(encoded)}] = v
+		}
+	}
+	if !expires.IsZero() {
+		v.until = expires.UnixMicro()
+	}
+	return v
+}
+
+func (e *evaluator) expired(t graph.Trait) bool {
+	expires, _ := t.Split()
+	if expires.IsZero() {
+		return false
+	}
+	if !e.engine.Now.Before(expires) {
+		return true
+	}
+	e.nextExpiry = min(e.nextExpiry, expires.UnixMicro())
+	return false
+}
+
+// caveatReads is the cost of a simple caveat.
+const caveatReads = 4
+
+func (e *evaluator) evaluateCaveat(l *link, encoded graph.Trait) value {
+	e.count(caveatReads)
+	fields, err := encoded.Decode()
+	if err != nil {
+		abort(errNeedsWalk)
+	}
+	if e.plan.openFGA && !Conforms(l.relation, &l.subject, (*Trait)(fields)) {
+		return valueNo
+	}
+	c := e.engine.Schema.Caveat(fields.Caveat)
+	if c == nil {
+		abort(errNeedsWalk)
+	}
+	if err := e.ctx.Err(); err != nil { // one evaluation can take longer than all reads between two pauses
+		abort(err)
+	}
+	v := valueNo
+	switch verdict, missing, err := e.engine.Evaluate(c, fields.Context); {
+	case err != nil:
+		v.most = yes
+	case verdict == schema.True:
+		v = valueYes
+	case verdict == schema.Unknown:
+		v.truth, v.most, v.missing = conditional, conditional, new(missing)
+	}
+	return v
+}

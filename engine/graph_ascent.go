@@ -1,0 +1,256 @@
+package engine
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/pemba-authz/pemba/internal/graph"
+)
+
+// ascentState is the search from the subject for the objects whose set may contain it. It ignores the
+// right sides of exclusions, and enters an intersection by one operand. So an object that it does
+// not find denies, now and after any expiration.
+//
+// A check runs it in installments, in proportion to its own work, and prunes once it is
+// complete: it costs a constant multiple of the smaller side. LookupResources runs it to the end.
+type ascentState struct {
+	inputs []input
+	needs  []*setPlan // the sets that lead here, dependencies first; nil until planned
+
+	linked, started, complete bool
+	found                     nodeSet
+	queue                     []reached // a node is queued again if it becomes certain
+	resumeAt                  int       // credit
+}
+
+// input is a term that adds objects to a set.
+type input struct {
+	*term
+	limit certainty
+	next  int // index in the queue of term.set; for other terms, 1 once it is done
+}
+
+type reached struct {
+	node  graph.Node
+	hops  uint16
+	level certainty
+}
+
+const reachedBytes = 16 // with spare capacity
+
+// searchState is shared by the ascents of one subject.
+type searchState struct {
+	branches int // that the current question has met
+	credit   int // reads
+	maxHops  int
+	narrowed bool     // some object was found on a condition
+	unqueued *setPlan // nothing depends on its objects
+}
+
+func (a *ascentState) reset(free bool) {
+	for i := range a.inputs {
+		a.inputs[i].next = 0
+	}
+	if free {
+		a.found.words, a.queue = nil, nil
+	}
+	a.started, a.complete, a.resumeAt, a.queue = false, false, 0, a.queue[:0]
+}
+
+// prunes is false on a plain chain: it is cheap, and one that is too long should report the limit.
+func (e *evaluator) prunes() bool { return e.search.branches >= e.tuning.fanOut }
+
+// fanOut counts a row that the check follows.
+func (e *evaluator) fanOut(length int) {
+	const maxAdvance = 256 // the first set of a long row may grant
+	before := e.prunes()
+	if e.search.branches += length - 1; !before && e.prunes() {
+		e.search.credit += e.tuning.credit
+	}
+	e.search.credit += min(length-1, maxAdvance)
+}
+
+// canPrune pays for one visit, and reports whether the candidates of a set are known.
+func (e *evaluator) canPrune(s *setPlan) bool {
+	if !e.prunes() || s.complete {
+		return e.prunes()
+	}
+	if e.search.credit += 2; e.search.credit < s.resumeAt || e.bytes > e.limits.CandidateBytes/2 {
+		return false
+	}
+	before := e.reads
+	e.ascend(s, e.search.credit)
+	e.search.credit -= e.reads - before
+	s.resumeAt = 2*e.search.credit + len(s.needs) + e.tuning.credit
+	return s.complete
+}
+
+// ascentValue answers from a complete ascent, if that gives the value that the walk would find.
+func (e *evaluator) ascentValue(s *setPlan, n graph.Node, hops int) (v value, known bool) {
+	level := s.found.get(n)
+	// The walk reports the expiration of the first path that grants, which may not be the certain one.
+	if hops += e.search.maxHops; level == certain && hops <= e.limits.Depth && (!e.search.narrowed || !e.plan.expires) {
+		e.reach(hops)
+		return valueYes, true
+	}
+	return valueNo, level == absent
+}
+
+func (e *evaluator) planAscent(target *setPlan) {
+	seen := map[*setPlan]bool{}
+	var visit func(*setPlan)
+	visit = func(s *setPlan) {
+		if s == nil || seen[s] {
+			return
+		}
+		if seen[s] = true; !s.linked {
+			s.inputs, s.linked = appendInputs(nil, e.termOf(s), certain), true
+		}
+		for _, in := range s.inputs {
+			visit(in.set)
+		}
+		target.needs = append(target.needs, s)
+	}
+	visit(target)
+}
+
+func appendInputs(inputs []input, t *term, limit certainty) []input {
+	operands := t.of
+	switch t.kind {
+	case termSet, termNamed, termThrough, termSelf:
+		return append(inputs, input{term: t, limit: limit})
+	case termIntersection, termExclusion:
+		if operands, limit = t.entries[:1], candidate; t.kind == termIntersection && slices.ContainsFunc(t.of, (*term).isNil) {
+			return inputs
+		}
+	case termAll:
+		operands, limit = t.entries, candidate
+	case termUnion:
+	}
+	for _, operand := range operands {
+		inputs = appendInputs(inputs, operand, limit)
+	}
+	return inputs
+}
+
+// ascend continues the search for a set, and reports whether it ended within a number of reads.
+func (e *evaluator) ascend(target *setPlan, reads int) bool {
+	if target.needs == nil {
+		e.planAscent(target)
+	}
+	for _, s := range target.needs {
+		e.startAscent(s)
+	}
+	for start, progress := e.reads, true; progress; {
+		progress = false
+		for _, s := range target.needs {
+			for i := 0; i < len(s.inputs) && !s.complete; i++ {
+				for in := &s.inputs[i]; in.pending(); in.next++ {
+					if progress = true; !e.advance(s, in, reads-(e.reads-start)) {
+						return false
+					}
+				}
+			}
+		}
+	}
+	for _, s := range target.needs {
+		s.complete = true
+	}
+	return true
+}
+
+func (e *evaluator) startAscent(s *setPlan) {
+	if s.started {
+		return
+	}
+	words := s.found.words
+	s.found = e.newSet(s.relation.Type.Name)
+	s.found.words, s.started, e.ascended = words[:0], true, append(e.ascended, s)
+	if s.own && e.subject != graph.None {
+		e.addReached(s, []graph.Node{e.subject}, 0, certain)
+	}
+}
+
+func (in *input) pending() bool {
+	if in.set == nil {
+		return in.next == 0
+	}
+	return in.next < len(in.set.queue)
+}
+
+// advance follows the next object of an input, unless that takes more than the given reads.
+func (e *evaluator) advance(to *setPlan, in *input, reads int) bool {
+	from := reached{node: e.subject, level: certain}
+	if in.set != nil {
+		from = in.set.queue[in.next]
+	} else if in.kind == termNamed {
+		from.node = e.named(in.link)
+	}
+	if from.node == graph.None {
+		return true
+	}
+	if in.link == nil {
+		if in.next%nodesPerRead == nodesPerRead-1 {
+			e.count(1)
+		}
+		e.addReached(to, []graph.Node{from.node}, int(from.hops), min(from.level, in.limit))
+		return true
+	}
+	var row graph.Row
+	row.Open(e.view, graph.Up, from.node, in.link.kind)
+	length, hops := row.MaxLen(), int(from.hops)
+	if length/nodesPerRead >= reads {
+		return false
+	}
+	if length > 0 && from.level != certain && e.verifier != nil {
+		if from.level = e.verify(in.set, from.node); from.level == absent {
+			length = 0
+		}
+	}
+	if e.count(1 + length/nodesPerRead); in.set != nil {
+		hops++
+	}
+	for length > 0 && row.Next() {
+		e.addReached(to, row.Nodes, hops, min(from.level, in.limit, e.edgeCertainty(in.link, row.Trait)))
+	}
+	return true
+}
+
+// edgeCertainty evaluates caveats only for a lookup. A check needs few of them.
+func (e *evaluator) edgeCertainty(l *link, t graph.Trait) certainty {
+	switch {
+	case t == "" || e.verifier != nil:
+		return certaintyOf(e.held(l, t))
+	case e.expired(t):
+		return absent
+	}
+	return candidate
+}
+
+// verify checks a set on the way of a lookup, because one without the subject leads nowhere. If
+// it has no answer, that may not matter to a check that starts at the resource.
+func (e *evaluator) verify(s *setPlan, n graph.Node) certainty {
+	before := e.verifier.reads
+	v, err := e.verifier.check(operation{nil, s.relation}, n)
+	e.maxReads = max(e.maxReads, e.maxReads+e.verifier.reads-before) // each check has its own limit
+	if e.count(e.verifier.reads - before); errors.Is(err, errNeedsWalk) {
+		return candidate
+	} else if err != nil {
+		abort(err)
+	}
+	return certaintyOf(v)
+}
+
+func (e *evaluator) addReached(to *setPlan, nodes []graph.Node, hops int, level certainty) {
+	if level == absent {
+		return
+	}
+	e.search.narrowed = e.search.narrowed || level != certain
+	e.reserve(&to.found, len(nodes))
+	for _, n := range nodes {
+		if to.found.raise(n, level) && to != e.search.unqueued {
+			e.charge(reachedBytes)
+			to.queue, e.search.maxHops = append(to.queue, reached{n, uint16(hops), level}), max(e.search.maxHops, hops)
+		}
+	}
+}

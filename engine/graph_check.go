@@ -1,0 +1,308 @@
+package engine
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/pemba-authz/pemba/internal/graph"
+	"github.com/pemba-authz/pemba/schema"
+)
+
+// pass is one evaluation of a question, or of the right side of an exclusion.
+//
+// A set that is reached while it is open is assumed to have its earlier value, at first "no".
+// If an assumption proves too low, another pass follows. Values only rise, so the last pass has
+// the least fixpoint. "Yes" is final at once; so is any value found before the first assumption.
+type pass struct {
+	id      uint32
+	assumed bool
+	tooLow  bool
+	until   int64 // of the sets that were assumed
+}
+
+var errLongPath = errors.New("a path exceeds the depth limit")
+
+// check answers one question, and reuses what earlier ones found about the subject.
+func (e *evaluator) check(op operation, n graph.Node) (v value, err error) {
+	if e.bytes > min(16*maxPooledBytes, e.limits.CandidateBytes/4) {
+		e.reset()
+	}
+	e.furthest, e.search.branches = 0, 0
+	err = e.run(func() { v = e.solve(e.rootOf(op), n, 0) })
+	if err == errLongPath {
+		// In groups that contain each other, most paths are long and the distances short.
+		err = e.run(func() {
+			var known bool
+			if s := e.plan.setOf(op.of); op.x == nil && e.ascend(s, e.limits.Reads/2) {
+				v, known = e.ascentValue(s, n, 0)
+			}
+			if !known {
+				abort(errNeedsWalk)
+			}
+		})
+	}
+	if err == nil && v.undecided() {
+		err = errNeedsWalk
+	}
+	return v, err
+}
+
+// solve returns the final value of a term.
+func (e *evaluator) solve(t *term, n graph.Node, hops int) value {
+	outer, mark := e.pass, len(e.memo.provisional)
+	for {
+		e.passes++
+		e.pass = pass{id: e.passes, until: never}
+		v := e.evaluate(t, n, hops)
+		for _, i := range e.memo.provisional[mark:] {
+			if known := &e.memo.entries[i]; !e.pass.tooLow && known.pass == e.pass.id {
+				known.status, known.value.until = final, min(known.value.until, e.pass.until)
+			}
+		}
+		e.memo.provisional = e.memo.provisional[:mark]
+		if v.truth != yes {
+			v.until = min(v.until, e.pass.until)
+		}
+		if v.truth == yes || !e.pass.tooLow {
+			e.pass = outer
+			return v
+		}
+	}
+}
+
+// reach notes that the answer depends on a set at this distance.
+func (e *evaluator) reach(hops int) {
+	if e.furthest = max(e.furthest, hops); hops > e.limits.Depth {
+		if e.prunes() {
+			abort(errLongPath)
+		}
+		abort(errNeedsWalk)
+	}
+}
+
+func (e *evaluator) set(s *setPlan, n graph.Node, hops int) value {
+	if s.own && n == e.subject {
+		return valueYes
+	}
+	if s.complete && e.prunes() {
+		if v, known := e.ascentValue(s, n, hops); known {
+			return v
+		}
+	}
+	if e.reach(hops); s.leaf {
+		return e.evaluate(e.termOf(s), n, hops)
+	}
+	i := e.entryOf(s, n)
+	switch known := &e.memo.entries[i]; {
+	case known.status == open:
+		if known.pass != e.pass.id {
+			abort(errNeedsWalk) // the cycle leads through the right side of an exclusion
+		}
+		known.used, e.pass.assumed = true, true
+		return known.value
+	case known.status == final, known.status == assumed && known.pass == e.pass.id:
+		e.reach(hops + int(known.height))
+		return known.value
+	default:
+		known.status, known.pass, known.used = open, e.pass.id, false
+	}
+	outer := e.furthest
+	e.furthest = hops
+	v := e.finishSet(i, e.evaluate(e.termOf(s), n, hops), hops)
+	e.furthest = max(e.furthest, outer)
+	return v
+}
+
+func (e *evaluator) finishSet(i int32, v value, hops int) value {
+	known := &e.memo.entries[i]
+	if known.used {
+		if v.truth != yes {
+			v.missing = mergeMissing(v.missing, known.value.missing)
+		}
+		e.pass.tooLow = e.pass.tooLow || v.standing != known.value.standing || len(v.needs()) != len(known.value.needs())
+		e.pass.until = min(e.pass.until, v.until)
+	}
+	known.value, known.height, known.status = v, int32(e.furthest-hops), final
+	if e.pass.assumed && v.truth != yes {
+		known.status, e.memo.provisional = assumed, append(e.memo.provisional, i)
+	}
+	return v
+}
+
+func (e *evaluator) evaluate(t *term, n graph.Node, hops int) value {
+	acc := valueNo
+	switch t.kind {
+	case termSet:
+		return e.set(t.set, n, hops)
+	case termNamed:
+		return e.names(t.link, n)
+	case termThrough:
+		return e.through(t, n, hops)
+	case termAll:
+		return e.throughAll(t, n, hops)
+	case termSelf:
+		if n == e.subject {
+			return valueYes
+		}
+	case termUnion:
+		for i := 0; i < len(t.of) && acc.truth != yes; i++ {
+			acc = or(acc, e.evaluate(t.of[i], n, hops))
+		}
+	case termIntersection:
+		acc = valueYes
+		for i := 0; i < len(t.of) && acc.most != no; i++ {
+			acc = and(acc, e.evaluate(t.of[i], n, hops))
+		}
+	case termExclusion:
+		if acc = e.evaluate(t.of[0], n, hops); acc.most != no {
+			if e.leadsBack(t, n) {
+				abort(errNeedsWalk)
+			}
+			return and(acc, not(e.solve(t.of[1], n, hops)))
+		}
+	}
+	return acc
+}
+
+func (e *evaluator) names(l *link, n graph.Node) value {
+	var row graph.Row
+	e.open(&row, graph.Down, n, l)
+	if trait, stored := row.Find(e.named(l)); stored {
+		if v := e.held(l, trait); v.most != no {
+			return v
+		}
+	}
+	return valueNo
+}
+
+// through follows a row until a set grants, or the subject's candidates are known.
+func (e *evaluator) through(t *term, n graph.Node, hops int) value {
+	var row graph.Row
+	e.open(&row, graph.Down, n, t.link)
+	length, acc := row.MaxLen(), valueNo
+	if length == 0 {
+		return acc
+	}
+	e.fanOut(length)
+	for row.Next() {
+		for _, to := range row.Nodes {
+			if e.canPrune(t.set) {
+				return or(acc, e.throughCandidates(t, n, hops))
+			}
+			if acc = or(acc, e.follow(t, to, row.Trait, hops)); acc.truth == yes {
+				return acc
+			}
+		}
+	}
+	return acc
+}
+
+func (e *evaluator) follow(t *term, to graph.Node, trait graph.Trait, hops int) value {
+	held := e.held(t.link, trait)
+	if held.most == no {
+		return valueNo
+	}
+	return and(held, e.set(t.set, to, hops+1))
+}
+
+// throughCandidates follows a row only to the subject's candidates, from the shorter side.
+func (e *evaluator) throughCandidates(t *term, n graph.Node, hops int) value {
+	var row graph.Row
+	row.Open(e.view, graph.Down, n, t.link.kind)
+	acc, found := valueNo, &t.set.found
+	if len(t.set.queue)*e.tuning.probeCost >= row.MaxLen() {
+		for row.Next() {
+			for i, to := range row.Nodes {
+				if i%nodesPerRead == nodesPerRead-1 {
+					e.count(1)
+				}
+				if found.get(to) == absent {
+					continue
+				}
+				if acc = or(acc, e.follow(t, to, row.Trait, hops)); acc.truth == yes {
+					return acc
+				}
+			}
+		}
+		return acc
+	}
+	e.count(len(t.set.queue))
+	mark := len(e.stack)
+	for _, c := range t.set.queue {
+		if _, stored := row.Find(c.node); stored {
+			e.stack = append(e.stack, c.node)
+		}
+	}
+	matches := e.stack[mark:]
+	e.view.Sort(matches)
+	for i := 0; i < len(matches) && acc.truth != yes; i++ {
+		trait, _ := row.Find(matches[i])
+		acc = or(acc, e.follow(t, matches[i], trait, hops))
+	}
+	e.stack = e.stack[:mark]
+	return acc
+}
+
+// throughAll is walk.arrowAll.
+func (e *evaluator) throughAll(all *term, n graph.Node, hops int) value {
+	var row graph.Row
+	acc, some := valueYes, false
+	for _, t := range all.of {
+		for e.open(&row, graph.Down, n, t.link); row.Next(); {
+			if e.expired(row.Trait) {
+				continue
+			}
+			some = true
+			until := e.held(t.link, row.Trait).until
+			for _, to := range row.Nodes {
+				v := valueNo
+				if t.set != nil {
+					v = e.follow(t, to, row.Trait, hops)
+				}
+				v.until = min(v.until, until)
+				if acc = and(acc, v); acc.most == no {
+					return acc
+				}
+			}
+		}
+	}
+	if !some {
+		return valueNo
+	}
+	return acc
+}
+
+// leadsBack is walk.leadsBack, except that it ignores traits: only false is certain.
+func (e *evaluator) leadsBack(t *term, n graph.Node) bool {
+	if !t.mayLeadBack {
+		return false
+	}
+	type set struct {
+		relation *schema.Relation
+		node     graph.Node
+	}
+	seen, queue := map[set]bool{}, make([]set, 0, 8)
+	inCycle := func(r *schema.Relation) bool { return slices.Contains(t.owner.Cycle, r) }
+	add := func(r *schema.Relation, n graph.Node) {
+		if s := (set{r, n}); !seen[s] && inCycle(r) {
+			seen[s], queue = true, append(queue, s)
+		}
+	}
+	expand := func(r *schema.Relation, x schema.Expr, n graph.Node) {
+		eachNeighbor(r, x, func(r *schema.Relation) { add(r, n) }, func(via *schema.Relation, i int, target *schema.Relation) {
+			if l := e.linksOf(e.plan.setOf(via))[i]; l != nil && inCycle(target) {
+				var row graph.Row
+				for e.open(&row, graph.Down, n, l); row.Next(); {
+					for _, to := range row.Nodes {
+						add(target, to)
+					}
+				}
+			}
+		})
+	}
+	expand(t.owner, t.expr, n)
+	for i := 0; i < len(queue) && !seen[set{t.owner, n}]; i++ {
+		expand(queue[i].relation, queue[i].relation.Expr, queue[i].node)
+	}
+	return seen[set{t.owner, n}]
+}

@@ -1,0 +1,276 @@
+package engine
+
+import (
+	"math"
+
+	"github.com/pemba-authz/pemba/internal/graph"
+)
+
+// collector finds the subjects that a term may hold; it is descent on the graph. Unions and
+// arrows add to one set, and each set is visited once, so memory follows what is read.
+//
+// The first few intersections and exclusions are evaluated as sets, each operand with a collector
+// of its own. The others contribute candidates, which are checked if their results are read.
+type collector struct {
+	*evaluator
+	*collection
+	found     nodeSet
+	mentioned nodeSet   // on the right of an exclusion whose base may hold the wildcard
+	seen      []nodeSet // for each set: those visited for found, and for mentioned
+	queue     []pendingSet
+	deadline  int // reads after which it gives up
+	gaveUp    bool
+}
+
+// collection is shared by the collectors of one lookup.
+type collection struct {
+	splits int
+	far    bool // some set is beyond the depth limit
+}
+
+type pendingSet struct {
+	set   *setPlan
+	node  graph.Node
+	hops  uint16
+	level certainty
+}
+
+const (
+	pendingSetBytes = 32 // with spare capacity
+	readsPerCheck   = 16 // another operand is collected if that is cheaper than checks at this cost
+)
+
+// collect leaves found and mentioned charged to the evaluator.
+func (e *evaluator) collect(all *collection, t *term, n graph.Node, hops uint16, deadline int) *collector {
+	c := &collector{evaluator: e, collection: all, found: e.newSet(e.plan.subjectType), deadline: deadline}
+	c.mentioned = c.found
+	c.add(t, pendingSet{node: n, hops: hops, level: certain})
+	for level := []pendingSet(nil); len(c.queue) > 0; {
+		level, c.queue = c.queue, level[:0]
+		for i := 0; i < len(level) && !c.gaveUp; i++ {
+			at := level[i]
+			if c.far = c.far || int(at.hops) > min(e.limits.Depth, math.MaxInt16); at.set.own {
+				c.addSubjects([]graph.Node{at.node}, at.level, graph.None)
+			}
+			c.add(e.termOf(at.set), at)
+		}
+		e.charge(-len(level) * pendingSetBytes)
+	}
+	for i := range c.seen {
+		e.charge(-c.seen[i].bytes())
+	}
+	c.seen, c.queue = nil, nil
+	return c
+}
+
+func (c *collector) free() { c.bytes -= int64(c.found.bytes() + c.mentioned.bytes()) }
+
+// openRow counts the whole row in advance, while a scan can still save the work.
+func (c *collector) openRow(row *graph.Row, n graph.Node, l *link, perRead int) bool {
+	row.Open(c.view, graph.Down, n, l.kind)
+	reads := 1 + row.MaxLen()/perRead
+	if c.gaveUp = c.gaveUp || c.reads+reads > c.deadline; !c.gaveUp {
+		c.count(reads)
+	}
+	return !c.gaveUp
+}
+
+func (c *collector) add(t *term, at pendingSet) {
+	var row graph.Row
+	switch t.kind {
+	case termSet:
+		c.visit(t.set, []graph.Node{at.node}, at.hops, at.level)
+	case termSelf:
+		c.addSubjects([]graph.Node{at.node}, at.level, graph.None)
+	case termNamed:
+		if t.link.subject.ID != "" {
+			c.addSubjects([]graph.Node{c.wildcard}, min(at.level, certaintyOf(c.names(t.link, at.node))), graph.None)
+			return
+		}
+		for ok := c.openRow(&row, at.node, t.link, nodesPerRead); ok && row.Next(); {
+			c.addSubjects(row.Nodes, min(at.level, certaintyOf(c.held(t.link, row.Trait))), c.wildcard)
+		}
+	case termThrough:
+		for ok := c.openRow(&row, at.node, t.link, 2); ok && row.Next(); {
+			c.visit(t.set, row.Nodes, at.hops+1, min(at.level, certaintyOf(c.held(t.link, row.Trait))))
+		}
+	case termUnion:
+		for _, operand := range t.of {
+			c.add(operand, at)
+		}
+	case termAll:
+		c.addCandidates(t, at)
+	case termIntersection:
+		if c.hasRequired(t, at.node) && !c.split(t, at) {
+			c.addCandidates(t, at)
+		}
+	case termExclusion:
+		c.addExclusion(t, at)
+	}
+}
+
+func (c *collector) addCandidates(t *term, at pendingSet) {
+	at.level = min(at.level, candidate)
+	for _, operand := range t.entries {
+		c.add(operand, at)
+	}
+}
+
+func (c *collector) addExclusion(t *term, at pendingSet) {
+	cyclic := at.level != mentioned && c.leadsBack(t, at.node)
+	if !cyclic && c.isEmpty(t.of[1], at.node, 0) {
+		c.add(t.of[0], at)
+		return
+	}
+	if !cyclic && c.split(t, at) {
+		return
+	}
+	if c.addCandidates(t, at); t.wildBase {
+		if at.level == mentioned {
+			at.level = candidate // what is excluded from an exclusion may be granted
+		} else {
+			at.level = mentioned
+		}
+		c.add(t.of[1], at)
+	}
+}
+
+func (c *collector) visit(s *setPlan, nodes []graph.Node, hops uint16, level certainty) {
+	i := 2 * s.index
+	if level == mentioned {
+		i++
+	}
+	if i >= len(c.seen) {
+		c.seen = append(c.seen, make([]nodeSet, i+1-len(c.seen))...)
+	}
+	seen := &c.seen[i]
+	if seen.words == nil {
+		*seen = c.newSet(s.relation.Type.Name)
+	}
+	c.reserve(seen, len(nodes))
+	for _, n := range nodes {
+		if seen.raise(n, level) {
+			c.charge(pendingSetBytes)
+			c.queue = append(c.queue, pendingSet{s, n, hops, level})
+		}
+	}
+}
+
+func (c *collector) addSubjects(nodes []graph.Node, level certainty, except graph.Node) {
+	to := &c.found
+	switch level {
+	case absent:
+		return
+	case mentioned:
+		to = &c.mentioned
+	case candidate, certain:
+	}
+	c.reserve(to, len(nodes))
+	for _, n := range nodes {
+		if n != except {
+			to.raise(n, level)
+		}
+	}
+}
+
+// hasRequired reports whether every relation of an intersection has a relationship.
+func (c *collector) hasRequired(t *term, n graph.Node) bool {
+	var row graph.Row
+	for _, s := range t.required {
+		some := s.own
+		for _, l := range c.linksOf(s) {
+			if l != nil && !some {
+				for c.open(&row, graph.Down, n, l); !some && row.Next(); {
+					some = !c.expired(row.Trait)
+				}
+			}
+		}
+		if !some {
+			return false
+		}
+	}
+	return true
+}
+
+// isEmpty reports whether it is obvious that a term leads to no subject.
+func (c *collector) isEmpty(t *term, n graph.Node, depth int) bool {
+	const maxDepth = 3
+	switch {
+	case t.link != nil:
+		var row graph.Row
+		c.open(&row, graph.Down, n, t.link)
+		return !row.Next()
+	case t.kind == termSet:
+		return !t.set.own && depth < maxDepth && c.isEmpty(c.termOf(t.set), n, depth+1)
+	}
+	for _, operand := range t.of {
+		if !c.isEmpty(operand, n, depth) {
+			return false
+		}
+	}
+	return t.kind != termSelf
+}
+
+// split evaluates an intersection or exclusion as sets, and reports whether it could.
+func (c *collector) split(t *term, at pendingSet) bool {
+	if c.splits == 0 || at.level == mentioned {
+		return false
+	}
+	c.splits--
+	first := c.collect(c.collection, t.entries[0], at.node, at.hops, c.deadline)
+	defer first.free()
+	if c.gaveUp = c.gaveUp || first.gaveUp; first.found.get(c.wildcard) != absent {
+		return false
+	}
+	for i, operand := range t.of {
+		if &t.of[i] != &t.entries[0] && first.found.len > 0 && !c.gaveUp {
+			other := c.collect(c.collection, operand, at.node, at.hops, min(c.deadline, c.reads+readsPerCheck*first.found.len))
+			other.restrict(&first.found, t.kind == termExclusion)
+			other.free()
+		}
+	}
+	if c.gaveUp {
+		return true // first was not restricted by every operand
+	}
+	if at.level == certain && first.found.len > c.found.len {
+		c.found, first.found = first.found, c.found
+	}
+	c.count(first.found.len / nodesPerRead)
+	c.reserve(&c.found, first.found.len)
+	for n, level := range first.found.all {
+		c.found.raise(n, min(level, at.level))
+	}
+	return true
+}
+
+// restrict intersects a set with the collected subjects, or with their complement.
+func (c *collector) restrict(s *nodeSet, negate bool) {
+	unnamed := c.found.get(c.wildcard)
+	if c.gaveUp {
+		unnamed = max(unnamed, candidate)
+	}
+	affected := s
+	if negate && unnamed == absent && c.found.len < s.len {
+		affected = &c.found
+	}
+	for n := range affected.all {
+		level := max(c.found.get(n), unnamed)
+		if negate && level != candidate {
+			level = certain - level
+		}
+		s.lower(n, level)
+	}
+}
+
+// nameExceptions adds the subjects that a wildcard may exclude. The others have at least its access.
+func (c *collector) nameExceptions(wildcard certainty) {
+	for n := range c.found.all {
+		if c.mentioned.get(n) == absent {
+			c.found.raise(n, wildcard)
+		}
+	}
+	c.reserve(&c.found, c.mentioned.len)
+	for n := range c.mentioned.all {
+		c.found.raise(n, mentioned)
+	}
+}

@@ -1,0 +1,152 @@
+package engine
+
+import (
+	"errors"
+	"math"
+	"strings"
+
+	"github.com/pemba-authz/pemba/internal/graph"
+)
+
+// errPageFound ends a collection that the scan has overtaken.
+var errPageFound = errors.New("the page was found by a scan")
+
+// candidates collects the candidates of a lookup. spent is what its earlier pages have cost.
+func (e *evaluator) candidates(q *query, spent int) (*candidates, error) {
+	checks := e.sibling()
+	defer checks.release()
+	scan := &orderedScan{query: q, collector: e, checks: checks, headStart: spent}
+	scan.from, _ = resumeAt(e.engine.Page.After)
+	if scan.to = scan.from; e.engine.Page.Size > 0 {
+		e.observer = scan
+	}
+	c := &candidates{view: e.view.Identity()}
+	err := e.run(func() {
+		if q.kind == findsSubjects {
+			scan.resource = e.view.Find(q.op.of.Type.Name, q.resource)
+			c.nodes, c.far = e.subjectCandidates(q.op, scan.resource, checks)
+		} else {
+			c.nodes = e.resourceCandidates(q, checks)
+		}
+		if !c.nodes.dense {
+			c.sorted = make([]graph.Node, 0, c.nodes.len)
+			for n := range c.nodes.all {
+				c.sorted = append(c.sorted, n)
+			}
+			e.view.Sort(c.sorted)
+		}
+	})
+	if err == errPageFound {
+		c, err = &candidates{list: scan.found, covers: scan.idRange}, nil
+	}
+	c.reads, c.until = e.reads+scan.spent, min(e.nextExpiry, checks.nextExpiry)
+	return c, err
+}
+
+func (e *evaluator) resourceCandidates(q *query, checks *evaluator) nodeSet {
+	if e.subject == graph.None && q.subject.Type == q.op.of.Type.Name {
+		abort(errNeedsWalk) // the subject itself may be a result, and has no node
+	}
+	target := e.plan.setOf(q.op.of)
+	if e.verifier = checks; !q.op.of.Recursive {
+		e.search.unqueued = target
+	}
+	e.ascend(target, math.MaxInt)
+	found := target.found
+	target.found = nodeSet{}
+	return found
+}
+
+func (e *evaluator) subjectCandidates(op operation, resource graph.Node, checks *evaluator) (found nodeSet, far bool) {
+	if resource == graph.None {
+		abort(errNeedsWalk)
+	}
+	all, wildcard := &collection{splits: e.tuning.splits}, absent
+	if e.wildcard != graph.None && e.plan.wildcardsBelow(op.of)[op.of] {
+		wildcard = candidate
+		if v, err := checks.check(op, resource); err == nil {
+			wildcard = certaintyOf(v)
+		}
+	}
+	if wildcard != absent {
+		// Nearly every subject passes a check, so the results are exactly those that descent names.
+		all.splits, e.observer = 0, nil
+	}
+	c := e.collect(all, e.rootOf(op), resource, 0, math.MaxInt)
+	if wildcard != absent {
+		c.nameExceptions(wildcard)
+	}
+	return c.found, all.far
+}
+
+// orderedScan checks the ids of a type in order. If many are results, that fills a page sooner
+// than collecting all candidates. It samples while the collection runs, and takes over once the
+// collection has cost as much as the sample predicts for the page.
+type orderedScan struct {
+	query             *query
+	resource          graph.Node
+	collector, checks *evaluator
+	headStart, spent  int // reads
+
+	idRange // what has been listed
+	pending []graph.Node
+	found   []listed
+}
+
+const (
+	scanBatch    = 256
+	scanOverhead = 4 // reads that a check costs besides its own
+)
+
+func (s *orderedScan) paused() {
+	e := s.collector
+	work, size := e.reads-s.headStart, e.engine.Page.Size
+	promising := func() bool { return len(s.found) > 1 && s.spent/len(s.found) <= work/(size-len(s.found)) }
+	for e.observer != nil && work >= e.tuning.expensive && (s.spent*e.tuning.scanShare < work || promising()) {
+		if len(s.pending) == 0 {
+			s.list()
+		}
+		s.check(s.pending[0], work)
+		if s.pending = s.pending[1:]; len(s.found) == size {
+			s.to = s.found[size-1].id
+			abort(errPageFound)
+		}
+	}
+}
+
+func (s *orderedScan) list() {
+	view := s.collector.view
+	for span := range view.Spans(s.query.resultType(), s.to) {
+		for n := span.First; n < span.End && len(s.pending) < scanBatch; n++ {
+			s.pending = append(s.pending, n)
+		}
+		if len(s.pending) == scanBatch {
+			break
+		}
+	}
+	if len(s.pending) == 0 {
+		s.to = ""
+		abort(errPageFound)
+	}
+	s.to = view.ID(s.pending[len(s.pending)-1])
+}
+
+func (s *orderedScan) check(n graph.Node, maxReads int) {
+	e, resource := s.checks, n
+	if n == e.wildcard {
+		return
+	}
+	if s.query.kind == findsSubjects {
+		e.reset()
+		e.subject, resource = n, s.resource
+	}
+	before, limit := e.reads, e.limits.Reads
+	e.limits.Reads = min(limit, max(maxReads, defaultTuning.expensive)) // one wide check must not outlast the collection
+	v, err := e.check(s.query.op, resource)
+	e.limits.Reads, s.spent = limit, s.spent+e.reads-before+scanOverhead
+	if err != nil {
+		s.collector.observer = nil // the collection decides how a lookup fails
+	} else if v.most != no {
+		s.found = append(s.found, listed{strings.Clone(e.view.ID(n)), certaintyOf(v)})
+	}
+}

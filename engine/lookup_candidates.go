@@ -1,0 +1,227 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"slices"
+	"sort"
+	"strings"
+
+	"github.com/pemba-authz/pemba/internal/graph"
+)
+
+// certainty is how sure it is that an id which was found is a result.
+type certainty uint8
+
+const (
+	absent    certainty = iota
+	mentioned           // only on the right of an exclusion: the wildcard may not include it
+	candidate           // there is an intersection, an exclusion, an "all" arrow or a caveat on the way
+	certain
+)
+
+func certaintyOf(v value) certainty {
+	switch {
+	case v.truth == yes:
+		return certain
+	case v.most == no:
+		return absent
+	}
+	return candidate
+}
+
+type listed struct {
+	id    string
+	level certainty
+}
+
+const listedBytes = 24
+
+// candidates are the possible results of a lookup, as ids or as nodes. They are immutable.
+type candidates struct {
+	list []listed // sorted
+
+	view   any // the identity of the nodes' view; nil with ids
+	nodes  nodeSet
+	sorted []graph.Node // unless nodes is dense
+
+	covers idRange
+	far    bool  // some were found beyond the depth limit
+	reads  int   // that all pages so far have spent on finding them
+	until  int64 // Unix microseconds before which they stay valid; 0 if unknown
+}
+
+func candidatesOf(list []listed) *candidates {
+	slices.SortFunc(list, func(a, b listed) int { return strings.Compare(a.id, b.id) })
+	return &candidates{list: list}
+}
+
+func (c *candidates) len() int { return len(c.list) + c.nodes.len }
+
+func (c *candidates) bytes() int64 {
+	size := 8*cap(c.nodes.words) + 4*len(c.sorted)
+	for _, m := range c.list {
+		size += listedBytes + len(m.id)
+	}
+	return int64(size)
+}
+
+func (c *candidates) listAfter(id string) []listed {
+	if id == "" {
+		return c.list
+	}
+	return c.list[sort.Search(len(c.list), func(i int) bool { return c.list[i].id > id }):]
+}
+
+func (c *candidates) hasPage(page PageHint) bool {
+	after, _ := resumeAt(page.After)
+	return after >= c.covers.from && (c.covers.to == "" || page.Size > 0 && len(c.listAfter(after)) >= page.Size)
+}
+
+// viewIn returns the view of the nodes, or nil if the source has another, as after a merge.
+func (c *candidates) viewIn(source graph.Source) *graph.View {
+	if source != nil {
+		if v := source.View(); v != nil && v.Identity() == c.view {
+			return v
+		}
+	}
+	return nil
+}
+
+// cachedCandidates shares the search among the pages of a lookup, and among equal requests.
+func (e *Engine) cachedCandidates(ctx context.Context, q *query) (*candidates, error) {
+	source, spent := e.graphSource(), 0
+	if source == nil {
+		return e.collect(ctx, q, 0)
+	}
+	if c, ok := e.cached(source, q).(*candidates); ok {
+		if c.hasPage(e.Page) && (c.view == nil || c.viewIn(source) != nil) {
+			e.Cost.recalled(c.len())
+			return c, nil
+		}
+		spent = c.reads
+	}
+	c, err := e.collect(ctx, q, spent)
+	if err != nil {
+		return nil, err
+	}
+	c.reads += spent
+	if c.reads+c.len() >= cmp.Or(e.tuning, &defaultTuning).expensive || e.Page.Size > 0 && c.len() > e.Page.Size {
+		e.cache(source, q, c, c.until, c.bytes())
+	}
+	return c, nil
+}
+
+// errGraphReady ends a walk's collection when its Reader has obtained a graph.
+var errGraphReady = errors.New("the graph index has become available")
+
+// collect uses the graph if it can, and otherwise the walk.
+func (e *Engine) collect(ctx context.Context, q *query, spent int) (*candidates, error) {
+	source := e.graphSource()
+	if e.rejectsCycles(q.op.of) {
+		source = nil
+	}
+	if g := e.evaluator(ctx, source, q.subject); g != nil {
+		c, err := g.candidates(q, spent)
+		if g.release(); err != errNeedsWalk {
+			e.Cost.collected(c.len(), c.reads)
+			return c, err
+		}
+		source = nil
+	}
+	w := e.walk(ctx, q.subject)
+	defer w.release()
+	if w.awaited = source; e.Page.Size > 0 {
+		w.limits.Candidates = max(w.limits.Candidates, MostSets) // as on the graph, it limits only the results
+	}
+	collect := w.climb
+	if q.kind == findsSubjects {
+		collect = w.descend
+	}
+	c, err := collect(q)
+	if err == errGraphReady {
+		return e.collect(ctx, q, spent)
+	}
+	return c, err
+}
+
+// candidateBatch is the number of ids that are copied out of the graph at once.
+const candidateBatch = 128
+
+// each yields the candidates after an id, in order. Where they end early or belong to another
+// view, it collects again.
+func (c *candidates) each(ctx context.Context, e *Engine, q *query, after string) iter.Seq2[listed, error] {
+	return func(yield func(listed, error) bool) {
+		var buffer []listed
+		for c, after := c, after; ; {
+			batch, ok := c.listAfter(after), after >= c.covers.from
+			if c.view != nil {
+				buffer, ok = c.copyNodes(e.graphSource(), q.resultType(), after, buffer[:0])
+				batch = buffer
+			}
+			for i := 0; ok && i < len(batch); i++ {
+				if after = batch[i].id; !yield(batch[i], nil) {
+					return
+				}
+			}
+			var err error
+			switch {
+			case !ok || c.covers.to != "":
+				c, err = e.withoutHint().cachedCandidates(ctx, q)
+			case c.view == nil || len(batch) < candidateBatch:
+				return
+			default:
+				err = e.pause(ctx)
+			}
+			if err != nil {
+				yield(listed{}, err)
+				return
+			}
+		}
+	}
+}
+
+// copyNodes appends the next batch, and reports whether the view could be read.
+func (c *candidates) copyNodes(source graph.Source, typ, after string, batch []listed) ([]listed, bool) {
+	v := c.viewIn(source)
+	if v == nil {
+		return batch, false
+	}
+	err := graph.Guard(func() {
+		size := 0
+		batch = slices.Grow(batch, min(c.nodes.len, candidateBatch))
+		for n := range c.nodesAfter(v, typ, after) {
+			id := v.ID(n)
+			if batch, size = append(batch, listed{id, c.nodes.get(n)}), size+len(id); len(batch) == candidateBatch {
+				break
+			}
+		}
+		var ids strings.Builder
+		ids.Grow(size)
+		for i := range batch {
+			ids.WriteString(batch[i].id)
+			batch[i].id = ids.String()[ids.Len()-len(batch[i].id):]
+		}
+	})
+	if err != nil {
+		source.Discard(err)
+	}
+	return batch, err == nil
+}
+
+func (c *candidates) nodesAfter(v *graph.View, typ, after string) iter.Seq[graph.Node] {
+	if !c.nodes.dense {
+		return slices.Values(c.sorted[sort.Search(len(c.sorted), func(i int) bool { return v.ID(c.sorted[i]) > after }):])
+	}
+	return func(yield func(graph.Node) bool) {
+		for span := range v.Spans(typ, after) {
+			for n := c.nodes.next(span); n < span.End; n = c.nodes.next(span) {
+				if span.First = n + 1; !yield(n) {
+					return
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,186 @@
+package engine_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/engine/enginetest"
+	"github.com/pemba-authz/pemba/internal/graph"
+)
+
+// indexed is a Reader with a graph. It is not safe for concurrent use.
+type indexed struct {
+	engine.Reader
+	view    *graph.View
+	results map[any]any
+	reads   int
+}
+
+func (x *indexed) GraphSource() graph.Source     { return x }
+func (x *indexed) View() *graph.View             { return x.view }
+func (x *indexed) Count(reads int)               { x.reads += reads }
+func (x *indexed) Discard(cause error)           { panic(cause.Error()) }
+func (x *indexed) Cached(key any) any            { return x.results[key] }
+func (x *indexed) Cache(key, value any, _ int64) { x.results[key] = value }
+
+func (x *indexed) write(deleted bool, all ...engine.Relationship) {
+	var changes []graph.Change
+	for _, r := range all {
+		trait, _, err := (*graph.TraitFields)(r.Trait).Encode()
+		if err != nil {
+			panic(err)
+		}
+		changes = append(changes, graph.Change{
+			Kind:     graph.Kind{Type: r.Resource.Type, Relation: r.Relation, SubjectType: r.Subject.Type, SubjectRelation: r.Subject.Relation},
+			Resource: r.Resource.ID, Subject: r.Subject.ID, Trait: graph.Trait(trait), Deleted: deleted,
+		})
+	}
+	x.view = x.view.Apply(changes)
+}
+
+func (x *indexed) merge() {
+	var out bytes.Buffer
+	if err := x.view.Merge(&out, graph.Stamp{}); err != nil {
+		panic(err)
+	}
+	base, err := graph.Load(out.Bytes())
+	if err != nil {
+		panic(err)
+	}
+	x.view = base.View()
+}
+
+// newIndexed has all relationships in its base.
+func newIndexed(all ...engine.Relationship) *indexed {
+	x := &indexed{Reader: engine.NewMemory(all...), view: graph.Empty(), results: map[any]any{}}
+	x.write(false, all...)
+	x.merge()
+	return x
+}
+
+// scattered reaches the relationships by way of others, so that the delta inserts, replaces and
+// removes edges.
+func scattered(all []engine.Relationship, random *rand.Rand) *indexed {
+	var earlier []engine.Relationship
+	for _, r := range all {
+		switch random.IntN(5) {
+		case 0:
+			r.Trait = nil
+		case 1:
+			r.Resource.ID = all[random.IntN(len(all))].Resource.ID
+		case 2, 3:
+			continue
+		}
+		earlier = append(earlier, r)
+	}
+	x := newIndexed(earlier...)
+	x.Reader = engine.NewMemory(all...)
+	x.write(true, earlier...)
+	for _, i := range random.Perm(len(all)) {
+		if x.write(false, all[i]); random.IntN(2*len(all)) == 0 {
+			x.merge()
+		}
+	}
+	return x
+}
+
+// with returns the trial with a changed copy of its engine.
+func (t *trial) with(change func(*engine.Engine)) *trial {
+	other, e := *t, *t.engine
+	change(&e)
+	other.engine = &e
+	return &other
+}
+
+// onGraph returns the trial with a graph, and in some worlds with an overlay.
+func (t *trial) onGraph() (*trial, *indexed) {
+	random := rand.New(rand.NewPCG(t.Seed, 1))
+	private := max(0, random.IntN(len(t.Relationships)+1)-len(t.Relationships)*3/4)
+	x := scattered(t.Relationships[private:], random)
+	return t.with(func(e *engine.Engine) {
+		if e.Reader = x; private > 0 {
+			e.Reader = engine.Overlay(x, t.Relationships[:private])
+		}
+		e.Tune(random)
+		e.Page.Size = random.IntN(3)
+	}), x
+}
+
+func graphAgrees(t *trial) error {
+	g, x := t.onGraph()
+	for _, holds := range []func(*trial) error{checkAgrees, untilHolds, limitsHold, resourcesAgree, subjectsAgree, cyclesRejected, checkerAgrees} {
+		if err := holds(g); err != nil {
+			return err
+		}
+	}
+	for _, change := range []func(*engine.Engine){
+		func(*engine.Engine) {},
+		func(e *engine.Engine) { e.OpenFGA = true },
+		func(e *engine.Engine) { e.Now = e.Now.AddDate(10, 0, 0) },
+		func(e *engine.Engine) { e.Now = e.Now.AddDate(-10, 0, 0) },
+		func(e *engine.Engine) { e.Context = nil },
+	} {
+		for i, q := range t.Questions[:min(len(t.Questions), few)] {
+			between := func() {}
+			if i == 0 {
+				between = x.merge
+			}
+			got, want := answersTo(g.with(change).engine, q, between), answersTo(t.with(change).engine, q, func() {})
+			if !slices.Equal(got, want) {
+				return fmt.Errorf("%s: on the graph %q, by the walk %q", q, got, want)
+			}
+		}
+	}
+	return nil
+}
+
+// checkerAgrees asks all questions about a subject with one memo, and again just before Until.
+func checkerAgrees(t *trial) error {
+	checkers := map[engine.Subject]*engine.Checker{}
+	for _, q := range t.Questions {
+		if checkers[q.Subject] == nil {
+			checkers[q.Subject] = t.engine.Checker(context.Background(), q.Subject)
+			defer checkers[q.Subject].Release()
+		}
+		a, err := checkers[q.Subject].Check(q.Resource, q.Relation)
+		got, err := enginetest.Answered(a.State, err)
+		if t.attribute(q, got) != t.want(q) || err != nil {
+			return fmt.Errorf("%s: %s (%v) in bulk, want %s", q, got, err, t.want(q))
+		}
+		then := t.Now.AddDate(10, 0, 0)
+		if !a.Until.IsZero() {
+			then = a.Until.Add(-time.Nanosecond)
+		}
+		if got > enginetest.Yes || then.Before(t.Now) {
+			continue
+		}
+		uncached := t.with(func(e *engine.Engine) { e.Now, e.Reader = then, struct{ engine.Reader }{e.Reader} })
+		if _, later, err := uncached.check(q); later != got || err != nil {
+			return fmt.Errorf("%s: %s until %s in bulk, but %s (%v) at %s", q, got, a.Until, later, err, then)
+		}
+	}
+	return nil
+}
+
+// answersTo prints the check and both lookups of a question. It calls between before it reads
+// the candidates.
+func answersTo(e *engine.Engine, q enginetest.Question, between func()) []string {
+	ctx := context.Background()
+	a, err := e.Check(ctx, q.Resource, q.Relation, q.Subject)
+	all := []string{fmt.Sprint(a.State, a.Missing, err)}
+	resources, err := e.ResourceCandidates(ctx, q.Resource.Type, q.Relation, q.Subject)
+	if err != nil {
+		return append(all, err.Error())
+	}
+	subjects, err := e.SubjectCandidates(ctx, q.Resource, q.Relation, q.Subject.Type, q.Subject.Relation)
+	if err != nil {
+		return append(all, err.Error())
+	}
+	between()
+	return slices.Concat(all, lines(resources.Results(ctx, e, "")), lines(subjects.Results(ctx, e, "")))
+}
