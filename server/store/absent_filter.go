@@ -2,6 +2,7 @@ package store
 
 import (
 	"hash/maphash"
+	"math/bits"
 	"time"
 )
 
@@ -125,3 +126,6 @@ func (f *keyFilter) lacks(key []byte) bool {
 	}
 	return true
 }
+
+// floorPower returns the largest power of two up to n, and at least 1.
+func floorPower(n int64) int64 { return 1 << (bits.Len64(uint64(max(n, 1))) - 1) }

@@ -183,11 +183,10 @@ func (s *Store) finishWriting() error {
 	}
 	landed := s.flights
 	s.flights = nil
-	// Readers see these revisions once head is set. By then, the cache must have
-	// dropped what they changed, and have their schema. Dropping too early does no
-	// harm, so it is done while Badger writes.
+	// No reader asks the graph for these revisions before head is set, so it is updated while
+	// Badger writes.
 	for _, f := range landed {
-		s.db().cache.changed(f.judge.record.Revision, f.judge.changes, f.judge.record.Schema)
+		f.judge.applyToGraph(s.db().graph)
 	}
 	for _, f := range landed {
 		if err := s.db().backend.await(f.ended); err != nil {
@@ -197,8 +196,7 @@ func (s *Store) finishWriting() error {
 	}
 	for _, f := range landed {
 		j := f.judge
-		s.db().cache.noteDocuments(&j.record)
-		s.db().summaries.written(j.changes)
+		s.db().documents.note(&j.record)
 		if j.record.Schema {
 			s.db().schemas.add(j.record.Revision, j.schema)
 		}

@@ -2,8 +2,11 @@ package store
 
 import (
 	"errors"
+	"hash/maphash"
 	"os"
 	"sync/atomic"
+
+	"github.com/pemba-authz/pemba/server/store/internal/graphindex"
 )
 
 // database is what snapshots read from. Load and Compact replace it, but open snapshots keep
@@ -13,18 +16,18 @@ type database struct {
 	origin  origin
 	backend *backend
 	schemas *schemas
-	cache   *cache // nil if there is no cache
 	readers readers
 	loads   int // how many Loads came before it
 
-	summaries summaries
+	graph     *graphindex.Index
+	documents *documentChanges // nil without a graph
 
 	// Guarded by the store's mu.
 	filter     *keyFilter // nil unless an import is under way
 	unfiltered bool       // too much is stored to make one
 
 	// head is the revision that readers see. It is set after everything of the
-	// revision was written, and the cache has dropped what it changed.
+	// revision was written, and applied to the graph.
 	head atomic.Uint64
 }
 
@@ -58,7 +61,7 @@ func (s *Store) newDatabase(o origin, b *backend) *database {
 }
 
 // start makes the database readable up to a state.
-func (d *database) start(at *state) error {
+func (d *database) start(at *state) {
 	d.head.Store(uint64(at.head))
 	d.readers.floor = max(at.floor, d.origin.floor)
 	d.readers.kept = ^Revision(0)
@@ -66,12 +69,9 @@ func (d *database) start(at *state) error {
 		d.readers.kept = at.floor
 	}
 	d.readers.forget(d.backend)
-	if d.store.config.CacheBytes <= 0 {
-		return nil
+	if d.graph = d.store.newGraph(); d.graph.Enabled() {
+		d.documents = &documentChanges{from: at.head, seed: maphash.MakeSeed()}
 	}
-	var err error
-	d.cache, err = newCache(d.store.config.CacheBytes, at.head)
-	return err
 }
 
 // newest returns the revision that readers see.

@@ -34,7 +34,7 @@
 //     judged it. changes.go records what changed. absent_*.go and delete_progress.go
 //     save large transactions most of their reads.
 //   - tuples*.go keep the relationships of namespaces, which the schema does not apply to.
-//   - snapshot.go reads. With a warm cache (cache*.go), it does not use Badger.
+//   - snapshot.go reads. Checks and lookups use the graph index instead of Badger (graph*.go).
 //   - badger*.go and bulk.go read and write through Badger. internal/badgerguard makes sure
 //     that its compactions lose nothing and that its tables are complete.
 //   - directory.go, current.go and checkpoint.go manage the other files of the directory.

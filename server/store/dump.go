@@ -79,7 +79,7 @@ func (s *Store) pinned(rev Revision) (*Snapshot, error) {
 		err := d.readers.pin(rev, d.newest)
 		if err == nil {
 			s.opened.Add(1)
-			return &Snapshot{db: d, rev: rev, view: d.backend.view(rev)}, nil
+			return d.snapshot(rev), nil
 		}
 		if s.db() == d { // otherwise the database was replaced meanwhile
 			return nil, err

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/graph"
 	"github.com/pemba-authz/pemba/schema"
 )
 
@@ -256,7 +257,7 @@ func IsRefusal(err error) bool {
 	storage, order := (*StorageError)(nil), (*RevisionOrderError)(nil)
 	corrupt, space := (*CorruptError)(nil), (*DiskFullError)(nil)
 	return err != nil && !errors.As(err, &storage) && !errors.As(err, &order) && !errors.As(err, &corrupt) && !errors.As(err, &space) &&
-		!errors.Is(err, ErrClosed) && !errors.Is(err, errKey) && !errors.Is(err, errTrait)
+		!errors.Is(err, ErrClosed) && !errors.Is(err, errKey) && !errors.Is(err, graph.ErrTrait)
 }
 
 // SchemaMovedError refuses a schema because too much has changed since it was

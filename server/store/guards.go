@@ -53,7 +53,7 @@ func (j *judge) guard(g *Guard) error {
 func (j *judge) guardEngine(g *Guard, r engine.Reader) engine.Engine {
 	e := engine.Engine{
 		Schema: j.previous, Reader: r, Now: j.now, Context: g.Context,
-		Limits: engine.Limits{Depth: guardDepth, Reads: guardReads, CaveatCost: guardCaveatCost}, Strict: j.tx.OldRules,
+		Limits: engine.Limits{Depth: guardDepth, Reads: guardReads, CaveatCost: guardCaveatCost}, Strict: j.tx.OldRules, RejectCycles: true,
 	}
 	if j.tx.OldGuards || j.tx.OldRules {
 		e.TopDown, e.Limits.Reads, e.Limits.CaveatCost = true, oldGuardReads, 0
@@ -69,8 +69,8 @@ func (g *Guard) wanted() engine.State {
 	return engine.No
 }
 
-// stateReader reads a revision without the cache, because the number of reads for a
-// guard must not depend on what is cached.
+// stateReader reads a revision without the graph, because the number of reads for a
+// guard must not depend on whether a member has one.
 type stateReader struct{ view view }
 
 // Find implements engine.Reader.

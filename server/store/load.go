@@ -119,12 +119,10 @@ func (l *loader) fill(o origin, path string) (*database, error) {
 	if err == nil {
 		d.schemas, err = loadSchemas(b, l.state.head)
 	}
-	if err == nil {
-		err = d.start(l.state)
-	}
 	if err != nil {
 		return nil, errors.Join(err, b.close())
 	}
+	d.start(l.state)
 	return d, nil
 }
 
@@ -232,7 +230,9 @@ func (s *Store) replace(d *database, at *state) error {
 	old := s.db()
 	d.loads = old.loads + 1
 	s.state, s.saved, s.pruned, s.failed, s.sweeps = at, at.head, 0, nil, nil
+	old.graph.Close()
 	s.current.Store(d)
+	s.startGraph()
 	s.retire(old)
 	return nil
 }

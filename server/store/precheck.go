@@ -35,8 +35,8 @@ func (s *Store) Precheck(tx *Transaction) error {
 	return nil
 }
 
-// precheckGuards checks the guards with the cache first. Only if one fails are they
-// checked as in Apply, which counts reads and does not use the cache.
+// precheckGuards checks the guards with the graph first. Only if one fails are they
+// checked as in Apply, which counts reads and does not use the graph.
 func (j *judge) precheckGuards(sn *Snapshot) error {
 	if len(j.tx.Guards) > MaxGuards || j.previous == nil {
 		return j.guards()

@@ -203,11 +203,11 @@ func (w *rewrite) install() error {
 	return nil
 }
 
-// successor returns a database for a copy of d. It shares the caches, whose entries depend only
+// successor returns a database for a copy of d. It shares the graph, which depends only
 // on revisions. The caller holds the store's mu.
 func (d *database) successor(o origin, b *backend) *database {
 	next := d.store.newDatabase(o, b)
-	next.cache, next.filter, next.unfiltered, next.loads = d.cache, d.filter, d.unfiltered, d.loads
+	next.graph, next.documents, next.filter, next.unfiltered, next.loads = d.graph, d.documents, d.filter, d.unfiltered, d.loads
 	next.head.Store(d.head.Load())
 
 	d.schemas.mu.Lock()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/store/internal/graphindex"
 )
 
 // pageSize is the number of entries in a page that is read from the database.
@@ -23,16 +24,17 @@ type Snapshot struct {
 	rev    Revision
 	view   view
 	closed atomic.Bool
-
-	hits, misses atomic.Uint64 // of the cache
-	recalls      recalls
-	recent       recentObjects
+	graph  graphindex.Source
 }
 
-var (
-	_ engine.Reader  = (*Snapshot)(nil)
-	_ engine.Keeping = (*Snapshot)(nil)
-)
+var _ engine.Reader = (*Snapshot)(nil)
+
+// snapshot returns the snapshot of a revision that the caller has registered with d.readers.
+func (d *database) snapshot(rev Revision) *Snapshot {
+	sn := &Snapshot{db: d, rev: rev, view: d.backend.view(rev)}
+	sn.graph.Open(d.graph, uint64(rev))
+	return sn
+}
 
 // Snapshot returns the state at a revision; 0 means the head. The errors are an
 // *ExpiredRevisionError below the floor, a *FutureRevisionError above the head, and
@@ -43,7 +45,7 @@ func (s *Store) Snapshot(rev Revision) (*Snapshot, error) {
 		at, err := d.readers.enter(rev, d.newest)
 		if err == nil {
 			s.opened.Add(1)
-			return &Snapshot{db: d, rev: at, view: d.backend.view(at)}, nil
+			return d.snapshot(at), nil
 		}
 		if s.db() == d { // otherwise the database was replaced meanwhile
 			return nil, err
@@ -54,26 +56,9 @@ func (s *Store) Snapshot(rev Revision) (*Snapshot, error) {
 // Close releases the snapshot. It may be called more than once.
 func (sn *Snapshot) Close() {
 	if !sn.closed.Swap(true) {
-		if c := sn.db.cache; c != nil {
-			flush(&c.hits, &sn.hits)
-			flush(&c.misses, &sn.misses)
-			if a := c.answers; a != nil {
-				flush(&a.hits, &sn.recalls.hits)
-				flush(&a.misses, &sn.recalls.misses)
-				flush(&a.stale, &sn.recalls.stale)
-				flush(&a.hits, &sn.recalls.listed)
-				c.lists.earn(savedByHit * int64(sn.recalls.listed.Load()))
-			}
-		}
+		sn.graph.Close()
 		sn.db.readers.leave(sn.rev, sn.db.backend)
 		sn.db.store.opened.Add(-1)
-	}
-}
-
-// flush adds the count of one snapshot to that of the cache.
-func flush(all, own *atomic.Uint64) {
-	if n := own.Load(); n > 0 {
-		all.Add(n)
 	}
 }
 
@@ -103,39 +88,6 @@ func (sn *Snapshot) SchemaRevision() (*schema.Schema, Revision, error) {
 	return sn.db.schemas.at(sn.rev)
 }
 
-// Find implements engine.Reader.
-func (sn *Snapshot) Find(resource engine.Object, relation string, subject engine.Subject) (*engine.Trait, bool, error) {
-	if err := sn.usable(); err != nil {
-		return nil, false, err
-	}
-	if c := sn.db.cache; c != nil {
-		return c.find(sn, resource, relation, subject)
-	}
-	return sn.view.find(resource, relation, subject)
-}
-
-// Subjects implements engine.Reader.
-func (sn *Snapshot) Subjects(resource engine.Object, relation, subjectType, subjectRelation, after string) ([]engine.Entry, bool, error) {
-	if err := sn.usable(); err != nil {
-		return nil, false, err
-	}
-	if c := sn.db.cache; c != nil {
-		return c.subjects(sn, resource, relation, subjectType, subjectRelation, after)
-	}
-	return sn.subjects(resource, relation, subjectType, subjectRelation, after)
-}
-
-// Resources implements engine.Reader.
-func (sn *Snapshot) Resources(subject engine.Subject, resourceType, relation, after string) ([]engine.Entry, bool, error) {
-	if err := sn.usable(); err != nil {
-		return nil, false, err
-	}
-	page, err := sn.db.cache.holders(sn.rev, holdersKey(subject, resourceType, relation, after), func() (entriesBuilder, bool, error) {
-		return sn.view.page(holdersPrefix(nil, subject, resourceType, relation), after, pageSize)
-	})
-	return page.Entries, page.More, err
-}
-
 // find reads one relationship from the database.
 func (v view) find(resource engine.Object, relation string, subject engine.Subject) (*engine.Trait, bool, error) {
 	var array [256]byte
@@ -146,11 +98,6 @@ func (v view) find(resource engine.Object, relation string, subject engine.Subje
 	}
 	t, err := decodeTrait(found.value)
 	return t, err == nil, err
-}
-
-// subjects reads a page from the database.
-func (sn *Snapshot) subjects(resource engine.Object, relation, subjectType, subjectRelation, after string) ([]engine.Entry, bool, error) {
-	return built(sn.view.page(sectionPrefix(nil, resource, relation, subjectType, subjectRelation), after, pageSize))
 }
 
 // page reads at most most of the ids that follow a prefix, after the given one.
@@ -197,7 +144,6 @@ type entriesBuilder struct {
 	ids    []byte
 	ends   []int
 	traits []*engine.Trait // nil until there is one
-	weight int             // roughly the size of the traits
 }
 
 func (b *entriesBuilder) add(id []byte, s *scan) error {
@@ -214,7 +160,6 @@ func (b *entriesBuilder) add(id []byte, s *scan) error {
 		}
 		b.traits = append(b.traits, make([]*engine.Trait, len(b.ends)-1-len(b.traits))...)
 		b.traits = append(b.traits, t)
-		b.weight += traitWeight + 4*len(value)
 	}
 	return nil
 }

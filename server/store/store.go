@@ -16,7 +16,9 @@ type Config struct {
 	Dir      string // created if it does not exist
 	InMemory bool   // keep nothing on disk; Dir must be empty
 
-	CacheBytes int64 // size of the cache; 0 means 64 MiB, a negative number no cache
+	// CacheBytes limits the memory for recent changes to the graph index. 0 means 64 MiB, and a
+	// negative number disables the index.
+	CacheBytes int64
 
 	// MemoryLimit is the memory limit of the process in bytes; 0 means none. A store that
 	// OpenAt opens sizes its write buffers by it.
@@ -49,7 +51,10 @@ type Config struct {
 	Retention          time.Duration // revisions younger than this are kept; 0 means 24 h
 	RetentionRevisions uint64        // of those, only this many of the newest; 0 means 5,000,000
 
-	memTable int64 // size of a memory table; 0 means the default; set by tests
+	// Set by tests; zero means the default.
+	memTable     int64 // size of a memory table
+	minGraphFile int64
+	graphStep    func(string)
 }
 
 // DefaultMinFree is the default of Config.MinFree.
@@ -160,6 +165,7 @@ func openStore(s *Store) (*Store, error) {
 		}
 		return nil, fmt.Errorf("opening the store: %w", err)
 	}
+	s.startGraph()
 	return s, nil
 }
 
@@ -209,8 +215,8 @@ func (s *Store) open() error {
 	case found < durable:
 		return s.corrupt(fmt.Sprintf("revision %d was written, and the newest found is %d; the original tables are in %s", durable, found, asideDir), nil)
 	}
-	if err := d.start(s.state); err != nil || s.dir == nil {
-		return err
+	if d.start(s.state); s.dir == nil {
+		return nil
 	}
 	if err := s.dir.dropAside(); err != nil {
 		return err
@@ -287,6 +293,7 @@ func (s *Store) Close() error {
 	s.mu.Unlock()
 
 	d := s.db()
+	d.graph.Close()
 	d.readers.drain()
 	errs = append(errs, s.synced(d.sync()), d.backend.close())
 	s.retiring.Wait()
@@ -354,6 +361,7 @@ type Stats struct {
 	Snapshots     int   // open ones
 	Cache         CacheStats
 	Internals     Internals
+	Graph         GraphStats
 }
 
 // Stats returns the statistics at the newest revision. It waits for a transaction
@@ -364,8 +372,9 @@ func (s *Store) Stats() Stats {
 	st := Stats{
 		Head: s.state.head, Floor: s.state.floor, Time: fromMillis(s.state.time), Hash: s.state.hash,
 		Relationships: s.state.countIn(""), Tuples: s.state.countIn(allNamespaces), Counts: withoutTuples(s.state.counts),
-		Snapshots: int(s.opened.Load()), Cache: s.db().cache.stats(),
+		Snapshots: int(s.opened.Load()),
 	}
+	st.Graph, st.Cache = s.db().graphStats()
 	if !s.stopped {
 		st.Bytes = s.db().backend.size()
 		st.Internals = s.db().backend.internals()

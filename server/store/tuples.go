@@ -13,7 +13,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 )
 
-// A tuple is a relationship in a namespace. Tuples share the indexes and caches with other
+// A tuple is a relationship in a namespace. Tuples share the indexes and the graph with other
 // relationships, but the schema does not apply to them: their writer has validated them.
 // Filters, counts and records of changes leave them out unless a namespace is named.
 

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/json"
-	"errors"
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/graph"
 )
 
 // Limits of stored values, in bytes.
@@ -21,21 +21,12 @@ const (
 	MaxStoredContext = 64_000
 )
 
-// The first byte of an encoded trait says which of these fields follow, in this
-// order. A relationship without a trait has an empty value. A tuple has the time at which
-// it was written before all of this: tupleMark, and nanoseconds since 1970 in 8 bytes.
-const (
-	traitExpires byte = 1 << iota // 12 bytes: seconds since 1970, nanoseconds
-	traitCaveat                   // its length as uvarint, its name
-	traitContext                  // JSON with sorted keys, to the end
-)
-
+// The value of a relationship is its graph.Trait. A tuple has the time at which it was written
+// before that: tupleMark, and nanoseconds since 1970 in 8 bytes.
 const (
 	tupleMark   byte = 1 << 3
 	tupleHeader      = 1 + 8
 )
-
-var errTrait = errors.New("malformed trait")
 
 // encodeTrait returns the stored form of a trait, nil if it is nil or empty. Equal
 // traits have equal forms.
@@ -67,65 +58,17 @@ func traitOf(value []byte) []byte {
 }
 
 func encodeTraitUpTo(t *engine.Trait, maxContext int) ([]byte, error) {
-	if t == nil || t.Caveat == "" && t.Expires.IsZero() {
-		return nil, nil
+	encoded, size, err := (*graph.TraitFields)(t).Encode()
+	if size > maxContext {
+		return nil, &ContextTooLargeError{Size: size, Limit: maxContext}
 	}
-	buf := make([]byte, 1, 32)
-	if !t.Expires.IsZero() {
-		buf[0] |= traitExpires
-		buf = binary.BigEndian.AppendUint64(buf, uint64(t.Expires.Unix()))
-		buf = binary.BigEndian.AppendUint32(buf, uint32(t.Expires.Nanosecond()))
-	}
-	if t.Caveat == "" {
-		return buf, nil
-	}
-	buf[0] |= traitCaveat
-	buf = appendString(buf, t.Caveat)
-	if len(t.Context) == 0 {
-		return buf, nil
-	}
-	buf[0] |= traitContext
-	context, err := encodeJSON(t.Context)
-	if err != nil {
-		return nil, err
-	}
-	if len(context) > maxContext {
-		return nil, &ContextTooLargeError{Size: len(context), Limit: maxContext}
-	}
-	return append(buf, context...), nil
+	return encoded, err
 }
 
 // decodeTrait reads what encodeTrait wrote. The result does not refer to value.
 func decodeTrait(value []byte) (*engine.Trait, error) {
-	if value = traitOf(value); len(value) == 0 {
-		return nil, nil
-	}
-	t := &engine.Trait{}
-	flags, rest := value[0], value[1:]
-	if flags&traitExpires != 0 {
-		if len(rest) < 12 {
-			return nil, errTrait
-		}
-		t.Expires = time.Unix(int64(binary.BigEndian.Uint64(rest)), int64(binary.BigEndian.Uint32(rest[8:]))).UTC()
-		rest = rest[12:]
-	}
-	if flags&traitCaveat != 0 {
-		d := decoder{rest: rest}
-		t.Caveat = d.string()
-		if d.bad {
-			return nil, errTrait
-		}
-		rest = d.rest
-	}
-	if flags&traitContext == 0 {
-		if len(rest) > 0 {
-			return nil, errTrait
-		}
-		return t, nil
-	}
-	var err error
-	t.Context, err = decodeJSON(rest)
-	return t, err
+	fields, err := graph.Trait(traitOf(value)).Decode()
+	return (*engine.Trait)(fields), err
 }
 
 // encodeJSON encodes an object with sorted keys, unchanged numbers and no

@@ -61,7 +61,7 @@ func (s *Store) VerifyWith(ctx context.Context, o VerifyOptions) (Verified, erro
 		return Verified{}, err
 	}
 	defer v.sn.Close()
-	for _, step := range []func() error{v.blocks, v.documents, v.schema, v.forward, v.compare, v.reverse, v.chains, v.records} {
+	for _, step := range []func() error{v.blocks, v.documents, v.schema, v.forward, v.compare, v.reverse, v.chains, v.records, v.graph} {
 		if err := v.try(step); err != nil {
 			return Verified{}, fmt.Errorf("verifying the store: %w", err)
 		}

@@ -1,0 +1,217 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"path/filepath"
+	"runtime"
+	"time"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/graph"
+	"github.com/pemba-authz/pemba/server/store/internal/graphindex"
+)
+
+// graphDir holds the graph's file. It may be deleted at any time.
+const graphDir = "graph"
+
+func (s *Store) newGraph() *graphindex.Index {
+	source := &graphStore{store: s}
+	c := graphindex.Config{Store: source, Budget: s.config.CacheBytes, MinFileBytes: s.config.minGraphFile, Step: s.config.graphStep}
+	if s.dir != nil {
+		c.Dir = filepath.Join(s.dir.path, graphDir)
+	}
+	source.index = graphindex.New(c)
+	return source.index
+}
+
+// startGraph starts the graph of the current database, before its first transaction.
+func (s *Store) startGraph() {
+	s.db().graph.Start(graph.Stamp{Revision: uint64(s.state.head), Hash: s.state.hash}, s.state.relationships() == 0)
+}
+
+func graphChange(r *engine.Relationship, value []byte, deleted bool) graph.Change {
+	return graph.Change{
+		Kind:     graph.Kind{Type: r.Resource.Type, Relation: r.Relation, SubjectType: r.Subject.Type, SubjectRelation: r.Subject.Relation},
+		Resource: r.Resource.ID, Subject: r.Subject.ID, Trait: graph.Trait(traitOf(value)), Deleted: deleted,
+	}
+}
+
+func (j *judge) applyToGraph(x *graphindex.Index) {
+	x.Apply(graph.Stamp{Revision: uint64(j.record.Revision), Hash: j.record.Hash}, len(j.changes), func() []graph.Change {
+		changes := make([]graph.Change, len(j.changes))
+		for i, c := range j.changes {
+			changes[i] = graphChange(&c.Relationship, c.after, !c.has)
+		}
+		return changes
+	})
+}
+
+// graphStore implements graphindex.Store.
+type graphStore struct {
+	store *Store
+	index *graphindex.Index
+}
+
+var errNoRecords = errors.New("the change records are incomplete or too large")
+
+// pin is Store.Snapshot without the graph, whose locks the caller may hold.
+func (g *graphStore) pin(rev Revision) (_ view, done func(), _ error) {
+	d := g.store.db()
+	if d.graph != g.index {
+		return view{}, nil, ErrReplaced
+	}
+	if err := d.readers.pin(rev, d.newest); err != nil {
+		return view{}, nil, err
+	}
+	return d.backend.view(rev), func() { d.readers.leave(rev, d.backend) }, nil
+}
+
+func (g *graphStore) Scan(ctx context.Context, rev uint64) (graph.Scan, func(), error) {
+	for g.store.Head() < Revision(rev) && ctx.Err() == nil { // the graph learns of a revision while it is being written
+		time.Sleep(time.Millisecond)
+	}
+	v, done, err := g.pin(Revision(rev))
+	return v.graphScan(func(int) error {
+		runtime.Gosched()
+		return ctx.Err()
+	}), done, err
+}
+
+// graphStretch is the number of keys between two pauses of a scan.
+const graphStretch = 2048
+
+// graphScan reads an index. It calls pause with the bytes read, while it keeps no file open.
+func (v view) graphScan(pause func(bytes int) error) graph.Scan {
+	return func(d graph.Direction) iter.Seq2[*graph.Change, error] {
+		return func(yield func(*graph.Change, error) bool) {
+			r := indexReader{view: v, next: []byte{tableForward}, split: splitForward}
+			if d == graph.Up {
+				r.next, r.split = []byte{tableReverse}, splitReverse
+			}
+			for r.next != nil {
+				bytes, err := r.read()
+				if err = cmp.Or(err, v.fault(), pause(bytes)); err != nil {
+					yield(nil, err)
+					return
+				}
+				for i := range r.batch {
+					if !yield(&r.batch[i], nil) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+type indexReader struct {
+	view  view
+	split func(key []byte) (engine.Relationship, error)
+	next  []byte // nil at the end
+	batch []graph.Change
+}
+
+func (r *indexReader) read() (bytes int, err error) {
+	defer recoverRead(&err)
+	s, err := r.view.scan(r.next[:1])
+	if err != nil {
+		return 0, err
+	}
+	defer s.close()
+	s.seek(r.next)
+	for r.batch, r.next = r.batch[:0], nil; s.valid(); s.next() {
+		if len(r.batch) == graphStretch || bytes > stretchBytes {
+			r.next = append(r.next, s.key()...)
+			break
+		}
+		relationship, keyErr := r.split(s.key())
+		value, err := s.value()
+		if err = cmp.Or(keyErr, err); err != nil {
+			return 0, err
+		}
+		r.batch, bytes = append(r.batch, graphChange(&relationship, value, false)), bytes+len(s.key())+len(value)
+	}
+	return bytes, nil
+}
+
+func (g *graphStore) Changes(after, to uint64, undo bool, maxBytes int64) iter.Seq2[[]graph.Change, error] {
+	return func(yield func([]graph.Change, error) bool) {
+		if after >= to {
+			return
+		}
+		err := g.eachRecord(Revision(after), Revision(to), maxBytes, func(r *Record) bool { return yield(graphChanges(r, undo)) })
+		if err != nil {
+			yield(nil, err)
+		}
+	}
+}
+
+func (g *graphStore) eachRecord(after, to Revision, maxBytes int64, visit func(*Record) bool) (err error) {
+	defer recoverRead(&err)
+	v, done, err := g.pin(to)
+	if err != nil {
+		return err
+	}
+	defer done()
+	s, err := v.scan([]byte{tableChanges})
+	if err != nil {
+		return err
+	}
+	for s.seek(revisionPrefix(tableChanges, after+1)); s.valid() && maxBytes >= 0; s.next() {
+		maxBytes -= s.size()
+	}
+	if s.close(); maxBytes < 0 {
+		return errNoRecords
+	}
+	for r, err := range v.records(after, to) {
+		if err != nil || r.Previous > after {
+			return cmp.Or(err, errNoRecords)
+		}
+		if after = r.Revision; !visit(r) {
+			return nil
+		}
+	}
+	if after != to {
+		return errNoRecords
+	}
+	return v.fault()
+}
+
+func graphChanges(r *Record, undo bool) ([]graph.Change, error) {
+	changes := make([]graph.Change, 0, len(r.Changes)+len(r.Tuples))
+	for _, c := range append(r.Changes, r.Tuples...) {
+		trait, deleted := c.Relationship.Trait, c.Op == Delete
+		if undo {
+			trait, deleted = c.Before, c.Op == Create
+		}
+		value, err := encodeTrait(trait)
+		if err != nil {
+			return nil, err
+		}
+		changes = append(changes, graphChange(&c.Relationship, value, deleted))
+	}
+	return changes, nil
+}
+
+func (g *graphStore) Recorded(at graph.Stamp) bool {
+	defer recoverRead(new(error))
+	rev := Revision(at.Revision)
+	first, _, err := g.store.db().backend.view(rev).get(chunkKey(tableChanges, rev, 0))
+	d := decoder{rest: first.value}
+	format, _, _, _, _, hash := d.byte(), d.byte(), d.uvarint(), d.varint(), d.uvarint(), d.hash()
+	return err == nil && !d.bad && format == recordFormat && hash == at.Hash
+}
+
+// CheckSpace leaves a margin, so that the graph is never the reason why a write is refused.
+func (g *graphStore) CheckSpace() error { return g.store.checkSpace(2 * g.store.config.MinFree) }
+
+// graph compares the graph with the database. A difference is no corruption: the graph is rebuilt.
+func (v *verifier) graph() error {
+	if len(v.faults) > 0 {
+		return nil
+	}
+	return v.sn.graph.Verify(v.sn.view.graphScan(v.steps))
+}

@@ -1,0 +1,124 @@
+package store
+
+import (
+	"strings"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/graph"
+)
+
+// GraphSource gives the engine access to the graph index. It is of no use to other callers.
+func (sn *Snapshot) GraphSource() graph.Source {
+	if sn.usable() != nil {
+		return nil
+	}
+	return &sn.graph
+}
+
+// fromGraph calls read with a row, and reports whether the graph could serve it.
+func (sn *Snapshot) fromGraph(d graph.Direction, from engine.Object, kind graph.Kind, read func(*graph.View, graph.Row) error) bool {
+	v := sn.graph.View()
+	if v == nil {
+		return false
+	}
+	var err error
+	fault := graph.Guard(func() {
+		if k, ok := v.Kind(kind); ok {
+			var row graph.Row
+			row.Open(v, d, v.Find(from.Type, from.ID), k)
+			err = read(v, row)
+		}
+	})
+	if fault != nil {
+		sn.graph.Discard(fault)
+	}
+	sn.graph.Count(1)
+	return fault == nil && err == nil
+}
+
+// Find implements engine.Reader.
+func (sn *Snapshot) Find(resource engine.Object, relation string, subject engine.Subject) (*engine.Trait, bool, error) {
+	if err := sn.usable(); err != nil {
+		return nil, false, err
+	}
+	var fields *graph.TraitFields
+	var found bool
+	kind := graph.Kind{Type: resource.Type, Relation: relation, SubjectType: subject.Type, SubjectRelation: subject.Relation}
+	if sn.fromGraph(graph.Down, resource, kind, func(v *graph.View, row graph.Row) (err error) {
+		var trait graph.Trait
+		if trait, found = row.Find(v.Find(subject.Type, subject.ID)); found {
+			fields, err = trait.Decode()
+		}
+		return err
+	}) {
+		return (*engine.Trait)(fields), found, nil
+	}
+	sn.graph.Missed(1)
+	return sn.view.find(resource, relation, subject)
+}
+
+// Subjects implements engine.Reader.
+func (sn *Snapshot) Subjects(resource engine.Object, relation, subjectType, subjectRelation, after string) ([]engine.Entry, bool, error) {
+	return sn.page(graph.Down, resource, graph.Kind{Type: resource.Type, Relation: relation, SubjectType: subjectType, SubjectRelation: subjectRelation}, after, pageSize)
+}
+
+// Resources implements engine.Reader.
+func (sn *Snapshot) Resources(subject engine.Subject, resourceType, relation, after string) ([]engine.Entry, bool, error) {
+	return sn.page(graph.Up, subject.Object, graph.Kind{Type: resourceType, Relation: relation, SubjectType: subject.Type, SubjectRelation: subject.Relation}, after, pageSize)
+}
+
+// entriesPerRead is the number of entries that cost as much as a seek.
+const entriesPerRead = 16
+
+// page returns the same pages from the graph and from the database.
+func (sn *Snapshot) page(d graph.Direction, from engine.Object, kind graph.Kind, after string, limit int) (page []engine.Entry, more bool, err error) {
+	if err := sn.usable(); err != nil {
+		return nil, false, err
+	}
+	if sn.fromGraph(d, from, kind, func(v *graph.View, row graph.Row) (err error) {
+		page, more, err = rowPage(v, &row, after, limit)
+		return err
+	}) {
+		return page, more, nil
+	}
+	var prefix []byte
+	if d == graph.Down {
+		prefix = sectionPrefix(nil, from, kind.Relation, kind.SubjectType, kind.SubjectRelation)
+	} else {
+		prefix = holdersPrefix(nil, engine.Subject{Object: from, Relation: kind.SubjectRelation}, kind.Type, kind.Relation)
+	}
+	page, more, err = built(sn.view.page(prefix, after, limit))
+	sn.graph.Missed(1 + len(page)/entriesPerRead)
+	return page, more, err
+}
+
+func rowPage(v *graph.View, row *graph.Row, after string, limit int) (page []engine.Entry, more bool, err error) {
+	capacity, size := min(row.MaxLen(), limit), 0
+	if after != "" {
+		row.Seek(after)
+	}
+	for !more && row.Next() {
+		fields, err := row.Trait.Decode()
+		if err != nil {
+			return nil, false, err
+		}
+		if page == nil {
+			page = make([]engine.Entry, 0, capacity)
+		}
+		for _, n := range row.Nodes {
+			if more = len(page) == limit; more {
+				break
+			}
+			id := v.ID(n)
+			page, size = append(page, engine.Entry{ID: id, Trait: (*engine.Trait)(fields)}), size+len(id)
+		}
+	}
+	var ids strings.Builder // the page outlives the mapping
+	ids.Grow(size)
+	for i := range page {
+		from := ids.Len()
+		ids.WriteString(page[i].ID)
+		page[i].ID = ids.String()[from:]
+	}
+	return page, more, nil
+}

@@ -1,0 +1,103 @@
+package graphindex
+
+import (
+	"sync"
+)
+
+const (
+	minCacheBytes   = 16 << 20
+	maxCacheBytes   = 64 << 20
+	cacheEntryBytes = 512
+)
+
+// resultCache holds expensive results by revision, so no write has to invalidate it. Entries of
+// old revisions are never used again however popular they were, so it evicts by recency alone:
+// when the young generation is half of the cache, it replaces the old one.
+type resultCache struct {
+	maxBytes int64
+
+	mu         sync.Mutex
+	young, old generation
+	counts     CacheStats
+}
+
+type generation struct {
+	entries map[cacheKey]cacheEntry
+	bytes   int64
+}
+
+type cacheKey struct {
+	revision uint64
+	key      any
+}
+
+type cacheEntry struct {
+	value any
+	bytes int64
+}
+
+// CacheStats describes the result cache.
+type CacheStats struct {
+	Hits, Misses, Evictions uint64
+	Bytes                   int64
+}
+
+func (c *resultCache) get(key cacheKey) any {
+	value := c.peek(key)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if value == nil {
+		c.counts.Misses++
+	} else {
+		c.counts.Hits++
+	}
+	return value
+}
+
+// peek is get without statistics.
+func (c *resultCache) peek(key cacheKey) any {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e, ok := c.old.entries[key]; ok {
+		c.insert(key, e)
+	}
+	return c.young.entries[key].value
+}
+
+func (c *resultCache) put(key cacheKey, value any, bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if bytes += cacheEntryBytes; bytes <= c.maxBytes/2 {
+		c.insert(key, cacheEntry{value, bytes})
+	}
+}
+
+func (c *resultCache) insert(key cacheKey, e cacheEntry) {
+	c.young.remove(key)
+	c.old.remove(key)
+	if c.young.entries == nil || c.young.bytes+e.bytes > c.maxBytes/2 {
+		c.counts.Evictions += uint64(len(c.old.entries))
+		c.young, c.old = generation{entries: map[cacheKey]cacheEntry{}}, c.young
+	}
+	c.young.entries[key] = e
+	c.young.bytes += e.bytes
+}
+
+func (g *generation) remove(key cacheKey) {
+	g.bytes -= g.entries[key].bytes
+	delete(g.entries, key)
+}
+
+func (c *resultCache) clear() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.young, c.old = generation{}, generation{}
+}
+
+func (c *resultCache) stats() CacheStats {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := c.counts
+	s.Bytes = c.young.bytes + c.old.bytes
+	return s
+}

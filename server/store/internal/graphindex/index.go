@@ -1,0 +1,290 @@
+// Package graphindex keeps the graph of a store up to date: it applies each revision, merges or
+// rebuilds the base in the background (refresh.go), keeps it in a file (file.go), and hands out
+// views (source.go).
+//
+// # Invariants
+//
+//   - The graph is disposable. No failure here reaches a write or a read: readers that get no
+//     view use the database.
+//   - Apply is called for every revision, in order, before readers can see it.
+//   - The versions are contiguous and end at the head. If a revision cannot be applied, all
+//     are dropped.
+//   - A file is used only if its checksum is right, and the store's record of its revision has its
+//     state hash. The hash covers all relationships, so it also rejects other histories.
+//   - A base stays mapped until its last version and reader have released it.
+package graphindex
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pemba-authz/pemba/internal/graph"
+)
+
+// Store is the source of truth.
+type Store interface {
+	// Scan keeps a revision readable until done is called.
+	Scan(ctx context.Context, revision uint64) (scan graph.Scan, done func(), err error)
+	// Changes yields the changes of each revision in (after, to], or with undo their inverses.
+	// It fails if one is missing, or their records exceed maxBytes.
+	Changes(after, to uint64, undo bool, maxBytes int64) iter.Seq2[[]graph.Change, error]
+	// Recorded reports whether the store has written a revision with this state.
+	Recorded(graph.Stamp) bool
+	// CheckSpace fails if the disk's remaining space is reserved for the database.
+	CheckSpace() error
+}
+
+// Config configures an Index.
+type Config struct {
+	Store  Store
+	Dir    string // "" keeps the base in memory
+	Budget int64  // bytes for the delta; a negative number disables the graph
+
+	MinFileBytes int64             // smaller bases stay in memory; 0 means 1 MiB
+	Step         func(step string) // called during a refresh; for tests
+}
+
+const (
+	minBudget = 16 << 20
+
+	// Views of recent revisions are kept within these limits. Others are derived on demand.
+	maxVersions       = 256
+	maxVersionChanges = 4096
+
+	changeBytes = 192 // estimates a change in the delta or the backlog
+)
+
+var (
+	errBacklog   = errors.New("writes arrive faster than the graph can be merged within --cache-size")
+	errDiverged  = errors.New("the log does not lead to the state of the graph file")
+	errNotLoaded = errors.New("the graph is being built")
+)
+
+// Index is the graph of one database. It is safe for concurrent use.
+type Index struct {
+	config Config
+	cache  resultCache
+
+	ctx        context.Context
+	cancel     context.CancelFunc
+	background sync.WaitGroup
+	wake       chan struct{}
+
+	// Locks are taken in this order.
+	refreshing sync.Mutex
+	rewinding  sync.Mutex
+
+	writing  sync.Mutex // guards the fields up to mu
+	head     graph.Stamp
+	backlog  *backlog // nil unless a refresh runs
+	schedule schedule
+
+	mu       sync.Mutex // changes to versions also need writing
+	versions []*version
+	failure  error // why there is no graph, or why the last refresh failed
+
+	hits, misses, merges, builds, failures atomic.Uint64
+}
+
+// version is the view of the revisions from one up to that of the next version.
+type version struct {
+	from    uint64
+	view    *graph.View
+	file    *file
+	changes int
+}
+
+// New returns an index without a graph. The caller must call Close.
+func New(c Config) *Index {
+	if c.Budget >= 0 {
+		c.Budget = max(c.Budget, minBudget)
+	}
+	if c.MinFileBytes == 0 {
+		c.MinFileBytes = 1 << 20
+	}
+	x := &Index{config: c, wake: make(chan struct{}, 1)}
+	x.cache.maxBytes = min(max(c.Budget/4, minCacheBytes), maxCacheBytes)
+	x.ctx, x.cancel = context.WithCancel(context.Background())
+	return x
+}
+
+// Enabled reports whether the index needs to be told of changes.
+func (x *Index) Enabled() bool { return x.config.Budget > 0 }
+
+// Start loads the graph of the store's head, or begins to build it. It precedes the first Apply.
+func (x *Index) Start(head graph.Stamp, empty bool) {
+	if !x.Enabled() {
+		return
+	}
+	x.writing.Lock()
+	x.head, x.schedule.refreshed, x.schedule.written = head, time.Now(), time.Now()
+	v := x.load()
+	if v == nil && empty {
+		v = &version{from: head.Revision, view: graph.Empty(), file: newFile(new(graph.Base))}
+	}
+	if x.drop(errNotLoaded); v != nil {
+		x.publish(v)
+		x.setFailure(nil)
+	}
+	x.writing.Unlock()
+
+	ready := make(chan struct{})
+	x.background.Go(func() {
+		if v == nil {
+			_ = x.Refresh() // Stats reports the failure, and run retries
+		}
+		close(ready)
+		x.run()
+	})
+	select {
+	case <-ready: // a small store starts with its graph
+	case <-time.After(quietPeriod):
+	}
+}
+
+// Close stops the background work. Open sources keep their views.
+func (x *Index) Close() {
+	x.cancel()
+	x.background.Wait()
+	x.writing.Lock()
+	defer x.writing.Unlock()
+	x.drop(x.ctx.Err())
+}
+
+// Apply adds a revision with n changes. It may retain what changes returns.
+func (x *Index) Apply(at graph.Stamp, n int, changes func() []graph.Change) {
+	if !x.Enabled() {
+		return
+	}
+	x.writing.Lock()
+	defer x.writing.Unlock()
+	defer x.reschedule()
+	changes = sync.OnceValue(changes)
+	before, newest := x.head, x.newest()
+	x.head = at
+	if n > 0 {
+		x.schedule.written = time.Now()
+		x.backlog.add(n, changes, x.config.Budget/2)
+	}
+	switch {
+	case newest == nil:
+	case newest.from > before.Revision: // the log is being replayed up to the file
+		if at.Revision >= newest.from && at != newest.file.base.Stamp {
+			x.drop(errDiverged)
+		}
+	case n == 0:
+	case newest.view.DeltaBytes()+int64(n)*changeBytes > x.config.Budget:
+		x.drop(errBacklog)
+	default:
+		next := &version{from: at.Revision, file: newest.file, changes: n}
+		if err := graph.Guard(func() { next.view = newest.view.Apply(changes()) }); err != nil {
+			next.file.damaged.Store(true)
+			x.drop(err)
+			return
+		}
+		next.file.retain()
+		x.publish(next)
+	}
+}
+
+// newest returns nil if there is no graph. The caller holds writing or mu.
+func (x *Index) newest() *version {
+	if len(x.versions) == 0 {
+		return nil
+	}
+	return x.versions[len(x.versions)-1]
+}
+
+// publish appends a version, which owns a reference to its file. The caller holds writing.
+func (x *Index) publish(v *version) {
+	x.mu.Lock()
+	x.versions = append(x.versions, v)
+	x.mu.Unlock()
+	keep, changes := 1, 0
+	for _, v := range slices.Backward(x.versions) {
+		if keep == len(x.versions) || keep == maxVersions || changes > maxVersionChanges {
+			break
+		}
+		keep, changes = keep+1, changes+v.changes
+	}
+	x.trim(len(x.versions) - keep)
+}
+
+// trim releases the n oldest versions. The caller holds writing.
+func (x *Index) trim(n int) {
+	old := x.versions[:n]
+	x.mu.Lock()
+	x.versions = x.versions[n:]
+	x.mu.Unlock()
+	for _, v := range old {
+		v.file.release()
+	}
+	clear(old)
+}
+
+// drop leaves the index without a graph. The caller holds writing.
+func (x *Index) drop(cause error) {
+	x.trim(len(x.versions))
+	x.setFailure(cause)
+}
+
+func (x *Index) setFailure(err error) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.failure = err
+}
+
+// discard stops all use of a base, and of everything that may have been derived from it.
+func (x *Index) discard(f *file, cause error) {
+	if f.damaged.Swap(true) {
+		return
+	}
+	x.writing.Lock()
+	defer x.writing.Unlock()
+	if x.ctx.Err() != nil {
+		return // the directory may belong to another index
+	}
+	x.failures.Add(1)
+	x.backlog.abort(cause)
+	for _, v := range x.versions {
+		v.file.damaged.Store(true)
+	}
+	x.drop(cause)
+	x.removeFilesExcept("")
+	x.cache.clear()
+	x.schedule.failed()
+	x.reschedule()
+}
+
+// Stats describes an Index.
+type Stats struct {
+	Ready                    bool
+	Failure                  error
+	Mapped                   bool
+	BaseBytes, DeltaBytes    int64
+	Objects                  int
+	Hits, Misses             uint64
+	Merges, Builds, Failures uint64
+	Cache                    CacheStats
+}
+
+// Stats returns the statistics, given the store's head.
+func (x *Index) Stats(head uint64) Stats {
+	s := Stats{
+		Hits: x.hits.Load(), Misses: x.misses.Load(), Merges: x.merges.Load(), Builds: x.builds.Load(), Failures: x.failures.Load(),
+		Cache: x.cache.stats(),
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	s.Failure = x.failure
+	if v := x.newest(); v != nil {
+		s.Ready, s.Mapped = v.from <= head, v.file.handle != nil
+		s.BaseBytes, s.DeltaBytes, s.Objects = v.file.base.Size(), v.view.DeltaBytes(), v.view.Len()
+	}
+	return s
+}

@@ -1,0 +1,245 @@
+package graphindex
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/pemba-authz/pemba/internal/graph"
+)
+
+const (
+	minMergeBytes = 32 << 10               // a smaller delta is not worth a merge
+	quietPeriod   = 100 * time.Millisecond // without writes, after which a load has probably ended
+	restFactor    = 20                     // optional merges take at most this fraction of the time
+	maxBaseAge    = time.Hour              // bounds the records that a restart applies
+	oldBaseLinger = 5 * time.Second        // for cursors at revisions before a merge
+	replayTimeout = 30 * time.Second       // for a log that stops before the revision of the file
+	maxBackoff    = time.Minute
+)
+
+// schedule is what the time of the next refresh depends on.
+type schedule struct {
+	written, refreshed time.Time
+	took               time.Duration
+	backoff            time.Duration
+	retry              time.Time
+	alarm              time.Time // when run wakes by itself
+}
+
+func (s *schedule) failed() {
+	s.backoff = min(max(2*s.backoff, quietPeriod), maxBackoff)
+	s.retry = time.Now().Add(s.backoff)
+}
+
+func earliest(times ...time.Time) time.Time { return slices.MinFunc(times, time.Time.Compare) }
+func latest(times ...time.Time) time.Time   { return slices.MaxFunc(times, time.Time.Compare) }
+
+// due returns the time of the next refresh. The caller holds writing.
+func (x *Index) due() time.Time {
+	s, v := &x.schedule, x.newest()
+	quiet := s.written.Add(quietPeriod)
+	if v == nil {
+		if errors.Is(x.failure, errBacklog) { // there is no point in building during an import
+			return earliest(s.written.Add(10*quietPeriod), latest(s.retry, s.refreshed.Add(restFactor/4*s.took)))
+		}
+		return s.retry
+	}
+	var at time.Time
+	switch base, delta := v.file.base.Size(), v.view.DeltaBytes(); {
+	case v.from > x.head.Revision:
+		at = s.written.Add(replayTimeout)
+	case delta > min(x.config.Budget/4, max(2*base, minBudget/4)):
+	case delta > max(base/32, minMergeBytes):
+		at = earliest(quiet, s.refreshed.Add(max(restFactor*s.took, time.Second)))
+	case v.file.base.Stamp != x.head:
+		at = s.refreshed.Add(maxBaseAge)
+	default:
+		at = time.Now().Add(maxBaseAge)
+	}
+	return latest(at, s.retry)
+}
+
+// reschedule wakes run if it would sleep too long. The caller holds writing.
+func (x *Index) reschedule() {
+	if due := x.due(); due.Before(x.schedule.alarm) {
+		x.schedule.alarm = due
+		select {
+		case x.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+func (x *Index) run() {
+	for x.ctx.Err() == nil {
+		x.writing.Lock()
+		due := x.due()
+		alarm := x.releaseOldBases(due)
+		x.schedule.alarm = alarm
+		x.writing.Unlock()
+		if !time.Now().Before(due) {
+			_ = x.Refresh() // Stats reports the failure, and due backs off
+			continue
+		}
+		select {
+		case <-time.After(time.Until(alarm)):
+		case <-x.wake:
+		case <-x.ctx.Done():
+		}
+	}
+}
+
+// releaseOldBases returns when it must be called again, or else alarm. The caller holds writing.
+func (x *Index) releaseOldBases(alarm time.Time) time.Time {
+	n := slices.IndexFunc(x.versions, func(v *version) bool { return v.file == x.newest().file })
+	if at := x.schedule.refreshed.Add(oldBaseLinger); n > 0 && time.Now().Before(at) {
+		return earliest(alarm, at)
+	}
+	x.trim(max(n, 0))
+	return alarm
+}
+
+// backlog holds the changes that the base which is being written lacks.
+type backlog struct {
+	revisions [][]graph.Change
+	bytes     int64 // including those that were taken
+	cancel    context.CancelCauseFunc
+}
+
+func (b *backlog) add(n int, changes func() []graph.Change, maxBytes int64) {
+	if b == nil {
+		return
+	}
+	if b.bytes += int64(n) * changeBytes; b.bytes > maxBytes {
+		b.abort(errBacklog)
+		return
+	}
+	all := changes()
+	for i := range all {
+		b.bytes += int64(len(all[i].Resource) + len(all[i].Subject) + len(all[i].Trait))
+	}
+	b.revisions = append(b.revisions, all)
+}
+
+func (b *backlog) abort(cause error) {
+	if b != nil {
+		b.revisions = nil
+		b.cancel(cause)
+	}
+}
+
+// Refresh writes a new base, by merging the delta or, without a graph, from the store. Writes
+// wait only while the last of their changes are applied to it.
+func (x *Index) Refresh() error {
+	x.refreshing.Lock()
+	defer x.refreshing.Unlock()
+	ctx, cancel := context.WithCancelCause(x.ctx)
+	defer cancel(nil)
+	began := time.Now()
+	f, err := x.writeBase(ctx, cancel)
+	if err == nil {
+		x.step("written")
+		if err = x.install(ctx, f); err != nil {
+			f.release()
+			f.remove()
+		} else {
+			x.removeFilesExcept(f.path)
+		}
+	}
+
+	x.writing.Lock()
+	defer x.writing.Unlock()
+	s := &x.schedule
+	if err != nil {
+		err = cmp.Or(context.Cause(ctx), err)
+		x.failures.Add(1)
+		x.setFailure(err)
+		s.failed()
+	} else if began.Sub(s.retry) > maxBackoff {
+		s.backoff = 0
+	}
+	x.backlog, s.refreshed, s.took = nil, time.Now(), time.Since(began)
+	return err
+}
+
+func (x *Index) step(name string) {
+	if x.config.Step != nil {
+		x.config.Step(name)
+	}
+}
+
+// writeBase writes the base of the head, and starts the backlog at the same revision.
+func (x *Index) writeBase(ctx context.Context, cancel context.CancelCauseFunc) (*file, error) {
+	x.writing.Lock()
+	at, from := x.head, x.newest()
+	x.backlog = &backlog{cancel: cancel}
+	if from != nil && from.from > at.Revision {
+		from = nil
+		x.drop(errDiverged)
+	}
+	if from != nil {
+		from.file.retain()
+		defer from.file.release()
+	}
+	x.writing.Unlock()
+
+	if from != nil {
+		x.merges.Add(1)
+		return x.create(ctx, at, func(out graph.Output) error {
+			return x.read(from.file, func() error { return from.view.Merge(out, at) })
+		})
+	}
+	scan, done, err := x.config.Store.Scan(ctx, at.Revision)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	x.builds.Add(1)
+	return x.create(ctx, at, func(out graph.Output) error { return graph.Build(out, at, scan) })
+}
+
+// read runs a function that reads a base, and discards the base if it proves damaged.
+func (x *Index) read(f *file, read func() error) (err error) {
+	if fault := graph.Guard(func() { err = read() }); fault != nil || errors.Is(err, graph.ErrMismatch) {
+		err = cmp.Or(fault, err)
+		x.discard(f, err)
+	}
+	return err
+}
+
+// catchUpRounds is how often the backlog is applied while writes continue.
+const catchUpRounds = 8
+
+func (x *Index) install(ctx context.Context, f *file) error {
+	view := f.base.View()
+	apply := func(revisions [][]graph.Change) error {
+		return graph.Guard(func() {
+			for _, changes := range revisions {
+				view = view.Apply(changes)
+			}
+		})
+	}
+	for range catchUpRounds {
+		x.writing.Lock()
+		taken := x.backlog.revisions
+		x.backlog.revisions = nil
+		x.writing.Unlock()
+		if err := apply(taken); err != nil {
+			return err
+		}
+	}
+	x.step("caught up")
+	x.writing.Lock()
+	defer x.writing.Unlock()
+	if err := cmp.Or(ctx.Err(), apply(x.backlog.revisions)); err != nil {
+		return err
+	}
+	x.backlog, x.schedule.retry = nil, earliest(x.schedule.retry, time.Now())
+	x.publish(&version{from: x.head.Revision, view: view, file: f})
+	x.cache.clear() // its entries would keep the old base and delta in memory
+	x.setFailure(nil)
+	return nil
+}

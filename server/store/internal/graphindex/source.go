@@ -1,0 +1,160 @@
+package graphindex
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"github.com/pemba-authz/pemba/internal/graph"
+)
+
+// Source is the graph.Source of one snapshot.
+type Source struct {
+	index    *Index
+	revision uint64
+	held     atomic.Pointer[version] // nil until there is a view
+	closed   version                 // held after Close
+
+	hits, misses atomic.Int64
+	rewindAt     atomic.Int64 // misses
+}
+
+// Open prepares the source of a revision that readers can see. The caller must call Close.
+func (s *Source) Open(x *Index, revision uint64) {
+	s.index, s.revision = x, revision
+	s.acquire()
+}
+
+// Close releases the view.
+func (s *Source) Close() {
+	if v := s.held.Swap(&s.closed); v != nil && v != &s.closed {
+		v.file.release()
+	}
+	s.index.hits.Add(uint64(s.hits.Swap(0)))
+	s.index.misses.Add(uint64(s.misses.Swap(0)))
+}
+
+// View implements graph.Source.
+func (s *Source) View() *graph.View {
+	v := s.held.Load()
+	if v == nil || v == &s.closed || v.file.damaged.Load() {
+		return nil
+	}
+	return v.view
+}
+
+// rewound is the cache key of a version that was derived from a later one.
+type rewound struct{}
+
+func (s *Source) acquire() {
+	v := s.index.retainVersion(s.revision)
+	if v != nil && v.from > s.revision {
+		v.file.release()
+		if v, _ = s.index.cache.peek(cacheKey{s.revision, rewound{}}).(*version); v != nil && !v.file.retain() {
+			return
+		}
+	}
+	if v != nil {
+		s.hold(v)
+	}
+}
+
+// hold takes over a reference to the version's file.
+func (s *Source) hold(v *version) {
+	if v.file.modified() {
+		s.index.discard(v.file, errModified)
+	}
+	if v.file.damaged.Load() || !s.held.CompareAndSwap(nil, v) {
+		v.file.release()
+	}
+}
+
+// retainVersion returns the version of a revision, or else the oldest; nil if there is none.
+func (x *Index) retainVersion(revision uint64) *version {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for i, v := range slices.Backward(x.versions) {
+		if v.from <= revision || i == 0 {
+			v.file.retain()
+			return v
+		}
+	}
+	return nil
+}
+
+// Count implements graph.Source.
+func (s *Source) Count(reads int) { s.hits.Add(int64(reads)) }
+
+// The view of an old revision is derived by undoing change records, once the snapshot has spent
+// about as much on reading the database. So one check does not pay for a long history.
+const (
+	firstRewind        = 64 // misses
+	rewindBytesPerMiss = 256
+)
+
+// Missed counts reads that the database served, and may obtain a view for later ones.
+func (s *Source) Missed(reads int) {
+	misses := s.misses.Add(int64(reads))
+	if misses < max(s.rewindAt.Load(), firstRewind) || !s.index.rewinding.TryLock() {
+		return
+	}
+	defer s.index.rewinding.Unlock()
+	s.rewindAt.Store(2 * misses)
+	if s.acquire(); s.held.Load() == nil {
+		s.rewind(min(misses*rewindBytesPerMiss, s.index.config.Budget/16))
+	}
+}
+
+func (s *Source) rewind(maxBytes int64) {
+	x := s.index
+	later := x.retainVersion(s.revision)
+	if later == nil {
+		return
+	}
+	defer later.file.release()
+	var undo []graph.Change
+	for changes, err := range x.config.Store.Changes(s.revision, later.from, true, maxBytes) {
+		if err != nil {
+			return
+		}
+		undo = append(undo, changes...)
+	}
+	slices.Reverse(undo)
+	v := &version{from: s.revision, file: later.file}
+	if err := graph.Guard(func() { v.view = later.view.Overlay(undo) }); err != nil {
+		x.discard(v.file, err)
+		return
+	}
+	x.cache.put(cacheKey{s.revision, rewound{}}, v, int64(len(undo)+maxVersionChanges)*changeBytes)
+	v.file.retain()
+	s.hold(v)
+}
+
+// Discard implements graph.Source.
+func (s *Source) Discard(cause error) {
+	if v := s.held.Load(); v != nil && v != &s.closed {
+		s.index.discard(v.file, cause)
+	}
+}
+
+// Cached implements graph.Source.
+func (s *Source) Cached(key any) any { return s.index.cache.get(cacheKey{s.revision, key}) }
+
+// Cache implements graph.Source.
+func (s *Source) Cache(key, value any, bytes int64) {
+	if s.held.Load() == nil || s.View() != nil {
+		s.index.cache.put(cacheKey{s.revision, key}, value, bytes)
+	}
+}
+
+// Verify compares the view with the store, and has the graph rebuilt if they differ. It returns
+// only errors of the scan.
+func (s *Source) Verify(scan graph.Scan) error {
+	view := s.View()
+	if view == nil {
+		return nil
+	}
+	if err := s.index.read(s.held.Load().file, func() error { return view.Verify(scan) }); s.View() != nil {
+		return err
+	}
+	return nil
+}
