@@ -26,7 +26,28 @@ func Write(name, temporary string, write func(io.Writer) error) error {
 	if err != nil {
 		return errors.Join(err, os.Remove(temporary))
 	}
-	return SyncDir(filepath.Dir(name))
+	dir, _ := filepath.Split(name)
+	return SyncDir(dir + ".")
+}
+
+// FollowLinks returns the file that opening name would write, which need not exist. Renaming
+// to that file preserves the symbolic links to it.
+func FollowLinks(name string) (string, error) {
+	for {
+		resolved, err := filepath.EvalSymlinks(name)
+		if !errors.Is(err, fs.ErrNotExist) { // including a cycle
+			return resolved, err
+		}
+		target, err := os.Readlink(name)
+		if err != nil {
+			return name, nil // a new file
+		}
+		if !filepath.IsAbs(target) {
+			dir, _ := filepath.Split(name)
+			target = dir + target // Join would remove ".." after a linked directory
+		}
+		name = target
+	}
 }
 
 // MkdirAll creates a directory and its missing parents.

@@ -90,10 +90,14 @@ func (w *Writer) Finish(relationships iter.Seq2[engine.Relationship, error]) err
 
 // Whole writes a file under a temporary name, and renames it durably when it is complete.
 // Only the owner can read the file. A named pipe or a device is written directly.
+// Symbolic links are followed.
 func Whole(name string, write func(io.Writer) error) error {
 	info, err := os.Stat(name)
 	switch {
 	case err != nil || info.Mode().IsRegular():
+		if name, err = durable.FollowLinks(name); err != nil {
+			return err
+		}
 		return durable.Write(name, name+unfinishedEnd, write)
 	case info.IsDir():
 		return fmt.Errorf("%s is a directory: specify a file in it", name)
