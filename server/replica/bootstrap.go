@@ -240,6 +240,7 @@ func (r *Replica) noteAnswer(s *peerv1.StateResponse) {
 	r.meet(s.GetId(), side{theirs, standingOf(s)}, r.arriving())
 	if theirs.cluster != 0 && theirs == *r.history.Load() {
 		r.noteProgress(s)
+		r.adoptRetention(s)
 	}
 }
 
@@ -274,6 +275,7 @@ func (r *Replica) requestMembership(ctx context.Context, member *peerv1.StateRes
 	if err := r.storePledge(&peerv1.Founding{Cluster: member.GetCluster()}); err != nil {
 		return err.Error()
 	}
+	r.adoptRetention(member)
 	err := r.askToJoin(ctx, member.GetAddress(), r.joinRequest())
 	if err != nil {
 		return fmt.Sprintf("the node is waiting to be added to the cluster of %s: %v", member.GetAddress(), err)

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -93,15 +94,12 @@ func (r *Replica) loadRetention(fresh bool) {
 		return
 	}
 	record := s.recorded
-	switch {
-	case fresh && c.OwnsRetention:
-		record = explicit.or(record).or(defaultRetention())
-	case c.OwnsRetention:
-		record = explicit.or(record).or(retention{age: store.DefaultRetention})
-	default:
-		if fresh {
-			record = record.or(defaultRetention())
-		}
+	if fresh && len(c.Join) == 0 { // a joining node receives history of unknown retention
+		record = record.or(defaultRetention())
+	}
+	if c.OwnsRetention {
+		record = explicit.or(record)
+	} else {
 		record = retention{raiseKnown(record.age, explicit.age), raiseKnown(record.revisions, explicit.revisions)}
 	}
 	s.effective = explicit.or(record)
@@ -116,10 +114,32 @@ func raiseKnown[T time.Duration | uint64](limit, to T) T {
 	return max(limit, to)
 }
 
+// adoptRetention raises the limits that are not explicit to those of another member, so that
+// this node does not prune by a default when it leads. Defaults and the absence of a limit are
+// not adopted, because nobody configured them.
+func (r *Replica) adoptRetention(member *peerv1.StateResponse) {
+	c, s := &r.config, &r.retention
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var longer retention
+	if age := time.Duration(member.GetRetentionNs()); c.Store.Retention == 0 && age > max(s.effective.age, store.DefaultRetention) && age < math.MaxInt64 {
+		longer.age = age
+	}
+	if n := member.GetRetentionRevisions(); c.Store.RetentionRevisions == 0 && n > max(s.effective.revisions, store.DefaultRetentionRevisions) && n < math.MaxUint64 {
+		longer.revisions = n
+	}
+	if longer == (retention{}) {
+		return
+	}
+	s.effective = longer.or(s.effective)
+	r.recordRetention(longer.or(s.recorded))
+	c.Logger.Info("adopted the longer retention of another member", "member", member.GetId(), "retention", s.effective.age.String(), "revisions", s.effective.revisions)
+}
+
 // recordRetention only logs a failure, so that a full disk does not prevent reads. It then
 // removes the outdated record, which may be too short.
 func (r *Replica) recordRetention(k retention) {
-	if k == r.retention.recorded {
+	if k == r.retention.recorded || r.config.InMemory {
 		return
 	}
 	name := retentionPath(r.config.Dir)

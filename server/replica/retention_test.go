@@ -32,7 +32,8 @@ func TestRecordedRetention(t *testing.T) {
 		"owner without a setting":  {[]process{long, {owner: true}}, nil, false},
 		"unrecorded long":          {[]process{long, late, {age: 5 * day}, late}, os.Remove, false},
 		"unrecorded default":       {[]process{{runs: time.Hour}, late}, os.Remove, true},
-		"unrecorded, served":       {[]process{long, {owner: true}}, os.Remove, true},
+		"unrecorded, served":       {[]process{long, {owner: true}, late}, os.Remove, false},
+		"unrecorded short, served": {[]process{{runs: time.Hour}, {true, 0, 2 * day}}, os.Remove, true},
 		"unreadable":               {[]process{long, late, {owner: true}}, garble, false},
 		"unreadable, and replaced": {[]process{long, {true, 3 * day, 0}, late}, garble, true},
 	} {
@@ -60,4 +61,29 @@ func TestRecordedRetention(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAdoptedRetention(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		start := func(name string, expect int, k retention) *Replica {
+			c := g.config(name, expect, "n1:1", "n2:1", "n3:1")
+			c.OwnsRetention, c.Store.Retention, c.Store.RetentionRevisions = true, k.age, k.revisions
+			return g.open(c)
+		}
+		long, short := retention{1080 * time.Hour, 9_000_000}, retention{time.Hour, 10}
+		want := map[*Replica]retention{start("n1", 3, long): long, start("n2", 3, retention{}): long, start("n3", 3, short): short}
+		g.leader()
+		joiner := start("n4", 0, retention{})
+		want[joiner] = long
+		g.until("the node has joined", func() bool { return joiner.Serving() == nil })
+		pause(t.Context(), 3*clockSampleEvery)
+		for r, k := range want {
+			if got, err := r.resolveRetention(); err != nil || got != k {
+				t.Errorf("%s applies %v, %v; want %v", r.config.Name, got, err, k)
+			}
+			if got, err := readRetention(r.config.Dir); err != nil || got != k {
+				t.Errorf("%s recorded %v, %v; want %v", r.config.Name, got, err, k)
+			}
+		}
+	})
 }

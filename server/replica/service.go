@@ -145,6 +145,8 @@ func (r *Replica) self() *peerv1.StateResponse {
 			s.CertificateExpiries[kind] = at.Unix()
 		}
 	}
+	age, revisions := r.Retention()
+	s.RetentionNs, s.RetentionRevisions = int64(age), revisions
 	r.describeClock(s)
 	space := r.space()
 	s.FreeBytes, s.TotalBytes = space.free, space.total

@@ -125,7 +125,10 @@ func (n *daemon) surface(f *serveFlags, s *settings) []server.Surface {
 // showRetention replaces the flags' defaults by the retention of the data directory.
 func (n *daemon) showRetention(settings []server.Setting) {
 	age, revisions := n.replica.Retention()
-	values := map[string]string{"retention": age.String()}
+	values := map[string]string{}
+	if age > 0 {
+		values["retention"] = age.String()
+	}
 	if revisions > 0 {
 		values["retention-revisions"] = fmt.Sprint(revisions)
 	}

@@ -262,6 +262,8 @@ type StateResponse struct {
 	ClockFault          string                 `protobuf:"bytes,70,opt,name=clock_fault,json=clockFault,proto3" json:"clock_fault,omitempty"`                            // why it refuses requests because of its clock; empty if it does not
 	ClockWarning        string                 `protobuf:"bytes,71,opt,name=clock_warning,json=clockWarning,proto3" json:"clock_warning,omitempty"`                      // a problem with time that does not stop it
 	ClockDeviationMs    *int64                 `protobuf:"varint,72,opt,name=clock_deviation_ms,json=clockDeviationMs,proto3,oneof" json:"clock_deviation_ms,omitempty"` // its clock minus the time that a majority last agreed on, continued
+	RetentionNs         int64                  `protobuf:"varint,80,opt,name=retention_ns,json=retentionNs,proto3" json:"retention_ns,omitempty"`                        // 0 if not determined, the maximum if unlimited
+	RetentionRevisions  uint64                 `protobuf:"varint,81,opt,name=retention_revisions,json=retentionRevisions,proto3" json:"retention_revisions,omitempty"`   // likewise
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -593,6 +595,20 @@ func (x *StateResponse) GetClockWarning() string {
 func (x *StateResponse) GetClockDeviationMs() int64 {
 	if x != nil && x.ClockDeviationMs != nil {
 		return *x.ClockDeviationMs
+	}
+	return 0
+}
+
+func (x *StateResponse) GetRetentionNs() int64 {
+	if x != nil {
+		return x.RetentionNs
+	}
+	return 0
+}
+
+func (x *StateResponse) GetRetentionRevisions() uint64 {
+	if x != nil {
+		return x.RetentionRevisions
 	}
 	return 0
 }
@@ -1919,7 +1935,7 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x16\n" +
 	"\x06commit\x18\x05 \x01(\x04R\x06commit\x120\n" +
 	"\ahistory\x18< \x01(\v2\x16.pemba.peer.v1.HistoryR\ahistory\x123\n" +
-	"\bstanding\x18= \x01(\v2\x17.pemba.peer.v1.StandingR\bstanding\"\xe8\f\n" +
+	"\bstanding\x18= \x01(\v2\x17.pemba.peer.v1.StandingR\bstanding\"\xbc\r\n" +
 	"\rStateResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1975,7 +1991,9 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\vclock_fault\x18F \x01(\tR\n" +
 	"clockFault\x12#\n" +
 	"\rclock_warning\x18G \x01(\tR\fclockWarning\x121\n" +
-	"\x12clock_deviation_ms\x18H \x01(\x03H\x00R\x10clockDeviationMs\x88\x01\x01\x1a9\n" +
+	"\x12clock_deviation_ms\x18H \x01(\x03H\x00R\x10clockDeviationMs\x88\x01\x01\x12!\n" +
+	"\fretention_ns\x18P \x01(\x03R\vretentionNs\x12/\n" +
+	"\x13retention_revisions\x18Q \x01(\x04R\x12retentionRevisions\x1a9\n" +
 	"\vRosterEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aF\n" +
