@@ -26,7 +26,7 @@ var uncheckedFlags = strings.Fields(`
 	readonly-http-addr reason redirect-url rename resource result role scope search secret-file service set
 	smtp-addr smtp-client-id smtp-client-secret-file smtp-from smtp-name smtp-password-file
 	smtp-refresh-token-file smtp-scope smtp-tls smtp-token-url smtp-user source source-ca source-cert source-key
-	source-token state subject successor surname table target target-ca target-cert target-key target-token
+	source-token state subject surname table target target-ca target-cert target-key target-token
 	tls-cert tls-key token token-issuer trusted-proxies url user verify-rate workspace-url
 `)
 

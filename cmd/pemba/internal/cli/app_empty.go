@@ -20,8 +20,8 @@ var nonEmptyFlags = []string{
 	// They select a time.
 	"at", "from", "history", "revision", "since", "to", "until",
 	// They select a target.
-	"context", "data-dir", "end", "endpoint", "model-id", "prefix", "relationships", "schema", "store",
-	"group create --service", "settings --id", "settings --successor", "source --url", "sync --url",
+	"context", "data-dir", "end", "endpoint", "model-id", "prefix", "relationships", "schema", "store", "successor",
+	"group create --service", "settings --id", "source --url", "sync --url",
 }
 
 // emptyArgs are the only positional arguments that may be empty, as usage lines name them.

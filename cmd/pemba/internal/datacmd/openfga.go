@@ -127,6 +127,8 @@ terminal, by --count with their number, or by --force. Up to 1,000 are one trans
 		for _, part := range []*string{&r.User, &r.Object} {
 			if typeName, id, ok := strings.Cut(*part, ":"); !ok && typeName != "" {
 				*part += ":"
+			} else if ok && typeName == "" {
+				return cli.Usagef("%q has an empty type: specify TYPE or TYPE:ID", *part)
 			} else if ok && id == "" {
 				a.Note("%q selects all of that type; this form is deprecated, use %q", *part, typeName)
 			}

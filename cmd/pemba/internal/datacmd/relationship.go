@@ -66,6 +66,9 @@ them from stdin (one per line, text or NDJSON). They are applied in one atomic t
 				return err
 			}
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+				if err := checkPreconditions(c.Context(), cl, request.OptionalPreconditions); err != nil {
+					return err
+				}
 				if dry.enabled {
 					return dry.write(c.Context(), a, cl, &pembav1.ProposedWrite{Updates: request.Updates}, f.mustMatch, f.mustNotMatch)
 				}
@@ -228,6 +231,9 @@ func preconditions(mustMatch, mustNotMatch []string) ([]*v1.Precondition, error)
 	var all []*v1.Precondition
 	for i, text := range slices.Concat(mustMatch, mustNotMatch) {
 		f, err := parseFilter(text)
+		if err == nil && i < len(mustMatch) { // a wider --must-not-match is only stricter
+			err = checkPrefix(text)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -45,11 +45,17 @@ confirmed: by a "y" on a terminal, by --count with their number, or by --force. 
 			if err != nil {
 				return err
 			}
+			if err := checkPrefix(f.text); err != nil {
+				return err
+			}
 			conditions, err := preconditions(mustMatch, mustNotMatch)
 			if err != nil {
 				return err
 			}
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+				if err := checkPreconditions(c.Context(), cl, conditions); err != nil {
+					return err
+				}
 				n, err := confirmDeletion(a, c, cl, f, count, force || dry.enabled)
 				if err != nil {
 					return err

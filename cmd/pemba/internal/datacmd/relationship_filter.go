@@ -52,7 +52,7 @@ func parseFilter(text string) (filter, error) {
 		if typeName == "" {
 			return fault(errors.New("the type before the id is empty"))
 		}
-		if err := engine.CheckObjectID(prefix); err != nil {
+		if err := engine.CheckObjectID(prefix); err != nil && id != "%" {
 			return fault(err)
 		}
 	}
@@ -75,6 +75,17 @@ func parseFilter(text string) (filter, error) {
 		return filter{}, cli.Usagef("%q is an empty filter: specify at least one part of a relationship, such as document:plan#viewer@user:ana", text)
 	}
 	return f, nil
+}
+
+// checkPrefix refuses TYPE:% in a filter that selects what to change: an unset variable in
+// TYPE:$PREFIX% would select the whole type.
+func checkPrefix(text string) error {
+	resource, _, _ := strings.Cut(text, "@")
+	resource, _, _ = strings.Cut(resource, "#")
+	if typeName, ok := strings.CutSuffix(resource, ":%"); ok {
+		return cli.Usagef("%q: the id prefix is empty: specify one, or %q for all of that type", text, typeName)
+	}
+	return nil
 }
 
 func parseSubjectFilter(text string) (*v1.SubjectFilter, error) {

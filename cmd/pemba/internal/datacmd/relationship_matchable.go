@@ -64,6 +64,19 @@ func checkMatchable(ctx context.Context, cl *cli.Client, storeID, at string, f *
 	return cli.Refusedf(never+"no type with relations is named %s", named(typeName, func(s shape) string { return s.resourceType }))
 }
 
+// checkPreconditions refuses a --must-not-match that would always pass.
+func checkPreconditions(ctx context.Context, cl *cli.Client, conditions []*v1.Precondition) error {
+	for _, p := range conditions {
+		if p.Operation != v1.Precondition_OPERATION_MUST_NOT_MATCH {
+			continue
+		}
+		if err := checkMatchable(ctx, cl, "", "", p.Filter, "@"); err != nil {
+			return fmt.Errorf("--must-not-match: %w", err)
+		}
+	}
+	return nil
+}
+
 // schemaShapes returns nil if the schema cannot be read, which must not fail the command.
 func schemaShapes(ctx context.Context, cl *cli.Client, at string) (shapes []shape) {
 	stored, err := cl.SchemaText(ctx, at)

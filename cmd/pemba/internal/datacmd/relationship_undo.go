@@ -69,7 +69,7 @@ func (u *undoRun) checkFlags(c *cobra.Command) (err error) {
 		}
 	}
 	u.selection.Filter, err = u.store.filter(u.filter)
-	return err
+	return cmp.Or(err, checkPrefix(u.filter))
 }
 
 func (u *undoRun) run(ctx context.Context, cl *cli.Client, args []string) error {
