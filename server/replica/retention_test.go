@@ -71,7 +71,11 @@ func TestAdoptedRetention(t *testing.T) {
 			return g.open(c)
 		}
 		long, short := retention{1080 * time.Hour, 9_000_000}, retention{time.Hour, 10}
-		want := map[*Replica]retention{start("n1", 3, long): long, start("n2", 3, retention{}): long, start("n3", 3, short): short}
+		early := start("n2", 3, retention{})
+		if age, _ := early.Retention(); age != 0 {
+			t.Errorf("the node assumed %v before it knew its cluster", age)
+		}
+		want := map[*Replica]retention{start("n1", 3, long): long, early: long, start("n3", 3, short): short}
 		g.leader()
 		joiner := start("n4", 0, retention{})
 		want[joiner] = long
