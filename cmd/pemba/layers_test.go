@@ -310,7 +310,7 @@ var layers = map[string]room{
 	"internal/importstate":       {},
 	"internal/pagesize":          {others: []string{"google.golang.org/grpc"}},
 	"internal/planted":           {},
-	"internal/idprefix":          {},
+	"internal/graph":             {},
 	"internal/shapes":            {ours: []string{"engine"}},
 	"internal/testenv":           {},
 	"server/api/pemba/peer/v1": {
@@ -340,8 +340,9 @@ var layers = map[string]room{
 		ours:   []string{"server/store/internal/fileio"},
 		others: []string{"github.com/dgraph-io/badger/v4", "google.golang.org/protobuf"},
 	},
+	"server/store/internal/graphindex": {ours: []string{"internal/graph"}, others: []string{"github.com/dgraph-io/ristretto/v2"}},
 	"server/store": {
-		ours:   []string{"internal/idprefix", "internal/moment", "internal/importgate", "server/store/internal/badgerguard", "server/store/internal/fileio", "engine", "engine/caveat", "schema", "schema/syntax"},
+		ours:   []string{"internal/graph", "server/store/internal/graphindex", "internal/moment", "internal/importgate", "server/store/internal/badgerguard", "server/store/internal/fileio", "engine", "engine/caveat", "schema", "schema/syntax"},
 		others: []string{"github.com/dgraph-io/badger/v4", "github.com/dgraph-io/ristretto/v2", "github.com/maypok86/otter/v2", "google.golang.org/protobuf"},
 	},
 	// Records of chains follow each other as the store says.
@@ -356,7 +357,7 @@ var layers = map[string]room{
 		ours:   []string{"engine", "schema", "schema/syntax", "server/table", "server/textfile", "server/typed"},
 		others: []string{"go.yaml.in/yaml/v3", "go.yaml.in/yaml/v4"},
 	},
-	"engine":            {ours: []string{"internal/idprefix", "schema", "schema/syntax"}},
+	"engine":            {ours: []string{"internal/graph", "schema", "schema/syntax"}},
 	"engine/caveat":     {ours: []string{"schema", "schema/syntax"}, others: []string{"cel.dev/cel-go", "google.golang.org/protobuf"}},
 	"engine/enginetest": {ours: []string{"engine", "engine/caveat", "schema", "schema/syntax"}},
 	"schema":            {ours: []string{"schema/syntax"}},

@@ -296,6 +296,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: p99 check latency is {{ $value | humanizeDuration }}"
           description: Slow requests are logged with their evaluation trace.
+      - alert: PembaNoGraph
+        expr: pemba_graph_ready == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} serves without its graph index"
+          description: Checks and lookups are correct but slower. pemba cluster status shows the reason.
       - alert: PembaSlowWrites
         expr: >-
           histogram_quantile(0.99, sum by (namespace, job, instance, le)

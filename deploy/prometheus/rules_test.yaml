@@ -1407,3 +1407,24 @@ tests:
   - eval_time: 13m
     alertname: PembaSourceStale
     exp_alerts: []
+- name: one node cannot build its graph, and another takes five minutes
+  interval: 1m
+  input_series:
+  - series: pemba_graph_ready{job="pemba",instance="n1"}
+    values: 0x20
+  - series: pemba_graph_ready{job="pemba",instance="n2"}
+    values: 0x5 1x15
+  alert_rule_test:
+  - eval_time: 5m
+    alertname: PembaNoGraph
+    exp_alerts: []
+  - eval_time: 16m
+    alertname: PembaNoGraph
+    exp_alerts:
+    - exp_labels:
+        job: pemba
+        instance: n1
+        severity: warning
+      exp_annotations:
+        summary: n1 serves without its graph index
+        description: Checks and lookups are correct but slower. pemba cluster status shows the reason.

@@ -59,6 +59,7 @@ type Member struct {
 	DiskStall   time.Duration // how long a write to its disk has been hanging; 0 if the disk works
 
 	ClockWarning string // a problem with time that does not stop it
+	GraphWarning string // why it serves without its graph index
 	clockFault   string // why its clock is rejected
 
 	CheckP50, CheckP99 time.Duration // response times of its recent checks; 0 if there were none

@@ -38,9 +38,10 @@ type Replica struct {
 	watchdog    *watchdog
 	disk        *diskWatch
 	fresh       *freshness
-	census      atomic.Pointer[memberHealth] // state of all members; only on the leader
-	naming      sync.Mutex                   // guards names
-	names       map[string]string            // last known names of members, by id
+	census      atomic.Pointer[memberHealth]     // state of all members; only on the leader
+	graph       atomic.Pointer[store.GraphStats] // the latest sample
+	naming      sync.Mutex                       // guards names
+	names       map[string]string                // last known names of members, by id
 
 	join      atomic.Pointer[[]string] // addresses of other members
 	promising sync.Mutex               // held while a pledge is being made
@@ -165,6 +166,7 @@ func (r *Replica) open(ctx context.Context) error {
 	r.running.Go(r.patrol)
 	r.running.Go(r.boundLog)
 	r.running.Go(r.reclaim)
+	r.running.Go(r.watchGraph)
 	if !r.node.alone() || r.Conflict() != nil {
 		return nil
 	}

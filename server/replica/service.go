@@ -147,6 +147,9 @@ func (r *Replica) self() *peerv1.StateResponse {
 	}
 	age, revisions := r.Retention()
 	s.RetentionNs, s.RetentionRevisions = int64(age), revisions
+	if g := r.graph.Load(); g != nil && !g.Ready {
+		s.GraphWarning = g.Problem
+	}
 	r.describeClock(s)
 	space := r.space()
 	s.FreeBytes, s.TotalBytes = space.free, space.total

@@ -33,6 +33,14 @@ type AnswerStats struct {
 	Bytes        uint64
 }
 
+// GraphStats returns Stats().Graph at less cost. It waits for a write that is being applied.
+func (s *Store) GraphStats() GraphStats {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	g, _ := s.db().graphStats()
+	return g
+}
+
 func (d *database) graphStats() (GraphStats, CacheStats) {
 	if !d.graph.Enabled() {
 		return GraphStats{}, CacheStats{}

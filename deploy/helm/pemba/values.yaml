@@ -87,7 +87,7 @@ maintenance:
   # A Secret with the private backup key in "backup.key".
   keySecret: ""
 
-# Pemba takes nine tenths of the memory limit, a quarter of it for the cache.
+# Pemba takes nine tenths of the memory limit, up to a quarter of it for --cache-size.
 resources:
   requests:
     cpu: "1"

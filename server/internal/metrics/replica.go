@@ -68,12 +68,12 @@ func NewReplicaCollector(status func() replica.Status) prometheus.Collector {
 	add(g, "pemba_relationships", "Stored relationships.", func(s replica.Status) float64 { return float64(s.Store.Relationships) })
 	add(g, "pemba_badger_size_bytes", "Size of the database files.", func(s replica.Status) float64 { return float64(s.Store.Bytes) })
 	add(g, "pemba_snapshots_open", "Snapshots held by requests.", func(s replica.Status) float64 { return float64(s.Store.Snapshots) })
-	add(n, "pemba_cache_hits_total", "Cache hits.", func(s replica.Status) float64 { return float64(s.Store.Cache.Hits) })
-	add(n, "pemba_cache_misses_total", "Cache misses.", func(s replica.Status) float64 { return float64(s.Store.Cache.Misses) })
-	add(n, "pemba_cache_evictions_total", "Cache evictions.", func(s replica.Status) float64 { return float64(s.Store.Cache.Evictions) })
-	add(g, "pemba_cache_entries", "Entries in the cache.", func(s replica.Status) float64 { return float64(s.Store.Cache.Entries) })
-	add(g, "pemba_cache_bytes", "Memory used by the cache.", func(s replica.Status) float64 { return float64(s.Store.Cache.Bytes) })
-	add(g, "pemba_cache_max_bytes", "Memory limit of the cache.", func(s replica.Status) float64 { return float64(s.Store.Cache.MaxBytes) })
+	add(n, "pemba_cache_hits_total", "Reads served by the graph index.", func(s replica.Status) float64 { return float64(s.Store.Cache.Hits) })
+	add(n, "pemba_cache_misses_total", "Reads served by the database instead of the graph index.", func(s replica.Status) float64 { return float64(s.Store.Cache.Misses) })
+	add(n, "pemba_cache_evictions_total", "Result cache evictions; equal to pemba_cache_answer_evictions_total.", func(s replica.Status) float64 { return float64(s.Store.Cache.Evictions) })
+	add(g, "pemba_cache_entries", "Objects in the graph index.", func(s replica.Status) float64 { return float64(s.Store.Cache.Entries) })
+	add(g, "pemba_cache_bytes", "Memory used by the delta of the graph index and by cached results.", func(s replica.Status) float64 { return float64(s.Store.Cache.Bytes) })
+	add(g, "pemba_cache_max_bytes", "The value of --cache-size, which bounds the delta of the graph index.", func(s replica.Status) float64 { return float64(s.Store.Cache.MaxBytes) })
 	return c
 }
 

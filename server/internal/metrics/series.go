@@ -92,7 +92,7 @@ func (s *Series) now(at time.Time, status *replica.Status) sample {
 	cache := &status.Store.Cache
 	return sample{
 		at: at, checks: s.Checks.Load(), calls: s.calls.Load(), failures: s.failures.Load(), head: uint64(status.Head),
-		hits: cache.Hits + cache.Answers.Hits, misses: cache.Misses, times: s.checkTimes(),
+		hits: cache.Hits, misses: cache.Misses, times: s.checkTimes(),
 	}
 }
 

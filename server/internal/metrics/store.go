@@ -66,14 +66,31 @@ func newStoreCollector() *storeCollector {
 		func(s replica.Status) float64 { return float64(s.Store.Cache.Answers.Hits) })
 	add(n, "pemba_cache_answer_misses_total", "Result cache misses.",
 		func(s replica.Status) float64 { return float64(s.Store.Cache.Answers.Misses) })
-	add(n, "pemba_cache_answer_stale_total", "Cached results found to be stale.",
+	add(n, "pemba_cache_answer_stale_total", "Always 0: cached results belong to one revision.",
 		func(s replica.Status) float64 { return float64(s.Store.Cache.Answers.Stale) })
 	add(n, "pemba_cache_answer_evictions_total", "Result cache evictions.",
 		func(s replica.Status) float64 { return float64(s.Store.Cache.Answers.Evictions) })
-	add(g, "pemba_cache_answer_bytes", "Memory used by cached results; included in the cache size.",
+	add(g, "pemba_cache_answer_bytes", "Memory used by cached results; included in pemba_cache_bytes.",
 		func(s replica.Status) float64 { return float64(s.Store.Cache.Answers.Bytes) })
+	describeGraph(add)
 	describeVerification(add)
 	return c
+}
+
+func describeGraph(add func(kind prometheus.ValueType, name, help string, value func(replica.Status) float64)) {
+	const g, n = prometheus.GaugeValue, prometheus.CounterValue
+	add(g, "pemba_graph_ready", "1 when the graph index serves reads; at 0, checks and lookups are correct but slower.",
+		func(s replica.Status) float64 { return Bool(s.Store.Graph.Ready) })
+	add(g, "pemba_graph_base_bytes", "Size of the base of the graph index; a large base is a memory-mapped file.",
+		func(s replica.Status) float64 { return float64(s.Store.Graph.BaseBytes) })
+	add(g, "pemba_graph_delta_bytes", "Memory used by changes not yet merged into the base.",
+		func(s replica.Status) float64 { return float64(s.Store.Graph.DeltaBytes) })
+	add(n, "pemba_graph_merges_total", "Merges of the delta into a new base that were started.",
+		func(s replica.Status) float64 { return float64(s.Store.Graph.Merges) })
+	add(n, "pemba_graph_builds_total", "Builds of the graph index from the database that were started.",
+		func(s replica.Status) float64 { return float64(s.Store.Graph.Builds) })
+	add(n, "pemba_graph_failures_total", "Failed or abandoned merges and builds, and bases found to be damaged.",
+		func(s replica.Status) float64 { return float64(s.Store.Graph.Failures) })
 }
 
 // describeVerification adds the metrics of the verification of the stored data.

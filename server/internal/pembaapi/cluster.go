@@ -72,7 +72,7 @@ func memberMessage(m *replica.Member) *pembav1.Member {
 		to.LastContact = durationpb.New(m.LastContact)
 	}
 	to.ClockSkew, to.RoundTrip = durationpb.New(m.ClockSkew), durationpb.New(m.RoundTrip)
-	to.ClockWarning = m.ClockWarning
+	to.ClockWarning, to.GraphWarning = m.ClockWarning, m.GraphWarning
 	if m.LogWrite > 0 {
 		to.LogWrite = durationpb.New(m.LogWrite)
 	}

@@ -57,6 +57,7 @@ type memberJSON struct {
 	LastContactSeconds *float64 `json:"lastContactSeconds,omitempty"`
 	ClockSkewSeconds   *float64 `json:"clockSkewSeconds,omitempty"`
 	ClockWarning       string   `json:"clockWarning,omitempty"`
+	GraphWarning       string   `json:"graphWarning,omitempty"`
 	RoundTripSeconds   *float64 `json:"roundTripSeconds,omitempty"`
 	LogWriteSeconds    *float64 `json:"logWriteSeconds,omitempty"`
 
@@ -114,7 +115,7 @@ func memberHealth(m *pembav1.Member) string {
 func memberData(m *pembav1.Member) memberJSON {
 	d := memberJSON{
 		ID: m.GetId(), Name: m.GetName(), Role: memberRole(m), Health: memberHealth(m), Healthy: m.GetHealthy(),
-		Raft: m.GetAddress(), Serves: m.GetServes(), Term: m.GetTerm(), Behind: m.GetLag(), ClockWarning: m.GetClockWarning(),
+		Raft: m.GetAddress(), Serves: m.GetServes(), Term: m.GetTerm(), Behind: m.GetLag(), ClockWarning: m.GetClockWarning(), GraphWarning: m.GetGraphWarning(),
 		Oldest: m.GetFloor(), Newest: m.GetHead(), Applied: m.GetApplied(), LastIndex: m.GetLastIndex(), Snapshot: m.GetSnapshot(),
 		FreeBytes: m.GetFreeBytes(), TotalBytes: m.GetTotalBytes(), NearlyFull: m.GetNearlyFull(),
 		Build: m.GetBuild(), MinVersion: m.GetMinVersion(), MaxVersion: m.GetMaxVersion(),
@@ -250,6 +251,9 @@ func statusText(s *pembav1.StatusResponse) string {
 		line("warning  the connected server (%s) is not a member: it was removed", s.GetNode())
 	}
 	for _, m := range members {
+		if w := m.GetGraphWarning(); w != "" {
+			line("warning  %s serves without its graph index, so checks and lookups are slower: %s", memberName(m), w)
+		}
 		if w := m.GetClockWarning(); w != "" {
 			line("warning  %s: %s", memberName(m), w)
 		}

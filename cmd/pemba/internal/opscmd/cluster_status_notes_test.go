@@ -23,3 +23,16 @@ func TestStatusWarnings(t *testing.T) {
 		t.Error("--exit-status ignores an expired certificate")
 	}
 }
+
+func TestStatusWithoutGraph(t *testing.T) {
+	s := &pembav1.StatusResponse{Node: "a", Cluster: "c", Leader: "a", Quorum: 1, Members: []*pembav1.Member{
+		{Id: "a", Voter: true, Reachable: true, Healthy: true},
+		{Id: "b", Reachable: true, Healthy: true, GraphWarning: "the disk is full"},
+	}}
+	if text := statusText(s); strings.Count(text, "without its graph") != 1 || !strings.Contains(text, "the disk is full") {
+		t.Errorf("want one warning with its reason in:\n%s", text)
+	}
+	if !wellStatus(s) {
+		t.Error("--exit-status fails for a missing graph")
+	}
+}

@@ -65,7 +65,7 @@ func factsText(d *consolev1.DescribeNodeResponse) string {
 	if !db.GetInMemory() {
 		line("disk", "%s of %s free", sizeText(db.GetFreeBytes()), sizeText(db.GetTotalBytes()))
 	}
-	line("cache", "%d sets, %s of %s, %d hits, %d misses", cache.GetEntries(), sizeText(cache.GetBytes()), sizeText(cache.GetMaxBytes()), cache.GetHits(), cache.GetMisses())
+	line("cache", "%d objects, %s of %s, %d hits, %d misses", cache.GetEntries(), sizeText(cache.GetBytes()), sizeText(cache.GetMaxBytes()), cache.GetHits(), cache.GetMisses())
 	if raft.GetNotServing() != "" {
 		line("not serving", "%s", raft.GetNotServing())
 	}

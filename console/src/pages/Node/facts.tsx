@@ -57,11 +57,10 @@ const ratio = (hits: string | undefined, misses: string | undefined): string | u
 }
 
 export const cacheFacts = (c: CacheJson | undefined): Fact[] => [
-  { label: 'Sets kept', value: number(c?.entries) },
-  { label: 'Size', value: c && `${bytes(c.bytes ?? 0)} of ${bytes(c.maxBytes ?? 0)}` },
-  { label: 'Hits', value: ratio(c?.hits, c?.misses) },
-  { label: 'Evictions', value: number(c?.evictions) },
-  { label: 'Answers, hits', value: ratio(c?.answerHits, c?.answerMisses) },
-  { label: 'Answers, too old', value: number(c?.answerStale) },
-  { label: 'Answers, size', value: size(c?.answerBytes) },
+  { label: 'Objects', value: number(c?.entries) },
+  { label: 'Changes and results', value: c && `${bytes(c.bytes ?? 0)} of ${bytes(c.maxBytes ?? 0)}` },
+  { label: 'Graph index hits', value: ratio(c?.hits, c?.misses) },
+  { label: 'Results evicted', value: number(c?.evictions) },
+  { label: 'Result cache hits', value: ratio(c?.answerHits, c?.answerMisses) },
+  { label: 'Result cache size', value: size(c?.answerBytes) },
 ]

@@ -400,7 +400,10 @@ type Member struct {
 	CertificateExpiries map[string]*timestamppb.Timestamp `protobuf:"bytes,51,rep,name=certificate_expiries,json=certificateExpiries,proto3" json:"certificate_expiries,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// clock_warning describes a problem with time that does not stop the member, such as a
 	// log time that is ahead of its clock. It is empty if there is none.
-	ClockWarning  string `protobuf:"bytes,70,opt,name=clock_warning,json=clockWarning,proto3" json:"clock_warning,omitempty"`
+	ClockWarning string `protobuf:"bytes,70,opt,name=clock_warning,json=clockWarning,proto3" json:"clock_warning,omitempty"`
+	// graph_warning says why the member serves without its graph index, which is slower but
+	// correct. It is empty if the member has its graph, or runs a release before 0.4.0.
+	GraphWarning  string `protobuf:"bytes,90,opt,name=graph_warning,json=graphWarning,proto3" json:"graph_warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -669,6 +672,13 @@ func (x *Member) GetCertificateExpiries() map[string]*timestamppb.Timestamp {
 func (x *Member) GetClockWarning() string {
 	if x != nil {
 		return x.ClockWarning
+	}
+	return ""
+}
+
+func (x *Member) GetGraphWarning() string {
+	if x != nil {
+		return x.GraphWarning
 	}
 	return ""
 }
@@ -1656,8 +1666,7 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\ahistory\x18\b \x01(\tR\ahistory\x12\x1e\n" +
 	"\n" +
 	"superseded\x18\t \x01(\bR\n" +
-	"superseded\"\xe1\n" +
-	"\n" +
+	"superseded\"\x86\v\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1701,7 +1710,8 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\tcheck_p99\x18\x1f \x01(\v2\x19.google.protobuf.DurationR\bcheckP99\x12#\n" +
 	"\rversion_limit\x182 \x01(\rR\fversionLimit\x12\\\n" +
 	"\x14certificate_expiries\x183 \x03(\v2).pemba.v1.Member.CertificateExpiriesEntryR\x13certificateExpiries\x12#\n" +
-	"\rclock_warning\x18F \x01(\tR\fclockWarning\x1a9\n" +
+	"\rclock_warning\x18F \x01(\tR\fclockWarning\x12#\n" +
+	"\rgraph_warning\x18Z \x01(\tR\fgraphWarning\x1a9\n" +
 	"\vServesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1ab\n" +

@@ -256,8 +256,8 @@ type SeriesPoint struct {
 	// of CheckPermission, accurate to 10%.
 	CheckP50 *durationpb.Duration `protobuf:"bytes,6,opt,name=check_p50,json=checkP50,proto3" json:"check_p50,omitempty"`
 	CheckP99 *durationpb.Duration `protobuf:"bytes,7,opt,name=check_p99,json=checkP99,proto3" json:"check_p99,omitempty"`
-	// cache_hit_ratio is the share of reads by checks and lookups that the caches answered,
-	// from 0 to 1.
+	// cache_hit_ratio is the share of reads by checks and lookups that the graph index
+	// served, from 0 to 1.
 	CacheHitRatio *float64 `protobuf:"fixed64,8,opt,name=cache_hit_ratio,json=cacheHitRatio,proto3,oneof" json:"cache_hit_ratio,omitempty"`
 	// head is the newest revision, and lag the number of log entries that were not applied
 	// yet.
@@ -1150,6 +1150,8 @@ func (x *Level) GetScore() float64 {
 	return 0
 }
 
+// Cache describes the graph index and the result cache. Its fields have the meanings of
+// the pemba_cache metrics.
 type Cache struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Entries       uint64                 `protobuf:"varint,1,opt,name=entries,proto3" json:"entries,omitempty"`

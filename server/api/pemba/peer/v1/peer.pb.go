@@ -264,6 +264,7 @@ type StateResponse struct {
 	ClockDeviationMs    *int64                 `protobuf:"varint,72,opt,name=clock_deviation_ms,json=clockDeviationMs,proto3,oneof" json:"clock_deviation_ms,omitempty"` // its clock minus the time that a majority last agreed on, continued
 	RetentionNs         int64                  `protobuf:"varint,80,opt,name=retention_ns,json=retentionNs,proto3" json:"retention_ns,omitempty"`                        // 0 if not determined, the maximum if unlimited
 	RetentionRevisions  uint64                 `protobuf:"varint,81,opt,name=retention_revisions,json=retentionRevisions,proto3" json:"retention_revisions,omitempty"`   // likewise
+	GraphWarning        string                 `protobuf:"bytes,90,opt,name=graph_warning,json=graphWarning,proto3" json:"graph_warning,omitempty"`                      // why it serves without its graph index; empty if it has one
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -611,6 +612,13 @@ func (x *StateResponse) GetRetentionRevisions() uint64 {
 		return x.RetentionRevisions
 	}
 	return 0
+}
+
+func (x *StateResponse) GetGraphWarning() string {
+	if x != nil {
+		return x.GraphWarning
+	}
+	return ""
 }
 
 // History identifies the history that a restore or recovery began. It is missing if there
@@ -1935,7 +1943,7 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x16\n" +
 	"\x06commit\x18\x05 \x01(\x04R\x06commit\x120\n" +
 	"\ahistory\x18< \x01(\v2\x16.pemba.peer.v1.HistoryR\ahistory\x123\n" +
-	"\bstanding\x18= \x01(\v2\x17.pemba.peer.v1.StandingR\bstanding\"\xbc\r\n" +
+	"\bstanding\x18= \x01(\v2\x17.pemba.peer.v1.StandingR\bstanding\"\xe1\r\n" +
 	"\rStateResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1993,7 +2001,8 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\rclock_warning\x18G \x01(\tR\fclockWarning\x121\n" +
 	"\x12clock_deviation_ms\x18H \x01(\x03H\x00R\x10clockDeviationMs\x88\x01\x01\x12!\n" +
 	"\fretention_ns\x18P \x01(\x03R\vretentionNs\x12/\n" +
-	"\x13retention_revisions\x18Q \x01(\x04R\x12retentionRevisions\x1a9\n" +
+	"\x13retention_revisions\x18Q \x01(\x04R\x12retentionRevisions\x12#\n" +
+	"\rgraph_warning\x18Z \x01(\tR\fgraphWarning\x1a9\n" +
 	"\vRosterEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aF\n" +

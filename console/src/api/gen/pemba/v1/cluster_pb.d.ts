@@ -592,6 +592,14 @@ export declare type Member = Message<"pemba.v1.Member"> & {
    * @generated from field: string clock_warning = 70;
    */
   clockWarning: string;
+
+  /**
+   * graph_warning says why the member serves without its graph index, which is slower but
+   * correct. It is empty if the member has its graph, or runs a release before 0.4.0.
+   *
+   * @generated from field: string graph_warning = 90;
+   */
+  graphWarning: string;
 };
 
 /**
@@ -829,6 +837,14 @@ export declare type MemberJson = {
    * @generated from field: string clock_warning = 70;
    */
   clockWarning?: string;
+
+  /**
+   * graph_warning says why the member serves without its graph index, which is slower but
+   * correct. It is empty if the member has its graph, or runs a release before 0.4.0.
+   *
+   * @generated from field: string graph_warning = 90;
+   */
+  graphWarning?: string;
 };
 
 /**

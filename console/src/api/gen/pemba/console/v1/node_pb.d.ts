@@ -147,8 +147,8 @@ export declare type SeriesPoint = Message<"pemba.console.v1.SeriesPoint"> & {
   checkP99?: Duration;
 
   /**
-   * cache_hit_ratio is the share of reads by checks and lookups that the caches answered,
-   * from 0 to 1.
+   * cache_hit_ratio is the share of reads by checks and lookups that the graph index
+   * served, from 0 to 1.
    *
    * @generated from field: optional double cache_hit_ratio = 8;
    */
@@ -222,8 +222,8 @@ export declare type SeriesPointJson = {
   checkP99?: DurationJson;
 
   /**
-   * cache_hit_ratio is the share of reads by checks and lookups that the caches answered,
-   * from 0 to 1.
+   * cache_hit_ratio is the share of reads by checks and lookups that the graph index
+   * served, from 0 to 1.
    *
    * @generated from field: optional double cache_hit_ratio = 8;
    */
@@ -1122,6 +1122,9 @@ export declare type LevelJson = {
 export declare const LevelSchema: GenMessage<Level, {jsonType: LevelJson}>;
 
 /**
+ * Cache describes the graph index and the result cache. Its fields have the meanings of
+ * the pemba_cache metrics.
+ *
  * @generated from message pemba.console.v1.Cache
  */
 export declare type Cache = Message<"pemba.console.v1.Cache"> & {
@@ -1177,6 +1180,9 @@ export declare type Cache = Message<"pemba.console.v1.Cache"> & {
 };
 
 /**
+ * Cache describes the graph index and the result cache. Its fields have the meanings of
+ * the pemba_cache metrics.
+ *
  * @generated from message pemba.console.v1.Cache
  */
 export declare type CacheJson = {
