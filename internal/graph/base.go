@@ -194,8 +194,10 @@ func (b *Base) find(o object) Node {
 		}
 	}
 	slots := b.blocks[lo].slots
-	for h := hashID(b.Seed, span.First, o.id); ; h++ {
-		slot := slots[h&uint32(len(slots)-1)]
+	h := hashID(b.Seed, span.First, o.id)
+	for i := uint32(0); ; i++ {
+		_ = slots[i] // a damaged table without a free slot must fault, not loop
+		slot := slots[(h+i)&uint32(len(slots)-1)]
 		if slot == 0 {
 			return None
 		}
