@@ -70,11 +70,25 @@ func (v view) recoverStopped(err *error) {
 type scan struct {
 	it     *badger.Iterator
 	prefix []byte
+
+	// With current, the scan itself skips old versions and removed keys. Badger would step
+	// through every version, so that reads would pay for the history.
+	current bool
+	skipped []byte // buffer for the key that it leaves
+	steps   int    // versions that it has stepped over
 }
+
+// keysBeforeSeek is the number of keys or versions that a scan steps over before it seeks, which
+// costs about as much.
+const keysBeforeSeek = 8
 
 // scan returns a scan without a position: call seek first.
 func (v view) scan(prefix []byte) (*scan, error) {
-	return v.newScan(badger.IteratorOptions{Prefix: prefix})
+	s, err := v.scanVersions(prefix)
+	if err == nil {
+		s.current = true
+	}
+	return s, err
 }
 
 // scanBack returns a scan in descending order.
@@ -122,10 +136,37 @@ func (s *scan) seek(key []byte) {
 		key = s.prefix
 	}
 	s.it.Seek(key)
+	s.skipRemoved()
+}
+
+func (s *scan) next() {
+	if !s.current {
+		s.it.Next()
+		return
+	}
+	s.skipKey()
+	s.skipRemoved()
+}
+
+func (s *scan) skipRemoved() {
+	for s.current && s.it.Valid() && s.removed() {
+		s.skipKey()
+	}
+}
+
+// skipKey goes to the newest version of the next key.
+func (s *scan) skipKey() {
+	s.skipped = append(s.skipped[:0], s.key()...)
+	for range keysBeforeSeek {
+		s.steps++
+		if s.it.Next(); !s.it.Valid() || !bytes.Equal(s.key(), s.skipped) {
+			return
+		}
+	}
+	s.it.Seek(afterKey(s.skipped))
 }
 
 func (s *scan) valid() bool { return s.it.ValidForPrefix(s.prefix) }
-func (s *scan) next()       { s.it.Next() }
 func (s *scan) close()      { s.it.Close() }
 
 // key returns the current key. It is valid until the scan moves.

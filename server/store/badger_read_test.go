@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -41,5 +42,38 @@ func TestReadsWithoutMemoryTable(t *testing.T) {
 	}
 	if _, _, err := v.chain("audit", 1); !errors.Is(err, fault) {
 		t.Errorf("reading a chain: %v", err)
+	}
+}
+
+func TestScanSkipsOldVersions(t *testing.T) {
+	s, err := Open(Config{InMemory: true, memTable: smallMemTable})
+	must(t, err)
+	defer func() { must(t, s.Close()) }()
+	b, keys := s.db().backend, []string{"ka", "ka\x00", "ka\x00\x00", "kb", "kc"} // a seek must not miss a direct successor
+	want := make([][]string, 100)
+	for rev := 1; rev < len(want); rev++ {
+		entries := []entry{{key: []byte("l")}}
+		for i, key := range keys {
+			e := entry{key: []byte(key), remove: rev>>i&1 == 1}
+			if !e.remove {
+				e.value = []byte{byte(rev)}
+				want[rev] = append(want[rev], key+string(e.value))
+			}
+			entries = append(entries, e)
+		}
+		must(t, b.apply(Revision(rev), entries))
+	}
+	for rev := range want {
+		all, err := b.view(Revision(rev)).scan([]byte("k"))
+		must(t, err)
+		var got []string
+		for all.seek(nil); all.valid(); all.next() {
+			value, err := all.value()
+			must(t, err)
+			got = append(got, string(all.key())+string(value))
+		}
+		if all.close(); !slices.Equal(got, want[rev]) || all.steps != len(keys)*min(rev, keysBeforeSeek) {
+			t.Errorf("revision %d: %q in %d steps, want %q", rev, got, all.steps, want[rev])
+		}
 	}
 }

@@ -59,7 +59,7 @@ func (v view) chain(name string, first uint64) (c ChainState, ok bool, err error
 			return false
 		}
 		defer s.close()
-		if s.it.Seek(from); !s.valid() {
+		if s.seek(from); !s.valid() {
 			return false
 		}
 		*to, err = s.link(name)

@@ -291,7 +291,7 @@ func (v view) newest(table byte) (Revision, error) {
 	}
 	defer s.close()
 	// Badger's reverse iterators seek to the last key at or before the given one.
-	s.it.Seek(chunkKey(table, v.revision(), 1<<31))
+	s.seek(chunkKey(table, v.revision(), 1<<31))
 	if !s.valid() {
 		return 0, nil
 	}

@@ -113,7 +113,7 @@ func (sn *Snapshot) DocumentsBackward(ctx context.Context, prefix, before string
 		if before == "" || before > prefix && !strings.HasPrefix(before, prefix) {
 			before, from = "", append(documentKey(prefix), 0xff) // no key has this byte, because keys are UTF-8
 		}
-		for s.it.Seek(from); s.valid(); s.next() {
+		for s.seek(from); s.valid(); s.next() {
 			doc, err := s.document()
 			if err == nil && doc.Key == before {
 				continue

@@ -9,10 +9,6 @@ import (
 
 var _ engine.Enumerator = (*Snapshot)(nil)
 
-// keysBeforeSeek is the number of keys that a scan steps over before it seeks, which costs
-// about as much.
-const keysBeforeSeek = 8
-
 // IDs implements engine.Enumerator. It includes the objects of removed relationships, because
 // skipping these would take unbounded time.
 func (sn *Snapshot) IDs(objectType string, asSubject bool, after string, limit int) ([]string, error) {

@@ -22,7 +22,7 @@ func (sn *Snapshot) headsBack(from Revision, yield func(RecordHead, error) bool)
 	}
 	defer s.close()
 	floor := sn.db.readers.oldest()
-	for s.it.Seek(chunkKey(tableChanges, from, 0)); s.valid(); s.next() {
+	for s.seek(chunkKey(tableChanges, from, 0)); s.valid(); s.next() {
 		_, rev, chunk, err := splitChunk(s.key())
 		if err != nil || rev <= floor {
 			return err

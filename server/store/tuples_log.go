@@ -151,7 +151,7 @@ func (v view) lastPage(log string) (number uint64, latest int64, err error) {
 		return 0, 0, err
 	}
 	defer s.close()
-	if s.it.Seek(documentKey(recordKey(log, 1<<64-1))); !s.valid() {
+	if s.seek(documentKey(recordKey(log, 1<<64-1))); !s.valid() {
 		return 0, 0, v.fault()
 	}
 	doc, err := s.document()
