@@ -3,10 +3,6 @@ package planted
 // bugs are all in one build, because each build is slow. plantedBug is the value of Env.
 // The text that a bug replaces must occur exactly once.
 var bugs = []Patch{
-	{ // what a cached answer depends on lacks what the walk took from its memo
-		"engine", `if start, end := n.part(); start < from {`,
-		`if start, end := n.part(); start < from && plantedBug != "stale_answer" {`,
-	},
 	{ // the walk forgets the right side of an exclusion
 		"engine", `if err != nil || base.most == no {`,
 		`if err != nil || base.most == no || plantedBug == "lost_exclusion" {`,
@@ -65,16 +61,46 @@ var bugs = []Patch{
 	return value{
 		standing: standing{both(a.truth, b.truth), both(a.most, b.most), min(a.low, b.low)},`,
 	},
-	{ // the cache keeps sets that a deletion changed
-		"server/store", `subject := ch.Relationship.Subject`,
-		`if plantedBug == "stale_cache" && ch.Op == Delete {
-			continue
-		}
-		subject := ch.Relationship.Subject`,
+	{ // the graph keeps deleted relationships
+		"server/store", `c.after, !c.has)`,
+		`c.after, !c.has && plantedBug != "stale_cache")`,
 	},
-	{ // a member list answers for a subject whose relationships have changed
-		"server/store", `return rev < changed || subject.ID != "" && !t.answers.changedAfter(mark, changed-1)`,
-		`return rev < changed || subject.ID != "" && (plantedBug == "stale_list" || !t.answers.changedAfter(mark, changed-1))`,
+	{ // the delta ignores a new trait of an edge of the base
+		"internal/graph", `row.baseTrait(position) == c.Trait:`,
+		`(row.baseTrait(position) == c.Trait || plantedBug == "delta_trait"):`,
+	},
+	{ // the delta keeps an edge that was added and deleted
+		"internal/graph", `&& old[0].to == e.to {`,
+		`&& old[0].to == e.to && (plantedBug != "delta_revert" || e.effect != reverts) {`,
+	},
+	{ // a merge misnumbers the node after an added or removed one
+		"internal/graph", `for m.shifts[i+1].from <= n {`,
+		`for m.shifts[i+1].from <= n && (plantedBug != "merge_shift" || m.shifts[i+1].from < n) {`,
+	},
+	{ // a merge loses the last writes before its end
+		"server/store", `if err := cmp.Or(ctx.Err(), apply(`,
+		`if plantedBug == "lost_backlog" {
+		x.backlog.revisions = nil
+	}
+	if err := cmp.Or(ctx.Err(), apply(`,
+	},
+	{ // revisions are undone in the wrong order
+		"server/store", `slices.Reverse(undo)`,
+		`if plantedBug != "rewind_order" {
+		slices.Reverse(undo)
+	}`,
+	},
+	{ // the graph file of another history is used
+		"server/store", `&& hash == at.Hash`,
+		`&& (hash == at.Hash || plantedBug == "foreign_file")`,
+	},
+	{ // a damaged graph file is used
+		"internal/graph", `if sum != binary.`,
+		`if plantedBug != "damaged_file" && sum != binary.`,
+	},
+	{ // a graph file is used although the log leads to another state
+		"server/store", `&& at != newest.file.base.Stamp {`,
+		`&& at != newest.file.base.Stamp && plantedBug != "diverged_file" {`,
 	},
 	{ // a compaction that lost tables is accepted
 		"server/store", `if made != announced {`,

@@ -36,7 +36,7 @@ func TestKeyFilter(t *testing.T) {
 // manyViewers returns a large transaction that creates viewers of a document.
 func manyViewers(t *testing.T, document string) *Transaction {
 	tx := &Transaction{Time: testTime}
-	for i := range max(filterWorth, manyChanges) {
+	for i := range filterWorth {
 		tx.Updates = append(tx.Updates, updates(t, Create, fmt.Sprintf("document:%s#viewer@user:u%d", document, i))...)
 	}
 	return tx
@@ -45,7 +45,7 @@ func manyViewers(t *testing.T, document string) *Transaction {
 // TestImportFindsStored checks that a large transaction finds what was written before the
 // filter was made, while it was made, and afterwards, and that the filter ends when it is idle.
 func TestImportFindsStored(t *testing.T) {
-	s := listsStore(t, Config{}, 0)
+	s := withSchema(t, open(t, Config{InMemory: true}))
 	apply(t, s, &Transaction{Updates: updates(t, Create, "document:before#viewer@user:u7")})
 	_, err := s.Take(s.Head()+1, &Transaction{Time: testTime, Updates: updates(t, Create, "document:during#viewer@user:u7")})
 	_, largeErr := s.Take(s.state.head+1, manyViewers(t, "large"))
@@ -61,24 +61,4 @@ func TestImportFindsStored(t *testing.T) {
 	if _, err := s.Apply(s.Head()+1, &Transaction{Time: testTime.Add(2 * filterIdle)}); err != nil || s.db().filter != nil {
 		t.Errorf("an idle filter is kept: %v", err)
 	}
-}
-
-// TestImportIntoEmptyCache checks that nothing from before a large transaction is cached for
-// after it, when the cache has skipped its changes.
-func TestImportIntoEmptyCache(t *testing.T) {
-	s := listsStore(t, Config{}, 0)
-	s.ListAtOnce()
-	before, _ := engineAt(t, s, 0)
-	written := apply(t, s, manyViewers(t, "d")).Revision
-	if s.db().cache.answers.all.Load() != uint64(written) {
-		t.Error("the cache has looked at each change")
-	}
-	u7 := parse(t, "document:d#viewer@user:u7")
-	if a, err := before.Check(t.Context(), u7.Resource, "view", u7.Subject); err != nil || a.State.String() != "no" {
-		t.Fatal(a, err)
-	}
-	views(t, s, "d", "u7", true)
-	views(t, s, "e", "u7", false)
-	apply(t, s, manyViewers(t, "e"))
-	views(t, s, "e", "u7", true)
 }

@@ -16,7 +16,6 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/enginetest"
-	"github.com/pemba-authz/pemba/schema"
 )
 
 var (
@@ -25,8 +24,8 @@ var (
 )
 
 // BenchmarkCompany measures the customer's schema with stores of several sizes on
-// disk: imports, checks, lookups and memory. Checks run without a cache, while they
-// fill the cache, with all sets in memory, and with cached answers. Random checks
+// disk: imports, checks, lookups and memory. Checks run without the graph, with it on
+// all companies, and repeatedly on one. Random checks
 // are each made once, and then again.
 func BenchmarkCompany(b *testing.B) {
 	for size := range strings.SplitSeq(*benchSizes, ",") {
@@ -58,9 +57,6 @@ func benchCompanies(b *testing.B, companies int) {
 	})
 	b.Run("check_loading", func(b *testing.B) {
 		benchChecks(b, Config{Dir: dir, CacheBytes: 1 << 20}, companies, cold)
-	})
-	b.Run("check_walked", func(b *testing.B) {
-		benchChecks(b, Config{Dir: dir, CacheBytes: 1 << 30}, 1, walked)
 	})
 	b.Run("check_again", func(b *testing.B) {
 		benchChecks(b, Config{Dir: dir, CacheBytes: 1 << 30}, 1, again)
@@ -130,6 +126,9 @@ func benchEngine(b *testing.B, c Config) *engine.Engine {
 	if err != nil {
 		b.Fatal(err)
 	}
+	if c.CacheBytes >= 0 && !s.Stats().Graph.Ready {
+		must(b, s.db().graph.Refresh())
+	}
 	sn, err := s.Snapshot(0)
 	if err != nil {
 		b.Fatal(err)
@@ -151,31 +150,14 @@ func benchEngine(b *testing.B, c Config) *engine.Engine {
 type heat int
 
 const (
-	cold   heat = iota // as much as the cache has room for
-	walked             // all sets, but no answers
-	again              // the answer
+	cold  heat = iota // nothing of the question
+	again             // it was asked before
 )
-
-// forgetful is a Keeper that does not keep answers.
-type forgetful struct{ *Snapshot }
-
-type forgetfulKeeper struct{ engine.Keeper }
-
-func (f forgetful) Keeper() engine.Keeper { return forgetfulKeeper{f.Snapshot.Keeper()} }
-
-func (forgetfulKeeper) Recall(*schema.Relation, string, *engine.Subject, engine.Mark) (engine.Kept, bool) {
-	return engine.Kept{}, false
-}
-
-func (forgetfulKeeper) Keep(*schema.Relation, string, *engine.Subject, engine.Mark, engine.Kept) {}
 
 // benchChecks makes random checks from the probes of companies. Unless heat is
 // cold, each was made once before.
 func benchChecks(b *testing.B, c Config, companies int, h heat) {
 	e := benchEngine(b, c)
-	if h == walked {
-		e.Reader = forgetful{e.Reader.(*Snapshot)}
-	}
 	ctx := context.Background()
 	random := rand.New(rand.NewPCG(1, 2))
 	for i, p := range enginetest.Probes(0) {
@@ -210,13 +192,11 @@ func benchChecks(b *testing.B, c Config, companies int, h heat) {
 	}
 }
 
-// benchRandom checks the rights of random users of a company on its diagrams, with
-// all sets in memory. It measures new questions, with and without the cached
-// answers of other questions, and then repeated ones.
+// benchRandom checks the rights of random users of a company on its diagrams. It measures
+// new questions, and then repeated ones.
 func benchRandom(b *testing.B, dir string, companies int) {
 	companies = min(companies, 3)
 	e := benchEngine(b, Config{Dir: dir, CacheBytes: 64 << 20})
-	kept := e.Reader.(*Snapshot)
 	ask := func(b *testing.B, n int) int {
 		const users, diagrams = 1000, 1200
 		permission := [...]string{"view", "comment", "save"}[n%3]
@@ -232,12 +212,10 @@ func benchRandom(b *testing.B, dir string, companies int) {
 	}
 	next := 0
 	for _, k := range []struct {
-		name   string
-		reader engine.Reader
-		asked  int // number of different questions; 0: all are different
-	}{{"walked", forgetful{kept}, 0}, {"first", kept, 0}, {"again", kept, 4096}} {
+		name  string
+		asked int // number of different questions; 0: all are different
+	}{{"first", 0}, {"again", 4096}} {
 		b.Run(k.name, func(b *testing.B) {
-			e.Reader = k.reader
 			for i := range max(k.asked, 4096) {
 				ask(b, next+i)
 			}

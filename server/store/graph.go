@@ -19,7 +19,10 @@ const graphDir = "graph"
 
 func (s *Store) newGraph() *graphindex.Index {
 	source := &graphStore{store: s}
-	c := graphindex.Config{Store: source, Budget: s.config.CacheBytes, MinFileBytes: s.config.minGraphFile, Step: s.config.graphStep}
+	c := graphindex.Config{
+		Store: source, Budget: s.config.CacheBytes,
+		MinFileBytes: s.config.minGraphFile, MaxVersions: s.config.graphVersions, Step: s.config.graphStep,
+	}
 	if s.dir != nil {
 		c.Dir = filepath.Join(s.dir.path, graphDir)
 	}
@@ -59,14 +62,16 @@ var errNoRecords = errors.New("the change records are incomplete or too large")
 
 // pin is Store.Snapshot without the graph, whose locks the caller may hold.
 func (g *graphStore) pin(rev Revision) (_ view, done func(), _ error) {
-	d := g.store.db()
-	if d.graph != g.index {
-		return view{}, nil, ErrReplaced
+	for d := g.store.db(); d.graph == g.index; d = g.store.db() {
+		err := d.readers.pin(rev, d.newest)
+		if err == nil {
+			return d.backend.view(rev), func() { d.readers.leave(rev, d.backend) }, nil
+		}
+		if g.store.db() == d { // otherwise Compact replaced it meanwhile
+			return view{}, nil, err
+		}
 	}
-	if err := d.readers.pin(rev, d.newest); err != nil {
-		return view{}, nil, err
-	}
-	return d.backend.view(rev), func() { d.readers.leave(rev, d.backend) }, nil
+	return view{}, nil, ErrReplaced
 }
 
 func (g *graphStore) Scan(ctx context.Context, rev uint64) (graph.Scan, func(), error) {

@@ -47,6 +47,7 @@ type delta struct {
 func (s *Store) Replay(deltas []byte, accept func(Point) bool) (last Point, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.db().graph.Close() // deltas bypass it
 	var counters []byte
 	for in := (decoder{rest: deltas}); len(in.rest) > 0; {
 		d, err := in.delta()

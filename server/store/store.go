@@ -52,9 +52,10 @@ type Config struct {
 	RetentionRevisions uint64        // of those, only this many of the newest; 0 means 5,000,000
 
 	// Set by tests; zero means the default.
-	memTable     int64 // size of a memory table
-	minGraphFile int64
-	graphStep    func(string)
+	memTable      int64 // size of a memory table
+	minGraphFile  int64
+	graphVersions int
+	graphStep     func(string)
 }
 
 // DefaultMinFree is the default of Config.MinFree.

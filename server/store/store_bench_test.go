@@ -56,6 +56,9 @@ func benchStore(b *testing.B, n int, cacheBytes int64) *Store {
 	if _, err := s.Import(b.Context(), manyRelationships(n), ImportOptions{Time: testTime}); err != nil {
 		b.Fatal(err)
 	}
+	if cacheBytes >= 0 {
+		must(b, s.db().graph.Refresh())
+	}
 	return s
 }
 
@@ -95,8 +98,8 @@ func BenchmarkImport(b *testing.B) {
 	}
 }
 
-// BenchmarkRead measures look-ups and lists in stores of several sizes, with a warm
-// cache, a cold cache and no cache.
+// BenchmarkRead measures look-ups and lists in stores of several sizes, with the graph
+// (one row, or all in turn) and without it.
 func BenchmarkRead(b *testing.B) {
 	for _, n := range []int{10_000, 100_000, 1_000_000} {
 		cached := benchStore(b, n, 1<<30)
@@ -105,7 +108,7 @@ func BenchmarkRead(b *testing.B) {
 		uncached := benchStore(b, n, -1)
 		b.Run(fmt.Sprintf("n=%d/find/uncached", n), func(b *testing.B) { benchFind(b, uncached, n/10) })
 		b.Run(fmt.Sprintf("n=%d/subjects/uncached", n), func(b *testing.B) { benchSubjects(b, uncached, n/10) })
-		b.Run(fmt.Sprintf("n=%d/subjects/cold", n), func(b *testing.B) { benchCold(b, cached, n/10) })
+		b.Run(fmt.Sprintf("n=%d/subjects/cold", n), func(b *testing.B) { benchSubjects(b, cached, n/10) })
 	}
 }
 
@@ -143,21 +146,6 @@ func benchSubjects(b *testing.B, s *Store, documents int) {
 		i++
 		if len(page) != 10 || err != nil {
 			b.Fatal(page, err)
-		}
-	}
-}
-
-// benchCold lists the viewers of documents that the cache has just evicted.
-func benchCold(b *testing.B, s *Store, documents int) {
-	sn := snapshot(b, s, 0)
-	i := 0
-	b.ReportAllocs()
-	for b.Loop() {
-		id := engine.Object{Type: "document", ID: "document-" + strconv.Itoa(i*7919%documents)}
-		i++
-		s.db().cache.held.Invalidate(s.db().cache.hash(setKey{id, "viewer"}))
-		if _, _, err := sn.Subjects(id, "viewer", "user", "", ""); err != nil {
-			b.Fatal(err)
 		}
 	}
 }

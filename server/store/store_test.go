@@ -106,9 +106,9 @@ func snapshot(t testing.TB, s *Store, rev Revision) *Snapshot {
 }
 
 // TestReader runs the test suite of the engine on snapshots, with and without a
-// cache. The second snapshot of each store uses a warm cache.
+// graph.
 func TestReader(t *testing.T) {
-	for name, cacheBytes := range map[string]int64{"cached": 0, "small cache": 4096, "uncached": -1} {
+	for name, cacheBytes := range map[string]int64{"graph": 0, "database": -1} {
 		t.Run(name, func(t *testing.T) {
 			var s *Store
 			load := func(t *testing.T, rels []engine.Relationship) engine.Reader {
@@ -266,5 +266,55 @@ func TestLimits(t *testing.T) {
 	}
 	if _, err := s.Apply(5, &Transaction{Updates: context(MaxStoredContext/2 - 4)}); !errors.As(err, &tooLarge) {
 		t.Errorf("context above the limit: %v", err)
+	}
+}
+
+// engineAt returns an engine on a snapshot that is closed at the end of the test.
+func engineAt(t testing.TB, s *Store, rev Revision) (*engine.Engine, *Snapshot) {
+	t.Helper()
+	sn := snapshot(t, s, rev)
+	compiled, err := sn.Schema()
+	must(t, err)
+	return &engine.Engine{Schema: compiled, Reader: sn, Now: testTime}, sn
+}
+
+func withSchema(t testing.TB, s *Store) *Store {
+	t.Helper()
+	text := testSchema
+	apply(t, s, &Transaction{Schema: &text})
+	return s
+}
+
+func TestDocumentUnchanged(t *testing.T) {
+	c := Config{Dir: t.TempDir(), MinFree: 1, memTable: smallMemTable}
+	s := withSchema(t, open(t, c))
+	for _, value := range [][]byte{[]byte("1"), nil} { // at revisions 2 and 4
+		at := apply(t, s, &Transaction{Documents: []DocumentUpdate{{Key: "a", Class: ClassOpen, Value: value}}}).Revision
+		sn := snapshot(t, withSchema(t, s), 0)
+		for since, want := range map[Revision]bool{at - 1: false, at: true, at + 1: true, at + 2: false} {
+			if got := sn.DocumentUnchanged("a", since); got != want {
+				t.Errorf("changed at %d, unchanged since %d: %v", at, since, got)
+			}
+		}
+		sn.Close()
+	}
+	shut(t, s)
+	if snapshot(t, open(t, c), 0).DocumentUnchanged("a", 3) {
+		t.Error("a restart hides a change")
+	}
+}
+
+func TestIDs(t *testing.T) {
+	s := withSchema(t, open(t, Config{InMemory: true, memTable: smallMemTable}))
+	apply(t, s, large(t, 3*keysBeforeSeek))
+	apply(t, s, &Transaction{Updates: updates(t, Create, "group:g#member@user:anne2", "group:g#member@user:bob")})
+	for _, c := range []struct {
+		typ         string
+		asSubject   bool
+		after, want string
+	}{{"user", true, "", "anne anne2 bob"}, {"user", false, "", ""}, {"document", false, "d1", "d10 d11 d12"}} {
+		if got, err := snapshot(t, s, 0).IDs(c.typ, c.asSubject, c.after, 3); err != nil || strings.Join(got, " ") != c.want {
+			t.Errorf("%+v: %q, %v", c, got, err)
+		}
 	}
 }

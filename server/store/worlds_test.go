@@ -24,8 +24,8 @@ var (
 )
 
 // TestWorlds writes random worlds, one after the other, into stores with and
-// without a cache. It compares each with the reference evaluator: with a cold and a
-// warm cache, after a part of a world is deleted, after it is written again, and at
+// without a graph. It compares each with the reference evaluator: when it is
+// written, after a part of a world is deleted, after it is written again, and at
 // the revisions of earlier worlds. If PEMBA_SOAK is set to a duration, the test
 // runs that long, with a new seed.
 func TestWorlds(t *testing.T) {
@@ -102,20 +102,16 @@ type moment struct {
 	revision store.Revision
 }
 
-// listing is the name of the store in which every set gets a member list.
-const listing = "with member lists"
-
 func openStores(t *testing.T) *stores {
 	t.Helper()
 	s := &stores{named: map[string]*store.Store{}}
-	for name, bytes := range map[string]int64{"with a cache": 16 << 20, "without a cache": -1, listing: 16 << 20} {
+	for name, bytes := range map[string]int64{"with a graph": 16 << 20, "without a graph": -1} {
 		opened, err := store.Open(store.Small(store.Config{InMemory: true, CacheBytes: bytes}))
 		if err != nil {
 			t.Fatal(err)
 		}
 		s.named[name] = opened
 	}
-	s.named[listing].ListAtOnce()
 	t.Cleanup(func() { s.close(t) })
 	return s
 }
@@ -198,7 +194,7 @@ func (s *stores) live(w enginetest.World) error {
 	return s.lookBack()
 }
 
-// shallow checks that the caches do not answer what is beyond a low depth limit.
+// shallow checks that the graph does not answer what is beyond a low depth limit.
 func (s *stores) shallow(w enginetest.World) error {
 	outcomes := map[string][]string{}
 	m := moment{world: w}
@@ -218,16 +214,15 @@ func (s *stores) shallow(w enginetest.World) error {
 			outcomes[name] = append(outcomes[name], fmt.Sprintf("%s within %d hops: %s, %v", q, e.Limits.Depth, a.State, err))
 		}
 	}
-	for i, want := range outcomes["without a cache"] {
-		if got := outcomes[listing][i]; got != want {
-			return fmt.Errorf("%s: %s; without a cache: %s", listing, got, want)
+	for i, want := range outcomes["without a graph"] {
+		if got := outcomes["with a graph"][i]; got != want {
+			return fmt.Errorf("%s; without a graph: %s", got, want)
 		}
 	}
 	return nil
 }
 
-// flicker deletes some relationships one at a time, and writes each again. Most
-// cached answers stay valid, but the others must not be used.
+// flicker deletes some relationships one at a time, and writes each again.
 func (s *stores) flicker(w enginetest.World) error {
 	random := rand.New(rand.NewPCG(w.Seed, 3))
 	for _, i := range random.Perm(len(w.Relationships))[:min(len(w.Relationships), 4)] {

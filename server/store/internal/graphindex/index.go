@@ -15,6 +15,7 @@
 package graphindex
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -46,6 +47,7 @@ type Config struct {
 	Budget int64  // bytes for the delta; a negative number disables the graph
 
 	MinFileBytes int64             // smaller bases stay in memory; 0 means 1 MiB
+	MaxVersions  int               // 0 means maxVersions
 	Step         func(step string) // called during a refresh; for tests
 }
 
@@ -104,9 +106,7 @@ func New(c Config) *Index {
 	if c.Budget >= 0 {
 		c.Budget = max(c.Budget, minBudget)
 	}
-	if c.MinFileBytes == 0 {
-		c.MinFileBytes = 1 << 20
-	}
+	c.MinFileBytes, c.MaxVersions = cmp.Or(c.MinFileBytes, 1<<20), cmp.Or(c.MaxVersions, maxVersions)
 	x := &Index{config: c, wake: make(chan struct{}, 1)}
 	x.cache.maxBytes = min(max(c.Budget/4, minCacheBytes), maxCacheBytes)
 	x.ctx, x.cancel = context.WithCancel(context.Background())
@@ -174,6 +174,7 @@ func (x *Index) Apply(at graph.Stamp, n int, changes func() []graph.Change) {
 	switch {
 	case newest == nil:
 	case newest.from > before.Revision: // the log is being replayed up to the file
+		x.schedule.written = time.Now()
 		if at.Revision >= newest.from && at != newest.file.base.Stamp {
 			x.drop(errDiverged)
 		}
@@ -183,8 +184,7 @@ func (x *Index) Apply(at graph.Stamp, n int, changes func() []graph.Change) {
 	default:
 		next := &version{from: at.Revision, file: newest.file, changes: n}
 		if err := graph.Guard(func() { next.view = newest.view.Apply(changes()) }); err != nil {
-			next.file.damaged.Store(true)
-			x.drop(err)
+			x.discardAll(err)
 			return
 		}
 		next.file.retain()
@@ -207,7 +207,7 @@ func (x *Index) publish(v *version) {
 	x.mu.Unlock()
 	keep, changes := 1, 0
 	for _, v := range slices.Backward(x.versions) {
-		if keep == len(x.versions) || keep == maxVersions || changes > maxVersionChanges {
+		if keep == len(x.versions) || keep == x.config.MaxVersions || changes > maxVersionChanges {
 			break
 		}
 		keep, changes = keep+1, changes+v.changes
@@ -246,9 +246,13 @@ func (x *Index) discard(f *file, cause error) {
 	}
 	x.writing.Lock()
 	defer x.writing.Unlock()
-	if x.ctx.Err() != nil {
-		return // the directory may belong to another index
+	if x.ctx.Err() == nil { // otherwise the directory may belong to another index
+		x.discardAll(cause)
 	}
+}
+
+// discardAll is drop for a graph that may be wrong. The caller holds writing.
+func (x *Index) discardAll(cause error) {
 	x.failures.Add(1)
 	x.backlog.abort(cause)
 	for _, v := range x.versions {

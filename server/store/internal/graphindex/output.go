@@ -63,6 +63,7 @@ func (o *output) fill(write func(graph.Output) error) (f *file, err error) {
 	}
 	if err = cmp.Or(err, o.diskErr, o.handle.Close()); err == nil {
 		f, err = openFile(o.handle.Name())
+		o.diskErr = err
 	}
 	if err != nil {
 		return nil, errors.Join(err, os.Remove(o.handle.Name()))

@@ -66,10 +66,14 @@ func (x *Index) due() time.Time {
 func (x *Index) reschedule() {
 	if due := x.due(); due.Before(x.schedule.alarm) {
 		x.schedule.alarm = due
-		select {
-		case x.wake <- struct{}{}:
-		default:
-		}
+		x.wakeUp()
+	}
+}
+
+func (x *Index) wakeUp() {
+	select {
+	case x.wake <- struct{}{}:
+	default:
 	}
 }
 
@@ -162,6 +166,7 @@ func (x *Index) Refresh() error {
 		s.backoff = 0
 	}
 	x.backlog, s.refreshed, s.took = nil, time.Now(), time.Since(began)
+	x.wakeUp() // to retry, or to release the old base
 	return err
 }
 
