@@ -98,15 +98,17 @@ func (r *graphRig) exact() GraphStats {
 	testenv.Eventually(r.t, "the graph is ready", func() bool { return r.Stats().Graph.Ready })
 	sn := snapshot(r.t, r.Store, 0)
 	defer sn.Close()
-	must(r.t, compareGraph(sn))
+	must(r.t, graphOf(r.t, sn).Verify(sn.view.graphScan(func(int) error { return nil })))
 	return r.Stats().Graph
 }
 
-func compareGraph(sn *Snapshot) error {
-	if v := sn.graph.View(); v != nil {
-		return v.Verify(sn.view.graphScan(func(int) error { return nil }))
+func graphOf(t *testing.T, sn *Snapshot) *graph.View {
+	t.Helper()
+	v := sn.graph.View()
+	if v == nil {
+		t.Fatalf("revision %d has no graph", sn.rev)
 	}
-	return errors.New("the snapshot has no graph")
+	return v
 }
 
 func (r *graphRig) expect(builds, failures uint64) {

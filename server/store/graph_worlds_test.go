@@ -5,6 +5,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"iter"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/enginetest"
+	"github.com/pemba-authz/pemba/internal/graph"
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
@@ -68,6 +70,8 @@ type worldRig struct {
 	*rand.Rand
 	world  enginetest.World
 	stored []engine.Relationship
+
+	granted bool // an answer of the last ask needed relationships
 }
 
 func (r *worldRig) begin(seed uint64) {
@@ -190,6 +194,7 @@ func (r *worldRig) loaded() {
 
 func (r *worldRig) compacted() {
 	r.disturb()
+	r.retiring.Wait() // it reads step
 	r.step = func(step string) {
 		if step == "copied" {
 			r.behind()
@@ -221,7 +226,7 @@ func (r *worldRig) askAt(rev Revision, onGraph bool) {
 		sn.graph.Missed(enough)
 		before.Misses += enough
 	}
-	must(r.t, compareGraph(sn))
+	must(r.t, graphOf(r.t, sn).Verify(r.scan))
 	countdown := r.IntN(12)
 	r.ask(sn, func() {
 		if countdown--; countdown == 0 {
@@ -229,8 +234,20 @@ func (r *worldRig) askAt(rev Revision, onGraph bool) {
 			r.merge()
 		}
 	})
-	if after := r.Stats().Cache; after.Misses != before.Misses {
-		r.t.Fatalf("the database served reads: %+v, then %+v", before, after)
+	if after := r.Stats().Cache; after.Misses != before.Misses || after.Hits == before.Hits && r.granted {
+		r.t.Fatalf("the graph did not serve all reads: %+v, then %+v", before, after)
+	}
+}
+
+// scan yields the world unsorted, which suffices for Verify. The database has many deleted keys.
+func (r *worldRig) scan(graph.Direction) iter.Seq2[*graph.Change, error] {
+	return func(yield func(*graph.Change, error) bool) {
+		for _, one := range r.world.Relationships {
+			value, err := encodeTrait(one.Trait)
+			if c := graphChange(&one, value, false); !yield(&c, err) {
+				return
+			}
+		}
 	}
 }
 
@@ -250,7 +267,7 @@ func (r *worldRig) ask(sn *Snapshot, interrupt func()) {
 	for _, q := range questions {
 		a, err := x.engine.Check(r.t.Context(), q.Resource, q.Relation, q.Subject)
 		got := x.outcome(a.State, err)
-		if want := x.want(q); got != want {
+		if want := x.want(q); got != want && (got != enginetest.Failed || want != enginetest.Cycle) { // above a cycle, a caveat may still be the cause
 			r.t.Fatalf("%s: %s, want %s", q, got, want)
 		}
 		if err == nil && (a.Until.IsZero() || a.Until.After(later)) && laterRef.Check(q.Resource, q.Relation, q.Subject) != got {
@@ -258,6 +275,7 @@ func (r *worldRig) ask(sn *Snapshot, interrupt func()) {
 		}
 	}
 	granted := slices.DeleteFunc(slices.Clone(questions), func(q enginetest.Question) bool { return x.want(q) == enginetest.No })
+	r.granted = slices.ContainsFunc(granted, func(q enginetest.Question) bool { return q.Resource != q.Subject.Object })
 	for _, q := range slices.Concat(granted[:min(len(granted), 2)], questions[max(len(questions)-1, 0):]) {
 		x.resources(q)
 		x.subjects(q)

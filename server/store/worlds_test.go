@@ -378,7 +378,7 @@ func (e *wrongError) judge(a engine.Answer, err error) error {
 	if err != nil {
 		return err
 	}
-	if e.got = got.String(); got != e.want {
+	if e.got = got.String(); got != e.want && (got != enginetest.Failed || e.want != enginetest.Cycle) { // above a cycle, a caveat may still be the cause
 		return e
 	}
 	return nil
