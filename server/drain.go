@@ -30,7 +30,6 @@ func (s *Server) Close() {
 	s.Drain()
 	s.handlers.close()
 	s.backend.Close()
-	s.spiceDB.Close()
 	if s.openFGA != nil {
 		s.openFGA.Close()
 	}

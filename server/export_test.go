@@ -12,13 +12,8 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/store"
 	"github.com/pemba-authz/pemba/server/turns"
 )
-
-// HeldRevision returns the revision of the permission sets that checks are answered from, 0
-// if there are none.
-func (s *Server) HeldRevision() store.Revision { return s.spiceDB.HeldRevision() }
 
 // AwaitPostponed returns when the work that was postponed so far is done.
 func (s *Server) AwaitPostponed(t *testing.T) {

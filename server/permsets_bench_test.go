@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -18,36 +17,11 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// follow follows permissions of diagrams, and waits until the node has their rows.
-func (s *bench) follow(b *testing.B, permissions ...string) {
-	follow := &pembav1.WriteFollowedRequest{}
-	for _, permission := range permissions {
-		follow.Follow = append(follow.Follow, &pembav1.FollowedPermission{ResourceType: "diagram", Permission: permission, SubjectType: "user"})
-	}
-	if _, err := pembav1.NewPermissionSetsServiceClient(s.conn).WriteFollowed(b.Context(), follow); err != nil {
-		b.Fatal(err)
-	}
-	for s.server.HeldRevision() < s.replica.Head() {
-		runtime.Gosched()
-	}
-}
-
 // BenchmarkFirst measures new checks in the portal, first alone and then while others
 // change the members of the widest sets.
 func BenchmarkFirst(b *testing.B) {
 	s := startBench(b)
 	s.warm(b)
-	s.askFirst(b)
-}
-
-// BenchmarkFollowed is BenchmarkFirst while the cluster follows these permissions.
-func BenchmarkFollowed(b *testing.B) {
-	s := startBench(b)
-	s.follow(b, "view", "comment", "save")
-	s.askFirst(b)
-}
-
-func (s *bench) askFirst(b *testing.B) {
 	var asked atomic.Uint64
 	check := func(name string, client v1.PermissionsServiceClient) contender {
 		return contender{name, func(*rand.Rand) (int, error) {
@@ -104,40 +78,15 @@ func (s *bench) comeAndGo(b *testing.B, ctx context.Context, writer int) {
 	}
 }
 
-// BenchmarkFollowedLookups compares lookups on a node that follows the permission with
-// those on one that does not, with many results in each message.
-func BenchmarkFollowedLookups(b *testing.B) {
-	plain, following := startBench(b), startBench(b)
-	following.follow(b, "view")
-	var resources, subjects []contender
-	for i, s := range []*bench{plain, following} {
-		name, client := []string{"plain", "followed"}[i], pembav1.NewLookupServiceClient(s.conn)
-		resources = append(resources, contender{name, func(*rand.Rand) (int, error) {
-			stream, err := client.LookupResources(b.Context(), &v1.LookupResourcesRequest{ResourceObjectType: "diagram", Permission: "view", Subject: subject(b, "user:c0_user_0")})
-			return streamed(stream, err, func(m *pembav1.LookupResourcesResponse) int { return len(m.Resources) })
-		}})
-		subjects = append(subjects, contender{name, func(random *rand.Rand) (int, error) {
-			diagram, _, _ := portalQuestion(random, 0)
-			stream, err := client.LookupSubjects(b.Context(), &v1.LookupSubjectsRequest{Resource: diagram, Permission: "view", SubjectObjectType: "user"})
-			return streamed(stream, err, func(m *pembav1.LookupSubjectsResponse) int { return len(m.Subjects) })
-		}})
-	}
-	b.Run("resources", func(b *testing.B) { contest(b, 1, resources...) })
-	b.Run("subjects", func(b *testing.B) { contest(b, 1, subjects...) })
-}
-
 // BenchmarkFollowedWrites writes memberships to clusters of three members. Two clusters
-// follow nothing, which shows the noise. One has a watch on a follower, and in one every
-// member keeps the rows. All members share the processors here, so the work of a watch
-// counts against the writes, which it would not on a machine of its own. Members update
-// their rows up to two seconds later, in the turns of others, so the ratio understates that
-// work: look at permsets.(*Held).run in a -cpuprofile.
+// follow nothing, which shows the noise. One has a watch on a follower. All members share the
+// processors here, so the watch counts against the writes, unlike on a machine of its own.
 func BenchmarkFollowedWrites(b *testing.B) {
 	var contenders []contender
 	var joined atomic.Int64
 	groups := 100 * *scale
 	follow := []*pembav1.FollowedPermission{followRead}
-	for _, name := range []string{"plain", "same", "watched", "followed"} {
+	for _, name := range []string{"plain", "same", "watched"} {
 		all := startCluster(b, 3, func(*server.Config) {})
 		leader := slices.IndexFunc(all, func(h *harness) bool { return h.replica.Status().Leader })
 		all[0], all[leader] = all[leader], all[0]
@@ -148,8 +97,7 @@ func BenchmarkFollowedWrites(b *testing.B) {
 		}
 		all[0].write(shared...)
 		sets := pembav1.NewPermissionSetsServiceClient(all[1].conn)
-		switch name {
-		case "watched":
+		if name == "watched" {
 			watch, err := sets.WatchRows(b.Context(), &pembav1.WatchRowsRequest{Follow: follow})
 			var watching sync.WaitGroup
 			b.Cleanup(watching.Wait)
@@ -161,10 +109,6 @@ func BenchmarkFollowedWrites(b *testing.B) {
 					b.Errorf("the watch has ended: %v", err)
 				}
 			})
-		case "followed":
-			if _, err := sets.WriteFollowed(b.Context(), &pembav1.WriteFollowedRequest{Follow: follow}); err != nil {
-				b.Fatal(err)
-			}
 		}
 		contenders = append(contenders, contender{name, func(random *rand.Rand) (int, error) {
 			r := relationship(b, fmt.Sprintf("group:g%d#member@user:u%d", random.IntN(groups), joined.Add(1)))

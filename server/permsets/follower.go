@@ -31,7 +31,6 @@ const (
 type Step struct {
 	Before, After *View // valid until the next step
 	Changes       engine.SetChanges
-	took          time.Duration // to find them
 
 	Rebuild  Reason       // if not "", Changes is empty, and all rows of After must be read again
 	Affected []Permission // permissions that a change of the schema or the list affects
@@ -132,7 +131,10 @@ func (f *Follower) Next(ctx context.Context, idle time.Duration) (*Step, error) 
 	if !all {
 		idle = 0
 	} else if left := f.source.Pace - time.Since(f.stepped); left > 0 {
-		rest(ctx, left)
+		select {
+		case <-time.After(left):
+		case <-ctx.Done():
+		}
 	}
 	head, err := f.wait(ctx, idle)
 	if err != nil || head <= f.view.Revision() {
@@ -194,9 +196,7 @@ func (f *Follower) compare(ctx context.Context) (*Step, error) {
 		}
 	}
 	if step.Rebuild == "" && f.view.reader != nil {
-		began := time.Now()
 		step.Changes, err = f.diff(ctx)
-		step.took = time.Since(began)
 		if _, tooMuch := errors.AsType[*engine.LimitError](err); !tooMuch {
 			return step, err
 		}

@@ -10,33 +10,22 @@ import (
 
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/permsets"
-	"github.com/pemba-authz/pemba/server/store"
 )
 
 // API is the state that the services share across listeners.
 type API struct {
 	*core.Backend
-	held       *permsets.Held // answers checks of permissions that the cluster follows
 	candidates *candidateCache
 	repeats    failedImports
 }
 
-// New returns the API, which must be closed.
+// New returns the API.
 func New(b *core.Backend) *API {
-	s := &API{Backend: b, candidates: newCandidateCache()}
-	s.held = permsets.Hold(s.permissionSets(), b.Log)
-	b.Metrics.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "pemba_permission_set_rows", Help: "Materialized permission rows held in memory for checks; 0 while loading or if no permission is materialized.",
-	}, func() float64 { return float64(s.held.Len()) }))
-	return s
+	b.Metrics.Registry.MustRegister(prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "pemba_permission_set_rows", Help: "Deprecated: always 0, because checks use the graph index.",
+	}))
+	return &API{Backend: b, candidates: newCandidateCache()}
 }
-
-// Close stops following permission sets.
-func (s *API) Close() { s.held.Close() }
-
-// HeldRevision returns the revision of the permission sets that answer checks, or 0.
-func (s *API) HeldRevision() store.Revision { return s.held.Revision() }
 
 // Register adds the services to r.
 func (s *API) Register(r grpc.ServiceRegistrar) {

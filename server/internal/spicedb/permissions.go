@@ -39,10 +39,7 @@ func (p *permissionsService) CheckPermission(ctx context.Context, r *v1.CheckPer
 	}
 	ctx, end := p.StartSpan(ctx, "engine.Check")
 	begun := p.Decisions.Begin()
-	answer, held := p.fromSets(a, &q)
-	if !held {
-		answer, err = a.Engine.Check(ctx, q.Resource, q.Permission, q.Subject)
-	}
+	answer, err := a.Engine.Check(ctx, q.Resource, q.Permission, q.Subject)
 	end()
 	p.Checked(metrics.SingleCheck, answer, err)
 	p.LogDecision(ctx, "check", a, q, answer, err, begun)
@@ -52,20 +49,6 @@ func (p *permissionsService) CheckPermission(ctx context.Context, r *v1.CheckPer
 	}
 	core.CallOf(ctx).Answered(answer)
 	return checkResponse(a, answer), nil
-}
-
-// fromSets answers a check from the permission sets of what the cluster follows, if they
-// say it for certain.
-func (s *API) fromSets(a *core.ReadView, q *wire.CheckQuestion) (engine.Answer, bool) {
-	if len(a.Engine.Context) > 0 {
-		return engine.Answer{}, false // which may be wrong, and has to be looked at
-	}
-	yes, known := s.held.Check(a.Snap, a.Engine.Schema, q.Resource, q.Permission, q.Subject)
-	answer := engine.Answer{Reads: 1, Recalls: 1}
-	if yes {
-		answer.State = engine.Yes
-	}
-	return answer, known
 }
 
 func checkResponse(a *core.ReadView, answer engine.Answer) *v1.CheckPermissionResponse {

@@ -194,8 +194,6 @@ func (b *bulk) answerItem(ctx context.Context, a *core.ReadView, checker *engine
 	begun := b.Decisions.Begin()
 	if b.traced {
 		answer, item.body.DebugTrace, err = b.explainItem(ctx, a, checker, *q)
-	} else if held, ok := b.fromSets(a, q); ok {
-		answer = held
 	} else {
 		answer, err = checker.Check(q.Resource, q.Permission)
 	}

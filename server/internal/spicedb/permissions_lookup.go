@@ -54,12 +54,6 @@ func (p *permissionsService) lookUpResources(ctx context.Context, r *v1.LookupRe
 	})
 	defer l.end(ctx)
 	found, err := findIn(ctx, l, cursors, after, func(ctx context.Context) (*engine.ResourceCandidates, error) {
-		if len(a.Engine.Context) == 0 {
-			if known := p.held.Resources(a.Snap, a.Engine.Schema, r.ResourceObjectType, r.Permission, subject); known != nil {
-				l.cost.Candidates = known.Len()
-				return known, nil
-			}
-		}
 		return a.Engine.ResourceCandidates(ctx, r.ResourceObjectType, r.Permission, subject)
 	})
 	if err != nil {
@@ -126,12 +120,6 @@ func (p *permissionsService) lookUpSubjects(ctx context.Context, r *v1.LookupSub
 	})
 	defer l.end(ctx)
 	found, err := findIn(ctx, l, cursors, after, func(ctx context.Context) (*engine.SubjectCandidates, error) {
-		if len(a.Engine.Context) == 0 && r.OptionalSubjectRelation == "" {
-			if known := p.held.Subjects(a.Snap, a.Engine.Schema, resource, r.Permission, r.SubjectObjectType); known != nil {
-				l.cost.Candidates = known.Len()
-				return known, nil
-			}
-		}
 		return a.Engine.SubjectCandidates(ctx, resource, r.Permission, r.SubjectObjectType, r.OptionalSubjectRelation)
 	})
 	if err != nil {

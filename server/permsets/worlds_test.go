@@ -1,7 +1,9 @@
 package permsets
 
 import (
+	"context"
 	"flag"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"reflect"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/enginetest"
+	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -68,4 +71,69 @@ func freshRows(t *testing.T, f *Follower) engine.SetRows {
 		maps.Copy(all.Links, rows.Links)
 	}
 	return all
+}
+
+// followWorld starts a node with the first half of a world's relationships, and follows all
+// of its permissions.
+func followWorld(t *testing.T, w enginetest.World) (f *Follower, write func(store.Transaction), end func()) {
+	t.Helper()
+	r, err := replica.Open(t.Context(), replica.Config{InMemory: true, Store: store.Config{CacheBytes: 16 << 20}, Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return w.Now }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	write = func(tx store.Transaction) {
+		t.Helper()
+		if _, err := r.Propose(t.Context(), replica.Proposal{Tx: tx}); err != nil {
+			t.Fatalf("%v\n%s", err, w)
+		}
+	}
+	write(store.Transaction{Schema: &w.Schema})
+	write(store.Transaction{Updates: updates(store.Touch, w.Relationships[:len(w.Relationships)/2])})
+	s := &Source{
+		Replica: r, Now: func() time.Time { return time.Time{} },
+		Work: func(context.Context) (func(), error) { return func() {}, nil },
+	}
+	f, err = s.Follow(t.Context(), everything(t, r), "")
+	if err != nil {
+		t.Fatalf("%v\n%s", err, w)
+	}
+	return f, write, func() {
+		f.Close()
+		if err := r.Close(); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func updates(op store.Op, all []engine.Relationship) (out []store.Update) {
+	for _, r := range all {
+		if op == store.Delete {
+			r = r.Key()
+		}
+		out = append(out, store.Update{Op: op, Relationship: r})
+	}
+	return out
+}
+
+// everything returns all that can be followed.
+func everything(t *testing.T, r *replica.Replica) (list List) {
+	t.Helper()
+	snap, err := r.SnapshotAt(r.Head())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer snap.Close()
+	s, err := snap.Schema()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, relation := range s.Relations() {
+		for _, subject := range s.Types() {
+			p := Permission{ResourceType: relation.Type.Name, Permission: relation.Name, SubjectType: subject.Name, Wildcards: true}
+			if (List{p}).Check(s) == nil {
+				list = append(list, p)
+			}
+		}
+	}
+	return list.Sorted()
 }
