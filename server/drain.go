@@ -29,7 +29,6 @@ func (s *Server) Drain() { s.drain.Do(func() { close(s.draining) }) }
 func (s *Server) Close() {
 	s.Drain()
 	s.handlers.close()
-	s.backend.Close()
 	if s.openFGA != nil {
 		s.openFGA.Close()
 	}

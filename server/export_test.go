@@ -4,35 +4,12 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"testing"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
 
-	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/turns"
 )
-
-// AwaitPostponed returns when the work that was postponed so far is done.
-func (s *Server) AwaitPostponed(t *testing.T) {
-	ctx := &core.CallContext{Context: t.Context()}
-	if err := turns.New(turns.Config{}).Enter(ctx, &ctx.Call.Turn, turns.Caller{}, core.ShortWork); err != nil {
-		t.Fatal(err)
-	}
-	defer ctx.Call.Turn.Leave()
-	snap, err := s.backend.Snapshot(t.Context(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer snap.Close()
-	done := make(chan struct{})
-	testenv.Eventually(t, "the queue has room", func() bool {
-		return s.backend.Engine.Postpone(ctx, snap, func(context.Context, engine.Reader) { close(done) })
-	})
-	<-done
-}
 
 // BulkPauses answers the items of a bulk check, and returns how often it offered to let other
 // calls go first.

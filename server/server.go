@@ -92,7 +92,6 @@ func New(c Config) (*Server, error) {
 	}
 	if c.Portal != nil {
 		if s.provider, err = s.newProvider(); err != nil {
-			s.backend.Close()
 			return nil, fmt.Errorf("creating the server: %w", err)
 		}
 		s.sessions = c.Portal.Sessions()

@@ -73,7 +73,7 @@ type Config struct {
 	Logger    *slog.Logger
 	Now       func() time.Time
 	Limits    Limits
-	Engine    engine.Engine // the Limits, Pause and Postpone of every question
+	Engine    engine.Engine // the Limits and Pause of every question
 	Decisions *decisions.Log
 }
 

@@ -21,7 +21,6 @@ func newAPI(t *testing.T) *API {
 	}
 	b := core.New(core.Config{Replica: r, Log: log, Clock: time.Now, Limits: core.Limits{Sandbox: time.Minute}}, metrics.New(func(string) bool { return true }))
 	t.Cleanup(func() {
-		b.Close()
 		if err := r.Close(); err != nil {
 			t.Error(err)
 		}

@@ -62,25 +62,20 @@ type Backend struct {
 	Engine  engine.Engine    // what the engines of all calls have in common
 	Stores  *openfga.Service // nil if OpenFGA's API is off
 
-	turns     *turns.Queue
-	seed      maphash.Seed // for the hashes of keys in turns
-	postponed *postponed
-	imported  atomic.Pointer[importAt] // see importState
-	sources   atomic.Pointer[Sources]  // see Sources
+	turns    *turns.Queue
+	seed     maphash.Seed             // for the hashes of keys in turns
+	imported atomic.Pointer[importAt] // see importState
+	sources  atomic.Pointer[Sources]  // see Sources
 }
 
-// New returns a backend, which must be closed.
+// New returns a backend.
 func New(c Config, m *metrics.Set) *Backend {
 	s := &Backend{Config: c, Metrics: m, Gates: newGates(c.Limits), turns: turns.New(turns.Config{}), seed: maphash.MakeSeed()}
-	s.postponed = startPostponed(c.Replica, s.turns)
-	s.Engine = engine.Engine{Limits: c.Limits.Engine, Pause: Pause, Postpone: s.postponed.take}
+	s.Engine = engine.Engine{Limits: c.Limits.Engine, Pause: Pause}
 	s.registerImportMetrics()
 	s.registerSourceMetrics()
 	return s
 }
-
-// Close stops the background work.
-func (s *Backend) Close() { s.postponed.close() }
 
 // From returns the address that a call comes from.
 func (s *Backend) From(ctx context.Context) netip.Addr {

@@ -32,7 +32,7 @@ func TestPastTimeGovernsExpirations(t *testing.T) {
 	r, err := replica.Open(ctx, replica.Config{InMemory: true, Logger: log, Now: now, MaxClockSkew: -1})
 	must(err)
 	b := core.New(core.Config{Replica: r, Log: log, Clock: now}, metrics.New(func(string) bool { return true }))
-	defer func() { b.Close(); must(r.Close()) }()
+	defer func() { must(r.Close()) }()
 	grant, err := engine.ParseRelationship("doc:a#viewer@user:bo[expiration:2030-01-01T00:10:00Z]")
 	must(err)
 	_, err = r.Propose(ctx, replica.Proposal{Tx: store.Transaction{
