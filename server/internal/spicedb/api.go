@@ -15,8 +15,7 @@ import (
 // API is the state that the services share across listeners.
 type API struct {
 	*core.Backend
-	candidates *candidateCache
-	repeats    failedImports
+	repeats failedImports
 }
 
 // New returns the API.
@@ -24,7 +23,7 @@ func New(b *core.Backend) *API {
 	b.Metrics.Registry.MustRegister(prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "pemba_permission_set_rows", Help: "Deprecated: always 0, because checks use the graph index.",
 	}))
-	return &API{Backend: b, candidates: newCandidateCache()}
+	return &API{Backend: b}
 }
 
 // Register adds the services to r.

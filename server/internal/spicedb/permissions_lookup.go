@@ -49,11 +49,11 @@ func (p *permissionsService) lookUpResources(ctx context.Context, r *v1.LookupRe
 		return err
 	}
 	defer done()
-	l := p.newSearch(a, r, r.OptionalLimit, func(slowest string) wire.CheckQuestion {
+	l := p.newSearch(a, r.OptionalLimit, func(slowest string) wire.CheckQuestion {
 		return wire.CheckQuestion{Resource: engine.Object{Type: r.ResourceObjectType, ID: slowest}, Permission: r.Permission, Subject: subject}
 	})
 	defer l.end(ctx)
-	found, err := findIn(ctx, l, cursors, after, func(ctx context.Context) (*engine.ResourceCandidates, error) {
+	found, err := findIn(ctx, l, after, func(ctx context.Context) (*engine.ResourceCandidates, error) {
 		return a.Engine.ResourceCandidates(ctx, r.ResourceObjectType, r.Permission, subject)
 	})
 	if err != nil {
@@ -79,7 +79,6 @@ func (p *permissionsService) lookUpResources(ctx context.Context, r *v1.LookupRe
 			return nil
 		}
 	}
-	l.keep = nil
 	return nil
 }
 
@@ -113,13 +112,13 @@ func (p *permissionsService) lookUpSubjects(ctx context.Context, r *v1.LookupSub
 		return err
 	}
 	defer done()
-	l := p.newSearch(a, r, r.OptionalConcreteLimit, func(slowest string) wire.CheckQuestion {
+	l := p.newSearch(a, r.OptionalConcreteLimit, func(slowest string) wire.CheckQuestion {
 		return wire.CheckQuestion{Resource: resource, Permission: r.Permission, Subject: engine.Subject{
 			Object: engine.Object{Type: r.SubjectObjectType, ID: slowest}, Relation: r.OptionalSubjectRelation,
 		}}
 	})
 	defer l.end(ctx)
-	found, err := findIn(ctx, l, cursors, after, func(ctx context.Context) (*engine.SubjectCandidates, error) {
+	found, err := findIn(ctx, l, after, func(ctx context.Context) (*engine.SubjectCandidates, error) {
 		return a.Engine.SubjectCandidates(ctx, resource, r.Permission, r.SubjectObjectType, r.OptionalSubjectRelation)
 	})
 	if err != nil {
@@ -149,6 +148,5 @@ func (p *permissionsService) lookUpSubjects(ctx context.Context, r *v1.LookupSub
 			return nil
 		}
 	}
-	l.keep = nil
 	return nil
 }

@@ -1,6 +1,7 @@
 package spicedb
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/pagesize"
 	"github.com/pemba-authz/pemba/server/decisions"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
@@ -18,26 +20,22 @@ import (
 type search struct {
 	*API
 	asked    *core.ReadView
-	request  wire.PagedRequest
 	limit    uint32
 	question func(id string) wire.CheckQuestion // returns the check of a candidate
 
 	begun   time.Time
 	cost    engine.LookupCost
 	finding time.Duration
-	kept    bool // the candidates come from an earlier page
 	sent    int
 	most    int    // largest number of results in one answer
-	keep    func() // keeps the candidates if the caller stops early; nil if they are already kept or not needed again
 	trace   string // of the check with the most reads, if the lookup was slow
 }
 
 // newSearch starts to measure a lookup. It also changes the limits of a.
-func (s *API) newSearch(a *core.ReadView, r wire.PagedRequest, limit uint32, question func(id string) wire.CheckQuestion) *search {
-	l := &search{API: s, asked: a, request: r, limit: limit, question: question, begun: time.Now()}
+func (s *API) newSearch(a *core.ReadView, limit uint32, question func(id string) wire.CheckQuestion) *search {
+	l := &search{API: s, asked: a, limit: limit, question: question, begun: time.Now()}
 	a.Engine.Cost = &l.cost
-	// The configured limit applies to results. The first page of a large set can
-	// need more candidates than that, which is no reason to refuse it.
+	// count enforces the limit, with an error that suggests pagination.
 	if l.most = a.Engine.Limits.Candidates; l.most <= 0 {
 		l.most = defaultResults
 	}
@@ -62,14 +60,15 @@ func (l *search) count() error {
 }
 
 // findIn returns the candidates of a lookup.
-func findIn[C candidates](ctx context.Context, l *search, of *wire.Cursors, after string, find func(context.Context) (C, error)) (C, error) {
+func findIn[C any](ctx context.Context, l *search, after string, find func(context.Context) (C, error)) (C, error) {
 	ctx, end := l.StartSpan(ctx, "engine.Candidates")
 	defer end()
 	start := time.Now()
-	found, err := candidatesOf(ctx, l, of, after, func() (C, error) { return find(ctx) })
+	l.asked.Engine.Page = engine.PageHint{After: after, Size: cmp.Or(int(l.limit), pagesize.Expected(ctx))}
+	found, err := find(ctx)
 	l.finding = time.Since(start)
 	trace.SpanFromContext(ctx).SetAttributes(
-		attribute.Int("pemba.candidates", l.cost.Candidates), attribute.Int("pemba.reads", l.cost.Finding), attribute.Bool("pemba.kept", l.kept))
+		attribute.Int("pemba.candidates", l.cost.Candidates), attribute.Int("pemba.reads", l.cost.Finding), attribute.Bool("pemba.kept", l.cost.Cached))
 	return found, err
 }
 
@@ -86,9 +85,6 @@ func (l *search) checking(ctx context.Context) (context.Context, func()) {
 // end records the cost of the lookup. If the lookup was slow, end also repeats the
 // check with the most reads to get its trace, for the log line of the call.
 func (l *search) end(ctx context.Context) {
-	if l.keep != nil {
-		l.keep()
-	}
 	l.Metrics.LookedUp.Add(float64(l.sent))
 	l.Metrics.LookupCandidates.Add(float64(l.cost.Candidates))
 	l.Metrics.LookupChecks.Add(float64(l.cost.Checks))
@@ -110,7 +106,7 @@ func (l *search) end(ctx context.Context) {
 // attr returns the cost of a slow lookup for the log.
 func (l *search) attr() slog.Attr {
 	attrs := []any{
-		slog.Int("candidates", l.cost.Candidates), slog.Bool("kept", l.kept),
+		slog.Int("candidates", l.cost.Candidates), slog.Bool("kept", l.cost.Cached),
 		slog.Float64("finding_ms", float64(l.finding.Microseconds())/1000), slog.Int("finding_reads", l.cost.Finding),
 		slog.Int("checks", l.cost.Checks), slog.Int("check_reads", l.cost.Checking), slog.Int("results", l.sent),
 	}
