@@ -237,13 +237,13 @@ func (f *Follower) diff(ctx context.Context) (engine.SetChanges, error) {
 // changed returns the relationships that were written or deleted, or that expired.
 func (f *Follower) changed(ctx context.Context) ([]engine.Relationship, error) {
 	most := cmp.Or(f.source.MostChanged, mostChanged)
-	written := delta{}
+	written := map[engine.Relationship]bool{}
 	for record, err := range f.view.snap.Changes(ctx, f.before.Revision()) {
 		if err != nil {
 			return nil, err
 		}
 		for _, c := range f.view.snap.changesIn(record) {
-			written.add(&c)
+			written[c.Relationship.Key()] = true
 			if c.Op != store.Delete {
 				f.expiries.add(&c.Relationship)
 			}
@@ -252,7 +252,6 @@ func (f *Follower) changed(ctx context.Context) ([]engine.Relationship, error) {
 			return nil, &engine.LimitError{What: "changed relationships in one comparison", Limit: int64(most)}
 		}
 	}
-	f.view.snap.succeed(f.before.snap, written)
 	changed := slices.AppendSeq(make([]engine.Relationship, 0, len(written)), maps.Keys(written))
 	if f.view.Time.Before(f.before.Time) { // the log's time was reset, which revives relationships
 		if err := f.expiries.fill(ctx, f.view); err != nil {

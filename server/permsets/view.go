@@ -61,7 +61,7 @@ type View struct {
 	Time   time.Time // of the revision; it decides what has expired, so that all nodes agree
 
 	source *Source
-	snap   *scanned
+	snap   *snapshot
 	reader *engine.SetReader
 }
 
@@ -106,7 +106,7 @@ func (s *Source) newView(snap *replica.Snapshot, list List) (v *View, err error)
 			return nil, err
 		}
 	}
-	v = &View{List: list.In(owner.Namespace), Schema: owner.Schema, snap: &scanned{Snapshot: snap, namespace: owner.Namespace, usersets: &pages{}}}
+	v = &View{List: list.In(owner.Namespace), Schema: owner.Schema, snap: &snapshot{Snapshot: snap, namespace: owner.Namespace}}
 	v.Time, err = snap.Time()
 	return v, err
 }

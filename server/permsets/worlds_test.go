@@ -19,8 +19,7 @@ import (
 var stepWorlds = flag.Uint64("worlds", 25, "random worlds of TestStepsOfManyRevisions")
 
 // TestStepsOfManyRevisions writes and deletes the same few relationships several times
-// within each step. The rows that the steps lead to must be those of a new view, which
-// remembers nothing.
+// within each step. The rows that the steps lead to must be those of a new view.
 func TestStepsOfManyRevisions(t *testing.T) {
 	changed := 0
 	for seed := range *stepWorlds {

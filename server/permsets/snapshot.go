@@ -1,0 +1,57 @@
+package permsets
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// snapshot limits the scans and change records of a snapshot to one namespace.
+type snapshot struct {
+	*replica.Snapshot
+	namespace store.Namespace
+}
+
+// Relationships is that of the snapshot, within the namespace.
+func (s *snapshot) Relationships(ctx context.Context, f store.Filter, after *engine.Relationship) iter.Seq2[engine.Relationship, error] {
+	f.Namespace = s.namespace
+	return s.Snapshot.Relationships(ctx, f, after)
+}
+
+// changesIn returns the changes of a record within the namespace.
+func (s *snapshot) changesIn(r *store.Record) []store.Change {
+	if s.namespace == "" {
+		return r.Changes
+	}
+	return slices.DeleteFunc(slices.Clone(r.Tuples), func(c store.Change) bool {
+		return !strings.HasPrefix(c.Relationship.Resource.Type, string(s.namespace))
+	})
+}
+
+// resources yields the objects of a type that are the resource of a relationship,
+// starting with the id first.
+func (s *snapshot) resources(ctx context.Context, t *schema.Type, first string) iter.Seq2[engine.Object, error] {
+	return func(yield func(engine.Object, error) bool) {
+		var after *engine.Relationship
+		if first != "" {
+			after = &engine.Relationship{Resource: engine.Object{Type: t.Name, ID: first}}
+		}
+		var last engine.Object
+		for r, err := range s.Relationships(ctx, store.Filter{ResourceType: t.Name}, after) {
+			if err != nil {
+				yield(engine.Object{}, err)
+				return
+			}
+			if r.Resource != last && r.Resource.ID >= first && !yield(r.Resource, nil) {
+				return
+			}
+			last = r.Resource
+		}
+	}
+}
