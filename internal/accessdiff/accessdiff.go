@@ -16,7 +16,6 @@ import (
 
 // Comparison describes two states and the part of them to compare.
 type Comparison struct {
-	// A Reader that caches answers must only be used with its own schema: see Uncached.
 	Before, After engine.Engine
 
 	// Indexes list the objects of both states, except those that only Changed names.
@@ -72,17 +71,6 @@ type CaveatError struct{ Relationship engine.Relationship }
 
 func (e *CaveatError) Error() string {
 	return fmt.Sprintf("the schema does not define the caveat of the stored relationship %s", e.Relationship)
-}
-
-// Uncached hides a Reader's cache of answers, and keeps its bulk reads.
-func Uncached(r engine.Reader) engine.Reader {
-	if s, ok := r.(engine.Scanner); ok {
-		return struct {
-			engine.Reader
-			engine.Scanner
-		}{r, s}
-	}
-	return struct{ engine.Reader }{r}
 }
 
 // The sides, as indexes.

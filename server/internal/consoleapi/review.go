@@ -105,11 +105,10 @@ type review struct {
 }
 
 // under returns an engine that uses the stored relationships with the new schema.
-// It reads the store without the cache of answers, which is valid only for the
-// current schema.
+// The overlay keeps results for a discarded schema out of the result cache.
 func (v *review) under() engine.Engine {
 	e := v.Engine
-	e.Schema, e.Reader = v.text, struct{ engine.Reader }{v.Snap}
+	e.Schema, e.Reader = v.text, engine.Overlay(v.Snap, nil)
 	if len(v.renames) > 0 {
 		renamings := make([]engine.Renaming, len(v.renames))
 		for i, m := range v.renames {

@@ -20,13 +20,15 @@ import (
 
 const (
 	maxListedChanges = 200_000 // beyond that, a comparison examines every resource
+	maxDeletedKeys   = 50_000  // beyond that, a private delta of the graph takes too much memory
 	maxProposed      = 100     // filters, and moves, in one request
 )
 
 // sides fills in the two states of a comparison, and what differs between them.
 func (s *accessService) sides(ctx context.Context, c *accessdiff.Comparison, r *pembav1.CompareAccessRequest, write *store.Transaction, v *accessViews) (err error) {
 	c.Before, c.After = v.before.Engine, v.after.Engine
-	c.Before.Reader, c.After.Reader = accessdiff.Uncached(v.before.Snap), accessdiff.Uncached(v.after.Snap)
+	// An overlay bypasses the result cache, which a comparison would flood.
+	c.Before.Reader, c.After.Reader = engine.Overlay(v.before.Snap, nil), engine.Overlay(v.after.Snap, nil)
 	c.Indexes = []engine.Enumerator{v.before.Snap}
 	switch after := r.After.(type) {
 	case *pembav1.CompareAccessRequest_Revision:
@@ -138,12 +140,15 @@ func proposeMoves(c *accessdiff.Comparison, moves []*pembav1.ProposedMove, renam
 
 // proposeDeletes applies filter deletes to the second state.
 func proposeDeletes(ctx context.Context, c *accessdiff.Comparison, v *core.ReadView, deletes []store.FilterDelete) error {
+	first := len(c.Changed)
 	for _, d := range deletes {
 		if err := listChanged(ctx, c, v.Snap.Relationships(ctx, d.Filter, nil)); err != nil {
 			return err
 		}
 	}
-	if len(deletes) > 0 {
+	if keys := c.Changed[first:]; !c.Unlisted && len(keys) <= maxDeletedKeys {
+		c.After.Reader = engine.WithoutKeys(c.After.Reader, keys)
+	} else {
 		c.After.Reader = engine.Without(c.After.Reader, func(r engine.Relationship) bool {
 			return slices.ContainsFunc(deletes, func(d store.FilterDelete) bool { return d.Filter.Matches(&r) })
 		})
@@ -153,17 +158,16 @@ func proposeDeletes(ctx context.Context, c *accessdiff.Comparison, v *core.ReadV
 
 // proposeUpdates applies updates to the second state.
 func proposeUpdates(c *accessdiff.Comparison, updates []store.Update) {
-	var written []engine.Relationship
-	deleted := map[engine.Relationship]bool{}
+	var written, deleted []engine.Relationship
 	for _, u := range updates {
 		if c.Changed = append(c.Changed, u.Relationship); u.Op == store.Delete {
-			deleted[u.Relationship.Key()] = true
+			deleted = append(deleted, u.Relationship)
 		} else {
 			written = append(written, u.Relationship)
 		}
 	}
 	if len(deleted) > 0 {
-		c.After.Reader = engine.Without(c.After.Reader, func(r engine.Relationship) bool { return deleted[r] })
+		c.After.Reader = engine.WithoutKeys(c.After.Reader, deleted)
 	}
 	if len(written) > 0 {
 		c.After.Reader = engine.Overlay(c.After.Reader, written)
