@@ -13,21 +13,23 @@ import (
 )
 
 // TestPagesOfWideLookups: the pages add up to the unpaginated result, whichever plan finds each.
-// The ids of "bans" come first, so its first pages are scanned; "teams" needs the window.
 func TestPagesOfWideLookups(t *testing.T) {
 	testenv.Long(t, "it writes 80,000 relationships")
 	h := start(t, nil)
 	h.writeSchema(shapes.Schema)
 	c := v1.NewPermissionsServiceClient(h.conn)
+	pages := map[string]string{}
 	for name, size := range map[string]int{"bans": 1500, "teams": 4500} {
-		if err := spiceDBTarget(t, "pemba", c).write(shapes.New(name, size).Relationships, false); err != nil {
+		shape := shapes.New(name, size)
+		pages[name] = shape.FirstPage().ID
+		if err := spiceDBTarget(t, "pemba", c).write(shape.Relationships, false); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, name := range []string{"bans", "teams"} {
 		read := func(limit uint32) (ids []string) {
 			r := &v1.LookupSubjectsRequest{
-				Resource: &v1.ObjectReference{ObjectType: "page", ObjectId: name + "_0"}, Permission: "view", SubjectObjectType: "person",
+				Resource: &v1.ObjectReference{ObjectType: "page", ObjectId: pages[name]}, Permission: "view", SubjectObjectType: "person",
 				Consistency: modes["fully_consistent"], OptionalConcreteLimit: limit,
 			}
 			for before := -1; before < len(ids); {

@@ -2,8 +2,6 @@ package server_test
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -46,15 +44,14 @@ type shapeTarget struct {
 // structural writes a second. Ratios are to the shape "flat". The servers in
 // PEMBA_BENCH_SPICEDB and PEMBA_BENCH_OPENFGA take their turns too.
 func BenchmarkShapes(b *testing.B) {
-	n, second := startCaching(b, 4*companies**scale), startCaching(b, 4*companies**scale)
+	n := startCaching(b, 4*companies**scale)
 	n.writeSchema(b, shapes.Schema)
-	second.writeSchema(b, shapes.Schema)
 	var all []*shapes.Shape
 	for _, name := range shapes.Names() {
 		all = append(all, shapes.New(name, 3000**scale))
 	}
 	own := spiceDBTarget(b, "pemba", n.permissions)
-	targets := []shapeTarget{own, openFGATarget(b, "store", fga.NewOpenFGAServiceClient(n.conn)), spiceDBTarget(b, "random", second.permissions).withRandomIDs()}
+	targets := []shapeTarget{own, openFGATarget(b, "store", fga.NewOpenFGAServiceClient(n.conn))}
 	if peer := dialPeer(b); peer != nil {
 		targets = append(targets, spiceDBTarget(b, "spicedb", peer))
 	}
@@ -83,32 +80,6 @@ func BenchmarkShapes(b *testing.B) {
 			}
 		})
 	}
-}
-
-// withRandomIDs replaces each id by its hash, so that the ids of all shapes are interleaved.
-func (t shapeTarget) withRandomIDs() shapeTarget {
-	hash := func(ids ...*string) {
-		for _, id := range ids {
-			if sum := sha256.Sum256([]byte(*id)); *id != engine.Wildcard {
-				*id = hex.EncodeToString(sum[:8])
-			}
-		}
-	}
-	write := func(some []engine.Relationship, remove bool) error {
-		some = slices.Clone(some)
-		for i := range some {
-			hash(&some[i].Resource.ID, &some[i].Subject.ID)
-		}
-		return t.write(some, remove)
-	}
-	calls := map[string]shapeCall{}
-	for name, call := range t.calls {
-		calls[name] = func(ctx context.Context, page engine.Object, user engine.Subject) error {
-			hash(&page.ID, &user.ID)
-			return call(ctx, page, user)
-		}
-	}
-	return shapeTarget{t.name, write, calls}
 }
 
 // shapeContender asks new random questions. One that takes 10 s, or that the server gives up

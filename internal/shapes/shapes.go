@@ -3,6 +3,8 @@
 package shapes
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -43,7 +45,7 @@ func Names() []string {
 	return []string{"flat", "drive", "teams", "company", "contractors", "bindings", "bans", "joiners"}
 }
 
-// Shape is the data of one shape. Its ids begin with its name, so all fit in one store.
+// Shape is the data of one shape. Its ids are UUIDs, so the shapes in one store are interleaved.
 type Shape struct {
 	Relationships []engine.Relationship
 
@@ -96,6 +98,9 @@ func New(name string, n int) *Shape {
 func (s *Shape) Question(r *rand.Rand) (engine.Object, engine.Subject) {
 	return s.object("page", r.IntN(s.pages)), engine.Subject{Object: s.object("person", r.IntN(s.people))}
 }
+
+// FirstPage returns a page that every shape has.
+func (s *Shape) FirstPage() engine.Object { return s.object("page", 0) }
 
 // Churn returns relationships to an empty group and grant: writing them changes the structure,
 // but no answer.
@@ -164,5 +169,8 @@ func (s *Shape) relationship(kind string, resource, subject int) engine.Relation
 }
 
 func (s *Shape) object(typeName string, i int) engine.Object {
-	return engine.Object{Type: typeName, ID: fmt.Sprintf("%s_%d", s.name, i)}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %d", s.name, typeName, i))
+	sum[6], sum[8] = sum[6]&0x0f|0x40, sum[8]&0x3f|0x80 // version and variant
+	h := hex.EncodeToString(sum[:16])
+	return engine.Object{Type: typeName, ID: h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]}
 }
