@@ -96,8 +96,13 @@ type Limits struct {
 	Heartbeat  time.Duration // between checkpoints of an idle watch; default 1 s
 	SlowReader time.Duration // how long a stream waits for its client to read or send; default 30 s
 
-	Engine engine.Limits // of one check or lookup
+	Engine engine.Limits // of one check or lookup; CandidateBytes defaults to Memory/8, at most 256 MiB
 }
+
+const (
+	requestMemoryShare = 8
+	maxRequestMemory   = 256 << 20 // the engine's default, which no setting raises
+)
 
 func (l Limits) withDefaults() Limits {
 	for _, field := range []struct {
@@ -125,6 +130,9 @@ func (l Limits) withDefaults() Limits {
 	}
 	l.Engine.CaveatCost, l.Engine.CaveatCostSetting = cmp.Or(l.Engine.CaveatCost, DefaultCaveatCost), "--max-caveat-cost"
 	l.Engine.DepthSetting, l.Engine.CandidatesSetting = "--max-depth", "--max-lookup-candidates"
+	if share := l.Memory / requestMemoryShare; l.Engine.CandidateBytes <= 0 && l.Memory > 0 && share < maxRequestMemory {
+		l.Engine.CandidateBytes, l.Engine.CandidateBytesSetting = max(share, 1), "--memory-limit"
+	}
 	return l
 }
 

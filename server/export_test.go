@@ -8,6 +8,7 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
 
+	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/server/internal/core"
 )
 
@@ -38,3 +39,6 @@ func IsAnonymous(method string) bool {
 	_, open := anonymous[method]
 	return open
 }
+
+// EngineLimits returns the limits of one check or lookup, with their defaults.
+func (l Limits) EngineLimits() engine.Limits { return l.withDefaults().Engine }

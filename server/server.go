@@ -94,6 +94,8 @@ func New(c Config) (*Server, error) {
 		if s.provider, err = s.newProvider(); err != nil {
 			return nil, fmt.Errorf("creating the server: %w", err)
 		}
+		limits := &s.backend.Limits.Engine
+		c.Portal.LimitMemory(limits.CandidateBytes, limits.CandidateBytesSetting)
 		s.sessions = c.Portal.Sessions()
 	} else {
 		s.sessions = session.Open(session.Config{Replica: c.Replica, Logger: c.Logger, Now: c.Now})

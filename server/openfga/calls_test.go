@@ -136,6 +136,11 @@ func TestOverload(t *testing.T) {
 	}
 }
 
+func TestListOverMemoryBudget(t *testing.T) {
+	n := start(t, server.Config{Limits: server.Limits{Engine: engine.Limits{CandidateBytes: 64, CandidateBytesSetting: "--memory-limit"}}})
+	n.wantHTTP(t, 500, "--memory-limit", "/stores/"+n.newStore(t, pages, manyPages(1100)...)+"/list-objects", listBody)
+}
+
 func TestListsAreNeverCut(t *testing.T) {
 	n := start(t, server.Config{Limits: server.Limits{Engine: engine.Limits{Candidates: 1100}}})
 	id := n.newStore(t, pages, manyPages(1100)...)

@@ -37,3 +37,14 @@ func TestHeldRoles(t *testing.T) {
 		t.Error("a search that is too long is answered")
 	}
 }
+
+func TestLookupOverMemoryBudget(t *testing.T) {
+	t.Parallel()
+	f := customers(t)
+	f.portal.LimitMemory(1, "--memory-limit")
+	defer f.portal.LimitMemory(0, "")
+	r := &portalv1.ListAccessToRequest{Resource: "model:" + f.ids["model:sales"], Permission: "read"}
+	if _, err := (&auditService{Portal: f.portal}).ListAccessTo(f.as("model_owner"), r); err == nil || !strings.Contains(err.Error(), "--memory-limit") {
+		t.Errorf("a lookup over the budget: %v", err)
+	}
+}

@@ -14,6 +14,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/pemba-authz/pemba/engine"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/portal/outside"
 	"github.com/pemba-authz/pemba/server/portal/session"
@@ -62,6 +63,7 @@ type Portal struct {
 	mailer    *mailer
 	outside   *outside.Client
 	left      chan string // users who have signed out
+	limits    atomic.Pointer[engine.Limits]
 
 	deletionsDue atomic.Bool // a deletion may be unfinished
 	auditTimes   sync.Map    // *auditTimes by chain
@@ -105,6 +107,12 @@ func Open(c Config) (*Portal, error) {
 		}
 	})
 	return p, nil
+}
+
+// LimitMemory sets the memory budget of each check and lookup, and the name of its setting for
+// error messages. A server calls it with its own budget.
+func (p *Portal) LimitMemory(bytes int64, setting string) {
+	p.limits.Store(&engine.Limits{CandidateBytes: bytes, CandidateBytesSetting: setting})
 }
 
 // Close writes pending notes, and stops everything that Open started.

@@ -80,7 +80,11 @@ func (p *Portal) readAt(ctx context.Context, c replica.Consistency) (*view, erro
 		snap.Close()
 		return nil, err
 	}
-	return &view{portal: p, snap: snap, caller: CallerOf(ctx), engine: engine.Engine{Schema: s, Reader: snap, Now: p.now()}}, nil
+	e := engine.Engine{Schema: s, Reader: snap, Now: p.now()}
+	if limits := p.limits.Load(); limits != nil {
+		e.Limits = *limits
+	}
+	return &view{portal: p, snap: snap, caller: CallerOf(ctx), engine: e}, nil
 }
 
 func (v *view) close() {

@@ -148,6 +148,7 @@ func (b *sandbox) sound() bool { return len(b.faults) == 0 && len(b.Errors) == 0
 func (b *sandbox) engine(s *API) engine.Engine {
 	e := b.Engine(s.Now())
 	e.Limits = engine.Limits{Reads: sandboxReads, Candidates: sandboxCandidates}
+	e.Limits.CandidateBytes, e.Limits.CandidateBytesSetting = s.Limits.Engine.CandidateBytes, s.Limits.Engine.CandidateBytesSetting
 	return e
 }
 
