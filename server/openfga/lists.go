@@ -139,6 +139,8 @@ func (p page) engine(v *view, q *question) *engine.Engine {
 	e := v.engine(q)
 	if p.limit > 0 {
 		e.Limits.Candidates, e.Limits.CandidatesSetting = engine.MostSets, ""
+	}
+	if p.limit > 0 && p.limit < math.MaxInt {
 		e.Page = engine.PageHint{After: p.after, Size: p.limit + 1} // one more tells whether a page follows
 	}
 	return e
