@@ -31,7 +31,7 @@ import (
 
 // Config holds the optional settings of a DB.
 type Config struct {
-	CacheBytes int64         // 0 means 64 MiB; a negative number disables the cache
+	CacheBytes int64         // for recent changes to the graph index; 0 means 64 MiB, a negative number disables the index
 	Retention  time.Duration // how long old revisions stay readable; 0 keeps the directory's, initially 24 h
 	Logger     *slog.Logger  // nil logs errors to standard error
 }

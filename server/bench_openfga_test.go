@@ -150,7 +150,7 @@ func (d openFGADoor) users(q *v1.CheckBulkPermissionsRequestItem) (int, error) {
 
 // BenchmarkOpenFGA asks the same of SpiceDB's API beside a store, of OpenFGA's, of SpiceDB's
 // without stores ("alone"), and of the OpenFGA at the gRPC address in PEMBA_BENCH_OPENFGA. Each
-// has its own node, so that they do not evict each other's cached answers.
+// has its own node.
 func BenchmarkOpenFGA(b *testing.B) {
 	both, alone := startCaching(b, companies**scale), startCaching(b, companies**scale)
 	for _, n := range []*node{both, alone} {

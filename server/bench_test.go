@@ -285,8 +285,8 @@ func wideQuestion(random *rand.Rand) (*v1.ObjectReference, string, *v1.SubjectRe
 }
 
 // BenchmarkCheck measures checks in the portal with full consistency and with
-// minimize_latency, and checks of 100,000 direct relationships. They are repeated,
-// so the answers come from the cache. "first" measures checks in the portal that
+// minimize_latency, and checks of 100,000 direct relationships. They are repeated.
+// "first" measures checks in the portal that
 // are made for the first time, and "trailers" the most that a server can reach which
 // sends request IDs and costs with its answers.
 func BenchmarkCheck(b *testing.B) {
@@ -329,7 +329,7 @@ func BenchmarkCheck(b *testing.B) {
 	contenders = append(contenders, peerContender(b, companies**scale, func(name string, peer v1.PermissionsServiceClient) contender {
 		return check(name, peer, full)
 	})...)
-	for _, r := range slices.Concat(full, minimal, direct) { // fill the cache
+	for _, r := range slices.Concat(full, minimal, direct) { // warm up
 		if _, err := s.permissions.CheckPermission(b.Context(), r); err != nil {
 			b.Fatal(err)
 		}
@@ -404,7 +404,7 @@ func BenchmarkBulkCheck(b *testing.B) {
 	contenders = append(contenders, peerContender(b, companies**scale, func(name string, peer v1.PermissionsServiceClient) contender {
 		return check(name, peer, mixed)
 	})...)
-	for _, r := range slices.Concat(same, mixed) { // fill the cache
+	for _, r := range slices.Concat(same, mixed) { // warm up
 		if _, err := s.permissions.CheckBulkPermissions(b.Context(), r); err != nil {
 			b.Fatal(err)
 		}

@@ -18,7 +18,9 @@ const groupsSchema = `definition user {}
 definition group {
 	relation member: user | group#member
 	relation banned: user
+	relation part: group
 	permission active = member - banned
+	permission in_all_parts = part.all(member)
 }`
 
 // errorTrace returns the trace in an error, or "".
@@ -95,7 +97,7 @@ func TestTraceOfDepth(t *testing.T) {
 }
 
 // TestCycleOfLookup checks that the error of a lookup lists the groups of a cycle,
-// in the form that clients expect.
+// in the form that clients expect. Only candidates that need a check meet the depth limit.
 func TestCycleOfLookup(t *testing.T) {
 	h := start(t, nil)
 	h.writeSchema(groupsSchema)
@@ -104,11 +106,11 @@ func TestCycleOfLookup(t *testing.T) {
 	for i := range ring {
 		all = append(all, fmt.Sprintf("group:g%d#member@group:g%d#member", i, (i+1)%ring))
 	}
-	h.write(append(all, "group:g0#member@user:deep")...)
+	h.write(append(all, "group:g0#member@user:deep", "group:top#part@group:g1")...)
 	lookup := func(debug bool) string {
 		t.Helper()
 		_, _, err := h.call(context.Background(), "LookupResources", &v1.LookupResourcesRequest{
-			ResourceObjectType: "group", Permission: "active", Subject: subject(t, "user:deep"), WithDebug: debug,
+			ResourceObjectType: "group", Permission: "in_all_parts", Subject: subject(t, "user:deep"), WithDebug: debug,
 		})
 		if status.Code(err) != codes.FailedPrecondition {
 			t.Fatal(err)

@@ -17,8 +17,7 @@ import (
 	"github.com/pemba-authz/pemba/server"
 )
 
-// searchSchema has a permission that needs no checks, one whose subjects need
-// checks, because there can be a wildcard, and one whose resources need checks.
+// In searchSchema, only the candidates of read_parts need checks.
 const searchSchema = `
 definition user {}
 definition document {
@@ -56,7 +55,7 @@ func (h *harness) lineOf(t *testing.T, method string) string {
 // TestSlowLookups configures the server so that every call is slow. The log line of
 // a lookup must show its cost, and the trace of the most expensive check.
 func TestSlowLookups(t *testing.T) {
-	subjects := &v1.LookupSubjectsRequest{Resource: object(t, "document:a"), Permission: "read", SubjectObjectType: "user"}
+	subjects := &v1.LookupSubjectsRequest{Resource: object(t, "document:a"), Permission: "read_parts", SubjectObjectType: "user"}
 	resources := &v1.LookupResourcesRequest{ResourceObjectType: "document", Permission: "read_parts", Subject: subject(t, "user:anne")}
 	certain := proto.CloneOf(resources)
 	certain.Permission = "view"
@@ -67,7 +66,7 @@ func TestSlowLookups(t *testing.T) {
 		not     string
 	}{
 		{"LookupResources", resources, []string{"lookup.candidates=2", "lookup.checks=2", "lookup.results=2", "lookup.slowest=a", "banned"}, ""},
-		{"LookupSubjects", subjects, []string{"lookup.candidates=3", "lookup.checks=3", "lookup.results=2", "lookup.slowest=anne", "banned"}, ""},
+		{"LookupSubjects", subjects, []string{"lookup.candidates=2", "lookup.checks=2", "lookup.results=2", "lookup.slowest=anne", "banned"}, ""},
 		{"LookupResources", certain, []string{"lookup.candidates=3", "lookup.checks=0", "lookup.check_reads=0", "lookup.results=3"}, "lookup.trace"},
 	} {
 		t.Run(fmt.Sprintf("%s of %v", c.name, c.not == ""), func(t *testing.T) {
@@ -179,12 +178,12 @@ func TestLookupSpans(t *testing.T) {
 	h := start(t, func(c *server.Config) { c.Tracing = provider })
 	searchWorld(h)
 	if _, _, err := h.call(t.Context(), "LookupSubjects", &v1.LookupSubjectsRequest{
-		Resource: object(t, "document:a"), Permission: "read", SubjectObjectType: "user",
+		Resource: object(t, "document:a"), Permission: "read_parts", SubjectObjectType: "user",
 	}); err != nil {
 		t.Fatal(err)
 	}
 	wanted := map[string]int64{
-		"engine.Candidates pemba.candidates": 3, "engine.Results pemba.checks": 3, "engine.Results pemba.results": 2,
+		"engine.Candidates pemba.candidates": 2, "engine.Results pemba.checks": 2, "engine.Results pemba.results": 2,
 	}
 	for _, span := range recorder.Ended() {
 		for _, a := range span.Attributes() {
