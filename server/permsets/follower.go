@@ -31,7 +31,6 @@ const (
 type Step struct {
 	Before, After *View // valid until the next step
 	Changes       engine.SetChanges
-	took          time.Duration // to find them
 
 	Rebuild  Reason       // if not "", Changes is empty, and all rows of After must be read again
 	Affected []Permission // permissions that a change of the schema or the list affects
@@ -132,7 +131,10 @@ func (f *Follower) Next(ctx context.Context, idle time.Duration) (*Step, error) 
 	if !all {
 		idle = 0
 	} else if left := f.source.Pace - time.Since(f.stepped); left > 0 {
-		rest(ctx, left)
+		select {
+		case <-time.After(left):
+		case <-ctx.Done():
+		}
 	}
 	head, err := f.wait(ctx, idle)
 	if err != nil || head <= f.view.Revision() {
@@ -194,9 +196,7 @@ func (f *Follower) compare(ctx context.Context) (*Step, error) {
 		}
 	}
 	if step.Rebuild == "" && f.view.reader != nil {
-		began := time.Now()
 		step.Changes, err = f.diff(ctx)
-		step.took = time.Since(began)
 		if _, tooMuch := errors.AsType[*engine.LimitError](err); !tooMuch {
 			return step, err
 		}
@@ -237,13 +237,13 @@ func (f *Follower) diff(ctx context.Context) (engine.SetChanges, error) {
 // changed returns the relationships that were written or deleted, or that expired.
 func (f *Follower) changed(ctx context.Context) ([]engine.Relationship, error) {
 	most := cmp.Or(f.source.MostChanged, mostChanged)
-	written := delta{}
+	written := map[engine.Relationship]bool{}
 	for record, err := range f.view.snap.Changes(ctx, f.before.Revision()) {
 		if err != nil {
 			return nil, err
 		}
 		for _, c := range f.view.snap.changesIn(record) {
-			written.add(&c)
+			written[c.Relationship.Key()] = true
 			if c.Op != store.Delete {
 				f.expiries.add(&c.Relationship)
 			}
@@ -252,7 +252,6 @@ func (f *Follower) changed(ctx context.Context) ([]engine.Relationship, error) {
 			return nil, &engine.LimitError{What: "changed relationships in one comparison", Limit: int64(most)}
 		}
 	}
-	f.view.snap.succeed(f.before.snap, written)
 	changed := slices.AppendSeq(make([]engine.Relationship, 0, len(written)), maps.Keys(written))
 	if f.view.Time.Before(f.before.Time) { // the log's time was reset, which revives relationships
 		if err := f.expiries.fill(ctx, f.view); err != nil {
