@@ -1411,9 +1411,9 @@ tests:
   interval: 1m
   input_series:
   - series: pemba_graph_ready{job="pemba",instance="n1"}
-    values: 0x20
+    values: 0+0x20
   - series: pemba_graph_ready{job="pemba",instance="n2"}
-    values: 0x5 1x15
+    values: 0+0x5 1x15
   alert_rule_test:
   - eval_time: 5m
     alertname: PembaNoGraph
