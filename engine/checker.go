@@ -118,7 +118,7 @@ func (c *Checker) answerOnGraph() (Answer, error) {
 		return Answer{Reads: 1}, nil
 	}
 	e.ctx, e.observer, c.start = c.ctx, c, e.reads
-	v, err := e.check(q.op, n)
+	v, err := e.check(e.rootOf(q.op), n)
 	c.reads = e.reads - c.start
 	a := Answer{Reads: c.reads, Depth: e.furthest}
 	switch {

@@ -52,17 +52,18 @@ type request struct {
 
 // tuning holds thresholds that change costs, never results. Tests lower them for small worlds.
 type tuning struct {
-	pauseEvery int // reads
-	expensive  int // reads from which a result is cached, and a page may be scanned for
-	fanOut     int // branches from which a check also searches from the subject
-	credit     int // reads that this search starts with
-	probeCost  int // nodes of a row that cost as much as finding one
-	splits     int // intersections and exclusions that a lookup evaluates as sets
-	scanShare  int // to sample, a scan gets one read in this many
-	denseWords int // a bitmap replaces a hash table if it is at most this many times as large
+	pauseEvery  int // reads
+	expensive   int // reads from which a result is cached, and a page may be scanned for
+	fanOut      int // branches from which a check also searches from the subject
+	credit      int // reads that this search starts with
+	probeCost   int // nodes of a row that cost as much as finding one
+	splits      int // expensive intersections and exclusions that a lookup evaluates as sets
+	eagerChecks int // subjects up to which a split checks an operand instead of collecting it
+	scanShare   int // to sample, a scan gets one read in this many
+	denseWords  int // a bitmap replaces a hash table if it is at most this many times as large
 }
 
-var defaultTuning = tuning{pauseEvery: 512, expensive: 1024, fanOut: 4, credit: 32, probeCost: 8, splits: 8, scanShare: 12, denseWords: 4}
+var defaultTuning = tuning{pauseEvery: 512, expensive: 1024, fanOut: 4, credit: 32, probeCost: 8, splits: 16, eagerChecks: 64, scanShare: 12, denseWords: 4}
 
 const (
 	nodesPerRead   = 8 // processing so many nodes of a row counts as a read
@@ -217,6 +218,17 @@ func (e *evaluator) charge(bytes int) {
 func (e *evaluator) open(row *graph.Row, d graph.Direction, n graph.Node, l *link) {
 	e.count(1)
 	row.Open(e.view, d, n, l.kind)
+}
+
+// prefetch is called for each index of a queue whose rows are opened in order.
+func prefetch[T any](v *graph.View, d graph.Direction, queue []T, i int, node func(*T) graph.Node) {
+	if i%graph.PrefetchBatch == 0 && i+graph.PrefetchBatch <= len(queue) {
+		var nodes [graph.PrefetchBatch]graph.Node
+		for k := range nodes {
+			nodes[k] = node(&queue[i+k])
+		}
+		v.Prefetch(d, &nodes)
+	}
 }
 
 // named returns the node that a termNamed looks for.

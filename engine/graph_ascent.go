@@ -70,12 +70,13 @@ func (e *evaluator) fanOut(length int) {
 	e.search.credit += min(length-1, maxAdvance)
 }
 
-// canPrune pays for one visit, and reports whether the candidates of a set are known.
-func (e *evaluator) canPrune(s *setPlan) bool {
+// canPrune pays for one visit, and reports whether the candidates of a set are known. It does not
+// search for those of a single parent: they tend to be many, and can save only one visit.
+func (e *evaluator) canPrune(s *setPlan, rowLength int) bool {
 	if !e.prunes() || s.complete {
 		return e.prunes()
 	}
-	if e.search.credit += 2; e.search.credit < s.resumeAt || e.bytes > e.limits.CandidateBytes/2 {
+	if e.search.credit += 2; rowLength == 1 || e.search.credit < s.resumeAt || e.bytes > e.limits.CandidateBytes/2 {
 		return false
 	}
 	before := e.reads
@@ -196,6 +197,9 @@ func (e *evaluator) advance(to *setPlan, in *input, reads int) bool {
 		e.addReached(to, []graph.Node{from.node}, int(from.hops), min(from.level, in.limit))
 		return true
 	}
+	if in.set != nil {
+		prefetch(e.view, graph.Up, in.set.queue, in.next, func(r *reached) graph.Node { return r.node })
+	}
 	var row graph.Row
 	row.Open(e.view, graph.Up, from.node, in.link.kind)
 	length, hops := row.MaxLen(), int(from.hops)
@@ -203,7 +207,7 @@ func (e *evaluator) advance(to *setPlan, in *input, reads int) bool {
 		return false
 	}
 	if length > 0 && from.level != certain && e.verifier != nil {
-		if from.level = e.verify(in.set, from.node); from.level == absent {
+		if from.level = e.verify(e.verifier.rootOf(operation{nil, in.set.relation}), from.node); from.level == absent {
 			length = 0
 		}
 	}
@@ -227,11 +231,11 @@ func (e *evaluator) edgeCertainty(l *link, t graph.Trait) certainty {
 	return candidate
 }
 
-// verify checks a set on the way of a lookup, because one without the subject leads nowhere. If
+// verify checks a term of the verifier's plan on the way of a lookup, to save later work. If
 // it has no answer, that may not matter to a check that starts at the resource.
-func (e *evaluator) verify(s *setPlan, n graph.Node) certainty {
+func (e *evaluator) verify(t *term, n graph.Node) certainty {
 	before := e.verifier.reads
-	v, err := e.verifier.check(operation{nil, s.relation}, n)
+	v, err := e.verifier.check(t, n)
 	e.maxReads = max(e.maxReads, e.maxReads+e.verifier.reads-before) // each check has its own limit
 	if e.count(e.verifier.reads - before); errors.Is(err, errNeedsWalk) {
 		return candidate
@@ -247,8 +251,12 @@ func (e *evaluator) addReached(to *setPlan, nodes []graph.Node, hops int, level 
 	}
 	e.search.narrowed = e.search.narrowed || level != certain
 	e.reserve(&to.found, len(nodes))
+	if to == e.search.unqueued {
+		to.found.raiseAll(nodes, level, graph.None)
+		return
+	}
 	for _, n := range nodes {
-		if to.found.raise(n, level) && to != e.search.unqueued {
+		if to.found.raise(n, level) {
 			e.charge(reachedBytes)
 			to.queue, e.search.maxHops = append(to.queue, reached{n, uint16(hops), level}), max(e.search.maxHops, hops)
 		}

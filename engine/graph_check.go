@@ -23,18 +23,18 @@ type pass struct {
 var errLongPath = errors.New("a path exceeds the depth limit")
 
 // check answers one question, and reuses what earlier ones found about the subject.
-func (e *evaluator) check(op operation, n graph.Node) (v value, err error) {
+func (e *evaluator) check(t *term, n graph.Node) (v value, err error) {
 	if e.bytes > min(16*maxPooledBytes, e.limits.CandidateBytes/4) {
 		e.reset()
 	}
 	e.furthest, e.search.branches = 0, 0
-	err = e.run(func() { v = e.solve(e.rootOf(op), n, 0) })
+	err = e.run(func() { v = e.solve(t, n, 0) })
 	if err == errLongPath {
 		// In groups that contain each other, most paths are long and the distances short.
 		err = e.run(func() {
 			var known bool
-			if s := e.plan.setOf(op.of); op.x == nil && e.ascend(s, e.limits.Reads/2) {
-				v, known = e.ascentValue(s, n, 0)
+			if t.kind == termSet && e.ascend(t.set, e.limits.Reads/2) {
+				v, known = e.ascentValue(t.set, n, 0)
 			}
 			if !known {
 				abort(errNeedsWalk)
@@ -146,12 +146,16 @@ func (e *evaluator) evaluate(t *term, n graph.Node, hops int) value {
 		}
 	case termUnion:
 		for i := 0; i < len(t.of) && acc.truth != yes; i++ {
-			acc = or(acc, e.evaluate(t.of[i], n, hops))
+			if v := e.evaluate(t.of[i], n, hops); v != valueNo {
+				acc = or(acc, v)
+			}
 		}
 	case termIntersection:
 		acc = valueYes
 		for i := 0; i < len(t.of) && acc.most != no; i++ {
-			acc = and(acc, e.evaluate(t.of[i], n, hops))
+			if v := e.evaluate(t.of[i], n, hops); v != valueYes {
+				acc = and(acc, v)
+			}
 		}
 	case termExclusion:
 		if acc = e.evaluate(t.of[0], n, hops); acc.most != no {
@@ -177,6 +181,9 @@ func (e *evaluator) names(l *link, n graph.Node) value {
 
 // through follows a row until a set grants, or the subject's candidates are known.
 func (e *evaluator) through(t *term, n graph.Node, hops int) value {
+	if t.set.complete && t.set.found.len == 0 && e.prunes() {
+		return valueNo
+	}
 	var row graph.Row
 	e.open(&row, graph.Down, n, t.link)
 	length, acc := row.MaxLen(), valueNo
@@ -186,11 +193,13 @@ func (e *evaluator) through(t *term, n graph.Node, hops int) value {
 	e.fanOut(length)
 	for row.Next() {
 		for _, to := range row.Nodes {
-			if e.canPrune(t.set) {
+			if e.canPrune(t.set, length) && length > 1 {
 				return or(acc, e.throughCandidates(t, n, hops))
 			}
-			if acc = or(acc, e.follow(t, to, row.Trait, hops)); acc.truth == yes {
-				return acc
+			if v := e.follow(t, to, row.Trait, hops); v.truth == yes {
+				return v
+			} else if v != valueNo {
+				acc = or(acc, v)
 			}
 		}
 	}
@@ -198,6 +207,9 @@ func (e *evaluator) through(t *term, n graph.Node, hops int) value {
 }
 
 func (e *evaluator) follow(t *term, to graph.Node, trait graph.Trait, hops int) value {
+	if trait == "" && t.link.plain {
+		return e.set(t.set, to, hops+1)
+	}
 	held := e.held(t.link, trait)
 	if held.most == no {
 		return valueNo
@@ -300,7 +312,7 @@ func (e *evaluator) leadsBack(t *term, n graph.Node) bool {
 			}
 		})
 	}
-	expand(t.owner, t.expr, n)
+	expand(t.owner, t.operands[1], n)
 	for i := 0; i < len(queue) && !seen[set{t.owner, n}]; i++ {
 		expand(queue[i].relation, queue[i].relation.Expr, queue[i].node)
 	}

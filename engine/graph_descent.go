@@ -9,8 +9,9 @@ import (
 // collector finds the subjects that a term may hold; it is descent on the graph. Unions and
 // arrows add to one set, and each set is visited once, so memory follows what is read.
 //
-// The first few intersections and exclusions are evaluated as sets, each operand with a collector
-// of its own. The others contribute candidates, which are checked if their results are read.
+// Intersections and exclusions are split: each operand gets a collector of its own, and the sets
+// are combined. That may read a set again, so it is rationed. Beyond that they contribute
+// candidates, which are checked if their results are read.
 type collector struct {
 	*evaluator
 	*collection
@@ -24,8 +25,9 @@ type collector struct {
 
 // collection is shared by the collectors of one lookup.
 type collection struct {
-	splits int
-	far    bool // some set is beyond the depth limit
+	splits  int  // that may still be nested or expensive
+	savings int  // checks that splits have saved, less their overhead
+	far     bool // some set is beyond the depth limit
 }
 
 type pendingSet struct {
@@ -37,7 +39,10 @@ type pendingSet struct {
 
 const (
 	pendingSetBytes = 32 // with spare capacity
-	readsPerCheck   = 16 // another operand is collected if that is cheaper than checks at this cost
+	readsPerCheck   = 48 // another operand is collected if that is cheaper than checks at this cost
+	checksPerSplit  = 4  // the overhead of a split
+	initialSplits   = 64 // that need not save anything
+	cheapSplitReads = 512
 )
 
 // collect leaves found and mentioned charged to the evaluator.
@@ -48,6 +53,7 @@ func (e *evaluator) collect(all *collection, t *term, n graph.Node, hops uint16,
 	for level := []pendingSet(nil); len(c.queue) > 0; {
 		level, c.queue = c.queue, level[:0]
 		for i := 0; i < len(level) && !c.gaveUp; i++ {
+			prefetch(e.view, graph.Down, level, i, func(p *pendingSet) graph.Node { return p.node })
 			at := level[i]
 			if c.far = c.far || int(at.hops) > min(e.limits.Depth, math.MaxInt16); at.set.own {
 				c.addSubjects([]graph.Node{at.node}, at.level, graph.None)
@@ -166,11 +172,7 @@ func (c *collector) addSubjects(nodes []graph.Node, level certainty, except grap
 	case candidate, certain:
 	}
 	c.reserve(to, len(nodes))
-	for _, n := range nodes {
-		if n != except {
-			to.raise(n, level)
-		}
-	}
+	to.raiseAll(nodes, level, except)
 }
 
 // hasRequired reports whether every relation of an intersection has a relationship.
@@ -213,21 +215,23 @@ func (c *collector) isEmpty(t *term, n graph.Node, depth int) bool {
 
 // split evaluates an intersection or exclusion as sets, and reports whether it could.
 func (c *collector) split(t *term, at pendingSet) bool {
-	if c.splits == 0 || at.level == mentioned {
+	if c.splits == 0 || c.savings < 0 || at.level == mentioned {
 		return false
 	}
 	c.splits--
+	before := c.reads
 	first := c.collect(c.collection, t.entries[0], at.node, at.hops, c.deadline)
 	defer first.free()
 	if c.gaveUp = c.gaveUp || first.gaveUp; first.found.get(c.wildcard) != absent {
 		return false
 	}
-	for i, operand := range t.of {
+	for i := range t.of {
 		if &t.of[i] != &t.entries[0] && first.found.len > 0 && !c.gaveUp {
-			other := c.collect(c.collection, operand, at.node, at.hops, min(c.deadline, c.reads+readsPerCheck*first.found.len))
-			other.restrict(&first.found, t.kind == termExclusion)
-			other.free()
+			c.applyOperand(t, i, at, &first.found)
 		}
+	}
+	if c.savings += first.found.len - checksPerSplit; c.reads-before <= cheapSplitReads {
+		c.splits++
 	}
 	if c.gaveUp {
 		return true // first was not restricted by every operand
@@ -243,18 +247,29 @@ func (c *collector) split(t *term, at pendingSet) bool {
 	return true
 }
 
-// restrict intersects a set with the collected subjects, or with their complement.
-func (c *collector) restrict(s *nodeSet, negate bool) {
-	unnamed := c.found.get(c.wildcard)
-	if c.gaveUp {
+// applyOperand intersects a set with an operand or, for an exclusion, with its complement.
+func (c *collector) applyOperand(t *term, i int, at pendingSet, s *nodeSet) {
+	eager, reads := s.len <= c.tuning.eagerChecks, readsPerCheck*s.len
+	if eager {
+		reads = s.len
+	}
+	other := c.collect(c.collection, t.of[i], at.node, at.hops, min(c.deadline, c.reads+reads))
+	defer other.free()
+	unnamed, negate, affected := other.found.get(c.wildcard), t.kind == termExclusion, s
+	if other.gaveUp {
 		unnamed = max(unnamed, candidate)
 	}
-	affected := s
-	if negate && unnamed == absent && c.found.len < s.len {
-		affected = &c.found
+	if negate && unnamed == absent && other.found.len < s.len {
+		affected = &other.found
 	}
 	for n := range affected.all {
-		level := max(c.found.get(n), unnamed)
+		level := max(other.found.get(n), unnamed)
+		if v := c.verifier; level == candidate && other.gaveUp && eager {
+			v.reset()
+			v.subject = n
+			level = c.verify(v.rootOf(operation{t.operands[i], t.owner}), at.node)
+			c.far = c.far || int(at.hops)+v.furthest > c.limits.Depth
+		}
 		if negate && level != candidate {
 			level = certain - level
 		}

@@ -15,6 +15,7 @@ var errPageFound = errors.New("the page was found by a scan")
 func (e *evaluator) candidates(q *query, spent int) (*candidates, error) {
 	checks := e.sibling()
 	defer checks.release()
+	e.verifier = checks
 	scan := &orderedScan{query: q, collector: e, checks: checks, headStart: spent}
 	scan.from, _ = resumeAt(e.engine.Page.After)
 	if scan.to = scan.from; e.engine.Page.Size > 0 {
@@ -24,9 +25,9 @@ func (e *evaluator) candidates(q *query, spent int) (*candidates, error) {
 	err := e.run(func() {
 		if q.kind == findsSubjects {
 			scan.resource = e.view.Find(q.op.of.Type.Name, q.resource)
-			c.nodes, c.far = e.subjectCandidates(q.op, scan.resource, checks)
+			c.nodes, c.far = e.subjectCandidates(q.op, scan.resource)
 		} else {
-			c.nodes = e.resourceCandidates(q, checks)
+			c.nodes = e.resourceCandidates(q)
 		}
 		if !c.nodes.dense {
 			c.sorted = make([]graph.Node, 0, c.nodes.len)
@@ -43,12 +44,12 @@ func (e *evaluator) candidates(q *query, spent int) (*candidates, error) {
 	return c, err
 }
 
-func (e *evaluator) resourceCandidates(q *query, checks *evaluator) nodeSet {
+func (e *evaluator) resourceCandidates(q *query) nodeSet {
 	if e.subject == graph.None && q.subject.Type == q.op.of.Type.Name {
 		abort(errNeedsWalk) // the subject itself may be a result, and has no node
 	}
 	target := e.plan.setOf(q.op.of)
-	if e.verifier = checks; !q.op.of.Recursive {
+	if !q.op.of.Recursive {
 		e.search.unqueued = target
 	}
 	e.ascend(target, math.MaxInt)
@@ -57,14 +58,14 @@ func (e *evaluator) resourceCandidates(q *query, checks *evaluator) nodeSet {
 	return found
 }
 
-func (e *evaluator) subjectCandidates(op operation, resource graph.Node, checks *evaluator) (found nodeSet, far bool) {
+func (e *evaluator) subjectCandidates(op operation, resource graph.Node) (found nodeSet, far bool) {
 	if resource == graph.None {
 		abort(errNeedsWalk)
 	}
-	all, wildcard := &collection{splits: e.tuning.splits}, absent
+	all, wildcard := &collection{splits: e.tuning.splits, savings: initialSplits * checksPerSplit}, absent
 	if e.wildcard != graph.None && e.plan.wildcardsBelow(op.of)[op.of] {
 		wildcard = candidate
-		if v, err := checks.check(op, resource); err == nil {
+		if v, err := e.verifier.check(e.verifier.rootOf(op), resource); err == nil {
 			wildcard = certaintyOf(v)
 		}
 	}
@@ -142,7 +143,7 @@ func (s *orderedScan) check(n graph.Node, maxReads int) {
 	}
 	before, limit := e.reads, e.limits.Reads
 	e.limits.Reads = min(limit, max(maxReads, defaultTuning.expensive)) // one wide check must not outlast the collection
-	v, err := e.check(s.query.op, resource)
+	v, err := e.check(e.rootOf(s.query.op), resource)
 	e.limits.Reads, s.spent = limit, s.spent+e.reads-before+scanOverhead
 	if err != nil {
 		s.collector.observer = nil // the collection decides how a lookup fails

@@ -27,12 +27,13 @@ type planKey struct {
 
 // setPlan is a relation or permission.
 type setPlan struct {
-	relation *schema.Relation
-	index    int  // dense over the plan
-	own      bool // the subject is a userset of it
-	leaf     bool // it leads to no other set, and is not worth memoizing
-	term     *term
-	links    []*link // by index in Allowed; nil for a repeated kind, and for one that is not stored
+	relation  *schema.Relation
+	index     int  // dense over the plan
+	own       bool // the subject is a userset of it
+	leaf      bool // it leads to no other set, and is not worth memoizing
+	compiling bool
+	term      *term
+	links     []*link // by index in Allowed; nil for a repeated kind, and for one that is not stored
 	ascentState
 }
 
@@ -65,7 +66,7 @@ type term struct {
 	link *link
 
 	// Of intersections and exclusions.
-	expr        schema.Expr
+	operands    []schema.Expr
 	owner       *schema.Relation
 	entries     []*term    // operands that together name all its subjects
 	required    []*setPlan // other operands that are relations
@@ -133,7 +134,7 @@ func (e *evaluator) rootOf(op operation) *term {
 	t := e.plan.roots[op]
 	if t == nil {
 		if op.x == nil {
-			t = e.compile(&schema.Ref{Relation: op.of}, op.of)
+			t = termOfSet(e.plan.target(op.of))
 		} else {
 			t = e.compile(op.x, op.of)
 		}
@@ -144,7 +145,8 @@ func (e *evaluator) rootOf(op operation) *term {
 
 func (e *evaluator) termOf(s *setPlan) *term {
 	if s.term == nil {
-		s.term = e.compileSet(s)
+		s.compiling = true
+		s.term, s.compiling = e.compileSet(s), false
 	}
 	return s.term
 }
@@ -184,16 +186,35 @@ func unionOf(terms []*term) *term {
 	return &term{of: flat}
 }
 
+func termOfSet(s *setPlan) *term {
+	if s == nil {
+		return &term{}
+	}
+	return &term{kind: termSet, set: s}
+}
+
+// Repeating a small expression on one object is cheaper than memoizing it. Cycles still meet the
+// memo, because sets behind a link are never inlined.
+const maxInlineTerms = 24
+
+func (t *term) size() int {
+	n := 1
+	for _, operand := range t.of {
+		n += operand.size()
+	}
+	return n
+}
+
 func (t *term) isNil() bool { return t.kind == termUnion && len(t.of) == 0 }
 
 func (e *evaluator) compile(x schema.Expr, owner *schema.Relation) *term {
 	switch x := x.(type) {
 	case *schema.Ref:
-		if s := e.plan.target(x.Relation); s != nil && s.leaf && !s.own {
-			return e.termOf(s)
-		} else if s != nil {
-			return &term{kind: termSet, set: s}
+		s := e.plan.target(x.Relation)
+		if s != nil && !s.own && !s.compiling && e.termOf(s).size() <= maxInlineTerms {
+			return s.term
 		}
+		return termOfSet(s)
 	case *schema.Self:
 		if e.plan.subjectRelation == "" && e.plan.subjectType == owner.Type.Name {
 			return &term{kind: termSelf}
@@ -205,7 +226,7 @@ func (e *evaluator) compile(x schema.Expr, owner *schema.Relation) *term {
 	case *schema.Intersection:
 		return e.compileIntersection(x, owner)
 	case *schema.Exclusion:
-		t := &term{kind: termExclusion, of: e.compileAll(owner, x.Base, x.Minus), expr: x.Minus, owner: owner}
+		t := &term{kind: termExclusion, of: e.compileAll(owner, x.Base, x.Minus), operands: []schema.Expr{x.Base, x.Minus}, owner: owner}
 		if t.mayLeadBack = e.plan.openFGA && owner.Unstratified && owner.Recursive; t.of[1].isNil() && !t.mayLeadBack {
 			return t.of[0]
 		}
@@ -237,7 +258,7 @@ func (e *evaluator) compileArrow(x *schema.ArrowExpr) *term {
 }
 
 func (e *evaluator) compileIntersection(x *schema.Intersection, owner *schema.Relation) *term {
-	t := &term{kind: termIntersection, of: e.compileAll(owner, x.Of...)}
+	t := &term{kind: termIntersection, of: e.compileAll(owner, x.Of...), operands: x.Of, owner: owner}
 	from, to := e.plan.wildcardsBelow(owner).enough(x.Of)
 	t.entries = t.of[from:to]
 	for i, operand := range x.Of {

@@ -69,6 +69,24 @@ func (s *nodeSet) raise(n graph.Node, level certainty) bool {
 	return true
 }
 
+// raiseAll raises all nodes but one.
+func (s *nodeSet) raiseAll(nodes []graph.Node, level certainty, except graph.Node) {
+	words, added := s.words, 0
+	for _, n := range nodes {
+		switch {
+		case n == except:
+		case s.dense && level == certain: // without a branch on the word, so that cache misses overlap
+			p := s.position(n)
+			was := words[p/32] >> (p % 32 * 2)
+			words[p/32] |= 3 << (p % 32 * 2)
+			added += int(^(was | was>>1) & 1)
+		default:
+			s.raise(n, level)
+		}
+	}
+	s.len += added
+}
+
 // lower limits the certainty of a node in a set that is not empty.
 func (s *nodeSet) lower(n graph.Node, level certainty) {
 	w, shift := s.locate(n)

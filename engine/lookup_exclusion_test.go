@@ -10,6 +10,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/schema"
 )
 
@@ -69,7 +70,7 @@ func TestExclusionsAgreeWithChecks(t *testing.T) {
 		"page:%d#pardoned@person:%d", "page:%d#pardoned@unit:%d#member",
 	}
 	e, page := suspensionEngine(t), engine.Object{Type: "page", ID: "0"}
-	for world := range uint64(*prunedWorlds) {
+	for world := range uint64(testenv.Size(200, *prunedWorlds)) {
 		random := rand.New(rand.NewPCG(*seed, world))
 		all := make([]engine.Relationship, 40)
 		for i := range all {

@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"math/bits"
 	"sort"
+	"strings"
 	"sync/atomic"
 	"unsafe"
 )
@@ -53,10 +54,11 @@ type blockExtents struct {
 // Base is the graph at one revision, in bytes that it does not own.
 type Base struct {
 	footer
-	data   []byte
-	types  map[string]Span
-	blocks []block
-	dirty  []atomic.Uint64 // a bit for each node and direction
+	data     []byte
+	types    map[string]Span
+	blocks   []block
+	firstIDs []string        // of each block; copies, which stay in the processor's cache
+	dirty    []atomic.Uint64 // a bit for each node and direction
 }
 
 type block struct {
@@ -139,6 +141,7 @@ func (b *Base) locate() {
 	for i, e := range b.Blocks {
 		k := &b.blocks[i]
 		k.text, k.ends, k.slots = asString(array[byte](b, e.Text)), array[uint32](b, e.Ends), array[uint16](b, e.Slots)
+		b.firstIDs = append(b.firstIDs, strings.Clone(k.text[:k.ends[1]]))
 		for d, s := range e.Sides {
 			k.sides[d] = side{array[uint32](b, s.Starts), array[rowRef](b, s.Rows), array[uint32](b, s.Data)}
 		}
@@ -187,7 +190,7 @@ func (b *Base) find(o object) Node {
 	}
 	lo, hi := span.First>>blockBits, (span.End-1)>>blockBits
 	for lo < hi {
-		if mid := (lo + hi + 1) / 2; b.id(mid<<blockBits) <= o.id {
+		if mid := (lo + hi + 1) / 2; b.firstIDs[mid] <= o.id {
 			lo = mid
 		} else {
 			hi = mid - 1

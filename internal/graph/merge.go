@@ -36,7 +36,8 @@ type merger struct {
 	firstShift []uint32 // for every shiftStride nodes, the shift that applies before them
 	kinds      []KindID // plus 1; 0 until it is used
 
-	rowKinds []KindID
+	written, thinned []uint64 // bits for the nodes with edges that the delta writes, and removes
+	rowKinds         []KindID
 }
 
 // shift is added, modulo 2^32, to the base nodes from one on.
@@ -47,6 +48,14 @@ const shiftStride = 8
 func (m *merger) objects() {
 	v := m.view
 	m.added = make([]Node, v.ids.end()-v.base.Nodes)
+	m.written, m.thinned = make([]uint64, v.ids.end()/64+1), make([]uint64, v.ids.end()/64+1)
+	v.delta.each(func(e *entry) {
+		marks, n := m.written, e.row>>32
+		if e.effect == removes {
+			marks = m.thinned
+		}
+		marks[n/64] |= 1 << (n % 64)
+	})
 	types := map[string]bool{}
 	for k := range v.kinds.end() {
 		kind := v.kinds.at(k)
@@ -63,12 +72,22 @@ func (m *merger) objects() {
 	m.shifts = append(m.shifts, shift{from: None})
 }
 
+func (m *merger) hasEdges(n Node) bool {
+	switch bit := uint64(1) << (n % 64); {
+	case m.written[n/64]&bit != 0:
+		return true
+	case m.thinned[n/64]&bit != 0:
+		return m.view.degree(Down, n) > 0 || m.view.degree(Up, n) > 0
+	}
+	return n < m.view.base.Nodes
+}
+
 func (m *merger) number(typ string, n Node) {
 	v, b := m.view, m.view.base
 	if n < b.Nodes && n%shiftStride == 0 {
 		m.firstShift = append(m.firstShift, uint32(len(m.shifts)-1))
 	}
-	if unchanged := b.clean(Down, n) && b.clean(Up, n); !unchanged && v.degree(Down, n) == 0 && v.degree(Up, n) == 0 {
+	if !m.hasEdges(n) {
 		return
 	}
 	if n >= b.Nodes {

@@ -1,6 +1,7 @@
 package graph
 
 import (
+	"runtime"
 	"slices"
 	"sort"
 )
@@ -141,4 +142,33 @@ func (r *Row) Next() bool {
 	}
 	r.Nodes, r.Trait, r.position = r.base[from:end], r.baseTrait(from), end
 	return true
+}
+
+// PrefetchBatch is the number of nodes that Prefetch takes.
+const PrefetchBatch = 32
+
+// Prefetch loads the rows of nodes into the processor's cache. Opening a row takes three dependent
+// loads; here those of different nodes overlap.
+func (v *View) Prefetch(d Direction, nodes *[PrefetchBatch]Node) {
+	var sides [PrefetchBatch]*side
+	var at [PrefetchBatch]uint32
+	count := 0
+	for _, n := range nodes {
+		if n < v.base.Nodes {
+			if s := &v.base.blocks[n>>blockBits].sides[d]; len(s.rows) > 0 {
+				sides[count], at[count] = s, s.starts[n%blockNodes]
+				count++
+			}
+		}
+	}
+	for i, s := range sides[:count] {
+		at[i] = s.rows[min(int(at[i]), len(s.rows)-1)].at[0]
+	}
+	var sum uint32
+	for i, s := range sides[:count] {
+		if int(at[i]) < len(s.data) {
+			sum += s.data[at[i]]
+		}
+	}
+	runtime.KeepAlive(sum)
 }

@@ -22,6 +22,19 @@ func (t *tree) len() int {
 	return t.size
 }
 
+func (t *tree) each(visit func(*entry)) {
+	if t == nil {
+		return
+	}
+	for i := range t.entries {
+		if t.children == nil {
+			visit(&t.entries[i])
+		} else {
+			t.children[i].each(visit)
+		}
+	}
+}
+
 // seek returns the rest of a leaf, from the first entry for which reached is true.
 func (t *tree) seek(reached func(*entry) bool) []entry {
 	for t != nil {

@@ -40,7 +40,7 @@ func latest(times ...time.Time) time.Time   { return slices.MaxFunc(times, time.
 // due returns the time of the next refresh. The caller holds writing.
 func (x *Index) due() time.Time {
 	s, v := &x.schedule, x.newest()
-	quiet := s.written.Add(quietPeriod)
+	quiet := s.written.Add(max(quietPeriod, s.took))
 	if v == nil {
 		if errors.Is(x.failure, errBacklog) { // there is no point in building during an import
 			return earliest(s.written.Add(10*quietPeriod), latest(s.retry, s.refreshed.Add(restFactor/4*s.took)))
@@ -51,7 +51,7 @@ func (x *Index) due() time.Time {
 	switch base, delta := v.file.base.Size(), v.view.DeltaBytes(); {
 	case v.from > x.head.Revision:
 		at = s.written.Add(replayTimeout)
-	case delta > min(x.config.Budget/4, max(2*base, minBudget/4)):
+	case delta > min(x.config.Budget/4, max(4*base, 4*minBudget)):
 	case delta > max(base/32, minMergeBytes):
 		at = earliest(quiet, s.refreshed.Add(max(restFactor*s.took, time.Second)))
 	case v.file.base.Stamp != x.head:
