@@ -22,6 +22,6 @@ func (e *Engine) Tune(random *rand.Rand) {
 	of := func(values ...int) int { return values[random.IntN(len(values))] }
 	e.tuning = &tuning{
 		pauseEvery: of(1, 3), expensive: of(0, 3, 1024), fanOut: of(0, 0, 1, 4), credit: of(0, 4, 1000), probeCost: of(0, 8),
-		splits: of(0, 1, 8, 8), eagerChecks: of(0, 0, 64), scanShare: of(0, 1), denseWords: of(0, 4),
+		splits: of(0, 1, 8, 8), operandReads: of(1, 4, 1000, 1000), scanShare: of(0, 1), denseWords: of(0, 4),
 	}
 }

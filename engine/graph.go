@@ -52,18 +52,18 @@ type request struct {
 
 // tuning holds thresholds that change costs, never results. Tests lower them for small worlds.
 type tuning struct {
-	pauseEvery  int // reads
-	expensive   int // reads from which a result is cached, and a page may be scanned for
-	fanOut      int // branches from which a check also searches from the subject
-	credit      int // reads that this search starts with
-	probeCost   int // nodes of a row that cost as much as finding one
-	splits      int // expensive intersections and exclusions that a lookup evaluates as sets
-	eagerChecks int // subjects up to which a split checks an operand instead of collecting it
-	scanShare   int // to sample, a scan gets one read in this many
-	denseWords  int // a bitmap replaces a hash table if it is at most this many times as large
+	pauseEvery   int // reads
+	expensive    int // reads from which a result is cached, and a page may be scanned for
+	fanOut       int // branches from which a check also searches from the subject
+	credit       int // reads that this search starts with
+	probeCost    int // nodes of a row that cost as much as finding one
+	splits       int // expensive intersections and exclusions that a lookup evaluates as sets
+	operandReads int // that a split may spend on a further operand
+	scanShare    int // to sample, a scan gets one read in this many
+	denseWords   int // a bitmap replaces a hash table if it is at most this many times as large
 }
 
-var defaultTuning = tuning{pauseEvery: 512, expensive: 1024, fanOut: 4, credit: 32, probeCost: 8, splits: 16, eagerChecks: 64, scanShare: 12, denseWords: 4}
+var defaultTuning = tuning{pauseEvery: 512, expensive: 1024, fanOut: 4, credit: 32, probeCost: 8, splits: 24, operandReads: 1 << 21, scanShare: 12, denseWords: 4}
 
 const (
 	nodesPerRead   = 8 // processing so many nodes of a row counts as a read

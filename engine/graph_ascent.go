@@ -40,11 +40,18 @@ const reachedBytes = 16 // with spare capacity
 
 // searchState is shared by the ascents of one subject.
 type searchState struct {
-	branches int // that the current question has met
+	fan
 	credit   int // reads
 	maxHops  int
 	narrowed bool     // some object was found on a condition
 	unqueued *setPlan // nothing depends on its objects
+}
+
+// fan describes the rows that the current question has followed.
+type fan struct {
+	branches int // edges besides the first of each
+	chain    int // rows on the longest path
+	others   int
 }
 
 func (a *ascentState) reset(free bool) {
@@ -58,12 +65,17 @@ func (a *ascentState) reset(free bool) {
 }
 
 // prunes is false on a plain chain: it is cheap, and one that is too long should report the limit.
-func (e *evaluator) prunes() bool { return e.search.branches >= e.tuning.fanOut }
+func (e *evaluator) prunes() bool { return e.search.branches+e.search.others >= e.tuning.fanOut }
 
 // fanOut counts a row that the check follows.
-func (e *evaluator) fanOut(length int) {
+func (e *evaluator) fanOut(length, hops int) {
 	const maxAdvance = 256 // the first set of a long row may grant
 	before := e.prunes()
+	if hops < e.search.chain {
+		e.search.others++
+	} else {
+		e.search.chain++
+	}
 	if e.search.branches += length - 1; !before && e.prunes() {
 		e.search.credit += e.tuning.credit
 	}
@@ -72,11 +84,11 @@ func (e *evaluator) fanOut(length int) {
 
 // canPrune pays for one visit, and reports whether the candidates of a set are known. It does not
 // search for those of a single parent: they tend to be many, and can save only one visit.
-func (e *evaluator) canPrune(s *setPlan, rowLength int) bool {
+func (e *evaluator) canPrune(s *setPlan, singleParent bool) bool {
 	if !e.prunes() || s.complete {
 		return e.prunes()
 	}
-	if e.search.credit += 2; rowLength == 1 || e.search.credit < s.resumeAt || e.bytes > e.limits.CandidateBytes/2 {
+	if e.search.credit += 2; singleParent || e.search.credit < s.resumeAt || e.bytes > e.limits.CandidateBytes/2 {
 		return false
 	}
 	before := e.reads
@@ -207,7 +219,7 @@ func (e *evaluator) advance(to *setPlan, in *input, reads int) bool {
 		return false
 	}
 	if length > 0 && from.level != certain && e.verifier != nil {
-		if from.level = e.verify(e.verifier.rootOf(operation{nil, in.set.relation}), from.node); from.level == absent {
+		if from.level = e.verify(in.set, from.node); from.level == absent {
 			length = 0
 		}
 	}
@@ -231,11 +243,11 @@ func (e *evaluator) edgeCertainty(l *link, t graph.Trait) certainty {
 	return candidate
 }
 
-// verify checks a term of the verifier's plan on the way of a lookup, to save later work. If
+// verify checks a set on the way of a lookup, because one without the subject leads nowhere. If
 // it has no answer, that may not matter to a check that starts at the resource.
-func (e *evaluator) verify(t *term, n graph.Node) certainty {
+func (e *evaluator) verify(s *setPlan, n graph.Node) certainty {
 	before := e.verifier.reads
-	v, err := e.verifier.check(t, n)
+	v, err := e.verifier.check(e.verifier.rootOf(operation{nil, s.relation}), n)
 	e.maxReads = max(e.maxReads, e.maxReads+e.verifier.reads-before) // each check has its own limit
 	if e.count(e.verifier.reads - before); errors.Is(err, errNeedsWalk) {
 		return candidate

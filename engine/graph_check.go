@@ -27,7 +27,7 @@ func (e *evaluator) check(t *term, n graph.Node) (v value, err error) {
 	if e.bytes > min(16*maxPooledBytes, e.limits.CandidateBytes/4) {
 		e.reset()
 	}
-	e.furthest, e.search.branches = 0, 0
+	e.furthest, e.search.fan = 0, fan{}
 	err = e.run(func() { v = e.solve(t, n, 0) })
 	if err == errLongPath {
 		// In groups that contain each other, most paths are long and the distances short.
@@ -73,7 +73,7 @@ func (e *evaluator) solve(t *term, n graph.Node, hops int) value {
 // reach notes that the answer depends on a set at this distance.
 func (e *evaluator) reach(hops int) {
 	if e.furthest = max(e.furthest, hops); hops > e.limits.Depth {
-		if e.prunes() {
+		if e.search.branches >= e.tuning.fanOut {
 			abort(errLongPath)
 		}
 		abort(errNeedsWalk)
@@ -190,10 +190,10 @@ func (e *evaluator) through(t *term, n graph.Node, hops int) value {
 	if length == 0 {
 		return acc
 	}
-	e.fanOut(length)
+	e.fanOut(length, hops)
 	for row.Next() {
 		for _, to := range row.Nodes {
-			if e.canPrune(t.set, length) && length > 1 {
+			if e.canPrune(t.set, length == 1 && t.link.subject.Relation == "") && length > 1 {
 				return or(acc, e.throughCandidates(t, n, hops))
 			}
 			if v := e.follow(t, to, row.Trait, hops); v.truth == yes {
@@ -312,7 +312,7 @@ func (e *evaluator) leadsBack(t *term, n graph.Node) bool {
 			}
 		})
 	}
-	expand(t.owner, t.operands[1], n)
+	expand(t.owner, t.minus, n)
 	for i := 0; i < len(queue) && !seen[set{t.owner, n}]; i++ {
 		expand(queue[i].relation, queue[i].relation.Expr, queue[i].node)
 	}

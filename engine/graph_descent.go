@@ -1,17 +1,14 @@
 package engine
 
 import (
-	"math"
-
 	"github.com/pemba-authz/pemba/internal/graph"
 )
 
 // collector finds the subjects that a term may hold; it is descent on the graph. Unions and
 // arrows add to one set, and each set is visited once, so memory follows what is read.
 //
-// Intersections and exclusions are split: each operand gets a collector of its own, and the sets
-// are combined. That may read a set again, so it is rationed. Beyond that they contribute
-// candidates, which are checked if their results are read.
+// Intersections and exclusions are split (graph_split.go), or else contribute candidates, which are
+// checked if their results are read.
 type collector struct {
 	*evaluator
 	*collection
@@ -25,9 +22,11 @@ type collector struct {
 
 // collection is shared by the collectors of one lookup.
 type collection struct {
-	splits  int  // that may still be nested or expensive
-	savings int  // checks that splits have saved, less their overhead
-	far     bool // some set is beyond the depth limit
+	splits            int // that may still be nested or expensive
+	savings           int // checks that splits have saved, less their overhead
+	shared            map[pendingSet]*sharedOperand
+	sharedReads       int
+	deepest, reusedAt int // their sum bounds the hops to any set
 }
 
 type pendingSet struct {
@@ -37,13 +36,7 @@ type pendingSet struct {
 	level certainty
 }
 
-const (
-	pendingSetBytes = 32 // with spare capacity
-	readsPerCheck   = 48 // another operand is collected if that is cheaper than checks at this cost
-	checksPerSplit  = 4  // the overhead of a split
-	initialSplits   = 64 // that need not save anything
-	cheapSplitReads = 512
-)
+const pendingSetBytes = 32 // with spare capacity
 
 // collect leaves found and mentioned charged to the evaluator.
 func (e *evaluator) collect(all *collection, t *term, n graph.Node, hops uint16, deadline int) *collector {
@@ -55,7 +48,7 @@ func (e *evaluator) collect(all *collection, t *term, n graph.Node, hops uint16,
 		for i := 0; i < len(level) && !c.gaveUp; i++ {
 			prefetch(e.view, graph.Down, level, i, func(p *pendingSet) graph.Node { return p.node })
 			at := level[i]
-			if c.far = c.far || int(at.hops) > min(e.limits.Depth, math.MaxInt16); at.set.own {
+			if c.deepest = max(c.deepest, int(at.hops)); at.set.own {
 				c.addSubjects([]graph.Node{at.node}, at.level, graph.None)
 			}
 			c.add(e.termOf(at.set), at)
@@ -211,70 +204,6 @@ func (c *collector) isEmpty(t *term, n graph.Node, depth int) bool {
 		}
 	}
 	return t.kind != termSelf
-}
-
-// split evaluates an intersection or exclusion as sets, and reports whether it could.
-func (c *collector) split(t *term, at pendingSet) bool {
-	if c.splits == 0 || c.savings < 0 || at.level == mentioned {
-		return false
-	}
-	c.splits--
-	before := c.reads
-	first := c.collect(c.collection, t.entries[0], at.node, at.hops, c.deadline)
-	defer first.free()
-	if c.gaveUp = c.gaveUp || first.gaveUp; first.found.get(c.wildcard) != absent {
-		return false
-	}
-	for i := range t.of {
-		if &t.of[i] != &t.entries[0] && first.found.len > 0 && !c.gaveUp {
-			c.applyOperand(t, i, at, &first.found)
-		}
-	}
-	if c.savings += first.found.len - checksPerSplit; c.reads-before <= cheapSplitReads {
-		c.splits++
-	}
-	if c.gaveUp {
-		return true // first was not restricted by every operand
-	}
-	if at.level == certain && first.found.len > c.found.len {
-		c.found, first.found = first.found, c.found
-	}
-	c.count(first.found.len / nodesPerRead)
-	c.reserve(&c.found, first.found.len)
-	for n, level := range first.found.all {
-		c.found.raise(n, min(level, at.level))
-	}
-	return true
-}
-
-// applyOperand intersects a set with an operand or, for an exclusion, with its complement.
-func (c *collector) applyOperand(t *term, i int, at pendingSet, s *nodeSet) {
-	eager, reads := s.len <= c.tuning.eagerChecks, readsPerCheck*s.len
-	if eager {
-		reads = s.len
-	}
-	other := c.collect(c.collection, t.of[i], at.node, at.hops, min(c.deadline, c.reads+reads))
-	defer other.free()
-	unnamed, negate, affected := other.found.get(c.wildcard), t.kind == termExclusion, s
-	if other.gaveUp {
-		unnamed = max(unnamed, candidate)
-	}
-	if negate && unnamed == absent && other.found.len < s.len {
-		affected = &other.found
-	}
-	for n := range affected.all {
-		level := max(other.found.get(n), unnamed)
-		if v := c.verifier; level == candidate && other.gaveUp && eager {
-			v.reset()
-			v.subject = n
-			level = c.verify(v.rootOf(operation{t.operands[i], t.owner}), at.node)
-			c.far = c.far || int(at.hops)+v.furthest > c.limits.Depth
-		}
-		if negate && level != candidate {
-			level = certain - level
-		}
-		s.lower(n, level)
-	}
 }
 
 // nameExceptions adds the subjects that a wildcard may exclude. The others have at least its access.

@@ -77,7 +77,7 @@ func (e *evaluator) subjectCandidates(op operation, resource graph.Node) (found 
 	if wildcard != absent {
 		c.nameExceptions(wildcard)
 	}
-	return c.found, all.far
+	return c.found, all.deepest+all.reusedAt > min(e.limits.Depth, math.MaxInt16)
 }
 
 // orderedScan checks the ids of a type in order. If many are results, that fills a page sooner

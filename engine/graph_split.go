@@ -1,0 +1,111 @@
+package engine
+
+import (
+	"math"
+
+	"github.com/pemba-authz/pemba/internal/graph"
+)
+
+// A split collects each operand of an intersection or exclusion separately, and combines the
+// sets. It may read a set that was read before, so splits are rationed: only a few may be
+// expensive, and the cheap ones must save checks.
+const (
+	cheapSplitReads = 512
+	checksPerSplit  = 4  // the overhead of a split
+	initialSplits   = 64 // that need not save anything
+	readsPerCheck   = 32 // an operand is collected only if that is cheaper than checks
+	maxSharedSets   = 64
+)
+
+// sharedOperand is a set that many objects point to, such as the active users of a company.
+type sharedOperand struct {
+	*collector
+	credit, tried int // reads
+}
+
+// split adds the subjects of an intersection or exclusion, and reports whether it could.
+func (c *collector) split(t *term, at pendingSet) bool {
+	if c.splits == 0 || c.savings < 0 || at.level == mentioned {
+		return false
+	}
+	c.splits--
+	before := c.reads - c.sharedReads
+	first := c.collect(c.collection, t.entries[0], at.node, at.hops, c.deadline)
+	defer first.free()
+	if c.gaveUp = c.gaveUp || first.gaveUp; c.gaveUp || first.found.get(c.wildcard) != absent {
+		return false
+	}
+	for i, operand := range t.of {
+		if &t.of[i] != &t.entries[0] && first.found.len > 0 {
+			c.operand(operand, at, readsPerCheck*first.found.len).restrict(&first.found, t.kind == termExclusion)
+		}
+	}
+	if c.savings += first.found.len - checksPerSplit; c.reads-c.sharedReads-before <= cheapSplitReads {
+		c.splits++
+	}
+	if at.level == certain && first.found.len > c.found.len {
+		c.found, first.found = first.found, c.found
+	}
+	c.count(first.found.len / nodesPerRead)
+	c.reserve(&c.found, first.found.len)
+	for n, level := range first.found.all {
+		c.found.raise(n, min(level, at.level))
+	}
+	return true
+}
+
+// operand collects a term as far as the reads allow. Those for a shared set add up.
+func (c *collector) operand(t *term, at pendingSet, reads int) *collector {
+	s := c.sharedOperandOf(t, at.node)
+	if s == nil {
+		other := c.collect(c.collection, t, at.node, at.hops, min(c.deadline, c.reads+min(reads, c.tuning.operandReads)))
+		other.free()
+		return other
+	}
+	c.reusedAt = max(c.reusedAt, int(at.hops))
+	if s.credit += reads; s.gaveUp && s.credit > 2*s.tried {
+		s.tried = math.MaxInt / 2 // a cycle must not start it again
+		unshared := c.reads - c.sharedReads
+		other := c.collect(c.collection, t, at.node, at.hops, c.reads+min(s.credit, c.tuning.operandReads))
+		s.free()
+		s.collector, s.tried, c.sharedReads = other, s.credit, c.reads-unshared
+	}
+	return s.collector
+}
+
+// sharedOperandOf returns nil unless the term leads, unconditionally, to exactly one set.
+func (c *collector) sharedOperandOf(t *term, n graph.Node) *sharedOperand {
+	if t.kind != termThrough {
+		return nil
+	}
+	var row graph.Row
+	if c.open(&row, graph.Down, n, t.link); row.MaxLen() != 1 || !row.Next() || c.held(t.link, row.Trait).truth != yes {
+		return nil
+	}
+	key := pendingSet{set: t.set, node: row.Nodes[0]}
+	if c.shared == nil {
+		c.shared = map[pendingSet]*sharedOperand{}
+	}
+	if c.shared[key] == nil && len(c.shared) < maxSharedSets {
+		c.shared[key] = &sharedOperand{collector: &collector{evaluator: c.evaluator, gaveUp: true}, credit: cheapSplitReads / 2}
+	}
+	return c.shared[key]
+}
+
+// restrict intersects a set with the collected subjects, or with their complement.
+func (c *collector) restrict(s *nodeSet, negate bool) {
+	unnamed, affected := c.found.get(c.wildcard), s
+	if c.gaveUp {
+		unnamed = max(unnamed, candidate)
+	}
+	if negate && unnamed == absent && c.found.len < s.len {
+		affected = &c.found
+	}
+	for n := range affected.all {
+		level := max(c.found.get(n), unnamed)
+		if negate && level != candidate {
+			level = certain - level
+		}
+		s.lower(n, level)
+	}
+}
