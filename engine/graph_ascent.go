@@ -40,11 +40,18 @@ const reachedBytes = 16 // with spare capacity
 
 // searchState is shared by the ascents of one subject.
 type searchState struct {
-	branches int // that the current question has met
+	fan
 	credit   int // reads
 	maxHops  int
 	narrowed bool     // some object was found on a condition
 	unqueued *setPlan // nothing depends on its objects
+}
+
+// fan describes the rows that the current question has followed.
+type fan struct {
+	branches int // edges besides the first of each
+	chain    int // rows on the longest path
+	others   int
 }
 
 func (a *ascentState) reset(free bool) {
@@ -58,24 +65,30 @@ func (a *ascentState) reset(free bool) {
 }
 
 // prunes is false on a plain chain: it is cheap, and one that is too long should report the limit.
-func (e *evaluator) prunes() bool { return e.search.branches >= e.tuning.fanOut }
+func (e *evaluator) prunes() bool { return e.search.branches+e.search.others >= e.tuning.fanOut }
 
 // fanOut counts a row that the check follows.
-func (e *evaluator) fanOut(length int) {
+func (e *evaluator) fanOut(length, hops int) {
 	const maxAdvance = 256 // the first set of a long row may grant
 	before := e.prunes()
+	if hops < e.search.chain {
+		e.search.others++
+	} else {
+		e.search.chain++
+	}
 	if e.search.branches += length - 1; !before && e.prunes() {
 		e.search.credit += e.tuning.credit
 	}
 	e.search.credit += min(length-1, maxAdvance)
 }
 
-// canPrune pays for one visit, and reports whether the candidates of a set are known.
-func (e *evaluator) canPrune(s *setPlan) bool {
+// canPrune pays for one visit, and reports whether the candidates of a set are known. It does not
+// search for those of a single parent: they tend to be many, and can save only one visit.
+func (e *evaluator) canPrune(s *setPlan, singleParent bool) bool {
 	if !e.prunes() || s.complete {
 		return e.prunes()
 	}
-	if e.search.credit += 2; e.search.credit < s.resumeAt || e.bytes > e.limits.CandidateBytes/2 {
+	if e.search.credit += 2; singleParent || e.search.credit < s.resumeAt || e.bytes > e.limits.CandidateBytes/2 {
 		return false
 	}
 	before := e.reads
@@ -196,6 +209,9 @@ func (e *evaluator) advance(to *setPlan, in *input, reads int) bool {
 		e.addReached(to, []graph.Node{from.node}, int(from.hops), min(from.level, in.limit))
 		return true
 	}
+	if in.set != nil {
+		prefetch(e.view, graph.Up, in.set.queue, in.next, func(r *reached) graph.Node { return r.node })
+	}
 	var row graph.Row
 	row.Open(e.view, graph.Up, from.node, in.link.kind)
 	length, hops := row.MaxLen(), int(from.hops)
@@ -231,7 +247,7 @@ func (e *evaluator) edgeCertainty(l *link, t graph.Trait) certainty {
 // it has no answer, that may not matter to a check that starts at the resource.
 func (e *evaluator) verify(s *setPlan, n graph.Node) certainty {
 	before := e.verifier.reads
-	v, err := e.verifier.check(operation{nil, s.relation}, n)
+	v, err := e.verifier.check(e.verifier.rootOf(operation{nil, s.relation}), n)
 	e.maxReads = max(e.maxReads, e.maxReads+e.verifier.reads-before) // each check has its own limit
 	if e.count(e.verifier.reads - before); errors.Is(err, errNeedsWalk) {
 		return candidate
@@ -247,8 +263,12 @@ func (e *evaluator) addReached(to *setPlan, nodes []graph.Node, hops int, level 
 	}
 	e.search.narrowed = e.search.narrowed || level != certain
 	e.reserve(&to.found, len(nodes))
+	if to == e.search.unqueued {
+		to.found.raiseAll(nodes, level, graph.None)
+		return
+	}
 	for _, n := range nodes {
-		if to.found.raise(n, level) && to != e.search.unqueued {
+		if to.found.raise(n, level) {
 			e.charge(reachedBytes)
 			to.queue, e.search.maxHops = append(to.queue, reached{n, uint16(hops), level}), max(e.search.maxHops, hops)
 		}

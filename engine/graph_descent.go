@@ -1,16 +1,14 @@
 package engine
 
 import (
-	"math"
-
 	"github.com/pemba-authz/pemba/internal/graph"
 )
 
 // collector finds the subjects that a term may hold; it is descent on the graph. Unions and
 // arrows add to one set, and each set is visited once, so memory follows what is read.
 //
-// The first few intersections and exclusions are evaluated as sets, each operand with a collector
-// of its own. The others contribute candidates, which are checked if their results are read.
+// Intersections and exclusions are split (graph_split.go), or else contribute candidates, which are
+// checked if their results are read.
 type collector struct {
 	*evaluator
 	*collection
@@ -24,8 +22,11 @@ type collector struct {
 
 // collection is shared by the collectors of one lookup.
 type collection struct {
-	splits int
-	far    bool // some set is beyond the depth limit
+	splits            int // that may still be nested or expensive
+	savings           int // checks that splits have saved, less their overhead
+	shared            map[pendingSet]*sharedOperand
+	sharedReads       int
+	deepest, reusedAt int // their sum bounds the hops to any set
 }
 
 type pendingSet struct {
@@ -35,10 +36,7 @@ type pendingSet struct {
 	level certainty
 }
 
-const (
-	pendingSetBytes = 32 // with spare capacity
-	readsPerCheck   = 16 // another operand is collected if that is cheaper than checks at this cost
-)
+const pendingSetBytes = 32 // with spare capacity
 
 // collect leaves found and mentioned charged to the evaluator.
 func (e *evaluator) collect(all *collection, t *term, n graph.Node, hops uint16, deadline int) *collector {
@@ -48,8 +46,9 @@ func (e *evaluator) collect(all *collection, t *term, n graph.Node, hops uint16,
 	for level := []pendingSet(nil); len(c.queue) > 0; {
 		level, c.queue = c.queue, level[:0]
 		for i := 0; i < len(level) && !c.gaveUp; i++ {
+			prefetch(e.view, graph.Down, level, i, func(p *pendingSet) graph.Node { return p.node })
 			at := level[i]
-			if c.far = c.far || int(at.hops) > min(e.limits.Depth, math.MaxInt16); at.set.own {
+			if c.deepest = max(c.deepest, int(at.hops)); at.set.own {
 				c.addSubjects([]graph.Node{at.node}, at.level, graph.None)
 			}
 			c.add(e.termOf(at.set), at)
@@ -166,11 +165,7 @@ func (c *collector) addSubjects(nodes []graph.Node, level certainty, except grap
 	case candidate, certain:
 	}
 	c.reserve(to, len(nodes))
-	for _, n := range nodes {
-		if n != except {
-			to.raise(n, level)
-		}
-	}
+	to.raiseAll(nodes, level, except)
 }
 
 // hasRequired reports whether every relation of an intersection has a relationship.
@@ -209,57 +204,6 @@ func (c *collector) isEmpty(t *term, n graph.Node, depth int) bool {
 		}
 	}
 	return t.kind != termSelf
-}
-
-// split evaluates an intersection or exclusion as sets, and reports whether it could.
-func (c *collector) split(t *term, at pendingSet) bool {
-	if c.splits == 0 || at.level == mentioned {
-		return false
-	}
-	c.splits--
-	first := c.collect(c.collection, t.entries[0], at.node, at.hops, c.deadline)
-	defer first.free()
-	if c.gaveUp = c.gaveUp || first.gaveUp; first.found.get(c.wildcard) != absent {
-		return false
-	}
-	for i, operand := range t.of {
-		if &t.of[i] != &t.entries[0] && first.found.len > 0 && !c.gaveUp {
-			other := c.collect(c.collection, operand, at.node, at.hops, min(c.deadline, c.reads+readsPerCheck*first.found.len))
-			other.restrict(&first.found, t.kind == termExclusion)
-			other.free()
-		}
-	}
-	if c.gaveUp {
-		return true // first was not restricted by every operand
-	}
-	if at.level == certain && first.found.len > c.found.len {
-		c.found, first.found = first.found, c.found
-	}
-	c.count(first.found.len / nodesPerRead)
-	c.reserve(&c.found, first.found.len)
-	for n, level := range first.found.all {
-		c.found.raise(n, min(level, at.level))
-	}
-	return true
-}
-
-// restrict intersects a set with the collected subjects, or with their complement.
-func (c *collector) restrict(s *nodeSet, negate bool) {
-	unnamed := c.found.get(c.wildcard)
-	if c.gaveUp {
-		unnamed = max(unnamed, candidate)
-	}
-	affected := s
-	if negate && unnamed == absent && c.found.len < s.len {
-		affected = &c.found
-	}
-	for n := range affected.all {
-		level := max(c.found.get(n), unnamed)
-		if negate && level != candidate {
-			level = certain - level
-		}
-		s.lower(n, level)
-	}
 }
 
 // nameExceptions adds the subjects that a wildcard may exclude. The others have at least its access.
