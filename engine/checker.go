@@ -13,7 +13,6 @@ import (
 type Checker struct {
 	engine   *Engine
 	ctx      context.Context
-	source   graph.Source     // nil if the Reader has no graph
 	relation *schema.Relation // of the last valid question; nil before the first
 
 	// Each is nil until it is needed.
@@ -23,15 +22,13 @@ type Checker struct {
 
 	// The current question.
 	query      query
-	newSubject bool // the evaluator has the previous one
-	start      int  // the evaluator's reads before it
+	newSubject bool // the evaluator does not have it yet
 	reads      int
-	recalled   value
 }
 
 // Checker returns a Checker for a subject. The caller must call Release.
 func (e *Engine) Checker(ctx context.Context, subject Subject) *Checker {
-	return &Checker{engine: e, ctx: ctx, source: e.graphSource(), query: query{subject: subject}}
+	return &Checker{engine: e, ctx: ctx, query: query{subject: subject}, newSubject: true}
 }
 
 // Check answers like Engine.Check, with the same errors. The limits apply to each
@@ -75,7 +72,7 @@ func (c *Checker) setSubject(id string) {
 func (c *Checker) answer(op operation, id string) (Answer, error) {
 	c.query.op, c.query.resource = op, id
 	if c.evaluator == nil {
-		c.evaluator = c.engine.evaluator(c.ctx, c.source, c.query.subject)
+		c.evaluator = c.engine.evaluator(c.ctx, c.engine.graphSource(), c.query.subject)
 	}
 	if c.evaluator != nil && !c.engine.rejectsCycles(op.of) {
 		if a, err := c.answerOnGraph(); err != errNeedsWalk {
@@ -101,13 +98,13 @@ var errCached = errors.New("the answer is cached")
 func (c *Checker) answerOnGraph() (Answer, error) {
 	e, q := c.evaluator, &c.query
 	resource, n := Object{q.op.of.Type.Name, q.resource}, graph.None
-	if c.source.View() != e.view {
+	if e.source.View() != e.view {
 		return Answer{}, errNeedsWalk
 	}
 	err := e.run(func() {
 		if c.newSubject {
-			e.reset()
-			e.subject, c.newSubject = e.findSubject(q.subject.ID), false
+			e.setSubject(q.subject.ID)
+			c.newSubject = false
 		}
 		n = e.view.Find(resource.Type, resource.ID)
 	})
@@ -117,30 +114,37 @@ func (c *Checker) answerOnGraph() (Answer, error) {
 	if c.reads = 1; n == graph.None {
 		return Answer{Reads: 1}, nil
 	}
-	e.ctx, e.observer, c.start = c.ctx, c, e.reads
+	e.ctx, e.observer, e.recall = c.ctx, &e.recall, recall{evaluator: e, query: *q, start: e.reads}
 	v, err := e.check(e.rootOf(q.op), n)
-	c.reads = e.reads - c.start
+	c.reads = e.reads - e.recall.start
 	a := Answer{Reads: c.reads, Depth: e.furthest}
 	switch {
 	case err == errCached:
-		v, a.Recalls = c.recalled, 1
+		v, a.Recalls = e.recall.value, 1
 	case err != nil:
 		return Answer{}, err
 	case c.reads > 2*e.tuning.expensive:
-		c.engine.cache(c.source, q, v, v.until, 0)
+		c.engine.cache(e.source, q, v, v.until, 0)
 	}
 	return v.answer(a), nil
 }
 
-// paused consults the cache once a check has proved expensive. Others are cheaper than their key.
-func (c *Checker) paused() {
-	e := c.evaluator
-	if e.reads-c.start < e.tuning.expensive {
+// recall consults the cache once a check has proved expensive. Others are cheaper than their key.
+type recall struct {
+	evaluator *evaluator
+	query     query
+	start     int // reads
+	value     value
+}
+
+func (r *recall) paused() {
+	e := r.evaluator
+	if e.reads-r.start < e.tuning.expensive {
 		return
 	}
 	e.observer = nil
-	if v, ok := c.engine.cached(c.source, &c.query).(value); ok {
-		c.recalled = v
+	if v, ok := e.engine.cached(e.source, &r.query).(value); ok {
+		r.value = v
 		abort(errCached)
 	}
 }

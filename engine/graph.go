@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"slices"
 	"strings"
 	"sync"
 
@@ -20,7 +19,9 @@ import (
 // Its methods run within run, and fail by calling abort.
 type evaluator struct {
 	request
-	plans      []*graphPlan // most recently used first
+	plan       *graphPlan
+	plans      map[planKey]*graphPlan
+	planBytes  int // of their schemas' texts
 	conditions map[condition]value
 	memo       memo
 	stack      []graph.Node
@@ -33,7 +34,6 @@ type request struct {
 	ctx    context.Context
 	source graph.Source
 	view   *graph.View
-	plan   *graphPlan
 	limits Limits
 	tuning *tuning
 
@@ -47,7 +47,8 @@ type request struct {
 	reads, maxReads, nextPause int
 	bytes                      int64
 	observer                   interface{ paused() } // may be nil
-	verifier                   *evaluator            // checks sets on the way of a lookup
+	recall                     recall
+	verifier                   *evaluator // checks sets on the way of a lookup
 }
 
 // tuning holds thresholds that change costs, never results. Tests lower them for small worlds.
@@ -67,7 +68,8 @@ var defaultTuning = tuning{pauseEvery: 512, expensive: 1024, fanOut: 4, credit: 
 
 const (
 	nodesPerRead   = 8 // processing so many nodes of a row counts as a read
-	maxPlans       = 8
+	maxPlanBytes   = 8 << 20
+	planOverhead   = 2 << 10
 	maxPooledBytes = 1 << 20
 	maxConditions  = 1024
 )
@@ -94,45 +96,42 @@ func (e *Engine) evaluator(ctx context.Context, source graph.Source, subject Sub
 	if view == nil {
 		return nil
 	}
-	g := e.evaluatorOn(ctx, source, view, subject)
-	if g.run(func() { g.subject, g.wildcard = g.findSubject(subject.ID), view.Find(subject.Type, Wildcard) }) != nil {
-		return nil
-	}
-	return g
+	return e.evaluatorOn(ctx, source, view, subject)
 }
 
 func (e *Engine) evaluatorOn(ctx context.Context, source graph.Source, view *graph.View, kind Subject) *evaluator {
 	g := evaluators.Get().(*evaluator)
-	g.request = request{
-		engine: e, ctx: ctx, source: source, view: view, limits: e.Limits.withDefaults(), tuning: cmp.Or(e.tuning, &defaultTuning),
-		nextExpiry: never,
+	g.engine, g.ctx, g.source, g.view = e, ctx, source, view
+	g.limits, g.tuning = e.Limits.withDefaults(), cmp.Or(e.tuning, &defaultTuning)
+	g.nextExpiry, g.nextPause = never, g.tuning.pauseEvery
+	if key := (planKey{e.Schema, kind.Type, kind.Relation, e.OpenFGA}); g.plan == nil || g.plan.planKey != key || g.plan.layout != view.Layout() {
+		g.selectPlan(key)
 	}
-	g.nextPause = g.tuning.pauseEvery
-	key := planKey{e.Schema, view.Layout(), kind.Type, kind.Relation, e.OpenFGA}
-	i := slices.IndexFunc(g.plans, func(p *graphPlan) bool { return p.planKey == key })
-	if i < 0 {
-		i = min(len(g.plans), maxPlans-1)
-		g.plans = append(g.plans[:i], newGraphPlan(key))
-	}
-	g.plan = g.plans[i]
-	copy(g.plans[1:i+1], g.plans)
-	g.plans[0] = g.plan
 	return g
 }
 
-// sibling returns another evaluator for the same view and subject.
-func (e *evaluator) sibling() *evaluator {
-	s := e.engine.evaluatorOn(e.ctx, e.source, e.view, Subject{Object{Type: e.plan.subjectType}, e.plan.subjectRelation})
-	s.subject, s.wildcard = e.subject, e.wildcard
-	return s
+func (e *evaluator) selectPlan(key planKey) {
+	if e.plan = e.plans[key]; e.plan == nil {
+		if e.planBytes += planOverhead + len(key.schema.Source()); e.plans == nil || e.planBytes > maxPlanBytes {
+			e.plans, e.planBytes = map[planKey]*graphPlan{}, 0
+		}
+	}
+	if e.plan == nil || e.plan.layout != e.view.Layout() {
+		e.plan = newGraphPlan(key, e.view.Layout())
+		e.plans[key] = e.plan
+	}
 }
 
-// findSubject treats the wildcard as a subject that is named nowhere.
-func (e *evaluator) findSubject(id string) graph.Node {
-	if id == Wildcard || id == "" {
-		return graph.None
+// setSubject treats the wildcard as a subject that is named nowhere.
+func (e *evaluator) setSubject(id string) {
+	p := e.plan
+	if p.view != e.view.Identity() {
+		p.wildcard, p.view = e.view.Find(p.subjectType, Wildcard), e.view.Identity()
 	}
-	return e.view.Find(e.plan.subjectType, id)
+	e.reset()
+	if e.subject, e.wildcard = graph.None, p.wildcard; id != Wildcard && id != "" {
+		e.subject = e.view.Find(p.subjectType, id)
+	}
 }
 
 func (e *evaluator) release() {
@@ -147,7 +146,7 @@ func (e *evaluator) release() {
 func (e *evaluator) reset() {
 	large := e.bytes > maxPooledBytes
 	for _, s := range e.ascended {
-		s.reset(large)
+		s.reset(e.bytes*int64(len(e.plans)) > 8*maxPooledBytes || large)
 	}
 	if large {
 		e.memo, e.stack = memo{}, nil
@@ -178,7 +177,7 @@ func (e *evaluator) run(f func()) (err error) {
 	})
 	if fault != nil {
 		e.source.Discard(fault)
-		e.plans, e.memo = nil, memo{} // they may be half made
+		e.plans, e.plan.layout, e.memo = nil, graph.Layout{}, memo{} // they may be half made
 	}
 	if fault != nil || e.source.View() != e.view {
 		err = errNeedsWalk

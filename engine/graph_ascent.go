@@ -84,7 +84,8 @@ func (e *evaluator) fanOut(length, hops int) {
 
 // canPrune pays for one visit, and reports whether the candidates of a set are known. It does not
 // search for those of a single parent: they tend to be many, and can save only one visit.
-func (e *evaluator) canPrune(s *setPlan, singleParent bool) bool {
+func (e *evaluator) canPrune(t *term, rowLength int) bool {
+	s, singleParent := t.set, rowLength == 1 && t.link.subject.Relation == ""
 	if !e.prunes() || s.complete {
 		return e.prunes()
 	}

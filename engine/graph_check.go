@@ -169,6 +169,13 @@ func (e *evaluator) evaluate(t *term, n graph.Node, hops int) value {
 }
 
 func (e *evaluator) names(l *link, n graph.Node) value {
+	if nodes, ok := e.view.Plain(graph.Down, n, l.kind); ok {
+		e.count(1)
+		if _, stored := slices.BinarySearch(nodes, e.named(l)); stored && l.plain {
+			return valueYes
+		}
+		return valueNo
+	}
 	var row graph.Row
 	e.open(&row, graph.Down, n, l)
 	if trait, stored := row.Find(e.named(l)); stored {
@@ -184,6 +191,19 @@ func (e *evaluator) through(t *term, n graph.Node, hops int) value {
 	if t.set.complete && t.set.found.len == 0 && e.prunes() {
 		return valueNo
 	}
+	nodes, ok := e.view.Plain(graph.Down, n, t.link.kind)
+	if !ok || len(nodes) > 1 || !t.link.plain {
+		return e.throughRow(t, n, hops)
+	}
+	if e.count(1); len(nodes) == 0 {
+		return valueNo
+	}
+	e.fanOut(1, hops)
+	e.canPrune(t, 1)
+	return e.set(t.set, nodes[0], hops+1)
+}
+
+func (e *evaluator) throughRow(t *term, n graph.Node, hops int) value {
 	var row graph.Row
 	e.open(&row, graph.Down, n, t.link)
 	length, acc := row.MaxLen(), valueNo
@@ -193,7 +213,7 @@ func (e *evaluator) through(t *term, n graph.Node, hops int) value {
 	e.fanOut(length, hops)
 	for row.Next() {
 		for _, to := range row.Nodes {
-			if e.canPrune(t.set, length == 1 && t.link.subject.Relation == "") && length > 1 {
+			if e.canPrune(t, length) && length > 1 {
 				return or(acc, e.throughCandidates(t, n, hops))
 			}
 			if v := e.follow(t, to, row.Trait, hops); v.truth == yes {

@@ -13,7 +13,7 @@ var errPageFound = errors.New("the page was found by a scan")
 
 // candidates collects the candidates of a lookup. spent is what its earlier pages have cost.
 func (e *evaluator) candidates(q *query, spent int) (*candidates, error) {
-	checks := e.sibling()
+	checks := e.engine.evaluatorOn(e.ctx, e.source, e.view, q.subject)
 	defer checks.release()
 	e.verifier = checks
 	scan := &orderedScan{query: q, collector: e, checks: checks, headStart: spent}
@@ -23,6 +23,8 @@ func (e *evaluator) candidates(q *query, spent int) (*candidates, error) {
 	}
 	c := &candidates{view: e.view.Identity()}
 	err := e.run(func() {
+		e.setSubject(q.subject.ID)
+		checks.subject, checks.wildcard = e.subject, e.wildcard
 		if q.kind == findsSubjects {
 			scan.resource = e.view.Find(q.op.of.Type.Name, q.resource)
 			c.nodes, c.far = e.subjectCandidates(q.op, scan.resource)

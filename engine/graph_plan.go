@@ -12,15 +12,18 @@ import (
 // compiled on first use. It belongs to one evaluator, which also keeps search state in it.
 type graphPlan struct {
 	planKey
+	layout  graph.Layout
 	sets    map[*schema.Relation]*setPlan
 	roots   map[operation]*term
 	wild    wildcardSets
 	expires bool // the schema allows expirations
+
+	wildcard graph.Node
+	view     any // the identity of the view that it was found in
 }
 
 type planKey struct {
 	schema                       *schema.Schema
-	layout                       graph.Layout
 	subjectType, subjectRelation string
 	openFGA                      bool
 }
@@ -74,8 +77,8 @@ type term struct {
 	mayLeadBack bool       // OpenFGA's rule for cycles applies
 }
 
-func newGraphPlan(key planKey) *graphPlan {
-	p := &graphPlan{planKey: key, sets: map[*schema.Relation]*setPlan{}, roots: map[operation]*term{}, wild: wildcardSets{}}
+func newGraphPlan(key planKey, layout graph.Layout) *graphPlan {
+	p := &graphPlan{planKey: key, layout: layout, sets: map[*schema.Relation]*setPlan{}, roots: map[operation]*term{}, wild: wildcardSets{}}
 	for _, r := range key.schema.Relations() {
 		p.expires = p.expires || slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool { return a.Expiration })
 	}

@@ -2,8 +2,10 @@ package engine
 
 import (
 	"math"
+	"strings"
 
 	"github.com/pemba-authz/pemba/internal/graph"
+	"github.com/pemba-authz/pemba/schema"
 )
 
 // A split collects each operand of an intersection or exclusion separately, and combines the
@@ -20,7 +22,16 @@ const (
 // sharedOperand is a set that many objects point to, such as the active users of a company.
 type sharedOperand struct {
 	*collector
+	query         query
 	credit, tried int // reads
+}
+
+// cachedOperand is a complete sharedOperand, for the lookups of other resources.
+type cachedOperand struct {
+	view  any
+	found nodeSet
+	hops  int
+	until int64
 }
 
 // split adds the subjects of an intersection or exclusion, and reports whether it could.
@@ -69,6 +80,10 @@ func (c *collector) operand(t *term, at pendingSet, reads int) *collector {
 		other := c.collect(c.collection, t, at.node, at.hops, c.reads+min(s.credit, c.tuning.operandReads))
 		s.free()
 		s.collector, s.tried, c.sharedReads = other, s.credit, c.reads-unshared
+		if !s.gaveUp && s.found.len >= c.tuning.expensive/nodesPerRead {
+			until := c.nextExpiry
+			c.engine.cache(c.source, &s.query, &cachedOperand{c.view.Identity(), s.found, c.deepest + c.reusedAt, until}, until, int64(s.found.bytes()))
+		}
 	}
 	return s.collector
 }
@@ -87,9 +102,21 @@ func (c *collector) sharedOperandOf(t *term, n graph.Node) *sharedOperand {
 		c.shared = map[pendingSet]*sharedOperand{}
 	}
 	if c.shared[key] == nil && len(c.shared) < maxSharedSets {
-		c.shared[key] = &sharedOperand{collector: &collector{evaluator: c.evaluator, gaveUp: true}, credit: cheapSplitReads / 2}
+		c.shared[key] = c.newSharedOperand(t.set.relation, key.node)
 	}
 	return c.shared[key]
+}
+
+func (c *collector) newSharedOperand(r *schema.Relation, n graph.Node) *sharedOperand {
+	s := &sharedOperand{
+		collector: &collector{evaluator: c.evaluator, gaveUp: true}, credit: cheapSplitReads / 2,
+		query: query{findsOperand, operation{nil, r}, strings.Clone(c.view.ID(n)), Subject{Object{Type: c.plan.subjectType}, c.plan.subjectRelation}},
+	}
+	if known, ok := c.engine.cached(c.source, &s.query).(*cachedOperand); ok && known.view == c.view.Identity() {
+		s.found, s.gaveUp = known.found, false
+		c.deepest, c.nextExpiry = max(c.deepest, known.hops), min(c.nextExpiry, known.until)
+	}
+	return s
 }
 
 // restrict intersects a set with the collected subjects, or with their complement.
@@ -106,6 +133,8 @@ func (c *collector) restrict(s *nodeSet, negate bool) {
 		if negate && level != candidate {
 			level = certain - level
 		}
-		s.lower(n, level)
+		if level != certain {
+			s.lower(n, level)
+		}
 	}
 }

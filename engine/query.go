@@ -22,6 +22,7 @@ const (
 	checksOne queryKind = iota
 	findsResources
 	findsSubjects
+	findsOperand // the subjects of a sharedOperand
 )
 
 func (q *query) resultType() string {

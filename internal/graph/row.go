@@ -40,7 +40,15 @@ func (r *Row) Open(v *View, d Direction, n Node, kind KindID) {
 }
 
 func (r *Row) openBase(d Direction, n Node, kind KindID) {
-	s, rows := r.view.base.rows(d, n)
+	var hasTraits bool
+	if r.base, hasTraits = r.view.base.row(d, n, kind); hasTraits {
+		r.side, r.traits = &r.view.base.blocks[n>>blockBits].sides[d], r.base[len(r.base):2*len(r.base)]
+	}
+}
+
+// row returns the nodes of a row. Its traits, if any, follow them in memory.
+func (b *Base) row(d Direction, n Node, kind KindID) (nodes []Node, hasTraits bool) {
+	s, rows := b.rows(d, n)
 	for len(rows) > 1 {
 		if half := len(rows) / 2; rows[half].tag>>formBits <= kind {
 			rows = rows[half:]
@@ -49,18 +57,24 @@ func (r *Row) openBase(d Direction, n Node, kind KindID) {
 		}
 	}
 	if len(rows) == 0 || rows[0].tag>>formBits != kind {
-		return
+		return nil, false
 	}
 	form := rows[0].tag % (1 << formBits)
 	if form == formInline {
-		r.base = rows[0].at[:]
-		return
+		return rows[0].at[:], false
 	}
 	data := s.data[rows[0].at[0]:]
-	length := int(data[0])
-	if r.base = data[1 : 1+length]; form == formTraits {
-		r.side, r.traits = s, data[1+length:1+2*length]
+	return data[1 : 1+data[0]], form == formTraits
+}
+
+// Plain returns a whole row in ascending order if it is unchanged and has no traits, as most
+// are. That is cheaper than a Row.
+func (v *View) Plain(d Direction, n Node, kind KindID) (nodes []Node, ok bool) {
+	if n >= v.base.Nodes || v.delta != nil && !v.base.clean(d, n) {
+		return nil, false
 	}
+	nodes, hasTraits := v.base.row(d, n, kind)
+	return nodes, !hasTraits
 }
 
 func (r *Row) enter(leaf []entry) {

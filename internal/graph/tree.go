@@ -13,7 +13,7 @@ type tree struct {
 	size     int
 }
 
-const fanOut = 24
+const fanOut = 16
 
 func (t *tree) len() int {
 	if t == nil {
@@ -107,27 +107,33 @@ func (t *tree) updateInto(parent *tree, v *View, batch []entry) {
 	}
 	room := len(t.children) + 1
 	next := &tree{entries: make([]entry, 0, room), children: make([]*tree, 0, room), size: t.size}
-	for i, child := range t.children {
-		n := 0
-		for n < len(batch) && (i == len(t.children)-1 || v.compareEntries(&batch[n], &t.entries[i]) <= 0) {
+	entries, children := t.entries, t.children
+	for len(batch) > 0 {
+		i, n := v.search(entries[:len(entries)-1], &batch[0]), 1
+		for n < len(batch) && (i == len(children)-1 || v.compareEntries(&batch[n], &entries[i]) <= 0) {
 			n++
 		}
-		if n == 0 {
-			next.entries, next.children = append(next.entries, t.entries[i]), append(next.children, child)
-			continue
-		}
-		next.size -= child.size
-		child.updateInto(next, v, batch[:n])
-		batch = batch[n:]
+		next.entries, next.children = append(next.entries, entries[:i]...), append(next.children, children[:i]...)
+		next.size -= children[i].size
+		children[i].updateInto(next, v, batch[:n])
+		entries, children, batch = entries[i+1:], children[i+1:], batch[n:]
 	}
+	next.entries, next.children = append(next.entries, entries...), append(next.children, children...)
 	parent.adopt(next)
+}
+
+// search returns the number of entries before e.
+func (v *View) search(entries []entry, e *entry) int {
+	from := searchRow(entries, e.row)
+	same := searchRow(entries[from:], e.row+1)
+	return from + sort.Search(same, func(i int) bool { return v.compareEntries(&entries[from+i], e) >= 0 })
 }
 
 func mergeEntries(v *View, old, batch []entry) []entry {
 	merged := make([]entry, 0, len(old)+len(batch))
 	for i := range batch {
 		e := &batch[i]
-		n := sort.Search(len(old), func(k int) bool { return v.compareEntries(&old[k], e) >= 0 })
+		n := v.search(old, e)
 		merged, old = append(merged, old[:n]...), old[n:]
 		if len(old) > 0 && old[0].row == e.row && old[0].to == e.to {
 			old = old[1:]
