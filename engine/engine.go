@@ -213,7 +213,7 @@ func (w *walk) answer(v value) (Answer, error) {
 }
 
 // answer completes an Answer that has its costs.
-func (v *value) answer(a Answer) Answer {
+func (v value) answer(a Answer) Answer {
 	if v.until != never {
 		a.Until = time.UnixMicro(v.until).UTC()
 	}

@@ -130,7 +130,6 @@ func (e *evaluator) finishSet(i int32, v value, hops int) value {
 }
 
 func (e *evaluator) evaluate(t *term, n graph.Node, hops int) value {
-	acc := valueNo
 	switch t.kind {
 	case termSet:
 		return e.set(t.set, n, hops)
@@ -140,32 +139,52 @@ func (e *evaluator) evaluate(t *term, n graph.Node, hops int) value {
 		return e.through(t, n, hops)
 	case termAll:
 		return e.throughAll(t, n, hops)
+	case termUnion:
+		return e.union(t.of, n, hops)
+	case termIntersection:
+		return e.intersection(t.of, n, hops)
+	case termExclusion:
+		return e.exclusion(t, n, hops)
 	case termSelf:
 		if n == e.subject {
 			return valueYes
 		}
-	case termUnion:
-		for i := 0; i < len(t.of) && acc.truth != yes; i++ {
-			if v := e.evaluate(t.of[i], n, hops); v != valueNo {
-				acc = or(acc, v)
-			}
-		}
-	case termIntersection:
-		acc = valueYes
-		for i := 0; i < len(t.of) && acc.most != no; i++ {
-			if v := e.evaluate(t.of[i], n, hops); v != valueYes {
-				acc = and(acc, v)
-			}
-		}
-	case termExclusion:
-		if acc = e.evaluate(t.of[0], n, hops); acc.most != no {
-			if e.leadsBack(t, n) {
-				abort(errNeedsWalk)
-			}
-			return and(acc, not(e.solve(t.of[1], n, hops)))
+	}
+	return valueNo
+}
+
+// union passes over permanent denials, which most values are, without combining them.
+func (e *evaluator) union(of []*term, n graph.Node, hops int) value {
+	for i, t := range of {
+		if v := e.evaluate(t, n, hops); v.truth == yes {
+			return v
+		} else if v.most != no || v.until != never {
+			return or(v, e.union(of[i+1:], n, hops))
 		}
 	}
-	return acc
+	return valueNo
+}
+
+func (e *evaluator) intersection(of []*term, n graph.Node, hops int) value {
+	for i, t := range of {
+		if v := e.evaluate(t, n, hops); v.most == no {
+			return v
+		} else if v.truth != yes || v.until != never {
+			return and(v, e.intersection(of[i+1:], n, hops))
+		}
+	}
+	return valueYes
+}
+
+func (e *evaluator) exclusion(t *term, n graph.Node, hops int) value {
+	base := e.evaluate(t.of[0], n, hops)
+	if base.most == no {
+		return base
+	}
+	if e.leadsBack(t, n) {
+		abort(errNeedsWalk)
+	}
+	return and(base, not(e.solve(t.of[1], n, hops)))
 }
 
 func (e *evaluator) names(l *link, n graph.Node) value {
@@ -218,7 +237,7 @@ func (e *evaluator) throughRow(t *term, n graph.Node, hops int) value {
 			}
 			if v := e.follow(t, to, row.Trait, hops); v.truth == yes {
 				return v
-			} else if v != valueNo {
+			} else if v.most != no || v.until != never {
 				acc = or(acc, v)
 			}
 		}

@@ -39,7 +39,7 @@ type standing struct {
 }
 
 // needs returns the caveat parameters that are missing.
-func (v *value) needs() []string {
+func (v value) needs() []string {
 	if v.missing == nil {
 		return nil
 	}
@@ -65,7 +65,7 @@ var (
 )
 
 // undecided reports whether the value depends on a caveat that failed.
-func (v *value) undecided() bool { return v.truth != v.most }
+func (v value) undecided() bool { return v.truth != v.most }
 
 // cut reports whether the depth limit left the value open.
 func (v *value) cut() bool { return v.truth == deep || v.most == deep }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/protobuf/proto"
@@ -113,7 +114,7 @@ func (b *bulk) convert(items []*v1.CheckBulkPermissionsRequestItem) error {
 					return fmt.Errorf("item %d: %w", i, err)
 				}
 				if latest == 1 {
-					known = make(map[bulkKey]int, len(items))
+					known, b.groups = make(map[bulkKey]int, len(items)), slices.Grow(b.groups, len(items)-i)
 					known[b.groups[0].key] = 0
 				}
 				if latest > 0 {
@@ -168,9 +169,6 @@ func (b *bulk) answerGroup(ctx context.Context, a *core.ReadView, g *bulkGroup) 
 	checker := a.Engine.Checker(ctx, g.key.subject)
 	defer checker.Release()
 	for i := g.first; ; i = b.items[i].next {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
 		if b.begun++; b.begun%bulkPause == 0 {
 			if err := a.Engine.Pause(ctx); err != nil {
 				return err
