@@ -40,6 +40,9 @@ func (e *evaluator) check(t *term, n graph.Node) (v value, err error) {
 				abort(errNeedsWalk)
 			}
 		})
+		if _, limited := errors.AsType[*LimitError](err); limited {
+			err = errNeedsWalk
+		}
 	}
 	if err == nil && v.undecided() {
 		err = errNeedsWalk
