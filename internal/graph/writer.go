@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	bufferSize = 32 << 10
+	bufferSize = 16 << 10
 
 	// Equal traits are stored once per block, as far as a table of this size finds them.
 	maxSharedTraitBytes = 1 << 20

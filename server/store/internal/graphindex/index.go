@@ -19,7 +19,6 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -98,7 +97,7 @@ type version struct {
 	from    uint64
 	view    *graph.View
 	file    *file
-	changes int
+	changes int // once published, including those of all earlier versions
 }
 
 // New returns an index without a graph. The caller must call Close.
@@ -164,7 +163,9 @@ func (x *Index) Apply(at graph.Stamp, n int, changes func() []graph.Change) {
 	x.writing.Lock()
 	defer x.writing.Unlock()
 	defer x.reschedule()
-	changes = sync.OnceValue(changes)
+	if x.backlog != nil {
+		changes = sync.OnceValue(changes)
+	}
 	before, newest := x.head, x.newest()
 	x.head = at
 	if n > 0 {
@@ -202,17 +203,17 @@ func (x *Index) newest() *version {
 
 // publish appends a version, which owns a reference to its file. The caller holds writing.
 func (x *Index) publish(v *version) {
+	if before := x.newest(); before != nil {
+		v.changes += before.changes
+	}
 	x.mu.Lock()
 	x.versions = append(x.versions, v)
 	x.mu.Unlock()
-	keep, changes := 1, 0
-	for _, v := range slices.Backward(x.versions) {
-		if keep == len(x.versions) || keep == x.config.MaxVersions || changes > maxVersionChanges {
-			break
-		}
-		keep, changes = keep+1, changes+v.changes
+	old := max(len(x.versions)-x.config.MaxVersions, 0)
+	for old+1 < len(x.versions) && v.changes-x.versions[old+1].changes > maxVersionChanges {
+		old++
 	}
-	x.trim(len(x.versions) - keep)
+	x.trim(old)
 }
 
 // trim releases the n oldest versions. The caller holds writing.

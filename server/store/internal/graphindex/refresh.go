@@ -53,7 +53,7 @@ func (x *Index) due() time.Time {
 		at = s.written.Add(replayTimeout)
 	case delta > min(x.config.Budget/4, max(4*base, 4*minBudget)):
 	case delta > max(base/32, minMergeBytes):
-		at = earliest(quiet, s.refreshed.Add(max(restFactor*s.took, time.Second)))
+		at = earliest(quiet, s.refreshed.Add(max(restFactor*s.took, 5*time.Second)))
 	case v.file.base.Stamp != x.head:
 		at = s.refreshed.Add(maxBaseAge)
 	default:
