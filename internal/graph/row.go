@@ -78,12 +78,12 @@ func (v *View) Plain(d Direction, n Node, kind KindID) (nodes []Node, ok bool) {
 }
 
 func (r *Row) enter(leaf []entry) {
-	n := searchRow(leaf, r.key+1)
+	n := searchEntries(leaf, r.key+1, nil)
 	r.delta, r.more = leaf[:n], n > 0 && n == len(leaf)
 }
 
 func (r *Row) seekDelta(reached func(Node) bool) []entry {
-	return r.view.delta.seek(func(e *entry) bool { return e.row > r.key || e.row == r.key && reached(e.to[0]) })
+	return r.view.delta.seek(r.key, func(e *entry) bool { return reached(e.to[0]) })
 }
 
 func (r *Row) baseTrait(i int) Trait {
@@ -134,7 +134,7 @@ func (r *Row) Next() bool {
 			break
 		}
 		if r.delta = r.delta[1:]; len(r.delta) == 0 && r.more {
-			r.enter(r.view.delta.seek(func(next *entry) bool { return r.view.compareEntries(next, e) > 0 }))
+			r.enter(r.view.delta.seek(r.key, func(next *entry) bool { return r.view.compareEntries(next, e) > 0 }))
 		}
 		if e.effect != inserts {
 			r.position++

@@ -5,15 +5,20 @@ import (
 	"sort"
 )
 
-// tree is an immutable B+ tree of entries; nil is empty. An update copies the paths to its leaves.
-// No node is empty. Small nodes are not joined, because the next merge discards the tree.
+// tree is an immutable B+ tree of entries; nil is empty. An update copies the paths to its leaves,
+// so nodes are small. None is empty. Sparse ones are not joined, because a merge discards the tree.
 type tree struct {
-	entries  []entry // of an inner node: the last entry below each child
-	children []*tree
+	entries  []entry // of an inner node: only the last entry below it
+	children []child
 	size     int
 }
 
-const fanOut = 16
+type child struct {
+	lastRow uint64
+	*tree
+}
+
+const fanOut = 12
 
 func (t *tree) len() int {
 	if t == nil {
@@ -22,62 +27,67 @@ func (t *tree) len() int {
 	return t.size
 }
 
+func (t *tree) last() *entry { return &t.entries[len(t.entries)-1] }
+
 func (t *tree) each(visit func(*entry)) {
 	if t == nil {
 		return
 	}
-	for i := range t.entries {
-		if t.children == nil {
-			visit(&t.entries[i])
-		} else {
-			t.children[i].each(visit)
-		}
+	for _, c := range t.children {
+		c.each(visit)
+	}
+	for i := 0; t.children == nil && i < len(t.entries); i++ {
+		visit(&t.entries[i])
 	}
 }
 
-// seek returns the rest of a leaf, from the first entry for which reached is true.
-func (t *tree) seek(reached func(*entry) bool) []entry {
-	for t != nil {
-		i := sort.Search(len(t.entries), func(i int) bool { return reached(&t.entries[i]) })
-		if i >= len(t.children) {
-			return t.entries[i:]
-		}
-		t = t.children[i]
+// seek returns the rest of a leaf, from the first entry that is in a later row, or is in this
+// row and satisfies reached. If that is nil, all do.
+func (t *tree) seek(row uint64, reached func(*entry) bool) []entry {
+	if t == nil {
+		return nil
 	}
-	return nil
+	for t.children != nil {
+		t = t.children[searchChildren(t.children, row, reached)].tree
+	}
+	return t.entries[searchEntries(t.entries, row, reached):]
 }
 
-// seekRow is seek for the start of a row.
-func (t *tree) seekRow(row uint64) []entry {
-	for t != nil {
-		i := searchRow(t.entries, row)
-		if i >= len(t.children) {
-			return t.entries[i:]
-		}
-		t = t.children[i]
+func (t *tree) seekRow(row uint64) []entry { return t.seek(row, nil) }
+
+// searchChildren returns the last child if none has the entry.
+func searchChildren(children []child, row uint64, reached func(*entry) bool) int {
+	i, last := 0, len(children)-1
+	for i < last && children[i].lastRow < row {
+		i++
 	}
-	return nil
+	if reached == nil || children[i].lastRow != row {
+		return i
+	}
+	return i + sort.Search(last-i, func(k int) bool { return children[i+k].lastRow > row || reached(children[i+k].last()) })
 }
 
-func searchRow(entries []entry, row uint64) int {
-	for i := range entries {
-		if entries[i].row >= row {
-			return i
-		}
+func searchEntries(entries []entry, row uint64, reached func(*entry) bool) int {
+	i := 0
+	for i < len(entries) && entries[i].row < row {
+		i++
 	}
-	return len(entries)
+	if reached == nil {
+		return i
+	}
+	return i + sort.Search(len(entries)-i, func(k int) bool { return entries[i+k].row > row || reached(&entries[i+k]) })
 }
 
 // rank returns the number of entries before a row.
 func (t *tree) rank(row uint64) (n int) {
 	for t.children != nil {
-		i := min(searchRow(t.entries, row), len(t.children)-1)
-		for _, child := range t.children[:i] {
-			n += child.size
+		i := searchChildren(t.children, row, nil)
+		for _, c := range t.children[:i] {
+			n += c.size
 		}
-		t = t.children[i]
+		t = t.children[i].tree
 	}
-	return n + searchRow(t.entries, row)
+	return n + searchEntries(t.entries, row, nil)
 }
 
 // update returns the tree with a sorted batch applied.
@@ -85,17 +95,17 @@ func (t *tree) update(v *View, batch []entry) *tree {
 	if t == nil {
 		t = &tree{}
 	}
-	root := &tree{}
-	t.updateInto(root, v, batch)
+	var root tree
+	t.updateInto(&root, v, batch)
 	for len(root.children) > 1 {
-		parent := &tree{}
-		parent.adopt(root)
-		root = parent
+		level := root
+		root = tree{}
+		root.adopt(&level)
 	}
 	if root.size == 0 {
 		return nil
 	}
-	return root.children[0]
+	return root.children[0].tree
 }
 
 // updateInto appends the nodes that replace t to a new parent.
@@ -105,35 +115,26 @@ func (t *tree) updateInto(parent *tree, v *View, batch []entry) {
 		parent.adopt(&tree{entries: merged, size: len(merged)})
 		return
 	}
-	room := len(t.children) + 1
-	next := &tree{entries: make([]entry, 0, room), children: make([]*tree, 0, room), size: t.size}
-	entries, children := t.entries, t.children
+	next, rest := &tree{children: make([]child, 0, len(t.children)), size: t.size}, t.children
 	for len(batch) > 0 {
-		i, n := v.search(entries[:len(entries)-1], &batch[0]), 1
-		for n < len(batch) && (i == len(children)-1 || v.compareEntries(&batch[n], &entries[i]) <= 0) {
+		i, n := searchChildren(rest, batch[0].row, func(e *entry) bool { return v.compareEntries(e, &batch[0]) >= 0 }), 1
+		c := rest[i]
+		for n < len(batch) && (i == len(rest)-1 || batch[n].row < c.lastRow || batch[n].row == c.lastRow && v.compareEntries(&batch[n], c.last()) <= 0) {
 			n++
 		}
-		next.entries, next.children = append(next.entries, entries[:i]...), append(next.children, children[:i]...)
-		next.size -= children[i].size
-		children[i].updateInto(next, v, batch[:n])
-		entries, children, batch = entries[i+1:], children[i+1:], batch[n:]
+		next.children, next.size = append(next.children, rest[:i]...), next.size-c.size
+		c.updateInto(next, v, batch[:n])
+		rest, batch = rest[i+1:], batch[n:]
 	}
-	next.entries, next.children = append(next.entries, entries...), append(next.children, children...)
+	next.children = append(next.children, rest...)
 	parent.adopt(next)
-}
-
-// search returns the number of entries before e.
-func (v *View) search(entries []entry, e *entry) int {
-	from := searchRow(entries, e.row)
-	same := searchRow(entries[from:], e.row+1)
-	return from + sort.Search(same, func(i int) bool { return v.compareEntries(&entries[from+i], e) >= 0 })
 }
 
 func mergeEntries(v *View, old, batch []entry) []entry {
 	merged := make([]entry, 0, len(old)+len(batch))
 	for i := range batch {
 		e := &batch[i]
-		n := v.search(old, e)
+		n := searchEntries(old, e.row, func(other *entry) bool { return v.compareEntries(other, e) >= 0 })
 		merged, old = append(merged, old[:n]...), old[n:]
 		if len(old) > 0 && old[0].row == e.row && old[0].to == e.to {
 			old = old[1:]
@@ -145,27 +146,32 @@ func mergeEntries(v *View, old, batch []entry) []entry {
 	return append(merged, old...)
 }
 
-// adopt appends a child, in equal parts if it is too large.
-func (t *tree) adopt(child *tree) {
-	t.size += child.size
-	n := len(child.entries)
+// adopt appends a new node, in equal parts if it is too large.
+func (t *tree) adopt(node *tree) {
+	t.size += node.size
+	n := max(len(node.entries), len(node.children))
 	parts := (n + fanOut - 1) / fanOut
 	for i := range parts {
-		part := child
+		part := node
 		if parts > 1 {
-			part = child.slice(i*n/parts, (i+1)*n/parts)
+			part = node.slice(i*n/parts, (i+1)*n/parts)
 		}
-		t.entries, t.children = append(t.entries, part.entries[len(part.entries)-1]), append(t.children, part)
+		if part.children == nil {
+			t.children = append(t.children, child{part.last().row, part})
+			continue
+		}
+		last := part.children[len(part.children)-1]
+		part.entries, t.children = last.entries[len(last.entries)-1:], append(t.children, child{last.lastRow, part})
 	}
 }
 
 func (t *tree) slice(from, to int) *tree {
-	part := &tree{entries: slices.Clone(t.entries[from:to]), size: to - from}
-	if t.children != nil {
-		part.children, part.size = slices.Clone(t.children[from:to]), 0
-		for _, child := range part.children {
-			part.size += child.size
-		}
+	if t.children == nil {
+		return &tree{entries: slices.Clone(t.entries[from:to]), size: to - from}
+	}
+	part := &tree{children: slices.Clone(t.children[from:to])}
+	for _, c := range part.children {
+		part.size += c.size
 	}
 	return part
 }
