@@ -52,7 +52,11 @@ func checkAgrees(t *trial) error {
 		if err := t.missing(a.State, a.Missing); err != nil {
 			return fmt.Errorf("%s: %w", q, err)
 		}
-		if a.Reads > dearest*size {
+		rounds := 1
+		if t.ref.Cyclic(q.Resource, q.Relation) {
+			rounds = 8 // of the well-founded semantics
+		}
+		if a.Reads > rounds*dearest*size {
 			return fmt.Errorf("%s: %d reads among %d sets and relationships", q, a.Reads, size)
 		}
 	}
