@@ -34,7 +34,11 @@ func (r *Replica) recordGraph(now store.GraphStats) {
 		r.config.Logger.Warn("serving without the graph index; checks and lookups are slower", "reason", now.Problem)
 	case !before.Ready:
 		r.config.Logger.Info("the graph index is ready", "bytes", now.BaseBytes)
+		if now.Problem == "" {
+			break
+		}
+		fallthrough
 	case now.Problem != "":
-		r.config.Logger.Warn("the graph index could not be merged; retrying", "reason", now.Problem)
+		r.config.Logger.Warn("the graph index could not be merged or saved; the next merge retries", "reason", now.Problem)
 	}
 }

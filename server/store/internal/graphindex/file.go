@@ -23,6 +23,7 @@ type file struct {
 	base    *graph.Base
 	refs    atomic.Int64
 	damaged atomic.Bool
+	problem error // why a large base is on the heap
 
 	// Zero for a base on the heap.
 	path    string

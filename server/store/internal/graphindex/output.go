@@ -41,7 +41,9 @@ func (x *Index) create(ctx context.Context, at graph.Stamp, write func(graph.Out
 	}
 	f, err := out.fill(write)
 	if out.diskErr != nil {
-		return (&output{index: x, ctx: ctx, revision: at.Revision, maxMemory: x.config.Budget / 2}).fill(write)
+		if f, err = (&output{index: x, ctx: ctx, revision: at.Revision, maxMemory: x.config.Budget / 2}).fill(write); err == nil && f.handle == nil {
+			f.problem = fmt.Errorf("the graph is kept in memory, because its file cannot be written: %w", out.diskErr)
+		}
 	}
 	return f, err
 }

@@ -245,6 +245,6 @@ func (x *Index) install(ctx context.Context, f *file) error {
 	x.backlog, x.schedule.retry = nil, earliest(x.schedule.retry, time.Now())
 	x.publish(&version{from: x.head.Revision, view: view, file: f})
 	x.cache.clear() // its entries would keep the old base and delta in memory
-	x.setFailure(nil)
+	x.setFailure(f.problem)
 	return nil
 }
