@@ -21,6 +21,7 @@ func TestReader(t *testing.T, open func(t *testing.T, rels []engine.Relationship
 			c.find()
 			c.subjects()
 			c.resources()
+			//lint:ignore SA1019 Readers that still implement it keep their test.
 			if scanner, ok := c.r.(engine.Scanner); ok {
 				c.scans(scanner)
 			}
@@ -174,6 +175,8 @@ func (c readerCheck) resources() {
 
 // scans checks that a Scanner returns what the Reader does, also for wildcards and
 // ids that do not exist.
+//
+//lint:ignore SA1019 Readers that still implement it keep their test.
 func (c readerCheck) scans(s engine.Scanner) {
 	type kind struct{ typeName, relation, resourceType, in string }
 	ids := map[kind][]string{}

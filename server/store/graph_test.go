@@ -288,8 +288,8 @@ func TestGraphOnFullDisk(t *testing.T) {
 	r := viewersRig(t, 100)
 	r.write(Delete, "document:d1#viewer@user:anne")
 	must(t, r.mergeWith(func(string) { r.full.CompareAndSwap(false, len(r.files()) > 1) }))
-	if r.expect(0, 0); r.Stats().Graph.Mapped || len(r.files()) > 0 {
-		t.Fatalf("the base is not in memory: %q", r.files())
+	if r.expect(0, 0); r.Stats().Graph.Mapped || len(r.files()) > 0 || r.Stats().Graph.Problem == "" {
+		t.Fatalf("the base is not in memory, or that is not reported: %q", r.files())
 	}
 
 	r.writeMegabytes(5) // twice in the base, which then exceeds half of the budget

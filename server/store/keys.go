@@ -139,20 +139,6 @@ func split(key []byte, table byte, parts *[6]string) bool {
 	return strings.IndexByte(rest, separator) < 0
 }
 
-// splitSection returns subject type, relation and id, given the part of a forward
-// key after a setPrefix.
-func splitSection(rest []byte) (subjectType, subjectRelation, id []byte, err error) {
-	t := indexSeparator(rest)
-	if t < 0 {
-		return nil, nil, nil, errKey
-	}
-	r := indexSeparator(rest[t+1:])
-	if r < 0 {
-		return nil, nil, nil, errKey
-	}
-	return rest[:t], rest[t+1 : t+1+r], rest[t+r+2:], nil
-}
-
 func indexSeparator(b []byte) int {
 	for i, c := range b {
 		if c == separator {
