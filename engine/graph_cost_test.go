@@ -12,6 +12,7 @@ import (
 	"github.com/pemba-authz/pemba/engine/enginetest"
 	"github.com/pemba-authz/pemba/internal/shapes"
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/schema"
 )
 
 // graphOnly returns a Reader that panics if the walk reads it.
@@ -167,5 +168,63 @@ definition node {
 			t.Errorf("request %d: %+v, %d resources, %+v", i, a, len(found), e.Cost)
 		}
 		e.Now = e.Now.Add(30 * time.Minute)
+	}
+}
+
+// TestCachedOperands looks up resources that share a large operand, across a merge and an expiration.
+func TestCachedOperands(t *testing.T) {
+	const users = 1200
+	var all []engine.Relationship
+	for i := range users {
+		all = append(all, relationship(t, "org:o#active@user:%d[expiration:2030-01-01T00:00:00Z]", i))
+		for _, doc := range []string{"a", "b"} {
+			all = append(all, relationship(t, "doc:%s#viewer@user:%d", doc, i), relationship(t, "doc:%s#org@org:o", doc))
+		}
+	}
+	x := graphOnly(all...)
+	x.write(false, relationship(t, "doc:b#viewer@user:00")) // the merge renumbers the users after it
+	e := &engine.Engine{Reader: x, Now: all[0].Trait.Expires.Add(-time.Hour), Schema: compile(t, `
+use expiration
+definition user {}
+definition org { relation active: user with expiration }
+definition doc {
+	relation org: org
+	relation viewer: user
+	permission view = viewer & org->active
+}`)}
+	viewers := func(doc string) []string {
+		return lines(e.LookupSubjects(t.Context(), engine.Object{Type: "doc", ID: doc}, "view", "user", "", ""))
+	}
+	want := viewers("a")
+	x.merge()
+	if len(want) != users || !slices.Equal(viewers("b"), want) || !slices.Equal(viewers("a"), want) {
+		t.Error("the viewers differ after a merge")
+	}
+	if e.Now = all[0].Trait.Expires; len(viewers("a")) > 0 {
+		t.Error("the viewers outlive their expiration")
+	}
+}
+
+// TestRowsStopAtTheDepthLimit: a row that no check confirms would never be deleted.
+func TestRowsStopAtTheDepthLimit(t *testing.T) {
+	all := []engine.Relationship{relationship(t, "doc:d#viewer@group:0#member"), relationship(t, "doc:d#banned@user:cy")}
+	for i := range 10 {
+		all = append(all, relationship(t, "group:%d#member@group:%d#member", i, i+1), relationship(t, "group:%d#member@user:%d", i, i))
+	}
+	s := compile(t, `
+definition user {}
+definition group { relation member: user | group#member }
+definition doc {
+	relation viewer: group#member
+	relation banned: user
+	permission view = viewer - banned
+}`)
+	plan := engine.NewSetPlan(s, []*schema.Relation{s.Relation("doc", "view")}, []*schema.Type{s.Type("user")})
+	r := engine.SetReader{
+		Plan: plan, Engine: &engine.Engine{Schema: s, Reader: newIndexed(all...), Limits: engine.Limits{Depth: 3}},
+		Mentioned: func(engine.Object) (bool, error) { return true, nil },
+	}
+	if got, err := r.Members(t.Context(), engine.SetRef{Object: all[0].Resource, Relation: "view"}); err != nil || len(got) != 3 {
+		t.Errorf("%v, %v; want the three users within the limit", got, err)
 	}
 }
