@@ -1,6 +1,8 @@
 package store
 
 import (
+	"errors"
+
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/graph"
 )
@@ -53,3 +55,8 @@ func (sn *Snapshot) Holders(subjectType, subjectRelation string, ids []string, r
 	}
 	return pages, nil
 }
+
+// Summarize returns errors.ErrUnsupported.
+//
+// Deprecated: it served the engine's search by prefix, and took an internal type.
+func (sn *Snapshot) Summarize(any) (any, bool, error) { return nil, false, errors.ErrUnsupported }
