@@ -5,12 +5,14 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/enginetest"
 	"github.com/pemba-authz/pemba/internal/graph"
+	"github.com/pemba-authz/pemba/schema"
 )
 
 // indexed is a Reader with a graph. It is not safe for concurrent use.
@@ -131,12 +133,21 @@ func graphAgrees(t *trial) error {
 				between = x.merge
 			}
 			got, want := answersTo(g.with(change).engine, q, between), answersTo(t.with(change).engine, q, func() {})
-			if !slices.Equal(got, want) {
+			if !slices.EqualFunc(got, want, t.sameAnswer) {
 				return fmt.Errorf("%s: on the graph %q, by the walk %q", q, got, want)
 			}
 		}
 	}
 	return nil
+}
+
+var missingParameters = regexp.MustCompile(`conditional \[[^\]]*\]`)
+
+// sameAnswer ignores which parameters are missing if there may be a cycle: there the walk's list
+// depends on where it entered.
+func (t *trial) sameAnswer(a, b string) bool {
+	return a == b || slices.ContainsFunc(t.schema.Relations(), func(r *schema.Relation) bool { return r.Recursive }) &&
+		missingParameters.ReplaceAllString(a, "") == missingParameters.ReplaceAllString(b, "")
 }
 
 // checkerAgrees asks all questions about a subject with one memo, and again just before Until.
