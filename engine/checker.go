@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"errors"
 
 	"github.com/pemba-authz/pemba/internal/graph"
 	"github.com/pemba-authz/pemba/schema"
@@ -71,11 +70,16 @@ func (c *Checker) setSubject(id string) {
 // answer uses the graph if it can, and otherwise the walk.
 func (c *Checker) answer(op operation, id string) (Answer, error) {
 	c.query.op, c.query.resource = op, id
-	if c.evaluator == nil {
-		c.evaluator = c.engine.evaluator(c.ctx, c.engine.graphSource(), c.query.subject)
-	}
-	if c.evaluator != nil && !c.engine.rejectsCycles(op.of) {
-		if a, err := c.answerOnGraph(); err != errNeedsWalk {
+	if source := c.engine.graphSource(); source != nil && !c.engine.rejectsCycles(op.of) {
+		hash := c.query.hash()
+		repeated := !c.chained && source.Seen(hash)
+		if repeated {
+			if a, ok := c.engine.cached(source, &c.query, hash).(*Answer); ok {
+				c.reads = a.Reads
+				return *a, nil
+			}
+		}
+		if a, err := c.answerOnGraph(source, repeated); err != errNeedsWalk {
 			return a, err
 		}
 	}
@@ -93,9 +97,12 @@ func (c *Checker) generalWalk() *walk {
 	return c.walk
 }
 
-var errCached = errors.New("the answer is cached")
-
-func (c *Checker) answerOnGraph() (Answer, error) {
+func (c *Checker) answerOnGraph(source graph.Source, repeated bool) (Answer, error) {
+	if c.evaluator == nil {
+		if c.evaluator = c.engine.evaluator(c.ctx, source, c.query.subject); c.evaluator == nil {
+			return Answer{}, errNeedsWalk
+		}
+	}
 	e, q := c.evaluator, &c.query
 	resource, n := Object{q.op.of.Type.Name, q.resource}, graph.None
 	if e.source.View() != e.view {
@@ -114,37 +121,14 @@ func (c *Checker) answerOnGraph() (Answer, error) {
 	if c.reads = 1; n == graph.None {
 		return Answer{Reads: 1}, nil
 	}
-	e.ctx, e.observer, e.recall = c.ctx, &e.recall, recall{evaluator: e, query: *q, start: e.reads}
+	start := e.reads
+	e.ctx = c.ctx
 	v, err := e.check(e.rootOf(q.op), n)
-	c.reads = e.reads - e.recall.start
-	a := Answer{Reads: c.reads, Depth: e.furthest}
-	switch {
-	case err == errCached:
-		v, a.Recalls = e.recall.value, 1
-	case err != nil:
+	if c.reads = e.reads - start; err != nil {
 		return Answer{}, err
-	case c.reads > 2*e.tuning.expensive:
-		c.engine.cache(e.source, q, v, v.until, 0)
 	}
-	return v.answer(a), nil
-}
-
-// recall consults the cache once a check has proved expensive. Others are cheaper than their key.
-type recall struct {
-	evaluator *evaluator
-	query     query
-	start     int // reads
-	value     value
-}
-
-func (r *recall) paused() {
-	e := r.evaluator
-	if e.reads-r.start < e.tuning.expensive {
-		return
+	if c.reads > e.tuning.expensive || repeated && len(c.engine.Context) == 0 { // contexts rarely repeat
+		c.engine.cache(source, q, new(v.answer(Answer{Reads: 1, Recalls: 1, Depth: e.furthest})), v.until, 0)
 	}
-	e.observer = nil
-	if v, ok := e.engine.cached(e.source, &r.query).(value); ok {
-		r.value = v
-		abort(errCached)
-	}
+	return v.answer(Answer{Reads: c.reads, Depth: e.furthest}), nil
 }

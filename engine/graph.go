@@ -46,9 +46,8 @@ type request struct {
 
 	reads, maxReads, nextPause int
 	bytes                      int64
-	observer                   interface{ paused() } // may be nil
-	recall                     recall
-	verifier                   *evaluator // checks sets on the way of a lookup
+	observer                   *orderedScan // may be nil
+	verifier                   *evaluator   // checks sets on the way of a lookup
 }
 
 // tuning holds thresholds that change costs, never results. Tests lower them for small worlds.
@@ -135,7 +134,6 @@ func (e *evaluator) setSubject(id string) {
 }
 
 func (e *evaluator) release() {
-	e.source.Count(e.reads)
 	e.reset()
 	clear(e.conditions)
 	e.request = request{}
@@ -162,6 +160,7 @@ func abort(err error) { panic(aborted{err}) }
 
 // run calls f with the full limit of reads.
 func (e *evaluator) run(f func()) (err error) {
+	start := e.reads
 	e.maxReads = e.reads + min(e.limits.Reads, math.MaxInt-e.reads)
 	fault := graph.Guard(func() {
 		defer func() {
@@ -179,7 +178,7 @@ func (e *evaluator) run(f func()) (err error) {
 		e.source.Discard(fault)
 		e.plans, e.plan.layout, e.memo = nil, graph.Layout{}, memo{} // they may be half made
 	}
-	if fault != nil || e.source.View() != e.view {
+	if e.source.Count(e.reads - start); fault != nil || e.source.View() != e.view {
 		err = errNeedsWalk
 	}
 	if err != nil {

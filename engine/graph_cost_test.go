@@ -228,3 +228,45 @@ definition doc {
 		t.Errorf("%v, %v; want the three users within the limit", got, err)
 	}
 }
+
+// TestBannedCompanyCost: a lookup does not read a group that is both granted and banned.
+func TestBannedCompanyCost(t *testing.T) {
+	s := compile(t, `
+		definition user {}
+		definition team { relation member: user | team#member }
+		definition page {
+			relation parent: page
+			relation viewer: user | team#member
+			relation banned: team#member
+			permission blocked = banned + parent->blocked
+			permission view = (viewer + parent->view) - blocked
+		}`)
+	cost := func(teams int) int {
+		var all []engine.Relationship
+		for _, text := range []string{"p#viewer@team:0#member", "p#viewer@user:auditor", "p#viewer@user:1", "p#parent@page:q", "q#banned@team:0#member"} {
+			all = append(all, relationship(t, "page:%s", text))
+		}
+		for i := 1; i < teams; i++ {
+			all = append(all, relationship(t, "team:%d#member@team:%d#member", (i-1)/30, i), relationship(t, "team:%d#member@user:%d", i, i))
+		}
+		x := graphOnly(all...)
+		if got := subjectsOf(t, &engine.Engine{Schema: s, Reader: x}, all[0].Resource); !slices.Equal(got, []string{"auditor"}) {
+			t.Errorf("viewers: %q", got)
+		}
+		return x.reads
+	}
+	if small, large := cost(1000), cost(10000); large > 2*small {
+		t.Errorf("%d reads, and %d with ten times the teams", small, large)
+	}
+}
+
+func subjectsOf(t *testing.T, e *engine.Engine, resource engine.Object) (ids []string) {
+	t.Helper()
+	for r, err := range e.LookupSubjects(t.Context(), resource, "view", "user", "", "") {
+		if err != nil {
+			t.Fatal(err)
+		}
+		ids = append(ids, r.ID)
+	}
+	return ids
+}

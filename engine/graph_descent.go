@@ -38,10 +38,15 @@ type pendingSet struct {
 
 const pendingSetBytes = 32 // with spare capacity
 
-// collect leaves found and mentioned charged to the evaluator.
-func (e *evaluator) collect(all *collection, t *term, n graph.Node, hops uint16, deadline int) *collector {
+// collect leaves found and mentioned charged to the evaluator. It does not enter the skipped sets.
+func (e *evaluator) collect(all *collection, t *term, n graph.Node, hops uint16, deadline int, skipped ...pendingSet) *collector {
 	c := &collector{evaluator: e, collection: all, found: e.newSet(e.plan.subjectType), deadline: deadline}
 	c.mentioned = c.found
+	for _, s := range skipped {
+		c.visit(s.set, []graph.Node{s.node}, hops, certain)
+	}
+	e.charge(-len(c.queue) * pendingSetBytes)
+	c.queue = c.queue[:0]
 	c.add(t, pendingSet{node: n, hops: hops, level: certain})
 	for level := []pendingSet(nil); len(c.queue) > 0; {
 		level, c.queue = c.queue, level[:0]

@@ -30,13 +30,14 @@ type planKey struct {
 
 // setPlan is a relation or permission.
 type setPlan struct {
-	relation  *schema.Relation
-	index     int  // dense over the plan
-	own       bool // the subject is a userset of it
-	leaf      bool // it leads to no other set, and is not worth memoizing
-	compiling bool
-	term      *term
-	links     []*link // by index in Allowed; nil for a repeated kind, and for one that is not stored
+	relation      *schema.Relation
+	index         int  // dense over the plan
+	own           bool // the subject is a userset of it
+	leaf          bool // it leads to no other set, and is not worth memoizing
+	compiling     bool
+	unconditional *bool
+	term          *term
+	links         []*link // by index in Allowed; nil for a repeated kind, and for one that is not stored
 	ascentState
 }
 
@@ -110,6 +111,27 @@ func (p *graphPlan) wildcardsBelow(r *schema.Relation) wildcardSets {
 		maps.Copy(p.wild, wildcards(r, p.subjectType, p.subjectRelation))
 	}
 	return p.wild
+}
+
+// isUnconditional reports whether the schema allows neither a caveat nor a wildcard below a set.
+func (p *graphPlan) isUnconditional(s *setPlan) bool {
+	if s.unconditional == nil {
+		plain, seen := true, map[*schema.Relation]bool{nil: true}
+		var visit func(r, via *schema.Relation)
+		visit = func(r, via *schema.Relation) {
+			if via != nil {
+				visit(via, nil)
+			}
+			if !seen[r] {
+				seen[r] = true
+				plain = plain && !slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool { return a.Caveat != nil || a.Wildcard })
+				eachDependency(r, visit)
+			}
+		}
+		visit(s.relation, nil)
+		s.unconditional = &plain
+	}
+	return *s.unconditional
 }
 
 func (e *evaluator) linksOf(s *setPlan) []*link {

@@ -12,11 +12,12 @@ import (
 // sets. It may read a set that was read before, so splits are rationed: only a few may be
 // expensive, and the cheap ones must save checks.
 const (
-	cheapSplitReads = 512
-	checksPerSplit  = 4  // the overhead of a split
-	initialSplits   = 64 // that need not save anything
-	readsPerCheck   = 32 // an operand is collected only if that is cheaper than checks
-	maxSharedSets   = 64
+	cheapSplitReads  = 512
+	checksPerSplit   = 4  // the overhead of a split
+	initialSplits    = 64 // that need not save anything
+	readsPerCheck    = 32 // an operand is collected only if that is cheaper than checks
+	maxSharedSets    = 64
+	maxExcludedReads = 32
 )
 
 // sharedOperand is a set that many objects point to, such as the active users of a company.
@@ -41,7 +42,11 @@ func (c *collector) split(t *term, at pendingSet) bool {
 	}
 	c.splits--
 	before := c.reads - c.sharedReads
-	first := c.collect(c.collection, t.entries[0], at.node, at.hops, c.deadline)
+	var excluded []pendingSet
+	if t.kind == termExclusion && !t.owner.Unstratified {
+		excluded = c.wholeSets(nil, t.of[1], at.node, c.reads+maxExcludedReads)
+	}
+	first := c.collect(c.collection, t.entries[0], at.node, at.hops, c.deadline, excluded...)
 	defer first.free()
 	if c.gaveUp = c.gaveUp || first.gaveUp; c.gaveUp || first.found.get(c.wildcard) != absent {
 		return false
@@ -63,6 +68,38 @@ func (c *collector) split(t *term, at pendingSet) bool {
 		c.found.raise(n, min(level, at.level))
 	}
 	return true
+}
+
+// wholeSets appends nearby sets whose subjects are all certainly in a term. The base of an exclusion
+// need not read them, so a company that is both granted and banned costs nothing.
+func (c *collector) wholeSets(sets []pendingSet, t *term, n graph.Node, deadline int) []pendingSet {
+	enter := func(n graph.Node) {
+		if c.count(1); c.plan.isUnconditional(t.set) {
+			sets = append(sets, pendingSet{set: t.set, node: n})
+		}
+		sets = c.wholeSets(sets, c.termOf(t.set), n, deadline)
+	}
+	switch {
+	case c.reads >= deadline:
+	case t.kind == termSet:
+		enter(n)
+	case t.kind == termUnion:
+		for _, operand := range t.of {
+			sets = c.wholeSets(sets, operand, n, deadline)
+		}
+	case t.kind == termExclusion && c.isEmpty(t.of[1], n, 0):
+		sets = c.wholeSets(sets, t.of[0], n, deadline)
+	case t.kind == termThrough:
+		var row graph.Row
+		for c.open(&row, graph.Down, n, t.link); row.MaxLen() <= maxExcludedReads && row.Next(); {
+			for _, to := range row.Nodes {
+				if c.held(t.link, row.Trait).truth == yes {
+					enter(to)
+				}
+			}
+		}
+	}
+	return sets
 }
 
 // operand collects a term as far as the reads allow. Those for a shared set add up.
@@ -112,7 +149,7 @@ func (c *collector) newSharedOperand(r *schema.Relation, n graph.Node) *sharedOp
 		collector: &collector{evaluator: c.evaluator, gaveUp: true}, credit: cheapSplitReads / 2,
 		query: query{findsOperand, operation{nil, r}, strings.Clone(c.view.ID(n)), Subject{Object{Type: c.plan.subjectType}, c.plan.subjectRelation}},
 	}
-	if known, ok := c.engine.cached(c.source, &s.query).(*cachedOperand); ok && known.view == c.view.Identity() {
+	if known, ok := c.engine.cached(c.source, &s.query, s.query.hash()).(*cachedOperand); ok && known.view == c.view.Identity() {
 		s.found, s.gaveUp = known.found, false
 		c.deepest, c.nextExpiry = max(c.deepest, known.hops), min(c.nextExpiry, known.until)
 	}

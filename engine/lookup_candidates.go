@@ -96,7 +96,7 @@ func (e *Engine) cachedCandidates(ctx context.Context, q *query) (*candidates, e
 	if source == nil {
 		return e.collect(ctx, q, 0)
 	}
-	if c, ok := e.cached(source, q).(*candidates); ok {
+	if c, ok := e.cached(source, q, q.hash()).(*candidates); ok {
 		if c.hasPage(e.Page) && (c.view == nil || c.viewIn(source) != nil) {
 			e.Cost.recalled(c.len())
 			return c, nil
@@ -208,7 +208,8 @@ func (c *candidates) copyNodes(source graph.Source, typ, after string, batch []l
 	if err != nil {
 		source.Discard(err)
 	}
-	return batch, err == nil
+	source.Count(len(batch) / nodesPerRead)
+	return batch, err == nil && source.View() == v
 }
 
 func (c *candidates) nodesAfter(v *graph.View, typ, after string) iter.Seq[graph.Node] {

@@ -44,7 +44,7 @@ type overlay struct {
 }
 
 // GraphSource implements graph.Provider.
-func (o *overlay) GraphSource() graph.Source { return o.graph }
+func (o *overlay) GraphSource(any) graph.Source { return o.graph }
 
 // Find implements Reader.
 func (o *overlay) Find(resource Object, relation string, subject Subject) (*Trait, bool, error) {
@@ -123,7 +123,7 @@ type deleting struct {
 }
 
 // GraphSource implements graph.Provider.
-func (d *deleting) GraphSource() graph.Source { return d.graph }
+func (d *deleting) GraphSource(any) graph.Source { return d.graph }
 
 // Find implements Reader.
 func (d *deleting) Find(resource Object, relation string, subject Subject) (*Trait, bool, error) {

@@ -3,6 +3,7 @@ package engine
 import (
 	"bytes"
 	"encoding/json"
+	"hash/maphash"
 	"time"
 
 	"github.com/pemba-authz/pemba/internal/graph"
@@ -43,36 +44,59 @@ type resultKey struct {
 
 // cachedResult is valid from the time of its evaluation until the next expiration that matters.
 type cachedResult struct {
+	key    resultKey
 	result any
 	from   time.Time
 	until  int64 // Unix microseconds
 }
 
-func (e *Engine) resultKey(q *query) (key resultKey, ok bool) {
-	key = resultKey{query: *q, limits: e.Limits, openFGA: e.OpenFGA, rejectCycles: e.RejectCycles}
+var hashSeed = maphash.MakeSeed()
+
+// hash only has to tell most queries apart.
+func (q *query) hash() uint64 {
+	const odd = 0x9e3779b97f4a7c15
+	h := maphash.Comparable(hashSeed, q.op.of) + uint64(q.kind)
+	for _, s := range [...]string{q.resource, q.subject.Type, q.subject.ID, q.subject.Relation} {
+		h = h*odd + maphash.String(hashSeed, s)
+	}
+	return h
+}
+
+// contextKey encodes the context, and reports whether the text identifies it.
+func (e *Engine) contextKey() (string, bool) {
 	if len(e.Context) == 0 {
-		return key, true
+		return "", true
 	}
 	text, err := json.Marshal(e.Context)
-	key.context = string(text)
-	return key, err == nil && !bytes.Contains(text, []byte(`\ufffd`)) // JSON conflates invalid UTF-8
+	return string(text), err == nil && !bytes.Contains(text, []byte(`\ufffd`)) // JSON conflates invalid UTF-8
+}
+
+func withContext(hash uint64, context string) uint64 {
+	if context == "" {
+		return hash
+	}
+	return hash + maphash.String(hashSeed, context)
 }
 
 // cached returns the result of an earlier request, or nil.
-func (e *Engine) cached(source graph.Source, q *query) any {
-	key, ok := e.resultKey(q)
+func (e *Engine) cached(source graph.Source, q *query, hash uint64) any {
+	context, ok := e.contextKey()
 	if !ok {
 		return nil
 	}
-	c, _ := source.Cached(key).(*cachedResult)
-	if c != nil && (e.Now.Equal(c.from) || e.Now.After(c.from) && e.Now.UnixMicro() < c.until) {
+	c, _ := source.Cached(withContext(hash, context)).(*cachedResult)
+	if c == nil || c.key != (resultKey{*q, context, e.Limits, e.OpenFGA, e.RejectCycles}) {
+		return nil
+	}
+	if e.Now.Equal(c.from) || e.Now.After(c.from) && e.Now.UnixMicro() < c.until {
 		return c.result
 	}
 	return nil
 }
 
 func (e *Engine) cache(source graph.Source, q *query, result any, until, size int64) {
-	if key, ok := e.resultKey(q); ok {
-		source.Cache(key, &cachedResult{result, e.Now, until}, size+int64(len(key.context)+len(q.resource)+len(q.subject.ID)))
+	if context, ok := e.contextKey(); ok {
+		c := &cachedResult{resultKey{*q, context, e.Limits, e.OpenFGA, e.RejectCycles}, result, e.Now, until}
+		source.Cache(withContext(q.hash(), context), c, size+int64(len(context)+len(q.resource)+len(q.subject.ID)))
 	}
 }

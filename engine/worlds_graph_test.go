@@ -19,16 +19,17 @@ import (
 type indexed struct {
 	engine.Reader
 	view    *graph.View
-	results map[any]any
+	results map[uint64]any
 	reads   int
 }
 
-func (x *indexed) GraphSource() graph.Source     { return x }
-func (x *indexed) View() *graph.View             { return x.view }
-func (x *indexed) Count(reads int)               { x.reads += reads }
-func (x *indexed) Discard(cause error)           { panic(cause.Error()) }
-func (x *indexed) Cached(key any) any            { return x.results[key] }
-func (x *indexed) Cache(key, value any, _ int64) { x.results[key] = value }
+func (x *indexed) GraphSource(any) graph.Source         { return x }
+func (x *indexed) View() *graph.View                    { return x.view }
+func (x *indexed) Count(reads int)                      { x.reads += reads }
+func (x *indexed) Discard(cause error)                  { panic(cause.Error()) }
+func (x *indexed) Cached(key uint64) any                { return x.results[key] }
+func (x *indexed) Seen(key uint64) bool                 { return x.results[key] != nil }
+func (x *indexed) Cache(key uint64, value any, _ int64) { x.results[key] = value }
 
 func (x *indexed) write(deleted bool, all ...engine.Relationship) {
 	var changes []graph.Change
@@ -59,7 +60,7 @@ func (x *indexed) merge() {
 
 // newIndexed has all relationships in its base.
 func newIndexed(all ...engine.Relationship) *indexed {
-	x := &indexed{Reader: engine.NewMemory(all...), view: graph.Empty(), results: map[any]any{}}
+	x := &indexed{Reader: engine.NewMemory(all...), view: graph.Empty(), results: map[uint64]any{}}
 	x.write(false, all...)
 	x.merge()
 	return x

@@ -276,7 +276,7 @@ var layers = map[string]room{
 		others: []string{"github.com/go-jose/go-jose/v4", "github.com/rs/cors", "github.com/zitadel/oidc/v3"},
 	},
 	"server/replica": {
-		ours: []string{"server/api/pemba/peer/v1", "server/replica/internal/raftfix", "server/store", "engine", "engine/caveat", "schema", "schema/syntax"},
+		ours: []string{"internal/graph", "server/api/pemba/peer/v1", "server/replica/internal/raftfix", "server/store", "engine", "engine/caveat", "schema", "schema/syntax"},
 		others: []string{
 			"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt", "golang.org/x/sync/semaphore",
 			"google.golang.org/grpc", "google.golang.org/protobuf",
@@ -297,7 +297,7 @@ var layers = map[string]room{
 	"server/typed":               {others: []string{"golang.org/x/text/unicode/norm"}},
 	"server/lsp":                 {ours: []string{"schema", "schema/syntax", "server/suite"}, others: []string{"go.lsp.dev/jsonrpc2"}},
 	"server/decisions":           {ours: []string{"engine"}, others: []string{"go.opentelemetry.io", "google.golang.org/grpc", "google.golang.org/genproto"}},
-	"server/permsets":            {ours: []string{"server/replica", "server/store", "engine", "schema"}},
+	"server/permsets":            {ours: []string{"internal/graph", "server/replica", "server/store", "engine", "schema"}},
 	"server/turns":               {},
 	"server/chaos":               {}, // tests alone
 	"internal/plural":            {},

@@ -76,27 +76,30 @@ func (c *Change) ends(d Direction) (from, to object) {
 
 // Provider is an optional interface of an engine.Reader.
 type Provider interface {
-	// GraphSource returns nil if the Reader will never have a graph.
-	GraphSource() Source
+	// GraphSource returns nil if the Reader will never have a graph. An exported Reader also returns
+	// nil unless it is the argument, because a type that embeds it may override its reads.
+	GraphSource(reader any) Source
 }
 
 // Source gives access to the graph of one revision. It is safe for concurrent use.
 type Source interface {
 	// View returns nil while there is no graph.
 	View() *View
-	// Count records reads that the graph served.
+	// Count records reads that the graph served. It may find the graph damaged, so call View afterwards.
 	Count(reads int)
 	// Discard reports that the graph cannot be read.
 	Discard(cause error)
-	// Cached returns what Cache stored under a key at this revision, or nil.
-	Cached(key any) any
-	Cache(key, value any, bytes int64)
+	// Seen records a key, and reports whether it was probably recorded before at this revision.
+	Seen(key uint64) bool
+	// Cached returns what Cache stored under a key at this revision, or nil. Keys may collide.
+	Cached(key uint64) any
+	Cache(key uint64, value any, bytes int64)
 }
 
 // SourceOf returns the Source of a Reader, or nil.
 func SourceOf(reader any) Source {
 	if p, ok := reader.(Provider); ok {
-		return p.GraphSource()
+		return p.GraphSource(reader)
 	}
 	return nil
 }

@@ -36,5 +36,6 @@ func (o *overlay) View() *View {
 	return o.view
 }
 
-func (*overlay) Cached(any) any        { return nil }
-func (*overlay) Cache(any, any, int64) {}
+func (*overlay) Seen(uint64) bool         { return false }
+func (*overlay) Cached(uint64) any        { return nil }
+func (*overlay) Cache(uint64, any, int64) {}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/graph"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -17,6 +18,9 @@ type snapshot struct {
 	*replica.Snapshot
 	namespace store.Namespace
 }
+
+// GraphSource implements graph.Provider.
+func (s *snapshot) GraphSource(any) graph.Source { return graph.SourceOf(s.Snapshot) }
 
 // Relationships is that of the snapshot, within the namespace.
 func (s *snapshot) Relationships(ctx context.Context, f store.Filter, after *engine.Relationship) iter.Seq2[engine.Relationship, error] {

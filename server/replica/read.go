@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/graph"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -31,6 +32,14 @@ type Snapshot struct {
 	*store.Snapshot
 	replica *Replica
 	age     time.Duration
+}
+
+// GraphSource gives the engine access to the graph index. It is of no use to other callers.
+func (s *Snapshot) GraphSource(reader any) graph.Source {
+	if reader != s {
+		return nil
+	}
+	return graph.SourceOf(s.Snapshot)
 }
 
 // Age returns how old the state was at most when the snapshot was taken. That long

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"hash/maphash"
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -8,8 +9,8 @@ import (
 )
 
 // GraphSource gives the engine access to the graph index. It is of no use to other callers.
-func (sn *Snapshot) GraphSource() graph.Source {
-	if sn.usable() != nil {
+func (sn *Snapshot) GraphSource(reader any) graph.Source {
+	if reader != sn || sn.usable() != nil {
 		return nil
 	}
 	return &sn.graph
@@ -33,7 +34,7 @@ func (sn *Snapshot) fromGraph(d graph.Direction, from engine.Object, kind graph.
 		sn.graph.Discard(fault)
 	}
 	sn.graph.Count(1)
-	return fault == nil && err == nil
+	return err == nil && sn.graph.View() == v
 }
 
 // Find implements engine.Reader.
@@ -75,10 +76,21 @@ func (sn *Snapshot) page(d graph.Direction, from engine.Object, kind graph.Kind,
 	if err := sn.usable(); err != nil {
 		return nil, false, err
 	}
+	key := pageKey{d, from.ID, kind, limit}
+	hash := key.hash()
+	repeated := after == "" && sn.graph.View() != nil && sn.graph.Seen(hash)
+	if repeated {
+		if c, ok := sn.graph.Cached(hash).(*cachedPage); ok && c.pageKey == key {
+			return c.entries, c.more, nil
+		}
+	}
 	if sn.fromGraph(d, from, kind, func(v *graph.View, row graph.Row) (err error) {
 		page, more, err = rowPage(v, &row, after, limit)
 		return err
 	}) {
+		if repeated {
+			sn.cachePage(hash, &cachedPage{key, page, more})
+		}
 		return page, more, nil
 	}
 	var prefix []byte
@@ -90,6 +102,41 @@ func (sn *Snapshot) page(d graph.Direction, from engine.Object, kind graph.Kind,
 	page, more, err = built(sn.view.page(prefix, after, limit))
 	sn.graph.Missed(1 + len(page)/entriesPerRead)
 	return page, more, err
+}
+
+type pageKey struct {
+	direction graph.Direction
+	id        string
+	kind      graph.Kind
+	limit     int
+}
+
+var pageSeed = maphash.MakeSeed()
+
+func (k *pageKey) hash() uint64 {
+	return maphash.String(pageSeed, k.id) + 3*maphash.String(pageSeed, k.kind.Relation) + 5*maphash.String(pageSeed, k.kind.SubjectType)
+}
+
+// cachedPage is a first page that was read repeatedly, as walks do with shared groups.
+type cachedPage struct {
+	pageKey
+	entries []engine.Entry
+	more    bool
+}
+
+func (sn *Snapshot) cachePage(hash uint64, c *cachedPage) {
+	const entryBytes = 24
+	bytes := len(c.id)
+	for _, e := range c.entries {
+		if e.Trait != nil { // its size is unknown
+			return
+		}
+		bytes += entryBytes + len(e.ID)
+	}
+	if len(c.entries) > 1 {
+		c.id = strings.Clone(c.id)
+		sn.graph.Cache(hash, c, int64(bytes))
+	}
 }
 
 func rowPage(v *graph.View, row *graph.Row, after string, limit int) (page []engine.Entry, more bool, err error) {

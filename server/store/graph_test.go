@@ -190,7 +190,7 @@ func TestGraphRejectsFiles(t *testing.T) {
 			must(t, os.WriteFile(r.files()[0], spoil(data), 0o600))
 		})
 		r.views(100)
-		r.expect(1, 0)
+		r.expect(1, 1)
 	}
 	r.closeWithoutLeaks()
 }
@@ -217,6 +217,13 @@ func TestGraphFileChangesWhileMapped(t *testing.T) {
 				r.t.Error("a truncated base was merged")
 			}
 		},
+		"open snapshot": func(r *graphRig, e *engine.Engine) {
+			must(r.t, os.Truncate(r.files()[0], 1<<20))
+			testenv.Eventually(r.t, "the change is noticed", func() bool {
+				graph.SourceOf(e.Reader).Count(100)
+				return r.Stats().Graph.Failures > 0
+			})
+		},
 		"new snapshot": func(r *graphRig, _ *engine.Engine) {
 			must(r.t, os.Truncate(r.files()[0], 1<<20)) // zeros cause no fault
 			testenv.Eventually(r.t, "the change is noticed", func() bool {
@@ -242,6 +249,39 @@ func TestGraphFileChangesWhileMapped(t *testing.T) {
 }
 
 // A release without the graph ignores its file, and may prune the records that follow it.
+// hiding overrides a read of the snapshot that it embeds.
+type hiding struct{ *Snapshot }
+
+func (hiding) Resources(engine.Subject, string, string, string) ([]engine.Entry, bool, error) {
+	return nil, false, nil
+}
+
+func TestGraphDoesNotBypassWrappers(t *testing.T) {
+	e, sn := engineAt(t, viewersRig(t, 10).Store, 0)
+	anneViews(t, e, 10)
+	e.Reader = hiding{sn}
+	anneViews(t, e, 0)
+}
+
+func TestRepeatedReadsFollowWrites(t *testing.T) {
+	r := viewersRig(t, 10)
+	for deleted, want := range []engine.State{engine.Yes, engine.No} {
+		e, sn := engineAt(t, r.Store, 0)
+		for i := range 3 {
+			a, err := e.Check(t.Context(), engine.Object{Type: "document", ID: "d1"}, "view", anne)
+			if err != nil || a.State != want || i == 2 && a.Recalls == 0 {
+				t.Errorf("check %d: %+v (%v), want %s", i, a, err, want)
+			}
+			for typ, want := range map[string]int{"document": 10 - deleted, "other": 0} { // their keys collide
+				if page, _, err := sn.Resources(anne, typ, "viewer", ""); err != nil || len(page) != want {
+					t.Errorf("page %d of %s: %v, %v", i, typ, page, err)
+				}
+			}
+		}
+		r.write(Delete, "document:d1#viewer@user:anne")
+	}
+}
+
 func TestGraphAfterRollback(t *testing.T) {
 	r := viewersRig(t, 100)
 	for builds, prune := range []bool{false, true} {
@@ -253,7 +293,7 @@ func TestGraphAfterRollback(t *testing.T) {
 		}
 		r.restart(func() { r.setup.CacheBytes = 0 })
 		r.views(99 - builds)
-		r.expect(uint64(builds), 0)
+		r.expect(uint64(builds), uint64(builds))
 	}
 }
 

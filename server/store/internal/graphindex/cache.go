@@ -2,6 +2,7 @@ package graphindex
 
 import (
 	"sync"
+	"sync/atomic"
 )
 
 const (
@@ -10,11 +11,12 @@ const (
 	cacheEntryBytes = 512
 )
 
-// resultCache holds expensive results by revision, so no write has to invalidate it. Entries of
+// resultCache holds expensive and repeated results by revision, so no write has to invalidate it. Entries of
 // old revisions are never used again however popular they were, so it evicts by recency alone:
 // when the young generation is half of the cache, it replaces the old one.
 type resultCache struct {
 	maxBytes int64
+	recent   [1 << 16]atomic.Uint32 // tags of keys, so that a first request takes no lock
 
 	mu         sync.Mutex
 	young, old generation
@@ -26,10 +28,7 @@ type generation struct {
 	bytes   int64
 }
 
-type cacheKey struct {
-	revision uint64
-	key      any
-}
+type cacheKey struct{ revision, key uint64 }
 
 type cacheEntry struct {
 	value any
@@ -42,10 +41,21 @@ type CacheStats struct {
 	Bytes                   int64
 }
 
+// seen keeps the two latest tags of each slot.
+func (c *resultCache) seen(k cacheKey) bool {
+	slot, tag := &c.recent[k.key%uint64(len(c.recent))], uint16(k.key>>48+k.revision)
+	tags := slot.Load()
+	if uint16(tags) == tag || uint16(tags>>16) == tag {
+		return true
+	}
+	slot.Store(tags<<16 | uint32(tag))
+	return false
+}
+
 func (c *resultCache) get(key cacheKey) any {
-	value := c.peek(key)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	value := c.find(key)
 	if value == nil {
 		c.counts.Misses++
 	} else {
@@ -58,10 +68,17 @@ func (c *resultCache) get(key cacheKey) any {
 func (c *resultCache) peek(key cacheKey) any {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e, ok := c.old.entries[key]; ok {
-		c.insert(key, e)
+	return c.find(key)
+}
+
+func (c *resultCache) find(key cacheKey) any {
+	e, ok := c.young.entries[key]
+	if !ok {
+		if e, ok = c.old.entries[key]; ok {
+			c.insert(key, e)
+		}
 	}
-	return c.young.entries[key].value
+	return e.value
 }
 
 func (c *resultCache) put(key cacheKey, value any, bytes int64) {

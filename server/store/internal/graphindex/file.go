@@ -132,7 +132,8 @@ func (x *Index) removeFilesExcept(keep string) {
 
 // load returns the version of the newest usable file, or nil, and removes all other files.
 func (x *Index) load() *version {
-	for _, path := range slices.Backward(x.files()) {
+	paths := x.files()
+	for _, path := range slices.Backward(paths) {
 		f, err := openFile(path)
 		if err != nil {
 			continue
@@ -143,6 +144,9 @@ func (x *Index) load() *version {
 			return v
 		}
 		f.release()
+	}
+	if len(paths) > 0 {
+		x.failures.Add(1)
 	}
 	x.removeFilesExcept("")
 	return nil

@@ -43,13 +43,13 @@ func (s *Source) View() *graph.View {
 }
 
 // rewound is the cache key of a version that was derived from a later one.
-type rewound struct{}
+const rewound = 0
 
 func (s *Source) acquire() {
 	v := s.index.retainVersion(s.revision)
 	if v != nil && v.from > s.revision {
 		v.file.release()
-		if v, _ = s.index.cache.peek(cacheKey{s.revision, rewound{}}).(*version); v != nil && !v.file.retain() {
+		if v, _ = s.index.cache.peek(cacheKey{s.revision, rewound}).(*version); v != nil && !v.file.retain() {
 			return
 		}
 	}
@@ -81,8 +81,18 @@ func (x *Index) retainVersion(revision uint64) *version {
 	return nil
 }
 
+// readsPerStat is how many reads a snapshot makes before it checks its file again.
+const readsPerStat = 64
+
 // Count implements graph.Source.
-func (s *Source) Count(reads int) { s.hits.Add(int64(reads)) }
+func (s *Source) Count(reads int) {
+	if s.hits.Add(int64(reads))%readsPerStat >= int64(reads) {
+		return
+	}
+	if v := s.held.Load(); v != nil && v != &s.closed && v.file.modified() {
+		s.index.discard(v.file, errModified)
+	}
+}
 
 // The view of an old revision is derived by undoing change records, once the snapshot has spent
 // about as much on reading the database. So one check does not pay for a long history.
@@ -124,7 +134,7 @@ func (s *Source) rewind(maxBytes int64) {
 		x.discard(v.file, err)
 		return
 	}
-	x.cache.put(cacheKey{s.revision, rewound{}}, v, int64(len(undo)+maxVersionChanges)*changeBytes)
+	x.cache.put(cacheKey{s.revision, rewound}, v, int64(len(undo)+maxVersionChanges)*changeBytes)
 	v.file.retain()
 	s.hold(v)
 }
@@ -136,11 +146,14 @@ func (s *Source) Discard(cause error) {
 	}
 }
 
+// Seen implements graph.Source.
+func (s *Source) Seen(key uint64) bool { return s.index.cache.seen(cacheKey{s.revision, key}) }
+
 // Cached implements graph.Source.
-func (s *Source) Cached(key any) any { return s.index.cache.get(cacheKey{s.revision, key}) }
+func (s *Source) Cached(key uint64) any { return s.index.cache.get(cacheKey{s.revision, key}) }
 
 // Cache implements graph.Source.
-func (s *Source) Cache(key, value any, bytes int64) {
+func (s *Source) Cache(key uint64, value any, bytes int64) {
 	if s.held.Load() == nil || s.View() != nil {
 		s.index.cache.put(cacheKey{s.revision, key}, value, bytes)
 	}
