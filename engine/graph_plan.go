@@ -70,7 +70,7 @@ type term struct {
 	link *link
 
 	// Of intersections and exclusions.
-	minus       schema.Expr
+	expr, minus schema.Expr
 	owner       *schema.Relation
 	entries     []*term    // operands that together name all its subjects
 	required    []*setPlan // other operands that are relations
@@ -251,7 +251,7 @@ func (e *evaluator) compile(x schema.Expr, owner *schema.Relation) *term {
 	case *schema.Intersection:
 		return e.compileIntersection(x, owner)
 	case *schema.Exclusion:
-		t := &term{kind: termExclusion, of: e.compileAll(owner, x.Base, x.Minus), minus: x.Minus, owner: owner}
+		t := &term{kind: termExclusion, of: e.compileAll(owner, x.Base, x.Minus), expr: x, minus: x.Minus, owner: owner}
 		if t.mayLeadBack = e.plan.openFGA && owner.Unstratified && owner.Recursive; t.of[1].isNil() && !t.mayLeadBack {
 			return t.of[0]
 		}
@@ -283,7 +283,7 @@ func (e *evaluator) compileArrow(x *schema.ArrowExpr) *term {
 }
 
 func (e *evaluator) compileIntersection(x *schema.Intersection, owner *schema.Relation) *term {
-	t := &term{kind: termIntersection, of: e.compileAll(owner, x.Of...)}
+	t := &term{kind: termIntersection, of: e.compileAll(owner, x.Of...), expr: x, owner: owner}
 	from, to := e.plan.wildcardsBelow(owner).enough(x.Of)
 	t.entries = t.of[from:to]
 	for i, operand := range x.Of {

@@ -27,7 +27,7 @@ type sharedOperand struct {
 	credit, tried int // reads
 }
 
-// cachedOperand is a complete sharedOperand, for the lookups of other resources.
+// cachedOperand is a complete sharedOperand or split, for the lookups of other resources.
 type cachedOperand struct {
 	view  any
 	found nodeSet
@@ -39,6 +39,14 @@ type cachedOperand struct {
 func (c *collector) split(t *term, at pendingSet) bool {
 	if c.splits == 0 || c.savings < 0 || at.level == mentioned {
 		return false
+	}
+	q := query{findsOperand, operation{t.expr, t.owner}, c.view.ID(at.node), Subject{Object{Type: c.plan.subjectType}, c.plan.subjectRelation}}
+	repeated := c.source.Seen(q.hash())
+	if repeated {
+		if known := c.cachedOperand(&q, int(at.hops)); known != nil {
+			c.addSet(&known.found, at.level)
+			return true
+		}
 	}
 	c.splits--
 	before := c.reads - c.sharedReads
@@ -59,15 +67,36 @@ func (c *collector) split(t *term, at pendingSet) bool {
 	if c.savings += first.found.len - checksPerSplit; c.reads-c.sharedReads-before <= cheapSplitReads {
 		c.splits++
 	}
-	if at.level == certain && first.found.len > c.found.len {
+	if repeated && c.reads-c.sharedReads-before >= c.tuning.expensive/nodesPerRead {
+		q.resource = strings.Clone(q.resource)
+		c.cacheOperand(&q, first.found, int(at.hops))
+	} else if at.level == certain && first.found.len > c.found.len {
 		c.found, first.found = first.found, c.found
 	}
-	c.count(first.found.len / nodesPerRead)
-	c.reserve(&c.found, first.found.len)
-	for n, level := range first.found.all {
-		c.found.raise(n, min(level, at.level))
-	}
+	c.addSet(&first.found, at.level)
 	return true
+}
+
+func (c *collector) addSet(s *nodeSet, limit certainty) {
+	c.count(s.len / nodesPerRead)
+	c.reserve(&c.found, s.len)
+	for n, level := range s.all {
+		c.found.raise(n, min(level, limit))
+	}
+}
+
+// cacheOperand takes over a set that was collected at a distance from the resource.
+func (c *collector) cacheOperand(q *query, found nodeSet, hops int) {
+	c.engine.cache(c.source, q, &cachedOperand{c.view.Identity(), found, c.deepest + c.reusedAt - hops, c.nextExpiry}, c.nextExpiry, int64(found.bytes()))
+}
+
+func (c *collector) cachedOperand(q *query, hops int) *cachedOperand {
+	known, ok := c.engine.cached(c.source, q, q.hash()).(*cachedOperand)
+	if !ok || known.view != c.view.Identity() {
+		return nil
+	}
+	c.deepest, c.nextExpiry = max(c.deepest, hops+known.hops), min(c.nextExpiry, known.until)
+	return known
 }
 
 // wholeSets appends nearby sets whose subjects are all certainly in a term. The base of an exclusion
@@ -118,8 +147,7 @@ func (c *collector) operand(t *term, at pendingSet, reads int) *collector {
 		s.free()
 		s.collector, s.tried, c.sharedReads = other, s.credit, c.reads-unshared
 		if !s.gaveUp && s.found.len >= c.tuning.expensive/nodesPerRead {
-			until := c.nextExpiry
-			c.engine.cache(c.source, &s.query, &cachedOperand{c.view.Identity(), s.found, c.deepest + c.reusedAt, until}, until, int64(s.found.bytes()))
+			c.cacheOperand(&s.query, s.found, 0)
 		}
 	}
 	return s.collector
@@ -149,9 +177,8 @@ func (c *collector) newSharedOperand(r *schema.Relation, n graph.Node) *sharedOp
 		collector: &collector{evaluator: c.evaluator, gaveUp: true}, credit: cheapSplitReads / 2,
 		query: query{findsOperand, operation{nil, r}, strings.Clone(c.view.ID(n)), Subject{Object{Type: c.plan.subjectType}, c.plan.subjectRelation}},
 	}
-	if known, ok := c.engine.cached(c.source, &s.query, s.query.hash()).(*cachedOperand); ok && known.view == c.view.Identity() {
+	if known := c.cachedOperand(&s.query, 0); known != nil {
 		s.found, s.gaveUp = known.found, false
-		c.deepest, c.nextExpiry = max(c.deepest, known.hops), min(c.nextExpiry, known.until)
 	}
 	return s
 }

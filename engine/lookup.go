@@ -127,7 +127,9 @@ func (e *Engine) SubjectCandidates(ctx context.Context, resource Object, relatio
 // them.
 func (c *ResourceCandidates) Results(ctx context.Context, e *Engine, after string) iter.Seq2[Resource, error] {
 	return func(yield func(Resource, error) bool) {
-		id, err := c.results(ctx, e, after, func(r SubjectResult) bool { return yield(Resource{r.ID, r.State, r.Missing, r.passed}, nil) })
+		id, err := c.results(ctx, e, after,
+			func(id, passed string) bool { return yield(Resource{ID: id, State: Yes, passed: passed}, nil) },
+			func(r SubjectResult) bool { return yield(Resource{r.ID, r.State, r.Missing, r.passed}, nil) })
 		if err != nil {
 			yield(Resource{ID: id}, err)
 		}
@@ -139,7 +141,10 @@ func (c *ResourceCandidates) Results(ctx context.Context, e *Engine, after strin
 // collected them.
 func (c *SubjectCandidates) Results(ctx context.Context, e *Engine, after string) iter.Seq2[SubjectResult, error] {
 	return func(yield func(SubjectResult, error) bool) {
-		if _, err := c.results(ctx, e, after, func(r SubjectResult) bool { return yield(r, nil) }); err != nil {
+		_, err := c.results(ctx, e, after,
+			func(id, passed string) bool { return yield(SubjectResult{ID: id, State: Yes, passed: passed}, nil) },
+			func(r SubjectResult) bool { return yield(r, nil) })
+		if err != nil {
 			yield(SubjectResult{}, err)
 		}
 	}
@@ -153,8 +158,9 @@ type resultReader struct {
 	checked map[string]SubjectResult // checked early, because the wildcard needed them
 }
 
-// results returns an error with the id of the candidate that caused it, if one did.
-func (l *lookup) results(ctx context.Context, e *Engine, place string, yield func(SubjectResult) bool) (string, error) {
+// results returns an error with the id of the candidate that caused it, if one did. Results that
+// need no check go to yieldID, which is several times as fast.
+func (l *lookup) results(ctx context.Context, e *Engine, place string, yieldID func(id, passed string) bool, yield func(SubjectResult) bool) (string, error) {
 	after, passed := resumeAt(place)
 	r := resultReader{lookup: l, checker: e.Checker(ctx, l.query.subject), passed: passed}
 	defer r.checker.Release()
@@ -165,6 +171,12 @@ func (l *lookup) results(ctx context.Context, e *Engine, place string, yield fun
 			return "", err
 		}
 		if m.level == mentioned {
+			continue
+		}
+		if m.level == certain && m.id != Wildcard && count < limits.Candidates {
+			if count++; !yieldID(m.id, r.passed.id) {
+				return "", nil
+			}
 			continue
 		}
 		result, err := r.result(m)

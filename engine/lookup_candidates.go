@@ -148,7 +148,7 @@ func (e *Engine) collect(ctx context.Context, q *query, spent int) (*candidates,
 }
 
 // candidateBatch is the number of ids that are copied out of the graph at once.
-const candidateBatch = 128
+const candidateBatch = 256
 
 // each yields the candidates after an id, in order. Where they end early or belong to another
 // view, it collects again.
@@ -192,9 +192,16 @@ func (c *candidates) copyNodes(source graph.Source, typ, after string, batch []l
 	err := graph.Guard(func() {
 		size := 0
 		batch = slices.Grow(batch, min(c.nodes.len, candidateBatch))
-		for n := range c.nodesAfter(v, typ, after) {
-			id := v.ID(n)
-			if batch, size = append(batch, listed{id, c.nodes.get(n)}), size+len(id); len(batch) == candidateBatch {
+		for span := range c.spansAfter(v, typ, after) {
+			for n := span.First; n < span.End && len(batch) < candidateBatch; n++ {
+				if level := c.nodes.get(n); level == absent {
+					n = c.nodes.next(graph.Span{First: n, End: span.End}) - 1
+				} else {
+					id := v.ID(n)
+					batch, size = append(batch, listed{id, level}), size+len(id)
+				}
+			}
+			if len(batch) == candidateBatch {
 				break
 			}
 		}
@@ -202,7 +209,10 @@ func (c *candidates) copyNodes(source graph.Source, typ, after string, batch []l
 		ids.Grow(size)
 		for i := range batch {
 			ids.WriteString(batch[i].id)
-			batch[i].id = ids.String()[ids.Len()-len(batch[i].id):]
+		}
+		for i, rest := 0, ids.String(); i < len(batch); i++ {
+			n := len(batch[i].id)
+			batch[i].id, rest = rest[:n], rest[n:]
 		}
 	})
 	if err != nil {
@@ -212,16 +222,15 @@ func (c *candidates) copyNodes(source graph.Source, typ, after string, batch []l
 	return batch, err == nil && source.View() == v
 }
 
-func (c *candidates) nodesAfter(v *graph.View, typ, after string) iter.Seq[graph.Node] {
-	if !c.nodes.dense {
-		return slices.Values(c.sorted[sort.Search(len(c.sorted), func(i int) bool { return v.ID(c.sorted[i]) > after }):])
+// spansAfter yields spans that include the candidates after an id, in order.
+func (c *candidates) spansAfter(v *graph.View, typ, after string) iter.Seq[graph.Span] {
+	if c.nodes.dense {
+		return v.Spans(typ, after)
 	}
-	return func(yield func(graph.Node) bool) {
-		for span := range v.Spans(typ, after) {
-			for n := c.nodes.next(span); n < span.End; n = c.nodes.next(span) {
-				if span.First = n + 1; !yield(n) {
-					return
-				}
+	return func(yield func(graph.Span) bool) {
+		for _, n := range c.sorted[sort.Search(len(c.sorted), func(i int) bool { return v.ID(c.sorted[i]) > after }):] {
+			if !yield(graph.Span{First: n, End: n + 1}) {
+				return
 			}
 		}
 	}

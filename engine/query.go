@@ -56,6 +56,9 @@ var hashSeed = maphash.MakeSeed()
 func (q *query) hash() uint64 {
 	const odd = 0x9e3779b97f4a7c15
 	h := maphash.Comparable(hashSeed, q.op.of) + uint64(q.kind)
+	if q.op.x != nil {
+		h += maphash.Comparable(hashSeed, q.op.x)
+	}
 	for _, s := range [...]string{q.resource, q.subject.Type, q.subject.ID, q.subject.Relation} {
 		h = h*odd + maphash.String(hashSeed, s)
 	}

@@ -28,7 +28,7 @@ func (x *indexed) View() *graph.View                    { return x.view }
 func (x *indexed) Count(reads int)                      { x.reads += reads }
 func (x *indexed) Discard(cause error)                  { panic(cause.Error()) }
 func (x *indexed) Cached(key uint64) any                { return x.results[key] }
-func (x *indexed) Seen(key uint64) bool                 { return x.results[key] != nil }
+func (x *indexed) Seen(uint64) bool                     { return true }
 func (x *indexed) Cache(key uint64, value any, _ int64) { x.results[key] = value }
 
 func (x *indexed) write(deleted bool, all ...engine.Relationship) {
