@@ -184,9 +184,10 @@ func (s *Store) finishWriting() error {
 	landed := s.flights
 	s.flights = nil
 	// No reader asks the graph for these revisions before head is set, so it is updated while
-	// Badger writes.
-	for _, f := range landed {
-		f.judge.applyToGraph(s.db().graph)
+	// Badger writes. For a tiny write, waking a second thread costs more than that saves.
+	overlap := len(landed) != 1 || len(landed[0].judge.changes) > 8
+	for i := 0; overlap && i < len(landed); i++ {
+		landed[i].judge.applyToGraph(s.db().graph)
 	}
 	for _, f := range landed {
 		if err := s.db().backend.await(f.ended); err != nil {
@@ -196,6 +197,9 @@ func (s *Store) finishWriting() error {
 	}
 	for _, f := range landed {
 		j := f.judge
+		if !overlap {
+			j.applyToGraph(s.db().graph)
+		}
 		s.db().documents.note(&j.record)
 		if j.record.Schema {
 			s.db().schemas.add(j.record.Revision, j.schema)
