@@ -56,6 +56,9 @@ type Engine struct {
 	// question. If it is nil, only the context can end one.
 	Pause func(context.Context) error
 
+	// Refuse, if not nil, can fail a question about a relation or permission before it is evaluated.
+	Refuse func(*schema.Relation) error
+
 	// Postpone is never called.
 	//
 	// Deprecated: checks leave no work for later.
@@ -233,6 +236,9 @@ func (e *Engine) question(ctx context.Context, resource Object, relation string,
 		return nil, err
 	}
 	r, err := Resolve(e.Schema, resource.Type, relation)
+	if err == nil && e.Refuse != nil {
+		err = e.Refuse(r)
+	}
 	if err != nil {
 		return nil, err
 	}

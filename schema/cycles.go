@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pemba-authz/pemba/internal/scc"
 	"github.com/pemba-authz/pemba/schema/syntax"
 )
 
@@ -17,7 +18,7 @@ func (c *compiler) checkCycles() {
 			at[m.rel.Index] = m.place(m.rel.Pos)
 		}
 	}
-	cycles := components(len(relations), func(i int, visit func(int)) {
+	cycles := scc.Components(len(relations), func(i int, visit func(int)) {
 		if relations[i].Expr == nil {
 			return
 		}

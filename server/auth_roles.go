@@ -132,6 +132,7 @@ func needs(method string) Role {
 		v1.PermissionsService_WriteRelationships_FullMethodName,
 		v1.PermissionsService_DeleteRelationships_FullMethodName,
 		v1.PermissionsService_ImportBulkRelationships_FullMethodName,
+		pembav1.TransactionService_WriteBulk_FullMethodName,
 		v1.ExperimentalService_BulkImportRelationships_FullMethodName,
 		v1.ExperimentalService_ExperimentalRegisterRelationshipCounter_FullMethodName,
 		v1.ExperimentalService_ExperimentalUnregisterRelationshipCounter_FullMethodName,

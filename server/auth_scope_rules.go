@@ -159,6 +159,17 @@ func transactionRule(s *scope.Scope, _ place, r *pembav1.WriteTransactionRequest
 		eachInScope(s, "document precondition", r.DocumentPreconditions, documentRule), eachInScope(s, "delete", r.Deletes, deleteFilterRule))
 }
 
+func bulkRule(s *scope.Scope, at place, r *pembav1.WriteBulkRequest) error {
+	err := cmp.Or(schemaRule(s, at, r), eachInScope(s, "this batch's update", r.Updates, updateRule))
+	if d := r.Options.GetDelete(); d != nil {
+		err = cmp.Or(err, deleteRule(s, at, d))
+	}
+	if d := r.Options.GetProgress(); d != nil {
+		err = cmp.Or(err, documentRule(s, at, d))
+	}
+	return err
+}
+
 func planUndoRule(s *scope.Scope, at place, r *pembav1.PlanUndoRequest) error {
 	return filteredRule(s, at, r.Selection)
 }

@@ -39,6 +39,7 @@ var scopeRules = map[string]scopeRule{
 	consolev1.HistoryService_ReadHistory_FullMethodName:                                    ruleFor(resourceRule),
 	v1.PermissionsService_WriteRelationships_FullMethodName:                                ruleFor(writeRule),
 	v1.PermissionsService_DeleteRelationships_FullMethodName:                               ruleFor(deleteRule),
+	pembav1.TransactionService_WriteBulk_FullMethodName:                                    ruleFor(bulkRule),
 	v1.PermissionsService_ImportBulkRelationships_FullMethodName:                           ruleFor(importRule),
 	v1.ExperimentalService_BulkImportRelationships_FullMethodName:                          ruleFor(importRule),
 	pembav1.TransactionService_WriteTransaction_FullMethodName:                             ruleFor(transactionRule),

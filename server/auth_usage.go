@@ -79,7 +79,7 @@ func (s *Server) admitMessage(ctx context.Context, k *Key, method string, req an
 		if wait == 0 {
 			return nil
 		}
-		if _, ok := req.(importRequest); !ok {
+		if _, ok := req.(importRequest); !ok && method != pembav1.TransactionService_WriteBulk_FullMethodName {
 			return &wire.Denial{Code: codes.ResourceExhausted, Why: whyKeyRate, Retry: wait,
 				Msg: fmt.Sprintf("the key %q exceeded its rate of %d per second; retry in %s", k.Name, rate, wait)}
 		}
@@ -104,6 +104,8 @@ func items(req any) int {
 	case *pembav1.WriteTransactionRequest:
 		return len(r.Updates) + len(r.Deletes) + len(r.DocumentUpdates) + len(r.Guards)
 	case *pembav1.ImportTransactionRequest:
+		return len(r.Updates)
+	case *pembav1.WriteBulkRequest:
 		return len(r.Updates)
 	case *pembav1.ImportChangesRequest:
 		return len(r.Changes)

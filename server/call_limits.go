@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"math"
 	"runtime"
 	"slices"
 	"strings"
@@ -80,6 +81,9 @@ func (s *Server) admitStream(srv any, ss grpc.ServerStream, info *grpc.StreamSer
 	limit := s.backend.Limits.StreamTimeout
 	if gate == &s.backend.Gates.Watches || strings.HasSuffix(info.FullMethod, "/Watch") { // watches of changes or of health have no time limit
 		limit = 0
+	}
+	if info.FullMethod == pembav1.TransactionService_WriteBulk_FullMethodName { // its duration follows its input
+		limit = math.MaxInt64
 	}
 	return s.supervise(srv, ss, next, limit)
 }

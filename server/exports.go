@@ -42,3 +42,6 @@ const BackupHeader = wire.BackupHeader
 // SuspendedDefinition is in the schema while an import has written only part of a state.
 // Checks and lookups fail at such a revision.
 const SuspendedDefinition = core.SuspendedDefinition
+
+// SuspendHeader lets a large change suspend permissions ("true"), or a schema write end that ("end").
+const SuspendHeader = wire.SuspendHeader

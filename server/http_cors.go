@@ -41,7 +41,7 @@ func CheckOrigin(text string) error {
 
 // corsHeaders are the request headers that pages of other origins may set.
 var corsHeaders = []string{
-	"Accept", "Authorization", "Content-Type", requestIDHeader, wire.IdempotencyKey, wire.AtLeastHeader, "traceparent", "tracestate",
+	"Accept", "Authorization", "Content-Type", requestIDHeader, wire.IdempotencyKey, wire.SuspendHeader, wire.AtLeastHeader, "traceparent", "tracestate",
 }
 
 // corsAge is how long browsers may cache the answer to a preflight request.

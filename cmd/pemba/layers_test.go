@@ -47,7 +47,7 @@ var layers = map[string]room{
 	},
 	"cmd/pemba/internal/datacmd": {
 		ours: []string{
-			"cmd/pemba/internal/fgaexport",
+			"internal/effect", "cmd/pemba/internal/fgaexport",
 			"cmd/pemba/fgafile", "cmd/pemba/internal/cli", "cmd/pemba/migrate", "cmd/pemba/migrate/openfga", "engine", "internal/importgate",
 			"internal/pagesize", "internal/plural", "schema", "schema/syntax", "server", "server/api/pemba/console/v1", "server/api/pemba/v1",
 			"server/backup", "server/lsp", "server/openfga", "server/openfga/model", "server/replica", "server/store", "server/suite",
@@ -102,7 +102,7 @@ var layers = map[string]room{
 			"go.yaml.in/yaml/v3", "google.golang.org/grpc",
 		},
 	},
-	"internal/effect": {ours: []string{"schema"}},
+	"internal/effect": {ours: []string{"internal/scc", "engine", "schema"}},
 	"cmd/pemba/internal/pgsource": {
 		ours: []string{
 			"cmd/pemba/internal/cli", "cmd/pemba/migrate", "engine", "internal/effect", "internal/namecode", "internal/pgwriter", "internal/sourcestate", "schema",
@@ -200,13 +200,13 @@ var layers = map[string]room{
 	},
 	"server/internal/core": {
 		ours: []string{
-			"internal/sourcestate",
+			"server/internal/bulk", "internal/effect", "internal/sourcestate",
 			"server/internal/scope",
 			"engine", "engine/caveat", "internal/importstate", "schema", "server/api/pemba/v1", "server/decisions", "server/internal/metrics",
 			"server/internal/throttle", "server/internal/wire", "server/openfga", "server/permsets", "server/replica", "server/store", "server/turns", "server/openfga/model", "internal/schemapart",
 		},
 		others: []string{
-			"github.com/authzed/authzed-go", "github.com/grpc-ecosystem/grpc-gateway/v2", "github.com/prometheus/client_golang", "go.opentelemetry.io",
+			"golang.org/x/sync/errgroup", "github.com/authzed/authzed-go", "github.com/grpc-ecosystem/grpc-gateway/v2", "github.com/prometheus/client_golang", "go.opentelemetry.io",
 			"google.golang.org/grpc", "google.golang.org/protobuf",
 		},
 	},
@@ -350,9 +350,11 @@ var layers = map[string]room{
 		ours:   []string{"internal/plural", "internal/durable", "server/store", "engine", "engine/caveat", "schema"},
 		others: []string{"filippo.io/age", "github.com/klauspost/compress/zstd", "github.com/prometheus/client_golang"},
 	},
-	"internal/archive": {ours: []string{"internal/moment", "internal/objects", "server/backup", "server/replica", "server/store"}},
-	"internal/durable": {},
-	"internal/objects": {ours: []string{"internal/durable"}, others: []string{"github.com/minio/minio-go/v7"}},
+	"internal/archive":     {ours: []string{"internal/moment", "internal/objects", "server/backup", "server/replica", "server/store"}},
+	"internal/durable":     {},
+	"internal/objects":     {ours: []string{"internal/durable"}, others: []string{"github.com/minio/minio-go/v7"}},
+	"internal/scc":         {},
+	"server/internal/bulk": {ours: []string{"server/store", "schema", "internal/graph", "internal/effect", "engine"}},
 	"server/suite": {
 		ours:   []string{"engine", "schema", "schema/syntax", "server/table", "server/textfile", "server/typed"},
 		others: []string{"go.yaml.in/yaml/v3", "go.yaml.in/yaml/v4"},
@@ -360,7 +362,7 @@ var layers = map[string]room{
 	"engine":            {ours: []string{"internal/graph", "schema", "schema/syntax"}},
 	"engine/caveat":     {ours: []string{"schema", "schema/syntax"}, others: []string{"cel.dev/cel-go", "google.golang.org/protobuf"}},
 	"engine/enginetest": {ours: []string{"engine", "engine/caveat", "schema", "schema/syntax"}},
-	"schema":            {ours: []string{"schema/syntax"}},
+	"schema":            {ours: []string{"internal/scc", "schema/syntax"}},
 	"schema/syntax":     {},
 }
 

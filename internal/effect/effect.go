@@ -1,84 +1,197 @@
-// Package effect determines whether a relationship grants access or takes it away, so that
-// a change in several transactions can apply its revocations first.
+// Package effect determines from a schema how each kind of update moves each permission, and
+// derives an order in which a change can be split into transactions (order.go).
 package effect
 
-import "github.com/pemba-authz/pemba/schema"
+import (
+	"slices"
 
-// Direction is the set of directions in which a change can move access.
-type Direction uint8
-
-const (
-	Narrows Direction = 1 << iota
-	Widens
-	Mixed = Narrows | Widens
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/schema"
 )
 
-// Inverse returns the direction of the opposite change.
-func (e Direction) Inverse() Direction { return e&Narrows<<1 | e&Widens>>1 }
-
-// use is one way in which a relation contributes to a permission.
-type use struct {
-	relation *schema.Relation
-	effect   Direction
-	remote   bool // the permission can be another object's
+// Kind is a relationship without its ids and traits.
+type Kind struct {
+	Type, Relation               string
+	SubjectType, SubjectRelation string
+	Wildcard                     bool
 }
 
-// Table describes what adding a relationship does, by relation.
-type Table struct {
-	Of     map[*schema.Relation]Direction
-	Remote map[*schema.Relation]bool
-	seen   map[use]bool
+// KindOf returns the kind of a relationship.
+func KindOf(r *engine.Relationship) Kind {
+	return Kind{r.Resource.Type, r.Relation, r.Subject.Type, r.Subject.Relation, r.Subject.IsWildcard()}
 }
 
-// Analyze starts at the permissions that are not themselves subtracted: in
-// "view = viewer - blocked", gaining "blocked" is a loss of access.
-func Analyze(s *schema.Schema) *Table {
-	from := func(root func(*schema.Relation) bool) *Table {
-		f := &Table{map[*schema.Relation]Direction{}, map[*schema.Relation]bool{}, map[use]bool{}}
-		for _, r := range s.Relations() {
-			if root(r) {
-				f.visit(use{r, Widens, false})
+// AllowedKind returns the kind of a subject type that a relation allows.
+func AllowedKind(r *schema.Relation, a *schema.Allowed) Kind {
+	k := Kind{Type: r.Type.Name, Relation: r.Name, SubjectType: a.Type.Name, Wildcard: a.Wildcard}
+	if a.Relation != nil {
+		k.SubjectRelation = a.Relation.Name
+	}
+	return k
+}
+
+// use describes what adding a relationship does to a permission.
+type use uint8
+
+const (
+	narrows use = 1 << iota
+	widens
+	remote // it also affects other resources
+	shared // it also affects other subjects
+
+	mixed = narrows | widens
+)
+
+func (u use) inverse() use { return u&^mixed | u&narrows<<1 | u&widens>>1 }
+
+// Model is what an analysis assumes.
+type Model struct {
+	Schemas   []*schema.Schema // all that may answer checks
+	Stored    map[Kind]bool    // the kinds that have relationships; nil if unknown
+	Suspended []string         // permissions that are not served, as "type#name"
+}
+
+func (m Model) has(k Kind) bool { return m.Stored == nil || m.Stored[k] }
+
+// Excluding returns the kinds whose addition can revoke some permission.
+func (m Model) Excluding() map[Kind]bool {
+	kinds := map[Kind]bool{}
+	for _, s := range m.Schemas {
+		for k, u := range m.analyze(s.Relations()...).kinds {
+			if u&narrows != 0 {
+				kinds[k] = true
 			}
 		}
-		return f
 	}
-	all := from(func(*schema.Relation) bool { return true })
-	return from(func(r *schema.Relation) bool { return all.Of[r] == Widens })
+	return kinds
 }
 
-func (f *Table) visit(u use) {
-	if u.relation == nil || f.seen[u] {
+// GrantsNothing reports whether the stored kinds leave a permission empty.
+func (m Model) GrantsNothing(r *schema.Relation) bool { return m.analyze().isEmpty(r) }
+
+// Dependents returns the named permissions and all that are computed from them.
+func Dependents(s *schema.Schema, names []string) (all []*schema.Relation) {
+	for _, r := range s.Relations() {
+		for v := range (Model{}).analyze(r).visited {
+			if slices.Contains(names, v.relation.String()) {
+				all = append(all, r)
+				break
+			}
+		}
+	}
+	return all
+}
+
+// roots returns what applications may check: all permissions, and relations with usersets
+// unless they are only subtracted. In other relations each relationship is an answer by itself.
+func (m Model) roots() (roots []*schema.Relation) {
+	for _, s := range m.Schemas {
+		permissions := slices.DeleteFunc(slices.Clone(s.Relations()), func(r *schema.Relation) bool { return !r.IsPermission() })
+		uses := Model{}.analyze(permissions...).kinds
+		for _, r := range s.Relations() {
+			grants := func(a *schema.Allowed) bool { return a.Relation != nil && uses[AllowedKind(r, a)]&mixed != narrows }
+			if (r.IsPermission() || slices.ContainsFunc(r.Allowed, grants)) && !slices.Contains(m.Suspended, r.String()) {
+				roots = append(roots, r)
+			}
+		}
+	}
+	return roots
+}
+
+type visit struct {
+	relation *schema.Relation
+	use      use
+}
+
+type analysis struct {
+	Model
+	kinds   map[Kind]use
+	visited map[visit]bool
+	empty   map[*schema.Relation]bool
+}
+
+func (m Model) analyze(roots ...*schema.Relation) *analysis {
+	a := &analysis{m, map[Kind]use{}, map[visit]bool{}, map[*schema.Relation]bool{}}
+	for _, r := range roots {
+		a.visit(r, widens)
+	}
+	return a
+}
+
+func (a *analysis) visit(r *schema.Relation, u use) {
+	if r == nil || a.visited[visit{r, u}] {
 		return
 	}
-	f.seen[u] = true
-	f.Of[u.relation] |= u.effect
-	f.Remote[u.relation] = f.Remote[u.relation] || u.remote
-	for _, a := range u.relation.Allowed {
-		f.visit(use{a.Relation, u.effect, true})
-	}
-	f.walk(u.effect, u.remote, u.relation.Expr)
-}
-
-func (f *Table) walk(e Direction, remote bool, operands ...schema.Expr) {
-	for _, x := range operands {
-		switch x := x.(type) {
-		case *schema.Ref:
-			f.visit(use{x.Relation, e, remote})
-		case *schema.Union:
-			f.walk(e, remote, x.Of...)
-		case *schema.Intersection:
-			f.walk(e, remote, x.Of...)
-		case *schema.Exclusion:
-			f.walk(e, remote, x.Base)
-			f.walk(e.Inverse(), remote, x.Minus)
-		case *schema.ArrowExpr:
-			f.visit(use{x.Left, e, remote})
-			if x.All {
-				f.visit(use{x.Left, Mixed, remote})
+	a.visited[visit{r, u}] = true
+	for _, allowed := range r.Allowed {
+		if k := AllowedKind(r, allowed); a.has(k) {
+			if a.kinds[k] |= u; k.Wildcard || k.SubjectRelation != "" {
+				a.kinds[k] |= shared
 			}
-			for _, target := range x.Targets {
-				f.visit(use{target, e, true})
-			}
+			a.visit(allowed.Relation, u|remote)
 		}
 	}
+	a.walk(u, r.Expr)
+}
+
+func (a *analysis) walk(u use, operands ...schema.Expr) {
+	for _, x := range operands {
+		if a.isEmptyExpr(x) {
+			continue
+		}
+		switch x := x.(type) {
+		case *schema.Ref:
+			a.visit(x.Relation, u)
+		case *schema.Union:
+			a.walk(u, x.Of...)
+		case *schema.Intersection:
+			a.walk(u, x.Of...)
+		case *schema.Exclusion:
+			a.walk(u, x.Base)
+			a.walk(u.inverse(), x.Minus)
+		case *schema.ArrowExpr:
+			a.arrow(u, x)
+		}
+	}
+}
+
+func (a *analysis) arrow(u use, x *schema.ArrowExpr) {
+	for i, allowed := range x.Left.Allowed {
+		if k := AllowedKind(x.Left, allowed); a.has(k) {
+			if a.kinds[k] |= u | shared; x.All {
+				a.kinds[k] |= mixed
+			}
+			a.visit(x.Targets[i], u|remote)
+		}
+	}
+}
+
+// isEmpty may return false for an empty set, but never true for another.
+func (a *analysis) isEmpty(r *schema.Relation) bool {
+	if !r.IsPermission() {
+		return !slices.ContainsFunc(r.Allowed, func(allowed *schema.Allowed) bool { return a.has(AllowedKind(r, allowed)) })
+	}
+	if _, known := a.empty[r]; !known {
+		a.empty[r] = false // for cycles
+		a.empty[r] = a.isEmptyExpr(r.Expr)
+	}
+	return a.empty[r]
+}
+
+func (a *analysis) isEmptyExpr(x schema.Expr) bool {
+	switch x := x.(type) {
+	case *schema.Nil:
+		return true
+	case *schema.Ref:
+		return a.isEmpty(x.Relation)
+	case *schema.Union:
+		return !slices.ContainsFunc(x.Of, func(x schema.Expr) bool { return !a.isEmptyExpr(x) })
+	case *schema.Intersection:
+		return slices.ContainsFunc(x.Of, a.isEmptyExpr)
+	case *schema.Exclusion:
+		return a.isEmptyExpr(x.Base)
+	case *schema.ArrowExpr:
+		return a.isEmpty(x.Left)
+	}
+	return false
 }

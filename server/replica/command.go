@@ -17,7 +17,7 @@ import (
 // no command is proposed that is newer than the version of the cluster.
 const (
 	minFormat = 1
-	maxFormat = 6
+	maxFormat = 7
 )
 
 // What each format added.
@@ -31,6 +31,7 @@ const (
 	formatContexts   = 6 // stored contexts up to store.MaxStoredContext
 	formatClocks     = 6 // kindTime; filter deletes remove expired relationships
 	formatMoves      = 6 // kindMoving; NamesChecked
+	formatExtended   = 7 // the extension of a transaction: staged updates
 )
 
 // maxCommand is the largest encoded command, in bytes.
@@ -74,10 +75,11 @@ type command struct {
 	tx  store.Transaction // transaction, import; its Time is not encoded
 	key retryKey          // transaction, import; zero for none
 
-	stage   uint64                // stage, import: id of the import
-	part    int                   // stage: number of the part, from 0; import: number of parts
-	updates []engine.Relationship // stage
-	drops   []uint64              // drop
+	stage     uint64                // stage, import: id of the import
+	part      int                   // stage: number of the part, from 0; import: number of parts
+	updates   []engine.Relationship // stage
+	stagedOps []byte                // transaction: the operations of its staged relationships
+	drops     []uint64              // drop
 }
 
 // commandTime is the offset of a command's time, commandHeader the length of
@@ -95,6 +97,8 @@ func stamp(data []byte, now time.Time) {
 // format returns the oldest format that can express the command.
 func (c *command) format() byte {
 	switch {
+	case c.isExtended():
+		return formatExtended
 	case c.kind == kindTime:
 		return formatClocks
 	case len(c.tx.Moves) > 0:
@@ -153,6 +157,9 @@ func (c *command) encode() ([]byte, error) {
 	e.buf = binary.BigEndian.AppendUint64(e.buf, uint64(c.judged))
 	if format >= formatOrigins {
 		e.buf = c.origin.append(e.buf)
+	}
+	if format >= formatExtended {
+		e.extension(c)
 	}
 	switch c.kind {
 	case kindFound:
@@ -243,6 +250,9 @@ func decodeCommand(data []byte) (*command, error) {
 	if format >= formatOrigins {
 		c.origin = d.origin()
 	}
+	if format >= formatExtended {
+		d.extension(c)
+	}
 	switch c.kind {
 	case kindFound:
 		c.cluster = d.uvarint()
@@ -300,6 +310,9 @@ func decodeCommand(data []byte) (*command, error) {
 	}
 	if format >= formatLineage && (c.kind == kindFound || c.kind == kindEpoch) && len(d.rest) > 0 {
 		c.epoch, c.lineage = d.lineage()
+	}
+	if format >= formatExtended && (c.kind != kindTransaction || !c.isExtended()) {
+		d.fail("it does not need its extension")
 	}
 	if d.err == nil && len(d.rest) > 0 {
 		d.fail("%d trailing bytes", len(d.rest))

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -29,6 +30,7 @@ type Import struct {
 	pending []engine.Relationship
 	sent    chan error // receives the result of the part that is being sent; nil if there is none
 	done    bool
+	deletes bool // it frees space
 }
 
 // MaxImport returns the largest number of relationships in one import.
@@ -91,7 +93,7 @@ func (i *Import) send(ctx context.Context) error {
 		return err
 	}
 	c := &command{kind: kindStage, stage: i.id, part: i.parts, updates: i.pending}
-	if err := i.replica.checkSpace(c); err != nil {
+	if err := i.replica.checkSpace(c); err != nil && !i.deletes {
 		return err
 	}
 	i.parts++
@@ -125,26 +127,29 @@ func (i *Import) Total() int { return i.total }
 // proposal's transaction, only Actor, Metadata and NamesChecked are used. The results are
 // those of Propose, and *ImportLostError.
 func (i *Import) Commit(ctx context.Context, p Proposal) (Result, error) {
-	err := i.send(ctx)
-	if err == nil {
-		err = i.arrive()
-	}
-	if err != nil {
-		return Result{}, err
-	}
-	if i.parts == 0 {
+	if i.total == 0 {
 		p.Tx = store.Transaction{Actor: p.Tx.Actor, Metadata: p.Tx.Metadata}
 		return i.replica.Propose(ctx, p)
 	}
 	ctx = withRequestID(ctx, p.RequestID)
-	c := &command{kind: kindImport, stage: i.id, part: i.parts, key: newRetryKey(p.Identity, p.RetryKey)}
+	c := &command{kind: kindImport, key: newRetryKey(p.Identity, p.RetryKey)}
 	c.tx.Actor, c.tx.Metadata, c.judged = p.Tx.Actor, p.Tx.Metadata, p.Tx.NamesChecked
-	a, err := i.replica.propose(ctx, c)
+	a, err := i.commit(ctx, c)
 	if err != nil {
 		return Result{}, err
 	}
-	i.done = true
 	return i.replica.result(a, p.RetryKey)
+}
+
+// commit sends the last part, and then the command that takes all parts.
+func (i *Import) commit(ctx context.Context, c *command) (*applied, error) {
+	if err := cmp.Or(i.send(ctx), i.arrive()); err != nil {
+		return nil, err
+	}
+	c.stage, c.part = i.id, i.parts
+	a, err := i.replica.propose(ctx, c)
+	i.done = err == nil
+	return a, err
 }
 
 // Abort drops an import. After Commit it does nothing.

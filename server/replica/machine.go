@@ -167,7 +167,7 @@ func (m *machine) applyCommand(rev store.Revision, c *command, data []byte) (*ap
 // command with that key.
 func (m *machine) applyKeyed(rev store.Revision, c *command, data []byte) (*applied, error) {
 	sum := digest(c.asked(data))
-	if c.kind == kindImport {
+	if c.kind == kindImport || len(c.stagedOps) > 0 {
 		sum = m.state.stages.digest(c)
 	}
 	if old := m.state.retries.find(c.key); old != nil {
@@ -214,12 +214,10 @@ func (m *machine) nameCluster(rev store.Revision, c *command) (*applied, error) 
 
 // applyTransaction applies a transaction or an import.
 func (m *machine) applyTransaction(rev store.Revision, c *command) (*applied, error) {
-	if c.kind == kindImport {
-		updates, err := m.state.stages.take(c.stage, c.part)
-		if err != nil {
+	if c.kind == kindImport || len(c.stagedOps) > 0 {
+		if err := m.state.stages.unstage(c); err != nil {
 			return &applied{refusal: err}, nil
 		}
-		c.tx.Updates = updates
 	}
 	if m.state.version >= formatMoves {
 		c.tx.NamesChecked = c.judged // for a schema, JudgeSchema has covered the time before
@@ -232,6 +230,7 @@ func (m *machine) writeToStore(rev store.Revision, tx *store.Transaction) (*appl
 	tx.Time, tx.OldRules = time.UnixMilli(m.state.time), m.state.version < formatRules
 	tx.OldGuards = m.state.version < formatGuards
 	tx.SmallContexts = m.state.version < formatContexts
+	tx.KeepRevocations = m.state.version >= formatExtended
 	tx.DeleteExpired = m.state.version >= formatClocks
 	outcome, err := m.store.Take(rev, tx)
 	switch {

@@ -11,7 +11,7 @@ import (
 // nil if only the log can decide. A command with a client's retry key always goes
 // to the log, which remembers the refusal.
 func (r *Replica) precheck(ctx context.Context, c *command) error {
-	if c.kind != kindTransaction || c.key != (retryKey{}) {
+	if c.kind != kindTransaction || c.tx.Bulk || c.key != (retryKey{}) {
 		return nil
 	}
 	tx := c.tx

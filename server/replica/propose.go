@@ -69,6 +69,8 @@ func (r *Replica) Propose(ctx context.Context, p Proposal) (Result, error) {
 	propose := r.propose
 	if p.Tx.OnlySchema() {
 		propose = r.proposeSchema
+	} else if p.Tx.Bulk {
+		propose = r.proposeBulk
 	}
 	a, err := propose(ctx, c)
 	if err != nil {

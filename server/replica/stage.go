@@ -83,7 +83,7 @@ func (s *stages) digest(c *command) (sum [16]byte) {
 	}
 	e.buf = e.buf[:0]
 	e.transaction(&c.tx)
-	h.Write(e.buf)
+	h.Write(append(e.buf, c.stagedOps...))
 	copy(sum[:], h.Sum(nil))
 	return sum
 }

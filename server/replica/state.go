@@ -37,6 +37,8 @@ func newState() *state {
 // format returns the oldest format that can express the state.
 func (s *state) format() byte {
 	switch {
+	case s.version >= formatExtended: // an older program would apply other rules
+		return formatExtended
 	case s.version >= formatRedactions: // an older program would take redacted records for damage
 		return formatRedactions
 	case s.version >= formatTuples: // an older program would take tuples for other relationships

@@ -111,6 +111,11 @@ func (tx *Transaction) plain() bool {
 		len(tx.Documents)+len(tx.Records)+len(tx.Forget)+len(tx.Counters)+len(tx.Tuples)+len(tx.Moves) == 0
 }
 
+// OnlyCreates reports whether a transaction creates relationships, unconditionally, and does nothing else.
+func (tx *Transaction) OnlyCreates() bool {
+	return tx.plain() && tx.SchemaSeen == nil && len(tx.Updates) > 0 && !slices.ContainsFunc(tx.Updates, func(u Update) bool { return u.Op != Create })
+}
+
 // OnlyDeletes reports whether a transaction frees space, at least after compaction.
 func (tx *Transaction) OnlyDeletes() bool {
 	grows := func(u Update) bool { return u.Op != Delete }

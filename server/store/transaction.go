@@ -280,6 +280,13 @@ type Transaction struct {
 	// expiration spares a stored relationship that expires later.
 	DeleteExpired bool
 
+	// KeepRevocations selects the rules of cluster version 7, under which no undo or move reverses
+	// a revocation.
+	KeepRevocations bool
+
+	// Bulk marks a part of a large change. Its updates or tuples may exceed one command of the log.
+	Bulk bool
+
 	Actor    string         // who made the transaction; kept in the record of the revision
 	Metadata map[string]any // JSON values of the caller; kept in the record of the revision
 }

@@ -62,10 +62,12 @@ type Backend struct {
 	Engine  engine.Engine    // what the engines of all calls have in common
 	Stores  *openfga.Service // nil if OpenFGA's API is off
 
-	turns    *turns.Queue
-	seed     maphash.Seed             // for the hashes of keys in turns
-	imported atomic.Pointer[importAt] // see importState
-	sources  atomic.Pointer[Sources]  // see Sources
+	turns      *turns.Queue
+	seed       maphash.Seed               // for the hashes of keys in turns
+	imported   atomic.Pointer[importAt]   // see importState
+	suspension atomic.Pointer[suspension] // see suspensionOf
+	pages      pagedDeletes
+	sources    atomic.Pointer[Sources] // see Sources
 }
 
 // New returns a backend.

@@ -102,6 +102,9 @@ func (s *Backend) proposeWhole(ctx context.Context, tx store.Transaction, key st
 	if err := checkStoreDocuments(ctx, &tx); err != nil {
 		return replica.Result{}, err
 	}
+	if err := s.checkSuspension(ctx, &tx); err != nil {
+		return replica.Result{}, err
+	}
 	if err := s.checkMoves(ctx, &tx); err != nil {
 		return replica.Result{}, err
 	}

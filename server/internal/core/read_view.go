@@ -122,6 +122,9 @@ func (s *Backend) ViewOfSnapshot(snap *replica.Snapshot, now time.Time, values m
 	}
 	a := &ReadView{Snap: snap, Engine: s.Engine}
 	a.Engine.Schema, a.Engine.Reader, a.Engine.Now, a.Engine.Context = current, snap, now, values
+	if current.Type(suspensionType) != nil {
+		a.Engine.Refuse = s.suspensionOf(current).refuse
+	}
 	return a, nil
 }
 

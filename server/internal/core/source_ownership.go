@@ -197,27 +197,6 @@ func (o *Sources) refusal(g sourcestate.Gives) error {
 	return status.Errorf(codes.FailedPrecondition, "%s is owned by source %q; change its rows in PostgreSQL instead", g, o.owner[g])
 }
 
-// CheckImported checks relationships of an import, which was last checked against since (nil
-// for never). Its earlier relationships are no longer at hand, so any new claim fails it.
-func (s *Backend) CheckImported(since *Sources, batch []engine.Relationship) (*Sources, error) {
-	all, err := s.Sources()
-	if err != nil {
-		return nil, err
-	}
-	if since != nil && all.listed && since.version != all.version {
-		return nil, ErrSourcesChanged
-	}
-	for i := range batch {
-		if err := all.Check(&batch[i]); err != nil {
-			return nil, fmt.Errorf("%s: %w", batch[i].Key(), err)
-		}
-	}
-	return all, nil
-}
-
-// ErrSourcesChanged ends an import that a claim has overtaken.
-var ErrSourcesChanged = status.Error(codes.Aborted, "a source was set up or removed during the import; retry it")
-
 // allowedGives lists the kinds of relationships that a relation can have.
 func allowedGives(s *schema.Schema, typeName, relation string) (all []sourcestate.Gives) {
 	r := s.Relation(typeName, relation)

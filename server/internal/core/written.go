@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/pemba-authz/pemba/server/store"
+
 	"github.com/pemba-authz/pemba/server/replica"
 )
 
@@ -12,19 +14,22 @@ type Written struct {
 	What         string // "deleted", "imported"
 	Next         string // how the caller can continue after an error
 	Count        uint64 // relationships
-	transactions int
-	Token        string // of the last transaction
+	Unchanged    uint64 // relationships that were skipped
+	Total        uint64 // of the whole call; 0 if unknown
+	Transactions int
+	Revision     store.Revision // of the last transaction
+	Token        string         // of the last transaction
 }
 
 func (w *Written) Add(r replica.Result, count int) {
 	w.Count += uint64(count)
-	w.transactions++
-	w.Token = r.Token
+	w.Transactions++
+	w.Revision, w.Token = r.Revision, r.Token
 }
 
 // Stopped adds the progress so far to the error of a call.
 func (w *Written) Stopped(err error) error {
-	if w.transactions == 0 {
+	if w.Transactions == 0 {
 		return err
 	}
 	return &stoppedError{*w, err}
@@ -38,8 +43,8 @@ type stoppedError struct {
 
 func (e *stoppedError) Error() string {
 	transactions := "one transaction, at"
-	if e.transactions > 1 {
-		transactions = fmt.Sprintf("%d transactions, the last at", e.transactions)
+	if e.Transactions > 1 {
+		transactions = fmt.Sprintf("%d transactions, the last at", e.Transactions)
 	}
 	return fmt.Sprintf("%v (before that, %d relationships were %s in %s %s; this is not undone: %s)",
 		e.err, e.Count, e.What, transactions, e.Token, e.Next)
@@ -51,6 +56,6 @@ func (e *stoppedError) Unwrap() error { return e.err }
 func (e *stoppedError) Details() map[string]string {
 	return map[string]string{
 		"relationships_" + e.What + "_count": strconv.FormatUint(e.Count, 10), "last_written_at": e.Token,
-		"transactions": strconv.Itoa(e.transactions),
+		"transactions": strconv.Itoa(e.Transactions),
 	}
 }

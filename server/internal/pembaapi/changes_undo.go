@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"iter"
 	"slices"
+
+	"github.com/pemba-authz/pemba/schema"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -19,7 +22,10 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-const undoExamples = 10
+const (
+	undoExamples = 10
+	undoPartSize = 1_000
+)
 
 func toUndoSelection(in *openfga.State, s *pembav1.UndoSelection) (undo.Selection, error) {
 	if n := len(s.GetRevisions()); n == 0 || n > maxChanges {
@@ -157,6 +163,23 @@ func (t *undoTarget) Read(ctx context.Context, f func(undo.Source) error) error 
 	}
 	t.token = snap.Token()
 	return f(undoSource{snap.Snapshot, t.in})
+}
+
+func (t *undoTarget) Split(ctx context.Context, updates iter.Seq[store.Update], write func(context.Context, []store.Update) error) error {
+	c := core.Change{
+		Operation: core.Operation{Name: "undo", Input: t.plan.String()},
+		Updates:   t.backend.NewSpool(store.Touch), PartSize: min(undoPartSize, t.backend.Replica.MaxAtomic()), Write: write,
+	}
+	defer c.Updates.Close()
+	if t.in != nil {
+		c.Models = []*schema.Schema{t.in.Schema()}
+	}
+	for u := range updates {
+		if err := c.Updates.Add(u); err != nil {
+			return err
+		}
+	}
+	return t.backend.WriteChange(ctx, c)
 }
 
 func (t *undoTarget) Write(ctx context.Context, tx store.Transaction) (store.Revision, error) {

@@ -2,12 +2,12 @@
 //
 // A Plan follows the change records from the first selected revision on, which gives the
 // earlier and the current state of each affected relationship. It stores nothing, so an
-// interrupted undo is simply planned again. Start with plan.go; parts.go orders the updates,
-// and run.go writes them.
+// interrupted undo is simply planned again. Start with plan.go; run.go writes the updates.
 package undo
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"maps"
 	"reflect"
@@ -293,4 +293,9 @@ func (p *Plan) resources(now time.Time) iter.Seq[[]*entry] {
 			yield(group)
 		}
 	}
+}
+
+// String identifies the selection.
+func (p *Plan) String() string {
+	return fmt.Sprint(p.selection.Revisions(), " ", p.selection.Actor, " ", p.selection.Filter)
 }

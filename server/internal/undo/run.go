@@ -3,6 +3,7 @@ package undo
 import (
 	"context"
 	"errors"
+	"iter"
 
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -19,18 +20,23 @@ type Target interface {
 	// update i exists. A *store.PreconditionError has the part planned again.
 	Write(ctx context.Context, tx store.Transaction) (store.Revision, error)
 
+	// Split calls write with the parts of the updates, in a safe order.
+	Split(ctx context.Context, updates iter.Seq[store.Update], write func(context.Context, []store.Update) error) error
+
 	// Progress is called after each part.
 	Progress(written Counts, remaining int) error
 }
 
 // Run writes the plan.
 func (p *Plan) Run(ctx context.Context, t Target) error {
-	parts, remaining := p.parts(), 0
-	for _, part := range parts {
-		remaining += len(part)
-	}
 	var written Counts
-	for _, part := range parts {
+	planned, _ := p.Summary(0)
+	remaining := int(planned[Restored] + planned[Reverted] + planned[Deleted])
+	return t.Split(ctx, p.Updates(), func(ctx context.Context, updates []store.Update) error {
+		part := make([]*entry, len(updates))
+		for i, u := range updates {
+			part[i] = p.byKey[u.Relationship.Key()]
+		}
 		if err := p.write(ctx, t, part); err != nil {
 			return err
 		}
@@ -40,16 +46,13 @@ func (p *Plan) Run(ctx context.Context, t Target) error {
 			}
 		}
 		remaining -= len(part)
-		if err := t.Progress(written, remaining); err != nil {
-			return err
-		}
-	}
-	return nil
+		return t.Progress(written, max(remaining, 0))
+	})
 }
 
 // write plans and writes a part until nothing of it remains. Reading again after a commit
 // finds the concurrent changes that it overwrote.
-func (p *Plan) write(ctx context.Context, t Target, part unit) error {
+func (p *Plan) write(ctx context.Context, t Target, part []*entry) error {
 	attempts := map[int]int{} // by the number of updates, which each conflict reduces
 	for {
 		if err := t.Read(ctx, func(src Source) error { return p.follow(ctx, src) }); err != nil {
@@ -74,7 +77,7 @@ func (p *Plan) write(ctx context.Context, t Target, part unit) error {
 	}
 }
 
-func (p *Plan) transaction(part unit) (store.Transaction, map[*entry]Outcome) {
+func (p *Plan) transaction(part []*entry) (store.Transaction, map[*entry]Outcome) {
 	tx := store.Transaction{Metadata: map[string]any{"undoes": p.selection.Revisions()}}
 	now, outcomes := p.config.Now(), map[*entry]Outcome{}
 	for _, e := range part {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"testing"
@@ -78,6 +79,10 @@ func (w *world) Write(_ context.Context, tx store.Transaction) (store.Revision, 
 	tx.Time = w.now
 	_, err := w.store.Apply(w.store.Head()+1, &tx)
 	return w.store.Head(), err
+}
+
+func (w *world) Split(ctx context.Context, updates iter.Seq[store.Update], write func(context.Context, []store.Update) error) error {
+	return write(ctx, slices.Collect(updates))
 }
 
 func (w *world) Progress(undo.Counts, int) error {
@@ -209,42 +214,5 @@ func TestRefusedBeforeAnyWrite(t *testing.T) {
 		if _, ok := errors.AsType[*undo.RefusedError](err); !ok || !strings.Contains(err.Error(), want) || w.store.Head() != head {
 			t.Errorf("got %v after %d writes, want %q", err, w.store.Head()-head, want)
 		}
-	}
-}
-
-// TestParts checks the states between transactions. The store enforces the constraints.
-func TestParts(t *testing.T) {
-	for _, c := range []struct{ name, before, mistake, denied string }{
-		{"ban before membership",
-			many("doc:N#viewer@group:g#member doc:N#banned@user:eve") + "group:g#member@user:eve",
-			many("-doc:N#banned@user:eve") + "-group:g#member@user:eve", "999"},
-		{"group that gains and loses",
-			many("doc:N#viewer@group:g#member") + "group:g#member@user:ana",
-			many("-doc:N#viewer@group:g#member doc:N#reader@user:bo") + "-group:g#member@user:ana group:g#member@user:eve", "0"},
-		{"grant removed before ban", "", many("doc:a#banned@user:uN") + "doc:a#banned@user:eve doc:a#viewer@user:eve", "a"},
-		{"owners swapped", many("team:N#owner@user:ana"), many("-team:N#owner@user:ana team:N#owner@user:bo team:N#admin@user:bo"), "a"},
-		{"large resource deleted", many("team:t#admin@user:N") + "team:t#owner@user:z", many("-team:t#admin@user:N") + "-team:t#owner@user:z", "a"},
-		{"large resource created", "", many("team:t#admin@user:N") + "team:t#owner@user:0", "a"},
-		{"roles swapped", many("team:t#admin@user:N") + "team:t#owner@user:0",
-			many("-team:t#admin@user:N team:t#member@user:N") + "-team:t#owner@user:0 team:t#owner@user:z", "a"},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			w := newWorld(t)
-			w.write(c.before)
-			want, parts := w.export(), 0
-			w.afterPart = func() {
-				parts++
-				all, doc := w.export(), "doc:"+c.denied
-				has := func(r string) bool { return slices.Contains(all, r) }
-				if (has(doc+"#viewer@user:eve") || has(doc+"#viewer@group:g#member") && has("group:g#member@user:eve")) && !has(doc+"#banned@user:eve") {
-					t.Errorf("eve can view %s after part %d", doc, parts)
-				}
-			}
-			_, err := w.undo(w.write(c.mistake))
-			w.must(err)
-			if got := w.export(); !slices.Equal(got, want) || parts < 2 {
-				t.Errorf("%d relationships after %d parts differ from the original %d", len(got), parts, len(want))
-			}
-		})
 	}
 }

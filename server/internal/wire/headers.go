@@ -30,3 +30,6 @@ const IdempotencyKey = "idempotency-key"
 
 // MaxIdempotencyKey is the largest length of an idempotency key in bytes.
 const MaxIdempotencyKey = 128
+
+// SuspendHeader lets a large change suspend permissions ("true"), or a schema write end that ("end").
+const SuspendHeader = "pemba-suspend"

@@ -48,7 +48,7 @@ func PassHeader(key string) (string, bool) {
 		return "", false // nothing reads their prefixed copies; callers pass the credential themselves
 	}
 	switch name := strings.ToLower(textproto.CanonicalMIMEHeaderKey(key)); {
-	case name == IdempotencyKey, name == "x-request-id", strings.HasPrefix(name, "io.spicedb."),
+	case name == IdempotencyKey, name == SuspendHeader, name == "x-request-id", strings.HasPrefix(name, "io.spicedb."),
 		name == "traceparent", name == "tracestate", name == AtLeastHeader:
 		return name, true
 	}

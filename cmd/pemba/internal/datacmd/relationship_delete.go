@@ -8,6 +8,8 @@ import (
 	"io"
 	"strings"
 
+	"github.com/pemba-authz/pemba/server/store"
+
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/codes"
@@ -15,13 +17,6 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/plural"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
-)
-
-const (
-	// deleteWhole is how many relationships are deleted in one transaction;
-	// where there are more, each of several deletes deleteBatch.
-	deleteWhole = 100_000
-	deleteBatch = 1_000
 )
 
 func bulkDeleteCommand(a *cli.App) *cobra.Command {
@@ -35,9 +30,9 @@ func bulkDeleteCommand(a *cli.App) *cobra.Command {
 		Short: "Delete all relationships that match",
 		Long: fmt.Sprintf(`Counts the relationships that match and have not expired, and deletes them once that is
 confirmed: by a "y" on a terminal, by --count with their number, or by --force. Up to
-%d are deleted atomically, size permitting; larger deletes use several transactions.
+%d are deleted atomically; larger deletes use several transactions, grants before exclusions.
 
-@SUBJECT_TYPE:ID selects the relationships of a subject, on resources of all types.`, deleteWhole),
+@SUBJECT_TYPE:ID selects the relationships of a subject, on resources of all types.`, store.MaxDelete),
 		Example: "  pemba relationship bulk-delete document:plan --count 3\n  pemba relationship bulk-delete @user:bo --dry-run",
 		Args:    cli.RangeArgs(1, 3, filterArgs),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -74,6 +69,7 @@ confirmed: by a "y" on a terminal, by --count with their number, or by --force. 
 	c.Flags().StringVar(&subject, "subject-filter", "", "select by subject, as SUBJECT_TYPE[:ID[#RELATION]], without naming a relation")
 	preconditionFlags(c, &mustMatch, &mustNotMatch)
 	dry.declare(c)
+	cli.SuspendFlag(c)
 	return c
 }
 
@@ -117,46 +113,42 @@ func confirmCount(a *cli.App, c *cobra.Command, what string, n, count int64, for
 	return nil
 }
 
-// deleteMatching deletes in one transaction, or in several where it were too big.
+// deleteMatching shows the progress of a delete of about n relationships.
 func deleteMatching(ctx context.Context, a *cli.App, cl *cli.Client, f filter, conditions []*v1.Precondition, n int64) error {
 	bar := a.Progress(n, "deleting")
 	defer bar.Finish()
 	request := &v1.DeleteRelationshipsRequest{RelationshipFilter: f.RelationshipFilter, OptionalPreconditions: conditions}
-	if n > deleteWhole {
-		request.OptionalLimit, request.OptionalAllowPartialDeletions = deleteBatch, true
-	}
-	var done deletedJSON // by all transactions
-	var tokens []string
-	defer func() { noteUndo(ctx, a, cl, tokens) }()
-	for {
+	w, err := cl.StartBulk(ctx, &pembav1.WriteBulkOptions{Delete: request})
+	if cli.IsCode(err, codes.Unimplemented) {
 		r, err := cl.Permissions.DeleteRelationships(ctx, request)
-		switch {
-		case cli.IsCode(err, codes.ResourceExhausted) && !cli.RateLimited(err) && request.OptionalLimit != 1: // fewer may fit
-			request.OptionalLimit, request.OptionalAllowPartialDeletions = fewer(request.OptionalLimit), true
-			continue
-		case err != nil && done.Deleted > 0:
-			return fmt.Errorf("stopped after %s, the last at revision %s: %w", plural.Count(int(done.Deleted), "deletion"), cl.Number(ctx, done.Revision), err)
-		case err != nil:
+		if bar.Finish(); err != nil {
 			return err
 		}
-		done.Revision, done.Deleted = r.GetDeletedAt().GetToken(), done.Deleted+int64(r.GetRelationshipsDeletedCount())
-		tokens = append(tokens, done.Revision)
-		bar.Add(int64(r.GetRelationshipsDeletedCount()))
-		if r.GetDeletionProgress() != v1.DeleteRelationshipsResponse_DELETION_PROGRESS_PARTIAL {
-			bar.Finish()
-			done.Revision = cl.Number(ctx, done.Revision)
-			return printDeleted(a, done)
+		return printDeleted(a, deletedJSON{cl.Number(ctx, r.GetDeletedAt().GetToken()), int64(r.RelationshipsDeletedCount)})
+	} else if err != nil {
+		return err
+	}
+	var ranges []*pembav1.RevisionRange
+	done, err := w.Run(nil, func(r *pembav1.WriteBulkResponse) {
+		bar.Set(int64(r.Written), max(n, int64(r.Written)))
+		if last := len(ranges) - 1; last >= 0 && ranges[last].Last+1 >= r.Revision {
+			ranges[last].Last = r.Revision
+		} else {
+			ranges = append(ranges, &pembav1.RevisionRange{First: r.Revision, Last: r.Revision})
 		}
-		request.OptionalPreconditions = nil // they held when the first was written
+	})
+	if bar.Finish(); done.Transactions > 1 {
+		a.Note("the delete took %d transactions; to revert it: pemba relationship undo %s", done.Transactions, rangesText(ranges...))
 	}
-}
-
-// fewer is the limit to try after one that was too high; 0 means no limit.
-func fewer(limit uint32) uint32 {
-	if limit == 0 {
-		return deleteBatch
+	switch {
+	case err == nil:
+		return printDeleted(a, deletedJSON{fmt.Sprint(done.Revision), int64(done.Written)})
+	case cli.OutcomeUnknown(err):
+		return fmt.Errorf("stopped after at least %s; run the command again to continue: %w", plural.Count(int(done.Written), "deletion"), err)
+	case done.Written > 0:
+		return fmt.Errorf("stopped after %s, the last at revision %d: %w", plural.Count(int(done.Written), "deletion"), done.Revision, err)
 	}
-	return limit / 2
+	return err
 }
 
 // deletedJSON is what a bulk deletion answers with.

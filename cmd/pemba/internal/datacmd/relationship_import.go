@@ -12,7 +12,6 @@ import (
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/importgate"
 	"github.com/pemba-authz/pemba/internal/plural"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/backup"
@@ -26,10 +25,8 @@ type ImportFlags struct {
 	dry                   dryRun
 }
 
-const (
-	CreateBatch = 10_000 // relationships per transaction
-	touchBatch  = 1_000  // where some exist: what a write may have
-)
+// CreateBatch is the default number of relationships per transaction.
+const CreateBatch = 10_000
 
 func importCommand(a *cli.App) *cobra.Command {
 	var f ImportFlags
@@ -37,10 +34,10 @@ func importCommand(a *cli.App) *cobra.Command {
 		Use:   "import FILE|-",
 		Short: "Bulk import relationships from an export or a validation file",
 		Long: fmt.Sprintf(`Reads relationships in the text form, in any other format of export, or from a validation
-file (YAML), and writes them in many transactions. If it stops early, it prints how much was
-written. --resume then continues, and accepts relationships that are already stored. A
-transaction has %d relationships, or %d where some of them exist and are replaced.
-If the server is overloaded or short of memory, each one is retried for two minutes.`, CreateBatch, touchBatch),
+file (YAML), and writes them in transactions of %d. The server orders them so that a partial
+import grants nothing that the complete one would not. If it stops early, it prints how much was
+written. --resume then continues, and accepts relationships that are already stored.
+If the server is overloaded or short of memory, the import waits for up to two minutes.`, CreateBatch),
 		Example: "  pemba relationship import relationships.txt\n  pemba relationship import big.ndjson --resume",
 		Args:    cli.ExactArgs(1, "FILE or -"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -58,6 +55,7 @@ If the server is overloaded or short of memory, each one is retried for two minu
 	c.Flags().BoolVar(&f.resume, "resume", false, "continue an interrupted import")
 	c.Flags().IntVar(&f.batch, "batch", 0, "relationships per transaction")
 	f.dry.declare(c)
+	cli.SuspendFlag(c)
 	return c
 }
 
@@ -91,32 +89,19 @@ func importFrom(ctx context.Context, a *cli.App, cl *cli.Client, name string, f 
 		bar.Finish()
 		return f.dry.load(ctx, a, cl, relationships, f.Create && !f.resume)
 	}
-	w := NewImporter(cl, f)
-	err = w.Write(ctx, importgate.Groups(s, relationships))
-	bar.Finish()
+	done, err := Import(ctx, a, cl, f, relationships, bar)
 	switch {
-	case err != nil && w.Done.Transactions > 0:
+	case cli.OutcomeUnknown(err):
+		return fmt.Errorf("stopped after at least %s: %w (continue with --resume)", plural.Count(int(done.Written), "relationship"), err)
+	case err != nil && done.Transactions > 0:
 		return fmt.Errorf("stopped after %s in %s: %w (continue with --resume)",
-			plural.Count(int(w.Done.Relationships), "relationship"), plural.Count(w.Done.Transactions, "transaction"), err)
+			plural.Count(int(done.Written), "relationship"), plural.Count(int(done.Transactions), "transaction"), err)
 	case err != nil:
 		return fmt.Errorf("nothing was written: %w", err)
 	case source.lines == 0:
 		return cli.Refusedf("%s is empty: no relationships to import", cli.DisplayName(name))
 	}
-	if w.Done.Revision == "" { // bulk imports do not tell theirs
-		err := whileOverloaded(ctx, func() error {
-			stored, err := cl.SchemaText(ctx, "")
-			if err == nil {
-				w.Done.Revision = stored.ReadAt
-			}
-			return err
-		})
-		if err != nil {
-			return err
-		}
-	}
-	w.Done.Revision = cl.Number(ctx, w.Done.Revision)
-	return printImported(a, w.Done)
+	return printImported(a, importedJSON{cl.Number(ctx, done.WrittenAt.GetToken()), int(done.Transactions), int64(done.Written), int64(done.Unchanged)})
 }
 
 // importedJSON is what an import answers with.

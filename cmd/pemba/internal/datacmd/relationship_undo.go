@@ -58,6 +58,7 @@ More than 1000 updates take several transactions. If interrupted, repeat the com
 	c.Flags().BoolVar(&u.yes, "yes", false, "undo without comparison or confirmation")
 	u.store.declare(c)
 	u.comparison.flags(c)
+	cli.SuspendFlag(c)
 	return c
 }
 
@@ -289,25 +290,4 @@ func printUndone(a *cli.App, r *pembav1.UndoResponse) error {
 		Cells: strings.Fields(fmt.Sprint(d.Revision, d.Restored, d.Reverted, d.Deleted, d.Unchanged, d.Expired, d.Conflicted)),
 		Value: d,
 	})
-}
-
-// noteUndo names the revisions of a delete in several transactions. One range would also
-// select the revocations that others made in between.
-func noteUndo(ctx context.Context, a *cli.App, cl *cli.Client, tokens []string) {
-	if len(tokens) < 2 {
-		return
-	}
-	var ranges []*pembav1.RevisionRange
-	for _, token := range tokens {
-		r, err := cl.Resolve(ctx, "revision", token)
-		if err != nil {
-			return // only a hint is lost
-		}
-		if n := len(ranges) - 1; n >= 0 && ranges[n].Last+1 == r.GetRevision() {
-			ranges[n].Last++
-		} else {
-			ranges = append(ranges, &pembav1.RevisionRange{First: r.GetRevision(), Last: r.GetRevision()})
-		}
-	}
-	a.Note("the delete took %d transactions; to revert it: pemba relationship undo %s", len(tokens), rangesText(ranges...))
 }

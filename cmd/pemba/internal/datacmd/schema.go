@@ -131,6 +131,7 @@ those that have it as their subject. Preview it with "pemba schema plan --rename
 	renameFlag(c, &renames)
 	c.Flags().BoolVar(&allowEmpty, "allow-empty", false, "allow a schema that defines nothing")
 	c.Flags().StringVar(&reason, "reason", "", "reason for the change, for the history; at most 1,000 bytes")
+	cli.SuspensionFlag(c, "end-suspension", "end", "serve the permissions that an incomplete change has suspended")
 	return c
 }
 

@@ -16,7 +16,6 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/datacmd"
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/importgate"
 	"github.com/pemba-authz/pemba/internal/objects"
 	"github.com/pemba-authz/pemba/internal/plural"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -148,18 +147,13 @@ func load(ctx context.Context, a *cli.App, cl *cli.Client, b *backupSource) erro
 		}
 		return d.finish()
 	}
-	s, err := cli.CompileSchema("", b.head.Schema)
-	if err != nil {
-		return err
-	}
-	w := datacmd.NewImporter(cl, datacmd.ImportFlags{Create: true})
-	err = w.Write(ctx, importgate.Groups(s, lines.Relationships(b.file)))
+	done, err := datacmd.Import(ctx, a, cl, datacmd.ImportFlags{Create: true}, lines.Relationships(b.file), bar)
 	if err == nil {
 		err = d.finish()
 	}
 	if err != nil {
-		return fmt.Errorf("stopped after %s, and the store contains a partial restore%s: restore it into a new one: %w",
-			plural.Count(int(w.Done.Relationships), "relationship"), since, err)
+		return fmt.Errorf("stopped after at least %s, and the store contains a partial restore%s: restore it into a new one: %w",
+			plural.Count(int(done.Written), "relationship"), since, err)
 	}
 	return nil
 }

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pemba-authz/pemba/schema"
+
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/types/known/structpb"
@@ -102,7 +104,7 @@ func (s *Source) readSchema(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.schema, s.effects = compiled, effect.Analyze(compiled)
+	s.schema, s.excluding = compiled, effect.Model{Schemas: []*schema.Schema{compiled}}.Excluding()
 	s.schemaText, s.schemaHash = stored.Text, fmt.Sprintf("%x", sha256.Sum256([]byte(stored.Text)))
 	return nil
 }
@@ -126,11 +128,6 @@ func (s *Source) checkScope(ctx context.Context) error {
 	return nil
 }
 
-// direction returns the effect of adding a relationship.
-func (s *Source) direction(g sourcestate.Gives) effect.Direction {
-	return cmp.Or(s.effects.Of[s.schema.Relation(g.Type, g.Relation)], effect.Mixed)
-}
-
 func (s *Source) transact(ctx context.Context, request *pembav1.WriteTransactionRequest) (version uint64, err error) {
 	var r *pembav1.WriteTransactionResponse
 	err = s.watched(ctx, "Pemba", func(ctx context.Context) (err error) {
@@ -143,17 +140,23 @@ func (s *Source) transact(ctx context.Context, request *pembav1.WriteTransaction
 	return r.GetDocumentVersion(), err
 }
 
-// write applies a transaction, unless another process has written the document meanwhile.
-func (s *Source) write(ctx context.Context, doc Document, deletes []*v1.RelationshipFilter, updates batch) error {
+// documentUpdate fails its transaction if another process has written the document meanwhile.
+func (s *Source) documentUpdate(doc Document) (*pembav1.DocumentUpdate, error) {
 	text, err := json.Marshal(doc)
-	value := &structpb.Value{}
-	if err := cmp.Or(err, value.UnmarshalJSON(text)); err != nil {
+	u := &pembav1.DocumentUpdate{
+		Operation: pembav1.DocumentUpdate_OPERATION_WRITE, DocumentClass: pembav1.DocumentClass_DOCUMENT_CLASS_OPEN,
+		Key: sourcestate.Key(s.Name), Value: &structpb.Value{}, IfVersion: new(s.version),
+	}
+	return u, cmp.Or(err, u.Value.UnmarshalJSON(text))
+}
+
+// write applies a transaction together with the document.
+func (s *Source) write(ctx context.Context, doc Document, deletes []*v1.RelationshipFilter, updates []*v1.RelationshipUpdate) error {
+	u, err := s.documentUpdate(doc)
+	if err != nil {
 		return err
 	}
-	version, err := s.transact(ctx, updates.attach(&pembav1.WriteTransactionRequest{Deletes: deletes, DocumentUpdates: []*pembav1.DocumentUpdate{{
-		Operation: pembav1.DocumentUpdate_OPERATION_WRITE, DocumentClass: pembav1.DocumentClass_DOCUMENT_CLASS_OPEN,
-		Key: sourcestate.Key(s.Name), Value: value, IfVersion: new(s.version),
-	}}}))
+	version, err := s.transact(ctx, &pembav1.WriteTransactionRequest{Deletes: deletes, Updates: updates, DocumentUpdates: []*pembav1.DocumentUpdate{u}})
 	if err == nil {
 		s.doc, s.version = doc, version
 	}

@@ -2,24 +2,19 @@ package pgsource
 
 import (
 	"context"
+	"errors"
+	"io"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
-	"golang.org/x/sync/errgroup"
-	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
+	"google.golang.org/grpc/codes"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/sourcestate"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-const partBytes = 1 << 20
-
-// batch holds encoded updates, so that sending a part needs no further work.
-type batch [][]byte
-
-// add touches a relationship, or deletes it after a minus sign.
-func (b *batch) add(line string) error {
+// updateOf touches a relationship, or deletes it after a minus sign.
+func updateOf(line string) (*v1.RelationshipUpdate, error) {
 	u := &v1.RelationshipUpdate{Operation: v1.RelationshipUpdate_OPERATION_TOUCH}
 	if line[0] == '-' {
 		u.Operation, line = v1.RelationshipUpdate_OPERATION_DELETE, line[1:]
@@ -28,68 +23,83 @@ func (b *batch) add(line string) error {
 	if err == nil {
 		u.Relationship, err = cli.WireRelationship(r)
 	}
+	return u, err
+}
+
+// fitsTransaction is false after an interrupted round, whose suspension only a bulk write ends.
+func (f *Follower) fitsTransaction(lines *spool) bool {
+	return lines.file == nil && lines.lines <= sourcestate.MaxUpdates && f.doc.Begun == f.doc.Done
+}
+
+// writeRound completes a round in one transaction.
+func (f *Follower) writeRound(ctx context.Context, rd *round, deletes []*v1.RelationshipFilter, lines *spool) error {
+	var updates []*v1.RelationshipUpdate
+	err := lines.each(func(line string) error {
+		u, err := updateOf(line)
+		updates = append(updates, u)
+		return err
+	})
 	if err != nil {
 		return err
 	}
-	encoded, err := proto.Marshal(u) // MarshalVT would drop the exact digits of large numbers
-	*b = append(*b, encoded)
-	return err
+	return f.write(ctx, rd.next, deletes, updates)
 }
 
-// attach adds the updates to a request as unknown fields, which are sent verbatim.
-func (b batch) attach(request *pembav1.WriteTransactionRequest) *pembav1.WriteTransactionRequest {
-	m := request.ProtoReflect()
-	field, raw := m.Descriptor().Fields().ByName("updates").Number(), make([]byte, 0, 64*len(b))
-	for _, u := range b {
-		raw = protowire.AppendBytes(protowire.AppendTag(raw, field, protowire.BytesType), u)
-	}
-	m.SetUnknown(raw)
-	return request
-}
-
-// writeParts writes updates in order, preparing each part while the previous one is written.
-func (f *Follower) writeParts(ctx context.Context, rd *round, phases ...*spool) error {
-	begun := f.doc
-	begun.Begun, begun.Nonce, begun.Problem = rd.next.Begun, rd.next.Nonce, ""
-	var writing errgroup.Group
-	defer func() { _ = writing.Wait() }() // only after another error
-	var part batch
-	size := 0
-	for _, phase := range phases {
-		err := phase.each(func(line string) error {
-			if full := part; len(full) == sourcestate.MaxUpdates || size > partBytes {
-				if err := writing.Wait(); err != nil {
-					return err
-				}
-				writing.Go(func() error {
-					err := f.writePart(ctx, begun, begun, full)
-					if err == nil {
-						f.Reporter.Progress("updates written", len(full))
-					}
-					return err
-				})
-				part, size = make(batch, 0, len(full)), 0
-			}
-			size += len(line)
-			return part.add(line)
-		})
-		if err != nil {
+// writeParts has the server order and split a round. onlyTouches lets it start sooner.
+func (f *Follower) writeParts(ctx context.Context, rd *round, lines *spool, onlyTouches bool) error {
+	if f.fitsTransaction(lines) {
+		if err := f.writeRound(ctx, rd, nil, lines); !cli.TooLarge(err) {
 			return err
 		}
 	}
-	if err := writing.Wait(); err != nil {
+	begun := f.doc
+	begun.Begun, begun.Nonce = rd.next.Begun, rd.next.Nonce
+	if err := f.write(ctx, begun, nil, nil); err != nil {
 		return err
 	}
-	return f.writePart(ctx, begun, rd.next, part)
+	begun.Problem = ""
+	err := f.watched(ctx, "Pemba", func(ctx context.Context) error { return f.writeBulk(ctx, begun, lines, onlyTouches) })
+	if cli.IsCode(err, codes.Unimplemented) {
+		if err = f.writeRound(ctx, rd, nil, lines); cli.TooLarge(err) || cli.IsCode(err, codes.InvalidArgument) {
+			return cli.Refusedf("a round of %d updates requires a server of version 0.4.0 or newer: %w", lines.lines, err)
+		}
+		return err
+	} else if err != nil {
+		return err
+	}
+	return f.write(ctx, rd.next, nil, nil)
 }
 
-// writePart halves a part that the server or a proxy finds too large.
-func (f *Follower) writePart(ctx context.Context, during, after Document, part batch) error {
-	if err := f.write(ctx, after, nil, part); !cli.TooLarge(err) || len(part) < 2 {
+func (f *Follower) writeBulk(ctx context.Context, begun Document, lines *spool, onlyTouches bool) (err error) {
+	o := &pembav1.WriteBulkOptions{}
+	if o.Progress, err = f.documentUpdate(begun); err != nil {
 		return err
 	}
-	if err := f.writePart(ctx, during, during, part[:len(part)/2]); err != nil {
+	if onlyTouches {
+		o.Operation = v1.RelationshipUpdate_OPERATION_TOUCH
+	}
+	w, err := f.Client.StartBulk(ctx, o)
+	if err != nil {
 		return err
 	}
-	return f.writePart(ctx, during, after, part[len(part)/2:])
+	updates := func(yield func(*v1.RelationshipUpdate, error) bool) {
+		err := lines.each(func(line string) error {
+			if !yield(updateOf(line)) {
+				return io.ErrClosedPipe
+			}
+			return nil
+		})
+		if err != nil && !errors.Is(err, io.ErrClosedPipe) {
+			yield(nil, err)
+		}
+	}
+	patience, written := min(1+lines.lines/maxMarks, longStep), uint64(0)
+	f.allow(patience)
+	_, err = w.Run(updates, func(r *pembav1.WriteBulkResponse) {
+		if f.allow(patience); r.Written > written {
+			f.Reporter.Progress("updates written", int(r.Written-written))
+			f.doc, f.version, written = begun, r.Revision, r.Written
+		}
+	})
+	return err
 }

@@ -103,7 +103,7 @@ func (s *Source) readRule(ctx context.Context, tx pgx.Tx, rd *round, r *rule) er
 				s.allow(1)
 				s.Reporter.Progress("rows read", sourcestate.MaxUpdates)
 			}
-		case s.direction(r.Gives) != effect.Widens:
+		case s.excluding[effect.Kind(r.Gives)]:
 			return fmt.Errorf("bad row (%.80q, %.80q), whose omission could grant access: %w", v.resource, v.subject, err)
 		case len(rd.bad) < maxBadRows:
 			rd.bad = append(rd.bad, badRow{v.key, r.Gives.String(), strings.ToValidUTF8(fmt.Sprintf("(%.80q, %.80q): %.300v", v.resource, v.subject, err), "?")})

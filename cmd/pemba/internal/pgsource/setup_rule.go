@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/effect"
 	"github.com/pemba-authz/pemba/schema"
 )
 
@@ -86,12 +85,6 @@ func (in *installer) addView(ctx context.Context, r *rule) (tables []dependency,
 	}
 	if err := cmp.Or(r.checkColumns(), in.checkRequired(r)); err != nil {
 		return nil, err
-	}
-	const unordered = "during a round in several transactions, a check may allow what neither the old nor the new rows allow"
-	if in.direction(r.Gives) == effect.Mixed {
-		in.warn(r.place, "%s both grants and excludes: %s", r.Gives, unordered)
-	} else if r.Columns["caveat"] != "" {
-		in.warn(r.place, "if caveats of %s change %s", r.Gives, unordered)
 	}
 	reads, err := dependencies(ctx, in.tx, view)
 	if err != nil {

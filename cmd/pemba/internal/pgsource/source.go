@@ -45,7 +45,7 @@ type Source struct {
 	schemaText, schemaHash string
 	schema                 *schema.Schema
 	scopeChecked           time.Time
-	effects                *effect.Table
+	excluding              map[effect.Kind]bool
 }
 
 func (s *Source) namespace() string { return "pemba_" + s.Name }

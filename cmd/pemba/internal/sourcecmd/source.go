@@ -91,6 +91,7 @@ moment. If several processes follow a source, one writes and the others wait to 
 	address := flags.String("metrics-addr", "", "address of Prometheus metrics, such as 127.0.0.1:9091 (default: none)")
 	flags.BoolVar(&f.Once, "once", false, "exit after one round")
 	flags.BoolVar(&f.Replace, "replace", false, replaceUsage)
+	cli.SuspendFlag(c)
 	flags.BoolVar(&f.AllowDeletes, "allow-deletes", false, "let a full comparison delete most relationships of a rule")
 	flags.DurationVar(&f.VerifyEvery, "verify-every", 24*time.Hour, "interval of full comparisons that repair differences; 0 disables them")
 	c.RunE = func(c *cobra.Command, args []string) error {

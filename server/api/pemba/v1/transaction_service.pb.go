@@ -10,14 +10,15 @@
 package pembav1
 
 import (
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
+
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	structpb "google.golang.org/protobuf/types/known/structpb"
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
 )
 
 const (
@@ -126,7 +127,7 @@ func (x PermissionGuard_Requirement) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PermissionGuard_Requirement.Descriptor instead.
 func (PermissionGuard_Requirement) EnumDescriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{5, 0}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{8, 0}
 }
 
 type DocumentUpdate_Operation int32
@@ -175,7 +176,252 @@ func (x DocumentUpdate_Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DocumentUpdate_Operation.Descriptor instead.
 func (DocumentUpdate_Operation) EnumDescriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{6, 0}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{9, 0}
+}
+
+type WriteBulkRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// options is the only field of the first message, and is not allowed in others.
+	Options *WriteBulkOptions `protobuf:"bytes,1,opt,name=options,proto3" json:"options,omitempty"`
+	// updates may be reordered. Of several touches or deletes of one relationship, the last
+	// counts. A message without updates keeps an idle stream open.
+	Updates []*v1.RelationshipUpdate `protobuf:"bytes,2,rep,name=updates,proto3" json:"updates,omitempty"`
+	// abort discards what has not been written, and ends the stream with CANCELLED.
+	Abort         bool `protobuf:"varint,3,opt,name=abort,proto3" json:"abort,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WriteBulkRequest) Reset() {
+	*x = WriteBulkRequest{}
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WriteBulkRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WriteBulkRequest) ProtoMessage() {}
+
+func (x *WriteBulkRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WriteBulkRequest.ProtoReflect.Descriptor instead.
+func (*WriteBulkRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *WriteBulkRequest) GetOptions() *WriteBulkOptions {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
+func (x *WriteBulkRequest) GetUpdates() []*v1.RelationshipUpdate {
+	if x != nil {
+		return x.Updates
+	}
+	return nil
+}
+
+func (x *WriteBulkRequest) GetAbort() bool {
+	if x != nil {
+		return x.Abort
+	}
+	return false
+}
+
+type WriteBulkOptions struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// operation, if set, is that of all updates. The server may then write before the input ends.
+	Operation v1.RelationshipUpdate_Operation `protobuf:"varint,1,opt,name=operation,proto3,enum=authzed.api.v1.RelationshipUpdate_Operation" json:"operation,omitempty"`
+	// batch_size is the number of updates per transaction; the default is 10,000. Updates that
+	// must be written together may exceed it.
+	BatchSize uint32 `protobuf:"varint,2,opt,name=batch_size,json=batchSize,proto3" json:"batch_size,omitempty"`
+	// skip_identical skips a create if the relationship exists with the same caveat and expiration.
+	SkipIdentical bool `protobuf:"varint,3,opt,name=skip_identical,json=skipIdentical,proto3" json:"skip_identical,omitempty"`
+	// progress is written by every transaction. The stream fails if another client changes it.
+	Progress *DocumentUpdate `protobuf:"bytes,4,opt,name=progress,proto3" json:"progress,omitempty"`
+	// delete replaces the updates and all other options. It must have no limit.
+	Delete        *v1.DeleteRelationshipsRequest `protobuf:"bytes,5,opt,name=delete,proto3" json:"delete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WriteBulkOptions) Reset() {
+	*x = WriteBulkOptions{}
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WriteBulkOptions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WriteBulkOptions) ProtoMessage() {}
+
+func (x *WriteBulkOptions) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WriteBulkOptions.ProtoReflect.Descriptor instead.
+func (*WriteBulkOptions) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *WriteBulkOptions) GetOperation() v1.RelationshipUpdate_Operation {
+	if x != nil {
+		return x.Operation
+	}
+	return v1.RelationshipUpdate_Operation(0)
+}
+
+func (x *WriteBulkOptions) GetBatchSize() uint32 {
+	if x != nil {
+		return x.BatchSize
+	}
+	return 0
+}
+
+func (x *WriteBulkOptions) GetSkipIdentical() bool {
+	if x != nil {
+		return x.SkipIdentical
+	}
+	return false
+}
+
+func (x *WriteBulkOptions) GetProgress() *DocumentUpdate {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
+func (x *WriteBulkOptions) GetDelete() *v1.DeleteRelationshipsRequest {
+	if x != nil {
+		return x.Delete
+	}
+	return nil
+}
+
+type WriteBulkResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// complete is set in the last response.
+	Complete bool `protobuf:"varint,1,opt,name=complete,proto3" json:"complete,omitempty"`
+	// written_at includes the whole change. It is set with complete.
+	WrittenAt *v1.ZedToken `protobuf:"bytes,2,opt,name=written_at,json=writtenAt,proto3" json:"written_at,omitempty"`
+	// revision is that of the latest transaction, and the version of the progress document.
+	Revision uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	// transactions is the number of transactions so far.
+	Transactions uint64 `protobuf:"varint,4,opt,name=transactions,proto3" json:"transactions,omitempty"`
+	// written is the number of updates so far; for a delete, of deleted relationships.
+	Written uint64 `protobuf:"varint,5,opt,name=written,proto3" json:"written,omitempty"`
+	// unchanged is the number of creates that skip_identical has skipped.
+	Unchanged uint64 `protobuf:"varint,6,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
+	// total is the number of updates in the stream, or 0 until its end.
+	Total         uint64 `protobuf:"varint,7,opt,name=total,proto3" json:"total,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WriteBulkResponse) Reset() {
+	*x = WriteBulkResponse{}
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WriteBulkResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WriteBulkResponse) ProtoMessage() {}
+
+func (x *WriteBulkResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WriteBulkResponse.ProtoReflect.Descriptor instead.
+func (*WriteBulkResponse) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *WriteBulkResponse) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
+func (x *WriteBulkResponse) GetWrittenAt() *v1.ZedToken {
+	if x != nil {
+		return x.WrittenAt
+	}
+	return nil
+}
+
+func (x *WriteBulkResponse) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *WriteBulkResponse) GetTransactions() uint64 {
+	if x != nil {
+		return x.Transactions
+	}
+	return 0
+}
+
+func (x *WriteBulkResponse) GetWritten() uint64 {
+	if x != nil {
+		return x.Written
+	}
+	return 0
+}
+
+func (x *WriteBulkResponse) GetUnchanged() uint64 {
+	if x != nil {
+		return x.Unchanged
+	}
+	return 0
+}
+
+func (x *WriteBulkResponse) GetTotal() uint64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
 }
 
 type ImportTransactionRequest struct {
@@ -195,7 +441,7 @@ type ImportTransactionRequest struct {
 
 func (x *ImportTransactionRequest) Reset() {
 	*x = ImportTransactionRequest{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[0]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -207,7 +453,7 @@ func (x *ImportTransactionRequest) String() string {
 func (*ImportTransactionRequest) ProtoMessage() {}
 
 func (x *ImportTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[0]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -220,7 +466,7 @@ func (x *ImportTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportTransactionRequest.ProtoReflect.Descriptor instead.
 func (*ImportTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{0}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ImportTransactionRequest) GetSchema() string {
@@ -263,7 +509,7 @@ type ImportTransactionResponse struct {
 
 func (x *ImportTransactionResponse) Reset() {
 	*x = ImportTransactionResponse{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[1]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -275,7 +521,7 @@ func (x *ImportTransactionResponse) String() string {
 func (*ImportTransactionResponse) ProtoMessage() {}
 
 func (x *ImportTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[1]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -288,7 +534,7 @@ func (x *ImportTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportTransactionResponse.ProtoReflect.Descriptor instead.
 func (*ImportTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{1}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ImportTransactionResponse) GetWrittenAt() *v1.ZedToken {
@@ -338,7 +584,7 @@ type WriteTransactionRequest struct {
 
 func (x *WriteTransactionRequest) Reset() {
 	*x = WriteTransactionRequest{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[2]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -350,7 +596,7 @@ func (x *WriteTransactionRequest) String() string {
 func (*WriteTransactionRequest) ProtoMessage() {}
 
 func (x *WriteTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[2]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -363,7 +609,7 @@ func (x *WriteTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteTransactionRequest.ProtoReflect.Descriptor instead.
 func (*WriteTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{2}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *WriteTransactionRequest) GetPreconditions() []*v1.Precondition {
@@ -441,7 +687,7 @@ type WriteTransactionResponse struct {
 
 func (x *WriteTransactionResponse) Reset() {
 	*x = WriteTransactionResponse{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[3]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -453,7 +699,7 @@ func (x *WriteTransactionResponse) String() string {
 func (*WriteTransactionResponse) ProtoMessage() {}
 
 func (x *WriteTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[3]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -466,7 +712,7 @@ func (x *WriteTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteTransactionResponse.ProtoReflect.Descriptor instead.
 func (*WriteTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{3}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *WriteTransactionResponse) GetWrittenAt() *v1.ZedToken {
@@ -510,7 +756,7 @@ type DocumentPrecondition struct {
 
 func (x *DocumentPrecondition) Reset() {
 	*x = DocumentPrecondition{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[4]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -522,7 +768,7 @@ func (x *DocumentPrecondition) String() string {
 func (*DocumentPrecondition) ProtoMessage() {}
 
 func (x *DocumentPrecondition) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[4]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -535,7 +781,7 @@ func (x *DocumentPrecondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentPrecondition.ProtoReflect.Descriptor instead.
 func (*DocumentPrecondition) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{4}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DocumentPrecondition) GetKey() string {
@@ -568,7 +814,7 @@ type PermissionGuard struct {
 
 func (x *PermissionGuard) Reset() {
 	*x = PermissionGuard{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[5]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -580,7 +826,7 @@ func (x *PermissionGuard) String() string {
 func (*PermissionGuard) ProtoMessage() {}
 
 func (x *PermissionGuard) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[5]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -593,7 +839,7 @@ func (x *PermissionGuard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PermissionGuard.ProtoReflect.Descriptor instead.
 func (*PermissionGuard) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{5}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PermissionGuard) GetRequirement() PermissionGuard_Requirement {
@@ -650,7 +896,7 @@ type DocumentUpdate struct {
 
 func (x *DocumentUpdate) Reset() {
 	*x = DocumentUpdate{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -662,7 +908,7 @@ func (x *DocumentUpdate) String() string {
 func (*DocumentUpdate) ProtoMessage() {}
 
 func (x *DocumentUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -675,7 +921,7 @@ func (x *DocumentUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentUpdate.ProtoReflect.Descriptor instead.
 func (*DocumentUpdate) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{6}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DocumentUpdate) GetOperation() DocumentUpdate_Operation {
@@ -717,7 +963,27 @@ var File_pemba_v1_transaction_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\n" +
-	"\"pemba/v1/transaction_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\"\xdf\x01\n" +
+	"\"pemba/v1/transaction_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\"\x9c\x01\n" +
+	"\x10WriteBulkRequest\x124\n" +
+	"\aoptions\x18\x01 \x01(\v2\x1a.pemba.v1.WriteBulkOptionsR\aoptions\x12<\n" +
+	"\aupdates\x18\x02 \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\x12\x14\n" +
+	"\x05abort\x18\x03 \x01(\bR\x05abort\"\x9e\x02\n" +
+	"\x10WriteBulkOptions\x12J\n" +
+	"\toperation\x18\x01 \x01(\x0e2,.authzed.api.v1.RelationshipUpdate.OperationR\toperation\x12\x1d\n" +
+	"\n" +
+	"batch_size\x18\x02 \x01(\rR\tbatchSize\x12%\n" +
+	"\x0eskip_identical\x18\x03 \x01(\bR\rskipIdentical\x124\n" +
+	"\bprogress\x18\x04 \x01(\v2\x18.pemba.v1.DocumentUpdateR\bprogress\x12B\n" +
+	"\x06delete\x18\x05 \x01(\v2*.authzed.api.v1.DeleteRelationshipsRequestR\x06delete\"\xf6\x01\n" +
+	"\x11WriteBulkResponse\x12\x1a\n" +
+	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x127\n" +
+	"\n" +
+	"written_at\x18\x02 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x12\x1a\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\x12\"\n" +
+	"\ftransactions\x18\x04 \x01(\x04R\ftransactions\x12\x18\n" +
+	"\awritten\x18\x05 \x01(\x04R\awritten\x12\x1c\n" +
+	"\tunchanged\x18\x06 \x01(\x04R\tunchanged\x12\x14\n" +
+	"\x05total\x18\a \x01(\x04R\x05total\"\xdf\x01\n" +
 	"\x18ImportTransactionRequest\x12\x1b\n" +
 	"\x06schema\x18\x01 \x01(\tH\x00R\x06schema\x88\x01\x01\x12<\n" +
 	"\aupdates\x18\x02 \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\x124\n" +
@@ -775,10 +1041,11 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\rDocumentClass\x12\x1e\n" +
 	"\x1aDOCUMENT_CLASS_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13DOCUMENT_CLASS_OPEN\x10\x01\x12\x19\n" +
-	"\x15DOCUMENT_CLASS_SEALED\x10\x022\xa2\x02\n" +
+	"\x15DOCUMENT_CLASS_SEALED\x10\x022\xec\x02\n" +
 	"\x12TransactionService\x12\x82\x01\n" +
 	"\x10WriteTransaction\x12!.pemba.v1.WriteTransactionRequest\x1a\".pemba.v1.WriteTransactionResponse\"'\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/pemba/v1/transactions/write\x12\x86\x01\n" +
-	"\x11ImportTransaction\x12\".pemba.v1.ImportTransactionRequest\x1a#.pemba.v1.ImportTransactionResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/transactions/importB:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
+	"\x11ImportTransaction\x12\".pemba.v1.ImportTransactionRequest\x1a#.pemba.v1.ImportTransactionResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/transactions/import\x12H\n" +
+	"\tWriteBulk\x12\x1a.pemba.v1.WriteBulkRequest\x1a\x1b.pemba.v1.WriteBulkResponse(\x010\x01B:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
 
 var (
 	file_pemba_v1_transaction_service_proto_rawDescOnce sync.Once
@@ -793,55 +1060,68 @@ func file_pemba_v1_transaction_service_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_v1_transaction_service_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_pemba_v1_transaction_service_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_pemba_v1_transaction_service_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_pemba_v1_transaction_service_proto_goTypes = []any{
-	(DocumentClass)(0),                // 0: pemba.v1.DocumentClass
-	(PermissionGuard_Requirement)(0),  // 1: pemba.v1.PermissionGuard.Requirement
-	(DocumentUpdate_Operation)(0),     // 2: pemba.v1.DocumentUpdate.Operation
-	(*ImportTransactionRequest)(nil),  // 3: pemba.v1.ImportTransactionRequest
-	(*ImportTransactionResponse)(nil), // 4: pemba.v1.ImportTransactionResponse
-	(*WriteTransactionRequest)(nil),   // 5: pemba.v1.WriteTransactionRequest
-	(*WriteTransactionResponse)(nil),  // 6: pemba.v1.WriteTransactionResponse
-	(*DocumentPrecondition)(nil),      // 7: pemba.v1.DocumentPrecondition
-	(*PermissionGuard)(nil),           // 8: pemba.v1.PermissionGuard
-	(*DocumentUpdate)(nil),            // 9: pemba.v1.DocumentUpdate
-	(*v1.RelationshipUpdate)(nil),     // 10: authzed.api.v1.RelationshipUpdate
-	(*v1.ZedToken)(nil),               // 11: authzed.api.v1.ZedToken
-	(*v1.Precondition)(nil),           // 12: authzed.api.v1.Precondition
-	(*structpb.Struct)(nil),           // 13: google.protobuf.Struct
-	(*v1.RelationshipFilter)(nil),     // 14: authzed.api.v1.RelationshipFilter
-	(*v1.ObjectReference)(nil),        // 15: authzed.api.v1.ObjectReference
-	(*v1.SubjectReference)(nil),       // 16: authzed.api.v1.SubjectReference
-	(*structpb.Value)(nil),            // 17: google.protobuf.Value
+	(DocumentClass)(0),                    // 0: pemba.v1.DocumentClass
+	(PermissionGuard_Requirement)(0),      // 1: pemba.v1.PermissionGuard.Requirement
+	(DocumentUpdate_Operation)(0),         // 2: pemba.v1.DocumentUpdate.Operation
+	(*WriteBulkRequest)(nil),              // 3: pemba.v1.WriteBulkRequest
+	(*WriteBulkOptions)(nil),              // 4: pemba.v1.WriteBulkOptions
+	(*WriteBulkResponse)(nil),             // 5: pemba.v1.WriteBulkResponse
+	(*ImportTransactionRequest)(nil),      // 6: pemba.v1.ImportTransactionRequest
+	(*ImportTransactionResponse)(nil),     // 7: pemba.v1.ImportTransactionResponse
+	(*WriteTransactionRequest)(nil),       // 8: pemba.v1.WriteTransactionRequest
+	(*WriteTransactionResponse)(nil),      // 9: pemba.v1.WriteTransactionResponse
+	(*DocumentPrecondition)(nil),          // 10: pemba.v1.DocumentPrecondition
+	(*PermissionGuard)(nil),               // 11: pemba.v1.PermissionGuard
+	(*DocumentUpdate)(nil),                // 12: pemba.v1.DocumentUpdate
+	(*v1.RelationshipUpdate)(nil),         // 13: authzed.api.v1.RelationshipUpdate
+	(v1.RelationshipUpdate_Operation)(0),  // 14: authzed.api.v1.RelationshipUpdate.Operation
+	(*v1.DeleteRelationshipsRequest)(nil), // 15: authzed.api.v1.DeleteRelationshipsRequest
+	(*v1.ZedToken)(nil),                   // 16: authzed.api.v1.ZedToken
+	(*v1.Precondition)(nil),               // 17: authzed.api.v1.Precondition
+	(*structpb.Struct)(nil),               // 18: google.protobuf.Struct
+	(*v1.RelationshipFilter)(nil),         // 19: authzed.api.v1.RelationshipFilter
+	(*v1.ObjectReference)(nil),            // 20: authzed.api.v1.ObjectReference
+	(*v1.SubjectReference)(nil),           // 21: authzed.api.v1.SubjectReference
+	(*structpb.Value)(nil),                // 22: google.protobuf.Value
 }
 var file_pemba_v1_transaction_service_proto_depIdxs = []int32{
-	10, // 0: pemba.v1.ImportTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	9,  // 1: pemba.v1.ImportTransactionRequest.progress:type_name -> pemba.v1.DocumentUpdate
-	11, // 2: pemba.v1.ImportTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	12, // 3: pemba.v1.WriteTransactionRequest.preconditions:type_name -> authzed.api.v1.Precondition
-	8,  // 4: pemba.v1.WriteTransactionRequest.guards:type_name -> pemba.v1.PermissionGuard
-	10, // 5: pemba.v1.WriteTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	9,  // 6: pemba.v1.WriteTransactionRequest.document_updates:type_name -> pemba.v1.DocumentUpdate
-	13, // 7: pemba.v1.WriteTransactionRequest.optional_transaction_metadata:type_name -> google.protobuf.Struct
-	7,  // 8: pemba.v1.WriteTransactionRequest.document_preconditions:type_name -> pemba.v1.DocumentPrecondition
-	14, // 9: pemba.v1.WriteTransactionRequest.deletes:type_name -> authzed.api.v1.RelationshipFilter
-	11, // 10: pemba.v1.WriteTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	1,  // 11: pemba.v1.PermissionGuard.requirement:type_name -> pemba.v1.PermissionGuard.Requirement
-	15, // 12: pemba.v1.PermissionGuard.resource:type_name -> authzed.api.v1.ObjectReference
-	16, // 13: pemba.v1.PermissionGuard.subject:type_name -> authzed.api.v1.SubjectReference
-	13, // 14: pemba.v1.PermissionGuard.context:type_name -> google.protobuf.Struct
-	2,  // 15: pemba.v1.DocumentUpdate.operation:type_name -> pemba.v1.DocumentUpdate.Operation
-	0,  // 16: pemba.v1.DocumentUpdate.document_class:type_name -> pemba.v1.DocumentClass
-	17, // 17: pemba.v1.DocumentUpdate.value:type_name -> google.protobuf.Value
-	5,  // 18: pemba.v1.TransactionService.WriteTransaction:input_type -> pemba.v1.WriteTransactionRequest
-	3,  // 19: pemba.v1.TransactionService.ImportTransaction:input_type -> pemba.v1.ImportTransactionRequest
-	6,  // 20: pemba.v1.TransactionService.WriteTransaction:output_type -> pemba.v1.WriteTransactionResponse
-	4,  // 21: pemba.v1.TransactionService.ImportTransaction:output_type -> pemba.v1.ImportTransactionResponse
-	20, // [20:22] is the sub-list for method output_type
-	18, // [18:20] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	4,  // 0: pemba.v1.WriteBulkRequest.options:type_name -> pemba.v1.WriteBulkOptions
+	13, // 1: pemba.v1.WriteBulkRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	14, // 2: pemba.v1.WriteBulkOptions.operation:type_name -> authzed.api.v1.RelationshipUpdate.Operation
+	12, // 3: pemba.v1.WriteBulkOptions.progress:type_name -> pemba.v1.DocumentUpdate
+	15, // 4: pemba.v1.WriteBulkOptions.delete:type_name -> authzed.api.v1.DeleteRelationshipsRequest
+	16, // 5: pemba.v1.WriteBulkResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	13, // 6: pemba.v1.ImportTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	12, // 7: pemba.v1.ImportTransactionRequest.progress:type_name -> pemba.v1.DocumentUpdate
+	16, // 8: pemba.v1.ImportTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	17, // 9: pemba.v1.WriteTransactionRequest.preconditions:type_name -> authzed.api.v1.Precondition
+	11, // 10: pemba.v1.WriteTransactionRequest.guards:type_name -> pemba.v1.PermissionGuard
+	13, // 11: pemba.v1.WriteTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	12, // 12: pemba.v1.WriteTransactionRequest.document_updates:type_name -> pemba.v1.DocumentUpdate
+	18, // 13: pemba.v1.WriteTransactionRequest.optional_transaction_metadata:type_name -> google.protobuf.Struct
+	10, // 14: pemba.v1.WriteTransactionRequest.document_preconditions:type_name -> pemba.v1.DocumentPrecondition
+	19, // 15: pemba.v1.WriteTransactionRequest.deletes:type_name -> authzed.api.v1.RelationshipFilter
+	16, // 16: pemba.v1.WriteTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	1,  // 17: pemba.v1.PermissionGuard.requirement:type_name -> pemba.v1.PermissionGuard.Requirement
+	20, // 18: pemba.v1.PermissionGuard.resource:type_name -> authzed.api.v1.ObjectReference
+	21, // 19: pemba.v1.PermissionGuard.subject:type_name -> authzed.api.v1.SubjectReference
+	18, // 20: pemba.v1.PermissionGuard.context:type_name -> google.protobuf.Struct
+	2,  // 21: pemba.v1.DocumentUpdate.operation:type_name -> pemba.v1.DocumentUpdate.Operation
+	0,  // 22: pemba.v1.DocumentUpdate.document_class:type_name -> pemba.v1.DocumentClass
+	22, // 23: pemba.v1.DocumentUpdate.value:type_name -> google.protobuf.Value
+	8,  // 24: pemba.v1.TransactionService.WriteTransaction:input_type -> pemba.v1.WriteTransactionRequest
+	6,  // 25: pemba.v1.TransactionService.ImportTransaction:input_type -> pemba.v1.ImportTransactionRequest
+	3,  // 26: pemba.v1.TransactionService.WriteBulk:input_type -> pemba.v1.WriteBulkRequest
+	9,  // 27: pemba.v1.TransactionService.WriteTransaction:output_type -> pemba.v1.WriteTransactionResponse
+	7,  // 28: pemba.v1.TransactionService.ImportTransaction:output_type -> pemba.v1.ImportTransactionResponse
+	5,  // 29: pemba.v1.TransactionService.WriteBulk:output_type -> pemba.v1.WriteBulkResponse
+	27, // [27:30] is the sub-list for method output_type
+	24, // [24:27] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_transaction_service_proto_init() }
@@ -849,16 +1129,16 @@ func file_pemba_v1_transaction_service_proto_init() {
 	if File_pemba_v1_transaction_service_proto != nil {
 		return
 	}
-	file_pemba_v1_transaction_service_proto_msgTypes[0].OneofWrappers = []any{}
-	file_pemba_v1_transaction_service_proto_msgTypes[4].OneofWrappers = []any{}
-	file_pemba_v1_transaction_service_proto_msgTypes[6].OneofWrappers = []any{}
+	file_pemba_v1_transaction_service_proto_msgTypes[3].OneofWrappers = []any{}
+	file_pemba_v1_transaction_service_proto_msgTypes[7].OneofWrappers = []any{}
+	file_pemba_v1_transaction_service_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_transaction_service_proto_rawDesc), len(file_pemba_v1_transaction_service_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   7,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

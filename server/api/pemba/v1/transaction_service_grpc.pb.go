@@ -11,6 +11,7 @@ package pembav1
 
 import (
 	context "context"
+
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -24,6 +25,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	TransactionService_WriteTransaction_FullMethodName  = "/pemba.v1.TransactionService/WriteTransaction"
 	TransactionService_ImportTransaction_FullMethodName = "/pemba.v1.TransactionService/ImportTransaction"
+	TransactionService_WriteBulk_FullMethodName         = "/pemba.v1.TransactionService/WriteBulk"
 )
 
 // TransactionServiceClient is the client API for TransactionService service.
@@ -40,6 +42,10 @@ type TransactionServiceClient interface {
 	// revision. Only its size limits the number of updates: a transaction that is too large
 	// for the log fails with OUT_OF_RANGE. It needs the role admin.
 	ImportTransaction(ctx context.Context, in *ImportTransactionRequest, opts ...grpc.CallOption) (*ImportTransactionResponse, error)
+	// WriteBulk writes any number of updates, or deletes by a filter, in several transactions.
+	// No intermediate revision grants what neither the start nor the end grants. The server
+	// responds to the first message, after each transaction, and at the end. It has no HTTP route.
+	WriteBulk(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WriteBulkRequest, WriteBulkResponse], error)
 }
 
 type transactionServiceClient struct {
@@ -70,6 +76,19 @@ func (c *transactionServiceClient) ImportTransaction(ctx context.Context, in *Im
 	return out, nil
 }
 
+func (c *transactionServiceClient) WriteBulk(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WriteBulkRequest, WriteBulkResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &TransactionService_ServiceDesc.Streams[0], TransactionService_WriteBulk_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[WriteBulkRequest, WriteBulkResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type TransactionService_WriteBulkClient = grpc.BidiStreamingClient[WriteBulkRequest, WriteBulkResponse]
+
 // TransactionServiceServer is the server API for TransactionService service.
 // All implementations must embed UnimplementedTransactionServiceServer
 // for forward compatibility.
@@ -84,6 +103,10 @@ type TransactionServiceServer interface {
 	// revision. Only its size limits the number of updates: a transaction that is too large
 	// for the log fails with OUT_OF_RANGE. It needs the role admin.
 	ImportTransaction(context.Context, *ImportTransactionRequest) (*ImportTransactionResponse, error)
+	// WriteBulk writes any number of updates, or deletes by a filter, in several transactions.
+	// No intermediate revision grants what neither the start nor the end grants. The server
+	// responds to the first message, after each transaction, and at the end. It has no HTTP route.
+	WriteBulk(grpc.BidiStreamingServer[WriteBulkRequest, WriteBulkResponse]) error
 	mustEmbedUnimplementedTransactionServiceServer()
 }
 
@@ -99,6 +122,9 @@ func (UnimplementedTransactionServiceServer) WriteTransaction(context.Context, *
 }
 func (UnimplementedTransactionServiceServer) ImportTransaction(context.Context, *ImportTransactionRequest) (*ImportTransactionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ImportTransaction not implemented")
+}
+func (UnimplementedTransactionServiceServer) WriteBulk(grpc.BidiStreamingServer[WriteBulkRequest, WriteBulkResponse]) error {
+	return status.Error(codes.Unimplemented, "method WriteBulk not implemented")
 }
 func (UnimplementedTransactionServiceServer) mustEmbedUnimplementedTransactionServiceServer() {}
 func (UnimplementedTransactionServiceServer) testEmbeddedByValue()                            {}
@@ -157,6 +183,13 @@ func _TransactionService_ImportTransaction_Handler(srv interface{}, ctx context.
 	return interceptor(ctx, in, info, handler)
 }
 
+func _TransactionService_WriteBulk_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(TransactionServiceServer).WriteBulk(&grpc.GenericServerStream[WriteBulkRequest, WriteBulkResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type TransactionService_WriteBulkServer = grpc.BidiStreamingServer[WriteBulkRequest, WriteBulkResponse]
+
 // TransactionService_ServiceDesc is the grpc.ServiceDesc for TransactionService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -173,6 +206,13 @@ var TransactionService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _TransactionService_ImportTransaction_Handler,
 		},
 	},
-	Streams:  []grpc.StreamDesc{},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "WriteBulk",
+			Handler:       _TransactionService_WriteBulk_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
+	},
 	Metadata: "pemba/v1/transaction_service.proto",
 }

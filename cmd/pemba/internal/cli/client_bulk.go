@@ -1,0 +1,149 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"iter"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/pemba-authz/pemba/server"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+const (
+	bulkMessageUpdates = 1_000
+	bulkMessageBytes   = 256 << 10
+	bulkKeepalive      = time.Second // while the input is idle
+)
+
+// SuspendFlag adds --suspend to a command that has its RunE.
+func SuspendFlag(c *cobra.Command) {
+	SuspensionFlag(c, "suspend", "true", "if the change cannot be split safely, suspend the affected permissions until it is complete")
+}
+
+// SuspensionFlag adds a flag that sets server.SuspendHeader on all calls.
+func SuspensionFlag(c *cobra.Command, name, value, usage string) {
+	run, enabled := c.RunE, c.Flags().Bool(name, false, usage)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if *enabled {
+			c.SetContext(metadata.AppendToOutgoingContext(c.Context(), server.SuspendHeader, value))
+		}
+		return run(c, args)
+	}
+}
+
+// Updates is the input of a bulk write.
+type Updates = iter.Seq2[*v1.RelationshipUpdate, error]
+
+// BulkWrite is a stream that the server has accepted. The caller must call Run.
+type BulkWrite struct {
+	stream pembav1.TransactionService_WriteBulkClient
+	cancel context.CancelFunc
+}
+
+// StartBulk has no effect if it fails. Servers before 0.4.0 answer UNIMPLEMENTED.
+func (c *Client) StartBulk(ctx context.Context, options *pembav1.WriteBulkOptions) (*BulkWrite, error) {
+	for began := time.Now(); ; {
+		call, cancel := context.WithCancel(ctx)
+		stream, err := c.transactions.WriteBulk(call)
+		if err == nil {
+			_ = stream.Send(&pembav1.WriteBulkRequest{Options: options}) // Recv has the reason
+			_, err = stream.Recv()
+		}
+		if err == nil {
+			return &BulkWrite{stream, cancel}, nil
+		}
+		if cancel(); !awaitRate(ctx, began, err) {
+			return nil, err
+		}
+	}
+}
+
+// Run sends the updates, which may be nil, and returns the last response even after an error.
+// The input may still be in use after an error, if reading it blocks.
+func (w *BulkWrite) Run(updates Updates, progress func(*pembav1.WriteBulkResponse)) (*pembav1.WriteBulkResponse, error) {
+	defer w.cancel()
+	messages, inputErr := make(chan *pembav1.WriteBulkRequest, 8), make(chan error, 1)
+	go w.read(updates, messages, inputErr)
+	go w.send(messages, updates != nil)
+	last := &pembav1.WriteBulkResponse{}
+	for {
+		r, err := w.stream.Recv()
+		switch {
+		case err == nil:
+			last = r
+			progress(r)
+			continue
+		case last.Complete:
+			return last, nil
+		case errors.Is(err, io.EOF):
+			err = io.ErrUnexpectedEOF
+		case errors.Is(err, context.Canceled) && len(inputErr) > 0:
+			err = cmp.Or(<-inputErr, err)
+		}
+		return last, err
+	}
+}
+
+func (w *BulkWrite) read(updates Updates, messages chan<- *pembav1.WriteBulkRequest, inputErr chan<- error) {
+	defer close(messages)
+	if updates == nil {
+		return
+	}
+	next, size, done := &pembav1.WriteBulkRequest{}, 0, w.stream.Context().Done()
+	flush := func() bool {
+		select {
+		case messages <- next:
+			next, size = &pembav1.WriteBulkRequest{}, 0
+			return true
+		case <-done:
+			return false
+		}
+	}
+	for u, err := range updates {
+		if err != nil {
+			inputErr <- err
+			flush()
+			next.Abort = true
+			break
+		}
+		next.Updates, size = append(next.Updates, u), size+u.SizeVT()
+		if (len(next.Updates) == bulkMessageUpdates || size >= bulkMessageBytes) && !flush() {
+			return
+		}
+	}
+	flush()
+}
+
+// send ignores errors, because Recv reports them. It never closes an incomplete input.
+func (w *BulkWrite) send(messages <-chan *pembav1.WriteBulkRequest, keepalive bool) {
+	for err := error(nil); err == nil; {
+		select {
+		case m, more := <-messages:
+			if !more {
+				if w.stream.Context().Err() == nil {
+					_ = w.stream.CloseSend()
+				}
+				return
+			}
+			err = w.stream.Send(m)
+		case <-time.After(bulkKeepalive):
+			if keepalive {
+				err = w.stream.Send(&pembav1.WriteBulkRequest{})
+			}
+		}
+	}
+}
+
+// OutcomeUnknown reports whether a transaction may have been committed without a response.
+func OutcomeUnknown(err error) bool {
+	return errors.Is(err, context.Canceled) || IsCode(err, codes.Unavailable) || IsCode(err, codes.DeadlineExceeded) || IsCode(err, codes.Internal)
+}

@@ -1,0 +1,301 @@
+// Package bulk splits a change of any size into transactions.
+//
+// # Invariants
+//
+//   - After any number of parts, no check allows what neither the start nor the end allows.
+//     This also holds if updates are left out, so an interrupted change is simply planned again.
+//   - A change that cannot be split this way fails before its first part.
+//   - A plan depends only on its input, so a repeated call can reuse its idempotency keys.
+//   - Memory is bounded by one part; the rest is spooled.
+package bulk
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// Limits of a transaction, in encoded bytes.
+const (
+	PartBytes      = 2 << 20
+	maxAtomicBytes = 128 << 20
+)
+
+// Config describes the state before a change, and the size of its transactions.
+type Config struct {
+	effect.Model
+	Reader    engine.Reader // used only by NewPlan
+	Now       time.Time
+	Check     func(u *store.Update, exists, identical bool) error // refuses an update; may be nil
+	PartSize  int                                                 // updates per transaction
+	MaxAtomic int                                                 // the same, for updates that must be written together
+}
+
+// IndivisibleError means that more updates must be written together than a transaction holds.
+type IndivisibleError struct {
+	Updates, Limit int
+	Permissions    []string // that they both grant and revoke; none if only constraints connect them
+}
+
+func (e *IndivisibleError) Error() string {
+	why := "writing only some could grant access that neither the old nor the new state grants"
+	if len(e.Permissions) == 0 {
+		why = "constraints connect them"
+	}
+	return fmt.Sprintf("%d updates must be written atomically because %s, but the limit is %d updates and %d MiB", e.Updates, why, e.Limit, maxAtomicBytes>>20)
+}
+
+// Plan is a classified change. Call Order, then Next until nothing remains, and Close.
+type Plan struct {
+	Config
+	Remaining int
+
+	updates Spool
+	classes []effect.Class
+	index   map[effect.Class]int
+	sizes   []size // by class
+	phases  []effect.Phase
+	sorted  map[int]*sorter // for phases that are split by subject or resource
+	next    func() ([]store.Update, error, bool)
+	stop    func()
+}
+
+type size struct{ updates, bytes int }
+
+func (s size) plus(t size) size { return size{s.updates + t.updates, s.bytes + t.bytes} }
+
+func (s size) exceeds(updates, bytes int) bool { return s.updates > updates || s.bytes > bytes }
+
+// KindsWithTraits returns the kinds whose relationships a touch can modify.
+func KindsWithTraits(schemas ...*schema.Schema) map[effect.Kind]bool {
+	kinds := map[effect.Kind]bool{}
+	for _, s := range schemas {
+		for _, r := range s.Relations() {
+			for _, a := range r.Allowed {
+				if a.Caveat != nil || a.Expiration {
+					kinds[effect.AllowedKind(r, a)] = true
+				}
+			}
+		}
+	}
+	return kinds
+}
+
+// NewPlan compares updates with the stored state. Of several updates to one relationship the
+// last counts, unless they are creates.
+func NewPlan(ctx context.Context, input *Spool, c Config) (*Plan, error) {
+	p := &Plan{Config: c, updates: Spool{Scratch: input.Scratch}, index: map[effect.Class]int{}, sorted: map[int]*sorter{}}
+	// Only updates that can contradict an earlier one pay for sorting.
+	variable, byKey := KindsWithTraits(c.Schemas...), p.newSorter(record.key)
+	defer byKey.runs.Close()
+	var u store.Update
+	err := input.each(func(r record) error {
+		if err := cmp.Or(ctx.Err(), r.decode(&u)); err != nil {
+			return err
+		}
+		if input.mixed || u.Op == store.Touch && variable[effect.KindOf(&u.Relationship)] {
+			return byKey.add(r)
+		}
+		return p.add(r, &u)
+	})
+	if err == nil {
+		err = byKey.each(func(r record, last bool) error {
+			if err := cmp.Or(ctx.Err(), r.decode(&u)); err != nil || !last {
+				return err
+			}
+			return p.add(r, &u)
+		})
+	}
+	if p.Reader, p.Remaining = nil, p.updates.Len(); err != nil {
+		p.Close()
+		return nil, err
+	}
+	return p, nil
+}
+
+func (p *Plan) newSorter(key func(record) []byte) *sorter {
+	return &sorter{key: key, runs: Spool{Scratch: p.updates.Scratch}}
+}
+
+func (p *Plan) add(r record, u *store.Update) error {
+	c, err := p.classify(u)
+	if err != nil {
+		return err
+	}
+	i, known := p.index[c]
+	if !known {
+		i = len(p.classes)
+		p.index[c], p.classes, p.sizes = i, append(p.classes, c), append(p.sizes, size{})
+	}
+	p.sizes[i] = p.sizes[i].plus(size{1, len(r)})
+	r.setClass(i)
+	return p.updates.add(r)
+}
+
+func (p *Plan) classify(u *store.Update) (c effect.Class, err error) {
+	r := &u.Relationship
+	c = effect.Class{Kind: effect.KindOf(r), Action: effect.Add}
+	var before *engine.Trait
+	var stored bool
+	if u.Op == store.Delete {
+		c.Action = effect.Remove
+	} else if p.Stored == nil || p.Stored[c.Kind] {
+		before, stored, err = p.Reader.Find(r.Resource, r.Relation, r.Subject)
+	}
+	exists := stored && before.Alive(p.Now)
+	if exists {
+		c.Action = effect.Replacing(before, r.Trait)
+	}
+	if err == nil && p.Check != nil {
+		err = p.Check(u, exists, c.Action == 0)
+	}
+	return c, err
+}
+
+// Order divides the change. After an *IndivisibleError, it may be called again with more
+// permissions in Suspended.
+func (p *Plan) Order() error {
+	p.closeSorters()
+	p.phases = p.Model.Order(p.classes)
+	for i, phase := range p.phases {
+		var total size
+		for _, c := range phase.Classes {
+			total = total.plus(p.sizes[p.index[c]])
+		}
+		largest, err := total, error(nil)
+		if phase.Free || !total.exceeds(min(p.PartSize, p.MaxAtomic), PartBytes) {
+			continue
+		}
+		if phase.ByResource {
+			largest, err = p.group(i, record.resource)
+		}
+		if err == nil && phase.BySubject && (!phase.ByResource || largest.exceeds(p.MaxAtomic, maxAtomicBytes)) {
+			largest, err = p.group(i, record.subject)
+		}
+		if err != nil {
+			return err
+		}
+		if largest.exceeds(p.MaxAtomic, maxAtomicBytes) {
+			return &IndivisibleError{largest.updates, p.MaxAtomic, phase.Permissions}
+		}
+	}
+	return nil
+}
+
+// group sorts a phase, and returns the size of its largest group.
+func (p *Plan) group(phase int, key func(record) []byte) (largest size, _ error) {
+	if s := p.sorted[phase]; s != nil {
+		s.runs.Close()
+	}
+	p.sorted[phase] = p.newSorter(key)
+	if err := p.scan(phase, func(r record, _ bool) error { return p.sorted[phase].add(r) }); err != nil {
+		return largest, err
+	}
+	var group size
+	err := p.sorted[phase].each(func(r record, last bool) error {
+		if group = group.plus(size{1, len(r)}); last {
+			largest, group = size{max(largest.updates, group.updates), max(largest.bytes, group.bytes)}, size{}
+		}
+		return nil
+	})
+	return largest, err
+}
+
+// scan visits the records of a phase, and says after which a transaction may end.
+func (p *Plan) scan(phase int, visit func(r record, mayEnd bool) error) error {
+	selected, remaining := make([]bool, len(p.classes)), 0
+	for _, c := range p.phases[phase].Classes {
+		selected[p.index[c]] = true
+		remaining += p.sizes[p.index[c]].updates
+	}
+	return p.updates.each(func(r record) error {
+		if !selected[r.class()] {
+			return nil
+		}
+		remaining--
+		return visit(r, p.phases[phase].Free || remaining == 0)
+	})
+}
+
+// ValidFor reports whether the order is still right after concurrent writes.
+func (p *Plan) ValidFor(now effect.Model) bool {
+	next := effect.Model{Schemas: now.Schemas, Stored: maps.Clone(p.Stored), Suspended: p.Suspended}
+	for k := range now.Stored {
+		if _, own := p.index[effect.Class{Kind: k, Action: effect.Add}]; !own {
+			next.Stored[k] = true
+		}
+	}
+	if slices.Equal(next.Schemas, p.Schemas) && len(next.Stored) == len(p.Stored) {
+		return true
+	}
+	p.Model = next
+	return reflect.DeepEqual(next.Order(p.classes), p.phases)
+}
+
+// Next returns the updates of the next transaction.
+func (p *Plan) Next() ([]store.Update, error) {
+	if p.next == nil {
+		p.next, p.stop = iter.Pull2(p.parts)
+	}
+	part, err, _ := p.next()
+	p.Remaining -= len(part)
+	return part, err
+}
+
+var errStopped = errors.New("the plan was closed")
+
+func (p *Plan) parts(yield func([]store.Update, error) bool) {
+	var part []store.Update
+	var complete, group size // of part
+	visit := func(r record, mayEnd bool) error {
+		if group = group.plus(size{1, len(r)}); complete.updates > 0 && complete.plus(group).exceeds(p.PartSize, PartBytes) {
+			rest := append(make([]store.Update, 0, min(len(part), p.PartSize)), part[complete.updates:]...)
+			if !yield(part[:complete.updates], nil) {
+				return errStopped
+			}
+			part, complete = rest, size{}
+		}
+		if part = append(part, store.Update{}); mayEnd {
+			complete, group = complete.plus(group), size{}
+		}
+		return r.decode(&part[len(part)-1])
+	}
+	var err error
+	for i := 0; i < len(p.phases) && err == nil; i++ {
+		if s := p.sorted[i]; s != nil {
+			err = s.each(visit)
+		} else {
+			err = p.scan(i, visit)
+		}
+	}
+	if err != errStopped {
+		yield(part, err)
+	}
+}
+
+// Close removes the temporary files.
+func (p *Plan) Close() {
+	if p.stop != nil {
+		p.stop()
+	}
+	p.updates.Close()
+	p.closeSorters()
+}
+
+func (p *Plan) closeSorters() {
+	for _, s := range p.sorted {
+		s.runs.Close()
+	}
+	clear(p.sorted)
+}

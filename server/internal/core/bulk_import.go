@@ -1,0 +1,228 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/internal/bulk"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// Import is a stream of updates.
+type Import struct {
+	Receive  func() ([]store.Update, error) // ends with io.EOF
+	Progress func(Written) error            // after each transaction; may be nil
+
+	Op            store.Op // of all updates; 0 if they may differ
+	PartSize      int
+	Atomic        int                   // if not 0, a stream up to this length is one transaction
+	Contiguous    bool                  // the updates of a resource follow each other
+	SkipIdentical bool                  // a create is skipped if it is stored with the same trait
+	Document      *store.DocumentUpdate // written by every transaction, on the version of the one before
+}
+
+type importer struct {
+	sequence
+	Import
+	pending  *bulk.Spool
+	limit    int // of pending
+	last     engine.Object
+	spooling bool // the rest must be reordered
+	writing  errgroup.Group
+}
+
+// Import writes a stream while it arrives if any order is safe, and otherwise after its end.
+func (s *Backend) Import(ctx context.Context, in Import) (Written, error) {
+	w := &importer{
+		sequence: sequence{Backend: s, done: Written{What: "imported"}, progress: in.Progress},
+		Import:   in, pending: s.NewSpool(store.Touch), limit: cmp.Or(in.Atomic, in.PartSize),
+	}
+	defer w.pending.Close()
+	err := w.receive(ctx)
+	if err = cmp.Or(w.writing.Wait(), err); err == nil {
+		err = w.finish(ctx)
+	}
+	return w.done, err
+}
+
+func (w *importer) receive(ctx context.Context) error {
+	for {
+		updates, err := w.Receive()
+		if errors.Is(err, io.EOF) {
+			return nil
+		} else if err == nil && len(updates) == 0 { // the input is idle
+			err = w.writing.Wait()
+		} else if err == nil {
+			err = w.CheckWrite(ctx, new(w.transaction(updates)))
+		}
+		for i := 0; i < len(updates) && err == nil; i++ {
+			err = w.add(ctx, updates[i:i+1])
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func (w *importer) add(ctx context.Context, one []store.Update) error {
+	if resource := one[0].Relationship.Resource; !w.spooling && w.isFull(resource) {
+		if err := w.flush(ctx); err != nil {
+			return err
+		}
+	}
+	w.last = one[0].Relationship.Resource
+	return w.pending.Add(one...)
+}
+
+// isFull ends a nearly full transaction between resources, because constraints may connect
+// the relationships of one.
+func (w *importer) isFull(next engine.Object) bool {
+	n := w.pending.Len()
+	return n >= w.limit || w.Atomic == 0 && w.pending.Bytes() >= bulk.PartBytes || w.Contiguous && n >= w.limit-w.limit/10 && next != w.last
+}
+
+// flush starts to write the pending updates, unless later ones may have to precede them.
+func (w *importer) flush(ctx context.Context) error {
+	state, err := w.newestSuspension(ctx)
+	if err != nil {
+		return err
+	}
+	if w.spooling = !w.allowsAnyOrder(state.original); w.spooling {
+		return nil
+	}
+	part, err := w.pending.Updates()
+	w.pending.Close()
+	if err := cmp.Or(err, w.writing.Wait()); err != nil {
+		return err
+	}
+	w.writing.Go(func() error { return w.write(ctx, part, true) })
+	if w.limit = w.PartSize; w.Atomic > 0 { // two such parts would take too much memory
+		return w.writing.Wait()
+	}
+	return nil
+}
+
+func (w *importer) allowsAnyOrder(s *schema.Schema) bool {
+	onlyAdds := w.Op == store.Create || w.Op == store.Touch && len(bulk.KindsWithTraits(s)) == 0
+	return onlyAdds && len(effect.Model{Schemas: []*schema.Schema{s}}.Excluding()) == 0 &&
+		(w.Contiguous || !slices.ContainsFunc(s.Types(), requiresRelationship))
+}
+
+func requiresRelationship(t *schema.Type) bool {
+	return slices.ContainsFunc(t.Constraints, func(c *schema.Constraint) bool { return c.Kind == schema.AtLeastOne })
+}
+
+func (w *importer) finish(ctx context.Context) error {
+	c := Change{
+		Operation: Operation{Name: "import", Input: fmt.Sprintf("%d-%08x", w.pending.Len(), w.pending.Checksum())},
+		Updates:   w.pending, PartSize: w.PartSize, Check: w.check,
+		Write: func(ctx context.Context, part []store.Update) error { return w.write(ctx, part, false) },
+	}
+	if w.Document != nil {
+		c.Operation = Operation{Name: "import for " + w.Document.Key}
+	}
+	w.done.Total = w.done.Count + w.done.Unchanged + uint64(w.pending.Len())
+	if w.spooling && w.pending.Len() > w.Atomic {
+		if err := w.anchor(ctx, &c); err != nil {
+			return err
+		}
+		return w.WriteChange(ctx, c)
+	}
+	part, err := w.pending.Updates()
+	if w.pending.Close(); err == nil {
+		err = w.write(ctx, part, true)
+	}
+	if err != nil {
+		return err
+	}
+	return w.EndSuspension(ctx, c.Operation)
+}
+
+func (w *importer) check(u *store.Update, exists, identical bool) error {
+	if u.Op == store.Create && exists && (!identical || !w.SkipIdentical) {
+		return &store.AlreadyExistsError{Relationship: u.Relationship}
+	}
+	return nil
+}
+
+func (w *importer) transaction(updates []store.Update) store.Transaction {
+	tx := store.Transaction{Updates: updates, Bulk: true}
+	if w.Document != nil {
+		tx.Documents = []store.DocumentUpdate{*w.Document}
+	}
+	return tx
+}
+
+func (w *importer) write(ctx context.Context, part []store.Update, inOrder bool) (err error) {
+	if w.SkipIdentical {
+		part, err = w.withoutIdentical(ctx, part)
+	}
+	if err == nil && len(part) <= DefaultPartSize && w.proposed > 0 {
+		err = w.awaitMemory(ctx)
+	}
+	if err != nil || len(part) == 0 {
+		return err
+	}
+	result, err := w.proposeDistinct(ctx, part)
+	if err != nil {
+		return err
+	}
+	w.done.Next = fmt.Sprintf("continue after the first %d, or repeat the whole import if it had an idempotency key", w.done.Count+uint64(len(part)))
+	if !inOrder { // the count is no position in the stream, so it gets another name
+		w.done.What, w.done.Next = "written", "they were reordered, so repeat the whole import with its idempotency key, or with `pemba relationship import --resume`"
+	}
+	return w.committed(ctx, result, len(part))
+}
+
+// proposeDistinct looks for duplicates only after the store has found one.
+func (w *importer) proposeDistinct(ctx context.Context, part []store.Update) (replica.Result, error) {
+	tx := w.transaction(part)
+	if w.Document != nil && w.done.Revision != 0 {
+		tx.Documents[0].IfVersion = new(w.done.Revision)
+	}
+	result, err := w.propose(ctx, tx)
+	twice, ok := errors.AsType[*store.DuplicateUpdateError](err)
+	if !ok {
+		return result, err
+	}
+	last := make(map[engine.Relationship]int, len(part))
+	for i, u := range part {
+		if _, seen := last[u.Relationship.Key()]; seen && u.Op == store.Create {
+			return result, &store.AlreadyExistsError{Relationship: twice.Relationship}
+		}
+		last[u.Relationship.Key()] = i
+	}
+	tx.Updates = nil
+	for i, u := range part {
+		if last[u.Relationship.Key()] == i {
+			tx.Updates = append(tx.Updates, u)
+		}
+	}
+	return w.propose(ctx, tx)
+}
+
+func (w *importer) withoutIdentical(ctx context.Context, part []store.Update) ([]store.Update, error) {
+	snap, err := w.Snapshot(ctx, wire.FullyConsistent)
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	rest := slices.DeleteFunc(part, func(u store.Update) bool {
+		trait, stored, findErr := snap.Find(u.Relationship.Resource, u.Relationship.Relation, u.Relationship.Subject)
+		err = cmp.Or(err, findErr)
+		return u.Op == store.Create && stored && effect.Replacing(trait, u.Relationship.Trait) == 0
+	})
+	w.done.Unchanged += uint64(len(part) - len(rest))
+	return rest, err
+}

@@ -1,0 +1,225 @@
+package core
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/internal/scope"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// A suspension is a schema in which some permissions are nil, and a marker definition holds the
+// original text. Queries of them fail. Whatever does not know the marker denies: permission
+// sets, older members and copies. Past revisions and backups keep their suspension.
+const (
+	suspensionType   = "pemba/write_in_progress"
+	suspensionPrefix = "\n\ndefinition " + suspensionType + " {\n\t// "
+)
+
+// Operation identifies a change, so that only its repetition ends its suspension.
+type Operation struct {
+	Name  string `json:"name"`
+	Input string `json:"input"`
+}
+
+// suspension describes a stored schema. Without Permissions, original is the stored one.
+type suspension struct {
+	Operation
+	Permissions []string `json:"permissions"`
+	Text        string   `json:"schema"`
+
+	stored, original *schema.Schema
+}
+
+func failedPrecondition(format string, args ...any) error {
+	return status.Errorf(codes.FailedPrecondition, format, args...)
+}
+
+func compileSchema(text string) (*schema.Schema, error) {
+	return schema.Compile(text, schema.Options{Caveats: caveat.New()})
+}
+
+func (s *Backend) suspensionOf(stored *schema.Schema) *suspension {
+	if known := s.suspension.Load(); known != nil && known.stored == stored {
+		return known
+	}
+	state := &suspension{stored: stored, original: stored}
+	if stored.Type(suspensionType) != nil {
+		_, encoded, _ := strings.Cut(stored.Source(), suspensionPrefix)
+		encoded, _, _ = strings.Cut(encoded, "\n")
+		if text, err := base64.StdEncoding.DecodeString(encoded); err == nil && json.Unmarshal(text, state) == nil {
+			if original, err := compileSchema(state.Text); err == nil {
+				state.original = original
+			}
+		}
+	}
+	s.suspension.Store(state)
+	return state
+}
+
+func (s *Backend) suspensionAt(snap *replica.Snapshot) (*suspension, error) {
+	stored, err := snap.Schema()
+	if errors.Is(err, store.ErrNoSchema) {
+		stored = &schema.Schema{}
+	} else if err != nil {
+		return nil, err
+	}
+	return s.suspensionOf(stored), nil
+}
+
+func (s *Backend) newestSuspension(ctx context.Context) (*suspension, error) {
+	stored, _, err := s.storedSchema(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return s.suspensionOf(stored), nil
+}
+
+func (p *suspension) covers(names []string) bool {
+	return !slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(p.Permissions, name) })
+}
+
+func (p *suspension) remedy() string {
+	return fmt.Sprintf("a large %s is incomplete: wait for it, or run it again with --suspend if it has stopped", p.Name)
+}
+
+// refuse implements engine.Engine.Refuse.
+func (p *suspension) refuse(r *schema.Relation) error {
+	if slices.Contains(p.Permissions, r.String()) {
+		return failedPrecondition("%s is suspended because %s", r, p.remedy())
+	}
+	return nil
+}
+
+// belongsTo reports whether an operation continues the one that began the suspension. With the
+// option, an import may have corrected input.
+func (p *suspension) belongsTo(ctx context.Context, op Operation) bool {
+	return len(p.Permissions) > 0 && p.Name == op.Name && (p.Input == op.Input || op.Name == "import" && maySuspend(ctx, p.Permissions))
+}
+
+// maySuspend reports whether the caller asks for a suspension, and could empty the permissions anyway.
+func maySuspend(ctx context.Context, names []string) bool {
+	return wire.Header(ctx, wire.SuspendHeader) == "true" && !slices.ContainsFunc(names, func(name string) bool {
+		typ, _, _ := strings.Cut(name, "#")
+		return !scope.Of(ctx).Writes(typ, "")
+	})
+}
+
+// Suspend suspends permissions and their dependents until EndSuspension. Unless they grant nothing
+// yet or the caller has asked for it, it fails with the refusal and the name of the option.
+func (s *Backend) Suspend(ctx context.Context, op Operation, permissions []string, refusal error) error {
+	tx, err := s.suspending(ctx, op, permissions, refusal)
+	if tx != nil {
+		_, err = s.ProposeChecked(ctx, *tx, "")
+	}
+	return err
+}
+
+// suspending returns the transaction of Suspend, or nil if none is needed.
+func (s *Backend) suspending(ctx context.Context, op Operation, permissions []string, refusal error) (*store.Transaction, error) {
+	snap, err := s.snapshotAt(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	model, state, err := s.modelAt(ctx, snap)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(state.Permissions) > 0 && !state.belongsTo(ctx, op):
+		return nil, failedPrecondition("%v; permissions cannot be suspended for it, because %s", refusal, state.remedy())
+	case state.covers(permissions):
+		return nil, nil
+	}
+	next := &suspension{Operation: op, Text: state.original.Source()}
+	var served, visible []string
+	for _, r := range effect.Dependents(state.original, slices.Concat(permissions, state.Permissions)) {
+		if s.Reserved != nil && s.Reserved.schema.Type(r.Type.Name) != nil {
+			return nil, failedPrecondition("%v; the portal's permissions cannot be suspended, so split the change", refusal)
+		}
+		if next.Permissions = append(next.Permissions, r.String()); !model.GrantsNothing(r) && state.refuse(r) == nil {
+			served = append(served, r.String())
+		}
+		if scope.Of(ctx).Type(r.Type.Name) {
+			visible = append(visible, r.String())
+		}
+	}
+	if len(served) > 0 && !maySuspend(ctx, served) {
+		return nil, failedPrecondition("%v; to proceed, pass --suspend (the header %s: true) with a key that may write the affected types: "+
+			"checks of these permissions then fail until the change is complete: %.1000s", refusal, wire.SuspendHeader, strings.Join(visible, ", "))
+	}
+	text, err := next.schemaText()
+	if err != nil {
+		return nil, err
+	}
+	return schemaWrite(ctx, text, snap.Revision(), "suspend permissions for a large "+op.Name), nil
+}
+
+func (p *suspension) schemaText() (string, error) {
+	draft, err := compileSchema(p.Text)
+	if err != nil {
+		return "", err
+	}
+	for _, r := range draft.Relations() {
+		if r.IsPermission() && p.refuse(r) != nil {
+			r.Expr = &schema.Nil{}
+		}
+	}
+	encoded, err := json.Marshal(p)
+	return draft.Canonical() + suspensionPrefix + base64.StdEncoding.EncodeToString(encoded) + "\n}\n", err
+}
+
+func schemaWrite(ctx context.Context, text string, seen store.Revision, reason string) *store.Transaction {
+	return &store.Transaction{Schema: &text, SchemaSeen: &seen, Actor: CallerName(ctx), Metadata: map[string]any{ReasonKey: reason}}
+}
+
+// EndSuspension restores the schema if the operation, which is complete, has suspended it.
+func (s *Backend) EndSuspension(ctx context.Context, op Operation) error {
+	snap, err := s.Replica.SnapshotAt(s.Replica.Head()) // it includes the operation's last read or write
+	if err != nil {
+		return err
+	}
+	defer snap.Close()
+	state, err := s.suspensionAt(snap)
+	if err == nil && state.belongsTo(ctx, op) {
+		_, err = s.ProposeChecked(ctx, *schemaWrite(ctx, state.Text, snap.Revision(), "the large "+op.Name+" is complete"), "")
+	}
+	return err
+}
+
+// checkSuspension refuses guards on suspended permissions, and schemas that would end a suspension.
+func (s *Backend) checkSuspension(ctx context.Context, tx *store.Transaction) error {
+	if tx.Schema == nil && len(tx.Guards) == 0 {
+		return nil
+	}
+	stored, _, err := s.storedSchema(ctx)
+	if err != nil {
+		return err
+	}
+	state := s.suspensionOf(stored)
+	for _, g := range tx.Guards {
+		if r := stored.Relation(g.Resource.Type, g.Permission); r != nil && state.refuse(r) != nil {
+			return state.refuse(r)
+		}
+	}
+	if tx.Schema == nil {
+		return nil
+	}
+	if len(state.Permissions) > 0 && (wire.Header(ctx, wire.SuspendHeader) != "end" || !scope.Of(ctx).Writes("", "")) {
+		return failedPrecondition("the schema cannot be written because %s; to serve the partial change instead, write the whole schema with --end-suspension", state.remedy())
+	}
+	return nil
+}

@@ -1,0 +1,104 @@
+package pembaapi
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// WriteBulk implements pemba.v1.
+func (t *transactionService) WriteBulk(stream pembav1.TransactionService_WriteBulkServer) error {
+	first, err := stream.Recv()
+	if errors.Is(err, io.EOF) || err == nil && (first.Options == nil || len(first.Updates) > 0 || first.Abort) {
+		return wire.Invalid("the first message must have options, and nothing else")
+	} else if err != nil {
+		return err
+	}
+	progress := func(w core.Written) error { return stream.Send(bulkResponse(w)) }
+	var done core.Written
+	if o := first.Options; o.Delete == nil {
+		done, err = t.importBulk(stream, o, progress)
+	} else {
+		done, err = t.deleteBulk(stream, o, progress)
+	}
+	if err != nil {
+		return err
+	}
+	last := bulkResponse(done)
+	last.Complete, last.WrittenAt = true, wire.FromToken(t.Replica.Token(t.Replica.Head()))
+	return stream.Send(last)
+}
+
+func bulkResponse(w core.Written) *pembav1.WriteBulkResponse {
+	return &pembav1.WriteBulkResponse{Revision: uint64(w.Revision), Transactions: uint64(w.Transactions), Written: w.Count, Unchanged: w.Unchanged, Total: w.Total}
+}
+
+func (t *transactionService) deleteBulk(stream pembav1.TransactionService_WriteBulkServer, o *pembav1.WriteBulkOptions, progress func(core.Written) error) (core.Written, error) {
+	if o.Delete.OptionalLimit != 0 || o.Delete.OptionalCursor != nil || o.Operation != 0 || o.BatchSize != 0 || o.SkipIdentical || o.Progress != nil {
+		return core.Written{}, wire.Invalid("delete cannot be combined with a limit, a cursor or other options")
+	}
+	if err := cmp.Or(wire.Validate(o.Delete), progress(core.Written{})); err != nil {
+		return core.Written{}, err
+	}
+	if _, err := stream.Recv(); !errors.Is(err, io.EOF) {
+		return core.Written{}, cmp.Or(err, wire.Invalid("no message may follow one with delete"))
+	}
+	tx, err := t.ToDelete(stream.Context(), o.Delete)
+	if err != nil {
+		return core.Written{}, err
+	}
+	return t.DeleteAll(stream.Context(), tx, progress)
+}
+
+func (t *transactionService) importBulk(stream pembav1.TransactionService_WriteBulkServer, o *pembav1.WriteBulkOptions, progress func(core.Written) error) (core.Written, error) {
+	in := core.Import{PartSize: min(cmp.Or(int(o.BatchSize), core.DefaultPartSize), t.Replica.MaxAtomic()), SkipIdentical: o.SkipIdentical, Progress: progress}
+	switch o.Operation {
+	case v1.RelationshipUpdate_OPERATION_CREATE:
+		in.Op = store.Create
+	case v1.RelationshipUpdate_OPERATION_TOUCH:
+		in.Op = store.Touch
+	}
+	if o.Progress != nil {
+		document, err := toDocumentUpdate(o.Progress)
+		if err != nil {
+			return core.Written{}, fmt.Errorf("progress: %w", err)
+		}
+		in.Document = &document
+	}
+	received := 0
+	in.Receive = func() ([]store.Update, error) {
+		r, err := stream.Recv()
+		switch {
+		case err != nil:
+			return nil, err
+		case r.Abort:
+			return nil, status.Error(codes.Canceled, "the client aborted the write")
+		case r.Options != nil:
+			return nil, wire.Invalid("only the first message may have options")
+		}
+		updates := make([]store.Update, len(r.Updates))
+		for i, u := range r.Updates {
+			if updates[i], err = wire.ToUpdate(u); err != nil {
+				return nil, fmt.Errorf("update %d: %w", received+i, err)
+			} else if o.Operation != 0 && u.Operation != o.Operation {
+				return nil, wire.Invalid("update %d has %s, but the options specify %s", received+i, u.Operation, o.Operation)
+			}
+		}
+		received += len(updates)
+		return updates, nil
+	}
+	if err := progress(core.Written{}); err != nil {
+		return core.Written{}, err
+	}
+	return t.Import(stream.Context(), in)
+}

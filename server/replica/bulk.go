@@ -1,0 +1,114 @@
+package replica
+
+import (
+	"context"
+	"slices"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// maxUnstaged is the number of updates that one command is assumed to hold.
+const maxUnstaged = 10_000
+
+// MaxAtomic returns the maximum number of updates in a transaction with Bulk.
+func (r *Replica) MaxAtomic() int {
+	if r.version() < formatExtended && !r.raisesAlone(formatExtended) {
+		return min(r.config.MaxImport, maxUnstaged)
+	}
+	return r.config.MaxImport
+}
+
+// Scratch returns the directory for temporary files, "" for a node in memory, and a check of
+// the free space that an operation requires.
+func (r *Replica) Scratch(op store.Op) (dir string, checkSpace func() error) {
+	return r.config.Dir, func() error { return r.store.CheckSpace(&store.Transaction{Updates: []store.Update{{Op: op}}}) }
+}
+
+// HasResult reports whether this node has applied a proposal with a retry key.
+func (r *Replica) HasResult(identity, key string) bool {
+	return r.machine.knowsOutcome(newRetryKey(identity, key))
+}
+
+// stagedLenient marks the operation of a staged tuple.
+const stagedLenient = 0x80
+
+// needsStaging reports whether a transaction is too large for one command. Creates with a retry
+// key are always staged, so that members of all versions recognize a repeated import.
+func (c *command) needsStaging() bool {
+	size := 0
+	for i := range c.tx.Updates {
+		size += relationshipSize(&c.tx.Updates[i].Relationship)
+	}
+	for i := range c.tx.Tuples {
+		size += relationshipSize(&c.tx.Tuples[i].Relationship)
+	}
+	return size > maxCommand*3/4 || c.key != (retryKey{}) && c.tx.OnlyCreates()
+}
+
+// proposeBulk sends the relationships of a large transaction ahead of it, as for an import.
+func (r *Replica) proposeBulk(ctx context.Context, c *command) (a *applied, err error) {
+	if !c.needsStaging() {
+		return r.propose(ctx, c)
+	}
+	in := r.Import()
+	in.deletes = c.tx.OnlyDeletes()
+	defer func() { _ = in.Abort(context.WithoutCancel(ctx)) }() // otherwise the leader drops it later
+	if c.tx.OnlyCreates() {
+		c.kind = kindImport
+	} else {
+		err = r.requireVersion(ctx, formatExtended)
+	}
+	stage := func(relationship engine.Relationship, op byte) {
+		if err = in.Add(ctx, relationship); c.kind != kindImport {
+			c.stagedOps = append(c.stagedOps, op)
+		}
+	}
+	for ; len(c.tx.Updates) > 0 && err == nil; c.tx.Updates = c.tx.Updates[1:] {
+		stage(c.tx.Updates[0].Relationship, byte(c.tx.Updates[0].Op))
+	}
+	// The last tuple stays in the command, and shows that the staged relationships are tuples.
+	for ; len(c.tx.Tuples) > 1 && c.tx.Tuples[0].Time.IsZero() && err == nil; c.tx.Tuples = c.tx.Tuples[1:] {
+		if u := c.tx.Tuples[0]; u.Lenient {
+			stage(u.Relationship, byte(u.Op)|stagedLenient)
+		} else {
+			stage(u.Relationship, byte(u.Op))
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return in.commit(ctx, c)
+}
+
+// unstage completes the transaction of a command with its staged relationships.
+func (s *stages) unstage(c *command) error {
+	updates, err := s.take(c.stage, c.part)
+	if err != nil || c.kind != kindImport && len(updates) != len(c.stagedOps) {
+		return &ImportLostError{}
+	}
+	var tuples []store.TupleUpdate
+	for i, op := range c.stagedOps {
+		if updates[i].Op = store.Op(op &^ stagedLenient); len(c.tx.Tuples) > 0 {
+			tuples = append(tuples, store.TupleUpdate{Op: updates[i].Op, Relationship: updates[i].Relationship, Lenient: op&stagedLenient != 0})
+		}
+	}
+	if c.tx.Tuples = slices.Concat(tuples, c.tx.Tuples); len(tuples) == 0 {
+		c.tx.Updates = updates
+	}
+	return nil
+}
+
+// isExtended reports whether a transaction needs the extension of formatExtended.
+func (c *command) isExtended() bool { return len(c.stagedOps) > 0 }
+
+// extension follows the origin in formatExtended, before the fields of the kind.
+func (e *encoder) extension(c *command) {
+	e.uvarint(c.stage)
+	e.count(c.part)
+	e.bytes(c.stagedOps)
+}
+
+func (d *decoder) extension(c *command) {
+	c.stage, c.part, c.stagedOps = d.uvarint(), d.number(), d.bytes()
+}

@@ -1,0 +1,27 @@
+package store
+
+import "context"
+
+// Counts returns the number of relationships of each kind at the snapshot's revision, without
+// tuples. It reads the records of all later revisions.
+func (sn *Snapshot) Counts(ctx context.Context) (map[Kind]int64, error) {
+	j, head, err := sn.db.store.schemaJudge(&Transaction{})
+	if err != nil {
+		return nil, err
+	}
+	defer head.Close()
+	for r, err := range head.Changes(ctx, sn.rev) {
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range r.Changes {
+			if c.Op != Delete {
+				j.counts[KindOf(&c.Relationship)]--
+			}
+			if c.Relationship.Trait = c.Before; c.Op != Create {
+				j.counts[KindOf(&c.Relationship)]++
+			}
+		}
+	}
+	return withoutTuples(j.counts), nil
+}
