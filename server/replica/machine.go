@@ -227,11 +227,8 @@ func (m *machine) applyTransaction(rev store.Revision, c *command) (*applied, er
 
 // writeToStore applies a transaction to the store.
 func (m *machine) writeToStore(rev store.Revision, tx *store.Transaction) (*applied, error) {
-	tx.Time, tx.OldRules = time.UnixMilli(m.state.time), m.state.version < formatRules
-	tx.OldGuards = m.state.version < formatGuards
-	tx.SmallContexts = m.state.version < formatContexts
-	tx.KeepRevocations = m.state.version >= formatExtended
-	tx.DeleteExpired = m.state.version >= formatClocks
+	tx.Time = time.UnixMilli(m.state.time)
+	setRules(tx, m.state.version)
 	outcome, err := m.store.Take(rev, tx)
 	switch {
 	case err == nil:

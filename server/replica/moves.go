@@ -5,10 +5,12 @@ import "github.com/pemba-authz/pemba/server/store"
 // JudgeRenames returns the error with which a schema and its renames would be refused on the
 // newest state of this node. It writes nothing.
 func (r *Replica) JudgeRenames(text string, renames []store.Move) error {
-	if r.version() < formatMoves && !r.raisesAlone(formatMoves) {
-		return needsVersion(formatMoves, r.version())
+	snap, err := r.SnapshotAt(r.Head())
+	if err != nil {
+		return err
 	}
-	_, err := r.store.JudgeSchema(&store.Transaction{Time: r.config.Now(), Schema: &text, Moves: renames})
+	defer snap.Close()
+	_, err = r.Judge(r.ctx, snap, store.Transaction{Schema: &text, Moves: renames})
 	return err
 }
 

@@ -2,9 +2,45 @@ package replica
 
 import (
 	"context"
+	"errors"
 
 	"github.com/pemba-authz/pemba/server/store"
 )
+
+// setRules selects the rules of a cluster version.
+func setRules(tx *store.Transaction, version int) {
+	tx.OldRules, tx.OldGuards, tx.SmallContexts = version < formatRules, version < formatGuards, version < formatContexts
+	tx.DeleteExpired, tx.KeepRevocations = version >= formatClocks, version >= formatExtended
+}
+
+// asApplied returns a transaction with the rules and the time that the log would give it.
+func (r *Replica) asApplied(tx store.Transaction) store.Transaction {
+	setRules(&tx, versionFor(&tx, r.version()))
+	tx.Time, tx.ResetTime = r.config.Now(), r.logAhead() > r.wall.tolerance()
+	return tx
+}
+
+// Judge returns the changes that Propose would make if snap were the newest state, or its
+// refusal. It writes nothing, does not block writes, and accepts any number of updates.
+func (r *Replica) Judge(ctx context.Context, snap *Snapshot, tx store.Transaction) (*store.Verdict, error) {
+	if need := versionFor(&tx, r.version()); need > r.version() && !r.raisesAlone(need) {
+		return nil, needsVersion(need, r.version())
+	}
+	tx = r.asApplied(tx)
+	verdict, err := snap.Judge(ctx, tx)
+	if inUse, ok := errors.AsType[*store.SchemaInUseError](err); !ok || !inUse.Expiring() || !tx.OnlySchema() {
+		return verdict, err
+	}
+	for rel, err := range snap.Expiring(ctx) { // proposeSchema removes these first
+		if err != nil {
+			return nil, err
+		}
+		if !rel.Trait.Alive(tx.Time) {
+			tx.Expired = append(tx.Expired, rel.Key())
+		}
+	}
+	return snap.Judge(ctx, tx)
+}
 
 // precheck refuses a command that the log would refuse anyway because of its
 // preconditions, guards, types or documents, so that it takes no entry. It returns
@@ -14,10 +50,7 @@ func (r *Replica) precheck(ctx context.Context, c *command) error {
 	if c.kind != kindTransaction || c.tx.Bulk || c.key != (retryKey{}) {
 		return nil
 	}
-	tx := c.tx
-	tx.OldRules, tx.OldGuards = r.version() < formatRules, r.version() < formatGuards
-	tx.SmallContexts = r.version() < formatContexts
-	tx.Time, tx.ResetTime = r.config.Now(), r.logAhead() > r.wall.tolerance() // as the leader will
+	tx := r.asApplied(c.tx)
 	refusal, _ := r.refused(ctx, func() error { return r.store.Precheck(&tx) })
 	return refusal
 }

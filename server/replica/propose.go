@@ -93,8 +93,7 @@ func (r *Replica) proposeSchema(ctx context.Context, c *command) (a *applied, er
 	swept := false
 	for range schemaTries {
 		refusal, doubt := r.refused(ctx, func() error {
-			c.tx.Time = r.config.Now() // renames skip what has expired
-			c.judged, err = r.store.JudgeSchema(&c.tx)
+			c.judged, err = r.store.JudgeSchema(new(r.asApplied(c.tx)))
 			return err
 		})
 		if inUse := (*store.SchemaInUseError)(nil); errors.As(refusal, &inUse) && inUse.Expiring() && !swept {

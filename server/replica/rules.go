@@ -5,6 +5,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/store"
 )
 
 // checkRules refuses a command that members of an older release would judge
@@ -12,19 +13,24 @@ import (
 // that only newer rules allow has to wait until the version of the cluster shows
 // that all members know them.
 func (r *Replica) checkRules(ctx context.Context, c *command) error {
-	switch version := r.version(); {
-	case version < formatRedactions && c.tx.UsesRedaction():
-		return r.requireVersion(ctx, formatRedactions)
-	case version < formatMoves && len(c.tx.Moves) > 0:
-		return r.requireVersion(ctx, formatMoves)
-	case version < formatGuards && c.tx.Schema != nil && schemaHas(*c.tx.Schema, (*schema.Schema).CaveatComments):
-		return r.requireVersion(ctx, formatGuards)
-	case version < formatTuples && len(c.tx.Tuples) > 0:
-		return r.requireVersion(ctx, formatTuples)
-	case version < formatRules && c.tx.Schema != nil && schemaHas(*c.tx.Schema, (*schema.Schema).OwnWildcards):
-		return r.requireVersion(ctx, formatRules)
+	return r.requireVersion(ctx, versionFor(&c.tx, r.version()))
+}
+
+// versionFor returns the version of the cluster, or the higher one that a transaction requires.
+func versionFor(tx *store.Transaction, version int) int {
+	switch {
+	case version < formatRedactions && tx.UsesRedaction():
+		return formatRedactions
+	case version < formatMoves && len(tx.Moves) > 0:
+		return formatMoves
+	case version < formatGuards && tx.Schema != nil && schemaHas(*tx.Schema, (*schema.Schema).CaveatComments):
+		return formatGuards
+	case version < formatTuples && len(tx.Tuples) > 0:
+		return formatTuples
+	case version < formatRules && tx.Schema != nil && schemaHas(*tx.Schema, (*schema.Schema).OwnWildcards):
+		return formatRules
 	}
-	return nil
+	return version
 }
 
 // RequireRedaction returns a *ClusterError unless all members can redact records of chains.

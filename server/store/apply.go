@@ -1,6 +1,8 @@
 package store
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"math"
@@ -135,15 +137,25 @@ func (s *Store) judge(rev Revision, tx *Transaction, ready *prepared) (*judge, e
 	}
 	j := s.newJudge(rev, tx)
 	j.prepared, j.filter = ready, s.filterFor(j)
-	for _, step := range []func() error{
-		j.readSchema, j.preconditions, j.documentPreconditions, j.guards, j.filterDeletes, j.moves, j.expired, j.updates, j.tuples,
-		j.settle, j.schemaChange, j.constraints, j.documents, j.chains, j.counters, j.finish,
-	} {
-		if err := step(); err != nil {
-			return nil, err
-		}
+	if err := j.validate(context.Background(), j.chains, j.counters, j.finish); err != nil {
+		return nil, err
 	}
 	return j, nil
+}
+
+// validate runs the steps that need only a snapshot, and then those of the head.
+func (j *judge) validate(ctx context.Context, ofHead ...func() error) error {
+	for _, steps := range [][]func() error{{
+		j.readSchema, j.preconditions, j.documentPreconditions, j.guards, j.filterDeletes, j.moves, j.expired, j.updates, j.tuples,
+		j.settle, j.schemaChange, j.constraints, j.documents,
+	}, ofHead} {
+		for _, step := range steps {
+			if err := cmp.Or(step(), ctx.Err()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // commit writes a judged transaction and makes it the head. The caller holds mu.

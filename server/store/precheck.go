@@ -1,14 +1,59 @@
 package store
 
 import (
+	"cmp"
 	"context"
+	"maps"
+	"slices"
 )
 
-// Precheck finds out cheaply whether Apply will refuse a transaction, by checking
-// its preconditions, guards, types and documents on the newest state. It returns
-// the error that Apply would return, or nil if only Apply can decide.
-//
-// It may be called at any time and does not wait for writes.
+// Verdict is the result of a transaction that was judged but not written.
+type Verdict struct {
+	Outcome // without a revision
+	changes []*change
+}
+
+// Changes returns the changes of relationships or tuples, in the order of their keys.
+func (v *Verdict) Changes() []Change {
+	changes := make([]Change, len(v.changes))
+	for i, c := range v.changes {
+		changes[i] = c.Change
+	}
+	return changes
+}
+
+// Judge returns what Apply would return if the snapshot were the head. It writes nothing and
+// does not block writes. Chains and counters are not judged: only the head has their state.
+func (sn *Snapshot) Judge(ctx context.Context, tx Transaction) (*Verdict, error) {
+	j, err := sn.newJudge(ctx, &tx)
+	if err != nil {
+		return nil, err
+	}
+	if err := j.validate(ctx); err != nil {
+		return nil, err
+	}
+	return &Verdict{j.outcome, j.changes}, nil
+}
+
+func (sn *Snapshot) newJudge(ctx context.Context, tx *Transaction) (*judge, error) {
+	now, err := sn.Time()
+	if tx.ResetTime || tx.Time.After(now) {
+		now = fromMillis(tx.Time.UnixMilli())
+	}
+	tx.Judged = 0
+	j := &judge{
+		store: sn.db.store, db: sn.db, tx: tx, view: sn.view, now: now, byKey: map[string]*change{},
+		record: Record{Previous: sn.rev, Expiry: len(tx.Expired) > 0}, outcome: Outcome{Time: now},
+	}
+	if err == nil && (tx.Schema != nil || len(tx.Moves) > 0) {
+		j.counts, err = sn.Counts(ctx)
+		maps.DeleteFunc(j.counts, func(_ Kind, n int64) bool { return n == 0 })
+	}
+	return j, cmp.Or(err, ctx.Err())
+}
+
+// Precheck judges the cheap parts of a transaction on the newest state: preconditions, guards,
+// types and documents. It returns the error that Apply would return, or nil if only Apply can decide.
 func (s *Store) Precheck(tx *Transaction) error {
 	if tx.Schema != nil || len(tx.Expired) > 0 {
 		return nil
@@ -18,62 +63,31 @@ func (s *Store) Precheck(tx *Transaction) error {
 		return err
 	}
 	defer sn.Close()
-	j := &judge{
-		store: s, db: sn.db, tx: tx, view: sn.view, now: tx.Time, byKey: map[string]*change{},
-		record: Record{Previous: sn.rev},
+	current, _ := sn.Schema() // the judge reports the error
+	invalid := func(u Update) bool {
+		_, err := checkUpdate(current, current, &u, tx.updateRules())
+		return err != nil
 	}
-	if len(tx.Preconditions)+len(tx.Guards) > 0 {
-		s.mu.Lock()
-		j.now = fromMillis(s.timeOf(tx))
-		s.mu.Unlock()
+	cheap := *tx
+	cheap.Deletes, cheap.Moves, cheap.Tuples = nil, nil, nil
+	if len(tx.Deletes)+len(tx.Moves) > 0 || len(tx.Updates) > 0 && current != nil && !slices.ContainsFunc(tx.Updates, invalid) {
+		cheap.Updates, cheap.Documents = nil, nil // an omitted step could fail before these
 	}
-	for _, step := range []func() error{j.readSchema, j.preconditions, j.documentPreconditions, func() error { return j.precheckGuards(sn) }, j.checkMoves, j.precheckUpdates} {
-		if err := step(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// precheckGuards checks the guards with the graph first. Only if one fails are they
-// checked as in Apply, which counts reads and does not use the graph.
-func (j *judge) precheckGuards(sn *Snapshot) error {
-	if len(j.tx.Guards) > MaxGuards || j.previous == nil {
-		return j.guards()
-	}
-	for i := range j.tx.Guards {
-		g := &j.tx.Guards[i]
-		e := j.guardEngine(g, sn)
-		answer, err := e.Check(context.Background(), g.Resource, g.Permission, g.Subject)
-		if err != nil || answer.State != g.wanted() {
-			return j.guards()
-		}
-	}
-	return nil
-}
-
-// precheckUpdates validates all updates. If one is not valid, it judges them like
-// Apply, to return the same error.
-func (j *judge) precheckUpdates() error {
-	if len(j.tx.Deletes)+len(j.tx.Moves) > 0 {
-		return nil // updates are judged on the state after these
-	}
-	for i := range j.tx.Updates {
-		if j.schema != nil {
-			if _, err := checkUpdate(j.schema, j.schema, &j.tx.Updates[i], j.tx.updateRules()); err == nil {
-				continue
-			}
-		}
-		return j.updates()
-	}
-	return j.precheckDocuments()
-}
-
-// precheckDocuments judges documents only if there are no relationship updates,
-// because Apply checks the constraints of those first.
-func (j *judge) precheckDocuments() error {
-	if len(j.tx.Updates) > 0 {
+	if cheap.plain() && len(cheap.Updates) == 0 && cheap.SchemaSeen == nil {
 		return nil
 	}
-	return j.documents()
+	ctx := context.Background()
+	j, err := sn.newJudge(ctx, new(cheap))
+	if err != nil {
+		return err
+	}
+	fails := func(g Guard) bool { // with the graph, which the judge must not use
+		e := j.guardEngine(&g, sn)
+		answer, err := e.Check(ctx, g.Resource, g.Permission, g.Subject)
+		return err != nil || answer.State != g.wanted()
+	}
+	if j.previous = current; current != nil && len(tx.Guards) <= MaxGuards && !slices.ContainsFunc(tx.Guards, fails) {
+		j.tx.Guards = nil
+	}
+	return j.validate(ctx)
 }

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"strings"
@@ -17,22 +18,18 @@ const maxSince = 10_000
 // head, while other transactions continue. It returns the revision of that check,
 // for Judged, or the error that Apply would return.
 func (s *Store) JudgeSchema(tx *Transaction) (Revision, error) {
-	j, sn, err := s.schemaJudge(&Transaction{
-		Schema: tx.Schema, SchemaSeen: tx.SchemaSeen, NamesChecked: tx.NamesChecked, Time: tx.Time, Moves: tx.Moves, MoveLimit: tx.MoveLimit,
-	})
+	if err := s.Land(); err != nil {
+		return 0, err
+	}
+	sn, err := s.Snapshot(0)
 	if err != nil {
 		return 0, err
 	}
 	defer sn.Close()
-	for _, step := range []func() error{j.readSchema, j.moves, j.updates, j.settle} {
-		if err := step(); err != nil {
-			return 0, err
-		}
-	}
-	if err := j.schemaChange(); err != nil {
-		return sn.rev, err
-	}
-	return sn.rev, j.constraints()
+	alone := *tx // the log decides the conditions, and remembers the result under a retry key
+	alone.Preconditions, alone.DocumentPreconditions, alone.Guards, alone.Documents, alone.Tuples = nil, nil, nil, nil, nil
+	_, err = sn.Judge(context.Background(), alone)
+	return sn.rev, err
 }
 
 // OnlySchema reports whether a transaction replaces the schema and changes no
