@@ -190,7 +190,11 @@ func TestGraphRejectsFiles(t *testing.T) {
 			must(t, os.WriteFile(r.files()[0], spoil(data), 0o600))
 		})
 		r.views(100)
-		r.expect(1, 1)
+		if name == "foreign" {
+			r.expect(1, 0)
+		} else {
+			r.expect(1, 1)
+		}
 	}
 	r.closeWithoutLeaks()
 }
@@ -293,7 +297,7 @@ func TestGraphAfterRollback(t *testing.T) {
 		}
 		r.restart(func() { r.setup.CacheBytes = 0 })
 		r.views(99 - builds)
-		r.expect(uint64(builds), uint64(builds))
+		r.expect(uint64(builds), 0)
 	}
 }
 

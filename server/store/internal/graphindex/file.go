@@ -132,10 +132,10 @@ func (x *Index) removeFilesExcept(keep string) {
 
 // load returns the version of the newest usable file, or nil, and removes all other files.
 func (x *Index) load() *version {
-	paths := x.files()
-	for _, path := range slices.Backward(paths) {
+	damaged := false
+	for _, path := range slices.Backward(x.files()) {
 		f, err := openFile(path)
-		if err != nil {
+		if damaged = err != nil; damaged {
 			continue
 		}
 		if v := x.catchUp(f); v != nil {
@@ -145,7 +145,7 @@ func (x *Index) load() *version {
 		}
 		f.release()
 	}
-	if len(paths) > 0 {
+	if damaged { // an outdated file is normal after a restore
 		x.failures.Add(1)
 	}
 	x.removeFilesExcept("")
