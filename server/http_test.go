@@ -181,6 +181,9 @@ func rules(t testing.TB, each func(m protoreflect.MethodDescriptor, path string)
 		for i := range f.Services().Len() {
 			methods := f.Services().Get(i).Methods()
 			for j := range methods.Len() {
+				if m := methods.Get(j); m.IsStreamingClient() && m.IsStreamingServer() { // HTTP/1 is not full duplex
+					continue
+				}
 				rule, ok := proto.GetExtension(methods.Get(j).Options(), annotations.E_Http).(*annotations.HttpRule)
 				if !ok || rule.GetPost() == "" || rule.GetBody() != "*" {
 					t.Errorf("%s has no POST with a body: %v", methods.Get(j).FullName(), rule)

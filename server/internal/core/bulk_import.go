@@ -187,6 +187,8 @@ func (w *importer) write(ctx context.Context, part []store.Update, inOrder bool)
 
 // proposeDistinct looks for duplicates only after the store has found one.
 func (w *importer) proposeDistinct(ctx context.Context, part []store.Update) (replica.Result, error) {
+	ctx, end := w.StartSpan(ctx, "replica.Commit")
+	defer end()
 	tx := w.transaction(part)
 	if w.Document != nil && w.done.Revision != 0 {
 		tx.Documents[0].IfVersion = new(w.done.Revision)

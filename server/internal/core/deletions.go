@@ -29,7 +29,8 @@ func (c *Call) noteDeletions(tx *store.Transaction, rev store.Revision, count in
 	d := &Deletions{first: rev}
 	if before != nil {
 		*d = *before
-	} else if len(tx.Deletes) > 0 {
+	}
+	if d.filter == "" && len(tx.Deletes) > 0 {
 		d.filter = tx.Deletes[0].Filter.String()
 	}
 	d.count, d.last = d.count+count, rev

@@ -196,3 +196,18 @@ func (c *Client) Exported(ctx context.Context, at string) iter.Seq2[engine.Relat
 		}
 	}
 }
+
+// SeesAllTypes reports whether the key's schema is complete: a hidden type may subtract a relation
+// that appears only to grant. Exactly such keys may export without a filter.
+func (c *Client) SeesAllTypes(ctx context.Context) (bool, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := c.Permissions.ExportBulkRelationships(ctx, &v1.ExportBulkRelationshipsRequest{Consistency: ConsistencyAt(""), OptionalLimit: 1})
+	if err == nil {
+		_, err = stream.Recv()
+	}
+	if denied := IsCode(err, codes.PermissionDenied); denied || errors.Is(err, io.EOF) {
+		return !denied, nil
+	}
+	return true, err
+}

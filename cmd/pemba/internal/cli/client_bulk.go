@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -47,6 +46,7 @@ type Updates = iter.Seq2[*v1.RelationshipUpdate, error]
 type BulkWrite struct {
 	stream pembav1.TransactionService_WriteBulkClient
 	cancel context.CancelFunc
+	batch  int
 }
 
 // StartBulk has no effect if it fails. Servers before 0.4.0 answer UNIMPLEMENTED.
@@ -59,7 +59,7 @@ func (c *Client) StartBulk(ctx context.Context, options *pembav1.WriteBulkOption
 			_, err = stream.Recv()
 		}
 		if err == nil {
-			return &BulkWrite{stream, cancel}, nil
+			return &BulkWrite{stream, cancel, int(options.BatchSize)}, nil
 		}
 		if cancel(); !awaitRate(ctx, began, err) {
 			return nil, err
@@ -87,7 +87,7 @@ func (w *BulkWrite) Run(updates Updates, progress func(*pembav1.WriteBulkRespons
 		case errors.Is(err, io.EOF):
 			err = io.ErrUnexpectedEOF
 		case errors.Is(err, context.Canceled) && len(inputErr) > 0:
-			err = cmp.Or(<-inputErr, err)
+			err = <-inputErr
 		}
 		return last, err
 	}
@@ -116,7 +116,7 @@ func (w *BulkWrite) read(updates Updates, messages chan<- *pembav1.WriteBulkRequ
 			break
 		}
 		next.Updates, size = append(next.Updates, u), size+u.SizeVT()
-		if (len(next.Updates) == bulkMessageUpdates || size >= bulkMessageBytes) && !flush() {
+		if (len(next.Updates) == bulkMessageUpdates || len(next.Updates) == w.batch || size >= bulkMessageBytes) && !flush() {
 			return
 		}
 	}

@@ -23,6 +23,7 @@ type ImportFlags struct {
 	Create, touch, resume bool
 	batch                 int
 	dry                   dryRun
+	streamErr             error // why an earlier attempt could not send the input as one stream
 }
 
 // CreateBatch is the default number of relationships per transaction.
@@ -91,6 +92,9 @@ func importFrom(ctx context.Context, a *cli.App, cl *cli.Client, name string, f 
 	}
 	done, err := Import(ctx, a, cl, f, relationships, bar)
 	switch {
+	case cli.TooLarge(err) && f.streamErr == nil && name != cli.StdinName && size > 0 && (!f.Create || done.Transactions == 0):
+		f.streamErr = err
+		return importFrom(ctx, a, cl, name, f)
 	case cli.OutcomeUnknown(err):
 		return fmt.Errorf("stopped after at least %s: %w (continue with --resume)", plural.Count(int(done.Written), "relationship"), err)
 	case err != nil && done.Transactions > 0:

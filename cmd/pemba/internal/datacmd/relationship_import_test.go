@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pemba-authz/pemba/internal/testenv"
+
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/clitest"
 )
@@ -23,6 +25,7 @@ type endless struct {
 func (e *endless) Read(p []byte) (int, error) {
 	if e.n == e.interruptAt {
 		e.interrupt()
+		return 0, context.Canceled
 	}
 	e.n++
 	return copy(p, fmt.Sprintf("document:d%d#viewer@user:ana\n", e.n)), nil
@@ -32,7 +35,7 @@ func (e *endless) Read(p []byte) (int, error) {
 func TestInterruptedImport(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	var out strings.Builder
-	a := &cli.App{Stdin: &endless{interruptAt: 1000, interrupt: interrupt}, Stdout: &out, Stderr: io.Discard, Format: "auto"}
+	a := &cli.App{Stdout: &out, Stderr: io.Discard, Format: "auto"}
 	n, _ := clitest.StartNode(t, a, clitest.SmallSchema)
 	defer func() {
 		if err := errors.Join(n.Replica.Verify(t.Context(), nil), n.Stop()); err != nil {
@@ -40,6 +43,10 @@ func TestInterruptedImport(t *testing.T) {
 		}
 	}()
 	cl := cli.NewClient(n.Conn)
+	a.Stdin = &endless{interruptAt: 1000, interrupt: func() {
+		testenv.Eventually(t, "something is written", func() bool { return n.Replica.Status().Store.Relationships > 0 })
+		interrupt()
+	}}
 	err := importFrom(ctx, a, cl, cli.StdinName, ImportFlags{batch: 10, Create: true})
 	if !errors.Is(err, context.Canceled) {
 		t.Fatalf("got %v, want an interrupted import", err)

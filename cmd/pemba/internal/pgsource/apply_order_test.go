@@ -3,15 +3,17 @@ package pgsource
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/sourcestate"
@@ -19,34 +21,51 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// singleUpdateClient refuses a transaction of several updates as too large, which exposes
-// every intermediate state of a round to written.
-func singleUpdateClient(t *testing.T, address string, written func(*v1.RelationshipUpdate)) *cli.Client {
+// singleUpdateClient refuses a transaction of several updates as too large, and sets the batch
+// size to 1, which exposes every intermediate revision of a round to written.
+func singleUpdateClient(t *testing.T, address string, written func(revision uint64)) *cli.Client {
 	t.Helper()
 	limit := func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, call grpc.UnaryInvoker, options ...grpc.CallOption) error {
-		var tx pembav1.WriteTransactionRequest
-		if r, ok := request.(*pembav1.WriteTransactionRequest); ok {
-			encoded, err := proto.Marshal(r) // its updates are unknown fields
-			if err := cmp.Or(err, proto.Unmarshal(encoded, &tx)); err != nil {
-				return err
-			}
-		}
-		if len(tx.Updates) > 1 {
+		if r, ok := request.(*pembav1.WriteTransactionRequest); ok && len(r.Updates) > 1 {
 			return cli.CallError(address, status.Error(codes.ResourceExhausted, "too large"))
 		}
-		err := call(ctx, method, request, reply, conn, options...)
-		if err == nil && len(tx.Updates) == 1 {
-			written(tx.Updates[0])
-		}
-		return cli.CallError(address, err)
+		return cli.CallError(address, call(ctx, method, request, reply, conn, options...))
 	}
-	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithUnaryInterceptor(limit))
+	observe := func(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
+		s, err := open(ctx, desc, conn, method, options...)
+		return singleUpdates{s, written}, err
+	}
+	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithUnaryInterceptor(limit), grpc.WithStreamInterceptor(observe))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
 	return cli.NewClient(conn)
 }
+
+type singleUpdates struct {
+	grpc.ClientStream
+	written func(revision uint64)
+}
+
+func (s singleUpdates) SendMsg(m any) error {
+	if r, ok := m.(*pembav1.WriteBulkRequest); ok && r.Options != nil {
+		r.Options.BatchSize = 1
+	}
+	return s.ClientStream.SendMsg(m)
+}
+
+func (s singleUpdates) RecvMsg(m any) error {
+	err := s.ClientStream.RecvMsg(m)
+	if r, ok := m.(*pembav1.WriteBulkResponse); ok && r.Revision > 0 {
+		s.written(r.Revision)
+	}
+	return err
+}
+
+type silent struct{ migrate.Reporter }
+
+func (silent) Progress(string, int) {}
 
 // TestSplitRoundRevokesFirst changes two relationships of each user, who is denied both
 // before and after the round.
@@ -73,20 +92,26 @@ func TestSplitRoundRevokesFirst(t *testing.T) {
 		definition document {
 			relation viewer: user | user with flag
 			relation banned: user | user with flag
+			relation member: user
 			permission view = viewer - banned
+			permission request = member - view
 		}`, stored...)
 
-	f, remaining := &Follower{Source: &Source{Name: "app", id: "test"}}, 2*len(users)
-	f.Client = singleUpdateClient(t, server.Address, func(u *v1.RelationshipUpdate) {
-		remaining--
-		check, err := server.Client().CheckPermission(ctx, &v1.CheckPermissionRequest{
-			Consistency: cli.ConsistencyAt(""), Resource: u.Relationship.Resource, Permission: "view", Subject: u.Relationship.Subject,
-		})
-		if got := check.GetPermissionship(); got != v1.CheckPermissionResponse_PERMISSIONSHIP_NO_PERMISSION {
-			t.Errorf("after %v: %v, %v", u, got, err)
+	f, revisions := &Follower{Source: &Source{Name: "app", id: "test", Reporter: silent{}}}, 0
+	f.Client = singleUpdateClient(t, server.Address, func(revision uint64) {
+		revisions++
+		at, err := f.Client.Token(ctx, "revision", fmt.Sprint(revision))
+		for user := range users {
+			check, checkErr := server.Client().CheckPermission(ctx, &v1.CheckPermissionRequest{
+				Consistency: cli.ConsistencyAt(at), Resource: &v1.ObjectReference{ObjectType: "document", ObjectId: "a"}, Permission: "view",
+				Subject: &v1.SubjectReference{Object: &v1.ObjectReference{ObjectType: "user", ObjectId: user}},
+			})
+			if got := check.GetPermissionship(); err != nil || got != v1.CheckPermissionResponse_PERMISSIONSHIP_NO_PERMISSION {
+				t.Errorf("%s at revision %d: %v, %v", user, revision, got, cmp.Or(err, checkErr))
+			}
 		}
-		if sources, err := List(ctx, f.Client); err != nil || (sources["app"].Done == 1) != (remaining == 0) {
-			t.Errorf("with %d updates remaining, round %d is done: %v", remaining, sources["app"].Done, err)
+		if sources, err := List(ctx, f.Client); err != nil || sources["app"].Done != 0 {
+			t.Errorf("the round is done at revision %d: %v", revision, err)
 		}
 	})
 	for _, relation := range []string{"banned", "viewer"} {
@@ -97,7 +122,7 @@ func TestSplitRoundRevokesFirst(t *testing.T) {
 	}
 	rd.next = f.doc
 	rd.next.Begun, rd.next.Done = 1, 1
-	if err := f.apply(ctx, rd); err != nil || remaining != 0 {
-		t.Fatalf("%d updates remain: %v", remaining, err)
+	if err := f.apply(ctx, rd); err != nil || f.doc.Done != 1 || revisions <= len(users) {
+		t.Fatalf("round %d is done after %d revisions: %v", f.doc.Done, revisions, err)
 	}
 }

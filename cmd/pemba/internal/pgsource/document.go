@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -109,20 +108,9 @@ func (s *Source) readSchema(ctx context.Context) error {
 	return nil
 }
 
-// checkScope refuses a key that sees only a part of the schema: a hidden type may subtract
-// a relation that appears only to grant. Exactly such keys may not export without a filter.
 func (s *Source) checkScope(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	stream, err := s.Client.Permissions.ExportBulkRelationships(ctx, &v1.ExportBulkRelationshipsRequest{Consistency: cli.ConsistencyAt(""), OptionalLimit: 1})
-	if err == nil {
-		_, err = stream.Recv()
-	}
-	switch {
-	case cli.IsCode(err, codes.PermissionDenied):
-		return cli.Refusedf("a source must see the entire schema to tell which relations exclude: restrict its key with writes= instead of types=")
-	case err != nil && !errors.Is(err, io.EOF):
-		return err
+	if all, err := s.Client.SeesAllTypes(ctx); err != nil || !all {
+		return cmp.Or(err, cli.Refusedf("a source must see the entire schema to tell which relations exclude: restrict its key with writes= instead of types="))
 	}
 	s.scopeChecked = time.Now()
 	return nil

@@ -1,0 +1,110 @@
+package datacmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/schema"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+// maxUpdates is the default limit of WriteRelationships.
+const maxUpdates = 1_000
+
+// unaryImport orders an import in memory where WriteBulk is not available: with SpiceDB, servers
+// before 0.4.0, and proxies that limit the size of a stream.
+type unaryImport struct {
+	client    *cli.Client
+	operation v1.RelationshipUpdate_Operation
+	streamErr error
+	done      *pembav1.WriteBulkResponse
+}
+
+func (w *unaryImport) run(ctx context.Context, in iter.Seq2[engine.Relationship, error]) error {
+	var all []engine.Relationship
+	places := map[engine.Relationship]int{}
+	for r, err := range in {
+		if at, seen := places[r.Key()]; err != nil {
+			return err
+		} else if seen && w.operation == v1.RelationshipUpdate_OPERATION_TOUCH {
+			all[at] = r
+		} else {
+			places[r.Key()], all = len(all), append(all, r)
+		}
+	}
+	s, err := w.client.Schema(ctx)
+	complete, scopeErr := w.client.SeesAllTypes(ctx)
+	if err := cmp.Or(err, scopeErr); err != nil || len(all) == 0 {
+		return err
+	}
+	groups := [][]engine.Relationship{all}
+	if complete {
+		groups = w.order(s, all)
+	}
+	if slices.ContainsFunc(groups, func(g []engine.Relationship) bool { return len(g) > maxUpdates }) {
+		return fmt.Errorf("this import can be split safely only by a server of version 0.4.0 or newer, from one stream: %w", w.streamErr)
+	}
+	return w.write(ctx, groups)
+}
+
+// order returns groups that must each be written together.
+func (w *unaryImport) order(s *schema.Schema, all []engine.Relationship) (groups [][]engine.Relationship) {
+	var classes []effect.Class
+	byClass := map[effect.Class][]engine.Relationship{}
+	for _, r := range all {
+		c := effect.Class{Kind: effect.KindOf(&r), Action: effect.Add}
+		if r.Trait != nil && w.operation == v1.RelationshipUpdate_OPERATION_TOUCH {
+			c.Action = effect.Replace
+		}
+		if byClass[c] = append(byClass[c], r); len(byClass[c]) == 1 {
+			classes = append(classes, c)
+		}
+	}
+	for _, p := range (effect.Model{Schemas: []*schema.Schema{s}}).Order(classes) {
+		places := map[engine.Object]int{}
+		for _, c := range p.Classes {
+			for _, r := range byClass[c] {
+				var key engine.Object
+				if p.BySubject {
+					key = r.Subject.Object
+				} else if p.ByResource {
+					key = r.Resource
+				}
+				if _, seen := places[key]; p.Free || !seen {
+					places[key], groups = len(groups), append(groups, nil)
+				}
+				groups[places[key]] = append(groups[places[key]], r)
+			}
+		}
+	}
+	return groups
+}
+
+// write halves the groups until they fit a request.
+func (w *unaryImport) write(ctx context.Context, groups [][]engine.Relationship) error {
+	if part := slices.Concat(groups[:min(len(groups), maxUpdates+1)]...); len(part) <= maxUpdates {
+		updates, err := updatesOf(w.operation, part)
+		if err != nil {
+			return err
+		}
+		r, err := w.client.Permissions.WriteRelationships(ctx, &v1.WriteRelationshipsRequest{Updates: updates})
+		if err == nil {
+			w.done.WrittenAt, w.done.Transactions, w.done.Written = r.WrittenAt, w.done.Transactions+1, w.done.Written+uint64(len(part))
+		}
+		if !cli.TooLarge(err) || len(groups) == 1 {
+			return err
+		}
+	}
+	if err := w.write(ctx, groups[:len(groups)/2]); err != nil {
+		return err
+	}
+	return w.write(ctx, groups[len(groups)/2:])
+}
