@@ -72,7 +72,7 @@ func TestSuspension(t *testing.T) {
 			err = s.writeBulk(ctx, o, lines...)
 		}
 		s.require(err)
-		if s.mayView("a", "0") != abandon {
+		if s.mayView("document:a", "user:0") != abandon {
 			t.Errorf("abandoned: %t, but the check says otherwise", abandon)
 		}
 	}
@@ -111,7 +111,7 @@ func TestPagesFollowConcurrentWrites(t *testing.T) {
 		if s.require(err); page == 0 {
 			s.write("document:a#viewer@user:bo")
 		}
-		if r.RelationshipsDeletedCount != 1 || s.mayView("a", "bo") {
+		if r.RelationshipsDeletedCount != 1 || s.mayView("document:a", "user:bo") {
 			t.Fatalf("page %d deleted %d, or lifted the ban", page, r.RelationshipsDeletedCount)
 		}
 	}
