@@ -217,11 +217,11 @@ func (a *Auth) admitKey(ctx context.Context, k *Key) (Identity, error) {
 	case !k.until.IsZero() && k.expired(a.now()):
 		k.shared.expired.Add(calls)
 		return Identity{}, &wire.Denial{Code: codes.PermissionDenied, Why: wire.ExpiredKey, Msg: "the key expired at " + k.until.UTC().Format(time.RFC3339), Retry: 0}
-	case k.scope != nil && scopeRules[c.Method] == nil:
+	case k.scope != nil && policyOf(c.Method).scope == nil:
 		k.shared.refused.Add(calls)
 		c.Caller = k.Name
 		return Identity{}, refuseMethod(k.scope, c.Method)
-	case k.Role < needs(c.Method) && !anyKeyMayCall(c.Method):
+	case k.Role < needs(c.Method) && !policyOf(c.Method).has(anonymous|anyRole):
 		k.shared.refused.Add(calls)
 	case !k.restricted(): // otherwise by countOutcome
 		k.shared.allowed.Add(calls)

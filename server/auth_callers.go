@@ -26,30 +26,6 @@ const (
 // isPortal reports whether a method belongs to the Customer Portal.
 func isPortal(method string) bool { return strings.HasPrefix(method, portalPrefix) }
 
-// readsOnly reports, from its name, whether a method of the portal changes nothing.
-func readsOnly(method string) bool {
-	name := method[strings.LastIndexByte(method, '/')+1:]
-	return strings.HasPrefix(name, "Get") || strings.HasPrefix(name, "List") || strings.HasPrefix(name, "Search") || strings.HasPrefix(name, "Watch")
-}
-
-// anonymous holds the methods that people call to sign in, so before they have a
-// session. For those with true, the calls from each address are limited, because
-// they could be used to guess secrets.
-var anonymous = map[string]bool{
-	portalv1.SessionService_GetFirstRun_FullMethodName:      false,
-	portalv1.SessionService_CompleteFirstRun_FullMethodName: true,
-	portalv1.SessionService_BeginFirstRun_FullMethodName:    true,
-	portalv1.SessionService_BeginSignIn_FullMethodName:      true,
-	portalv1.SessionService_SignIn_FullMethodName:           true,
-	portalv1.SessionService_SignInWithKey_FullMethodName:    true,
-	portalv1.SessionService_RequestLink_FullMethodName:      true,
-	portalv1.SessionService_InspectLink_FullMethodName:      true,
-	portalv1.SessionService_RedeemLink_FullMethodName:       true,
-	portalv1.FactorService_CompleteSignIn_FullMethodName:    true,
-	portalv1.FactorService_BeginMyFactor_FullMethodName:     true,
-	portalv1.FactorService_AddMyFactor_FullMethodName:       true,
-}
-
 // fromHTTP returns the address that a request comes from.
 func (s *Server) fromHTTP(r *http.Request) netip.Addr {
 	at, err := netip.ParseAddrPort(r.RemoteAddr)
@@ -181,15 +157,15 @@ func (s *Server) findSession(ctx context.Context, token string) (*portal.Caller,
 // in need no session, but one address can call them only so often.
 func (s *Server) authenticatePortal(ctx context.Context, method string) (context.Context, error) {
 	from := s.backend.From(ctx)
-	guess, open := anonymous[method]
-	if guess {
+	p := policyOf(method)
+	if p.has(guessable) {
 		if err := s.visitors.Admit(from, s.config.Now()); err != nil {
 			return ctx, err
 		}
 	}
 	c, err := s.portalCaller(ctx, method)
 	switch {
-	case err != nil && !open:
+	case err != nil && !p.has(anonymous):
 		return ctx, err
 	case err != nil:
 		c = &portal.Caller{}
@@ -240,16 +216,10 @@ func (s *Server) portalCaller(ctx context.Context, method string) (*portal.Calle
 	if err != nil {
 		return nil, err
 	}
-	if who.Role < RoleAdmin && method != portalv1.SessionService_GetMe_FullMethodName {
+	if who.Role < RoleAdmin && !policyOf(method).has(anyRole) {
 		return nil, who.allows(method)
 	}
 	return &portal.Caller{Operator: who.Name, Role: who.Role.String(), Admin: who.Role == RoleAdmin}, nil
-}
-
-// anyKeyMayCall reports whether a portal method is open to keys of every role.
-func anyKeyMayCall(method string) bool {
-	_, open := anonymous[method]
-	return open || method == portalv1.SessionService_GetMe_FullMethodName
 }
 
 // mayTrace reports whether the caller may see traces, which show the schema and

@@ -27,8 +27,7 @@ const recheckInterval = 500 * time.Millisecond
 // hasCredential reports whether calls of a method depend on a credential.
 func (s *Server) hasCredential(method string) bool {
 	if isPortal(method) {
-		_, open := anonymous[method]
-		return !open
+		return !policyOf(method).has(anonymous)
 	}
 	return s.config.Auth != nil && needs(method) != RoleNone
 }

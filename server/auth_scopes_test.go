@@ -175,7 +175,7 @@ func TestScopeRulesCoverAllMethods(t *testing.T) {
 	for path, m := range s.methods {
 		listed := slices.ContainsFunc(strings.Fields(refusedWithScope), func(part string) bool { return strings.Contains(path, part) })
 		if ruled := server.HasScopeRule(path, newMessage(t, m.Input())); ruled == listed {
-			t.Errorf("%s must be in either scopeRules or refusedWithScope", path)
+			t.Errorf("%s must either have a scope rule or be in refusedWithScope", path)
 		}
 		if listed && !server.IsAnonymous(path) {
 			if _, err := s.ask("one", path, ""); err == nil || !strings.Contains(err.Error(), "requires a key without one") {

@@ -64,22 +64,28 @@ func keyOf(c *core.Call) *Key {
 
 const whyKeyRate = "key_rate"
 
-// admitMessage applies a key's scope and rate to a request. An import waits for its rate,
-// because it cannot repeat a single message.
-func (s *Server) admitMessage(ctx context.Context, k *Key, method string, req any) error {
-	if err := checkScope(k.scope, method, req); err != nil {
+// admitMessage applies a key's scope and rate to a request.
+func (s *Server) admitMessage(ctx context.Context, c *core.Call, k *Key, req any) error {
+	if err := checkScope(k.scope, c.Method, req); err != nil {
 		return err
 	}
+	units := max(items(req), 1)
+	c.Prepaid.Add(int64(units))
+	return s.takeUnits(ctx, k, units, policyOf(c.Method).has(paced))
+}
+
+// takeUnits fails if the key's bucket lacks the units, unless it may block.
+func (s *Server) takeUnits(ctx context.Context, k *Key, units int, block bool) error {
 	for {
 		rate := int(k.own.rate.Load())
 		if rate == 0 {
 			return nil
 		}
-		wait := k.shared.bucket.Take(s.config.Auth.now(), max(items(req), 1), rate)
+		wait := k.shared.bucket.Take(s.config.Auth.now(), units, rate)
 		if wait == 0 {
 			return nil
 		}
-		if _, ok := req.(importRequest); !ok && method != pembav1.TransactionService_WriteBulk_FullMethodName {
+		if !block {
 			return &wire.Denial{Code: codes.ResourceExhausted, Why: whyKeyRate, Retry: wait,
 				Msg: fmt.Sprintf("the key %q exceeded its rate of %d per second; retry in %s", k.Name, rate, wait)}
 		}
@@ -88,7 +94,29 @@ func (s *Server) admitMessage(ctx context.Context, k *Key, method string, req an
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+		if err := s.recheckIfOld(ctx); err != nil {
+			return err
+		}
 	}
+}
+
+// charge counts the changed relationships for which the call's messages have not paid.
+func (s *Server) charge(ctx context.Context, changed int) {
+	c := core.CallOf(ctx)
+	if k := keyOf(c); k != nil {
+		owed := min(changed, -int(c.Prepaid.Add(-int64(changed))))
+		if rate := int(k.own.rate.Load()); rate > 0 && owed > 0 {
+			k.shared.bucket.Charge(s.config.Auth.now(), owed, rate)
+		}
+	}
+}
+
+// awaitRate delays the next transaction of a call that was charged, until its key has no debt.
+func (s *Server) awaitRate(ctx context.Context) error {
+	if c := core.CallOf(ctx); keyOf(c) != nil && c.Prepaid.Load() < 0 {
+		return s.takeUnits(ctx, keyOf(c), 0, true)
+	}
+	return nil
 }
 
 // items returns the size of a bulk request, and 0 for others.

@@ -7,7 +7,9 @@ import (
 
 	"github.com/authzed/authzed-go/pkg/requestmeta"
 	"github.com/authzed/authzed-go/pkg/responsemeta"
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
@@ -186,9 +188,31 @@ func (s *Server) checkMessage(ctx context.Context, req any) (*Key, error) {
 	c := core.CallOf(ctx)
 	k, err := keyOf(c), wire.Validate(req)
 	if k != nil && err == nil {
-		err = s.admitMessage(ctx, k, c.Method, req)
+		err = s.admitMessage(ctx, c, k, req)
+	}
+	if err == nil {
+		err = s.refuseStaleCopy(ctx, c, req)
 	}
 	return k, err
+}
+
+// refuseStaleCopy fails a request that decides access on a stale copy of SpiceDB. It precedes the
+// handler's snapshot, which could otherwise be older than the state that was found current.
+func (s *Server) refuseStaleCopy(ctx context.Context, c *core.Call, req any) error {
+	if r, ok := req.(storeRequest); c == nil || ok && r.GetStoreId() != "" { // a store is checked when it is opened
+		return nil
+	}
+	var consistency *v1.Consistency
+	if r, ok := req.(interface{ GetConsistency() *v1.Consistency }); ok {
+		consistency = r.GetConsistency()
+	}
+	switch p := policyOf(c.Method); {
+	case p.has(decides):
+		return s.backend.CheckCurrent(ctx, consistency, codes.FailedPrecondition)
+	case p.has(servesSets):
+		return s.backend.CheckCurrent(ctx, consistency, codes.Unavailable)
+	}
+	return nil
 }
 
 func (s *Server) validateStream(srv any, ss grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) error {

@@ -4,43 +4,31 @@ import (
 	"context"
 	"math"
 	"runtime"
-	"slices"
-	"strings"
 	"time"
 
-	materialize "github.com/authzed/authzed-go/proto/authzed/api/materialize/v0"
-	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/tap"
 
-	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
-	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 )
 
-// watches are the streams that last until the client ends them.
-var watches = []string{
-	v1.WatchService_Watch_FullMethodName, pembav1.PermissionSetsService_WatchRows_FullMethodName,
-	materialize.WatchPermissionSetsService_WatchPermissionSets_FullMethodName, materialize.WatchPermissionsService_WatchPermissions_FullMethodName,
-	portalv1.SessionService_WatchChanges_FullMethodName, pembav1.StoreService_WatchStore_FullMethodName,
-}
-
 // gateOf returns the gate for a stream.
-func gateOf(g *core.Gates, method string) *core.Gate {
+func gateOf(g *core.Gates, p policy) *core.Gate {
 	switch {
-	case slices.Contains(watches, method):
-		return &g.Watches
-	case needs(method) == RoleNone:
+	case p.role == RoleNone:
 		return &g.Open
+	case p.has(watches):
+		return &g.Watches
 	}
 	return &g.Streams
 }
 
 // admitUnary applies the limits to a unary call, and sets its deadline.
 func (s *Server) admitUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
-	if needs(info.FullMethod) == RoleNone { // health is always answered
+	p := policyOf(info.FullMethod)
+	if p.role == RoleNone { // health is always answered
 		return next(ctx, req)
 	}
 	who := s.backend.CallerOf(ctx)
@@ -49,10 +37,7 @@ func (s *Server) admitUnary(ctx context.Context, req any, info *grpc.UnaryServer
 	}
 	defer s.backend.Gates.Calls.LeaveFor(who)
 	limit := s.backend.Limits.Timeout
-	if info.FullMethod == v1.PermissionsService_DeleteRelationships_FullMethodName || info.FullMethod == pembav1.StoreService_DeleteTuples_FullMethodName { // can have much to delete
-		limit = max(limit, s.backend.Limits.StreamTimeout)
-	}
-	if info.FullMethod == pembav1.ChangeService_PlanUndo_FullMethodName { // can have much history to read
+	if p.has(longRunning) {
 		limit = max(limit, s.backend.Limits.StreamTimeout)
 	}
 	limited := withDeadline(ctx, time.Now().Add(limit))
@@ -63,7 +48,8 @@ func (s *Server) admitUnary(ctx context.Context, req any, info *grpc.UnaryServer
 // admitStream applies the limits to a stream. It ends the stream if it takes too
 // long, or if the client does not read or send when it should.
 func (s *Server) admitStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
-	gate := gateOf(s.backend.Gates, info.FullMethod)
+	p := policyOf(info.FullMethod)
+	gate := gateOf(s.backend.Gates, p)
 	if gate == &s.backend.Gates.Streams {
 		if err := s.backend.Gates.Memory.Check(true); err != nil {
 			return s.backend.Overloaded(err)
@@ -79,10 +65,9 @@ func (s *Server) admitStream(srv any, ss grpc.ServerStream, info *grpc.StreamSer
 		defer s.backend.Metrics.Watchers.Dec()
 	}
 	limit := s.backend.Limits.StreamTimeout
-	if gate == &s.backend.Gates.Watches || strings.HasSuffix(info.FullMethod, "/Watch") { // watches of changes or of health have no time limit
+	if p.has(watches) {
 		limit = 0
-	}
-	if info.FullMethod == pembav1.TransactionService_WriteBulk_FullMethodName { // its duration follows its input
+	} else if p.has(noTimeout) {
 		limit = math.MaxInt64
 	}
 	return s.supervise(srv, ss, next, limit)

@@ -110,7 +110,7 @@ func callLevel(method string, code codes.Code, slow bool) slog.Level {
 		return slog.LevelWarn
 	case code == codes.Canceled: // the client went away
 		return slog.LevelDebug
-	case code == codes.OK && isPortal(method) && readsOnly(method):
+	case code == codes.OK && isPortal(method) && !policyOf(method).has(writes|strict):
 		return slog.LevelDebug
 	case code != codes.OK, needs(method) >= RoleWrite:
 		return slog.LevelInfo

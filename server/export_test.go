@@ -31,13 +31,24 @@ func (s servicesByName) RegisterService(d *grpc.ServiceDesc, service any) { s[d.
 // HasScopeRule reports whether a method has a rule that fits the type of its request.
 func HasScopeRule(method string, req any) bool {
 	k, err := parseKeyLine("test admin oidc:test types=user")
-	return err == nil && scopeRules[method] != nil && !strings.Contains(fmt.Sprint(checkScope(k.scope, method, req)), "no rule")
+	return err == nil && policyOf(method).scope != nil && !strings.Contains(fmt.Sprint(checkScope(k.scope, method, req)), "no rule")
 }
 
 // IsAnonymous reports whether a method of the portal needs no credential.
 func IsAnonymous(method string) bool {
-	_, open := anonymous[method]
-	return open
+	return policyOf(method).has(anonymous)
+}
+
+// Policy is a row of the table of RPCs.
+type Policy struct{ Writes, Decides, ServesSets, Watches bool }
+
+// Policies returns the table of RPCs.
+func Policies() map[string]Policy {
+	all := map[string]Policy{}
+	for method, p := range policies {
+		all[method] = Policy{p.has(writes), p.has(decides), p.has(servesSets), p.has(watches)}
+	}
+	return all
 }
 
 // EngineLimits returns the limits of one check or lookup, with their defaults.

@@ -68,8 +68,7 @@ func (h openFGAHost) Snapshot(ctx context.Context, consistent bool, atLeast stri
 }
 
 func (h openFGAHost) Propose(ctx context.Context, tx store.Transaction) (replica.Result, error) {
-	tx.Actor = core.CallerName(ctx)
-	return h.backend.ProposeChecked(ctx, tx, "")
+	return h.backend.ProposeKeyed(core.WithWriter(ctx, core.ByStore), tx, "")
 }
 
 func (h openFGAHost) Work(ctx context.Context, long bool) (func(), error) {

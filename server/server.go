@@ -14,6 +14,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -41,6 +42,7 @@ import (
 	"github.com/pemba-authz/pemba/server/portal/idp"
 	"github.com/pemba-authz/pemba/server/portal/session"
 	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
 )
 
 // Server serves authzed.api.v1 from one replica. It is safe for concurrent use.
@@ -96,6 +98,9 @@ func New(c Config) (*Server, error) {
 		}
 		limits := &s.backend.Limits.Engine
 		c.Portal.LimitMemory(limits.CandidateBytes, limits.CandidateBytesSetting)
+		c.Portal.WriteThrough(func(ctx context.Context, tx store.Transaction) (replica.Result, error) {
+			return s.backend.ProposeKeyed(core.WithWriter(ctx, core.ByPortal), tx, "")
+		})
 		s.sessions = c.Portal.Sessions()
 	} else {
 		s.sessions = session.Open(session.Config{Replica: c.Replica, Logger: c.Logger, Now: c.Now})
@@ -113,7 +118,10 @@ func (s *Server) newBackend() (*core.Backend, error) {
 	b := core.Config{
 		Replica: c.Replica, Log: c.Logger, Clock: c.Now, Limits: core.Limits(c.Limits.withDefaults()),
 		Tracer: tracerOf(c.Tracing), Decisions: c.Decisions, TrustedProxies: c.TrustedProxies,
-		Access: core.Access{Recheck: s.recheck, RecheckIfOld: s.recheckIfOld, MayTrace: s.mayTrace, Evaluates: evaluates, IsAdmin: s.isAdmin},
+		Access: core.Access{
+			Recheck: s.recheck, RecheckIfOld: s.recheckIfOld, MayTrace: s.mayTrace, Evaluates: evaluates, IsAdmin: s.isAdmin,
+			Charge: s.charge, AwaitRate: s.awaitRate,
+		},
 	}
 	switch c.MismatchedToken {
 	case MismatchFullConsistency:

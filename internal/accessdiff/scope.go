@@ -29,6 +29,13 @@ func (c *Comparison) Validate() error {
 			}
 		}
 	}
+	for _, e := range []*engine.Engine{&c.Before, &c.After} { // a suspended permission would seem unaffected
+		for _, r := range e.Schema.Relations() {
+			if e.Refuse != nil && c.selects(r) && e.Refuse(r) != nil {
+				return e.Refuse(r)
+			}
+		}
+	}
 	return nil
 }
 

@@ -183,7 +183,7 @@ func (p *Portal) attempt(ctx context.Context, answer any, plan func(v *view, a *
 	if err := v.complete(ctx, a); err != nil {
 		return outcome{}, false, err
 	}
-	result, err := p.replica.Propose(ctx, replica.Proposal{Tx: a.tx, Identity: v.caller.actor(), RequestID: v.caller.RequestID})
+	result, err := p.propose(ctx, a.tx)
 	if err != nil {
 		return outcome{}, overtaken(err), err
 	}

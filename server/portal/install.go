@@ -86,7 +86,7 @@ func (p *Portal) installOnce(ctx context.Context) error {
 		return nil
 	}
 	seen := snap.Revision()
-	if _, err = p.replica.Propose(ctx, replica.Proposal{Tx: store.Transaction{Schema: &text, SchemaSeen: &seen, Actor: "portal"}}); err != nil {
+	if _, err = p.propose(ctx, store.Transaction{Schema: &text, SchemaSeen: &seen, Actor: "portal"}); err != nil {
 		return fmt.Errorf("writing the portal's schema: %w", err)
 	}
 	return nil

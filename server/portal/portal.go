@@ -19,6 +19,7 @@ import (
 	"github.com/pemba-authz/pemba/server/portal/outside"
 	"github.com/pemba-authz/pemba/server/portal/session"
 	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
 )
 
 // Schema is the text of the portal's definitions.
@@ -49,6 +50,9 @@ type Config struct {
 	// FirstRun receives the one-time code for creating the first company, once it is
 	// known that there is no company; nil: the code is logged.
 	FirstRun func(code string)
+
+	// AwaitServer delays the installation of the schema until a server calls WriteThrough.
+	AwaitServer bool
 }
 
 // Portal is the Customer Portal of one node. It is safe for concurrent use.
@@ -64,6 +68,8 @@ type Portal struct {
 	outside   *outside.Client
 	left      chan string // users who have signed out
 	limits    atomic.Pointer[engine.Limits]
+	proposer  atomic.Pointer[Proposer]
+	attached  chan struct{} // closed by the first WriteThrough
 
 	deletionsDue atomic.Bool // a deletion may be unfinished
 	auditTimes   sync.Map    // *auditTimes by chain
@@ -91,7 +97,7 @@ func Open(c Config) (*Portal, error) {
 	if c.PublicURL == "" {
 		c.PublicURL = "http://127.0.0.1:8080"
 	}
-	p := &Portal{config: c, replica: c.Replica, log: c.Logger, left: make(chan string, 100)}
+	p := &Portal{config: c, replica: c.Replica, log: c.Logger, left: make(chan string, 100), attached: make(chan struct{})}
 	p.ctx, p.end = context.WithCancel(context.Background())
 	p.notes, p.hasher = newNotes(p), newHasher()
 	p.sessions = session.Open(session.Config{Replica: c.Replica, Logger: c.Logger, Now: c.Now, Beside: wasSeen})
@@ -113,6 +119,30 @@ func Open(c Config) (*Portal, error) {
 // error messages. A server calls it with its own budget.
 func (p *Portal) LimitMemory(bytes int64, setting string) {
 	p.limits.Store(&engine.Limits{CandidateBytes: bytes, CandidateBytesSetting: setting})
+}
+
+// Proposer admits and commits a transaction.
+type Proposer func(context.Context, store.Transaction) (replica.Result, error)
+
+// WriteThrough sends all changes of the schema and of relationships through a server's admission.
+func (p *Portal) WriteThrough(propose Proposer) {
+	if p.proposer.Swap(&propose) == nil {
+		close(p.attached)
+	}
+}
+
+func (p *Portal) propose(ctx context.Context, tx store.Transaction) (replica.Result, error) {
+	if p.config.AwaitServer {
+		select {
+		case <-p.attached:
+		case <-ctx.Done():
+			return replica.Result{}, ctx.Err()
+		}
+	}
+	if propose := p.proposer.Load(); propose != nil {
+		return (*propose)(ctx, tx)
+	}
+	return p.replica.Propose(ctx, replica.Proposal{Tx: tx})
 }
 
 // Close writes pending notes, and stops everything that Open started.

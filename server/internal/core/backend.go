@@ -1,5 +1,6 @@
 // Package core is what the handlers of all APIs share. read_view.go picks the snapshot of a
-// request, propose.go checks and submits writes, and gates.go and work.go admit and schedule calls.
+// request, admission.go decides who may write what, propose.go submits writes, and gates.go and
+// work.go limit and schedule calls.
 package core
 
 import (
@@ -51,6 +52,9 @@ type Access struct {
 	MayTrace     func(context.Context) bool  // the caller may see traces
 	Evaluates    func(context.Context) bool  // the call evaluates permissions
 	IsAdmin      func(context.Context) bool  // the caller has the role admin
+
+	Charge    func(ctx context.Context, changed int) // counts relationships against the key's rate
+	AwaitRate func(context.Context) error            // waits until the call's charges are paid
 }
 
 // Backend is what the handlers of all APIs share. It is safe for concurrent use.

@@ -72,7 +72,7 @@ func (s *Backend) writePlan(ctx context.Context, c *Change) error {
 	var writing errgroup.Group
 	for valid := true; plan.Remaining > 0; {
 		part, err := plan.Next()
-		if err = cmp.Or(writing.Wait(), err); err == nil && valid && c.Models == nil {
+		if err = cmp.Or(writing.Wait(), err, s.Access.AwaitRate(ctx)); err == nil && valid && c.Models == nil {
 			valid, err = s.stillValid(ctx, plan, c.Replayed)
 		}
 		if err == nil && !valid {

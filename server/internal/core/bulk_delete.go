@@ -15,7 +15,7 @@ import (
 )
 
 // ToDelete converts a request to a transaction with one filter delete.
-func (s *Backend) ToDelete(ctx context.Context, r *v1.DeleteRelationshipsRequest) (tx store.Transaction, err error) {
+func (s *Backend) ToDelete(r *v1.DeleteRelationshipsRequest) (tx store.Transaction, err error) {
 	if tx.Preconditions, err = wire.ToPreconditions(r.OptionalPreconditions, s.Limits.Preconditions); err != nil {
 		return tx, err
 	}
@@ -23,10 +23,7 @@ func (s *Backend) ToDelete(ctx context.Context, r *v1.DeleteRelationshipsRequest
 		return tx, err
 	}
 	tx.Deletes = []store.FilterDelete{{Limit: int(r.OptionalLimit), Partial: r.OptionalAllowPartialDeletions}}
-	if tx.Deletes[0].Filter, err = wire.ToFilter(r.RelationshipFilter); err != nil {
-		return tx, err
-	}
-	err = s.CheckFilters(ctx, &tx)
+	tx.Deletes[0].Filter, err = wire.ToFilter(r.RelationshipFilter)
 	return tx, err
 }
 

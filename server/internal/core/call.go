@@ -40,6 +40,7 @@ type Call struct {
 
 	Committed atomic.Pointer[Written] // what an import has written so far
 	Deletions atomic.Pointer[Deletions]
+	Prepaid   atomic.Int64 // units of rate that its messages cost, less the relationships that it changed
 
 	checked bool // the call is a check that was answered
 	reads   int  // reads of the store for the answer

@@ -8,7 +8,6 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/internal/wire"
-	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -30,25 +29,19 @@ func CheckFilter(s *schema.Schema, f store.Filter) error {
 	return nil
 }
 
-// CheckFilters returns an error if a filter or a delete does not fit the newest schema.
-// What the filters select is determined later, when the transaction is applied.
-func (s *Backend) CheckFilters(ctx context.Context, tx *store.Transaction) error {
-	if tx.MatchesNames() {
-		tx.NamesChecked = max(s.Replica.Head(), 1)
-	}
-	if err := s.CheckDeletes(ctx, tx.Updates); err != nil {
-		return err
-	}
-	if len(tx.Preconditions)+len(tx.Deletes) == 0 {
+// checkNames refuses filters and deletes that do not fit the schema. What the filters select is
+// determined later, when the transaction is applied.
+func (a *admission) checkNames(ctx context.Context) error {
+	tx := a.tx
+	if tx.Schema != nil { // a retry would be checked against the schema that it wrote
 		return nil
 	}
-	a, err := s.NewReadView(ctx, wire.FullyConsistent, nil)
-	if err != nil {
+	err := impossibleDelete(a.stored, tx.Updates)
+	if _, ok := errors.AsType[*engine.SubjectTypeError](err); ok || err != nil && !a.consistent { // the store reports unknown names
 		return err
 	}
-	defer a.Close()
 	for i, d := range tx.Deletes {
-		err := CheckFilter(a.Engine.Schema, d.Filter)
+		err := CheckFilter(a.stored, d.Filter)
 		if err == nil {
 			err = a.checkDeleteFilter(ctx, d.Filter)
 		}
@@ -59,41 +52,11 @@ func (s *Backend) CheckFilters(ctx context.Context, tx *store.Transaction) error
 		}
 	}
 	for i, p := range tx.Preconditions {
-		if err := CheckFilter(a.Engine.Schema, p.Filter); err != nil {
+		if err := CheckFilter(a.stored, p.Filter); err != nil {
 			return fmt.Errorf("precondition %d: %w", i, err)
 		}
 	}
 	return nil
-}
-
-// namesTries is how often a write is validated again because the schema was replaced.
-const namesTries = 20
-
-// proposeFitting proposes a transaction, and repeats its checks if a schema or a claim overtakes it.
-func (s *Backend) proposeFitting(ctx context.Context, tx store.Transaction, key string) (replica.Result, error) {
-	for range namesTries {
-		checked := tx
-		if claim, err := s.checkSources(ctx, &checked); err != nil {
-			return replica.Result{}, err
-		} else if claim {
-			key = "" // a repetition is no longer a claim, so it would not match; if_version stops it
-		}
-		result, err := s.ProposeChecked(ctx, checked, key)
-		if _, overtaken := errors.AsType[*store.SchemaMovedError](err); !overtaken {
-			return result, err
-		}
-		if _, _, err := s.storedSchema(ctx); err != nil { // waits for the new schema
-			return replica.Result{}, err
-		}
-		if tx.Schema != nil {
-			if all, fault := s.Sources(); fault != nil || all.version <= checked.NamesChecked {
-				return result, err // overtaken by something other than a claim
-			}
-		} else if err := s.CheckFilters(ctx, &tx); err != nil {
-			return replica.Result{}, err
-		}
-	}
-	return replica.Result{}, errSchemaChanges
 }
 
 // checkFilterNames looks up a type and, if it is given, the relation.

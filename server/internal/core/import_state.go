@@ -11,9 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/internal/importstate"
-	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/internal/wire"
-	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -49,20 +47,19 @@ func (s *Backend) importState() (*importAt, error) {
 	return next, nil
 }
 
-// ImportStale returns an error if the copy is older than its import allows.
-func (s *Backend) ImportStale() error {
+// importStale returns an error if the copy is older than its import allows.
+func (s *Backend) importStale(code codes.Code) error {
 	at, err := s.importState()
 	if err != nil || at.MaxStaleness <= 0 || at.Age(s.Clock()) <= at.MaxStaleness {
 		return err
 	}
-	return status.Errorf(codes.FailedPrecondition, "the copy of SpiceDB is stale: it may lack changes since %s, and --max-staleness is %gs; "+
+	return status.Errorf(code, "the copy of SpiceDB is stale: it may lack changes since %s, and --max-staleness is %gs; "+
 		"run `pemba import spicedb --follow`, or after the switch `pemba import spicedb --finish`", at.CurrentAsOf.Format(time.RFC3339), at.MaxStaleness)
 }
 
-// refuseStaleImport fails a call that evaluates permissions on a stale copy. It precedes the
-// call's snapshot, which could otherwise be older than the state that was found current.
-func (s *Backend) refuseStaleImport(ctx context.Context, consistency *v1.Consistency) error {
-	if s.ImportStale() == nil || !s.Access.Evaluates(ctx) || wire.Header(ctx, importstate.VerifyHeader) != "" {
+// CheckCurrent fails with a code if the main schema's relationships are a stale copy.
+func (s *Backend) CheckCurrent(ctx context.Context, consistency *v1.Consistency, code codes.Code) error {
+	if s.importStale(code) == nil || wire.Header(ctx, importstate.VerifyHeader) != "" {
 		return nil
 	}
 	snap, err := s.Snapshot(ctx, consistency) // this node may only be behind
@@ -70,11 +67,23 @@ func (s *Backend) refuseStaleImport(ctx context.Context, consistency *v1.Consist
 		return err
 	}
 	snap.Close()
-	return s.ImportStale()
+	return s.importStale(code)
 }
 
-// CheckSoleWriter enforces importstate.State.SoleWriterSince.
-func (s *Backend) CheckSoleWriter(ctx context.Context, progress store.DocumentUpdate) error {
+// checkGuardsOnCopy refuses guards where a check would fail. A guard that must not hold would
+// otherwise pass because of what the copy lacks.
+func (a *admission) checkGuardsOnCopy(context.Context) error {
+	if len(a.tx.Guards) == 0 {
+		return nil
+	} else if a.stored.Type(SuspendedDefinition) != nil {
+		return errSuspended
+	}
+	return a.importStale(codes.FailedPrecondition)
+}
+
+// checkSoleWriter enforces importstate.State.SoleWriterSince. An import writes one document.
+func (a *admission) checkSoleWriter(ctx context.Context) error {
+	progress, snap := a.tx.Documents[0], a.snap
 	if progress.Key != importstate.Key || progress.Value == nil || progress.IfVersion == nil {
 		return nil
 	}
@@ -83,12 +92,9 @@ func (s *Backend) CheckSoleWriter(ctx context.Context, progress store.DocumentUp
 		return wire.Invalid("progress: %w", err)
 	} else if next.SoleWriterSince == 0 {
 		return nil
+	} else if !a.consistent {
+		return errNeedsConsistency
 	}
-	snap, err := s.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
-	if err != nil {
-		return err
-	}
-	defer snap.Close()
 	doc, _, err := snap.Document(importstate.Key)
 	if err != nil || doc.Version != *progress.IfVersion { // a retry or a conflict, which the log decides
 		return err
@@ -114,8 +120,3 @@ const SuspendedDefinition = "pemba/import_in_progress"
 
 var errSuspended = status.Error(codes.FailedPrecondition,
 	"checks and lookups are suspended because an import is incomplete: wait for `pemba import spicedb`, or run it again if it has stopped")
-
-// suspended reports whether the call of ctx evaluates permissions on an incomplete import.
-func (s *Backend) suspended(ctx context.Context, current *schema.Schema) bool {
-	return current.Type(SuspendedDefinition) != nil && s.Access.Evaluates(ctx)
-}

@@ -2,13 +2,11 @@ package core
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/schema"
-	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -16,27 +14,7 @@ import (
 // and leave the access in place. It is refused before it is proposed, so entries in the log
 // keep their meaning.
 
-// CheckDeletes refuses a delete whose subject the relation allows in no form.
-func (s *Backend) CheckDeletes(ctx context.Context, updates []store.Update) error {
-	if !slices.ContainsFunc(updates, func(u store.Update) bool { return u.Op == store.Delete }) {
-		return nil
-	}
-	if local, err := s.NewestSchema(ctx); err == nil && impossibleDelete(local, updates) == nil {
-		return nil
-	}
-	// An outdated schema on this member must not block a revocation.
-	a, err := s.NewReadView(ctx, wire.FullyConsistent, nil)
-	if err != nil {
-		return err
-	}
-	defer a.Close()
-	err = impossibleDelete(a.Engine.Schema, updates)
-	if _, ok := errors.AsType[*engine.SubjectTypeError](err); !ok {
-		return nil // the store reports unknown names
-	}
-	return err
-}
-
+// impossibleDelete refuses a delete whose subject the relation allows in no form.
 func impossibleDelete(s *schema.Schema, updates []store.Update) error {
 	for i := range updates {
 		if r := &updates[i].Relationship; updates[i].Op == store.Delete && !storable(s, r) {
@@ -61,12 +39,12 @@ func isKind(a *schema.Allowed, typeName, relation string) bool {
 // checkDeleteFilter refuses a filter that can match nothing because of its subject's
 // relation, while that subject is stored with another. Other filters that match nothing
 // are accepted: programs clean up after a subject by trying every type.
-func (a *ReadView) checkDeleteFilter(ctx context.Context, f store.Filter) error {
+func (a *admission) checkDeleteFilter(ctx context.Context, f store.Filter) error {
 	if f.Subject == nil || f.Subject.Relation == nil {
 		return nil
 	}
 	relation := *f.Subject.Relation
-	for _, t := range a.Engine.Schema.Types() {
+	for _, t := range a.stored.Types() {
 		if f.ResourceType != "" && f.ResourceType != t.Name {
 			continue
 		}
@@ -78,9 +56,10 @@ func (a *ReadView) checkDeleteFilter(ctx context.Context, f store.Filter) error 
 		}
 	}
 	f.Subject = &store.SubjectFilter{Type: f.Subject.Type, ID: f.Subject.ID}
-	return a.Relationships(ctx, f, "", func(stored engine.Relationship) (bool, error) {
+	view := ReadView{Snap: a.snap, Engine: engine.Engine{Now: a.Now()}}
+	return view.Relationships(ctx, f, "", func(stored engine.Relationship) (bool, error) {
 		asked := stored.Key()
 		asked.Subject.Relation = relation
-		return false, fmt.Errorf("the filter can match nothing, and would leave %s: %w", stored.Key(), engine.Validate(a.Engine.Schema, asked))
+		return false, fmt.Errorf("the filter can match nothing, and would leave %s: %w", stored.Key(), engine.Validate(a.stored, asked))
 	})
 }

@@ -1,42 +1,32 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"iter"
+	"math/rand/v2"
 	"strings"
+	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/schema"
-	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/wire"
-	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// CheckNumbers refuses a write with a context that has a rounded number for an
+// checkNumbers refuses a write with a context that has a rounded number for an
 // integer parameter. The check must happen before the write enters the log, because
 // there all numbers are text.
-func (s *Backend) CheckNumbers(ctx context.Context, relationships iter.Seq[*engine.Relationship], guards []store.Guard) error {
-	var current *schema.Schema
+func (a *admission) checkNumbers(ctx context.Context) error {
 	check := func(name string, values map[string]any) error {
 		if !wire.Rounded(values) {
 			return nil
 		}
-		if current == nil {
-			var err error
-			if current, err = s.NewestSchema(ctx); err != nil {
-				return err
-			}
-		}
-		for _, c := range current.Caveats() {
+		for _, c := range a.stored.Caveats() {
 			if name != "" && c.Name != name {
 				continue
 			}
@@ -54,7 +44,7 @@ func (s *Backend) CheckNumbers(ctx context.Context, relationships iter.Seq[*engi
 		}
 		return nil
 	}
-	for r := range relationships {
+	for r := range wire.OfUpdates(a.tx.Updates) {
 		if r.Trait == nil || len(r.Trait.Context) == 0 {
 			continue
 		}
@@ -62,23 +52,9 @@ func (s *Backend) CheckNumbers(ctx context.Context, relationships iter.Seq[*engi
 			return fmt.Errorf("%s: %w", r.Key(), err)
 		}
 	}
-	for i := range guards {
-		if err := check("", guards[i].Context); err != nil {
+	for i, g := range a.tx.Guards {
+		if err := check("", g.Context); err != nil {
 			return fmt.Errorf("guard %d: %w", i, err)
-		}
-	}
-	return nil
-}
-
-// checkStoreDocuments refuses to write the documents of stores by any other API, except from
-// a backup.
-func checkStoreDocuments(ctx context.Context, tx *store.Transaction) error {
-	if c := CallOf(ctx); c != nil && c.Method == pembav1.BackupService_RestoreDocuments_FullMethodName {
-		return nil
-	}
-	for _, u := range tx.Documents {
-		if openfga.Reserves(u.Key) {
-			return status.Errorf(codes.PermissionDenied, "the key %.200q is reserved for OpenFGA stores: choose another", u.Key)
 		}
 	}
 	return nil
@@ -97,61 +73,88 @@ func (s *Backend) ProposeKeyed(ctx context.Context, tx store.Transaction, key st
 	return s.proposeWhole(ctx, tx, key)
 }
 
-// proposeWhole writes a transaction whose schema, if any, replaces the stored one.
-func (s *Backend) proposeWhole(ctx context.Context, tx store.Transaction, key string) (replica.Result, error) {
-	if err := checkStoreDocuments(ctx, &tx); err != nil {
-		return replica.Result{}, err
-	}
-	if err := s.checkSuspension(ctx, &tx); err != nil {
-		return replica.Result{}, err
-	}
-	if err := s.checkMoves(ctx, &tx); err != nil {
-		return replica.Result{}, err
-	}
-	tx.Actor = CallerName(ctx)
-	seen := tx.SchemaSeen
-	for range reservedTries {
-		tx.SchemaSeen = seen
-		if err := s.checkReserved(ctx, &tx); err != nil {
-			return replica.Result{}, err
-		}
-		result, err := s.proposeFitting(ctx, tx, key)
-		if _, replaced := errors.AsType[*store.SchemaVersionError](err); !replaced || seen != nil {
+// proposeWhole admits and commits a transaction, again if a schema or a claim overtakes it.
+func (s *Backend) proposeWhole(ctx context.Context, tx store.Transaction, key string) (result replica.Result, err error) {
+	if writerOf(ctx) != bySuspension { // permissions must not stay suspended for a key's debt
+		if err := s.Access.AwaitRate(ctx); err != nil {
 			return result, err
 		}
 	}
-	return replica.Result{}, errSchemaChanges
+	err = s.retry(ctx, func() (bool, error) {
+		a, err := s.admit(ctx, tx)
+		if err != nil {
+			return false, err
+		}
+		result, err = a.commit(ctx, key)
+		_, moved := errors.AsType[*store.SchemaMovedError](err)
+		return moved && tx.Schema == nil || schemaReplaced(err) && tx.SchemaSeen == nil, err
+	})
+	return result, err
 }
 
-// CheckWrite applies the checks that precede a write of relationships, without writing.
-func (s *Backend) CheckWrite(ctx context.Context, tx *store.Transaction) error {
-	if err := s.CheckFilters(ctx, tx); err != nil {
-		return err
+const (
+	// maxAttempts is generous, because each failure means that another write succeeded, and a
+	// writer on the leader usually beats one on a follower.
+	maxAttempts  = 200
+	retryBackoff = 20 * time.Millisecond
+)
+
+var errSchemaChanges = &replica.UnavailableError{Msg: "the schema is being changed concurrently; retry the request"}
+
+// retry repeats an attempt for as long as a schema write overtakes it.
+func (s *Backend) retry(ctx context.Context, attempt func() (overtaken bool, _ error)) error {
+	for range maxAttempts {
+		if overtaken, err := attempt(); !overtaken {
+			return err
+		}
+		select {
+		case <-time.After(rand.N(retryBackoff)):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		if _, _, err := s.storedSchema(ctx); err != nil { // waits until this node has that schema
+			return err
+		}
 	}
-	if err := s.CheckNumbers(ctx, wire.OfUpdates(tx.Updates), nil); err != nil {
-		return err
-	}
-	if _, err := s.checkSources(ctx, new(*tx)); err != nil {
-		return err
-	}
-	return s.checkReserved(ctx, tx)
+	return errSchemaChanges
 }
 
-// ProposeChecked writes a transaction that was already checked for reserved names.
-func (s *Backend) ProposeChecked(ctx context.Context, tx store.Transaction, key string) (replica.Result, error) {
-	if err := s.Access.RecheckIfOld(ctx); err != nil {
+func schemaReplaced(err error) bool {
+	_, ok := errors.AsType[*store.SchemaVersionError](err)
+	return ok
+}
+
+// commit submits an admitted transaction, and accounts for it.
+func (a *admission) commit(ctx context.Context, key string) (replica.Result, error) {
+	ctx, end := a.StartSpan(ctx, "replica.Propose")
+	defer end()
+	tx := a.tx
+	if writerOf(ctx) == ByPortal { // an action may end its caller's session, and continue
+		return a.Replica.Propose(ctx, replica.Proposal{Tx: *tx, RequestID: RequestID(ctx)})
+	}
+	if err := a.Access.RecheckIfOld(ctx); err != nil {
 		return replica.Result{}, err
 	}
-	ctx, end := s.StartSpan(ctx, "replica.Propose")
-	defer end()
-	result, err := s.Replica.Propose(ctx, replica.Proposal{Tx: tx, RetryKey: key, Identity: tx.Actor, RequestID: RequestID(ctx)})
-	if err == nil {
-		CallOf(ctx).noteDeletions(&tx, result.Revision, result.Deleted)
+	if a.claims {
+		key = "" // a repetition is no longer a claim, so it would not match; if_version stops it
 	}
-	if len(tx.Updates) > 0 {
-		err = WithoutSchema(err, tx.Updates[0].Relationship)
+	tx.Actor = cmp.Or(CallerName(ctx), tx.Actor)
+	result, err := a.Replica.Propose(ctx, replica.Proposal{Tx: *tx, RetryKey: key, Identity: tx.Actor, RequestID: RequestID(ctx)})
+	if err != nil {
+		if len(tx.Updates) > 0 {
+			err = WithoutSchema(err, tx.Updates[0].Relationship)
+		}
+		return result, err
 	}
-	return result, err
+	CallOf(ctx).noteDeletions(tx, result.Revision, result.Deleted)
+	switch {
+	case result.Repeated:
+	case len(tx.Moves) > 0: // each is also counted as created
+		a.Access.Charge(ctx, result.Deleted)
+	default:
+		a.Access.Charge(ctx, result.Created+result.Touched+result.Deleted)
+	}
+	return result, nil
 }
 
 // WithoutSchema replaces the error for a missing schema by the one for an unknown

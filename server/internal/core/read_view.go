@@ -39,9 +39,6 @@ func (s *Backend) NewReadView(ctx context.Context, consistency *v1.Consistency, 
 	if err != nil {
 		return nil, err
 	}
-	if err := s.refuseStaleImport(ctx, consistency); err != nil {
-		return nil, err
-	}
 	snap, err := s.Snapshot(ctx, consistency)
 	if err != nil {
 		return nil, err
@@ -51,8 +48,13 @@ func (s *Backend) NewReadView(ctx context.Context, consistency *v1.Consistency, 
 		snap.Close()
 		return nil, err
 	}
+	return s.viewForCall(ctx, snap, now, values)
+}
+
+// viewForCall is ViewOfSnapshot, unless the call would evaluate permissions on an incomplete import.
+func (s *Backend) viewForCall(ctx context.Context, snap *replica.Snapshot, now time.Time, values map[string]any) (*ReadView, error) {
 	a, err := s.ViewOfSnapshot(snap, now, values)
-	if err == nil && s.suspended(ctx, a.Engine.Schema) {
+	if err == nil && a.Engine.Schema.Type(SuspendedDefinition) != nil && s.Access.Evaluates(ctx) {
 		a.Close()
 		return nil, errSuspended
 	}
@@ -98,14 +100,11 @@ func (s *Backend) ResumeReadView(ctx context.Context, r wire.PagedRequest, consi
 	if err != nil {
 		return nil, nil, "", err
 	}
-	if err := s.refuseStaleImport(ctx, nil); err != nil {
-		return nil, nil, "", err
-	}
 	snap, err := s.Replica.SnapshotAt(rev)
 	if err != nil {
 		return nil, nil, "", err
 	}
-	a, err := s.ViewOfSnapshot(snap, c.Now, values)
+	a, err := s.viewForCall(ctx, snap, c.Now, values)
 	return a, c, after, err
 }
 

@@ -35,42 +35,37 @@ func reservedType(name string) error {
 	return &wire.ReservedError{What: fmt.Sprintf("relationships of %q", name), Meta: map[string]string{"definition_name": name}}
 }
 
-// reservedTries is how often a schema is compared with the stored one, each time but
-// the first because that was replaced before the new one was applied.
-const reservedTries = 5
-
-var errSchemaChanges = &replica.UnavailableError{Msg: "the schema is being changed concurrently; retry the request"}
-
 // checkReserved refuses a transaction that writes what is reserved. It is asked
 // where a request arrives, before anything goes to another member.
-func (s *Backend) checkReserved(ctx context.Context, tx *store.Transaction) error {
-	if s.Reserved == nil {
+func (a *admission) checkReserved(context.Context) error {
+	tx := a.tx
+	if a.Reserved == nil {
 		return nil
 	}
 	if tx.Schema != nil {
-		if err := s.checkReservedSchema(ctx, tx); err != nil {
+		if err := a.checkReservedSchema(); err != nil {
 			return err
 		}
 	}
-	if s.Reserved.rawWrites {
+	if a.Reserved.rawWrites {
 		return nil
 	}
 	for i := range tx.Updates {
-		if err := s.Reserved.Check(&tx.Updates[i].Relationship); err != nil {
+		if err := a.Reserved.Check(&tx.Updates[i].Relationship); err != nil {
 			return fmt.Errorf("update %d: %w", i, err)
 		}
 	}
 	for i, u := range tx.Documents {
-		if err := s.Reserved.checkKey(u.Key); err != nil {
+		if err := a.Reserved.checkKey(u.Key); err != nil {
 			return fmt.Errorf("document update %d: %w", i, err)
 		}
 	}
 	for i, r := range tx.Records {
-		if err := s.Reserved.checkKey(r.Chain + "/"); err != nil {
+		if err := a.Reserved.checkKey(r.Chain + "/"); err != nil {
 			return fmt.Errorf("record %d: %w", i, err)
 		}
 	}
-	return s.checkReservedDeletes(ctx, tx.Deletes)
+	return a.checkReservedDeletes(tx.Deletes)
 }
 
 // Check refuses a relationship of a reserved type.
@@ -105,20 +100,16 @@ func (r *Reserved) checkKey(key string) error {
 
 // checkReservedDeletes refuses filters that select relationships of reserved
 // types, or would if there were any.
-func (s *Backend) checkReservedDeletes(ctx context.Context, deletes []store.FilterDelete) error {
+func (a *admission) checkReservedDeletes(deletes []store.FilterDelete) error {
 	for i := range deletes {
 		f := &deletes[i].Filter
-		if s.Reserved.schema.Type(f.ResourceType) != nil {
+		if a.Reserved.schema.Type(f.ResourceType) != nil {
 			return reservedType(f.ResourceType)
 		}
 		if f.ResourceType != "" {
 			continue
 		}
-		stored, _, err := s.storedSchema(ctx)
-		if err != nil {
-			return err
-		}
-		if reached := s.Reserved.reached(stored, f); reached != "" {
+		if reached := a.Reserved.reached(a.stored, f); reached != "" {
 			return fmt.Errorf("the filter names no resource type and reaches %q: %w", reached, reservedType(reached))
 		}
 	}
@@ -166,21 +157,16 @@ func (s *Backend) storedSchema(ctx context.Context) (*schema.Schema, store.Revis
 //
 // The transaction is made to depend on the stored schema's being still that one: the
 // portal may write a newer one before it is applied.
-func (s *Backend) checkReservedSchema(ctx context.Context, tx *store.Transaction) error {
-	next, err := schema.Compile(*tx.Schema, schema.Options{Caveats: caveat.New()})
+func (a *admission) checkReservedSchema() error {
+	next, err := compileSchema(*a.tx.Schema)
 	if err != nil {
 		return nil
 	}
-	stored, seen, err := s.storedSchema(ctx)
-	if err != nil {
-		return err
-	}
-	if tx.SchemaSeen == nil {
-		tx.SchemaSeen = &seen
-	}
+	a.bindSchema()
+	stored := a.stored
 	refusal := &wire.ReservedSchemaError{}
 	note := func(c schema.Change) {
-		if name := s.Reserved.Named(c); name != "" {
+		if name := a.Reserved.Named(c); name != "" {
 			refusal.Changes = append(refusal.Changes, c.String())
 			if !slices.Contains(refusal.Names, name) {
 				refusal.Names = append(refusal.Names, name)
@@ -192,7 +178,7 @@ func (s *Backend) checkReservedSchema(ctx context.Context, tx *store.Transaction
 			note(c)
 		}
 	}
-	for _, c := range schema.Diff(s.Reserved.schema, next) {
+	for _, c := range schema.Diff(a.Reserved.schema, next) {
 		if c.Kind == schema.DefinitionRemoved || c.Kind == schema.CaveatRemoved {
 			continue
 		}

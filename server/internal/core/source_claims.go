@@ -12,7 +12,6 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/sourcestate"
 	"github.com/pemba-authz/pemba/schema"
-	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -37,10 +36,7 @@ func isSourceKey(u store.DocumentUpdate) bool {
 
 // writeOf validates and returns the transaction's update of a source's document, if any.
 // Applications may use these keys as long as no source does.
-func (o *Sources) writeOf(ctx context.Context, tx *store.Transaction) (*sourceWrite, error) {
-	if c := CallOf(ctx); c != nil && c.Method == pembav1.BackupService_RestoreDocuments_FullMethodName {
-		return nil, nil
-	}
+func (o *Sources) writeOf(tx *store.Transaction) (*sourceWrite, error) {
 	for _, u := range tx.Documents {
 		name, ok := strings.CutPrefix(u.Key, sourcestate.Prefix)
 		switch {

@@ -1,7 +1,6 @@
 package core
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -15,64 +14,38 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/wire"
-	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// checkSources refuses a transaction that changes what a source owns, unless it is that
-// source's. It amends tx so that the store refuses it if the ownership changes meanwhile.
-// claim reports that tx itself changes the ownership.
-func (s *Backend) checkSources(ctx context.Context, tx *store.Transaction) (claim bool, err error) {
-	if tx.Schema == nil && !changesRelationships(tx) && !slices.ContainsFunc(tx.Documents, isSourceKey) {
-		return false, nil
-	}
-	combined := tx.Schema != nil && !tx.OnlySchema() // its command cannot carry NamesChecked
-	if all, err := s.Sources(); err == nil && !combined {
-		if w, err := all.writeOf(ctx, tx); err == nil && !all.changedBy(w) && s.checkOwned(ctx, all, tx, w) == nil {
-			return false, nil
-		}
-	}
-	// Only the newest state justifies a refusal.
-	snap, err := s.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
+// checkSources refuses a transaction that changes what a source owns, unless it is that source's.
+func (a *admission) checkSources(ctx context.Context) error {
+	all, err := a.sourcesAt(a.snap)
 	if err != nil {
-		return false, err
+		return err
 	}
-	defer snap.Close()
-	all, err := s.sourcesAt(snap)
-	if err != nil {
-		return false, err
+	switch w, err := all.writeOf(a.tx); {
+	case err != nil:
+		return err
+	case all.changedBy(w) && !a.consistent:
+		return errNeedsConsistency
+	case all.changedBy(w):
+		a.claims = true
+		return a.claim(ctx, a.snap, all, a.tx, w)
+	case w != nil:
+		return a.checkRound(ctx, all, w.name)
+	case len(all.owned) > 0:
+		return all.checkForeign(a.tx)
 	}
-	w, err := all.writeOf(ctx, tx)
-	if err != nil {
-		return false, err
-	}
-	if all.changedBy(w) {
-		return true, s.claim(ctx, snap, all, tx, w)
-	}
-	if combined && tx.SchemaSeen == nil && snap.ClusterVersion() >= sourcesVersion {
-		tx.SchemaSeen = new(all.Revision)
-	}
-	return false, s.checkOwned(ctx, all, tx, w)
+	return nil
 }
 
 func changesRelationships(tx *store.Transaction) bool {
 	return len(tx.Updates)+len(tx.Deletes)+len(tx.Moves) > 0
 }
 
-func (s *Backend) checkOwned(ctx context.Context, all *Sources, tx *store.Transaction, w *sourceWrite) (err error) {
-	if w != nil {
-		err = s.checkRound(ctx, all, tx, w.name)
-	} else if len(all.owned) > 0 {
-		err = all.checkForeign(tx)
-	}
-	if err == nil {
-		tx.NamesChecked = min(cmp.Or(tx.NamesChecked, all.Revision), all.Revision)
-	}
-	return err
-}
-
 // checkRound confines a source's transaction to what the source owns.
-func (s *Backend) checkRound(ctx context.Context, all *Sources, tx *store.Transaction, name string) error {
+func (a *admission) checkRound(ctx context.Context, all *Sources, name string) error {
+	tx := a.tx
 	// The position vouches for every rule, whatever this round changes.
 	if err := checkSourceScope(scope.Of(ctx), name, all.byName[name].owns); err != nil {
 		return err
@@ -85,19 +58,12 @@ func (s *Backend) checkRound(ctx context.Context, all *Sources, tx *store.Transa
 			return refuse("update", i, g)
 		}
 	}
-	if len(tx.Deletes) == 0 {
-		return nil
-	}
-	current, err := s.NewestSchema(ctx)
-	if err != nil {
-		return err
-	}
 	for i := range tx.Deletes {
 		f := &tx.Deletes[i].Filter
 		if f.ResourceType == "" || f.Relation == "" {
 			return wire.Invalid("delete %d: a source's filter must name a resource type and a relation", i)
 		}
-		for _, g := range allowedGives(current, f.ResourceType, f.Relation) {
+		for _, g := range allowedGives(a.stored, f.ResourceType, f.Relation) {
 			if reaches(f, g) && all.owner[g] != name {
 				return refuse("delete", i, g)
 			}

@@ -121,11 +121,18 @@ func maySuspend(ctx context.Context, names []string) bool {
 // Suspend suspends permissions and their dependents until EndSuspension. Unless they grant nothing
 // yet or the caller has asked for it, it fails with the refusal and the name of the option.
 func (s *Backend) Suspend(ctx context.Context, op Operation, permissions []string, refusal error) error {
-	tx, err := s.suspending(ctx, op, permissions, refusal)
-	if tx != nil {
-		_, err = s.ProposeChecked(ctx, *tx, "")
-	}
-	return err
+	return s.writeSuspension(ctx, func() (*store.Transaction, error) { return s.suspending(ctx, op, permissions, refusal) })
+}
+
+// writeSuspension commits the schema that build derives from the stored one, if any.
+func (s *Backend) writeSuspension(ctx context.Context, build func() (*store.Transaction, error)) error {
+	return s.retry(ctx, func() (bool, error) {
+		tx, err := build()
+		if tx != nil {
+			_, err = s.proposeWhole(WithWriter(ctx, bySuspension), *tx, "")
+		}
+		return schemaReplaced(err), err
+	})
 }
 
 // suspending returns the transaction of Suspend, or nil if none is needed.
@@ -188,28 +195,23 @@ func schemaWrite(ctx context.Context, text string, seen store.Revision, reason s
 
 // EndSuspension restores the schema if the operation, which is complete, has suspended it.
 func (s *Backend) EndSuspension(ctx context.Context, op Operation) error {
-	snap, err := s.Replica.SnapshotAt(s.Replica.Head()) // it includes the operation's last read or write
-	if err != nil {
-		return err
-	}
-	defer snap.Close()
-	state, err := s.suspensionAt(snap)
-	if err == nil && state.belongsTo(ctx, op) {
-		_, err = s.ProposeChecked(ctx, *schemaWrite(ctx, state.Text, snap.Revision(), "the large "+op.Name+" is complete"), "")
-	}
-	return err
+	return s.writeSuspension(ctx, func() (*store.Transaction, error) {
+		snap, err := s.Replica.SnapshotAt(s.Replica.Head()) // it includes the operation's last read or write
+		if err != nil {
+			return nil, err
+		}
+		defer snap.Close()
+		state, err := s.suspensionAt(snap)
+		if err != nil || !state.belongsTo(ctx, op) {
+			return nil, err
+		}
+		return schemaWrite(ctx, state.Text, snap.Revision(), "the large "+op.Name+" is complete"), nil
+	})
 }
 
 // checkSuspension refuses guards on suspended permissions, and schemas that would end a suspension.
-func (s *Backend) checkSuspension(ctx context.Context, tx *store.Transaction) error {
-	if tx.Schema == nil && len(tx.Guards) == 0 {
-		return nil
-	}
-	stored, _, err := s.storedSchema(ctx)
-	if err != nil {
-		return err
-	}
-	state := s.suspensionOf(stored)
+func (a *admission) checkSuspension(ctx context.Context) error {
+	tx, stored, state := a.tx, a.stored, a.suspensionOf(a.stored)
 	for _, g := range tx.Guards {
 		if r := stored.Relation(g.Resource.Type, g.Permission); r != nil && state.refuse(r) != nil {
 			return state.refuse(r)

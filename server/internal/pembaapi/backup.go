@@ -166,7 +166,7 @@ func (b *backupService) RestoreDocuments(ctx context.Context, r *pembav1.Restore
 			return nil, fmt.Errorf("document %d: %w", i, err)
 		}
 	}
-	result, err := b.Propose(ctx, tx)
+	result, err := b.Propose(core.WithWriter(ctx, core.ByRestore), tx)
 	if err != nil {
 		return nil, err
 	}

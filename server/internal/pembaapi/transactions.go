@@ -30,17 +30,6 @@ func (t *transactionService) WriteTransaction(ctx context.Context, r *pembav1.Wr
 	if err != nil {
 		return nil, err
 	}
-	if len(tx.Guards) > 0 {
-		if err := t.ImportStale(); err != nil {
-			return nil, err
-		}
-	}
-	if err := t.CheckFilters(ctx, &tx); err != nil {
-		return nil, err
-	}
-	if err := t.CheckNumbers(ctx, wire.OfUpdates(tx.Updates), tx.Guards); err != nil {
-		return nil, err
-	}
 	result, err := t.ProposeOnce(ctx, tx, r.IdempotencyKey)
 	if err != nil {
 		return nil, err

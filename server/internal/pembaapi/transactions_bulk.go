@@ -53,7 +53,7 @@ func (t *transactionService) deleteBulk(stream pembav1.TransactionService_WriteB
 	if _, err := stream.Recv(); !errors.Is(err, io.EOF) {
 		return core.Written{}, cmp.Or(err, wire.Invalid("no message may follow one with delete"))
 	}
-	tx, err := t.ToDelete(stream.Context(), o.Delete)
+	tx, err := t.ToDelete(o.Delete)
 	if err != nil {
 		return core.Written{}, err
 	}

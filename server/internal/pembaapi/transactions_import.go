@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -30,15 +31,7 @@ func (t *transactionService) ImportTransaction(ctx context.Context, r *pembav1.I
 		return nil, fmt.Errorf("progress: %w", err)
 	}
 	tx.Schema, tx.Documents = r.Schema, []store.DocumentUpdate{progress}
-	if r.Schema == nil { // a retry would be checked against the schema that it wrote
-		if err := t.CheckDeletes(ctx, tx.Updates); err != nil {
-			return nil, err
-		}
-	}
-	if err := t.CheckSoleWriter(ctx, progress); err != nil {
-		return nil, err
-	}
-	result, err := t.ProposeOnce(ctx, tx, r.IdempotencyKey)
+	result, err := t.ProposeOnce(core.WithWriter(ctx, core.ByImport), tx, r.IdempotencyKey)
 	_, forLog := errors.AsType[*replica.TooLargeError](err)
 	if _, forStore := errors.AsType[*store.TransactionTooBigError](err); forLog || forStore {
 		return nil, status.Error(codes.OutOfRange, err.Error())

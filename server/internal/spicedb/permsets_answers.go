@@ -34,7 +34,8 @@ func (s *answersService) WatchPermissions(r *materialize.WatchPermissionsRequest
 	if err != nil {
 		return err
 	}
-	f, err := s.callerSets(ctx).Follow(ctx, list, r.OptionalStartingAfter.GetToken())
+	owner := &setsOwner{API: s.API}
+	f, err := owner.source(ctx).Follow(ctx, list, r.OptionalStartingAfter.GetToken())
 	if err != nil {
 		return s.notReached(r.OptionalStartingAfter, err)
 	}
@@ -44,7 +45,7 @@ func (s *answersService) WatchPermissions(r *materialize.WatchPermissionsRequest
 	}
 	var complete completions
 	for {
-		step, err := f.Next(ctx, s.Limits.Heartbeat)
+		step, err := owner.next(ctx, f)
 		if err != nil {
 			return err
 		}

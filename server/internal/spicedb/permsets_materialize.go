@@ -258,7 +258,8 @@ func namesOf(c *materialize.PermissionSetChange) []string {
 // listed again.
 func (s *materializeService) WatchPermissionSets(r *materialize.WatchPermissionSetsRequest, out grpc.ServerStreamingServer[materialize.WatchPermissionSetsResponse]) error {
 	ctx := out.Context()
-	f, err := s.callerSets(ctx).Follow(ctx, nil, r.OptionalStartingAfter.GetToken())
+	owner := &setsOwner{API: s.API}
+	f, err := owner.source(ctx).Follow(ctx, nil, r.OptionalStartingAfter.GetToken())
 	if err != nil {
 		return s.notReached(r.OptionalStartingAfter, err)
 	}
@@ -271,7 +272,7 @@ func (s *materializeService) WatchPermissionSets(r *materialize.WatchPermissionS
 	}
 	w := &setWatcher{API: s.API, out: out}
 	for {
-		step, err := f.Next(ctx, s.Limits.Heartbeat)
+		step, err := owner.next(ctx, f)
 		if err == nil {
 			err = w.send(ctx, f.View(), step)
 		}

@@ -253,10 +253,7 @@ func (s *permissionSetsService) WatchRows(r *pembav1.WatchRowsRequest, out grpc.
 		return err
 	}
 	for {
-		step, err := f.Next(ctx, s.Limits.Heartbeat)
-		if err == nil {
-			err = owner.recheck(ctx)
-		}
+		step, err := owner.next(ctx, f)
 		if err != nil {
 			return err
 		}

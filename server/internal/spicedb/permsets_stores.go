@@ -58,12 +58,21 @@ func (o *setsOwner) writeList(ctx context.Context, value []byte, version store.R
 	return o.ProposeOnce(ctx, store.Transaction{Documents: []store.DocumentUpdate{u}}, "")
 }
 
-// recheck fails if the store has been deleted or suspended during a stream.
+// recheck fails if the owner has become stale during a stream, or its store was deleted or suspended.
 func (o *setsOwner) recheck(ctx context.Context) error {
 	if o.state == nil {
-		return nil
+		return o.CheckCurrent(ctx, nil, codes.Unavailable)
 	}
 	return o.state.Recheck(ctx)
+}
+
+// next returns the next step of a watch, or nil after an idle period.
+func (o *setsOwner) next(ctx context.Context, f *permsets.Follower) (*permsets.Step, error) {
+	step, err := f.Next(ctx, o.Limits.Heartbeat)
+	if err != nil {
+		return nil, err
+	}
+	return step, o.recheck(ctx)
 }
 
 // reword puts a message into the names of the store's model.

@@ -68,12 +68,6 @@ func (p *permissionsService) WriteRelationships(ctx context.Context, r *v1.Write
 	if err != nil {
 		return nil, err
 	}
-	if err := p.CheckFilters(ctx, &tx); err != nil {
-		return nil, err
-	}
-	if err := p.CheckNumbers(ctx, wire.OfUpdates(tx.Updates), nil); err != nil {
-		return nil, err
-	}
 	result, err := p.Propose(ctx, tx)
 	if err != nil {
 		return nil, err

@@ -17,7 +17,7 @@ func (p *permissionsService) DeleteRelationships(ctx context.Context, r *v1.Dele
 	if err := cmp.Or(wire.CheckLimit(r.OptionalLimit, p.Limits.PageLimit), checkDeleteCursor(r)); err != nil {
 		return nil, err
 	}
-	tx, err := p.ToDelete(ctx, r)
+	tx, err := p.ToDelete(r)
 	done, more := core.Written{}, false
 	switch {
 	case err != nil:

@@ -18,12 +18,24 @@ func (b *Bucket) Take(now time.Time, units, perSecond int) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	rate := float64(perSecond)
-	if now.After(b.at) {
-		b.used, b.at = max(b.used-now.Sub(b.at).Seconds()*rate, 0), now
-	}
+	b.refill(now, rate)
 	if missing := b.used + min(float64(units), rate) - rate; missing > 0 {
 		return time.Duration(missing/rate*float64(time.Second)).Truncate(time.Millisecond) + time.Millisecond
 	}
 	b.used += float64(units)
 	return 0
+}
+
+// Charge removes units for work that is already done, even if that leaves a debt.
+func (b *Bucket) Charge(now time.Time, units, perSecond int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.refill(now, float64(perSecond))
+	b.used += float64(units)
+}
+
+func (b *Bucket) refill(now time.Time, rate float64) {
+	if now.After(b.at) {
+		b.used, b.at = max(b.used-now.Sub(b.at).Seconds()*rate, 0), now
+	}
 }

@@ -148,7 +148,7 @@ func (n *daemon) openPortal(f *serveFlags, s *settings) error {
 	var err error
 	n.portal, err = portal.Open(portal.Config{
 		Replica: n.replica, Logger: n.log, PublicURL: url, Mailer: s.mailer, Resolver: f.portal.resolver(),
-		Build: s.server.Version, Node: n.replica.Status().ID, Now: s.server.Now,
+		Build: s.server.Version, Node: n.replica.Status().ID, Now: s.server.Now, AwaitServer: true,
 		FirstRun: func(code string) {
 			n.log.Warn("there is no company yet: create the first one with this one-time code, or with that of another node; when one code is used, the others expire", "url", url+firstRunPath, "one_time_code", code)
 			n.codes <- code

@@ -1,0 +1,174 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/internal/scope"
+	"github.com/pemba-authz/pemba/server/openfga"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// Writer is the origin of a transaction. An owner is exempt from the rules that protect its data.
+type Writer uint8
+
+const (
+	byClient     Writer = 1 << iota // includes sources, whose transactions carry their document
+	ByImport                        // the copy of SpiceDB
+	ByRestore                       // documents from a backup
+	ByPortal                        // authorizes its callers, and names the actor
+	ByStore                         // confined to its namespace by package openfga
+	bySuspension                    // empties or restores permissions, and changes nothing else
+
+	byRequest = byClient | ByImport | ByRestore
+)
+
+type writerKey struct{}
+
+// WithWriter returns a context whose transactions come from w instead of a client.
+func WithWriter(ctx context.Context, w Writer) context.Context {
+	return context.WithValue(ctx, writerKey{}, w)
+}
+
+func writerOf(ctx context.Context) Writer {
+	w, _ := ctx.Value(writerKey{}).(Writer)
+	return cmp.Or(w, byClient)
+}
+
+// admissionRules decide who may write what, in this order. The store validates the content.
+var admissionRules = []struct {
+	appliesTo Writer
+	check     func(*admission, context.Context) error
+}{
+	{byRequest, (*admission).checkScope}, // first, because other refusals describe the schema
+	{byRequest | ByPortal, (*admission).checkSuspension},
+	{byClient, (*admission).checkGuardsOnCopy},
+	{byRequest, (*admission).checkNames},
+	{byClient, (*admission).checkNumbers}, // a copy keeps what its origin has stored
+	{byClient | ByImport, (*admission).checkStoreDocuments},
+	{ByImport, (*admission).checkSoleWriter},
+	{byRequest, func(a *admission, ctx context.Context) error { return a.checkMoves(ctx, a.tx) }},
+	{byRequest, (*admission).checkReserved},
+	{byClient | ByImport, (*admission).checkSources}, // last, because a claim adds the unchanged schema
+}
+
+// The cluster versions from which the store refuses a transaction that a schema has overtaken.
+const (
+	namesVersion  = 6
+	guardsVersion = 7
+)
+
+// admission applies the rules to one transaction at one revision.
+type admission struct {
+	*Backend
+	tx         *store.Transaction // a shallow copy, in which rules may replace fields
+	snap       *replica.Snapshot
+	stored     *schema.Schema // empty if there is none
+	consistent bool           // snap includes all acknowledged writes
+	claims     bool           // tx changes what sources own
+}
+
+// errNeedsConsistency makes admit repeat the rules on a fully consistent snapshot.
+var errNeedsConsistency = errors.New("admission requires a fully consistent snapshot")
+
+// CheckWrite applies the admission of Propose without writing, and amends tx as Propose would.
+func (s *Backend) CheckWrite(ctx context.Context, tx *store.Transaction) error {
+	a, err := s.admit(ctx, *tx)
+	if err == nil {
+		*tx = *a.tx
+	}
+	return err
+}
+
+// admit binds a transaction to the schema and the claims under which it was admitted. This node's
+// state therefore suffices to admit most writes, but only the newest state justifies a refusal.
+func (s *Backend) admit(ctx context.Context, tx store.Transaction) (*admission, error) {
+	if snap, err := s.Replica.SnapshotAt(s.Replica.Head()); err == nil {
+		if a := (&admission{Backend: s, tx: new(tx), snap: snap}); a.run(ctx) == nil {
+			return a, nil
+		}
+	}
+	snap, err := s.snapshotAt(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	a := &admission{Backend: s, tx: new(tx), snap: snap, consistent: true}
+	return a, a.run(ctx)
+}
+
+// run closes the snapshot.
+func (a *admission) run(ctx context.Context) error {
+	defer a.snap.Close()
+	tx, version, writer := a.tx, a.snap.ClusterVersion(), writerOf(ctx)
+	if !a.consistent && (tx.Schema != nil || len(tx.Moves)+len(tx.Deletes) > 0 ||
+		len(tx.Preconditions) > 0 && version < namesVersion || len(tx.Guards) > 0 && version < guardsVersion) {
+		return errNeedsConsistency
+	}
+	state, err := a.suspensionAt(a.snap)
+	if err != nil {
+		return err
+	}
+	a.stored = state.stored
+	for _, rule := range admissionRules {
+		if rule.appliesTo&writer != 0 {
+			if err := rule.check(a, ctx); err != nil {
+				return err
+			}
+		}
+	}
+	if tx.Schema != nil && version >= namesVersion {
+		a.bindSchema()
+	} else if changesRelationships(tx) || len(tx.Preconditions)+len(tx.Guards) > 0 || slices.ContainsFunc(tx.Documents, isSourceKey) {
+		tx.NamesChecked = a.snap.Revision()
+	}
+	return nil
+}
+
+// bindSchema makes the store refuse the transaction after any other schema write.
+func (a *admission) bindSchema() {
+	if at := a.snap.Revision(); a.tx.SchemaSeen == nil || *a.tx.SchemaSeen > at {
+		a.tx.SchemaSeen = &at
+	}
+}
+
+// checkScope confines what a handler derives from a request, whose own names the interceptors have
+// checked. It ignores subjects: a filter or an undo reaches all that the key's relations allow.
+func (a *admission) checkScope(ctx context.Context) (err error) {
+	key := scope.Of(ctx)
+	if key.Writes("", "") {
+		return nil
+	}
+	check := func(typeName, relation string) {
+		if err == nil && !key.Writes(typeName, relation) {
+			err = key.RefuseWrite("the change reaches other relations")
+		}
+	}
+	for i := range a.tx.Updates {
+		r := &a.tx.Updates[i].Relationship
+		check(r.Resource.Type, r.Relation)
+	}
+	for _, d := range a.tx.Deletes {
+		check(d.Filter.ResourceType, d.Filter.Relation)
+	}
+	for _, m := range a.tx.Moves {
+		check(m.Type, m.From)
+		check(m.Type, m.To)
+	}
+	return err
+}
+
+func (a *admission) checkStoreDocuments(context.Context) error {
+	for _, u := range a.tx.Documents {
+		if openfga.Reserves(u.Key) {
+			return status.Errorf(codes.PermissionDenied, "the key %.200q is reserved for OpenFGA stores: choose another", u.Key)
+		}
+	}
+	return nil
+}
