@@ -94,7 +94,6 @@ export const deleteAndUndo = flow(async ({ page, browser, write, views }) => {
   await write('DELETE', 'group:eng#member@user:u7')
   await press(page, 'Undo')
   await page.getByText('Skipped because of later changes: 1 relationship').waitFor()
-  await page.getByText('leaves no record').waitFor()
   await example(page, 'user:ann gains view').waitFor()
   await audit(page, 'undo')
   await undo(page, 'The changes are partly undone')

@@ -18,8 +18,9 @@ import (
 type Comparison struct {
 	Before, After engine.Engine
 
-	// Indexes list the objects of both states, except those that only Changed names.
-	Indexes []engine.Enumerator
+	// Indexes list the objects of both states, except those that only Changed or Unindexed name.
+	Indexes   []engine.Enumerator
+	Unindexed []engine.Relationship
 
 	// Changed are the relationships that were written, deleted or expired, apart from
 	// Renamings. With Unlisted, others may differ too.

@@ -123,7 +123,7 @@ func (r *run) resourceSources(typeName string) (ids []string, indexes []engine.E
 		}
 	default:
 		indexes = r.Indexes
-		for _, c := range r.Changed {
+		for _, c := range slices.Concat(r.Changed, r.Unindexed) {
 			add(c.Resource)
 			add(c.Subject.Object)
 		}

@@ -66,6 +66,15 @@ func (m Model) Excluding() map[Kind]bool {
 	return kinds
 }
 
+// Granting returns the kinds whose addition can grant one of the Roots.
+func (m Model) Granting() map[Kind]bool {
+	kinds := map[Kind]bool{}
+	for k, u := range m.analyze(m.Roots()...).kinds {
+		kinds[k] = u&widens != 0
+	}
+	return kinds
+}
+
 // GrantsNothing reports whether the stored kinds leave a permission empty.
 func (m Model) GrantsNothing(r *schema.Relation) bool { return m.analyze().isEmpty(r) }
 
@@ -82,9 +91,9 @@ func Dependents(s *schema.Schema, names []string) (all []*schema.Relation) {
 	return all
 }
 
-// roots returns what applications may check: all permissions, and relations with usersets
+// Roots returns what applications may check: all permissions, and relations with usersets
 // unless they are only subtracted. In other relations each relationship is an answer by itself.
-func (m Model) roots() (roots []*schema.Relation) {
+func (m Model) Roots() (roots []*schema.Relation) {
 	for _, s := range m.Schemas {
 		permissions := slices.DeleteFunc(slices.Clone(s.Relations()), func(r *schema.Relation) bool { return !r.IsPermission() })
 		uses := Model{}.analyze(permissions...).kinds

@@ -67,7 +67,7 @@ type Phase struct {
 // Classes that would each have to precede the other share a phase.
 func (m Model) Order(classes []Class) []Phase {
 	m.Stored = maps.Clone(m.Stored)
-	return m.order(m.roots(), classes)
+	return m.order(m.Roots(), classes)
 }
 
 func (m Model) add(classes []Class) {

@@ -59,6 +59,11 @@ var ErrTupleChanged = errors.New("a tuple was changed concurrently")
 
 // Write commits updates without consulting the model, unless the store is deleted or suspended.
 func (t *State) Write(ctx context.Context, updates []store.TupleUpdate, metadata map[string]any) (replica.Result, error) {
+	return t.Propose(ctx, store.Transaction{Tuples: updates, Metadata: metadata})
+}
+
+// Propose is Write for a transaction of tuples.
+func (t *State) Propose(ctx context.Context, tx store.Transaction) (replica.Result, error) {
 	v, err := t.service.openAnswering(ctx, scope{store: t.ID, consistent: true})
 	if err != nil {
 		return replica.Result{}, err
@@ -67,7 +72,7 @@ func (t *State) Write(ctx context.Context, updates []store.TupleUpdate, metadata
 	if v.Space != t.known.Space {
 		return replica.Result{}, storeNotFound(t.ID)
 	}
-	result, err := v.propose(ctx, store.Transaction{Tuples: updates, Metadata: metadata})
+	result, err := v.propose(ctx, tx)
 	if err != nil && codeOf(err) == code(fga.ErrorCode_write_failed_due_to_invalid_input) {
 		err = ErrTupleChanged
 	}

@@ -11,9 +11,14 @@ import (
 // maxUnstaged is the number of updates that one command is assumed to hold.
 const maxUnstaged = 10_000
 
+// KeepsRevocations reports whether the cluster has version 7, or raises it on demand.
+func (r *Replica) KeepsRevocations() bool {
+	return r.version() >= formatExtended || r.raisesAlone(formatExtended)
+}
+
 // MaxAtomic returns the maximum number of updates in a transaction with Bulk.
 func (r *Replica) MaxAtomic() int {
-	if r.version() < formatExtended && !r.raisesAlone(formatExtended) {
+	if !r.KeepsRevocations() {
 		return min(r.config.MaxImport, maxUnstaged)
 	}
 	return r.config.MaxImport
@@ -100,15 +105,30 @@ func (s *stages) unstage(c *command) error {
 }
 
 // isExtended reports whether a transaction needs the extension of formatExtended.
-func (c *command) isExtended() bool { return len(c.stagedOps) > 0 }
+func (c *command) isExtended() bool {
+	return len(c.stagedOps)+len(c.tx.PartOf) > 0 || c.tx.UnnamedSince != 0
+}
 
 // extension follows the origin in formatExtended, before the fields of the kind.
 func (e *encoder) extension(c *command) {
 	e.uvarint(c.stage)
 	e.count(c.part)
 	e.bytes(c.stagedOps)
+	e.uvarint(uint64(c.tx.UnnamedSince))
+	e.count(len(c.tx.PartOf))
+	for _, d := range c.tx.PartOf {
+		e.filter(&d.Filter)
+		e.string(string(d.Filter.Namespace))
+		e.bool(d.More)
+	}
 }
 
 func (d *decoder) extension(c *command) {
 	c.stage, c.part, c.stagedOps = d.uvarint(), d.number(), d.bytes()
+	c.tx.UnnamedSince = store.Revision(d.uvarint())
+	c.tx.PartOf = list(d, func() store.Deletion {
+		f := d.filter()
+		f.Namespace = store.Namespace(d.string())
+		return store.Deletion{Filter: f, More: d.bool()}
+	})
 }

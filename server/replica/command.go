@@ -31,7 +31,7 @@ const (
 	formatContexts   = 6 // stored contexts up to store.MaxStoredContext
 	formatClocks     = 6 // kindTime; filter deletes remove expired relationships
 	formatMoves      = 6 // kindMoving; NamesChecked
-	formatExtended   = 7 // the extension of a transaction: staged updates
+	formatExtended   = 7 // the extension of a transaction: staged updates, UnnamedSince, PartOf
 )
 
 // maxCommand is the largest encoded command, in bytes.
@@ -253,6 +253,7 @@ func decodeCommand(data []byte) (*command, error) {
 	if format >= formatExtended {
 		d.extension(c)
 	}
+	since, partOf := c.tx.UnnamedSince, c.tx.PartOf
 	switch c.kind {
 	case kindFound:
 		c.cluster = d.uvarint()
@@ -308,6 +309,7 @@ func decodeCommand(data []byte) (*command, error) {
 	default:
 		return nil, fmt.Errorf("a command has kind %d, which this version does not support: run the newer version", data[1])
 	}
+	c.tx.UnnamedSince, c.tx.PartOf = since, partOf
 	if format >= formatLineage && (c.kind == kindFound || c.kind == kindEpoch) && len(d.rest) > 0 {
 		c.epoch, c.lineage = d.lineage()
 	}

@@ -40,6 +40,7 @@ func refusals() map[string]error {
 		"already-exists":       &store.AlreadyExistsError{},
 		"duplicate-update":     &store.DuplicateUpdateError{},
 		"precondition":         &store.PreconditionError{},
+		"overtaken":            &store.OvertakenError{},
 		"filter":               &store.FilterError{},
 		"delete-limit":         &store.DeleteLimitError{},
 		"move":                 &store.MoveError{},

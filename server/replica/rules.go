@@ -13,6 +13,12 @@ import (
 // that only newer rules allow has to wait until the version of the cluster shows
 // that all members know them.
 func (r *Replica) checkRules(ctx context.Context, c *command) error {
+	if len(c.tx.PartOf) > 0 && !r.KeepsRevocations() {
+		c.tx.PartOf = nil // older versions record no requests
+	}
+	if c.isExtended() {
+		return r.requireVersion(ctx, formatExtended)
+	}
 	return r.requireVersion(ctx, versionFor(&c.tx, r.version()))
 }
 

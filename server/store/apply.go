@@ -109,7 +109,7 @@ func (s *Store) awaitInFlight(tx *Transaction) error {
 
 // plain reports whether a transaction only writes relationships.
 func (tx *Transaction) plain() bool {
-	return tx.Schema == nil && len(tx.Preconditions)+len(tx.DocumentPreconditions)+len(tx.Guards)+len(tx.Deletes)+len(tx.Expired)+
+	return tx.Schema == nil && tx.UnnamedSince == 0 && len(tx.Preconditions)+len(tx.DocumentPreconditions)+len(tx.Guards)+len(tx.Deletes)+len(tx.Expired)+
 		len(tx.Documents)+len(tx.Records)+len(tx.Forget)+len(tx.Counters)+len(tx.Tuples)+len(tx.Moves) == 0
 }
 
@@ -137,7 +137,7 @@ func (s *Store) judge(rev Revision, tx *Transaction, ready *prepared) (*judge, e
 	}
 	j := s.newJudge(rev, tx)
 	j.prepared, j.filter = ready, s.filterFor(j)
-	if err := j.validate(context.Background(), j.chains, j.counters, j.finish); err != nil {
+	if err := j.validate(context.Background(), j.chains, j.counters, j.recordRequests, j.finish); err != nil {
 		return nil, err
 	}
 	return j, nil
@@ -146,7 +146,7 @@ func (s *Store) judge(rev Revision, tx *Transaction, ready *prepared) (*judge, e
 // validate runs the steps that need only a snapshot, and then those of the head.
 func (j *judge) validate(ctx context.Context, ofHead ...func() error) error {
 	for _, steps := range [][]func() error{{
-		j.readSchema, j.preconditions, j.documentPreconditions, j.guards, j.filterDeletes, j.moves, j.expired, j.updates, j.tuples,
+		j.readSchema, j.unnamed, j.preconditions, j.documentPreconditions, j.guards, j.filterDeletes, j.moves, j.expired, j.updates, j.tuples,
 		j.settle, j.schemaChange, j.constraints, j.documents,
 	}, ofHead} {
 		for _, step := range steps {

@@ -25,6 +25,7 @@ type Record struct {
 	Changes   []Change // sorted by relationship
 	Tuples    []Change // the same for the relationships of namespaces
 	Documents []DocumentChange
+	Requests  Requests
 }
 
 // Change is one relationship that a revision changed.
@@ -62,11 +63,11 @@ func encodeRecord(r *Record, changes []*change) ([]byte, error) {
 			return nil, fmt.Errorf("metadata of the transaction: %w", err)
 		}
 	}
-	size := 256 + len(r.Actor) + len(metadata)
+	size := 256 + len(r.Actor) + len(metadata) + len(r.Requests.unchanged)
 	for _, c := range changes {
 		size += 8 + len(c.key) + len(c.before) + len(c.after)
 	}
-	buf := append(make([]byte, 0, size), recordFormat, flags(r.Schema, r.Expiry))
+	buf := append(make([]byte, 0, size), recordFormat, flags(r.Schema, r.Expiry, r.Requests.Recorded))
 	buf = binary.AppendUvarint(buf, uint64(r.Previous))
 	buf = binary.AppendVarint(buf, r.Time.UnixMilli())
 	buf = binary.AppendUvarint(buf, uint64(r.Floor))
@@ -87,7 +88,7 @@ func encodeRecord(r *Record, changes []*change) ([]byte, error) {
 	for _, d := range r.Documents {
 		buf = appendString(append(buf, byte(d.Op), documentMark(d.Class, d.Chained)), d.Key)
 	}
-	return buf, nil
+	return r.Requests.append(buf), nil
 }
 
 func decodeRecord(rev Revision, value []byte) (*Record, error) {
@@ -117,6 +118,9 @@ func decodeRecord(rev Revision, value []byte) (*Record, error) {
 		change.Class, change.Chained = splitMark(d.byte())
 		change.Key = d.string()
 		r.Documents = append(r.Documents, change)
+	}
+	if f&recordedRequests != 0 {
+		r.Requests = d.requests(func([]byte) {})
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, fmt.Errorf("record of revision %d: %w", rev, err)

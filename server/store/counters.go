@@ -142,8 +142,11 @@ func (sn *Snapshot) RegisteredCounters() []Counter {
 }
 
 func (c *Counter) append(buf []byte) []byte {
-	f := &c.Filter
-	for _, part := range []string{c.Name, f.ResourceType, f.ResourceID, f.ResourceIDPrefix, f.Relation} {
+	return binary.AppendVarint(c.Filter.append(appendString(buf, c.Name)), c.Count)
+}
+
+func (f *Filter) append(buf []byte) []byte {
+	for _, part := range []string{f.ResourceType, f.ResourceID, f.ResourceIDPrefix, f.Relation} {
 		buf = appendString(buf, part)
 	}
 	s, relation := f.Subject, ""
@@ -154,13 +157,15 @@ func (c *Counter) append(buf []byte) []byte {
 		relation = *s.Relation
 	}
 	buf = append(buf, flags(f.Subject != nil, s.Relation != nil))
-	buf = appendString(appendString(appendString(buf, s.Type), s.ID), relation)
-	return binary.AppendVarint(buf, c.Count)
+	return appendString(appendString(appendString(buf, s.Type), s.ID), relation)
 }
 
 func (d *decoder) counter() *Counter {
-	c := &Counter{Name: d.string()}
-	c.Filter = Filter{ResourceType: d.string(), ResourceID: d.string(), ResourceIDPrefix: d.string(), Relation: d.string()}
+	return &Counter{Name: d.string(), Filter: d.filter(), Count: d.varint()}
+}
+
+func (d *decoder) filter() Filter {
+	filter := Filter{ResourceType: d.string(), ResourceID: d.string(), ResourceIDPrefix: d.string(), Relation: d.string()}
 	f := d.byte()
 	s := SubjectFilter{Type: d.string(), ID: d.string()}
 	relation := d.string()
@@ -168,8 +173,7 @@ func (d *decoder) counter() *Counter {
 		s.Relation = &relation
 	}
 	if f&1 != 0 {
-		c.Filter.Subject = &s
+		filter.Subject = &s
 	}
-	c.Count = d.varint()
-	return c
+	return filter
 }

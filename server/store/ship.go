@@ -1,7 +1,6 @@
 package store
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -15,7 +14,7 @@ import (
 //
 // and a delta is what one revision wrote:
 //
-//	revision, record, [schema], the value of each document that it wrote, counters
+//	revision, record without requests, [schema], the value of each document that it wrote, counters
 //
 // Numbers are uvarints, and all other fields have a length. counters is empty if the
 // registrations are those of the delta before it.
@@ -150,7 +149,7 @@ func (s Shipping) Deltas(after Point, limit int) (deltas []byte, last Point, err
 		if d.bad || previous != last.Revision {
 			return nil, after, &ExpiredRevisionError{Revision: after.Revision, Floor: s.store.Floor()}
 		}
-		deltas = appendBytes(binary.AppendUvarint(deltas, uint64(rev)), record)
+		deltas = appendBytes(binary.AppendUvarint(deltas, uint64(rev)), record[:len(record)-len(d.rest)])
 		if schema || len(documents) > 0 {
 			if deltas, err = s.appendValues(deltas, held.db.backend.view(rev), schema, documents); err != nil {
 				return nil, after, err
@@ -233,7 +232,7 @@ func (d *decoder) recordRest(visit func(op Op, key, before, after []byte)) (docu
 			after = d.bytes()
 		}
 		if visit != nil {
-			visit(op, bytes.Clone(key), before, after)
+			visit(op, key, before, after)
 		}
 	}
 	for n := d.count(); n > 0 && !d.bad; n-- {

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -88,7 +89,7 @@ func (d *decoder) delta() (*delta, error) {
 			out.change.add(key, after, 0)
 		}
 		out.entries = append(out.entries,
-			entry{key: key, value: after, remove: op == Delete}, entry{key: reverseKey(nil, &r), value: after, remove: op == Delete})
+			entry{key: bytes.Clone(key), value: after, remove: op == Delete}, entry{key: reverseKey(nil, &r), value: after, remove: op == Delete})
 	})
 	if schema {
 		out.schema = append([]byte{}, d.bytes()...)

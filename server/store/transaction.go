@@ -284,6 +284,14 @@ type Transaction struct {
 	// a revocation.
 	KeepRevocations bool
 
+	// UnnamedSince, unless 0, is a precondition: no later revision has named a relationship of
+	// Updates or Tuples in an update or a delete filter, with or without effect. Otherwise, or if
+	// too much has been written since, the result is an *OvertakenError.
+	UnnamedSince Revision
+
+	// PartOf are the deletes by filter that Updates or Tuples carry out. They are only recorded.
+	PartOf []Deletion
+
 	// Bulk marks a part of a large change. Its updates or tuples may exceed one command of the log.
 	Bulk bool
 

@@ -57,7 +57,7 @@ function Plan({ plan, selection, now }: { plan: PlanUndoResponseJson; selection:
       <Summary of={summary} />
       <Updates first={plan.examples?.slice(0, few) ?? []} total={total} />
       {selection.filter && <Text size="sm">{t.filtered}</Text>}
-      {Number(summary.restored ?? 0) > 0 && plan.changedAt && <Alert color="yellow" variant="light" role="note">{t.unseen(ago(new Date(plan.changedAt), now))}</Alert>}
+      {!plan.requestsRecorded && plan.changedAt && <Alert color="yellow" variant="light" role="note">{t.unseen(ago(new Date(plan.changedAt), now))}</Alert>}
       <Comparison request={{ undo: selection }} />
     </>
   )

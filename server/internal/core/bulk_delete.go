@@ -93,7 +93,7 @@ func (d *deleter) deletePart(ctx context.Context, part []store.Update) error {
 		}
 		part[i].Relationship.Trait = nil
 	}
-	tx.Updates, tx.Bulk = part, true
+	tx.Updates, tx.Bulk, tx.PartOf = part, true, []store.Deletion{{Filter: d.filter, More: true}}
 	result, err := d.propose(ctx, tx)
 	if err != nil {
 		return err

@@ -70,6 +70,11 @@ func (s *Backend) suspensionOf(stored *schema.Schema) *suspension {
 	return state
 }
 
+// Unsuspended returns a stored schema as it is without its suspension, if it has one.
+func (s *Backend) Unsuspended(stored *schema.Schema) *schema.Schema {
+	return s.suspensionOf(stored).original
+}
+
 func (s *Backend) suspensionAt(snap *replica.Snapshot) (*suspension, error) {
 	stored, err := snap.Schema()
 	if errors.Is(err, store.ErrNoSchema) {

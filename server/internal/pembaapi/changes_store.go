@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 
+	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -13,31 +14,58 @@ import (
 // undoSource is the undo.Source of a store, or of the main schema if in is nil.
 type undoSource struct {
 	*store.Snapshot
-	in *openfga.State
+	backend *core.Backend
+	in      *openfga.State
 }
 
 func (s undoSource) Changes(ctx context.Context, after store.Revision) iter.Seq2[*store.Record, error] {
-	return s.in.Changes(ctx, s.Snapshot, after)
+	return func(yield func(*store.Record, error) bool) {
+		for r, err := range s.Snapshot.Changes(ctx, after) {
+			if err == nil {
+				own := s.in.Narrow(r)
+				own.Actor, own.Requests = r.Actor, r.Requests // requests for other stores match nothing
+				own.Schema = own.Schema && (s.in != nil || !s.onlySuspends(r.Revision))
+				r = own
+			}
+			if !yield(r, err) {
+				return
+			}
+		}
+	}
 }
 
-// propose commits a part of the undo. Tuples have no preconditions, but strict deletes and
-// creates are equivalent to the one that each update of an undo has.
+// onlySuspends reports whether the schema write of a revision only began or ended a suspension.
+func (s undoSource) onlySuspends(rev store.Revision) bool {
+	var texts [2]string
+	for i, at := range []store.Revision{rev - 1, rev} {
+		snap, err := s.backend.Replica.SnapshotAt(at)
+		if err != nil {
+			return false
+		}
+		stored, err := snap.Schema()
+		if snap.Close(); err != nil {
+			return false
+		}
+		texts[i] = s.backend.Unsuspended(stored).Source()
+	}
+	return texts[0] == texts[1]
+}
+
+// propose commits a part of the undo.
 func (t *undoTarget) propose(ctx context.Context, tx store.Transaction) (replica.Result, error) {
 	if t.in == nil {
 		return t.backend.ProposeKeyed(ctx, tx, "") // an undo is idempotent without a key
 	}
-	var updates []store.TupleUpdate
-	for i, u := range tx.Updates {
-		if tx.Preconditions[i].MustMatch {
-			updates = append(updates, store.TupleUpdate{Op: store.Delete, Relationship: u.Relationship.Key()})
+	for _, u := range tx.Updates {
+		if u.Op == store.Touch && 2*len(tx.Updates) <= t.backend.Replica.MaxAtomic() { // as ReadChanges shows any other replacement
+			tx.Tuples = append(tx.Tuples, store.TupleUpdate{Op: store.Delete, Relationship: u.Relationship.Key()})
 		}
-		if u.Op != store.Delete {
-			updates = append(updates, store.TupleUpdate{Op: store.Create, Relationship: u.Relationship})
-		}
+		tx.Tuples = append(tx.Tuples, store.TupleUpdate{Op: u.Op, Relationship: u.Relationship, Lenient: tx.UnnamedSince != 0})
 	}
-	result, err := t.in.Write(ctx, updates, tx.Metadata)
+	tx.Updates = nil
+	result, err := t.in.Propose(ctx, tx)
 	if errors.Is(err, openfga.ErrTupleChanged) {
-		err = errors.Join(err, &store.PreconditionError{})
+		err = &store.OvertakenError{Since: t.read}
 	}
 	return result, err
 }

@@ -4,15 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"iter"
+	"fmt"
 	"slices"
-
-	"github.com/pemba-authz/pemba/schema"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/undo"
@@ -40,7 +39,7 @@ func toUndoSelection(in *openfga.State, s *pembav1.UndoSelection) (undo.Selectio
 		ranges = append(ranges, undo.Range{First: store.Revision(first), Last: store.Revision(last)})
 	}
 	filter, err := optionalFilter(in, s.Filter)
-	return undo.Selection{Ranges: undo.Merge(ranges), Actor: s.Actor, Filter: filter}, err
+	return undo.Selection{Ranges: ranges, Actor: s.Actor, Filter: filter}, err
 }
 
 func planUndo(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pembav1.UndoSelection) (*undo.Plan, error) {
@@ -51,18 +50,82 @@ func planUndo(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pemba
 	if err := b.Gates.Memory.Check(true); err != nil {
 		return nil, b.Overloaded(err)
 	}
-	sources, err := b.Sources()
+	schemas, err := v.Store.Models(ctx)
 	if err != nil {
 		return nil, err
+	} else if v.Store == nil {
+		schemas = []*schema.Schema{b.Unsuspended(v.Engine.Schema)}
 	}
-	allow := func(r *engine.Relationship) error { return cmp.Or(b.Reserved.Check(r), sources.Check(r)) }
-	plan, err := undo.New(ctx, undoSource{v.Snap.Snapshot, v.Store}, selection, undo.Config{
-		Schema: v.Engine.Schema, Now: b.Now, Allow: allow, Pause: core.Pause, Validate: v.Validate,
+	plan, err := undo.New(ctx, undoSource{v.Snap.Snapshot, b, v.Store}, selection, undo.Config{
+		Schemas: schemas, Engine: v.Engine, Now: b.Now, Pause: core.Pause, Legacy: !b.Replica.KeepsRevocations(),
 	})
 	if _, refused := errors.AsType[*undo.RefusedError](err); refused {
-		return nil, status.Error(codes.FailedPrecondition, wire.Shorten(v.Store.Reword(err.Error())))
+		return nil, undoRefusal(v.Store, err)
+	} else if err != nil {
+		return nil, err
 	}
-	return plan, err
+	var batch []store.Update
+	for u := range plan.Updates() {
+		// Constraints connect only the relationships of one resource.
+		if n := len(batch); n >= undoPartSize && batch[n-1].Relationship.Resource != u.Relationship.Resource {
+			if err := judgeUndo(ctx, b, v, batch); err != nil {
+				return nil, err
+			}
+			batch = batch[:0]
+		}
+		batch = append(batch, u)
+	}
+	return plan, judgeUndo(ctx, b, v, batch)
+}
+
+// judgeUndo returns the refusal of some updates, so that an undo does not stop halfway.
+func judgeUndo(ctx context.Context, b *core.Backend, v *core.ReadView, updates []store.Update) (err error) {
+	var refused engine.Relationship
+	if v.Store == nil && len(updates) > 0 {
+		tx := store.Transaction{Updates: updates, Bulk: true}
+		if err := b.CheckWrite(ctx, &tx); err != nil {
+			return err
+		}
+		_, err = b.Replica.Judge(ctx, v.Snap, tx)
+		if e, ok := errors.AsType[*store.UpdateError](err); ok {
+			refused, err = e.Update.Relationship, e.Err
+		} else if errors.As(err, new(*store.ConstraintError)) {
+			return status.Errorf(codes.FailedPrecondition, "%v; also select the later changes to that resource, or correct it first", err)
+		} else if err != nil {
+			return err
+		}
+	}
+	for _, u := range updates {
+		if err == nil && v.Store != nil && u.Op != store.Delete {
+			refused, err = u.Relationship, v.Store.Allows(u.Relationship)
+		}
+	}
+	if err != nil {
+		return undoRefusal(v.Store, fmt.Errorf("the schema no longer allows %s: %w; restore the schema first, or undo the rest with a filter", refused.Key(), err))
+	}
+	return core.Pause(ctx)
+}
+
+func undoRefusal(in *openfga.State, err error) error {
+	return status.Error(codes.FailedPrecondition, wire.Shorten(in.Reword(err.Error())))
+}
+
+// undoChange returns the updates of a plan, for WriteChange or CheckChange.
+func (s *changeService) undoChange(ctx context.Context, in *openfga.State, plan *undo.Plan) (c core.Change, err error) {
+	c = core.Change{Operation: core.Operation{Name: "undo", Input: plan.String()}, PartSize: min(undoPartSize, s.Replica.MaxAtomic())}
+	if c.Models, err = in.Models(ctx); err != nil {
+		return c, err
+	} else if in != nil {
+		c.Input += " " + in.ID
+	}
+	c.Updates = s.NewSpool(store.Touch)
+	for u := range plan.Updates() {
+		if err := c.Updates.Add(u); err != nil {
+			c.Updates.Close()
+			return c, err
+		}
+	}
+	return c, nil
 }
 
 // undoUpdates returns the updates that an undo would write at the revision of v.
@@ -82,6 +145,13 @@ func (s *changeService) PlanUndo(ctx context.Context, req *pembav1.PlanUndoReque
 		if err != nil {
 			return err
 		}
+		c, err := s.undoChange(ctx, v.Store, plan)
+		if err == nil {
+			err = s.CheckChange(ctx, c)
+		}
+		if err != nil {
+			return err
+		}
 		for u := range plan.Updates() {
 			example, err := exampleUpdate(v.Store, u)
 			if err != nil {
@@ -91,7 +161,7 @@ func (s *changeService) PlanUndo(ctx context.Context, req *pembav1.PlanUndoReque
 				break
 			}
 		}
-		resp.ReadAt, resp.ChangedAt = v.Token(), wire.FromTime(plan.ChangedAt)
+		resp.ReadAt, resp.ChangedAt, resp.RequestsRecorded = v.Token(), wire.FromTime(plan.ChangedAt), !plan.Unrecorded
 		resp.Summary, err = undoSummary(v.Store, plan)
 		return err
 	})
@@ -122,14 +192,19 @@ func (s *changeService) Undo(req *pembav1.UndoRequest, stream pembav1.ChangeServ
 	ctx := stream.Context()
 	t := &undoTarget{backend: s.Backend, stream: stream, done: core.Written{What: "changed", Next: "repeat the undo to finish it"}}
 	err := s.withLatest(ctx, req.StoreId, func(v *core.ReadView) (err error) {
-		t.token, t.in = v.Snap.Token(), v.Store
+		t.in = v.Store
 		t.plan, err = planUndo(ctx, s.Backend, v, req.Selection)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	if err := t.plan.Run(ctx, t); err != nil {
+	c, err := s.undoChange(ctx, t.in, t.plan)
+	if err != nil {
+		return err
+	}
+	c.Write, t.remaining = t.writePart, c.Updates.Len()
+	if err := s.WriteChange(ctx, c); err != nil {
 		return t.done.Stopped(err)
 	}
 	summary, err := undoSummary(t.in, t.plan)
@@ -146,7 +221,8 @@ type undoTarget struct {
 	in          *openfga.State // nil for the main schema
 	plan        *undo.Plan
 	done        core.Written
-	token       string // of the last state read
+	remaining   int
+	read        store.Revision
 	first, last store.Revision
 }
 
@@ -161,44 +237,33 @@ func (t *undoTarget) Read(ctx context.Context, f func(undo.Source) error) error 
 			return err
 		}
 	}
-	t.token = snap.Token()
-	return f(undoSource{snap.Snapshot, t.in})
+	t.read = snap.Revision()
+	return f(undoSource{snap.Snapshot, t.backend, t.in})
 }
 
-func (t *undoTarget) Split(ctx context.Context, updates iter.Seq[store.Update], write func(context.Context, []store.Update) error) error {
-	c := core.Change{
-		Operation: core.Operation{Name: "undo", Input: t.plan.String()},
-		Updates:   t.backend.NewSpool(store.Touch), PartSize: min(undoPartSize, t.backend.Replica.MaxAtomic()), Write: write,
-	}
-	defer c.Updates.Close()
-	if t.in != nil {
-		c.Models = []*schema.Schema{t.in.Schema()}
-	}
-	for u := range updates {
-		if err := c.Updates.Add(u); err != nil {
-			return err
-		}
-	}
-	return t.backend.WriteChange(ctx, c)
-}
-
-func (t *undoTarget) Write(ctx context.Context, tx store.Transaction) (store.Revision, error) {
+func (t *undoTarget) Write(ctx context.Context, tx store.Transaction) error {
 	result, err := t.propose(ctx, tx)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	t.first, t.last = cmp.Or(t.first, result.Revision), result.Revision
-	t.done.Add(result, len(tx.Updates))
+	t.done.Add(result, result.Created+result.Touched+result.Deleted)
 	core.CallOf(ctx).Committed.Store(new(t.done))
-	return result.Revision, nil
+	return nil
 }
 
-func (t *undoTarget) Progress(written undo.Counts, remaining int) error {
-	return t.send(&pembav1.UndoResponse{Summary: undoCounts(t.plan, written), Remaining: uint64(remaining)})
+func (t *undoTarget) writePart(ctx context.Context, part []store.Update) error {
+	written, err := t.plan.Write(ctx, t, part)
+	if err != nil {
+		return err
+	}
+	t.remaining -= len(part)
+	return t.send(&pembav1.UndoResponse{Summary: undoCounts(t.plan, written), Remaining: uint64(t.remaining)})
 }
 
 func (t *undoTarget) send(r *pembav1.UndoResponse) error {
-	r.WrittenAt, r.FirstRevision, r.LastRevision = wire.FromToken(t.token), uint64(t.first), uint64(t.last)
+	head := t.backend.Replica.Token(t.backend.Replica.Head()) // it includes the end of a suspension
+	r.WrittenAt, r.FirstRevision, r.LastRevision = wire.FromToken(head), uint64(t.first), uint64(t.last)
 	if t.in != nil {
 		r.StoreId = t.in.ID
 	}

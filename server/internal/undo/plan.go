@@ -2,19 +2,21 @@
 //
 // A Plan follows the change records from the first selected revision on, which gives the
 // earlier and the current state of each affected relationship. It stores nothing, so an
-// interrupted undo is simply planned again. Start with plan.go; run.go writes the updates.
+// interrupted undo is simply planned again. Start with plan.go; conflicts.go decides what is
+// skipped, and run.go writes the rest.
 package undo
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
-	"maps"
 	"reflect"
 	"slices"
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/effect"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -24,34 +26,43 @@ const MaxRelationships = 1_000_000
 
 // Source is the data at one revision, with its history. *store.Snapshot implements it.
 type Source interface {
+	engine.Reader
+	engine.Enumerator
 	Revision() store.Revision
 	Retained() (store.Revision, time.Time, error)
 	Changes(ctx context.Context, after store.Revision) iter.Seq2[*store.Record, error]
-	Relationships(ctx context.Context, f store.Filter, after *engine.Relationship) iter.Seq2[engine.Relationship, error]
 }
 
-// Config is the environment of a plan. All fields but Validate are required.
+// Config is the environment of a plan.
 type Config struct {
-	Schema *schema.Schema
-	Now    func() time.Time
-	Allow  func(*engine.Relationship) error // refuses what the caller may not write
-	Pause  func(context.Context) error      // called regularly; an error ends the work
-
-	// Validate replaces engine.Validate for the relationships to restore.
-	Validate func(engine.Relationship) error
+	Schemas []*schema.Schema // all that may answer checks
+	Engine  engine.Engine    // the settings for checks
+	Now     func() time.Time
+	Pause   func(context.Context) error // called regularly; an error ends the work
+	Legacy  bool                        // the cluster does not support store.Transaction.UnnamedSince
 }
 
 // Plan is the inverse of a selection. It is not safe for concurrent use.
 type Plan struct {
-	Revisions int       // the number of selected revisions
-	ChangedAt time.Time // the time of the first one
+	Revisions  int       // the number of selected revisions
+	ChangedAt  time.Time // the time of the first one
+	Unrecorded bool      // ineffective requests since then may be unknown
 
 	config    Config
 	selection Selection
+	revisions string         // of the selection
 	seen      store.Revision // records up to here have been read
-	own       store.Revision // the last revision that Run wrote
 	byKey     map[engine.Relationship]*entry
-	entries   []*entry // sorted
+	index     store.FilterIndex // of byKey
+	entries   []*entry          // those that match the filter, sorted
+	written   Counts
+
+	granting, excluding map[effect.Kind]bool
+
+	actors    map[string]bool                        // of the selected revisions
+	deletions map[deletion]bool                      // of the selected change; true until finished
+	revoked   map[[2]engine.Object]*store.RecordHead // the ends of mistaken grants that were revoked
+	unsettled bool                                   // there are new conflicts
 }
 
 // state is the stored state of a relationship.
@@ -71,11 +82,9 @@ func (s state) equal(o state) bool {
 type entry struct {
 	key        engine.Relationship
 	want, have state
-	other      *store.RecordHead // the last unselected revision that changed it since
+	other      *store.RecordHead // the last unselected revision that conflicts with want
 	moved      bool              // other moved it to another relation
-	raced      bool              // Run overwrote other's change, which is now the wanted state
-	repair     bool              // that state has yet to be written
-	written    Outcome           // what Run did
+	written    Outcome           // what Write did
 }
 
 // Outcome is what an undo does with one relationship.
@@ -84,7 +93,7 @@ type Outcome uint8
 const (
 	Unchanged  Outcome = iota // it already has its earlier state
 	Expired                   // its earlier state has expired
-	Conflicted                // another revision has changed it since
+	Conflicted                // a later request contradicts it
 	Restored
 	Reverted
 	Deleted
@@ -98,13 +107,13 @@ func (o Outcome) writes() bool { return o >= Restored }
 // next returns what remains to be done.
 func (e *entry) next(now time.Time) Outcome {
 	switch {
-	case e.moved, e.raced && !e.repair:
+	case e.moved:
 		return Conflicted
 	case e.have.equal(e.want):
 		return Unchanged
 	case !e.have.stored && !e.want.alive(now):
 		return Expired
-	case e.other != nil && !e.repair:
+	case e.other != nil:
 		return Conflicted
 	case !e.want.alive(now):
 		return Deleted
@@ -124,6 +133,7 @@ func (e *entry) update(o Outcome) store.Update {
 
 // New plans an undo. It returns a *RefusedError if the selection cannot be undone.
 func New(ctx context.Context, src Source, s Selection, c Config) (*Plan, error) {
+	s.merge()
 	floor, _, err := src.Retained()
 	first, last := s.Ranges[0].First, s.Ranges[len(s.Ranges)-1].Last
 	switch {
@@ -134,18 +144,24 @@ func New(ctx context.Context, src Source, s Selection, c Config) (*Plan, error) 
 	case last > src.Revision():
 		return nil, refuse("revision %d does not exist yet; the newest is %d", last, src.Revision())
 	}
-	if c.Validate == nil {
-		c.Validate = func(r engine.Relationship) error { return engine.Validate(c.Schema, r) }
+	model := effect.Model{Schemas: c.Schemas}
+	p := &Plan{
+		config: c, selection: s, revisions: s.Revisions(), seen: first - 1, byKey: map[engine.Relationship]*entry{},
+		granting: model.Granting(), excluding: model.Excluding(), Unrecorded: c.Legacy,
+		actors: map[string]bool{}, deletions: map[deletion]bool{}, revoked: map[[2]engine.Object]*store.RecordHead{},
 	}
-	p := &Plan{config: c, selection: s, seen: first - 1, byKey: map[engine.Relationship]*entry{}}
 	if err := p.follow(ctx, src); err != nil {
 		return nil, err
 	}
 	if p.Revisions == 0 {
 		return nil, refuse("revision %.200s has no matching changes to undo; \"pemba relationship changes\" lists revisions and their actors", s.Revisions())
 	}
-	p.entries = slices.SortedFunc(maps.Values(p.byKey), func(a, b *entry) int { return a.key.Compare(b.key) })
-	return p, p.validate(ctx, src)
+	slices.SortFunc(p.entries, func(a, b *entry) int { return a.key.Compare(b.key) })
+	if counts, _ := p.Summary(0); c.Legacy && counts[Reverted] > 0 {
+		return nil, refuse("reverting a caveat or an expiration could overwrite a concurrent write below cluster version 7; " +
+			"upgrade all members and remove --max-cluster-version, or undo the rest with a filter")
+	}
+	return p, nil
 }
 
 // follow reads the records that the plan has not seen.
@@ -154,53 +170,56 @@ func (p *Plan) follow(ctx context.Context, src Source) error {
 		if err != nil {
 			return err
 		}
-		if !p.selection.selects(r) {
-			p.track(r)
-		} else if err := p.add(r); err != nil {
-			return err
+		p.Unrecorded = p.Unrecorded || p.Revisions > 0 && !r.Requests.Recorded
+		head := &store.RecordHead{Revision: r.Revision, Time: r.Time, Actor: r.Actor}
+		if p.trackDeletions(r, head); p.selection.covers(r) {
+			err = p.add(r)
+		} else {
+			p.track(r, head)
 		}
-		if err := p.config.Pause(ctx); err != nil {
+		if err := cmp.Or(err, p.trackUnchanged(r, head), p.config.Pause(ctx)); err != nil {
 			return err
 		}
 	}
 	p.seen = src.Revision()
-	return nil
+	return p.settle(ctx, src)
 }
 
 func after(c store.Change) state { return state{c.Op != store.Delete, c.Relationship.Trait} }
 
-// add records a selected revision.
+// add records a revision within the selection.
 func (p *Plan) add(r *store.Record) error {
-	if why := Refusal(r); why != "" {
-		return refuse("revision %d cannot be undone: %s; leave it out of the selection", r.Revision, why)
-	}
-	if p.Revisions++; p.Revisions == 1 {
-		p.ChangedAt = r.Time
+	if p.selection.selects(r) {
+		if why := Refusal(r); why != "" {
+			return refuse("revision %d cannot be undone: %s; leave it out of the selection", r.Revision, why)
+		}
+		if p.Revisions++; p.Revisions == 1 {
+			p.ChangedAt = r.Time
+		}
+		p.actors[r.Actor] = true
 	}
 	for _, c := range r.Changes {
-		if !p.selection.matches(c) {
-			continue
-		}
-		key := c.Relationship.Key()
+		key, matches := c.Relationship.Key(), p.selection.matches(c)
 		e := p.byKey[key]
-		if e == nil {
+		if e == nil && (matches || p.selection.replaces(c)) {
 			if len(p.byKey) == MaxRelationships {
 				return refuse("the selection changed more than %d relationships; undo it in smaller ranges, newest first, or with filters", MaxRelationships)
 			}
 			e = &entry{key: key, want: state{c.Op != store.Create, c.Before}}
-			if err := p.config.Allow(&e.key); err != nil {
-				return err
-			}
 			p.byKey[key] = e
+			if p.index.Add(&e.key); matches {
+				p.entries = append(p.entries, e)
+			}
 		}
-		e.have = after(c)
+		if e != nil {
+			e.have = after(c)
+		}
 	}
 	return nil
 }
 
-// track records a revision that is not selected.
-func (p *Plan) track(r *store.Record) {
-	head := &store.RecordHead{Revision: r.Revision, Time: r.Time, Actor: r.Actor}
+// track records the changes of a revision that is not selected.
+func (p *Plan) track(r *store.Record, head *store.RecordHead) {
 	var targets map[[2]engine.Object]bool
 	for _, c := range r.Changes {
 		e := p.byKey[c.Relationship.Key()]
@@ -208,17 +227,13 @@ func (p *Plan) track(r *store.Record) {
 		case e == nil:
 			continue
 		case r.Expiry: // nobody decided this
-		case r.Revision != p.own:
+		case p.isUndo(r) && after(c).action(e.want, r.Time) == 0:
+		default:
 			if targets == nil {
 				targets = p.moveTargets(r)
 			}
-			e.other, e.repair, e.moved = head, false, c.Op == store.Delete && targets[ends(e.key)]
-		case e.repair:
-			e.repair = false
-		case e.other != nil:
-			// A precondition sees only whether a relationship exists, so a change between
-			// planning a part and committing it can pass unnoticed.
-			e.want, e.raced, e.repair, e.moved = e.have, true, true, false
+			p.request(e, after(c), head)
+			e.other, e.moved = head, c.Op == store.Delete && targets[ends(e.key)]
 		}
 		e.have = after(c)
 	}
@@ -252,7 +267,7 @@ func (p *Plan) Updates() iter.Seq[store.Update] {
 	}
 }
 
-// Conflict is a relationship that is skipped, and the revision that last changed it.
+// Conflict is a relationship that is skipped, and the revision that conflicts with it.
 type Conflict struct {
 	Relationship engine.Relationship
 	By           *store.RecordHead
@@ -263,7 +278,7 @@ func (p *Plan) Summary(limit int) (counts Counts, conflicts []Conflict) {
 	now := p.config.Now()
 	for _, e := range p.entries {
 		o := e.written
-		if !o.writes() || e.raced {
+		if !o.writes() {
 			o = e.next(now)
 		}
 		counts[o]++
@@ -274,28 +289,7 @@ func (p *Plan) Summary(limit int) (counts Counts, conflicts []Conflict) {
 	return counts, conflicts
 }
 
-// resources yields the entries that need an update, for one resource at a time.
-func (p *Plan) resources(now time.Time) iter.Seq[[]*entry] {
-	return func(yield func([]*entry) bool) {
-		var group []*entry
-		for _, e := range p.entries {
-			if len(group) > 0 && group[0].key.Resource != e.key.Resource {
-				if !yield(group) {
-					return
-				}
-				group = nil
-			}
-			if e.next(now).writes() {
-				group = append(group, e)
-			}
-		}
-		if len(group) > 0 {
-			yield(group)
-		}
-	}
-}
-
 // String identifies the selection.
 func (p *Plan) String() string {
-	return fmt.Sprint(p.selection.Revisions(), " ", p.selection.Actor, " ", p.selection.Filter)
+	return fmt.Sprint(p.revisions, " ", p.selection.Actor, " ", p.selection.Filter)
 }

@@ -3,94 +3,91 @@ package undo
 import (
 	"context"
 	"errors"
-	"iter"
+	"slices"
 
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// maxAttempts bounds how often a part is planned again without finding a changed relationship.
-const maxAttempts = 10
+const (
+	metadataKey = "undoes"
+	maxAttempts = 20     // for a part, without finding a new conflict
+	maxGuarded  = 10_000 // updates of a transaction, when guardReplacements adds some
+)
 
 // Target is where an undo is written.
 type Target interface {
 	// Read calls f with a state that includes all acknowledged writes.
 	Read(ctx context.Context, f func(Source) error) error
 
-	// Write commits a transaction, in which precondition i says whether the relationship of
-	// update i exists. A *store.PreconditionError has the part planned again.
-	Write(ctx context.Context, tx store.Transaction) (store.Revision, error)
-
-	// Split calls write with the parts of the updates, in a safe order.
-	Split(ctx context.Context, updates iter.Seq[store.Update], write func(context.Context, []store.Update) error) error
-
-	// Progress is called after each part.
-	Progress(written Counts, remaining int) error
+	// Write commits a transaction.
+	Write(ctx context.Context, tx store.Transaction) error
 }
 
-// Run writes the plan.
-func (p *Plan) Run(ctx context.Context, t Target) error {
-	var written Counts
-	planned, _ := p.Summary(0)
-	remaining := int(planned[Restored] + planned[Reverted] + planned[Deleted])
-	return t.Split(ctx, p.Updates(), func(ctx context.Context, updates []store.Update) error {
-		part := make([]*entry, len(updates))
-		for i, u := range updates {
-			part[i] = p.byKey[u.Relationship.Key()]
-		}
-		if err := p.write(ctx, t, part); err != nil {
-			return err
-		}
-		for _, e := range part {
-			if e.written.writes() && !e.raced {
-				written[e.written]++
-			}
-		}
-		remaining -= len(part)
-		return t.Progress(written, max(remaining, 0))
-	})
-}
-
-// write plans and writes a part until nothing of it remains. Reading again after a commit
-// finds the concurrent changes that it overwrote.
-func (p *Plan) write(ctx context.Context, t Target, part []*entry) error {
+// Write commits a part of Updates, without those that have become conflicts, and returns what
+// the plan has written so far.
+func (p *Plan) Write(ctx context.Context, t Target, part []store.Update) (Counts, error) {
 	attempts := map[int]int{} // by the number of updates, which each conflict reduces
 	for {
 		if err := t.Read(ctx, func(src Source) error { return p.follow(ctx, src) }); err != nil {
-			return err
+			return p.written, err
 		}
 		tx, outcomes := p.transaction(part)
-		if len(tx.Updates) == 0 {
-			return nil
+		if len(outcomes) == 0 {
+			return p.written, nil
 		}
-		rev, err := t.Write(ctx, tx)
-		attempts[len(tx.Updates)]++
-		if _, failed := errors.AsType[*store.PreconditionError](err); failed && attempts[len(tx.Updates)] < maxAttempts {
+		err := t.Write(ctx, tx)
+		if attempts[len(outcomes)]++; overtaken(err) && attempts[len(outcomes)] < maxAttempts {
 			continue
+		} else if err != nil {
+			return p.written, err
 		}
-		if err != nil {
-			return err
-		}
-		p.own = rev
 		for e, o := range outcomes {
 			e.written = o
+			p.written[o]++
 		}
+		return p.written, nil
 	}
 }
 
-func (p *Plan) transaction(part []*entry) (store.Transaction, map[*entry]Outcome) {
-	tx := store.Transaction{Metadata: map[string]any{"undoes": p.selection.Revisions()}}
+func overtaken(err error) bool {
+	return errors.As(err, new(*store.OvertakenError)) || errors.As(err, new(*store.AlreadyExistsError))
+}
+
+func (p *Plan) transaction(part []store.Update) (store.Transaction, map[*entry]Outcome) {
+	tx := store.Transaction{Metadata: map[string]any{metadataKey: p.revisions}, Bulk: true}
 	now, outcomes := p.config.Now(), map[*entry]Outcome{}
-	for _, e := range part {
-		o, r := e.next(now), &e.key
-		if !o.writes() || e.written.writes() && !e.repair {
-			continue
+	for _, u := range part {
+		e := p.byKey[u.Relationship.Key()]
+		if o := e.next(now); o.writes() {
+			if u = e.update(o); o == Restored && (!e.have.stored || p.config.Legacy) {
+				u.Op = store.Create
+			}
+			outcomes[e], tx.Updates = o, append(tx.Updates, u)
 		}
-		outcomes[e] = o
-		tx.Updates = append(tx.Updates, e.update(o))
-		tx.Preconditions = append(tx.Preconditions, store.Precondition{MustMatch: e.have.alive(now), Filter: store.Filter{
-			ResourceType: r.Resource.Type, ResourceID: r.Resource.ID, Relation: r.Relation,
-			Subject: &store.SubjectFilter{Type: r.Subject.Type, ID: r.Subject.ID, Relation: &r.Subject.Relation},
-		}})
+	}
+	if !p.config.Legacy {
+		tx.UnnamedSince = p.seen
+		p.guardReplacements(&tx)
 	}
 	return tx, outcomes
+}
+
+// guardReplacements repeats the deletes of earlier parts between the same objects, so that the
+// precondition also sees a revocation of the role that had replaced a restored one.
+func (p *Plan) guardReplacements(tx *store.Transaction) {
+	if p.written[Deleted] == 0 {
+		return
+	}
+	added := map[*entry]bool{}
+	for _, u := range slices.DeleteFunc(slices.Clone(tx.Updates), func(u store.Update) bool { return u.Op == store.Delete }) {
+		r := u.Relationship
+		for _, key := range p.index.Candidates(&store.Filter{ResourceID: r.Resource.ID, Subject: &store.SubjectFilter{ID: r.Subject.ID}}) {
+			if ends(*key) != ends(r) {
+				continue
+			}
+			if e := p.byKey[*key]; e.written == Deleted && !e.have.stored && !added[e] && len(tx.Updates) < maxGuarded {
+				added[e], tx.Updates = true, append(tx.Updates, e.update(Deleted))
+			}
+		}
+	}
 }

@@ -14,22 +14,28 @@ type Range struct{ First, Last store.Revision }
 
 // Selection selects the changes to undo.
 type Selection struct {
-	Ranges []Range       // at least one, as returned by Merge
+	Ranges []Range       // at least one
 	Actor  string        // "" for any
 	Filter *store.Filter // nil for any relationship
+
+	single map[store.Revision]bool // the revisions that were specified by themselves
 }
 
-// Merge sorts ranges, and joins those that overlap or touch.
-func Merge(ranges []Range) (merged []Range) {
-	slices.SortFunc(ranges, func(a, b Range) int { return cmp.Compare(a.First, b.First) })
-	for _, r := range ranges {
+// merge sorts the ranges, and joins those that overlap or touch.
+func (s *Selection) merge() {
+	var merged []Range
+	s.single = map[store.Revision]bool{}
+	for _, r := range slices.SortedFunc(slices.Values(s.Ranges), func(a, b Range) int { return cmp.Compare(a.First, b.First) }) {
+		if r.First == r.Last {
+			s.single[r.First] = true
+		}
 		if n := len(merged) - 1; n >= 0 && r.First-1 <= merged[n].Last {
 			merged[n].Last = max(merged[n].Last, r.Last)
 		} else {
 			merged = append(merged, r)
 		}
 	}
-	return merged
+	s.Ranges = merged
 }
 
 // Revisions returns the ranges as "3,5..8".
@@ -43,12 +49,25 @@ func (s *Selection) Revisions() string {
 	return strings.Join(parts, ",")
 }
 
-func (s *Selection) selects(r *store.Record) bool {
+func (s *Selection) covers(r *store.Record) bool {
 	i, _ := slices.BinarySearchFunc(s.Ranges, r.Revision, func(x Range, rev store.Revision) int { return cmp.Compare(x.Last, rev) })
-	if i == len(s.Ranges) || r.Revision < s.Ranges[i].First || r.Expiry || s.Actor != "" && s.Actor != r.Actor {
-		return false
-	}
-	return Visible(r) && (s.Filter == nil || slices.ContainsFunc(r.Changes, s.matches))
+	return i < len(s.Ranges) && r.Revision >= s.Ranges[i].First && !r.Expiry && (s.Actor == "" || s.Actor == r.Actor)
+}
+
+// selectsRequests reports whether the requests of a revision are undone too. One that changed
+// nothing is not listed, so a range includes it only if it repeats the selected change.
+func (s *Selection) selectsRequests(r *store.Record, repeats bool) bool {
+	return s.covers(r) && (repeats || s.single[r.Revision] || s.selects(r))
+}
+
+// replaces reports whether a change outside the filter may have replaced a matching relationship.
+func (s *Selection) replaces(c store.Change) bool {
+	c.Relationship.Relation = s.Filter.Relation
+	return c.Op == store.Create && s.matches(c)
+}
+
+func (s *Selection) selects(r *store.Record) bool {
+	return s.covers(r) && Visible(r) && (s.Filter == nil || slices.ContainsFunc(r.Changes, s.matches))
 }
 
 func (s *Selection) matches(c store.Change) bool {

@@ -3,51 +3,40 @@ package undo_test
 import (
 	"context"
 	"errors"
-	"fmt"
-	"iter"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/internal/undo"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
 const testSchema = `use expiration
-use constraint
 caveat level(n int) { n > 1 }
 definition user {}
 definition group { relation member: user }
 definition doc {
 	relation viewer: user | user with level | user with expiration | group#member
-	relation banned: user
-	relation reader: user
-	permission blocked = banned
-	permission view = (viewer + reader) - blocked
-}
-definition team {
-	relation admin: user
-	relation member: user
-	relation owner: user
-	constraint owned = at_least_one(owner)
-	constraint single = at_most_one(owner)
-	constraint one_role = exclusive(admin, member)
+	relation banned: user | group#member
+	relation reader: user | user:*
+	permission view = (viewer + reader) - banned
 }`
 
 // world is a store, and the undo.Target for it.
 type world struct {
 	*testing.T
-	store       *store.Store
-	now         time.Time
-	beforeWrite func() // runs once, between planning a part and committing it
-	afterPart   func()
+	store  *store.Store
+	now    time.Time
+	racing []string // written between planning each part and committing it
+	legacy bool
 }
 
 func newWorld(t *testing.T) *world {
 	s, err := store.Open(store.Config{InMemory: true, CacheBytes: -1})
-	w := &world{T: t, store: s, now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), afterPart: func() {}}
+	w := &world{T: t, store: s, now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)}
 	w.must(err)
 	t.Cleanup(func() { w.must(s.Close()) })
 	w.apply(store.Transaction{Schema: new(testSchema)})
@@ -68,41 +57,43 @@ func (w *world) Read(_ context.Context, f func(undo.Source) error) error {
 	return f(snap)
 }
 
-func (w *world) Write(_ context.Context, tx store.Transaction) (store.Revision, error) {
-	if f := w.beforeWrite; f != nil {
-		w.beforeWrite = nil
-		f()
+func (w *world) Write(_ context.Context, tx store.Transaction) error {
+	if tx.Bulk && len(w.racing) > 0 {
+		w.write(w.racing[0])
+		w.racing = w.racing[1:]
 	}
-	if tx.Metadata["undoes"] != nil && len(tx.Updates) > 1000 {
-		w.Errorf("a part has %d updates", len(tx.Updates))
-	}
-	tx.Time = w.now
+	tx.Time, tx.KeepRevocations = w.now, !w.legacy
 	_, err := w.store.Apply(w.store.Head()+1, &tx)
-	return w.store.Head(), err
-}
-
-func (w *world) Split(ctx context.Context, updates iter.Seq[store.Update], write func(context.Context, []store.Update) error) error {
-	return write(ctx, slices.Collect(updates))
-}
-
-func (w *world) Progress(undo.Counts, int) error {
-	w.afterPart()
-	return nil
+	return err
 }
 
 func (w *world) apply(tx store.Transaction) {
 	w.Helper()
-	_, err := w.Write(w.Context(), tx)
-	w.must(err)
+	w.must(w.Write(w.Context(), tx))
+}
+
+var expand = strings.NewReplacer("X", "doc:a#viewer@user:ana", "R", "doc:a#reader@user:ana", "B", "doc:a#banned@user:ana",
+	"Y", "doc:a#viewer@user:bo", "W", "doc:a#reader@user:*", "M", "group:g#member@user:ana",
+	"G", "doc:a#viewer@group:g#member", "H", "doc:a#banned@group:g#member",
+	"1", `[level:{"n":1}]`, "2", `[level:{"n":2}]`, "E", "[expiration:2030-01-01T00:30:00Z]").Replace
+
+var filters = map[string]store.FilterDelete{
+	"leaver": {Filter: store.Filter{Subject: &store.SubjectFilter{Type: "user", ID: "ana"}}},
+	"all":    {Filter: store.Filter{ResourceType: "doc"}},
+	"page":   {Filter: store.Filter{ResourceType: "doc"}, Limit: 1, Partial: true},
 }
 
 // write applies transactions separated by ";". A "-" deletes, and a "~" removes after expiry.
 func (w *world) write(script string) undo.Range {
 	w.Helper()
 	first := w.store.Head() + 1
-	for line := range strings.SplitSeq(script, ";") {
+	for line := range strings.SplitSeq(expand(script), ";") {
 		var tx store.Transaction
 		for _, text := range strings.Fields(line) {
+			if d, ok := filters[text]; ok {
+				tx.Deletes = append(tx.Deletes, d)
+				continue
+			}
 			r, err := engine.ParseRelationship(strings.TrimLeft(text, "-~"))
 			w.must(err)
 			switch text[0] {
@@ -121,7 +112,7 @@ func (w *world) write(script string) undo.Range {
 
 func (w *world) export() (all []string) {
 	w.must(w.Read(w.Context(), func(src undo.Source) error {
-		for r, err := range src.Relationships(w.Context(), store.Filter{}, nil) {
+		for r, err := range src.(*store.Snapshot).Relationships(w.Context(), store.Filter{}, nil) {
 			w.must(err)
 			all = append(all, r.String())
 		}
@@ -137,19 +128,23 @@ func (w *world) undo(r undo.Range) (undo.Counts, error) {
 	s, err := snap.Schema()
 	w.must(err)
 	plan, err := undo.New(w.Context(), snap, undo.Selection{Ranges: []undo.Range{r}}, undo.Config{
-		Schema: s, Now: func() time.Time { return w.now }, Pause: context.Context.Err, Allow: func(*engine.Relationship) error { return nil },
+		Schemas: []*schema.Schema{s}, Now: func() time.Time { return w.now }, Pause: context.Context.Err, Legacy: w.legacy,
 	})
 	if err != nil {
 		return undo.Counts{}, err
 	}
-	err = plan.Run(w.Context(), w)
+	if plan.Unrecorded != w.legacy {
+		w.Errorf("Unrecorded is %v", plan.Unrecorded)
+	}
+	for part := range slices.Chunk(slices.Collect(plan.Updates()), 1) {
+		_, err := plan.Write(w.Context(), w, part)
+		w.must(err)
+	}
 	counts, _ := plan.Summary(0)
-	return counts, err
+	return counts, nil
 }
 
 func TestOutcomes(t *testing.T) {
-	expand := strings.NewReplacer("X", "doc:a#viewer@user:ana", "R", "doc:a#reader@user:ana",
-		"1", `[level:{"n":1}]`, "2", `[level:{"n":2}]`, "E", "[expiration:2030-01-01T00:30:00Z]").Replace
 	for _, c := range []struct {
 		name, before, mistake, later, racing, want string
 		outcome                                    undo.Outcome
@@ -169,14 +164,36 @@ func TestOutcomes(t *testing.T) {
 		{"revoked concurrently", "X", "X1", "", "-X", "", undo.Conflicted},
 		{"narrowed concurrently", "X", "X2", "", "X1", "X1", undo.Conflicted},
 		{"granted and revoked concurrently", "X", "-X", "", "X; -X", "", undo.Conflicted},
+		{"deleted while absent", "X", "-X", "-R -X -Y", "", "", undo.Conflicted},
+		{"deleted concurrently while absent", "X", "-X", "", "-R -X", "", undo.Conflicted},
+		{"leaver", "X Y", "all", "leaver", "", "Y", undo.Conflicted},
+		{"concurrent leaver", "X Y", "all", "", "leaver", "Y", undo.Conflicted},
+		{"leaver with a ban", "B G M", "-B -G", "leaver", "", "G", undo.Conflicted},
+		{"leaver of a group", "G M", "-G -M", "leaver", "", "G", undo.Conflicted},
+		{"repeated ban", "", "B", "B", "", "B", undo.Conflicted},
+		{"concurrently repeated ban", "", "B", "", "B", "B", undo.Conflicted},
+		{"repeated delete", "X", "all", "all", "", "", undo.Conflicted},
+		{"next page", "X Y", "page", "page", "", "X", undo.Restored},
+		{"delete after the last page", "X Y", "page", "page; page", "", "", undo.Conflicted},
+		{"replaced role", "X", "-X R", "", "", "X", undo.Restored},
+		{"replaced role, revoked", "X", "-X R", "-R", "", "", undo.Conflicted},
+		{"replaced role, revoked between parts", "X", "-X R", "", "|-R", "", undo.Conflicted},
+		{"mistaken ban, lifted", "X", "-X B", "-B", "", "X", undo.Restored},
+		{"skipped ban", "B X Y", "all", "-B", "", "Y", undo.Restored},
+		{"concurrently skipped ban", "B X Y", "all", "", "-B", "Y", undo.Restored},
+		{"skipped ban and a group", "B G M Y", "all", "-B", "", "Y M", undo.Restored},
+		{"skipped ban without effect", "B G", "all", "-B", "", "G", undo.Restored},
+		{"skipped member of a banned group", "H M W Y", "-M -W -Y", "-M", "", "H Y", undo.Restored},
+		{"kept grant", "Y", "B X -Y", "X", "", "B X Y", undo.Restored},
+		{"unrelated writes", "X", "-X", "", strings.Repeat("Y; -Y|", 50), "X", undo.Restored},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t)
-			w.write(expand(c.before))
-			mistake := w.write(expand(c.mistake))
+			w.write(c.before)
+			mistake := w.write(c.mistake)
 			w.now = w.now.Add(time.Hour)
-			w.write(expand(c.later))
-			w.beforeWrite = func() { w.write(expand(c.racing)) }
+			w.write(c.later)
+			w.racing = strings.Split(c.racing, "|")
 			for round := range 2 {
 				counts, err := w.undo(mistake)
 				w.must(err)
@@ -188,31 +205,27 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-// many repeats a text more often than fits a part, with numbers for N.
-func many(text string) string {
-	var b strings.Builder
-	for i := range 1100 {
-		b.WriteString(strings.ReplaceAll(text, "N", fmt.Sprint(i)) + " ")
+func TestLegacyCluster(t *testing.T) {
+	w := newWorld(t)
+	w.legacy = true
+	w.write("X Y")
+	w.racing = []string{"X1"}
+	if _, err := w.undo(w.write("all")); err != nil || strings.Join(w.export(), " ") != expand("X1 Y") {
+		t.Errorf("got %v and %v, want the concurrent write to be kept", w.export(), err)
 	}
-	return b.String()
+	if _, err := w.undo(w.write("X2")); !errors.As(err, new(*undo.RefusedError)) {
+		t.Errorf("reverting a caveat: got %v, want a refusal", err)
+	}
 }
 
-func TestRefusedBeforeAnyWrite(t *testing.T) {
-	for want, later := range map[string]func(*world){
-		"too old":           func(w *world) { w.apply(store.Transaction{Floor: w.store.Head()}) },
-		`"single" of team:`: func(w *world) { w.write("team:t#owner@user:bo") },
-		"no longer allows": func(w *world) {
-			w.apply(store.Transaction{Schema: new(strings.Replace(testSchema, "owner: user", "owner: group", 1))})
-		},
-	} {
-		w := newWorld(t)
-		w.write(many("doc:N#viewer@user:ana") + "team:t#owner@user:ana")
-		mistake := w.write(many("-doc:N#viewer@user:ana") + "-team:t#owner@user:ana")
-		later(w)
-		head := w.store.Head()
-		_, err := w.undo(mistake)
-		if _, ok := errors.AsType[*undo.RefusedError](err); !ok || !strings.Contains(err.Error(), want) || w.store.Head() != head {
-			t.Errorf("got %v after %d writes, want %q", err, w.store.Head()-head, want)
-		}
+func TestBelowFloor(t *testing.T) {
+	w := newWorld(t)
+	mistake := w.write("X")
+	w.apply(store.Transaction{Floor: w.write("Y; R").Last})
+	if _, err := w.undo(mistake); !errors.As(err, new(*undo.RefusedError)) {
+		t.Errorf("got %v, want a refusal", err)
+	}
+	if err := w.Write(t.Context(), store.Transaction{UnnamedSince: mistake.Last}); !errors.As(err, new(*store.OvertakenError)) {
+		t.Errorf("got %v, want the precondition to fail", err)
 	}
 }

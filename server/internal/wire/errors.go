@@ -334,6 +334,7 @@ var rules = []rule{
 	as(func(e *store.SchemaMovedError) Verdict {
 		return Verdict{codes.Aborted, v1.ErrorReason_ERROR_REASON_SERIALIZATION_FAILURE, nil, nil}
 	}),
+	as(func(e *store.OvertakenError) Verdict { return Verdict{Code: codes.Aborted} }),
 	as(func(e *store.TransactionTooBigError) Verdict { return Verdict{Code: codes.InvalidArgument} }),
 	as(func(e *store.DiskFullError) Verdict { return Verdict{Code: codes.ResourceExhausted} }),
 }

@@ -39,8 +39,8 @@ func relationshipUndoCommand(a *cli.App) *cobra.Command {
 The command shows who gains or loses access, and asks for confirmation. Ranges are inclusive,
 and their bounds can also be times. "pemba relationship changes" lists the revisions.
 
-A relationship that another revision has changed since is skipped and listed, and the exit
-code is 6. Deleting an absent relationship leaves no record: repeat such revocations afterwards.
+A relationship is skipped and listed if a later write contradicts the undo, even one that had
+no effect, such as the delete of an absent relationship. The exit code is then 6.
 
 More than 1000 updates take several transactions. If interrupted, repeat the command.`,
 		Example: "  pemba relationship undo 1234 --dry-run\n  pemba relationship undo 1234..1240 --actor shop --yes\n  pemba relationship undo 30m..20m --filter group:eng",
@@ -99,8 +99,8 @@ func (u *undoRun) run(ctx context.Context, cl *cli.Client, args []string) error 
 			return err
 		}
 	}
-	if s.GetRestored() > 0 {
-		u.app.Note("warning: the change was made %s ago. Deleting an absent relationship leaves no record, so revocations of the missing relationships since then must be repeated after the undo.",
+	if undoUpdates(s) > 0 && !plan.GetRequestsRecorded() {
+		u.app.Note("warning: the change was made %s ago. Below cluster version 7, a write without effect leaves no record, so repeat the revocations and bans since then after the undo.",
 			max(0, time.Since(plan.GetChangedAt().AsTime())).Round(time.Second))
 	}
 	if u.dryRun {

@@ -56,7 +56,7 @@ export const changes = {
     conflicts: (n: string) => `Skipped because of later changes: ${relationships(n)}`,
     changed: 'changed',
     nothing: 'There is nothing to undo.',
-    unseen: (ago: string) => `The change was made ${ago}. Deleting an absent relationship leaves no record, so one that was revoked while it was missing is restored too.`,
+    unseen: (ago: string) => `The change was made ${ago}. Below cluster version 7, a write without effect leaves no record, so repeat the revocations and bans since then after the undo.`,
     remaining: (n: string) => `${plural(n, 'update')} remaining`,
     done: 'The changes are undone',
     partly: 'The changes are partly undone',

@@ -614,12 +614,14 @@ type PlanUndoResponse struct {
 	Summary *UndoSummary           `protobuf:"bytes,2,opt,name=summary,proto3" json:"summary,omitempty"`
 	// examples are the first ten updates.
 	Examples []*v1.RelationshipUpdate `protobuf:"bytes,3,rep,name=examples,proto3" json:"examples,omitempty"`
-	// changed_at is the time of the first selected revision. Deleting an absent relationship
-	// leaves no record, so Undo cannot see such revocations made since then.
-	ChangedAt     *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=changed_at,json=changedAt,proto3" json:"changed_at,omitempty"`
-	StoreId       string                 `protobuf:"bytes,5,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"` // as in the request
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// changed_at is the time of the first selected revision.
+	ChangedAt *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=changed_at,json=changedAt,proto3" json:"changed_at,omitempty"`
+	StoreId   string                 `protobuf:"bytes,5,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"` // as in the request
+	// requests_recorded is set if the cluster has had version 7 since changed_at. Otherwise Undo
+	// may reverse a write that had no effect, such as the delete of an absent relationship.
+	RequestsRecorded bool `protobuf:"varint,6,opt,name=requests_recorded,json=requestsRecorded,proto3" json:"requests_recorded,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *PlanUndoResponse) Reset() {
@@ -685,6 +687,13 @@ func (x *PlanUndoResponse) GetStoreId() string {
 		return x.StoreId
 	}
 	return ""
+}
+
+func (x *PlanUndoResponse) GetRequestsRecorded() bool {
+	if x != nil {
+		return x.RequestsRecorded
+	}
+	return false
 }
 
 type UndoRequest struct {
@@ -1065,14 +1074,15 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\"c\n" +
 	"\x0fPlanUndoRequest\x125\n" +
 	"\tselection\x18\x01 \x01(\v2\x17.pemba.v1.UndoSelectionR\tselection\x12\x19\n" +
-	"\bstore_id\x18\x02 \x01(\tR\astoreId\"\x8c\x02\n" +
+	"\bstore_id\x18\x02 \x01(\tR\astoreId\"\xb9\x02\n" +
 	"\x10PlanUndoResponse\x121\n" +
 	"\aread_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\x12/\n" +
 	"\asummary\x18\x02 \x01(\v2\x15.pemba.v1.UndoSummaryR\asummary\x12>\n" +
 	"\bexamples\x18\x03 \x03(\v2\".authzed.api.v1.RelationshipUpdateR\bexamples\x129\n" +
 	"\n" +
 	"changed_at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tchangedAt\x12\x19\n" +
-	"\bstore_id\x18\x05 \x01(\tR\astoreId\"_\n" +
+	"\bstore_id\x18\x05 \x01(\tR\astoreId\x12+\n" +
+	"\x11requests_recorded\x18\x06 \x01(\bR\x10requestsRecorded\"_\n" +
 	"\vUndoRequest\x125\n" +
 	"\tselection\x18\x01 \x01(\v2\x17.pemba.v1.UndoSelectionR\tselection\x12\x19\n" +
 	"\bstore_id\x18\x02 \x01(\tR\astoreId\"\x99\x02\n" +

@@ -1,0 +1,217 @@
+package store
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"iter"
+
+	"github.com/pemba-authz/pemba/engine"
+)
+
+// Requests is what a transaction asked for besides its changes. An undo must not reverse a
+// revocation just because it had no effect at the time.
+type Requests struct {
+	Recorded  bool // false without Transaction.KeepRevocations
+	Deletions []Deletion
+
+	unchanged []byte // forward keys with prefix compression; only an undo decodes them
+}
+
+// Deletion is a request to delete all that a filter matches.
+type Deletion struct {
+	Filter Filter // with its Namespace
+	More   bool   // a later transaction continues it
+}
+
+// recordedRequests is the flag of a record whose requests, if any, follow its documents.
+const recordedRequests = 4
+
+// Unchanged yields the relationships and tuples whose updates changed nothing, without traits.
+func (r *Requests) Unchanged() iter.Seq2[engine.Relationship, error] {
+	return func(yield func(engine.Relationship, error) bool) {
+		for key := range (&decoder{rest: r.unchanged}).keys {
+			if !yield(splitForward(key)) {
+				return
+			}
+		}
+	}
+}
+
+// keys yields the remaining compressed keys. Each is valid until the next.
+func (d *decoder) keys(yield func([]byte) bool) {
+	for key := []byte(nil); len(d.rest) > 0; {
+		shared, suffix := d.uvarint(), d.bytes()
+		if d.bad = d.bad || shared > uint64(len(key)); d.bad {
+			return
+		}
+		if key = append(key[:shared], suffix...); !yield(key) {
+			return
+		}
+	}
+}
+
+func (r *Requests) append(buf []byte) []byte {
+	if len(r.Deletions)+len(r.unchanged) == 0 {
+		return buf
+	}
+	buf = binary.AppendUvarint(buf, uint64(len(r.Deletions)))
+	for _, d := range r.Deletions {
+		buf = append(appendString(d.Filter.append(buf), string(d.Filter.Namespace)), flags(d.More))
+	}
+	return append(buf, r.unchanged...)
+}
+
+// requests reads the end of a record, and calls visit for each unchanged key.
+func (d *decoder) requests(visit func(key []byte)) (r Requests) {
+	if r.Recorded = true; len(d.rest) == 0 {
+		return r
+	}
+	for n := d.count(); n > 0 && !d.bad; n-- {
+		f := d.filter()
+		f.Namespace = Namespace(d.string())
+		r.Deletions = append(r.Deletions, Deletion{f, d.byte() != 0})
+	}
+	r.unchanged = d.rest
+	for key := range d.keys {
+		visit(key)
+	}
+	return r
+}
+
+func (j *judge) recordRequests() error {
+	r := &j.record.Requests
+	if r.Recorded = j.tx.KeepRevocations; !r.Recorded {
+		return nil
+	}
+	for _, d := range j.tx.Deletes {
+		r.Deletions = append(r.Deletions, Deletion{d.Filter, d.Partial && j.outcome.More})
+	}
+	r.Deletions = append(r.Deletions, j.tx.PartOf...)
+	var last []byte
+	changes := j.changes // a subsequence of j.named
+	for _, c := range j.named {
+		if len(changes) > 0 && changes[0] == c {
+			changes = changes[1:]
+			continue
+		}
+		shared := sharedLength(last, c.key)
+		r.unchanged, last = appendBytes(binary.AppendUvarint(r.unchanged, uint64(shared)), c.key[shared:]), c.key
+	}
+	return nil
+}
+
+// The work that Transaction.UnnamedSince may take, in keys. All members must agree on these
+// values, so they must not change.
+const (
+	maxUnnamedWork = 2_000_000
+	workPerRecord  = 40
+)
+
+// OvertakenError refuses a transaction with UnnamedSince. It may be planned again.
+type OvertakenError struct{ Since Revision }
+
+func (e *OvertakenError) Error() string {
+	return fmt.Sprintf("writes after revision %d may have named the same relationships; try again", e.Since)
+}
+
+// unnamed reads only records above the floor of the log, which no member has pruned.
+func (j *judge) unnamed() error {
+	since := j.tx.UnnamedSince
+	if since == 0 || since >= j.record.Previous {
+		return nil
+	}
+	overtaken := error(&OvertakenError{since})
+	if floor, err := j.view.floor(); err != nil || since < floor {
+		return cmp.Or(err, overtaken)
+	}
+	s, err := j.view.scan([]byte{tableChanges})
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	search := newNameSearch(j.tx)
+	for s.seek(revisionPrefix(tableChanges, since+1)); s.valid(); {
+		_, rev, _, keyErr := splitChunk(s.key())
+		value, _, err := s.chunks(rev)
+		d := decoder{rest: value}
+		_, previous, _ := d.recordStart(rev)
+		if search.read(&d); d.bad || previous > since { // a refusal would let this member diverge
+			return &StorageError{Op: "reading", Err: cmp.Or(keyErr, err, fmt.Errorf("the record after revision %d is missing or malformed", since))}
+		}
+		if since = rev; search.ended() {
+			return overtaken
+		}
+	}
+	return j.view.fault()
+}
+
+// nameSearch looks for the relationships of a transaction in records.
+type nameSearch struct {
+	keys  map[string]bool
+	index FilterIndex
+	work  int
+	found bool
+}
+
+func newNameSearch(tx *Transaction) *nameSearch {
+	s := &nameSearch{keys: make(map[string]bool, len(tx.Updates)+len(tx.Tuples))}
+	for i := range tx.Updates {
+		s.index.Add(&tx.Updates[i].Relationship)
+	}
+	for i := range tx.Tuples {
+		s.index.Add(&tx.Tuples[i].Relationship)
+	}
+	var key []byte
+	for _, r := range s.index.all {
+		key = forwardKey(key[:0], r)
+		s.keys[string(key)] = true
+	}
+	return s
+}
+
+func (s *nameSearch) ended() bool { return s.found || s.work > maxUnnamedWork }
+
+func (s *nameSearch) read(record *decoder) {
+	visit := func(key []byte) { s.work, s.found = s.work+1, s.found || s.keys[string(key)] }
+	documents := record.recordRest(func(_ Op, key, _, _ []byte) { visit(key) })
+	s.work += workPerRecord + len(documents)
+	for _, d := range record.requests(visit).Deletions {
+		if s.work++; s.ended() {
+			return
+		}
+		for _, r := range s.index.Candidates(&d.Filter) {
+			s.work, s.found = s.work+1, s.found || d.Filter.Matches(r)
+		}
+	}
+}
+
+// FilterIndex matches many filters against relationships in memory. It is built on first use.
+type FilterIndex struct {
+	all     []*engine.Relationship
+	indexed int
+	byName  map[string][]*engine.Relationship
+}
+
+// Add adds a relationship, which must not change afterwards.
+func (x *FilterIndex) Add(r *engine.Relationship) { x.all = append(x.all, r) }
+
+// Candidates returns a superset of what a filter matches, possibly with duplicates.
+func (x *FilterIndex) Candidates(f *Filter) []*engine.Relationship {
+	if x.byName == nil {
+		x.byName = map[string][]*engine.Relationship{}
+	}
+	for ; x.indexed < len(x.all); x.indexed++ {
+		r := x.all[x.indexed]
+		for _, name := range []string{r.Resource.Type, r.Resource.ID, r.Relation, r.Subject.ID} {
+			x.byName[name] = append(x.byName[name], r)
+		}
+	}
+	fewest := x.all
+	for _, name := range []string{f.ResourceType, f.ResourceID, f.Relation, cmp.Or(f.Subject, &SubjectFilter{}).ID} {
+		if list := x.byName[name]; name != "" && len(list) < len(fewest) {
+			fewest = list
+		}
+	}
+	return fewest
+}
