@@ -162,7 +162,7 @@ const refusedWithScope = `/pemba.portal.v1. .BackupService/ .ClusterService/ .No
 	RelationshipCounter ExperimentalService/ExperimentalCountRelationships /DownloadPermissionSets
 	/ImportTransaction /CreateStore /ImportStore /ImportModel /ImportChanges`
 
-func TestScopeRulesCoverAllMethods(t *testing.T) {
+func TestEveryRPCHasAPolicy(t *testing.T) {
 	var p *portal.Portal
 	s := startScopeServer(t, func(c *server.Config) {
 		var err error
@@ -172,6 +172,21 @@ func TestScopeRulesCoverAllMethods(t *testing.T) {
 		c.Portal = p
 	}, "one types=one/*,user")
 	t.Cleanup(p.Close)
+	g, rows := grpc.NewServer(), server.Policies()
+	defer g.Stop()
+	s.server.Register(g)
+	for service, info := range g.GetServiceInfo() {
+		for _, m := range info.Methods {
+			path := "/" + service + "/" + m.Name
+			if _, ok := rows[path]; !ok {
+				t.Errorf("%s has no row in call_methods.go", path)
+			}
+			delete(rows, path)
+		}
+	}
+	if len(rows) > 0 {
+		t.Errorf("rows without an RPC: %v", rows)
+	}
 	for path, m := range s.methods {
 		listed := slices.ContainsFunc(strings.Fields(refusedWithScope), func(part string) bool { return strings.Contains(path, part) })
 		if ruled := server.HasScopeRule(path, newMessage(t, m.Input())); ruled == listed {

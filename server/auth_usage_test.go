@@ -183,3 +183,51 @@ func TestScopeExcludesBootstrapRecords(t *testing.T) {
 		t.Errorf("got %v, want a refusal of the prefix", err)
 	}
 }
+
+// TestKeyRateCountsChanges changes 50 relationships in each call, at 10 per second.
+func TestKeyRateCountsChanges(t *testing.T) {
+	s := startScopeServer(t, nil, "team rate=10")
+	in := "store_id: '" + s.addTenant("marker", "marker_viewer") + "' "
+	for i := range 50 {
+		s.must("root", "/Write", in+fmt.Sprintf("writes { tuple_keys { object: 'doc:%d' relation: 'viewer' user: 'user:bo' } }", i))
+	}
+	for _, c := range [][2]string{
+		{"/WriteRelationships", touchMany("d", 50)},
+		{"/DeleteRelationships", "relationship_filter { resource_type: 'one/doc' }"},
+		{"/Undo", "selection { revisions { first: HEAD } }"},
+		{"/MoveRelationships", "resource_type: 'one/doc' from_relation: 'viewer' to_relation: 'editor'"},
+		{"/RenameRelations", fmt.Sprintf("renames: 'one/doc#editor=writer' schema_text: %q", strings.ReplaceAll(scopeSchema, "editor", "writer"))},
+		{"/WriteTransaction", "deletes { resource_type: 'one/doc' }"},
+		{"/DeleteTuples", in + "user: 'user:bo'"},
+	} {
+		s.keyTime.move(time.Minute)
+		s.must("team", c[0], strings.Replace(c[1], "HEAD", fmt.Sprint(uint64(s.replica.Head())), 1))
+		if _, err := s.ask("team", "/CheckPermission", ownCheck); retryDelay(err).Round(time.Second) != 4*time.Second {
+			t.Errorf("after %s: %v, want a debt of 4 s", c[0], err)
+		}
+	}
+}
+
+func TestKeyRatePacesParts(t *testing.T) {
+	s := startScopeServer(t, func(c *server.Config) { c.Limits.Delete = 1_000 }, "team rate=900")
+	s.must("root", "/WriteRelationships", touchMany("a", 1_000))
+	s.must("root", "/WriteRelationships", touchMany("b", 500))
+	done := make(chan error, 1)
+	go func() {
+		_, err := s.ask("team", "/DeleteRelationships", "relationship_filter { resource_type: 'one/doc' }")
+		done <- err
+	}()
+	left := func() int {
+		return len(s.must("root", "/ReadRelationships", "relationship_filter { resource_type: 'one/doc' }"))
+	}
+	testenv.Eventually(t, "the first part is deleted", func() bool { return left() <= 500 })
+	for range 10 {
+		if n := left(); n != 500 {
+			t.Fatalf("%d relationships are left while the key has a debt, want 500", n)
+		}
+	}
+	s.keyTime.move(time.Second)
+	if err := <-done; err != nil || left() > 0 {
+		t.Errorf("%d relationships are left: %v", left(), err)
+	}
+}

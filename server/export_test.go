@@ -40,13 +40,13 @@ func IsAnonymous(method string) bool {
 }
 
 // Policy is a row of the table of RPCs.
-type Policy struct{ Writes, Decides, ServesSets, Watches bool }
+type Policy struct{ Writes, Decides, ServesSets bool }
 
 // Policies returns the table of RPCs.
 func Policies() map[string]Policy {
 	all := map[string]Policy{}
 	for method, p := range policies {
-		all[method] = Policy{p.has(writes), p.has(decides), p.has(servesSets), p.has(watches)}
+		all[method] = Policy{p.has(writes), p.has(decides), p.has(servesSets)}
 	}
 	return all
 }

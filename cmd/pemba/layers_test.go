@@ -297,7 +297,7 @@ var layers = map[string]room{
 	"server/typed":               {others: []string{"golang.org/x/text/unicode/norm"}},
 	"server/lsp":                 {ours: []string{"schema", "schema/syntax", "server/suite"}, others: []string{"go.lsp.dev/jsonrpc2"}},
 	"server/decisions":           {ours: []string{"engine"}, others: []string{"go.opentelemetry.io", "google.golang.org/grpc", "google.golang.org/genproto"}},
-	"server/permsets":            {ours: []string{"internal/graph", "server/replica", "server/store", "engine", "schema"}},
+	"server/permsets":            {ours: []string{"internal/importstate", "internal/graph", "server/replica", "server/store", "engine", "schema"}},
 	"server/turns":               {},
 	"server/chaos":               {}, // tests alone
 	"internal/plural":            {},

@@ -16,6 +16,12 @@ const (
 	Diverged = "the import could undo revocations made in Pemba"
 )
 
+// These definitions mark a schema whose permissions are nil until a change is complete.
+const (
+CopyInProgress = "pemba/import_in_progress"
+WriteInProgress = "pemba/write_in_progress"
+)
+
 // State is the content of the document.
 type State struct {
 	CurrentAsOf  time.Time `json:"current_as_of"`

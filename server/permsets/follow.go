@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/importstate"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -143,7 +144,8 @@ func (p Permission) relation(s *schema.Schema) (*schema.Relation, *schema.Type, 
 	if t == nil {
 		return nil, nil, fmt.Errorf("%s: %w", p, &engine.UnknownTypeError{Type: p.SubjectType})
 	}
-	if !r.ReachesType(t) {
+	// A suspended permission has no rows. An error would stop its copies, with their old rows.
+	if !r.ReachesType(t) && s.Type(importstate.CopyInProgress) == nil && s.Type(importstate.WriteInProgress) == nil {
 		return nil, nil, fmt.Errorf("%s can never contain a %s: no relation on any path allows one", r, p.SubjectType)
 	}
 	return r, t, nil

@@ -116,7 +116,7 @@ func (a *admission) checkSoleWriter(ctx context.Context) error {
 
 // SuspendedDefinition is in the schema while an import has written only part of a state.
 // Checks and lookups fail at such a revision.
-const SuspendedDefinition = "pemba/import_in_progress"
+const SuspendedDefinition = importstate.CopyInProgress
 
 var errSuspended = status.Error(codes.FailedPrecondition,
 	"checks and lookups are suspended because an import is incomplete: wait for `pemba import spicedb`, or run it again if it has stopped")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/internal/importstate"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/wire"
@@ -25,7 +26,7 @@ import (
 // original text. Queries of them fail. Whatever does not know the marker denies: permission
 // sets, older members and copies. Past revisions and backups keep their suspension.
 const (
-	suspensionType   = "pemba/write_in_progress"
+	suspensionType   = importstate.WriteInProgress
 	suspensionPrefix = "\n\ndefinition " + suspensionType + " {\n\t// "
 )
 
