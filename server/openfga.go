@@ -71,6 +71,23 @@ func (h openFGAHost) Propose(ctx context.Context, tx store.Transaction) (replica
 	return h.backend.ProposeKeyed(core.WithWriter(ctx, core.ByStore), tx, "")
 }
 
+func (h openFGAHost) WriteChange(ctx context.Context, c openfga.Change) error {
+	updates := h.backend.NewSpool(c.Op)
+	defer updates.Close()
+	if err := c.List(updates.Add); err != nil {
+		return err
+	}
+	write := func(ctx context.Context, part []store.Update) error {
+		if err := h.backend.Access.Recheck(ctx); err != nil {
+			return err
+		}
+		return c.Write(ctx, part)
+	}
+	return h.backend.WriteChange(ctx, core.Change{Updates: updates, Models: c.Models, PartSize: c.PartSize, SuspendStore: c.Suspend, Write: write})
+}
+
+func (h openFGAHost) IsAdmin(ctx context.Context) bool { return h.backend.Access.IsAdmin(ctx) }
+
 func (h openFGAHost) Work(ctx context.Context, long bool) (func(), error) {
 	return h.backend.Work(ctx, long)
 }

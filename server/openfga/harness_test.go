@@ -41,11 +41,13 @@ func must(t testing.TB, err error) {
 // start starts a node in memory. At the end of the test, what it stores must verify.
 func start(t testing.TB, c server.Config) *node { return startIn(t, "", c) }
 
-func startIn(t testing.TB, dir string, c server.Config) *node {
+func startIn(t testing.TB, dir string, c server.Config) *node { return startLimited(t, dir, 0, c) }
+
+func startLimited(t testing.TB, dir string, maxImport int, c server.Config) *node {
 	t.Helper()
 	c.Logger = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
 	var err error
-	c.Replica, err = replica.Open(t.Context(), replica.Config{Dir: dir, InMemory: dir == "", Logger: c.Logger, Store: store.Config{CacheBytes: 16 << 20}, VerifyEvery: -1})
+	c.Replica, err = replica.Open(t.Context(), replica.Config{Dir: dir, MaxImport: maxImport, InMemory: dir == "", Logger: c.Logger, Store: store.Config{CacheBytes: 16 << 20}, VerifyEvery: -1})
 	must(t, err)
 	api, err := server.New(c)
 	must(t, err)

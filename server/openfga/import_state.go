@@ -41,7 +41,7 @@ func (v *view) suspension() error {
 	if reason == "" {
 		return nil
 	}
-	return refuse(fga.InternalErrorCode_unavailable, "store '%s' is suspended until `pemba import openfga` has brought it up to date: %s", v.id, reason)
+	return refuse(fga.InternalErrorCode_unavailable, "store '%s' is suspended until %s: %s", v.id, suspensionEnd(reason), reason)
 }
 
 func (v *view) importState() *pembav1.ImportState {

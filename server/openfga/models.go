@@ -1,11 +1,13 @@
 package openfga
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
 	"github.com/oklog/ulid/v2"
 	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/server/openfga/model"
@@ -30,6 +32,26 @@ func (s *Service) WriteAuthorizationModel(ctx context.Context, r *fga.WriteAutho
 		return nil, err
 	}
 	return &fga.WriteAuthorizationModelResponse{AuthorizationModelId: m.Id}, nil
+}
+
+// parseModel validates a model in JSON as WriteAuthorizationModel would.
+func (s *Service) parseModel(text, id string, prefix model.Prefix) (*fga.AuthorizationModel, *model.Model, error) {
+	source := &fga.AuthorizationModel{}
+	if err := protojson.Unmarshal([]byte(text), source); err != nil {
+		return nil, nil, invalid("the model is not the JSON of an authorization model: %v", err)
+	}
+	source.Id = id
+	err := cmp.Or(s.checkModelSize(source), Validate(&fga.WriteAuthorizationModelRequest{
+		StoreId: id, SchemaVersion: source.SchemaVersion, TypeDefinitions: source.TypeDefinitions, Conditions: source.Conditions,
+	}))
+	if err != nil {
+		return nil, nil, err
+	}
+	compiled, err := model.Compile(source, prefix, s.conditions)
+	if err != nil {
+		return nil, nil, refuse(fga.ErrorCode_invalid_authorization_model, "%v", err)
+	}
+	return source, compiled, nil
 }
 
 func (s *Service) checkModelSize(m *fga.AuthorizationModel) error {

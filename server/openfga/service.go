@@ -6,7 +6,7 @@
 //
 // Start with view.go, which finds the revision, the store and the model of a call. Each group
 // of calls has a file. errors.go has OpenFGA's codes, and http.go their form over HTTP.
-// tools.go and import.go answer pemba.v1.StoreService. state*.go open a store to the features
+// tools.go, import.go and bulk*.go answer pemba.v1.StoreService. state*.go open a store to the features
 // that it shares with the main schema.
 package openfga
 
@@ -36,6 +36,12 @@ type Host interface {
 
 	// Propose writes a transaction.
 	Propose(ctx context.Context, tx store.Transaction) (replica.Result, error)
+
+	// WriteChange splits a change so that no revision grants what neither its start nor its end grants.
+	WriteChange(ctx context.Context, c Change) error
+
+	// IsAdmin reports whether the caller has the role admin.
+	IsAdmin(ctx context.Context) bool
 
 	// Work waits until the call may use a processor.
 	Work(ctx context.Context, long bool) (done func(), err error)

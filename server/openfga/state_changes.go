@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
-	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/pemba-authz/pemba/engine"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -80,21 +79,10 @@ func (t *State) Propose(ctx context.Context, tx store.Transaction) (replica.Resu
 }
 
 // WithModel returns the state after writing a model, given as JSON. It stores nothing.
-func (t *State) WithModel(text string) (*State, error) {
-	source := &fga.AuthorizationModel{}
-	if err := protojson.Unmarshal([]byte(text), source); err != nil {
-		return nil, invalid("the model is not the JSON of an authorization model: %v", err)
-	}
-	source.Id = t.ID // the size limit includes an id
-	err := cmp.Or(t.service.checkModelSize(source), Validate(&fga.WriteAuthorizationModelRequest{
-		StoreId: t.ID, SchemaVersion: source.SchemaVersion, TypeDefinitions: source.TypeDefinitions, Conditions: source.Conditions,
-	}))
-	if err != nil {
-		return nil, err
-	}
+func (t *State) WithModel(text string) (_ *State, err error) {
 	next := *t
-	if next.Model, err = model.Compile(source, t.Prefix, t.service.conditions); err != nil {
-		return nil, refuse(fga.ErrorCode_invalid_authorization_model, "%v", err)
+	if _, next.Model, err = t.service.parseModel(text, t.ID, t.Prefix); err != nil { // the size limit includes an id
+		return nil, err
 	}
 	return &next, nil
 }

@@ -59,12 +59,18 @@ func (s *Service) DeleteTuples(ctx context.Context, r *pembav1.DeleteTuplesReque
 		n, err := v.snap.Count(ctx, filter)
 		return &pembav1.DeleteTuplesResponse{Deleted: uint64(n)}, err
 	}
-	resp := &pembav1.DeleteTuplesResponse{}
-	err = inBatches(v.snap.Tuples(ctx, filter, nil), deletion, func(batch []store.TupleUpdate) error {
-		result, err := v.propose(ctx, store.Transaction{Tuples: batch})
-		resp.Deleted += uint64(result.Deleted)
-		return err
-	})
+	w, err := v.newBulkWriter(ctx, fmt.Sprintf("delete of %.900s", model.KeyText(r)))
+	if err == nil {
+		err = w.run(ctx, store.Delete, func(add func(...store.Update) error) error {
+			return forEach(v.snap.Relationships(ctx, filter, nil), func(r engine.Relationship) error {
+				return add(store.Update{Op: store.Delete, Relationship: r.Key()})
+			})
+		})
+	}
+	if err == nil {
+		err = w.resume(ctx)
+	}
+	resp := &pembav1.DeleteTuplesResponse{Deleted: w.deleted}
 	if err != nil && resp.Deleted > 0 {
 		err = fmt.Errorf("stopped after %d tuples; repeat the call for the rest: %w", resp.Deleted, err)
 	}

@@ -235,7 +235,7 @@ func (v *view) propose(ctx context.Context, tx store.Transaction) (replica.Resul
 
 // commit writes a transaction, unless the store has been deleted meanwhile.
 func (v *view) commit(ctx context.Context, tx store.Transaction) (replica.Result, error) {
-	tx.DocumentPreconditions = []store.DocumentPrecondition{{Key: v.Space.alive(), Version: v.alive}}
+	tx.DocumentPreconditions = append([]store.DocumentPrecondition{{Key: v.Space.alive(), Version: v.alive}}, tx.DocumentPreconditions...)
 	tx.TupleLog = v.Space.changes()
 	result, err := v.service.host.Propose(ctx, tx)
 	if e, ok := errors.AsType[*store.DocumentVersionError](err); ok && e.Key == v.Space.alive() {

@@ -62,6 +62,9 @@ func (e *ImportError) Unwrap() error { return e.Err }
 // relationships wait until those arrive that the constraints need. If these never
 // arrive, the waiting ones are refused at the end.
 //
+// If a part of the input could grant more than the whole, all of it is first read into
+// memory and reordered. What has no safe order must fit into one transaction.
+//
 // The sequence is read by another goroutine, which has ended when Import returns.
 // Errors are *ImportError; what was written before stays.
 //
@@ -105,7 +108,7 @@ func (s *Store) importAll(ctx context.Context, sn *Snapshot, relationships iter.
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		defer close(p.batches)
-		p.err = p.read(relationships)
+		p.err = p.readOrdered(sn, relationships)
 	})
 	defer wg.Wait()
 	defer cancel()
@@ -208,6 +211,7 @@ type importer struct {
 	batches chan *batch
 	batch   *batch
 	gate    *gate
+	atomic  bool  // the batch must not be cut
 	err     error // valid after batches is closed
 }
 
@@ -237,15 +241,12 @@ func (p *importer) read(relationships iter.Seq2[engine.Relationship, error]) err
 			return err
 		}
 	}
-	if err := p.gate.leftover(); err != nil {
-		return err
-	}
-	return p.send()
+	return p.gate.leftover()
 }
 
 // cut sends the batch if it is full.
 func (p *importer) cut() error {
-	if len(p.batch.updates) >= p.options.Batch || p.batch.bytes >= batchBytes {
+	if !p.atomic && (len(p.batch.updates) >= p.options.Batch || p.batch.bytes >= batchBytes) {
 		return p.send()
 	}
 	return p.ctx.Err()

@@ -5,7 +5,7 @@ import { parseMoment } from '../lib/moment'
 import { texts } from '../lib/texts'
 import { get, patch, post, query, send, type Options } from './client'
 import type { ExplainResponseJson } from './gen/pemba/v1/explain_service_pb'
-import type { DeleteTuplesResponseJson, DescribeStoreResponseJson, TupleJson } from './gen/pemba/v1/stores_pb'
+import type { DeleteTuplesResponseJson, DescribeStoreResponseJson, TupleJson, WriteTuplesResponseJson } from './gen/pemba/v1/stores_pb'
 import { kept } from './portal/lists'
 import { resolve } from './revisions'
 
@@ -15,6 +15,7 @@ export type Context = NonNullable<TupleJson['context']>
 /** Key names a tuple. As a filter, each part may be empty, and the object may be "type:". */
 export type Key = { user: string; relation: string; object: string }
 export type Tuple = Key & { condition?: { name: string; context: Context } | null }
+const flat = ({ condition, ...key }: Tuple) => ({ ...key, condition: condition?.name, context: condition?.context })
 export type StoredTuple = { key: Tuple; timestamp: string }
 
 /** Allowed is one entry in the […] of a relation. */
@@ -105,7 +106,7 @@ export const useExplanation = (scope: Scope, q: Question) => useQuery({
     const past = q.at ? await resolve(parseMoment(q.at), signal) : undefined
     const answer = await post<ExplainResponseJson>('/pemba/v1/stores/explain', {
       ...scope, user: q.user, relation: q.relation, object: q.object, context: q.context, ...(past ? { at: past.token?.token } : { remedies }),
-      contextualTuples: q.tuples.map(({ condition, ...key }) => ({ ...key, condition: condition?.name, context: condition?.context })),
+      contextualTuples: q.tuples.map(flat),
     }, { signal })
     if (past && (await resolve({ token: answer.checkedAt }, signal)).revision !== past.revision) throw new Error(texts.common.olderNode)
     return answer
@@ -176,13 +177,20 @@ export const useDeleteStore = (id: string) => useChange<void, Response>(() => se
 export const useAddTuple = ({ storeId, modelId }: Scope) =>
   useChange((tuple: Tuple) => post(path(storeId, 'write'), { writes: { tuple_keys: [tuple] }, authorization_model_id: modelId }))
 
-/** writeTuples skips tuples that exist with the same condition. */
-export const writeTuples = ({ storeId, modelId }: Scope, tuples: Tuple[]) =>
-  post(path(storeId, 'write'), { writes: { tuple_keys: tuples, on_duplicate: 'ignore' }, authorization_model_id: modelId })
-
-/** writeModel returns the new model's id. OpenFGA's API has no conditional write, so it first verifies that seen is still the newest. */
-export async function writeModel(storeId: string, json: string, seen: string): Promise<string> {
+/** checkNewest stands in for the conditional write that OpenFGA's API lacks. */
+async function checkNewest(storeId: string, seen: string) {
   if (((await describe(storeId, '')).modelId ?? '') !== seen) throw new Error(texts.stores.editor.conflict)
+}
+
+/** writeTuples sends the model and all tuples at once, because only the server can split them safely. */
+export async function writeTuples(storeId: string, tuples: Tuple[], model: string | undefined, seen: string, signal: AbortSignal) {
+  if (model) await checkNewest(storeId, seen)
+  return post<WriteTuplesResponseJson>('/pemba/v1/stores/write-tuples', { storeId, model, tuples: tuples.map(flat), skipInvalid: true }, { signal })
+}
+
+/** writeModel returns the new model's id. */
+export async function writeModel(storeId: string, json: string, seen: string): Promise<string> {
+  await checkNewest(storeId, seen)
   return (await post<{ authorization_model_id: string }>(path(storeId, 'authorization-models'), json)).authorization_model_id
 }
 

@@ -27,8 +27,11 @@ type Change struct {
 	PartSize int
 	Check    func(u *store.Update, exists, identical bool) error // see bulk.Config
 
-	// Models are those of an OpenFGA store, if the updates are its tuples.
+	// Models are those of an OpenFGA store, if the updates are its tuples. Every kind that they
+	// allow counts as stored, because a check may supply it as a contextual tuple.
 	Models []*schema.Schema
+	// SuspendStore replaces Suspend for a store. If it is nil, an indivisible change fails.
+	SuspendStore func(ctx context.Context, refusal error) error
 
 	// At is the revision to plan at, or 0 for the newest. Replayed means that an earlier call has
 	// begun this plan under the same idempotency keys.
@@ -64,10 +67,13 @@ func (s *Backend) writePlan(ctx context.Context, c *Change) error {
 		return err
 	}
 	defer plan.Close()
-	if refusal != nil && !c.Replayed {
-		if err := s.Suspend(ctx, c.Operation, plan.Suspended, refusal); err != nil {
-			return err
-		}
+	if refusal != nil && c.Models != nil {
+		err = c.SuspendStore(ctx, refusal)
+	} else if refusal != nil && !c.Replayed {
+		err = s.Suspend(ctx, c.Operation, plan.Suspended, refusal)
+	}
+	if err != nil {
+		return err
 	}
 	var writing errgroup.Group
 	for valid := true; plan.Remaining > 0; {
@@ -138,7 +144,7 @@ func (s *Backend) planChange(ctx context.Context, c *Change, maxAtomic int) (_ *
 		switch e, indivisible := errors.AsType[*bulk.IndivisibleError](err); {
 		case err == nil:
 			return plan, refusal, nil
-		case indivisible && len(e.Permissions) > 0 && c.Models == nil:
+		case indivisible && len(e.Permissions) > 0 && (c.Models == nil || c.SuspendStore != nil):
 			plan.Suspended, refusal, err = append(plan.Suspended, e.Permissions...), cmp.Or(refusal, err), nil
 			continue
 		case indivisible:

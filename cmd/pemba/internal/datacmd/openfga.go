@@ -111,7 +111,8 @@ func tupleDeleteCommand(a *cli.App) *cobra.Command {
 		Use:   "delete",
 		Short: "Delete all tuples of a user, a relation or an object",
 		Long: `Counts the tuples that match, and deletes them once that is confirmed: by a "y" on a
-terminal, by --count with their number, or by --force. Up to 1,000 are one transaction.`,
+terminal, by --count with their number, or by --force. Up to 1,000 are one transaction.
+More are ordered so that no intermediate state grants additional access under any model.`,
 		Example: "  pemba openfga tuple delete --user user:anne --dry-run\n  pemba openfga tuple delete --object document --relation viewer --force",
 		Args:    cli.ExactArgs(0, ""),
 	}
@@ -158,17 +159,16 @@ terminal, by --count with their number, or by --force. Up to 1,000 are one trans
 			if err := confirmCount(a, c, "the filter matches "+plural.Count(int(n), "tuple"), n, *count, *force); err != nil {
 				return err
 			}
-			if n > 0 {
-				r.DryRun = false
-				done, err := cl.Stores.DeleteTuples(c.Context(), r)
-				if err != nil {
-					return err
-				}
-				n = int64(done.GetDeleted())
+			r.DryRun = false // even without a match, because it may end a suspension
+			done, err := cl.Stores.DeleteTuples(c.Context(), r)
+			if err != nil {
+				return err
 			}
+			n = int64(done.GetDeleted())
 			return a.One([]string{"deleted"}, cli.Item{Text: "deleted " + plural.Count(int(n), "tuple"), Cells: []string{fmt.Sprint(n)}, Value: map[string]int64{"deleted": n}})
 		})
 	}
+	cli.SuspensionFlag(c, "suspend", "true", "if the delete cannot be split safely, suspend the store until it is complete")
 	return c
 }
 

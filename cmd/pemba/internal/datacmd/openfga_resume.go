@@ -28,7 +28,7 @@ End the import first.`,
 				return err
 			}
 			if why := d.GetImportState().GetSuspended(); why != "" && !*force {
-				return cli.Refusedf("store %s may grant what its source denies: %s; finish `pemba import openfga`, or pass --force", id, why)
+				return cli.Refusedf("store %s may grant what its source denies: %s; finish the import or delete, or pass --force", id, why)
 			}
 			r := &pembav1.ImportChangesRequest{StoreId: id, PreviousProgress: d.GetImportProgress(), Progress: d.GetImportProgress(), State: &pembav1.ImportState{}}
 			if _, err := cl.Stores.ImportChanges(c.Context(), r); err != nil {

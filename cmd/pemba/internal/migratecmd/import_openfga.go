@@ -60,6 +60,7 @@ FILE is a store file of OpenFGA's command line. Its tests are run, and stored as
 		},
 	}
 	f.declare(c)
+	cli.SuspensionFlag(c, "suspend", "true", "if the import of FILE cannot be split safely, suspend the store until it is complete")
 	flags := c.Flags()
 	flags.StringVar(&f.source.URL, "api-url", "", "URL of OpenFGA's HTTP API")
 	flags.StringVar(&f.source.Token, "api-token", "", "preshared key for OpenFGA (or FGA_API_TOKEN)")

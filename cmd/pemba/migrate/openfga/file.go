@@ -9,6 +9,9 @@ import (
 
 	"github.com/oklog/ulid/v2"
 	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
@@ -34,12 +37,12 @@ func (m *Import) File(ctx context.Context, file *fgafile.Store) (Result, error) 
 	if err != nil {
 		return Result{}, err
 	}
-	model, err := s.writeFile(ctx, file)
+	model, err := s.writeFile(ctx, file, !created && !s.loadsFile())
 	if invalid(err) && created {
 		_, undone := s.to.DeleteStore(ctx, &fga.DeleteStoreRequest{StoreId: s.ID})
 		return Result{}, errors.Join(fmt.Errorf("nothing was imported: %w", err), undone)
 	}
-	if err == nil && s.progress.File && s.state.GetSuspended() == incomplete().Suspended {
+	if err == nil && s.loadsFile() {
 		err = s.write(ctx, batch{after: s.progress, state: &pembav1.ImportState{}})
 	}
 	if err == nil && m.Checks > 0 {
@@ -96,10 +99,46 @@ func (s *store) openForFile(ctx context.Context, file *fgafile.Store) (created b
 	return true, s.write(ctx, first)
 }
 
-// writeFile writes the model, the tuples and the assertions, and returns the model's id.
-func (s *store) writeFile(ctx context.Context, file *fgafile.Store) (model string, err error) {
-	if model, err = s.writeModel(ctx, file.Model); err != nil {
-		return "", fmt.Errorf("the model: %w", err)
+// loadsFile reports whether the store is suspended for its first file.
+func (s *store) loadsFile() bool {
+	return s.progress.File && s.state.GetSuspended() == incomplete().Suspended
+}
+
+// writeServed lets the server order the model and the tuples.
+func (s *store) writeServed(ctx context.Context, file *fgafile.Store, withModel bool) (model string, err error) {
+	r := &pembav1.WriteTuplesRequest{StoreId: s.ID}
+	if withModel {
+		text, err := protojson.Marshal(file.Model)
+		if err != nil {
+			return "", err
+		}
+		r.Model = string(text)
+	}
+	stream, err := pembav1.NewStoreServiceClient(s.Pemba).WriteTuples(ctx)
+	if err != nil {
+		return "", err
+	}
+	for rest := file.Tuples; stream.Send(r) == nil && len(rest) > 0; rest = rest[len(r.Tuples):] { // CloseAndRecv has the error
+		r = &pembav1.WriteTuplesRequest{StoreId: s.ID}
+		for _, k := range rest[:fitting(rest, batchChanges)] {
+			r.Tuples = append(r.Tuples, wireTuple(k))
+		}
+	}
+	done, err := stream.CloseAndRecv()
+	s.Reporter.Progress("tuples written", int(done.GetWritten()))
+	return done.GetModelId(), err
+}
+
+// writeInOrder writes the model, unless its id is given, and then the tuples as the file lists them.
+func (s *store) writeInOrder(ctx context.Context, file *fgafile.Store, model string) (string, error) {
+	if m := file.Model; model == "" {
+		written, err := s.to.WriteAuthorizationModel(ctx, &fga.WriteAuthorizationModelRequest{
+			StoreId: s.ID, SchemaVersion: m.SchemaVersion, TypeDefinitions: m.TypeDefinitions, Conditions: m.Conditions,
+		})
+		if err != nil {
+			return "", fmt.Errorf("the model: %w", err)
+		}
+		model = written.GetAuthorizationModelId()
 	}
 	for rest := file.Tuples; len(rest) > 0; {
 		n := oneWrite(rest)
@@ -109,6 +148,30 @@ func (s *store) writeFile(ctx context.Context, file *fgafile.Store) (model strin
 		}
 		s.Reporter.Progress("tuples written", n)
 		rest = rest[n:]
+	}
+	return model, nil
+}
+
+// writeFile writes the model, the tuples and the assertions, and returns the model's id.
+func (s *store) writeFile(ctx context.Context, file *fgafile.Store, served bool) (model string, _ error) {
+	same, err := s.idIfNewest(ctx, file.Model)
+	if err != nil {
+		return "", fmt.Errorf("the model: %w", err)
+	}
+	if served {
+		if model, err = s.writeServed(ctx, file, same == ""); status.Code(err) == codes.Unimplemented {
+			s.Reporter.Note("warning: servers before 0.4.0 apply the file in its order, so a grant may take effect before its ban")
+			served = false
+		}
+	}
+	if !served {
+		model, err = s.writeInOrder(ctx, file, same)
+	}
+	if err != nil {
+		return "", err
+	}
+	if same == "" && s.newest != "" {
+		s.Reporter.Note("the existing store %s has a new model: %s follows %s, and the stored tuples stay", s.ID, model, s.newest)
 	}
 	assertions := &fga.WriteAssertionsRequest{StoreId: s.ID, AuthorizationModelId: model}
 	bytes := 0
@@ -141,8 +204,8 @@ func oneWrite(tuples []*fga.TupleKey) int {
 	return len(tuples)
 }
 
-// writeModel writes a model unless it is the newest already.
-func (s *store) writeModel(ctx context.Context, m *fga.AuthorizationModel) (id string, err error) {
+// idIfNewest returns the id of the newest model if it equals m, and otherwise "".
+func (s *store) idIfNewest(ctx context.Context, m *fga.AuthorizationModel) (id string, err error) {
 	newest, err := s.to.ReadAuthorizationModels(ctx, &fga.ReadAuthorizationModelsRequest{StoreId: s.ID, PageSize: wrapperspb.Int32(1)})
 	if err != nil {
 		return "", err
@@ -152,13 +215,7 @@ func (s *store) writeModel(ctx context.Context, m *fga.AuthorizationModel) (id s
 			return id, nil
 		}
 	}
-	written, err := s.to.WriteAuthorizationModel(ctx, &fga.WriteAuthorizationModelRequest{
-		StoreId: s.ID, SchemaVersion: m.SchemaVersion, TypeDefinitions: m.TypeDefinitions, Conditions: m.Conditions,
-	})
-	if err == nil && id != "" {
-		s.Reporter.Note("the existing store %s has a new model: %s follows %s, and the stored tuples stay", s.ID, written.GetAuthorizationModelId(), id)
-	}
-	return written.GetAuthorizationModelId(), err
+	return "", nil
 }
 
 func (s *store) runTests(ctx context.Context, model string, file *fgafile.Store) error {

@@ -50,6 +50,7 @@ export const relationships = {
   importFile: 'Choose a file',
   importText: 'Or paste them',
   importReplace: 'Overwrite existing relationships',
+  importStopped: 'The import was stopped. Some or all of it may have been written.',
   importKeep: 'Report existing relationships as errors',
   importMode: 'What exists already',
   importRun: (n: string) => `Import ${n}`,

@@ -38,8 +38,11 @@ export function BulkDelete({ filter, onDeleted, onDone }: { filter: Filter; onDe
       for (;;) {
         const r = await remove.mutateAsync({ filter: toRequest(filter), limit: batch })
         n += Number(r.relationshipsDeletedCount ?? 0)
+        // Its token names only the last of its transactions, so Undo would restore a part.
+        if (r.unpaged) deleted.current = { n, tokens: [] }
         if (n > deleted.current.n && r.deletedAt) deleted.current = { n, tokens: [...deleted.current.tokens, r.deletedAt] }
         setState({ phase: 'deleting', n })
+        if (r.unpaged) stop.current = false
         if (r.deletionProgress !== 'DELETION_PROGRESS_PARTIAL' || stop.current) break
       }
       onDeleted({ text: stop.current ? t.bulkStopped(count(n)) : t.bulkDone(n), tokens: deleted.current.tokens })

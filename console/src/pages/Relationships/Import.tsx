@@ -1,17 +1,17 @@
 import { useEffect, useMemo, useRef, useState } from 'react'
-import { Alert, Button, FileButton, List, Progress, SegmentedControl, Text, Textarea } from '@mantine/core'
-import { update, useForget, write } from '../../api/relationships'
+import { Alert, Button, FileButton, List, SegmentedControl, Text, Textarea } from '@mantine/core'
+import { importUpdates, update, useForget } from '../../api/relationships'
 import { announce } from '../../components/Announcer'
 import { Comparison } from '../../components/Comparison'
 import { DialogForm } from '../../components/DialogForm'
+import { Failure } from '../../components/Failure'
 import { Partial } from '../../components/Outcome'
 import { count } from '../../lib/format'
-import { importAll, readLines, type Fault } from '../../lib/importer'
+import { imported, readLines, type Imported } from '../../lib/importer'
 import { texts } from '../../lib/texts'
 import { useFollowing } from '../../lib/useFollowing'
 
 const t = texts.relationships
-const batch = 200
 const shown = 10
 
 /** Import writes relationships from a file or a text, and keeps what is refused. */
@@ -20,8 +20,8 @@ export function Import({ onDone }: { onDone: () => void }) {
   const [text, setText] = useState('')
   const [mode, setMode] = useState<'touch' | 'create'>('touch')
   const [running, setRunning] = useState(false)
-  const [done, setDone] = useState(0)
-  const [result, setResult] = useState<{ done: number; failed: Fault[] }>()
+  const [error, setError] = useState<unknown>()
+  const [result, setResult] = useState<Imported>()
   const [previewing, setPreviewing] = useFollowing(text, false)
   const stop = useRef<AbortController>(null)
   const { lines, faults } = useMemo(() => readLines(text), [text])
@@ -31,14 +31,19 @@ export function Import({ onDone }: { onDone: () => void }) {
     setRunning(true)
     setPreviewing(false)
     setResult(undefined)
-    const r = await importAll(lines, batch, (some) => write({ updates: some.map((l) => update(mode, l.relationship)) }), setDone, stop.current.signal)
-    void forget() // once, as redrawing the table takes longer than a write
-    setResult({ done: r.done, failed: [...r.failed, ...faults] })
+    setError(undefined)
+    try {
+      const r = imported(lines.map((l) => l.text), await importUpdates(lines.map((l) => update(mode, l.relationship)), stop.current.signal))
+      setResult({ done: r.done, failed: [...r.failed, ...faults] })
+      announce(t.imported(count(r.done), count(lines.length)))
+    } catch (e) {
+      setError(e)
+    }
+    void forget()
     setRunning(false)
-    announce(t.imported(count(r.done), count(lines.length)))
   }
   return (
-    <DialogForm onSubmit={() => void run()} onCancel={() => (running ? stop.current?.abort() : onDone())} cancel={running ? texts.common.stop : texts.common.close}
+    <DialogForm onSubmit={() => void run()} onCancel={() => (running ? stop.current?.abort(new Error(t.importStopped)) : onDone())} cancel={running ? texts.common.stop : texts.common.close}
       action={t.importRun(count(lines.length))} dirty={text.trim() !== '' && !result} busy={running} ready={lines.length > 0}
       aside={<Button variant="subtle" disabled={running || lines.length === 0} onClick={() => setPreviewing(true)}>{texts.comparison.preview}</Button>}>
       <Text size="sm" c="dimmed">{t.importHint}</Text>
@@ -53,7 +58,7 @@ export function Import({ onDone }: { onDone: () => void }) {
         </Alert>
       )}
       {previewing && <Comparison request={{ write: { updates: lines.map((l) => update(mode, l.relationship)) } }} />}
-      {running && <div><Progress value={(100 * done) / Math.max(lines.length, 1)} aria-label={t.import} /><Text size="sm" mt={4}>{t.imported(count(done), count(lines.length))}</Text></div>}
+      {error !== undefined && <Failure error={error} what={t.import} />}
       {result && (result.failed.length > 0 ? <Partial done={result.done} failed={result.failed} name="refused.tsv" /> : <Alert color="green" title={t.importDone(count(result.done))} role="status" />)}
     </DialogForm>
   )

@@ -1,17 +1,17 @@
 import { useEffect, useRef, useState } from 'react'
-import { Alert, Button, Checkbox, FileButton, Group, Progress, Stack, Text } from '@mantine/core'
+import { Alert, Button, Checkbox, FileButton, Group, Stack, Text } from '@mantine/core'
 import { useMutation } from '@tanstack/react-query'
 import { getRouteApi } from '@tanstack/react-router'
 import { atLeast, useMe } from '../../api/me'
 import { parseStoreFile, useModelDiagnosis, type StoreFile } from '../../api/modelTools'
-import { useChange, writeModel, writeTuples } from '../../api/stores'
+import { useChange, writeTuples } from '../../api/stores'
 import { Coded } from '../../components/Coded'
 import { Dialog } from '../../components/Dialog'
 import { DialogForm } from '../../components/DialogForm'
 import { Failure } from '../../components/Failure'
 import { Loading } from '../../components/Loading'
 import { Partial } from '../../components/Outcome'
-import { importAll } from '../../lib/importer'
+import { imported, type Imported } from '../../lib/importer'
 import { texts } from '../../lib/texts'
 import { example, exampleCheck } from './example'
 import { keyText } from './fields'
@@ -20,7 +20,6 @@ import { Failed } from './states'
 
 const t = texts.stores.importing
 const route = getRouteApi('/shell/workbench/stores/$id')
-const batch = 100 // OpenFGA's default limit; a refused batch is split
 
 type Props = { storeId: string; newest: string; onClose: () => void }
 
@@ -49,14 +48,9 @@ function Content({ file, storeId, newest, onClose }: Props & { file: StoreFile }
   const [withModel, setWithModel] = useState(admin && file.model !== '')
   const diagnosis = useModelDiagnosis(file.model, withModel)
   const model = withModel ? diagnosis.data?.modelJson : undefined
-  const [done, setDone] = useState(0)
   const stop = useRef<AbortController>(null)
   useEffect(() => () => stop.current?.abort(), [])
-  const run = useChange(async (signal: AbortSignal) => {
-    const modelId = model ? await writeModel(storeId, model, newest) : ''
-    const lines = file.tuples.map((tuple) => ({ tuple, text: keyText(tuple) }))
-    return importAll(lines, batch, (some) => writeTuples({ storeId, modelId }, some.map((l) => l.tuple)), setDone, signal)
-  })
+  const run = useChange(async (signal: AbortSignal) => imported(file.tuples.map(keyText), await writeTuples(storeId, file.tuples, model, newest, signal)))
   const begin = () => {
     stop.current = new AbortController()
     run.mutate(stop.current.signal)
@@ -65,7 +59,7 @@ function Content({ file, storeId, newest, onClose }: Props & { file: StoreFile }
   if (run.isSuccess) return <Result file={file} withModel={withModel} {...run.data} onClose={onClose} />
   return (
     <DialogForm action={t.action} dirty={run.isPending} busy={run.isPending} ready={withModel ? !!model : total > 0 && newest !== ''} onSubmit={begin}
-      cancel={run.isPending ? texts.common.stop : texts.common.cancel} onCancel={() => (run.isPending ? stop.current?.abort() : onClose())}>
+      cancel={run.isPending ? texts.common.stop : texts.common.cancel} onCancel={() => (run.isPending ? stop.current?.abort(new Error(texts.relationships.importStopped)) : onClose())}>
       <Text size="sm" className="app-wrap" ref={focus} tabIndex={-1} style={{ outline: 'none' }}>{t.contains(file.name, file.model !== '', total)} {total > 0 && t.keeps} {file.tests > 0 && t.tests}</Text>
       {file.model !== '' && <Checkbox label={t.withModel} description={!admin && t.adminOnly} checked={withModel} disabled={!admin || run.isPending} onChange={(e) => setWithModel(e.currentTarget.checked)} />}
       {!withModel && newest === '' && <Alert color="yellow" variant="light" title={texts.stores.model.none} />}
@@ -75,7 +69,6 @@ function Content({ file, storeId, newest, onClose }: Props & { file: StoreFile }
         <Alert key={message} color="red" variant="light" title={t.invalid}><Coded>{range?.startLine ? texts.stores.ask.line(range.startLine, message) : message}</Coded></Alert>
       ))}
       {model && newest !== '' && !run.isPending && <>{total > 0 && <Text size="sm" c="dimmed">{t.planHint}</Text>}<Plan model={model} newest={newest} /></>}
-      {run.isPending && <div><Progress value={(100 * done) / Math.max(total, 1)} aria-label={t.action} /><Text size="sm" mt={4}>{t.imported(done, total)}</Text></div>}
       {run.isError && <Failure error={run.error} what={t.action} />}
     </DialogForm>
   )
@@ -84,7 +77,7 @@ function Content({ file, storeId, newest, onClose }: Props & { file: StoreFile }
 /** focus keeps the keyboard in the dialog when its content is replaced. */
 const focus = (element: HTMLElement | null) => element?.focus()
 
-function Result({ file, withModel, done, failed, onClose }: Awaited<ReturnType<typeof importAll>> & { file: StoreFile; withModel: boolean; onClose: () => void }) {
+function Result({ file, withModel, done, failed, onClose }: Imported & { file: StoreFile; withModel: boolean; onClose: () => void }) {
   const navigate = route.useNavigate()
   const total = file.tuples.length
   return (

@@ -671,6 +671,135 @@ func (x *DeleteTuplesResponse) GetDeleted() uint64 {
 	return 0
 }
 
+// WriteTuplesRequest has model and skip_invalid only in the first message.
+type WriteTuplesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	StoreId       string                 `protobuf:"bytes,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	Tuples        []*Tuple               `protobuf:"bytes,2,rep,name=tuples,proto3" json:"tuples,omitempty"`                               // the newest model must allow them
+	Model         string                 `protobuf:"bytes,3,opt,name=model,proto3" json:"model,omitempty"`                                 // a new model as JSON, written as part of the change; needs the role admin
+	SkipInvalid   bool                   `protobuf:"varint,4,opt,name=skip_invalid,json=skipInvalid,proto3" json:"skip_invalid,omitempty"` // report up to 10,000 invalid tuples instead of failing
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WriteTuplesRequest) Reset() {
+	*x = WriteTuplesRequest{}
+	mi := &file_pemba_v1_stores_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WriteTuplesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WriteTuplesRequest) ProtoMessage() {}
+
+func (x *WriteTuplesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_stores_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WriteTuplesRequest.ProtoReflect.Descriptor instead.
+func (*WriteTuplesRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *WriteTuplesRequest) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
+}
+
+func (x *WriteTuplesRequest) GetTuples() []*Tuple {
+	if x != nil {
+		return x.Tuples
+	}
+	return nil
+}
+
+func (x *WriteTuplesRequest) GetModel() string {
+	if x != nil {
+		return x.Model
+	}
+	return ""
+}
+
+func (x *WriteTuplesRequest) GetSkipInvalid() bool {
+	if x != nil {
+		return x.SkipInvalid
+	}
+	return false
+}
+
+type WriteTuplesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Written       uint64                 `protobuf:"varint,1,opt,name=written,proto3" json:"written,omitempty"` // including those that existed
+	Refused       []*RefusedItem         `protobuf:"bytes,2,rep,name=refused,proto3" json:"refused,omitempty"`
+	ModelId       string                 `protobuf:"bytes,3,opt,name=model_id,json=modelId,proto3" json:"model_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WriteTuplesResponse) Reset() {
+	*x = WriteTuplesResponse{}
+	mi := &file_pemba_v1_stores_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WriteTuplesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WriteTuplesResponse) ProtoMessage() {}
+
+func (x *WriteTuplesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_stores_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WriteTuplesResponse.ProtoReflect.Descriptor instead.
+func (*WriteTuplesResponse) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *WriteTuplesResponse) GetWritten() uint64 {
+	if x != nil {
+		return x.Written
+	}
+	return 0
+}
+
+func (x *WriteTuplesResponse) GetRefused() []*RefusedItem {
+	if x != nil {
+		return x.Refused
+	}
+	return nil
+}
+
+func (x *WriteTuplesResponse) GetModelId() string {
+	if x != nil {
+		return x.ModelId
+	}
+	return ""
+}
+
 type ImportStoreRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	StoreId       string                 `protobuf:"bytes,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"` // a ULID
@@ -683,7 +812,7 @@ type ImportStoreRequest struct {
 
 func (x *ImportStoreRequest) Reset() {
 	*x = ImportStoreRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[9]
+	mi := &file_pemba_v1_stores_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -695,7 +824,7 @@ func (x *ImportStoreRequest) String() string {
 func (*ImportStoreRequest) ProtoMessage() {}
 
 func (x *ImportStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[9]
+	mi := &file_pemba_v1_stores_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -708,7 +837,7 @@ func (x *ImportStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportStoreRequest.ProtoReflect.Descriptor instead.
 func (*ImportStoreRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{9}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ImportStoreRequest) GetStoreId() string {
@@ -748,7 +877,7 @@ type ImportStoreResponse struct {
 
 func (x *ImportStoreResponse) Reset() {
 	*x = ImportStoreResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[10]
+	mi := &file_pemba_v1_stores_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -760,7 +889,7 @@ func (x *ImportStoreResponse) String() string {
 func (*ImportStoreResponse) ProtoMessage() {}
 
 func (x *ImportStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[10]
+	mi := &file_pemba_v1_stores_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -773,7 +902,7 @@ func (x *ImportStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportStoreResponse.ProtoReflect.Descriptor instead.
 func (*ImportStoreResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{10}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ImportStoreResponse) GetCreated() bool {
@@ -793,7 +922,7 @@ type ImportModelRequest struct {
 
 func (x *ImportModelRequest) Reset() {
 	*x = ImportModelRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[11]
+	mi := &file_pemba_v1_stores_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -805,7 +934,7 @@ func (x *ImportModelRequest) String() string {
 func (*ImportModelRequest) ProtoMessage() {}
 
 func (x *ImportModelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[11]
+	mi := &file_pemba_v1_stores_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -818,7 +947,7 @@ func (x *ImportModelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportModelRequest.ProtoReflect.Descriptor instead.
 func (*ImportModelRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{11}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ImportModelRequest) GetStoreId() string {
@@ -844,7 +973,7 @@ type ImportModelResponse struct {
 
 func (x *ImportModelResponse) Reset() {
 	*x = ImportModelResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[12]
+	mi := &file_pemba_v1_stores_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -856,7 +985,7 @@ func (x *ImportModelResponse) String() string {
 func (*ImportModelResponse) ProtoMessage() {}
 
 func (x *ImportModelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[12]
+	mi := &file_pemba_v1_stores_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -869,7 +998,7 @@ func (x *ImportModelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportModelResponse.ProtoReflect.Descriptor instead.
 func (*ImportModelResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{12}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ImportModelResponse) GetInvalid() string {
@@ -890,7 +1019,7 @@ type TupleChange struct {
 
 func (x *TupleChange) Reset() {
 	*x = TupleChange{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[13]
+	mi := &file_pemba_v1_stores_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -902,7 +1031,7 @@ func (x *TupleChange) String() string {
 func (*TupleChange) ProtoMessage() {}
 
 func (x *TupleChange) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[13]
+	mi := &file_pemba_v1_stores_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -915,7 +1044,7 @@ func (x *TupleChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TupleChange.ProtoReflect.Descriptor instead.
 func (*TupleChange) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{13}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TupleChange) GetTuple() *Tuple {
@@ -958,7 +1087,7 @@ type ImportChangesRequest struct {
 
 func (x *ImportChangesRequest) Reset() {
 	*x = ImportChangesRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[14]
+	mi := &file_pemba_v1_stores_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -970,7 +1099,7 @@ func (x *ImportChangesRequest) String() string {
 func (*ImportChangesRequest) ProtoMessage() {}
 
 func (x *ImportChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[14]
+	mi := &file_pemba_v1_stores_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -983,7 +1112,7 @@ func (x *ImportChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportChangesRequest.ProtoReflect.Descriptor instead.
 func (*ImportChangesRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{14}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ImportChangesRequest) GetStoreId() string {
@@ -1043,7 +1172,7 @@ type ImportChangesResponse struct {
 
 func (x *ImportChangesResponse) Reset() {
 	*x = ImportChangesResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[15]
+	mi := &file_pemba_v1_stores_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1055,7 +1184,7 @@ func (x *ImportChangesResponse) String() string {
 func (*ImportChangesResponse) ProtoMessage() {}
 
 func (x *ImportChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[15]
+	mi := &file_pemba_v1_stores_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1068,14 +1197,14 @@ func (x *ImportChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportChangesResponse.ProtoReflect.Descriptor instead.
 func (*ImportChangesResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{15}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{17}
 }
 
 var File_pemba_v1_stores_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\n" +
-	"\x15pemba/v1/stores.proto\x12\bpemba.v1\x1a\"authzed/api/v1/watch_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1epemba/v1/explain_service.proto\"\xa0\x01\n" +
+	"\x15pemba/v1/stores.proto\x12\bpemba.v1\x1a\"authzed/api/v1/watch_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1epemba/v1/explain_service.proto\x1a\"pemba/v1/transaction_service.proto\"\xa0\x01\n" +
 	"\x05Tuple\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1a\n" +
 	"\brelation\x18\x02 \x01(\tR\brelation\x12\x16\n" +
@@ -1127,7 +1256,16 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\x06object\x18\x04 \x01(\tR\x06object\x12\x17\n" +
 	"\adry_run\x18\x05 \x01(\bR\x06dryRun\"0\n" +
 	"\x14DeleteTuplesResponse\x12\x18\n" +
-	"\adeleted\x18\x01 \x01(\x04R\adeleted\"\xb9\x01\n" +
+	"\adeleted\x18\x01 \x01(\x04R\adeleted\"\x91\x01\n" +
+	"\x12WriteTuplesRequest\x12\x19\n" +
+	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12'\n" +
+	"\x06tuples\x18\x02 \x03(\v2\x0f.pemba.v1.TupleR\x06tuples\x12\x14\n" +
+	"\x05model\x18\x03 \x01(\tR\x05model\x12!\n" +
+	"\fskip_invalid\x18\x04 \x01(\bR\vskipInvalid\"{\n" +
+	"\x13WriteTuplesResponse\x12\x18\n" +
+	"\awritten\x18\x01 \x01(\x04R\awritten\x12/\n" +
+	"\arefused\x18\x02 \x03(\v2\x15.pemba.v1.RefusedItemR\arefused\x12\x19\n" +
+	"\bmodel_id\x18\x03 \x01(\tR\amodelId\"\xb9\x01\n" +
 	"\x12ImportStoreRequest\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x129\n" +
@@ -1155,13 +1293,14 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\x05state\x18\x06 \x01(\v2\x15.pemba.v1.ImportStateR\x05state\x12\x1f\n" +
 	"\vmark_mirror\x18\a \x01(\bR\n" +
 	"markMirror\"\x17\n" +
-	"\x15ImportChangesResponse2\xc2\x06\n" +
+	"\x15ImportChangesResponse2\xba\a\n" +
 	"\fStoreService\x12v\n" +
 	"\rDescribeStore\x12\x1e.pemba.v1.DescribeStoreRequest\x1a\x1f.pemba.v1.DescribeStoreResponse\"$\x82\xd3\xe4\x93\x02\x1e:\x01*\"\x19/pemba/v1/stores/describe\x12m\n" +
 	"\fExplainCheck\x12\x1d.pemba.v1.ExplainCheckRequest\x1a\x19.pemba.v1.ExplainResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/pemba/v1/stores/explain\x12m\n" +
 	"\n" +
 	"WatchStore\x12\x1b.pemba.v1.WatchStoreRequest\x1a\x1d.authzed.api.v1.WatchResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/pemba/v1/stores/watch0\x01\x12x\n" +
-	"\fDeleteTuples\x12\x1d.pemba.v1.DeleteTuplesRequest\x1a\x1e.pemba.v1.DeleteTuplesResponse\")\x82\xd3\xe4\x93\x02#:\x01*\"\x1e/pemba/v1/stores/delete-tuples\x12n\n" +
+	"\fDeleteTuples\x12\x1d.pemba.v1.DeleteTuplesRequest\x1a\x1e.pemba.v1.DeleteTuplesResponse\")\x82\xd3\xe4\x93\x02#:\x01*\"\x1e/pemba/v1/stores/delete-tuples\x12v\n" +
+	"\vWriteTuples\x12\x1c.pemba.v1.WriteTuplesRequest\x1a\x1d.pemba.v1.WriteTuplesResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/stores/write-tuples(\x01\x12n\n" +
 	"\vImportStore\x12\x1c.pemba.v1.ImportStoreRequest\x1a\x1d.pemba.v1.ImportStoreResponse\"\"\x82\xd3\xe4\x93\x02\x1c:\x01*\"\x17/pemba/v1/stores/import\x12t\n" +
 	"\vImportModel\x12\x1c.pemba.v1.ImportModelRequest\x1a\x1d.pemba.v1.ImportModelResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/stores/import-model\x12|\n" +
 	"\rImportChanges\x12\x1e.pemba.v1.ImportChangesRequest\x1a\x1f.pemba.v1.ImportChangesResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\"\x1f/pemba/v1/stores/import-changesB:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
@@ -1178,7 +1317,7 @@ func file_pemba_v1_stores_proto_rawDescGZIP() []byte {
 	return file_pemba_v1_stores_proto_rawDescData
 }
 
-var file_pemba_v1_stores_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_pemba_v1_stores_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_pemba_v1_stores_proto_goTypes = []any{
 	(*Tuple)(nil),                 // 0: pemba.v1.Tuple
 	(*DescribeStoreRequest)(nil),  // 1: pemba.v1.DescribeStoreRequest
@@ -1189,53 +1328,60 @@ var file_pemba_v1_stores_proto_goTypes = []any{
 	(*WatchStoreRequest)(nil),     // 6: pemba.v1.WatchStoreRequest
 	(*DeleteTuplesRequest)(nil),   // 7: pemba.v1.DeleteTuplesRequest
 	(*DeleteTuplesResponse)(nil),  // 8: pemba.v1.DeleteTuplesResponse
-	(*ImportStoreRequest)(nil),    // 9: pemba.v1.ImportStoreRequest
-	(*ImportStoreResponse)(nil),   // 10: pemba.v1.ImportStoreResponse
-	(*ImportModelRequest)(nil),    // 11: pemba.v1.ImportModelRequest
-	(*ImportModelResponse)(nil),   // 12: pemba.v1.ImportModelResponse
-	(*TupleChange)(nil),           // 13: pemba.v1.TupleChange
-	(*ImportChangesRequest)(nil),  // 14: pemba.v1.ImportChangesRequest
-	(*ImportChangesResponse)(nil), // 15: pemba.v1.ImportChangesResponse
-	(*structpb.Struct)(nil),       // 16: google.protobuf.Struct
-	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
-	(*v1.WatchRequest)(nil),       // 18: authzed.api.v1.WatchRequest
-	(*ExplainResponse)(nil),       // 19: pemba.v1.ExplainResponse
-	(*v1.WatchResponse)(nil),      // 20: authzed.api.v1.WatchResponse
+	(*WriteTuplesRequest)(nil),    // 9: pemba.v1.WriteTuplesRequest
+	(*WriteTuplesResponse)(nil),   // 10: pemba.v1.WriteTuplesResponse
+	(*ImportStoreRequest)(nil),    // 11: pemba.v1.ImportStoreRequest
+	(*ImportStoreResponse)(nil),   // 12: pemba.v1.ImportStoreResponse
+	(*ImportModelRequest)(nil),    // 13: pemba.v1.ImportModelRequest
+	(*ImportModelResponse)(nil),   // 14: pemba.v1.ImportModelResponse
+	(*TupleChange)(nil),           // 15: pemba.v1.TupleChange
+	(*ImportChangesRequest)(nil),  // 16: pemba.v1.ImportChangesRequest
+	(*ImportChangesResponse)(nil), // 17: pemba.v1.ImportChangesResponse
+	(*structpb.Struct)(nil),       // 18: google.protobuf.Struct
+	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
+	(*v1.WatchRequest)(nil),       // 20: authzed.api.v1.WatchRequest
+	(*RefusedItem)(nil),           // 21: pemba.v1.RefusedItem
+	(*ExplainResponse)(nil),       // 22: pemba.v1.ExplainResponse
+	(*v1.WatchResponse)(nil),      // 23: authzed.api.v1.WatchResponse
 }
 var file_pemba_v1_stores_proto_depIdxs = []int32{
-	16, // 0: pemba.v1.Tuple.context:type_name -> google.protobuf.Struct
+	18, // 0: pemba.v1.Tuple.context:type_name -> google.protobuf.Struct
 	0,  // 1: pemba.v1.DescribeStoreRequest.inspect:type_name -> pemba.v1.Tuple
-	17, // 2: pemba.v1.ImportState.stale_at:type_name -> google.protobuf.Timestamp
+	19, // 2: pemba.v1.ImportState.stale_at:type_name -> google.protobuf.Timestamp
 	2,  // 3: pemba.v1.DescribeStoreResponse.reports:type_name -> pemba.v1.TupleReport
 	3,  // 4: pemba.v1.DescribeStoreResponse.import_state:type_name -> pemba.v1.ImportState
-	16, // 5: pemba.v1.ExplainCheckRequest.context:type_name -> google.protobuf.Struct
+	18, // 5: pemba.v1.ExplainCheckRequest.context:type_name -> google.protobuf.Struct
 	0,  // 6: pemba.v1.ExplainCheckRequest.contextual_tuples:type_name -> pemba.v1.Tuple
-	18, // 7: pemba.v1.WatchStoreRequest.watch:type_name -> authzed.api.v1.WatchRequest
-	17, // 8: pemba.v1.ImportStoreRequest.created_at:type_name -> google.protobuf.Timestamp
-	17, // 9: pemba.v1.ImportStoreRequest.updated_at:type_name -> google.protobuf.Timestamp
-	0,  // 10: pemba.v1.TupleChange.tuple:type_name -> pemba.v1.Tuple
-	17, // 11: pemba.v1.TupleChange.time:type_name -> google.protobuf.Timestamp
-	13, // 12: pemba.v1.ImportChangesRequest.changes:type_name -> pemba.v1.TupleChange
-	3,  // 13: pemba.v1.ImportChangesRequest.state:type_name -> pemba.v1.ImportState
-	1,  // 14: pemba.v1.StoreService.DescribeStore:input_type -> pemba.v1.DescribeStoreRequest
-	5,  // 15: pemba.v1.StoreService.ExplainCheck:input_type -> pemba.v1.ExplainCheckRequest
-	6,  // 16: pemba.v1.StoreService.WatchStore:input_type -> pemba.v1.WatchStoreRequest
-	7,  // 17: pemba.v1.StoreService.DeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
-	9,  // 18: pemba.v1.StoreService.ImportStore:input_type -> pemba.v1.ImportStoreRequest
-	11, // 19: pemba.v1.StoreService.ImportModel:input_type -> pemba.v1.ImportModelRequest
-	14, // 20: pemba.v1.StoreService.ImportChanges:input_type -> pemba.v1.ImportChangesRequest
-	4,  // 21: pemba.v1.StoreService.DescribeStore:output_type -> pemba.v1.DescribeStoreResponse
-	19, // 22: pemba.v1.StoreService.ExplainCheck:output_type -> pemba.v1.ExplainResponse
-	20, // 23: pemba.v1.StoreService.WatchStore:output_type -> authzed.api.v1.WatchResponse
-	8,  // 24: pemba.v1.StoreService.DeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
-	10, // 25: pemba.v1.StoreService.ImportStore:output_type -> pemba.v1.ImportStoreResponse
-	12, // 26: pemba.v1.StoreService.ImportModel:output_type -> pemba.v1.ImportModelResponse
-	15, // 27: pemba.v1.StoreService.ImportChanges:output_type -> pemba.v1.ImportChangesResponse
-	21, // [21:28] is the sub-list for method output_type
-	14, // [14:21] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	20, // 7: pemba.v1.WatchStoreRequest.watch:type_name -> authzed.api.v1.WatchRequest
+	0,  // 8: pemba.v1.WriteTuplesRequest.tuples:type_name -> pemba.v1.Tuple
+	21, // 9: pemba.v1.WriteTuplesResponse.refused:type_name -> pemba.v1.RefusedItem
+	19, // 10: pemba.v1.ImportStoreRequest.created_at:type_name -> google.protobuf.Timestamp
+	19, // 11: pemba.v1.ImportStoreRequest.updated_at:type_name -> google.protobuf.Timestamp
+	0,  // 12: pemba.v1.TupleChange.tuple:type_name -> pemba.v1.Tuple
+	19, // 13: pemba.v1.TupleChange.time:type_name -> google.protobuf.Timestamp
+	15, // 14: pemba.v1.ImportChangesRequest.changes:type_name -> pemba.v1.TupleChange
+	3,  // 15: pemba.v1.ImportChangesRequest.state:type_name -> pemba.v1.ImportState
+	1,  // 16: pemba.v1.StoreService.DescribeStore:input_type -> pemba.v1.DescribeStoreRequest
+	5,  // 17: pemba.v1.StoreService.ExplainCheck:input_type -> pemba.v1.ExplainCheckRequest
+	6,  // 18: pemba.v1.StoreService.WatchStore:input_type -> pemba.v1.WatchStoreRequest
+	7,  // 19: pemba.v1.StoreService.DeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
+	9,  // 20: pemba.v1.StoreService.WriteTuples:input_type -> pemba.v1.WriteTuplesRequest
+	11, // 21: pemba.v1.StoreService.ImportStore:input_type -> pemba.v1.ImportStoreRequest
+	13, // 22: pemba.v1.StoreService.ImportModel:input_type -> pemba.v1.ImportModelRequest
+	16, // 23: pemba.v1.StoreService.ImportChanges:input_type -> pemba.v1.ImportChangesRequest
+	4,  // 24: pemba.v1.StoreService.DescribeStore:output_type -> pemba.v1.DescribeStoreResponse
+	22, // 25: pemba.v1.StoreService.ExplainCheck:output_type -> pemba.v1.ExplainResponse
+	23, // 26: pemba.v1.StoreService.WatchStore:output_type -> authzed.api.v1.WatchResponse
+	8,  // 27: pemba.v1.StoreService.DeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
+	10, // 28: pemba.v1.StoreService.WriteTuples:output_type -> pemba.v1.WriteTuplesResponse
+	12, // 29: pemba.v1.StoreService.ImportStore:output_type -> pemba.v1.ImportStoreResponse
+	14, // 30: pemba.v1.StoreService.ImportModel:output_type -> pemba.v1.ImportModelResponse
+	17, // 31: pemba.v1.StoreService.ImportChanges:output_type -> pemba.v1.ImportChangesResponse
+	24, // [24:32] is the sub-list for method output_type
+	16, // [16:24] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_stores_proto_init() }
@@ -1244,13 +1390,14 @@ func file_pemba_v1_stores_proto_init() {
 		return
 	}
 	file_pemba_v1_explain_service_proto_init()
+	file_pemba_v1_transaction_service_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_stores_proto_rawDesc), len(file_pemba_v1_stores_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

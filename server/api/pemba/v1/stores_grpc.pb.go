@@ -26,6 +26,7 @@ const (
 	StoreService_ExplainCheck_FullMethodName  = "/pemba.v1.StoreService/ExplainCheck"
 	StoreService_WatchStore_FullMethodName    = "/pemba.v1.StoreService/WatchStore"
 	StoreService_DeleteTuples_FullMethodName  = "/pemba.v1.StoreService/DeleteTuples"
+	StoreService_WriteTuples_FullMethodName   = "/pemba.v1.StoreService/WriteTuples"
 	StoreService_ImportStore_FullMethodName   = "/pemba.v1.StoreService/ImportStore"
 	StoreService_ImportModel_FullMethodName   = "/pemba.v1.StoreService/ImportModel"
 	StoreService_ImportChanges_FullMethodName = "/pemba.v1.StoreService/ImportChanges"
@@ -46,9 +47,13 @@ type StoreServiceClient interface {
 	// relationships, and a new model as a schema update. The stream ends with NOT_FOUND when the
 	// store is deleted, and with UNAVAILABLE when it is suspended.
 	WatchStore(ctx context.Context, in *WatchStoreRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[v1.WatchResponse], error)
-	// DeleteTuples deletes the tuples that match a filter when the call begins, up to 1,000 in
-	// each transaction. ReadChanges shows the deletes.
+	// DeleteTuples deletes the tuples that match a filter when the call begins. Up to 1,000 are
+	// one transaction. Under every model of the store, no intermediate revision grants what
+	// neither the start nor the end grants. ReadChanges shows the deletes.
 	DeleteTuples(ctx context.Context, in *DeleteTuplesRequest, opts ...grpc.CallOption) (*DeleteTuplesResponse, error)
+	// WriteTuples adds any number of tuples, with the guarantee of DeleteTuples. It skips those
+	// that exist with the same condition, and writes nothing before the stream ends.
+	WriteTuples(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[WriteTuplesRequest, WriteTuplesResponse], error)
 	// ImportStore creates a store with a given id and times. It changes nothing if the store
 	// exists.
 	ImportStore(ctx context.Context, in *ImportStoreRequest, opts ...grpc.CallOption) (*ImportStoreResponse, error)
@@ -119,6 +124,19 @@ func (c *storeServiceClient) DeleteTuples(ctx context.Context, in *DeleteTuplesR
 	return out, nil
 }
 
+func (c *storeServiceClient) WriteTuples(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[WriteTuplesRequest, WriteTuplesResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[1], StoreService_WriteTuples_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[WriteTuplesRequest, WriteTuplesResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type StoreService_WriteTuplesClient = grpc.ClientStreamingClient[WriteTuplesRequest, WriteTuplesResponse]
+
 func (c *storeServiceClient) ImportStore(ctx context.Context, in *ImportStoreRequest, opts ...grpc.CallOption) (*ImportStoreResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ImportStoreResponse)
@@ -164,9 +182,13 @@ type StoreServiceServer interface {
 	// relationships, and a new model as a schema update. The stream ends with NOT_FOUND when the
 	// store is deleted, and with UNAVAILABLE when it is suspended.
 	WatchStore(*WatchStoreRequest, grpc.ServerStreamingServer[v1.WatchResponse]) error
-	// DeleteTuples deletes the tuples that match a filter when the call begins, up to 1,000 in
-	// each transaction. ReadChanges shows the deletes.
+	// DeleteTuples deletes the tuples that match a filter when the call begins. Up to 1,000 are
+	// one transaction. Under every model of the store, no intermediate revision grants what
+	// neither the start nor the end grants. ReadChanges shows the deletes.
 	DeleteTuples(context.Context, *DeleteTuplesRequest) (*DeleteTuplesResponse, error)
+	// WriteTuples adds any number of tuples, with the guarantee of DeleteTuples. It skips those
+	// that exist with the same condition, and writes nothing before the stream ends.
+	WriteTuples(grpc.ClientStreamingServer[WriteTuplesRequest, WriteTuplesResponse]) error
 	// ImportStore creates a store with a given id and times. It changes nothing if the store
 	// exists.
 	ImportStore(context.Context, *ImportStoreRequest) (*ImportStoreResponse, error)
@@ -199,6 +221,9 @@ func (UnimplementedStoreServiceServer) WatchStore(*WatchStoreRequest, grpc.Serve
 }
 func (UnimplementedStoreServiceServer) DeleteTuples(context.Context, *DeleteTuplesRequest) (*DeleteTuplesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeleteTuples not implemented")
+}
+func (UnimplementedStoreServiceServer) WriteTuples(grpc.ClientStreamingServer[WriteTuplesRequest, WriteTuplesResponse]) error {
+	return status.Error(codes.Unimplemented, "method WriteTuples not implemented")
 }
 func (UnimplementedStoreServiceServer) ImportStore(context.Context, *ImportStoreRequest) (*ImportStoreResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ImportStore not implemented")
@@ -295,6 +320,13 @@ func _StoreService_DeleteTuples_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
+func _StoreService_WriteTuples_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(StoreServiceServer).WriteTuples(&grpc.GenericServerStream[WriteTuplesRequest, WriteTuplesResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type StoreService_WriteTuplesServer = grpc.ClientStreamingServer[WriteTuplesRequest, WriteTuplesResponse]
+
 func _StoreService_ImportStore_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ImportStoreRequest)
 	if err := dec(in); err != nil {
@@ -386,6 +418,11 @@ var StoreService_ServiceDesc = grpc.ServiceDesc{
 			StreamName:    "WatchStore",
 			Handler:       _StoreService_WatchStore_Handler,
 			ServerStreams: true,
+		},
+		{
+			StreamName:    "WriteTuples",
+			Handler:       _StoreService_WriteTuples_Handler,
+			ClientStreams: true,
 		},
 	},
 	Metadata: "pemba/v1/stores.proto",

@@ -10,15 +10,14 @@
 package pembav1
 
 import (
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
-
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	structpb "google.golang.org/protobuf/types/known/structpb"
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
 )
 
 const (
@@ -127,7 +126,7 @@ func (x PermissionGuard_Requirement) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PermissionGuard_Requirement.Descriptor instead.
 func (PermissionGuard_Requirement) EnumDescriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{8, 0}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{11, 0}
 }
 
 type DocumentUpdate_Operation int32
@@ -176,7 +175,164 @@ func (x DocumentUpdate_Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DocumentUpdate_Operation.Descriptor instead.
 func (DocumentUpdate_Operation) EnumDescriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{9, 0}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{12, 0}
+}
+
+type ImportUpdatesRequest struct {
+	state         protoimpl.MessageState   `protogen:"open.v1"`
+	Updates       []*v1.RelationshipUpdate `protobuf:"bytes,1,rep,name=updates,proto3" json:"updates,omitempty"` // creates or touches
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportUpdatesRequest) Reset() {
+	*x = ImportUpdatesRequest{}
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportUpdatesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportUpdatesRequest) ProtoMessage() {}
+
+func (x *ImportUpdatesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportUpdatesRequest.ProtoReflect.Descriptor instead.
+func (*ImportUpdatesRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *ImportUpdatesRequest) GetUpdates() []*v1.RelationshipUpdate {
+	if x != nil {
+		return x.Updates
+	}
+	return nil
+}
+
+type ImportUpdatesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Written       uint64                 `protobuf:"varint,1,opt,name=written,proto3" json:"written,omitempty"`
+	Refused       []*RefusedItem         `protobuf:"bytes,2,rep,name=refused,proto3" json:"refused,omitempty"`
+	WrittenAt     *v1.ZedToken           `protobuf:"bytes,3,opt,name=written_at,json=writtenAt,proto3" json:"written_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportUpdatesResponse) Reset() {
+	*x = ImportUpdatesResponse{}
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportUpdatesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportUpdatesResponse) ProtoMessage() {}
+
+func (x *ImportUpdatesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportUpdatesResponse.ProtoReflect.Descriptor instead.
+func (*ImportUpdatesResponse) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ImportUpdatesResponse) GetWritten() uint64 {
+	if x != nil {
+		return x.Written
+	}
+	return 0
+}
+
+func (x *ImportUpdatesResponse) GetRefused() []*RefusedItem {
+	if x != nil {
+		return x.Refused
+	}
+	return nil
+}
+
+func (x *ImportUpdatesResponse) GetWrittenAt() *v1.ZedToken {
+	if x != nil {
+		return x.WrittenAt
+	}
+	return nil
+}
+
+// RefusedItem is an update or a tuple that was skipped.
+type RefusedItem struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"` // in the input, from 0
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RefusedItem) Reset() {
+	*x = RefusedItem{}
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RefusedItem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RefusedItem) ProtoMessage() {}
+
+func (x *RefusedItem) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RefusedItem.ProtoReflect.Descriptor instead.
+func (*RefusedItem) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *RefusedItem) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *RefusedItem) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
 }
 
 type WriteBulkRequest struct {
@@ -194,7 +350,7 @@ type WriteBulkRequest struct {
 
 func (x *WriteBulkRequest) Reset() {
 	*x = WriteBulkRequest{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[0]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -206,7 +362,7 @@ func (x *WriteBulkRequest) String() string {
 func (*WriteBulkRequest) ProtoMessage() {}
 
 func (x *WriteBulkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[0]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -219,7 +375,7 @@ func (x *WriteBulkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteBulkRequest.ProtoReflect.Descriptor instead.
 func (*WriteBulkRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{0}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *WriteBulkRequest) GetOptions() *WriteBulkOptions {
@@ -262,7 +418,7 @@ type WriteBulkOptions struct {
 
 func (x *WriteBulkOptions) Reset() {
 	*x = WriteBulkOptions{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[1]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -274,7 +430,7 @@ func (x *WriteBulkOptions) String() string {
 func (*WriteBulkOptions) ProtoMessage() {}
 
 func (x *WriteBulkOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[1]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -287,7 +443,7 @@ func (x *WriteBulkOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteBulkOptions.ProtoReflect.Descriptor instead.
 func (*WriteBulkOptions) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{1}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *WriteBulkOptions) GetOperation() v1.RelationshipUpdate_Operation {
@@ -347,7 +503,7 @@ type WriteBulkResponse struct {
 
 func (x *WriteBulkResponse) Reset() {
 	*x = WriteBulkResponse{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[2]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -359,7 +515,7 @@ func (x *WriteBulkResponse) String() string {
 func (*WriteBulkResponse) ProtoMessage() {}
 
 func (x *WriteBulkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[2]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -372,7 +528,7 @@ func (x *WriteBulkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteBulkResponse.ProtoReflect.Descriptor instead.
 func (*WriteBulkResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{2}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *WriteBulkResponse) GetComplete() bool {
@@ -441,7 +597,7 @@ type ImportTransactionRequest struct {
 
 func (x *ImportTransactionRequest) Reset() {
 	*x = ImportTransactionRequest{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[3]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -453,7 +609,7 @@ func (x *ImportTransactionRequest) String() string {
 func (*ImportTransactionRequest) ProtoMessage() {}
 
 func (x *ImportTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[3]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -466,7 +622,7 @@ func (x *ImportTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportTransactionRequest.ProtoReflect.Descriptor instead.
 func (*ImportTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{3}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ImportTransactionRequest) GetSchema() string {
@@ -509,7 +665,7 @@ type ImportTransactionResponse struct {
 
 func (x *ImportTransactionResponse) Reset() {
 	*x = ImportTransactionResponse{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[4]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -521,7 +677,7 @@ func (x *ImportTransactionResponse) String() string {
 func (*ImportTransactionResponse) ProtoMessage() {}
 
 func (x *ImportTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[4]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -534,7 +690,7 @@ func (x *ImportTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportTransactionResponse.ProtoReflect.Descriptor instead.
 func (*ImportTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{4}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ImportTransactionResponse) GetWrittenAt() *v1.ZedToken {
@@ -584,7 +740,7 @@ type WriteTransactionRequest struct {
 
 func (x *WriteTransactionRequest) Reset() {
 	*x = WriteTransactionRequest{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[5]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -596,7 +752,7 @@ func (x *WriteTransactionRequest) String() string {
 func (*WriteTransactionRequest) ProtoMessage() {}
 
 func (x *WriteTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[5]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -609,7 +765,7 @@ func (x *WriteTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteTransactionRequest.ProtoReflect.Descriptor instead.
 func (*WriteTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{5}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *WriteTransactionRequest) GetPreconditions() []*v1.Precondition {
@@ -687,7 +843,7 @@ type WriteTransactionResponse struct {
 
 func (x *WriteTransactionResponse) Reset() {
 	*x = WriteTransactionResponse{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -699,7 +855,7 @@ func (x *WriteTransactionResponse) String() string {
 func (*WriteTransactionResponse) ProtoMessage() {}
 
 func (x *WriteTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -712,7 +868,7 @@ func (x *WriteTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteTransactionResponse.ProtoReflect.Descriptor instead.
 func (*WriteTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{6}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *WriteTransactionResponse) GetWrittenAt() *v1.ZedToken {
@@ -756,7 +912,7 @@ type DocumentPrecondition struct {
 
 func (x *DocumentPrecondition) Reset() {
 	*x = DocumentPrecondition{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[7]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -768,7 +924,7 @@ func (x *DocumentPrecondition) String() string {
 func (*DocumentPrecondition) ProtoMessage() {}
 
 func (x *DocumentPrecondition) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[7]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -781,7 +937,7 @@ func (x *DocumentPrecondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentPrecondition.ProtoReflect.Descriptor instead.
 func (*DocumentPrecondition) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{7}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DocumentPrecondition) GetKey() string {
@@ -814,7 +970,7 @@ type PermissionGuard struct {
 
 func (x *PermissionGuard) Reset() {
 	*x = PermissionGuard{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[8]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -826,7 +982,7 @@ func (x *PermissionGuard) String() string {
 func (*PermissionGuard) ProtoMessage() {}
 
 func (x *PermissionGuard) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[8]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -839,7 +995,7 @@ func (x *PermissionGuard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PermissionGuard.ProtoReflect.Descriptor instead.
 func (*PermissionGuard) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{8}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PermissionGuard) GetRequirement() PermissionGuard_Requirement {
@@ -896,7 +1052,7 @@ type DocumentUpdate struct {
 
 func (x *DocumentUpdate) Reset() {
 	*x = DocumentUpdate{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[9]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -908,7 +1064,7 @@ func (x *DocumentUpdate) String() string {
 func (*DocumentUpdate) ProtoMessage() {}
 
 func (x *DocumentUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[9]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -921,7 +1077,7 @@ func (x *DocumentUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentUpdate.ProtoReflect.Descriptor instead.
 func (*DocumentUpdate) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{9}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DocumentUpdate) GetOperation() DocumentUpdate_Operation {
@@ -963,7 +1119,17 @@ var File_pemba_v1_transaction_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\n" +
-	"\"pemba/v1/transaction_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\"\x9c\x01\n" +
+	"\"pemba/v1/transaction_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\"T\n" +
+	"\x14ImportUpdatesRequest\x12<\n" +
+	"\aupdates\x18\x01 \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\"\x9b\x01\n" +
+	"\x15ImportUpdatesResponse\x12\x18\n" +
+	"\awritten\x18\x01 \x01(\x04R\awritten\x12/\n" +
+	"\arefused\x18\x02 \x03(\v2\x15.pemba.v1.RefusedItemR\arefused\x127\n" +
+	"\n" +
+	"written_at\x18\x03 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\";\n" +
+	"\vRefusedItem\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x9c\x01\n" +
 	"\x10WriteBulkRequest\x124\n" +
 	"\aoptions\x18\x01 \x01(\v2\x1a.pemba.v1.WriteBulkOptionsR\aoptions\x12<\n" +
 	"\aupdates\x18\x02 \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\x12\x14\n" +
@@ -1041,11 +1207,12 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\rDocumentClass\x12\x1e\n" +
 	"\x1aDOCUMENT_CLASS_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13DOCUMENT_CLASS_OPEN\x10\x01\x12\x19\n" +
-	"\x15DOCUMENT_CLASS_SEALED\x10\x022\xec\x02\n" +
+	"\x15DOCUMENT_CLASS_SEALED\x10\x022\xf1\x03\n" +
 	"\x12TransactionService\x12\x82\x01\n" +
 	"\x10WriteTransaction\x12!.pemba.v1.WriteTransactionRequest\x1a\".pemba.v1.WriteTransactionResponse\"'\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/pemba/v1/transactions/write\x12\x86\x01\n" +
 	"\x11ImportTransaction\x12\".pemba.v1.ImportTransactionRequest\x1a#.pemba.v1.ImportTransactionResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/transactions/import\x12H\n" +
-	"\tWriteBulk\x12\x1a.pemba.v1.WriteBulkRequest\x1a\x1b.pemba.v1.WriteBulkResponse(\x010\x01B:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
+	"\tWriteBulk\x12\x1a.pemba.v1.WriteBulkRequest\x1a\x1b.pemba.v1.WriteBulkResponse(\x010\x01\x12\x82\x01\n" +
+	"\rImportUpdates\x12\x1e.pemba.v1.ImportUpdatesRequest\x1a\x1f.pemba.v1.ImportUpdatesResponse\"0\x82\xd3\xe4\x93\x02*:\x01*\"%/pemba/v1/transactions/import-updatesB:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
 
 var (
 	file_pemba_v1_transaction_service_proto_rawDescOnce sync.Once
@@ -1060,68 +1227,76 @@ func file_pemba_v1_transaction_service_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_v1_transaction_service_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_pemba_v1_transaction_service_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_pemba_v1_transaction_service_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_pemba_v1_transaction_service_proto_goTypes = []any{
 	(DocumentClass)(0),                    // 0: pemba.v1.DocumentClass
 	(PermissionGuard_Requirement)(0),      // 1: pemba.v1.PermissionGuard.Requirement
 	(DocumentUpdate_Operation)(0),         // 2: pemba.v1.DocumentUpdate.Operation
-	(*WriteBulkRequest)(nil),              // 3: pemba.v1.WriteBulkRequest
-	(*WriteBulkOptions)(nil),              // 4: pemba.v1.WriteBulkOptions
-	(*WriteBulkResponse)(nil),             // 5: pemba.v1.WriteBulkResponse
-	(*ImportTransactionRequest)(nil),      // 6: pemba.v1.ImportTransactionRequest
-	(*ImportTransactionResponse)(nil),     // 7: pemba.v1.ImportTransactionResponse
-	(*WriteTransactionRequest)(nil),       // 8: pemba.v1.WriteTransactionRequest
-	(*WriteTransactionResponse)(nil),      // 9: pemba.v1.WriteTransactionResponse
-	(*DocumentPrecondition)(nil),          // 10: pemba.v1.DocumentPrecondition
-	(*PermissionGuard)(nil),               // 11: pemba.v1.PermissionGuard
-	(*DocumentUpdate)(nil),                // 12: pemba.v1.DocumentUpdate
-	(*v1.RelationshipUpdate)(nil),         // 13: authzed.api.v1.RelationshipUpdate
-	(v1.RelationshipUpdate_Operation)(0),  // 14: authzed.api.v1.RelationshipUpdate.Operation
-	(*v1.DeleteRelationshipsRequest)(nil), // 15: authzed.api.v1.DeleteRelationshipsRequest
-	(*v1.ZedToken)(nil),                   // 16: authzed.api.v1.ZedToken
-	(*v1.Precondition)(nil),               // 17: authzed.api.v1.Precondition
-	(*structpb.Struct)(nil),               // 18: google.protobuf.Struct
-	(*v1.RelationshipFilter)(nil),         // 19: authzed.api.v1.RelationshipFilter
-	(*v1.ObjectReference)(nil),            // 20: authzed.api.v1.ObjectReference
-	(*v1.SubjectReference)(nil),           // 21: authzed.api.v1.SubjectReference
-	(*structpb.Value)(nil),                // 22: google.protobuf.Value
+	(*ImportUpdatesRequest)(nil),          // 3: pemba.v1.ImportUpdatesRequest
+	(*ImportUpdatesResponse)(nil),         // 4: pemba.v1.ImportUpdatesResponse
+	(*RefusedItem)(nil),                   // 5: pemba.v1.RefusedItem
+	(*WriteBulkRequest)(nil),              // 6: pemba.v1.WriteBulkRequest
+	(*WriteBulkOptions)(nil),              // 7: pemba.v1.WriteBulkOptions
+	(*WriteBulkResponse)(nil),             // 8: pemba.v1.WriteBulkResponse
+	(*ImportTransactionRequest)(nil),      // 9: pemba.v1.ImportTransactionRequest
+	(*ImportTransactionResponse)(nil),     // 10: pemba.v1.ImportTransactionResponse
+	(*WriteTransactionRequest)(nil),       // 11: pemba.v1.WriteTransactionRequest
+	(*WriteTransactionResponse)(nil),      // 12: pemba.v1.WriteTransactionResponse
+	(*DocumentPrecondition)(nil),          // 13: pemba.v1.DocumentPrecondition
+	(*PermissionGuard)(nil),               // 14: pemba.v1.PermissionGuard
+	(*DocumentUpdate)(nil),                // 15: pemba.v1.DocumentUpdate
+	(*v1.RelationshipUpdate)(nil),         // 16: authzed.api.v1.RelationshipUpdate
+	(*v1.ZedToken)(nil),                   // 17: authzed.api.v1.ZedToken
+	(v1.RelationshipUpdate_Operation)(0),  // 18: authzed.api.v1.RelationshipUpdate.Operation
+	(*v1.DeleteRelationshipsRequest)(nil), // 19: authzed.api.v1.DeleteRelationshipsRequest
+	(*v1.Precondition)(nil),               // 20: authzed.api.v1.Precondition
+	(*structpb.Struct)(nil),               // 21: google.protobuf.Struct
+	(*v1.RelationshipFilter)(nil),         // 22: authzed.api.v1.RelationshipFilter
+	(*v1.ObjectReference)(nil),            // 23: authzed.api.v1.ObjectReference
+	(*v1.SubjectReference)(nil),           // 24: authzed.api.v1.SubjectReference
+	(*structpb.Value)(nil),                // 25: google.protobuf.Value
 }
 var file_pemba_v1_transaction_service_proto_depIdxs = []int32{
-	4,  // 0: pemba.v1.WriteBulkRequest.options:type_name -> pemba.v1.WriteBulkOptions
-	13, // 1: pemba.v1.WriteBulkRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	14, // 2: pemba.v1.WriteBulkOptions.operation:type_name -> authzed.api.v1.RelationshipUpdate.Operation
-	12, // 3: pemba.v1.WriteBulkOptions.progress:type_name -> pemba.v1.DocumentUpdate
-	15, // 4: pemba.v1.WriteBulkOptions.delete:type_name -> authzed.api.v1.DeleteRelationshipsRequest
-	16, // 5: pemba.v1.WriteBulkResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	13, // 6: pemba.v1.ImportTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	12, // 7: pemba.v1.ImportTransactionRequest.progress:type_name -> pemba.v1.DocumentUpdate
-	16, // 8: pemba.v1.ImportTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	17, // 9: pemba.v1.WriteTransactionRequest.preconditions:type_name -> authzed.api.v1.Precondition
-	11, // 10: pemba.v1.WriteTransactionRequest.guards:type_name -> pemba.v1.PermissionGuard
-	13, // 11: pemba.v1.WriteTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	12, // 12: pemba.v1.WriteTransactionRequest.document_updates:type_name -> pemba.v1.DocumentUpdate
-	18, // 13: pemba.v1.WriteTransactionRequest.optional_transaction_metadata:type_name -> google.protobuf.Struct
-	10, // 14: pemba.v1.WriteTransactionRequest.document_preconditions:type_name -> pemba.v1.DocumentPrecondition
-	19, // 15: pemba.v1.WriteTransactionRequest.deletes:type_name -> authzed.api.v1.RelationshipFilter
-	16, // 16: pemba.v1.WriteTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	1,  // 17: pemba.v1.PermissionGuard.requirement:type_name -> pemba.v1.PermissionGuard.Requirement
-	20, // 18: pemba.v1.PermissionGuard.resource:type_name -> authzed.api.v1.ObjectReference
-	21, // 19: pemba.v1.PermissionGuard.subject:type_name -> authzed.api.v1.SubjectReference
-	18, // 20: pemba.v1.PermissionGuard.context:type_name -> google.protobuf.Struct
-	2,  // 21: pemba.v1.DocumentUpdate.operation:type_name -> pemba.v1.DocumentUpdate.Operation
-	0,  // 22: pemba.v1.DocumentUpdate.document_class:type_name -> pemba.v1.DocumentClass
-	22, // 23: pemba.v1.DocumentUpdate.value:type_name -> google.protobuf.Value
-	8,  // 24: pemba.v1.TransactionService.WriteTransaction:input_type -> pemba.v1.WriteTransactionRequest
-	6,  // 25: pemba.v1.TransactionService.ImportTransaction:input_type -> pemba.v1.ImportTransactionRequest
-	3,  // 26: pemba.v1.TransactionService.WriteBulk:input_type -> pemba.v1.WriteBulkRequest
-	9,  // 27: pemba.v1.TransactionService.WriteTransaction:output_type -> pemba.v1.WriteTransactionResponse
-	7,  // 28: pemba.v1.TransactionService.ImportTransaction:output_type -> pemba.v1.ImportTransactionResponse
-	5,  // 29: pemba.v1.TransactionService.WriteBulk:output_type -> pemba.v1.WriteBulkResponse
-	27, // [27:30] is the sub-list for method output_type
-	24, // [24:27] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	16, // 0: pemba.v1.ImportUpdatesRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	5,  // 1: pemba.v1.ImportUpdatesResponse.refused:type_name -> pemba.v1.RefusedItem
+	17, // 2: pemba.v1.ImportUpdatesResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	7,  // 3: pemba.v1.WriteBulkRequest.options:type_name -> pemba.v1.WriteBulkOptions
+	16, // 4: pemba.v1.WriteBulkRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	18, // 5: pemba.v1.WriteBulkOptions.operation:type_name -> authzed.api.v1.RelationshipUpdate.Operation
+	15, // 6: pemba.v1.WriteBulkOptions.progress:type_name -> pemba.v1.DocumentUpdate
+	19, // 7: pemba.v1.WriteBulkOptions.delete:type_name -> authzed.api.v1.DeleteRelationshipsRequest
+	17, // 8: pemba.v1.WriteBulkResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	16, // 9: pemba.v1.ImportTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	15, // 10: pemba.v1.ImportTransactionRequest.progress:type_name -> pemba.v1.DocumentUpdate
+	17, // 11: pemba.v1.ImportTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	20, // 12: pemba.v1.WriteTransactionRequest.preconditions:type_name -> authzed.api.v1.Precondition
+	14, // 13: pemba.v1.WriteTransactionRequest.guards:type_name -> pemba.v1.PermissionGuard
+	16, // 14: pemba.v1.WriteTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	15, // 15: pemba.v1.WriteTransactionRequest.document_updates:type_name -> pemba.v1.DocumentUpdate
+	21, // 16: pemba.v1.WriteTransactionRequest.optional_transaction_metadata:type_name -> google.protobuf.Struct
+	13, // 17: pemba.v1.WriteTransactionRequest.document_preconditions:type_name -> pemba.v1.DocumentPrecondition
+	22, // 18: pemba.v1.WriteTransactionRequest.deletes:type_name -> authzed.api.v1.RelationshipFilter
+	17, // 19: pemba.v1.WriteTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	1,  // 20: pemba.v1.PermissionGuard.requirement:type_name -> pemba.v1.PermissionGuard.Requirement
+	23, // 21: pemba.v1.PermissionGuard.resource:type_name -> authzed.api.v1.ObjectReference
+	24, // 22: pemba.v1.PermissionGuard.subject:type_name -> authzed.api.v1.SubjectReference
+	21, // 23: pemba.v1.PermissionGuard.context:type_name -> google.protobuf.Struct
+	2,  // 24: pemba.v1.DocumentUpdate.operation:type_name -> pemba.v1.DocumentUpdate.Operation
+	0,  // 25: pemba.v1.DocumentUpdate.document_class:type_name -> pemba.v1.DocumentClass
+	25, // 26: pemba.v1.DocumentUpdate.value:type_name -> google.protobuf.Value
+	11, // 27: pemba.v1.TransactionService.WriteTransaction:input_type -> pemba.v1.WriteTransactionRequest
+	9,  // 28: pemba.v1.TransactionService.ImportTransaction:input_type -> pemba.v1.ImportTransactionRequest
+	6,  // 29: pemba.v1.TransactionService.WriteBulk:input_type -> pemba.v1.WriteBulkRequest
+	3,  // 30: pemba.v1.TransactionService.ImportUpdates:input_type -> pemba.v1.ImportUpdatesRequest
+	12, // 31: pemba.v1.TransactionService.WriteTransaction:output_type -> pemba.v1.WriteTransactionResponse
+	10, // 32: pemba.v1.TransactionService.ImportTransaction:output_type -> pemba.v1.ImportTransactionResponse
+	8,  // 33: pemba.v1.TransactionService.WriteBulk:output_type -> pemba.v1.WriteBulkResponse
+	4,  // 34: pemba.v1.TransactionService.ImportUpdates:output_type -> pemba.v1.ImportUpdatesResponse
+	31, // [31:35] is the sub-list for method output_type
+	27, // [27:31] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_transaction_service_proto_init() }
@@ -1129,16 +1304,16 @@ func file_pemba_v1_transaction_service_proto_init() {
 	if File_pemba_v1_transaction_service_proto != nil {
 		return
 	}
-	file_pemba_v1_transaction_service_proto_msgTypes[3].OneofWrappers = []any{}
-	file_pemba_v1_transaction_service_proto_msgTypes[7].OneofWrappers = []any{}
-	file_pemba_v1_transaction_service_proto_msgTypes[9].OneofWrappers = []any{}
+	file_pemba_v1_transaction_service_proto_msgTypes[6].OneofWrappers = []any{}
+	file_pemba_v1_transaction_service_proto_msgTypes[10].OneofWrappers = []any{}
+	file_pemba_v1_transaction_service_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_transaction_service_proto_rawDesc), len(file_pemba_v1_transaction_service_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   10,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -11,7 +11,6 @@ package pembav1
 
 import (
 	context "context"
-
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -26,6 +25,7 @@ const (
 	TransactionService_WriteTransaction_FullMethodName  = "/pemba.v1.TransactionService/WriteTransaction"
 	TransactionService_ImportTransaction_FullMethodName = "/pemba.v1.TransactionService/ImportTransaction"
 	TransactionService_WriteBulk_FullMethodName         = "/pemba.v1.TransactionService/WriteBulk"
+	TransactionService_ImportUpdates_FullMethodName     = "/pemba.v1.TransactionService/ImportUpdates"
 )
 
 // TransactionServiceClient is the client API for TransactionService service.
@@ -46,6 +46,9 @@ type TransactionServiceClient interface {
 	// No intermediate revision grants what neither the start nor the end grants. The server
 	// responds to the first message, after each transaction, and at the end. It has no HTTP route.
 	WriteBulk(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WriteBulkRequest, WriteBulkResponse], error)
+	// ImportUpdates is WriteBulk in one request, for browsers. It skips and reports updates that
+	// the schema does not allow, and creates of existing relationships.
+	ImportUpdates(ctx context.Context, in *ImportUpdatesRequest, opts ...grpc.CallOption) (*ImportUpdatesResponse, error)
 }
 
 type transactionServiceClient struct {
@@ -89,6 +92,16 @@ func (c *transactionServiceClient) WriteBulk(ctx context.Context, opts ...grpc.C
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type TransactionService_WriteBulkClient = grpc.BidiStreamingClient[WriteBulkRequest, WriteBulkResponse]
 
+func (c *transactionServiceClient) ImportUpdates(ctx context.Context, in *ImportUpdatesRequest, opts ...grpc.CallOption) (*ImportUpdatesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ImportUpdatesResponse)
+	err := c.cc.Invoke(ctx, TransactionService_ImportUpdates_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // TransactionServiceServer is the server API for TransactionService service.
 // All implementations must embed UnimplementedTransactionServiceServer
 // for forward compatibility.
@@ -107,6 +120,9 @@ type TransactionServiceServer interface {
 	// No intermediate revision grants what neither the start nor the end grants. The server
 	// responds to the first message, after each transaction, and at the end. It has no HTTP route.
 	WriteBulk(grpc.BidiStreamingServer[WriteBulkRequest, WriteBulkResponse]) error
+	// ImportUpdates is WriteBulk in one request, for browsers. It skips and reports updates that
+	// the schema does not allow, and creates of existing relationships.
+	ImportUpdates(context.Context, *ImportUpdatesRequest) (*ImportUpdatesResponse, error)
 	mustEmbedUnimplementedTransactionServiceServer()
 }
 
@@ -125,6 +141,9 @@ func (UnimplementedTransactionServiceServer) ImportTransaction(context.Context, 
 }
 func (UnimplementedTransactionServiceServer) WriteBulk(grpc.BidiStreamingServer[WriteBulkRequest, WriteBulkResponse]) error {
 	return status.Error(codes.Unimplemented, "method WriteBulk not implemented")
+}
+func (UnimplementedTransactionServiceServer) ImportUpdates(context.Context, *ImportUpdatesRequest) (*ImportUpdatesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ImportUpdates not implemented")
 }
 func (UnimplementedTransactionServiceServer) mustEmbedUnimplementedTransactionServiceServer() {}
 func (UnimplementedTransactionServiceServer) testEmbeddedByValue()                            {}
@@ -190,6 +209,24 @@ func _TransactionService_WriteBulk_Handler(srv interface{}, stream grpc.ServerSt
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type TransactionService_WriteBulkServer = grpc.BidiStreamingServer[WriteBulkRequest, WriteBulkResponse]
 
+func _TransactionService_ImportUpdates_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ImportUpdatesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionServiceServer).ImportUpdates(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TransactionService_ImportUpdates_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionServiceServer).ImportUpdates(ctx, req.(*ImportUpdatesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // TransactionService_ServiceDesc is the grpc.ServiceDesc for TransactionService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -204,6 +241,10 @@ var TransactionService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ImportTransaction",
 			Handler:    _TransactionService_ImportTransaction_Handler,
+		},
+		{
+			MethodName: "ImportUpdates",
+			Handler:    _TransactionService_ImportUpdates_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

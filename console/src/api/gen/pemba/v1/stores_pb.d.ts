@@ -8,6 +8,7 @@ import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegen
 import type { JsonObject, Message } from "@bufbuild/protobuf";
 import type { StructJson, Timestamp, TimestampJson } from "@bufbuild/protobuf/wkt";
 import type { WatchRequest, WatchRequestJson, WatchResponseSchema } from "../../authzed/api/v1/watch_service_pb";
+import type { RefusedItem, RefusedItemJson } from "./transaction_service_pb";
 import type { ExplainResponseSchema } from "./explain_service_pb";
 
 /**
@@ -670,6 +671,128 @@ export declare type DeleteTuplesResponseJson = {
 export declare const DeleteTuplesResponseSchema: GenMessage<DeleteTuplesResponse, {jsonType: DeleteTuplesResponseJson}>;
 
 /**
+ * WriteTuplesRequest has model and skip_invalid only in the first message.
+ *
+ * @generated from message pemba.v1.WriteTuplesRequest
+ */
+export declare type WriteTuplesRequest = Message<"pemba.v1.WriteTuplesRequest"> & {
+  /**
+   * @generated from field: string store_id = 1;
+   */
+  storeId: string;
+
+  /**
+   * the newest model must allow them
+   *
+   * @generated from field: repeated pemba.v1.Tuple tuples = 2;
+   */
+  tuples: Tuple[];
+
+  /**
+   * a new model as JSON, written as part of the change; needs the role admin
+   *
+   * @generated from field: string model = 3;
+   */
+  model: string;
+
+  /**
+   * report up to 10,000 invalid tuples instead of failing
+   *
+   * @generated from field: bool skip_invalid = 4;
+   */
+  skipInvalid: boolean;
+};
+
+/**
+ * WriteTuplesRequest has model and skip_invalid only in the first message.
+ *
+ * @generated from message pemba.v1.WriteTuplesRequest
+ */
+export declare type WriteTuplesRequestJson = {
+  /**
+   * @generated from field: string store_id = 1;
+   */
+  storeId?: string;
+
+  /**
+   * the newest model must allow them
+   *
+   * @generated from field: repeated pemba.v1.Tuple tuples = 2;
+   */
+  tuples?: TupleJson[];
+
+  /**
+   * a new model as JSON, written as part of the change; needs the role admin
+   *
+   * @generated from field: string model = 3;
+   */
+  model?: string;
+
+  /**
+   * report up to 10,000 invalid tuples instead of failing
+   *
+   * @generated from field: bool skip_invalid = 4;
+   */
+  skipInvalid?: boolean;
+};
+
+/**
+ * Describes the message pemba.v1.WriteTuplesRequest.
+ * Use `create(WriteTuplesRequestSchema)` to create a new message.
+ */
+export declare const WriteTuplesRequestSchema: GenMessage<WriteTuplesRequest, {jsonType: WriteTuplesRequestJson}>;
+
+/**
+ * @generated from message pemba.v1.WriteTuplesResponse
+ */
+export declare type WriteTuplesResponse = Message<"pemba.v1.WriteTuplesResponse"> & {
+  /**
+   * including those that existed
+   *
+   * @generated from field: uint64 written = 1;
+   */
+  written: bigint;
+
+  /**
+   * @generated from field: repeated pemba.v1.RefusedItem refused = 2;
+   */
+  refused: RefusedItem[];
+
+  /**
+   * @generated from field: string model_id = 3;
+   */
+  modelId: string;
+};
+
+/**
+ * @generated from message pemba.v1.WriteTuplesResponse
+ */
+export declare type WriteTuplesResponseJson = {
+  /**
+   * including those that existed
+   *
+   * @generated from field: uint64 written = 1;
+   */
+  written?: string;
+
+  /**
+   * @generated from field: repeated pemba.v1.RefusedItem refused = 2;
+   */
+  refused?: RefusedItemJson[];
+
+  /**
+   * @generated from field: string model_id = 3;
+   */
+  modelId?: string;
+};
+
+/**
+ * Describes the message pemba.v1.WriteTuplesResponse.
+ * Use `create(WriteTuplesResponseSchema)` to create a new message.
+ */
+export declare const WriteTuplesResponseSchema: GenMessage<WriteTuplesResponse, {jsonType: WriteTuplesResponseJson}>;
+
+/**
  * @generated from message pemba.v1.ImportStoreRequest
  */
 export declare type ImportStoreRequest = Message<"pemba.v1.ImportStoreRequest"> & {
@@ -1063,8 +1186,9 @@ export declare const StoreService: GenService<{
     output: typeof WatchResponseSchema;
   },
   /**
-   * DeleteTuples deletes the tuples that match a filter when the call begins, up to 1,000 in
-   * each transaction. ReadChanges shows the deletes.
+   * DeleteTuples deletes the tuples that match a filter when the call begins. Up to 1,000 are
+   * one transaction. Under every model of the store, no intermediate revision grants what
+   * neither the start nor the end grants. ReadChanges shows the deletes.
    *
    * @generated from rpc pemba.v1.StoreService.DeleteTuples
    */
@@ -1072,6 +1196,17 @@ export declare const StoreService: GenService<{
     methodKind: "unary";
     input: typeof DeleteTuplesRequestSchema;
     output: typeof DeleteTuplesResponseSchema;
+  },
+  /**
+   * WriteTuples adds any number of tuples, with the guarantee of DeleteTuples. It skips those
+   * that exist with the same condition, and writes nothing before the stream ends.
+   *
+   * @generated from rpc pemba.v1.StoreService.WriteTuples
+   */
+  writeTuples: {
+    methodKind: "client_streaming";
+    input: typeof WriteTuplesRequestSchema;
+    output: typeof WriteTuplesResponseSchema;
   },
   /**
    * ImportStore creates a store with a given id and times. It changes nothing if the store

@@ -7,14 +7,396 @@
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { JsonObject, Message } from "@bufbuild/protobuf";
-import type { ObjectReference, ObjectReferenceJson, RelationshipUpdate, RelationshipUpdateJson, SubjectReference, SubjectReferenceJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
-import type { Precondition, PreconditionJson, RelationshipFilter, RelationshipFilterJson } from "../../authzed/api/v1/permission_service_pb";
+import type { ObjectReference, ObjectReferenceJson, RelationshipUpdate, RelationshipUpdate_Operation, RelationshipUpdate_OperationJson, RelationshipUpdateJson, SubjectReference, SubjectReferenceJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
+import type { DeleteRelationshipsRequest, DeleteRelationshipsRequestJson, Precondition, PreconditionJson, RelationshipFilter, RelationshipFilterJson } from "../../authzed/api/v1/permission_service_pb";
 import type { StructJson, Value, ValueJson } from "@bufbuild/protobuf/wkt";
 
 /**
  * Describes the file pemba/v1/transaction_service.proto.
  */
 export declare const file_pemba_v1_transaction_service: GenFile;
+
+/**
+ * @generated from message pemba.v1.ImportUpdatesRequest
+ */
+export declare type ImportUpdatesRequest = Message<"pemba.v1.ImportUpdatesRequest"> & {
+  /**
+   * creates or touches
+   *
+   * @generated from field: repeated authzed.api.v1.RelationshipUpdate updates = 1;
+   */
+  updates: RelationshipUpdate[];
+};
+
+/**
+ * @generated from message pemba.v1.ImportUpdatesRequest
+ */
+export declare type ImportUpdatesRequestJson = {
+  /**
+   * creates or touches
+   *
+   * @generated from field: repeated authzed.api.v1.RelationshipUpdate updates = 1;
+   */
+  updates?: RelationshipUpdateJson[];
+};
+
+/**
+ * Describes the message pemba.v1.ImportUpdatesRequest.
+ * Use `create(ImportUpdatesRequestSchema)` to create a new message.
+ */
+export declare const ImportUpdatesRequestSchema: GenMessage<ImportUpdatesRequest, {jsonType: ImportUpdatesRequestJson}>;
+
+/**
+ * @generated from message pemba.v1.ImportUpdatesResponse
+ */
+export declare type ImportUpdatesResponse = Message<"pemba.v1.ImportUpdatesResponse"> & {
+  /**
+   * @generated from field: uint64 written = 1;
+   */
+  written: bigint;
+
+  /**
+   * @generated from field: repeated pemba.v1.RefusedItem refused = 2;
+   */
+  refused: RefusedItem[];
+
+  /**
+   * @generated from field: authzed.api.v1.ZedToken written_at = 3;
+   */
+  writtenAt?: ZedToken;
+};
+
+/**
+ * @generated from message pemba.v1.ImportUpdatesResponse
+ */
+export declare type ImportUpdatesResponseJson = {
+  /**
+   * @generated from field: uint64 written = 1;
+   */
+  written?: string;
+
+  /**
+   * @generated from field: repeated pemba.v1.RefusedItem refused = 2;
+   */
+  refused?: RefusedItemJson[];
+
+  /**
+   * @generated from field: authzed.api.v1.ZedToken written_at = 3;
+   */
+  writtenAt?: ZedTokenJson;
+};
+
+/**
+ * Describes the message pemba.v1.ImportUpdatesResponse.
+ * Use `create(ImportUpdatesResponseSchema)` to create a new message.
+ */
+export declare const ImportUpdatesResponseSchema: GenMessage<ImportUpdatesResponse, {jsonType: ImportUpdatesResponseJson}>;
+
+/**
+ * RefusedItem is an update or a tuple that was skipped.
+ *
+ * @generated from message pemba.v1.RefusedItem
+ */
+export declare type RefusedItem = Message<"pemba.v1.RefusedItem"> & {
+  /**
+   * in the input, from 0
+   *
+   * @generated from field: uint64 index = 1;
+   */
+  index: bigint;
+
+  /**
+   * @generated from field: string reason = 2;
+   */
+  reason: string;
+};
+
+/**
+ * RefusedItem is an update or a tuple that was skipped.
+ *
+ * @generated from message pemba.v1.RefusedItem
+ */
+export declare type RefusedItemJson = {
+  /**
+   * in the input, from 0
+   *
+   * @generated from field: uint64 index = 1;
+   */
+  index?: string;
+
+  /**
+   * @generated from field: string reason = 2;
+   */
+  reason?: string;
+};
+
+/**
+ * Describes the message pemba.v1.RefusedItem.
+ * Use `create(RefusedItemSchema)` to create a new message.
+ */
+export declare const RefusedItemSchema: GenMessage<RefusedItem, {jsonType: RefusedItemJson}>;
+
+/**
+ * @generated from message pemba.v1.WriteBulkRequest
+ */
+export declare type WriteBulkRequest = Message<"pemba.v1.WriteBulkRequest"> & {
+  /**
+   * options is the only field of the first message, and is not allowed in others.
+   *
+   * @generated from field: pemba.v1.WriteBulkOptions options = 1;
+   */
+  options?: WriteBulkOptions;
+
+  /**
+   * updates may be reordered. Of several touches or deletes of one relationship, the last
+   * counts. A message without updates keeps an idle stream open.
+   *
+   * @generated from field: repeated authzed.api.v1.RelationshipUpdate updates = 2;
+   */
+  updates: RelationshipUpdate[];
+
+  /**
+   * abort discards what has not been written, and ends the stream with CANCELLED.
+   *
+   * @generated from field: bool abort = 3;
+   */
+  abort: boolean;
+};
+
+/**
+ * @generated from message pemba.v1.WriteBulkRequest
+ */
+export declare type WriteBulkRequestJson = {
+  /**
+   * options is the only field of the first message, and is not allowed in others.
+   *
+   * @generated from field: pemba.v1.WriteBulkOptions options = 1;
+   */
+  options?: WriteBulkOptionsJson;
+
+  /**
+   * updates may be reordered. Of several touches or deletes of one relationship, the last
+   * counts. A message without updates keeps an idle stream open.
+   *
+   * @generated from field: repeated authzed.api.v1.RelationshipUpdate updates = 2;
+   */
+  updates?: RelationshipUpdateJson[];
+
+  /**
+   * abort discards what has not been written, and ends the stream with CANCELLED.
+   *
+   * @generated from field: bool abort = 3;
+   */
+  abort?: boolean;
+};
+
+/**
+ * Describes the message pemba.v1.WriteBulkRequest.
+ * Use `create(WriteBulkRequestSchema)` to create a new message.
+ */
+export declare const WriteBulkRequestSchema: GenMessage<WriteBulkRequest, {jsonType: WriteBulkRequestJson}>;
+
+/**
+ * @generated from message pemba.v1.WriteBulkOptions
+ */
+export declare type WriteBulkOptions = Message<"pemba.v1.WriteBulkOptions"> & {
+  /**
+   * operation, if set, is that of all updates. The server may then write before the input ends.
+   *
+   * @generated from field: authzed.api.v1.RelationshipUpdate.Operation operation = 1;
+   */
+  operation: RelationshipUpdate_Operation;
+
+  /**
+   * batch_size is the number of updates per transaction; the default is 10,000. Updates that
+   * must be written together may exceed it.
+   *
+   * @generated from field: uint32 batch_size = 2;
+   */
+  batchSize: number;
+
+  /**
+   * skip_identical skips a create if the relationship exists with the same caveat and expiration.
+   *
+   * @generated from field: bool skip_identical = 3;
+   */
+  skipIdentical: boolean;
+
+  /**
+   * progress is written by every transaction. The stream fails if another client changes it.
+   *
+   * @generated from field: pemba.v1.DocumentUpdate progress = 4;
+   */
+  progress?: DocumentUpdate;
+
+  /**
+   * delete replaces the updates and all other options. It must have no limit.
+   *
+   * @generated from field: authzed.api.v1.DeleteRelationshipsRequest delete = 5;
+   */
+  delete?: DeleteRelationshipsRequest;
+};
+
+/**
+ * @generated from message pemba.v1.WriteBulkOptions
+ */
+export declare type WriteBulkOptionsJson = {
+  /**
+   * operation, if set, is that of all updates. The server may then write before the input ends.
+   *
+   * @generated from field: authzed.api.v1.RelationshipUpdate.Operation operation = 1;
+   */
+  operation?: RelationshipUpdate_OperationJson;
+
+  /**
+   * batch_size is the number of updates per transaction; the default is 10,000. Updates that
+   * must be written together may exceed it.
+   *
+   * @generated from field: uint32 batch_size = 2;
+   */
+  batchSize?: number;
+
+  /**
+   * skip_identical skips a create if the relationship exists with the same caveat and expiration.
+   *
+   * @generated from field: bool skip_identical = 3;
+   */
+  skipIdentical?: boolean;
+
+  /**
+   * progress is written by every transaction. The stream fails if another client changes it.
+   *
+   * @generated from field: pemba.v1.DocumentUpdate progress = 4;
+   */
+  progress?: DocumentUpdateJson;
+
+  /**
+   * delete replaces the updates and all other options. It must have no limit.
+   *
+   * @generated from field: authzed.api.v1.DeleteRelationshipsRequest delete = 5;
+   */
+  delete?: DeleteRelationshipsRequestJson;
+};
+
+/**
+ * Describes the message pemba.v1.WriteBulkOptions.
+ * Use `create(WriteBulkOptionsSchema)` to create a new message.
+ */
+export declare const WriteBulkOptionsSchema: GenMessage<WriteBulkOptions, {jsonType: WriteBulkOptionsJson}>;
+
+/**
+ * @generated from message pemba.v1.WriteBulkResponse
+ */
+export declare type WriteBulkResponse = Message<"pemba.v1.WriteBulkResponse"> & {
+  /**
+   * complete is set in the last response.
+   *
+   * @generated from field: bool complete = 1;
+   */
+  complete: boolean;
+
+  /**
+   * written_at includes the whole change. It is set with complete.
+   *
+   * @generated from field: authzed.api.v1.ZedToken written_at = 2;
+   */
+  writtenAt?: ZedToken;
+
+  /**
+   * revision is that of the latest transaction, and the version of the progress document.
+   *
+   * @generated from field: uint64 revision = 3;
+   */
+  revision: bigint;
+
+  /**
+   * transactions is the number of transactions so far.
+   *
+   * @generated from field: uint64 transactions = 4;
+   */
+  transactions: bigint;
+
+  /**
+   * written is the number of updates so far; for a delete, of deleted relationships.
+   *
+   * @generated from field: uint64 written = 5;
+   */
+  written: bigint;
+
+  /**
+   * unchanged is the number of creates that skip_identical has skipped.
+   *
+   * @generated from field: uint64 unchanged = 6;
+   */
+  unchanged: bigint;
+
+  /**
+   * total is the number of updates in the stream, or 0 until its end.
+   *
+   * @generated from field: uint64 total = 7;
+   */
+  total: bigint;
+};
+
+/**
+ * @generated from message pemba.v1.WriteBulkResponse
+ */
+export declare type WriteBulkResponseJson = {
+  /**
+   * complete is set in the last response.
+   *
+   * @generated from field: bool complete = 1;
+   */
+  complete?: boolean;
+
+  /**
+   * written_at includes the whole change. It is set with complete.
+   *
+   * @generated from field: authzed.api.v1.ZedToken written_at = 2;
+   */
+  writtenAt?: ZedTokenJson;
+
+  /**
+   * revision is that of the latest transaction, and the version of the progress document.
+   *
+   * @generated from field: uint64 revision = 3;
+   */
+  revision?: string;
+
+  /**
+   * transactions is the number of transactions so far.
+   *
+   * @generated from field: uint64 transactions = 4;
+   */
+  transactions?: string;
+
+  /**
+   * written is the number of updates so far; for a delete, of deleted relationships.
+   *
+   * @generated from field: uint64 written = 5;
+   */
+  written?: string;
+
+  /**
+   * unchanged is the number of creates that skip_identical has skipped.
+   *
+   * @generated from field: uint64 unchanged = 6;
+   */
+  unchanged?: string;
+
+  /**
+   * total is the number of updates in the stream, or 0 until its end.
+   *
+   * @generated from field: uint64 total = 7;
+   */
+  total?: string;
+};
+
+/**
+ * Describes the message pemba.v1.WriteBulkResponse.
+ * Use `create(WriteBulkResponseSchema)` to create a new message.
+ */
+export declare const WriteBulkResponseSchema: GenMessage<WriteBulkResponse, {jsonType: WriteBulkResponseJson}>;
 
 /**
  * @generated from message pemba.v1.ImportTransactionRequest
@@ -698,6 +1080,29 @@ export declare const TransactionService: GenService<{
     methodKind: "unary";
     input: typeof ImportTransactionRequestSchema;
     output: typeof ImportTransactionResponseSchema;
+  },
+  /**
+   * WriteBulk writes any number of updates, or deletes by a filter, in several transactions.
+   * No intermediate revision grants what neither the start nor the end grants. The server
+   * responds to the first message, after each transaction, and at the end. It has no HTTP route.
+   *
+   * @generated from rpc pemba.v1.TransactionService.WriteBulk
+   */
+  writeBulk: {
+    methodKind: "bidi_streaming";
+    input: typeof WriteBulkRequestSchema;
+    output: typeof WriteBulkResponseSchema;
+  },
+  /**
+   * ImportUpdates is WriteBulk in one request, for browsers. It skips and reports updates that
+   * the schema does not allow, and creates of existing relationships.
+   *
+   * @generated from rpc pemba.v1.TransactionService.ImportUpdates
+   */
+  importUpdates: {
+    methodKind: "unary";
+    input: typeof ImportUpdatesRequestSchema;
+    output: typeof ImportUpdatesResponseSchema;
   },
 }>;
 

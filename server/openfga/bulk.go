@@ -1,0 +1,137 @@
+package openfga
+
+import (
+	"context"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// Change is a write to a store that may span transactions.
+type Change struct {
+	Op       store.Op // of all updates
+	Models   []*schema.Schema
+	PartSize int
+
+	List    func(add func(...store.Update) error) error          // called first, and once
+	Suspend func(ctx context.Context, refusal error) error       // called before Write if no order is safe
+	Write   func(ctx context.Context, part []store.Update) error // commits one transaction
+}
+
+const (
+	headerSuspend = "pemba-suspend"
+
+	// unfinished begins the reason of a suspension by a bulkWriter.
+	unfinished = "a large change is incomplete: "
+)
+
+var errNewModel = refuse(codes.Aborted, "the store got a different model during the change; repeat the call")
+
+// bulkWriter commits the parts of a Change, as long as the assumptions of their order hold.
+type bulkWriter struct {
+	*view
+	reason    string // identifies the change in a suspension
+	suspended bool   // the order relies on the suspension
+	models    []*schema.Schema
+	newest    string // the id up to which models is complete
+	distinct  int    // stored models at the start
+	deleted   uint64
+}
+
+func (v *view) newBulkWriter(ctx context.Context, what string) (*bulkWriter, error) {
+	models, err := v.models(ctx)
+	return &bulkWriter{view: v, reason: unfinished + what, models: models, distinct: len(models), newest: v.Newest}, err
+}
+
+func (w *bulkWriter) run(ctx context.Context, op store.Op, list func(add func(...store.Update) error) error) error {
+	return w.service.host.WriteChange(ctx, Change{Op: op, Models: w.models, PartSize: deleteBatch, List: list, Suspend: w.suspend, Write: w.write})
+}
+
+// update is Service.update without response headers.
+func (w *bulkWriter) update(ctx context.Context, change func(*view) error) error {
+	for {
+		v, err := w.service.openStore(ctx, w.id)
+		if err != nil {
+			return err
+		}
+		if err = storeNotFound(w.id); v.Space == w.Space {
+			err = change(v)
+		}
+		if v.snap.Close(); v.written != "" {
+			w.written = v.written
+		}
+		if !isConflict(err) {
+			return err
+		}
+	}
+}
+
+func (w *bulkWriter) write(ctx context.Context, part []store.Update) error {
+	return w.update(ctx, func(v *view) error { return w.commitPart(ctx, v, part, nil) })
+}
+
+func (w *bulkWriter) commitPart(ctx context.Context, v *view, part []store.Update, documents []store.DocumentUpdate) error {
+	if w.suspended && v.Suspended != w.reason {
+		return refuse(codes.FailedPrecondition, "the suspension that this change requires has been ended")
+	}
+	if v.Newest != w.newest {
+		if models, err := v.models(ctx); err != nil {
+			return err
+		} else if len(models) != w.distinct || documents != nil {
+			return errNewModel
+		}
+		w.newest = v.Newest
+	}
+	tx := store.Transaction{Bulk: true, Documents: documents, DocumentPreconditions: []store.DocumentPrecondition{{Key: v.key, Version: v.version}}}
+	for _, u := range part {
+		tx.Tuples = append(tx.Tuples, store.TupleUpdate{Op: u.Op, Relationship: u.Relationship, Lenient: true})
+	}
+	result, err := v.propose(ctx, tx)
+	w.deleted += uint64(result.Deleted)
+	return err
+}
+
+func asksToSuspend(ctx context.Context) bool { return header(ctx, headerSuspend) == "true" }
+
+// suspend stops the store from answering, if the caller has asked for that or it has no model.
+func (w *bulkWriter) suspend(ctx context.Context, refusal error) error {
+	return w.update(ctx, func(v *view) error {
+		doc := v.storeDocument
+		if doc.Suspended != "" && doc.Suspended != w.reason {
+			return refuse(codes.FailedPrecondition, "%v; the store is already suspended for another reason: %s", refusal, doc.Suspended)
+		}
+		if !w.suspended && !asksToSuspend(ctx) && doc.Newest != "" {
+			return refuse(codes.FailedPrecondition, "%v; to proceed, pass --suspend (the header %s: true): checks in the store then fail until the change is complete", refusal, headerSuspend)
+		}
+		doc.Suspended = w.reason
+		err := v.save(ctx, doc)
+		w.suspended = w.suspended || err == nil
+		return err
+	})
+}
+
+// resume ends the suspension by this change, or by an interrupted attempt at it.
+func (w *bulkWriter) resume(ctx context.Context) error {
+	if !w.suspended && (w.Suspended != w.reason || !asksToSuspend(ctx)) {
+		return nil
+	}
+	return w.update(ctx, func(v *view) error {
+		doc := v.storeDocument
+		if doc.Suspended != w.reason {
+			return nil
+		}
+		doc.Suspended = ""
+		return v.save(ctx, doc)
+	})
+}
+
+// suspensionEnd says what ends a suspension.
+func suspensionEnd(reason string) string {
+	if strings.HasPrefix(reason, unfinished) {
+		return "this change ends (if it has stopped, run it again with --suspend)"
+	}
+	return "`pemba import openfga` has brought it up to date"
+}

@@ -1,0 +1,163 @@
+package openfga
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/internal/graph"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+const (
+	maxHeldBytes = 32 << 20
+	maxRefused   = 10_000
+)
+
+// tupleImporter writes a new model together with all tuples that can revoke, because either
+// alone could grant too much. The tuples that follow only grant.
+type tupleImporter struct {
+	*bulkWriter
+	first *pembav1.WriteTuplesRequest
+	resp  pembav1.WriteTuplesResponse
+
+	source    *fga.AuthorizationModel // nil without a new model
+	excluding map[effect.Kind]bool
+	held      []store.Update
+	heldBytes int
+	overflow  bool // held is incomplete
+}
+
+// WriteTuples adds any number of tuples, and optionally a model.
+func (s *Service) WriteTuples(stream pembav1.StoreService_WriteTuplesServer) error {
+	ctx := stream.Context()
+	first, err := stream.Recv()
+	if errors.Is(err, io.EOF) {
+		return invalid("the stream is empty: send at least one message with store_id")
+	} else if err != nil {
+		return err
+	}
+	v, err := s.open(ctx, scope{store: first.StoreId, withModel: first.Model == "", consistent: true})
+	if err != nil {
+		return err
+	}
+	defer v.snap.Close()
+	in := &tupleImporter{first: first}
+	if in.bulkWriter, err = v.newBulkWriter(ctx, "import of a file"); err == nil && first.Model != "" {
+		err = in.prepareModel(ctx)
+	}
+	if err == nil {
+		err = in.run(ctx, store.Create, func(add func(...store.Update) error) error { return in.receive(stream, add) })
+	}
+	if err == nil {
+		err = in.resume(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	in.resp.ModelId = v.model.ID
+	v.setHeaders(ctx)
+	return stream.SendAndClose(&in.resp)
+}
+
+func (in *tupleImporter) prepareModel(ctx context.Context) error {
+	if !in.service.host.IsAdmin(ctx) {
+		return refuse(codes.PermissionDenied, "writing a model requires the role admin")
+	}
+	id, err := idAfter(in.Newest)
+	if err != nil {
+		return err
+	}
+	if in.source, in.model, err = in.service.parseModel(in.first.Model, id, in.prefix); err != nil {
+		return err
+	}
+	in.models = append(in.models, in.model.Schema)
+	in.excluding = effect.Model{Schemas: in.models}.Excluding()
+	return nil
+}
+
+func (in *tupleImporter) receive(stream pembav1.StoreService_WriteTuplesServer, add func(...store.Update) error) (err error) {
+	for r := in.first; err == nil; r, err = stream.Recv() {
+		if r != in.first && (r.StoreId != in.id || r.Model != "" || r.SkipInvalid) {
+			return invalid("all messages must have the same store_id, and only the first may have model or skip_invalid")
+		}
+		for _, t := range r.Tuples {
+			if err := in.add(t, add); err != nil {
+				return err
+			}
+		}
+	}
+	if !errors.Is(err, io.EOF) {
+		return err
+	} else if in.source == nil {
+		return nil
+	}
+	return in.writeModel(stream.Context())
+}
+
+func (in *tupleImporter) add(t *pembav1.Tuple, add func(...store.Update) error) error {
+	r, err := in.validate(tupleKey(t))
+	if is[*refusal](err) && in.first.SkipInvalid && len(in.resp.Refused) < maxRefused {
+		index := in.resp.Written + uint64(len(in.resp.Refused))
+		in.resp.Refused = append(in.resp.Refused, &pembav1.RefusedItem{Index: index, Reason: err.Error()})
+		return nil
+	} else if err != nil {
+		return err
+	}
+	u := store.Update{Op: store.Create, Relationship: r}
+	if in.resp.Written++; in.excluding[effect.KindOf(&r)] && !in.overflow {
+		in.heldBytes += proto.Size(t)
+		if in.overflow = in.heldBytes > maxHeldBytes || len(in.held) >= in.service.config.Replica.MaxAtomic(); !in.overflow {
+			in.held = append(in.held, u)
+			return nil
+		}
+	}
+	return add(u)
+}
+
+// validate refuses what Write would with on_duplicate: ignore.
+func (in *tupleImporter) validate(key *fga.TupleKey) (r engine.Relationship, _ error) {
+	updates, err := in.writes(&fga.WriteRequestWrites{TupleKeys: []*fga.TupleKey{key}})
+	if err != nil {
+		return r, err
+	}
+	r = updates[0].Relationship
+	trait, exists, err := in.snap.Find(r.Resource, r.Relation, r.Subject)
+	before, _, badBefore := (*graph.TraitFields)(trait).Encode()
+	after, _, badAfter := (*graph.TraitFields)(r.Trait).Encode()
+	if err = cmp.Or(err, badBefore, badAfter); err == nil && exists && string(before) != string(after) {
+		err = refusedTuple(key, store.TupleDiffers)
+	}
+	return r, err
+}
+
+func (in *tupleImporter) writeModel(ctx context.Context) error {
+	parts, err := putParts(in.Space.model(in.source.Id), in.source)
+	if err == nil && in.overflow {
+		err = in.suspend(ctx, fmt.Errorf("the new model must be written together with all tuples that can revoke access, but only %d fit into a transaction", len(in.held)))
+	}
+	if err != nil {
+		return err
+	}
+	return in.update(ctx, func(v *view) error {
+		doc := v.storeDocument
+		doc.Newest = in.source.Id
+		update, err := put(v.key, doc, v.version)
+		if err == nil {
+			err = in.commitPart(ctx, v, in.held, append(parts, update))
+		}
+		if err == nil {
+			in.newest, in.held = doc.Newest, nil
+		}
+		return err
+	})
+}

@@ -1,0 +1,148 @@
+package openfga_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/pemba-authz/pemba/server"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+const viewModel = `type user
+type group
+  relations
+    define member: [user, group#member]
+type doc
+  relations
+    define blocked: [user, group#member]
+    define viewer: [user, group#member]
+    define owner: [user]
+    define view: `
+
+// apart puts more than one transaction of tuples between two.
+func apart(first, format, last string) []string {
+	all := []string{first}
+	for i := range 1100 {
+		all = append(all, fmt.Sprintf(format, i))
+	}
+	return append(all, last)
+}
+
+func (n *node) writeTuples(ctx context.Context, t *testing.T, id, view string, tuples []string) error {
+	r := &pembav1.WriteTuplesRequest{StoreId: id}
+	if view != "" {
+		r.Model = protojson.Format(parseModel(t, viewModel+view))
+	}
+	for _, text := range tuples {
+		r.Tuples = append(r.Tuples, change(t, text).Tuple)
+	}
+	stream, err := n.WriteTuples(ctx)
+	must(t, err)
+	_ = stream.Send(r) // CloseAndRecv has the error
+	_, err = stream.CloseAndRecv()
+	return err
+}
+
+// neverAllowed checks zoe at every revision from one on. The last must answer.
+func (n *node) neverAllowed(t *testing.T, id, model string, from store.Revision) {
+	t.Helper()
+	for rev, head := from, n.replica.Head(); rev <= head; rev++ {
+		ctx := metadata.AppendToOutgoingContext(t.Context(), "pemba-at", fmt.Sprint(rev))
+		r, err := n.Check(ctx, &fga.CheckRequest{StoreId: id, AuthorizationModelId: model, TupleKey: checkKey(t, "doc:a#view@user:zoe")})
+		if r.GetAllowed() || err != nil && (rev == head || !strings.Contains(err.Error(), "suspended")) {
+			t.Errorf("revision %d: allowed %v, %v", rev, r.GetAllowed(), err)
+		}
+	}
+}
+
+func TestLargeChangesGrantNothingExtra(t *testing.T) {
+	const banning = "viewer but not blocked"
+	direct := apart("doc:a#viewer@user:zoe", "doc:a#viewer@user:u%d", "doc:a#blocked@user:zoe")
+	groups := []string{"doc:a#viewer@group:z#member", "doc:a#blocked@group:a#member"}
+	members := apart("group:z#member@user:zoe", "group:m%d#member@group:x#member", "group:a#member@user:zoe")
+	n := startLimited(t, "", 500, server.Config{})
+	for name, c := range map[string]struct {
+		view, newer, written string // models: the one that is checked, a later one, and that of the change
+		stored, add          []string
+		delete               string
+		suspends             bool
+		want                 uint64
+	}{
+		"delete":                 {view: banning, stored: direct, delete: "doc:"},
+		"delete, pinned model":   {view: banning, newer: "viewer", stored: direct, delete: "doc:"},
+		"indivisible delete":     {view: banning, stored: slices.Concat(groups, members), delete: "group:", suspends: true, want: 2},
+		"import":                 {view: banning, add: direct, want: 1102},
+		"import with model":      {view: "owner", written: banning, stored: direct[:1], add: direct, want: 1102},
+		"indivisible import":     {view: banning, stored: groups, add: members, suspends: true, want: 1104},
+		"indivisible with model": {view: "owner", written: banning, stored: groups, add: members, suspends: true, want: 1104},
+	} {
+		t.Run(name, func(t *testing.T) {
+			id, pinned := n.newStore(t, viewModel+c.view, c.stored...), ""
+			describe := func() *pembav1.DescribeStoreResponse {
+				d, err := n.DescribeStore(t.Context(), &pembav1.DescribeStoreRequest{StoreId: id})
+				must(t, err)
+				return d
+			}
+			if c.newer != "" {
+				pinned = describe().ModelId
+				_, err := n.writeModel(t.Context(), id, parseModel(t, viewModel+c.newer))
+				must(t, err)
+			}
+			run := func(ctx context.Context) error {
+				if c.delete == "" {
+					return n.writeTuples(ctx, t, id, c.written, c.add)
+				}
+				_, err := n.DeleteTuples(ctx, &pembav1.DeleteTuplesRequest{StoreId: id, Object: c.delete})
+				return err
+			}
+			before := n.replica.Head()
+			err := run(t.Context())
+			if c.suspends {
+				if !strings.Contains(fmt.Sprint(err), "--suspend") || n.replica.Head() != before {
+					t.Fatalf("want a refusal before any write, got %v", err)
+				}
+				err = run(metadata.AppendToOutgoingContext(t.Context(), server.SuspendHeader, "true"))
+			}
+			must(t, err)
+			if n.neverAllowed(t, id, pinned, before); describe().Tuples != c.want {
+				t.Errorf("%d tuples, want %d", describe().Tuples, c.want)
+			}
+		})
+	}
+}
+
+func TestOnlyTheSameDeleteResumes(t *testing.T) {
+	n := start(t, server.Config{})
+	id := n.newStore(t, viewModel+"viewer")
+	_, err := n.ImportChanges(t.Context(), &pembav1.ImportChangesRequest{StoreId: id, State: &pembav1.ImportState{Suspended: "a large change is incomplete: delete of group:#@"}})
+	must(t, err)
+	ctx := metadata.AppendToOutgoingContext(t.Context(), server.SuspendHeader, "true")
+	for _, object := range []string{"doc:", "group:"} {
+		_, err = n.DeleteTuples(ctx, &pembav1.DeleteTuplesRequest{StoreId: id, Object: object})
+		must(t, err)
+		if _, err = n.Check(ctx, &fga.CheckRequest{StoreId: id, TupleKey: checkKey(t, "doc:a#view@user:zoe")}); (err == nil) != (object == "group:") {
+			t.Errorf("after deleting %s: %v", object, err)
+		}
+	}
+}
+
+func TestWriteTuplesRefusesBeforeWriting(t *testing.T) {
+	n := start(t, server.Config{})
+	id := n.newStore(t, viewModel+"viewer", "doc:a#viewer@user:old?gone")
+	before := n.replica.Head()
+	for last, code := range map[string]codes.Code{"doc:a#owner@group:g#member": codes.InvalidArgument, "doc:a#viewer@user:old": codes.Aborted} {
+		wantCode(t, n.writeTuples(t.Context(), t, id, "owner", apart("doc:a#viewer@user:zoe", "doc:a#viewer@user:u%d", last)), code)
+	}
+	if n.replica.Head() != before {
+		t.Error("a refused import was partly written")
+	}
+}
