@@ -8,6 +8,7 @@ import (
 	"math/bits"
 	"sort"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"unsafe"
 )
@@ -59,6 +60,7 @@ type Base struct {
 	blocks   []block
 	firstIDs []string        // of each block; copies, which stay in the processor's cache
 	dirty    []atomic.Uint64 // a bit for each node and direction
+	groups   sync.Map        // results of groupsWith
 }
 
 type block struct {

@@ -8,6 +8,7 @@ import (
 // tree is an immutable B+ tree of entries; nil is empty. An update copies the paths to its leaves,
 // so nodes are small. None is empty. Sparse ones are not joined, because a merge discards the tree.
 type tree struct {
+	kinds    uint64  // atomic; 0 until insertedKinds computes it
 	entries  []entry // of an inner node: only the last entry below it
 	children []child
 	size     int

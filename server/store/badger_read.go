@@ -166,6 +166,16 @@ func (s *scan) skipKey() {
 	s.it.Seek(afterKey(s.skipped))
 }
 
+// advance goes to the first key at or after a later one, without a seek if it is near.
+func (s *scan) advance(key []byte) {
+	for range keysBeforeSeek {
+		if s.skipKey(); !s.valid() || bytes.Compare(s.key(), key) >= 0 {
+			return
+		}
+	}
+	s.seek(key)
+}
+
 func (s *scan) valid() bool { return s.it.ValidForPrefix(s.prefix) }
 func (s *scan) close()      { s.it.Close() }
 

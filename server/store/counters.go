@@ -1,7 +1,6 @@
 package store
 
 import (
-	"context"
 	"encoding/binary"
 	"maps"
 	"slices"
@@ -56,11 +55,11 @@ func (j *judge) countAll(c *Counter) error {
 	if err := c.Filter.validate(); err != nil {
 		return err
 	}
-	if n, ok := c.byKind(j.countsAfter()); ok {
-		c.Count = n
+	if f := &c.Filter; f.ResourceID+f.ResourceIDPrefix == "" && (f.Subject == nil || f.Subject.ID == "") {
+		c.Count = f.countKinds(j.countsAfter())
 		return nil
 	}
-	err := j.view.walk(context.Background(), &c.Filter, nil, func(engine.Relationship, *scan) (bool, error) {
+	err := j.walk(&c.Filter, nil, func(engine.Relationship, *scan) (bool, error) {
 		c.Count++
 		return true, nil
 	})
@@ -68,24 +67,6 @@ func (j *judge) countAll(c *Counter) error {
 		c.change(&ch.Change)
 	}
 	return err
-}
-
-// byKind counts without reading relationships, which works if the filter has no
-// ids.
-func (c *Counter) byKind(counts map[Kind]int64) (n int64, ok bool) {
-	f := c.Filter
-	s := f.Subject
-	if f.ResourceID != "" || f.ResourceIDPrefix != "" || s != nil && s.ID != "" {
-		return 0, false
-	}
-	for k, count := range counts {
-		r := engine.Relationship{Resource: engine.Object{Type: k.Type}, Relation: k.Relation}
-		r.Subject = engine.Subject{Object: engine.Object{Type: k.SubjectType}, Relation: k.SubjectRelation}
-		if f.Matches(&r) {
-			n += count
-		}
-	}
-	return n, true
 }
 
 // change adds one change to the count.

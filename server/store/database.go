@@ -22,6 +22,8 @@ type database struct {
 	graph     *graphindex.Index
 	documents *documentChanges // nil without a graph
 
+	filterKeys atomic.Int64 // keys that filters have visited
+
 	// Guarded by the store's mu.
 	filter     *keyFilter // nil unless an import is under way
 	unfiltered bool       // too much is stored to make one

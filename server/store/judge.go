@@ -2,7 +2,6 @@ package store
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -39,11 +38,12 @@ type judge struct {
 	forgotten      int                   // records removed from chains
 	forgottenBytes int                   // the size of their values
 
-	sweeps  sweeps  // of the store; nil unless the transaction is being applied
-	swept   []sweep // the progress of its filter deletes
-	record  Record
-	entries []entry
-	outcome Outcome
+	applying bool    // the store's mu is held
+	sweeps   sweeps  // of the store; nil unless the transaction is being applied
+	swept    []sweep // the progress of its filter deletes
+	record   Record
+	entries  []entry
+	outcome  Outcome
 }
 
 // timeOf returns the time at which a transaction is judged, in milliseconds. The caller holds mu.
@@ -58,7 +58,7 @@ func (s *Store) newJudge(rev Revision, tx *Transaction) *judge {
 	ms := s.timeOf(tx)
 	j := &judge{
 		store: s, db: s.db(), tx: tx, view: s.db().backend.view(s.Head()), in: s.flights, now: fromMillis(ms), sweeps: s.sweeps,
-		byKey: map[string]*change{},
+		byKey: map[string]*change{}, applying: true,
 		record: Record{
 			Revision: rev, Previous: s.state.head, Time: fromMillis(ms), Floor: max(tx.Floor, s.state.floor),
 			Hash: s.state.hash, Actor: tx.Actor, Metadata: tx.Metadata, Expiry: len(tx.Expired) > 0,
@@ -118,15 +118,11 @@ func (j *judge) preconditions() error {
 
 // matching visits the relationships that match a filter, with their encoded traits.
 func (j *judge) matching(f *Filter, withExpired bool, visit func(r engine.Relationship, value []byte) bool) error {
-	if err := f.validate(); err != nil {
-		return err
-	}
-	plan := planFilter(f)
 	from := j.sweeps.from(f)
 	if from != nil && (withExpired || j.tx.DeleteExpired) && j.sweeps[j.sweeps.index(f)].skipped {
 		from = nil
 	}
-	return j.view.walkFrom(context.Background(), f, &plan, from, func(r engine.Relationship, s *scan) (bool, error) {
+	return j.walk(f, from, func(r engine.Relationship, s *scan) (bool, error) {
 		value, err := s.value()
 		if err != nil {
 			return false, err

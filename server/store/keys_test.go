@@ -122,8 +122,5 @@ func TestPlanFilter(t *testing.T) {
 		if key := p.key(nil, &r); !bytes.HasPrefix(key, p.prefix) {
 			t.Errorf("%s: %q does not begin with %q", f, key, p.prefix)
 		}
-		if got := p.skip(&r); got != nil {
-			t.Errorf("%s: skips what it selects, to %q", f, got)
-		}
 	}
 }

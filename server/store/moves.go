@@ -130,15 +130,12 @@ func (j *judge) moves() error {
 	if err := j.checkMoves(); err != nil || len(j.tx.Moves) == 0 {
 		return err
 	}
-	room, counts := MaxDelete-len(j.byKey), j.countsAfter()
+	room := MaxDelete - len(j.byKey)
 	if j.tx.MoveLimit > 0 {
 		room = min(room, j.tx.MoveLimit)
 	}
 	for _, m := range j.tx.Moves {
 		for _, f := range m.filters() {
-			if n, _ := (&Counter{Filter: f}).byKind(counts); n == 0 {
-				continue // saves scanning the type
-			}
 			sources, rest, err := j.removeSources(&f, room)
 			if err != nil {
 				return err

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -169,7 +168,7 @@ func (j *judge) examples(e *SchemaInUseError) error {
 				c.Example = ch.Relationship
 			}
 		}
-		err := j.view.walk(context.Background(), &f, nil, func(r engine.Relationship, s *scan) (bool, error) {
+		err := j.walk(&f, nil, func(r engine.Relationship, s *scan) (bool, error) {
 			value, err := s.value()
 			if err != nil {
 				return false, err

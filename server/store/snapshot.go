@@ -2,7 +2,6 @@ package store
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"iter"
 	"sync/atomic"
@@ -224,62 +223,6 @@ func (sn *Snapshot) Written(r engine.Relationship) (engine.Relationship, Revisio
 	}
 	r.Trait, err = decodeTrait(found.value)
 	return r, found.version, err == nil, err
-}
-
-// contextEvery is the number of keys between two checks of the context.
-const contextEvery = 256
-
-func (sn *Snapshot) walk(ctx context.Context, f *Filter, after *engine.Relationship, visit func(engine.Relationship, *scan) (bool, error)) error {
-	if err := sn.usable(); err != nil {
-		return err
-	}
-	return sn.view.walk(ctx, f, after, visit)
-}
-
-// walk visits the relationships that match a filter, after the given one, until
-// visit returns false or an error.
-func (v view) walk(ctx context.Context, f *Filter, after *engine.Relationship, visit func(engine.Relationship, *scan) (bool, error)) error {
-	if err := f.validate(); err != nil {
-		return err
-	}
-	plan := planFilter(f)
-	if after == nil {
-		return v.walkFrom(ctx, f, &plan, nil, visit)
-	}
-	return v.walkFrom(ctx, f, &plan, afterKey(plan.key(nil, after)), visit)
-}
-
-// walkFrom is walk, starting at a key of the plan; nil for the beginning.
-func (v view) walkFrom(ctx context.Context, f *Filter, plan *filterPlan, from []byte, visit func(engine.Relationship, *scan) (bool, error)) error {
-	s, err := v.scan(plan.prefix)
-	if err != nil {
-		return err
-	}
-	defer s.close()
-	s.seek(from)
-	for n := 1; s.valid(); n++ {
-		if n%contextEvery == 0 && ctx.Err() != nil {
-			return ctx.Err()
-		}
-		r, err := plan.split(s.key())
-		if err != nil {
-			return err
-		}
-		if f.Namespace == "" && inNamespace(r.Resource.Type) {
-			break // only tuples follow
-		}
-		if next := plan.skip(&r); next != nil {
-			s.seek(next)
-			continue
-		}
-		if f.Matches(&r) {
-			if on, err := visit(r, s); err != nil || !on {
-				return err
-			}
-		}
-		s.next()
-	}
-	return cmp.Or(v.fault(), ctx.Err())
 }
 
 // Time returns the time of the newest transaction up to the revision.

@@ -94,6 +94,20 @@ func (s *Source) Count(reads int) {
 	}
 }
 
+// Read calls read with the view. It reports whether there is one, and it is intact afterwards.
+func (s *Source) Read(read func(*graph.View)) bool {
+	view := s.View()
+	if view == nil {
+		return false
+	}
+	if err := graph.Guard(func() { read(view) }); err != nil {
+		s.Discard(err)
+	} else if v := s.held.Load(); v != &s.closed && v.file.modified() {
+		s.Discard(errModified)
+	}
+	return s.View() == view
+}
+
 // The view of an old revision is derived by undoing change records, once the snapshot has spent
 // about as much on reading the database. So one check does not pay for a long history.
 const (
