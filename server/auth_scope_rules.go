@@ -159,6 +159,10 @@ func transactionRule(s *scope.Scope, _ place, r *pembav1.WriteTransactionRequest
 		eachInScope(s, "document precondition", r.DocumentPreconditions, documentRule), eachInScope(s, "delete", r.Deletes, deleteFilterRule))
 }
 
+func importUpdatesRule(s *scope.Scope, at place, r *pembav1.ImportUpdatesRequest) error {
+	return bulkRule(s, at, &pembav1.WriteBulkRequest{Updates: r.Updates})
+}
+
 func bulkRule(s *scope.Scope, at place, r *pembav1.WriteBulkRequest) error {
 	err := cmp.Or(schemaRule(s, at, r), eachInScope(s, "this batch's update", r.Updates, updateRule))
 	if d := r.Options.GetDelete(); d != nil {

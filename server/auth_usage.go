@@ -133,6 +133,8 @@ func items(req any) int {
 		return len(r.Updates) + len(r.Deletes) + len(r.DocumentUpdates) + len(r.Guards)
 	case *pembav1.ImportTransactionRequest:
 		return len(r.Updates)
+	case *pembav1.WriteTuplesRequest:
+		return len(r.Tuples)
 	case *pembav1.WriteBulkRequest:
 		return len(r.Updates)
 	case *pembav1.ImportChangesRequest:

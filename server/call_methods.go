@@ -188,6 +188,7 @@ var policies = byFullMethod(map[string]map[string]policy{
 		"DescribeStore": {RoleRead, ruleFor(storeRule), 0},
 		"ExplainCheck":  {RoleRead, ruleFor(storeRule), decides},
 		"WatchStore":    {RoleRead, ruleFor(storeRule), watches},
+		"WriteTuples":   {RoleWrite, ruleFor(storeRule), writes | noTimeout | paced},
 		"DeleteTuples":  {RoleWrite, ruleFor(storeRule), writes | longRunning},
 		"ImportStore":   {RoleAdmin, nil, writes},
 		"ImportModel":   {RoleAdmin, nil, writes},
@@ -196,6 +197,7 @@ var policies = byFullMethod(map[string]map[string]policy{
 	"pemba.v1.TransactionService": {
 		"WriteTransaction":  {RoleWrite, ruleFor(transactionRule), writes},
 		"ImportTransaction": {RoleAdmin, nil, writes},
+		"ImportUpdates":     {RoleWrite, ruleFor(importUpdatesRule), writes | longRunning},
 		"WriteBulk":         {RoleWrite, ruleFor(bulkRule), writes | noTimeout | paced},
 	},
 	"pemba.console.v1.AssertionService": {

@@ -82,8 +82,7 @@ export const browseAndChange = () => scenario(fixture, async ({ page, server, br
   await audit(page, 'relationships-none')
 })
 
-export const importExportBulkDelete = () => scenario(fixture, async ({ page, server, browser }) => {
-  browser.expect(/400/)
+export const importExportBulkDelete = () => scenario(fixture, async ({ page, server }) => {
   await go(page, '/workbench/relationships?filter=group%3Amany', 'Relationships')
   await page.getByRole('button', { name: 'Import' }).click()
   const dialog = page.getByRole('dialog', { name: 'Import relationships' })
@@ -120,4 +119,24 @@ export const importExportBulkDelete = () => scenario(fixture, async ({ page, ser
   await bulk.waitFor({ state: 'detached' })
   await page.getByText('No relationship matches').waitFor()
   assert.ok(!(await has(server, 'group:many', 'direct_member', 'user:m7')))
+})
+
+export const indivisibleBulkDelete = () => scenario([], async ({ page, server, browser }) => {
+  browser.expect(/400/)
+  await server.api('/v1/schema/write', { schema: `definition user {}
+    definition group { relation member: user }
+    definition doc { relation viewer: group#member; relation banned: group#member; permission view = viewer - banned }` })
+  const object = (objectType, objectId) => ({ objectType, objectId })
+  const relationships = [
+    ...Array.from({ length: 1100 }, (_, i) => ({ resource: object('group', `g${i}`), relation: 'member', subject: { object: object('user', 'eve') } })),
+    ...['viewer', 'banned'].map((relation, i) => ({ resource: object('doc', 'a'), relation, subject: { object: object('group', `g${i}`), optionalRelation: 'member' } })),
+  ]
+  await server.api('/pemba/v1/transactions/import-updates', { updates: relationships.map((relationship) => ({ operation: 'OPERATION_CREATE', relationship })) })
+  await go(page, '/workbench/relationships?filter=group', 'Relationships')
+  await page.getByRole('button', { name: 'Delete all that match' }).click()
+  const bulk = page.getByRole('dialog', { name: 'Delete all relationships that match?' })
+  await bulk.getByText('1,100 relationships would be deleted.').waitFor()
+  await bulk.getByRole('button', { name: 'Delete', exact: true }).click()
+  await bulk.waitFor({ state: 'detached' })
+  await page.getByText('No relationship matches').waitFor()
 })

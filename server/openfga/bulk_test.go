@@ -146,3 +146,15 @@ func TestWriteTuplesRefusesBeforeWriting(t *testing.T) {
 		t.Error("a refused import was partly written")
 	}
 }
+
+func TestWriteTuplesNeedsAdminForModel(t *testing.T) {
+	n := start(t, withKeys(t, "write", "admin"))
+	as := func(role string) context.Context {
+		return metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer key-of-"+role)
+	}
+	created, err := n.CreateStore(as("admin"), &fga.CreateStoreRequest{Name: "test"})
+	must(t, err)
+	wantCode(t, n.writeTuples(as("write"), t, created.Id, "viewer", nil), codes.PermissionDenied)
+	must(t, n.writeTuples(as("admin"), t, created.Id, "viewer", nil))
+	must(t, n.writeTuples(as("write"), t, created.Id, "", []string{"doc:a#viewer@user:zoe"}))
+}

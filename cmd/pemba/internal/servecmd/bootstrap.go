@@ -20,9 +20,6 @@ import (
 // bootstrapTime bounds how long a first schema and its relationships take.
 const bootstrapTime = 10 * time.Minute
 
-// bootstrapImport is how many relationships are imported at once, all or none.
-const bootstrapImport = 100_000
-
 // first is what a new store begins with.
 type first struct {
 	schema        string
@@ -134,17 +131,8 @@ func bootstrap(ctx context.Context, r *replica.Replica, f first) (bool, error) {
 	if _, err := r.Propose(ctx, replica.Proposal{Tx: store.Transaction{Schema: &f.schema, Actor: "bootstrap"}}); err != nil {
 		return false, fmt.Errorf("bootstrap: writing the schema: %w", err)
 	}
-	for rest := f.relationships; len(rest) > 0; {
-		part := rest[:min(len(rest), bootstrapImport)]
-		rest = rest[len(part):]
-		i := r.Import()
-		err := i.Add(ctx, part...)
-		if err == nil {
-			_, err = i.Commit(ctx, replica.Proposal{})
-		}
-		if err != nil {
-			return false, fmt.Errorf("bootstrap: writing the relationships: %w", err)
-		}
+	if err := bootstrapRelationships(ctx, r, f.relationships); err != nil {
+		return false, fmt.Errorf("bootstrap: writing the relationships: %w", err)
 	}
 	return true, nil
 }
