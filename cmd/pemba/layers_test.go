@@ -91,14 +91,14 @@ var layers = map[string]room{
 	},
 	"cmd/pemba/internal/servecmd": {
 		ours: []string{
-			"cmd/pemba/fgafile", "cmd/pemba/internal/cli", "cmd/pemba/internal/datacmd", "cmd/pemba/internal/opscmd",
+			"server/api/pemba/v1", "cmd/pemba/fgafile", "cmd/pemba/internal/cli", "cmd/pemba/internal/datacmd", "cmd/pemba/internal/opscmd",
 			"cmd/pemba/internal/portalcmd", "cmd/pemba/modeler", "cmd/pemba/modeler/bpmn", "engine", "internal/archive", "internal/objects",
 			"schema", "schema/syntax", "server", "server/api/pemba/portal/v1", "server/backup", "server/decisions", "server/openfga",
 			"server/portal", "server/portal/mail", "server/replica", "server/replica/peer", "server/store", "server/suite", "server/textfile",
 			"server/turns",
 		},
 		others: []string{
-			"github.com/oklog/ulid/v2", "github.com/openfga/api/proto", "github.com/spf13/cobra", "github.com/spf13/pflag",
+			"github.com/authzed/authzed-go/proto/authzed/api/v1", "github.com/oklog/ulid/v2", "github.com/openfga/api/proto", "github.com/spf13/cobra", "github.com/spf13/pflag",
 			"go.yaml.in/yaml/v3", "google.golang.org/grpc",
 		},
 	},
@@ -242,7 +242,7 @@ var layers = map[string]room{
 		ours:   []string{"server/bounded", "server/internal/wire"},
 		others: []string{"golang.org/x/time/rate", "google.golang.org/grpc"},
 	},
-	"server/internal/undo": {ours: []string{"engine", "internal/effect", "schema", "server/store"}},
+	"server/internal/undo": {ours: []string{"internal/accessdiff", "engine", "internal/effect", "schema", "server/store"}},
 	"server/internal/wire": {
 		ours: []string{
 			"engine", "engine/caveat", "schema", "schema/syntax", "server/api/pemba/console/v1", "server/api/pemba/v1", "server/openfga",
@@ -254,7 +254,7 @@ var layers = map[string]room{
 		},
 	},
 	"server/openfga": {
-		ours: []string{"internal/moment", "server/openfga/model", "server/api/pemba/v1", "server/bounded", "server/decisions", "server/replica", "server/store", "engine", "engine/caveat", "schema", "server/internal/scope"},
+		ours: []string{"internal/graph", "internal/effect", "internal/moment", "server/openfga/model", "server/api/pemba/v1", "server/bounded", "server/decisions", "server/replica", "server/store", "engine", "engine/caveat", "schema", "server/internal/scope"},
 		others: []string{
 			"github.com/grpc-ecosystem/grpc-gateway/v2", "github.com/oklog/ulid/v2", "github.com/openfga/api/proto",
 			"google.golang.org/grpc", "google.golang.org/protobuf",
@@ -342,7 +342,7 @@ var layers = map[string]room{
 	},
 	"server/store/internal/graphindex": {ours: []string{"internal/graph"}, others: []string{"github.com/dgraph-io/ristretto/v2"}},
 	"server/store": {
-		ours:   []string{"internal/graph", "server/store/internal/graphindex", "internal/moment", "internal/importgate", "server/store/internal/badgerguard", "server/store/internal/fileio", "engine", "engine/caveat", "schema", "schema/syntax"},
+		ours:   []string{"internal/effect", "internal/graph", "server/store/internal/graphindex", "internal/moment", "internal/importgate", "server/store/internal/badgerguard", "server/store/internal/fileio", "engine", "engine/caveat", "schema", "schema/syntax"},
 		others: []string{"github.com/dgraph-io/badger/v4", "github.com/dgraph-io/ristretto/v2", "github.com/maypok86/otter/v2", "google.golang.org/protobuf"},
 	},
 	// Records of chains follow each other as the store says.

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -38,6 +39,10 @@ type bulkWriter struct {
 	models    []*schema.Schema
 	newest    string // the id up to which models is complete
 	distinct  int    // stored models at the start
+
+	// For a delete.
+	filter    *store.Filter
+	remaining int
 	deleted   uint64
 }
 
@@ -47,7 +52,11 @@ func (v *view) newBulkWriter(ctx context.Context, what string) (*bulkWriter, err
 }
 
 func (w *bulkWriter) run(ctx context.Context, op store.Op, list func(add func(...store.Update) error) error) error {
-	return w.service.host.WriteChange(ctx, Change{Op: op, Models: w.models, PartSize: deleteBatch, List: list, Suspend: w.suspend, Write: w.write})
+	c := Change{Op: op, Models: w.models, PartSize: deleteBatch, List: list, Suspend: w.suspend, Write: w.write}
+	if err := w.service.host.WriteChange(ctx, c); err != nil {
+		return err
+	}
+	return w.resume(ctx)
 }
 
 // update is Service.update without response headers.
@@ -89,9 +98,29 @@ func (w *bulkWriter) commitPart(ctx context.Context, v *view, part []store.Updat
 	for _, u := range part {
 		tx.Tuples = append(tx.Tuples, store.TupleUpdate{Op: u.Op, Relationship: u.Relationship, Lenient: true})
 	}
+	if w.filter != nil {
+		tx.PartOf = []store.Deletion{{Filter: *w.filter, More: w.remaining > len(part)}}
+	}
 	result, err := v.propose(ctx, tx)
-	w.deleted += uint64(result.Deleted)
+	if err == nil {
+		w.deleted, w.remaining = w.deleted+uint64(result.Deleted), w.remaining-len(part)
+	}
 	return err
+}
+
+// deleteAll records the filter even without a match, so that no undo restores what it selects.
+func (w *bulkWriter) deleteAll(ctx context.Context, f store.Filter) error {
+	w.filter = &f
+	return w.run(ctx, store.Delete, func(add func(...store.Update) error) error {
+		err := forEach(w.snap.Relationships(ctx, f, nil), func(r engine.Relationship) error {
+			w.remaining++
+			return add(store.Update{Op: store.Delete, Relationship: r.Key()})
+		})
+		if err == nil && w.remaining == 0 && w.service.config.Replica.KeepsRevocations() {
+			err = w.write(ctx, nil)
+		}
+		return err
+	})
 }
 
 func asksToSuspend(ctx context.Context) bool { return header(ctx, headerSuspend) == "true" }

@@ -58,9 +58,6 @@ func (s *Service) WriteTuples(stream pembav1.StoreService_WriteTuplesServer) err
 	if err == nil {
 		err = in.run(ctx, store.Create, func(add func(...store.Update) error) error { return in.receive(stream, add) })
 	}
-	if err == nil {
-		err = in.resume(ctx)
-	}
 	if err != nil {
 		return err
 	}

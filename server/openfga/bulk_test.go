@@ -158,3 +158,22 @@ func TestWriteTuplesNeedsAdminForModel(t *testing.T) {
 	must(t, n.writeTuples(as("admin"), t, created.Id, "viewer", nil))
 	must(t, n.writeTuples(as("write"), t, created.Id, "", []string{"doc:a#viewer@user:zoe"}))
 }
+
+func TestEmptyDeleteIsRecorded(t *testing.T) {
+	n := start(t, server.Config{})
+	id := n.newStore(t, viewModel+"viewer", "doc:a#viewer@user:zoe")
+	before := n.replica.Head()
+	_, err := n.DeleteTuples(t.Context(), &pembav1.DeleteTuplesRequest{StoreId: id, User: "user:eve"})
+	must(t, err)
+	snap, err := n.replica.SnapshotAt(n.replica.Head())
+	must(t, err)
+	defer snap.Close()
+	var all []store.Deletion
+	for r, err := range snap.Changes(t.Context(), before) {
+		must(t, err)
+		all = append(all, r.Requests.Deletions...)
+	}
+	if len(all) != 1 || all[0].More || all[0].Filter.Subject.ID != "eve" {
+		t.Errorf("recorded %+v", all)
+	}
+}

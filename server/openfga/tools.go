@@ -61,14 +61,7 @@ func (s *Service) DeleteTuples(ctx context.Context, r *pembav1.DeleteTuplesReque
 	}
 	w, err := v.newBulkWriter(ctx, fmt.Sprintf("delete of %.900s", model.KeyText(r)))
 	if err == nil {
-		err = w.run(ctx, store.Delete, func(add func(...store.Update) error) error {
-			return forEach(v.snap.Relationships(ctx, filter, nil), func(r engine.Relationship) error {
-				return add(store.Update{Op: store.Delete, Relationship: r.Key()})
-			})
-		})
-	}
-	if err == nil {
-		err = w.resume(ctx)
+		err = w.deleteAll(ctx, filter)
 	}
 	resp := &pembav1.DeleteTuplesResponse{Deleted: w.deleted}
 	if err != nil && resp.Deleted > 0 {

@@ -159,7 +159,7 @@ More are ordered so that no intermediate state grants additional access under an
 			if err := confirmCount(a, c, "the filter matches "+plural.Count(int(n), "tuple"), n, *count, *force); err != nil {
 				return err
 			}
-			r.DryRun = false // even without a match, because it may end a suspension
+			r.DryRun = false // even without a match, which still counts against a later undo
 			done, err := cl.Stores.DeleteTuples(c.Context(), r)
 			if err != nil {
 				return err

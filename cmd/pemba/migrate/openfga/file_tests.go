@@ -56,7 +56,7 @@ func (m *Import) scratchStore(ctx context.Context, source *fga.AuthorizationMode
 		return nil, "", err
 	}
 	s = &store{Import: m, Result: Result{ID: created.GetId()}}
-	model, err = s.writeFile(ctx, &fgafile.Store{Model: source, Tuples: tuples})
+	model, err = s.writeFile(ctx, &fgafile.Store{Model: source, Tuples: tuples}, false)
 	return s, model, err
 }
 
