@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/schema"
@@ -84,7 +85,7 @@ func (w *bulkWriter) write(ctx context.Context, part []store.Update) error {
 
 func (w *bulkWriter) commitPart(ctx context.Context, v *view, part []store.Update, documents []store.DocumentUpdate) error {
 	if w.suspended && v.Suspended != w.reason {
-		return refuse(codes.FailedPrecondition, "the suspension that this change requires has been ended")
+		return status.Errorf(codes.FailedPrecondition, "the suspension that this change requires has been ended")
 	}
 	if v.Newest != w.newest {
 		if models, err := v.models(ctx); err != nil {
@@ -130,10 +131,10 @@ func (w *bulkWriter) suspend(ctx context.Context, refusal error) error {
 	return w.update(ctx, func(v *view) error {
 		doc := v.storeDocument
 		if doc.Suspended != "" && doc.Suspended != w.reason {
-			return refuse(codes.FailedPrecondition, "%v; the store is already suspended for another reason: %s", refusal, doc.Suspended)
+			return status.Errorf(codes.FailedPrecondition, "%v; the store is already suspended for another reason: %s", refusal, doc.Suspended)
 		}
 		if !w.suspended && !asksToSuspend(ctx) && doc.Newest != "" {
-			return refuse(codes.FailedPrecondition, "%v; to proceed, pass --suspend (the header %s: true): checks in the store then fail until the change is complete", refusal, headerSuspend)
+			return status.Errorf(codes.FailedPrecondition, "%v; to proceed, pass --suspend (the header %s: true): checks in the store then fail until the change is complete", refusal, headerSuspend)
 		}
 		doc.Suspended = w.reason
 		err := v.save(ctx, doc)

@@ -9,6 +9,7 @@ import (
 
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -68,7 +69,7 @@ func (s *Service) WriteTuples(stream pembav1.StoreService_WriteTuplesServer) err
 
 func (in *tupleImporter) prepareModel(ctx context.Context) error {
 	if !in.service.host.IsAdmin(ctx) {
-		return refuse(codes.PermissionDenied, "writing a model requires the role admin")
+		return status.Errorf(codes.PermissionDenied, "writing a model requires the role admin")
 	}
 	id, err := idAfter(in.Newest)
 	if err != nil {
