@@ -36,7 +36,7 @@ func TestWrongInputs(t *testing.T) {
 		datadriven.RunTest(t, path, w.run)
 	})
 	for _, m := range methods() {
-		if m.Parent().Name() != "ClusterService" && m.Name() != "WriteBulk" && given[m.FullName()] < wrongInputs { // these have their own tests
+		if m.Parent().Name() != "ClusterService" && m.Name() != "WriteBulk" && m.Name() != "WriteTuples" && m.Name() != "ImportUpdates" && given[m.FullName()] < wrongInputs { // these have their own tests
 			t.Errorf("%s is given %d wrong inputs, want %d", m.FullName(), given[m.FullName()], wrongInputs)
 		}
 	}
