@@ -638,8 +638,7 @@ export declare type PlanUndoResponse = Message<"pemba.v1.PlanUndoResponse"> & {
   examples: RelationshipUpdate[];
 
   /**
-   * changed_at is the time of the first selected revision. Deleting an absent relationship
-   * leaves no record, so Undo cannot see such revocations made since then.
+   * changed_at is the time of the first selected revision.
    *
    * @generated from field: google.protobuf.Timestamp changed_at = 4;
    */
@@ -651,6 +650,14 @@ export declare type PlanUndoResponse = Message<"pemba.v1.PlanUndoResponse"> & {
    * @generated from field: string store_id = 5;
    */
   storeId: string;
+
+  /**
+   * requests_recorded is set if the cluster has had version 7 since changed_at. Otherwise Undo
+   * may reverse a write that had no effect, such as the delete of an absent relationship.
+   *
+   * @generated from field: bool requests_recorded = 6;
+   */
+  requestsRecorded: boolean;
 };
 
 /**
@@ -675,8 +682,7 @@ export declare type PlanUndoResponseJson = {
   examples?: RelationshipUpdateJson[];
 
   /**
-   * changed_at is the time of the first selected revision. Deleting an absent relationship
-   * leaves no record, so Undo cannot see such revocations made since then.
+   * changed_at is the time of the first selected revision.
    *
    * @generated from field: google.protobuf.Timestamp changed_at = 4;
    */
@@ -688,6 +694,14 @@ export declare type PlanUndoResponseJson = {
    * @generated from field: string store_id = 5;
    */
   storeId?: string;
+
+  /**
+   * requests_recorded is set if the cluster has had version 7 since changed_at. Otherwise Undo
+   * may reverse a write that had no effect, such as the delete of an absent relationship.
+   *
+   * @generated from field: bool requests_recorded = 6;
+   */
+  requestsRecorded?: boolean;
 };
 
 /**
