@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc/codes"
 
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -26,7 +27,10 @@ func (s *stepper) listed(change func() error) *pembav1.UndoSelection {
 }
 
 func (s *stepper) runUndo(ctx context.Context, selection *pembav1.UndoSelection) error {
-	stream, err := pembav1.NewChangeServiceClient(s.conn).Undo(ctx, &pembav1.UndoRequest{Selection: selection})
+	return awaitUndo(pembav1.NewChangeServiceClient(s.conn).Undo(ctx, &pembav1.UndoRequest{Selection: selection}))
+}
+
+func awaitUndo(stream pembav1.ChangeService_UndoClient, err error) error {
 	for err == nil {
 		_, err = stream.Recv()
 	}
@@ -105,5 +109,41 @@ func TestUndoFilterSeesReplacedRole(t *testing.T) {
 	selection.Filter = &v1.RelationshipFilter{OptionalRelation: "viewer"}
 	if s.require(s.runUndo(t.Context(), selection)); s.mayView("document:b", "user:bo") {
 		t.Error("the removed owner is a viewer again")
+	}
+}
+
+// TestUndoRacesTupleDelete lets each call overtake the other just before its commit.
+func TestUndoRacesTupleDelete(t *testing.T) {
+	for first := range 2 {
+		s, ctx := startStepper(t, 4), t.Context()
+		client, stores, changes := fga.NewOpenFGAServiceClient(s.conn), pembav1.NewStoreServiceClient(s.conn), pembav1.NewChangeServiceClient(s.conn)
+		created, err := client.CreateStore(ctx, &fga.CreateStoreRequest{Name: "docs"})
+		s.require(err)
+		_, err = client.WriteAuthorizationModel(ctx, &fga.WriteAuthorizationModelRequest{StoreId: created.Id, SchemaVersion: "1.1", TypeDefinitions: []*fga.TypeDefinition{{Type: "user"}, {
+			Type: "doc", Relations: map[string]*fga.Userset{"viewer": {Userset: &fga.Userset_This{}}},
+			Metadata: &fga.Metadata{Relations: map[string]*fga.RelationMetadata{"viewer": {DirectlyRelatedUserTypes: []*fga.RelationReference{{Type: "user"}}}}},
+		}}})
+		s.require(err)
+		_, err = client.Write(ctx, &fga.WriteRequest{StoreId: created.Id, Writes: &fga.WriteRequestWrites{TupleKeys: []*fga.TupleKey{
+			{User: "user:bo", Relation: "viewer", Object: "doc:a"}, {User: "user:cy", Relation: "viewer", Object: "doc:a"}, {User: "user:eve", Relation: "viewer", Object: "doc:a"},
+		}}})
+		s.require(err)
+		remove := func(user string) error {
+			_, err := stores.DeleteTuples(ctx, &pembav1.DeleteTuplesRequest{StoreId: created.Id, Object: "doc:a", User: user})
+			return err
+		}
+		selection := s.listed(func() error { return remove("") })
+		_, err = client.Write(ctx, &fga.WriteRequest{StoreId: created.Id, Deletes: &fga.WriteRequestDeletes{
+			OnMissing: "ignore", TupleKeys: []*fga.TupleKeyWithoutCondition{{User: "user:cy", Relation: "viewer", Object: "doc:a"}},
+		}})
+		s.require(err)
+		calls := []func() error{func() error { return remove("user:eve") }, func() error {
+			return awaitUndo(changes.Undo(ctx, &pembav1.UndoRequest{StoreId: created.Id, Selection: selection}))
+		}}
+		s.before(1, func(context.Context) { s.require(calls[1-first]()) })
+		s.require(calls[first]())
+		if left, err := client.Read(ctx, &fga.ReadRequest{StoreId: created.Id}); len(left.GetTuples()) != 1 || left.Tuples[0].Key.User != "user:bo" {
+			t.Errorf("call %d began first: got %v and %v, want only user:bo", first, left, err)
+		}
 	}
 }

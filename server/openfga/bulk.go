@@ -112,12 +112,21 @@ func (w *bulkWriter) commitPart(ctx context.Context, v *view, part []store.Updat
 // deleteAll records the filter even without a match, so that no undo restores what it selects.
 func (w *bulkWriter) deleteAll(ctx context.Context, f store.Filter) error {
 	w.filter = &f
+	if err := w.deleteListed(ctx, w.view, f); err != nil {
+		return err
+	}
+	// An undo may have restored matches between the listing and the first record of the filter.
+	w.filter, w.suspended = nil, false
+	return w.update(ctx, func(v *view) error { return w.deleteListed(ctx, v, f) })
+}
+
+func (w *bulkWriter) deleteListed(ctx context.Context, v *view, f store.Filter) error {
 	return w.run(ctx, store.Delete, func(add func(...store.Update) error) error {
-		err := forEach(w.snap.Relationships(ctx, f, nil), func(r engine.Relationship) error {
+		err := forEach(v.snap.Relationships(ctx, f, nil), func(r engine.Relationship) error {
 			w.remaining++
 			return add(store.Update{Op: store.Delete, Relationship: r.Key()})
 		})
-		if err == nil && w.remaining == 0 && w.service.config.Replica.KeepsRevocations() {
+		if err == nil && w.remaining == 0 && w.filter != nil && w.service.config.Replica.KeepsRevocations() {
 			err = w.write(ctx, nil)
 		}
 		return err

@@ -64,7 +64,7 @@ export function BulkDelete({ filter, onDeleted, onDone }: { filter: Filter; onDe
       {state.error !== undefined && <Failure error={state.error} what={t.bulk} />}
       <Group justify="flex-end">
         <Button variant="default" data-autofocus onClick={() => (state.phase === 'deleting' ? (stop.current = true) : onDone())}>{state.phase === 'deleting' ? texts.common.stop : texts.common.cancel}</Button>
-        <Button color="red" disabled={state.phase === 'counting' || state.n === 0} loading={state.phase === 'deleting'} onClick={() => void run()}>{t.delete}</Button>
+        <Button color="red" disabled={state.phase === 'counting' || (state.n === 0 && state.error !== undefined)} loading={state.phase === 'deleting'} onClick={() => void run()}>{t.delete}</Button>
       </Group>
     </Stack>
   )
