@@ -157,7 +157,7 @@ const (
 )
 
 // refusedWithScope has parts of the paths of the methods that no scoped key may call.
-const refusedWithScope = `/pemba.portal.v1. .BackupService/ .ClusterService/ .NodeService/ .KeyService/ .MoveService/
+const refusedWithScope = `/pemba.portal.v1. .BackupService/ .ClusterService/ .NodeService/ .KeyService/ /MoveRelationships
 	.AssertionService/ .SandboxService/ .SchemaToolsService/ .ModelToolsService/
 	RelationshipCounter ExperimentalService/ExperimentalCountRelationships /DownloadPermissionSets
 	/ImportTransaction /CreateStore /ImportStore /ImportModel /ImportChanges`

@@ -159,7 +159,7 @@ var wantedRoles = map[string]string{
 	"write": `WriteRelationships DeleteRelationships ImportBulkRelationships BulkImportRelationships
 		Undo ExperimentalRegisterRelationshipCounter ExperimentalUnregisterRelationshipCounter
 		WriteDocument DeleteDocument WriteTransaction WriteBulk ImportUpdates SaveAssertions DeleteAssertions DeleteTuples WriteTuples MoveRelationships`,
-	"admin": `WriteFollowed WriteSchema RenameRelations Remove Promote Demote TransferLeader Drain Join SetAutopilot
+	"admin": `WriteFollowed WriteSchema WriteSchemaText RenameRelations Remove Promote Demote TransferLeader Drain Join SetAutopilot
 		ExportDocuments RestoreDocuments ImportTransaction ImportStore ImportModel ImportChanges
 		ListKeys ListBackups TakeBackup VerifyBackup DescribeNode ReadSettings ReadLog Profile Verify Compact`,
 }

@@ -165,7 +165,7 @@ var policies = byFullMethod(map[string]map[string]policy{
 		"LookupSubjects":  {RoleCheck, ruleFor(lookupSubjectsRule), decides},
 	},
 	"pemba.v1.MoveService": {
-		"RenameRelations":   {RoleAdmin, nil, writes},
+		"RenameRelations":   {RoleAdmin, ruleFor(schemaRule), writes},
 		"MoveRelationships": {RoleWrite, nil, writes},
 	},
 	"pemba.v1.PermissionSetsService": {
@@ -178,7 +178,8 @@ var policies = byFullMethod(map[string]map[string]policy{
 		"ResolveRevision": {RoleCheck, anyScope, 0},
 	},
 	"pemba.v1.SchemaService": {
-		"ReadSchemaText": {RoleRead, ruleFor(schemaRule), 0},
+		"WriteSchemaText": {RoleAdmin, ruleFor(schemaRule), writes},
+		"ReadSchemaText":  {RoleRead, ruleFor(schemaRule), 0},
 	},
 	"pemba.v1.StoreQueryService": {
 		"Evaluate": {RoleCheck, ruleFor(storeRule), decides},

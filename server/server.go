@@ -117,7 +117,7 @@ func (s *Server) newBackend() (*core.Backend, error) {
 	c := &s.config
 	b := core.Config{
 		Replica: c.Replica, Log: c.Logger, Clock: c.Now, Limits: core.Limits(c.Limits.withDefaults()),
-		Tracer: tracerOf(c.Tracing), Decisions: c.Decisions, TrustedProxies: c.TrustedProxies,
+		Tracer: tracerOf(c.Tracing), Decisions: c.Decisions, TrustedProxies: c.TrustedProxies, ScopedKeys: s.scopedKeys,
 		Access: core.Access{
 			Recheck: s.recheck, RecheckIfOld: s.recheckIfOld, MayTrace: s.mayTrace, Evaluates: evaluates, IsAdmin: s.isAdmin,
 			Charge: s.charge, AwaitRate: s.awaitRate,

@@ -192,7 +192,7 @@ var layers = map[string]room{
 	},
 	"server/internal/consoleapi": {
 		ours: []string{
-			"engine", "engine/caveat", "schema", "schema/syntax", "server/api/pemba/console/v1", "server/backup", "server/internal/core",
+			"internal/plural", "engine", "engine/caveat", "schema", "schema/syntax", "server/api/pemba/console/v1", "server/backup", "server/internal/core",
 			"server/internal/metrics", "server/internal/pembaapi", "server/internal/wire", "server/openfga", "server/replica", "server/store",
 			"server/suite", "server/textfile", "server/turns", "server/api/pemba/v1", "internal/fgafile",
 		},
@@ -200,7 +200,7 @@ var layers = map[string]room{
 	},
 	"server/internal/core": {
 		ours: []string{
-			"server/internal/bulk", "internal/effect", "internal/sourcestate",
+			"server/textfile", "server/api/pemba/console/v1", "server/internal/bulk", "internal/effect", "internal/sourcestate",
 			"server/internal/scope",
 			"engine", "engine/caveat", "internal/importstate", "schema", "server/api/pemba/v1", "server/decisions", "server/internal/metrics",
 			"server/internal/throttle", "server/internal/wire", "server/openfga", "server/permsets", "server/replica", "server/store", "server/turns", "server/openfga/model", "internal/schemapart",

@@ -143,3 +143,17 @@ export const reviewBlockedAndConflict = () => scenario(fixture, async ({ page, s
   await beside.close()
   await page.getByText('Not written yet').waitFor()
 })
+
+export const renamedUserset = () => scenario([], async ({ page, server }) => {
+  const schema = 'definition user {}\ndefinition group { relation member: user; }\ndefinition doc { relation viewer: group#member; }'
+  await server.api('/v1/schema/write', { schema })
+  const subject = { object: { objectType: 'group', objectId: 'eng' }, optionalRelation: 'member' }
+  const relationship = { resource: { objectType: 'doc', objectId: 'plan' }, relation: 'viewer', subject }
+  await server.api('/v1/relationships/write', { updates: [{ operation: 'OPERATION_TOUCH', relationship }] })
+  await go(page, '/workbench/schema', 'Schema')
+  await put(page, schema.replaceAll('member', 'direct'))
+  await page.getByRole('tab', { name: 'Diff' }).click()
+  await page.getByRole('button', { name: 'Rename group#member to direct' }).click()
+  await page.getByText('lookups with the old subject will fail').waitFor()
+  await audit(page, 'schema-rename-notes')
+})

@@ -46,19 +46,25 @@ func declarations(s *schema.Schema) (map[string]string, error) {
 	}
 	texts, start := map[string]string{}, 0
 	for _, d := range file.Decls {
-		var end int
-		switch d := d.(type) {
-		case *syntax.Use:
-			start = d.Flag.Pos.Offset + len(d.Flag.Name)
-			continue
-		case *syntax.Definition:
-			end = d.Close.Offset + 1
-		case *syntax.Caveat:
-			end = d.Close.Offset + 1
+		if name := declared(d).Name; name != "" {
+			texts[name] = strings.TrimSpace(text[start:endOf(d)])
 		}
-		texts[declared(d).Name], start = strings.TrimSpace(text[start:end]), end
+		start = endOf(d)
 	}
 	return texts, nil
+}
+
+// endOf returns the offset after a declaration, or 0 for an import.
+func endOf(d syntax.Decl) int {
+	switch d := d.(type) {
+	case *syntax.Use:
+		return d.Flag.Pos.Offset + len(d.Flag.Name)
+	case *syntax.Definition:
+		return d.Close.Offset + 1
+	case *syntax.Caveat:
+		return d.Close.Offset + 1
+	}
+	return 0
 }
 
 func tooLarge() error {

@@ -11,6 +11,9 @@ import type {
 
 const path = '/pemba/console/v1/schema/'
 
+// The editor merges concurrent changes and writes conditionally, so it may change every team's part.
+const parts = ['*']
+
 /** Live is the schema that counts; null: there is none. */
 export type Live = { text: string; revision: string; token: string } | null
 
@@ -46,7 +49,7 @@ export const useDiagnosis = (text: string) =>
 export const useReview = (text: string, renames: string[], enabled: boolean) =>
   useQuery({
     queryKey: ['schema', 'review', text, renames],
-    queryFn: ({ signal }) => post<ReviewSchemaResponseJson>(path + 'review', { schemaText: text, renames, runAssertions: true }, { signal }),
+    queryFn: ({ signal }) => post<ReviewSchemaResponseJson>(path + 'review', { schemaText: text, parts, renames, runAssertions: true }, { signal }),
     enabled,
     staleTime: 0,
     refetchOnWindowFocus: (q) => !!q.state.data?.blocked, // otherwise it would restart the comparison
@@ -87,7 +90,7 @@ export const useRelation = (definition: string, relation: string) =>
 export function useWriteSchema() {
   const client = useQueryClient()
   return useMutation({
-    mutationFn: (w: WriteSchemaRequestJson) => post<WriteSchemaResponseJson>(path + 'write', w),
+    mutationFn: (w: WriteSchemaRequestJson) => post<WriteSchemaResponseJson>(path + 'write', { ...w, parts }),
     // A rename that is written would fail another review.
     onSuccess: (_, w) => client.invalidateQueries({ predicate: (q) => !w.renames?.length || q.queryKey[1] !== 'review' }),
   })

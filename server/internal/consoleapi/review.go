@@ -3,6 +3,10 @@ package consoleapi
 import (
 	"context"
 	"errors"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/schema"
@@ -17,22 +21,27 @@ import (
 // relationships that prevent it from being written.
 func (t *schemaTools) ReviewSchema(ctx context.Context, r *consolev1.ReviewSchemaRequest) (*consolev1.ReviewSchemaResponse, error) {
 	r.SchemaText = unmarked(r.SchemaText)
-	text, err := schema.Compile(r.SchemaText, schema.Options{Caveats: t.caveats})
-	if err != nil {
-		return nil, err
-	}
-	renames, err := core.ToRenames(r.Renames)
-	if err != nil {
-		return nil, err
-	}
 	live, counts, err := t.newestStored(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer live.Close()
-	resp := &consolev1.ReviewSchemaResponse{
-		ReadAt:   live.Token(),
-		Warnings: newRanges(r.SchemaText).problems(consolev1.Problem_SEVERITY_WARNING, text.Warnings()),
+	plan, err := t.PlanSchema(ctx, live.Snap, core.SchemaWrite{Text: r.SchemaText, Parts: r.Parts, Renames: r.Renames})
+	if err != nil {
+		return nil, err
+	}
+	text, err := schema.Compile(*plan.Tx.Schema, schema.Options{Caveats: t.caveats})
+	if err != nil {
+		return nil, err
+	}
+	resp := &consolev1.ReviewSchemaResponse{ReadAt: live.Token()}
+	if len(r.Parts) > 0 {
+		resp.JoinedText, resp.Notes = new(""), plan.Overrides
+	}
+	if text.Source() == r.SchemaText {
+		resp.Warnings = newRanges(r.SchemaText).problems(consolev1.Problem_SEVERITY_WARNING, text.Warnings())
+	} else {
+		resp.JoinedText = plan.Tx.Schema
 	}
 	if n := len(resp.Warnings); n > maxProblems {
 		resp.Warnings = resp.Warnings[:maxProblems]
@@ -43,28 +52,47 @@ func (t *schemaTools) ReviewSchema(ctx context.Context, r *consolev1.ReviewSchem
 	case !errors.Is(err, store.ErrNoSchema):
 		return nil, err
 	}
-	sources, err := t.Sources()
-	if err != nil {
+	v := &review{ReadView: live, counts: counts, text: text, renames: plan.Tx.Moves, left: reviewReads, reserved: t.Reserved}
+	if err := v.decide(ctx, t.API, plan, resp); err != nil {
 		return nil, err
 	}
-	v := &review{ReadView: live, counts: counts, text: text, renames: renames, left: reviewReads, reserved: t.Reserved, sources: *sources}
-	if resp.Changes, err = v.changes(ctx); err != nil {
-		return nil, err
-	}
-	if err := v.judgeRenames(ctx, t.API, resp); err != nil {
-		return nil, err
-	}
-	resp.Unjudged = v.unjudged
-	for _, c := range resp.Changes {
-		resp.Blocked = resp.Blocked || c.Class == consolev1.SchemaChange_CLASS_BLOCKED
-	}
-	if resp.Blocked {
-		resp.SuggestedRenames = v.suggestRenames()
-	}
+	v.describeRenames(ctx, t.API, resp)
 	if r.RunAssertions {
 		err = v.assertions(ctx, t.API, resp)
 	}
 	return resp, err
+}
+
+// decide takes the verdict from the write path. The review itself only illustrates a refusal.
+func (v *review) decide(ctx context.Context, s *API, plan core.SchemaPlan, resp *consolev1.ReviewSchemaResponse) error {
+	done, err := s.Work(ctx, core.LongWork)
+	if err != nil {
+		return err
+	}
+	refusal := s.JudgeSchema(ctx, v.Snap, plan)
+	done()
+	verdict := status.Convert(s.Status(ctx, consolev1.SchemaToolsService_ReviewSchema_FullMethodName, refusal))
+	switch verdict.Code() {
+	case codes.OK:
+	case codes.InvalidArgument, codes.FailedPrecondition, codes.PermissionDenied, codes.NotFound:
+		resp.Blocked, resp.SuggestedRenames = true, v.suggestRenames()
+	default:
+		return verdict.Err()
+	}
+	if resp.Changes, err = v.changes(ctx, refusal); err != nil || refusal == nil {
+		return err
+	}
+	resp.Unjudged = v.unjudged
+	_, inUse := errors.AsType[*store.SchemaInUseError](refusal)
+	_, violated := errors.AsType[*store.ConstraintsError](refusal)
+	switch {
+	case (inUse || violated) && slices.ContainsFunc(resp.Changes, func(c *consolev1.SchemaChange) bool { return len(c.Obstacles) > 0 }):
+	case len(v.renames) > 0:
+		resp.RenameRefusals = []string{verdict.Message()}
+	default:
+		resp.Refusal = verdict.Message()
+	}
+	return nil
 }
 
 // newestStored returns a view of the newest revision, and the number of
@@ -98,10 +126,9 @@ type review struct {
 	counts   map[store.Kind]int64
 	text     *schema.Schema
 	renames  []store.Move
-	left     int            // relationships that the review may still read
-	unjudged []string       // constraints that could not be checked completely
-	reserved *core.Reserved // definitions that only the portal may change; nil: none
-	sources  core.Sources
+	left     int      // relationships that the review may still read
+	unjudged []string // constraints that could not be checked completely
+	reserved *core.Reserved
 }
 
 // under returns an engine that uses the stored relationships with the new schema.
@@ -119,12 +146,15 @@ func (v *review) under() engine.Engine {
 	return e
 }
 
-// changes returns the differences, each with its class and its obstacles.
-func (v *review) changes(ctx context.Context) ([]*consolev1.SchemaChange, error) {
+// changes returns the differences, each with its class and, if there is a refusal, its obstacles.
+func (v *review) changes(ctx context.Context, refusal error) ([]*consolev1.SchemaChange, error) {
 	found := schema.Diff(v.Engine.Schema, v.text)
-	demands := schema.Compat(v.Engine.Schema, v.text)
+	var demands schema.Demands
+	if refusal != nil {
+		demands = schema.Compat(v.Engine.Schema, v.text)
+	}
 	if len(v.renames) > 0 {
-		demands.Judged = nil // see judgeRenames
+		demands.Judged = nil // they apply to the rewritten relationships
 	}
 	violated, err := v.judge(ctx, demands.Judged)
 	if err != nil {
@@ -141,14 +171,9 @@ func (v *review) changes(ctx context.Context) ([]*consolev1.SchemaChange, error)
 		if o := violated[c.Constraint]; o != nil {
 			out[i].Obstacles = append(out[i].Obstacles, o)
 		}
-		if v.reserved != nil && c.Kind != schema.DefinitionAdded && c.Kind != schema.CaveatAdded {
-			if name := v.reserved.Named(*c); name != "" {
-				out[i].Class = consolev1.SchemaChange_CLASS_BLOCKED
-				out[i].Reasons = append(out[i].Reasons, name+" belongs to the Customer Portal: do not change it")
-			}
-		}
-		if reasons := v.sources.Blocks(c, v.text); len(reasons) > 0 {
-			out[i].Class, out[i].Reasons = consolev1.SchemaChange_CLASS_BLOCKED, append(out[i].Reasons, reasons...)
+		if e, ok := errors.AsType[*wire.ReservedSchemaError](refusal); ok && slices.Contains(e.Changes, c.String()) {
+			out[i].Class = consolev1.SchemaChange_CLASS_BLOCKED
+			out[i].Reasons = append(out[i].Reasons, v.reserved.Named(*c)+" belongs to the Customer Portal: do not change it")
 		}
 		if len(out[i].Obstacles) > 0 {
 			out[i].Class = consolev1.SchemaChange_CLASS_BLOCKED

@@ -2,48 +2,48 @@ package consoleapi
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/pemba-authz/pemba/internal/plural"
 	"github.com/pemba-authz/pemba/schema"
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
-	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// judgeRenames counts what the renames rewrite, and reports why they would be refused. The
-// store checks the constraints, because they apply to the rewritten relationships.
-func (v *review) judgeRenames(ctx context.Context, s *API, resp *consolev1.ReviewSchemaResponse) error {
-	if len(v.renames) == 0 {
-		return nil
-	}
-	done, err := s.Work(ctx, core.LongWork)
-	if err != nil {
-		return err
-	}
-	defer done()
-	var results []error
+// describeRenames counts what the renames rewrite, and warns of the readers and keys that they affect.
+func (v *review) describeRenames(ctx context.Context, s *API, resp *consolev1.ReviewSchemaResponse) {
+	note := func(format string, args ...any) { resp.Notes = append(resp.Notes, fmt.Sprintf(format, args...)) }
+	keys := s.ScopedKeys()
 	for _, m := range v.renames {
-		resp.Renames = append(resp.Renames, &consolev1.ReviewedRename{Rename: m.String(), Relationships: v.rewrittenBy(m)})
-		results = append(results, s.CheckMove(ctx, v.Snap, m, v.text))
-	}
-	err = s.Replica.JudgeRenames(v.text.Source(), v.renames)
-	if _, inUse := errors.AsType[*store.SchemaInUseError](err); inUse { // reported as obstacles
-		err = nil
-		for _, c := range schema.Compat(v.Engine.Schema, v.text).Judged {
-			v.unjudged = append(v.unjudged, fmt.Sprintf("%s: %s", c.Relations[0].Type.Name, c))
+		r := &consolev1.ReviewedRename{Rename: m.String(), Relationships: v.rewrittenBy(m)}
+		resp.Renames = append(resp.Renames, r)
+		for k, count := range v.counts {
+			if k.SubjectType == m.Type && k.SubjectRelation == m.From {
+				r.Usersets += uint64(count)
+			}
+		}
+		if r.Usersets > 0 {
+			result := "fail"
+			if r.ChangesUsersets = v.text.Relation(m.Type, m.From) != nil; r.ChangesUsersets {
+				result = "no longer match"
+			}
+			note("the subject %s:ID#%s becomes %[1]s:ID#%[3]s in %s; checks and lookups with the old subject will %s",
+				m.Type, m.From, m.To, plural.Count(int(r.Usersets), "relationship"), result)
+		}
+		for _, k := range keys {
+			name := "a key"
+			if s.Access.IsAdmin(ctx) {
+				name = fmt.Sprintf("the key %q", k.Name)
+			}
+			if from, to := k.Writes.Match(m.Type, m.From), k.Writes.Match(m.Type, m.To); from && !to {
+				note("%s may write %s#%s, but not %[2]s#%[4]s; add that to its writes first", name, m.Type, m.From, m.To)
+			} else if to && !from {
+				note("%s may write %s#%s, and so gains control of the renamed relationships", name, m.Type, m.To)
+			}
 		}
 	}
-	for _, err := range append(results, err) {
-		if store.IsRefusal(err) {
-			resp.Blocked, resp.RenameRefusals = true, append(resp.RenameRefusals, err.Error())
-		} else if err != nil {
-			return err
-		}
-	}
-	return ctx.Err()
 }
 
 func (v *review) rewrittenBy(m store.Move) (n uint64) {

@@ -49,7 +49,7 @@ func TestReviewEnds(t *testing.T) {
 			t.Fatal(err)
 		}
 		v := &review{ReadView: live, counts: counts, text: next, left: left}
-		changes, err := v.changes(t.Context())
+		changes, err := v.changes(t.Context(), &store.SchemaInUseError{})
 		live.Close()
 		if err != nil {
 			t.Fatal(err)

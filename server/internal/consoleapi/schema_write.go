@@ -3,10 +3,8 @@ package consoleapi
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strconv"
-	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -18,22 +16,14 @@ import (
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
-	"github.com/pemba-authz/pemba/server/textfile"
 )
 
-const (
-	maxReason      = core.MaxReason
-	reasonKey      = core.ReasonKey
-	defaultSchemas = 100 // in one list, when no limit is given
-)
+const defaultSchemas = 100 // in one list, when no limit is given
 
 // WriteSchema replaces the schema, if it is still the one that the caller has seen.
 func (t *schemaTools) WriteSchema(ctx context.Context, r *consolev1.WriteSchemaRequest) (*consolev1.WriteSchemaResponse, error) {
-	switch n := len(r.Reason); {
-	case n == 0:
+	if r.Reason == "" {
 		return nil, wire.Invalid("reason is missing: describe the change for the schema history")
-	case n > maxReason:
-		return nil, wire.Invalid("reason has %d bytes; at most %d are allowed", n, maxReason)
 	}
 	seen := store.Revision(0)
 	if r.Seen != nil {
@@ -45,34 +35,13 @@ func (t *schemaTools) WriteSchema(ctx context.Context, r *consolev1.WriteSchemaR
 			return nil, err
 		}
 	}
-	renames, err := core.ToRenames(r.Renames)
-	if err != nil {
-		return nil, err
-	}
-	text := strings.TrimPrefix(r.SchemaText, textfile.Mark)
-	tx := store.Transaction{Schema: &text, SchemaSeen: &seen, Moves: renames, Metadata: map[string]any{reasonKey: r.Reason}}
-	result, err := t.ProposeOnce(ctx, tx, r.IdempotencyKey)
-	if conflict, ok := errors.AsType[*store.SchemaVersionError](err); ok {
-		return nil, t.schemaConflict(conflict)
-	}
+	result, err := t.Backend.WriteSchema(ctx, core.SchemaWrite{
+		Text: r.SchemaText, Parts: r.Parts, Renames: r.Renames, Reason: r.Reason, IfVersion: &seen, IdempotencyKey: r.IdempotencyKey,
+	})
 	if err != nil {
 		return nil, err
 	}
 	return &consolev1.WriteSchemaResponse{WrittenAt: wire.FromToken(result.Token)}, nil
-}
-
-// schemaConflict finds out who wrote the conflicting schema.
-func (t *schemaTools) schemaConflict(e *store.SchemaVersionError) error {
-	conflict := &wire.SchemaConflictError{Err: e}
-	snap, err := t.Replica.SnapshotAt(t.Replica.Head())
-	if err != nil {
-		return conflict // report the conflict without its author
-	}
-	defer snap.Close()
-	if v, _, err := t.schemaVersion(snap, e.Have); err == nil {
-		conflict.Version = v
-	}
-	return conflict
 }
 
 // schemaVersion returns the details and the text of the schema that a revision
@@ -91,7 +60,7 @@ func (t *schemaTools) schemaVersion(snap *replica.Snapshot, rev store.Revision) 
 		return v, text, err
 	}
 	v.Recorded, v.Time, v.Actor = true, wire.FromTime(head.Time), head.Actor
-	if reason, ok := head.Metadata[reasonKey].(string); ok {
+	if reason, ok := head.Metadata[core.ReasonKey].(string); ok {
 		v.Reason = reason
 	}
 	return v, text, nil

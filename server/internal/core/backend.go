@@ -40,6 +40,7 @@ type Config struct {
 	Decisions *decisions.Log // nil: decisions are not logged
 
 	TrustedProxies []netip.Prefix
+	ScopedKeys     func() []ScopedKey
 
 	// Mismatched replaces at_least_as_fresh with a token of another history; nil: that is an error.
 	Mismatched *replica.Consistency

@@ -65,16 +65,9 @@ func (s *Backend) Propose(ctx context.Context, tx store.Transaction) (replica.Re
 	return s.ProposeKeyed(ctx, tx, wire.Header(ctx, wire.IdempotencyKey))
 }
 
-// ProposeKeyed is propose with an idempotency key; "" means none.
-func (s *Backend) ProposeKeyed(ctx context.Context, tx store.Transaction, key string) (replica.Result, error) {
-	if tx.Schema != nil && !scope.Of(ctx).Writes("", "") {
-		return s.proposePart(ctx, tx, key)
-	}
-	return s.proposeWhole(ctx, tx, key)
-}
-
-// proposeWhole admits and commits a transaction, again if a schema or a claim overtakes it.
-func (s *Backend) proposeWhole(ctx context.Context, tx store.Transaction, key string) (result replica.Result, err error) {
+// ProposeKeyed admits and commits a transaction, again if a schema or a claim overtakes it. The
+// idempotency key may be empty. A client's schema goes through WriteSchema.
+func (s *Backend) ProposeKeyed(ctx context.Context, tx store.Transaction, key string) (result replica.Result, err error) {
 	if writerOf(ctx) != bySuspension { // permissions must not stay suspended for a key's debt
 		if err := s.Access.AwaitRate(ctx); err != nil {
 			return result, err

@@ -10,6 +10,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/permsets"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -20,15 +21,11 @@ const (
 	// AssertionsPrefix precedes the name of an assertion set in the key of its document.
 	AssertionsPrefix = "pemba/console/assertions/"
 
-	// ReasonKey is the metadata key for the reason of a schema write, of at most MaxReason bytes.
-	ReasonKey = "reason"
-	MaxReason = 1_000
-
 	maxRenames = 100
 )
 
-// ToRenames parses the renames of a request.
-func ToRenames(texts []string) ([]store.Move, error) {
+// toRenames parses the renames of a request.
+func toRenames(texts []string) ([]store.Move, error) {
 	if len(texts) > maxRenames {
 		return nil, wire.Invalid("the request has %d renames; at most %d are allowed", len(texts), maxRenames)
 	}
@@ -94,6 +91,9 @@ func (s *Backend) CheckMove(ctx context.Context, snap *replica.Snapshot, m store
 			return err
 		}
 		users = append(users, readers...)
+	}
+	if len(users) > 0 && scope.Of(ctx) != nil { // their names and texts may be another team's
+		users = []string{"a followed permission, counter or assertion set, which `pemba schema plan` lists for an unscoped key"}
 	}
 	if len(users) > 0 {
 		return &store.MoveError{Move: m, Msg: "change or remove what uses the old name first: " + strings.Join(users, ", ")}

@@ -3,9 +3,8 @@ package core
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
+	"slices"
 	"strings"
-	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
@@ -15,7 +14,6 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/wire"
-	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -33,51 +31,60 @@ func VisibleSchema(ctx context.Context, s *schema.Schema) (text string, err erro
 	return text, nil
 }
 
-const (
-	// partTries is generous, because each failed try means that another write succeeded, and a
-	// writer on the leader usually beats one on a follower.
-	partTries   = 200
-	partBackoff = 20 * time.Millisecond
-)
+const maxParts = 100
 
-// proposePart writes a transaction whose schema is only the caller's part.
-func (s *Backend) proposePart(ctx context.Context, tx store.Transaction, key string) (replica.Result, error) {
-	sc, caveats := scope.Of(ctx), caveat.New()
-	team := schemapart.Team{Sees: sc.Type, Owns: func(name string) bool { return sc.Writes(name, "") }}
-	for range partTries {
-		stored, seen, err := s.storedSchema(ctx)
-		if err != nil {
-			return replica.Result{}, err
-		}
-		text, err := schemapart.Join(stored, *tx.Schema, team, caveats)
-		if err != nil {
-			return replica.Result{}, partError(sc, err)
-		}
-		whole := tx
-		whole.Schema, whole.SchemaSeen = &text, &seen
-		if tx.SchemaSeen != nil {
-			whole.SchemaSeen = new(min(seen, *tx.SchemaSeen))
-		}
-		result, err := s.proposeWhole(ctx, whole, key)
-		if _, reused := errors.AsType[*replica.RetryMismatchError](err); reused && text == stored.Source() && len(tx.Moves) == 0 {
-			// A retry joins to a different text after another team's write, but its part is in force.
-			return replica.Result{Outcome: store.Outcome{Revision: seen}, Token: s.Replica.Token(seen), Repeated: true}, nil
-		}
-		if _, replaced := errors.AsType[*store.SchemaVersionError](err); !replaced || tx.SchemaSeen != nil {
-			return result, partError(sc, err)
-		}
-		select {
-		case <-time.After(rand.N(partBackoff)):
-		case <-ctx.Done():
-			return replica.Result{}, ctx.Err()
+// joinPart returns the stored schema with one part replaced: what the key may write and the
+// patterns, if any, select.
+func joinPart(sc *scope.Scope, stored *schema.Schema, text string, parts scope.Patterns, renames []store.Move) (string, error) {
+	if len(parts) > maxParts {
+		return "", wire.Invalid("the request has %d parts; at most %d are allowed", len(parts), maxParts)
+	}
+	selected := func(name string) bool { return len(parts) == 0 || parts.Match(name, "") }
+	owns := func(name string) bool { return selected(name) && sc.Writes(name, "") }
+	for _, m := range renames {
+		if err := checkPartRename(sc, stored, owns, m); err != nil {
+			return "", err
 		}
 	}
-	return replica.Result{}, errSchemaChanges
+	var added, replaced []string
+	if len(parts) > 0 {
+		text, added = schemapart.Only(text, selected)
+		_, replaced = schemapart.Only(stored.Source(), owns)
+	}
+	text, err := schemapart.Join(stored, text, schemapart.Team{Sees: sc.Type, Owns: owns}, caveat.New())
+	for i, part := range parts {
+		matches := func(name string) bool { return parts[i:i+1].Match(name, "") }
+		if err == nil && !slices.ContainsFunc(added, matches) && !slices.ContainsFunc(replaced, matches) {
+			return "", wire.Invalid("the part %.200q matches no definition or caveat that the caller may write: expected NAME, PREFIX/* or *", part)
+		}
+	}
+	return text, err
+}
+
+// checkPartRename refuses a rename that could rewrite relationships outside a part.
+func checkPartRename(sc *scope.Scope, stored *schema.Schema, owns schemapart.Names, m store.Move) error {
+	if !sc.Writes(m.Type, "") {
+		return sc.RefuseWrite("it cannot rename %.200s", m)
+	}
+	if !owns(m.Type) {
+		return &store.MoveError{Move: m, Msg: "the type is outside the selected parts"}
+	}
+	old := stored.Relation(m.Type, m.From)
+	for _, r := range stored.Relations() {
+		if old != nil && !owns(r.Type.Name) && slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool { return a.Relation == old }) {
+			user := "a definition outside the key's types"
+			if sc.Type(r.Type.Name) {
+				user = r.String()
+			}
+			return &store.MoveError{Move: m, Msg: user + " allows it as a subject type; rename it in a write that covers both parts"}
+		}
+	}
+	return nil
 }
 
 // partError classifies the refusal of a part, and withholds other teams' relationships.
 func partError(sc *scope.Scope, err error) error {
-	if denied, ok := errors.AsType[*schemapart.DeniedError](err); ok {
+	if denied, ok := errors.AsType[*schemapart.DeniedError](err); ok && sc != nil {
 		return sc.RefuseWrite("%v", denied)
 	}
 	if inUse, ok := errors.AsType[*store.SchemaInUseError](err); ok {

@@ -120,23 +120,6 @@ func (o *Sources) checkSchema(next *schema.Schema) error {
 	return nil
 }
 
-// Blocks returns the reasons for which checkSchema refuses a change that leads to next.
-func (o *Sources) Blocks(c *schema.Change, next *schema.Schema) (reasons []string) {
-	for _, g := range o.owned {
-		blocked := false
-		switch c.Kind {
-		case schema.DefinitionRemoved, schema.RelationRemoved, schema.SubjectTypeRemoved:
-			blocked = c.Type.Name == g.Type && (c.Relation == nil || c.Relation.Name == g.Relation) && !slices.Contains(allowedGives(next, g.Type, g.Relation), g)
-		case schema.ConstraintAdded, schema.ConstraintChanged:
-			blocked = slices.Contains(c.Constraint.Relations, next.Relation(g.Type, g.Relation))
-		}
-		if blocked {
-			reasons = append(reasons, fmt.Sprintf("%s is owned by source %q; remove its rule first", g, o.owner[g]))
-		}
-	}
-	return reasons
-}
-
 // checkMove refuses a move from or to what a source owns.
 func (o *Sources) checkMove(m store.Move) error {
 	back := m

@@ -135,7 +135,7 @@ func (s *Backend) writeSuspension(ctx context.Context, build func() (*store.Tran
 	return s.retry(ctx, func() (bool, error) {
 		tx, err := build()
 		if tx != nil {
-			_, err = s.proposeWhole(WithWriter(ctx, bySuspension), *tx, "")
+			_, err = s.ProposeKeyed(WithWriter(ctx, bySuspension), *tx, "")
 		}
 		return schemaReplaced(err), err
 	})

@@ -1,32 +1,37 @@
 package pembaapi
 
 import (
-	"cmp"
 	"context"
-	"strings"
+	"fmt"
 
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
-	"github.com/pemba-authz/pemba/server/store"
-	"github.com/pemba-authz/pemba/server/textfile"
 )
+
+// WriteSchemaText exposes all options of a schema write.
+func (s *schemaTextService) WriteSchemaText(ctx context.Context, r *pembav1.WriteSchemaTextRequest) (*pembav1.WriteSchemaTextResponse, error) {
+	w := core.SchemaWrite{Text: r.SchemaText, Parts: r.Parts, Renames: r.Renames, Reason: r.Reason, IdempotencyKey: r.IdempotencyKey}
+	if r.IfVersion != nil {
+		version, err := s.Replica.ParseToken(r.IfVersion.Token)
+		if err != nil {
+			return nil, fmt.Errorf("if_version: %w", err)
+		}
+		w.IfVersion = &version
+	}
+	result, err := s.Backend.WriteSchema(ctx, w)
+	if err != nil {
+		return nil, err
+	}
+	return &pembav1.WriteSchemaTextResponse{WrittenAt: wire.FromToken(result.Token), Moved: uint64(result.Deleted)}, nil
+}
 
 // RenameRelations writes a schema and rewrites relationships at one revision.
 func (s *moveService) RenameRelations(ctx context.Context, r *pembav1.RenameRelationsRequest) (*pembav1.RenameRelationsResponse, error) {
-	renames, err := core.ToRenames(r.Renames)
-	switch {
-	case err != nil:
-		return nil, err
-	case len(renames) == 0:
+	if len(r.Renames) == 0 {
 		return nil, wire.Invalid("renames is empty: specify at least one TYPE#OLD=NEW")
-	case len(r.Reason) > core.MaxReason:
-		return nil, wire.Invalid("reason has %d bytes; at most %d are allowed", len(r.Reason), core.MaxReason)
 	}
-	reason := cmp.Or(r.Reason, wire.Shorten("rename "+strings.Join(r.Renames, ", ")))
-	result, err := s.Propose(ctx, store.Transaction{
-		Schema: new(strings.TrimPrefix(r.SchemaText, textfile.Mark)), Moves: renames, Metadata: map[string]any{core.ReasonKey: reason},
-	})
+	result, err := s.WriteSchema(ctx, core.SchemaWrite{Text: r.SchemaText, Renames: r.Renames, Reason: r.Reason})
 	if err != nil {
 		return nil, err
 	}

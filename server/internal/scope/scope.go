@@ -72,6 +72,9 @@ func (s *Scope) Type(name string) bool { return s == nil || s.types.Match(name, 
 // definition or caveat, and an empty name for all of them.
 func (s *Scope) Writes(name, relation string) bool { return s == nil || s.writes.Match(name, relation) }
 
+// Writable returns the patterns of Writes. s must not be nil.
+func (s *Scope) Writable() Patterns { return s.writes }
+
 // AllStores reports whether the key reaches every store.
 func (s *Scope) AllStores() bool { return s == nil || s.allStores }
 

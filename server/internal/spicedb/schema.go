@@ -3,7 +3,6 @@ package spicedb
 import (
 	"context"
 	"errors"
-	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
@@ -16,8 +15,6 @@ import (
 	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/replica"
-	"github.com/pemba-authz/pemba/server/store"
-	"github.com/pemba-authz/pemba/server/textfile"
 )
 
 // schemaService is authzed.api.v1.SchemaService. schema_reflect.go converts its
@@ -52,8 +49,7 @@ func (s *schemaService) ReadSchema(ctx context.Context, _ *v1.ReadSchemaRequest)
 
 // WriteSchema replaces the schema, or a scoped key's part of it.
 func (s *schemaService) WriteSchema(ctx context.Context, r *v1.WriteSchemaRequest) (*v1.WriteSchemaResponse, error) {
-	text := strings.TrimPrefix(r.Schema, textfile.Mark)
-	result, err := s.Propose(ctx, store.Transaction{Schema: &text})
+	result, err := s.Backend.WriteSchema(ctx, core.SchemaWrite{Text: r.Schema})
 	if faults, ok := errors.AsType[syntax.ErrorList](err); ok {
 		err = &wire.SchemaTextError{Faults: faults, Text: r.Schema}
 	}

@@ -49,13 +49,19 @@ func (s *API) WatchIn(storeID string, r *v1.WatchRequest, stream grpc.ServerStre
 	if err != nil {
 		return err
 	}
-	current := a.Engine.Schema
+	current, validated := a.Engine.Schema, a.Snap.Revision()
 	a.Close()
-	w := &watcher{API: s, stream: stream, in: a.Store}
+	w := &watcher{API: s, stream: stream, in: a.Store, schema: current}
 	if err := w.choose(r, current); err != nil {
 		return err
 	}
 	if err := w.start(r.OptionalStartCursor); err != nil {
+		return err
+	}
+	if w.sent < validated { // the watch will pass each schema since then
+		w.schema = &schema.Schema{}
+	}
+	if err := w.advanceSchema(w.sent); err != nil {
 		return err
 	}
 	// The header tells the client that it will receive all changes from here on.
@@ -75,7 +81,8 @@ type watcher struct {
 	types                map[string]bool // nil: all types
 	filters              []store.Filter  // none: all relationships
 
-	sent store.Revision // the last revision that was sent
+	sent   store.Revision // the last revision that was sent
+	schema *schema.Schema // at that revision; see advanceSchema
 }
 
 // choose applies the options of the request. Relationship updates are always sent,
@@ -211,6 +218,11 @@ func (w *watcher) catchUp(ctx context.Context, head store.Revision) error {
 // revision sends the changes of one revision: first the updates, then the schema,
 // then the checkpoint.
 func (w *watcher) revision(record *store.Record) error {
+	if record.Schema {
+		if err := w.advanceSchema(record.Revision); err != nil {
+			return err
+		}
+	}
 	var metadata *structpb.Struct
 	var all []*structpb.Struct
 	if len(record.Metadata) > 0 {

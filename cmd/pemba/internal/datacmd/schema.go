@@ -72,8 +72,7 @@ type schemaJSON struct {
 }
 
 func schemaWriteCommand(a *cli.App) *cobra.Command {
-	var reason string
-	var renames []string
+	var change schemaChange
 	var allowEmpty bool
 	c := &cobra.Command{
 		Use:   "write FILE|-",
@@ -84,25 +83,29 @@ form, with the imports resolved. A schema without definitions needs --allow-empt
 it leaves the store as if it had no schema. Of a validation file (YAML), only the schema is
 used. A schema can have up to 4 MiB.
 
-A scoped key replaces only the definitions and caveats that it may write. The file may then
-refer to stored definitions without repeating them.
+A scoped key replaces only the definitions and caveats that it may write, and --part only those
+that it selects. The file may then refer to stored definitions without repeating them. A whole
+schema that changes a scoped key's part is refused, unless --part selects that part.
 
-With --reason the reason is kept in the history, and the write is refused if another user
-replaced the schema in the meantime.
+With --if-version, the write is refused if the schema was written after that revision.
+"pemba schema plan" prints the value to pass.
 
 --rename rewrites up to 100,000 relationships at the same revision: those of the relation, and
 those that have it as their subject. Preview it with "pemba schema plan --rename".`,
 		Args: cli.ExactArgs(1, "FILE or -"),
 		RunE: func(c *cobra.Command, args []string) error {
-			if _, err := parseRenames(renames); err != nil {
+			if c.Flags().Changed("if-version") && change.ifVersion == "" { // such as an unset variable
+				return cli.Usagef("--if-version is empty: expected the version that `pemba schema plan` prints")
+			}
+			if _, err := parseRenames(change.renames); err != nil {
 				return err
 			}
 			input, err := a.ReadInput(args[0])
 			if err != nil {
 				return err
 			}
-			if part := asPart(a, args[0], input); part != nil {
-				return part.write(c.Context(), a, reason, renames)
+			if part := asPart(a, args[0], input, change.parts...); part != nil {
+				return part.write(c.Context(), a, &change)
 			}
 			compiled, warnings, err := schemaFromText(a, args[0], input)
 			if err != nil {
@@ -119,18 +122,17 @@ those that have it as their subject. Preview it with "pemba schema plan --rename
 				text = compiled.Canonical()
 			}
 			return a.WithNewClient(c.Context(), func(cl *cli.Client) error {
-				warnOfFollowed(c.Context(), a, cl, compiled)
-				written, err := replaceSchema(c.Context(), a, cl, text, reason, renames)
-				if err != nil {
-					return err
+				if len(change.parts) == 0 {
+					warnOfFollowed(c.Context(), a, cl, compiled)
 				}
-				return printRevision(c.Context(), a, cl, written)
+				return change.write(c.Context(), a, cl, text)
 			})
 		},
 	}
-	renameFlag(c, &renames)
+	change.flags(c)
+	c.Flags().StringVar(&change.ifVersion, "if-version", "", "refuse the write if the schema was written after this `REVISION`")
 	c.Flags().BoolVar(&allowEmpty, "allow-empty", false, "allow a schema that defines nothing")
-	c.Flags().StringVar(&reason, "reason", "", "reason for the change, for the history; at most 1,000 bytes")
+	c.Flags().StringVar(&change.reason, "reason", "", "reason for the change, for the history; at most 1,000 bytes")
 	cli.SuspensionFlag(c, "end-suspension", "end", "serve the permissions that an incomplete change has suspended")
 	return c
 }

@@ -6,9 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
@@ -65,18 +63,4 @@ func printSchemas(ctx context.Context, a *cli.App, cl *cli.Client, out *cli.Prin
 			return nil
 		}
 	}
-}
-
-// writeSchemaFor replaces the schema that is live now for a reason. When another
-// one comes in between, the write is refused.
-func writeSchemaFor(ctx context.Context, c *cli.Client, text, reason string) (*v1.ZedToken, error) {
-	req := &consolev1.WriteSchemaRequest{SchemaText: text, Reason: reason}
-	switch stored, err := c.SchemaText(ctx, ""); {
-	case err == nil:
-		req.Seen = &v1.ZedToken{Token: stored.Written}
-	case !cli.IsCode(err, codes.NotFound):
-		return nil, err
-	}
-	r, err := c.Tools.WriteSchema(ctx, req)
-	return r.GetWrittenAt(), err
 }

@@ -15,15 +15,16 @@ import (
 )
 
 // schemaPart is a file whose only errors are references to definitions or caveats that it
-// lacks. With a scoped key, the server supplies those.
+// lacks. With a scoped key or --part, the server supplies those.
 type schemaPart struct {
 	name, text string
 	faults     error // of the file alone
 }
 
-// asPart returns nil if the text is a whole schema, has other errors, or is not for a server.
-func asPart(a *cli.App, name, text string) *schemaPart {
-	if t, err := a.Target(); err != nil || t.Dir != "" {
+// asPart returns nil if the text is a whole schema, has other errors, or is for a data
+// directory without --part.
+func asPart(a *cli.App, name, text string, parts ...string) *schemaPart {
+	if t, err := a.Target(); err != nil || t.Dir != "" && len(parts) == 0 {
 		return nil
 	}
 	_, faults := cli.CompileSchema(name, text)
@@ -40,12 +41,9 @@ func asPart(a *cli.App, name, text string) *schemaPart {
 	return &schemaPart{name, text, faults}
 }
 
-func (p *schemaPart) write(ctx context.Context, a *cli.App, reason string, renames []string) error {
+func (p *schemaPart) write(ctx context.Context, a *cli.App, change *schemaChange) error {
 	return a.WithClient(ctx, func(cl *cli.Client) error {
-		written, err := replaceSchema(ctx, a, cl, p.text, reason, renames)
-		if err == nil {
-			return printRevision(ctx, a, cl, written)
-		}
+		err := change.write(ctx, a, cl, p.text)
 		if strings.Contains(status.Convert(err).Message(), p.faults.Error()) {
 			return schemaRefused(a, p.name, p.faults) // the same errors, with their source lines
 		}

@@ -1,6 +1,7 @@
 package datacmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -15,13 +16,14 @@ import (
 
 func schemaPlanCommand(a *cli.App) *cobra.Command {
 	var compare comparison
-	var renames []string
+	var change schemaChange
 	c := &cobra.Command{
 		Use:   "plan FILE|-",
 		Short: "Show who would gain or lose access under a new schema",
 		Long: `Lists the changes that a schema would make, the relationships that block it (exit code 4),
 and the stored assertions that would fail (exit code 3). It then compares the results of all
-checks on the stored relationships under both schemas. It writes nothing.
+checks on the stored relationships under both schemas. It writes nothing, and prints the
+version for "pemba schema write --if-version".
 
 ` + comparisonHelp,
 		Example: "  pemba schema plan next.zed\n  pemba schema plan next.zed --fail-on gain,loss",
@@ -31,10 +33,16 @@ checks on the stored relationships under both schemas. It writes nothing.
 			if err != nil {
 				return err
 			}
+			plan := func(text string) error {
+				return a.WithClient(c.Context(), func(cl *cli.Client) error { return compare.plan(c.Context(), a, cl, text, &change) })
+			}
+			if part := asPart(a, args[0], source, change.parts...); part != nil && len(change.parts) > 0 {
+				return plan(part.text)
+			}
 			compiled, warnings, err := schemaFromText(a, args[0], source)
 			if err != nil {
 				if _, _, invalid := cli.CompilePart(args[0], source); invalid == nil {
-					a.Note("a plan requires the whole schema and an unscoped key; for a team's part, use `pemba schema diff`")
+					a.Note("a plan requires the whole schema or --part, and an unscoped key; with a team's key, use `pemba schema diff`")
 				}
 				return err
 			}
@@ -48,26 +56,27 @@ checks on the stored relationships under both schemas. It writes nothing.
 			if cli.HasImports(text) {
 				text = compiled.Canonical()
 			}
-			return a.WithClient(c.Context(), func(cl *cli.Client) error {
-				warnOfFollowed(c.Context(), a, cl, compiled)
-				return compare.plan(c.Context(), a, cl, text, renames)
-			})
+			return plan(text)
 		},
 	}
 	compare.flags(c)
-	renameFlag(c, &renames)
+	change.flags(c)
 	return c
 }
 
 // plan reviews a schema and compares access under it, both at one revision.
-func (c *comparison) plan(ctx context.Context, a *cli.App, cl *cli.Client, text string, renames []string) error {
-	moves, err := parseRenames(renames)
+func (c *comparison) plan(ctx context.Context, a *cli.App, cl *cli.Client, text string, change *schemaChange) error {
+	moves, err := parseRenames(change.renames)
 	if err != nil {
 		return err
 	}
-	review, err := cl.Tools.ReviewSchema(ctx, &consolev1.ReviewSchemaRequest{SchemaText: text, RunAssertions: true, Renames: renames})
+	review, err := reviewSchema(ctx, cl, &consolev1.ReviewSchemaRequest{SchemaText: text, RunAssertions: true, Parts: change.parts, Renames: change.renames})
 	if err != nil {
 		return err
+	}
+	text = cmp.Or(review.GetJoinedText(), text)
+	if whole, err := cli.CompileSchema("", text); err == nil {
+		warnOfFollowed(ctx, a, cl, whole)
 	}
 	failing := failingAssertions(review)
 	out := a.Stdout
@@ -84,6 +93,13 @@ func (c *comparison) plan(ctx context.Context, a *cli.App, cl *cli.Client, text 
 		Consistency: cli.ConsistencyAt(review.ReadAt.GetToken()),
 		After:       &pembav1.CompareAccessRequest_Schema{Schema: &pembav1.ProposedSchema{Text: text, Renames: moves}},
 	})
+	a.Note("to write only if the schema is still the one compared, pass --if-version %s", cl.Number(ctx, cmp.Or(review.WrittenAt, review.ReadAt).GetToken()))
+	for _, r := range review.Renames { // a loss, or under an exclusion a gain
+		if typ, _, _ := strings.Cut(r.Rename, "#"); err == nil && r.ChangesUsersets && len(c.failOn) > 0 && (c.subject == "" || strings.HasPrefix(c.subject+":", typ+":")) {
+			return &cli.CodedError{Code: cli.ExitNegative, Err: fmt.Errorf("--fail-on %s applies to the usersets that %s rewrites; "+
+				"if no application uses them as the subject of a check, select other subjects with --subject", &c.failOn, r.Rename)}
+		}
+	}
 	if err == nil && len(failing) > 0 {
 		return &cli.CodedError{Code: cli.ExitNegative, Err: fmt.Errorf("%s would fail", plural.Count(len(failing), "assertion"))}
 	}
@@ -113,7 +129,14 @@ func reviewLines(review *consolev1.ReviewSchemaResponse) (lines []string) {
 	for _, name := range review.Unjudged {
 		lines = append(lines, "too many relationships to check in advance; the write checks the constraint "+name)
 	}
-	return append(lines, renameLines(review)...)
+	if review.Refusal != "" {
+		lines = append(lines, "refused: "+review.Refusal)
+	}
+	lines = append(lines, renameLines(review)...)
+	for _, note := range review.Notes {
+		lines = append(lines, "warning: "+note)
+	}
+	return lines
 }
 
 func failingAssertions(review *consolev1.ReviewSchemaResponse) (lines []string) {

@@ -11,6 +11,7 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/fgafile"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 	"github.com/pemba-authz/pemba/server/suite"
@@ -25,7 +26,8 @@ type first struct {
 	schema        string
 	relationships []engine.Relationship
 	stores        []*fgafile.Store
-	update        bool // the schema also replaces a stored one
+	update        bool         // the schema also replaces a stored one
+	auth          *server.Auth // its keys tell which definitions an update must keep
 }
 
 func (f first) empty() bool { return f.schema == "" && len(f.stores) == 0 }
@@ -96,23 +98,16 @@ func (r *bootstrapReader) read(name string) {
 	}
 }
 
-// updateSchema replaces the stored schema if its text differs.
-func (n *daemon) updateSchema(ctx context.Context, text string) error {
+// updateSchema replaces the stored schema except for the teams' parts.
+func (n *daemon) updateSchema(ctx context.Context, f first) error {
 	ctx, cancel := context.WithTimeout(ctx, bootstrapTime)
 	defer cancel()
-	snap, err := n.replica.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
-	if err != nil {
-		return err
-	}
-	stored, err := snap.Schema()
-	snap.Close()
-	if err != nil || stored.Source() == text {
-		return err
-	}
-	if _, err := n.replica.Propose(ctx, replica.Proposal{Tx: store.Transaction{Schema: &text, Actor: "bootstrap"}}); err != nil {
+	switch changed, err := server.BootstrapSchema(ctx, server.Config{Replica: n.replica, Auth: f.auth, Logger: n.log}, f.schema); {
+	case err != nil:
 		return fmt.Errorf("--bootstrap-update-schema: %w", err)
+	case changed:
+		n.log.Info("--bootstrap-update-schema: the stored schema was replaced")
 	}
-	n.log.Info("--bootstrap-update-schema: the stored schema was replaced")
 	return nil
 }
 
@@ -128,7 +123,7 @@ func bootstrap(ctx context.Context, r *replica.Replica, f first) (bool, error) {
 	if err := bootstrapStores(ctx, r, f.stores); err != nil || f.schema == "" {
 		return err == nil, err
 	}
-	if _, err := r.Propose(ctx, replica.Proposal{Tx: store.Transaction{Schema: &f.schema, Actor: "bootstrap"}}); err != nil {
+	if _, err := server.BootstrapSchema(ctx, server.Config{Replica: r}, f.schema); err != nil {
 		return false, fmt.Errorf("bootstrap: writing the schema: %w", err)
 	}
 	if err := bootstrapRelationships(ctx, r, f.relationships); err != nil {

@@ -289,7 +289,7 @@ func (n *daemon) bootstrapLater(ctx context.Context, f first) {
 	for {
 		written, err := n.bootstrapNow(ctx, f)
 		if err == nil && f.update {
-			if err = n.updateSchema(ctx, f.schema); cli.Is[*replica.UnavailableError](err) {
+			if err = n.updateSchema(ctx, f); cli.Is[*replica.UnavailableError](err) {
 				err = errNotYet
 			}
 		}

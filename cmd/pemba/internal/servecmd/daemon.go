@@ -61,6 +61,7 @@ func (n *daemon) start(ctx context.Context, f *serveFlags, s *settings) error {
 	if n.tracing, err = f.tracing(ctx, n.replica.Status().ID); err != nil {
 		return cli.Usagef("%w", err)
 	}
+	s.first.auth = s.server.Auth
 	if err := n.begin(ctx, f, s.first); err != nil {
 		return err
 	}
@@ -175,7 +176,7 @@ func (n *daemon) begin(ctx context.Context, f *serveFlags, begin first) error {
 	}
 	written, err := bootstrap(ctx, n.replica, begin)
 	if err == nil && begin.update {
-		return n.updateSchema(ctx, begin.schema)
+		return n.updateSchema(ctx, begin)
 	}
 	if err == nil && !written && begin.schema != "" {
 		n.log.Warn("there is a schema already; --bootstrap was skipped (--bootstrap-update-schema replaces the schema)", "files", f.bootstrap)

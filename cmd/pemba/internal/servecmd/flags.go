@@ -87,7 +87,7 @@ func (f *serveFlags) declare(flags *pflag.FlagSet) {
 	flags.StringVar(&f.config, configFlag, "", "YAML file with settings")
 	flags.BoolVar(&f.inMemory, "in-memory", false, "keep everything in memory and nothing on disk; --data-dir is ignored")
 	flags.StringArrayVar(&f.bootstrap, "bootstrap", nil, "validation file, OpenFGA store file, schema (.zed) or relationships (.txt) to load into a new store; may be repeated")
-	flags.BoolVar(&f.updateSchema, "bootstrap-update-schema", false, "at every start, replace the stored schema by that of --bootstrap; relationships are loaded at the first start only")
+	flags.BoolVar(&f.updateSchema, "bootstrap-update-schema", false, "at every start, replace the stored schema by that of --bootstrap, except for the parts of scoped keys; relationships are loaded at the first start only")
 	flags.StringVar(&f.grpcAddr, "grpc-addr", "127.0.0.1:50051", "gRPC listen address")
 	flags.StringVar(&f.httpAddr, "http-addr", "127.0.0.1:8080", "address of the JSON gateway, AuthZEN and health")
 	flags.StringVar(&f.metricsAddr, "metrics-addr", "127.0.0.1:9090", "address of Prometheus metrics and pprof, which are unauthenticated")

@@ -35,9 +35,10 @@ export function Reviewed({ review: r, proposal }: { review: ReviewSchemaResponse
   const assertions = r.assertions ?? []
   return (
     <Stack gap="xs" p="xs">
-      {r.blocked && <Alert color="red" py={8} variant="light" title={t.blocked} />}
+      {r.blocked && <Alert color="red" py={8} variant="light" title={t.blocked}>{r.refusal && sentence(r.refusal)}</Alert>}
       {r.renameRefusals?.map((why) => <Alert key={why} color="red" py={8} variant="light" title={texts.comparison.renames.refused}>{sentence(why)}</Alert>)}
       {r.renames?.map((m) => <Text key={m.rename} size="sm">{texts.comparison.renames.moves(m.rename ?? '', m.relationships ?? '0')}</Text>)}
+      {!!r.notes?.length && <Alert color="yellow" py={8} variant="light">{r.notes.map((note, i) => <Text key={i} size="sm">{sentence(note)}</Text>)}</Alert>}
       {!r.blocked && !proposal.first && changes.length + proposal.renames.length > 0 && (
         <Comparison request={{ consistency: { atLeastAsFresh: r.readAt }, schema: { text: proposal.text, renames: proposal.renames.map(moveOf) } }} />
       )}

@@ -133,6 +133,151 @@ func (x *ReadSchemaTextResponse) GetWrittenAt() *v1.ZedToken {
 	return nil
 }
 
+type WriteSchemaTextRequest struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	SchemaText string                 `protobuf:"bytes,1,opt,name=schema_text,json=schemaText,proto3" json:"schema_text,omitempty"`
+	// parts select the definitions and caveats to replace, as NAME, PREFIX/* or *; at most
+	// 100. The others in the text are ignored. Without parts, a whole schema fails with
+	// FAILED_PRECONDITION if it changes a scoped key's part other than by renames.
+	Parts []string `protobuf:"bytes,2,rep,name=parts,proto3" json:"parts,omitempty"`
+	// renames are as in RenameRelationsRequest, and must be within the part.
+	Renames []string `protobuf:"bytes,3,rep,name=renames,proto3" json:"renames,omitempty"`
+	// reason is kept in the schema history; optional, at most 1,000 bytes.
+	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	// if_version makes the call fail with ABORTED if the schema was written after this
+	// revision, such as the written_at of ReadSchemaText.
+	IfVersion *v1.ZedToken `protobuf:"bytes,5,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
+	// idempotency_key works as in WriteTransactionRequest.
+	IdempotencyKey string `protobuf:"bytes,6,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *WriteSchemaTextRequest) Reset() {
+	*x = WriteSchemaTextRequest{}
+	mi := &file_pemba_v1_schema_service_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WriteSchemaTextRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WriteSchemaTextRequest) ProtoMessage() {}
+
+func (x *WriteSchemaTextRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_schema_service_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WriteSchemaTextRequest.ProtoReflect.Descriptor instead.
+func (*WriteSchemaTextRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_schema_service_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *WriteSchemaTextRequest) GetSchemaText() string {
+	if x != nil {
+		return x.SchemaText
+	}
+	return ""
+}
+
+func (x *WriteSchemaTextRequest) GetParts() []string {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
+func (x *WriteSchemaTextRequest) GetRenames() []string {
+	if x != nil {
+		return x.Renames
+	}
+	return nil
+}
+
+func (x *WriteSchemaTextRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *WriteSchemaTextRequest) GetIfVersion() *v1.ZedToken {
+	if x != nil {
+		return x.IfVersion
+	}
+	return nil
+}
+
+func (x *WriteSchemaTextRequest) GetIdempotencyKey() string {
+	if x != nil {
+		return x.IdempotencyKey
+	}
+	return ""
+}
+
+type WriteSchemaTextResponse struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	WrittenAt *v1.ZedToken           `protobuf:"bytes,1,opt,name=written_at,json=writtenAt,proto3" json:"written_at,omitempty"`
+	// moved is the number of relationships that were rewritten or merged.
+	Moved         uint64 `protobuf:"varint,2,opt,name=moved,proto3" json:"moved,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WriteSchemaTextResponse) Reset() {
+	*x = WriteSchemaTextResponse{}
+	mi := &file_pemba_v1_schema_service_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WriteSchemaTextResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WriteSchemaTextResponse) ProtoMessage() {}
+
+func (x *WriteSchemaTextResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_schema_service_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WriteSchemaTextResponse.ProtoReflect.Descriptor instead.
+func (*WriteSchemaTextResponse) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_schema_service_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *WriteSchemaTextResponse) GetWrittenAt() *v1.ZedToken {
+	if x != nil {
+		return x.WrittenAt
+	}
+	return nil
+}
+
+func (x *WriteSchemaTextResponse) GetMoved() uint64 {
+	if x != nil {
+		return x.Moved
+	}
+	return 0
+}
+
 var File_pemba_v1_schema_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_schema_service_proto_rawDesc = "" +
@@ -145,9 +290,23 @@ const file_pemba_v1_schema_service_proto_rawDesc = "" +
 	"\vschema_text\x18\x02 \x01(\tR\n" +
 	"schemaText\x127\n" +
 	"\n" +
-	"written_at\x18\x03 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt2\x86\x01\n" +
+	"written_at\x18\x03 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\"\xe3\x01\n" +
+	"\x16WriteSchemaTextRequest\x12\x1f\n" +
+	"\vschema_text\x18\x01 \x01(\tR\n" +
+	"schemaText\x12\x14\n" +
+	"\x05parts\x18\x02 \x03(\tR\x05parts\x12\x18\n" +
+	"\arenames\x18\x03 \x03(\tR\arenames\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x127\n" +
+	"\n" +
+	"if_version\x18\x05 \x01(\v2\x18.authzed.api.v1.ZedTokenR\tifVersion\x12'\n" +
+	"\x0fidempotency_key\x18\x06 \x01(\tR\x0eidempotencyKey\"h\n" +
+	"\x17WriteSchemaTextResponse\x127\n" +
+	"\n" +
+	"written_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x12\x14\n" +
+	"\x05moved\x18\x02 \x01(\x04R\x05moved2\x81\x02\n" +
 	"\rSchemaService\x12u\n" +
-	"\x0eReadSchemaText\x12\x1f.pemba.v1.ReadSchemaTextRequest\x1a .pemba.v1.ReadSchemaTextResponse\" \x82\xd3\xe4\x93\x02\x1a:\x01*\"\x15/pemba/v1/schema/textB:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
+	"\x0eReadSchemaText\x12\x1f.pemba.v1.ReadSchemaTextRequest\x1a .pemba.v1.ReadSchemaTextResponse\" \x82\xd3\xe4\x93\x02\x1a:\x01*\"\x15/pemba/v1/schema/text\x12y\n" +
+	"\x0fWriteSchemaText\x12 .pemba.v1.WriteSchemaTextRequest\x1a!.pemba.v1.WriteSchemaTextResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/pemba/v1/schema/writeB:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
 
 var (
 	file_pemba_v1_schema_service_proto_rawDescOnce sync.Once
@@ -161,24 +320,30 @@ func file_pemba_v1_schema_service_proto_rawDescGZIP() []byte {
 	return file_pemba_v1_schema_service_proto_rawDescData
 }
 
-var file_pemba_v1_schema_service_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_pemba_v1_schema_service_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_pemba_v1_schema_service_proto_goTypes = []any{
-	(*ReadSchemaTextRequest)(nil),  // 0: pemba.v1.ReadSchemaTextRequest
-	(*ReadSchemaTextResponse)(nil), // 1: pemba.v1.ReadSchemaTextResponse
-	(*v1.Consistency)(nil),         // 2: authzed.api.v1.Consistency
-	(*v1.ZedToken)(nil),            // 3: authzed.api.v1.ZedToken
+	(*ReadSchemaTextRequest)(nil),   // 0: pemba.v1.ReadSchemaTextRequest
+	(*ReadSchemaTextResponse)(nil),  // 1: pemba.v1.ReadSchemaTextResponse
+	(*WriteSchemaTextRequest)(nil),  // 2: pemba.v1.WriteSchemaTextRequest
+	(*WriteSchemaTextResponse)(nil), // 3: pemba.v1.WriteSchemaTextResponse
+	(*v1.Consistency)(nil),          // 4: authzed.api.v1.Consistency
+	(*v1.ZedToken)(nil),             // 5: authzed.api.v1.ZedToken
 }
 var file_pemba_v1_schema_service_proto_depIdxs = []int32{
-	2, // 0: pemba.v1.ReadSchemaTextRequest.consistency:type_name -> authzed.api.v1.Consistency
-	3, // 1: pemba.v1.ReadSchemaTextResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	3, // 2: pemba.v1.ReadSchemaTextResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	0, // 3: pemba.v1.SchemaService.ReadSchemaText:input_type -> pemba.v1.ReadSchemaTextRequest
-	1, // 4: pemba.v1.SchemaService.ReadSchemaText:output_type -> pemba.v1.ReadSchemaTextResponse
-	4, // [4:5] is the sub-list for method output_type
-	3, // [3:4] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	4, // 0: pemba.v1.ReadSchemaTextRequest.consistency:type_name -> authzed.api.v1.Consistency
+	5, // 1: pemba.v1.ReadSchemaTextResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	5, // 2: pemba.v1.ReadSchemaTextResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	5, // 3: pemba.v1.WriteSchemaTextRequest.if_version:type_name -> authzed.api.v1.ZedToken
+	5, // 4: pemba.v1.WriteSchemaTextResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	0, // 5: pemba.v1.SchemaService.ReadSchemaText:input_type -> pemba.v1.ReadSchemaTextRequest
+	2, // 6: pemba.v1.SchemaService.WriteSchemaText:input_type -> pemba.v1.WriteSchemaTextRequest
+	1, // 7: pemba.v1.SchemaService.ReadSchemaText:output_type -> pemba.v1.ReadSchemaTextResponse
+	3, // 8: pemba.v1.SchemaService.WriteSchemaText:output_type -> pemba.v1.WriteSchemaTextResponse
+	7, // [7:9] is the sub-list for method output_type
+	5, // [5:7] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_schema_service_proto_init() }
@@ -192,7 +357,7 @@ func file_pemba_v1_schema_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_schema_service_proto_rawDesc), len(file_pemba_v1_schema_service_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

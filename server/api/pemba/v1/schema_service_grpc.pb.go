@@ -21,19 +21,23 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	SchemaService_ReadSchemaText_FullMethodName = "/pemba.v1.SchemaService/ReadSchemaText"
+	SchemaService_ReadSchemaText_FullMethodName  = "/pemba.v1.SchemaService/ReadSchemaText"
+	SchemaService_WriteSchemaText_FullMethodName = "/pemba.v1.SchemaService/WriteSchemaText"
 )
 
 // SchemaServiceClient is the client API for SchemaService service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// SchemaService returns schemas byte for byte as they were written.
+// SchemaService writes schemas, and returns them byte for byte as they were written.
 // authzed.api.v1.SchemaService returns a normalized text of the newest schema instead.
 type SchemaServiceClient interface {
 	// ReadSchemaText returns the schema that was in force at the requested revision, or
 	// NOT_FOUND if there was none.
 	ReadSchemaText(ctx context.Context, in *ReadSchemaTextRequest, opts ...grpc.CallOption) (*ReadSchemaTextResponse, error)
+	// WriteSchemaText replaces the schema or a part of it, and renames relations, at one revision.
+	// It needs the role admin. A scoped key replaces only what it may write.
+	WriteSchemaText(ctx context.Context, in *WriteSchemaTextRequest, opts ...grpc.CallOption) (*WriteSchemaTextResponse, error)
 }
 
 type schemaServiceClient struct {
@@ -54,16 +58,29 @@ func (c *schemaServiceClient) ReadSchemaText(ctx context.Context, in *ReadSchema
 	return out, nil
 }
 
+func (c *schemaServiceClient) WriteSchemaText(ctx context.Context, in *WriteSchemaTextRequest, opts ...grpc.CallOption) (*WriteSchemaTextResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(WriteSchemaTextResponse)
+	err := c.cc.Invoke(ctx, SchemaService_WriteSchemaText_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // SchemaServiceServer is the server API for SchemaService service.
 // All implementations must embed UnimplementedSchemaServiceServer
 // for forward compatibility.
 //
-// SchemaService returns schemas byte for byte as they were written.
+// SchemaService writes schemas, and returns them byte for byte as they were written.
 // authzed.api.v1.SchemaService returns a normalized text of the newest schema instead.
 type SchemaServiceServer interface {
 	// ReadSchemaText returns the schema that was in force at the requested revision, or
 	// NOT_FOUND if there was none.
 	ReadSchemaText(context.Context, *ReadSchemaTextRequest) (*ReadSchemaTextResponse, error)
+	// WriteSchemaText replaces the schema or a part of it, and renames relations, at one revision.
+	// It needs the role admin. A scoped key replaces only what it may write.
+	WriteSchemaText(context.Context, *WriteSchemaTextRequest) (*WriteSchemaTextResponse, error)
 	mustEmbedUnimplementedSchemaServiceServer()
 }
 
@@ -76,6 +93,9 @@ type UnimplementedSchemaServiceServer struct{}
 
 func (UnimplementedSchemaServiceServer) ReadSchemaText(context.Context, *ReadSchemaTextRequest) (*ReadSchemaTextResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadSchemaText not implemented")
+}
+func (UnimplementedSchemaServiceServer) WriteSchemaText(context.Context, *WriteSchemaTextRequest) (*WriteSchemaTextResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method WriteSchemaText not implemented")
 }
 func (UnimplementedSchemaServiceServer) mustEmbedUnimplementedSchemaServiceServer() {}
 func (UnimplementedSchemaServiceServer) testEmbeddedByValue()                       {}
@@ -116,6 +136,24 @@ func _SchemaService_ReadSchemaText_Handler(srv interface{}, ctx context.Context,
 	return interceptor(ctx, in, info, handler)
 }
 
+func _SchemaService_WriteSchemaText_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(WriteSchemaTextRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SchemaServiceServer).WriteSchemaText(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: SchemaService_WriteSchemaText_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SchemaServiceServer).WriteSchemaText(ctx, req.(*WriteSchemaTextRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // SchemaService_ServiceDesc is the grpc.ServiceDesc for SchemaService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -126,6 +164,10 @@ var SchemaService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ReadSchemaText",
 			Handler:    _SchemaService_ReadSchemaText_Handler,
+		},
+		{
+			MethodName: "WriteSchemaText",
+			Handler:    _SchemaService_WriteSchemaText_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -504,7 +504,9 @@ type ReviewSchemaRequest struct {
 	// one, on the same relationships.
 	RunAssertions bool `protobuf:"varint,2,opt,name=run_assertions,json=runAssertions,proto3" json:"run_assertions,omitempty"`
 	// renames are reviewed with the schema; see pemba.v1.RenameRelationsRequest.
-	Renames       []string `protobuf:"bytes,3,rep,name=renames,proto3" json:"renames,omitempty"`
+	Renames []string `protobuf:"bytes,3,rep,name=renames,proto3" json:"renames,omitempty"`
+	// parts are as in pemba.v1.WriteSchemaTextRequest.
+	Parts         []string `protobuf:"bytes,4,rep,name=parts,proto3" json:"parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -560,6 +562,13 @@ func (x *ReviewSchemaRequest) GetRenames() []string {
 	return nil
 }
 
+func (x *ReviewSchemaRequest) GetParts() []string {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
 type ReviewSchemaResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// read_at is the revision at which the relationships and the live schema were read.
@@ -573,8 +582,8 @@ type ReviewSchemaResponse struct {
 	Blocked bool `protobuf:"varint,4,opt,name=blocked,proto3" json:"blocked,omitempty"`
 	// warnings are the warnings that DiagnoseSchema returns.
 	Warnings []*Problem `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	// unjudged are the constraints that were not checked because there are more
-	// relationships than a review reads. WriteSchema checks them.
+	// unjudged are the constraints of a blocked schema whose violations were not counted
+	// completely, because there are more relationships than a review reads.
 	Unjudged []string `protobuf:"bytes,6,rep,name=unjudged,proto3" json:"unjudged,omitempty"`
 	// assertions are the assertions whose answer would change, or that fail under the new
 	// schema.
@@ -588,8 +597,16 @@ type ReviewSchemaResponse struct {
 	// suggested_renames have the form TYPE#OLD=NEW. One is suggested if a blocked schema
 	// removes a relation and adds a similar one.
 	SuggestedRenames []string `protobuf:"bytes,11,rep,name=suggested_renames,json=suggestedRenames,proto3" json:"suggested_renames,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// refusal is the error of the write, if it is blocked, unless the obstacles of changes or
+	// rename_refusals describe it.
+	Refusal string `protobuf:"bytes,12,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	// notes warn of effects on applications, keys and teams' parts.
+	Notes []string `protobuf:"bytes,13,rep,name=notes,proto3" json:"notes,omitempty"`
+	// joined_text is set if the request has parts. It is the whole schema that would be
+	// stored, or empty if that is schema_text.
+	JoinedText    *string `protobuf:"bytes,14,opt,name=joined_text,json=joinedText,proto3,oneof" json:"joined_text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReviewSchemaResponse) Reset() {
@@ -699,14 +716,40 @@ func (x *ReviewSchemaResponse) GetSuggestedRenames() []string {
 	return nil
 }
 
+func (x *ReviewSchemaResponse) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
+func (x *ReviewSchemaResponse) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+func (x *ReviewSchemaResponse) GetJoinedText() string {
+	if x != nil && x.JoinedText != nil {
+		return *x.JoinedText
+	}
+	return ""
+}
+
 // ReviewedRename is a rename with the number of relationships that it would rewrite.
 type ReviewedRename struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Rename string                 `protobuf:"bytes,1,opt,name=rename,proto3" json:"rename,omitempty"`
 	// relationships includes those that have expired but are still stored.
 	Relationships uint64 `protobuf:"varint,2,opt,name=relationships,proto3" json:"relationships,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// usersets counts those among them whose subject is TYPE:id#OLD.
+	Usersets uint64 `protobuf:"varint,3,opt,name=usersets,proto3" json:"usersets,omitempty"`
+	// changes_usersets is true if checks and lookups with such a subject would remain valid,
+	// but no longer match these relationships.
+	ChangesUsersets bool `protobuf:"varint,4,opt,name=changes_usersets,json=changesUsersets,proto3" json:"changes_usersets,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ReviewedRename) Reset() {
@@ -751,6 +794,20 @@ func (x *ReviewedRename) GetRelationships() uint64 {
 		return x.Relationships
 	}
 	return 0
+}
+
+func (x *ReviewedRename) GetUsersets() uint64 {
+	if x != nil {
+		return x.Usersets
+	}
+	return 0
+}
+
+func (x *ReviewedRename) GetChangesUsersets() bool {
+	if x != nil {
+		return x.ChangesUsersets
+	}
+	return false
 }
 
 // SchemaChange is one difference between two schemas.
@@ -1034,7 +1091,9 @@ type WriteSchemaRequest struct {
 	// idempotency_key works as in pemba.v1.WriteTransactionRequest.
 	IdempotencyKey string `protobuf:"bytes,4,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
 	// renames are applied at the same revision; see pemba.v1.RenameRelationsRequest.
-	Renames       []string `protobuf:"bytes,5,rep,name=renames,proto3" json:"renames,omitempty"`
+	Renames []string `protobuf:"bytes,5,rep,name=renames,proto3" json:"renames,omitempty"`
+	// parts are as in pemba.v1.WriteSchemaTextRequest.
+	Parts         []string `protobuf:"bytes,6,rep,name=parts,proto3" json:"parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1100,6 +1159,13 @@ func (x *WriteSchemaRequest) GetIdempotencyKey() string {
 func (x *WriteSchemaRequest) GetRenames() []string {
 	if x != nil {
 		return x.Renames
+	}
+	return nil
+}
+
+func (x *WriteSchemaRequest) GetParts() []string {
+	if x != nil {
+		return x.Parts
 	}
 	return nil
 }
@@ -1862,12 +1928,13 @@ const file_pemba_console_v1_schema_tools_proto_rawDesc = "" +
 	"\rKIND_RELATION\x10\x04\x12\x13\n" +
 	"\x0fKIND_PERMISSION\x10\x05\x12\x13\n" +
 	"\x0fKIND_CONSTRAINT\x10\x06B\t\n" +
-	"\a_parent\"w\n" +
+	"\a_parent\"\x8d\x01\n" +
 	"\x13ReviewSchemaRequest\x12\x1f\n" +
 	"\vschema_text\x18\x01 \x01(\tR\n" +
 	"schemaText\x12%\n" +
 	"\x0erun_assertions\x18\x02 \x01(\bR\rrunAssertions\x12\x18\n" +
-	"\arenames\x18\x03 \x03(\tR\arenames\"\xa7\x04\n" +
+	"\arenames\x18\x03 \x03(\tR\arenames\x12\x14\n" +
+	"\x05parts\x18\x04 \x03(\tR\x05parts\"\x8d\x05\n" +
 	"\x14ReviewSchemaResponse\x121\n" +
 	"\aread_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\x127\n" +
 	"\n" +
@@ -1883,10 +1950,17 @@ const file_pemba_console_v1_schema_tools_proto_rawDesc = "" +
 	"\arenames\x18\t \x03(\v2 .pemba.console.v1.ReviewedRenameR\arenames\x12'\n" +
 	"\x0frename_refusals\x18\n" +
 	" \x03(\tR\x0erenameRefusals\x12+\n" +
-	"\x11suggested_renames\x18\v \x03(\tR\x10suggestedRenames\"N\n" +
+	"\x11suggested_renames\x18\v \x03(\tR\x10suggestedRenames\x12\x18\n" +
+	"\arefusal\x18\f \x01(\tR\arefusal\x12\x14\n" +
+	"\x05notes\x18\r \x03(\tR\x05notes\x12$\n" +
+	"\vjoined_text\x18\x0e \x01(\tH\x00R\n" +
+	"joinedText\x88\x01\x01B\x0e\n" +
+	"\f_joined_text\"\x95\x01\n" +
 	"\x0eReviewedRename\x12\x16\n" +
 	"\x06rename\x18\x01 \x01(\tR\x06rename\x12$\n" +
-	"\rrelationships\x18\x02 \x01(\x04R\rrelationships\"\xd0\b\n" +
+	"\rrelationships\x18\x02 \x01(\x04R\rrelationships\x12\x1a\n" +
+	"\busersets\x18\x03 \x01(\x04R\busersets\x12)\n" +
+	"\x10changes_usersets\x18\x04 \x01(\bR\x0fchangesUsersets\"\xd0\b\n" +
 	"\fSchemaChange\x127\n" +
 	"\x04kind\x18\x01 \x01(\x0e2#.pemba.console.v1.SchemaChange.KindR\x04kind\x12:\n" +
 	"\x05class\x18\x02 \x01(\x0e2$.pemba.console.v1.SchemaChange.ClassR\x05class\x12\x12\n" +
@@ -1940,14 +2014,15 @@ const file_pemba_console_v1_schema_tools_proto_rawDesc = "" +
 	"\x03set\x18\x01 \x01(\tR\x03set\x129\n" +
 	"\tassertion\x18\x02 \x01(\v2\x1b.pemba.console.v1.AssertionR\tassertion\x124\n" +
 	"\x03now\x18\x03 \x01(\v2\".pemba.console.v1.AssertionOutcomeR\x03now\x126\n" +
-	"\x04then\x18\x04 \x01(\v2\".pemba.console.v1.AssertionOutcomeR\x04then\"\xbe\x01\n" +
+	"\x04then\x18\x04 \x01(\v2\".pemba.console.v1.AssertionOutcomeR\x04then\"\xd4\x01\n" +
 	"\x12WriteSchemaRequest\x12\x1f\n" +
 	"\vschema_text\x18\x01 \x01(\tR\n" +
 	"schemaText\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12,\n" +
 	"\x04seen\x18\x03 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x04seen\x12'\n" +
 	"\x0fidempotency_key\x18\x04 \x01(\tR\x0eidempotencyKey\x12\x18\n" +
-	"\arenames\x18\x05 \x03(\tR\arenames\"N\n" +
+	"\arenames\x18\x05 \x03(\tR\arenames\x12\x14\n" +
+	"\x05parts\x18\x06 \x03(\tR\x05parts\"N\n" +
 	"\x13WriteSchemaResponse\x127\n" +
 	"\n" +
 	"written_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\"\xbb\x01\n" +
@@ -2131,6 +2206,7 @@ func file_pemba_console_v1_schema_tools_proto_init() {
 	file_pemba_console_v1_assertions_proto_init()
 	file_pemba_console_v1_common_proto_init()
 	file_pemba_console_v1_schema_tools_proto_msgTypes[2].OneofWrappers = []any{}
+	file_pemba_console_v1_schema_tools_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -101,7 +101,149 @@ export declare type ReadSchemaTextResponseJson = {
 export declare const ReadSchemaTextResponseSchema: GenMessage<ReadSchemaTextResponse, {jsonType: ReadSchemaTextResponseJson}>;
 
 /**
- * SchemaService returns schemas byte for byte as they were written.
+ * @generated from message pemba.v1.WriteSchemaTextRequest
+ */
+export declare type WriteSchemaTextRequest = Message<"pemba.v1.WriteSchemaTextRequest"> & {
+  /**
+   * @generated from field: string schema_text = 1;
+   */
+  schemaText: string;
+
+  /**
+   * parts select the definitions and caveats to replace, as NAME, PREFIX/* or *; at most
+   * 100. The others in the text are ignored. Without parts, a whole schema fails with
+   * FAILED_PRECONDITION if it changes a scoped key's part other than by renames.
+   *
+   * @generated from field: repeated string parts = 2;
+   */
+  parts: string[];
+
+  /**
+   * renames are as in RenameRelationsRequest, and must be within the part.
+   *
+   * @generated from field: repeated string renames = 3;
+   */
+  renames: string[];
+
+  /**
+   * reason is kept in the schema history; optional, at most 1,000 bytes.
+   *
+   * @generated from field: string reason = 4;
+   */
+  reason: string;
+
+  /**
+   * if_version makes the call fail with ABORTED if the schema was written after this
+   * revision, such as the written_at of ReadSchemaText.
+   *
+   * @generated from field: authzed.api.v1.ZedToken if_version = 5;
+   */
+  ifVersion?: ZedToken;
+
+  /**
+   * idempotency_key works as in WriteTransactionRequest.
+   *
+   * @generated from field: string idempotency_key = 6;
+   */
+  idempotencyKey: string;
+};
+
+/**
+ * @generated from message pemba.v1.WriteSchemaTextRequest
+ */
+export declare type WriteSchemaTextRequestJson = {
+  /**
+   * @generated from field: string schema_text = 1;
+   */
+  schemaText?: string;
+
+  /**
+   * parts select the definitions and caveats to replace, as NAME, PREFIX/* or *; at most
+   * 100. The others in the text are ignored. Without parts, a whole schema fails with
+   * FAILED_PRECONDITION if it changes a scoped key's part other than by renames.
+   *
+   * @generated from field: repeated string parts = 2;
+   */
+  parts?: string[];
+
+  /**
+   * renames are as in RenameRelationsRequest, and must be within the part.
+   *
+   * @generated from field: repeated string renames = 3;
+   */
+  renames?: string[];
+
+  /**
+   * reason is kept in the schema history; optional, at most 1,000 bytes.
+   *
+   * @generated from field: string reason = 4;
+   */
+  reason?: string;
+
+  /**
+   * if_version makes the call fail with ABORTED if the schema was written after this
+   * revision, such as the written_at of ReadSchemaText.
+   *
+   * @generated from field: authzed.api.v1.ZedToken if_version = 5;
+   */
+  ifVersion?: ZedTokenJson;
+
+  /**
+   * idempotency_key works as in WriteTransactionRequest.
+   *
+   * @generated from field: string idempotency_key = 6;
+   */
+  idempotencyKey?: string;
+};
+
+/**
+ * Describes the message pemba.v1.WriteSchemaTextRequest.
+ * Use `create(WriteSchemaTextRequestSchema)` to create a new message.
+ */
+export declare const WriteSchemaTextRequestSchema: GenMessage<WriteSchemaTextRequest, {jsonType: WriteSchemaTextRequestJson}>;
+
+/**
+ * @generated from message pemba.v1.WriteSchemaTextResponse
+ */
+export declare type WriteSchemaTextResponse = Message<"pemba.v1.WriteSchemaTextResponse"> & {
+  /**
+   * @generated from field: authzed.api.v1.ZedToken written_at = 1;
+   */
+  writtenAt?: ZedToken;
+
+  /**
+   * moved is the number of relationships that were rewritten or merged.
+   *
+   * @generated from field: uint64 moved = 2;
+   */
+  moved: bigint;
+};
+
+/**
+ * @generated from message pemba.v1.WriteSchemaTextResponse
+ */
+export declare type WriteSchemaTextResponseJson = {
+  /**
+   * @generated from field: authzed.api.v1.ZedToken written_at = 1;
+   */
+  writtenAt?: ZedTokenJson;
+
+  /**
+   * moved is the number of relationships that were rewritten or merged.
+   *
+   * @generated from field: uint64 moved = 2;
+   */
+  moved?: string;
+};
+
+/**
+ * Describes the message pemba.v1.WriteSchemaTextResponse.
+ * Use `create(WriteSchemaTextResponseSchema)` to create a new message.
+ */
+export declare const WriteSchemaTextResponseSchema: GenMessage<WriteSchemaTextResponse, {jsonType: WriteSchemaTextResponseJson}>;
+
+/**
+ * SchemaService writes schemas, and returns them byte for byte as they were written.
  * authzed.api.v1.SchemaService returns a normalized text of the newest schema instead.
  *
  * @generated from service pemba.v1.SchemaService
@@ -117,6 +259,17 @@ export declare const SchemaService: GenService<{
     methodKind: "unary";
     input: typeof ReadSchemaTextRequestSchema;
     output: typeof ReadSchemaTextResponseSchema;
+  },
+  /**
+   * WriteSchemaText replaces the schema or a part of it, and renames relations, at one revision.
+   * It needs the role admin. A scoped key replaces only what it may write.
+   *
+   * @generated from rpc pemba.v1.SchemaService.WriteSchemaText
+   */
+  writeSchemaText: {
+    methodKind: "unary";
+    input: typeof WriteSchemaTextRequestSchema;
+    output: typeof WriteSchemaTextResponseSchema;
   },
 }>;
 

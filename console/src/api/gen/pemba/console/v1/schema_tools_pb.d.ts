@@ -346,6 +346,13 @@ export declare type ReviewSchemaRequest = Message<"pemba.console.v1.ReviewSchema
    * @generated from field: repeated string renames = 3;
    */
   renames: string[];
+
+  /**
+   * parts are as in pemba.v1.WriteSchemaTextRequest.
+   *
+   * @generated from field: repeated string parts = 4;
+   */
+  parts: string[];
 };
 
 /**
@@ -371,6 +378,13 @@ export declare type ReviewSchemaRequestJson = {
    * @generated from field: repeated string renames = 3;
    */
   renames?: string[];
+
+  /**
+   * parts are as in pemba.v1.WriteSchemaTextRequest.
+   *
+   * @generated from field: repeated string parts = 4;
+   */
+  parts?: string[];
 };
 
 /**
@@ -420,8 +434,8 @@ export declare type ReviewSchemaResponse = Message<"pemba.console.v1.ReviewSchem
   warnings: Problem[];
 
   /**
-   * unjudged are the constraints that were not checked because there are more
-   * relationships than a review reads. WriteSchema checks them.
+   * unjudged are the constraints of a blocked schema whose violations were not counted
+   * completely, because there are more relationships than a review reads.
    *
    * @generated from field: repeated string unjudged = 6;
    */
@@ -463,6 +477,29 @@ export declare type ReviewSchemaResponse = Message<"pemba.console.v1.ReviewSchem
    * @generated from field: repeated string suggested_renames = 11;
    */
   suggestedRenames: string[];
+
+  /**
+   * refusal is the error of the write, if it is blocked, unless the obstacles of changes or
+   * rename_refusals describe it.
+   *
+   * @generated from field: string refusal = 12;
+   */
+  refusal: string;
+
+  /**
+   * notes warn of effects on applications, keys and teams' parts.
+   *
+   * @generated from field: repeated string notes = 13;
+   */
+  notes: string[];
+
+  /**
+   * joined_text is set if the request has parts. It is the whole schema that would be
+   * stored, or empty if that is schema_text.
+   *
+   * @generated from field: optional string joined_text = 14;
+   */
+  joinedText?: string;
 };
 
 /**
@@ -506,8 +543,8 @@ export declare type ReviewSchemaResponseJson = {
   warnings?: ProblemJson[];
 
   /**
-   * unjudged are the constraints that were not checked because there are more
-   * relationships than a review reads. WriteSchema checks them.
+   * unjudged are the constraints of a blocked schema whose violations were not counted
+   * completely, because there are more relationships than a review reads.
    *
    * @generated from field: repeated string unjudged = 6;
    */
@@ -549,6 +586,29 @@ export declare type ReviewSchemaResponseJson = {
    * @generated from field: repeated string suggested_renames = 11;
    */
   suggestedRenames?: string[];
+
+  /**
+   * refusal is the error of the write, if it is blocked, unless the obstacles of changes or
+   * rename_refusals describe it.
+   *
+   * @generated from field: string refusal = 12;
+   */
+  refusal?: string;
+
+  /**
+   * notes warn of effects on applications, keys and teams' parts.
+   *
+   * @generated from field: repeated string notes = 13;
+   */
+  notes?: string[];
+
+  /**
+   * joined_text is set if the request has parts. It is the whole schema that would be
+   * stored, or empty if that is schema_text.
+   *
+   * @generated from field: optional string joined_text = 14;
+   */
+  joinedText?: string;
 };
 
 /**
@@ -574,6 +634,21 @@ export declare type ReviewedRename = Message<"pemba.console.v1.ReviewedRename"> 
    * @generated from field: uint64 relationships = 2;
    */
   relationships: bigint;
+
+  /**
+   * usersets counts those among them whose subject is TYPE:id#OLD.
+   *
+   * @generated from field: uint64 usersets = 3;
+   */
+  usersets: bigint;
+
+  /**
+   * changes_usersets is true if checks and lookups with such a subject would remain valid,
+   * but no longer match these relationships.
+   *
+   * @generated from field: bool changes_usersets = 4;
+   */
+  changesUsersets: boolean;
 };
 
 /**
@@ -593,6 +668,21 @@ export declare type ReviewedRenameJson = {
    * @generated from field: uint64 relationships = 2;
    */
   relationships?: string;
+
+  /**
+   * usersets counts those among them whose subject is TYPE:id#OLD.
+   *
+   * @generated from field: uint64 usersets = 3;
+   */
+  usersets?: string;
+
+  /**
+   * changes_usersets is true if checks and lookups with such a subject would remain valid,
+   * but no longer match these relationships.
+   *
+   * @generated from field: bool changes_usersets = 4;
+   */
+  changesUsersets?: boolean;
 };
 
 /**
@@ -1102,6 +1192,13 @@ export declare type WriteSchemaRequest = Message<"pemba.console.v1.WriteSchemaRe
    * @generated from field: repeated string renames = 5;
    */
   renames: string[];
+
+  /**
+   * parts are as in pemba.v1.WriteSchemaTextRequest.
+   *
+   * @generated from field: repeated string parts = 6;
+   */
+  parts: string[];
 };
 
 /**
@@ -1142,6 +1239,13 @@ export declare type WriteSchemaRequestJson = {
    * @generated from field: repeated string renames = 5;
    */
   renames?: string[];
+
+  /**
+   * parts are as in pemba.v1.WriteSchemaTextRequest.
+   *
+   * @generated from field: repeated string parts = 6;
+   */
+  parts?: string[];
 };
 
 /**

@@ -1,0 +1,159 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
+	"github.com/pemba-authz/pemba/server/internal/scope"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+	"github.com/pemba-authz/pemba/server/textfile"
+)
+
+const (
+	// ReasonKey is the metadata key for the reason of a schema write, of at most MaxReason bytes.
+	ReasonKey = "reason"
+	MaxReason = 1_000
+)
+
+// SchemaWrite is a request to replace the schema or a part of it; see pemba.v1.WriteSchemaTextRequest.
+type SchemaWrite struct {
+	Text           string
+	Parts, Renames []string
+	Reason         string
+	IfVersion      *store.Revision // 0: there must be no schema
+	IdempotencyKey string
+
+	Bootstrap bool // replace everything except the teams' parts
+}
+
+// SchemaPlan is a schema write, resolved against one revision.
+type SchemaPlan struct {
+	Tx        store.Transaction // has the whole schema
+	Overrides []string          // the changes to parts of other keys
+
+	refusal              error // of Overrides, unless the caller selected them
+	unchanged, suspended bool
+}
+
+// WriteSchema is the schema write of every API. Result.Deleted counts the renamed relationships.
+func (s *Backend) WriteSchema(ctx context.Context, w SchemaWrite) (result replica.Result, err error) {
+	err = s.retry(ctx, func() (bool, error) {
+		result, err = s.writeSchemaOnce(ctx, w)
+		return schemaReplaced(err) && w.IfVersion == nil, err
+	})
+	if conflict, ok := errors.AsType[*store.SchemaVersionError](err); ok {
+		return result, s.schemaConflict(ctx, conflict)
+	}
+	return result, partError(scope.Of(ctx), err)
+}
+
+func (s *Backend) writeSchemaOnce(ctx context.Context, w SchemaWrite) (replica.Result, error) {
+	snap, err := s.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
+	if err != nil {
+		return replica.Result{}, err
+	}
+	inForce := replica.Result{Outcome: store.Outcome{Revision: snap.Revision()}, Token: snap.Token(), Repeated: true}
+	p, err := s.PlanSchema(ctx, snap, w)
+	snap.Close()
+	if err := cmp.Or(err, p.refusal); err != nil {
+		return replica.Result{}, err
+	}
+	if w.Bootstrap && (p.unchanged || p.suspended) { // the node must start, so that the change can finish
+		if !p.unchanged {
+			s.Log.Warn("the bootstrap schema was not applied, because an incomplete change has suspended permissions")
+		}
+		return inForce, nil
+	}
+	result, err := s.ProposeOnce(ctx, p.Tx, w.IdempotencyKey)
+	if _, reused := errors.AsType[*replica.RetryMismatchError](err); reused && p.unchanged && w.isPart(ctx) {
+		return inForce, nil // a retry joins to a different text after another team's write
+	}
+	return result, err
+}
+
+// isPart reports whether the caller's key or request limits the write to a part.
+func (w *SchemaWrite) isPart(ctx context.Context) bool {
+	return !scope.Of(ctx).Writes("", "") || len(w.Parts) > 0 && !slices.Contains(w.Parts, "*")
+}
+
+// PlanSchema returns the transaction that WriteSchema would propose if snap were the newest state.
+func (s *Backend) PlanSchema(ctx context.Context, snap *replica.Snapshot, w SchemaWrite) (p SchemaPlan, err error) {
+	if len(w.Reason) > MaxReason {
+		return p, wire.Invalid("reason has %d bytes; at most %d are allowed", len(w.Reason), MaxReason)
+	}
+	if p.Tx.Moves, err = toRenames(w.Renames); err != nil {
+		return p, err
+	}
+	if w.Reason == "" && len(w.Renames) > 0 {
+		w.Reason = wire.Shorten("rename " + strings.Join(w.Renames, ", "))
+	}
+	if w.Reason != "" {
+		p.Tx.Metadata = map[string]any{ReasonKey: w.Reason}
+	}
+	state, err := s.suspensionAt(snap)
+	if err != nil {
+		return p, err
+	}
+	stored, sc := state.original, scope.Of(ctx)
+	p.suspended = len(state.Permissions) > 0
+	var others teams
+	if sc.Writes("", "") {
+		others, err = s.teamsAt(ctx, snap)
+	} else {
+		p.Tx.Documents, err = recordPart(ctx)
+	}
+	if err != nil {
+		return p, err
+	}
+	text := strings.TrimPrefix(w.Text, textfile.Mark)
+	if w.isPart(ctx) {
+		text, err = joinPart(sc, stored, text, w.Parts, p.Tx.Moves)
+	} else if w.Bootstrap && len(others) > 0 {
+		text, err = others.keep(s.Log, stored, text)
+	}
+	if err == nil && len(others) > 0 && !w.Bootstrap {
+		p.Overrides, err = others.overrides(stored, text, p.Tx.Moves)
+	}
+	if err != nil {
+		return p, partError(sc, err)
+	}
+	if len(p.Overrides) > 0 && len(w.Parts) == 0 {
+		p.refusal = failedPrecondition("the schema may be out of date, because it changes a team's part; select what to replace "+
+			"with `pemba schema write --part PATTERN`, or --part '*' for everything: %.1000s", strings.Join(p.Overrides, "; "))
+	}
+	p.Tx.Schema, p.Tx.SchemaSeen, p.unchanged = &text, w.IfVersion, text == stored.Source()
+	if (w.isPart(ctx) || len(others) > 0) && (w.IfVersion == nil || *w.IfVersion > snap.Revision()) {
+		p.Tx.SchemaSeen = new(snap.Revision())
+	}
+	return p, nil
+}
+
+// JudgeSchema returns the error with which the write of a plan would fail at snap.
+func (s *Backend) JudgeSchema(ctx context.Context, snap *replica.Snapshot, p SchemaPlan) error {
+	if err := cmp.Or(p.refusal, s.CheckWrite(ctx, &p.Tx)); err != nil {
+		return err
+	}
+	_, err := s.Replica.Judge(ctx, snap, p.Tx)
+	return partError(scope.Of(ctx), err)
+}
+
+// schemaConflict adds the author and reason of the conflicting schema, unless they may be another team's.
+func (s *Backend) schemaConflict(ctx context.Context, e *store.SchemaVersionError) error {
+	conflict := &wire.SchemaConflictError{Err: e}
+	snap, err := s.Replica.SnapshotAt(s.Replica.Head())
+	if err != nil {
+		return conflict
+	}
+	defer snap.Close()
+	if head, ok, _ := snap.RecordHead(e.Have); ok && scope.Of(ctx).AllTypes() {
+		reason, _ := head.Metadata[ReasonKey].(string)
+		conflict.Version = &consolev1.SchemaVersion{Recorded: true, Time: wire.FromTime(head.Time), Actor: head.Actor, Reason: reason}
+	}
+	return conflict
+}
