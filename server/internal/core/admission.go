@@ -172,3 +172,16 @@ func (a *admission) checkStoreDocuments(context.Context) error {
 	}
 	return nil
 }
+
+// OwnerOf completes "relationships that …" if no client may revert a change, and otherwise returns "".
+func (s *Backend) OwnerOf(changes []store.Change) (string, error) {
+	sources, err := s.Sources()
+	for i := 0; i < len(changes) && err == nil; i++ {
+		if r := &changes[i].Relationship; s.Reserved.Check(r) != nil {
+			return "the portal manages", nil
+		} else if sources.Check(r) != nil {
+			return "a source owns", nil
+		}
+	}
+	return "", err
+}

@@ -164,20 +164,17 @@ func (s *changeService) summarize(in *openfga.State, r *store.Record, examples i
 			out.Documents++
 		}
 	}
-	sources, err := s.Sources()
+	owner, err := s.OwnerOf(r.Changes)
 	if err != nil {
 		return nil, err
+	} else if owner != "" {
+		out.UndoRefusal = "it changed relationships that " + owner
 	}
 	var counts [store.Delete + 1]uint64
 	size := 0
 	for i := range r.Changes {
 		c := &r.Changes[i]
 		counts[c.Op]++
-		if s.Reserved.Check(&c.Relationship) != nil {
-			out.UndoRefusal = "it changed relationships that the portal manages"
-		} else if out.UndoRefusal == "" && sources.Check(&c.Relationship) != nil {
-			out.UndoRefusal = "it changed relationships that a source owns"
-		}
 		if i < examples && size < changesBytes {
 			u, err := exampleUpdate(in, store.Update{Op: c.Op, Relationship: c.Relationship})
 			if err != nil {

@@ -190,18 +190,7 @@ func Rounded(v any) bool {
 	return false
 }
 
-// Each returns an iterator over relationships; OfUpdates, over the relationships of
-// updates.
-func Each(all []engine.Relationship) iter.Seq[*engine.Relationship] {
-	return func(yield func(*engine.Relationship) bool) {
-		for i := range all {
-			if !yield(&all[i]) {
-				return
-			}
-		}
-	}
-}
-
+// OfUpdates returns an iterator over the relationships of updates.
 func OfUpdates(updates []store.Update) iter.Seq[*engine.Relationship] {
 	return func(yield func(*engine.Relationship) bool) {
 		for i := range updates {
