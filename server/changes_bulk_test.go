@@ -61,7 +61,7 @@ func TestSuspension(t *testing.T) {
 			t.Fatal("the refused import wrote something")
 		}
 		s.fails(s.writeBulk(s.interrupted(suspending(ctx), 3), o, lines...), codes.Canceled, "")
-		s.require(s.writeBulk(ctx, o, "document:b#owner@user:bo"))
+		s.require(s.writeBulk(suspending(ctx), o, "document:b#owner@user:bo"))
 		s.require(s.writeBulk(suspending(ctx), &pembav1.WriteBulkOptions{Delete: &v1.DeleteRelationshipsRequest{RelationshipFilter: &v1.RelationshipFilter{OptionalRelation: "owner"}}}))
 		s.fails(s.checkError("view"), codes.FailedPrecondition, "document#view is suspended")
 		s.require(s.checkError("edit"))

@@ -165,3 +165,5 @@ func (s storeService) ExplainCheck(ctx context.Context, r *pembav1.ExplainCheckR
 	defer snap.Close()
 	return resp, pembaapi.AddAuthors(ctx, snap.Snapshot, resp.Steps, x.Prefix.StoredKey)
 }
+
+var _ openfga.BulkHost = openFGAHost{}

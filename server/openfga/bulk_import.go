@@ -5,7 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
+
+	"github.com/pemba-authz/pemba/server/openfga/model"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc/codes"
@@ -68,7 +71,7 @@ func (s *Service) WriteTuples(stream pembav1.StoreService_WriteTuplesServer) err
 }
 
 func (in *tupleImporter) prepareModel(ctx context.Context) error {
-	if !in.service.host.IsAdmin(ctx) {
+	if host, ok := in.service.host.(BulkHost); !ok || !host.IsAdmin(ctx) {
 		return status.Errorf(codes.PermissionDenied, "writing a model requires the role admin")
 	}
 	id, err := idAfter(in.Newest)
@@ -84,16 +87,19 @@ func (in *tupleImporter) prepareModel(ctx context.Context) error {
 }
 
 func (in *tupleImporter) receive(stream pembav1.StoreService_WriteTuplesServer, add func(...store.Update) error) (err error) {
+	sum := crc32.NewIEEE()
 	for r := in.first; err == nil; r, err = stream.Recv() {
 		if r != in.first && (r.StoreId != in.id || r.Model != "" || r.SkipInvalid) {
 			return invalid("all messages must have the same store_id, and only the first may have model or skip_invalid")
 		}
 		for _, t := range r.Tuples {
+			_, _ = io.WriteString(sum, model.KeyText(t)) // a hash never fails
 			if err := in.add(t, add); err != nil {
 				return err
 			}
 		}
 	}
+	in.reason += fmt.Sprintf(" with checksum %08x", sum.Sum32()) // another file must not end its suspension
 	if !errors.Is(err, io.EOF) {
 		return err
 	} else if in.source == nil {

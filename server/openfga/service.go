@@ -37,12 +37,6 @@ type Host interface {
 	// Propose writes a transaction.
 	Propose(ctx context.Context, tx store.Transaction) (replica.Result, error)
 
-	// WriteChange splits a change so that no revision grants what neither its start nor its end grants.
-	WriteChange(ctx context.Context, c Change) error
-
-	// IsAdmin reports whether the caller has the role admin.
-	IsAdmin(ctx context.Context) bool
-
 	// Work waits until the call may use a processor.
 	Work(ctx context.Context, long bool) (done func(), err error)
 

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -99,7 +100,8 @@ func (p *suspension) covers(names []string) bool {
 }
 
 func (p *suspension) remedy() string {
-	return fmt.Sprintf("a large %s is incomplete: wait for it, or run it again with --suspend if it has stopped", p.Name)
+	return fmt.Sprintf("a large %s is incomplete: wait for it, or run it again with the same input if it has stopped; "+
+		"to serve the data as it is, run `pemba schema write FILE --end-suspension`", p.Name)
 }
 
 // refuse implements engine.Engine.Refuse.
@@ -108,12 +110,6 @@ func (p *suspension) refuse(r *schema.Relation) error {
 		return failedPrecondition("%s is suspended because %s", r, p.remedy())
 	}
 	return nil
-}
-
-// belongsTo reports whether an operation continues the one that began the suspension. With the
-// option, an import may have corrected input.
-func (p *suspension) belongsTo(ctx context.Context, op Operation) bool {
-	return len(p.Permissions) > 0 && p.Name == op.Name && (p.Input == op.Input || op.Name == "import" && maySuspend(ctx, p.Permissions))
 }
 
 // maySuspend reports whether the caller asks for a suspension, and could empty the permissions anyway.
@@ -152,12 +148,12 @@ func (s *Backend) suspending(ctx context.Context, op Operation, permissions []st
 	switch {
 	case err != nil:
 		return nil, err
-	case len(state.Permissions) > 0 && !state.belongsTo(ctx, op):
+	case len(state.Permissions) > 0 && state.Operation != op && (state.Name != op.Name || !maySuspend(ctx, state.Permissions)):
 		return nil, failedPrecondition("%v; permissions cannot be suspended for it, because %s", refusal, state.remedy())
 	case state.covers(permissions):
 		return nil, nil
 	}
-	next := &suspension{Operation: op, Text: state.original.Source()}
+	next := &suspension{Operation: cmp.Or(state.Operation, op), Text: state.original.Source()}
 	var served, visible []string
 	for _, r := range effect.Dependents(state.original, slices.Concat(permissions, state.Permissions)) {
 		if s.Reserved != nil && s.Reserved.schema.Type(r.Type.Name) != nil {
@@ -208,7 +204,7 @@ func (s *Backend) EndSuspension(ctx context.Context, op Operation) error {
 		}
 		defer snap.Close()
 		state, err := s.suspensionAt(snap)
-		if err != nil || !state.belongsTo(ctx, op) {
+		if err != nil || len(state.Permissions) == 0 || state.Operation != op {
 			return nil, err
 		}
 		return schemaWrite(ctx, state.Text, snap.Revision(), "the large "+op.Name+" is complete"), nil
@@ -227,7 +223,7 @@ func (a *admission) checkSuspension(ctx context.Context) error {
 		return nil
 	}
 	if len(state.Permissions) > 0 && (wire.Header(ctx, wire.SuspendHeader) != "end" || !scope.Of(ctx).Writes("", "")) {
-		return failedPrecondition("the schema cannot be written because %s; to serve the partial change instead, write the whole schema with --end-suspension", state.remedy())
+		return failedPrecondition("the schema cannot be written because %s", state.remedy())
 	}
 	return nil
 }
