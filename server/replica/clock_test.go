@@ -29,15 +29,12 @@ func TestElapsedClock(t *testing.T) {
 		if got := c.now(); got != want {
 			t.Errorf("%s: %v have passed; want %v", step.what, got, want)
 		}
-		if paused := w.paused(time.Millisecond); paused != step.paused {
-			t.Errorf("%s: the watchdog says paused: %t", step.what, paused)
-		}
 		ran := w.ran()
 		w.wake()
 		if again := w.ran(); again-ran > stampGap || step.paused && again != ran {
 			t.Errorf("%s: the process has run for %v, and then for %v", step.what, ran, again)
 		}
-		pass := 10 * time.Millisecond // longer than the lease in the test
+		pass := 10 * time.Millisecond
 		wall, steady, want = wall+pass, steady+pass, want+pass
 		w.wake()
 	}

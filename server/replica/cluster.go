@@ -66,9 +66,10 @@ type Member struct {
 
 	FreeBytes, TotalBytes uint64 // of its disk; 0 if it has none
 
-	veryFull  bool   // deletes are refused too
-	fewInodes bool   // the reason is a lack of inodes
-	nonVoter  bool   // it does not want a vote
+	veryFull  bool // deletes are refused too
+	fewInodes bool // the reason is a lack of inodes
+	nonVoter  bool // it does not want a vote
+	unready   string
 	stoppedBy string // why it stopped
 	hears     string // id of the leader that it follows
 

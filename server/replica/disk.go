@@ -14,8 +14,7 @@ import (
 // follow a leader that can commit nothing. That is why every write to the disk is
 // watched from outside.
 //
-// After Config.DiskStall, this node stops sending to the others (raftfix.Quiet), so
-// that they elect another leader, and is not ready any more. After
+// After Config.DiskStall, this node is neither eligible to lead (progress.go) nor ready. After
 // Config.DiskStallExit the node ends, because such a write cannot be cancelled.
 
 // diskWatch knows the unfinished writes to this node's disk. Its times come from
@@ -137,14 +136,6 @@ func (e *DiskStallError) Error() string {
 // errDiskHangs is the error for callers that wait for the log when the disk starts
 // to hang.
 var errDiskHangs = errors.New("this node's disk is stalled")
-
-// hushed returns why this node must not send anything to the others, nil if it may.
-func (r *Replica) hushed() error {
-	if stall := r.disk.fault(); stall != nil {
-		return stall
-	}
-	return nil
-}
 
 // DiskHangs returns an error if a write to the disk has taken too long, nil if the
 // disk works. It never blocks.

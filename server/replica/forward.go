@@ -54,13 +54,15 @@ func requestIDOf(ctx context.Context) string {
 // forward lets the leader propose a command, and waits until this node has applied
 // it too.
 func (r *Replica) forward(ctx context.Context, data []byte) (*applied, error) {
+	call, release := r.untilFailover(ctx)
+	defer release()
 	peer, err := r.toLeader()
 	if err != nil {
 		return nil, err
 	}
 	r.forwarded.Add(1)
 	h := r.history.Load()
-	answer, err := peer.Propose(ctx, &peerv1.ProposeRequest{Cluster: h.cluster, Epoch: h.legacyEpoch(), History: h.message(), Command: data, RequestId: requestIDOf(ctx)})
+	answer, err := peer.Propose(call, &peerv1.ProposeRequest{Cluster: h.cluster, Epoch: h.legacyEpoch(), History: h.message(), Command: data, RequestId: requestIDOf(ctx)})
 	if err == nil {
 		err = faultError(answer.GetFault())
 	} else {
@@ -169,6 +171,8 @@ func (r *Replica) confirm() (store.Revision, error) {
 	if r.node.established.Load() {
 		return r.confirmed(ctx)
 	}
+	ctx, release := r.untilFailover(ctx)
+	defer release()
 	peer, err := r.toLeader()
 	if err != nil {
 		return 0, err

@@ -170,7 +170,7 @@ func (m *Member) fillFrom(s *peerv1.StateResponse) {
 	m.FreeBytes, m.TotalBytes = s.GetFreeBytes(), s.GetTotalBytes()
 	m.NearlyFull, m.veryFull, m.fewInodes = s.GetNearlyFull(), s.GetVeryFull(), s.GetFewInodes()
 	m.clockFault, m.ClockWarning = s.GetClockFault(), s.GetClockWarning()
-	m.GraphWarning = s.GetGraphWarning()
+	m.GraphWarning, m.unready = s.GetGraphWarning(), s.GetUnready()
 	m.Draining, m.nonVoter = s.GetDraining(), s.GetNonVoter()
 	m.Stopped, m.stoppedBy = s.GetStopped() != "", s.GetStopped()
 	m.hears, m.Term = s.GetLeader(), s.GetTerm()
@@ -192,7 +192,7 @@ func (m *Member) whyUnhealthy(c *Cluster) string {
 	case m.Lag > c.Autopilot.MaxTrailing:
 		return fmt.Sprintf("it is %d entries behind the leader", m.Lag)
 	}
-	return ""
+	return m.unready
 }
 
 // Drain transfers leadership, and marks the node as not ready. The node serves

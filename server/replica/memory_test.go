@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -24,6 +25,16 @@ type ether struct {
 	mute  map[[2]string]bool // like cuts, but only for calls and not for the log
 	delay time.Duration      // of each call
 	last  time.Time          // when the last answer to entries of the log arrives
+
+	// intercept, if set, may fail or delay a call or the log's entries, before and after delivery.
+	intercept atomic.Pointer[func(from, to string, message any) error]
+}
+
+func (e *ether) pass(from, to string, message any) error {
+	if f := e.intercept.Load(); f != nil {
+		return (*f)(from, to, message)
+	}
+	return nil
 }
 
 func newEther() *ether {
@@ -178,12 +189,18 @@ type delayed struct {
 }
 
 func (d delayed) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if err := d.ether.pass(string(d.LocalAddr()), string(to), args); err != nil {
+		return err
+	}
 	err := d.InmemTransport.AppendEntries(id, to, args, resp)
 	d.ether.arrive()
-	return err
+	return errors.Join(err, d.ether.pass(string(to), string(d.LocalAddr()), resp))
 }
 
 func (d delayed) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (raft.AppendPipeline, error) {
+	if d.ether.intercept.Load() != nil {
+		return nil, raft.ErrPipelineReplicationNotSupported
+	}
 	p, err := d.InmemTransport.AppendEntriesPipeline(id, to)
 	if err != nil {
 		return nil, err
@@ -235,7 +252,7 @@ func (c *memoryConn) NewStream(context.Context, *grpc.StreamDesc, string, ...grp
 
 func (c *memoryConn) Invoke(ctx context.Context, method string, args, reply any, _ ...grpc.CallOption) error {
 	server, delay := c.from.ether.way(c.from.address, c.to)
-	if server == nil {
+	if server == nil || c.from.ether.pass(c.from.address, c.to, args) != nil {
 		return lost(ctx)
 	}
 	if delay > 0 {

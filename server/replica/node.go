@@ -38,7 +38,7 @@ type node struct {
 	link      *raftTransport
 	transfers *transfers
 	files     *files
-	lease     time.Duration
+	termCheck termCheck
 	head      func() store.Revision
 	watchdog  *watchdog
 	disk      *diskWatch
@@ -90,13 +90,14 @@ func (r *Replica) startNode(f *files) error {
 	c := &r.config
 	notify := make(chan bool, 1)
 	config := raftConfig(c, r.id, notify)
-	l := newRaftTransport(raftfix.Quiet(c.Network.Transport(), r.hushed), r.id, func() clusterEpoch { return *r.history.Load() })
+	l := newRaftTransport(raftfix.Quiet(c.Network.Transport(), r.ineligible), r.id, func() clusterEpoch { return *r.history.Load() })
 	l.heed.Store(new(func(h clusterEpoch) { r.stopIfOlder(h) }))
 	l.refused.Store(new(r.checkEpochSoon))
+	l.responded = r.noteResponse
 	r.guardLog(l, f)
 	f.snapshots.loop, f.snapshots.disk = l.loop, r.disk
 	n := &node{
-		id: r.id, link: l, transfers: newTransfers(l), files: f, lease: config.LeaderLeaseTimeout, head: r.store.Head,
+		id: r.id, link: l, transfers: newTransfers(l), files: f, head: r.store.Head,
 		watchdog: r.watchdog, disk: r.disk,
 		first: make(chan struct{}), stop: make(chan struct{}),
 	}
@@ -114,7 +115,7 @@ func (r *Replica) startNode(f *files) error {
 		return fmt.Errorf("starting raft: %w", err)
 	}
 	r.node = n
-	n.running.Go(func() { n.watchdog.run(n.stop, r.watchDisk) })
+	n.running.Go(func() { n.watchdog.run(n.stop, r.watchProgress) })
 	n.running.Go(func() { n.follow(notify, r.establish) })
 	n.running.Go(n.nudge)
 	return nil
@@ -330,41 +331,4 @@ func (n *node) lead() (store.Revision, error) {
 		return 0, errNoLeader(nil)
 	}
 	return head, nil
-}
-
-// ballot asks the others whether this node still leads. Late answers to earlier
-// questions count too, which is harmless as long as no other member can be elected
-// within a lease. After a transfer of leadership, one could. Then only a committed
-// entry proves that this node leads.
-func (n *node) ballot() raft.Future {
-	if n.link.handedOver() {
-		return n.raft.Barrier(0)
-	}
-	return n.raft.VerifyLeader()
-}
-
-// verify returns the head once a majority has confirmed that this node leads.
-func (n *node) verify(ctx context.Context) (store.Revision, error) {
-	head, err := n.lead()
-	if err != nil {
-		return 0, err
-	}
-	for {
-		if err := n.answerSoon(ctx, n.ballot()); err != nil {
-			return 0, errNoLeader(err)
-		}
-		if _, err := n.lead(); err != nil { // leadership was lost and regained
-			return 0, err
-		}
-		if !n.watchdog.paused(n.lease) {
-			return head, nil
-		}
-		select {
-		case <-time.After(n.lease):
-		case <-ctx.Done():
-			return 0, ctx.Err()
-		case <-n.stop:
-			return 0, ErrClosed
-		}
-	}
 }

@@ -13,12 +13,16 @@ import (
 // to readers, once a majority has confirmed that this node leads. Another member
 // may have applied more than this one, so the commit index counts.
 func (r *Replica) confirmed(ctx context.Context) (store.Revision, error) {
+	term := r.node.term.Load()
+	if _, err := r.node.lead(); err != nil {
+		return 0, err
+	}
 	last, err := r.node.effective(r.node.raft.CommitIndex())
+	if err == nil {
+		err = r.node.confirmTerm(ctx, term)
+	}
 	if err != nil {
 		return 0, errNoLeader(err)
-	}
-	if _, err := r.node.verify(ctx); err != nil {
-		return 0, err
 	}
 	if _, err := r.headWaiters.wait(ctx, r.stop, r.machine.applied, store.Revision(last)); err != nil {
 		return 0, err

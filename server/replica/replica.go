@@ -38,6 +38,7 @@ type Replica struct {
 	watchdog    *watchdog
 	disk        *diskWatch
 	fresh       *freshness
+	progress    progress
 	census      atomic.Pointer[memberHealth]     // state of all members; only on the leader
 	graph       atomic.Pointer[store.GraphStats] // the latest sample
 	naming      sync.Mutex                       // guards names
@@ -128,6 +129,7 @@ func newReplica(c Config) *Replica {
 	member, end := context.WithCancel(r.ctx)
 	r.over, r.end = member.Done(), end
 	r.join.Store(&c.Join)
+	r.progress.voters = map[raft.ServerID]voterProgress{}
 	r.rounds.question = r.confirm
 	return r
 }
@@ -159,6 +161,7 @@ func (r *Replica) open(ctx context.Context) error {
 	}
 	r.running.Go(r.runLeaderTasks)
 	r.running.Go(r.keepFresh)
+	r.running.Go(r.keepProbing)
 	r.running.Go(r.watchClock)
 	r.running.Go(r.keepClockSaved)
 	r.running.Go(r.runAutopilot)
@@ -332,6 +335,7 @@ func (r *Replica) shut(node func(*node) error) error {
 		r.noting.Unlock()
 		err = node(r.node)
 		r.rounds.wait()
+		r.node.termCheck.close()
 		err = errors.Join(err, r.config.Network.Close(), r.store.Close())
 		if err != nil && r.failure.Load() != nil { // a consequence of the failure that was already reported
 			r.config.Logger.Warn("the stopped node did not close cleanly; no data is lost", "error", err)

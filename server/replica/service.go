@@ -150,6 +150,9 @@ func (r *Replica) self() *peerv1.StateResponse {
 	if g := r.graph.Load(); g != nil && !g.Ready {
 		s.GraphWarning = g.Problem
 	}
+	if err := r.disconnected(c.MaxStaleness); err != nil {
+		s.Unready = err.Error()
+	}
 	r.describeClock(s)
 	space := r.space()
 	s.FreeBytes, s.TotalBytes = space.free, space.total

@@ -67,7 +67,11 @@ func (r *Replica) keepFresh() {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	for {
-		r.lookUp()
+		if r.lookUp(); r.fresh.age() > every {
+			tick.Reset(every / 5) // to be ready soon after an election
+		} else {
+			tick.Reset(every)
+		}
 		select {
 		case <-tick.C:
 		case <-r.over:
@@ -160,8 +164,9 @@ func (r *Replica) Lagging(most time.Duration) error {
 			return err
 		}
 	}
-	if age := r.fresh.age(); age == unknownAge || most > 0 && age > most {
-		return &UnavailableError{Msg: tooOld(age, most), RetryAfter: time.Second}
+	// Without a limit and without a leader, a restarted node has the best data that there is.
+	if r.fresh.age() == unknownAge && (r.config.MaxStaleness > 0 || r.leaderless() < leastPatience) {
+		return &UnavailableError{Msg: tooOld(unknownAge, most), RetryAfter: time.Second}
 	}
-	return nil
+	return r.disconnected(most)
 }

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -35,11 +34,11 @@ type raftTransport struct {
 	joined    atomic.Pointer[clusterEpoch] // the first history that reached this member while it had none
 	committed atomic.Uint64                // an entry that another member has applied
 
-	calls   chan raft.RPC             // messages for this member
-	handed  atomic.Pointer[time.Time] // when this member last told another one to take over; nil for never
-	loop    *raftfix.Loop             // of raft
-	stop    chan struct{}
-	running sync.WaitGroup
+	calls     chan raft.RPC       // messages for this member
+	responded func(raft.ServerID) // called after each successful AppendEntries; may be nil
+	loop      *raftfix.Loop       // of raft
+	stop      chan struct{}
+	running   sync.WaitGroup
 }
 
 var _ raft.WithPreVote = (*raftTransport)(nil)
@@ -260,7 +259,11 @@ func (l *raftTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 func (l *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	a := *args
 	a.RPCHeader = l.wrap(a.RPCHeader, id)
-	return l.answered(l.Transport.AppendEntries(id, l.places.of(id, target), &a, resp))
+	err := l.Transport.AppendEntries(id, l.places.of(id, target), &a, resp)
+	if err == nil && l.responded != nil {
+		l.responded(id)
+	}
+	return l.answered(err)
 }
 
 // RequestVote implements raft.Transport.
@@ -288,21 +291,8 @@ func (l *raftTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddr
 	return l.Transport.InstallSnapshot(id, l.places.of(id, target), &a, resp, data)
 }
 
-// handedFor is how long a member that was told to take over may still do so, even
-// if the transfer seemed to fail, because the message may arrive late.
-const handedFor = 2 * time.Minute
-
-// handedOver reports whether another member may be elected at any moment, because
-// this one told it to take over.
-func (l *raftTransport) handedOver() bool {
-	at := l.handed.Load()
-	return at != nil && time.Since(*at) < handedFor
-}
-
 // TimeoutNow implements raft.Transport.
 func (l *raftTransport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
-	now := time.Now()
-	l.handed.Store(&now)
 	a := *args
 	a.RPCHeader = l.wrap(a.RPCHeader, id)
 	return l.Transport.TimeoutNow(id, l.places.of(id, target), &a, resp)

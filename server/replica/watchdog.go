@@ -5,9 +5,6 @@ import (
 	"time"
 )
 
-// A leader counts a late answer to a heartbeat as a confirmation. If its process
-// was paused, it could take an old answer for a new one. So it has to notice
-// pauses.
 const (
 	stampEvery = 50 * time.Millisecond
 	stampGap   = 200 * time.Millisecond
@@ -20,7 +17,6 @@ type watchdog struct {
 
 	mu    sync.Mutex
 	stamp time.Duration // when the process was last known to run
-	pause time.Duration // when it last noticed a pause; 0 for never
 	lost  time.Duration // the sum of all pauses
 }
 
@@ -54,21 +50,9 @@ func (w *watchdog) wake() {
 	defer w.mu.Unlock()
 	now := w.now()
 	if gap := now - w.stamp; gap > stampGap {
-		w.pause = now
 		w.lost += gap
 	}
 	w.stamp = now
-}
-
-// paused reports whether the process was paused within the last lease.
-func (w *watchdog) paused(lease time.Duration) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	now := w.now()
-	if now-w.stamp > stampGap {
-		return true
-	}
-	return w.pause != 0 && now-w.pause < lease
 }
 
 // ran returns how long the process has been running, without its pauses. It

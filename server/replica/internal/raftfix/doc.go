@@ -5,7 +5,7 @@
 //   - commit.go keeps a follower from committing entries that the leader does not have.
 //   - pipeline.go keeps replication going after a refusal.
 //   - future.go ends waits that raft would never answer.
-//   - quiet.go lets a leader with a stalled disk be replaced.
+//   - quiet.go lets a leader that makes no progress be replaced.
 //   - logger.go converts and rate-limits raft's log lines.
 //
 // Package replica tests them with its transport and real members.

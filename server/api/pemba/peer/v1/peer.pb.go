@@ -9,11 +9,12 @@
 package peerv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -75,7 +76,127 @@ func (x Fault_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Fault_Kind.Descriptor instead.
 func (Fault_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{15, 0}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{17, 0}
+}
+
+type ProbeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Connected     bool                   `protobuf:"varint,2,opt,name=connected,proto3" json:"connected,omitempty"` // the sender follows the receiver, and its previous probe did not fail
+	SlowDisk      bool                   `protobuf:"varint,3,opt,name=slow_disk,json=slowDisk,proto3" json:"slow_disk,omitempty"`
+	Padding       []byte                 `protobuf:"bytes,4,opt,name=padding,proto3" json:"padding,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProbeRequest) Reset() {
+	*x = ProbeRequest{}
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProbeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProbeRequest) ProtoMessage() {}
+
+func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProbeRequest.ProtoReflect.Descriptor instead.
+func (*ProbeRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *ProbeRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ProbeRequest) GetConnected() bool {
+	if x != nil {
+		return x.Connected
+	}
+	return false
+}
+
+func (x *ProbeRequest) GetSlowDisk() bool {
+	if x != nil {
+		return x.SlowDisk
+	}
+	return false
+}
+
+func (x *ProbeRequest) GetPadding() []byte {
+	if x != nil {
+		return x.Padding
+	}
+	return nil
+}
+
+type ProbeResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	HasLeader     bool                   `protobuf:"varint,1,opt,name=has_leader,json=hasLeader,proto3" json:"has_leader,omitempty"` // other than the sender
+	Padding       []byte                 `protobuf:"bytes,2,opt,name=padding,proto3" json:"padding,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProbeResponse) Reset() {
+	*x = ProbeResponse{}
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProbeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProbeResponse) ProtoMessage() {}
+
+func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProbeResponse.ProtoReflect.Descriptor instead.
+func (*ProbeResponse) Descriptor() ([]byte, []int) {
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ProbeResponse) GetHasLeader() bool {
+	if x != nil {
+		return x.HasLeader
+	}
+	return false
+}
+
+func (x *ProbeResponse) GetPadding() []byte {
+	if x != nil {
+		return x.Padding
+	}
+	return nil
 }
 
 type StateRequest struct {
@@ -87,7 +208,7 @@ type StateRequest struct {
 
 func (x *StateRequest) Reset() {
 	*x = StateRequest{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[0]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -99,7 +220,7 @@ func (x *StateRequest) String() string {
 func (*StateRequest) ProtoMessage() {}
 
 func (x *StateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[0]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -112,7 +233,7 @@ func (x *StateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateRequest.ProtoReflect.Descriptor instead.
 func (*StateRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{0}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *StateRequest) GetBeat() *Beat {
@@ -140,7 +261,7 @@ type Beat struct {
 
 func (x *Beat) Reset() {
 	*x = Beat{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[1]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -152,7 +273,7 @@ func (x *Beat) String() string {
 func (*Beat) ProtoMessage() {}
 
 func (x *Beat) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[1]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -165,7 +286,7 @@ func (x *Beat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Beat.ProtoReflect.Descriptor instead.
 func (*Beat) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{1}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Beat) GetLeader() string {
@@ -265,13 +386,14 @@ type StateResponse struct {
 	RetentionNs         int64                  `protobuf:"varint,80,opt,name=retention_ns,json=retentionNs,proto3" json:"retention_ns,omitempty"`                        // 0 if not determined, the maximum if unlimited
 	RetentionRevisions  uint64                 `protobuf:"varint,81,opt,name=retention_revisions,json=retentionRevisions,proto3" json:"retention_revisions,omitempty"`   // likewise
 	GraphWarning        string                 `protobuf:"bytes,90,opt,name=graph_warning,json=graphWarning,proto3" json:"graph_warning,omitempty"`                      // why it serves without its graph index; empty if it has one
+	Unready             string                 `protobuf:"bytes,91,opt,name=unready,proto3" json:"unready,omitempty"`                                                    // why it is stale or cannot use the leader
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
 
 func (x *StateResponse) Reset() {
 	*x = StateResponse{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[2]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -283,7 +405,7 @@ func (x *StateResponse) String() string {
 func (*StateResponse) ProtoMessage() {}
 
 func (x *StateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[2]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -296,7 +418,7 @@ func (x *StateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateResponse.ProtoReflect.Descriptor instead.
 func (*StateResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{2}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *StateResponse) GetId() string {
@@ -621,6 +743,13 @@ func (x *StateResponse) GetGraphWarning() string {
 	return ""
 }
 
+func (x *StateResponse) GetUnready() string {
+	if x != nil {
+		return x.Unready
+	}
+	return ""
+}
+
 // History identifies the history that a restore or recovery began. It is missing if there
 // was none since 0.3.0. Where it is set, the epoch beside it is only for earlier versions,
 // which stop for any greater epoch: it is 0 for a copy, and otherwise supersedes + 1.
@@ -637,7 +766,7 @@ type History struct {
 
 func (x *History) Reset() {
 	*x = History{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -649,7 +778,7 @@ func (x *History) String() string {
 func (*History) ProtoMessage() {}
 
 func (x *History) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -662,7 +791,7 @@ func (x *History) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use History.ProtoReflect.Descriptor instead.
 func (*History) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{3}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *History) GetEpoch() uint64 {
@@ -718,7 +847,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -730,7 +859,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -743,7 +872,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{4}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Standing) GetAddress() string {
@@ -814,7 +943,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -826,7 +955,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -839,7 +968,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Conflict) GetHistory() *History {
@@ -874,7 +1003,7 @@ type Server struct {
 
 func (x *Server) Reset() {
 	*x = Server{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -886,7 +1015,7 @@ func (x *Server) String() string {
 func (*Server) ProtoMessage() {}
 
 func (x *Server) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -899,7 +1028,7 @@ func (x *Server) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Server.ProtoReflect.Descriptor instead.
 func (*Server) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Server) GetId() string {
@@ -936,7 +1065,7 @@ type Founding struct {
 
 func (x *Founding) Reset() {
 	*x = Founding{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -948,7 +1077,7 @@ func (x *Founding) String() string {
 func (*Founding) ProtoMessage() {}
 
 func (x *Founding) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -961,7 +1090,7 @@ func (x *Founding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Founding.ProtoReflect.Descriptor instead.
 func (*Founding) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Founding) GetFounder() string {
@@ -995,7 +1124,7 @@ type PledgeRequest struct {
 
 func (x *PledgeRequest) Reset() {
 	*x = PledgeRequest{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1007,7 +1136,7 @@ func (x *PledgeRequest) String() string {
 func (*PledgeRequest) ProtoMessage() {}
 
 func (x *PledgeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1020,7 +1149,7 @@ func (x *PledgeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PledgeRequest.ProtoReflect.Descriptor instead.
 func (*PledgeRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PledgeRequest) GetFounding() *Founding {
@@ -1048,7 +1177,7 @@ type PledgeResponse struct {
 
 func (x *PledgeResponse) Reset() {
 	*x = PledgeResponse{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1060,7 +1189,7 @@ func (x *PledgeResponse) String() string {
 func (*PledgeResponse) ProtoMessage() {}
 
 func (x *PledgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1073,7 +1202,7 @@ func (x *PledgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PledgeResponse.ProtoReflect.Descriptor instead.
 func (*PledgeResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PledgeResponse) GetAgreed() bool {
@@ -1112,7 +1241,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1124,7 +1253,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1137,7 +1266,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *JoinRequest) GetServer() *Server {
@@ -1205,7 +1334,7 @@ type ChangeRequest struct {
 
 func (x *ChangeRequest) Reset() {
 	*x = ChangeRequest{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1217,7 +1346,7 @@ func (x *ChangeRequest) String() string {
 func (*ChangeRequest) ProtoMessage() {}
 
 func (x *ChangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1230,7 +1359,7 @@ func (x *ChangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRequest.ProtoReflect.Descriptor instead.
 func (*ChangeRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ChangeRequest) GetWhat() isChangeRequest_What {
@@ -1329,7 +1458,7 @@ type Remove struct {
 
 func (x *Remove) Reset() {
 	*x = Remove{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1341,7 +1470,7 @@ func (x *Remove) String() string {
 func (*Remove) ProtoMessage() {}
 
 func (x *Remove) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1354,7 +1483,7 @@ func (x *Remove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Remove.ProtoReflect.Descriptor instead.
 func (*Remove) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Remove) GetId() string {
@@ -1385,7 +1514,7 @@ type Autopilot struct {
 
 func (x *Autopilot) Reset() {
 	*x = Autopilot{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1397,7 +1526,7 @@ func (x *Autopilot) String() string {
 func (*Autopilot) ProtoMessage() {}
 
 func (x *Autopilot) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1410,7 +1539,7 @@ func (x *Autopilot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Autopilot.ProtoReflect.Descriptor instead.
 func (*Autopilot) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Autopilot) GetCleanupDeadAfter() int64 {
@@ -1457,7 +1586,7 @@ type ChangeResponse struct {
 
 func (x *ChangeResponse) Reset() {
 	*x = ChangeResponse{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1469,7 +1598,7 @@ func (x *ChangeResponse) String() string {
 func (*ChangeResponse) ProtoMessage() {}
 
 func (x *ChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1482,7 +1611,7 @@ func (x *ChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeResponse.ProtoReflect.Descriptor instead.
 func (*ChangeResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ChangeResponse) GetFault() *Fault {
@@ -1508,7 +1637,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1520,7 +1649,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1533,7 +1662,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Fault) GetKind() Fault_Kind {
@@ -1598,7 +1727,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1610,7 +1739,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1623,7 +1752,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ProposeRequest) GetCluster() uint64 {
@@ -1671,7 +1800,7 @@ type ProposeResponse struct {
 
 func (x *ProposeResponse) Reset() {
 	*x = ProposeResponse{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1683,7 +1812,7 @@ func (x *ProposeResponse) String() string {
 func (*ProposeResponse) ProtoMessage() {}
 
 func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1696,7 +1825,7 @@ func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeResponse.ProtoReflect.Descriptor instead.
 func (*ProposeResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ProposeResponse) GetApplied() []byte {
@@ -1724,7 +1853,7 @@ type ReadIndexRequest struct {
 
 func (x *ReadIndexRequest) Reset() {
 	*x = ReadIndexRequest{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1736,7 +1865,7 @@ func (x *ReadIndexRequest) String() string {
 func (*ReadIndexRequest) ProtoMessage() {}
 
 func (x *ReadIndexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1749,7 +1878,7 @@ func (x *ReadIndexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexRequest.ProtoReflect.Descriptor instead.
 func (*ReadIndexRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReadIndexRequest) GetCluster() uint64 {
@@ -1783,7 +1912,7 @@ type ReadIndexResponse struct {
 
 func (x *ReadIndexResponse) Reset() {
 	*x = ReadIndexResponse{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1795,7 +1924,7 @@ func (x *ReadIndexResponse) String() string {
 func (*ReadIndexResponse) ProtoMessage() {}
 
 func (x *ReadIndexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1808,7 +1937,7 @@ func (x *ReadIndexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexResponse.ProtoReflect.Descriptor instead.
 func (*ReadIndexResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReadIndexResponse) GetRevision() uint64 {
@@ -1834,7 +1963,7 @@ type StateHashRequest struct {
 
 func (x *StateHashRequest) Reset() {
 	*x = StateHashRequest{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1846,7 +1975,7 @@ func (x *StateHashRequest) String() string {
 func (*StateHashRequest) ProtoMessage() {}
 
 func (x *StateHashRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1859,7 +1988,7 @@ func (x *StateHashRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateHashRequest.ProtoReflect.Descriptor instead.
 func (*StateHashRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *StateHashRequest) GetRevision() uint64 {
@@ -1880,7 +2009,7 @@ type StateHashResponse struct {
 
 func (x *StateHashResponse) Reset() {
 	*x = StateHashResponse{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[21]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1892,7 +2021,7 @@ func (x *StateHashResponse) String() string {
 func (*StateHashResponse) ProtoMessage() {}
 
 func (x *StateHashResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[21]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1905,7 +2034,7 @@ func (x *StateHashResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateHashResponse.ProtoReflect.Descriptor instead.
 func (*StateHashResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *StateHashResponse) GetRevision() uint64 {
@@ -1933,7 +2062,16 @@ var File_pemba_peer_v1_peer_proto protoreflect.FileDescriptor
 
 const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x18pemba/peer/v1/peer.proto\x12\rpemba.peer.v1\"7\n" +
+	"\x18pemba/peer/v1/peer.proto\x12\rpemba.peer.v1\"s\n" +
+	"\fProbeRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
+	"\tconnected\x18\x02 \x01(\bR\tconnected\x12\x1b\n" +
+	"\tslow_disk\x18\x03 \x01(\bR\bslowDisk\x12\x18\n" +
+	"\apadding\x18\x04 \x01(\fR\apadding\"H\n" +
+	"\rProbeResponse\x12\x1d\n" +
+	"\n" +
+	"has_leader\x18\x01 \x01(\bR\thasLeader\x12\x18\n" +
+	"\apadding\x18\x02 \x01(\fR\apadding\"7\n" +
 	"\fStateRequest\x12'\n" +
 	"\x04beat\x18\x01 \x01(\v2\x13.pemba.peer.v1.BeatR\x04beat\"\xe1\x01\n" +
 	"\x04Beat\x12\x16\n" +
@@ -1943,7 +2081,7 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x16\n" +
 	"\x06commit\x18\x05 \x01(\x04R\x06commit\x120\n" +
 	"\ahistory\x18< \x01(\v2\x16.pemba.peer.v1.HistoryR\ahistory\x123\n" +
-	"\bstanding\x18= \x01(\v2\x17.pemba.peer.v1.StandingR\bstanding\"\xe1\r\n" +
+	"\bstanding\x18= \x01(\v2\x17.pemba.peer.v1.StandingR\bstanding\"\xfb\r\n" +
 	"\rStateResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -2002,7 +2140,8 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\x12clock_deviation_ms\x18H \x01(\x03H\x00R\x10clockDeviationMs\x88\x01\x01\x12!\n" +
 	"\fretention_ns\x18P \x01(\x03R\vretentionNs\x12/\n" +
 	"\x13retention_revisions\x18Q \x01(\x04R\x12retentionRevisions\x12#\n" +
-	"\rgraph_warning\x18Z \x01(\tR\fgraphWarning\x1a9\n" +
+	"\rgraph_warning\x18Z \x01(\tR\fgraphWarning\x12\x18\n" +
+	"\aunready\x18[ \x01(\tR\aunready\x1a9\n" +
 	"\vRosterEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aF\n" +
@@ -2115,7 +2254,7 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\x11StateHashResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x12*\n" +
-	"\x05fault\x18\x03 \x01(\v2\x14.pemba.peer.v1.FaultR\x05fault2\x8c\x04\n" +
+	"\x05fault\x18\x03 \x01(\v2\x14.pemba.peer.v1.FaultR\x05fault2\xd0\x04\n" +
 	"\vPeerService\x12B\n" +
 	"\x05State\x12\x1b.pemba.peer.v1.StateRequest\x1a\x1c.pemba.peer.v1.StateResponse\x12E\n" +
 	"\x06Pledge\x12\x1c.pemba.peer.v1.PledgeRequest\x1a\x1d.pemba.peer.v1.PledgeResponse\x12A\n" +
@@ -2123,7 +2262,8 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\x06Change\x12\x1c.pemba.peer.v1.ChangeRequest\x1a\x1d.pemba.peer.v1.ChangeResponse\x12H\n" +
 	"\aPropose\x12\x1d.pemba.peer.v1.ProposeRequest\x1a\x1e.pemba.peer.v1.ProposeResponse\x12N\n" +
 	"\tReadIndex\x12\x1f.pemba.peer.v1.ReadIndexRequest\x1a .pemba.peer.v1.ReadIndexResponse\x12N\n" +
-	"\tStateHash\x12\x1f.pemba.peer.v1.StateHashRequest\x1a .pemba.peer.v1.StateHashResponseB>Z<github.com/pemba-authz/pemba/server/api/pemba/peer/v1;peerv1b\x06proto3"
+	"\tStateHash\x12\x1f.pemba.peer.v1.StateHashRequest\x1a .pemba.peer.v1.StateHashResponse\x12B\n" +
+	"\x05Probe\x12\x1b.pemba.peer.v1.ProbeRequest\x1a\x1c.pemba.peer.v1.ProbeResponseB>Z<github.com/pemba-authz/pemba/server/api/pemba/peer/v1;peerv1b\x06proto3"
 
 var (
 	file_pemba_peer_v1_peer_proto_rawDescOnce sync.Once
@@ -2138,77 +2278,81 @@ func file_pemba_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pemba_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_pemba_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_pemba_peer_v1_peer_proto_goTypes = []any{
 	(Fault_Kind)(0),           // 0: pemba.peer.v1.Fault.Kind
-	(*StateRequest)(nil),      // 1: pemba.peer.v1.StateRequest
-	(*Beat)(nil),              // 2: pemba.peer.v1.Beat
-	(*StateResponse)(nil),     // 3: pemba.peer.v1.StateResponse
-	(*History)(nil),           // 4: pemba.peer.v1.History
-	(*Standing)(nil),          // 5: pemba.peer.v1.Standing
-	(*Conflict)(nil),          // 6: pemba.peer.v1.Conflict
-	(*Server)(nil),            // 7: pemba.peer.v1.Server
-	(*Founding)(nil),          // 8: pemba.peer.v1.Founding
-	(*PledgeRequest)(nil),     // 9: pemba.peer.v1.PledgeRequest
-	(*PledgeResponse)(nil),    // 10: pemba.peer.v1.PledgeResponse
-	(*JoinRequest)(nil),       // 11: pemba.peer.v1.JoinRequest
-	(*ChangeRequest)(nil),     // 12: pemba.peer.v1.ChangeRequest
-	(*Remove)(nil),            // 13: pemba.peer.v1.Remove
-	(*Autopilot)(nil),         // 14: pemba.peer.v1.Autopilot
-	(*ChangeResponse)(nil),    // 15: pemba.peer.v1.ChangeResponse
-	(*Fault)(nil),             // 16: pemba.peer.v1.Fault
-	(*ProposeRequest)(nil),    // 17: pemba.peer.v1.ProposeRequest
-	(*ProposeResponse)(nil),   // 18: pemba.peer.v1.ProposeResponse
-	(*ReadIndexRequest)(nil),  // 19: pemba.peer.v1.ReadIndexRequest
-	(*ReadIndexResponse)(nil), // 20: pemba.peer.v1.ReadIndexResponse
-	(*StateHashRequest)(nil),  // 21: pemba.peer.v1.StateHashRequest
-	(*StateHashResponse)(nil), // 22: pemba.peer.v1.StateHashResponse
-	nil,                       // 23: pemba.peer.v1.StateResponse.RosterEntry
-	nil,                       // 24: pemba.peer.v1.StateResponse.CertificateExpiriesEntry
+	(*ProbeRequest)(nil),      // 1: pemba.peer.v1.ProbeRequest
+	(*ProbeResponse)(nil),     // 2: pemba.peer.v1.ProbeResponse
+	(*StateRequest)(nil),      // 3: pemba.peer.v1.StateRequest
+	(*Beat)(nil),              // 4: pemba.peer.v1.Beat
+	(*StateResponse)(nil),     // 5: pemba.peer.v1.StateResponse
+	(*History)(nil),           // 6: pemba.peer.v1.History
+	(*Standing)(nil),          // 7: pemba.peer.v1.Standing
+	(*Conflict)(nil),          // 8: pemba.peer.v1.Conflict
+	(*Server)(nil),            // 9: pemba.peer.v1.Server
+	(*Founding)(nil),          // 10: pemba.peer.v1.Founding
+	(*PledgeRequest)(nil),     // 11: pemba.peer.v1.PledgeRequest
+	(*PledgeResponse)(nil),    // 12: pemba.peer.v1.PledgeResponse
+	(*JoinRequest)(nil),       // 13: pemba.peer.v1.JoinRequest
+	(*ChangeRequest)(nil),     // 14: pemba.peer.v1.ChangeRequest
+	(*Remove)(nil),            // 15: pemba.peer.v1.Remove
+	(*Autopilot)(nil),         // 16: pemba.peer.v1.Autopilot
+	(*ChangeResponse)(nil),    // 17: pemba.peer.v1.ChangeResponse
+	(*Fault)(nil),             // 18: pemba.peer.v1.Fault
+	(*ProposeRequest)(nil),    // 19: pemba.peer.v1.ProposeRequest
+	(*ProposeResponse)(nil),   // 20: pemba.peer.v1.ProposeResponse
+	(*ReadIndexRequest)(nil),  // 21: pemba.peer.v1.ReadIndexRequest
+	(*ReadIndexResponse)(nil), // 22: pemba.peer.v1.ReadIndexResponse
+	(*StateHashRequest)(nil),  // 23: pemba.peer.v1.StateHashRequest
+	(*StateHashResponse)(nil), // 24: pemba.peer.v1.StateHashResponse
+	nil,                       // 25: pemba.peer.v1.StateResponse.RosterEntry
+	nil,                       // 26: pemba.peer.v1.StateResponse.CertificateExpiriesEntry
 }
 var file_pemba_peer_v1_peer_proto_depIdxs = []int32{
-	2,  // 0: pemba.peer.v1.StateRequest.beat:type_name -> pemba.peer.v1.Beat
-	4,  // 1: pemba.peer.v1.Beat.history:type_name -> pemba.peer.v1.History
-	5,  // 2: pemba.peer.v1.Beat.standing:type_name -> pemba.peer.v1.Standing
-	23, // 3: pemba.peer.v1.StateResponse.roster:type_name -> pemba.peer.v1.StateResponse.RosterEntry
-	7,  // 4: pemba.peer.v1.StateResponse.servers:type_name -> pemba.peer.v1.Server
-	8,  // 5: pemba.peer.v1.StateResponse.pledge:type_name -> pemba.peer.v1.Founding
-	24, // 6: pemba.peer.v1.StateResponse.certificate_expiries:type_name -> pemba.peer.v1.StateResponse.CertificateExpiriesEntry
-	4,  // 7: pemba.peer.v1.StateResponse.history:type_name -> pemba.peer.v1.History
-	5,  // 8: pemba.peer.v1.StateResponse.standing:type_name -> pemba.peer.v1.Standing
-	6,  // 9: pemba.peer.v1.Standing.conflict:type_name -> pemba.peer.v1.Conflict
-	4,  // 10: pemba.peer.v1.Conflict.history:type_name -> pemba.peer.v1.History
-	5,  // 11: pemba.peer.v1.Conflict.standing:type_name -> pemba.peer.v1.Standing
-	7,  // 12: pemba.peer.v1.Founding.servers:type_name -> pemba.peer.v1.Server
-	8,  // 13: pemba.peer.v1.PledgeRequest.founding:type_name -> pemba.peer.v1.Founding
-	8,  // 14: pemba.peer.v1.PledgeResponse.other:type_name -> pemba.peer.v1.Founding
-	7,  // 15: pemba.peer.v1.JoinRequest.server:type_name -> pemba.peer.v1.Server
-	4,  // 16: pemba.peer.v1.JoinRequest.history:type_name -> pemba.peer.v1.History
-	13, // 17: pemba.peer.v1.ChangeRequest.remove:type_name -> pemba.peer.v1.Remove
-	14, // 18: pemba.peer.v1.ChangeRequest.autopilot:type_name -> pemba.peer.v1.Autopilot
-	16, // 19: pemba.peer.v1.ChangeResponse.fault:type_name -> pemba.peer.v1.Fault
+	4,  // 0: pemba.peer.v1.StateRequest.beat:type_name -> pemba.peer.v1.Beat
+	6,  // 1: pemba.peer.v1.Beat.history:type_name -> pemba.peer.v1.History
+	7,  // 2: pemba.peer.v1.Beat.standing:type_name -> pemba.peer.v1.Standing
+	25, // 3: pemba.peer.v1.StateResponse.roster:type_name -> pemba.peer.v1.StateResponse.RosterEntry
+	9,  // 4: pemba.peer.v1.StateResponse.servers:type_name -> pemba.peer.v1.Server
+	10, // 5: pemba.peer.v1.StateResponse.pledge:type_name -> pemba.peer.v1.Founding
+	26, // 6: pemba.peer.v1.StateResponse.certificate_expiries:type_name -> pemba.peer.v1.StateResponse.CertificateExpiriesEntry
+	6,  // 7: pemba.peer.v1.StateResponse.history:type_name -> pemba.peer.v1.History
+	7,  // 8: pemba.peer.v1.StateResponse.standing:type_name -> pemba.peer.v1.Standing
+	8,  // 9: pemba.peer.v1.Standing.conflict:type_name -> pemba.peer.v1.Conflict
+	6,  // 10: pemba.peer.v1.Conflict.history:type_name -> pemba.peer.v1.History
+	7,  // 11: pemba.peer.v1.Conflict.standing:type_name -> pemba.peer.v1.Standing
+	9,  // 12: pemba.peer.v1.Founding.servers:type_name -> pemba.peer.v1.Server
+	10, // 13: pemba.peer.v1.PledgeRequest.founding:type_name -> pemba.peer.v1.Founding
+	10, // 14: pemba.peer.v1.PledgeResponse.other:type_name -> pemba.peer.v1.Founding
+	9,  // 15: pemba.peer.v1.JoinRequest.server:type_name -> pemba.peer.v1.Server
+	6,  // 16: pemba.peer.v1.JoinRequest.history:type_name -> pemba.peer.v1.History
+	15, // 17: pemba.peer.v1.ChangeRequest.remove:type_name -> pemba.peer.v1.Remove
+	16, // 18: pemba.peer.v1.ChangeRequest.autopilot:type_name -> pemba.peer.v1.Autopilot
+	18, // 19: pemba.peer.v1.ChangeResponse.fault:type_name -> pemba.peer.v1.Fault
 	0,  // 20: pemba.peer.v1.Fault.kind:type_name -> pemba.peer.v1.Fault.Kind
-	4,  // 21: pemba.peer.v1.ProposeRequest.history:type_name -> pemba.peer.v1.History
-	16, // 22: pemba.peer.v1.ProposeResponse.fault:type_name -> pemba.peer.v1.Fault
-	4,  // 23: pemba.peer.v1.ReadIndexRequest.history:type_name -> pemba.peer.v1.History
-	16, // 24: pemba.peer.v1.ReadIndexResponse.fault:type_name -> pemba.peer.v1.Fault
-	16, // 25: pemba.peer.v1.StateHashResponse.fault:type_name -> pemba.peer.v1.Fault
-	1,  // 26: pemba.peer.v1.PeerService.State:input_type -> pemba.peer.v1.StateRequest
-	9,  // 27: pemba.peer.v1.PeerService.Pledge:input_type -> pemba.peer.v1.PledgeRequest
-	11, // 28: pemba.peer.v1.PeerService.Join:input_type -> pemba.peer.v1.JoinRequest
-	12, // 29: pemba.peer.v1.PeerService.Change:input_type -> pemba.peer.v1.ChangeRequest
-	17, // 30: pemba.peer.v1.PeerService.Propose:input_type -> pemba.peer.v1.ProposeRequest
-	19, // 31: pemba.peer.v1.PeerService.ReadIndex:input_type -> pemba.peer.v1.ReadIndexRequest
-	21, // 32: pemba.peer.v1.PeerService.StateHash:input_type -> pemba.peer.v1.StateHashRequest
-	3,  // 33: pemba.peer.v1.PeerService.State:output_type -> pemba.peer.v1.StateResponse
-	10, // 34: pemba.peer.v1.PeerService.Pledge:output_type -> pemba.peer.v1.PledgeResponse
-	15, // 35: pemba.peer.v1.PeerService.Join:output_type -> pemba.peer.v1.ChangeResponse
-	15, // 36: pemba.peer.v1.PeerService.Change:output_type -> pemba.peer.v1.ChangeResponse
-	18, // 37: pemba.peer.v1.PeerService.Propose:output_type -> pemba.peer.v1.ProposeResponse
-	20, // 38: pemba.peer.v1.PeerService.ReadIndex:output_type -> pemba.peer.v1.ReadIndexResponse
-	22, // 39: pemba.peer.v1.PeerService.StateHash:output_type -> pemba.peer.v1.StateHashResponse
-	33, // [33:40] is the sub-list for method output_type
-	26, // [26:33] is the sub-list for method input_type
+	6,  // 21: pemba.peer.v1.ProposeRequest.history:type_name -> pemba.peer.v1.History
+	18, // 22: pemba.peer.v1.ProposeResponse.fault:type_name -> pemba.peer.v1.Fault
+	6,  // 23: pemba.peer.v1.ReadIndexRequest.history:type_name -> pemba.peer.v1.History
+	18, // 24: pemba.peer.v1.ReadIndexResponse.fault:type_name -> pemba.peer.v1.Fault
+	18, // 25: pemba.peer.v1.StateHashResponse.fault:type_name -> pemba.peer.v1.Fault
+	3,  // 26: pemba.peer.v1.PeerService.State:input_type -> pemba.peer.v1.StateRequest
+	11, // 27: pemba.peer.v1.PeerService.Pledge:input_type -> pemba.peer.v1.PledgeRequest
+	13, // 28: pemba.peer.v1.PeerService.Join:input_type -> pemba.peer.v1.JoinRequest
+	14, // 29: pemba.peer.v1.PeerService.Change:input_type -> pemba.peer.v1.ChangeRequest
+	19, // 30: pemba.peer.v1.PeerService.Propose:input_type -> pemba.peer.v1.ProposeRequest
+	21, // 31: pemba.peer.v1.PeerService.ReadIndex:input_type -> pemba.peer.v1.ReadIndexRequest
+	23, // 32: pemba.peer.v1.PeerService.StateHash:input_type -> pemba.peer.v1.StateHashRequest
+	1,  // 33: pemba.peer.v1.PeerService.Probe:input_type -> pemba.peer.v1.ProbeRequest
+	5,  // 34: pemba.peer.v1.PeerService.State:output_type -> pemba.peer.v1.StateResponse
+	12, // 35: pemba.peer.v1.PeerService.Pledge:output_type -> pemba.peer.v1.PledgeResponse
+	17, // 36: pemba.peer.v1.PeerService.Join:output_type -> pemba.peer.v1.ChangeResponse
+	17, // 37: pemba.peer.v1.PeerService.Change:output_type -> pemba.peer.v1.ChangeResponse
+	20, // 38: pemba.peer.v1.PeerService.Propose:output_type -> pemba.peer.v1.ProposeResponse
+	22, // 39: pemba.peer.v1.PeerService.ReadIndex:output_type -> pemba.peer.v1.ReadIndexResponse
+	24, // 40: pemba.peer.v1.PeerService.StateHash:output_type -> pemba.peer.v1.StateHashResponse
+	2,  // 41: pemba.peer.v1.PeerService.Probe:output_type -> pemba.peer.v1.ProbeResponse
+	34, // [34:42] is the sub-list for method output_type
+	26, // [26:34] is the sub-list for method input_type
 	26, // [26:26] is the sub-list for extension type_name
 	26, // [26:26] is the sub-list for extension extendee
 	0,  // [0:26] is the sub-list for field type_name
@@ -2219,8 +2363,8 @@ func file_pemba_peer_v1_peer_proto_init() {
 	if File_pemba_peer_v1_peer_proto != nil {
 		return
 	}
-	file_pemba_peer_v1_peer_proto_msgTypes[2].OneofWrappers = []any{}
-	file_pemba_peer_v1_peer_proto_msgTypes[11].OneofWrappers = []any{
+	file_pemba_peer_v1_peer_proto_msgTypes[4].OneofWrappers = []any{}
+	file_pemba_peer_v1_peer_proto_msgTypes[13].OneofWrappers = []any{
 		(*ChangeRequest_Remove)(nil),
 		(*ChangeRequest_Promote)(nil),
 		(*ChangeRequest_Demote)(nil),
@@ -2233,7 +2377,7 @@ func file_pemba_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_peer_v1_peer_proto_rawDesc), len(file_pemba_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   24,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

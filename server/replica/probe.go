@@ -1,0 +1,143 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
+)
+
+// Each voter probes the leader on the connection that forwarded requests use. If most probes fail,
+// the leader steps down. If a voter's probes fail for longer than that takes, the fault is its own.
+
+// probePadding exceeds a jumbo frame, so that a probe fails if large packets are lost.
+var probePadding = make([]byte, 9<<10)
+
+// prober is the state of the last probe.
+type prober struct {
+	*Replica
+	round   int
+	term    uint64        // of the leader that was probed; 0 for none
+	failing time.Duration // since when; 0 after a success
+}
+
+func (r *Replica) keepProbing() {
+	tick := time.NewTicker(r.config.progressTimeout() / 6)
+	defer tick.Stop()
+	for p := (prober{Replica: r}); ; p.round++ {
+		select {
+		case <-tick.C:
+			r.setIsolated(p.probe())
+		case <-r.over:
+			return
+		}
+	}
+}
+
+// probe returns an error if the other members have a leader that this node cannot use.
+func (p *prober) probe() error {
+	leader, address := p.leader()
+	others := slices.DeleteFunc(slices.Clone(p.node.servers()), func(s raft.Server) bool { return s.ID == p.id || s.Suffrage != raft.Voter })
+	if self, ok := p.node.server(p.id); ok && self.Suffrage != raft.Voter || leader == string(p.id) || len(others) == 0 {
+		p.failing = 0
+		return nil
+	}
+	began, term := p.watchdog.ran(), p.node.raft.CurrentTerm()
+	if leader == "" {
+		other := others[p.round%len(others)]
+		address, term = string(p.node.link.places.of(other.ID, other.Address)), 0
+	}
+	if term != p.term {
+		p.term, p.failing = term, 0
+	}
+	answer, err := p.send(address, leader != "" && p.failing == 0)
+	switch {
+	case leader != "" && (err == nil || status.Code(err) == codes.Unimplemented):
+		p.failing = 0
+		p.reachedLeader()
+		return nil
+	case leader != "":
+		err = fmt.Errorf("this node cannot exchange large messages with the leader: %w", plainly(err, address, 0))
+	case answer.GetHasLeader():
+		err = fmt.Errorf("the member at %s has a leader, which cannot reach this node", address)
+	default: // the cluster may have lost its quorum, so the staleness limit decides
+		p.failing = 0
+		return nil
+	}
+	if p.failing == 0 {
+		p.failing = began
+	}
+	if p.watchdog.ran()-p.failing < p.config.progressTimeout()*7/4 && p.ineligible() == nil {
+		return nil
+	}
+	return err
+}
+
+func (p *prober) send(address string, connected bool) (*peerv1.ProbeResponse, error) {
+	peer, err := p.config.Network.Peer(address)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(p.ctx, p.config.progressTimeout()/2)
+	defer cancel()
+	_, pending := p.disk.pending()
+	return peer.Probe(ctx, &peerv1.ProbeRequest{Id: string(p.id), Connected: connected, SlowDisk: pending > p.config.progressTimeout()/2, Padding: probePadding})
+}
+
+// Probe implements peerv1.PeerServiceServer.
+func (s service) Probe(_ context.Context, req *peerv1.ProbeRequest) (*peerv1.ProbeResponse, error) {
+	sender, member := s.r.node.server(raft.ServerID(req.GetId()))
+	if member {
+		s.r.noteVoter(sender.ID, func(v *voterProgress, now time.Duration) {
+			if req.GetConnected() {
+				v.probed = now
+			}
+			if req.GetSlowDisk() {
+				v.slowDisk = now
+			}
+		})
+	}
+	leader, _ := s.r.leader()
+	return &peerv1.ProbeResponse{HasLeader: member && leader != "" && leader != req.GetId(), Padding: probePadding}, nil
+}
+
+func (r *Replica) reachedLeader() {
+	p := &r.progress
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.fault = nil; r.fresh.age() < r.config.progressTimeout() {
+		p.stepDowns = 0
+	}
+}
+
+func (r *Replica) setIsolated(err error) {
+	p := &r.progress
+	p.mu.Lock()
+	began := err != nil && p.isolated == nil
+	if p.isolated = err; err != nil {
+		p.fault, p.faultUntil = err, r.watchdog.ran()+2*r.config.progressTimeout()
+	}
+	if p.mu.Unlock(); began {
+		r.config.Logger.Error("the node is not ready: check its firewall and MTU", "reason", err)
+	}
+}
+
+// disconnected returns why a node that runs cannot keep its data at most maxAge old, or nil.
+func (r *Replica) disconnected(maxAge time.Duration) error {
+	r.progress.mu.Lock()
+	isolated := r.progress.isolated
+	r.progress.mu.Unlock()
+	if isolated != nil {
+		return &UnavailableError{Msg: isolated.Error(), RetryAfter: time.Second}
+	}
+	if age := r.fresh.age(); maxAge > 0 && age > maxAge {
+		return &UnavailableError{Msg: tooOld(age, maxAge), RetryAfter: time.Second}
+	}
+	return nil
+}

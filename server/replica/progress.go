@@ -1,0 +1,153 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// Raft keeps a leader whose small outgoing heartbeats succeed. Serving needs more: a working disk,
+// entries that commit, and followers that can call the leader with large messages (probe.go).
+// A node that lacks one of these is ineligible: it sends no raft messages, so it loses leadership
+// and wins no election. It still votes and replicates.
+//
+// Invariants:
+//   - Only availability depends on this rule.
+//   - Unless its disk is stalled, a leader steps down only if the other voters that respond are
+//     a majority, and is eligible again soon if they elect nobody.
+//   - Timeouts double while stepping down does not help.
+
+// minProgressTimeout tolerates garbage collection and CPU saturation.
+const minProgressTimeout = 3 * time.Second
+
+func (c *Config) progressTimeout() time.Duration { return max(4*c.ElectionTimeout, minProgressTimeout) }
+
+// progress has times of watchdog.ran, so that a paused node does not blame others.
+type progress struct {
+	mu        sync.Mutex
+	voters    map[raft.ServerID]voterProgress
+	term      uint64        // in which this node last led
+	elected   time.Duration // when that began
+	commit    uint64
+	committed time.Duration // when the commit index last moved, or nothing was pending
+	stepDowns int           // since this node last reached another leader
+
+	fault      error
+	faultUntil time.Duration
+	isolated   error // why clients should use another member
+
+	leader       string
+	leaderCtx    context.Context // ends when another leader is known
+	cancelLeader context.CancelFunc
+}
+
+// voterProgress has the times at which a voter last answered raft, completed a probe, and reported
+// a slow disk; 0 for never.
+type voterProgress struct{ responded, probed, slowDisk time.Duration }
+
+func (r *Replica) noteVoter(id raft.ServerID, note func(v *voterProgress, now time.Duration)) {
+	p := &r.progress
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	v := p.voters[id]
+	note(&v, r.watchdog.ran())
+	p.voters[id] = v
+}
+
+func (r *Replica) noteResponse(id raft.ServerID) {
+	r.noteVoter(id, func(v *voterProgress, now time.Duration) { v.responded = now })
+}
+
+// ineligible returns why this node must not lead, or nil.
+func (r *Replica) ineligible() error {
+	if stall := r.disk.fault(); stall != nil {
+		return stall
+	}
+	p := &r.progress
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.fault != nil && r.watchdog.ran() >= p.faultUntil {
+		p.fault = nil
+	}
+	return p.fault
+}
+
+// watchProgress must not wait for raft's main loop or the disk.
+func (r *Replica) watchProgress() {
+	r.watchDisk()
+	p, n := &r.progress, r.node
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := r.watchdog.ran()
+	if r.trackLeader(); n.raft.State() != raft.Leader {
+		return
+	}
+	if term := n.raft.CurrentTerm(); term != p.term {
+		p.term, p.elected, p.committed, p.isolated = term, now, now, nil
+		clear(p.voters)
+	}
+	if commit := n.raft.CommitIndex(); commit != p.commit || commit >= n.raft.LastIndex() {
+		p.commit, p.committed = commit, now
+	}
+	if fault := r.leaderFault(now); fault != nil && p.fault == nil {
+		p.fault, p.faultUntil, p.stepDowns = fault, now+3*r.config.progressTimeout(), min(p.stepDowns+1, 10)
+		n.running.Go(func() { r.config.Logger.Error("the leader makes no progress, and steps down", "reason", fault) })
+	}
+}
+
+// leaderFault returns why other voters would make a better leader. The caller holds mu.
+func (r *Replica) leaderFault(now time.Duration) error {
+	p, timeout := &r.progress, r.config.progressTimeout()
+	within := func(at, d time.Duration) bool { return at > 0 && now-at <= d }
+	voters, connected, successors := 1, 1, 0
+	for _, s := range r.node.servers() {
+		if s.Suffrage != raft.Voter || s.ID == r.id {
+			continue
+		}
+		v := p.voters[s.ID]
+		mayBeOld := v.probed == 0 && r.version() < formatExtended // releases before 0.4.0 do not probe
+		if voters++; mayBeOld || now-max(v.probed, p.elected) <= timeout<<p.stepDowns {
+			connected++
+		}
+		if within(v.responded, timeout/2) && !within(v.slowDisk, timeout) {
+			successors++
+		}
+	}
+	switch stalled := now - p.committed; {
+	case successors <= voters/2:
+	case connected <= voters/2:
+		return errors.New("most voters receive its heartbeats, but cannot exchange large messages with its peer port: check firewalls and the MTU")
+	case stalled > max(timeout, r.config.DiskStall)<<p.stepDowns:
+		return fmt.Errorf("no pending entry has been committed for %v", stalled.Round(time.Second))
+	}
+	return nil
+}
+
+// trackLeader updates leaderCtx. The caller holds mu.
+func (r *Replica) trackLeader() {
+	p := &r.progress
+	if id, _ := r.leader(); id != "" && id != p.leader || p.leaderCtx == nil {
+		if p.leaderCtx != nil {
+			p.cancelLeader()
+		}
+		p.leader = id
+		p.leaderCtx, p.cancelLeader = context.WithCancel(context.Background())
+	}
+}
+
+// untilFailover ends a call to the leader when it is replaced, so that the call is retried at once.
+func (r *Replica) untilFailover(ctx context.Context) (_ context.Context, release func()) {
+	r.progress.mu.Lock()
+	defer r.progress.mu.Unlock()
+	r.trackLeader()
+	ctx, cancel := context.WithCancel(ctx)
+	stop := context.AfterFunc(r.progress.leaderCtx, cancel)
+	return ctx, func() {
+		stop()
+		cancel()
+	}
+}

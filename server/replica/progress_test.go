@@ -1,0 +1,180 @@
+package replica
+
+import (
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"google.golang.org/protobuf/proto"
+)
+
+// dropping loses the messages for which lost returns true. Its first call must precede found.
+func (g *group) dropping(lost func(from, to string, message any) bool) {
+	g.commit = rareCommits
+	g.ether.intercept.Store(new(func(from, to string, message any) error {
+		if lost != nil && lost(from, to, message) {
+			return errors.New("the message was lost")
+		}
+		return nil
+	}))
+}
+
+func hasEntries(message any) bool {
+	request, ok := message.(*raft.AppendEntriesRequest)
+	return ok && len(request.Entries) > 0
+}
+
+func isRequest(message any) bool {
+	_, response := message.(*raft.AppendEntriesResponse)
+	return !response
+}
+
+// partialFaults say whether a message from or to the faulty node is lost.
+var partialFaults = map[string]func(outgoing bool, message any) bool{
+	"inbound":  func(outgoing bool, m any) bool { return !outgoing && isRequest(m) },
+	"outbound": func(outgoing bool, m any) bool { return outgoing && isRequest(m) },
+	"large calls": func(_ bool, m any) bool {
+		call, ok := m.(proto.Message)
+		return ok && proto.Size(call) > 1400
+	},
+}
+
+func (g *group) impair(r *Replica, lost func(outgoing bool, message any) bool) {
+	at := r.config.Network.Address()
+	g.dropping(func(from, to string, m any) bool { return (from == at || to == at) && lost(from == at, m) })
+}
+
+func (g *group) requireServing(except *Replica) {
+	g.t.Helper()
+	for _, r := range g.nodes {
+		if r != except {
+			propose(g.t, r, Proposal{Tx: schemaOf(testSchema)})
+			if err := errors.Join(r.newest(g.t.Context()), r.Lagging(DefaultMaxStaleness)); err != nil {
+				g.t.Fatalf("%s: %v", r.config.Name, err)
+			}
+		}
+	}
+}
+
+// TestPartialFaults runs on a fake clock, so its times do not depend on the machine.
+func TestPartialFaults(t *testing.T) {
+	for name, fault := range partialFaults {
+		for role, choose := range map[string]func(*group) *Replica{"leader": (*group).leader, "follower": (*group).follower} {
+			t.Run(name+" "+role, func(t *testing.T) {
+				grouped(t, func(t *testing.T, g *group) {
+					g.dropping(nil)
+					g.found(3)
+					leader, victim := g.leader(), choose(g)
+					g.impair(victim, fault)
+					pause(t.Context(), 12*time.Second)
+					g.requireServing(victim)
+					if victim.Lagging(time.Hour) == nil || (g.leader() == leader) == (victim == leader) {
+						t.Fatalf("%s leads, and the faulty %s says %v", g.leader().config.Name, victim.config.Name, victim.Lagging(time.Hour))
+					}
+					term := g.leader().node.raft.CurrentTerm()
+					pause(t.Context(), 30*time.Second)
+					if c := g.leader().askMembers(t.Context(), nil); c.FailureTolerance != 0 || g.leader().node.raft.CurrentTerm() != term || victim.ineligible() == nil {
+						t.Errorf("after term %d: %+v", term, c)
+					}
+					g.dropping(nil)
+					g.until("the node is ready again", func() bool { return victim.Lagging(time.Second) == nil && victim.ineligible() == nil })
+				})
+			})
+		}
+	}
+}
+
+func TestLeaderThatCannotCommit(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		g.dropping(nil)
+		g.found(3)
+		victim := g.leader()
+		g.impair(victim, func(outgoing bool, m any) bool { return outgoing && hasEntries(m) })
+		victim.node.raft.Barrier(0)
+		pause(t.Context(), 14*time.Second)
+		if g.leader() == victim {
+			t.Fatal("it still leads")
+		}
+		g.requireServing(nil)
+	})
+}
+
+func TestLeaderStaysWithoutSuccessors(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		g.dropping(nil)
+		g.found(3)
+		g.kill(g.follower())
+		victim, other := g.leader(), g.follower()
+		term := victim.node.raft.CurrentTerm()
+		g.impair(victim, partialFaults["inbound"])
+		pause(t.Context(), 30*time.Second)
+		if g.requireServing(other); victim.node.raft.CurrentTerm() != term {
+			t.Error("there was an election")
+		}
+	})
+}
+
+// TestReadIgnoresEarlierResponses: responses that left the voters before a read began, and
+// those of non-voters, say nothing about who leads now.
+func TestReadIgnoresEarlierResponses(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		g.dropping(nil)
+		g.found(3)
+		c := g.config("replica", 0, "n1:1")
+		c.NonVoter = true
+		replica := g.open(c)
+		g.until("the replica has joined", func() bool { return replica.Lagging(time.Second) == nil })
+		leader, release := g.leader(), make(chan struct{})
+		var begun atomic.Bool
+		g.dropping(func(from, to string, m any) bool {
+			if strings.Contains(from+to, "replica") {
+				return false
+			} else if !isRequest(m) {
+				<-release
+			}
+			return isRequest(m) && begun.Load()
+		})
+		leader.rounds.join()
+		pause(t.Context(), 160*time.Millisecond)
+		begun.Store(true)
+		read := leader.rounds.join()
+		pause(t.Context(), time.Millisecond)
+		close(release)
+		if <-read.done; read.err == nil {
+			t.Error("the read was confirmed")
+		}
+		g.dropping(nil)
+	})
+}
+
+func TestReadRequiresTheVotersTerm(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		g.found(3)
+		n := g.leader().node
+		deposed := &node{raft: n.raft, id: n.id, link: n.link, head: n.head}
+		defer deposed.termCheck.close()
+		deposed.established.Store(true)
+		deposed.term.Store(n.term.Load())
+		if old, current := deposed.confirmTerm(t.Context(), n.term.Load()-1), deposed.confirmTerm(t.Context(), n.term.Load()); old == nil || current != nil {
+			t.Errorf("the earlier term: %v; the current one: %v", old, current)
+		}
+	})
+}
+
+func TestReadyWithoutQuorumOrStalenessLimit(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		all := g.found(3)
+		for _, r := range all {
+			g.kill(r)
+		}
+		all[0].config.MaxStaleness = -1
+		r := g.again(all[0])
+		if r.Lagging(-1) == nil {
+			t.Error("it is ready before it has tried to catch up")
+		}
+		g.until("it is ready", func() bool { return r.Lagging(-1) == nil })
+	})
+}
