@@ -14,6 +14,9 @@ func (r *Replica) JudgeRenames(text string, renames []store.Move) error {
 	return err
 }
 
+// RecordsMoves reports whether the cluster has the version for store.MovesKey.
+func (r *Replica) RecordsMoves() bool { return r.version() >= formatExtended }
+
 // moves follow the chains in kindMoving.
 func (e *encoder) moves(tx *store.Transaction) {
 	e.count(len(tx.Moves))

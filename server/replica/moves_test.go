@@ -80,7 +80,8 @@ func TestMoves(t *testing.T) {
 		{"two renames", "doc:a#old@doc:b#other", renaming(t, movable("", "new", "next"), "doc#old=new", "doc#other=next"), "doc:a#new@doc:b#next", ""},
 		{"merged", from + caveated + " " + to + caveated, rename, to + caveated, ""},
 		{"expired source", from + past + " doc:b#old@user:u" + past + " " + to, rename, to, ""},
-		{"expired target", from + " " + to + past, rename, to, ""},
+		{"expired target", from + " " + to + past, rename, "", "differ in caveat or expiration"},
+		{"expired target of a batch", from + " " + to + past, movingOld(1), "", "differ in caveat or expiration"},
 		{"deletes come first", from + " doc:b#old@user:u", deleting, to, ""},
 		{"updates come last", from, creating, "", "already exists"},
 		{"conflict", from + caveated + " " + to, rename, "", "differ in caveat or expiration"},
@@ -97,6 +98,7 @@ func TestMoves(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			reset := touch(t, strings.Fields(c.stored)...)
 			reset.Schema, reset.Deletes = &before, []store.FilterDelete{{Filter: store.Filter{ResourceType: "doc"}}}
+			propose(t, r, Proposal{Tx: store.Transaction{Documents: []store.DocumentUpdate{{Key: store.MovesKey}}}})
 			propose(t, r, Proposal{Tx: reset})
 			want := strings.Fields(c.want)
 			if c.refusal != "" {
@@ -183,6 +185,18 @@ func TestMoves_NeedVersion6(t *testing.T) {
 		if !strings.Contains(fmt.Sprint(err), "needs version 6") {
 			t.Errorf("call %d: %v", i, err)
 		}
+	}
+}
+
+func TestMoves_KeepRulesOfVersion6(t *testing.T) {
+	r := open(t, Config{InMemory: true, MaxVersion: formatMoves})
+	propose(t, r, Proposal{Tx: schemaOf(movable("", "old", "new"))})
+	propose(t, r, Proposal{Tx: touch(t, "doc:a#old@user:u", "doc:a#new@user:u[expiration:2001-01-01T00:00:00Z]")})
+	propose(t, r, Proposal{Tx: movingOld(1)})
+	tx := touch(t, `doc:a#old@user:u[few:{"n":1}]`)
+	tx.DocumentPreconditions = []store.DocumentPrecondition{{Key: store.MovesKey}}
+	if propose(t, r, Proposal{Tx: tx}); storedTexts(t, r)[0] != "doc:a#new@user:u" {
+		t.Errorf("stored %q", storedTexts(t, r))
 	}
 }
 

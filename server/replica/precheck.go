@@ -23,8 +23,8 @@ func (r *Replica) asApplied(tx store.Transaction) store.Transaction {
 // Judge returns the changes that Propose would make if snap were the newest state, or its
 // refusal. It writes nothing, does not block writes, and accepts any number of updates.
 func (r *Replica) Judge(ctx context.Context, snap *Snapshot, tx store.Transaction) (*store.Verdict, error) {
-	if need := versionFor(&tx, r.version()); need > r.version() && !r.raisesAlone(need) {
-		return nil, needsVersion(need, r.version())
+	if err := r.checkVersion(&tx); err != nil {
+		return nil, err
 	}
 	tx = r.asApplied(tx)
 	verdict, err := snap.Judge(ctx, tx)
@@ -40,6 +40,22 @@ func (r *Replica) Judge(ctx context.Context, snap *Snapshot, tx store.Transactio
 		}
 	}
 	return snap.Judge(ctx, tx)
+}
+
+// JudgeInParts is Judge for deletes and moves of any size: see store.Snapshot.JudgeInParts.
+func (r *Replica) JudgeInParts(ctx context.Context, snap *Snapshot, tx store.Transaction, partSize int, pause func(context.Context) error) error {
+	if err := r.checkVersion(&tx); err != nil {
+		return err
+	}
+	return snap.JudgeInParts(ctx, r.asApplied(tx), partSize, pause)
+}
+
+func (r *Replica) checkVersion(tx *store.Transaction) error {
+	version := r.version()
+	if need := versionFor(tx, version); need > version && !r.raisesAlone(need) {
+		return needsVersion(need, version)
+	}
+	return nil
 }
 
 // precheck refuses a command that the log would refuse anyway because of its

@@ -43,6 +43,7 @@ func refusals() map[string]error {
 		"overtaken":            &store.OvertakenError{},
 		"filter":               &store.FilterError{},
 		"delete-limit":         &store.DeleteLimitError{},
+		"alias":                &store.AliasError{},
 		"move":                 &store.MoveError{},
 		"update":               &store.UpdateError{},
 		"context-too-large":    &store.ContextTooLargeError{},

@@ -137,22 +137,25 @@ func (s *Store) judge(rev Revision, tx *Transaction, ready *prepared) (*judge, e
 	}
 	j := s.newJudge(rev, tx)
 	j.prepared, j.filter = ready, s.filterFor(j)
-	if err := j.validate(context.Background(), j.chains, j.counters, j.recordRequests, j.finish); err != nil {
-		return nil, err
+	err := j.validate(context.Background())
+	if err == nil {
+		err = runSteps(context.Background(), j.cacheMoves, j.chains, j.counters, j.recordRequests, j.finish)
 	}
-	return j, nil
+	return j, err
 }
 
-// validate runs the steps that need only a snapshot, and then those of the head.
-func (j *judge) validate(ctx context.Context, ofHead ...func() error) error {
-	for _, steps := range [][]func() error{{
-		j.readSchema, j.unnamed, j.preconditions, j.documentPreconditions, j.guards, j.filterDeletes, j.moves, j.expired, j.updates, j.tuples,
-		j.settle, j.schemaChange, j.constraints, j.documents,
-	}, ofHead} {
-		for _, step := range steps {
-			if err := cmp.Or(step(), ctx.Err()); err != nil {
-				return err
-			}
+// validate runs the steps that need only a snapshot.
+func (j *judge) validate(ctx context.Context) error {
+	return runSteps(ctx,
+		j.readSchema, j.unnamed, j.preconditions, j.documentPreconditions, j.guards, j.filterAliases, j.filterDeletes, j.moves, j.expired, j.updates,
+		j.updateAliases, j.tuples, j.settle, j.schemaChange, j.constraints, j.documents, j.recordMoves,
+	)
+}
+
+func runSteps(ctx context.Context, steps ...func() error) error {
+	for _, step := range steps {
+		if err := cmp.Or(step(), ctx.Err()); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -218,6 +221,9 @@ func (s *Store) finishWriting() error {
 			j.applyToGraph(s.db().graph)
 		}
 		s.db().documents.note(&j.record)
+		if slices.ContainsFunc(j.record.Documents, func(c DocumentChange) bool { return c.Key == MovesKey }) {
+			s.db().moves.Store(nil)
+		}
 		if j.record.Schema {
 			s.db().schemas.add(j.record.Revision, j.schema)
 		}

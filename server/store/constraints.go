@@ -25,7 +25,7 @@ func (j *judge) constraints() error {
 		for to < len(j.changes) && j.changes[to].Relationship.Resource == resource {
 			to++
 		}
-		if err := j.constrain(g, resource, j.changes[from:to]); err != nil {
+		if err := j.conflicts.add(j.constrain(g, resource, j.changes[from:to])); err != nil {
 			return err
 		}
 		from = to

@@ -22,6 +22,9 @@ type judge struct {
 	previous *schema.Schema
 	schema   *schema.Schema // after the transaction; nil if there is none
 
+	recorded  Moves      // before the transaction
+	conflicts *conflicts // nil unless a move is judged on a snapshot
+
 	prepared *prepared  // the prepared updates, if there are any
 	filter   *keyFilter // nil if there is none
 

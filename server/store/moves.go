@@ -14,8 +14,8 @@ import (
 // caveats and expirations. Expired relationships are deleted instead. In a transaction that
 // writes a schema it is a rename: that schema must not accept writes under the old name.
 type Move struct {
-	Type, From, To string
-	Subjects       bool // also rewrite the subjects Type:id#From
+	Type, From, To string // the field names are stored: see MovesKey
+	Subjects       bool   // also rewrite the subjects Type:id#From
 }
 
 // ParseRename parses TYPE#OLD=NEW.
@@ -146,7 +146,7 @@ func (j *judge) moves() error {
 					MaxDelete, m.From, m.To, m.Type)
 			}
 			for _, source := range sources {
-				if err := j.writeTarget(m, source); err != nil {
+				if err := j.conflicts.add(j.writeTarget(m, source)); err != nil {
 					return err
 				}
 			}
@@ -162,16 +162,14 @@ func (j *judge) moves() error {
 // removeSources deletes up to limit relationships. rest is the first one that remains.
 func (j *judge) removeSources(f *Filter, limit int) (sources []*change, rest *engine.Relationship, err error) {
 	err = j.matching(f, true, func(r engine.Relationship, value []byte) bool {
-		key := forwardKey(nil, &r)
-		if j.byKey[string(key)] != nil {
+		if j.byKey[string(forwardKey(nil, &r))] != nil {
 			return true // already deleted or moved
 		}
 		if len(sources) >= limit {
 			rest = new(r)
 			return false
 		}
-		c := &change{Change: Change{Op: Delete, Relationship: r, Before: r.Trait}, key: key, before: bytes.Clone(value), had: true}
-		j.byKey[string(key)], sources = c, append(sources, c)
+		sources = append(sources, j.removeSource(r, value))
 		return true
 	})
 	return sources, rest, err
@@ -193,11 +191,17 @@ func (j *judge) writeTarget(m Move, source *change) error {
 		if err := j.stored(c, false); err != nil {
 			return err
 		}
-		c.has, c.after, c.Relationship.Trait = c.had && c.Before.Alive(j.now), c.before, c.Before
+		// Replacing an expired target would extend it. Before version 7, only snapshots refuse that.
+		keep := j.tx.KeepRevocations || j.conflicts != nil || c.Before.Alive(j.now)
+		c.has, c.after, c.Relationship.Trait = c.had && keep, c.before, c.Before
 		j.byKey[string(key)] = c
 	}
 	if c.has && !bytes.Equal(c.after, source.before) {
-		return m.refuse("%s and %s differ in caveat or expiration; delete one of them", source.Relationship, c.Relationship)
+		remedy := "delete one of them"
+		if len(j.recorded.Aliases(r)) > 0 {
+			remedy = "in one write, touch one of them and delete the other"
+		}
+		return m.refuse("%s and %s differ in caveat or expiration; %s", source.Relationship, c.Relationship, remedy)
 	}
 	c.Relationship, c.has, c.after = r, true, source.before
 	return nil

@@ -29,7 +29,10 @@ func (sn *Snapshot) Judge(ctx context.Context, tx Transaction) (*Verdict, error)
 	if err != nil {
 		return nil, err
 	}
-	if err := j.validate(ctx); err != nil {
+	if err = j.validate(ctx); err == nil {
+		err = j.sweptTargets(ctx, sn)
+	}
+	if err := cmp.Or(j.conflicts.err(), err); err != nil {
 		return nil, err
 	}
 	return &Verdict{j.outcome, j.changes}, nil
@@ -44,6 +47,9 @@ func (sn *Snapshot) newJudge(ctx context.Context, tx *Transaction) (*judge, erro
 	j := &judge{
 		store: sn.db.store, db: sn.db, tx: tx, view: sn.view, now: now, byKey: map[string]*change{},
 		record: Record{Previous: sn.rev, Expiry: len(tx.Expired) > 0}, outcome: Outcome{Time: now},
+	}
+	if len(tx.Moves) > 0 {
+		j.conflicts = &conflicts{}
 	}
 	if err == nil && (tx.Schema != nil || len(tx.Moves) > 0) {
 		j.counts, err = sn.Counts(ctx)

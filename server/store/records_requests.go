@@ -88,15 +88,28 @@ func (j *judge) recordRequests() error {
 		r.Deletions = append(r.Deletions, Deletion{d.Filter, d.Partial && j.outcome.More})
 	}
 	r.Deletions = append(r.Deletions, j.tx.PartOf...)
+	for _, d := range r.Deletions { // a revocation counts under both names of a move
+		for _, alias := range j.recorded.FilterAliases(d.Filter) {
+			r.Deletions = append(r.Deletions, Deletion{alias, d.More})
+		}
+	}
 	var last []byte
+	add := func(key []byte) {
+		shared := sharedLength(last, key)
+		r.unchanged, last = appendBytes(binary.AppendUvarint(r.unchanged, uint64(shared)), key[shared:]), key
+	}
 	changes := j.changes // a subsequence of j.named
 	for _, c := range j.named {
 		if len(changes) > 0 && changes[0] == c {
 			changes = changes[1:]
-			continue
+		} else {
+			add(c.key)
 		}
-		shared := sharedLength(last, c.key)
-		r.unchanged, last = appendBytes(binary.AppendUvarint(r.unchanged, uint64(shared)), c.key[shared:]), c.key
+		for _, alias := range j.recorded.Aliases(c.Relationship) {
+			if key := forwardKey(nil, &alias); j.change(key) == nil {
+				add(key)
+			}
+		}
 	}
 	return nil
 }

@@ -289,7 +289,7 @@ type Transaction struct {
 	// too much has been written since, the result is an *OvertakenError.
 	UnnamedSince Revision
 
-	// PartOf are the deletes by filter that Updates or Tuples carry out. They are only recorded.
+	// PartOf are the deletes by filter that Updates or Tuples carry out. They delete nothing themselves.
 	PartOf []Deletion
 
 	// Bulk marks a part of a large change. Its updates or tuples may exceed one command of the log.

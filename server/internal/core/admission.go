@@ -26,6 +26,7 @@ const (
 	ByPortal                        // authorizes its callers, and names the actor
 	ByStore                         // confined to its namespace by package openfga
 	bySuspension                    // empties or restores permissions, and changes nothing else
+	byMove                          // ends the record of a move
 
 	byRequest = byClient | ByImport | ByRestore
 )
@@ -51,12 +52,14 @@ var admissionRules = []struct {
 	{byRequest | ByPortal, (*admission).checkSuspension},
 	{byClient, (*admission).checkGuardsOnCopy},
 	{byRequest, (*admission).checkNames},
-	{byClient, (*admission).checkNumbers}, // a copy keeps what its origin has stored
+	{byClient, (*admission).deleteAliases}, // before the owners, which must see what it adds
+	{byClient, (*admission).checkNumbers},  // a copy keeps what its origin has stored
 	{byClient | ByImport, (*admission).checkStoreDocuments},
 	{ByImport, (*admission).checkSoleWriter},
 	{byRequest, func(a *admission, ctx context.Context) error { return a.checkMoves(ctx, a.tx) }},
 	{byRequest, (*admission).checkReserved},
-	{byClient | ByImport, (*admission).checkSources}, // last, because a claim adds the unchanged schema
+	{byClient | ByImport, (*admission).checkSources}, // late, because a claim adds the unchanged schema
+	{byClient | ByImport, (*admission).checkRecordedMoves},
 }
 
 // The cluster versions from which the store refuses a transaction that a schema has overtaken.

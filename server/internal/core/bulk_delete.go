@@ -11,6 +11,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/sourcestate"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -45,7 +46,7 @@ func (s *Backend) newDeleter(tx store.Transaction, progress func(Written) error)
 // preconditions, and the last always has the filter.
 func (s *Backend) DeleteAll(ctx context.Context, tx store.Transaction, progress func(Written) error) (Written, error) {
 	d := s.newDeleter(tx, progress)
-	c := Change{Operation: Operation{Name: "delete", Input: d.filter.String()}, PartSize: min(s.Limits.Delete, DefaultPartSize), Write: d.deletePart}
+	c := d.change()
 	more, err := d.deleteMatching(ctx, s.Limits.Delete, false)
 	for more && err == nil {
 		more, err = d.deleteMore(ctx, c)
@@ -54,6 +55,10 @@ func (s *Backend) DeleteAll(ctx context.Context, tx store.Transaction, progress 
 		err = s.EndSuspension(ctx, c.Operation)
 	}
 	return d.done, err
+}
+
+func (d *deleter) change() Change {
+	return Change{Operation: Operation{Name: "delete", Input: d.filter.String()}, PartSize: min(d.Limits.Delete, DefaultPartSize), Write: d.deletePart}
 }
 
 func (d *deleter) deleteMore(ctx context.Context, c Change) (more bool, _ error) {
@@ -127,6 +132,10 @@ func (d *deleter) list(ctx context.Context, c *Change) error {
 		return err
 	}
 	defer snap.Close()
+	return d.listAt(ctx, snap, c)
+}
+
+func (d *deleter) listAt(ctx context.Context, snap *replica.Snapshot, c *Change) error {
 	c.At, c.Updates = snap.Revision(), d.NewSpool(store.Delete)
 	for r, err := range snap.Relationships(ctx, d.filter, nil) {
 		if err == nil {

@@ -123,12 +123,16 @@ func requiresRelationship(t *schema.Type) bool {
 	return slices.ContainsFunc(t.Constraints, func(c *schema.Constraint) bool { return c.Kind == schema.AtLeastOne })
 }
 
-func (w *importer) finish(ctx context.Context) error {
-	c := Change{
+func (w *importer) change() Change {
+	return Change{
 		Operation: Operation{Name: "import", Input: fmt.Sprintf("%d-%08x", w.pending.Len(), w.pending.Checksum())},
 		Updates:   w.pending, PartSize: w.PartSize, Check: w.check,
 		Write: func(ctx context.Context, part []store.Update) error { return w.write(ctx, part, false) },
 	}
+}
+
+func (w *importer) finish(ctx context.Context) error {
+	c := w.change()
 	if w.Document != nil {
 		c.Operation = Operation{Name: "import for " + w.Document.Key}
 	}

@@ -12,7 +12,6 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
-	"github.com/pemba-authz/pemba/server/store"
 )
 
 // accessService is pemba.v1.AccessService.
@@ -34,12 +33,6 @@ func (s *accessService) CompareAccess(r *pembav1.CompareAccessRequest, stream pe
 	if err != nil {
 		return err
 	}
-	var write *store.Transaction
-	if r.StoreId == "" {
-		if write, err = s.toWrite(ctx, r.GetWrite()); err != nil {
-			return err
-		}
-	}
 	if err := s.Gates.Comparisons.Enter(); err != nil {
 		return s.Overloaded(err)
 	}
@@ -49,6 +42,10 @@ func (s *accessService) CompareAccess(r *pembav1.CompareAccessRequest, stream pe
 		return err
 	}
 	defer views.close()
+	write, err := s.previewWrite(ctx, views.before, r.GetWrite())
+	if err != nil {
+		return s.reworded(ctx, views.before.Store, err)
+	}
 	done, err := s.Work(ctx, core.LongWork)
 	if err != nil {
 		return err

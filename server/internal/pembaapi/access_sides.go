@@ -50,17 +50,9 @@ func (s *accessService) sides(ctx context.Context, c *accessdiff.Comparison, r *
 		proposeUpdates(c, updates)
 		return err
 	}
-	if v.before.Store != nil {
-		if write, err = toStoreWrite(v.before.Store, r.GetWrite()); err != nil {
-			return err
-		}
-	}
-	for _, m := range r.GetWrite().GetMoves() {
-		if err := s.CheckMove(ctx, v.before.Snap, store.Move{Type: m.ResourceType, From: m.From, To: m.To}, nil); err != nil {
-			return err
-		}
-	}
-	return proposeWrite(ctx, c, v.before, write, r.GetWrite().GetMoves())
+	err = cmp.Or(proposeDeletes(ctx, c, v.before, write.Deletes), proposeMoves(c, r.GetWrite().GetMoves(), false))
+	proposeUpdates(c, write.Updates)
+	return err
 }
 
 // listChanged adds relationships to c.Changed, unless there are too many.
@@ -112,8 +104,8 @@ func changedBetween(ctx context.Context, older, newer *core.ReadView) iter.Seq2[
 
 // proposeMoves applies moves or renames to the second state.
 func proposeMoves(c *accessdiff.Comparison, moves []*pembav1.ProposedMove, rename bool) error {
-	if len(moves) > maxProposed {
-		return wire.Invalid("the request has %d moves or renames; at most %d are allowed", len(moves), maxProposed)
+	if err := checkMoveCount(moves); err != nil {
+		return err
 	}
 	for i, m := range moves {
 		name := fmt.Sprintf("%.200s#%.200s=%.200s", m.ResourceType, m.From, m.To)

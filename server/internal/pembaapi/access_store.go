@@ -3,7 +3,9 @@ package pembaapi
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -12,6 +14,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/accessdiff"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/openfga/model"
@@ -60,15 +63,39 @@ func restrictToStore(c *accessdiff.Comparison, before, after *openfga.State) err
 	return cmp.Or(convert(&c.Resource.Type, ""), convert(&c.Subject.Type, ""))
 }
 
-// toStoreWrite is toWrite for a store.
-func toStoreWrite(in *openfga.State, w *pembav1.ProposedWrite) (tx *store.Transaction, err error) {
-	tx = &store.Transaction{Updates: make([]store.Update, len(w.GetUpdates()))}
-	for i, u := range w.GetUpdates() {
-		if tx.Updates[i], err = toStoreUpdate(in, u); err != nil {
-			return nil, fmt.Errorf("update %d: %w", i, err)
-		}
+// previewStoreWrite is previewWrite for a store.
+func (s *accessService) previewStoreWrite(ctx context.Context, v *core.ReadView, w *pembav1.ProposedWrite) (tx *store.Transaction, err error) {
+	if len(w.GetPreconditions()) > 0 || w.GetImport() != nil {
+		return nil, wire.Invalid("preconditions and import cannot be combined with store_id")
 	}
-	tx.Deletes, err = toDeletes(in, w)
+	tx = &store.Transaction{}
+	if tx.Deletes, err = toDeletes(v.Store, w); err != nil {
+		return nil, err
+	}
+	var tuples []store.TupleUpdate
+	named := map[engine.Relationship]bool{} // the store accepts repeated tuples, but OpenFGA's Write does not
+	for i, update := range w.GetUpdates() {
+		u, err := toStoreUpdate(v.Store, update)
+		r := u.Relationship
+		if err != nil {
+			return nil, fmt.Errorf("update %d: %w", i, err)
+		} else if named[r.Key()] {
+			return nil, &store.DuplicateUpdateError{Relationship: r}
+		} else if err := v.Validate(r); err != nil && u.Op != store.Delete {
+			return nil, &store.UpdateError{Update: u, Err: err}
+		}
+		if slices.ContainsFunc(tx.Deletes, func(d store.FilterDelete) bool { return d.Filter.Matches(&r) }) {
+			tuples = append(tuples, store.TupleUpdate{Op: store.Delete, Relationship: r, Lenient: true})
+		}
+		named[r.Key()], tx.Updates = true, append(tx.Updates, u)
+		tuples = append(tuples, store.TupleUpdate{Op: u.Op, Relationship: r, Lenient: u.Op == store.Delete && !w.GetAtomic()})
+	}
+	_, err = s.Replica.Judge(ctx, v.Snap, store.Transaction{Tuples: tuples})
+	if e, ok := errors.AsType[*store.TupleError](err); ok && e.Fault == store.TupleExists {
+		err = &store.AlreadyExistsError{Relationship: e.Relationship}
+	} else if ok {
+		err = wire.Invalid("%v", e)
+	}
 	return tx, err
 }
 

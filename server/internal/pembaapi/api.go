@@ -18,7 +18,7 @@ func Register(r grpc.ServiceRegistrar, b *core.Backend, drain func()) {
 	pembav1.RegisterTransactionServiceServer(r, &transactionService{Backend: b})
 	pembav1.RegisterDocumentServiceServer(r, &documentService{Backend: b})
 	pembav1.RegisterChangeServiceServer(r, &changeService{Backend: b})
-	pembav1.RegisterMoveServiceServer(r, &moveService{Backend: b})
+	pembav1.RegisterMoveServiceServer(r, &moveService{Mover: &core.Mover{Backend: b}})
 	pembav1.RegisterBackupServiceServer(r, &backupService{Backend: b})
 	pembav1.RegisterSchemaServiceServer(r, &schemaTextService{Backend: b})
 	if b.Stores != nil {

@@ -16,7 +16,7 @@ const moveBatch = 10_000
 // moveService is pemba.v1.MoveService.
 type moveService struct {
 	pembav1.UnimplementedMoveServiceServer
-	*core.Backend
+	*core.Mover
 }
 
 // MoveRelationships moves one batch of relationships.
@@ -24,21 +24,23 @@ func (s *moveService) MoveRelationships(ctx context.Context, r *pembav1.MoveRela
 	if r.ResourceType == "" || r.FromRelation == "" || r.ToRelation == "" {
 		return nil, wire.Invalid("resource_type, from_relation and to_relation are required")
 	}
-	if err := wire.CheckBatchLimit(r.OptionalLimit, moveBatch); err != nil {
+	if err := wire.CheckBatchLimit(r.OptionalLimit, moveBatch); err != nil && !r.Finish {
 		return nil, err
 	}
 	m := store.Move{Type: r.ResourceType, From: r.FromRelation, To: r.ToRelation, Subjects: r.Subjects}
-	tx := store.Transaction{Moves: []store.Move{m}, MoveLimit: cmp.Or(int(r.OptionalLimit), moveBatch), Metadata: map[string]any{"pemba-move": m.String()}}
+	if r.Finish {
+		result, err := s.Finish(ctx, m)
+		return &pembav1.MoveRelationshipsResponse{MovedAt: wire.FromToken(result.Token)}, err
+	}
+	var seen *store.Revision
 	if r.OptionalSchemaSeen != nil {
-		seen, err := s.Replica.ParseToken(r.OptionalSchemaSeen.Token)
+		revision, err := s.Replica.ParseToken(r.OptionalSchemaSeen.Token)
 		if err != nil {
 			return nil, err
 		}
-		tx.SchemaSeen = &seen
+		seen = &revision
 	}
-	result, err := s.Propose(ctx, tx)
-	if err != nil {
-		return nil, err
-	}
-	return &pembav1.MoveRelationshipsResponse{MovedAt: wire.FromToken(result.Token), Moved: uint64(result.Deleted), More: result.More}, nil
+	recorded := s.Replica.RecordsMoves()
+	result, err := s.Move(ctx, m, cmp.Or(int(r.OptionalLimit), moveBatch), seen)
+	return &pembav1.MoveRelationshipsResponse{MovedAt: wire.FromToken(result.Token), Moved: uint64(result.Deleted), More: result.More, Recorded: recorded}, err
 }

@@ -88,10 +88,10 @@ func Refusal(r *store.Record) string {
 		return "it changed the schema"
 	case len(r.Tuples) > 0:
 		return "it changed tuples of an OpenFGA store, which are undone in that store (--store)"
-	case len(r.Documents) > 0:
-		return "it changed documents"
 	case r.Metadata["pemba-move"] != nil: // the inverse would restore what was since revoked under the new name
 		return `it moved relationships, which only "pemba relationship move" can reverse`
+	case len(r.Documents) > 0:
+		return "it changed documents"
 	case r.Expiry:
 		return "it removed expired relationships"
 	}

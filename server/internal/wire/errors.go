@@ -268,6 +268,7 @@ var rules = []rule{
 	}),
 	as(func(e *store.TooManyGuardsError) Verdict { return Verdict{Code: codes.InvalidArgument} }),
 	as(func(e *store.DocumentError) Verdict { return Verdict{Code: codes.InvalidArgument} }),
+	as(func(e *store.AliasError) Verdict { return Verdict{Code: codes.FailedPrecondition} }),
 	as(func(e *store.MoveError) Verdict { return Verdict{Code: codes.InvalidArgument} }),
 	as(func(e *store.TupleError) Verdict { return Verdict{Code: codes.InvalidArgument} }),
 	as(func(e *store.ChainError) Verdict { return Verdict{Code: codes.InvalidArgument} }),

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"slices"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
@@ -36,24 +35,7 @@ func (d *dryRun) declare(c *cobra.Command) {
 }
 
 // write previews a write with its preconditions.
-func (d *dryRun) write(ctx context.Context, a *cli.App, cl *cli.Client, w *pembav1.ProposedWrite, mustMatch, mustNotMatch []string) error {
-	for i, text := range slices.Concat(mustMatch, mustNotMatch) {
-		f, err := parseFilter(text)
-		if err != nil {
-			return err
-		}
-		found := false
-		matching(ctx, cl, f, "")(func(_ engine.Relationship, failed error) bool {
-			found, err = true, failed
-			return false
-		})
-		if err != nil {
-			return err
-		}
-		if found != (i < len(mustMatch)) {
-			return cli.Refusedf("the write would be refused: the precondition on %s does not hold", text)
-		}
-	}
+func (d *dryRun) write(ctx context.Context, a *cli.App, cl *cli.Client, w *pembav1.ProposedWrite) error {
 	_, err := d.run(ctx, a, cl, &pembav1.CompareAccessRequest{After: &pembav1.CompareAccessRequest_Write{Write: w}})
 	if err == nil {
 		a.Note("dry run: nothing was written")
@@ -67,7 +49,7 @@ func (d *dryRun) write(ctx context.Context, a *cli.App, cl *cli.Client, w *pemba
 const maxDryImport = 50_000
 
 // load previews an import.
-func (d *dryRun) load(ctx context.Context, a *cli.App, cl *cli.Client, input iter.Seq2[engine.Relationship, error], create bool) error {
+func (d *dryRun) load(ctx context.Context, a *cli.App, cl *cli.Client, input iter.Seq2[engine.Relationship, error], f ImportFlags) error {
 	var all []engine.Relationship
 	for r, err := range input {
 		if err != nil {
@@ -81,14 +63,15 @@ func (d *dryRun) load(ctx context.Context, a *cli.App, cl *cli.Client, input ite
 		return cli.Refusedf("the input is empty: no relationships to import")
 	}
 	op := v1.RelationshipUpdate_OPERATION_CREATE
-	if !create {
+	if !f.Create {
 		op, all = v1.RelationshipUpdate_OPERATION_TOUCH, engine.NewMemory(all...).All() // the last duplicate counts
 	}
 	updates, err := updatesOf(op, all)
 	if err != nil {
 		return err
 	}
-	if err = d.write(ctx, a, cl, &pembav1.ProposedWrite{Updates: updates}, nil, nil); cli.TooLarge(err) {
+	options := &pembav1.ProposedImport{BatchSize: uint32(min(f.batch, 1<<30)), SkipIdentical: f.Create && f.resume}
+	if err = d.write(ctx, a, cl, &pembav1.ProposedWrite{Updates: updates, Import: options}); cli.TooLarge(err) {
 		return fmt.Errorf("--dry-run sends the whole import in one request: %w", err)
 	}
 	return err

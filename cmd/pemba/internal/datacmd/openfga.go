@@ -154,7 +154,7 @@ More are ordered so that no intermediate state grants additional access under an
 				if err := confirmCount(a, c, "the filter matches "+plural.Count(n, "tuple"), n, *count, true); err != nil {
 					return err
 				}
-				return dry.write(c.Context(), a, cl, proposedTupleDelete(r), nil, nil)
+				return dry.write(c.Context(), a, cl, proposedTupleDelete(r))
 			}
 			if err := confirmCount(a, c, "the filter matches "+plural.Count(int(n), "tuple"), n, *count, *force); err != nil {
 				return err

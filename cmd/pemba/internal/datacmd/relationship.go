@@ -70,7 +70,7 @@ them from stdin (one per line, text or NDJSON). They are applied in one atomic t
 					return err
 				}
 				if dry.enabled {
-					return dry.write(c.Context(), a, cl, &pembav1.ProposedWrite{Updates: request.Updates}, f.mustMatch, f.mustNotMatch)
+					return dry.write(c.Context(), a, cl, &pembav1.ProposedWrite{Updates: request.Updates, Preconditions: request.OptionalPreconditions, Atomic: true})
 				}
 				r, err := cl.Permissions.WriteRelationships(c.Context(), request)
 				if err != nil {

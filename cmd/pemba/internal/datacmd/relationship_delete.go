@@ -57,7 +57,7 @@ confirmed: by a "y" on a terminal, by --count with their number, or by --force. 
 				}
 				if dry.enabled {
 					a.Note("%s would be deleted", plural.Count(int(n), "relationship"))
-					return dry.write(c.Context(), a, cl, &pembav1.ProposedWrite{Deletes: []*v1.RelationshipFilter{f.RelationshipFilter}}, mustMatch, mustNotMatch)
+					return dry.write(c.Context(), a, cl, &pembav1.ProposedWrite{Deletes: []*v1.RelationshipFilter{f.RelationshipFilter}, Preconditions: conditions})
 				}
 				return deleteMatching(c.Context(), a, cl, f, conditions, n)
 			})

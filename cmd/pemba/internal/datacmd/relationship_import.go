@@ -88,7 +88,7 @@ func importFrom(ctx context.Context, a *cli.App, cl *cli.Client, name string, f 
 	}
 	if f.dry.enabled {
 		bar.Finish()
-		return f.dry.load(ctx, a, cl, relationships, f.Create && !f.resume)
+		return f.dry.load(ctx, a, cl, relationships, f)
 	}
 	done, err := Import(ctx, a, cl, f, relationships, bar)
 	switch {

@@ -3,6 +3,7 @@ package datacmd
 import (
 	"context"
 	"fmt"
+	"math"
 	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -15,8 +16,8 @@ import (
 )
 
 type moveFlags struct {
-	subjects, force bool
-	dry             dryRun
+	subjects, force, finish bool
+	dry                     dryRun
 }
 
 func moveCommand(a *cli.App) *cobra.Command {
@@ -25,11 +26,12 @@ func moveCommand(a *cli.App) *cobra.Command {
 		Use:   "move TYPE#OLD NEW",
 		Short: "Move all relationships of a relation to another",
 		Long: `Moves relationships to another relation of the same type, 10,000 per transaction, with their
-caveats and expirations. After an interruption, run it again. Applications must already
-write NEW and delete from both relations in one write.
+caveats and expirations. After an interruption, run it again. It reports all conflicts before it
+writes, and requires --force if access would change. If a partial move could grant access, it
+uses one transaction, or requires --suspend.
 
-It compares access first, and requires --force if access would change, or could differ between
-two transactions. To rename a relation atomically, use "pemba schema write --rename".`,
+From then on, a write under one name applies to both or fails, until OLD leaves the schema or
+you run --finish. To rename a relation atomically, use "pemba schema write --rename".`,
 		Example: "  pemba relationship move document#viewer reader",
 		Args:    cli.ExactArgs(2, "TYPE#OLD NEW"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -43,33 +45,37 @@ two transactions. To rename a relation atomically, use "pemba schema write --ren
 	}
 	c.Flags().BoolVar(&f.subjects, "subjects", false, "also rewrite the subjects TYPE:ID#OLD")
 	c.Flags().BoolVar(&f.force, "force", false, "move even if access changes or the comparison is incomplete")
+	c.Flags().BoolVar(&f.finish, "finish", false, "move nothing, and make the two relations independent again")
 	f.dry.declare(c)
+	c.MarkFlagsMutuallyExclusive("finish", "dry-run")
+	cli.SuspendFlag(c)
 	return c
 }
 
 func (f *moveFlags) run(ctx context.Context, a *cli.App, cl *cli.Client, m store.Move) error {
+	request := &pembav1.MoveRelationshipsRequest{ResourceType: m.Type, FromRelation: m.From, ToRelation: m.To, Subjects: m.Subjects}
+	if f.finish {
+		// A server that ignores the field refuses this limit instead of moving a batch.
+		request.Finish, request.OptionalLimit = true, math.MaxUint32
+		r, err := pembav1.NewMoveServiceClient(cl.Conn).MoveRelationships(ctx, request)
+		if err != nil {
+			return err
+		}
+		return printRevision(ctx, a, cl, r.GetMovedAt())
+	}
 	stored, err := cl.SchemaText(ctx, "")
 	if err != nil {
 		return err
 	}
-	compiled, err := stored.Compile()
-	if err != nil {
-		return err
-	}
-	if err := m.Check(compiled, compiled); err != nil {
-		return cli.Refusedf("%v", err)
-	}
 	summary, err := f.compare(ctx, a, cl, m)
 	var objection string
-	switch risk := moveRisk(compiled, m); {
+	switch {
 	case err != nil && (!f.force || f.dry.enabled || ctx.Err() != nil):
 		return err
 	case err != nil:
 		objection = err.Error()
 	case len(summary.GetPermissions()) > 0:
 		objection = "the move changes access"
-	case risk != "":
-		objection = "access could differ during the move, because " + risk
 	}
 	if objection != "" {
 		if !f.force && !f.dry.enabled {
@@ -81,9 +87,8 @@ func (f *moveFlags) run(ctx context.Context, a *cli.App, cl *cli.Client, m store
 		a.Note("dry run: nothing was moved")
 		return nil
 	}
-	return moveAll(ctx, a, cl, &pembav1.MoveRelationshipsRequest{
-		ResourceType: m.Type, FromRelation: m.From, ToRelation: m.To, Subjects: m.Subjects, OptionalSchemaSeen: &v1.ZedToken{Token: stored.Written},
-	})
+	request.OptionalSchemaSeen = &v1.ZedToken{Token: stored.Written}
+	return moveAll(ctx, a, cl, request)
 }
 
 // compare prints the comparison, to standard error unless it is the command's result.
@@ -106,6 +111,7 @@ func moveAll(ctx context.Context, a *cli.App, cl *cli.Client, request *pembav1.M
 	bar := a.Progress(-1, "moving")
 	defer bar.Finish()
 	var done movedJSON
+	recorded := false
 	for more := true; more; {
 		r, err := pembav1.NewMoveServiceClient(cl.Conn).MoveRelationships(ctx, request)
 		if err != nil {
@@ -115,11 +121,14 @@ func moveAll(ctx context.Context, a *cli.App, cl *cli.Client, request *pembav1.M
 			}
 			return err
 		}
-		done, more = movedJSON{r.GetMovedAt().GetToken(), done.Moved + int64(r.GetMoved())}, r.GetMore()
+		done, more, recorded = movedJSON{r.GetMovedAt().GetToken(), done.Moved + int64(r.GetMoved())}, r.GetMore(), r.GetRecorded()
 		bar.Add(int64(r.GetMoved()))
 	}
 	bar.Finish()
-	if done.Moved > 0 {
+	if recorded {
+		a.Note("checks and reads must use %s#%s; a write under one name applies to both or fails, until you remove %s from the schema or run this command with --finish",
+			request.ResourceType, request.ToRelation, request.FromRelation)
+	} else if done.Moved > 0 {
 		a.Note("checks and deletes of %s#%s no longer find the moved relationships: applications must use %s", request.ResourceType, request.FromRelation, request.ToRelation)
 	}
 	done.Revision = cl.Number(ctx, done.Revision)

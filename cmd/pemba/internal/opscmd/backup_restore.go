@@ -191,7 +191,7 @@ func (d *documentLoader) add(doc *backup.Document) error {
 		class = pembav1.DocumentClass_DOCUMENT_CLASS_SEALED
 	}
 	stored := &pembav1.StoredDocument{Key: doc.Key, DocumentClass: class, Value: doc.Value, Chain: doc.Chain}
-	if doc.Key == store.ClaimsKey {
+	if doc.Key == store.ClaimsKey || doc.Key == store.MovesKey {
 		d.last = append(d.last, stored)
 		return nil
 	}
@@ -202,7 +202,7 @@ func (d *documentLoader) add(doc *backup.Document) error {
 	return d.flush()
 }
 
-// finish writes the list of sources last, because from then on their relationships are refused.
+// finish writes the lists of sources and moves last, because they restrict writes.
 func (d *documentLoader) finish() error {
 	d.batch = append(d.batch, d.last...)
 	return d.flush()

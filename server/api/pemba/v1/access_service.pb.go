@@ -75,7 +75,7 @@ func (x AccessDifference_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AccessDifference_Kind.Descriptor instead.
 func (AccessDifference_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{5, 0}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{6, 0}
 }
 
 type CompareAccessRequest struct {
@@ -366,12 +366,18 @@ func (x *ProposedSchema) GetRenames() []*ProposedMove {
 }
 
 // ProposedWrite is a change of relationships: first deletes, then moves, then updates.
-// Updates and deletes that a write would refuse fail with the same error.
+// The comparison fails with the error that the write would return.
 type ProposedWrite struct {
 	state         protoimpl.MessageState   `protogen:"open.v1"`
 	Updates       []*v1.RelationshipUpdate `protobuf:"bytes,1,rep,name=updates,proto3" json:"updates,omitempty"`
 	Deletes       []*v1.RelationshipFilter `protobuf:"bytes,2,rep,name=deletes,proto3" json:"deletes,omitempty"`
 	Moves         []*ProposedMove          `protobuf:"bytes,3,rep,name=moves,proto3" json:"moves,omitempty"`
+	Preconditions []*v1.Precondition       `protobuf:"bytes,4,rep,name=preconditions,proto3" json:"preconditions,omitempty"`
+	// atomic previews WriteRelationships, with its limit on updates; without it, more updates
+	// are previewed as an import. In a store, it refuses the delete of a missing tuple.
+	Atomic bool `protobuf:"varint,5,opt,name=atomic,proto3" json:"atomic,omitempty"`
+	// import previews the updates as a call of WriteBulk.
+	Import        *ProposedImport `protobuf:"bytes,6,opt,name=import,proto3" json:"import,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -427,6 +433,80 @@ func (x *ProposedWrite) GetMoves() []*ProposedMove {
 	return nil
 }
 
+func (x *ProposedWrite) GetPreconditions() []*v1.Precondition {
+	if x != nil {
+		return x.Preconditions
+	}
+	return nil
+}
+
+func (x *ProposedWrite) GetAtomic() bool {
+	if x != nil {
+		return x.Atomic
+	}
+	return false
+}
+
+func (x *ProposedWrite) GetImport() *ProposedImport {
+	if x != nil {
+		return x.Import
+	}
+	return nil
+}
+
+// ProposedImport has the fields of WriteBulkOptions that can decide whether an import fails.
+type ProposedImport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	BatchSize     uint32                 `protobuf:"varint,1,opt,name=batch_size,json=batchSize,proto3" json:"batch_size,omitempty"`
+	SkipIdentical bool                   `protobuf:"varint,2,opt,name=skip_identical,json=skipIdentical,proto3" json:"skip_identical,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProposedImport) Reset() {
+	*x = ProposedImport{}
+	mi := &file_pemba_v1_access_service_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProposedImport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProposedImport) ProtoMessage() {}
+
+func (x *ProposedImport) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_access_service_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProposedImport.ProtoReflect.Descriptor instead.
+func (*ProposedImport) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ProposedImport) GetBatchSize() uint32 {
+	if x != nil {
+		return x.BatchSize
+	}
+	return 0
+}
+
+func (x *ProposedImport) GetSkipIdentical() bool {
+	if x != nil {
+		return x.SkipIdentical
+	}
+	return false
+}
+
 // ProposedMove transfers the relationships of one relation to another of the same type.
 type ProposedMove struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -441,7 +521,7 @@ type ProposedMove struct {
 
 func (x *ProposedMove) Reset() {
 	*x = ProposedMove{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[3]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -453,7 +533,7 @@ func (x *ProposedMove) String() string {
 func (*ProposedMove) ProtoMessage() {}
 
 func (x *ProposedMove) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[3]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -466,7 +546,7 @@ func (x *ProposedMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedMove.ProtoReflect.Descriptor instead.
 func (*ProposedMove) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{3}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ProposedMove) GetResourceType() string {
@@ -510,7 +590,7 @@ type CompareAccessResponse struct {
 
 func (x *CompareAccessResponse) Reset() {
 	*x = CompareAccessResponse{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[4]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -522,7 +602,7 @@ func (x *CompareAccessResponse) String() string {
 func (*CompareAccessResponse) ProtoMessage() {}
 
 func (x *CompareAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[4]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -535,7 +615,7 @@ func (x *CompareAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareAccessResponse.ProtoReflect.Descriptor instead.
 func (*CompareAccessResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{4}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *CompareAccessResponse) GetDifferences() []*AccessDifference {
@@ -596,7 +676,7 @@ type AccessDifference struct {
 
 func (x *AccessDifference) Reset() {
 	*x = AccessDifference{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[5]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -608,7 +688,7 @@ func (x *AccessDifference) String() string {
 func (*AccessDifference) ProtoMessage() {}
 
 func (x *AccessDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[5]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -621,7 +701,7 @@ func (x *AccessDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessDifference.ProtoReflect.Descriptor instead.
 func (*AccessDifference) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{5}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AccessDifference) GetKind() AccessDifference_Kind {
@@ -719,7 +799,7 @@ type AccessProgress struct {
 
 func (x *AccessProgress) Reset() {
 	*x = AccessProgress{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -731,7 +811,7 @@ func (x *AccessProgress) String() string {
 func (*AccessProgress) ProtoMessage() {}
 
 func (x *AccessProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -744,7 +824,7 @@ func (x *AccessProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessProgress.ProtoReflect.Descriptor instead.
 func (*AccessProgress) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{6}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AccessProgress) GetResources() uint64 {
@@ -797,7 +877,7 @@ type AccessSummary struct {
 
 func (x *AccessSummary) Reset() {
 	*x = AccessSummary{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[7]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -809,7 +889,7 @@ func (x *AccessSummary) String() string {
 func (*AccessSummary) ProtoMessage() {}
 
 func (x *AccessSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[7]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -822,7 +902,7 @@ func (x *AccessSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessSummary.ProtoReflect.Descriptor instead.
 func (*AccessSummary) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{7}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AccessSummary) GetComplete() bool {
@@ -919,7 +999,7 @@ type ModelPlan struct {
 
 func (x *ModelPlan) Reset() {
 	*x = ModelPlan{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[8]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -931,7 +1011,7 @@ func (x *ModelPlan) String() string {
 func (*ModelPlan) ProtoMessage() {}
 
 func (x *ModelPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[8]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -944,7 +1024,7 @@ func (x *ModelPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelPlan.ProtoReflect.Descriptor instead.
 func (*ModelPlan) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{8}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ModelPlan) GetModelId() string {
@@ -1007,7 +1087,7 @@ type AccessCount struct {
 
 func (x *AccessCount) Reset() {
 	*x = AccessCount{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[9]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1019,7 +1099,7 @@ func (x *AccessCount) String() string {
 func (*AccessCount) ProtoMessage() {}
 
 func (x *AccessCount) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[9]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1032,7 +1112,7 @@ func (x *AccessCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessCount.ProtoReflect.Descriptor instead.
 func (*AccessCount) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{9}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AccessCount) GetResourceType() string {
@@ -1117,11 +1197,18 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\x05after\"V\n" +
 	"\x0eProposedSchema\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x120\n" +
-	"\arenames\x18\x02 \x03(\v2\x16.pemba.v1.ProposedMoveR\arenames\"\xb9\x01\n" +
+	"\arenames\x18\x02 \x03(\v2\x16.pemba.v1.ProposedMoveR\arenames\"\xc7\x02\n" +
 	"\rProposedWrite\x12<\n" +
 	"\aupdates\x18\x01 \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\x12<\n" +
 	"\adeletes\x18\x02 \x03(\v2\".authzed.api.v1.RelationshipFilterR\adeletes\x12,\n" +
-	"\x05moves\x18\x03 \x03(\v2\x16.pemba.v1.ProposedMoveR\x05moves\"s\n" +
+	"\x05moves\x18\x03 \x03(\v2\x16.pemba.v1.ProposedMoveR\x05moves\x12B\n" +
+	"\rpreconditions\x18\x04 \x03(\v2\x1c.authzed.api.v1.PreconditionR\rpreconditions\x12\x16\n" +
+	"\x06atomic\x18\x05 \x01(\bR\x06atomic\x120\n" +
+	"\x06import\x18\x06 \x01(\v2\x18.pemba.v1.ProposedImportR\x06import\"V\n" +
+	"\x0eProposedImport\x12\x1d\n" +
+	"\n" +
+	"batch_size\x18\x01 \x01(\rR\tbatchSize\x12%\n" +
+	"\x0eskip_identical\x18\x02 \x01(\bR\rskipIdentical\"s\n" +
 	"\fProposedMove\x12#\n" +
 	"\rresource_type\x18\x01 \x01(\tR\fresourceType\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
@@ -1214,67 +1301,71 @@ func file_pemba_v1_access_service_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_v1_access_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pemba_v1_access_service_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_pemba_v1_access_service_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_pemba_v1_access_service_proto_goTypes = []any{
 	(AccessDifference_Kind)(0),                     // 0: pemba.v1.AccessDifference.Kind
 	(*CompareAccessRequest)(nil),                   // 1: pemba.v1.CompareAccessRequest
 	(*ProposedSchema)(nil),                         // 2: pemba.v1.ProposedSchema
 	(*ProposedWrite)(nil),                          // 3: pemba.v1.ProposedWrite
-	(*ProposedMove)(nil),                           // 4: pemba.v1.ProposedMove
-	(*CompareAccessResponse)(nil),                  // 5: pemba.v1.CompareAccessResponse
-	(*AccessDifference)(nil),                       // 6: pemba.v1.AccessDifference
-	(*AccessProgress)(nil),                         // 7: pemba.v1.AccessProgress
-	(*AccessSummary)(nil),                          // 8: pemba.v1.AccessSummary
-	(*ModelPlan)(nil),                              // 9: pemba.v1.ModelPlan
-	(*AccessCount)(nil),                            // 10: pemba.v1.AccessCount
-	nil,                                            // 11: pemba.v1.ModelPlan.IgnoredTuplesEntry
-	nil,                                            // 12: pemba.v1.ModelPlan.RevivedTuplesEntry
-	(*v1.Consistency)(nil),                         // 13: authzed.api.v1.Consistency
-	(*UndoSelection)(nil),                          // 14: pemba.v1.UndoSelection
-	(*structpb.Struct)(nil),                        // 15: google.protobuf.Struct
-	(*v1.RelationshipUpdate)(nil),                  // 16: authzed.api.v1.RelationshipUpdate
-	(*v1.RelationshipFilter)(nil),                  // 17: authzed.api.v1.RelationshipFilter
-	(*v1.ObjectReference)(nil),                     // 18: authzed.api.v1.ObjectReference
-	(v1.CheckPermissionResponse_Permissionship)(0), // 19: authzed.api.v1.CheckPermissionResponse.Permissionship
-	(*v1.Relationship)(nil),                        // 20: authzed.api.v1.Relationship
-	(*ExplainResponse)(nil),                        // 21: pemba.v1.ExplainResponse
-	(*v1.ZedToken)(nil),                            // 22: authzed.api.v1.ZedToken
+	(*ProposedImport)(nil),                         // 4: pemba.v1.ProposedImport
+	(*ProposedMove)(nil),                           // 5: pemba.v1.ProposedMove
+	(*CompareAccessResponse)(nil),                  // 6: pemba.v1.CompareAccessResponse
+	(*AccessDifference)(nil),                       // 7: pemba.v1.AccessDifference
+	(*AccessProgress)(nil),                         // 8: pemba.v1.AccessProgress
+	(*AccessSummary)(nil),                          // 9: pemba.v1.AccessSummary
+	(*ModelPlan)(nil),                              // 10: pemba.v1.ModelPlan
+	(*AccessCount)(nil),                            // 11: pemba.v1.AccessCount
+	nil,                                            // 12: pemba.v1.ModelPlan.IgnoredTuplesEntry
+	nil,                                            // 13: pemba.v1.ModelPlan.RevivedTuplesEntry
+	(*v1.Consistency)(nil),                         // 14: authzed.api.v1.Consistency
+	(*UndoSelection)(nil),                          // 15: pemba.v1.UndoSelection
+	(*structpb.Struct)(nil),                        // 16: google.protobuf.Struct
+	(*v1.RelationshipUpdate)(nil),                  // 17: authzed.api.v1.RelationshipUpdate
+	(*v1.RelationshipFilter)(nil),                  // 18: authzed.api.v1.RelationshipFilter
+	(*v1.Precondition)(nil),                        // 19: authzed.api.v1.Precondition
+	(*v1.ObjectReference)(nil),                     // 20: authzed.api.v1.ObjectReference
+	(v1.CheckPermissionResponse_Permissionship)(0), // 21: authzed.api.v1.CheckPermissionResponse.Permissionship
+	(*v1.Relationship)(nil),                        // 22: authzed.api.v1.Relationship
+	(*ExplainResponse)(nil),                        // 23: pemba.v1.ExplainResponse
+	(*v1.ZedToken)(nil),                            // 24: authzed.api.v1.ZedToken
 }
 var file_pemba_v1_access_service_proto_depIdxs = []int32{
-	13, // 0: pemba.v1.CompareAccessRequest.consistency:type_name -> authzed.api.v1.Consistency
-	13, // 1: pemba.v1.CompareAccessRequest.revision:type_name -> authzed.api.v1.Consistency
+	14, // 0: pemba.v1.CompareAccessRequest.consistency:type_name -> authzed.api.v1.Consistency
+	14, // 1: pemba.v1.CompareAccessRequest.revision:type_name -> authzed.api.v1.Consistency
 	2,  // 2: pemba.v1.CompareAccessRequest.schema:type_name -> pemba.v1.ProposedSchema
 	3,  // 3: pemba.v1.CompareAccessRequest.write:type_name -> pemba.v1.ProposedWrite
-	14, // 4: pemba.v1.CompareAccessRequest.undo:type_name -> pemba.v1.UndoSelection
-	15, // 5: pemba.v1.CompareAccessRequest.context:type_name -> google.protobuf.Struct
-	4,  // 6: pemba.v1.ProposedSchema.renames:type_name -> pemba.v1.ProposedMove
-	16, // 7: pemba.v1.ProposedWrite.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	17, // 8: pemba.v1.ProposedWrite.deletes:type_name -> authzed.api.v1.RelationshipFilter
-	4,  // 9: pemba.v1.ProposedWrite.moves:type_name -> pemba.v1.ProposedMove
-	6,  // 10: pemba.v1.CompareAccessResponse.differences:type_name -> pemba.v1.AccessDifference
-	7,  // 11: pemba.v1.CompareAccessResponse.progress:type_name -> pemba.v1.AccessProgress
-	8,  // 12: pemba.v1.CompareAccessResponse.summary:type_name -> pemba.v1.AccessSummary
-	0,  // 13: pemba.v1.AccessDifference.kind:type_name -> pemba.v1.AccessDifference.Kind
-	18, // 14: pemba.v1.AccessDifference.resource:type_name -> authzed.api.v1.ObjectReference
-	18, // 15: pemba.v1.AccessDifference.subject:type_name -> authzed.api.v1.ObjectReference
-	19, // 16: pemba.v1.AccessDifference.before:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
-	19, // 17: pemba.v1.AccessDifference.after:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
-	20, // 18: pemba.v1.AccessDifference.granted_by:type_name -> authzed.api.v1.Relationship
-	21, // 19: pemba.v1.AccessDifference.explanation_before:type_name -> pemba.v1.ExplainResponse
-	21, // 20: pemba.v1.AccessDifference.explanation_after:type_name -> pemba.v1.ExplainResponse
-	22, // 21: pemba.v1.AccessSummary.before_at:type_name -> authzed.api.v1.ZedToken
-	22, // 22: pemba.v1.AccessSummary.after_at:type_name -> authzed.api.v1.ZedToken
-	10, // 23: pemba.v1.AccessSummary.permissions:type_name -> pemba.v1.AccessCount
-	9,  // 24: pemba.v1.AccessSummary.model_plan:type_name -> pemba.v1.ModelPlan
-	11, // 25: pemba.v1.ModelPlan.ignored_tuples:type_name -> pemba.v1.ModelPlan.IgnoredTuplesEntry
-	12, // 26: pemba.v1.ModelPlan.revived_tuples:type_name -> pemba.v1.ModelPlan.RevivedTuplesEntry
-	1,  // 27: pemba.v1.AccessService.CompareAccess:input_type -> pemba.v1.CompareAccessRequest
-	5,  // 28: pemba.v1.AccessService.CompareAccess:output_type -> pemba.v1.CompareAccessResponse
-	28, // [28:29] is the sub-list for method output_type
-	27, // [27:28] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	15, // 4: pemba.v1.CompareAccessRequest.undo:type_name -> pemba.v1.UndoSelection
+	16, // 5: pemba.v1.CompareAccessRequest.context:type_name -> google.protobuf.Struct
+	5,  // 6: pemba.v1.ProposedSchema.renames:type_name -> pemba.v1.ProposedMove
+	17, // 7: pemba.v1.ProposedWrite.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	18, // 8: pemba.v1.ProposedWrite.deletes:type_name -> authzed.api.v1.RelationshipFilter
+	5,  // 9: pemba.v1.ProposedWrite.moves:type_name -> pemba.v1.ProposedMove
+	19, // 10: pemba.v1.ProposedWrite.preconditions:type_name -> authzed.api.v1.Precondition
+	4,  // 11: pemba.v1.ProposedWrite.import:type_name -> pemba.v1.ProposedImport
+	7,  // 12: pemba.v1.CompareAccessResponse.differences:type_name -> pemba.v1.AccessDifference
+	8,  // 13: pemba.v1.CompareAccessResponse.progress:type_name -> pemba.v1.AccessProgress
+	9,  // 14: pemba.v1.CompareAccessResponse.summary:type_name -> pemba.v1.AccessSummary
+	0,  // 15: pemba.v1.AccessDifference.kind:type_name -> pemba.v1.AccessDifference.Kind
+	20, // 16: pemba.v1.AccessDifference.resource:type_name -> authzed.api.v1.ObjectReference
+	20, // 17: pemba.v1.AccessDifference.subject:type_name -> authzed.api.v1.ObjectReference
+	21, // 18: pemba.v1.AccessDifference.before:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
+	21, // 19: pemba.v1.AccessDifference.after:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
+	22, // 20: pemba.v1.AccessDifference.granted_by:type_name -> authzed.api.v1.Relationship
+	23, // 21: pemba.v1.AccessDifference.explanation_before:type_name -> pemba.v1.ExplainResponse
+	23, // 22: pemba.v1.AccessDifference.explanation_after:type_name -> pemba.v1.ExplainResponse
+	24, // 23: pemba.v1.AccessSummary.before_at:type_name -> authzed.api.v1.ZedToken
+	24, // 24: pemba.v1.AccessSummary.after_at:type_name -> authzed.api.v1.ZedToken
+	11, // 25: pemba.v1.AccessSummary.permissions:type_name -> pemba.v1.AccessCount
+	10, // 26: pemba.v1.AccessSummary.model_plan:type_name -> pemba.v1.ModelPlan
+	12, // 27: pemba.v1.ModelPlan.ignored_tuples:type_name -> pemba.v1.ModelPlan.IgnoredTuplesEntry
+	13, // 28: pemba.v1.ModelPlan.revived_tuples:type_name -> pemba.v1.ModelPlan.RevivedTuplesEntry
+	1,  // 29: pemba.v1.AccessService.CompareAccess:input_type -> pemba.v1.CompareAccessRequest
+	6,  // 30: pemba.v1.AccessService.CompareAccess:output_type -> pemba.v1.CompareAccessResponse
+	30, // [30:31] is the sub-list for method output_type
+	29, // [29:30] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_access_service_proto_init() }
@@ -1297,7 +1388,7 @@ func file_pemba_v1_access_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_access_service_proto_rawDesc), len(file_pemba_v1_access_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

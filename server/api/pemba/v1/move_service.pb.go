@@ -154,8 +154,10 @@ type MoveRelationshipsRequest struct {
 	OptionalLimit uint32 `protobuf:"varint,5,opt,name=optional_limit,json=optionalLimit,proto3" json:"optional_limit,omitempty"`
 	// optional_schema_seen makes the call fail if the schema was written after this revision.
 	OptionalSchemaSeen *v1.ZedToken `protobuf:"bytes,6,opt,name=optional_schema_seen,json=optionalSchemaSeen,proto3" json:"optional_schema_seen,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// finish moves nothing, and removes the record of the move.
+	Finish        bool `protobuf:"varint,7,opt,name=finish,proto3" json:"finish,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MoveRelationshipsRequest) Reset() {
@@ -230,13 +232,23 @@ func (x *MoveRelationshipsRequest) GetOptionalSchemaSeen() *v1.ZedToken {
 	return nil
 }
 
+func (x *MoveRelationshipsRequest) GetFinish() bool {
+	if x != nil {
+		return x.Finish
+	}
+	return false
+}
+
 type MoveRelationshipsResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	MovedAt *v1.ZedToken           `protobuf:"bytes,1,opt,name=moved_at,json=movedAt,proto3" json:"moved_at,omitempty"`
 	// moved is the number of relationships that were rewritten or merged.
 	Moved uint64 `protobuf:"varint,2,opt,name=moved,proto3" json:"moved,omitempty"`
 	// more is true if relationships remain to be moved.
-	More          bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
+	More bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
+	// recorded is true from cluster version 7 on: a write under one name applies to both or
+	// fails, until the old name leaves the schema or the move is finished.
+	Recorded      bool `protobuf:"varint,4,opt,name=recorded,proto3" json:"recorded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -292,6 +304,13 @@ func (x *MoveRelationshipsResponse) GetMore() bool {
 	return false
 }
 
+func (x *MoveRelationshipsResponse) GetRecorded() bool {
+	if x != nil {
+		return x.Recorded
+	}
+	return false
+}
+
 var File_pemba_v1_move_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_move_service_proto_rawDesc = "" +
@@ -305,7 +324,7 @@ const file_pemba_v1_move_service_proto_rawDesc = "" +
 	"\x17RenameRelationsResponse\x127\n" +
 	"\n" +
 	"written_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x12\x14\n" +
-	"\x05moved\x18\x02 \x01(\x04R\x05moved\"\x94\x02\n" +
+	"\x05moved\x18\x02 \x01(\x04R\x05moved\"\xac\x02\n" +
 	"\x18MoveRelationshipsRequest\x12#\n" +
 	"\rresource_type\x18\x01 \x01(\tR\fresourceType\x12#\n" +
 	"\rfrom_relation\x18\x02 \x01(\tR\ffromRelation\x12\x1f\n" +
@@ -313,11 +332,13 @@ const file_pemba_v1_move_service_proto_rawDesc = "" +
 	"toRelation\x12\x1a\n" +
 	"\bsubjects\x18\x04 \x01(\bR\bsubjects\x12%\n" +
 	"\x0eoptional_limit\x18\x05 \x01(\rR\roptionalLimit\x12J\n" +
-	"\x14optional_schema_seen\x18\x06 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x12optionalSchemaSeen\"z\n" +
+	"\x14optional_schema_seen\x18\x06 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x12optionalSchemaSeen\x12\x16\n" +
+	"\x06finish\x18\a \x01(\bR\x06finish\"\x96\x01\n" +
 	"\x19MoveRelationshipsResponse\x123\n" +
 	"\bmoved_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\amovedAt\x12\x14\n" +
 	"\x05moved\x18\x02 \x01(\x04R\x05moved\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more2\x91\x02\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\x12\x1a\n" +
+	"\brecorded\x18\x04 \x01(\bR\brecorded2\x91\x02\n" +
 	"\vMoveService\x12z\n" +
 	"\x0fRenameRelations\x12 .pemba.v1.RenameRelationsRequest\x1a!.pemba.v1.RenameRelationsResponse\"\"\x82\xd3\xe4\x93\x02\x1c:\x01*\"\x17/pemba/v1/schema/rename\x12\x85\x01\n" +
 	"\x11MoveRelationships\x12\".pemba.v1.MoveRelationshipsRequest\x1a#.pemba.v1.MoveRelationshipsResponse\"'\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/pemba/v1/relationships/moveB:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"

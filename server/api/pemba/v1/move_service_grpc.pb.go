@@ -39,7 +39,10 @@ type MoveServiceClient interface {
 	// revision. It needs the role admin.
 	RenameRelations(ctx context.Context, in *RenameRelationsRequest, opts ...grpc.CallOption) (*RenameRelationsResponse, error)
 	// MoveRelationships moves one batch of relationships to another relation of the same
-	// type. Repeat it while more is true. It does not check whether access changes.
+	// type. Repeat it while more is true. It does not check whether access changes, but reports
+	// all conflicts before the first batch. If a partial move could grant access that neither
+	// the old nor the new state grants, it uses one transaction regardless of optional_limit, or
+	// requires a suspension as WriteBulk does.
 	MoveRelationships(ctx context.Context, in *MoveRelationshipsRequest, opts ...grpc.CallOption) (*MoveRelationshipsResponse, error)
 }
 
@@ -85,7 +88,10 @@ type MoveServiceServer interface {
 	// revision. It needs the role admin.
 	RenameRelations(context.Context, *RenameRelationsRequest) (*RenameRelationsResponse, error)
 	// MoveRelationships moves one batch of relationships to another relation of the same
-	// type. Repeat it while more is true. It does not check whether access changes.
+	// type. Repeat it while more is true. It does not check whether access changes, but reports
+	// all conflicts before the first batch. If a partial move could grant access that neither
+	// the old nor the new state grants, it uses one transaction regardless of optional_limit, or
+	// requires a suspension as WriteBulk does.
 	MoveRelationships(context.Context, *MoveRelationshipsRequest) (*MoveRelationshipsResponse, error)
 	mustEmbedUnimplementedMoveServiceServer()
 }

@@ -1,0 +1,219 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/internal/sourcestate"
+	"github.com/pemba-authz/pemba/server/internal/scope"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// movePlan says how a move is written. It holds until the schema changes.
+type movePlan struct {
+	seen    store.Revision
+	atomic  bool
+	suspend []string
+	refusal error // unless these are suspended
+	used    time.Time
+}
+
+// movePlanAge is how long a plan is kept between batches, because planning reads every source.
+const movePlanAge = 30 * time.Second
+
+// Mover writes moves, one batch per call.
+type Mover struct {
+	*Backend
+	plans sync.Map // by store.Move
+}
+
+func moveOperation(m store.Move) Operation {
+	return Operation{Name: "move", Input: fmt.Sprint(m, m.Subjects)}
+}
+
+// planMove returns the conflicts of the whole move, or a way to write it safely.
+func (s *Backend) planMove(ctx context.Context, snap *replica.Snapshot, tx store.Transaction) (*movePlan, error) {
+	m, p := tx.Moves[0], &movePlan{seen: snap.Revision()}
+	if err := s.judgeInParts(ctx, snap, tx); err != nil {
+		return nil, err
+	}
+	state, err := s.suspensionAt(snap)
+	if err != nil {
+		return nil, err
+	}
+	counts, err := snap.Counts(ctx)
+	n, limit := int64(0), min(s.Replica.MaxAtomic(), store.MaxDelete)
+	for k, count := range counts {
+		if m.Rewrites(k) {
+			n += count
+		}
+	}
+	p.suspend = effect.UnsafeInBatches(state.original, engine.Renaming(m))
+	if p.atomic = len(p.suspend) > 0 && n <= int64(limit); len(p.suspend) > 0 && !p.atomic {
+		p.refusal = fmt.Errorf("%d relationships must be moved atomically because moving only some could grant access "+
+			"that neither the old nor the new state grants, but the limit is %d", n, limit)
+	}
+	return p, err
+}
+
+// Move writes the next batch. It exceeds the limit if only one transaction is safe.
+func (s *Mover) Move(ctx context.Context, m store.Move, limit int, seen *store.Revision) (replica.Result, error) {
+	tx := store.Transaction{Moves: []store.Move{m}, Metadata: map[string]any{"pemba-move": m.String()}}
+	p, err := s.plan(ctx, tx, seen)
+	if err == nil && p.refusal != nil {
+		if err = s.Suspend(ctx, moveOperation(m), p.suspend, p.refusal); err == nil {
+			err = s.confirmSuspended(ctx, m, p)
+		}
+	}
+	if err != nil {
+		return replica.Result{}, err
+	}
+	if tx.SchemaSeen = &p.seen; !p.atomic {
+		tx.MoveLimit = limit
+	}
+	result, err := s.Propose(ctx, tx)
+	if p.used = s.Now(); err == nil && result.More {
+		s.plans.Store(m, p)
+	} else if err == nil && !result.Repeated {
+		err = s.EndSuspension(ctx, moveOperation(m))
+	}
+	return result, err
+}
+
+func (s *Mover) plan(ctx context.Context, tx store.Transaction, seen *store.Revision) (*movePlan, error) {
+	if err := s.CheckWrite(ctx, &tx); err != nil {
+		return nil, err
+	}
+	snap, err := s.snapshotAt(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	stored, written, err := snap.SchemaRevision()
+	if err != nil {
+		return nil, err
+	}
+	if seen != nil && written > *seen && !s.suspensionOf(stored).belongsTo(ctx, moveOperation(tx.Moves[0])) {
+		return nil, &store.SchemaVersionError{Have: written, Seen: *seen}
+	}
+	kept, _ := s.plans.LoadAndDelete(tx.Moves[0])
+	if p, ok := kept.(*movePlan); ok && written <= p.seen && s.Now().Sub(p.used) < movePlanAge {
+		return p, nil
+	}
+	return s.planMove(ctx, snap, tx)
+}
+
+// confirmSuspended adopts the schema that Suspend wrote. After any other, the batch is refused.
+func (s *Mover) confirmSuspended(ctx context.Context, m store.Move, p *movePlan) error {
+	snap, err := s.snapshotAt(ctx, 0)
+	if err != nil {
+		return err
+	}
+	defer snap.Close()
+	state, err := s.suspensionAt(snap)
+	if err == nil && state.covers(effect.UnsafeInBatches(state.original, engine.Renaming(m))) {
+		p.seen, p.refusal = snap.Revision(), nil
+	}
+	return err
+}
+
+// Finish removes the record of a move, so that its relations are independent again.
+func (s *Mover) Finish(ctx context.Context, m store.Move) (replica.Result, error) {
+	snap, err := s.snapshotAt(ctx, 0)
+	if err != nil {
+		return replica.Result{}, err
+	}
+	defer snap.Close()
+	recorded, err := snap.RecordedMoves()
+	doc, _, fault := snap.Document(store.MovesKey)
+	if err := cmp.Or(err, fault); err != nil {
+		return replica.Result{}, err
+	}
+	rest := slices.DeleteFunc(slices.Clone(recorded), func(o store.Move) bool {
+		return o.Type == m.Type && (o.From == m.From && o.To == m.To || o.From == m.To && o.To == m.From)
+	})
+	if len(rest) == len(recorded) {
+		return replica.Result{}, failedPrecondition("the move %.400s is not recorded; recorded moves: %v", m, recorded)
+	}
+	s.plans.Clear()
+	u := rest.Document()
+	u.IfVersion = &doc.Version
+	return s.ProposeKeyed(WithWriter(ctx, byMove), store.Transaction{Documents: []store.DocumentUpdate{u}}, "")
+}
+
+// deleteAliases makes a touch or delete of one relationship also delete its aliases, where the
+// store would refuse it: see store.MovesKey. Bulk changes and wider filters are not extended,
+// because they were ordered, counted or confirmed without the aliases.
+func (a *admission) deleteAliases(ctx context.Context) error {
+	tx := a.tx
+	if !a.Replica.RecordsMoves() || tx.Bulk || tx.Schema != nil {
+		return nil
+	}
+	recorded, err := a.snap.RecordedMoves()
+	if len(recorded) == 0 || len(tx.Deletes) == 0 && !slices.ContainsFunc(tx.Updates, func(u store.Update) bool { return recorded.Aliases(u.Relationship) != nil }) {
+		return err
+	} else if !a.consistent { // the move may have been finished
+		return errNeedsConsistency
+	}
+	state := a.suspensionOf(a.stored)
+	var linked store.Moves
+	for _, m := range recorded {
+		if key := scope.Of(ctx); key.Writes(m.Type, m.From) && key.Writes(m.Type, m.To) && effect.Interchangeable(state.original, m.Type, m.From, m.To) {
+			linked = append(linked, store.Move{Type: m.Type, From: m.From, To: m.To})
+		}
+	}
+	named := map[engine.Relationship]bool{}
+	for _, u := range tx.Updates {
+		named[u.Relationship.Key()] = true
+	}
+	tx.Updates, tx.Deletes = slices.Clip(tx.Updates), slices.Clip(tx.Deletes)
+	for _, u := range tx.Updates {
+		for _, alias := range linked.Aliases(u.Relationship) {
+			if u.Op != store.Create && !named[alias] && storable(state.original, &alias) {
+				named[alias], tx.Updates = true, append(tx.Updates, store.Update{Op: store.Delete, Relationship: alias})
+			}
+		}
+	}
+	for _, d := range tx.Deletes {
+		if f := d.Filter; f.ResourceID != "" && f.Subject != nil && f.Subject.ID != "" {
+			for _, alias := range linked.FilterAliases(f) {
+				tx.Deletes = append(tx.Deletes, store.FilterDelete{Filter: alias})
+			}
+		}
+	}
+	return nil
+}
+
+// checkRecordedMoves protects the record, and refuses claims whose revocations an alias would block.
+func (a *admission) checkRecordedMoves(context.Context) error {
+	for _, u := range a.tx.Documents {
+		if u.Key != store.MovesKey && !a.claims {
+			continue
+		}
+		recorded, err := a.snap.RecordedMoves()
+		if err != nil {
+			return err
+		} else if !a.consistent {
+			return errNeedsConsistency
+		} else if u.Key == store.MovesKey && len(recorded)+len(u.Value) > 0 {
+			return status.Errorf(codes.PermissionDenied, "the key %q is reserved for recorded moves: choose another", u.Key)
+		}
+		claim, _ := sourcestate.Parse(u.Value) // other documents own nothing
+		for _, m := range recorded {
+			if (&Sources{owned: claim.Owns}).checkMove(m) != nil {
+				return failedPrecondition("a source cannot own a relation of a recorded move; run `pemba relationship move %s#%s %s --finish` first", m.Type, m.From, m.To)
+			}
+		}
+	}
+	return nil
+}

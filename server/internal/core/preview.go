@@ -1,0 +1,83 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// Preview returns the error with which a write would fail on a snapshot, and extends tx as the
+// write would. Without updates, a move or a delete may take several transactions.
+func (s *Backend) Preview(ctx context.Context, snap *replica.Snapshot, tx *store.Transaction) error {
+	if err := s.CheckWrite(ctx, tx); err != nil {
+		return err
+	}
+	if len(tx.Updates) > 0 {
+		_, err := s.Replica.Judge(ctx, snap, *tx)
+		return WithoutSchema(err, tx.Updates[0].Relationship)
+	}
+	if len(tx.Moves) == 0 {
+		return s.previewDelete(ctx, snap, *tx)
+	}
+	p, err := s.planMove(ctx, snap, *tx)
+	if err == nil && p.refusal != nil {
+		_, err = s.suspending(ctx, moveOperation(tx.Moves[0]), p.suspend, p.refusal)
+	}
+	return err
+}
+
+func (s *Backend) previewDelete(ctx context.Context, snap *replica.Snapshot, tx store.Transaction) error {
+	for i := range tx.Deletes {
+		tx.Deletes[i].Limit = s.Limits.Delete
+	}
+	_, err := s.Replica.Judge(ctx, snap, tx)
+	if _, split := errors.AsType[*store.DeleteLimitError](err); !split {
+		return err
+	}
+	d := s.newDeleter(tx, nil)
+	c := d.change()
+	if err := s.judgeInParts(ctx, snap, tx); err != nil {
+		return err
+	}
+	if free, err := d.allowsAnyOrder(ctx); free || err != nil {
+		return err
+	}
+	if err := d.listAt(ctx, snap, &c); err != nil {
+		return err
+	}
+	return s.CheckChange(ctx, c)
+}
+
+func (s *Backend) judgeInParts(ctx context.Context, snap *replica.Snapshot, tx store.Transaction) error {
+	done, err := s.Work(ctx, LongWork)
+	if err != nil {
+		return err
+	}
+	defer done()
+	return s.Replica.JudgeInParts(ctx, snap, tx, min(s.Limits.Delete, DefaultPartSize), Pause)
+}
+
+// PreviewImport is Preview for updates that Import would write.
+func (s *Backend) PreviewImport(ctx context.Context, snap *replica.Snapshot, tx *store.Transaction, in Import) (err error) {
+	all := tx.Updates
+	w := &importer{sequence: sequence{Backend: s}, Import: in, pending: s.NewSpool(store.Touch)}
+	defer w.pending.Close()
+	if tx.Bulk = true; in.SkipIdentical {
+		tx.Updates, err = w.withoutIdentical(ctx, slices.Clone(all))
+	}
+	if err == nil {
+		err = s.Preview(ctx, snap, tx)
+	}
+	if err != nil || len(all) <= in.PartSize {
+		return err
+	}
+	if err := w.pending.Add(all...); err != nil {
+		return err
+	}
+	c := w.change()
+	c.At = snap.Revision()
+	return s.CheckChange(ctx, c)
+}

@@ -1,0 +1,150 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/schema"
+)
+
+// conflicts collects the refusals of a move on a snapshot, where Apply stops at the first.
+type conflicts struct {
+	count    int
+	examples []error
+}
+
+// add returns the error unless it was collected.
+func (c *conflicts) add(err error) error {
+	if c == nil || !IsRefusal(err) {
+		return err
+	}
+	if c.count++; c.count <= maxExamples {
+		c.examples = append(c.examples, err)
+	}
+	return nil
+}
+
+func (c *conflicts) err() error {
+	if c == nil || c.count == 0 {
+		return nil
+	} else if c.count == 1 {
+		return c.examples[0]
+	}
+	var others strings.Builder
+	for _, err := range c.examples[1:] {
+		others.WriteString("\n" + err.Error())
+	}
+	return fmt.Errorf("%d conflicts, including:\n%w%s", c.count, c.examples[0], &others)
+}
+
+// JudgeInParts is Judge for the Preconditions, Deletes and Moves of a change that takes several
+// transactions. It holds partSize relationships at a time, or all of one resource if they depend
+// on each other, and calls pause for each that it reads.
+func (sn *Snapshot) JudgeInParts(ctx context.Context, tx Transaction, partSize int, pause func(context.Context) error) error {
+	j, err := sn.newJudge(ctx, &tx)
+	if err == nil {
+		err = runSteps(ctx, j.readSchema, j.preconditions, j.filterAliases, j.checkMoves, j.recordMoves)
+	}
+	if err != nil || j.schema == nil {
+		return err
+	}
+	for _, t := range j.schema.Types() {
+		affected := len(t.Constraints) > 0 && slices.ContainsFunc(tx.Deletes, func(d FilterDelete) bool { return cmp.Or(d.Filter.ResourceType, t.Name) == t.Name })
+		for k := range j.counts {
+			affected = affected || k.Type == t.Name && tx.moveOf(k) >= 0
+		}
+		if affected && err == nil {
+			err = j.typeInParts(ctx, t, partSize, pause)
+		}
+	}
+	return cmp.Or(err, j.sweptTargets(ctx, sn), j.conflicts.err())
+}
+
+// moveOf returns the index of the first move that rewrites a kind, or -1.
+func (tx *Transaction) moveOf(k Kind) int {
+	return slices.IndexFunc(tx.Moves, func(m Move) bool { return m.Rewrites(k) })
+}
+
+func (j *judge) typeInParts(ctx context.Context, t *schema.Type, partSize int, pause func(context.Context) error) error {
+	var part []*change
+	flush := func() error {
+		for _, c := range part {
+			if !j.tx.deletes(&c.Relationship) {
+				if err := j.conflicts.add(j.writeTarget(j.tx.Moves[j.tx.moveOf(KindOf(&c.Relationship))], c)); err != nil {
+					return err
+				}
+			}
+		}
+		defer clear(j.byKey)
+		part = nil
+		return runSteps(ctx, j.updates, j.settle, j.constraints)
+	}
+	independent := len(t.Constraints)+len(j.tx.Deletes) == 0 && len(j.tx.Moves) == 1
+	var err error
+	fault := j.matching(&Filter{ResourceType: t.Name}, true, func(r engine.Relationship, value []byte) bool {
+		if err = pause(ctx); err != nil || !j.tx.deletes(&r) && j.tx.moveOf(KindOf(&r)) < 0 {
+			return err == nil
+		}
+		// With subjects of the same type, two sources can have one target.
+		if len(part) >= partSize && (part[len(part)-1].Relationship.Resource != r.Resource || independent && (!j.tx.Moves[0].Subjects || j.tx.Moves[0].Type != t.Name)) {
+			err = flush()
+		}
+		part = append(part, j.removeSource(r, value))
+		return err == nil
+	})
+	if err = cmp.Or(fault, err); err != nil {
+		return err
+	}
+	return flush()
+}
+
+func (j *judge) removeSource(r engine.Relationship, value []byte) *change {
+	c := &change{Change: Change{Op: Delete, Relationship: r, Before: r.Trait}, key: forwardKey(nil, &r), before: bytes.Clone(value), had: true}
+	j.byKey[string(c.key)] = c
+	return c
+}
+
+// sweptTargets finds targets that expired and were removed while their source was stored. Only
+// the retained history has them, and reading it would take too long for Apply.
+func (j *judge) sweptTargets(ctx context.Context, sn *Snapshot) error {
+	expires := func(r *schema.Relation) bool {
+		return slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool { return a.Expiration })
+	}
+	hadTarget := func(m Move) bool { return j.previous.Relation(m.Type, m.To) != nil }
+	if !slices.ContainsFunc(j.tx.Moves, hadTarget) || !slices.ContainsFunc(j.previous.Relations(), expires) {
+		return nil
+	}
+	var err error
+	fault := j.view.revisions(tableChanges, sn.db.readers.oldest(), sn.rev, func(rev Revision) bool {
+		var head RecordHead
+		if head, _, err = sn.RecordHead(rev); head.Expiry {
+			for r, fault := range j.view.records(rev-1, rev) {
+				err = fault
+				for i := 0; err == nil && i < len(r.Changes); i++ {
+					err = j.conflicts.add(j.sweptTarget(sn, r.Changes[i].Relationship, rev))
+				}
+			}
+		}
+		return err == nil && ctx.Err() == nil
+	})
+	return cmp.Or(fault, err, ctx.Err())
+}
+
+func (j *judge) sweptTarget(sn *Snapshot, target engine.Relationship, swept Revision) error {
+	for _, alias := range Moves(j.tx.Moves).Aliases(target) {
+		source, written, stored, err := sn.Written(alias)
+		_, _, renewed, fault := sn.Written(target)
+		if err := cmp.Or(err, fault); err != nil {
+			return err
+		}
+		if stored && written < swept && !renewed && source.Trait.Alive(j.now) && moved(alias, j.tx.Moves) == target.Key() {
+			return j.tx.Moves[j.tx.moveOf(KindOf(&source))].refuse("%s would renew %s, which has expired; delete the first, or write the second again", source, target)
+		}
+	}
+	return nil
+}
