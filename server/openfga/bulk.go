@@ -2,6 +2,7 @@ package openfga
 
 import (
 	"context"
+	"errors"
 	"strings"
 
 	"google.golang.org/grpc/codes"
@@ -57,6 +58,8 @@ const (
 
 var errNewModel = refuse(codes.Aborted, "the store got a different model during the change; repeat the call")
 
+var errWouldWrite = errors.New("the dry run has reached its first write")
+
 // bulkWriter commits the parts of a Change, as long as the assumptions of their order hold.
 type bulkWriter struct {
 	*view
@@ -67,6 +70,7 @@ type bulkWriter struct {
 	distinct  int    // stored models at the start
 
 	// For a delete.
+	dryRun    bool // stop with errWouldWrite
 	filter    *store.Filter
 	remaining int
 	deleted   uint64
@@ -105,6 +109,9 @@ func (w *bulkWriter) update(ctx context.Context, change func(*view) error) error
 }
 
 func (w *bulkWriter) write(ctx context.Context, part []store.Update) error {
+	if w.dryRun {
+		return errWouldWrite
+	}
 	return w.update(ctx, func(v *view) error { return w.commitPart(ctx, v, part, nil) })
 }
 
@@ -169,6 +176,9 @@ func (w *bulkWriter) suspend(ctx context.Context, refusal error) error {
 		}
 		if !w.suspended && !asksToSuspend(ctx) && doc.Newest != "" {
 			return status.Errorf(codes.FailedPrecondition, "%v; to proceed, pass --suspend (the header %s: true): checks in the store then fail until the change is complete", refusal, headerSuspend)
+		}
+		if w.dryRun {
+			return errWouldWrite
 		}
 		doc.Suspended = w.reason
 		err := v.save(ctx, doc)

@@ -101,7 +101,13 @@ func TestLargeChangesGrantNothingExtra(t *testing.T) {
 				if c.delete == "" {
 					return n.writeTuples(ctx, t, id, c.written, c.add)
 				}
-				_, err := n.DeleteTuples(ctx, &pembav1.DeleteTuplesRequest{StoreId: id, Object: c.delete})
+				head := n.replica.Head()
+				counted, previewed := n.DeleteTuples(ctx, &pembav1.DeleteTuplesRequest{StoreId: id, Object: c.delete, DryRun: true})
+				wrote := n.replica.Head() != head
+				done, err := n.DeleteTuples(ctx, &pembav1.DeleteTuplesRequest{StoreId: id, Object: c.delete})
+				if wrote || (previewed == nil) != (err == nil) || counted.GetDeleted() != done.GetDeleted() {
+					t.Errorf("dry run: %v, %v, wrote: %t; delete: %v, %v", counted, previewed, wrote, done, err)
+				}
 				return err
 			}
 			before := n.replica.Head()

@@ -3,6 +3,7 @@ package openfga
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
@@ -56,12 +57,16 @@ func (s *Service) DeleteTuples(ctx context.Context, r *pembav1.DeleteTuplesReque
 		return nil, err
 	}
 	if r.GetDryRun() {
-		n, err := v.snap.Count(ctx, filter)
-		return &pembav1.DeleteTuplesResponse{Deleted: uint64(n)}, err
+		if n, err := v.snap.Count(ctx, filter); err != nil || n <= deleteBatch { // more may have no safe order
+			return &pembav1.DeleteTuplesResponse{Deleted: uint64(n)}, err
+		}
 	}
 	w, err := v.newBulkWriter(ctx, fmt.Sprintf("delete of %.900s", model.KeyText(r)))
-	if err == nil {
+	if w.dryRun = r.GetDryRun(); err == nil {
 		err = w.deleteAll(ctx, filter)
+	}
+	if errors.Is(err, errWouldWrite) {
+		return &pembav1.DeleteTuplesResponse{Deleted: uint64(w.remaining)}, nil
 	}
 	resp := &pembav1.DeleteTuplesResponse{Deleted: w.deleted}
 	if err != nil && resp.Deleted > 0 {
