@@ -6,7 +6,7 @@
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { JsonObject, Message } from "@bufbuild/protobuf";
-import type { CheckPermissionResponse_Permissionship, CheckPermissionResponse_PermissionshipJson, Consistency, ConsistencyJson, RelationshipFilter, RelationshipFilterJson } from "../../authzed/api/v1/permission_service_pb";
+import type { CheckPermissionResponse_Permissionship, CheckPermissionResponse_PermissionshipJson, Consistency, ConsistencyJson, Precondition, PreconditionJson, RelationshipFilter, RelationshipFilterJson } from "../../authzed/api/v1/permission_service_pb";
 import type { UndoSelection, UndoSelectionJson } from "./change_service_pb";
 import type { StructJson } from "@bufbuild/protobuf/wkt";
 import type { ObjectReference, ObjectReferenceJson, Relationship, RelationshipJson, RelationshipUpdate, RelationshipUpdateJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
@@ -297,7 +297,7 @@ export declare const ProposedSchemaSchema: GenMessage<ProposedSchema, {jsonType:
 
 /**
  * ProposedWrite is a change of relationships: first deletes, then moves, then updates.
- * Updates and deletes that a write would refuse fail with the same error.
+ * The comparison fails with the error that the write would return.
  *
  * @generated from message pemba.v1.ProposedWrite
  */
@@ -316,11 +316,31 @@ export declare type ProposedWrite = Message<"pemba.v1.ProposedWrite"> & {
    * @generated from field: repeated pemba.v1.ProposedMove moves = 3;
    */
   moves: ProposedMove[];
+
+  /**
+   * @generated from field: repeated authzed.api.v1.Precondition preconditions = 4;
+   */
+  preconditions: Precondition[];
+
+  /**
+   * atomic previews WriteRelationships, with its limit on updates; without it, more updates
+   * are previewed as an import. In a store, it refuses the delete of a missing tuple.
+   *
+   * @generated from field: bool atomic = 5;
+   */
+  atomic: boolean;
+
+  /**
+   * import previews the updates as a call of WriteBulk.
+   *
+   * @generated from field: pemba.v1.ProposedImport import = 6;
+   */
+  import?: ProposedImport;
 };
 
 /**
  * ProposedWrite is a change of relationships: first deletes, then moves, then updates.
- * Updates and deletes that a write would refuse fail with the same error.
+ * The comparison fails with the error that the write would return.
  *
  * @generated from message pemba.v1.ProposedWrite
  */
@@ -339,6 +359,26 @@ export declare type ProposedWriteJson = {
    * @generated from field: repeated pemba.v1.ProposedMove moves = 3;
    */
   moves?: ProposedMoveJson[];
+
+  /**
+   * @generated from field: repeated authzed.api.v1.Precondition preconditions = 4;
+   */
+  preconditions?: PreconditionJson[];
+
+  /**
+   * atomic previews WriteRelationships, with its limit on updates; without it, more updates
+   * are previewed as an import. In a store, it refuses the delete of a missing tuple.
+   *
+   * @generated from field: bool atomic = 5;
+   */
+  atomic?: boolean;
+
+  /**
+   * import previews the updates as a call of WriteBulk.
+   *
+   * @generated from field: pemba.v1.ProposedImport import = 6;
+   */
+  import?: ProposedImportJson;
 };
 
 /**
@@ -346,6 +386,46 @@ export declare type ProposedWriteJson = {
  * Use `create(ProposedWriteSchema)` to create a new message.
  */
 export declare const ProposedWriteSchema: GenMessage<ProposedWrite, {jsonType: ProposedWriteJson}>;
+
+/**
+ * ProposedImport has the fields of WriteBulkOptions that can decide whether an import fails.
+ *
+ * @generated from message pemba.v1.ProposedImport
+ */
+export declare type ProposedImport = Message<"pemba.v1.ProposedImport"> & {
+  /**
+   * @generated from field: uint32 batch_size = 1;
+   */
+  batchSize: number;
+
+  /**
+   * @generated from field: bool skip_identical = 2;
+   */
+  skipIdentical: boolean;
+};
+
+/**
+ * ProposedImport has the fields of WriteBulkOptions that can decide whether an import fails.
+ *
+ * @generated from message pemba.v1.ProposedImport
+ */
+export declare type ProposedImportJson = {
+  /**
+   * @generated from field: uint32 batch_size = 1;
+   */
+  batchSize?: number;
+
+  /**
+   * @generated from field: bool skip_identical = 2;
+   */
+  skipIdentical?: boolean;
+};
+
+/**
+ * Describes the message pemba.v1.ProposedImport.
+ * Use `create(ProposedImportSchema)` to create a new message.
+ */
+export declare const ProposedImportSchema: GenMessage<ProposedImport, {jsonType: ProposedImportJson}>;
 
 /**
  * ProposedMove transfers the relationships of one relation to another of the same type.

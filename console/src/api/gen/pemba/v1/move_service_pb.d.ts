@@ -154,6 +154,13 @@ export declare type MoveRelationshipsRequest = Message<"pemba.v1.MoveRelationshi
    * @generated from field: authzed.api.v1.ZedToken optional_schema_seen = 6;
    */
   optionalSchemaSeen?: ZedToken;
+
+  /**
+   * finish moves nothing, and removes the record of the move.
+   *
+   * @generated from field: bool finish = 7;
+   */
+  finish: boolean;
 };
 
 /**
@@ -195,6 +202,13 @@ export declare type MoveRelationshipsRequestJson = {
    * @generated from field: authzed.api.v1.ZedToken optional_schema_seen = 6;
    */
   optionalSchemaSeen?: ZedTokenJson;
+
+  /**
+   * finish moves nothing, and removes the record of the move.
+   *
+   * @generated from field: bool finish = 7;
+   */
+  finish?: boolean;
 };
 
 /**
@@ -225,6 +239,14 @@ export declare type MoveRelationshipsResponse = Message<"pemba.v1.MoveRelationsh
    * @generated from field: bool more = 3;
    */
   more: boolean;
+
+  /**
+   * recorded is true from cluster version 7 on: a write under one name applies to both or
+   * fails, until the old name leaves the schema or the move is finished.
+   *
+   * @generated from field: bool recorded = 4;
+   */
+  recorded: boolean;
 };
 
 /**
@@ -249,6 +271,14 @@ export declare type MoveRelationshipsResponseJson = {
    * @generated from field: bool more = 3;
    */
   more?: boolean;
+
+  /**
+   * recorded is true from cluster version 7 on: a write under one name applies to both or
+   * fails, until the old name leaves the schema or the move is finished.
+   *
+   * @generated from field: bool recorded = 4;
+   */
+  recorded?: boolean;
 };
 
 /**
@@ -280,7 +310,10 @@ export declare const MoveService: GenService<{
   },
   /**
    * MoveRelationships moves one batch of relationships to another relation of the same
-   * type. Repeat it while more is true. It does not check whether access changes.
+   * type. Repeat it while more is true. It does not check whether access changes, but reports
+   * all conflicts before the first batch. If a partial move could grant access that neither
+   * the old nor the new state grants, it uses one transaction regardless of optional_limit, or
+   * requires a suspension as WriteBulk does.
    *
    * @generated from rpc pemba.v1.MoveService.MoveRelationships
    */
