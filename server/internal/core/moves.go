@@ -103,7 +103,7 @@ func (s *Mover) plan(ctx context.Context, tx store.Transaction, seen *store.Revi
 	if err != nil {
 		return nil, err
 	}
-	if seen != nil && written > *seen && !s.suspensionOf(stored).belongsTo(ctx, moveOperation(tx.Moves[0])) {
+	if seen != nil && written > *seen && s.suspensionOf(stored).Operation != moveOperation(tx.Moves[0]) {
 		return nil, &store.SchemaVersionError{Have: written, Seen: *seen}
 	}
 	kept, _ := s.plans.LoadAndDelete(tx.Moves[0])
