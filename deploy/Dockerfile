@@ -12,12 +12,14 @@ ARG TARGETOS TARGETARCH
 # that `pemba version` names the commit.
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache/go-build \
     CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH \
-    go build -trimpath -ldflags="-s -w" -o /out/pemba ./cmd/pemba && mkdir /out/data
+    go build -trimpath -ldflags="-s -w" -o /out/pemba ./cmd/pemba && mkdir /out/data /out/root && mkdir -m 1777 /out/root/tmp
 
 FROM scratch
 # Who may sign the certificates of OpenID issuers and collectors of traces.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /out/pemba /usr/local/bin/
+# /tmp, for `pemba backup verify`.
+COPY --from=build /out/root /
 # A new volume takes the owner of the directory that it covers.
 COPY --from=build --chown=65532:65532 /out/data /var/lib/pemba
 ENV PATH=/usr/local/bin

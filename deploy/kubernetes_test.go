@@ -279,6 +279,9 @@ func (o *objects) volumesFit(t *testing.T) {
 	for _, m := range o.pod().VolumeMounts {
 		mounted, paths = append(mounted, m.Name), append(paths, m.MountPath)
 	}
+	if !slices.Contains(paths, "/tmp") {
+		t.Errorf("no writable /tmp among %s", paths)
+	}
 	slices.Sort(volumes)
 	slices.Sort(mounted)
 	if !slices.Equal(volumes, mounted) {

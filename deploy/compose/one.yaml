@@ -13,6 +13,7 @@ services:
     command:
       - serve
       - --data-dir=/var/lib/pemba/data
+      - --node-name=pemba
       - --grpc-addr=0.0.0.0:50051
       - --http-addr=0.0.0.0:8080
       - --metrics-addr=0.0.0.0:9090
@@ -29,6 +30,7 @@ services:
       - 127.0.0.1:9090:9090
     volumes:
       - data:/var/lib/pemba
+      - /tmp
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]

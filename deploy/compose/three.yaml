@@ -37,17 +37,17 @@ services:
     <<: *node
     command: [serve, --data-dir=/var/lib/pemba/data, --node-name=pemba-1, --raft-advertise=pemba-1:7000]
     ports: ["127.0.0.1:50051:50051", "127.0.0.1:8080:8080", "127.0.0.1:9090:9090"]
-    volumes: ["data-1:/var/lib/pemba", "./certs/pemba-1:/etc/pemba/peer:ro"]
+    volumes: ["data-1:/var/lib/pemba", /tmp, "./certs/pemba-1:/etc/pemba/peer:ro"]
   pemba-2:
     <<: *node
     command: [serve, --data-dir=/var/lib/pemba/data, --node-name=pemba-2, --raft-advertise=pemba-2:7000]
     ports: ["127.0.0.1:50052:50051", "127.0.0.1:8081:8080", "127.0.0.1:9091:9090"]
-    volumes: ["data-2:/var/lib/pemba", "./certs/pemba-2:/etc/pemba/peer:ro"]
+    volumes: ["data-2:/var/lib/pemba", /tmp, "./certs/pemba-2:/etc/pemba/peer:ro"]
   pemba-3:
     <<: *node
     command: [serve, --data-dir=/var/lib/pemba/data, --node-name=pemba-3, --raft-advertise=pemba-3:7000]
     ports: ["127.0.0.1:50053:50051", "127.0.0.1:8082:8080", "127.0.0.1:9092:9090"]
-    volumes: ["data-3:/var/lib/pemba", "./certs/pemba-3:/etc/pemba/peer:ro"]
+    volumes: ["data-3:/var/lib/pemba", /tmp, "./certs/pemba-3:/etc/pemba/peer:ro"]
 
 volumes:
   data-1:

@@ -285,7 +285,7 @@ func TestImage(t *testing.T) {
 	if err := files.Close(); err != nil {
 		t.Error(err)
 	}
-	if !slices.Contains(names, "etc/ssl/certs/ca-certificates.crt") {
+	if _, err := os.Stat(filepath.Join(root, "tmp")); err != nil || !slices.Contains(names, "etc/ssl/certs/ca-certificates.crt") {
 		t.Errorf("the image has %v", names)
 	}
 	c := exec.CommandContext(t.Context(), "/usr/local/bin/pemba", "version")

@@ -120,6 +120,7 @@ func (r *release) layer(name string, entries []entry) (v1.Layer, error) {
 
 func (r *release) imageFor(p platform, roots v1.Layer) (v1.Image, error) {
 	program, err := r.layer("program-"+p.arch, []entry{
+		{name: "tmp", mode: 0o1777, dir: true},
 		{name: "usr/local/bin/pemba", mode: 0o755, from: r.binary(p)},
 		// A new volume takes the owner of the directory that it covers.
 		{name: "var/lib/pemba", mode: 0o755, dir: true, uid: nobody},

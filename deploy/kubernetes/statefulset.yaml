@@ -154,6 +154,8 @@ spec:
             - name: peer-tls
               mountPath: /etc/pemba/peer
               readOnly: true
+            - name: pemba-tmp
+              mountPath: /tmp
       volumes:
         - name: keys
           secret:
@@ -166,6 +168,8 @@ spec:
           secret:
             secretName: pemba-peer-tls
             defaultMode: 0440
+        - name: pemba-tmp
+          emptyDir: {}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -54,7 +54,16 @@ envFrom:
 {{- end }}
 {{- end }}
 
+{{/* The root file system is read-only, so /tmp is an emptyDir unless the values mount one. */}}
+{{- define "pemba.customTmp" -}}
+{{- range .Values.extraVolumeMounts }}{{ if eq (clean .mountPath) "/tmp" }}true{{ end }}{{ end }}
+{{- end }}
+
 {{- define "pemba.mounts" -}}
+{{- if not (include "pemba.customTmp" .) }}
+- name: pemba-tmp
+  mountPath: /tmp
+{{- end }}
 {{- if .Values.backup.existingClaim }}
 - name: backup-location
   mountPath: {{ .Values.backup.to | quote }}
@@ -65,6 +74,10 @@ envFrom:
 {{- end }}
 
 {{- define "pemba.volumes" -}}
+{{- if not (include "pemba.customTmp" .) }}
+- name: pemba-tmp
+  emptyDir: {}
+{{- end }}
 {{- with .Values.backup.existingClaim }}
 - name: backup-location
   persistentVolumeClaim:
