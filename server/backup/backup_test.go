@@ -21,7 +21,7 @@ func sealedBackup(t testing.TB, values ...string) ([]byte, Key) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	key := Key{secret, secret.Recipient().String()}
+	key := Key{Secret: secret, Public: secret.Recipient().String()}
 	var file bytes.Buffer
 	w, err := age.Encrypt(&file, secret.Recipient())
 	if err != nil {

@@ -3,6 +3,7 @@ package backup
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"filippo.io/age"
@@ -12,6 +13,25 @@ import (
 type Key struct {
 	Secret *age.X25519Identity // nil if only the public half is known
 	Public string              // "" if there is no key
+
+	earlier *Key // the previous key of its file, which only decrypts
+}
+
+// Private returns the keys that can decrypt: k and the earlier keys of its file.
+func (k Key) Private() (all []Key) {
+	for key := &k; key != nil; key = key.earlier {
+		if key.Secret != nil {
+			all = append(all, *key)
+		}
+	}
+	return all
+}
+
+func (k Key) identities() (all []age.Identity) {
+	for _, key := range k.Private() {
+		all = append(all, key.Secret)
+	}
+	return all
 }
 
 // KeyError reports that the key for a backup is missing or wrong.
@@ -19,8 +39,8 @@ type KeyError struct{ msg string }
 
 func (e *KeyError) Error() string { return e.msg }
 
-// ParseKey parses a file with one key, or with the public half of one. Lines that
-// start with # are comments.
+// ParseKey parses a file with private or public keys. The last one encrypts, and all private
+// ones decrypt. Lines that start with # are comments.
 func ParseKey(text string) (k Key, err error) {
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
@@ -28,7 +48,7 @@ func ParseKey(text string) (k Key, err error) {
 			continue
 		}
 		if k.Public != "" {
-			return Key{}, errors.New("the file has more than one key; keep only one")
+			k = Key{earlier: new(k)}
 		}
 		if strings.HasPrefix(line, "age1") {
 			_, err = age.ParseX25519Recipient(line)
@@ -56,9 +76,9 @@ func (k Key) opens(head *Head) error {
 	switch {
 	case k.Public == "":
 		return &KeyError{fmt.Sprintf("the backup has sealed documents: pass --%s FILE, with the key%s", keyFlag, whose)}
-	case k.Secret == nil:
+	case len(k.Private()) == 0:
 		return &KeyError{fmt.Sprintf("the backup has sealed documents, but --%s has only a public key: specify the private key", keyFlag)}
-	case head.BackupKey != "" && head.BackupKey != k.Public:
+	case head.BackupKey != "" && !slices.ContainsFunc(k.Private(), func(k Key) bool { return k.Public == head.BackupKey }):
 		return &KeyError{fmt.Sprintf("the backup is encrypted to another key: specify the key%s", whose)}
 	}
 	return nil

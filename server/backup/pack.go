@@ -82,10 +82,10 @@ func (k Key) decrypt(r io.Reader) (io.Reader, error) {
 	switch {
 	case k.Public == "":
 		return nil, &KeyError{fmt.Sprintf("the backup is encrypted: pass --%s FILE", keyFlag)}
-	case k.Secret == nil:
+	case len(k.Private()) == 0:
 		return nil, &KeyError{fmt.Sprintf("the backup is encrypted, but --%s has only a public key: specify the private key", keyFlag)}
 	}
-	plain, err := age.Decrypt(r, k.Secret)
+	plain, err := age.Decrypt(r, k.identities()...)
 	if _, other := errors.AsType[*age.NoIdentityMatchError](err); other {
 		return nil, &KeyError{fmt.Sprintf("the backup is encrypted to another key than that of --%s (%s)", keyFlag, k.Public)}
 	}

@@ -58,7 +58,7 @@ func (b *Reader) sealed() error {
 	if err := b.Key.opens(&b.Head); err != nil {
 		return err
 	}
-	file, err := age.Decrypt(parts, b.Key.Secret)
+	file, err := age.Decrypt(parts, b.Key.identities()...)
 	if other := (*age.NoIdentityMatchError)(nil); errors.As(err, &other) {
 		return &KeyError{"the sealed documents of the backup are encrypted to another key"}
 	}

@@ -25,7 +25,9 @@ func backupKeyCommand(a *cli.App) *cobra.Command {
 		Short: "Create a key for encrypted backups and sealed documents",
 		Long: `Generates a random key and prints it as a key file, with the public key in a comment. Store
 it separately from the backups: anyone who has both can read the sealed documents, and they
-cannot be decrypted without it. A file with only the public key is sufficient to create backups.`,
+cannot be decrypted without it. A file with only the public key is sufficient to create backups.
+
+A file may have several keys: the last one encrypts, and all private ones decrypt.`,
 		Example: "  pemba backup key > backup.key\n  grep -o 'age1.*' backup.key > backup.pub\n  pemba backup create monday.backup --backup-key backup.pub",
 		Args:    cli.ExactArgs(0, ""),
 		RunE: func(*cobra.Command, []string) error {
