@@ -48,7 +48,7 @@ func (r *Replica) maintainMembership() {
 	for step := 0; ; step++ {
 		reason := r.findCluster(r.ctx)
 		r.seeking.Store(&reason)
-		if told.news(reason, time.Now()) {
+		if !strings.HasPrefix(reason, holdUndecided) && told.news(reason, time.Now()) {
 			r.config.Logger.Warn("the node is not a member of a cluster", "reason", reason)
 		}
 		if r.doubted.Swap(false) || step%strangersEvery == 0 {
@@ -299,6 +299,9 @@ func (r *Replica) askToJoin(ctx context.Context, address string, req *peerv1.Joi
 
 // foundWithOthers founds a cluster with the other nodes, if it is this node's turn.
 func (r *Replica) foundWithOthers(ctx context.Context, others []*peerv1.StateResponse) string {
+	if reason := r.bootstrapHold(); reason != "" {
+		return reason
+	}
 	if own := r.pledged.Load(); own != nil {
 		if own.GetFounder() == string(r.id) {
 			return r.foundCluster(ctx, own)

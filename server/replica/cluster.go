@@ -58,9 +58,10 @@ type Member struct {
 	LogWrite    time.Duration // recent time to make entries of the log durable; 0 if there were none
 	DiskStall   time.Duration // how long a write to its disk has been hanging; 0 if the disk works
 
-	ClockWarning string // a problem with time that does not stop it
-	GraphWarning string // why it serves without its graph index
-	clockFault   string // why its clock is rejected
+	ClockWarning  string // a problem with time that does not stop it
+	GraphWarning  string // why it serves without its graph index
+	BackupWarning string // why its continuous backup is failing
+	clockFault    string // why its clock is rejected
 
 	CheckP50, CheckP99 time.Duration // response times of its recent checks; 0 if there were none
 

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -66,6 +67,10 @@ type Config struct {
 	// Certificates returns when this node's certificates expire, by kind, to show to others.
 	// It may be nil.
 	Certificates func() map[string]time.Time
+
+	// MayBootstrap is called repeatedly on an empty node until it returns nil. Until then the
+	// node can join a cluster but not bootstrap one, and Serving has the error. It may be nil.
+	MayBootstrap func(context.Context) error
 
 	snapshotInterval time.Duration // time between two checks of SnapshotEvery; 0 means 10 s
 	commitTimeout    time.Duration // after which followers learn what is committed; 0 means 5 ms

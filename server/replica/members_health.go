@@ -171,6 +171,7 @@ func (m *Member) fillFrom(s *peerv1.StateResponse) {
 	m.NearlyFull, m.veryFull, m.fewInodes = s.GetNearlyFull(), s.GetVeryFull(), s.GetFewInodes()
 	m.clockFault, m.ClockWarning = s.GetClockFault(), s.GetClockWarning()
 	m.GraphWarning, m.unready = s.GetGraphWarning(), s.GetUnready()
+	m.BackupWarning = s.GetBackupWarning()
 	m.Draining, m.nonVoter = s.GetDraining(), s.GetNonVoter()
 	m.Stopped, m.stoppedBy = s.GetStopped() != "", s.GetStopped()
 	m.hears, m.Term = s.GetLeader(), s.GetTerm()

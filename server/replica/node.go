@@ -102,7 +102,7 @@ func (r *Replica) startNode(f *files) error {
 		first: make(chan struct{}), stop: make(chan struct{}),
 	}
 	err := f.clearTerm()
-	if err == nil && f.fresh && c.Expect == 1 && len(c.Join) == 0 && r.pledged.Load() == nil {
+	if err == nil && f.fresh && c.Expect == 1 && len(c.Join) == 0 && r.pledged.Load() == nil && r.bootstrapHold() == "" {
 		err = raft.BootstrapCluster(config, f.logs, f.stable, f.snapshots, l, only(r.id, c.Network.Address()))
 	}
 	if err == nil {

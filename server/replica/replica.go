@@ -41,6 +41,7 @@ type Replica struct {
 	progress    progress
 	census      atomic.Pointer[memberHealth]     // state of all members; only on the leader
 	graph       atomic.Pointer[store.GraphStats] // the latest sample
+	backup      atomic.Pointer[func() string]    // see ReportBackup
 	naming      sync.Mutex                       // guards names
 	names       map[string]string                // last known names of members, by id
 
@@ -48,6 +49,7 @@ type Replica struct {
 	promising sync.Mutex               // held while a pledge is being made
 	pledged   atomic.Pointer[peerv1.Founding]
 	seeking   atomic.Pointer[string] // why the node is in no cluster yet
+	held      atomic.Pointer[string] // see bootstrapHold
 	changing  chan struct{}          // held, like a lock, while the membership or the settings are being changed; only on the leader
 	draining  atomic.Bool
 
@@ -146,6 +148,7 @@ func (r *Replica) open(ctx context.Context) error {
 	if err == nil {
 		r.loadClock(f)
 		r.loadRetention(f.fresh)
+		r.holdBootstrap(ctx, f.fresh)
 		err = r.startNode(f)
 	}
 	if err != nil {
@@ -165,6 +168,7 @@ func (r *Replica) open(ctx context.Context) error {
 	r.running.Go(r.watchClock)
 	r.running.Go(r.keepClockSaved)
 	r.running.Go(r.runAutopilot)
+	r.running.Go(r.reviewHold)
 	r.running.Go(r.maintainMembership)
 	r.running.Go(r.patrol)
 	r.running.Go(r.boundLog)

@@ -153,6 +153,12 @@ func (r *Replica) self() *peerv1.StateResponse {
 	if err := r.disconnected(c.MaxStaleness); err != nil {
 		s.Unready = err.Error()
 	}
+	if warning := r.backup.Load(); warning != nil {
+		s.BackupWarning = (*warning)()
+	}
+	if r.bootstrapHold() != "" {
+		s.Expect = 0 // no other node proposes it as a founder
+	}
 	r.describeClock(s)
 	space := r.space()
 	s.FreeBytes, s.TotalBytes = space.free, space.total

@@ -72,7 +72,7 @@ func memberMessage(m *replica.Member) *pembav1.Member {
 		to.LastContact = durationpb.New(m.LastContact)
 	}
 	to.ClockSkew, to.RoundTrip = durationpb.New(m.ClockSkew), durationpb.New(m.RoundTrip)
-	to.ClockWarning, to.GraphWarning = m.ClockWarning, m.GraphWarning
+	to.ClockWarning, to.GraphWarning, to.BackupWarning = m.ClockWarning, m.GraphWarning, m.BackupWarning
 	if m.LogWrite > 0 {
 		to.LogWrite = durationpb.New(m.LogWrite)
 	}

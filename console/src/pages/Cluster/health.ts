@@ -37,6 +37,7 @@ export function warnings(s: StatusResponseJson): string[] {
   const skewed = (s.members ?? []).filter((m) => Math.abs(seconds(m.clockSkew) ?? 0) > clocksMayDiffer)
   if (skewed.length > 0) found.push(t.skewClock(skewed.map((m) => nameOf(m, s.members)), span(Math.max(...skewed.map((m) => Math.abs(seconds(m.clockSkew) ?? 0))))))
   for (const m of s.members ?? []) if (m.clockWarning) found.push(`${nameOf(m, s.members)}: ${m.clockWarning}.`)
+  for (const m of s.members ?? []) if (m.backupWarning) found.push(`Continuous backup is failing on ${nameOf(m, s.members)}: ${m.backupWarning}.`)
   return found
 }
 

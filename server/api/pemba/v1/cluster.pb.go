@@ -9,14 +9,15 @@
 package pembav1
 
 import (
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
+
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
 )
 
 const (
@@ -403,7 +404,10 @@ type Member struct {
 	ClockWarning string `protobuf:"bytes,70,opt,name=clock_warning,json=clockWarning,proto3" json:"clock_warning,omitempty"`
 	// graph_warning says why the member serves without its graph index, which is slower but
 	// correct. It is empty if the member has its graph, or runs a release before 0.4.0.
-	GraphWarning  string `protobuf:"bytes,90,opt,name=graph_warning,json=graphWarning,proto3" json:"graph_warning,omitempty"`
+	GraphWarning string `protobuf:"bytes,90,opt,name=graph_warning,json=graphWarning,proto3" json:"graph_warning,omitempty"`
+	// backup_warning says why continuous backup is failing on the member. It is empty if that
+	// works or is off, or if the member runs a release before 0.4.0.
+	BackupWarning string `protobuf:"bytes,91,opt,name=backup_warning,json=backupWarning,proto3" json:"backup_warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -679,6 +683,13 @@ func (x *Member) GetClockWarning() string {
 func (x *Member) GetGraphWarning() string {
 	if x != nil {
 		return x.GraphWarning
+	}
+	return ""
+}
+
+func (x *Member) GetBackupWarning() string {
+	if x != nil {
+		return x.BackupWarning
 	}
 	return ""
 }
@@ -1666,7 +1677,7 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\ahistory\x18\b \x01(\tR\ahistory\x12\x1e\n" +
 	"\n" +
 	"superseded\x18\t \x01(\bR\n" +
-	"superseded\"\x86\v\n" +
+	"superseded\"\xad\v\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1711,7 +1722,8 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\rversion_limit\x182 \x01(\rR\fversionLimit\x12\\\n" +
 	"\x14certificate_expiries\x183 \x03(\v2).pemba.v1.Member.CertificateExpiriesEntryR\x13certificateExpiries\x12#\n" +
 	"\rclock_warning\x18F \x01(\tR\fclockWarning\x12#\n" +
-	"\rgraph_warning\x18Z \x01(\tR\fgraphWarning\x1a9\n" +
+	"\rgraph_warning\x18Z \x01(\tR\fgraphWarning\x12%\n" +
+	"\x0ebackup_warning\x18[ \x01(\tR\rbackupWarning\x1a9\n" +
 	"\vServesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1ab\n" +

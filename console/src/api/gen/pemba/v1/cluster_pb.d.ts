@@ -600,6 +600,14 @@ export declare type Member = Message<"pemba.v1.Member"> & {
    * @generated from field: string graph_warning = 90;
    */
   graphWarning: string;
+
+  /**
+   * backup_warning says why continuous backup is failing on the member. It is empty if that
+   * works or is off, or if the member runs a release before 0.4.0.
+   *
+   * @generated from field: string backup_warning = 91;
+   */
+  backupWarning: string;
 };
 
 /**
@@ -845,6 +853,14 @@ export declare type MemberJson = {
    * @generated from field: string graph_warning = 90;
    */
   graphWarning?: string;
+
+  /**
+   * backup_warning says why continuous backup is failing on the member. It is empty if that
+   * works or is off, or if the member runs a release before 0.4.0.
+   *
+   * @generated from field: string backup_warning = 91;
+   */
+  backupWarning?: string;
 };
 
 /**
