@@ -29,6 +29,7 @@ func Histories(ctx context.Context, in objects.Store) (names []string, err error
 // Catalog is what a location has of one history.
 type Catalog struct {
 	History string
+	Members []string // names; 0.3.0 recorded none
 
 	in              objects.Store
 	fulls, segments []object
@@ -44,7 +45,7 @@ func ReadCatalog(ctx context.Context, in objects.Store, history string) (*Catalo
 	if err != nil {
 		return nil, err
 	}
-	c := &Catalog{History: history, in: in, end: furthest(markers...)}
+	c := &Catalog{History: history, Members: memberNames(markers), in: in, end: furthest(markers...)}
 	c.marked = c.end.Revision
 	if len(damaged) > 0 {
 		c.endFault = fmt.Errorf("%s is damaged, so the end of the backup is unknown", damaged[0])
@@ -90,6 +91,7 @@ type Range struct {
 	First, Last store.Point
 	Until       time.Time // Last was the newest revision at least until then
 	FullBackups int
+	Bytes       int64 // of its full backups and segments
 }
 
 // Ranges returns what can be restored if no object is damaged, oldest first.
@@ -97,10 +99,17 @@ func (c *Catalog) Ranges() (all []Range) {
 	for _, full := range c.fulls {
 		if n := len(all); n > 0 && full.Revision <= all[n-1].Last.Revision {
 			all[n-1].FullBackups++
+			all[n-1].Bytes += full.bytes
 			continue
 		}
 		last := reach(full.Point, c.segments)
-		all = append(all, Range{full.Point, last, c.until(last), 1})
+		r := Range{full.Point, last, c.until(last), 1, full.bytes}
+		for _, o := range c.segments {
+			if full.Revision < o.Revision && o.Revision <= last.Revision {
+				r.Bytes += o.bytes
+			}
+		}
+		all = append(all, r)
 	}
 	return all
 }

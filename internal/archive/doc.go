@@ -4,7 +4,7 @@
 //
 //	HISTORY/full/TO-TAKEN-TIME-HASH-KEY     the state at revision TO
 //	HISTORY/changes/TO-FROM-TIME-HASH-KEY   a segment: the revisions after FROM, up to TO
-//	HISTORY/members/NODE.json               a marker: how far that member has shipped
+//	HISTORY/members/NODE.json               a marker: how far that member has shipped, and all member names
 //
 // TIME and HASH are those of revision TO. Objects hold only committed revisions and may overlap,
 // so several members can ship at once, and a deposed leader needs no fencing. A marker is written

@@ -47,7 +47,7 @@ func start(t *testing.T) *harness { return startAt(t, t.TempDir(), 1) }
 
 func startAt(t *testing.T, dir string, cluster uint64) *harness {
 	log := slog.New(slog.DiscardHandler)
-	r, err := replica.Open(t.Context(), replica.Config{InMemory: true, MaxClockSkew: -1, Logger: log, Cluster: cluster, Epoch: 1, Store: store.Config{CacheBytes: 1 << 20}})
+	r, err := replica.Open(t.Context(), replica.Config{Name: fmt.Sprint("node-", cluster), InMemory: true, MaxClockSkew: -1, Logger: log, Cluster: cluster, Epoch: 1, Store: store.Config{CacheBytes: 1 << 20}})
 	must(t, err)
 	t.Cleanup(func() { must(t, r.Close()) })
 	h := &harness{t: t, dir: dir}
@@ -145,6 +145,6 @@ type hooked struct {
 	hook func(name string, content io.Reader) io.Reader
 }
 
-func (h hooked) Put(ctx context.Context, name string, content io.Reader, size int64) error {
-	return h.Store.Put(ctx, name, h.hook(name, content), size)
+func (h hooked) Put(ctx context.Context, name string, content io.Reader) error {
+	return h.Store.Put(ctx, name, h.hook(name, content))
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"path"
+	"slices"
 	"time"
 
 	"github.com/pemba-authz/pemba/internal/objects"
@@ -20,6 +21,9 @@ type marker struct {
 	Leader    bool
 	Confirmed int64 // when the cluster had no later revision, in milliseconds since 1970; 0 if unknown
 	Checksum  uint32
+
+	// Members has the names of all members. It is outside the checksum, which 0.3.0 verifies too.
+	Members []string `json:",omitempty"`
 }
 
 func markerName(history, node string) string { return path.Join(history, membersDir, node+".json") }
@@ -64,4 +68,12 @@ func furthest(markers ...marker) (top marker) {
 		}
 	}
 	return top
+}
+
+func memberNames(markers []marker) (names []string) {
+	for _, m := range markers {
+		names = append(names, m.Members...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }

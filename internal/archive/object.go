@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"slices"
 	"time"
 
 	"github.com/pemba-authz/pemba/internal/objects"
@@ -99,7 +100,7 @@ func pack(w io.Writer, key backup.Key, h Header, body func(io.Writer) error) err
 
 func (o object) unpack(r io.Reader, key backup.Key) (h Header, body *bufio.Reader, err error) {
 	if r, err = backup.Unpack(r, key); err != nil {
-		if _, ok := errors.AsType[*backup.KeyError](err); ok && key.Secret != nil && o.ending == endingFor(key) {
+		if wrongKey(err) && slices.ContainsFunc(key.Private(), func(k backup.Key) bool { return o.ending == endingFor(k) }) {
 			err = errors.New("its encryption header is damaged")
 		}
 		return h, nil, err

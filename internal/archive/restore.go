@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/objects"
 	"github.com/pemba-authz/pemba/server/backup"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -76,6 +77,9 @@ func (c *Catalog) Restore(ctx context.Context, into *store.Store, key backup.Key
 	return r.Restored, err
 }
 
+// ErrUnverified marks a result of Verify that is no fault: earlier revisions need another key.
+var ErrUnverified = errors.New("not verified")
+
 // Verify loads every full backup, and replays the segments up to the next. It returns the faults
 // of the backup; err means that the verification could not be completed.
 func (c *Catalog) Verify(ctx context.Context, into *store.Store, key backup.Key) (faults []error, err error) {
@@ -94,13 +98,22 @@ func (c *Catalog) Verify(ctx context.Context, into *store.Store, key backup.Key)
 		if err == nil {
 			err = r.advance(ctx)
 		}
+		if wrongKey(err) {
+			if at := slices.IndexFunc(r.Skipped, wrongKey); at >= 0 {
+				err = r.Skipped[at]
+			}
+			if i+1 < len(c.fulls) {
+				err = fmt.Errorf("revisions %d to %d were %w: %w", max(full.Revision, r.Revision), c.fulls[i+1].Revision, ErrUnverified, err)
+			}
+			faults, err = append(faults, err), nil
+		}
 		if e, ok := errors.AsType[*Error](err); ok && e.Last.Revision > 0 && i+1 < len(c.fulls) {
 			// The usual advice, to restore e.Last, would discard the later revisions.
 			err = fmt.Errorf("%w; the backup is interrupted after %s and continues with the full backup of %s", e.Reason, describe(e.Last), describe(c.fulls[i+1].Point))
 		}
 		switch {
 		case err == nil:
-			faults = append(faults, r.Skipped...)
+			faults = append(faults, slices.DeleteFunc(r.Skipped, wrongKey)...)
 		case local(ctx, err):
 			return nil, err
 		default:
@@ -110,11 +123,11 @@ func (c *Catalog) Verify(ctx context.Context, into *store.Store, key backup.Key)
 	return faults, nil
 }
 
-// local reports whether an error is one of this machine, not of the backup.
+// local reports whether an error is one of this machine or of a transfer, not of the backup.
 func local(ctx context.Context, err error) bool {
 	_, storage := errors.AsType[*store.StorageError](err)
 	_, full := errors.AsType[*store.DiskFullError](err)
-	return storage || full || ctx.Err() != nil
+	return storage || full || errors.Is(err, errTransfer) || ctx.Err() != nil
 }
 
 // fatal reports whether trying an older full backup is pointless.
@@ -135,26 +148,49 @@ func (r *replay) fault(ctx context.Context, o object, err error) error {
 	return fmt.Errorf("%s is damaged: %w", r.path(o), err)
 }
 
+var errTransfer = errors.New("the backup location could not be read")
+
 // transfer remembers a read error, which must not be reported as damage.
 type transfer struct {
 	io.ReadCloser
-	err error
+	name string
+	left int64 // of the listed size
+	err  error
+}
+
+func (r *replay) open(ctx context.Context, o object) (*transfer, error) {
+	file, err := r.catalog.in.Get(objects.Patient(ctx), r.path(o))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errTransfer, err)
+	}
+	return &transfer{ReadCloser: file, name: r.path(o), left: o.bytes}, nil
 }
 
 func (t *transfer) Read(p []byte) (int, error) {
 	n, err := t.ReadCloser.Read(p)
-	if err != io.EOF {
-		t.err = cmp.Or(t.err, err)
+	if t.left -= int64(n); err == io.EOF && t.left > 0 {
+		err = fmt.Errorf("the download of %s ended %d bytes early", t.name, t.left)
 	}
-	return n, err
+	if err != nil && err != io.EOF {
+		t.err = fmt.Errorf("%w: %w", errTransfer, err)
+	}
+	return n, cmp.Or(t.err, err)
+}
+
+func (r *replay) read(ctx context.Context, segment object) ([]byte, error) {
+	in, err := r.open(ctx, segment)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = in.Close() }() // it was only read
+	return io.ReadAll(in)
 }
 
 func (r *replay) load(ctx context.Context, full object) error {
-	file, err := r.catalog.in.Get(ctx, r.path(full))
+	in, err := r.open(ctx, full)
 	if err != nil {
 		return err
 	}
-	in := &transfer{ReadCloser: file}
 	defer func() { _ = in.Close() }() // it was only read
 	header, body, err := full.unpack(in, r.key)
 	if err == nil {
@@ -164,7 +200,7 @@ func (r *replay) load(ctx context.Context, full object) error {
 		_, err = io.Copy(io.Discard, body) // the checksum at the end also covers the header
 	}
 	if in.err != nil {
-		return fmt.Errorf("reading %s: %w", r.path(full), in.err)
+		return in.err
 	}
 	if err != nil {
 		return r.fault(ctx, full, err)
@@ -262,7 +298,7 @@ func (r *replay) downloads(ctx context.Context) iter.Seq[download] {
 				for j := i; j < min(i+prefetch, len(segments)); j++ {
 					d := &download{object: segments[j]}
 					ready[j] = d
-					all.Go(func() { d.data, d.err = readAll(ctx, r.catalog.in, r.path(d.object)) })
+					all.Go(func() { d.data, d.err = r.read(ctx, d.object) })
 				}
 				all.Wait()
 			}

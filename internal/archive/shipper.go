@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
@@ -34,6 +35,7 @@ const (
 
 const (
 	leaderPoll = 250 * time.Millisecond
+	lagMargin  = 10 * time.Second // beyond the usual lag, before Warning reports it
 	closeTime  = 10 * time.Second
 )
 
@@ -44,19 +46,31 @@ type Shipper struct {
 	replica *replica.Replica
 	node    string
 
-	cancel context.CancelFunc
-	stop   chan struct{}
-	done   chan struct{}
-	audit  chan struct{} // requests an audit
-	tail   tail
+	cancel  context.CancelFunc
+	stop    chan struct{}
+	done    chan struct{}
+	audit   chan struct{} // requests an audit
+	tail    tail
+	audited audited
 
 	mu       sync.Mutex
 	active   bool   // this member ships
 	chain    *chain // nil until it has found where to continue
 	status   backup.Status
-	safe     time.Time // when the location last had everything
-	reported time.Time // when a failure was last logged
+	safe     time.Time    // when the location last had everything
+	reported time.Time    // when a failure was last logged
+	failing  [tasks]error // the result of each task's last run
 }
+
+// task is an activity that can fail while the others succeed.
+type task int
+
+const (
+	shipTask task = iota
+	fullTask
+	surveyTask
+	tasks
+)
 
 // chain is an unbroken series of segments. Its fields are changed under Shipper.mu.
 type chain struct {
@@ -68,6 +82,7 @@ type chain struct {
 // Start starts continuous backup. Close must be called before the replica is closed.
 func Start(r *replica.Replica, c Config) *Shipper {
 	s := newShipper(r, c)
+	r.ReportBackup(s.Warning)
 	ctx, cancel := context.WithCancel(context.Background())
 	s.cancel = cancel
 	go func() {
@@ -107,11 +122,11 @@ func (s *Shipper) runChanges(ctx context.Context) {
 			s.setActive(true)
 		}
 		if s.active {
-			s.report(ctx, s.ship(ctx, false))
+			s.report(ctx, shipTask, s.ship(ctx, false))
 			pause = s.Interval
 		}
 		if time.Since(s.tail.surveyed) >= surveyIntervals*s.Interval {
-			s.report(ctx, s.survey(ctx))
+			s.report(ctx, surveyTask, s.survey(ctx))
 		}
 		select {
 		case <-time.After(pause - time.Since(began)):
@@ -148,8 +163,8 @@ func (s *Shipper) runFull(ctx context.Context) {
 		}
 		began := time.Now()
 		pause = min(auditIntervals*s.Interval, s.FullEvery)
-		if err := s.maintain(ctx); err != nil {
-			s.report(ctx, err)
+		err := s.maintain(ctx)
+		if s.report(ctx, fullTask, err); err != nil {
 			pause = max(s.Interval, 4*time.Since(began)) // limits the load of attempts that fail late
 		}
 	}
@@ -180,13 +195,13 @@ func (s *Shipper) current() (*chain, chain) {
 
 func (s *Shipper) setActive(active bool) {
 	if s.active != active {
-		s.update(func() { s.active, s.chain, s.safe = active, nil, time.Now() })
+		s.update(func() { s.active, s.chain, s.safe, s.failing = active, nil, time.Now(), [tasks]error{} })
 	}
 }
 
-// report counts a failure, and logs at most one a minute.
-func (s *Shipper) report(ctx context.Context, err error) {
-	if err == nil || ctx.Err() != nil {
+// report records the result of a task, and logs at most one failure a minute.
+func (s *Shipper) report(ctx context.Context, t task, err error) {
+	if ctx.Err() != nil {
 		return
 	}
 	if errors.Is(err, store.ErrSealed) {
@@ -194,6 +209,9 @@ func (s *Shipper) report(ctx context.Context, err error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.failing[t] = err; err == nil {
+		return
+	}
 	if s.status.Failures++; time.Since(s.reported) >= time.Minute {
 		s.reported = time.Now()
 		s.Logger.Error("continuous backup failed; retrying", "error", err, "failures", s.status.Failures)
@@ -209,6 +227,21 @@ func (s *Shipper) Status() backup.Status {
 		status.Lag = time.Since(s.safe)
 	}
 	return status
+}
+
+// Warning returns why the backup is failing on this member, "" if it is not.
+func (s *Shipper) Warning() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, err := range s.failing {
+		if err != nil {
+			return strings.ToValidUTF8(err.Error(), "?") // it may quote a server, and goes into a protobuf string
+		}
+	}
+	if lag := time.Since(s.safe); s.active && lag > (heartbeatIntervals+1)*s.Interval+lagMargin {
+		return fmt.Sprintf("the location may lack the writes of the last %v", lag.Round(time.Second))
+	}
+	return ""
 }
 
 func (s *Shipper) source() (store.Shipping, error) { return s.replica.Shipping(s.Key.Public != "") }

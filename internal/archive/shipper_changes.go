@@ -28,7 +28,7 @@ type tail struct {
 	release            func() // ends the hold on unshipped revisions; may be nil
 
 	surveyed time.Time
-	seen     map[marker]bool // at the last survey
+	seen     map[uint32]bool // checksums of the markers at the last survey
 }
 
 // confirm reports whether this member has everything that the cluster had acknowledged.
@@ -61,7 +61,7 @@ func (s *Shipper) ship(ctx context.Context, force bool) error {
 		if err := s.shipSegment(ctx, source); err != nil {
 			return err
 		}
-		m := marker{Point: s.chain.end, Node: s.node, Leader: s.replica.Leading()}
+		m := marker{Point: s.chain.end, Node: s.node, Leader: s.replica.Leading(), Members: s.replica.MemberNames()}
 		if m.Revision >= head && confirmed {
 			m.Confirmed = now.UnixMilli()
 		}
@@ -163,5 +163,5 @@ func (s *Shipper) mark(ctx context.Context, m marker, began time.Time) (err erro
 }
 
 func (s *Shipper) put(ctx context.Context, name string, data []byte) error {
-	return s.To.Put(ctx, name, bytes.NewReader(data), int64(len(data)))
+	return s.To.Put(ctx, name, bytes.NewReader(data))
 }

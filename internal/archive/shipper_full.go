@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/internal/objects"
+	"github.com/pemba-authz/pemba/server/store"
 )
 
 const (
@@ -23,13 +24,32 @@ const (
 	replayBytes = 64 << 20
 
 	clockTolerance = time.Minute
+
+	// An audit lists only new segments. To notice deletions, it lists all of them while they are
+	// few, and then a fixed number of times between full backups, which keeps the cost linear.
+	fewSegments    = 64
+	completeAudits = 8
 )
+
+// audited is what is known about the segments after a full backup.
+type audited struct {
+	chain    *chain
+	base     string
+	began    time.Time
+	end      store.Point
+	gap      bool
+	segments int
+	bytes    int64
+}
 
 // maintain takes a full backup if one is needed, and only then prunes.
 func (s *Shipper) maintain(ctx context.Context) error {
 	c, now := s.current()
 	if c == nil {
 		return nil
+	}
+	if s.audited.chain != c {
+		s.audited = audited{chain: c}
 	}
 	base, replay, err := s.baseOf(ctx, now)
 	if err != nil {
@@ -70,14 +90,29 @@ func (s *Shipper) baseOf(ctx context.Context, c chain) (base *object, replay int
 		return nil, 0, err
 	}
 	base = &fulls[len(fulls)-1]
-	segments, err := listObjects(ctx, s.To, c.history, changesDir, base.Revision)
-	if segments = slices.DeleteFunc(segments, unusable); err != nil || reach(base.Point, segments).Revision < c.end.Revision {
+	a := &s.audited
+	if a.base != base.name() || a.segments < fewSegments || s.Now().Sub(a.began).Abs() >= s.FullEvery/completeAudits {
+		*a = audited{chain: a.chain, base: base.name(), began: s.Now(), end: base.Point}
+	}
+	if a.gap {
+		return nil, 0, nil
+	}
+	segments, err := listObjects(ctx, s.To, c.history, changesDir, a.end.Revision)
+	if err != nil {
 		return nil, 0, err
 	}
-	for _, o := range segments {
-		replay += o.bytes
+	a.segments += len(segments)
+	segments = slices.DeleteFunc(segments, unusable)
+	a.end = reach(a.end, segments)
+	if a.gap = a.end.Revision < c.end.Revision; a.gap {
+		return nil, 0, nil
 	}
-	return base, replay, nil
+	for _, o := range segments {
+		if o.Revision <= a.end.Revision {
+			a.bytes += o.bytes
+		}
+	}
+	return base, a.bytes, nil
 }
 
 // takeFull streams a full backup to the location, and reads it back.
@@ -99,7 +134,7 @@ func (s *Shipper) takeFull(ctx context.Context, history string) (object, error) 
 		defer image.Close()
 		_ = out.CloseWithError(pack(io.MultiWriter(out, sum), s.Key, header, func(w io.Writer) error { return image.Write(ctx, w) }))
 	})
-	err = s.To.Put(ctx, name, in, -1)
+	err = s.To.Put(ctx, name, in)
 	_ = in.Close() // it never fails
 	if writing.Wait(); err == nil {
 		o.bytes, err = s.readBack(ctx, name, sum.Sum(nil))

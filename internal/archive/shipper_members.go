@@ -107,7 +107,7 @@ func (s *Shipper) survey(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	seen, covered := map[marker]bool{}, false
+	seen, covered := map[uint32]bool{}, false
 	for name, markers := range branches {
 		found, err := compare(source, markers)
 		if err != nil {
@@ -117,8 +117,8 @@ func (s *Shipper) survey(ctx context.Context) error {
 			s.update(func() { s.chain = nil })
 		}
 		for _, m := range markers {
-			seen[m] = true
-			alive := found != diverged && m.Node != s.node && !s.tail.seen[m]
+			seen[m.Checksum] = true
+			alive := found != diverged && m.Node != s.node && !s.tail.seen[m.Checksum]
 			covered = covered || alive && (!s.active || m.Leader || m.Node < s.node)
 		}
 	}

@@ -5,35 +5,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"net/url"
 	"os"
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
-const (
-	// partSize is the memory of one upload. S3 allows 10,000 parts for an object.
-	partSize = 16 << 20
-
-	// A request fails after this long without progress. Progress of a large upload is seen
-	// only once for each part.
-	stallTime     = 20 * time.Second
-	partStallTime = 5 * time.Minute
-)
-
-var errStalled = errors.New("the server does not respond")
-
 // bucket is a Store on an S3-compatible server.
 type bucket struct {
-	client       *minio.Client
+	client       *minio.Core
 	name, prefix string
 }
 
@@ -59,8 +44,8 @@ func openBucket(location string) (Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	client, err := minio.New(endpoint.Host, &minio.Options{
-		Creds: creds, Secure: endpoint.Scheme == "https", MaxRetries: 3,
+	client, err := minio.NewCore(endpoint.Host, &minio.Options{
+		Creds: creds, Secure: endpoint.Scheme == "https", MaxRetries: 1, // bucket.retry repeats requests
 		Region: cmp.Or(options.Get("region"), os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
 	})
 	if err != nil {
@@ -85,97 +70,33 @@ func credentialsFrom(source string) (*credentials.Credentials, error) {
 	return nil, errors.New("no credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_SHARED_CREDENTIALS_FILE, or add ?credentials=role to use the role of the pod or machine")
 }
 
-// request is cancelled when it makes no progress.
-type request struct {
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	timer  *time.Timer
-	limit  time.Duration
-	key    string
-	url    string
-	body   io.Reader
-}
-
-func (b *bucket) request(ctx context.Context, name string, limit time.Duration) *request {
-	r := &request{limit: limit, key: path.Join(b.prefix, name)}
-	r.url = "s3://" + path.Join(b.name, r.key)
-	r.ctx, r.cancel = context.WithCancelCause(ctx)
-	r.timer = time.AfterFunc(limit, func() { r.cancel(errStalled) })
-	return r
-}
-
-// Read reads the body, which counts as progress.
-func (r *request) Read(p []byte) (int, error) {
-	r.timer.Reset(r.limit)
-	return r.body.Read(p)
-}
-
-// end releases the request, and adds the object to its error.
-func (r *request) end(err error) error {
-	defer r.cancel(nil)
-	if r.timer.Stop(); err == nil {
-		return nil
-	}
-	if minio.ToErrorResponse(err).Code == "NoSuchKey" {
-		err = fs.ErrNotExist
-	}
-	return fmt.Errorf("%s: %w", r.url, cmp.Or(context.Cause(r.ctx), err))
-}
-
-func (b *bucket) Put(ctx context.Context, name string, content io.Reader, size int64) error {
-	limit := partStallTime
-	if size >= 0 {
-		limit = stallTime + time.Duration(float64(partStallTime)*float64(size)/partSize)
-	}
-	r := b.request(ctx, name, limit)
-	if size < 0 {
-		r.body, content = content, r
-	}
-	// All servers check Content-MD5, and buckets with object lock require a checksum.
-	_, err := b.client.PutObject(r.ctx, b.name, r.key, content, size, minio.PutObjectOptions{PartSize: partSize, SendContentMd5: true})
-	return r.end(err)
-}
-
-func (b *bucket) Get(ctx context.Context, name string) (io.ReadCloser, error) {
-	r := b.request(ctx, name, stallTime)
-	body, _, _, err := minio.Core{Client: b.client}.GetObject(r.ctx, b.name, r.key, minio.GetObjectOptions{})
-	if err != nil {
-		return nil, r.end(err)
-	}
-	r.body = body
-	return download{r, body}, nil
-}
-
-type download struct {
-	request *request
-	body    io.Closer
-}
-
-func (d download) Read(p []byte) (int, error) {
-	defer d.request.timer.Stop() // the caller may take its time
-	return d.request.Read(p)
-}
-
-func (d download) Close() error { return d.request.end(d.body.Close()) }
-
 func (b *bucket) List(ctx context.Context, dir, after string) (all []Entry, err error) {
-	r := b.request(ctx, dir, stallTime)
-	options := minio.ListObjectsOptions{Prefix: strings.TrimPrefix(r.key+"/", "/")}
+	key := path.Join(b.prefix, dir)
+	options := minio.ListObjectsOptions{Prefix: strings.TrimPrefix(key+"/", "/")}
 	if after != "" {
 		options.StartAfter = options.Prefix + after
 	}
-	for o := range b.client.ListObjectsIter(r.ctx, b.name, options) {
-		if o.Err != nil {
-			return nil, r.end(o.Err)
+	err = b.retry(ctx, key, stallTime, func(ctx context.Context, progress func()) error {
+		for o := range b.client.ListObjectsIter(ctx, b.name, options) {
+			if o.Err != nil {
+				return o.Err
+			}
+			progress()
+			all = append(all, Entry{path.Base(o.Key), o.Size})
+			options.StartAfter = max(options.StartAfter, o.Key) // for the next attempt; pages arrive whole
 		}
-		r.timer.Reset(r.limit)
-		all = append(all, Entry{path.Base(o.Key), o.Size})
+		return ctx.Err() // a cancelled listing ends without an error
+	})
+	if err != nil {
+		return nil, err
 	}
 	slices.SortFunc(all, func(a, b Entry) int { return cmp.Compare(a.Name, b.Name) })
-	return all, r.end(r.ctx.Err()) // a cancelled listing ends without an error
+	return slices.Compact(all), nil // a resumed listing can repeat a directory
 }
 
 func (b *bucket) Remove(ctx context.Context, name string) error {
-	r := b.request(ctx, name, stallTime)
-	return unlessMissing(r.end(b.client.RemoveObject(r.ctx, b.name, r.key, minio.RemoveObjectOptions{})))
+	key := path.Join(b.prefix, name)
+	return unlessMissing(b.retry(ctx, key, stallTime, func(ctx context.Context, _ func()) error {
+		return b.client.RemoveObject(ctx, b.name, key, minio.RemoveObjectOptions{})
+	}))
 }

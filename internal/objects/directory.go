@@ -24,7 +24,7 @@ func (d Directory) path(name string) string {
 }
 
 // Put implements Store.
-func (d Directory) Put(_ context.Context, name string, content io.Reader, _ int64) error {
+func (d Directory) Put(_ context.Context, name string, content io.Reader) error {
 	path := d.path(name)
 	if err := durable.MkdirAll(filepath.Dir(path)); err != nil {
 		return err

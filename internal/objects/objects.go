@@ -10,8 +10,8 @@ import (
 
 // Store holds objects, whose names are paths with slashes.
 type Store interface {
-	// Put stores an object durably, or not at all. size is -1 if it is unknown.
-	Put(ctx context.Context, name string, content io.Reader, size int64) error
+	// Put stores an object durably, or not at all.
+	Put(ctx context.Context, name string, content io.Reader) error
 	// Get opens an object. The error is fs.ErrNotExist if there is none.
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
 	// List returns the objects and directories in dir whose names sort after a name.

@@ -63,10 +63,10 @@ func checkStore(t *testing.T, s Store) {
 	lists("", "", "[]")
 	large := strings.Repeat("x", testenv.Size(1<<10, partSize+1))
 	for _, name := range []string{"a/2", "a/1", "ab/1", "a/1"} {
-		must(t, s.Put(ctx, name, strings.NewReader("x"), 1))
+		must(t, s.Put(ctx, name, strings.NewReader("x")))
 	}
-	must(t, s.Put(ctx, "a/3", strings.NewReader(large), -1))
-	if err := s.Put(ctx, "a/4", io.MultiReader(strings.NewReader("x"), iotest.ErrReader(fs.ErrClosed)), -1); !errors.Is(err, fs.ErrClosed) {
+	must(t, s.Put(ctx, "a/3", strings.NewReader(large)))
+	if err := s.Put(ctx, "a/4", io.MultiReader(strings.NewReader("x"), iotest.ErrReader(fs.ErrClosed))); !errors.Is(err, fs.ErrClosed) {
 		t.Errorf("a failing source: %v", err)
 	}
 	lists("", "", "[a ab]")
