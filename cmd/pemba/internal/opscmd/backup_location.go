@@ -1,6 +1,7 @@
 package opscmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,19 +51,26 @@ func readCatalogs(ctx context.Context, location, history string) ([]*archive.Cat
 
 // restorableJSON is a range of restorable revisions.
 type restorableJSON struct {
-	History       string `json:"history"`
-	FirstRevision string `json:"firstRevision"`
-	LastRevision  string `json:"lastRevision"`
-	From          string `json:"from"`
-	Until         string `json:"until"`
-	FullBackups   int    `json:"fullBackups"`
+	History       string   `json:"history"`
+	FirstRevision string   `json:"firstRevision"`
+	LastRevision  string   `json:"lastRevision"`
+	From          string   `json:"from"`
+	Until         string   `json:"until"`
+	FullBackups   int      `json:"fullBackups"`
+	Bytes         int64    `json:"bytes"`
+	Members       []string `json:"members,omitempty"`
 }
 
-func restorableItem(history string, r archive.Range) cli.Item {
-	d := restorableJSON{history, fmt.Sprint(r.First.Revision), fmt.Sprint(r.Last.Revision), archive.Stamp(r.First.Time()), archive.Stamp(r.Until), r.FullBackups}
+func restorableItem(c *archive.Catalog, r archive.Range) cli.Item {
+	d := restorableJSON{c.History, fmt.Sprint(r.First.Revision), fmt.Sprint(r.Last.Revision), archive.Stamp(r.First.Time()), archive.Stamp(r.Until), r.FullBackups, r.Bytes, c.Members}
+	text := fmt.Sprintf("%s: revisions %s to %s, %s to %s, %s, %s", d.History, d.FirstRevision, d.LastRevision, d.From, d.Until, plural.Count(d.FullBackups, "full backup"), sizeText(uint64(d.Bytes)))
+	members := strings.Join(d.Members, " ")
+	if members != "" {
+		text += ", from " + members
+	}
 	return cli.Item{
-		Text:  fmt.Sprintf("%s: revisions %s to %s, %s to %s, %s", history, d.FirstRevision, d.LastRevision, d.From, d.Until, plural.Count(d.FullBackups, "full backup")),
-		Cells: []string{history, d.FirstRevision, d.LastRevision, d.From, d.Until, fmt.Sprint(d.FullBackups)},
+		Text:  text,
+		Cells: []string{d.History, d.FirstRevision, d.LastRevision, d.From, d.Until, fmt.Sprint(d.FullBackups), fmt.Sprint(d.Bytes), members},
 		Value: d,
 	}
 }
@@ -72,18 +80,20 @@ func listLocation(ctx context.Context, a *cli.App, location string) error {
 	if err != nil {
 		return err
 	}
-	out := a.List("history", "firstRevision", "lastRevision", "from", "until", "fullBackups")
+	out := a.List("history", "firstRevision", "lastRevision", "from", "until", "fullBackups", "bytes", "members")
+	var verdict error
 	for _, c := range catalogs {
 		for _, r := range c.Ranges() {
-			if err := out.Add(restorableItem(c.History, r)); err != nil {
+			if err := out.Add(restorableItem(c, r)); err != nil {
 				return err
 			}
 		}
 		if err := c.Incomplete(); err != nil {
 			a.Note("%s: %v", c.History, err)
+			verdict = cli.ErrNegative
 		}
 	}
-	return out.Close()
+	return cmp.Or(out.Close(), verdict)
 }
 
 // verifyLocation returns one result for each history.
@@ -99,8 +109,16 @@ func verifyLocation(ctx context.Context, location, history string, key backup.Ke
 				return err
 			}
 			d := verifiedBackupJSON{File: location, History: c.History}
-			if len(faults) > 0 {
-				d.Error = errors.Join(faults...).Error()
+			var failed []error
+			for _, fault := range faults {
+				if errors.Is(fault, archive.ErrUnverified) {
+					d.Unverified = append(d.Unverified, fault.Error())
+				} else {
+					failed = append(failed, fault)
+				}
+			}
+			if len(failed) > 0 {
+				d.Error, d.needsKey = errors.Join(failed...).Error(), len(failed) == 1 && cli.Is[*backup.KeyError](failed[0])
 			} else if err := d.count(ctx, scratch); err != nil {
 				return err
 			}
@@ -113,7 +131,7 @@ func verifyLocation(ctx context.Context, location, history string, key backup.Ke
 
 // withScratchStore calls use with a store in a temporary directory below parent.
 func withScratchStore(parent string, use func(*store.Store) error) error {
-	dir, err := os.MkdirTemp(parent, "pemba-replay-")
+	dir, err := makeTempDir(parent, "pemba-replay-")
 	if err != nil {
 		return err
 	}
@@ -122,4 +140,12 @@ func withScratchStore(parent string, use func(*store.Store) error) error {
 		err = errors.Join(use(scratch), scratch.Close())
 	}
 	return errors.Join(err, os.RemoveAll(dir))
+}
+
+func makeTempDir(parent, prefix string) (string, error) {
+	dir, err := os.MkdirTemp(parent, prefix)
+	if err != nil && parent == "" {
+		err = fmt.Errorf("creating a temporary directory: %w; set TMPDIR to a writable directory with space for the data", err)
+	}
+	return dir, err
 }

@@ -74,7 +74,7 @@ func chooseHistory(ctx context.Context, location, history string) (*archive.Cata
 	for _, c := range catalogs {
 		line := c.History + ": no full backup"
 		if ranges := c.Ranges(); len(ranges) > 0 {
-			line = restorableItem(c.History, ranges[len(ranges)-1]).Text
+			line = restorableItem(c, ranges[len(ranges)-1]).Text
 		}
 		lines = append(lines, line)
 	}

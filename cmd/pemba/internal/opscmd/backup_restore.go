@@ -74,7 +74,7 @@ func restoreServer(ctx context.Context, a *cli.App, open backupOpener) (err erro
 	work := ""
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
 	b, err := open(func() (_ string, err error) {
-		work, err = os.MkdirTemp("", "pemba-restore-")
+		work, err = makeTempDir("", "pemba-restore-")
 		return work, err
 	})
 	if err != nil {

@@ -40,7 +40,8 @@ func backupListCommand(a *cli.App) *cobra.Command {
 		Long: `Lists the backups in the --backup-dir of the connected node, and the state of a schedule there.
 
 With the LOCATION of a continuous backup, it lists the restorable revisions and times of each
-history. That needs no server and no key, and finds gaps but not corruption.`,
+history. That needs no server and no key, and finds gaps but not corruption. It exits with 3
+if a history cannot be restored to its end.`,
 		Args: func(c *cobra.Command, args []string) error {
 			return cli.ExactArgs(min(len(args), 1), "[LOCATION]")(c, args)
 		},

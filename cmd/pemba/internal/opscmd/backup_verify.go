@@ -28,9 +28,11 @@ needs no store, but it needs the key if there are sealed documents. With --on-se
 server reads them from its directory (pemba backup list). - is standard input.
 
 Given the location of a continuous backup, it loads every full backup and replays all changes
-in a temporary directory (TMPDIR), and compares the state hash of each revision.
+in a temporary directory (TMPDIR), and compares the state hash of each revision. Revisions from
+before a key rotation are skipped with a warning, unless the key file also has the old key.
 
-Exit codes: 0 all backups are valid, 3 at least one is invalid.`,
+Exit codes: 0 all backups are valid, 3 at least one is invalid, 1 a backup could not be read,
+4 the end of a continuous backup needs another key.`,
 		Example: "  pemba backup verify backups/*.backup",
 		Args:    cli.MinArgs(1, "FILE…"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -62,7 +64,15 @@ func verifyBackups(ctx context.Context, a *cli.App, names []string, history stri
 			label := cli.Words(name, d.History)
 			text := backupJSON{d.Revision, d.Relationships, d.Documents, d.Sealed}.text(label + " holds")
 			if d.Error != "" {
-				verdict, text = cli.ErrNegative, label+": "+d.Error
+				text = label + ": " + d.Error
+			}
+			if d.needsKey {
+				verdict = cmp.Or[error](verdict, cli.Refusedf("%s was not verified: add its private key to the file of --backup-key", label))
+			} else if d.Error != "" {
+				verdict = cli.ErrNegative
+			}
+			for _, skipped := range d.Unverified {
+				a.Note("warning: %s", skipped)
 			}
 			cells := []string{label, d.Revision, fmt.Sprint(d.Relationships), fmt.Sprint(d.Documents), fmt.Sprint(d.Sealed), d.Error}
 			if err := out.Add(cli.Item{Text: text, Cells: cells, Value: d}); err != nil {
@@ -86,7 +96,7 @@ func verifyBackup(ctx context.Context, a *cli.App, name, history string, key bac
 		d.Revision, d.Relationships, d.Documents, d.Sealed = head.Name(), end.Relationships, end.Documents, end.Sealed
 		return err
 	})
-	if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) || errors.Is(err, context.Canceled) {
+	if cli.Is[*os.PathError](err) || errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) || errors.Is(err, context.Canceled) {
 		return nil, err
 	}
 	if err != nil {
@@ -112,4 +122,7 @@ type verifiedBackupJSON struct {
 	Documents     int64  `json:"documents"`
 	Sealed        int64  `json:"sealed"`
 	Error         string `json:"error,omitempty"`
+
+	Unverified []string `json:"unverified,omitempty"` // revisions that need an earlier key
+	needsKey   bool     // Error reports no damage
 }

@@ -58,6 +58,7 @@ type memberJSON struct {
 	ClockSkewSeconds   *float64 `json:"clockSkewSeconds,omitempty"`
 	ClockWarning       string   `json:"clockWarning,omitempty"`
 	GraphWarning       string   `json:"graphWarning,omitempty"`
+	BackupWarning      string   `json:"backupWarning,omitempty"`
 	RoundTripSeconds   *float64 `json:"roundTripSeconds,omitempty"`
 	LogWriteSeconds    *float64 `json:"logWriteSeconds,omitempty"`
 
@@ -108,6 +109,8 @@ func memberHealth(m *pembav1.Member) string {
 		return "certificate expired"
 	case m.GetNearlyFull():
 		return "disk nearly full"
+	case m.GetBackupWarning() != "":
+		return "backup failing"
 	}
 	return "ok"
 }
@@ -119,7 +122,7 @@ func memberData(m *pembav1.Member) memberJSON {
 		Oldest: m.GetFloor(), Newest: m.GetHead(), Applied: m.GetApplied(), LastIndex: m.GetLastIndex(), Snapshot: m.GetSnapshot(),
 		FreeBytes: m.GetFreeBytes(), TotalBytes: m.GetTotalBytes(), NearlyFull: m.GetNearlyFull(),
 		Build: m.GetBuild(), MinVersion: m.GetMinVersion(), MaxVersion: m.GetMaxVersion(),
-		VersionLimit: m.GetVersionLimit(), CertificateExpiries: certificateExpiries(m),
+		VersionLimit: m.GetVersionLimit(), CertificateExpiries: certificateExpiries(m), BackupWarning: m.GetBackupWarning(),
 	}
 	if c := m.GetLastContact(); c != nil {
 		d.LastContactSeconds = new(c.AsDuration().Seconds())
@@ -254,6 +257,9 @@ func statusText(s *pembav1.StatusResponse) string {
 		if w := m.GetGraphWarning(); w != "" {
 			line("warning  %s serves without its graph index, so checks and lookups are slower: %s", memberName(m), w)
 		}
+		if w := m.GetBackupWarning(); w != "" {
+			line("warning  continuous backup is failing on %s: %s", memberName(m), w)
+		}
 		if w := m.GetClockWarning(); w != "" {
 			line("warning  %s: %s", memberName(m), w)
 		}
@@ -364,7 +370,7 @@ oldest and newest readable revision, and free disk space.`,
 			})
 		},
 	}
-	c.Flags().BoolVar(&exitStatus, "exit-status", false, "exit with 3 unless there is a leader and every member is healthy")
+	c.Flags().BoolVar(&exitStatus, "exit-status", false, "exit with 3 unless there is a leader, every member is healthy and no continuous backup is failing")
 	return c
 }
 
@@ -387,7 +393,7 @@ func wellStatus(s *pembav1.StatusResponse) bool {
 		return false
 	}
 	for _, m := range s.GetMembers() {
-		if !m.GetHealthy() || m.GetNearlyFull() || certificateExpired(m) {
+		if !m.GetHealthy() || m.GetNearlyFull() || certificateExpired(m) || m.GetBackupWarning() != "" {
 			return false
 		}
 	}

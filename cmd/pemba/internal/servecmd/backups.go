@@ -24,10 +24,12 @@ type backupFlags struct {
 	dir, key, to                   string
 	packing                        backup.Packing
 	interval, fullEvery, retention time.Duration
+	newCluster                     bool
 }
 
 func (f *backupFlags) declare(flags *pflag.FlagSet) {
 	flags.StringVar(&f.to, "backup-to", "", "directory or s3://BUCKET/PREFIX for continuous backup")
+	flags.BoolVar(&f.newCluster, "bootstrap-new-cluster", false, "let empty nodes bootstrap a cluster although --backup-to has their backup or cannot be read; set it for one start only")
 	flags.DurationVar(&f.interval, "backup-interval", 2*time.Second, "how often changes are shipped to --backup-to")
 	flags.DurationVar(&f.fullEvery, "backup-full-every", 24*time.Hour, "time between full backups in --backup-to")
 	flags.DurationVar(&f.retention, "backup-retention", 7*24*time.Hour, "point-in-time recovery window of --backup-to")
@@ -78,7 +80,7 @@ func (f *serveFlags) backups(log *slog.Logger) (server.Backups, *archive.Config,
 }
 
 // backupLocation does not require the location to be reachable: its outage must not keep a node
-// from starting.
+// that has data from starting.
 func (f *serveFlags) backupLocation() (objects.Store, error) {
 	to := f.backup.to
 	if objects.IsURL(to) {

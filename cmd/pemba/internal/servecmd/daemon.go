@@ -169,7 +169,7 @@ func (n *daemon) begin(ctx context.Context, f *serveFlags, begin first) error {
 	for _, file := range begin.stores {
 		n.log.Info("--bootstrap: an OpenFGA store is loaded at the first start only", "name", file.Name, "id", bootstrapStoreID(file))
 	}
-	if f.cluster.several() {
+	if f.cluster.several() || n.replica.History().Cluster == 0 {
 		ctx, n.endBootstrap = context.WithCancel(ctx)
 		n.bootstrapping.Go(func() { n.bootstrapLater(ctx, begin) })
 		return nil

@@ -169,6 +169,7 @@ func (f *serveFlags) settings(ctx context.Context, log *slog.Logger) (*settings,
 	if s.server.Backups, s.archive, err = f.backups(log); err != nil {
 		faults = append(faults, err)
 	}
+	s.replica.MayBootstrap = f.bootstrapGuard(s.archive)
 	if s.server.Auth, err = f.auth(log); err != nil {
 		faults = append(faults, err)
 	}
@@ -248,6 +249,9 @@ func (f *serveFlags) warnings() []string {
 	}
 	if f.portal.rawWrites {
 		warnings = append(warnings, "--portal-raw-writes: writes that bypass the portal are not audited; remove the flag after the repair")
+	}
+	if f.backup.newCluster {
+		warnings = append(warnings, "remove --bootstrap-new-cluster once the cluster is running: with it, nodes that lose their disks serve an empty cluster")
 	}
 	if f.backup.key != "" && f.backup.dir == "" && f.backup.to == "" {
 		warnings = append(warnings, "--backup-key has no effect without --backup-to or --backup-dir")
