@@ -191,6 +191,7 @@ func (a *Auth) identify(ctx context.Context, token string) (Identity, error) {
 	if a.oidc == nil || strings.Count(token, ".") != 2 { // it does not look like a JWT
 		return Identity{}, errWrongToken
 	}
+	core.UseClock(ctx)
 	verified, err := a.oidc.verify(ctx, token)
 	if err != nil {
 		return Identity{}, err
@@ -212,6 +213,9 @@ func (a *Auth) admitKey(ctx context.Context, k *Key) (Identity, error) {
 		calls = 0
 	} else if now := c.Start.Unix(); k.own.last.Load() != now {
 		k.own.last.Store(now)
+	}
+	if !k.until.IsZero() {
+		core.UseClock(ctx)
 	}
 	switch {
 	case !k.until.IsZero() && k.expired(a.now()):

@@ -48,6 +48,9 @@ func (s *Server) authenticate(ctx context.Context, method string) (context.Conte
 	default:
 		err = s.authenticateShared(ctx, method)
 	}
+	if err := s.backend.CheckClock(ctx); err != nil { // neither acceptance nor expiry is certain
+		return ctx, err
+	}
 	if d, ok := errors.AsType[*wire.Denial](err); ok {
 		err = httpDenial(ctx, err)
 		s.backend.Metrics.Denials.WithLabelValues(d.Why).Inc()

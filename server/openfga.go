@@ -158,7 +158,7 @@ func (s storeService) ExplainCheck(ctx context.Context, r *pembav1.ExplainCheckR
 	if resp.Remedies, err = pembaapi.FromRemedies(x.Remedies); err != nil {
 		return nil, err
 	}
-	snap, err := s.server.backend.Replica.SnapshotAt(x.Revision)
+	snap, err := s.server.backend.Replica.AnyClock().SnapshotAt(x.Revision)
 	if err != nil {
 		return nil, err
 	}

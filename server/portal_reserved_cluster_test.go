@@ -23,7 +23,7 @@ import (
 )
 
 // startCluster starts servers on members of one cluster, over real connections.
-func startCluster(t testing.TB, members int, change func(*server.Config)) []*harness {
+func startCluster(t testing.TB, members int, change func(*server.Config), configure ...func(*replica.Config)) []*harness {
 	t.Helper()
 	var networks []*peer.Network
 	var join []string
@@ -38,10 +38,14 @@ func startCluster(t testing.TB, members int, change func(*server.Config)) []*har
 	for i, n := range networks {
 		h := &harness{TB: t}
 		h.clock.set(startOfTime)
-		r, err := replica.Open(t.Context(), replica.Config{
+		c := replica.Config{
 			InMemory: true, MaxClockSkew: -1, Name: fmt.Sprint(i), Network: n, Join: join, Expect: members, Now: h.clock.now,
 			Logger: slog.New(slog.DiscardHandler), Store: store.Config{MinFree: 1, CacheBytes: 1 << 20}, Roster: map[string]string{},
-		})
+		}
+		for _, f := range configure {
+			f(&c)
+		}
+		r, err := replica.Open(t.Context(), c)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -142,7 +142,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }}: clocks differ by {{ $value | humanizeDuration }}"
-          description: A member whose clock is off by more than --max-clock-skew stops serving. Check NTP.
+          description: A member whose clock is off by more than --max-clock-skew refuses requests that depend on time. Check NTP.
       - alert: PembaClockRejected
         expr: pemba_clock_rejected == 1
         for: 1m

@@ -353,7 +353,7 @@ tests:
         severity: warning
       exp_annotations:
         summary: 'pemba: clocks differ by 1.5s'
-        description: A member whose clock is off by more than --max-clock-skew stops serving. Check NTP.
+        description: A member whose clock is off by more than --max-clock-skew refuses requests that depend on time. Check NTP.
 - name: an upgrade stays half done
   interval: 1m
   input_series:
@@ -990,7 +990,7 @@ tests:
         severity: warning
       exp_annotations:
         summary: 'pemba: clocks differ by 3s'
-        description: A member whose clock is off by more than --max-clock-skew stops serving. Check NTP.
+        description: A member whose clock is off by more than --max-clock-skew refuses requests that depend on time. Check NTP.
 - name: a clock is rejected
   interval: 1m
   input_series:

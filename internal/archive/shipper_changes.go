@@ -35,7 +35,7 @@ type tail struct {
 func (s *Shipper) confirm(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, confirmTime)
 	defer cancel()
-	sn, err := s.replica.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
+	sn, err := s.replica.AnyClock().Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
 	if err == nil {
 		sn.Close()
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -77,7 +78,7 @@ func wrongClock(ctx context.Context, n *nemesis, victim int) error {
 }
 
 // skewClock sets a clock wrong for a while. Writes must continue, a member of a cluster must
-// not answer, and afterwards nothing may be missing.
+// not decide an expiration, and afterwards nothing may be missing.
 func (n *nemesis) skewClock(ctx context.Context, victim int, skew time.Duration, restart bool, hold time.Duration) error {
 	node, client := n.cluster.nodes[victim], n.cluster.clients[victim]
 	err := node.setClock(skew)
@@ -97,6 +98,14 @@ func (n *nemesis) skewClock(ctx context.Context, victim int, skew time.Duration,
 	}
 	if answered && len(n.cluster.nodes) > 1 {
 		return fmt.Errorf("node %d answered with a clock that is off by %v", node.number, skew)
+	}
+	if len(n.cluster.nodes) == 2 {
+		if err := until(ctx, readyTimeout, func() bool {
+			_, err := n.cluster.clients[1-victim].hasWeekPass(ctx)
+			return err != nil && strings.Contains(err.Error(), "no clock has a majority")
+		}); err != nil {
+			return fmt.Errorf("one of two clocks was preferred: %w", err)
+		}
 	}
 	if err := node.setClock(node.ahead); err != nil {
 		return err

@@ -36,7 +36,7 @@ const pathReads = 10_000
 func pathLater(v view, q question) func() []engine.Relationship {
 	return func() []engine.Relationship {
 		var err error
-		if v.snap, err = v.service.config.Replica.SnapshotAt(v.snap.Revision()); err != nil {
+		if v.snap, err = v.service.config.Replica.AnyClock().SnapshotAt(v.snap.Revision()); err != nil {
 			return nil
 		}
 		defer v.snap.Close()

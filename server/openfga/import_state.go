@@ -34,6 +34,11 @@ func (s *Service) openAnswering(ctx context.Context, want scope) (*view, error) 
 
 // suspension returns the error of a store that must not answer now, or nil.
 func (v *view) suspension() error {
+	if !v.StaleAt.IsZero() {
+		if err := v.service.config.Replica.RequireClock(); err != nil {
+			return err
+		}
+	}
 	reason := v.Suspended
 	if reason == "" && !v.StaleAt.IsZero() && v.service.config.Now().After(v.StaleAt) {
 		reason = "it has been stale since " + v.StaleAt.Format(time.RFC3339) + " (--max-staleness)"

@@ -20,7 +20,7 @@ func (s *Service) OpenQueries(ctx context.Context, storeID, modelID, token strin
 		v, err := s.openAnswering(ctx, scope{store: storeID, withModel: true, model: modelID})
 		return Queries{v}, err
 	}
-	snap, err := s.config.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.AtExactSnapshot, Token: token})
+	snap, err := s.config.Replica.AnyClock().Snapshot(ctx, replica.Consistency{Mode: replica.AtExactSnapshot, Token: token})
 	if err != nil {
 		return Queries{}, err
 	}

@@ -36,7 +36,7 @@ func (s *Service) keepPurging(ctx context.Context) {
 }
 
 func (s *Service) purgeAll(ctx context.Context) error {
-	snap, err := s.config.Replica.SnapshotAt(s.config.Replica.Head())
+	snap, err := s.config.Replica.AnyClock().SnapshotAt(s.config.Replica.Head())
 	if err != nil {
 		return nil // the node has no state to read, which its health reports
 	}
@@ -54,7 +54,7 @@ func (s *Service) purgeAll(ctx context.Context) error {
 // has all of it.
 func (s *Service) purge(ctx context.Context, snap *replica.Snapshot, dead space) error {
 	propose := func(tx store.Transaction) error {
-		_, err := s.config.Replica.Propose(ctx, replica.Proposal{Tx: tx})
+		_, err := s.config.Replica.AnyClock().Propose(ctx, replica.Proposal{Tx: tx})
 		return err
 	}
 	err := inBatches(snap.Tuples(ctx, store.Filter{Namespace: dead.namespace()}, nil), deletion, func(batch []store.TupleUpdate) error {

@@ -33,7 +33,7 @@ func (s *Service) openAt(ctx context.Context, want scope, field string, current 
 	if err != nil {
 		return nil, err
 	}
-	snap, err := s.config.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.AtExactSnapshot, Token: token})
+	snap, err := s.config.Replica.AnyClock().Snapshot(ctx, replica.Consistency{Mode: replica.AtExactSnapshot, Token: token})
 	if err != nil {
 		return nil, err
 	}

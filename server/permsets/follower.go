@@ -70,10 +70,10 @@ func (s *Source) Follow(ctx context.Context, list List, after string) (*Follower
 	if after != "" {
 		c = replica.Consistency{Mode: replica.AtExactSnapshot, Token: after}
 	}
-	snap, err := s.Replica.Snapshot(ctx, c)
+	snap, err := s.Replica.AnyClock().Snapshot(ctx, c)
 	tooOld := after != "" && IsGone(err)
 	if tooOld {
-		snap, err = s.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
+		snap, err = s.Replica.AnyClock().Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
 	}
 	if err != nil {
 		return nil, err
@@ -140,7 +140,7 @@ func (f *Follower) Next(ctx context.Context, idle time.Duration) (*Step, error) 
 	if err != nil || head <= f.view.Revision() {
 		return nil, err
 	}
-	snap, err := f.source.Replica.SnapshotAt(head)
+	snap, err := f.source.Replica.AnyClock().SnapshotAt(head)
 	if err != nil {
 		return nil, err
 	}
@@ -170,6 +170,9 @@ func (f *Follower) wait(ctx context.Context, idle time.Duration) (store.Revision
 	case ctx.Err() != nil:
 		return 0, ctx.Err()
 	case waiting.Err() == nil:
+		return 0, err
+	}
+	if err := f.source.checkClock(f.view); err != nil {
 		return 0, err
 	}
 	if f.expiries.due(f.source.Now()) {

@@ -78,6 +78,9 @@ func (s *Source) viewAfter(before *View, snap *replica.Snapshot, list List) (*Vi
 	if err == nil && s.Select != nil {
 		v.List, err = s.Select(v.Schema, v.List)
 	}
+	if err == nil {
+		err = s.checkClock(v)
+	}
 	if err != nil {
 		snap.Close()
 		return nil, err
@@ -89,6 +92,20 @@ func (s *Source) viewAfter(before *View, snap *replica.Snapshot, list List) (*Vi
 		v.reader = s.reader(v, v.plan())
 	}
 	return v, nil
+}
+
+// checkClock refuses a view that expirations could change while the clock is disputed.
+func (s *Source) checkClock(v *View) error {
+	fault := s.Replica.ClockFault()
+	if fault == nil {
+		return nil
+	}
+	for _, p := range v.List {
+		if r, _, err := p.relation(v.Schema); err == nil && replica.ExpirationsAffect(v.Schema, r) {
+			return fault
+		}
+	}
+	return nil
 }
 
 func (s *Source) newView(snap *replica.Snapshot, list List) (v *View, err error) {

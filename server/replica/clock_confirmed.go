@@ -53,10 +53,14 @@ func (w *wallClock) advance() clockReading {
 
 // ConfirmedTime returns now, or an earlier time if neither the other voters nor the monotonic
 // clock confirm that it is that late. Whatever deletes data because of its age must use it.
+// While the clock is disputed, it returns the Unix epoch.
 func (r *Replica) ConfirmedTime(now time.Time) time.Time {
 	w := r.wall
 	if w.limit < 0 {
 		return now
+	}
+	if r.ClockFault() != nil {
+		return time.Unix(0, 0).In(now.Location())
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -73,7 +77,6 @@ type savedClock struct {
 	Confirmed time.Time     `json:"confirmed"`
 	Step      time.Duration `json:"step,omitempty"`
 	Remaining time.Duration `json:"remaining,omitempty"` // of the step's probation
-	Agreed    time.Time     `json:"agreed,omitzero"`
 }
 
 // loadClock continues from the saved times, or else from that of the log or the backup.
@@ -89,9 +92,9 @@ func (r *Replica) loadClock(f *files) {
 			s.Confirmed = r.config.BackupTime
 		}
 	}
-	r.wall.update(func(p *peerClocks) {
-		p.agreed, r.wall.confirmed = s.Agreed, confirmedClock{s.Confirmed, s.Step, s.Remaining}
-	})
+	r.wall.mu.Lock()
+	r.wall.confirmed = confirmedClock{s.Confirmed, s.Step, s.Remaining}
+	r.wall.mu.Unlock()
 	if !found {
 		r.saveClock(f)
 	}
@@ -104,9 +107,6 @@ func (r *Replica) saveClock(f *files) {
 	at := w.advance()
 	s := savedClock{Confirmed: w.confirmed.base.Add(at.uptime), Step: w.confirmed.step, Remaining: max(w.confirmed.due-at.uptime, 0)}
 	w.mu.Unlock()
-	if agreed := w.peers.Load().agreed; !agreed.IsZero() {
-		s.Agreed = agreed.Add(at.uptime)
-	}
 	data, err := json.Marshal(s)
 	if err == nil {
 		err = f.stable.Set([]byte(clockKey), data)

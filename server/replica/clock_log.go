@@ -22,30 +22,26 @@ func (r *Replica) logAhead() time.Duration {
 
 // appendStamped sets the time of an encoded command and appends it on the leader.
 func (r *Replica) appendStamped(ctx context.Context, data []byte) (*applied, error) {
-	now, err := r.entryTime(ctx)
-	if err != nil {
+	if err := r.awaitClockSample(ctx); err != nil {
 		return nil, err
 	}
-	stamp(data, now)
+	if err := r.resetLogTime(ctx); err != nil {
+		return nil, err
+	}
+	at := r.wall.read()
+	if fault := r.wall.fault(at); fault != nil {
+		return r.appendDisputed(ctx, data, fault)
+	}
+	stamp(data, at.wall)
 	return r.appendToLog(ctx, data)
 }
 
-// entryTime returns the time for the leader's next entry, after resetting the log's if needed.
-func (r *Replica) entryTime(ctx context.Context) (time.Time, error) {
-	if err := r.awaitClockSample(ctx); err != nil {
-		return time.Time{}, err
-	}
-	if r.version() >= formatClocks && r.logAhead() > r.wall.tolerance() {
-		if err := r.resetLogTime(ctx); err != nil {
-			return time.Time{}, err
-		}
-	}
-	at := r.wall.read()
-	return at.wall, r.wall.fault(at)
-}
-
+// resetLogTime sets the log's time back if it is ahead of an undisputed clock.
 func (r *Replica) resetLogTime(ctx context.Context) error {
 	w := r.wall
+	if r.version() < formatClocks || r.logAhead() <= w.tolerance() {
+		return nil
+	}
 	select {
 	case w.resetting <- struct{}{}:
 		defer func() { <-w.resetting }()
@@ -53,8 +49,8 @@ func (r *Replica) resetLogTime(ctx context.Context) error {
 		return ctx.Err()
 	}
 	ahead, at := r.logAhead(), w.read()
-	if err := w.fault(at); err != nil || ahead <= w.tolerance() {
-		return err
+	if w.fault(at) != nil || ahead <= w.tolerance() {
+		return nil
 	}
 	data, err := (&command{kind: kindTime, time: at.wall.UnixMilli()}).encode()
 	if err != nil {
@@ -88,7 +84,7 @@ func (s *state) resetTime(ms int64) {
 // checkLogTime covers cluster versions that cannot reset the log's time. It refuses a
 // transaction that depends on a relationship which has expired for the log but not for checks.
 func (r *Replica) checkLogTime(ctx context.Context, tx *store.Transaction) error {
-	if r.version() >= formatClocks {
+	if r.version() >= formatClocks || r.ClockFault() != nil {
 		return nil
 	}
 	ahead := r.logAhead()

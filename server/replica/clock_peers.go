@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -15,10 +16,6 @@ const (
 	clockSampleEvery = time.Second
 	clockSamplePause = 100 * time.Millisecond // between rounds that requests ask for
 	clockSampleAge   = 10 * time.Second       // after which a silent voter no longer counts
-
-	// undecidedSkew is tolerated when nothing shows which of two clocks is wrong, because
-	// both members have to stop then.
-	undecidedSkew = time.Minute
 )
 
 // clockSample bounds the base of a voter's clock. The voter read it between the request and
@@ -27,7 +24,6 @@ type clockSample struct {
 	id               raft.ServerID
 	earliest, latest time.Time
 	taken            time.Duration
-	deviationMs      *int64 // from its own peerClocks.agreed; nil if unknown
 }
 
 // offset returns the least amount by which a base is ahead of the sample.
@@ -38,63 +34,64 @@ func (s *clockSample) offset(base time.Time) time.Duration {
 // peerClocks is an immutable view of the other voters' clocks.
 type peerClocks struct {
 	alone, voter bool // this node is the only voter; it is a voter
+	voters       int
 	samples      []clockSample
-	agreed       time.Time // base of the cluster's time when a majority last had one; zero if unknown
+	agreed       time.Time // base of the cluster's time when a majority last supported this clock; zero after a start
 }
 
 type clockVerdict struct {
-	skew      time.Duration
-	rejected  bool
-	clocks    int  // of voters, that were compared
-	tied      bool // exactly half of them contradict this one
-	unanimous bool // none does
+	skew      time.Duration // from the median; if the clock is disputed, from the furthest voter
+	supported bool          // a majority of all voters is within the limit
+	unanimous bool          // no voter is beyond it
+	disputed  bool          // neither
+	outvoted  bool          // it is disputed, and the other voters have a majority for another time
 }
 
-// judge compares a base with the median of the voters' clocks.
+// judge compares a base with the voters' clocks.
 func (p *peerClocks) judge(base time.Time, limit time.Duration) clockVerdict {
 	if len(p.samples) == 0 {
 		return clockVerdict{}
 	}
 	offsets := make([]time.Duration, 0, maxExpect)
-	if p.voter {
-		offsets = append(offsets, 0)
-	}
 	for i := range p.samples {
 		offsets = append(offsets, p.samples[i].offset(base))
 	}
-	slices.Sort(offsets)
-	n := len(offsets)
-	low, high := offsets[(n-1)/2], offsets[n/2]
-	v := clockVerdict{skew: max(low, 0) + min(high, 0), clocks: n, unanimous: offsets[0] >= -limit && offsets[n-1] <= limit}
-	v.rejected = v.skew.Abs() > limit
-	if v.tied = !v.rejected && (low < -limit || high > limit); !v.tied {
+	if p.voter {
+		offsets = append(offsets, 0)
+	}
+	n, others, near := len(offsets), offsets[:len(p.samples)], countNear(offsets, 0, limit)
+	v := clockVerdict{supported: near > p.voters/2, unanimous: near == n}
+	if v.disputed = !v.supported && !v.unanimous; v.disputed {
+		v.skew = slices.MaxFunc(others, func(a, b time.Duration) int { return cmp.Compare(a.Abs(), b.Abs()) })
+		v.outvoted = slices.ContainsFunc(others, func(o time.Duration) bool { return countNear(others, o, limit) > p.voters/2 })
 		return v
 	}
-	for i := range p.samples {
-		if s := &p.samples[i]; p.losesTie(base, s, limit) {
-			v.skew, v.rejected = s.offset(base), true
-		}
-	}
+	slices.Sort(offsets)
+	v.skew = max(offsets[(n-1)/2], 0) + min(offsets[n/2], 0)
 	return v
 }
 
-// losesTie decides against the clock that has moved further from the last agreed time.
-func (p *peerClocks) losesTie(base time.Time, s *clockSample, limit time.Duration) bool {
-	apart := s.offset(base).Abs()
-	if apart <= limit {
-		return false
+func countNear(offsets []time.Duration, to, limit time.Duration) (n int) {
+	for _, o := range offsets {
+		if (o - to).Abs() <= limit {
+			n++
+		}
 	}
-	if p.agreed.IsZero() {
-		return s.deviationMs != nil || apart > undecidedSkew
+	return n
+}
+
+// fallbackTime dates the entries of a disputed leader. It decides no expiration, but must not
+// move the log's time into the future: it continues the last agreed time, or else is the
+// earliest of the clocks.
+func (p *peerClocks) fallbackTime(at clockReading) time.Time {
+	if !p.agreed.IsZero() {
+		return p.agreed.Add(at.uptime)
 	}
-	ours, theirs := base.Sub(p.agreed).Abs(), s.offset(p.agreed).Abs()
-	if s.deviationMs != nil {
-		theirs = (time.Duration(*s.deviationMs) * time.Millisecond).Abs()
+	var ahead time.Duration
+	for i := range p.samples {
+		ahead = max(ahead, p.samples[i].offset(at.base()))
 	}
-	if (ours - theirs).Abs() < apart/2 { // the deviations do not explain the difference
-		return apart > undecidedSkew
-	}
-	return ours > theirs
+	return at.wall.Add(-ahead)
 }
 
 // update publishes a changed copy of the view. change runs under mu.
@@ -118,11 +115,14 @@ func (r *Replica) watchClock() {
 		s := r.clockStatus()
 		r.logClockChange(last, s)
 		last = s
+		r.predictRefusals()
+		outvoted := r.wall.verdict().outvoted
 		if r.node.established.Load() && r.usable() == nil {
-			if err := r.leadByClock(s); err != nil && r.ctx.Err() == nil {
+			if err := r.leadByClock(outvoted); err != nil && r.ctx.Err() == nil {
 				r.complain("the leader could not act on a clock problem; retrying", "error", err)
 			}
 		}
+		r.wall.outvoted.Store(outvoted) // after the transfer, which needs raft messages
 		select {
 		case <-time.After(clockSamplePause):
 		case <-r.over:
@@ -137,15 +137,13 @@ func (r *Replica) watchClock() {
 	}
 }
 
-// leadByClock hands over leadership if the clock is rejected. Such a member may still win an
-// election, because it may be the only one with the whole log, but it stamps no entry.
-func (r *Replica) leadByClock(s ClockStatus) error {
+// leadByClock transfers the leadership of an outvoted member, and resets the time of an idle log.
+func (r *Replica) leadByClock(outvoted bool) error {
 	if w := r.wall; w.limit >= 0 && !w.peers.Load().alone && !isClosed(w.sampled) {
-		return nil // entryTime would wait for a sample, which only this goroutine takes
+		return nil
 	}
-	if !s.Rejected {
-		_, err := r.entryTime(r.ctx) // resets the time of an idle log
-		return err
+	if !outvoted {
+		return r.resetLogTime(r.ctx)
 	}
 	heir, err := r.bestSuccessor(r.ctx)
 	if err != nil || heir.ID == "" {
@@ -158,7 +156,7 @@ func (r *Replica) logClockChange(last, s ClockStatus) {
 	log, tolerance := r.config.Logger, r.wall.tolerance()
 	switch {
 	case s.Rejected && !last.Rejected:
-		log.Error("this node's clock differs from the cluster's; it refuses requests until the clock is corrected", "skew", s.Skew.String())
+		log.Error("this node's clock has no majority; it refuses requests that depend on time until the clocks agree", "skew", s.Skew.String())
 	case last.Rejected && !s.Rejected:
 		log.Info("this node's clock agrees with the cluster's again")
 	case last.warning(tolerance) == "" && s.warning(tolerance) != "":
@@ -177,7 +175,7 @@ func (r *Replica) compareClocks() {
 		return slices.ContainsFunc(voters, func(s raft.Server) bool { return s.ID == id })
 	}
 	w.update(func(p *peerClocks) {
-		p.voter = votes(r.id)
+		p.voter, p.voters = votes(r.id), len(voters)
 		p.alone = p.voter && len(voters) == 1
 		p.samples = slices.DeleteFunc(p.samples, func(s clockSample) bool { return !votes(s.id) })
 	})
@@ -195,11 +193,10 @@ func (r *Replica) compareClocks() {
 			p.samples = slices.DeleteFunc(p.samples, func(s clockSample) bool { return !recent(s) })
 		}
 		v := p.judge(at.base(), w.limit)
-		majority := v.clocks > len(voters)/2 && !v.tied
-		if majority || p.alone {
+		if v.supported {
 			p.agreed = at.base().Add(-v.skew)
 		}
-		if majority && v.unanimous {
+		if v.supported && v.unanimous {
 			w.confirmed = confirmedClock{base: at.base()}
 		}
 	})
@@ -213,10 +210,7 @@ func (r *Replica) sampleClock(of raft.Server) {
 		return
 	}
 	received, theirs := w.uptime(), time.UnixMilli(answer.GetNowUnixMs())
-	sample := clockSample{
-		id: of.ID, earliest: theirs.Add(-received), latest: theirs.Add(time.Millisecond - sent),
-		taken: received, deviationMs: answer.ClockDeviationMs,
-	}
+	sample := clockSample{id: of.ID, earliest: theirs.Add(-received), latest: theirs.Add(time.Millisecond - sent), taken: received}
 	w.update(func(p *peerClocks) {
 		p.samples = append(slices.DeleteFunc(p.samples, func(s clockSample) bool { return s.id == of.ID }), sample)
 	})
@@ -226,11 +220,8 @@ func (r *Replica) sampleClock(of raft.Server) {
 func (r *Replica) describeClock(to *peerv1.StateResponse) {
 	s, at := r.clockStatus(), r.wall.read()
 	to.NowUnixMs, to.ClockWarning = at.wall.UnixMilli(), s.warning(r.wall.tolerance())
-	if s.Rejected {
-		to.ClockFault = "its clock is " + skewText(s.Skew, r.wall.limit)
-	}
-	if agreed := r.wall.peers.Load().agreed; !agreed.IsZero() {
-		to.ClockDeviationMs = new(at.base().Sub(agreed).Milliseconds())
+	if v := r.wall.verdict(); v.disputed {
+		to.ClockFault = "it refuses requests that depend on time: its clock is " + v.text(r.wall.limit)
 	}
 }
 
@@ -238,11 +229,11 @@ func (r *Replica) describeClock(to *peerv1.StateResponse) {
 func (r *Replica) judgeOlderClock(m *Member) {
 	limit := r.wall.limit
 	if m.MaxFormat < formatClocks && limit > 0 && m.ClockSkew.Abs()-m.RoundTrip > limit && r.ClockFault() == nil {
-		m.clockFault = "its clock is " + skewText(m.ClockSkew, limit)
+		m.clockFault = "its clock is " + clockVerdict{skew: m.ClockSkew, outvoted: true}.text(limit)
 	}
 }
 
-// checkSuccessorClock refuses to transfer leadership to a member whose clock is rejected.
+// checkSuccessorClock refuses to transfer leadership to a member whose clock is disputed.
 func (r *Replica) checkSuccessorClock(ctx context.Context, s raft.Server) error {
 	if m, _ := r.askMember(ctx, s, nil); m.clockFault != "" {
 		return refuse(ClusterState, "%s cannot lead: %s", s.ID, m.clockFault)

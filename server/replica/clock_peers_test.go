@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -50,8 +51,8 @@ func wantClockRefusal(t *testing.T, r *Replica) {
 		sn.Close()
 	}
 	_, write := r.Propose(t.Context(), Proposal{})
-	for i, err := range []error{read, write, r.Serving(), r.Lagging(0), r.Stale()} {
-		if err == nil || !strings.Contains(err.Error(), "correct the clock") {
+	for i, err := range []error{read, write} {
+		if err == nil || !strings.Contains(err.Error(), "depend on time") {
 			t.Errorf("call %d with a wrong clock: %v", i, err)
 		}
 	}
@@ -59,25 +60,17 @@ func wantClockRefusal(t *testing.T, r *Replica) {
 
 func TestWrongClockIsRejected(t *testing.T) {
 	for _, c := range []struct {
-		members               int
-		skew                  time.Duration
-		leader, restart, lost bool
+		skew            time.Duration
+		leader, restart bool
 	}{
-		{members: 3, skew: month, leader: true},
-		{members: 3, skew: -month, leader: true},
-		{members: 3, skew: month, restart: true},
-		{members: 3, skew: -10 * time.Second},
-		{members: 3, skew: month, leader: true, lost: true},
-		{members: 2, skew: month, leader: true},
-		{members: 2, skew: -month, restart: true},
+		{skew: month, leader: true},
+		{skew: -month, leader: true},
+		{skew: month, restart: true},
+		{skew: -10 * time.Second},
 	} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			grouped(t, func(t *testing.T, g *group) {
-				clocks := g.foundWithClocks(c.members)
-				if c.lost {
-					g.kill(g.follower())
-					pause(t.Context(), 2*clockSampleAge)
-				}
+				clocks := g.foundWithClocks(3)
 				wrong := g.follower()
 				if c.leader {
 					wrong = g.leader()
@@ -92,6 +85,9 @@ func TestWrongClockIsRejected(t *testing.T) {
 				wantClockRefusal(t, wrong)
 				pause(t.Context(), expiryEvery+choresEvery)
 				wantClockRefusal(t, wrong)
+				if wrong.Lagging(0) == nil || wrong.ineligible() == nil {
+					t.Error("the member is ready, or may be elected")
+				}
 
 				leader := g.leader()
 				if _, err := leader.TransferLeader(t.Context(), string(wrong.id)); err == nil {
@@ -147,25 +143,83 @@ func TestAllClocksAreSet(t *testing.T) {
 	})
 }
 
-func TestClockTies(t *testing.T) {
+func TestClockVerdicts(t *testing.T) {
 	base := time.Unix(1e9, 0)
 	for name, c := range map[string]struct {
-		apart     time.Duration
-		agreed    time.Time
-		deviation *int64
-		rejected  bool
+		voters             int
+		others             []time.Duration
+		disputed, outvoted bool
 	}{
-		"founders":              {month, time.Time{}, nil, true},
-		"we are new":            {20 * time.Second, time.Time{}, new(int64), true},
-		"they are new":          {month, base, nil, false},
-		"we restarted":          {month, base.Add(-time.Hour), new(month.Milliseconds()), false},
-		"a little drift":        {20 * time.Second, base, new(int64), false},
-		"much unexplained skew": {time.Hour, base, new(int64), true},
+		"majority":       {3, []time.Duration{0, month}, false, false},
+		"uncontradicted": {5, []time.Duration{0}, false, false},
+		"minority":       {3, []time.Duration{month, month}, true, true},
+		"tie":            {3, []time.Duration{8 * time.Second}, true, false},
+		"all differ":     {3, []time.Duration{week, month}, true, false},
+		"two of five":    {5, []time.Duration{0, month}, true, false},
 	} {
-		theirs := base.Add(c.apart)
-		p := peerClocks{voter: true, agreed: c.agreed, samples: []clockSample{{earliest: theirs, latest: theirs, deviationMs: c.deviation}}}
-		if v := p.judge(base, DefaultMaxClockSkew); v.rejected != c.rejected || !v.tied {
+		p := peerClocks{voter: true, voters: c.voters}
+		for _, d := range c.others {
+			p.samples = append(p.samples, clockSample{earliest: base.Add(d), latest: base.Add(d)})
+		}
+		if v := p.judge(base, DefaultMaxClockSkew); v.disputed != c.disputed || v.outvoted != c.outvoted {
 			t.Errorf("%s: %+v", name, v)
+		}
+	}
+}
+
+func TestClockTie(t *testing.T) {
+	for _, c := range []struct {
+		skew    time.Duration
+		restart bool
+	}{{month, false}, {-month, false}, {month, true}} {
+		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
+			grouped(t, func(t *testing.T, g *group) {
+				clocks := g.foundWithClocks(2)
+				wrong, right := g.leader(), g.follower()
+				clocks[wrong.config.Name].set(c.skew)
+				if c.restart {
+					g.shut(wrong)
+					wrong = g.again(wrong)
+				}
+				pause(t.Context(), expiryEvery+choresEvery)
+				for _, r := range []*Replica{wrong, right} {
+					wantTie(t, r)
+				}
+				clocks[wrong.config.Name].set(0)
+				pause(t.Context(), 2*clockSampleEvery)
+				if !readable(t, right, guest) || right.store.Floor() != 0 {
+					t.Error("the relationship or its history is gone")
+				}
+			})
+		})
+	}
+}
+
+func wantTie(t *testing.T, r *Replica) {
+	t.Helper()
+	wantClockRefusal(t, r)
+	if err := r.Lagging(0); err != nil || slices.ContainsFunc(r.askMembers(t.Context(), nil).Members, func(m Member) bool { return m.Healthy }) {
+		t.Errorf("the member should be ready, but none healthy: %v", err)
+	}
+	if confirmed, fallback := r.ConfirmedTime(r.config.Now()), r.wall.peers.Load().fallbackTime(r.wall.read()); confirmed.Unix() != 0 || time.Since(fallback).Abs() > time.Second {
+		t.Errorf("confirmed time %v, fallback time %v", confirmed, fallback)
+	}
+	write := touch(t, "document:plan#viewer@user:anne")
+	if result, err := r.AnyClock().Propose(t.Context(), Proposal{Tx: write}); err != nil || time.Since(result.Time).Abs() > time.Second {
+		t.Errorf("a write is dated %v: %v", result.Time, err)
+	}
+	rel := write.Updates[0].Relationship
+	for name, tx := range map[string]store.Transaction{
+		"create":       {Updates: []store.Update{{Op: store.Create, Relationship: rel}}},
+		"guard":        {Guards: []store.Guard{{Resource: rel.Resource, Permission: "view", Subject: rel.Subject}}},
+		"precondition": {Preconditions: []store.Precondition{{Filter: store.Filter{ResourceType: "document"}}}},
+		"expiry":       {Expired: []engine.Relationship{rel}},
+	} {
+		_, local := r.AnyClock().Propose(t.Context(), Proposal{Tx: tx})
+		for _, err := range []error{local, r.proposeOwn(t.Context(), tx)} { // only the leader checks the second
+			if err == nil || !strings.Contains(err.Error(), "depend on time") {
+				t.Errorf("%s: %v", name, err)
+			}
 		}
 	}
 }

@@ -26,6 +26,10 @@ type wallClock struct {
 	wake      chan struct{}              // requests a round of samples
 	resetting chan struct{}              // held, like a lock, while the log's time is reset
 
+	refused     atomic.Bool  // the current dispute affects requests
+	outvoted    atomic.Bool  // at the last comparison
+	schemaWrite sync.RWMutex // keeps the schema fixed while a disputed leader checks and appends a command
+
 	mu        sync.Mutex
 	confirmed confirmedClock
 	setBack   time.Duration // size of the last backward step
@@ -76,26 +80,31 @@ func (w *wallClock) resample() {
 	}
 }
 
-// fault returns an error if the other voters contradict a reading.
+func (w *wallClock) verdict() clockVerdict { return w.peers.Load().judge(w.read().base(), w.limit) }
+
+// fault returns an error if a reading is disputed.
 func (w *wallClock) fault(at clockReading) error {
 	v := w.peers.Load().judge(at.base(), w.limit)
-	if !v.rejected {
+	if !v.disputed {
 		return nil
 	}
 	w.resample() // all clocks may have been set together
-	return &UnavailableError{Msg: "this node's clock is " + skewText(v.skew, w.limit), RetryAfter: time.Second}
+	return &UnavailableError{Msg: "requests that depend on time are refused: this node's clock is " + v.text(w.limit), RetryAfter: time.Second}
 }
 
-func skewText(skew, limit time.Duration) string {
-	direction := "ahead of"
-	if skew < 0 {
+func (v clockVerdict) text(limit time.Duration) string {
+	direction, other, remedy := "ahead of", "the cluster's", "correct the clock"
+	if v.skew < 0 {
 		direction = "behind"
 	}
-	return fmt.Sprintf("%v %s the cluster's, and --max-clock-skew is %v: correct the clock", skew.Abs().Round(100*time.Millisecond), direction, limit)
+	if !v.outvoted {
+		other, remedy = "another voter's, no clock has a majority", "check the clocks of all voters"
+	}
+	return fmt.Sprintf("%v %s %s, and --max-clock-skew is %v: %s", v.skew.Abs().Round(100*time.Millisecond), direction, other, limit, remedy)
 }
 
-// ClockFault returns an *UnavailableError while this node refuses requests because its
-// clock differs from those of the other voters. It never blocks.
+// ClockFault returns an *UnavailableError while this node's clock is disputed: a voter
+// contradicts it, and no majority supports it. It never blocks.
 func (r *Replica) ClockFault() error {
 	if len(r.wall.peers.Load().samples) == 0 {
 		return nil
@@ -129,7 +138,7 @@ func (r *Replica) awaitClockSample(ctx context.Context) error {
 // ClockStatus describes a node's wall clock.
 type ClockStatus struct {
 	Skew        time.Duration // the clock minus the majority's, beyond what network delay explains
-	Rejected    bool          // the node refuses requests because of Skew
+	Rejected    bool          // the node refuses requests that depend on time because of Skew
 	LogAhead    time.Duration // the log's time minus the clock, if positive
 	Unconfirmed time.Duration // the clock minus ConfirmedTime
 	SetBack     time.Duration // the last backward step of the log's time or a single node's clock, for a day
@@ -147,7 +156,7 @@ func (r *Replica) clockStatus() ClockStatus {
 	defer w.mu.Unlock()
 	at := w.advance()
 	v := w.peers.Load().judge(at.base(), w.limit)
-	s.Skew, s.Rejected, s.Unconfirmed = v.skew, v.rejected, at.base().Sub(w.confirmed.base)
+	s.Skew, s.Rejected, s.Unconfirmed = v.skew, v.disputed, at.base().Sub(w.confirmed.base)
 	if at.uptime-w.setBackAt < setBackShown {
 		s.SetBack = w.setBack
 	}

@@ -30,6 +30,9 @@ func (r *Replica) anyExpiring(ctx context.Context, matches func(*engine.Relation
 // unconfirmed clock only for those that the schema disallows, and only if no others remain.
 func (r *Replica) sweepForSchema(ctx context.Context, text string) error {
 	now := r.config.Now()
+	if err := r.RequireClock(); err != nil {
+		return err
+	}
 	confirmed := r.ConfirmedTime(now)
 	if err := r.sweep(ctx, confirmed, nil); err != nil || confirmed.Equal(now) {
 		return err

@@ -129,7 +129,7 @@ func (i *Import) Total() int { return i.total }
 func (i *Import) Commit(ctx context.Context, p Proposal) (Result, error) {
 	if i.total == 0 {
 		p.Tx = store.Transaction{Actor: p.Tx.Actor, Metadata: p.Tx.Metadata}
-		return i.replica.Propose(ctx, p)
+		return i.replica.AnyClock().Propose(ctx, p)
 	}
 	ctx = withRequestID(ctx, p.RequestID)
 	c := &command{kind: kindImport, key: newRetryKey(p.Identity, p.RetryKey)}

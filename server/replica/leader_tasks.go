@@ -122,7 +122,7 @@ func (r *Replica) removeExpired(ctx context.Context, now time.Time, done *leader
 // dropStages drops abandoned imports.
 func (r *Replica) dropStages(ctx context.Context, now time.Time) error {
 	ids := r.machine.abandoned(now.Add(-stageAge))
-	if len(ids) == 0 {
+	if len(ids) == 0 || r.ClockFault() != nil {
 		return nil
 	}
 	_, err := r.propose(ctx, &command{kind: kindDrop, drops: ids})

@@ -292,7 +292,7 @@ func (r *Replica) hash(ctx context.Context, rev store.Revision) (h store.Hash, e
 	if err := r.await(ctx, rev); err != nil {
 		return h, err
 	}
-	sn, err := r.SnapshotAt(rev)
+	sn, err := r.AnyClock().SnapshotAt(rev)
 	if err != nil {
 		return h, err
 	}

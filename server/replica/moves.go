@@ -5,7 +5,7 @@ import "github.com/pemba-authz/pemba/server/store"
 // JudgeRenames returns the error with which a schema and its renames would be refused on the
 // newest state of this node. It writes nothing.
 func (r *Replica) JudgeRenames(text string, renames []store.Move) error {
-	snap, err := r.SnapshotAt(r.Head())
+	snap, err := r.AnyClock().SnapshotAt(r.Head())
 	if err != nil {
 		return err
 	}

@@ -26,10 +26,16 @@ func (r *Replica) Judge(ctx context.Context, snap *Snapshot, tx store.Transactio
 	if err := r.checkVersion(&tx); err != nil {
 		return nil, err
 	}
+	if err := r.checkClock(&command{tx: tx}, r.ClockFault()); err != nil {
+		return nil, err
+	}
 	tx = r.asApplied(tx)
 	verdict, err := snap.Judge(ctx, tx)
 	if inUse, ok := errors.AsType[*store.SchemaInUseError](err); !ok || !inUse.Expiring() || !tx.OnlySchema() {
 		return verdict, err
+	}
+	if err := r.RequireClock(); err != nil {
+		return nil, err
 	}
 	for rel, err := range snap.Expiring(ctx) { // proposeSchema removes these first
 		if err != nil {

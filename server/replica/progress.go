@@ -67,6 +67,9 @@ func (r *Replica) ineligible() error {
 	if stall := r.disk.fault(); stall != nil {
 		return stall
 	}
+	if r.wall.outvoted.Load() {
+		return errors.New("a majority of the voters rejects this node's clock")
+	}
 	p := &r.progress
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -49,6 +49,13 @@ const (
 // whether the transaction may still be applied, and that of ctx, if nothing was
 // proposed.
 func (r *Replica) Propose(ctx context.Context, p Proposal) (Result, error) {
+	if err := r.RequireClock(); err != nil {
+		return Result{}, err
+	}
+	return r.proposeTransaction(ctx, p)
+}
+
+func (r *Replica) proposeTransaction(ctx context.Context, p Proposal) (Result, error) {
 	ctx = withRequestID(ctx, p.RequestID)
 	c := &command{kind: kindTransaction, tx: p.Tx, key: newRetryKey(p.Identity, p.RetryKey)}
 	if p.Tx.Schema == nil {
@@ -57,7 +64,7 @@ func (r *Replica) Propose(ctx context.Context, p Proposal) (Result, error) {
 	if err := r.checkSpace(c); err != nil {
 		return Result{}, err
 	}
-	if err := r.ClockFault(); err != nil {
+	if err := r.checkClock(c, r.ClockFault()); err != nil {
 		return Result{}, err
 	}
 	if err := r.checkLogTime(ctx, &c.tx); err != nil {

@@ -72,6 +72,10 @@ func (s *Snapshot) Counter(name string) (c store.Counter, ok bool) {
 // The error is a *TokenError, a *store.ExpiredRevisionError, an *UnavailableError
 // or that of ctx.
 func (r *Replica) Snapshot(ctx context.Context, c Consistency) (*Snapshot, error) {
+	return r.withClock(r.consistentSnapshot(ctx, c))
+}
+
+func (r *Replica) consistentSnapshot(ctx context.Context, c Consistency) (*Snapshot, error) {
 	if err := r.usable(); err != nil {
 		return nil, err
 	}
@@ -105,7 +109,7 @@ func (r *Replica) Snapshot(ctx context.Context, c Consistency) (*Snapshot, error
 		return nil, err
 	}
 	if c.Mode == AtExactSnapshot {
-		return r.SnapshotAt(named)
+		return r.AnyClock().SnapshotAt(named)
 	}
 	if reader, ok := ctx.Value(ReaderKey{}).(Reader); ok {
 		reader.Reads(ctx, age)
@@ -116,14 +120,11 @@ func (r *Replica) Snapshot(ctx context.Context, c Consistency) (*Snapshot, error
 // SnapshotAt returns the state at a revision that this node has. The error is a
 // *store.ExpiredRevisionError or a *store.FutureRevisionError.
 func (r *Replica) SnapshotAt(rev store.Revision) (*Snapshot, error) {
-	if rev == 0 {
-		return nil, &store.ExpiredRevisionError{Revision: rev, Floor: r.store.Floor()}
-	}
-	return r.snapshot(rev, -1)
+	return r.withClock(r.AnyClock().SnapshotAt(rev))
 }
 
 func (r *Replica) snapshot(rev store.Revision, age time.Duration) (*Snapshot, error) {
-	if err := cmp.Or(r.Damaged(), r.ClockFault()); err != nil {
+	if err := r.Damaged(); err != nil {
 		return nil, err
 	}
 	sn, err := r.store.Snapshot(rev)

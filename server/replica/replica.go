@@ -352,7 +352,7 @@ func (r *Replica) shut(node func(*node) error) error {
 // Serving returns why the node cannot serve requests at the moment, nil if it can.
 // It never blocks.
 func (r *Replica) Serving() error {
-	if err := cmp.Or(r.usable(), r.ClockFault()); err != nil {
+	if err := cmp.Or(r.usable(), r.clockUnready()); err != nil {
 		return err
 	}
 	if _, err := r.node.lead(); err == nil {

@@ -130,13 +130,13 @@ func (r *Replica) bounded(ctx context.Context) (time.Duration, error) {
 	return r.fresh.age(), nil
 }
 
-// Stale returns an error if the state is too old for readers who name no revision,
-// or the clock is rejected. It never blocks.
+// Stale returns an error if the state is too old for readers who name no revision.
+// It never blocks.
 func (r *Replica) Stale() error {
 	if age, most := r.fresh.age(), r.config.MaxStaleness; most > 0 && age > most {
 		return &UnavailableError{Msg: tooOld(age, most), RetryAfter: time.Second}
 	}
-	return r.ClockFault()
+	return nil
 }
 
 // tooOld says that a state is older than allowed.
@@ -150,7 +150,7 @@ func tooOld(age, most time.Duration) string {
 // Lagging returns an error if this node cannot serve reads that may be at most this
 // old; 0 or less allows any known age. It never blocks.
 func (r *Replica) Lagging(most time.Duration) error {
-	if err := cmp.Or(r.usable(), r.ClockFault()); err != nil {
+	if err := cmp.Or(r.usable(), r.clockUnready()); err != nil {
 		return err
 	}
 	if r.draining.Load() {

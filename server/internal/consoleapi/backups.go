@@ -102,7 +102,7 @@ func (b *backupDirectory) TakeBackup(_ *consolev1.TakeBackupRequest, out grpc.Se
 		return status.Error(codes.FailedPrecondition, "another backup is running: wait until it has finished")
 	}
 	defer b.taking.Unlock()
-	snap, err := b.Replica.Snapshot(out.Context(), replica.Consistency{Mode: replica.FullyConsistent})
+	snap, err := b.Replica.AnyClock().Snapshot(out.Context(), replica.Consistency{Mode: replica.FullyConsistent})
 	if err != nil {
 		return err
 	}

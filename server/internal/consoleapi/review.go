@@ -13,7 +13,6 @@ import (
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
-	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -98,7 +97,7 @@ func (v *review) decide(ctx context.Context, s *API, plan core.SchemaPlan, resp 
 // newestStored returns a view of the newest revision, and the number of
 // relationships of each kind at exactly that revision.
 func (s *API) newestStored(ctx context.Context) (*core.ReadView, map[store.Kind]int64, error) {
-	fresh, err := s.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
+	fresh, err := s.Snapshot(ctx, wire.FullyConsistent)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -107,7 +106,7 @@ func (s *API) newestStored(ctx context.Context) (*core.ReadView, map[store.Kind]
 	if _, err := s.Replica.WaitFor(ctx, stats.Head); err != nil { // an import may still be writing the revision
 		return nil, nil, err
 	}
-	snap, err := s.Replica.SnapshotAt(stats.Head)
+	snap, err := s.SnapshotAt(ctx, stats.Head)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -93,7 +93,7 @@ func (s *Backend) CheckWrite(ctx context.Context, tx *store.Transaction) error {
 // admit binds a transaction to the schema and the claims under which it was admitted. This node's
 // state therefore suffices to admit most writes, but only the newest state justifies a refusal.
 func (s *Backend) admit(ctx context.Context, tx store.Transaction) (*admission, error) {
-	if snap, err := s.Replica.SnapshotAt(s.Replica.Head()); err == nil {
+	if snap, err := s.Replica.AnyClock().SnapshotAt(s.Replica.Head()); err == nil {
 		if a := (&admission{Backend: s, tx: new(tx), snap: snap}); a.run(ctx) == nil {
 			return a, nil
 		}

@@ -160,7 +160,7 @@ func (s *Backend) snapshotAt(ctx context.Context, rev store.Revision) (*replica.
 	if rev == 0 {
 		return s.Snapshot(ctx, wire.FullyConsistent)
 	}
-	return s.Replica.SnapshotAt(rev)
+	return s.SnapshotAt(ctx, rev)
 }
 
 // modelAt returns the schema without its suspension, and the stored kinds.
@@ -180,7 +180,7 @@ func (s *Backend) modelAt(ctx context.Context, snap *replica.Snapshot) (effect.M
 }
 
 func (s *Backend) stillValid(ctx context.Context, plan *bulk.Plan, replayed bool) (bool, error) {
-	snap, err := s.Replica.SnapshotAt(s.Replica.Head())
+	snap, err := s.Replica.AnyClock().SnapshotAt(s.Replica.Head())
 	if err != nil {
 		return false, err
 	}

@@ -60,7 +60,7 @@ func faultOf(err error) string {
 func (s *Backend) pathLater(a *ReadView, q wire.CheckQuestion) func() []engine.Relationship {
 	revision, now, values := a.Snap.Revision(), a.Engine.Now, a.Engine.Context
 	return func() []engine.Relationship {
-		snap, err := s.Replica.SnapshotAt(revision)
+		snap, err := s.Replica.AnyClock().SnapshotAt(revision)
 		if err != nil {
 			return nil
 		}

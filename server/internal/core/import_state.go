@@ -31,7 +31,7 @@ func (s *Backend) importState() (*importAt, error) {
 	if head == 0 {
 		return next, nil
 	}
-	snap, err := s.Replica.SnapshotAt(head)
+	snap, err := s.Replica.AnyClock().SnapshotAt(head)
 	if err != nil {
 		return nil, err
 	}
@@ -48,9 +48,13 @@ func (s *Backend) importState() (*importAt, error) {
 }
 
 // importStale returns an error if the copy is older than its import allows.
-func (s *Backend) importStale(code codes.Code) error {
+func (s *Backend) importStale(ctx context.Context, code codes.Code) error {
 	at, err := s.importState()
-	if err != nil || at.MaxStaleness <= 0 || at.Age(s.Clock()) <= at.MaxStaleness {
+	if err != nil || at.MaxStaleness <= 0 {
+		return err
+	}
+	UseClock(ctx)
+	if err := s.Replica.RequireClock(); err != nil || at.Age(s.Clock()) <= at.MaxStaleness {
 		return err
 	}
 	return status.Errorf(code, "the copy of SpiceDB is stale: it may lack changes since %s, and --max-staleness is %gs; "+
@@ -59,7 +63,7 @@ func (s *Backend) importStale(code codes.Code) error {
 
 // CheckCurrent fails with a code if the main schema's relationships are a stale copy.
 func (s *Backend) CheckCurrent(ctx context.Context, consistency *v1.Consistency, code codes.Code) error {
-	if s.importStale(code) == nil || wire.Header(ctx, importstate.VerifyHeader) != "" {
+	if s.importStale(ctx, code) == nil || wire.Header(ctx, importstate.VerifyHeader) != "" {
 		return nil
 	}
 	snap, err := s.Snapshot(ctx, consistency) // this node may only be behind
@@ -67,18 +71,18 @@ func (s *Backend) CheckCurrent(ctx context.Context, consistency *v1.Consistency,
 		return err
 	}
 	snap.Close()
-	return s.importStale(code)
+	return s.importStale(ctx, code)
 }
 
 // checkGuardsOnCopy refuses guards where a check would fail. A guard that must not hold would
 // otherwise pass because of what the copy lacks.
-func (a *admission) checkGuardsOnCopy(context.Context) error {
+func (a *admission) checkGuardsOnCopy(ctx context.Context) error {
 	if len(a.tx.Guards) == 0 {
 		return nil
 	} else if a.stored.Type(SuspendedDefinition) != nil {
 		return errSuspended
 	}
-	return a.importStale(codes.FailedPrecondition)
+	return a.importStale(ctx, codes.FailedPrecondition)
 }
 
 // checkSoleWriter enforces importstate.State.SoleWriterSince. An import writes one document.

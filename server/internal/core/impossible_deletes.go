@@ -59,7 +59,7 @@ func (a *admission) checkDeleteFilter(ctx context.Context, f store.Filter) error
 		}
 	}
 	f.Subject = &store.SubjectFilter{Type: f.Subject.Type, ID: f.Subject.ID}
-	view := ReadView{Snap: a.snap, Engine: engine.Engine{Now: a.Now()}}
+	view := ReadView{Snap: a.snap, Engine: engine.Engine{Now: a.Now()}, ClockFault: a.Replica.ClockFault()}
 	return view.Relationships(ctx, f, "", func(stored engine.Relationship) (bool, error) {
 		asked := stored.Key()
 		asked.Subject.Relation = relation

@@ -123,7 +123,7 @@ func (a *admission) commit(ctx context.Context, key string) (replica.Result, err
 	defer end()
 	tx := a.tx
 	if writerOf(ctx) == ByPortal { // an action may end its caller's session, and continue
-		return a.Replica.Propose(ctx, replica.Proposal{Tx: *tx, RequestID: RequestID(ctx)})
+		return a.Replica.AnyClock().Propose(ctx, replica.Proposal{Tx: *tx, RequestID: RequestID(ctx)})
 	}
 	if err := a.Access.RecheckIfOld(ctx); err != nil {
 		return replica.Result{}, err
@@ -132,7 +132,7 @@ func (a *admission) commit(ctx context.Context, key string) (replica.Result, err
 		key = "" // a repetition is no longer a claim, so it would not match; if_version stops it
 	}
 	tx.Actor = cmp.Or(CallerName(ctx), tx.Actor)
-	result, err := a.Replica.Propose(ctx, replica.Proposal{Tx: *tx, RetryKey: key, Identity: tx.Actor, RequestID: RequestID(ctx)})
+	result, err := a.Replica.AnyClock().Propose(ctx, replica.Proposal{Tx: *tx, RetryKey: key, Identity: tx.Actor, RequestID: RequestID(ctx)})
 	if err != nil {
 		if len(tx.Updates) > 0 {
 			err = WithoutSchema(err, tx.Updates[0].Relationship)

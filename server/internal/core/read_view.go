@@ -24,6 +24,8 @@ type ReadView struct {
 	Snap   *replica.Snapshot
 	Engine engine.Engine
 	Store  *openfga.State // nil for the main schema
+
+	ClockFault error // why Engine.Now must not decide an expiration; usually nil
 }
 
 // Close releases the snapshot.
@@ -76,6 +78,9 @@ func (s *Backend) expiryTime(snap *replica.Snapshot, consistency *v1.Consistency
 	return at, err
 }
 
+// undated replaces a disputed time in cursors, because another member may serve the next page.
+var undated = time.Unix(0, 0)
+
 // ResumeReadView is NewReadView for a request that can have a cursor. With a
 // cursor, the revision and the time come from the cursor, and consistency is
 // ignored. ResumeReadView also returns the cursors for the request and the place
@@ -86,7 +91,11 @@ func (s *Backend) ResumeReadView(ctx context.Context, r wire.PagedRequest, consi
 		if err != nil {
 			return nil, nil, "", err
 		}
-		return a, wire.NewCursors(r, a.Engine.Now, a.Snap.Token()), "", nil
+		at := a.Engine.Now
+		if a.ClockFault != nil {
+			at = undated
+		}
+		return a, wire.NewCursors(r, at, a.Snap.Token()), "", nil
 	}
 	values, err := wire.ToContext(caveatContext, s.Limits.Context)
 	if err != nil {
@@ -100,11 +109,15 @@ func (s *Backend) ResumeReadView(ctx context.Context, r wire.PagedRequest, consi
 	if err != nil {
 		return nil, nil, "", err
 	}
-	snap, err := s.Replica.SnapshotAt(rev)
+	snap, err := s.SnapshotAt(ctx, rev)
 	if err != nil {
 		return nil, nil, "", err
 	}
-	a, err := s.viewForCall(ctx, snap, c.Now, values)
+	now := c.Now
+	if now.Equal(undated) {
+		now = s.Now()
+	}
+	a, err := s.viewForCall(ctx, snap, now, values)
 	return a, c, after, err
 }
 
@@ -124,11 +137,17 @@ func (s *Backend) ViewOfSnapshot(snap *replica.Snapshot, now time.Time, values m
 	if current.Type(suspensionType) != nil {
 		a.Engine.Refuse = s.suspensionOf(current).refuse
 	}
+	s.guardExpirations(a)
 	return a, nil
 }
 
 // Snapshot returns a snapshot with the requested consistency.
 func (s *Backend) Snapshot(ctx context.Context, consistency *v1.Consistency) (*replica.Snapshot, error) {
+	snap, err := s.awaitSnapshot(ctx, consistency)
+	return s.admitSnapshot(ctx, snap, err)
+}
+
+func (s *Backend) awaitSnapshot(ctx context.Context, consistency *v1.Consistency) (*replica.Snapshot, error) {
 	c, err := wire.ToConsistency(consistency)
 	if err != nil {
 		return nil, err
@@ -142,7 +161,7 @@ func (s *Backend) Snapshot(ctx context.Context, consistency *v1.Consistency) (*r
 		}
 		c = replica.Consistency{Mode: replica.MinimizeLatency}
 	}
-	snap, err := s.Replica.Snapshot(ctx, c)
+	snap, err := s.Replica.AnyClock().Snapshot(ctx, c)
 	s.Metrics.Waited.Observe(time.Since(start).Seconds())
 	if c.Mode != replica.AtLeastAsFresh {
 		return snap, err
@@ -151,7 +170,7 @@ func (s *Backend) Snapshot(ctx context.Context, consistency *v1.Consistency) (*r
 		return snap, err
 	}
 	if s.Mismatched != nil {
-		return s.Replica.Snapshot(ctx, *s.Mismatched)
+		return s.Replica.AnyClock().Snapshot(ctx, *s.Mismatched)
 	}
 	return nil, err
 }
@@ -161,7 +180,11 @@ func (s *Backend) Now() time.Time { return s.Clock().UTC().Truncate(time.Microse
 
 // NewestSchema returns the newest schema that this node has applied.
 func (s *Backend) NewestSchema(ctx context.Context) (*schema.Schema, error) {
-	a, err := s.NewReadView(ctx, nil, nil)
+	snap, err := s.awaitSnapshot(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	a, err := s.viewForCall(ctx, snap, s.Now(), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -193,6 +216,9 @@ func (a *ReadView) Relationships(ctx context.Context, f store.Filter, place stri
 			if err := Pause(ctx); err != nil {
 				return err
 			}
+		}
+		if a.ClockFault != nil && r.Trait != nil && !r.Trait.Expires.IsZero() {
+			return a.ClockFault
 		}
 		if !r.Trait.Alive(a.Engine.Now) {
 			continue

@@ -54,7 +54,7 @@ func (s *Backend) WriteSchema(ctx context.Context, w SchemaWrite) (result replic
 }
 
 func (s *Backend) writeSchemaOnce(ctx context.Context, w SchemaWrite) (replica.Result, error) {
-	snap, err := s.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
+	snap, err := s.Replica.AnyClock().Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
 	if err != nil {
 		return replica.Result{}, err
 	}
@@ -146,7 +146,7 @@ func (s *Backend) JudgeSchema(ctx context.Context, snap *replica.Snapshot, p Sch
 // schemaConflict adds the author and reason of the conflicting schema, unless they may be another team's.
 func (s *Backend) schemaConflict(ctx context.Context, e *store.SchemaVersionError) error {
 	conflict := &wire.SchemaConflictError{Err: e}
-	snap, err := s.Replica.SnapshotAt(s.Replica.Head())
+	snap, err := s.Replica.AnyClock().SnapshotAt(s.Replica.Head())
 	if err != nil {
 		return conflict
 	}

@@ -41,7 +41,7 @@ func (s *Backend) Sources() (*Sources, error) {
 	} else if head == 0 {
 		return &Sources{Revision: 1}, nil // the first revision is empty
 	}
-	snap, err := s.Replica.SnapshotAt(head)
+	snap, err := s.Replica.AnyClock().SnapshotAt(head)
 	if err != nil {
 		if s.Replica.Head() > head { // the revision may have expired meanwhile
 			return s.Sources()
@@ -129,7 +129,7 @@ func (s *Backend) sourceState(name string) (*sourceAt, error) {
 	if known != nil && known.revision >= all.Revision {
 		return known, nil
 	}
-	snap, err := s.Replica.SnapshotAt(all.Revision)
+	snap, err := s.Replica.AnyClock().SnapshotAt(all.Revision)
 	if err != nil {
 		return nil, err
 	}

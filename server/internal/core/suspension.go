@@ -198,7 +198,7 @@ func schemaWrite(ctx context.Context, text string, seen store.Revision, reason s
 // EndSuspension restores the schema if the operation, which is complete, has suspended it.
 func (s *Backend) EndSuspension(ctx context.Context, op Operation) error {
 	return s.writeSuspension(ctx, func() (*store.Transaction, error) {
-		snap, err := s.Replica.SnapshotAt(s.Replica.Head()) // it includes the operation's last read or write
+		snap, err := s.Replica.AnyClock().SnapshotAt(s.Replica.Head()) // it includes the operation's last read or write
 		if err != nil {
 			return nil, err
 		}

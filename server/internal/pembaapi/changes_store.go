@@ -38,7 +38,7 @@ func (s undoSource) Changes(ctx context.Context, after store.Revision) iter.Seq2
 func (s undoSource) onlySuspends(rev store.Revision) bool {
 	var texts [2]string
 	for i, at := range []store.Revision{rev - 1, rev} {
-		snap, err := s.backend.Replica.SnapshotAt(at)
+		snap, err := s.backend.Replica.AnyClock().SnapshotAt(at)
 		if err != nil {
 			return false
 		}

@@ -17,7 +17,6 @@ import (
 	"github.com/pemba-authz/pemba/server/internal/undo"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
-	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -227,7 +226,7 @@ type undoTarget struct {
 }
 
 func (t *undoTarget) Read(ctx context.Context, f func(undo.Source) error) error {
-	snap, err := t.backend.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
+	snap, err := t.backend.Snapshot(ctx, wire.FullyConsistent)
 	if err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func (s *revisionService) requestedToken(ctx context.Context, req *pembav1.Resol
 // addTimes adds the times that this node can read. A revision that it cannot read still
 // resolves.
 func (s *revisionService) addTimes(resp *pembav1.ResolveRevisionResponse) error {
-	if snap, err := s.Replica.SnapshotAt(store.Revision(resp.Revision)); err == nil {
+	if snap, err := s.Replica.AnyClock().SnapshotAt(store.Revision(resp.Revision)); err == nil {
 		defer snap.Close()
 		written, err := snap.Time()
 		if err != nil {
@@ -74,7 +74,7 @@ func (s *revisionService) addTimes(resp *pembav1.ResolveRevisionResponse) error 
 		}
 		resp.Time = wire.FromTime(written)
 	}
-	if head, err := s.Replica.SnapshotAt(s.Replica.Head()); err == nil {
+	if head, err := s.Replica.AnyClock().SnapshotAt(s.Replica.Head()); err == nil {
 		defer head.Close()
 		_, since, err := head.Retained()
 		if err != nil {

@@ -93,7 +93,7 @@ func (s *materializeService) listedAt(ctx context.Context, r *materialize.Lookup
 	if token != nil {
 		c = replica.Consistency{Mode: replica.AtExactSnapshot, Token: token.Token}
 	}
-	snap, err := s.Replica.Snapshot(ctx, c)
+	snap, err := s.Replica.AnyClock().Snapshot(ctx, c)
 	err = s.notReached(token, err)
 	if permsets.IsGone(err) { // callers begin anew then, without cursor and revision
 		return nil, status.Errorf(codes.Aborted, "reload the permission sets, without a cursor or revision: %v", err)

@@ -36,7 +36,7 @@ func (p *permissionsService) ExportBulkRelationships(r *v1.ExportBulkRelationshi
 	}
 	defer a.Close()
 	if len(metadata.ValueFromIncomingContext(ctx, wire.BackupHeader)) > 0 {
-		a.Engine.Now = p.Replica.ConfirmedTime(a.Engine.Now)
+		a.Engine.Now, a.ClockFault = p.Replica.ConfirmedTime(a.Engine.Now), nil
 	}
 	done, err := p.Work(ctx, core.LongWork)
 	if err != nil {

@@ -138,7 +138,7 @@ func (w *watcher) start(cursor *v1.ZedToken) error {
 	if cursor != nil {
 		c = replica.Consistency{Mode: replica.AtExactSnapshot, Token: cursor.Token}
 	}
-	snap, err := w.Replica.Snapshot(w.stream.Context(), c)
+	snap, err := w.Replica.AnyClock().Snapshot(w.stream.Context(), c)
 	if err != nil {
 		return err
 	}
@@ -191,7 +191,7 @@ func (w *watcher) next(ctx context.Context) (store.Revision, error) {
 
 // catchUp sends the revisions after w.sent up to head.
 func (w *watcher) catchUp(ctx context.Context, head store.Revision) error {
-	snap, err := w.Replica.SnapshotAt(head)
+	snap, err := w.Replica.AnyClock().SnapshotAt(head)
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 
 // schemaAt returns the main schema at a revision, or an empty one.
 func (w *watcher) schemaAt(rev store.Revision) (*schema.Schema, error) {
-	snap, err := w.Replica.SnapshotAt(rev)
+	snap, err := w.Replica.AnyClock().SnapshotAt(rev)
 	if err != nil {
 		return nil, err
 	}

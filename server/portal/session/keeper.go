@@ -160,6 +160,9 @@ func (k *Keeper) Flush(ctx context.Context) error {
 // Sweep deletes expired sessions, and the times of last use of sessions that no longer
 // exist.
 func (k *Keeper) Sweep(ctx context.Context) error {
+	if k.config.Replica.ClockFault() != nil {
+		return nil
+	}
 	snap, err := k.config.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.MinimizeLatency})
 	if err != nil {
 		return err

@@ -135,7 +135,7 @@ func bootstrap(ctx context.Context, r *replica.Replica, f first) (bool, error) {
 // missingIn returns what is still to be written: the schema and its relationships if there
 // is no schema, and the store files that were never loaded.
 func (f first) missingIn(ctx context.Context, r *replica.Replica) (missing first, err error) {
-	snap, err := r.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
+	snap, err := r.AnyClock().Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
 	if err != nil {
 		return first{}, fmt.Errorf("bootstrap: %w", err)
 	}

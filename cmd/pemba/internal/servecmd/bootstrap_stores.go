@@ -48,7 +48,7 @@ func bootstrapStores(ctx context.Context, r *replica.Replica, files []*fgafile.S
 		err := datacmd.WithStoreNode(r, func(n *cli.Node) error { return loadStore(ctx, n, file) })
 		if err == nil {
 			mark := store.DocumentUpdate{Key: loadedKey(file), Class: store.ClassOpen, Value: []byte("true")}
-			_, err = r.Propose(ctx, replica.Proposal{Tx: store.Transaction{Documents: []store.DocumentUpdate{mark}, Actor: "bootstrap"}})
+			_, err = r.AnyClock().Propose(ctx, replica.Proposal{Tx: store.Transaction{Documents: []store.DocumentUpdate{mark}, Actor: "bootstrap"}})
 		}
 		if err != nil {
 			return fmt.Errorf("bootstrap: store %q: %w", file.Name, err)

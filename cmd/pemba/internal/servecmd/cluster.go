@@ -60,7 +60,7 @@ func (f *clusterFlags) declare(flags *pflag.FlagSet) {
 	flags.StringVar(&f.minFree, "min-free-disk", "256MiB", "free space below which only deletes are accepted")
 	f.maxStaleness, f.diskStallExit = replica.DefaultMaxStaleness, replica.DefaultDiskStallExit
 	f.maxClockSkew = replica.DefaultMaxClockSkew
-	flags.Var((*durationOrOff)(&f.maxClockSkew), "max-clock-skew", "maximum clock skew from the majority, above which the node refuses requests and leadership; off: trust the clock, also for deleting expired data")
+	flags.Var((*durationOrOff)(&f.maxClockSkew), "max-clock-skew", "maximum clock skew from the majority, above which the node refuses requests that depend on time; off: trust the clock, also for deleting expired data")
 	flags.Var((*durationOrOff)(&f.maxStaleness), "max-staleness", "maximum staleness of reads that name no exact revision; a node that lags further waits briefly, then refuses them and is not ready; off: no limit")
 	flags.DurationVar(&f.diskStall, "disk-stall-timeout", replica.DefaultDiskStall, "transfer leadership and become not ready when a write to disk takes longer than this")
 	flags.Var((*durationOrOff)(&f.diskStallExit), "disk-stall-exit", "exit when a write to disk takes longer than this, unless the node is the only voter; off: never")
