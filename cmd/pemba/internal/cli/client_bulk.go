@@ -147,3 +147,15 @@ func (w *BulkWrite) send(messages <-chan *pembav1.WriteBulkRequest, keepalive bo
 func OutcomeUnknown(err error) bool {
 	return errors.Is(err, context.Canceled) || IsCode(err, codes.Unavailable) || IsCode(err, codes.DeadlineExceeded) || IsCode(err, codes.Internal)
 }
+
+// RequireBulk refuses something that a server before 0.4.0 would accept, but get wrong.
+func (c *Client) RequireBulk(ctx context.Context, what string) error {
+	w, err := c.StartBulk(ctx, &pembav1.WriteBulkOptions{})
+	if err == nil {
+		_, err = w.Run(nil, func(*pembav1.WriteBulkResponse) {})
+	}
+	if IsCode(err, codes.Unimplemented) {
+		return Refusedf("%s requires a server of version 0.4.0 or newer", what)
+	}
+	return ctx.Err() // the call itself reports other errors
+}

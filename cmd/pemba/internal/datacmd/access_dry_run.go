@@ -36,6 +36,11 @@ func (d *dryRun) declare(c *cobra.Command) {
 
 // write previews a write with its preconditions.
 func (d *dryRun) write(ctx context.Context, a *cli.App, cl *cli.Client, w *pembav1.ProposedWrite) error {
+	if len(w.Preconditions) > 0 {
+		if err := cl.RequireBulk(ctx, "--dry-run with preconditions"); err != nil {
+			return err
+		}
+	}
 	_, err := d.run(ctx, a, cl, &pembav1.CompareAccessRequest{After: &pembav1.CompareAccessRequest_Write{Write: w}})
 	if err == nil {
 		a.Note("dry run: nothing was written")

@@ -8,6 +8,9 @@ import (
 	"io"
 	"strings"
 
+	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/schema"
+
 	"github.com/pemba-authz/pemba/server/store"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -120,6 +123,9 @@ func deleteMatching(ctx context.Context, a *cli.App, cl *cli.Client, f filter, c
 	request := &v1.DeleteRelationshipsRequest{RelationshipFilter: f.RelationshipFilter, OptionalPreconditions: conditions}
 	w, err := cl.StartBulk(ctx, &pembav1.WriteBulkOptions{Delete: request})
 	if cli.IsCode(err, codes.Unimplemented) {
+		if s, err := cl.Schema(ctx); n > store.MaxDelete && f.OptionalRelation == "" && (err != nil || len(effect.Model{Schemas: []*schema.Schema{s}}.Excluding()) > 0) {
+			return cli.Refusedf("a server before 0.4.0 may delete exclusions before grants: upgrade it, or delete one relation at a time, grants first")
+		}
 		r, err := cl.Permissions.DeleteRelationships(ctx, request)
 		if bar.Finish(); err != nil {
 			return err

@@ -6,6 +6,9 @@ import (
 	"math"
 	"strings"
 
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/effect"
+
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
 
@@ -66,6 +69,11 @@ func (f *moveFlags) run(ctx context.Context, a *cli.App, cl *cli.Client, m store
 	stored, err := cl.SchemaText(ctx, "")
 	if err != nil {
 		return err
+	}
+	if s, err := stored.Compile(); err == nil && m.Check(s, s) == nil && len(effect.UnsafeInBatches(s, engine.Renaming(m))) > 0 {
+		if err := cl.RequireBulk(ctx, "a move whose batches could grant access"); err != nil {
+			return err
+		}
 	}
 	summary, err := f.compare(ctx, a, cl, m)
 	var objection string
