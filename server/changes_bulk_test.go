@@ -65,13 +65,16 @@ func TestSuspension(t *testing.T) {
 		s.require(s.writeBulk(suspending(ctx), &pembav1.WriteBulkOptions{Delete: &v1.DeleteRelationshipsRequest{RelationshipFilter: &v1.RelationshipFilter{OptionalRelation: "owner"}}}))
 		s.fails(s.checkError("view"), codes.FailedPrecondition, "document#view is suspended")
 		s.require(s.checkError("edit"))
+		suspended := s.readSchema()
 		_, err := s.schemas.WriteSchema(ctx, &v1.WriteSchemaRequest{Schema: bannedGroupsSchema})
 		if s.fails(err, codes.FailedPrecondition, "--end-suspension"); abandon {
-			_, err = s.schemas.WriteSchema(metadata.AppendToOutgoingContext(ctx, server.SuspendHeader, "end"), &v1.WriteSchemaRequest{Schema: bannedGroupsSchema})
+			_, err = s.schemas.WriteSchema(metadata.AppendToOutgoingContext(ctx, server.SuspendHeader, "end"), &v1.WriteSchemaRequest{Schema: suspended})
 		} else {
 			err = s.writeBulk(ctx, o, lines...)
 		}
 		s.require(err)
+		_, err = s.schemas.WriteSchema(ctx, &v1.WriteSchemaRequest{Schema: suspended})
+		s.fails(err, codes.FailedPrecondition, "read during a suspension")
 		if s.mayView("document:a", "user:0") != abandon {
 			t.Errorf("abandoned: %t, but the check says otherwise", abandon)
 		}

@@ -31,7 +31,7 @@ var layers = map[string]room{
 	},
 	"cmd/pemba/internal/cli": {
 		ours: []string{
-			"engine", "engine/caveat", "schema", "schema/syntax", "server", "server/api/pemba/console/v1", "server/api/pemba/v1",
+			"internal/importstate", "engine", "engine/caveat", "schema", "schema/syntax", "server", "server/api/pemba/console/v1", "server/api/pemba/v1",
 			"server/backup", "server/openfga", "server/permsets", "server/replica", "server/store", "server/suite", "server/textfile",
 			"internal/moment", "internal/schemapart",
 		},

@@ -111,7 +111,10 @@ func (s *Backend) PlanSchema(ctx context.Context, snap *replica.Snapshot, w Sche
 	if err != nil {
 		return p, err
 	}
-	text := strings.TrimPrefix(w.Text, textfile.Mark)
+	text, err := state.withoutMarker(strings.TrimPrefix(w.Text, textfile.Mark))
+	if err != nil {
+		return p, err
+	}
 	if w.isPart(ctx) {
 		text, err = joinPart(sc, stored, text, w.Parts, p.Tx.Moves)
 	} else if w.Bootstrap && len(others) > 0 {

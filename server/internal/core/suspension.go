@@ -3,8 +3,6 @@ package core
 import (
 	"cmp"
 	"context"
-	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -26,23 +24,14 @@ import (
 // A suspension is a schema in which some permissions are nil, and a marker definition holds the
 // original text. Queries of them fail. Whatever does not know the marker denies: permission
 // sets, older members and copies. Past revisions and backups keep their suspension.
-const (
-	suspensionType   = importstate.WriteInProgress
-	suspensionPrefix = "\n\ndefinition " + suspensionType + " {\n\t// "
-)
+const suspensionType = importstate.WriteInProgress
 
-// Operation identifies a change, so that only its repetition ends its suspension.
-type Operation struct {
-	Name  string `json:"name"`
-	Input string `json:"input"`
-}
+// Operation identifies a change.
+type Operation = importstate.Operation
 
 // suspension describes a stored schema. Without Permissions, original is the stored one.
 type suspension struct {
-	Operation
-	Permissions []string `json:"permissions"`
-	Text        string   `json:"schema"`
-
+	importstate.Suspension
 	stored, original *schema.Schema
 }
 
@@ -60,12 +49,9 @@ func (s *Backend) suspensionOf(stored *schema.Schema) *suspension {
 	}
 	state := &suspension{stored: stored, original: stored}
 	if stored.Type(suspensionType) != nil {
-		_, encoded, _ := strings.Cut(stored.Source(), suspensionPrefix)
-		encoded, _, _ = strings.Cut(encoded, "\n")
-		if text, err := base64.StdEncoding.DecodeString(encoded); err == nil && json.Unmarshal(text, state) == nil {
-			if original, err := compileSchema(state.Text); err == nil {
-				state.original = original
-			}
+		state.Suspension = importstate.SuspensionOf(stored.Source())
+		if original, err := compileSchema(state.Text); err == nil {
+			state.original = original
 		}
 	}
 	s.suspension.Store(state)
@@ -101,7 +87,7 @@ func (p *suspension) covers(names []string) bool {
 
 func (p *suspension) remedy() string {
 	return fmt.Sprintf("a large %s is incomplete: wait for it, or run it again with the same input if it has stopped; "+
-		"to serve the data as it is, run `pemba schema write FILE --end-suspension`", p.Name)
+		"to serve the data as it is, run `pemba schema write FILE --end-suspension` with the output of `pemba schema read` and an unscoped key", p.Name)
 }
 
 // refuse implements engine.Engine.Refuse.
@@ -153,7 +139,7 @@ func (s *Backend) suspending(ctx context.Context, op Operation, permissions []st
 	case state.covers(permissions):
 		return nil, nil
 	}
-	next := &suspension{Operation: cmp.Or(state.Operation, op), Text: state.original.Source()}
+	next := &suspension{Suspension: importstate.Suspension{Operation: cmp.Or(state.Operation, op), Text: state.original.Source()}}
 	var served, visible []string
 	for _, r := range effect.Dependents(state.original, slices.Concat(permissions, state.Permissions)) {
 		if s.Reserved != nil && s.Reserved.schema.Type(r.Type.Name) != nil {
@@ -187,8 +173,23 @@ func (p *suspension) schemaText() (string, error) {
 			r.Expr = &schema.Nil{}
 		}
 	}
-	encoded, err := json.Marshal(p)
-	return draft.Canonical() + suspensionPrefix + base64.StdEncoding.EncodeToString(encoded) + "\n}\n", err
+	return draft.Canonical() + p.Definition(), nil
+}
+
+// withoutMarker replaces a copy of the suspended schema, which is what clients read meanwhile, by
+// the original. Only a restore, into an empty store, may write the marker.
+func (p *suspension) withoutMarker(text string) (string, error) {
+	if !strings.Contains(text, suspensionType) || len(p.stored.Types()) == 0 && len(importstate.SuspensionOf(text).Permissions) > 0 {
+		return text, nil
+	}
+	next, err := compileSchema(text)
+	if err != nil || next.Type(suspensionType) == nil {
+		return text, nil // the store reports errors
+	}
+	if slices.ContainsFunc(schema.Diff(p.stored, next), func(c schema.Change) bool { return !c.Comment() }) {
+		return "", failedPrecondition("the schema has %s, so it was read during a suspension and lacks the rules of some permissions; start from another version of `pemba schema history`", suspensionType)
+	}
+	return p.original.Source(), nil
 }
 
 func schemaWrite(ctx context.Context, text string, seen store.Revision, reason string) *store.Transaction {

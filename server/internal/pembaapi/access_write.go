@@ -39,6 +39,7 @@ func (s *accessService) previewWrite(ctx context.Context, v *core.ReadView, w *p
 		size := min(cmp.Or(int(o.GetBatchSize()), core.DefaultPartSize), s.Replica.MaxAtomic())
 		return &tx, s.PreviewImport(ctx, v.Snap, &tx, core.Import{PartSize: size, SkipIdentical: o.GetSkipIdentical()})
 	}
+	tx.Bulk = len(tx.Deletes) > 0 && len(tx.Updates) == 0 && !w.GetAtomic() // as in WriteBulk
 	return &tx, s.Preview(ctx, v.Snap, &tx)
 }
 

@@ -63,6 +63,10 @@ func planUndo(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pemba
 	} else if err != nil {
 		return nil, err
 	}
+	first := slices.MinFunc(selection.Ranges, func(a, b undo.Range) int { return cmp.Compare(a.First, b.First) }).First
+	if err := checkNotRenamed(b, v, first, plan); err != nil {
+		return nil, err
+	}
 	var batch []store.Update
 	for u := range plan.Updates() {
 		// Constraints connect only the relationships of one resource.

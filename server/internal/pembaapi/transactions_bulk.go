@@ -57,6 +57,7 @@ func (t *transactionService) deleteBulk(stream pembav1.TransactionService_WriteB
 	if err != nil {
 		return core.Written{}, err
 	}
+	tx.Bulk = true // its matches were counted and confirmed under one name
 	return t.DeleteAll(stream.Context(), tx, progress)
 }
 

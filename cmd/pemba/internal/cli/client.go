@@ -7,6 +7,8 @@ import (
 	"iter"
 	"strconv"
 
+	"github.com/pemba-authz/pemba/internal/importstate"
+
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc"
@@ -160,9 +162,9 @@ func (c *Client) Schema(ctx context.Context) (*schema.Schema, error) {
 }
 
 // Compile compiles what was stored. It has no imports. Types that are hidden from a scoped key
-// become placeholders.
+// become placeholders. Suspended permissions keep their rules, which say what excludes.
 func (s StoredSchema) Compile() (*schema.Schema, error) {
-	compiled, err := CompileSchema("", s.Text)
+	compiled, err := CompileSchema("", importstate.SuspensionOf(s.Text).Text)
 	if err != nil {
 		compiled, _, err = CompilePart("", s.Text)
 	}

@@ -7,6 +7,8 @@ import (
 	"iter"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/importstate"
+
 	"google.golang.org/grpc/codes"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -158,4 +160,12 @@ func (c *Client) RequireBulk(ctx context.Context, what string) error {
 		return Refusedf("%s requires a server of version 0.4.0 or newer", what)
 	}
 	return ctx.Err() // the call itself reports other errors
+}
+
+// NoteSuspension warns if permissions are still suspended after a change.
+func (a *App) NoteSuspension(ctx context.Context, cl *Client) {
+	stored, _ := cl.SchemaText(ctx, "") // only the warning is lost
+	if s := importstate.SuspensionOf(stored.Text); len(s.Permissions) > 0 {
+		a.Note("warning: permissions remain suspended until a large %s is complete, or you run `pemba schema write FILE --end-suspension`", s.Name)
+	}
 }

@@ -90,6 +90,7 @@ func importFrom(ctx context.Context, a *cli.App, cl *cli.Client, name string, f 
 		bar.Finish()
 		return f.dry.load(ctx, a, cl, relationships, f)
 	}
+	defer a.NoteSuspension(ctx, cl)
 	done, err := Import(ctx, a, cl, f, relationships, bar)
 	switch {
 	case cli.TooLarge(err) && f.streamErr == nil && name != cli.StdinName && size > 0 && (!f.Create || done.Transactions == 0):

@@ -1,6 +1,7 @@
 package datacmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -62,7 +63,7 @@ func (f *moveFlags) run(ctx context.Context, a *cli.App, cl *cli.Client, m store
 		request.Finish, request.OptionalLimit = true, math.MaxUint32
 		r, err := pembav1.NewMoveServiceClient(cl.Conn).MoveRelationships(ctx, request)
 		if err != nil {
-			return err
+			return cmp.Or(cl.RequireBulk(ctx, "--finish"), err)
 		}
 		return printRevision(ctx, a, cl, r.GetMovedAt())
 	}

@@ -85,7 +85,9 @@ func (u *undoRun) run(ctx context.Context, cl *cli.Client, args []string) error 
 	if err != nil {
 		return err
 	}
-	u.comparison.storeID = id
+	if u.comparison.storeID = id; id == "" {
+		defer u.app.NoteSuspension(ctx, cl)
+	}
 	plan, err := cl.Changes.PlanUndo(ctx, &pembav1.PlanUndoRequest{Selection: &u.selection, StoreId: id})
 	if cli.ExitCode(err) == cli.ExitRefused { // as when nothing matches
 		return errors.Join(err, checkMatchable(ctx, cl, id, "", u.selection.Filter, "@"))

@@ -1,0 +1,48 @@
+package pembaapi
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/undo"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// checkNotRenamed refuses an undo whose relations have had other names since a revision, because
+// it would not see the revocations under those names.
+func checkNotRenamed(b *core.Backend, v *core.ReadView, since store.Revision, plan *undo.Plan) error {
+	revisions, err := v.Snap.SchemaRevisions()
+	if revisions = slices.DeleteFunc(revisions, func(r store.Revision) bool { return r <= since }); err != nil || v.Store != nil || len(revisions) < 2 {
+		return err
+	}
+	named := map[*schema.Relation]bool{}
+	for u := range plan.Updates() {
+		named[v.Engine.Schema.Relation(u.Relationship.Resource.Type, u.Relationship.Relation)] = true
+		named[v.Engine.Schema.Relation(u.Relationship.Subject.Type, u.Relationship.Subject.Relation)] = true
+	}
+	delete(named, nil)
+	for _, rev := range revisions {
+		snap, err := b.Replica.SnapshotAt(rev)
+		if err != nil {
+			return err
+		}
+		then, err := snap.Schema()
+		if snap.Close(); err != nil {
+			return err
+		}
+		for r := range named {
+			if t := then.Type(r.Type.Name); t != nil && lacks(t, r) && slices.ContainsFunc(t.Members, func(other *schema.Relation) bool { return lacks(r.Type, other) }) {
+				return undoRefusal(nil, fmt.Errorf("%s had another name at revision %d, and may have been revoked under it; undo the rest with a filter", r, rev))
+			}
+		}
+	}
+	return nil
+}
+
+// lacks reports whether another version of r's type has no member of its name and kind.
+func lacks(t *schema.Type, r *schema.Relation) bool {
+	same := t.Relation(r.Name)
+	return same == nil || same.IsPermission() != r.IsPermission()
+}
