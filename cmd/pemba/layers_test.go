@@ -276,7 +276,7 @@ var layers = map[string]room{
 		others: []string{"github.com/go-jose/go-jose/v4", "github.com/rs/cors", "github.com/zitadel/oidc/v3"},
 	},
 	"server/replica": {
-		ours: []string{"internal/graph", "server/api/pemba/peer/v1", "server/replica/internal/raftfix", "server/store", "engine", "engine/caveat", "schema", "schema/syntax"},
+		ours: []string{"server/replica/internal/raftlog", "server/internal/codec", "internal/durable", "internal/graph", "server/api/pemba/peer/v1", "server/replica/internal/raftfix", "server/store", "engine", "engine/caveat", "schema", "schema/syntax"},
 		others: []string{
 			"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt", "golang.org/x/sync/semaphore",
 			"google.golang.org/grpc", "google.golang.org/protobuf",
@@ -350,11 +350,13 @@ var layers = map[string]room{
 		ours:   []string{"internal/plural", "internal/durable", "server/store", "engine", "engine/caveat", "schema"},
 		others: []string{"filippo.io/age", "github.com/klauspost/compress/zstd", "github.com/prometheus/client_golang"},
 	},
-	"internal/archive":     {ours: []string{"internal/moment", "internal/objects", "server/backup", "server/replica", "server/store"}},
-	"internal/durable":     {},
-	"internal/objects":     {ours: []string{"internal/durable"}, others: []string{"github.com/minio/minio-go/v7"}},
-	"internal/scc":         {},
-	"server/internal/bulk": {ours: []string{"server/store", "schema", "internal/graph", "internal/effect", "engine"}},
+	"internal/archive":                {ours: []string{"internal/moment", "internal/objects", "server/backup", "server/replica", "server/store"}},
+	"internal/durable":                {},
+	"internal/objects":                {ours: []string{"internal/durable"}, others: []string{"github.com/minio/minio-go/v7"}},
+	"internal/scc":                    {},
+	"server/internal/bulk":            {ours: []string{"server/store", "schema", "internal/graph", "internal/effect", "engine"}},
+	"server/internal/codec":           {},
+	"server/replica/internal/raftlog": {ours: []string{"server/store", "server/internal/codec", "internal/durable"}, others: []string{"go.etcd.io/bbolt", "github.com/hashicorp/raft-boltdb/v2", "github.com/hashicorp/raft"}},
 	"server/suite": {
 		ours:   []string{"engine", "schema", "schema/syntax", "server/table", "server/textfile", "server/typed"},
 		others: []string{"go.yaml.in/yaml/v3", "go.yaml.in/yaml/v4"},

@@ -30,6 +30,14 @@ func Write(name, temporary string, write func(io.Writer) error) error {
 	return SyncDir(dir + ".")
 }
 
+// WriteFile is Write for data in memory. The temporary file is name.tmp.
+func WriteFile(name string, data []byte) error {
+	return Write(name, name+".tmp", func(w io.Writer) error {
+		_, err := w.Write(data)
+		return err
+	})
+}
+
 // FollowLinks returns the file that opening name would write, which need not exist. Renaming
 // to that file preserves the symbolic links to it.
 func FollowLinks(name string) (string, error) {

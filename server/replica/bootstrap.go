@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/pemba-authz/pemba/internal/durable"
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
 )
 
@@ -409,7 +410,7 @@ func (r *Replica) storePledge(set *peerv1.Founding) error {
 		if err != nil {
 			return err
 		}
-		if err := writeFile(filepath.Join(r.config.Dir, raftDir, pledgeFile), text); err != nil {
+		if err := durable.WriteFile(filepath.Join(r.config.Dir, raftDir, pledgeFile), text); err != nil {
 			return fmt.Errorf("could not save the bootstrap or join agreement: %w", err)
 		}
 	}
@@ -449,25 +450,4 @@ func (r *Replica) pledgeText(p *peerv1.Founding) string {
 		where = p.GetServers()[at].GetAddress()
 	}
 	return fmt.Sprintf("the node is waiting for %s to bootstrap the cluster, as agreed; it has no data yet, so if that node is permanently lost, start it with a new data directory", where)
-}
-
-// writeFile writes a small file atomically.
-func writeFile(name string, text []byte) error {
-	tmp := name + ".tmp"
-	f, err := os.OpenFile(tmp, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(text)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(tmp, name); err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(name))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }

@@ -111,24 +111,24 @@ func (c *command) isExtended() bool {
 
 // extension follows the origin in formatExtended, before the fields of the kind.
 func (e *encoder) extension(c *command) {
-	e.uvarint(c.stage)
-	e.count(c.part)
-	e.bytes(c.stagedOps)
-	e.uvarint(uint64(c.tx.UnnamedSince))
-	e.count(len(c.tx.PartOf))
+	e.Uvarint(c.stage)
+	e.Count(c.part)
+	e.Bytes(c.stagedOps)
+	e.Uvarint(uint64(c.tx.UnnamedSince))
+	e.Count(len(c.tx.PartOf))
 	for _, d := range c.tx.PartOf {
 		e.filter(&d.Filter)
-		e.string(string(d.Filter.Namespace))
-		e.bool(d.More)
+		e.String(string(d.Filter.Namespace))
+		e.Bool(d.More)
 	}
 }
 
 func (d *decoder) extension(c *command) {
-	c.stage, c.part, c.stagedOps = d.uvarint(), d.number(), d.bytes()
-	c.tx.UnnamedSince = store.Revision(d.uvarint())
+	c.stage, c.part, c.stagedOps = d.Uvarint(), d.number(), d.Bytes()
+	c.tx.UnnamedSince = store.Revision(d.Uvarint())
 	c.tx.PartOf = list(d, func() store.Deletion {
 		f := d.filter()
-		f.Namespace = store.Namespace(d.string())
-		return store.Deletion{Filter: f, More: d.bool()}
+		f.Namespace = store.Namespace(d.String())
+		return store.Deletion{Filter: f, More: d.Bool()}
 	})
 }

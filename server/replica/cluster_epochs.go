@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/pemba-authz/pemba/internal/durable"
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
 )
 
@@ -54,7 +55,7 @@ func (r *Replica) stopIfOlder(theirs clusterEpoch) bool {
 	if r.config.InMemory {
 		return true
 	}
-	if err := writeFile(filepath.Join(r.config.Dir, raftDir, surpassedFile), fmt.Appendf(nil, "%d\n", theirs.epoch)); err != nil {
+	if err := durable.WriteFile(filepath.Join(r.config.Dir, raftDir, surpassedFile), fmt.Appendf(nil, "%d\n", theirs.epoch)); err != nil {
 		r.config.Logger.Error("the newer history of the cluster could not be recorded; after a restart the node must rediscover it", "error", err)
 	}
 	return true
@@ -142,7 +143,7 @@ func keepFormer(dir string, more []string) ([]string, error) {
 	all = append(all, more...)
 	slices.Sort(all)
 	all = slices.Compact(all)
-	return all, writeFile(filepath.Join(dir, raftDir, formerFile), []byte(strings.Join(all, "\n")+"\n"))
+	return all, durable.WriteFile(filepath.Join(dir, raftDir, formerFile), []byte(strings.Join(all, "\n")+"\n"))
 }
 
 // askEveryone asks every known node, members or not, for its history, and tells it

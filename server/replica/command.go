@@ -149,26 +149,26 @@ func (c *command) encode() ([]byte, error) {
 		return nil, errors.New("moves cannot be combined with an import, tuples or redactions")
 	}
 	const usualRelationship = 64 // bytes
-	e := &encoder{buf: make([]byte, 0, 256+usualRelationship*(len(c.updates)+len(c.tx.Updates)))}
+	e := newEncoder(make([]byte, 0, 256+usualRelationship*(len(c.updates)+len(c.tx.Updates))))
 	format := c.format()
-	e.byte(format)
-	e.byte(byte(c.written()))
-	e.buf = binary.BigEndian.AppendUint64(e.buf, uint64(c.time))
-	e.buf = binary.BigEndian.AppendUint64(e.buf, uint64(c.judged))
+	e.Byte(format)
+	e.Byte(byte(c.written()))
+	e.Buf = binary.BigEndian.AppendUint64(e.Buf, uint64(c.time))
+	e.Buf = binary.BigEndian.AppendUint64(e.Buf, uint64(c.judged))
 	if format >= formatOrigins {
-		e.buf = c.origin.append(e.buf)
+		e.Buf = c.origin.append(e.Buf)
 	}
 	if format >= formatExtended {
 		e.extension(c)
 	}
 	switch c.kind {
 	case kindFound:
-		e.uvarint(c.cluster)
+		e.Uvarint(c.cluster)
 		if format >= formatOrigins {
-			e.count(c.version)
+			e.Count(c.version)
 		}
 	case kindTransaction:
-		e.buf = append(e.buf, c.key[:]...)
+		e.Buf = append(e.Buf, c.key[:]...)
 		e.transaction(&c.tx)
 		if c.written() != kindTransaction {
 			e.documentPreconditions(c.tx.DocumentPreconditions)
@@ -186,12 +186,12 @@ func (c *command) encode() ([]byte, error) {
 			e.moves(&c.tx)
 		}
 		if seen := c.tx.SchemaSeen; seen != nil {
-			e.uvarint(uint64(*seen))
+			e.Uvarint(uint64(*seen))
 		}
 	case kindStage:
-		e.uvarint(c.stage)
-		e.count(c.part)
-		e.count(len(c.updates))
+		e.Uvarint(c.stage)
+		e.Count(c.part)
+		e.Count(len(c.updates))
 		for i := range c.updates {
 			e.relationship(&c.updates[i])
 		}
@@ -199,19 +199,19 @@ func (c *command) encode() ([]byte, error) {
 		if len(c.tx.DocumentPreconditions)+len(c.tx.Records)+len(c.tx.Forget) > 0 || c.tx.SchemaSeen != nil {
 			return nil, errors.New("an import relies on no documents and no schema and does nothing to chains")
 		}
-		e.buf = append(e.buf, c.key[:]...)
-		e.uvarint(c.stage)
-		e.count(c.part)
+		e.Buf = append(e.Buf, c.key[:]...)
+		e.Uvarint(c.stage)
+		e.Count(c.part)
 		e.transaction(&c.tx)
 	case kindDrop:
-		e.count(len(c.drops))
+		e.Count(len(c.drops))
 		for _, id := range c.drops {
-			e.uvarint(id)
+			e.Uvarint(id)
 		}
 	case kindVersion:
-		e.count(c.version)
+		e.Count(c.version)
 	case kindEpoch:
-		e.uvarint(c.epoch)
+		e.Uvarint(c.epoch)
 	case kindSettings:
 		e.settings(&c.settings)
 	case kindTime:
@@ -219,7 +219,7 @@ func (c *command) encode() ([]byte, error) {
 		return nil, fmt.Errorf("command kind %d is unknown", c.kind)
 	}
 	e.lineage(c.epoch, c.lineage)
-	return e.buf, e.err
+	return e.Buf, e.Err
 }
 
 // asked returns the encoded command without SchemaSeen, which comes last. It may differ
@@ -243,7 +243,7 @@ func decodeCommand(data []byte) (*command, error) {
 		kind: kind(data[1]), time: int64(binary.BigEndian.Uint64(data[2:])),
 		judged: store.Revision(binary.BigEndian.Uint64(data[10:])),
 	}
-	d := &decoder{rest: data[commandHeader:]}
+	d := newDecoder(data[commandHeader:])
 	if last := newestKind(format); c.kind > last && c.kind <= kindMoving {
 		return nil, fmt.Errorf("a command has kind %d, which its format %d does not have", c.kind, format)
 	}
@@ -256,24 +256,24 @@ func decodeCommand(data []byte) (*command, error) {
 	since, partOf := c.tx.UnnamedSince, c.tx.PartOf
 	switch c.kind {
 	case kindFound:
-		c.cluster = d.uvarint()
+		c.cluster = d.Uvarint()
 		if format >= formatOrigins {
 			c.version = d.number()
 		}
 	case kindTransaction:
-		copy(c.key[:], d.take(uint64(len(c.key))))
+		copy(c.key[:], d.Take(uint64(len(c.key))))
 		c.tx = d.transaction()
 		c.tx.Judged = c.judged
 	case kindRelying:
-		copy(c.key[:], d.take(uint64(len(c.key))))
+		copy(c.key[:], d.Take(uint64(len(c.key))))
 		c.tx = d.transaction()
 		c.tx.DocumentPreconditions = d.documentPreconditions()
 		if len(c.tx.DocumentPreconditions) == 0 {
-			d.fail("it relies on no document")
+			d.Fail("it relies on no document")
 		}
 		c.kind, c.tx.Judged = kindTransaction, c.judged
 	case kindChaining, kindSeen, kindTuples, kindRedacting, kindMoving:
-		copy(c.key[:], d.take(uint64(len(c.key))))
+		copy(c.key[:], d.Take(uint64(len(c.key))))
 		c.tx = d.transaction()
 		c.tx.DocumentPreconditions = d.documentPreconditions()
 		d.chains(&c.tx)
@@ -285,24 +285,24 @@ func decodeCommand(data []byte) (*command, error) {
 		case c.kind == kindTuples:
 			d.tuples(&c.tx)
 		case c.kind == kindSeen:
-			c.tx.SchemaSeen = new(store.Revision(d.uvarint()))
+			c.tx.SchemaSeen = new(store.Revision(d.Uvarint()))
 		case len(c.tx.Records)+len(c.tx.Forget) == 0:
-			d.fail("it does nothing to chains")
+			d.Fail("it does nothing to chains")
 		}
 		c.kind, c.tx.Judged = kindTransaction, c.judged
 	case kindStage:
-		c.stage, c.part = d.uvarint(), d.number()
+		c.stage, c.part = d.Uvarint(), d.number()
 		c.updates = d.relationships()
 	case kindImport:
-		copy(c.key[:], d.take(uint64(len(c.key))))
-		c.stage, c.part = d.uvarint(), d.number()
+		copy(c.key[:], d.Take(uint64(len(c.key))))
+		c.stage, c.part = d.Uvarint(), d.number()
 		c.tx = d.transaction()
 	case kindDrop:
-		c.drops = list(d, d.uvarint)
+		c.drops = list(d, d.Uvarint)
 	case kindVersion:
 		c.version = d.number()
 	case kindEpoch:
-		c.epoch = d.uvarint()
+		c.epoch = d.Uvarint()
 	case kindSettings:
 		c.settings = d.settings()
 	case kindTime:
@@ -310,17 +310,17 @@ func decodeCommand(data []byte) (*command, error) {
 		return nil, fmt.Errorf("a command has kind %d, which this version does not support: run the newer version", data[1])
 	}
 	c.tx.UnnamedSince, c.tx.PartOf = since, partOf
-	if format >= formatLineage && (c.kind == kindFound || c.kind == kindEpoch) && len(d.rest) > 0 {
+	if format >= formatLineage && (c.kind == kindFound || c.kind == kindEpoch) && len(d.Rest) > 0 {
 		c.epoch, c.lineage = d.lineage()
 	}
 	if format >= formatExtended && (c.kind != kindTransaction || !c.isExtended()) {
-		d.fail("it does not need its extension")
+		d.Fail("it does not need its extension")
 	}
-	if d.err == nil && len(d.rest) > 0 {
-		d.fail("%d trailing bytes", len(d.rest))
+	if d.Err == nil && len(d.Rest) > 0 {
+		d.Fail("%d trailing bytes", len(d.Rest))
 	}
-	if d.err != nil {
-		return nil, fmt.Errorf("a command of kind %d is malformed: %w", c.kind, d.err)
+	if d.Err != nil {
+		return nil, fmt.Errorf("a command of kind %d is malformed: %w", c.kind, d.Err)
 	}
 	return c, nil
 }
@@ -342,9 +342,9 @@ func newestKind(format byte) kind {
 
 // number reads an integer that count wrote and that is not the length of a list.
 func (d *decoder) number() int {
-	n := d.uvarint()
+	n := d.Uvarint()
 	if n > maxCommand {
-		d.fail("a number is %d", n)
+		d.Fail("a number is %d", n)
 		return 0
 	}
 	return int(n)

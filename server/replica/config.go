@@ -36,7 +36,7 @@ type Config struct {
 	MaxLogBytes   int64         // size of the entries in the log; 0 means 128 MiB
 
 	// MaxClockSkew is how far Now may be from the other voters' clocks before the node refuses
-	// requests; 0 means 5 s. A negative number trusts Now, also in ConfirmedTime.
+	// what depends on time; 0 means 5 s. A negative number trusts Now, also in ConfirmedTime.
 	MaxClockSkew time.Duration
 	BackupTime   time.Time // of the backup that a new directory is restored from; the time since counts as downtime
 

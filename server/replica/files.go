@@ -3,27 +3,31 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	"go.etcd.io/bbolt"
 
+	"github.com/pemba-authz/pemba/server/replica/internal/raftlog"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
 // The contents of the data directory besides the store's files.
 const (
-	raftDir = "raft"
-	logFile = "log.db"
+	raftDir = raftlog.Dir
+	logFile = raftlog.File
 )
+
+// DamagedLogError means that the log is damaged, so the node does not start. Its fields are
+// File and Msg.
+type DamagedLogError = raftlog.DamagedError
 
 // files are raft's log, votes and snapshots.
 type files struct {
 	logs      raft.LogStore
-	sized     *sizedLog // logs, once a replica uses them
-	found     logSizes  // the entries of the log file, until then
+	sized     *raftlog.Sized // logs, once a replica uses them
+	found     raftlog.Sizes  // the entries of the log file, until then
 	stable    raft.StableStore
 	snapshots *snapshots
 	durable   bool // they survive the process
@@ -54,12 +58,12 @@ func (r *Replica) openFiles() (*files, error) {
 		return nil, errors.Join(err, f.close())
 	}
 	if f.durable {
-		stamped.LogStore = &diskLog{LogStore: stamped.LogStore, fail: func(err error) {
+		stamped.LogStore = raftlog.OnDisk(stamped.LogStore, func(err error) {
 			store.NoteUnsynced(filepath.Join(r.config.Dir, raftDir))
 			r.fail(err)
-		}}
+		})
 	}
-	if f.sized, err = newSizedLog(stamped, f.found, r.config.maxLogBytes()/16); err != nil {
+	if f.sized, err = raftlog.NewSized(stamped, f.found, r.config.maxLogBytes()/16); err != nil {
 		return nil, errors.Join(err, f.close())
 	}
 	f.logs, f.found = f.sized, nil
@@ -83,37 +87,45 @@ func openFiles(c *Config) (*files, error) {
 	if len(all) > 0 {
 		snapshots.newest.Store(all[0].Index)
 	}
-	dir := filepath.Join(c.Dir, raftDir)
+	l, err := raftlog.Open(raftlog.Config{Dir: c.Dir, Logger: c.Logger, MaxBytes: c.maxLogBytes(), NoSync: c.unsynced})
+	if err != nil {
+		return nil, err
+	}
+	found := l.Sizes
+	l.Sizes = nil
+	return &files{logs: l, found: found, stable: l.Stable, snapshots: snapshots, durable: true, fresh: l.Empty && len(all) == 0, close: l.Close}, nil
+}
+
+// checkEnd checks that the log contains everything that was applied from it.
+// Entries are in the log before they are in the store. The log may only end earlier
+// if a snapshot replaced the rest, or if a recovery was interrupted.
+func (r *Replica) checkEnd(logs raft.LogStore) error {
+	last, err := logs.LastIndex()
+	if err != nil {
+		return fmt.Errorf("reading the log: %w", err)
+	}
+	written, err := r.store.Written()
+	if err != nil {
+		return err
+	}
+	if uint64(written) <= max(last, r.machine.index.Load()) || r.config.unrecovered() != nil {
+		return nil
+	}
+	return &DamagedLogError{File: filepath.Join(r.config.Dir, raftDir, logFile), Msg: fmt.Sprintf("it ends with entry %d, but entry %d was applied from it", last, written)}
+}
+
+// removeUnusedLog removes a log that failed to open because a crash interrupted its creation,
+// and reports whether it did. A node gets its id before it stores an entry or a vote.
+func (r *Replica) removeUnusedLog(cause error) bool {
+	dir := filepath.Join(r.config.Dir, raftDir)
+	if _, err := os.Stat(filepath.Join(dir, idFile)); !errors.Is(err, fs.ErrNotExist) || store.Remedy(dir, cause) != "" {
+		return false
+	}
+	if written, err := r.store.Written(); err != nil || written > 0 {
+		return false
+	}
+	const emptyPages = 8
 	file := filepath.Join(dir, logFile)
-	if err := store.Resync(dir, logFile, journalName); err != nil {
-		return nil, fmt.Errorf("rewriting the log after a failed disk write: %w", err)
-	}
-	var found logSizes
-	b, err := openLogAfter(raftboltdb.Options{
-		Path:                    file,
-		BoltOptions:             &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: time.Second},
-		MsgpackUseNewTimeFormat: true,
-		NoSync:                  c.unsynced,
-	}, func(sizes logSizes) error {
-		found = sizes
-		return shrinkLog(c, file, sizes.bytes())
-	})
-	if err != nil {
-		return nil, fmt.Errorf("opening the log %s: %w", file, err)
-	}
-	l, err := openJournal(c.Dir, b)
-	if err == nil {
-		err = l.settle()
-	}
-	var last uint64
-	if err == nil {
-		last, err = l.LastIndex()
-	}
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("reading the log: %w", err), b.Close())
-	}
-	if c.unsynced {
-		l.direct = -1
-	}
-	return &files{logs: &checkedLog{l, file}, found: found, stable: b, snapshots: snapshots, durable: true, fresh: last == 0 && len(all) == 0, close: l.close}, nil
+	info, err := os.Stat(file)
+	return err == nil && info.Size() <= int64(emptyPages*os.Getpagesize()) && os.Remove(file) == nil
 }

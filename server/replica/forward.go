@@ -234,20 +234,20 @@ func faultError(f *peerv1.Fault) error {
 // encodeApplied encodes the result of a command for its proposer.
 func encodeApplied(a *applied) ([]byte, error) {
 	e := &encoder{}
-	e.bool(a.repeated)
+	e.Bool(a.repeated)
 	e.result(&a.outcome, a.refusal)
-	return e.buf, e.err
+	return e.Buf, e.Err
 }
 
 func decodeApplied(data []byte) (*applied, error) {
-	d := &decoder{rest: data}
-	a := &applied{repeated: d.bool()}
+	d := newDecoder(data)
+	a := &applied{repeated: d.Bool()}
 	a.outcome, a.refusal = d.result()
-	if d.err == nil && len(d.rest) > 0 {
-		d.fail("%d trailing bytes", len(d.rest))
+	if d.Err == nil && len(d.Rest) > 0 {
+		d.Fail("%d trailing bytes", len(d.Rest))
 	}
-	if d.err != nil {
-		return nil, fmt.Errorf("the result of a command is malformed: %w", d.err)
+	if d.Err != nil {
+		return nil, fmt.Errorf("the result of a command is malformed: %w", d.Err)
 	}
 	return a, nil
 }

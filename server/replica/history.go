@@ -134,31 +134,31 @@ func (e *encoder) lineage(epoch uint64, l Lineage) {
 		return
 	}
 	for _, n := range []uint64{epoch, l.ID, l.Supersedes, l.Parent, l.Copy} {
-		e.uvarint(n)
+		e.Uvarint(n)
 	}
 }
 
 func (d *decoder) lineage() (epoch uint64, l Lineage) {
-	epoch, l = d.uvarint(), Lineage{d.uvarint(), d.uvarint(), d.uvarint(), d.uvarint()}
+	epoch, l = d.Uvarint(), Lineage{d.Uvarint(), d.Uvarint(), d.Uvarint(), d.Uvarint()}
 	if l.ID == 0 {
-		d.fail("a history has no id")
+		d.Fail("a history has no id")
 	}
 	return epoch, l
 }
 
 // history encodes the history of a state. Epoch 0 announces a lineage.
 func (e *encoder) history(h clusterEpoch) {
-	e.uvarint(h.cluster)
+	e.Uvarint(h.cluster)
 	if h.ID == 0 {
-		e.uvarint(h.epoch)
+		e.Uvarint(h.epoch)
 		return
 	}
-	e.uvarint(0)
+	e.Uvarint(0)
 	e.lineage(h.epoch, h.Lineage)
 }
 
 func (d *decoder) history(format byte) clusterEpoch {
-	h := clusterEpoch{cluster: d.uvarint(), epoch: d.uvarint()}
+	h := clusterEpoch{cluster: d.Uvarint(), epoch: d.Uvarint()}
 	if format >= formatLineage && h.cluster != 0 && h.epoch == 0 {
 		h.epoch, h.Lineage = d.lineage()
 	}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/pemba-authz/pemba/internal/durable"
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
 )
 
@@ -133,7 +134,7 @@ func (r *Replica) fence(c *peerv1.Conflict) {
 	}
 	text, err := protojson.Marshal(c)
 	if err == nil {
-		err = writeFile(filepath.Join(r.config.Dir, raftDir, conflictFile), text)
+		err = durable.WriteFile(filepath.Join(r.config.Dir, raftDir, conflictFile), text)
 	}
 	if err != nil {
 		r.config.Logger.Error("the conflict could not be recorded; after a restart the node must rediscover it", "error", err)
@@ -210,7 +211,9 @@ func (r *Replica) loadRivalry(f *files) error {
 	return r.rivalry.start.read(f, r.machine.index.Load())
 }
 
-func markUnused(dir string) error { return writeFile(filepath.Join(dir, raftDir, unusedFile), nil) }
+func markUnused(dir string) error {
+	return durable.WriteFile(filepath.Join(dir, raftDir, unusedFile), nil)
+}
 
 // lookForRivals runs before the node serves. A single voter needs no other node to
 // acknowledge writes, so it first asks all that it knows of. It already answers them: of

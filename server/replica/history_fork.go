@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
+	"github.com/pemba-authz/pemba/server/replica/internal/raftlog"
 )
 
 // Raft assumes that a member exists once and never loses an entry. A copied or outdated
@@ -31,7 +32,7 @@ func (p *startPosition) read(f *files, applied uint64) error {
 	}
 	var e raft.Log
 	if applied > 0 && f.logs.GetLog(applied, &e) == nil && (applied > p.committed || applied == p.committed && e.Term == p.term) {
-		p.committed, p.term, p.applied, p.checksum = applied, e.Term, applied, checksum(&e, nil)
+		p.committed, p.term, p.applied, p.checksum = applied, e.Term, applied, raftlog.Checksum(&e, nil)
 	}
 	last, err := f.logs.LastIndex()
 	p.last = max(last, applied)
@@ -51,7 +52,7 @@ func (r *Replica) appliedOther(f *files, index uint64, sum func() uint32) bool {
 		return false
 	}
 	var e raft.Log
-	return f.logs.GetLog(index, &e) == nil && checksum(&e, nil) != sum()
+	return f.logs.GetLog(index, &e) == nil && raftlog.Checksum(&e, nil) != sum()
 }
 
 // overwritten returns an applied entry that the sender's log does not have; 0 for none.
@@ -64,7 +65,7 @@ func (r *Replica) overwritten(f *files, a *raft.AppendEntriesRequest) uint64 {
 		if start.contradicts(e.Index, e.Term) {
 			return start.committed
 		}
-		if r.appliedOther(f, e.Index, func() uint32 { return checksum(e, nil) }) {
+		if r.appliedOther(f, e.Index, func() uint32 { return raftlog.Checksum(e, nil) }) {
 			return e.Index
 		}
 	}

@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/pemba-authz/pemba/internal/durable"
 )
 
 const (
@@ -44,7 +46,7 @@ func (r *Replica) identify(f *files) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && f.fresh:
 		id = string(newID())
-		err = writeFile(name, []byte(id+"\n"))
+		err = durable.WriteFile(name, []byte(id+"\n"))
 	case errors.Is(err, fs.ErrNotExist):
 		id, err = firstID, nil
 	case err == nil && !validID(id):
@@ -81,16 +83,16 @@ func (f *files) history() (h clusterEpoch, err error) {
 	if len(data) < 16 {
 		return h, nil
 	}
-	d := &decoder{rest: data}
-	if h = (clusterEpoch{cluster: d.uint64(), epoch: d.uint64()}); len(d.rest) > 0 {
+	d := newDecoder(data)
+	if h = (clusterEpoch{cluster: d.Uint64(), epoch: d.Uint64()}); len(d.Rest) > 0 {
 		h.epoch, h.Lineage = d.lineage()
 	}
-	return h, d.err
+	return h, d.Err
 }
 
 // keepHistory stores the history that this node belongs to.
 func (f *files) keepHistory(h clusterEpoch) error {
-	e := &encoder{buf: binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, h.cluster), h.epoch)}
+	e := newEncoder(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, h.cluster), h.epoch))
 	e.lineage(h.epoch, h.Lineage)
-	return f.stable.Set([]byte(historyKey), e.buf)
+	return f.stable.Set([]byte(historyKey), e.Buf)
 }

@@ -81,7 +81,7 @@ func relationshipSize(r *engine.Relationship) int {
 	if r.Trait != nil {
 		e := &encoder{}
 		e.relationship(r)
-		n += len(e.buf)
+		n += len(e.Buf)
 	}
 	return n
 }

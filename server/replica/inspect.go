@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"iter"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -13,11 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	"go.etcd.io/bbolt"
-	bolterrors "go.etcd.io/bbolt/errors"
 
-	"github.com/pemba-authz/pemba/server/store"
+	"github.com/pemba-authz/pemba/server/replica/internal/raftlog"
 )
 
 // Server is a member in the membership of the log.
@@ -49,7 +45,7 @@ type Inspection struct {
 //
 // It returns a *store.DirectoryInUseError, or one of the file system.
 func Inspect(dir string) (*Inspection, error) {
-	l, err := openStopped(dir)
+	l, err := raftlog.OpenStopped(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return &Inspection{}, nil
 	}
@@ -57,50 +53,27 @@ func Inspect(dir string) (*Inspection, error) {
 		return nil, err
 	}
 	i := &Inspection{}
-	err = errors.Join(i.read(dir, l), l.bolt.Close())
+	err = errors.Join(i.read(dir, l), l.Close())
 	if err != nil {
 		return nil, fmt.Errorf("reading the log in %s: %w", dir, err)
 	}
 	return i, nil
 }
 
-// stopTimeout is how long to wait for a node that is just ending.
-const stopTimeout = time.Second
-
-// openStopped opens the log of a stopped node for reading. The caller must close its bolt.
-func openStopped(dir string) (*journaledLog, error) {
-	name := filepath.Join(dir, raftDir, logFile)
-	if _, err := os.Stat(name); err != nil {
-		return nil, err
-	}
-	b, err := openLog(raftboltdb.Options{Path: name, BoltOptions: &bbolt.Options{ReadOnly: true, Timeout: stopTimeout}})
-	if errors.Is(err, bolterrors.ErrTimeout) {
-		return nil, &store.DirectoryInUseError{Dir: dir}
-	}
-	if err != nil {
-		return nil, fmt.Errorf("opening the log %s: %w", name, err)
-	}
-	l, err := openJournal(dir, b)
-	if err != nil {
-		return nil, errors.Join(err, b.Close())
-	}
-	return l, nil
-}
-
-func (i *Inspection) read(dir string, l *journaledLog) error {
+func (i *Inspection) read(dir string, l *raftlog.Log) error {
 	text, err := os.ReadFile(filepath.Join(dir, raftDir, idFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	i.Node = strings.TrimSpace(string(text))
-	h, err := (&files{stable: l.bolt}).history()
+	h, err := (&files{stable: l.Stable}).history()
 	if err != nil {
 		return err
 	}
 	if err := i.readSnapshot(dir, &h); err != nil {
 		return err
 	}
-	for e, err := range entries(&checkedLog{l, filepath.Join(dir, raftDir, logFile)}, 0) {
+	for e, err := range raftlog.Entries(l, 0) {
 		if err != nil {
 			return err
 		}
@@ -178,30 +151,4 @@ func servers(c raft.Configuration) []Server {
 		all = append(all, Server{ID: string(s.ID), Address: string(s.Address), Voter: s.Suffrage == raft.Voter})
 	}
 	return all
-}
-
-// entries returns the entries of a log, starting at an index.
-func entries(b raft.LogStore, from uint64) iter.Seq2[*raft.Log, error] {
-	return func(yield func(*raft.Log, error) bool) {
-		first, err := b.FirstIndex()
-		if err != nil {
-			yield(nil, err)
-			return
-		}
-		last, err := b.LastIndex()
-		if err != nil {
-			yield(nil, err)
-			return
-		}
-		for at := max(first, from, 1); at <= last; at++ {
-			e := &raft.Log{}
-			if err := b.GetLog(at, e); err != nil {
-				yield(nil, err)
-				return
-			}
-			if !yield(e, nil) {
-				return
-			}
-		}
-	}
 }

@@ -31,7 +31,7 @@ func (r *Replica) boundLog() {
 	for {
 		select {
 		case <-tick.C:
-		case <-r.node.files.sized.grown:
+		case <-r.node.files.sized.Grown:
 		case <-r.stop:
 			return
 		}
@@ -50,7 +50,7 @@ func (r *Replica) truncateLog() error {
 	n, limit := r.node, r.config.maxLogBytes()
 	log, snapshot := n.files.sized, &n.files.snapshots.newest
 	applied := func() uint64 { return min(n.raft.AppliedIndex(), r.machine.index.Load()) }
-	if log.bytes(snapshot.Load(), applied()) >= min(limit/4, maxReplayBytes) {
+	if log.Bytes(snapshot.Load(), applied()) >= min(limit/4, maxReplayBytes) {
 		if err := n.snapshot(); err != nil {
 			return err
 		}
@@ -59,9 +59,9 @@ func (r *Replica) truncateLog() error {
 	if n.only() {
 		keep = limit / 16
 	}
-	needed := max(n.transfers.oldestNeeded(), log.firstWithin(catchUpFactor*limit))
-	first := min(log.firstWithin(keep), needed, snapshot.Load(), applied())
-	if first == 0 || log.bytes(0, first-1) < log.step { // not worth a write to the disk
+	needed := max(n.transfers.oldestNeeded(), log.FirstWithin(catchUpFactor*limit))
+	first := min(log.FirstWithin(keep), needed, snapshot.Load(), applied())
+	if first == 0 || log.Bytes(0, first-1) < log.Step { // not worth a write to the disk
 		return nil
 	}
 	oldest, err := log.FirstIndex()

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -75,26 +74,6 @@ func TestLogIsBoundedOnEveryMember(t *testing.T) {
 		}
 		g.until("the leader truncates again", func() bool { return leader.Status().LogBytes <= smallLog })
 	})
-}
-
-func TestSizedLog(t *testing.T) {
-	l, err := newSizedLog(raft.NewInmemStore(), nil, 1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	const size = cachedBytes / 2
-	data := make([]byte, size-entryOverhead)
-	for _, index := range []uint64{1, 2, 3, 10, 11} {
-		err = errors.Join(err, l.StoreLog(&raft.Log{Index: index, Term: 1, Data: data}))
-	}
-	if len(l.cached) != 2 || l.firstWithin(3*size) != 3 || l.firstWithin(1) != 11 {
-		t.Errorf("%d cached of %v", len(l.cached), l.sizes)
-	}
-	var e raft.Log
-	err = errors.Join(err, l.DeleteRange(10, 11), l.StoreLog(&raft.Log{Index: 10, Term: 2, Data: data}), l.DeleteRange(1, 2), l.GetLog(10, &e))
-	if err != nil || e.Term != 2 || l.GetLog(11, &e) == nil || l.bytes(0, math.MaxUint64) != 2*size {
-		t.Errorf("term %d, sizes %v, %v", e.Term, l.sizes, err)
-	}
 }
 
 func TestLogFileShrinks(t *testing.T) {

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"io/fs"
 	"iter"
-	"path/filepath"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pemba-authz/pemba/server/replica/internal/raftlog"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -29,7 +29,7 @@ type Entry struct {
 // *store.DirectoryInUseError, or one of the file system.
 func ReadLog(dir string, from uint64) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		log, err := openStopped(dir)
+		log, err := raftlog.OpenStopped(dir)
 		if errors.Is(err, fs.ErrNotExist) {
 			err = fmt.Errorf("there is no log in %s", dir)
 		}
@@ -37,8 +37,8 @@ func ReadLog(dir string, from uint64) iter.Seq2[Entry, error] {
 			yield(Entry{}, err)
 			return
 		}
-		defer func() { _ = log.bolt.Close() }() // only read
-		for l, err := range entries(&checkedLog{log, filepath.Join(dir, raftDir, logFile)}, from) {
+		defer func() { _ = log.Close() }() // only read
+		for l, err := range raftlog.Entries(log, from) {
 			if err != nil {
 				yield(Entry{}, fmt.Errorf("reading the log in %s: %w", dir, err))
 				return

@@ -279,9 +279,9 @@ func (r *Replica) hashOf(ctx context.Context, m *Member, rev store.Revision) (h 
 	if err := faultError(answer.GetFault()); err != nil {
 		return h, err
 	}
-	d := &decoder{rest: answer.GetHash()}
-	h = store.Hash{d.uint64(), d.uint64()}
-	return h, d.err
+	d := newDecoder(answer.GetHash())
+	h = store.Hash{d.Uint64(), d.Uint64()}
+	return h, d.Err
 }
 
 // hash returns the hash of this node's state at a revision.

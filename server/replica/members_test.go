@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/durable"
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -373,7 +374,7 @@ func TestRecover(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := writeFile(filepath.Join(c.Dir, raftDir, recoverFile), nil); err != nil {
+		if err := durable.WriteFile(filepath.Join(c.Dir, raftDir, recoverFile), nil); err != nil {
 			t.Fatal(err)
 		}
 		if r, err := Open(t.Context(), c); err == nil {

@@ -19,24 +19,24 @@ func (r *Replica) RecordsMoves() bool { return r.version() >= formatExtended }
 
 // moves follow the chains in kindMoving.
 func (e *encoder) moves(tx *store.Transaction) {
-	e.count(len(tx.Moves))
+	e.Count(len(tx.Moves))
 	for _, m := range tx.Moves {
-		e.string(m.Type)
-		e.string(m.From)
-		e.string(m.To)
-		e.bool(m.Subjects)
+		e.String(m.Type)
+		e.String(m.From)
+		e.String(m.To)
+		e.Bool(m.Subjects)
 	}
-	e.count(min(max(tx.MoveLimit, 0), store.MaxDelete))
+	e.Count(min(max(tx.MoveLimit, 0), store.MaxDelete))
 }
 
 func (d *decoder) moves(tx *store.Transaction) {
 	tx.Moves = list(d, func() store.Move {
-		return store.Move{Type: d.string(), From: d.string(), To: d.string(), Subjects: d.bool()}
+		return store.Move{Type: d.String(), From: d.String(), To: d.String(), Subjects: d.Bool()}
 	})
 	if tx.MoveLimit = d.number(); len(tx.Moves) == 0 || tx.MoveLimit > store.MaxDelete {
-		d.fail("it has %d moves with the limit %d", len(tx.Moves), tx.MoveLimit)
+		d.Fail("it has %d moves with the limit %d", len(tx.Moves), tx.MoveLimit)
 	}
-	if len(d.rest) > 0 {
-		tx.SchemaSeen = new(store.Revision(d.uvarint()))
+	if len(d.Rest) > 0 {
+		tx.SchemaSeen = new(store.Revision(d.Uvarint()))
 	}
 }

@@ -24,7 +24,7 @@ func (o *origin) append(buf []byte) []byte {
 }
 
 func (d *decoder) origin() (o origin) {
-	if b := d.take(originSize); len(b) == originSize {
+	if b := d.Take(originSize); len(b) == originSize {
 		o = origin{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:])}
 	}
 	return o

@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/pemba-authz/pemba/internal/durable"
 )
 
 // recoverFile marks an unfinished recovery. It may have applied entries that were
@@ -66,7 +68,7 @@ func (r *Replica) recover(ctx context.Context, found *Inspection) error {
 	if err != nil {
 		return err
 	}
-	if err = writeFile(marker, []byte("a recovery was begun\n")); err == nil {
+	if err = durable.WriteFile(marker, []byte("a recovery was begun\n")); err == nil {
 		err = r.rewrite(ctx, f, found)
 	}
 	if err == nil && r.config.Cluster == 0 {

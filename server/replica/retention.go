@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/durable"
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -143,7 +144,7 @@ func (r *Replica) recordRetention(k retention) {
 		return
 	}
 	name := retentionPath(r.config.Dir)
-	if err := writeFile(name, fmt.Appendf(nil, retentionFormat, k.age, k.revisions)); err != nil {
+	if err := durable.WriteFile(name, fmt.Appendf(nil, retentionFormat, k.age, k.revisions)); err != nil {
 		r.config.Logger.Error("the retention could not be recorded", "error", errors.Join(err, os.RemoveAll(name)))
 	}
 	r.retention.recorded = k

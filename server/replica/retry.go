@@ -34,9 +34,9 @@ func newRetryKey(identity, key string) (k retryKey) {
 		return k
 	}
 	e := &encoder{}
-	e.string(identity)
-	e.string(key)
-	sum := sha256.Sum256(e.buf)
+	e.String(identity)
+	e.String(key)
+	sum := sha256.Sum256(e.Buf)
 	copy(k[:], sum[:])
 	return k
 }

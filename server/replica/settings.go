@@ -49,23 +49,23 @@ func (s settings) remove(id string) settings {
 func (e *encoder) settings(s *settings) {
 	a := &s.autopilot
 	for _, n := range []int64{int64(a.CleanupDeadAfter), int64(a.MinQuorum), int64(a.Stabilization), int64(a.MaxLastContact)} {
-		e.varint(n)
+		e.Varint(n)
 	}
-	e.uvarint(a.MaxTrailing)
+	e.Uvarint(a.MaxTrailing)
 	for _, ids := range [][]string{s.held, s.removed} {
-		e.count(len(ids))
+		e.Count(len(ids))
 		for _, id := range ids {
-			e.string(id)
+			e.String(id)
 		}
 	}
 }
 
 func (d *decoder) settings() (s settings) {
 	s.autopilot = Autopilot{
-		CleanupDeadAfter: time.Duration(d.varint()), MinQuorum: int(d.varint()),
-		Stabilization: time.Duration(d.varint()), MaxLastContact: time.Duration(d.varint()),
+		CleanupDeadAfter: time.Duration(d.Varint()), MinQuorum: int(d.Varint()),
+		Stabilization: time.Duration(d.Varint()), MaxLastContact: time.Duration(d.Varint()),
 	}
-	s.autopilot.MaxTrailing = d.uvarint()
-	s.held, s.removed = list(d, d.string), list(d, d.string)
+	s.autopilot.MaxTrailing = d.Uvarint()
+	s.held, s.removed = list(d, d.String), list(d, d.String)
 	return s
 }

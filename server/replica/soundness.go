@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pemba-authz/pemba/internal/durable"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -66,7 +67,7 @@ func (r *Replica) judge(change func(*verdict)) {
 	}
 	text, err := json.Marshal(&v)
 	if err == nil {
-		err = writeFile(r.config.verifiedName(), append(text, '\n'))
+		err = durable.WriteFile(r.config.verifiedName(), append(text, '\n'))
 	}
 	if err != nil {
 		r.config.Logger.Error("the result of the verification could not be written", "error", err)

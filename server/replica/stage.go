@@ -75,15 +75,15 @@ func (s *stages) digest(c *command) (sum [16]byte) {
 	if st := s.byID[c.stage]; st != nil {
 		for _, part := range st.updates {
 			for i := range part {
-				e.buf = e.buf[:0]
+				e.Buf = e.Buf[:0]
 				e.relationship(&part[i])
-				h.Write(e.buf)
+				h.Write(e.Buf)
 			}
 		}
 	}
-	e.buf = e.buf[:0]
+	e.Buf = e.Buf[:0]
 	e.transaction(&c.tx)
-	h.Write(append(e.buf, c.stagedOps...))
+	h.Write(append(e.Buf, c.stagedOps...))
 	copy(sum[:], h.Sum(nil))
 	return sum
 }

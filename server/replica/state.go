@@ -56,40 +56,40 @@ func (s *state) format() byte {
 // encode returns the state together with that of the store, for a snapshot of the
 // log. Equal states have equal encodings.
 func (s *state) encode(stored []byte) ([]byte, error) {
-	e := &encoder{buf: make([]byte, 0, 1024+len(stored)+64*len(s.retries.queue))}
+	e := newEncoder(make([]byte, 0, 1024+len(stored)+64*len(s.retries.queue)))
 	format := s.format()
-	e.byte(format)
+	e.Byte(format)
 	e.history(s.history)
-	e.varint(s.time)
-	e.bytes(stored)
-	e.count(len(s.retries.queue))
+	e.Varint(s.time)
+	e.Bytes(stored)
+	e.Count(len(s.retries.queue))
 	for _, m := range s.retries.queue {
 		e.remembered(m)
 	}
-	e.count(len(s.stages.byID))
+	e.Count(len(s.stages.byID))
 	byID := func(a, b *stage) int { return cmp.Compare(a.id, b.id) }
 	for _, st := range slices.SortedFunc(maps.Values(s.stages.byID), byID) {
 		e.stage(st)
 	}
 	if format >= formatOrigins {
-		e.count(s.version)
+		e.Count(s.version)
 		e.settings(&s.settings)
 		e.sessions(s.sessions)
 	}
-	return e.buf, e.err
+	return e.Buf, e.Err
 }
 
 // decodeState reads what encode wrote.
 func decodeState(data []byte) (s *state, stored []byte, err error) {
-	d := &decoder{rest: data}
-	format := d.byte()
-	if d.err == nil && (format < minStateFormat || format > maxStateFormat) {
+	d := newDecoder(data)
+	format := d.Byte()
+	if d.Err == nil && (format < minStateFormat || format > maxStateFormat) {
 		return nil, nil, fmt.Errorf("the raft snapshot has format %d, but this version supports formats %d to %d: run the newer version", format, minStateFormat, maxStateFormat)
 	}
 	s = newState()
 	s.history = d.history(format)
-	s.time = d.varint()
-	stored = d.bytes()
+	s.time = d.Varint()
+	stored = d.Bytes()
 	for _, m := range list(d, d.remembered) {
 		s.retries.add(m)
 	}
@@ -102,37 +102,37 @@ func decodeState(data []byte) (s *state, stored []byte, err error) {
 		s.settings = d.settings()
 		s.sessions = d.sessions()
 	}
-	if d.err == nil && len(d.rest) > 0 {
-		d.fail("%d trailing bytes", len(d.rest))
+	if d.Err == nil && len(d.Rest) > 0 {
+		d.Fail("%d trailing bytes", len(d.Rest))
 	}
-	if d.err != nil {
-		return nil, nil, fmt.Errorf("the raft snapshot is malformed: %w", d.err)
+	if d.Err != nil {
+		return nil, nil, fmt.Errorf("the raft snapshot is malformed: %w", d.Err)
 	}
 	return s, stored, nil
 }
 
 func (e *encoder) remembered(m *remembered) {
-	e.buf = append(append(e.buf, m.key[:]...), m.digest[:]...)
-	e.uvarint(m.stage)
-	e.varint(m.time)
+	e.Buf = append(append(e.Buf, m.key[:]...), m.digest[:]...)
+	e.Uvarint(m.stage)
+	e.Varint(m.time)
 	e.result(&m.outcome, m.refusal)
 }
 
 // result encodes the result of a command: an outcome or a refusal.
 func (e *encoder) result(o *store.Outcome, refusal error) {
-	e.bool(refusal != nil)
+	e.Bool(refusal != nil)
 	if refusal != nil {
 		text, err := encodeRefusal(refusal)
-		if err != nil && e.err == nil {
-			e.err = err
+		if err != nil && e.Err == nil {
+			e.Err = err
 		}
-		e.bytes(text)
+		e.Bytes(text)
 		return
 	}
-	e.uvarint(uint64(o.Revision))
-	e.moment(o.Time)
+	e.Uvarint(uint64(o.Revision))
+	e.Moment(o.Time)
 	for _, n := range []int{o.Created, o.Touched, o.Deleted, o.Unchanged} {
-		e.count(n)
+		e.Count(n)
 	}
 	// Records only exist if the version of the cluster allows them.
 	more := byte(0)
@@ -142,11 +142,11 @@ func (e *encoder) result(o *store.Outcome, refusal error) {
 	if len(o.Records) > 0 {
 		more |= outcomeRecords
 	}
-	e.byte(more)
+	e.Byte(more)
 	if len(o.Records) > 0 {
-		e.count(len(o.Records))
+		e.Count(len(o.Records))
 		for _, n := range o.Records {
-			e.uvarint(n)
+			e.Uvarint(n)
 		}
 	}
 }
@@ -159,49 +159,49 @@ const (
 
 func (d *decoder) remembered() *remembered {
 	m := &remembered{}
-	copy(m.key[:], d.take(uint64(len(m.key))))
-	copy(m.digest[:], d.take(uint64(len(m.digest))))
-	m.stage = d.uvarint()
-	m.time = d.varint()
+	copy(m.key[:], d.Take(uint64(len(m.key))))
+	copy(m.digest[:], d.Take(uint64(len(m.digest))))
+	m.stage = d.Uvarint()
+	m.time = d.Varint()
 	m.outcome, m.refusal = d.result()
 	return m
 }
 
 func (d *decoder) result() (outcome store.Outcome, refusal error) {
-	if d.bool() {
-		refusal, err := decodeRefusal(d.bytes())
+	if d.Bool() {
+		refusal, err := decodeRefusal(d.Bytes())
 		if err != nil {
-			d.fail("a refusal is malformed: %w", err)
+			d.Fail("a refusal is malformed: %w", err)
 		}
 		return outcome, refusal
 	}
 	outcome = store.Outcome{
-		Revision: store.Revision(d.uvarint()), Time: d.moment(),
+		Revision: store.Revision(d.Uvarint()), Time: d.Moment(),
 		Created: d.number(), Touched: d.number(), Deleted: d.number(), Unchanged: d.number(),
 	}
-	more := d.byte()
+	more := d.Byte()
 	if more > outcomeMore|outcomeRecords {
-		d.fail("an outcome ends with %d", more)
+		d.Fail("an outcome ends with %d", more)
 	}
 	outcome.More = more&outcomeMore != 0
 	if more&outcomeRecords != 0 {
-		outcome.Records = list(d, d.uvarint)
+		outcome.Records = list(d, d.Uvarint)
 	}
 	return outcome, nil
 }
 
 func (e *encoder) sessions(s sessions) {
-	e.count(len(s))
+	e.Count(len(s))
 	for _, id := range slices.Sorted(maps.Keys(s)) {
 		known := s[id]
-		e.uvarint(id)
-		e.varint(known.time)
-		e.uvarint(known.settled)
-		e.count(len(known.outcomes))
+		e.Uvarint(id)
+		e.Varint(known.time)
+		e.Uvarint(known.settled)
+		e.Count(len(known.outcomes))
 		for _, sequence := range slices.Sorted(maps.Keys(known.outcomes)) {
 			m := known.outcomes[sequence]
-			e.uvarint(sequence)
-			e.bool(m.repeated)
+			e.Uvarint(sequence)
+			e.Bool(m.repeated)
 			e.result(&m.outcome, m.refusal)
 		}
 	}
@@ -209,10 +209,10 @@ func (e *encoder) sessions(s sessions) {
 
 func (d *decoder) sessions() sessions {
 	all := sessions{}
-	for n := d.count(); n > 0 && d.err == nil; n-- {
-		s := &session{id: d.uvarint(), time: d.varint(), settled: d.uvarint(), outcomes: map[uint64]*remembered{}}
-		for k := d.count(); k > 0 && d.err == nil; k-- {
-			sequence, m := d.uvarint(), &remembered{repeated: d.bool()}
+	for n := d.Count(); n > 0 && d.Err == nil; n-- {
+		s := &session{id: d.Uvarint(), time: d.Varint(), settled: d.Uvarint(), outcomes: map[uint64]*remembered{}}
+		for k := d.Count(); k > 0 && d.Err == nil; k-- {
+			sequence, m := d.Uvarint(), &remembered{repeated: d.Bool()}
 			m.outcome, m.refusal = d.result()
 			s.outcomes[sequence] = m
 		}
@@ -222,10 +222,10 @@ func (d *decoder) sessions() sessions {
 }
 
 func (e *encoder) stage(st *stage) {
-	e.uvarint(st.id)
-	e.varint(st.time)
-	e.count(st.parts)
-	e.count(st.size())
+	e.Uvarint(st.id)
+	e.Varint(st.time)
+	e.Count(st.parts)
+	e.Count(st.size())
 	for _, part := range st.updates {
 		for i := range part {
 			e.relationship(&part[i])
@@ -234,5 +234,5 @@ func (e *encoder) stage(st *stage) {
 }
 
 func (d *decoder) stage() *stage {
-	return &stage{id: d.uvarint(), time: d.varint(), parts: d.number(), updates: [][]engine.Relationship{d.relationships()}}
+	return &stage{id: d.Uvarint(), time: d.Varint(), parts: d.number(), updates: [][]engine.Relationship{d.relationships()}}
 }

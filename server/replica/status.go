@@ -71,7 +71,7 @@ func (r *Replica) Status() Status {
 		HashMismatches: r.mismatches.Load(), SnapshotInstalls: r.installs.Load(), SnapshotDumps: r.dumps.Load(), SnapshotDump: time.Duration(r.dumped.Load()),
 		Snapshot: r.node.files.snapshots.newest.Load(), LastContact: r.lastContact(), CensusAge: -1,
 		FreeBytes: free.free, TotalBytes: free.total,
-		LogBytes: r.node.files.sized.bytes(0, math.MaxUint64), MaxLogBytes: r.config.maxLogBytes(),
+		LogBytes: r.node.files.sized.Bytes(0, math.MaxUint64), MaxLogBytes: r.config.maxLogBytes(),
 		Head: r.Head(), Floor: r.store.Floor(),
 		Applied: r.node.raft.AppliedIndex(), LastIndex: r.node.raft.LastIndex(),
 		Store: r.store.Stats(), Raft: r.node.raft.Stats(), Measures: r.meters.measures(), Verification: r.Verification(),

@@ -154,9 +154,9 @@ func (l *raftTransport) unwrap(envelope []byte) ([]byte, error) {
 	theirs := clusterEpoch{cluster: binary.BigEndian.Uint64(rest), epoch: binary.BigEndian.Uint64(rest[8:])}
 	to, lineage, ok := bytes.Cut(rest[16:], []byte{0})
 	if ok {
-		d := &decoder{rest: lineage}
-		if theirs.epoch, theirs.Lineage = d.lineage(); d.err != nil {
-			return nil, fmt.Errorf("the history of the message is malformed: %w", d.err)
+		d := newDecoder(lineage)
+		if theirs.epoch, theirs.Lineage = d.lineage(); d.Err != nil {
+			return nil, fmt.Errorf("the history of the message is malformed: %w", d.Err)
 		}
 	}
 	if heed := l.heed.Load(); heed != nil { // even if the message is for another member
@@ -202,9 +202,9 @@ func (l *raftTransport) wrap(h raft.RPCHeader, to raft.ServerID) raft.RPCHeader 
 	envelope = binary.BigEndian.AppendUint64(envelope, ours.legacyEpoch())
 	h.ID = append(envelope, to...)
 	if ours.ID != 0 {
-		e := &encoder{buf: append(h.ID, 0)}
+		e := newEncoder(append(h.ID, 0))
 		e.lineage(ours.epoch, ours.Lineage)
-		h.ID = e.buf
+		h.ID = e.Buf
 	}
 	return h
 }

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/pemba-authz/pemba/internal/durable"
 )
 
 // The version limit is a setting of each member and not an entry of the log: it must be in
@@ -38,7 +40,7 @@ func (c *Config) loadVersionLimit() error {
 	switch {
 	case c.InMemory:
 	case c.MaxVersion > 0:
-		err = writeFile(name, fmt.Appendln(nil, c.MaxVersion))
+		err = durable.WriteFile(name, fmt.Appendln(nil, c.MaxVersion))
 	case c.MaxVersion < 0:
 		err = os.Remove(name)
 	default:

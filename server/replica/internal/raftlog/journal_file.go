@@ -1,4 +1,4 @@
-package replica
+package raftlog
 
 import (
 	"encoding/binary"
@@ -6,9 +6,13 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/pemba-authz/pemba/internal/durable"
+	"github.com/pemba-authz/pemba/server/internal/codec"
 )
 
 // The file of the journal has a fixed size, so that a write changes nothing but its data.
@@ -40,10 +44,10 @@ type journalFile struct {
 
 // createJournal creates an empty journal durably.
 func createJournal(name string) (*journalFile, error) {
-	j := &journalFile{round: randomID(), end: journalPage}
+	j := &journalFile{round: rand.Uint64(), end: journalPage}
 	empty := make([]byte, journalSize)
 	copy(empty, j.record(nil))
-	if err := writeFile(name, empty); err != nil {
+	if err := durable.WriteFile(name, empty); err != nil {
 		return nil, err
 	}
 	var err error
@@ -71,16 +75,16 @@ func (j *journalFile) fits(entries []*raft.Log) bool {
 
 // record returns a record of the current round. It is valid until the next call.
 func (j *journalFile) record(entries []*raft.Log) []byte {
-	e := encoder{buf: append(j.buf[:0], make([]byte, journalHeader)...)}
+	e := codec.Encoder{Buf: append(j.buf[:0], make([]byte, journalHeader)...)}
 	for _, entry := range entries {
-		e.uvarint(entry.Index)
-		e.uvarint(entry.Term)
-		e.byte(byte(entry.Type))
-		e.moment(entry.AppendedAt)
-		e.bytes(entry.Data)
-		e.bytes(entry.Extensions)
+		e.Uvarint(entry.Index)
+		e.Uvarint(entry.Term)
+		e.Byte(byte(entry.Type))
+		e.Moment(entry.AppendedAt)
+		e.Bytes(entry.Data)
+		e.Bytes(entry.Extensions)
 	}
-	j.buf = e.buf
+	j.buf = e.Buf
 	binary.BigEndian.PutUint64(j.buf[4:], j.round)
 	binary.BigEndian.PutUint32(j.buf[12:], uint32(len(j.buf)-journalHeader))
 	binary.BigEndian.PutUint32(j.buf, crc32.Checksum(j.buf[4:], checksums))
@@ -102,7 +106,7 @@ func (j *journalFile) clear() error {
 	if j.end == journalPage {
 		return nil
 	}
-	j.round, j.end = randomID(), 0
+	j.round, j.end = rand.Uint64(), 0
 	return j.append(nil)
 }
 
@@ -113,14 +117,14 @@ func wholePages(bytes int) int { return (bytes + journalPage - 1) / journalPage 
 func readJournal(name string) ([]raft.Log, error) {
 	data, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, &DamagedLogError{name, "the file is missing"}
+		return nil, &DamagedError{name, "the file is missing"}
 	}
 	if err != nil {
 		return nil, err
 	}
 	round, contents, ok := readRecord(data)
 	if !ok || len(contents) > 0 || len(data) != journalSize {
-		return nil, &DamagedLogError{name, "its first page or its size is wrong"}
+		return nil, &DamagedError{name, "its first page or its size is wrong"}
 	}
 	var entries []raft.Log
 	for at, end := journalPage, journalPage; at < len(data); at += journalPage {
@@ -129,18 +133,18 @@ func readJournal(name string) ([]raft.Log, error) {
 			continue
 		}
 		if at != end {
-			return nil, &DamagedLogError{name, fmt.Sprintf("the record at byte %d is corrupt", end)}
+			return nil, &DamagedError{name, fmt.Sprintf("the record at byte %d is corrupt", end)}
 		}
 		end += wholePages(journalHeader + len(contents))
-		d := decoder{rest: contents}
-		for len(d.rest) > 0 {
+		d := codec.Decoder{Rest: contents}
+		for len(d.Rest) > 0 {
 			entries = append(entries, raft.Log{
-				Index: d.uvarint(), Term: d.uvarint(), Type: raft.LogType(d.byte()), AppendedAt: d.moment(),
-				Data: d.take(d.uvarint()), Extensions: d.take(d.uvarint()),
+				Index: d.Uvarint(), Term: d.Uvarint(), Type: raft.LogType(d.Byte()), AppendedAt: d.Moment(),
+				Data: d.Take(d.Uvarint()), Extensions: d.Take(d.Uvarint()),
 			})
 		}
-		if d.err != nil {
-			return nil, &DamagedLogError{name, fmt.Sprintf("the record at byte %d: %v", at, d.err)}
+		if d.Err != nil {
+			return nil, &DamagedError{name, fmt.Sprintf("the record at byte %d: %v", at, d.Err)}
 		}
 	}
 	return entries, nil

@@ -1,27 +1,26 @@
-package replica
+package raftlog
 
 import (
 	"encoding/binary"
 	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
 
 	"go.etcd.io/bbolt"
 
-	"github.com/pemba-authz/pemba/server/store"
+	"github.com/pemba-authz/pemba/internal/durable"
 )
 
 // shrinkLog rewrites a closed log file that exceeds the bound and is mostly free pages, which
 // bbolt reuses but never returns. used is the size of its entries.
-func shrinkLog(c *Config, file string, used int64) error {
+func shrinkLog(c Config, file string, used int64) error {
 	next := file + ".shrunk"
 	if err := os.RemoveAll(next); err != nil {
 		return err
 	}
 	const growth = 16 << 20 // by which bbolt extends its file
-	if info, err := os.Stat(file); err != nil || info.Size() <= max(c.maxLogBytes(), 3*used)+growth {
+	if info, err := os.Stat(file); err != nil || info.Size() <= max(c.MaxBytes, 3*used)+growth {
 		return nil // opening the log reports an error
 	}
 	if err := copyLog(next, file); err != nil {
@@ -31,11 +30,7 @@ func shrinkLog(c *Config, file string, used int64) error {
 	if err := os.Rename(next, file); err != nil {
 		return err
 	}
-	dir, err := os.Open(filepath.Dir(file))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return durable.SyncDir(filepath.Dir(file))
 }
 
 func copyLog(to, from string) error {
@@ -52,24 +47,8 @@ func copyLog(to, from string) error {
 }
 
 // addStored adds a key and value of the log file if they are an entry.
-func (s *logSizes) addStored(table, key, value []byte) {
+func (s *Sizes) addStored(table, key, value []byte) {
 	if string(table) == "logs" && len(key) == 8 {
 		s.add(binary.BigEndian.Uint64(key), len(value))
 	}
-}
-
-// removeUnusedLog removes a log that failed to open because a crash interrupted its creation,
-// and reports whether it did. A node gets its id before it stores an entry or a vote.
-func (r *Replica) removeUnusedLog(cause error) bool {
-	dir := filepath.Join(r.config.Dir, raftDir)
-	if _, err := os.Stat(filepath.Join(dir, idFile)); !errors.Is(err, fs.ErrNotExist) || store.Remedy(dir, cause) != "" {
-		return false
-	}
-	if written, err := r.store.Written(); err != nil || written > 0 {
-		return false
-	}
-	const emptyPages = 8
-	file := filepath.Join(dir, logFile)
-	info, err := os.Stat(file)
-	return err == nil && info.Size() <= int64(emptyPages*os.Getpagesize()) && os.Remove(file) == nil
 }

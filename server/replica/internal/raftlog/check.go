@@ -1,4 +1,4 @@
-package replica
+package raftlog
 
 import (
 	"encoding/binary"
@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"os"
-	"path/filepath"
 	"runtime/debug"
 	"time"
 
@@ -18,14 +17,14 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// DamagedLogError means that the file of the log is damaged. The node does not
+// DamagedError means that the file of the log is damaged. The node does not
 // start, because everything after the damage is unknown.
-type DamagedLogError struct {
+type DamagedError struct {
 	File string
 	Msg  string
 }
 
-func (e *DamagedLogError) Error() string {
+func (e *DamagedError) Error() string {
 	return fmt.Sprintf("the log %s is damaged: %s; keep the directory, which may hold the only copy of recent writes; if other members have a leader, move it aside and let the node join them, otherwise restore a backup into a new directory", e.File, e.Msg)
 }
 
@@ -44,7 +43,10 @@ const (
 	stampSize    = 8
 )
 
-func checksum(e *raft.Log, extensions []byte) uint32 {
+var checksums = crc32.MakeTable(crc32.Castagnoli)
+
+// Checksum returns the checksum of an entry with the given extensions.
+func Checksum(e *raft.Log, extensions []byte) uint32 {
 	var head [17]byte
 	binary.BigEndian.PutUint64(head[:], e.Index)
 	binary.BigEndian.PutUint64(head[8:], e.Term)
@@ -64,14 +66,14 @@ func (l *checkedLog) StoreLogs(entries []*raft.Log) error {
 		copies[i] = *e
 		extensions := make([]byte, len(e.Extensions), stampSize+checksumSize)
 		copy(extensions, e.Extensions)
-		copies[i].Extensions = binary.BigEndian.AppendUint32(extensions, checksum(e, e.Extensions))
+		copies[i].Extensions = binary.BigEndian.AppendUint32(extensions, Checksum(e, e.Extensions))
 		checked[i] = &copies[i]
 	}
 	return l.LogStore.StoreLogs(checked)
 }
 
 // GetLog implements raft.LogStore. For a damaged entry it returns a
-// *DamagedLogError.
+// *DamagedError.
 func (l *checkedLog) GetLog(index uint64, entry *raft.Log) error {
 	*entry = raft.Log{}
 	err := l.LogStore.GetLog(index, entry)
@@ -89,7 +91,7 @@ func (l *checkedLog) GetLog(index uint64, entry *raft.Log) error {
 		return nil // written by a version without checksums
 	}
 	extensions, sum := entry.Extensions[:n:n], binary.BigEndian.Uint32(entry.Extensions[n:])
-	if sum != checksum(entry, extensions) {
+	if sum != Checksum(entry, extensions) {
 		return l.damaged(index, "its checksum is wrong")
 	}
 	entry.Extensions = extensions
@@ -97,24 +99,24 @@ func (l *checkedLog) GetLog(index uint64, entry *raft.Log) error {
 }
 
 func (l *checkedLog) damaged(index uint64, msg string) error {
-	return &DamagedLogError{l.file, fmt.Sprintf("entry %d: %s", index, msg)}
+	return &DamagedError{l.file, fmt.Sprintf("entry %d: %s", index, msg)}
 }
 
 // openLog opens the file of a log after checking it, because the library would
 // crash on a damaged file.
 func openLog(options raftboltdb.Options) (*raftboltdb.BoltStore, error) {
-	return openLogAfter(options, func(logSizes) error { return nil })
+	return openLogAfter(options, func(Sizes) error { return nil })
 }
 
 // openLogAfter is openLog that calls prepare between checking the file and opening it.
-func openLogAfter(options raftboltdb.Options, prepare func(logSizes) error) (b *raftboltdb.BoltStore, err error) {
+func openLogAfter(options raftboltdb.Options, prepare func(Sizes) error) (b *raftboltdb.BoltStore, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = &DamagedLogError{options.Path, fmt.Sprint(p)}
+			err = &DamagedError{options.Path, fmt.Sprint(p)}
 		}
 	}()
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // the file is mapped into memory
-	var sizes logSizes
+	var sizes Sizes
 	if err := walkLog(options.Path, &sizes); err != nil {
 		return nil, err
 	}
@@ -131,13 +133,13 @@ func checkPages(file string, size int) error {
 		return err
 	}
 	if err = (&logPages{file: f, size: size}).check(); err != nil && store.Remedy(file, err) == "" {
-		err = &DamagedLogError{file, err.Error()}
+		err = &DamagedError{file, err.Error()}
 	}
 	return errors.Join(err, f.Close())
 }
 
 // walkLog reads every page of a log file, if the file exists, and adds its entries to sizes.
-func walkLog(file string, sizes *logSizes) error {
+func walkLog(file string, sizes *Sizes) error {
 	info, err := os.Stat(file)
 	if errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
 		return nil
@@ -147,14 +149,14 @@ func walkLog(file string, sizes *logSizes) error {
 	}
 	db, err := bbolt.Open(file, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
 	if errors.Is(err, bolterrors.ErrInvalid) || errors.Is(err, bolterrors.ErrChecksum) {
-		return &DamagedLogError{file, err.Error()}
+		return &DamagedError{file, err.Error()}
 	}
 	if err != nil {
 		return err
 	}
 	err = db.View(func(tx *bbolt.Tx) error {
 		if tx.Size() > info.Size() {
-			return &DamagedLogError{file, fmt.Sprintf("it has %d bytes and should have %d", info.Size(), tx.Size())}
+			return &DamagedError{file, fmt.Sprintf("it has %d bytes and should have %d", info.Size(), tx.Size())}
 		}
 		if err := checkPages(file, tx.DB().Info().PageSize); err != nil {
 			return err
@@ -168,27 +170,9 @@ func walkLog(file string, sizes *logSizes) error {
 			})
 		})
 		if err == nil && len(found) > 0 && !(found["logs"] && found["conf"]) { // otherwise the library would create the missing table
-			err = &DamagedLogError{file, "it lacks a table"}
+			err = &DamagedError{file, "it lacks a table"}
 		}
 		return err
 	})
 	return errors.Join(err, db.Close())
-}
-
-// checkEnd checks that the log contains everything that was applied from it.
-// Entries are in the log before they are in the store. The log may only end earlier
-// if a snapshot replaced the rest, or if a recovery was interrupted.
-func (r *Replica) checkEnd(logs raft.LogStore) error {
-	last, err := logs.LastIndex()
-	if err != nil {
-		return fmt.Errorf("reading the log: %w", err)
-	}
-	written, err := r.store.Written()
-	if err != nil {
-		return err
-	}
-	if uint64(written) <= max(last, r.machine.index.Load()) || r.config.unrecovered() != nil {
-		return nil
-	}
-	return &DamagedLogError{filepath.Join(r.config.Dir, raftDir, logFile), fmt.Sprintf("it ends with entry %d, but entry %d was applied from it", last, written)}
 }

@@ -1,10 +1,8 @@
-package replica
+package raftlog
 
 import (
 	"errors"
-	"log/slog"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -17,7 +15,7 @@ import (
 func newLogFile(t testing.TB, entries uint64) *raftboltdb.BoltStore {
 	t.Helper()
 	b, err := raftboltdb.New(raftboltdb.Options{
-		Path: filepath.Join(t.TempDir(), logFile), NoSync: true,
+		Path: filepath.Join(t.TempDir(), File), NoSync: true,
 		BoltOptions: &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType},
 	})
 	if err != nil {
@@ -95,24 +93,6 @@ func TestDeleteInPieces(t *testing.T) {
 				t.Fatalf("entry %d: %v", i, err)
 			}
 		}
-	}
-}
-
-// failingLog is a log store that cannot be written.
-type failingLog struct{ raft.LogStore }
-
-func (failingLog) StoreLogs([]*raft.Log) error { return errors.New("input/output error") }
-
-// TestLogFails checks that a node ends with a reason when it cannot write its log.
-func TestLogFails(t *testing.T) {
-	r := newReplica(Config{Logger: slog.New(slog.DiscardHandler), Now: time.Now})
-	l := &diskLog{LogStore: failingLog{}, fail: r.fail}
-	if err := l.StoreLog(&raft.Log{Index: 1}); err == nil {
-		t.Error("the entry was stored")
-	}
-	<-r.Failed()
-	if err := r.usable(); err == nil || !strings.Contains(err.Error(), "the log cannot be written: input/output error") {
-		t.Errorf("the node says %v", err)
 	}
 }
 

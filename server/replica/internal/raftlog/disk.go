@@ -1,4 +1,4 @@
-package replica
+package raftlog
 
 import (
 	"errors"
@@ -13,6 +13,9 @@ type diskLog struct {
 	raft.LogStore
 	fail func(error) // ends the node
 }
+
+// OnDisk wraps a log so that it calls fail after a failed write, and deletes in pieces.
+func OnDisk(log raft.LogStore, fail func(error)) raft.LogStore { return &diskLog{log, fail} }
 
 // StoreLog implements raft.LogStore.
 func (l *diskLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }

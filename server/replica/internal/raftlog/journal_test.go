@@ -1,7 +1,6 @@
-package replica
+package raftlog
 
 import (
-	"archive/zip"
 	"bytes"
 	"errors"
 	"fmt"
@@ -18,23 +17,26 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-func openLogOf(dir string) (*files, error) {
-	return openFiles(&Config{Dir: dir, Logger: slog.New(slog.DiscardHandler)})
+func openLogOf(dir string) (*Log, error) {
+	if err := os.MkdirAll(filepath.Join(dir, Dir), 0o700); err != nil {
+		return nil, err
+	}
+	return Open(Config{Dir: dir, Logger: slog.New(slog.DiscardHandler)})
 }
 
 // journaled opens a new log that uses its journal from the second append on.
-func journaled(t *testing.T) (*files, *journaledLog) {
+func journaled(t *testing.T) (*Log, *journaledLog) {
 	t.Helper()
 	f, err := openLogOf(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := f.close(); err != nil {
+		if err := f.Close(); err != nil {
 			t.Error(err)
 		}
 	})
-	l := f.logs.(*checkedLog).LogStore.(*journaledLog)
+	l := f.LogStore.(*checkedLog).LogStore.(*journaledLog)
 	l.direct = 0
 	return f, l
 }
@@ -52,11 +54,11 @@ func crashed(t *testing.T, dir string) string {
 // describeLog returns a line for each entry.
 func describeLog(l raft.LogStore) ([]string, error) {
 	var all []string
-	for e, err := range entries(l, 0) {
+	for e, err := range Entries(l, 0) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, fmt.Sprint(e.Index, e.Term, e.Type, e.AppendedAt.UnixNano(), checksum(e, e.Extensions)))
+		all = append(all, fmt.Sprint(e.Index, e.Term, e.Type, e.AppendedAt.UnixNano(), Checksum(e, e.Extensions)))
 	}
 	return all, nil
 }
@@ -65,24 +67,24 @@ func describeLog(l raft.LogStore) ([]string, error) {
 // without one finds the same, and that no journal is left.
 func reopened(t *testing.T, dir string) ([]string, error) {
 	t.Helper()
-	stopped, err := openStopped(dir)
+	stopped, err := OpenStopped(dir)
 	if err != nil {
 		return nil, err
 	}
-	read, err := describeLog(&checkedLog{LogStore: stopped})
-	if err := errors.Join(err, stopped.bolt.Close()); err != nil {
+	read, err := describeLog(stopped)
+	if err := errors.Join(err, stopped.Close()); err != nil {
 		return nil, err
 	}
 	f, err := openLogOf(dir)
 	if err != nil {
 		t.Fatalf("the log can be read, but not opened: %v", err)
 	}
-	all, err := describeLog(f.logs)
-	if err := errors.Join(err, f.close()); err != nil || !slices.Equal(all, read) {
+	all, err := describeLog(f)
+	if err := errors.Join(err, f.Close()); err != nil || !slices.Equal(all, read) {
 		t.Fatalf("%d entries are read, and %d found by a start: %v", len(read), len(all), err)
 	}
 	marked, err := store.Journaled(dir)
-	if _, statErr := os.Stat(filepath.Join(dir, raftDir, journalName)); marked || err != nil || statErr == nil {
+	if _, statErr := os.Stat(filepath.Join(dir, Dir, journalName)); marked || err != nil || statErr == nil {
 		t.Errorf("a journal is left: marked %v, %v", marked, err)
 	}
 	return all, nil
@@ -110,7 +112,7 @@ func TestJournalModel(t *testing.T) {
 		for step := range uint64(150) {
 			first, _ := model.FirstIndex() // it never fails
 			var err error
-			both := func(do func(raft.LogStore) error) { err = errors.Join(do(model), do(f.logs)) }
+			both := func(do func(raft.LogStore) error) { err = errors.Join(do(model), do(f)) }
 			switch n := random.IntN(20); {
 			case n == 0 && first > 0: // a leader replaces the last entries
 				from := max(first, next-1-random.Uint64N(min(next-1, 8)))
@@ -128,7 +130,7 @@ func TestJournalModel(t *testing.T) {
 				next += uint64(len(batch))
 			}
 			want, modelErr := describeLog(model)
-			got, readErr := describeLog(f.logs)
+			got, readErr := describeLog(f)
 			if err == nil && readErr == nil && slices.Equal(got, want) && (step%5 == 0 || len(l.tail) == 0) {
 				got, readErr = reopened(t, crashed(t, l.dir))
 			}
@@ -148,7 +150,7 @@ func TestJournalModel(t *testing.T) {
 func TestJournalCrashes(t *testing.T) {
 	f, l := journaled(t)
 	for i := range uint64(4) { // the first is not in the journal; the others take two pages each
-		if err := f.logs.StoreLog(&raft.Log{Index: i + 1, Term: 1, Data: bytes.Repeat([]byte{7}, journalPage)}); err != nil {
+		if err := f.StoreLog(&raft.Log{Index: i + 1, Term: 1, Data: bytes.Repeat([]byte{7}, journalPage)}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -180,7 +182,7 @@ func TestJournalCrashes(t *testing.T) {
 		{"missing", killed, nil, damaged},
 	} {
 		dir := crashed(t, test.dir)
-		name := filepath.Join(dir, raftDir, journalName)
+		name := filepath.Join(dir, Dir, journalName)
 		err := os.WriteFile(name, test.journal, 0o600)
 		if test.journal == nil {
 			err = os.Remove(name)
@@ -191,7 +193,7 @@ func TestJournalCrashes(t *testing.T) {
 		got, err := reopened(t, dir)
 		if test.entries == damaged {
 			_, openErr := openLogOf(dir)
-			if !errors.As(err, new(*DamagedLogError)) || !errors.As(openErr, new(*DamagedLogError)) {
+			if !errors.As(err, new(*DamagedError)) || !errors.As(openErr, new(*DamagedError)) {
 				t.Errorf("%s: %d entries, %v; a start: %v", test.what, len(got), err, openErr)
 			}
 		} else if err != nil || len(got) != test.entries {
@@ -208,20 +210,20 @@ func TestJournalFails(t *testing.T) {
 		"delete": func(l raft.LogStore) error { return l.DeleteRange(2, 2) },
 	} {
 		f, l := journaled(t)
-		appendEntries(t, f.logs, 1, 1)
-		appendEntries(t, f.logs, 2, 2)
+		appendEntries(t, f, 1, 1)
+		appendEntries(t, f, 2, 2)
 		readOnly, err := os.Open(l.file())
 		if err != nil {
 			t.Fatal(err)
 		}
 		working := l.journal.file
 		l.journal.file = readOnly
-		refused := change(f.logs)
+		refused := change(f)
 		l.journal.file = working
-		if refused == nil || change(f.logs) == nil {
+		if refused == nil || change(f) == nil {
 			t.Errorf("%s: a change was accepted that may not be on the disk", what)
 		}
-		if err := errors.Join(readOnly.Close(), f.close()); err != nil {
+		if err := errors.Join(readOnly.Close(), f.Close()); err != nil {
 			t.Fatal(err)
 		}
 		if marked, err := store.Journaled(l.dir); !marked || err != nil {
@@ -231,34 +233,4 @@ func TestJournalFails(t *testing.T) {
 			t.Errorf("%s: %d entries: %v", what, len(got), err)
 		}
 	}
-}
-
-// TestDirectoryOfFormat2 opens a data directory that version 0.1.0 has written. It has format
-// 3 while the node uses a journal, and format 2 again afterwards.
-func TestDirectoryOfFormat2(t *testing.T) {
-	fixture, err := zip.OpenReader("testdata/directory2.zip")
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := t.TempDir()
-	if err := errors.Join(os.CopyFS(dir, fixture), fixture.Close()); err != nil {
-		t.Fatal(err)
-	}
-	hasFormat := func(want string) {
-		t.Helper()
-		if got, err := os.ReadFile(filepath.Join(dir, "FORMAT")); err != nil || string(got) != "pemba store "+want+"\n" {
-			t.Errorf("%q, want format %s: %v", got, want, err)
-		}
-	}
-	r := open(t, Config{Dir: dir, Store: store.Config{MinFree: 1}})
-	found, err := r.store.VerifyWith(t.Context(), store.VerifyOptions{})
-	if err != nil || found.Relationships != 44 || found.Hash.String() != "3299e45faf2dbaabb3fc58c784818dc8" {
-		t.Errorf("%+v, %v", found, err)
-	}
-	for i := range directAppends {
-		propose(t, r, Proposal{Tx: touch(t, fmt.Sprintf("document:new%d#viewer@user:anne", i))})
-	}
-	hasFormat("3")
-	shut(t, r)
-	hasFormat("2")
 }

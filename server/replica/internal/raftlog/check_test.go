@@ -1,11 +1,10 @@
-package replica
+package raftlog
 
 import (
 	"bytes"
 	"encoding/binary"
 	"errors"
 	"hash/fnv"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,25 +19,24 @@ import (
 func writeLog(t *testing.T) (dir, file string, entries []*raft.Log) {
 	t.Helper()
 	dir = t.TempDir()
-	f, err := openFiles(&Config{Dir: dir, Logger: slog.New(slog.DiscardHandler), unsynced: true})
+	f, err := openLogOf(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	stamped := &appliedLog{LogStore: f.logs, applied: func() uint64 { return 3 }}
 	for i := range 6 {
 		batch := []*raft.Log{
-			{Index: uint64(2*i + 1), Term: 2, Type: raft.LogCommand, Data: bytes.Repeat([]byte{byte(i + 1)}, 40)},
+			{Index: uint64(2*i + 1), Term: 2, Type: raft.LogCommand, Data: bytes.Repeat([]byte{byte(i + 1)}, 40), Extensions: make([]byte, stampSize)},
 			{Index: uint64(2*i + 2), Term: 2, Type: raft.LogNoop},
 		}
-		if err := stamped.StoreLogs(batch); err != nil {
+		if err := f.StoreLogs(batch); err != nil {
 			t.Fatal(err)
 		}
 		entries = append(entries, batch...)
 	}
-	if err := f.close(); err != nil {
+	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}
-	return dir, filepath.Join(dir, raftDir, logFile), entries
+	return dir, filepath.Join(dir, Dir, File), entries
 }
 
 // readLogFile returns the log entries in a file.
@@ -49,7 +47,7 @@ func readLogFile(file string) ([]*raft.Log, error) {
 	}
 	var all []*raft.Log
 	var fault error
-	for e, err := range entries(&checkedLog{b, file}, 0) {
+	for e, err := range Entries(&checkedLog{b, file}, 0) {
 		if fault = err; err == nil {
 			all = append(all, e)
 		}
@@ -82,7 +80,7 @@ func TestDamagedLog(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := readLogFile(file)
-		if damaged, ok := errors.AsType[*DamagedLogError](err); !ok || damaged.File != file || !strings.Contains(damaged.Msg, "checksum") {
+		if damaged, ok := errors.AsType[*DamagedError](err); !ok || damaged.File != file || !strings.Contains(damaged.Msg, "checksum") {
 			t.Errorf("entry %d: %v", e.Index, err)
 		}
 		if len(got) != i {
@@ -111,7 +109,7 @@ func TestDamagedEntry(t *testing.T) {
 			t.Fatalf("%+v %v", e, err)
 		}
 		s.change = change
-		if _, ok := errors.AsType[*DamagedLogError](l.GetLog(1, &e)); !ok {
+		if _, ok := errors.AsType[*DamagedError](l.GetLog(1, &e)); !ok {
 			t.Errorf("another %s is not found out", name)
 		}
 	}
@@ -160,9 +158,9 @@ func TestTornLog(t *testing.T) {
 			if err := os.WriteFile(file, change(bytes.Clone(whole)), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			f, err := openFiles(&Config{Dir: dir, Logger: slog.New(slog.DiscardHandler), unsynced: true})
+			f, err := openLogOf(dir)
 			if err == nil {
-				err = f.close()
+				err = f.Close()
 				t.Fatalf("it opens; closing: %v", err)
 			}
 			if !strings.Contains(err.Error(), file) {
@@ -217,53 +215,6 @@ func TestRoundLog(t *testing.T) {
 	}
 	if _, err := readLogFile(file); err == nil || !strings.Contains(err.Error(), "invalid reference") {
 		t.Errorf("%v", err)
-	}
-}
-
-// TestShortLog starts nodes whose log ends before the last applied entry. This is
-// damage, except during a recovery.
-func TestShortLog(t *testing.T) {
-	r := open(t, Config{Dir: t.TempDir()})
-	propose(t, r, Proposal{Tx: schemaOf(testSchema)})
-	wrote := propose(t, r, Proposal{Tx: touch(t, "document:readme#viewer@user:anne")})
-	if err := r.store.Sync(); err != nil {
-		t.Fatal(err)
-	}
-	dir := t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS(r.config.Dir)); err != nil {
-		t.Fatal(err)
-	}
-	file := filepath.Join(dir, raftDir, logFile)
-	b, err := openLog(raftboltdb.Options{Path: file, NoSync: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	last, err := b.LastIndex()
-	if err := errors.Join(err, b.DeleteRange(uint64(wrote.Revision), last), b.Close()); err != nil {
-		t.Fatal(err)
-	}
-	start := func() error {
-		c, err := Config{Dir: dir}.withDefaults()
-		if err != nil {
-			return err
-		}
-		again := newReplica(c)
-		defer again.cancel()
-		f, err := again.boot(t.Context())
-		if err == nil {
-			err = errors.Join(f.close(), again.store.Close())
-		}
-		return errors.Join(err, c.Network.Close())
-	}
-	err = start()
-	if damaged, ok := errors.AsType[*DamagedLogError](err); !ok || damaged.File != file || !strings.Contains(damaged.Msg, "it ends with entry") {
-		t.Errorf("%v", err)
-	}
-	if err := writeFile(filepath.Join(dir, raftDir, recoverFile), nil); err != nil {
-		t.Fatal(err)
-	}
-	if err := start(); err != nil {
-		t.Errorf("while a recovery is under way: %v", err)
 	}
 }
 

@@ -1,4 +1,4 @@
-package replica
+package raftlog
 
 import (
 	"errors"
@@ -18,9 +18,9 @@ const (
 	cachedBytes   = 8 << 20
 )
 
-// logSizes are the sizes of entries, in the order of their indexes. These have a gap where a
+// Sizes are the sizes of entries, in the order of their indexes. These have a gap where a
 // snapshot was installed.
-type logSizes []logSpan
+type Sizes []logSpan
 
 // logSpan locates an entry in the bytes of all entries.
 type logSpan struct {
@@ -28,7 +28,7 @@ type logSpan struct {
 	from, to int64
 }
 
-func (s *logSizes) add(index uint64, size int) {
+func (s *Sizes) add(index uint64, size int) {
 	var from int64
 	if n := len(*s); n > 0 {
 		from = (*s)[n-1].to
@@ -37,11 +37,11 @@ func (s *logSizes) add(index uint64, size int) {
 }
 
 // upTo returns the number of entries up to and including an index.
-func (s logSizes) upTo(index uint64) int {
+func (s Sizes) upTo(index uint64) int {
 	return sort.Search(len(s), func(i int) bool { return s[i].index > index })
 }
 
-func (s logSizes) bytes() int64 {
+func (s Sizes) bytes() int64 {
 	if len(s) == 0 {
 		return 0
 	}
@@ -49,24 +49,24 @@ func (s logSizes) bytes() int64 {
 }
 
 // excess returns how many of the oldest entries must go for the rest to fit into limit bytes.
-func (s logSizes) excess(limit int64) int {
+func (s Sizes) excess(limit int64) int {
 	return sort.Search(len(s), func(i int) bool { return s[i:].bytes() <= limit })
 }
 
-// sizedLog knows the sizes of its entries, and caches the newest. Raft's own cache has no bound
+// Sized knows the sizes of its entries, and caches the newest. Raft's own cache has no bound
 // in bytes.
-type sizedLog struct {
+type Sized struct {
 	raft.LogStore
-	grown chan struct{} // signalled after each step bytes
-	step  int64
+	Grown chan struct{} // signalled after each Step bytes
+	Step  int64
 
 	mu     sync.RWMutex
-	sizes  logSizes
+	sizes  Sizes
 	cached []*raft.Log // the last entries of sizes
 }
 
-// newSizedLog wraps a log. known may lack its newest entries, which were in the journal.
-func newSizedLog(log raft.LogStore, known logSizes, step int64) (*sizedLog, error) {
+// NewSized wraps a log. known may lack its newest entries, which were in the journal.
+func NewSized(log raft.LogStore, known Sizes, step int64) (*Sized, error) {
 	next, err := log.FirstIndex()
 	last, lastErr := log.LastIndex()
 	if err := errors.Join(err, lastErr); err != nil {
@@ -82,11 +82,11 @@ func newSizedLog(log raft.LogStore, known logSizes, step int64) (*sizedLog, erro
 		}
 		known.add(next, len(e.Data)+entryOverhead)
 	}
-	return &sizedLog{LogStore: log, sizes: known, step: max(step, 1), grown: make(chan struct{}, 1)}, nil
+	return &Sized{LogStore: log, sizes: known, Step: max(step, 1), Grown: make(chan struct{}, 1)}, nil
 }
 
 // GetLog implements raft.LogStore.
-func (l *sizedLog) GetLog(index uint64, entry *raft.Log) error {
+func (l *Sized) GetLog(index uint64, entry *raft.Log) error {
 	l.mu.RLock()
 	at := sort.Search(len(l.cached), func(i int) bool { return l.cached[i].Index >= index })
 	found := at < len(l.cached) && l.cached[at].Index == index
@@ -101,10 +101,10 @@ func (l *sizedLog) GetLog(index uint64, entry *raft.Log) error {
 }
 
 // StoreLog implements raft.LogStore.
-func (l *sizedLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
+func (l *Sized) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
 
 // StoreLogs implements raft.LogStore.
-func (l *sizedLog) StoreLogs(entries []*raft.Log) error {
+func (l *Sized) StoreLogs(entries []*raft.Log) error {
 	if err := l.LogStore.StoreLogs(entries); err != nil || len(entries) == 0 {
 		return err
 	}
@@ -117,9 +117,9 @@ func (l *sizedLog) StoreLogs(entries []*raft.Log) error {
 	}
 	l.cached = append(l.cached, entries...)
 	l.trimCache()
-	if l.sizes.bytes()/l.step > before/l.step {
+	if l.sizes.bytes()/l.Step > before/l.Step {
 		select {
-		case l.grown <- struct{}{}:
+		case l.Grown <- struct{}{}:
 		default:
 		}
 	}
@@ -127,7 +127,7 @@ func (l *sizedLog) StoreLogs(entries []*raft.Log) error {
 }
 
 // DeleteRange implements raft.LogStore. The range is at the beginning or the end of the log.
-func (l *sizedLog) DeleteRange(first, last uint64) error {
+func (l *Sized) DeleteRange(first, last uint64) error {
 	err := l.LogStore.DeleteRange(first, last)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -144,30 +144,30 @@ func (l *sizedLog) DeleteRange(first, last uint64) error {
 }
 
 // dropFrom forgets the entries from an index on. The caller holds mu.
-func (l *sizedLog) dropFrom(index uint64) {
+func (l *Sized) dropFrom(index uint64) {
 	if n := l.sizes.upTo(index - 1); n < len(l.sizes) {
 		l.sizes, l.cached = l.sizes[:n], nil
 	}
 }
 
 // trimCache enforces the bounds of the cache. The caller holds mu.
-func (l *sizedLog) trimCache() {
+func (l *Sized) trimCache() {
 	if n := len(l.cached) - min(cachedEntries, len(l.sizes)-l.sizes.excess(cachedBytes)); n > 0 {
 		clear(l.cached[:n])
 		l.cached = l.cached[n:]
 	}
 }
 
-// bytes returns the size of the entries in (after, to].
-func (l *sizedLog) bytes(after, to uint64) int64 {
+// Bytes returns the size of the entries in (after, to].
+func (l *Sized) Bytes(after, to uint64) int64 {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.sizes[l.sizes.upTo(after):l.sizes.upTo(max(after, to))].bytes()
 }
 
-// firstWithin returns the index from which the entries fit into limit bytes. The last entry
+// FirstWithin returns the index from which the entries fit into limit bytes. The last entry
 // always does.
-func (l *sizedLog) firstWithin(limit int64) uint64 {
+func (l *Sized) FirstWithin(limit int64) uint64 {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	if len(l.sizes) == 0 {

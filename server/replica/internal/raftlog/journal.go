@@ -1,4 +1,4 @@
-package replica
+package raftlog
 
 import (
 	"errors"
@@ -36,8 +36,8 @@ type journaledLog struct {
 }
 
 const (
-	// directAppends go to bbolt first, so that a process that writes little makes no journal.
-	directAppends = 32
+	// DirectAppends go to bbolt first, so that a process that writes little makes no journal.
+	DirectAppends = 32
 	// mostInTail bounds how long an append waits for the entries before it to be moved.
 	mostInTail = 1024
 )
@@ -45,7 +45,7 @@ const (
 // openJournal returns the log of a directory, with the entries that a crash has left in its
 // journal. It changes no file.
 func openJournal(dir string, bolt *raftboltdb.BoltStore) (*journaledLog, error) {
-	l := &journaledLog{bolt: bolt, dir: dir, direct: directAppends}
+	l := &journaledLog{bolt: bolt, dir: dir, direct: DirectAppends}
 	if marked, err := store.Journaled(dir); err != nil || !marked {
 		return l, err
 	}
@@ -60,13 +60,13 @@ func openJournal(dir string, bolt *raftboltdb.BoltStore) (*journaledLog, error) 
 	l.tail = slices.DeleteFunc(entries, func(e raft.Log) bool { return e.Index <= last }) // the crash came after they were moved
 	for _, e := range l.tail {
 		if last++; e.Index != last {
-			return nil, &DamagedLogError{l.file(), fmt.Sprintf("it has entry %d where entry %d should be", e.Index, last)}
+			return nil, &DamagedError{l.file(), fmt.Sprintf("it has entry %d where entry %d should be", e.Index, last)}
 		}
 	}
 	return l, nil
 }
 
-func (l *journaledLog) file() string { return filepath.Join(l.dir, raftDir, journalName) }
+func (l *journaledLog) file() string { return filepath.Join(l.dir, Dir, journalName) }
 
 // FirstIndex implements raft.LogStore.
 func (l *journaledLog) FirstIndex() (uint64, error) { return l.bolt.FirstIndex() }
