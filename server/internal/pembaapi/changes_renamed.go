@@ -24,7 +24,7 @@ func checkNotRenamed(b *core.Backend, v *core.ReadView, since store.Revision, pl
 	}
 	delete(named, nil)
 	for _, rev := range revisions {
-		snap, err := b.Replica.SnapshotAt(rev)
+		snap, err := b.Replica.AnyClock().SnapshotAt(rev)
 		if err != nil {
 			return err
 		}
