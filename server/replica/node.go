@@ -65,7 +65,7 @@ func raftConfig(c *Config, id raft.ServerID, notify chan bool) *raft.Config {
 	config.MaxAppendEntries = maxAppendEntries
 	config.TrailingLogs = c.trailing(1)
 	config.CommitTimeout = c.commitTimeout
-	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = c.ElectionTimeout, c.ElectionTimeout, c.ElectionTimeout/2
+	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = c.ElectionTimeout, c.ElectionTimeout, c.ElectionTimeout
 	config.NoSnapshotRestoreOnStart = true // boot has loaded it, and the store has the rest
 	config.ShutdownOnRemove = false        // the node continues, to report that it was removed
 	config.SnapshotThreshold = c.SnapshotEvery

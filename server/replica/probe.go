@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -25,6 +26,7 @@ type prober struct {
 	round   int
 	term    uint64        // of the leader that was probed; 0 for none
 	failing time.Duration // since when; 0 after a success
+	suspect error         // why the leader was unreachable, until another voter answers
 }
 
 func (r *Replica) keepProbing() {
@@ -57,10 +59,20 @@ func (p *prober) probe() error {
 		p.term, p.failing = term, 0
 	}
 	answer, err := p.send(address, leader != "" && p.failing == 0)
+	if err == nil && p.suspect != nil { // this node's calls work, so it may succeed that leader
+		p.clearFault(p.suspect)
+		p.suspect = nil
+	}
+	current, _ := p.leader()
 	switch {
+	case current != leader: // the result is obsolete
+		p.failing = 0
+		return nil
 	case leader != "" && (err == nil || status.Code(err) == codes.Unimplemented):
 		p.failing = 0
 		p.reachedLeader()
+		return nil
+	case leader != "" && p.leaderless() > p.config.ElectionTimeout: // it is being replaced
 		return nil
 	case leader != "":
 		err = fmt.Errorf("this node cannot exchange large messages with the leader: %w", plainly(err, address, 0))
@@ -75,6 +87,9 @@ func (p *prober) probe() error {
 	}
 	if p.watchdog.ran()-p.failing < p.config.progressTimeout()*7/4 && p.ineligible() == nil {
 		return nil
+	}
+	if leader != "" {
+		p.suspect = err
 	}
 	return err
 }
@@ -116,6 +131,15 @@ func (r *Replica) reachedLeader() {
 	}
 }
 
+func (r *Replica) clearFault(fault error) {
+	p := &r.progress
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if errors.Is(p.fault, fault) {
+		p.fault = nil
+	}
+}
+
 func (r *Replica) setIsolated(err error) {
 	p := &r.progress
 	p.mu.Lock()
@@ -127,6 +151,9 @@ func (r *Replica) setIsolated(err error) {
 		r.config.Logger.Error("the node is not ready: check its firewall and MTU", "reason", err)
 	}
 }
+
+// Alone reports whether this node is the only member of its cluster. It never blocks.
+func (r *Replica) Alone() bool { return r.node.only() }
 
 // disconnected returns why a node that runs cannot keep its data at most maxAge old, or nil.
 func (r *Replica) disconnected(maxAge time.Duration) error {

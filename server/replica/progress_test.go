@@ -87,6 +87,46 @@ func TestPartialFaults(t *testing.T) {
 	}
 }
 
+func TestProbeOutlastsLeader(t *testing.T) {
+	for _, delay := range []time.Duration{800 * time.Millisecond, 4 * time.Second} {
+		grouped(t, func(t *testing.T, g *group) {
+			g.dropping(nil)
+			g.found(3)
+			pause(t.Context(), 10*time.Second)
+			p := prober{Replica: g.follower(), term: g.leader().node.raft.CurrentTerm(), failing: 1}
+			g.impair(g.leader(), func(_ bool, m any) bool {
+				if _, call := m.(proto.Message); call {
+					pause(t.Context(), delay)
+				}
+				return true
+			})
+			if err := p.probe(); err != nil {
+				t.Errorf("after %v, a healthy follower reports: %v", delay, err)
+			}
+			g.dropping(nil)
+		})
+	}
+}
+
+// TestLateStepDown has a leader step down after its followers have blamed themselves.
+func TestLateStepDown(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		g.dropping(nil)
+		g.found(3)
+		victim, other := g.leader(), g.follower()
+		victim.progress.mu.Lock()
+		victim.progress.stepDowns = 2
+		victim.progress.mu.Unlock()
+		g.impair(victim, partialFaults["inbound"])
+		g.until("the follower is ineligible", func() bool { return other.ineligible() != nil })
+		g.until("the leader steps down", func() bool { return victim.ineligible() != nil })
+		pause(t.Context(), 4*time.Second)
+		if err := other.ineligible(); err != nil {
+			t.Errorf("a healthy follower cannot be elected: %v", err)
+		}
+	})
+}
+
 func TestLeaderThatCannotCommit(t *testing.T) {
 	grouped(t, func(t *testing.T, g *group) {
 		g.dropping(nil)
