@@ -113,6 +113,7 @@ func (s *Server) limitOptions() []grpc.ServerOption {
 			Time: time.Minute, Timeout: 20 * time.Second,
 			MaxConnectionAge: s.backend.Limits.ConnectionAge, MaxConnectionAgeGrace: s.backend.Limits.StreamTimeout,
 		}),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 10 * time.Second, PermitWithoutStream: true}),
+		// Clients ping every 10 s, and network delay can shorten the interval that the server sees.
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 2 * time.Second, PermitWithoutStream: true}),
 	}
 }

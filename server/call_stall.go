@@ -84,7 +84,7 @@ func (s *supervised) wait() func() {
 
 // supervise runs the handler of a stream. It ends the stream if its credential ends, if
 // the client keeps it waiting for longer than SlowReader, or if it lasts longer than limit.
-// A limit of 0 means that the stream is a watch: it ends when the server drains.
+// A limit of 0 means that the stream is a watch: it ends when the server drains or is not ready.
 //
 // The only way to interrupt a blocked send is to end the stream, that is, to return
 // from here. So the handler runs in its own goroutine, which ends right after.
@@ -102,7 +102,7 @@ func (s *Server) supervise(srv any, ss grpc.ServerStream, next grpc.StreamHandle
 	tick := time.NewTicker(max(s.backend.Limits.SlowReader/stallChecks, time.Millisecond))
 	defer tick.Stop()
 	var end <-chan time.Time
-	draining := s.draining
+	draining, unready := s.draining, s.reconnects.watchContext(stream.call.Method)
 	if limit > 0 {
 		timer := time.NewTimer(limit)
 		defer timer.Stop()
@@ -121,6 +121,8 @@ func (s *Server) supervise(srv any, ss grpc.ServerStream, next grpc.StreamHandle
 			return errStreamTimeout
 		case <-draining:
 			return errDraining
+		case <-unready.Done():
+			return context.Cause(unready)
 		case now := <-tick.C:
 			since := stream.waiting.Load()
 			if since != 0 && int64(now.Sub(stream.began))-since > int64(s.backend.Limits.SlowReader) {

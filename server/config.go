@@ -41,6 +41,10 @@ type Config struct {
 
 	OpenFGA OpenFGAConfig
 
+	// LocalReads answers AuthZEN requests, and OpenFGA requests without a consistency preference,
+	// from this node's state, which may lack acknowledged writes.
+	LocalReads bool
+
 	Backups Backups // where this node keeps backups
 
 	Decisions *decisions.Log // nil: decisions are not logged

@@ -28,6 +28,8 @@ func (s *Server) Drain() { s.drain.Do(func() { close(s.draining) }) }
 // The gRPC servers must have been stopped before.
 func (s *Server) Close() {
 	s.Drain()
+	s.closing.Do(func() { close(s.closed) })
+	s.reconnects.running.Wait()
 	s.handlers.close()
 	if s.openFGA != nil {
 		s.openFGA.Close()

@@ -53,3 +53,6 @@ func Policies() map[string]Policy {
 
 // EngineLimits returns the limits of one check or lookup, with their defaults.
 func (l Limits) EngineLimits() engine.Limits { return l.withDefaults().Engine }
+
+// ReconnectReason returns why clients are asked to reconnect.
+var ReconnectReason = (*Server).reconnectReason

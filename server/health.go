@@ -35,13 +35,17 @@ type check struct {
 
 // readiness returns all checks. If several fail, the first one is reported.
 func (s *Server) readiness() []check {
+	return append(s.conditions(), check{"answers", s.inside.answers()})
+}
+
+// conditions returns the checks that never block.
+func (s *Server) conditions() []check {
 	return []check{
 		{"draining", s.leaving()},
 		{"node", s.Alive()},
 		{"disk", s.backend.Replica.DiskHangs()},
 		{"data", s.backend.Replica.Damaged()},
 		{"staleness", s.backend.Replica.Lagging(s.config.MaxStaleness)},
-		{"answers", s.inside.answers()},
 	}
 }
 

@@ -15,7 +15,8 @@ import (
 // connection that all HTTP streams use, and through gRPC. This finds a server that
 // looks healthy to itself but answers nobody.
 type inside struct {
-	conn atomic.Pointer[grpc.ClientConn] // nil if HTTP is not served
+	conn     atomic.Pointer[grpc.ClientConn] // nil if HTTP is not served
+	failures atomic.Int64                    // consecutive
 
 	mu    sync.Mutex
 	asked time.Time // time of the last request
@@ -48,9 +49,21 @@ func (i *inside) answers() error {
 	_, err := healthv1.NewHealthClient(conn).Check(ctx, &healthv1.HealthCheckRequest{Service: insideService})
 	if i.err = nil; err != nil {
 		i.err = fmt.Errorf("the self-test request got no response within %v: %w", insideTimeout, err)
+		i.failures.Add(1)
+	} else {
+		i.failures.Store(0)
 	}
 	i.asked = time.Now()
 	return i.err
+}
+
+// keepsFailing is answers, but tolerates the few failures that a load spike can cause on all nodes.
+func (i *inside) keepsFailing() error {
+	const tolerated = 2
+	if i.failures.Load() <= tolerated {
+		return nil
+	}
+	return i.answers()
 }
 
 // readOnce reads the newest schema, to show that the server can read.

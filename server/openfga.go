@@ -35,7 +35,7 @@ func (s *Server) newOpenFGA() *openfga.Service {
 	}
 	return openfga.New(openfga.Config{
 		Host: openFGAHost{s}, Replica: s.backend.Replica, Logger: s.backend.Log, Now: s.config.Now, Limits: s.config.OpenFGA.Limits,
-		Engine: s.backend.Engine, Decisions: s.config.Decisions,
+		Engine: s.backend.Engine, Decisions: s.config.Decisions, LocalReads: s.config.LocalReads,
 	})
 }
 

@@ -63,7 +63,10 @@ type Server struct {
 	drained  atomic.Bool // set by the command Drain
 	drain    sync.Once
 	draining chan struct{} // closed by Drain
+	closing  sync.Once
+	closed   chan struct{} // closed by Close
 
+	reconnects reconnects
 }
 
 // New returns a server for a replica. The caller must close the replica itself,
@@ -87,7 +90,7 @@ func New(c Config) (*Server, error) {
 	if c.Version == "" {
 		c.Version = "devel"
 	}
-	s := &Server{config: c, visitors: throttle.NewAnonymousLimits(), draining: make(chan struct{})}
+	s := &Server{config: c, visitors: throttle.NewAnonymousLimits(), draining: make(chan struct{}), closed: make(chan struct{})}
 	var err error
 	if s.backend, err = s.newBackend(); err != nil {
 		return nil, fmt.Errorf("creating the server: %w", err)
@@ -117,7 +120,7 @@ func (s *Server) newBackend() (*core.Backend, error) {
 	c := &s.config
 	b := core.Config{
 		Replica: c.Replica, Log: c.Logger, Clock: c.Now, Limits: core.Limits(c.Limits.withDefaults()),
-		Tracer: tracerOf(c.Tracing), Decisions: c.Decisions, TrustedProxies: c.TrustedProxies, ScopedKeys: s.scopedKeys,
+		Tracer: tracerOf(c.Tracing), Decisions: c.Decisions, TrustedProxies: c.TrustedProxies, ScopedKeys: s.scopedKeys, LocalReads: c.LocalReads,
 		Access: core.Access{
 			Recheck: s.recheck, RecheckIfOld: s.recheckIfOld, MayTrace: s.mayTrace, Evaluates: evaluates, IsAdmin: s.isAdmin,
 			Charge: s.charge, AwaitRate: s.awaitRate,

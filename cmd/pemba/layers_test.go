@@ -181,7 +181,7 @@ var layers = map[string]room{
 			"server/reload", "server/replica", "server/replica/peer", "server/store", "server/textfile", "server/internal/scope",
 		},
 		others: []string{
-			"github.com/authzed/authzed-go", "github.com/coreos/go-oidc/v3", "github.com/grpc-ecosystem/grpc-gateway/v2",
+			"golang.org/x/net/http2", "github.com/authzed/authzed-go", "github.com/coreos/go-oidc/v3", "github.com/grpc-ecosystem/grpc-gateway/v2",
 			"github.com/openfga/api/proto", "github.com/prometheus/client_golang", "github.com/rs/cors", "go.opentelemetry.io",
 			"github.com/klauspost/compress/s2", "google.golang.org/grpc", "google.golang.org/protobuf",
 		},

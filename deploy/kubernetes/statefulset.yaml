@@ -142,7 +142,7 @@ spec:
             httpGet:
               path: /readyz
               port: metrics
-            periodSeconds: 2
+            periodSeconds: 1
             timeoutSeconds: 2
             failureThreshold: 2
           volumeMounts:

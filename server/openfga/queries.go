@@ -3,6 +3,8 @@ package openfga
 import (
 	"context"
 
+	fga "github.com/openfga/api/proto/openfga/v1"
+
 	"github.com/pemba-authz/pemba/engine"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/decisions"
@@ -17,7 +19,7 @@ type Queries struct{ v *view }
 // OpenQueries opens a store at the revision of a token or, without one, at the current revision.
 func (s *Service) OpenQueries(ctx context.Context, storeID, modelID, token string) (Queries, error) {
 	if token == "" {
-		v, err := s.openAnswering(ctx, scope{store: storeID, withModel: true, model: modelID})
+		v, err := s.openAnswering(ctx, scope{storeID, true, modelID, s.consistent(ctx, fga.ConsistencyPreference_UNSPECIFIED)})
 		return Queries{v}, err
 	}
 	snap, err := s.config.Replica.AnyClock().Snapshot(ctx, replica.Consistency{Mode: replica.AtExactSnapshot, Token: token})

@@ -66,7 +66,7 @@ func (l Limits) WithDefaults() Limits {
 	}
 }
 
-// Config configures a Service. Only Limits and Decisions may be zero.
+// Config configures a Service. Only Limits, Decisions and LocalReads may be zero.
 type Config struct {
 	Host      Host
 	Replica   *replica.Replica // for work that no caller waits for
@@ -75,6 +75,8 @@ type Config struct {
 	Limits    Limits
 	Engine    engine.Engine // the Limits and Pause of every question
 	Decisions *decisions.Log
+
+	LocalReads bool // the default consistency is MINIMIZE_LATENCY
 }
 
 // Service is openfga.v1.OpenFGAService. Its methods expect requests that have passed

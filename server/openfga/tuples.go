@@ -106,7 +106,7 @@ func couldBeUser(text string) bool {
 
 // Read lists the stored tuples that match a filter.
 func (s *Service) Read(ctx context.Context, r *fga.ReadRequest) (*fga.ReadResponse, error) {
-	v, err := s.openAt(ctx, scope{store: r.GetStoreId(), consistent: r.GetConsistency() == fga.ConsistencyPreference_HIGHER_CONSISTENCY}, "", s.openCurrent)
+	v, err := s.openAt(ctx, scope{store: r.GetStoreId(), consistent: s.consistent(ctx, r.GetConsistency())}, "", s.openCurrent)
 	if err != nil {
 		return nil, err
 	}

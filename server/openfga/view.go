@@ -69,7 +69,16 @@ type query interface {
 }
 
 func (s *Service) openQuery(ctx context.Context, r query) (*view, error) {
-	return s.openAt(ctx, scope{r.GetStoreId(), true, r.GetAuthorizationModelId(), r.GetConsistency() == fga.ConsistencyPreference_HIGHER_CONSISTENCY}, "", s.openAnswering)
+	return s.openAt(ctx, scope{r.GetStoreId(), true, r.GetAuthorizationModelId(), s.consistent(ctx, r.GetConsistency())}, "", s.openAnswering)
+}
+
+// consistent reports whether a read must see every acknowledged write. That is the default,
+// because OpenFGA's servers share one database. Pemba-At-Least counts as a preference.
+func (s *Service) consistent(ctx context.Context, p fga.ConsistencyPreference) bool {
+	if p == fga.ConsistencyPreference_UNSPECIFIED {
+		return !s.config.LocalReads && header(ctx, headerAtLeast) == ""
+	}
+	return p != fga.ConsistencyPreference_MINIMIZE_LATENCY
 }
 
 // openStore and openModel are for calls whose clients cannot ask for consistency.

@@ -325,7 +325,7 @@ func (z *API) itemOf(r *authZENRequest, raw json.RawMessage) (*v1.CheckBulkPermi
 // decide asks the server for decisions. The server also authenticates the caller,
 // so decide is useful even without items.
 func (z *API) decide(ctx context.Context, items []*v1.CheckBulkPermissionsRequestItem) ([]decision, error) {
-	resp, err := z.permissions.CheckBulkPermissions(ctx, &v1.CheckBulkPermissionsRequest{Items: items})
+	resp, err := z.permissions.CheckBulkPermissions(ctx, &v1.CheckBulkPermissionsRequest{Consistency: z.backend.DefaultConsistency(), Items: items})
 	if err != nil {
 		return nil, err
 	}

@@ -143,7 +143,7 @@ func (z *API) toLookupResources(r *authZENRequest, p searchPage) (*v1.LookupReso
 		return nil, err
 	}
 	request := &v1.LookupResourcesRequest{
-		ResourceObjectType: r.Resource.Type, Subject: &v1.SubjectReference{Object: object}, OptionalCursor: p.cursor(),
+		ResourceObjectType: r.Resource.Type, Subject: &v1.SubjectReference{Object: object}, OptionalCursor: p.cursor(), Consistency: z.backend.DefaultConsistency(),
 	}
 	if request.Permission, err = z.toPermission(r.Action); err != nil {
 		return nil, err
@@ -204,7 +204,7 @@ func (z *API) toLookupSubjects(r *authZENRequest, p searchPage) (*v1.LookupSubje
 	if z.store == nil && engine.CheckTypeName(r.Subject.Type) != nil {
 		return nil, &unknownNameError{"type", r.Subject.Type}
 	}
-	request := &v1.LookupSubjectsRequest{SubjectObjectType: r.Subject.Type, OptionalCursor: p.cursor()}
+	request := &v1.LookupSubjectsRequest{SubjectObjectType: r.Subject.Type, OptionalCursor: p.cursor(), Consistency: z.backend.DefaultConsistency()}
 	if request.Resource, err = z.toReference(r.Resource); err != nil {
 		return nil, err
 	}

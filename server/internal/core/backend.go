@@ -39,6 +39,7 @@ type Config struct {
 	Tracer    trace.Tracer   // nil: no traces
 	Decisions *decisions.Log // nil: decisions are not logged
 
+	LocalReads     bool // see DefaultConsistency
 	TrustedProxies []netip.Prefix
 	ScopedKeys     func() []ScopedKey
 

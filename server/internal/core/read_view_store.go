@@ -11,6 +11,22 @@ import (
 	"github.com/pemba-authz/pemba/server/openfga/model"
 )
 
+// DefaultConsistency applies to AuthZEN, whose clients cannot choose one, and to stores.
+func (s *Backend) DefaultConsistency() *v1.Consistency {
+	if s.LocalReads {
+		return nil
+	}
+	return wire.FullyConsistent
+}
+
+// ConsistencyIn returns the consistency of a read of a store, or of the main schema if storeID is "".
+func (s *Backend) ConsistencyIn(storeID string, requested *v1.Consistency) *v1.Consistency {
+	if storeID != "" && requested.GetRequirement() == nil {
+		return s.DefaultConsistency()
+	}
+	return requested
+}
+
 // ReadViewIn is NewReadView for an OpenFGA store, or for the main schema if storeID is "".
 // An empty modelID selects the newest model at the revision.
 func (s *Backend) ReadViewIn(ctx context.Context, storeID, modelID string, consistency *v1.Consistency, values *structpb.Struct) (*ReadView, error) {

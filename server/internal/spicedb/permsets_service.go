@@ -35,7 +35,7 @@ const (
 
 // ReadFollowed returns what the cluster follows, and what its schema makes of it.
 func (s *permissionSetsService) ReadFollowed(ctx context.Context, r *pembav1.ReadFollowedRequest) (*pembav1.ReadFollowedResponse, error) {
-	a, err := s.NewReadView(ctx, r.Consistency, nil)
+	a, err := s.NewReadView(ctx, s.ConsistencyIn(r.StoreId, r.Consistency), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -173,7 +173,7 @@ func (s *permissionSetsService) ListRows(r *pembav1.ListRowsRequest, out grpc.Se
 	if err != nil {
 		return err
 	}
-	a, cursors, after, err := s.ResumeReadView(ctx, r, r.Consistency, r.OptionalCursor, nil)
+	a, cursors, after, err := s.ResumeReadView(ctx, r, s.ConsistencyIn(r.StoreId, r.Consistency), r.OptionalCursor, nil)
 	if err != nil {
 		return err
 	}

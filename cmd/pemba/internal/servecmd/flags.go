@@ -174,6 +174,7 @@ func (f *serveFlags) settings(ctx context.Context, log *slog.Logger) (*settings,
 		faults = append(faults, err)
 	}
 	var names []error
+	s.server.LocalReads = f.openFGA.localReads
 	s.server.OpenFGA, names = f.openFGA.config()
 	faults = append(faults, names...)
 	s.authZEN, names = f.authZEN.config()

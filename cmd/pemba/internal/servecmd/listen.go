@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/pemba-authz/pemba/server"
 )
@@ -66,19 +67,19 @@ func (l *listeners) listen(ctx context.Context, grpcAddr, httpAddr, metricsAddr 
 
 // serve begins to answer.
 func (l *listeners) serve(s *server.Server, inner *server.HTTP, tlsConfig *tls.Config) {
-	options := s.Options()
+	creds := insecure.NewCredentials()
 	l.secure = tlsConfig != nil
 	if l.secure {
-		options = append(options, grpc.Creds(credentials.NewTLS(tlsConfig)))
+		creds = credentials.NewTLS(tlsConfig)
 	}
 	l.inner = inner
-	l.grpcServer = grpc.NewServer(options...)
-	s.Register(l.grpcServer)
 	l.httpServer = &http.Server{
 		Handler: inner, ReadHeaderTimeout: readTimeout, IdleTimeout: idleTimeout, TLSConfig: tlsConfig,
 		// As with gRPC: what there is too much of is refused, and does not wait.
 		HTTP2: &http.HTTP2Config{MaxConcurrentStreams: httpStreams},
 	}
+	l.grpcServer = grpc.NewServer(append(s.Options(), s.ReconnectWhenUnready(l.httpServer, creds))...)
+	s.Register(l.grpcServer)
 	l.metricsServer = &http.Server{Handler: withDeltaProfiles(s.MetricsHandler()), ReadHeaderTimeout: readTimeout}
 	l.failed = make(chan error, 3)
 	// Metrics and health stay reachable when there are too many clients.

@@ -11,8 +11,8 @@ import (
 
 // openFGAFlags configure OpenFGA's API.
 type openFGAFlags struct {
-	on     bool
-	limits openfga.Limits
+	on, localReads bool
+	limits         openfga.Limits
 }
 
 type limitFlag struct {
@@ -33,6 +33,7 @@ func (f *openFGAFlags) limitFlags() []limitFlag {
 
 func (f *openFGAFlags) declare(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.on, "openfga", true, "serve OpenFGA's API too, on the same addresses")
+	flags.BoolVar(&f.localReads, "local-reads", false, "by default, answer OpenFGA and AuthZEN requests without contacting the leader; they may then miss recent writes")
 	f.declareLimits(flags)
 }
 
