@@ -25,16 +25,25 @@ type stall struct {
 	WentOn   bool
 }
 
+// stallDisk blocks the node's disk writes until the file is closed.
+func (n *node) stallDisk() (*os.File, error) {
+	lock, err := os.Create(n.hangs())
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return nil, errors.Join(err, lock.Close())
+	}
+	return lock, nil
+}
+
 // hung has the disk of a node hang until the others have taken writes without it.
 func hung(ctx context.Context, n *nemesis, victim int) error {
 	node := n.cluster.nodes[victim]
 	s := stall{Node: victim, From: time.Since(n.recorder.began)}
-	lock, err := os.Create(node.hangs())
+	lock, err := node.stallDisk()
 	if err != nil {
 		return err
-	}
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
-		return errors.Join(err, lock.Close())
 	}
 	bounded, cancel := context.WithTimeout(ctx, stallLimit)
 	defer cancel()

@@ -29,6 +29,9 @@ var faults = []fault{
 	{kind: "restart", needs: 1, do: restarted},
 	{kind: "isolate leader", needs: 3, lonely: true, do: isolated},
 	{kind: "one-way partition", needs: 3, lonely: true, do: oneWay},
+	{kind: "inbound blocked", needs: 3, lonely: true, do: inboundBlocked.strike},
+	{kind: "outbound blocked", needs: 3, lonely: true, do: outboundBlocked.strike},
+	{kind: "large packets lost", needs: 3, lonely: true, do: largePacketsLost.strike},
 	{kind: "majority ring", needs: 3, lonely: true, do: ring},
 	{kind: "slow links", needs: 2, lonely: true, do: slow},
 	{kind: "lossy links", needs: 2, lonely: true, do: lossy},
@@ -90,6 +93,27 @@ var (
 	cut  = faulty.Rules{Cut: true}
 	hole = faulty.Rules{To: faulty.Way{Hole: true}, From: faulty.Way{Hole: true}}
 )
+
+// linkFault has the rules for the peer connections that one node accepts and opens.
+type linkFault struct{ in, out faulty.Rules }
+
+var (
+	smallMTU = faulty.Rules{To: faulty.Way{MTU: 1400}, From: faulty.Way{MTU: 1400}}
+
+	inboundBlocked   = linkFault{in: hole}
+	outboundBlocked  = linkFault{out: hole}
+	largePacketsLost = linkFault{smallMTU, smallMTU}
+)
+
+// strike often lasts long enough for a leader to step down.
+func (f linkFault) strike(ctx context.Context, n *nemesis, victim int) error {
+	return n.during(ctx, 2*time.Second+n.hold(), func(from, to int) (faulty.Rules, bool) {
+		if to == victim {
+			return f.in, true
+		}
+		return f.out, from == victim
+	})
+}
 
 // isolated cuts the leader off from all others, until they have another one.
 func isolated(ctx context.Context, n *nemesis, _ int) error {

@@ -34,6 +34,10 @@ type Way struct {
 	// make no sense.
 	Hole bool
 
+	// MTU holds back a piece of more bytes, and all that follows it, like a network that
+	// loses large packets. 0 means no limit.
+	MTU int
+
 	Delay  time.Duration // for every byte
 	Jitter time.Duration // at most this much more, chosen for each piece; the order stays the same
 	Loss   float64       // fraction of pieces that arrive 200 ms later, like a lost packet that is sent again

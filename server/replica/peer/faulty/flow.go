@@ -117,6 +117,9 @@ func (f *flow) await(p piece, last time.Time) bool {
 			}
 		}
 		wait := time.Until(due)
+		if w.MTU > 0 && len(p.data) > w.MTU {
+			wait = time.Hour // until the rules change
+		}
 		if wait <= 0 {
 			return f.link.ended.Err() == nil
 		}
