@@ -30,7 +30,7 @@ import (
 type Store interface {
 	// Scan keeps a revision readable until done is called.
 	Scan(ctx context.Context, revision uint64) (scan graph.Scan, done func(), err error)
-	// Changes yields the changes of each revision in (after, to], or with undo their inverses.
+	// Changes yields the changes of the revisions in (after, to] in batches, or with undo their inverses.
 	// It fails if one is missing, or their records exceed maxBytes.
 	Changes(after, to uint64, undo bool, maxBytes int64) iter.Seq2[[]graph.Change, error]
 	// Recorded reports whether the store has written a revision with this state.
@@ -58,6 +58,10 @@ const (
 	maxVersionChanges = 4096
 
 	changeBytes = 192 // estimates a change in the delta or the backlog
+
+	// applyBytes estimates what applying a change allocates if both its objects are new: the
+	// change itself, two ids, and the growth of the symbol tables.
+	applyBytes = 1024
 )
 
 var (
@@ -180,7 +184,7 @@ func (x *Index) Apply(at graph.Stamp, n int, changes func() []graph.Change) {
 			x.drop(errDiverged)
 		}
 	case n == 0:
-	case newest.view.DeltaBytes()+int64(n)*changeBytes > x.config.Budget:
+	case newest.view.DeltaBytes()+int64(n)*applyBytes > x.config.Budget:
 		x.drop(errBacklog)
 	default:
 		next := &version{from: at.Revision, file: newest.file, changes: n}
