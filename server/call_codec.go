@@ -83,10 +83,18 @@ func hasValues(m any) bool {
 
 func hasContext(r *v1.Relationship) bool { return r.GetOptionalCaveat().GetContext() != nil }
 
+// responseBuffers replaces gRPC's pool, which takes 1 MiB for any message above 32 KiB. A stream
+// holds two buffers while its client is slow.
+var responseBuffers = mem.NewTieredBufferPool(4<<10, 16<<10, 32<<10, 64<<10, 128<<10, 256<<10, 512<<10, 1<<20)
+
 // Marshal implements encoding.CodecV2.
 func (c envelopeCodec) Marshal(v any) (mem.BufferSlice, error) {
 	m, ok := v.(generated)
 	if !ok || hasValues(v) {
+		if m, ok := v.(proto.Message); ok {
+			buf, err := proto.Marshal(m)
+			return mem.BufferSlice{mem.SliceBuffer(buf)}, err
+		}
 		return c.CodecV2.Marshal(v)
 	}
 	size := m.SizeVT()
@@ -95,11 +103,10 @@ func (c envelopeCodec) Marshal(v any) (mem.BufferSlice, error) {
 		_, err := m.MarshalToSizedBufferVT(buf)
 		return mem.BufferSlice{mem.SliceBuffer(buf)}, err
 	}
-	pool := mem.DefaultBufferPool()
-	buf := pool.Get(size)
+	buf := responseBuffers.Get(size)
 	if _, err := m.MarshalToSizedBufferVT((*buf)[:size]); err != nil {
-		pool.Put(buf)
+		responseBuffers.Put(buf)
 		return nil, err
 	}
-	return mem.BufferSlice{mem.NewBuffer(buf, pool)}, nil
+	return mem.BufferSlice{mem.NewBuffer(buf, responseBuffers)}, nil
 }
