@@ -97,6 +97,26 @@ func (t *State) Engine(r engine.Reader) engine.Engine {
 	return e
 }
 
+// Filter matches all tuples of the store, or for a nil State all relationships of the main schema.
+func (t *State) Filter() store.Filter {
+	if t == nil {
+		return store.Filter{}
+	}
+	return store.Filter{Namespace: t.Namespace}
+}
+
+// SchemaChanged reports whether a revision wrote a model of the store, or for a nil State the
+// main schema.
+func (t *State) SchemaChanged(r *store.RecordReader) bool {
+	if t == nil {
+		return r.Schema
+	}
+	for range r.Documents(t.known.Space.models()) {
+		return true
+	}
+	return false
+}
+
 // Narrow returns the store's part of a record, in the form of the main schema: Changes has its
 // tuples, and Schema reports a new model. Of another's revision, only numbers and time remain.
 // A nil State returns r.

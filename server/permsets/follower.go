@@ -241,18 +241,18 @@ func (f *Follower) diff(ctx context.Context) (engine.SetChanges, error) {
 func (f *Follower) changed(ctx context.Context) ([]engine.Relationship, error) {
 	most := cmp.Or(f.source.MostChanged, mostChanged)
 	written := map[engine.Relationship]bool{}
-	for record, err := range f.view.snap.Changes(ctx, f.before.Revision()) {
+	selector := f.view.selector()
+	for record, err := range f.view.snap.Records(ctx, f.before.Revision(), f.source.Pause) {
 		if err != nil {
 			return nil, err
 		}
-		for _, c := range f.view.snap.changesIn(record) {
-			written[c.Relationship.Key()] = true
+		for c := range record.Changes(selector) {
+			if written[c.Relationship.Key()] = true; len(written) > most {
+				return nil, &engine.LimitError{What: "changed relationships in one comparison", Limit: int64(most)}
+			}
 			if c.Op != store.Delete {
 				f.expiries.add(&c.Relationship)
 			}
-		}
-		if len(written) > most {
-			return nil, &engine.LimitError{What: "changed relationships in one comparison", Limit: int64(most)}
 		}
 	}
 	changed := slices.AppendSeq(make([]engine.Relationship, 0, len(written)), maps.Keys(written))
@@ -269,6 +269,26 @@ func (f *Follower) changed(ctx context.Context) ([]engine.Relationship, error) {
 	f.expiries.pass(f.view.Time, func(r engine.Relationship) { changed = append(changed, r) })
 	slices.SortFunc(changed, engine.Relationship.Compare)
 	return slices.Compact(changed), nil
+}
+
+// selector selects the changes that can affect rows: those of the resource types that the followed
+// permissions depend on, and those whose subject has rows as soon as anything names it.
+func (v *View) selector() store.Selector {
+	types := map[store.Filter]bool{}
+	for _, p := range v.List {
+		if r, _, err := p.relation(v.Schema); err == nil {
+			for _, below := range engine.MadeOf(r) {
+				types[store.Filter{Namespace: v.snap.namespace, ResourceType: below.Type.Name}] = true
+			}
+		}
+	}
+	filters := slices.Collect(maps.Keys(types))
+	for _, t := range v.Schema.Types() {
+		if v.reader.Plan.ListsSubjects(t) {
+			filters = append(filters, store.Filter{Namespace: v.snap.namespace, Subject: &store.SubjectFilter{Type: t.Name}})
+		}
+	}
+	return store.Select(filters...)
 }
 
 // differing returns the permissions that are in only one of two lists, or that differ

@@ -3,8 +3,6 @@ package permsets
 import (
 	"context"
 	"iter"
-	"slices"
-	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/graph"
@@ -13,7 +11,7 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// snapshot limits the scans and change records of a snapshot to one namespace.
+// snapshot limits the scans of a snapshot to one namespace.
 type snapshot struct {
 	*replica.Snapshot
 	namespace store.Namespace
@@ -26,16 +24,6 @@ func (s *snapshot) GraphSource(any) graph.Source { return graph.SourceOf(s.Snaps
 func (s *snapshot) Relationships(ctx context.Context, f store.Filter, after *engine.Relationship) iter.Seq2[engine.Relationship, error] {
 	f.Namespace = s.namespace
 	return s.Snapshot.Relationships(ctx, f, after)
-}
-
-// changesIn returns the changes of a record within the namespace.
-func (s *snapshot) changesIn(r *store.Record) []store.Change {
-	if s.namespace == "" {
-		return r.Changes
-	}
-	return slices.DeleteFunc(slices.Clone(r.Tuples), func(c store.Change) bool {
-		return !strings.HasPrefix(c.Relationship.Resource.Type, string(s.namespace))
-	})
 }
 
 // resources yields the objects of a type that are the resource of a relationship,

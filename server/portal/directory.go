@@ -144,15 +144,15 @@ func (d *directory) changed(ctx context.Context, v *view) (*changes, error) {
 	if d.revision == 0 {
 		return c, nil
 	}
-	for record, err := range v.snap.Changes(ctx, d.revision) {
+	for record, err := range v.snap.Records(ctx, d.revision, nil) {
 		if err != nil {
 			return nil, err
 		}
-		for _, doc := range record.Documents {
+		for doc := range record.Documents(DocumentPrefix + "c/") {
 			c.document(doc.Key)
 		}
-		for i := range record.Changes {
-			if err := c.relationship(v, &record.Changes[i].Relationship); err != nil {
+		for change := range record.Changes(shownInRows) {
+			if err := c.relationship(v, &change.Relationship); err != nil {
 				return nil, err
 			}
 		}
@@ -185,11 +185,18 @@ func splitKey(key string) (company, kind, id string) {
 	return company, kind, id
 }
 
-// relationship adds the row that shows a relationship, if there is one.
+var (
+	userSubjects = &store.SubjectFilter{Type: "user", Relation: new("")}
+	shownInRows  = store.Select(
+		store.Filter{ResourceType: "company", Subject: userSubjects},
+		store.Filter{ResourceType: "subscription", Subject: userSubjects},
+		store.Filter{ResourceType: "model", Relation: "owner", Subject: userSubjects},
+		store.Filter{ResourceType: "project", Relation: "owner", Subject: userSubjects},
+	)
+)
+
+// relationship adds the row that shows a relationship of shownInRows.
 func (c *changes) relationship(v *view, r *engine.Relationship) error {
-	if r.Subject.Type != "user" || r.Subject.Relation != "" {
-		return nil
-	}
 	switch r.Resource.Type {
 	case "company":
 		c.people[rowKey{r.Resource.ID, r.Subject.ID}] = true
@@ -200,9 +207,6 @@ func (c *changes) relationship(v *view, r *engine.Relationship) error {
 		}
 		c.people[rowKey{of, r.Subject.ID}] = true
 	case "model", "project":
-		if r.Relation != "owner" {
-			return nil
-		}
 		sub, err := v.single(r.Resource, "subscription", "subscription")
 		if err != nil {
 			return err

@@ -297,11 +297,11 @@ func (r *Replica) hash(ctx context.Context, rev store.Revision) (h store.Hash, e
 		return h, err
 	}
 	defer sn.Close()
-	record, ok, err := sn.Record()
+	record, err := sn.OpenRecord(ctx, sn.Revision(), nil)
 	if err != nil {
 		return h, err
 	}
-	if !ok {
+	if record == nil {
 		return h, refuse(ClusterInvalid, "revision %d changed nothing; specify a revision returned by a write", rev)
 	}
 	return record.Hash, nil

@@ -21,6 +21,8 @@ type backend struct {
 	watch *badgerguard.Watch // nil in memory
 
 	config *Config // of the store
+
+	records recordIndexes
 }
 
 // entry is one key to write.

@@ -31,7 +31,10 @@ type stored struct {
 }
 
 // get returns a copy of the value of a key.
-func (v view) get(key []byte) (stored, bool, error) {
+func (v view) get(key []byte) (stored, bool, error) { return v.getAppend(nil, key) }
+
+// getAppend is get with the value appended to buf.
+func (v view) getAppend(buf, key []byte) (stored, bool, error) {
 	if err := v.fault(); err != nil {
 		return stored{}, false, err
 	}
@@ -45,11 +48,14 @@ func (v view) get(key []byte) (stored, bool, error) {
 	if err != nil {
 		return stored{}, false, &StorageError{Op: "reading", Err: err}
 	}
-	value, err := item.ValueCopy(nil)
+	err = item.Value(func(value []byte) error {
+		buf = append(buf, value...)
+		return nil
+	})
 	if err != nil {
 		return stored{}, false, &StorageError{Op: "reading", Err: err}
 	}
-	return stored{value: value, mark: item.UserMeta(), version: Revision(item.Version())}, true, nil
+	return stored{value: buf, mark: item.UserMeta(), version: Revision(item.Version())}, true, nil
 }
 
 func (v view) item(key []byte) (_ *badger.Item, err error) {

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
 	"time"
 
@@ -91,46 +90,6 @@ func encodeRecord(r *Record, changes []*change) ([]byte, error) {
 	return r.Requests.append(buf), nil
 }
 
-func decodeRecord(rev Revision, value []byte) (*Record, error) {
-	d := decoder{rest: value}
-	if f := d.byte(); f != recordFormat {
-		return nil, fmt.Errorf("record of revision %d has format %d, not %d", rev, f, recordFormat)
-	}
-	f := d.byte()
-	r := &Record{Revision: rev, Schema: f&1 != 0, Expiry: f&2 != 0}
-	r.Previous, r.Time, r.Floor = Revision(d.uvarint()), fromMillis(d.varint()), Revision(d.uvarint())
-	r.Hash, r.Actor = d.hash(), d.string()
-	var errs []error
-	if metadata := d.bytes(); len(metadata) > 0 {
-		m, err := decodeJSON(metadata)
-		r.Metadata, errs = m, append(errs, err)
-	}
-	for n := d.count(); n > 0 && !d.bad; n-- {
-		c, err := decodeChange(&d)
-		list := &r.Changes
-		if inNamespace(c.Relationship.Resource.Type) {
-			list = &r.Tuples
-		}
-		*list, errs = append(*list, c), append(errs, err)
-	}
-	for n := d.count(); n > 0 && !d.bad; n-- {
-		change := DocumentChange{Op: Op(d.byte())}
-		change.Class, change.Chained = splitMark(d.byte())
-		change.Key = d.string()
-		r.Documents = append(r.Documents, change)
-	}
-	if f&recordedRequests != 0 {
-		r.Requests = d.requests(func([]byte) {})
-	}
-	if err := errors.Join(errs...); err != nil {
-		return nil, fmt.Errorf("record of revision %d: %w", rev, err)
-	}
-	if d.bad || len(d.rest) > 0 {
-		return nil, fmt.Errorf("record of revision %d is truncated or too long", rev)
-	}
-	return r, nil
-}
-
 // decodeRecordTime reads only the time of a record.
 func decodeRecordTime(rev Revision, value []byte) (time.Time, error) {
 	d := decoder{rest: value}
@@ -164,19 +123,39 @@ func (v view) floor() (Revision, error) {
 	return decodeRecordFloor(rev, first.value)
 }
 
-func decodeChange(d *decoder) (Change, error) {
-	c := Change{Op: Op(d.byte())}
-	key := d.bytes()
-	if d.bad {
-		return c, nil
+// encodedChange is a Change as it is stored.
+type encodedChange struct {
+	op                 Op
+	key, before, after []byte
+}
+
+func (d *decoder) change() (c encodedChange) {
+	if c.op, c.key = Op(d.byte()), d.bytes(); c.op != Create {
+		c.before = d.bytes()
 	}
+	if c.op != Delete {
+		c.after = d.bytes()
+	}
+	d.bad = d.bad || c.op < Create || c.op > Delete || len(c.key) == 0 || c.key[0] != tableForward
+	return c
+}
+
+// document reads a DocumentChange, and leaves its key encoded.
+func (d *decoder) document() (c DocumentChange, key []byte) {
+	c.Op = Op(d.byte())
+	c.Class, c.Chained = splitMark(d.byte())
+	return c, d.bytes()
+}
+
+func (e *encodedChange) decode() (Change, error) {
+	c := Change{Op: e.op}
 	var keyErr, beforeErr, afterErr error
-	c.Relationship, keyErr = splitForward(key)
+	c.Relationship, keyErr = splitForward(e.key)
 	if c.Op != Create {
-		c.Before, beforeErr = decodeTrait(d.bytes())
+		c.Before, beforeErr = decodeTrait(e.before)
 	}
 	if c.Op != Delete {
-		c.Relationship.Trait, afterErr = decodeTrait(d.bytes())
+		c.Relationship.Trait, afterErr = decodeTrait(e.after)
 	} else {
 		c.Relationship.Trait = c.Before
 	}
@@ -252,38 +231,6 @@ func (v view) revisions(table byte, after, to Revision, yield func(Revision) boo
 		after = rev
 	}
 	return nil
-}
-
-// records yields the records of the revisions in (after, to] in ascending order. An error
-// ends it.
-func (v view) records(after, to Revision) iter.Seq2[*Record, error] {
-	return func(yield func(*Record, error) bool) {
-		s, err := v.scan([]byte{tableChanges})
-		if err != nil {
-			yield(nil, err)
-			return
-		}
-		defer s.close()
-		for s.seek(revisionPrefix(tableChanges, after+1)); s.valid(); {
-			r, err := s.record(to)
-			if r == nil && err == nil || !yield(r, err) || err != nil {
-				return
-			}
-		}
-	}
-}
-
-// record reads the record at the position of the scan; nil if it is after a revision.
-func (s *scan) record(last Revision) (*Record, error) {
-	_, rev, _, err := splitChunk(s.key())
-	if err != nil || rev > last {
-		return nil, err
-	}
-	value, _, err := s.chunks(rev)
-	if err != nil {
-		return nil, err
-	}
-	return decodeRecord(rev, value)
 }
 
 // newest returns the greatest revision that has chunks in a table, 0 if there is

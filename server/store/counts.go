@@ -10,11 +10,11 @@ func (sn *Snapshot) Counts(ctx context.Context) (map[Kind]int64, error) {
 		return nil, err
 	}
 	defer head.Close()
-	for r, err := range head.Changes(ctx, sn.rev) {
+	for r, err := range head.Records(ctx, sn.rev, nil) {
 		if err != nil {
 			return nil, err
 		}
-		for _, c := range r.Changes {
+		for c := range r.Changes(AllRelationships) {
 			if c.Op != Delete {
 				j.counts[KindOf(&c.Relationship)]--
 			}

@@ -147,14 +147,14 @@ func (g *graphStore) Changes(after, to uint64, undo bool, maxBytes int64) iter.S
 		if after >= to {
 			return
 		}
-		err := g.eachRecord(Revision(after), Revision(to), maxBytes, func(r *Record) bool { return yield(graphChanges(r, undo)) })
+		err := g.eachRecord(Revision(after), Revision(to), maxBytes, func(r *RecordReader) bool { return yieldGraphChanges(r, undo, yield) })
 		if err != nil {
 			yield(nil, err)
 		}
 	}
 }
 
-func (g *graphStore) eachRecord(after, to Revision, maxBytes int64, visit func(*Record) bool) (err error) {
+func (g *graphStore) eachRecord(after, to Revision, maxBytes int64, visit func(*RecordReader) bool) (err error) {
 	defer recoverRead(&err)
 	v, done, err := g.pin(to)
 	if err != nil {
@@ -185,20 +185,28 @@ func (g *graphStore) eachRecord(after, to Revision, maxBytes int64, visit func(*
 	return v.fault()
 }
 
-func graphChanges(r *Record, undo bool) ([]graph.Change, error) {
-	changes := make([]graph.Change, 0, len(r.Changes)+len(r.Tuples))
-	for _, c := range append(r.Changes, r.Tuples...) {
-		trait, deleted := c.Relationship.Trait, c.Op == Delete
+// graphBatch is the number of changes that are passed to the graph at once.
+const graphBatch = 16_384
+
+func yieldGraphChanges(r *RecordReader, undo bool, yield func([]graph.Change, error) bool) bool {
+	var batch []graph.Change
+	for c := range r.encoded(allChanges) {
+		relationship, err := splitForward(c.key)
+		if !r.decoded(err) {
+			break
+		}
+		value, deleted := c.after, c.op == Delete
 		if undo {
-			trait, deleted = c.Before, c.Op == Create
+			value, deleted = c.before, c.op == Create
 		}
-		value, err := encodeTrait(trait)
-		if err != nil {
-			return nil, err
+		if batch = append(batch, graphChange(&relationship, value, deleted)); len(batch) == graphBatch {
+			if !yield(batch, nil) {
+				return false
+			}
+			batch = nil
 		}
-		changes = append(changes, graphChange(&c.Relationship, value, deleted))
 	}
-	return changes, nil
+	return yield(batch, r.err) && r.err == nil
 }
 
 func (g *graphStore) Recorded(at graph.Stamp) bool {

@@ -119,20 +119,20 @@ func (j *judge) sweptTargets(ctx context.Context, sn *Snapshot) error {
 	if !slices.ContainsFunc(j.tx.Moves, hadTarget) || !slices.ContainsFunc(j.previous.Relations(), expires) {
 		return nil
 	}
-	var err error
-	fault := j.view.revisions(tableChanges, sn.db.readers.oldest(), sn.rev, func(rev Revision) bool {
-		var head RecordHead
-		if head, _, err = sn.RecordHead(rev); head.Expiry {
-			for r, fault := range j.view.records(rev-1, rev) {
-				err = fault
-				for i := 0; err == nil && i < len(r.Changes); i++ {
-					err = j.conflicts.add(j.sweptTarget(sn, r.Changes[i].Relationship, rev))
-				}
+	for r, err := range j.view.records(sn.db.readers.oldest(), sn.rev) {
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+		if !r.Expiry {
+			continue
+		}
+		for c := range r.Changes(AllRelationships) {
+			if err := j.conflicts.add(j.sweptTarget(sn, c.Relationship, r.Revision)); err != nil {
+				return err
 			}
 		}
-		return err == nil && ctx.Err() == nil
-	})
-	return cmp.Or(fault, err, ctx.Err())
+	}
+	return nil
 }
 
 func (j *judge) sweptTarget(sn *Snapshot, target engine.Relationship, swept Revision) error {

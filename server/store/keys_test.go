@@ -80,8 +80,10 @@ func FuzzSplit(tf *testing.F) {
 		if s, err := decodeState(b); err == nil && s == nil {
 			t.Error("a state without a fault is nil")
 		}
-		if r, err := decodeRecord(1, b); err == nil && r == nil {
-			t.Error("a record without a fault is nil")
+		if r := (&RecordReader{first: b[:min(len(b), maxChunk-1)]}); r.readHead() == nil && r.verify() == nil {
+			if _, err := r.decode(); err != nil {
+				t.Errorf("%q is verified, but cannot be decoded: %v", b, err)
+			}
 		}
 	})
 }

@@ -52,7 +52,10 @@ func (s *Store) loadBase() error {
 	base := s.state.head
 	v := s.db().backend.view(base)
 	if base > 0 {
-		r, err := v.record(base)
+		r, err := v.requireRecord(base)
+		if err == nil {
+			err = r.verify()
+		}
 		if err == nil && r.Hash != s.state.hash {
 			err = fmt.Errorf("the record of revision %d has state hash %s, but the raft snapshot has %s", base, r.Hash, s.state.hash)
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
-	"iter"
 
 	"github.com/pemba-authz/pemba/engine"
 )
@@ -27,28 +26,13 @@ type Deletion struct {
 // recordedRequests is the flag of a record whose requests, if any, follow its documents.
 const recordedRequests = 4
 
-// Unchanged yields the relationships and tuples whose updates changed nothing, without traits.
-func (r *Requests) Unchanged() iter.Seq2[engine.Relationship, error] {
-	return func(yield func(engine.Relationship, error) bool) {
-		for key := range (&decoder{rest: r.unchanged}).keys {
-			if !yield(splitForward(key)) {
-				return
-			}
-		}
+// compressedKey reads the key that follows last, and reuses its memory.
+func (d *decoder) compressedKey(last []byte) []byte {
+	shared, suffix := d.uvarint(), d.bytes()
+	if d.bad = d.bad || shared > uint64(len(last)); d.bad {
+		return last
 	}
-}
-
-// keys yields the remaining compressed keys. Each is valid until the next.
-func (d *decoder) keys(yield func([]byte) bool) {
-	for key := []byte(nil); len(d.rest) > 0; {
-		shared, suffix := d.uvarint(), d.bytes()
-		if d.bad = d.bad || shared > uint64(len(key)); d.bad {
-			return
-		}
-		if key = append(key[:shared], suffix...); !yield(key) {
-			return
-		}
-	}
+	return append(last[:shared], suffix...)
 }
 
 func (r *Requests) append(buf []byte) []byte {
@@ -62,21 +46,10 @@ func (r *Requests) append(buf []byte) []byte {
 	return append(buf, r.unchanged...)
 }
 
-// requests reads the end of a record, and calls visit for each unchanged key.
-func (d *decoder) requests(visit func(key []byte)) (r Requests) {
-	if r.Recorded = true; len(d.rest) == 0 {
-		return r
-	}
-	for n := d.count(); n > 0 && !d.bad; n-- {
-		f := d.filter()
-		f.Namespace = Namespace(d.string())
-		r.Deletions = append(r.Deletions, Deletion{f, d.byte() != 0})
-	}
-	r.unchanged = d.rest
-	for key := range d.keys {
-		visit(key)
-	}
-	return r
+func (d *decoder) deletion() Deletion {
+	f := d.filter()
+	f.Namespace = Namespace(d.string())
+	return Deletion{f, d.byte() != 0}
 }
 
 func (j *judge) recordRequests() error {
@@ -138,21 +111,16 @@ func (j *judge) unnamed() error {
 	if floor, err := j.view.floor(); err != nil || since < floor {
 		return cmp.Or(err, overtaken)
 	}
-	s, err := j.view.scan([]byte{tableChanges})
-	if err != nil {
-		return err
-	}
-	defer s.close()
 	search := newNameSearch(j.tx)
-	for s.seek(revisionPrefix(tableChanges, since+1)); s.valid(); {
-		_, rev, _, keyErr := splitChunk(s.key())
-		value, _, err := s.chunks(rev)
-		d := decoder{rest: value}
-		_, previous, _ := d.recordStart(rev)
-		if search.read(&d); d.bad || previous > since { // a refusal would let this member diverge
-			return &StorageError{Op: "reading", Err: cmp.Or(keyErr, err, fmt.Errorf("the record after revision %d is missing or malformed", since))}
+	for r, err := range j.view.records(since, j.record.Previous) {
+		if err == nil {
+			search.read(r)
+			err = r.err
 		}
-		if since = rev; search.ended() {
+		if err != nil || r.Previous > since { // a refusal would let this member diverge
+			return &StorageError{Op: "reading", Err: cmp.Or(err, fmt.Errorf("the record after revision %d is missing", since))}
+		}
+		if since = r.Revision; search.ended() {
 			return overtaken
 		}
 	}
@@ -185,11 +153,20 @@ func newNameSearch(tx *Transaction) *nameSearch {
 
 func (s *nameSearch) ended() bool { return s.found || s.work > maxUnnamedWork }
 
-func (s *nameSearch) read(record *decoder) {
+func (s *nameSearch) read(record *RecordReader) {
 	visit := func(key []byte) { s.work, s.found = s.work+1, s.found || s.keys[string(key)] }
-	documents := record.recordRest(func(_ Op, key, _, _ []byte) { visit(key) })
-	s.work += workPerRecord + len(documents)
-	for _, d := range record.requests(visit).Deletions {
+	s.work += workPerRecord
+	for c := range record.encoded(allChanges) {
+		visit(c.key)
+	}
+	for range record.Documents("") {
+		s.work++
+	}
+	deletions, rest := record.requests()
+	for key := range rest.unchanged {
+		visit(key)
+	}
+	for _, d := range deletions {
 		if s.work++; s.ended() {
 			return
 		}

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,43 +15,43 @@ const pruneEvery = 256
 
 // record returns the record of a revision.
 func (v view) record(rev Revision) (*Record, error) {
-	value, ok, err := v.chunks(tableChanges, rev)
+	r, err := v.requireRecord(rev)
 	if err != nil {
 		return nil, err
 	}
-	if !ok {
-		return nil, fmt.Errorf("the record of revision %d is missing", rev)
+	return r.decode()
+}
+
+func (v view) requireRecord(rev Revision) (*RecordReader, error) {
+	r, err := v.openRecord(rev)
+	if err == nil && r == nil {
+		err = fmt.Errorf("the record of revision %d is missing", rev)
 	}
-	return decodeRecord(rev, value)
+	return r, err
 }
 
 // Changes yields the records of the revisions after from, up to the snapshot's, in
 // ascending order. from must not be below the floor (an *ExpiredRevisionError); 0
 // means the floor. An error ends it.
 //
-// A record takes one read. It has everything that the revision changed:
+// Each record is decoded completely; Records needs less memory. A record has
 // relationships with their traits before and after, and the keys and classes of
 // documents, sealed ones included. To follow the store, remember the last revision,
 // open a snapshot of the head, and ask for the Changes in between. Read the values
 // of documents from the snapshot, which only has the newest of several changes.
 // After an *ExpiredRevisionError, start again from a complete copy.
 func (sn *Snapshot) Changes(ctx context.Context, from Revision) iter.Seq2[*Record, error] {
+	return decodeRecords(sn.Records(ctx, from, nil))
+}
+
+func decodeRecords(readers iter.Seq2[*RecordReader, error]) iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) {
-		if err := sn.usable(); err != nil {
-			yield(nil, err)
-			return
-		}
-		floor := sn.db.readers.oldest()
-		if from > 0 && from < floor {
-			yield(nil, &ExpiredRevisionError{Revision: from, Floor: floor})
-			return
-		}
-		for r, err := range sn.view.records(max(from, floor), sn.rev) {
-			if err := cmp.Or(err, ctx.Err()); err != nil {
-				yield(nil, err)
-				return
+		for reader, err := range readers {
+			var r *Record
+			if err == nil {
+				r, err = reader.decode()
 			}
-			if !yield(r, nil) {
+			if !yield(r, err) || err != nil {
 				return
 			}
 		}
@@ -62,15 +61,11 @@ func (sn *Snapshot) Changes(ctx context.Context, from Revision) iter.Seq2[*Recor
 // Record returns the record of the snapshot's revision; ok is false if it is no
 // longer kept.
 func (sn *Snapshot) Record() (r *Record, ok bool, err error) {
-	if err := sn.usable(); err != nil {
-		return nil, false, err
+	reader, err := sn.OpenRecord(context.Background(), sn.rev, nil)
+	if err == nil && reader != nil {
+		r, err = reader.decode()
 	}
-	value, ok, err := sn.view.chunks(tableChanges, sn.rev)
-	if err != nil || !ok {
-		return nil, false, err
-	}
-	r, err = decodeRecord(sn.rev, value)
-	return r, err == nil, err
+	return r, r != nil, err
 }
 
 // RetentionFloor returns the floor that the configured retention allows at a time,

@@ -101,11 +101,10 @@ func (j *judge) changedSince(judged Revision, constraints []*schema.Constraint) 
 		if err != nil {
 			return nil, false, &StorageError{Op: "reading", Err: err} // not a refusal, because other nodes can read it
 		}
-		for i := range r.Changes {
-			see(&r.Changes[i].Relationship)
-		}
-		if n > maxSince {
-			return nil, false, nil
+		for c := range r.Changes(AllRelationships) {
+			if see(&c.Relationship); n > maxSince {
+				return nil, false, nil
+			}
 		}
 	}
 	for _, c := range j.changes {

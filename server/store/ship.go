@@ -211,8 +211,7 @@ func (s Shipping) appendValues(buf []byte, v view, schema bool, documents []Docu
 	return buf, nil
 }
 
-// recordStart reads a record up to its hash. With recordRest, it is a decodeRecord that leaves
-// relationships in their stored form, which costs far less and keeps the times of tuples.
+// recordStart reads a shipped record up to its hash; recordRest continues from there.
 func (d *decoder) recordStart(rev Revision) (p Point, previous Revision, schema bool) {
 	format, flags, before, millis, _ := d.byte(), d.byte(), d.uvarint(), d.varint(), d.uvarint()
 	d.bad = d.bad || format != recordFormat
@@ -223,22 +222,13 @@ func (d *decoder) recordStart(rev Revision) (p Point, previous Revision, schema 
 func (d *decoder) recordRest(visit func(op Op, key, before, after []byte)) (documents []DocumentChange) {
 	_, _ = d.bytes(), d.bytes() // actor and metadata
 	for n := d.count(); n > 0 && !d.bad; n-- {
-		var before, after []byte
-		op, key := Op(d.byte()), d.bytes()
-		if op != Create {
-			before = d.bytes()
-		}
-		if op != Delete {
-			after = d.bytes()
-		}
-		if visit != nil {
-			visit(op, key, before, after)
+		if c := d.change(); visit != nil {
+			visit(c.op, c.key, c.before, c.after)
 		}
 	}
 	for n := d.count(); n > 0 && !d.bad; n-- {
-		c := DocumentChange{Op: Op(d.byte())}
-		c.Class, c.Chained = splitMark(d.byte())
-		c.Key = d.string()
+		c, key := d.document()
+		c.Key = string(key)
 		documents = append(documents, c)
 	}
 	return documents

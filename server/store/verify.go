@@ -350,30 +350,25 @@ func (v *verifier) schema() error {
 const stretchRecords = 64
 
 func (v *verifier) records() error {
-	var last *Record
-	for after, more := v.floor, true; more; {
-		n := 0
-		var fault error
-		err := v.sn.view.revisions(tableChanges, after, v.want.head, func(rev Revision) bool {
-			var r *Record
-			if r, fault = v.sn.view.record(rev); fault != nil {
-				return false
-			}
-			if last != nil && r.Previous != last.Revision {
-				v.fault("the record of revision %d follows %d, but the one before it is %d", r.Revision, r.Previous, last.Revision)
-			}
-			last, after = r, rev
-			n++
-			v.read += int64(recordSize * (1 + len(r.Changes) + len(r.Tuples)))
-			return n < stretchRecords
-		})
-		if err := errors.Join(err, fault); err != nil {
+	var last *RecordReader
+	n := 0
+	for r, err := range v.sn.view.records(v.floor, v.want.head) {
+		if err == nil {
+			err = r.verify()
+		}
+		if err != nil {
 			v.fault("%v", err)
 			return nil
 		}
-		more = n == stretchRecords
-		if err := v.rest(); err != nil {
-			return err
+		if last != nil && r.Previous != last.Revision {
+			v.fault("the record of revision %d follows %d, but the one before it is %d", r.Revision, r.Previous, last.Revision)
+		}
+		last = r
+		v.read += int64(recordSize * (1 + r.Len))
+		if n++; n%stretchRecords == 0 || r.Revision == v.want.head {
+			if err := v.rest(); err != nil {
+				return err
+			}
 		}
 	}
 	if last != nil && (last.Revision != v.want.head || last.Hash != v.want.hash || last.Time.UnixMilli() != v.want.time) {

@@ -75,13 +75,14 @@ func (e *FullError) Error() string {
 // Turn is the state of one call in the queue. It must be used by a single
 // goroutine.
 type Turn struct {
-	queue *Queue
-	line  *line // nil: the call is not in the queue
-	kind  kind
-	begun bool // the call has worked before
-	works bool
-	since time.Time     // start of the work that is not charged yet
-	spent time.Duration // time charged since Enter
+	queue   *Queue
+	line    *line // nil: the call is not in the queue
+	kind    kind
+	begun   bool // the call has worked before
+	resumed bool // the call is never refused
+	works   bool
+	since   time.Time     // start of the work that is not charged yet
+	spent   time.Duration // time charged since Enter
 
 	away atomic.Uint32 // for a long call: here, out or taken
 }
@@ -115,6 +116,13 @@ func (q *Queue) Enter(ctx context.Context, t *Turn, who Caller, isLong bool) err
 	return q.admit(ctx, t)
 }
 
+// Resume is Enter for the next step of a long-lived call. It is never refused. The call waits
+// like a new one, not like a paused one, because it holds little memory between steps.
+func (q *Queue) Resume(ctx context.Context, t *Turn, who Caller, isLong bool) error {
+	t.begun, t.resumed = false, true
+	return q.Enter(ctx, t, who, isLong)
+}
+
 // admit waits until a call may work. It is called with the lock held, and releases
 // it. On an error, the call has left the queue.
 func (q *Queue) admit(ctx context.Context, t *Turn) error {
@@ -123,7 +131,7 @@ func (q *Queue) admit(ctx context.Context, t *Turn) error {
 		q.mu.Unlock()
 		return nil
 	}
-	if wait := q.expected(t); !t.begun && (wait > q.config.MaxWait || late(ctx, wait)) {
+	if wait := q.expected(t); !t.begun && !t.resumed && (wait > q.config.MaxWait || late(ctx, wait)) {
 		q.leave(t)
 		q.mu.Unlock()
 		return &FullError{Wait: wait, Retry: min(max(wait/2, 500*time.Millisecond), q.config.MaxWait)}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"iter"
 	"slices"
 
 	"google.golang.org/grpc/codes"
@@ -177,14 +178,17 @@ func (a *admission) checkStoreDocuments(context.Context) error {
 }
 
 // OwnerOf completes "relationships that …" if no client may revert a change, and otherwise returns "".
-func (s *Backend) OwnerOf(changes []store.Change) (string, error) {
+func (s *Backend) OwnerOf(changes iter.Seq[store.Change]) (string, error) {
 	sources, err := s.Sources()
-	for i := 0; i < len(changes) && err == nil; i++ {
-		if r := &changes[i].Relationship; s.Reserved.Check(r) != nil {
+	if err != nil {
+		return "", err
+	}
+	for c := range changes {
+		if r := &c.Relationship; s.Reserved.Check(r) != nil {
 			return "the portal manages", nil
 		} else if sources.Check(r) != nil {
 			return "a source owns", nil
 		}
 	}
-	return "", err
+	return "", nil
 }

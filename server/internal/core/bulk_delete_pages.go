@@ -136,8 +136,12 @@ func (d *deleter) resume(ctx context.Context, p *pagedDelete) (part []store.Upda
 }
 
 func (d *deleter) hasNewMatch(ctx context.Context, snap *replica.Snapshot, after store.Revision) bool {
-	for r, err := range snap.Changes(ctx, after) {
-		if err != nil || slices.ContainsFunc(r.Changes, func(c store.Change) bool { return c.Op != store.Delete && d.filter.Matches(&c.Relationship) }) {
+	selector := store.Select(d.filter)
+	for r, err := range snap.Records(ctx, after, Pause) {
+		if err != nil {
+			return true
+		}
+		if counts := r.Count(selector); counts[store.Create]+counts[store.Touch] > 0 {
 			return true
 		}
 	}

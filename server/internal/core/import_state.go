@@ -3,7 +3,6 @@ package core
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -103,14 +102,17 @@ func (a *admission) checkSoleWriter(ctx context.Context) error {
 	if err != nil || doc.Version != *progress.IfVersion { // a retry or a conflict, which the log decides
 		return err
 	}
-	for r, err := range snap.Changes(ctx, min(store.Revision(next.SoleWriterSince), doc.Version)) {
+	for r, err := range snap.Records(ctx, min(store.Revision(next.SoleWriterSince), doc.Version), nil) {
 		if _, expired := errors.AsType[*store.ExpiredRevisionError](err); expired {
 			return status.Errorf(codes.FailedPrecondition, "%s: the history since its last write is no longer retained", importstate.Diverged)
 		} else if err != nil {
 			return err
 		}
-		own := slices.ContainsFunc(r.Documents, func(c store.DocumentChange) bool { return c.Key == importstate.Key })
-		if !own && (r.Schema || len(r.Changes) > 0 && !r.Expiry) {
+		own := false
+		for d := range r.Documents(importstate.Key) {
+			own = own || d.Key == importstate.Key
+		}
+		if !own && (r.Schema || !r.Expiry && r.Has(store.AllRelationships)) && r.Err() == nil {
 			return status.Errorf(codes.FailedPrecondition, "%s: another client changed relationships or the schema at %s (revision %d)",
 				importstate.Diverged, r.Time.UTC().Format(time.RFC3339), r.Revision)
 		}

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"hash/maphash"
@@ -34,6 +35,22 @@ func (s *Backend) Work(ctx context.Context, isLong bool) (done func(), err error
 		err = s.Overloaded(&wire.Denial{Code: codes.ResourceExhausted, Why: "share", Msg: full.Error(), Retry: full.Retry})
 	}
 	return c.Turn.Leave, err
+}
+
+// Resume is Work and Pause for a stream that is already established, so it is never refused.
+// The stream calls Rest before it waits for its client or for changes.
+func (s *Backend) Resume(ctx context.Context, isLong bool) error {
+	if c := CallOf(ctx); c != nil && !c.Turn.Entered() {
+		return cmp.Or(s.turns.Resume(ctx, &c.Turn, s.CallerOf(ctx), isLong), ctx.Err())
+	}
+	return Pause(ctx)
+}
+
+// Rest ends the turn that Resume began, if any.
+func Rest(ctx context.Context) {
+	if c := CallOf(ctx); c != nil {
+		c.Turn.Leave()
+	}
 }
 
 // Pause lets other calls continue if it is their turn.

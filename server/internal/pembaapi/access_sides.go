@@ -76,12 +76,13 @@ func changedBetween(ctx context.Context, older, newer *core.ReadView) iter.Seq2[
 		older, newer = newer, older
 	}
 	return func(yield func(engine.Relationship, error) bool) {
-		for record, err := range newer.Store.Changes(ctx, newer.Snap.Snapshot, older.Snap.Revision()) {
-			if err := cmp.Or(err, core.Pause(ctx)); err != nil {
+		selector := store.Select(newer.Store.Filter())
+		for record, err := range newer.Snap.Records(ctx, older.Snap.Revision(), core.Pause) {
+			if err != nil {
 				yield(engine.Relationship{}, err)
 				return
 			}
-			for _, change := range record.Changes {
+			for change := range record.Changes(selector) {
 				if !yield(change.Relationship, nil) {
 					return
 				}

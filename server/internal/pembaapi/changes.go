@@ -3,7 +3,6 @@ package pembaapi
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/protobuf/proto"
@@ -94,6 +93,7 @@ func checkListChanges(r *pembav1.ListChangesRequest) error {
 
 func (s *changeService) list(ctx context.Context, v *core.ReadView, req *pembav1.ListChangesRequest, filter *store.Filter, resp *pembav1.ListChangesResponse) error {
 	work, size := 0, 0
+	selector := store.Select(*cmp.Or(filter, new(v.Store.Filter())))
 	for head, err := range v.Snap.HeadsBack(cmp.Or(store.Revision(req.ToRevision), v.Snap.Revision())) {
 		if err := cmp.Or(err, core.Pause(ctx)); err != nil {
 			return err
@@ -108,22 +108,18 @@ func (s *changeService) list(ctx context.Context, v *core.ReadView, req *pembav1
 		if !listsHead(req, &head) {
 			continue
 		}
-		r, err := v.Snap.RecordOf(head.Revision)
-		if err != nil {
+		r, err := v.Snap.OpenRecord(ctx, head.Revision, core.Pause)
+		if err != nil || r == nil { // nil: it has just left the retention
 			return err
 		}
-		work += len(r.Changes) + len(r.Tuples) + len(r.Documents)
-		if r = v.Store.Narrow(r); filter != nil {
-			r.Changes = slices.DeleteFunc(r.Changes, func(c store.Change) bool { return !filter.Matches(&c.Relationship) })
-		}
-		if !listsRecord(req, r) {
-			continue
-		}
-		summary, err := s.summarize(v.Store, r, int(req.Examples))
-		if err != nil {
+		work += r.Len
+		summary, err := s.summarize(v.Store, req, r, selector)
+		if err := cmp.Or(r.Err(), err); err != nil {
 			return err
 		}
-		resp.Changes, size = append(resp.Changes, summary), size+proto.Size(summary)
+		if summary != nil {
+			resp.Changes, size = append(resp.Changes, summary), size+proto.Size(summary)
+		}
 	}
 	return nil
 }
@@ -135,10 +131,8 @@ func listsHead(req *pembav1.ListChangesRequest, h *store.RecordHead) bool {
 		(req.Kind == pembav1.ListChangesRequest_KIND_EXPIRED) == h.Expiry
 }
 
-func listsRecord(req *pembav1.ListChangesRequest, r *store.Record) bool {
-	has := func(op store.Op) bool {
-		return slices.ContainsFunc(r.Changes, func(c store.Change) bool { return c.Op == op })
-	}
+func listsRecord(req *pembav1.ListChangesRequest, r *undo.Record, counts [store.Delete + 1]uint64) bool {
+	has := func(op store.Op) bool { return counts[op] > 0 }
 	switch req.Kind {
 	case pembav1.ListChangesRequest_KIND_SCHEMA:
 		if !r.Schema { // the head does not show a new model
@@ -151,37 +145,42 @@ func listsRecord(req *pembav1.ListChangesRequest, r *store.Record) bool {
 	case pembav1.ListChangesRequest_KIND_DELETED:
 		return has(store.Delete)
 	}
-	return len(r.Changes) > 0 || req.Filter == nil && undo.Visible(r)
+	return has(store.Create) || has(store.Touch) || has(store.Delete) || req.Filter == nil && undo.Visible(r)
 }
 
-func (s *changeService) summarize(in *openfga.State, r *store.Record, examples int) (out *pembav1.RevisionChanges, err error) {
+// summarize returns nil for a revision that the request does not list.
+func (s *changeService) summarize(in *openfga.State, req *pembav1.ListChangesRequest, reader *store.RecordReader, selector store.Selector) (out *pembav1.RevisionChanges, err error) {
+	counts := reader.Count(selector)
+	reader.Schema = in.SchemaChanged(reader)
+	r := undo.NewRecord(reader, in.Filter().Namespace)
+	if !listsRecord(req, r, counts) {
+		return nil, nil
+	}
 	out = &pembav1.RevisionChanges{
 		Revision: uint64(r.Revision), WrittenAt: wire.FromToken(s.Replica.Token(r.Revision)), Time: wire.FromTime(r.Time),
-		Actor: r.Actor, Tuples: uint64(len(r.Tuples)), Schema: r.Schema, Expiry: r.Expiry, UndoRefusal: in.Reword(undo.Refusal(r)),
+		Actor: r.Actor, Documents: uint64(r.Documents), Schema: r.Schema, Expiry: r.Expiry, UndoRefusal: in.Reword(undo.Refusal(r)),
 	}
-	for _, d := range r.Documents {
-		if d.Class == store.ClassOpen {
-			out.Documents++
+	if in == nil {
+		for _, n := range r.Count(store.AllTuples) {
+			out.Tuples += n
 		}
 	}
-	owner, err := s.OwnerOf(r.Changes)
+	owner, err := s.OwnerOf(r.Changes(selector))
 	if err != nil {
 		return nil, err
 	} else if owner != "" {
 		out.UndoRefusal = "it changed relationships that " + owner
 	}
-	var counts [store.Delete + 1]uint64
 	size := 0
-	for i := range r.Changes {
-		c := &r.Changes[i]
-		counts[c.Op]++
-		if i < examples && size < changesBytes {
-			u, err := exampleUpdate(in, store.Update{Op: c.Op, Relationship: c.Relationship})
-			if err != nil {
-				return nil, err
-			}
-			out.Examples, size = append(out.Examples, u), size+proto.Size(u)
+	for c := range r.Changes(selector) {
+		if len(out.Examples) == int(req.Examples) || size >= changesBytes {
+			break
 		}
+		u, err := exampleUpdate(in, store.Update{Op: c.Op, Relationship: c.Relationship})
+		if err != nil {
+			return nil, err
+		}
+		out.Examples, size = append(out.Examples, u), size+proto.Size(u)
 	}
 	out.Created, out.Replaced, out.Deleted = counts[store.Create], counts[store.Touch], counts[store.Delete]
 	if len(r.Metadata) > 0 {

@@ -18,14 +18,11 @@ type undoSource struct {
 	in      *openfga.State
 }
 
-func (s undoSource) Changes(ctx context.Context, after store.Revision) iter.Seq2[*store.Record, error] {
-	return func(yield func(*store.Record, error) bool) {
-		for r, err := range s.Snapshot.Changes(ctx, after) {
+func (s undoSource) Records(ctx context.Context, after store.Revision, pause func(context.Context) error) iter.Seq2[*store.RecordReader, error] {
+	return func(yield func(*store.RecordReader, error) bool) {
+		for r, err := range s.Snapshot.Records(ctx, after, pause) {
 			if err == nil {
-				own := s.in.Narrow(r)
-				own.Actor, own.Requests = r.Actor, r.Requests // requests for other stores match nothing
-				own.Schema = own.Schema && (s.in != nil || !s.onlySuspends(r.Revision))
-				r = own
+				r.Schema = s.in.SchemaChanged(r) && (s.in != nil || !s.onlySuspends(r.Revision))
 			}
 			if !yield(r, err) {
 				return

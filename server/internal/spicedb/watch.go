@@ -3,7 +3,7 @@ package spicedb
 import (
 	"cmp"
 	"context"
-	"iter"
+	"slices"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
@@ -18,9 +19,9 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// watchService is authzed.api.v1.WatchService. It reads the stored record of every
-// revision. So a watch that falls behind needs no memory, and a watch can continue
-// from any revision that is still kept.
+// watchService is authzed.api.v1.WatchService. It streams the stored record of every
+// revision. So a watch needs memory for one response, however far it falls behind, and
+// can continue from any revision that is still kept.
 type watchService struct {
 	v1.UnimplementedWatchServiceServer
 	*API
@@ -32,6 +33,8 @@ const (
 	// maxWatchBytes is the largest total size of these updates. Clients accept
 	// messages of up to 4 MiB by default.
 	maxWatchBytes = 2 << 20
+	// maxShortCatchUp is the number of records and changes above which catching up is long work.
+	maxShortCatchUp = 100
 )
 
 // Watch sends all changes after a revision, until the client leaves or is too slow.
@@ -80,9 +83,11 @@ type watcher struct {
 	schemas, checkpoints bool            // what to send in addition to relationship updates
 	types                map[string]bool // nil: all types
 	filters              []store.Filter  // none: all relationships
+	selector             store.Selector  // of types and filters
 
 	sent   store.Revision // the last revision that was sent
 	schema *schema.Schema // at that revision; see advanceSchema
+	work   int            // records and changes in the current catchUp
 }
 
 // choose applies the options of the request. Relationship updates are always sent,
@@ -116,6 +121,16 @@ func (w *watcher) choose(r *v1.WatchRequest, current *schema.Schema) error {
 		}
 		w.filters = append(w.filters, filter)
 	}
+	selected := slices.Clone(w.filters)
+	for name := range w.types {
+		if name != "" { // in a filter, it would match every type
+			selected = append(selected, store.Filter{Namespace: w.in.Filter().Namespace, ResourceType: name})
+		}
+	}
+	if len(w.types)+len(w.filters) == 0 {
+		selected = append(selected, w.in.Filter())
+	}
+	w.selector = store.Select(selected...)
 	return nil
 }
 
@@ -196,11 +211,17 @@ func (w *watcher) catchUp(ctx context.Context, head store.Revision) error {
 		return err
 	}
 	defer snap.Close()
-	for record, err := range w.in.Changes(ctx, snap.Snapshot, w.sent) {
+	defer core.Rest(ctx)
+	w.work = 0
+	if err := w.awaitTurn(ctx); err != nil {
+		return err
+	}
+	for record, err := range snap.Records(ctx, w.sent, w.awaitTurn) {
 		if err != nil {
 			return err
 		}
-		if err := w.revision(record); err != nil {
+		w.work += 1 + record.Len
+		if err := w.revision(ctx, record); err != nil {
 			return err
 		}
 		w.sent = record.Revision
@@ -215,108 +236,93 @@ func (w *watcher) catchUp(ctx context.Context, head store.Revision) error {
 	return w.send(&v1.WatchResponse{IsCheckpoint: true}, head)
 }
 
+// awaitTurn waits until the watch may use a processor. The turn lasts until the next send.
+func (w *watcher) awaitTurn(ctx context.Context) error {
+	return w.Resume(ctx, w.work > maxShortCatchUp)
+}
+
 // revision sends the changes of one revision: first the updates, then the schema,
 // then the checkpoint.
-func (w *watcher) revision(record *store.Record) error {
+func (w *watcher) revision(ctx context.Context, record *store.RecordReader) error {
 	if record.Schema {
 		if err := w.advanceSchema(record.Revision); err != nil {
 			return err
 		}
 	}
-	var metadata *structpb.Struct
-	var all []*structpb.Struct
-	if len(record.Metadata) > 0 {
-		var err error
-		if metadata, err = wire.FromMetadata(record.Metadata); err != nil {
-			return err
-		}
-		all = []*structpb.Struct{metadata}
-	}
-	updates, err := w.updates(record)
-	if err != nil {
-		return err
-	}
-	for part := range inParts(updates) {
-		resp := &v1.WatchResponse{Updates: part, OptionalTransactionMetadata: metadata, FullRevisionMetadata: all}
-		if err := w.send(resp, record.Revision); err != nil {
+	newSchema := w.schemas && w.in.SchemaChanged(record)
+	if !record.Expiry { // watches do not report expirations
+		if err := w.sendUpdates(ctx, record); err != nil {
 			return err
 		}
 	}
-	if w.schemas && record.Schema {
-		if !scope.Of(w.stream.Context()).AllTypes() { // it may describe another team's change
-			metadata, all = nil, nil
-		}
-		resp := &v1.WatchResponse{SchemaUpdated: true, OptionalTransactionMetadata: metadata, FullRevisionMetadata: all}
-		if err := w.send(resp, record.Revision); err != nil {
-			return err
+	err := record.Err()
+	if err == nil && newSchema {
+		if resp := (&v1.WatchResponse{SchemaUpdated: true}); scope.Of(ctx).AllTypes() {
+			err = w.sendWithMetadata(resp, record)
+		} else { // the metadata may describe another team's change
+			err = w.send(resp, record.Revision)
 		}
 	}
-	if w.checkpoints {
-		return w.send(&v1.WatchResponse{IsCheckpoint: true}, record.Revision)
+	if err == nil && w.checkpoints {
+		err = w.send(&v1.WatchResponse{IsCheckpoint: true}, record.Revision)
 	}
-	return nil
+	return err
 }
 
-// inParts splits updates into parts that fit into one response.
-func inParts(updates []*v1.RelationshipUpdate) iter.Seq[[]*v1.RelationshipUpdate] {
-	return func(yield func([]*v1.RelationshipUpdate) bool) {
-		from, size := 0, 0
-		for i, u := range updates {
-			n := proto.Size(u)
-			if i-from == maxWatchUpdates || i > from && size+n > maxWatchBytes {
-				if !yield(updates[from:i:i]) {
-					return
-				}
-				from, size = i, 0
-			}
-			size += n
-		}
-		if from < len(updates) {
-			yield(updates[from:])
-		}
-	}
-}
-
-// updates converts the changes that the request selects.
-func (w *watcher) updates(record *store.Record) ([]*v1.RelationshipUpdate, error) {
-	if record.Expiry { // watches do not report expirations
-		return nil, nil
-	}
-	var updates []*v1.RelationshipUpdate
-	for i := range record.Changes {
-		c := &record.Changes[i]
-		if !w.selects(c) {
-			continue
-		}
+// sendUpdates sends the selected changes, and holds only one response at a time.
+func (w *watcher) sendUpdates(ctx context.Context, record *store.RecordReader) error {
+	var part []*v1.RelationshipUpdate
+	size := 0
+	for c := range record.Changes(w.selector) {
 		r, err := wire.FromRelationship(w.in.Plain(c.Relationship))
 		if err != nil {
-			return nil, err
+			return err
 		}
-		op := v1.RelationshipUpdate_OPERATION_TOUCH
+		u := &v1.RelationshipUpdate{Operation: v1.RelationshipUpdate_OPERATION_TOUCH, Relationship: r}
 		if c.Op == store.Delete {
-			op = v1.RelationshipUpdate_OPERATION_DELETE
+			u.Operation = v1.RelationshipUpdate_OPERATION_DELETE
 		}
-		updates = append(updates, &v1.RelationshipUpdate{Operation: op, Relationship: r})
+		n := updateSize(u)
+		if len(part) == maxWatchUpdates || len(part) > 0 && size+n > maxWatchBytes {
+			if err := w.sendWithMetadata(&v1.WatchResponse{Updates: part}, record); err != nil {
+				return err
+			}
+			part, size = nil, 0
+			if err := w.awaitTurn(ctx); err != nil {
+				return err
+			}
+		}
+		part, size = append(part, u), size+n
 	}
-	return updates, nil
+	if len(part) == 0 {
+		return nil
+	}
+	return w.sendWithMetadata(&v1.WatchResponse{Updates: part}, record)
 }
 
-func (w *watcher) selects(c *store.Change) bool {
-	if w.types != nil && !w.types[c.Relationship.Resource.Type] {
-		return false
+func updateSize(u *v1.RelationshipUpdate) int {
+	if u.Relationship.OptionalCaveat != nil { // the generated code omits the exact form of numbers
+		return proto.Size(u)
 	}
-	for i := range w.filters {
-		if w.filters[i].Matches(&c.Relationship) {
-			return true
-		}
+	return u.SizeVT()
+}
+
+func (w *watcher) sendWithMetadata(resp *v1.WatchResponse, record *store.RecordReader) (err error) {
+	if metadata := record.Metadata(); len(metadata) > 0 {
+		resp.OptionalTransactionMetadata, err = wire.FromMetadata(metadata)
+		resp.FullRevisionMetadata = []*structpb.Struct{resp.OptionalTransactionMetadata}
 	}
-	return len(w.filters) == 0
+	if err := cmp.Or(record.Err(), err); err != nil {
+		return err
+	}
+	return w.send(resp, record.Revision)
 }
 
 // send sends a response. supervise ends the stream if the client does not read for
 // too long.
 func (w *watcher) send(resp *v1.WatchResponse, rev store.Revision) error {
 	resp.ChangesThrough = wire.FromToken(w.Replica.Token(rev))
+	core.Rest(w.stream.Context())
 	err := w.stream.Send(resp)
 	if err == nil {
 		w.Metrics.WatchSends.Inc()

@@ -22,8 +22,8 @@ type deletion struct {
 // trackDeletions treats the filters of a revision as conflicts, unless they belong to the
 // selected change. The last transaction of a large delete may have changed nothing, so users
 // cannot be expected to select it.
-func (p *Plan) trackDeletions(r *store.Record, head *store.RecordHead) {
-	for _, d := range r.Requests.Deletions {
+func (p *Plan) trackDeletions(r *Record, head *store.RecordHead) {
+	for _, d := range r.Deletions() {
 		f := &d.Filter
 		id := deletion{r.Actor, f.String(), f.Subject == nil || f.Subject.Relation == nil}
 		if unfinished, repeated := p.deletions[id]; unfinished || p.selection.selectsRequests(r, repeated) {
@@ -39,23 +39,19 @@ func (p *Plan) trackDeletions(r *store.Record, head *store.RecordHead) {
 }
 
 // trackUnchanged treats the ineffective updates of a revision as conflicts.
-func (p *Plan) trackUnchanged(r *store.Record, head *store.RecordHead) error {
+func (p *Plan) trackUnchanged(r *Record, head *store.RecordHead) {
 	if p.selection.selectsRequests(r, p.actors[r.Actor]) {
-		return nil
+		return
 	}
-	for key, err := range r.Requests.Unchanged() {
-		if err != nil {
-			return err
-		}
+	for key := range r.Unchanged(p.tracked) {
 		if e := p.byKey[key]; e != nil && (e.have.stored || !p.isUndo(r)) {
 			p.request(e, e.have, head)
 		}
 	}
-	return nil
 }
 
 // isUndo reports whether a revision was written by any run of this undo.
-func (p *Plan) isUndo(r *store.Record) bool { return r.Metadata[metadataKey] == p.revisions }
+func (p *Plan) isUndo(r *Record) bool { return r.Metadata[metadataKey] == p.revisions }
 
 // request records that an unselected revision asked for a state.
 func (p *Plan) request(e *entry, to state, by *store.RecordHead) {

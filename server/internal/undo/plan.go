@@ -11,6 +11,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"maps"
 	"reflect"
 	"slices"
 	"time"
@@ -30,7 +31,7 @@ type Source interface {
 	engine.Enumerator
 	Revision() store.Revision
 	Retained() (store.Revision, time.Time, error)
-	Changes(ctx context.Context, after store.Revision) iter.Seq2[*store.Record, error]
+	Records(ctx context.Context, after store.Revision, pause func(context.Context) error) iter.Seq2[*store.RecordReader, error]
 }
 
 // Config is the environment of a plan.
@@ -40,6 +41,8 @@ type Config struct {
 	Now     func() time.Time
 	Pause   func(context.Context) error // called regularly; an error ends the work
 	Legacy  bool                        // the cluster does not support store.Transaction.UnnamedSince
+
+	Namespace store.Namespace // of a store; empty for the main schema
 }
 
 // Plan is the inverse of a selection. It is not safe for concurrent use.
@@ -56,6 +59,9 @@ type Plan struct {
 	index     store.FilterIndex // of byKey
 	entries   []*entry          // those that match the filter, sorted
 	written   Counts
+
+	types   map[store.Filter]bool // the resource types of byKey
+	tracked store.Selector        // of types
 
 	granting, excluding map[effect.Kind]bool
 
@@ -147,7 +153,7 @@ func New(ctx context.Context, src Source, s Selection, c Config) (*Plan, error) 
 	model := effect.Model{Schemas: c.Schemas}
 	p := &Plan{
 		config: c, selection: s, revisions: s.Revisions(), seen: first - 1, byKey: map[engine.Relationship]*entry{},
-		granting: model.Granting(), excluding: model.Excluding(), Unrecorded: c.Legacy,
+		granting: model.Granting(), excluding: model.Excluding(), Unrecorded: c.Legacy, types: map[store.Filter]bool{},
 		actors: map[string]bool{}, deletions: map[deletion]bool{}, revoked: map[[2]engine.Object]*store.RecordHead{},
 	}
 	if err := p.follow(ctx, src); err != nil {
@@ -166,18 +172,20 @@ func New(ctx context.Context, src Source, s Selection, c Config) (*Plan, error) 
 
 // follow reads the records that the plan has not seen.
 func (p *Plan) follow(ctx context.Context, src Source) error {
-	for r, err := range src.Changes(ctx, p.seen) {
+	for reader, err := range src.Records(ctx, p.seen, p.config.Pause) {
 		if err != nil {
 			return err
 		}
-		p.Unrecorded = p.Unrecorded || p.Revisions > 0 && !r.Requests.Recorded
+		r := NewRecord(reader, p.config.Namespace)
+		p.Unrecorded = p.Unrecorded || p.Revisions > 0 && !r.HasRequests
 		head := &store.RecordHead{Revision: r.Revision, Time: r.Time, Actor: r.Actor}
 		if p.trackDeletions(r, head); p.selection.covers(r) {
 			err = p.add(r)
 		} else {
 			p.track(r, head)
 		}
-		if err := cmp.Or(err, p.trackUnchanged(r, head), p.config.Pause(ctx)); err != nil {
+		p.trackUnchanged(r, head)
+		if err := cmp.Or(r.Err(), err); err != nil {
 			return err
 		}
 	}
@@ -188,7 +196,7 @@ func (p *Plan) follow(ctx context.Context, src Source) error {
 func after(c store.Change) state { return state{c.Op != store.Delete, c.Relationship.Trait} }
 
 // add records a revision within the selection.
-func (p *Plan) add(r *store.Record) error {
+func (p *Plan) add(r *Record) error {
 	if p.selection.selects(r) {
 		if why := Refusal(r); why != "" {
 			return refuse("revision %d cannot be undone: %s; leave it out of the selection", r.Revision, why)
@@ -198,7 +206,10 @@ func (p *Plan) add(r *store.Record) error {
 		}
 		p.actors[r.Actor] = true
 	}
-	for _, c := range r.Changes {
+	candidates := *cmp.Or(p.selection.Filter, &store.Filter{Namespace: p.config.Namespace})
+	candidates.Relation = "" // see Selection.replaces
+	known := len(p.types)
+	for c := range r.Changes(store.Select(candidates)) {
 		key, matches := c.Relationship.Key(), p.selection.matches(c)
 		e := p.byKey[key]
 		if e == nil && (matches || p.selection.replaces(c)) {
@@ -207,6 +218,7 @@ func (p *Plan) add(r *store.Record) error {
 			}
 			e = &entry{key: key, want: state{c.Op != store.Create, c.Before}}
 			p.byKey[key] = e
+			p.types[store.Filter{Namespace: p.config.Namespace, ResourceType: key.Resource.Type}] = true
 			if p.index.Add(&e.key); matches {
 				p.entries = append(p.entries, e)
 			}
@@ -215,13 +227,16 @@ func (p *Plan) add(r *store.Record) error {
 			e.have = after(c)
 		}
 	}
+	if len(p.types) > known {
+		p.tracked = store.Select(slices.Collect(maps.Keys(p.types))...)
+	}
 	return nil
 }
 
 // track records the changes of a revision that is not selected.
-func (p *Plan) track(r *store.Record, head *store.RecordHead) {
-	var targets map[[2]engine.Object]bool
-	for _, c := range r.Changes {
+func (p *Plan) track(r *Record, head *store.RecordHead) {
+	deleted := map[[2]engine.Object][]*entry{}
+	for c := range r.Changes(p.tracked) {
 		e := p.byKey[c.Relationship.Key()]
 		switch {
 		case e == nil:
@@ -229,26 +244,28 @@ func (p *Plan) track(r *store.Record, head *store.RecordHead) {
 		case r.Expiry: // nobody decided this
 		case p.isUndo(r) && after(c).action(e.want, r.Time) == 0:
 		default:
-			if targets == nil {
-				targets = p.moveTargets(r)
-			}
 			p.request(e, after(c), head)
-			e.other, e.moved = head, c.Op == store.Delete && targets[ends(e.key)]
+			if e.other, e.moved = head, false; c.Op == store.Delete {
+				deleted[ends(e.key)] = append(deleted[ends(e.key)], e)
+			}
 		}
 		e.have = after(c)
 	}
+	if len(deleted) > 0 {
+		p.markMoved(r, deleted)
+	}
 }
 
-// moveTargets returns the pairs of objects that a revision connected by relationships outside
-// the plan. A mistaken grant that was renamed is gone, but must not be reported as undone.
-func (p *Plan) moveTargets(r *store.Record) map[[2]engine.Object]bool {
-	targets := map[[2]engine.Object]bool{}
-	for _, c := range r.Changes {
+// markMoved marks the deleted entries whose objects the revision connected by a relationship
+// outside the plan. A mistaken grant that was renamed is gone, but must not be reported as undone.
+func (p *Plan) markMoved(r *Record, deleted map[[2]engine.Object][]*entry) {
+	for c := range r.Changes(p.tracked) {
 		if c.Op == store.Create && p.byKey[c.Relationship.Key()] == nil {
-			targets[ends(c.Relationship)] = true
+			for _, e := range deleted[ends(c.Relationship)] {
+				e.moved = true
+			}
 		}
 	}
-	return targets
 }
 
 func ends(r engine.Relationship) [2]engine.Object {

@@ -49,14 +49,14 @@ func (s *Selection) Revisions() string {
 	return strings.Join(parts, ",")
 }
 
-func (s *Selection) covers(r *store.Record) bool {
+func (s *Selection) covers(r *Record) bool {
 	i, _ := slices.BinarySearchFunc(s.Ranges, r.Revision, func(x Range, rev store.Revision) int { return cmp.Compare(x.Last, rev) })
 	return i < len(s.Ranges) && r.Revision >= s.Ranges[i].First && !r.Expiry && (s.Actor == "" || s.Actor == r.Actor)
 }
 
 // selectsRequests reports whether the requests of a revision are undone too. One that changed
 // nothing is not listed, so a range includes it only if it repeats the selected change.
-func (s *Selection) selectsRequests(r *store.Record, repeats bool) bool {
+func (s *Selection) selectsRequests(r *Record, repeats bool) bool {
 	return s.covers(r) && (repeats || s.single[r.Revision] || s.selects(r))
 }
 
@@ -66,8 +66,8 @@ func (s *Selection) replaces(c store.Change) bool {
 	return c.Op == store.Create && s.matches(c)
 }
 
-func (s *Selection) selects(r *store.Record) bool {
-	return s.covers(r) && Visible(r) && (s.Filter == nil || slices.ContainsFunc(r.Changes, s.matches))
+func (s *Selection) selects(r *Record) bool {
+	return s.covers(r) && Visible(r) && (s.Filter == nil || r.Has(store.Select(*s.Filter)))
 }
 
 func (s *Selection) matches(c store.Change) bool {
@@ -76,21 +76,20 @@ func (s *Selection) matches(c store.Change) bool {
 
 // Visible reports whether a revision changed anything that callers can read. The others,
 // such as renewed sessions, are neither listed nor an obstacle within a range.
-func Visible(r *store.Record) bool {
-	return r.Schema || len(r.Changes)+len(r.Tuples) > 0 ||
-		slices.ContainsFunc(r.Documents, func(d store.DocumentChange) bool { return d.Class == store.ClassOpen })
+func Visible(r *Record) bool {
+	return r.Schema || r.changes || r.tuples || r.Documents > 0
 }
 
 // Refusal returns why a revision cannot be undone, or "".
-func Refusal(r *store.Record) string {
+func Refusal(r *Record) string {
 	switch {
 	case r.Schema:
 		return "it changed the schema"
-	case len(r.Tuples) > 0:
+	case r.tuples:
 		return "it changed tuples of an OpenFGA store, which are undone in that store (--store)"
 	case r.Metadata["pemba-move"] != nil: // the inverse would restore what was since revoked under the new name
 		return `it moved relationships, which only "pemba relationship move" can reverse`
-	case len(r.Documents) > 0:
+	case r.documents:
 		return "it changed documents"
 	case r.Expiry:
 		return "it removed expired relationships"

@@ -1,0 +1,30 @@
+package undo
+
+import "github.com/pemba-authz/pemba/server/store"
+
+// Record is a revision as the main schema or one store sees it.
+type Record struct {
+	*store.RecordReader
+	Metadata  map[string]any
+	Documents int // that callers can read; 0 in a store
+
+	changes, tuples, documents bool // whether it has any
+}
+
+// NewRecord describes a revision within a namespace. For a store, r.Schema must report a new
+// model. The caller checks r.Err.
+func NewRecord(r *store.RecordReader, in store.Namespace) *Record {
+	out := &Record{RecordReader: r, changes: r.Has(store.Select(store.Filter{Namespace: in}))}
+	if in == "" || r.Schema || out.changes {
+		out.Metadata = r.Metadata()
+	}
+	if in == "" {
+		out.tuples = r.Has(store.AllTuples)
+		for d := range r.Documents("") {
+			if out.documents = true; d.Class == store.ClassOpen {
+				out.Documents++
+			}
+		}
+	}
+	return out
+}
