@@ -17,8 +17,9 @@ func TestWatchCostIsIndependentOfRevisionSize(t *testing.T) {
 	for i, size := range []string{"5000", "20000"} {
 		h := start(t, func(c *server.Config) { c.Limits.Updates = 20_000 })
 		h.writeSchema(watchSchema)
-		from := h.head()
 		h.write(numbered(size, "document:a-long-name-that-fills-the-window-of-a-stream-%d#viewer@user:anne")...)
+		from := h.head()
+		h.removeAll(t, "document") // one revision
 		unrelated := watchEverything(from)
 		unrelated.OptionalObjectTypes = []string{"user"}
 		allocations[i] = testing.AllocsPerRun(5, func() {
