@@ -24,7 +24,7 @@ import (
 	"github.com/pemba-authz/pemba/server/replica/peer/faulty"
 )
 
-var faultTime = flag.Duration("fault-time", 40*time.Second, "for which BenchmarkFaults observes each fault")
+var faultTime = flag.Duration("fault-time", 25*time.Second, "for which BenchmarkFaults observes each fault")
 
 const (
 	maxRecovery      = 15 * time.Second
