@@ -21,7 +21,7 @@ var nonEmptyFlags = []string{
 	"at", "from", "history", "revision", "since", "to", "until",
 	// They select a target.
 	"context", "data-dir", "end", "endpoint", "model-id", "prefix", "relationships", "schema", "store", "successor",
-	"group create --service", "settings --id", "source --url", "sync --url",
+	"if-version", "part", "group create --service", "settings --id", "source --url", "sync --url",
 }
 
 // emptyArgs are the only positional arguments that may be empty, as usage lines name them.
