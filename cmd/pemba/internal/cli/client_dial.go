@@ -26,8 +26,12 @@ const (
 	keepaliveTimeout = 10 * time.Second
 )
 
+// failoverKeepalive detects a paused member quickly. It is not the default, because a single
+// endpoint may be SpiceDB or a proxy, which limit pings.
+var failoverKeepalive = grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 3 * time.Second})
+
 // DialOne makes a connection to one server. It is set up when the first call needs it.
-func DialOne(server Access) (*grpc.ClientConn, error) {
+func DialOne(server Access, extra ...grpc.DialOption) (*grpc.ClientConn, error) {
 	transport, err := transportCredentials(server)
 	if err != nil {
 		return nil, err
@@ -41,7 +45,7 @@ func DialOne(server Access) (*grpc.ClientConn, error) {
 	if server.Token != "" {
 		options = append(options, grpc.WithPerRPCCredentials(bearer{server.Token, !server.Insecure}))
 	}
-	return grpc.NewClient("dns:///"+server.Endpoint, options...)
+	return grpc.NewClient("dns:///"+server.Endpoint, append(options, extra...)...)
 }
 
 func transportCredentials(server Access) (credentials.TransportCredentials, error) {

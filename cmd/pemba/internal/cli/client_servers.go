@@ -38,7 +38,7 @@ func Dial(at Access) (Connection, error) {
 	for _, endpoint := range endpoints {
 		one := at
 		one.Endpoint = endpoint
-		conn, err := DialOne(one)
+		conn, err := DialOne(one, failoverKeepalive)
 		if err != nil {
 			return nil, errors.Join(err, s.Close())
 		}
