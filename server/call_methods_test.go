@@ -23,6 +23,8 @@ import (
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/server"
 	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
 )
 
 // rpcProbe is one form of a request.
@@ -223,7 +225,9 @@ func suspendedSchema() string {
 }
 
 func (s *crossing) suspend(t *testing.T, text string) {
-	s.must("root", "/WriteSchema", fmt.Sprintf("schema: %q", text))
+	if _, err := s.replica.Propose(s.ctx, replica.Proposal{Transaction: store.Transaction{Schema: &text}}); err != nil { // clients cannot write the marker
+		t.Fatal(err)
+	}
 	incomplete := s.head()
 	for _, p := range s.probes {
 		switch {

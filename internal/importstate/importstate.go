@@ -18,8 +18,8 @@ const (
 
 // These definitions mark a schema whose permissions are nil until a change is complete.
 const (
-CopyInProgress = "pemba/import_in_progress"
-WriteInProgress = "pemba/write_in_progress"
+	CopyInProgress  = "pemba/import_in_progress"
+	WriteInProgress = "pemba/write_in_progress"
 )
 
 // State is the content of the document.

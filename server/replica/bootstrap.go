@@ -312,17 +312,19 @@ func (r *Replica) foundWithOthers(ctx context.Context, others []*peerv1.StateRes
 	if r.config.NonVoter {
 		return "a non-voter cannot bootstrap a cluster; the node is waiting to join one"
 	}
-	founders := []*peerv1.Server{r.me()}
+	founders, abstaining := []*peerv1.Server{r.me()}, ""
 	for _, o := range others {
 		if o.GetPledge() != nil || len(o.GetServers()) > 0 { // otherwise there could be two clusters
 			return fmt.Sprintf("the node is waiting for the cluster that %s is joining", o.GetAddress())
 		}
 		if o.GetExpect() == uint32(r.config.Expect) && !o.GetNonVoter() {
 			founders = append(founders, &peerv1.Server{Id: o.GetId(), Address: o.GetAddress(), Voter: true})
+		} else if !o.GetNonVoter() {
+			abstaining = fmt.Sprintf("; %s is running but does not participate, see its status", o.GetAddress())
 		}
 	}
 	if missing := r.config.Expect - len(founders); missing > 0 {
-		return fmt.Sprintf("the node is waiting for %d more of the %d nodes required to bootstrap the cluster", missing, r.config.Expect)
+		return fmt.Sprintf("the node is waiting for %d more of the %d nodes required to bootstrap the cluster%s", missing, r.config.Expect, abstaining)
 	}
 	slices.SortFunc(founders, func(a, b *peerv1.Server) int { return cmp.Compare(a.GetId(), b.GetId()) })
 	founders = founders[:r.config.Expect]

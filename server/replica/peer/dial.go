@@ -103,7 +103,7 @@ func (n *Network) introduce(ctx context.Context, c *conn, host string, d *door) 
 	case err != nil && n.trust != nil:
 		return dialTLS, fmt.Errorf("no response after the TLS handshake; the peer may not trust this member's certificate: %w", err)
 	case err != nil:
-		return dialSilent, fmt.Errorf("no response; the peer may require TLS, which this member does not use: %w", err)
+		return dialSilent, fmt.Errorf("no response; the peer may be stalled, or may require TLS, which this member does not use: %w", err)
 	}
 	if !stop() {
 		return dialSilent, context.Cause(ctx)

@@ -15,7 +15,7 @@ func (f *serveFlags) bootstrapGuard(c *archive.Config) func(context.Context) err
 	if c == nil || f.inMemory || f.backup.newCluster {
 		return nil
 	}
-	const anew = "To start without that data, restart the empty nodes once with --bootstrap-new-cluster"
+	const anew = "To start without that data, restart all empty nodes once with --bootstrap-new-cluster"
 	search := &archive.PredecessorSearch{In: c.To, Name: f.cluster.nodeName()}
 	return func(ctx context.Context) error {
 		found, err := search.Find(ctx)
