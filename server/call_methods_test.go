@@ -225,7 +225,7 @@ func suspendedSchema() string {
 }
 
 func (s *crossing) suspend(t *testing.T, text string) {
-	if _, err := s.replica.Propose(s.ctx, replica.Proposal{Transaction: store.Transaction{Schema: &text}}); err != nil { // clients cannot write the marker
+	if _, err := s.replica.Propose(s.ctx, replica.Proposal{Tx: store.Transaction{Schema: &text}}); err != nil { // clients cannot write the marker
 		t.Fatal(err)
 	}
 	incomplete := s.head()
