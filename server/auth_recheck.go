@@ -40,7 +40,7 @@ func (s *Server) recheck(ctx context.Context) error {
 		return nil
 	}
 	// The handler may be reading c, and authentication writes to its call.
-	again := &core.CallContext{Context: session.Passive(ctx), Call: core.Call{ID: c.ID, Method: c.Method, Start: c.Start}}
+	again := &core.CallContext{Context: session.Passive(ctx), Call: core.Call{ID: c.ID, Method: c.Method, Start: c.Start, ClockAware: c.ClockAware}}
 	_, err := s.authenticate(again, c.Method)
 	if d, ok := errors.AsType[*wire.Denial](err); ok && d.Why == wire.ExpiredToken && c.Stream {
 		// After this code, clients reconnect, and get a new token for that.

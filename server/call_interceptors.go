@@ -78,6 +78,7 @@ func identify(ctx context.Context, method string) (context.Context, *core.Call) 
 		id = newRequestID()
 	}
 	c := &core.CallContext{Context: ctx, Call: core.Call{ID: id[:min(len(id), maxRequestID)], Method: method, Start: time.Now()}}
+	c.Call.ClockAware = policyOf(method).has(clockAware)
 	return c, &c.Call
 }
 

@@ -29,7 +29,11 @@ type Call struct {
 	Key   any          // the caller's *server.Key, if it is from the key file
 	Scope *scope.Scope // of the caller's key; nil if it has none
 
-	usesClock atomic.Bool // see UseClock
+	// ClockAware means that the method evaluates expirations only through a view's Engine,
+	// ReadView.Relationships, permission sets or Propose, which refuse what depends on a disputed
+	// clock. Any other method is then refused if the schema allows an expiration anywhere.
+	ClockAware bool
+	usesClock  atomic.Bool // see UseClock
 
 	Stream    bool         // the call has more than one message each way
 	Staleness atomic.Int64 // age in milliseconds of the state that was read, plus 1; 0 if no state was read, or one at a revision of the caller's choice

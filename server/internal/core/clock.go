@@ -3,40 +3,11 @@ package core
 import (
 	"context"
 	"errors"
-	"slices"
-	"strings"
 
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
-
-// clockAware are prefixes of the methods that evaluate expirations only through a view's Engine,
-// ReadView.Relationships, permission sets or Propose. Each of these refuses what depends on a
-// disputed clock. Any other method is refused if the schema allows an expiration anywhere.
-var clockAware = []string{
-	"/authzed.api.v1.PermissionsService/Check",
-	"/authzed.api.v1.PermissionsService/Lookup",
-	"/authzed.api.v1.PermissionsService/Expand",
-	"/authzed.api.v1.PermissionsService/Export",
-	"/authzed.api.v1.PermissionsService/ReadRelationships",
-	"/authzed.api.v1.PermissionsService/WriteRelationships",
-	"/authzed.api.v1.PermissionsService/DeleteRelationships",
-	"/authzed.api.v1.ExperimentalService/BulkCheck",
-	"/authzed.api.v1.ExperimentalService/BulkExport",
-	"/authzed.api.v1.SchemaService/",
-	"/authzed.api.v1.WatchService/",
-	"/openfga.v1.",
-	"/pemba.v1.BackupService/",
-	"/pemba.v1.DocumentService/",
-	"/pemba.v1.ExplainService/",
-	"/pemba.v1.LookupService/",
-	"/pemba.v1.PermissionSetsService/",
-	"/pemba.v1.SchemaService/",
-	"/pemba.v1.StoreQueryService/",
-	"/pemba.v1.StoreService/",
-	"/pemba.v1.TransactionService/WriteTransaction",
-}
 
 // UseClock records that the call compares a lifetime or a staleness limit with the clock.
 func UseClock(ctx context.Context) {
@@ -61,7 +32,7 @@ func (s *Backend) checkClockAt(ctx context.Context, snap *replica.Snapshot) erro
 	if err := s.CheckClock(ctx); err != nil { // the call may have begun before the first comparison
 		return err
 	}
-	if c := CallOf(ctx); c != nil && slices.ContainsFunc(clockAware, func(prefix string) bool { return strings.HasPrefix(c.Method, prefix) }) {
+	if c := CallOf(ctx); c != nil && c.ClockAware {
 		return nil
 	}
 	current, err := snap.Schema()
