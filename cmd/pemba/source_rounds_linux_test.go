@@ -177,6 +177,9 @@ func (w *appWorld) parts() {
 		}
 		cancel()
 		w.ok(f.Run(w.Context()))
+		if parts < 5 { // three of them write only the source's document
+			w.Errorf("only %d transactions were checked", parts)
+		}
 		if w.stored() != w.answer(appViews) {
 			w.Errorf("Pemba differs from the views after %s", statements)
 		}

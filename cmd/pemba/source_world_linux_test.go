@@ -130,6 +130,25 @@ func (c aroundRounds) Invoke(ctx context.Context, method string, request, reply 
 	return send()
 }
 
+func (c aroundRounds) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, options ...grpc.CallOption) (grpc.ClientStream, error) {
+	stream, err := c.ClientConnInterface.NewStream(ctx, desc, method, options...)
+	return afterParts{stream, c.around}, err
+}
+
+// afterParts intercepts the transactions of a bulk write, once the server has committed them.
+type afterParts struct {
+	grpc.ClientStream
+	around func(send func() error) error
+}
+
+func (s afterParts) RecvMsg(m any) error {
+	err := s.ClientStream.RecvMsg(m)
+	if r, ok := m.(*pembav1.WriteBulkResponse); ok && err == nil && r.Written > 0 && !r.Complete {
+		return s.around(func() error { return nil })
+	}
+	return err
+}
+
 func (w *appWorld) intercepted(around func(send func() error) error) *pgsource.Follower {
 	f := w.follower()
 	f.Client = cli.NewClient(aroundRounds{w.cl.Conn, around})
