@@ -26,7 +26,7 @@ export GORACE ?= atexit_sleep_ms=0 no_huge_pages_for_shadow=0
 # with it only those of their tests that are there for goroutines that share memory.
 # `go test -race ./...` runs everything with it.
 # The longest come first, as two packages are tested at once.
-ALONE    := ./cmd/... ./server/store ./engine/... ./internal/accessdiff ./schema/...
+ALONE    := ./cmd/... ./server/store ./engine/... ./internal/accessdiff ./internal/effect ./server/internal/bulk ./schema/...
 # The settings of a release, so that the binary, the tests and the release share what is
 # compiled, and so do all checkouts on a machine. Builds that tests start inherit them.
 export GOFLAGS := $(filter-out -trimpath $(GCFLAGS),$(shell $(GO) env GOFLAGS)) -trimpath $(GCFLAGS)

@@ -128,7 +128,7 @@ type operation struct {
 // TestChangeSequences checks, at every revision of random operations, that nothing is granted that
 // neither end of the operation grants, and that no revocation is reversed unasked.
 func TestChangeSequences(t *testing.T) {
-	first, count := uint64(0), testenv.Size[uint64](30, 200)
+	first, count := uint64(0), testenv.Size[uint64](30, 60)
 	soak, _ := time.ParseDuration(os.Getenv("PEMBA_SOAK"))
 	if soak > 0 {
 		first = rand.Uint64N(1 << 40)

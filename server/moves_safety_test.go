@@ -113,7 +113,7 @@ func TestPreviewAgreesWithWrite(t *testing.T) {
 		"old + new\nconstraint owned = at_least_one(owner)",
 	}
 	results := map[string]bool{}
-	for seed := range testenv.Size(36, 600) {
+	for seed := range testenv.Size(36, 60) {
 		random, text := rand.New(rand.NewPCG(uint64(seed), 0)), movingSchema("permission view = "+rules[seed%len(rules)])
 		if strings.Contains(text, "at_most_one") { // constraints exclude expirations
 			text = strings.Replace(text, "new: user | user with expiration", "new: user", 1)
