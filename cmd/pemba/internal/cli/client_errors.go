@@ -48,6 +48,9 @@ func (e *ServerError) Error() string {
 	if e.tooLargeForProxy() {
 		return fmt.Sprintf("the proxy at %s rejected the request as too large (HTTP 413): raise its limit, in nginx client_max_body_size", e.where)
 	}
+	if StreamReset(e) {
+		return fmt.Sprintf("%s; a proxy at %s may have lost its server, or may limit the size of a stream (in nginx, client_max_body_size)", msg, e.where)
+	}
 	switch e.Status.Code() {
 	case codes.Unavailable:
 		if detail, ok := transportFault(msg); ok {
@@ -74,6 +77,12 @@ func (e *ServerError) Error() string {
 // tooLargeForProxy recognizes HTTP status 413, which gRPC reports only as text.
 func (e *ServerError) tooLargeForProxy() bool {
 	return strings.HasPrefix(e.Status.Message(), "unexpected HTTP status code received from server: 413")
+}
+
+// StreamReset recognizes how a proxy enforces its size limit once the response has begun.
+func StreamReset(err error) bool {
+	e, ok := errors.AsType[*ServerError](err)
+	return ok && strings.HasSuffix(e.Status.Message(), "RST_STREAM with error code: INTERNAL_ERROR")
 }
 
 // transportFault finds out whether it was the connection that failed and not

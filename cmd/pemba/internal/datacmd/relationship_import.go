@@ -93,10 +93,10 @@ func importFrom(ctx context.Context, a *cli.App, cl *cli.Client, name string, f 
 	defer a.NoteSuspension(ctx, cl)
 	done, err := Import(ctx, a, cl, f, relationships, bar)
 	switch {
-	case cli.TooLarge(err) && f.streamErr == nil && name != cli.StdinName && size > 0 && (!f.Create || done.Transactions == 0):
+	case (cli.TooLarge(err) || cli.StreamReset(err)) && f.streamErr == nil && name != cli.StdinName && size > 0 && (!f.Create || done.Transactions == 0):
 		f.streamErr = err
 		return importFrom(ctx, a, cl, name, f)
-	case cli.OutcomeUnknown(err):
+	case cli.OutcomeUnknown(err), err != nil && cli.StreamReset(f.streamErr):
 		return fmt.Errorf("stopped after at least %s: %w (continue with --resume)", plural.Count(int(done.Written), "relationship"), err)
 	case err != nil && done.Transactions > 0:
 		return fmt.Errorf("stopped after %s in %s: %w (continue with --resume)",
