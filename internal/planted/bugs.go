@@ -115,13 +115,13 @@ var bugs = []Patch{
 		`if plantedBug == "two_histories" || !theirs.supersedes(ours) {`,
 	},
 	{ // nothing notices that the disk hangs
-		"server/replica", `n := r.node
-	stall, changed := r.disk.look(r.config.DiskStall)`,
+		"server/replica", `r.watchDisk()
+	p, n := &r.progress, r.node`,
 		`if plantedBug == "deaf_disk" {
 		return
 	}
-	n := r.node
-	stall, changed := r.disk.look(r.config.DiskStall)`,
+	r.watchDisk()
+	p, n := &r.progress, r.node`,
 	},
 	{ // fully consistent reads return the local state
 		"server/replica", `if r.node.only() { // nothing to wait for, so no timer is needed`,
