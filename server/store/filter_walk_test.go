@@ -67,6 +67,9 @@ func forTuples(f Filter) Filter {
 }
 
 func TestFilterCostsWhatItMatches(t *testing.T) {
+	// A past revision gets its graph after 1,024 keys. Until the background merge has removed
+	// deleted rows, each 4,096 of them cost another gap.
+	const maxKeys = 1500
 	for _, n := range []int{2_000, 18_000} { // the second exceeds a block of the graph
 		for _, cacheBytes := range []int64{256 << 20, -1} {
 			g := newFilterRig(t, cacheBytes)
@@ -78,7 +81,7 @@ func TestFilterCostsWhatItMatches(t *testing.T) {
 			g.write(Touch, "document:d999#editor@user:u999", "document:d998#viewer@group:g#member", "group:g#member@user:u0")
 			within := func(what string, f Filter, want int, run func() int) {
 				before := g.db().filterKeys.Load()
-				if got, keys := run(), g.db().filterKeys.Load()-before; got != want || keys > 1100 { // a past revision gets its graph after 1,024
+				if got, keys := run(), g.db().filterKeys.Load()-before; got != want || keys > maxKeys {
 					t.Errorf("size %d, cache %d, %s of %s: %d matches in %d keys, want %d", n, cacheBytes, what, f, got, keys, want)
 				}
 			}
