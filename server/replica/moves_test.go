@@ -182,7 +182,7 @@ func TestMoves_NeedVersion6(t *testing.T) {
 	_, rename := r.Propose(t.Context(), Proposal{Tx: tx})
 	_, move := r.Propose(t.Context(), Proposal{Tx: movingOld(1)})
 	for i, err := range []error{rename, move, r.JudgeRenames(*tx.Schema, tx.Moves)} {
-		if !strings.Contains(fmt.Sprint(err), "needs version 6") {
+		if !strings.Contains(fmt.Sprint(err), "needs version") {
 			t.Errorf("call %d: %v", i, err)
 		}
 	}
@@ -192,7 +192,16 @@ func TestMoves_KeepRulesOfVersion6(t *testing.T) {
 	r := open(t, Config{InMemory: true, MaxVersion: formatMoves})
 	propose(t, r, Proposal{Tx: schemaOf(movable("", "old", "new"))})
 	propose(t, r, Proposal{Tx: touch(t, "doc:a#old@user:u", "doc:a#new@user:u[expiration:2001-01-01T00:00:00Z]")})
-	propose(t, r, Proposal{Tx: movingOld(1)})
+	if _, err := r.Propose(t.Context(), Proposal{Tx: movingOld(1)}); !strings.Contains(fmt.Sprint(err), "needs version 7") {
+		t.Errorf("got %v, want a refusal", err)
+	}
+	data, err := (&command{kind: kindMoving, tx: movingOld(1)}).encode() // as release 0.3 proposes it
+	if err == nil {
+		_, err = r.retryUntilKnown(t.Context(), data, false)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 	tx := touch(t, `doc:a#old@user:u[few:{"n":1}]`)
 	tx.DocumentPreconditions = []store.DocumentPrecondition{{Key: store.MovesKey}}
 	if propose(t, r, Proposal{Tx: tx}); storedTexts(t, r)[0] != "doc:a#new@user:u" {

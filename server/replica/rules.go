@@ -25,6 +25,8 @@ func (r *Replica) checkRules(ctx context.Context, c *command) error {
 // versionFor returns the version of the cluster, or the higher one that a transaction requires.
 func versionFor(tx *store.Transaction, version int) int {
 	switch {
+	case version < formatExtended && len(tx.Moves) > 0 && tx.Schema == nil: // a delete by the old name would revoke nothing
+		return formatExtended
 	case version < formatRedactions && tx.UsesRedaction():
 		return formatRedactions
 	case version < formatMoves && len(tx.Moves) > 0:

@@ -169,8 +169,9 @@ func (w *importer) transaction(updates []store.Update) store.Transaction {
 }
 
 func (w *importer) write(ctx context.Context, part []store.Update, inOrder bool) (err error) {
+	count := len(part)
 	if w.SkipIdentical {
-		part, err = w.withoutIdentical(ctx, part)
+		part, count, err = w.withoutIdentical(ctx, part)
 	}
 	if err == nil && len(part) <= DefaultPartSize && w.proposed > 0 {
 		err = w.awaitMemory(ctx)
@@ -182,11 +183,11 @@ func (w *importer) write(ctx context.Context, part []store.Update, inOrder bool)
 	if err != nil {
 		return err
 	}
-	w.done.Next = fmt.Sprintf("continue after the first %d, or repeat the whole import if it had an idempotency key", w.done.Count+uint64(len(part)))
+	w.done.Next = fmt.Sprintf("continue after the first %d, or repeat the whole import if it had an idempotency key", w.done.Count+uint64(count))
 	if !inOrder { // the count is no position in the stream, so it gets another name
 		w.done.What, w.done.Next = "written", "they were reordered, so repeat the whole import with its idempotency key, or with `pemba relationship import --resume`"
 	}
-	return w.committed(ctx, result, len(part))
+	return w.committed(ctx, result, count)
 }
 
 // proposeDistinct looks for duplicates only after the store has found one.
@@ -218,17 +219,30 @@ func (w *importer) proposeDistinct(ctx context.Context, part []store.Update) (re
 	return w.propose(ctx, tx)
 }
 
-func (w *importer) withoutIdentical(ctx context.Context, part []store.Update) ([]store.Update, error) {
+// withoutIdentical removes the creates of stored relationships, and counts the other updates.
+// One that may restrict access becomes a touch instead, so that an undo sees the request.
+func (w *importer) withoutIdentical(ctx context.Context, part []store.Update) (rest []store.Update, count int, _ error) {
 	snap, err := w.Snapshot(ctx, wire.FullyConsistent)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	defer snap.Close()
-	rest := slices.DeleteFunc(part, func(u store.Update) bool {
-		trait, stored, findErr := snap.Find(u.Relationship.Resource, u.Relationship.Relation, u.Relationship.Subject)
-		err = cmp.Or(err, findErr)
-		return u.Op == store.Create && stored && effect.Replacing(trait, u.Relationship.Trait) == 0
-	})
-	w.done.Unchanged += uint64(len(part) - len(rest))
-	return rest, err
+	state, err := w.suspensionAt(snap)
+	if err != nil {
+		return nil, 0, err
+	}
+	excluding, recorded := effect.Model{Schemas: []*schema.Schema{state.original}}.Excluding(), w.Replica.KeepsRevocations()
+	for _, u := range part {
+		r := &u.Relationship
+		switch trait, stored, err := snap.Find(r.Resource, r.Relation, r.Subject); {
+		case err != nil:
+			return nil, 0, err
+		case u.Op != store.Create || !stored || effect.Replacing(trait, r.Trait) != 0:
+			rest, count = append(rest, u), count+1
+		case recorded && (r.Trait != nil || excluding[effect.KindOf(r)]):
+			rest = append(rest, store.Update{Op: store.Touch, Relationship: *r})
+		}
+	}
+	w.done.Unchanged += uint64(len(part) - count)
+	return rest, count, nil
 }

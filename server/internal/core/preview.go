@@ -3,7 +3,6 @@ package core
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -66,7 +65,7 @@ func (s *Backend) PreviewImport(ctx context.Context, snap *replica.Snapshot, tx 
 	w := &importer{sequence: sequence{Backend: s}, Import: in, pending: s.NewSpool(store.Touch)}
 	defer w.pending.Close()
 	if tx.Bulk = true; in.SkipIdentical {
-		tx.Updates, err = w.withoutIdentical(ctx, slices.Clone(all))
+		tx.Updates, _, err = w.withoutIdentical(ctx, all)
 	}
 	if err == nil {
 		err = s.Preview(ctx, snap, tx)

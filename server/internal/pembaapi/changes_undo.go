@@ -38,7 +38,7 @@ func toUndoSelection(in *openfga.State, s *pembav1.UndoSelection) (undo.Selectio
 		ranges = append(ranges, undo.Range{First: store.Revision(first), Last: store.Revision(last)})
 	}
 	filter, err := optionalFilter(in, s.Filter)
-	return undo.Selection{Ranges: ranges, Actor: s.Actor, Filter: filter}, err
+	return undo.Selection{Ranges: ranges, Actor: s.Actor, Filter: filter, Force: s.Force}, err
 }
 
 func planUndo(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pembav1.UndoSelection) (*undo.Plan, error) {
@@ -55,9 +55,13 @@ func planUndo(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pemba
 	} else if v.Store == nil {
 		schemas = []*schema.Schema{b.Unsuspended(v.Engine.Schema)}
 	}
+	moves, err := v.Snap.RecordedMoves()
+	if err != nil {
+		return nil, err
+	}
 	plan, err := undo.New(ctx, undoSource{v.Snap.Snapshot, b, v.Store}, selection, undo.Config{
 		Schemas: schemas, Engine: v.Engine, Now: b.Now, Pause: core.Pause, Legacy: !b.Replica.KeepsRevocations(),
-		Namespace: v.Store.Filter().Namespace,
+		Namespace: v.Store.Filter().Namespace, Moves: moves,
 	})
 	if _, refused := errors.AsType[*undo.RefusedError](err); refused {
 		return nil, undoRefusal(v.Store, err)

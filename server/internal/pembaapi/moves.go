@@ -40,7 +40,6 @@ func (s *moveService) MoveRelationships(ctx context.Context, r *pembav1.MoveRela
 		}
 		seen = &revision
 	}
-	recorded := s.Replica.RecordsMoves()
 	result, err := s.Move(ctx, m, cmp.Or(int(r.OptionalLimit), moveBatch), seen)
-	return &pembav1.MoveRelationshipsResponse{MovedAt: wire.FromToken(result.Token), Moved: uint64(result.Deleted), More: result.More, Recorded: recorded}, err
+	return &pembav1.MoveRelationshipsResponse{MovedAt: wire.FromToken(result.Token), Moved: uint64(result.Deleted), More: result.More, Recorded: true}, err
 }

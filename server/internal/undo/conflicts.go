@@ -30,9 +30,11 @@ func (p *Plan) trackDeletions(r *Record, head *store.RecordHead) {
 			p.deletions[id] = d.More
 			continue
 		}
-		for _, key := range p.index.Candidates(f) {
-			if f.Matches(key) {
-				p.request(p.byKey[*key], state{}, head)
+		for _, f := range append(p.config.Moves.FilterAliases(*f), *f) {
+			for _, key := range p.index.Candidates(&f) {
+				if f.Matches(key) {
+					p.request(p.byKey[*key], state{}, head)
+				}
 			}
 		}
 	}
@@ -44,6 +46,13 @@ func (p *Plan) trackUnchanged(r *Record, head *store.RecordHead) {
 		return
 	}
 	for key := range r.Unchanged(p.tracked) {
+		p.keepState(r, head, append(p.config.Moves.Aliases(key), key)...)
+	}
+}
+
+// keepState records that a revision named relationships without changing them.
+func (p *Plan) keepState(r *Record, head *store.RecordHead, keys ...engine.Relationship) {
+	for _, key := range keys {
 		if e := p.byKey[key]; e != nil && (e.have.stored || !p.isUndo(r)) {
 			p.request(e, e.have, head)
 		}
@@ -84,6 +93,10 @@ func (p *Plan) grants(r *engine.Relationship, a effect.Action) bool {
 	return a&effect.Add != 0 && (p.granting[k] || !p.excluding[k]) || a&effect.Remove != 0 && p.excluding[k]
 }
 
+func (p *Plan) willGrant(e *entry, now time.Time) bool {
+	return e.next(now).writes() && p.grants(&e.key, e.have.action(e.want, now))
+}
+
 // settle also skips the updates that would grant wrongly because of the conflicts.
 func (p *Plan) settle(ctx context.Context, src Source) error {
 	if !p.unsettled {
@@ -94,7 +107,7 @@ func (p *Plan) settle(ctx context.Context, src Source) error {
 	var grants []*entry
 	var cause *store.RecordHead // of a skipped revocation
 	for _, e := range p.entries {
-		if e.next(now).writes() && p.grants(&e.key, e.have.action(e.want, now)) {
+		if p.willGrant(e, now) {
 			if by := p.revoked[ends(e.key)]; by != nil && e.want.stored {
 				e.other = by
 			} else {

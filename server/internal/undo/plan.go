@@ -40,6 +40,7 @@ type Config struct {
 	Engine  engine.Engine    // the settings for checks
 	Now     func() time.Time
 	Pause   func(context.Context) error // called regularly; an error ends the work
+	Moves   store.Moves                 // those now recorded; earlier requests also count under both names
 	Legacy  bool                        // the cluster does not support store.Transaction.UnnamedSince
 
 	Namespace store.Namespace // of a store; empty for the main schema
@@ -49,7 +50,7 @@ type Config struct {
 type Plan struct {
 	Revisions  int       // the number of selected revisions
 	ChangedAt  time.Time // the time of the first one
-	Unrecorded bool      // ineffective requests since then may be unknown
+	Unrecorded bool      // it grants access, and ineffective requests since then may be unknown
 
 	config    Config
 	selection Selection
@@ -167,6 +168,12 @@ func New(ctx context.Context, src Source, s Selection, c Config) (*Plan, error) 
 		return nil, refuse("reverting a caveat or an expiration could overwrite a concurrent write below cluster version 7; " +
 			"upgrade all members and remove --max-cluster-version, or undo the rest with a filter")
 	}
+	now := c.Now()
+	p.Unrecorded = p.Unrecorded && slices.ContainsFunc(p.entries, func(e *entry) bool { return p.willGrant(e, now) })
+	if p.Unrecorded && !s.Force {
+		return nil, refuse("the undo could reverse a later revocation, because writes without effect are not recorded below cluster version 7; "+
+			"pass --force, and then repeat the revocations and bans made since revision %d", first)
+	}
 	return p, nil
 }
 
@@ -177,7 +184,7 @@ func (p *Plan) follow(ctx context.Context, src Source) error {
 			return err
 		}
 		r := NewRecord(reader, p.config.Namespace)
-		p.Unrecorded = p.Unrecorded || p.Revisions > 0 && !r.HasRequests
+		p.Unrecorded = p.Unrecorded || p.Revisions > 0 && !r.HasRequests && !r.Expiry && !p.selection.selects(r) && !p.isUndo(r)
 		head := &store.RecordHead{Revision: r.Revision, Time: r.Time, Actor: r.Actor}
 		if p.trackDeletions(r, head); p.selection.covers(r) {
 			err = p.add(r)
@@ -237,6 +244,9 @@ func (p *Plan) add(r *Record) error {
 func (p *Plan) track(r *Record, head *store.RecordHead) {
 	deleted := map[[2]engine.Object][]*entry{}
 	for c := range r.Changes(p.tracked) {
+		if !r.Expiry && !p.isUndo(r) {
+			p.keepState(r, head, p.config.Moves.Aliases(c.Relationship)...)
+		}
 		e := p.byKey[c.Relationship.Key()]
 		switch {
 		case e == nil:

@@ -17,6 +17,7 @@ type Selection struct {
 	Ranges []Range       // at least one
 	Actor  string        // "" for any
 	Filter *store.Filter // nil for any relationship
+	Force  bool          // see Plan.Unrecorded
 
 	single map[store.Revision]bool // the revisions that were specified by themselves
 }

@@ -28,10 +28,10 @@ definition doc {
 // world is a store, and the undo.Target for it.
 type world struct {
 	*testing.T
-	store  *store.Store
-	now    time.Time
-	racing []string // written between planning each part and committing it
-	legacy bool
+	store         *store.Store
+	now           time.Time
+	racing        []string // written between planning each part and committing it
+	legacy, force bool
 }
 
 func newWorld(t *testing.T) *world {
@@ -127,13 +127,13 @@ func (w *world) undo(r undo.Range) (undo.Counts, error) {
 	defer snap.Close()
 	s, err := snap.Schema()
 	w.must(err)
-	plan, err := undo.New(w.Context(), snap, undo.Selection{Ranges: []undo.Range{r}}, undo.Config{
+	plan, err := undo.New(w.Context(), snap, undo.Selection{Ranges: []undo.Range{r}, Force: w.force}, undo.Config{
 		Schemas: []*schema.Schema{s}, Now: func() time.Time { return w.now }, Pause: context.Context.Err, Legacy: w.legacy,
 	})
 	if err != nil {
 		return undo.Counts{}, err
 	}
-	if plan.Unrecorded != w.legacy {
+	if plan.Unrecorded != w.force {
 		w.Errorf("Unrecorded is %v", plan.Unrecorded)
 	}
 	for part := range slices.Chunk(slices.Collect(plan.Updates()), 1) {
@@ -207,7 +207,7 @@ func TestOutcomes(t *testing.T) {
 
 func TestLegacyCluster(t *testing.T) {
 	w := newWorld(t)
-	w.legacy = true
+	w.legacy, w.force = true, true
 	w.write("X Y")
 	w.racing = []string{"X1"}
 	if _, err := w.undo(w.write("all")); err != nil || strings.Join(w.export(), " ") != expand("X1 Y") {
@@ -215,6 +215,25 @@ func TestLegacyCluster(t *testing.T) {
 	}
 	if _, err := w.undo(w.write("X2")); !errors.As(err, new(*undo.RefusedError)) {
 		t.Errorf("reverting a caveat: got %v, want a refusal", err)
+	}
+}
+
+func TestUnrecordedRevocations(t *testing.T) {
+	for _, c := range []struct {
+		mistake, later string
+		refused        bool
+	}{{"-X", "leaver", true}, {"B", "B", true}, {"-X", "", false}, {"Y", "leaver", false}} {
+		w := newWorld(t)
+		w.legacy = true
+		w.write("X")
+		mistake := w.write(c.mistake)
+		if c.later != "" {
+			w.write(c.later)
+		}
+		w.legacy = false
+		if _, err := w.undo(mistake); errors.As(err, new(*undo.RefusedError)) != c.refused {
+			t.Errorf("%+v: got %v", c, err)
+		}
 	}
 }
 

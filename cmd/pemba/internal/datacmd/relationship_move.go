@@ -7,9 +7,6 @@ import (
 	"math"
 	"strings"
 
-	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/effect"
-
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
 
@@ -71,10 +68,8 @@ func (f *moveFlags) run(ctx context.Context, a *cli.App, cl *cli.Client, m store
 	if err != nil {
 		return err
 	}
-	if s, err := stored.Compile(); err == nil && m.Check(s, s) == nil && len(effect.UnsafeInBatches(s, engine.Renaming(m))) > 0 {
-		if err := cl.RequireBulk(ctx, "a move whose batches could grant access"); err != nil {
-			return err
-		}
+	if err := cl.RequireBulk(ctx, "a move"); err != nil {
+		return err
 	}
 	summary, err := f.compare(ctx, a, cl, m)
 	var objection string
@@ -137,8 +132,6 @@ func moveAll(ctx context.Context, a *cli.App, cl *cli.Client, request *pembav1.M
 	if recorded {
 		a.Note("checks and reads must use %s#%s; a write under one name applies to both or fails, until you remove %s from the schema or run this command with --finish",
 			request.ResourceType, request.ToRelation, request.FromRelation)
-	} else if done.Moved > 0 {
-		a.Note("checks and deletes of %s#%s no longer find the moved relationships: applications must use %s", request.ResourceType, request.FromRelation, request.ToRelation)
 	}
 	done.Revision = cl.Number(ctx, done.Revision)
 	return a.One([]string{"revision", "moved"}, cli.Item{

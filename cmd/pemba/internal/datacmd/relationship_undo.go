@@ -56,6 +56,7 @@ More than 1000 updates take several transactions. If interrupted, repeat the com
 	c.Flags().StringVar(&u.filter, "filter", "", "undo only changes to matching relationships, such as document:plan or @user:ana")
 	c.Flags().BoolVar(&u.dryRun, "dry-run", false, "show who would gain or lose access, and write nothing")
 	c.Flags().BoolVar(&u.yes, "yes", false, "undo without comparison or confirmation")
+	c.Flags().BoolVar(&u.selection.Force, "force", false, "undo even if revocations below cluster version 7 may have left no record")
 	u.store.declare(c)
 	u.comparison.flags(c)
 	cli.SuspendFlag(c)
@@ -102,6 +103,9 @@ func (u *undoRun) run(ctx context.Context, cl *cli.Client, args []string) error 
 		}
 	}
 	if undoUpdates(s) > 0 && !plan.GetRequestsRecorded() {
+		if !u.selection.Force {
+			return cli.Refusedf("the undo could reverse a later revocation, because this server does not record writes without effect; upgrade it to 0.4.0, or pass --force")
+		}
 		u.app.Note("warning: the change was made %s ago. Below cluster version 7, a write without effect leaves no record, so repeat the revocations and bans since then after the undo.",
 			max(0, time.Since(plan.GetChangedAt().AsTime())).Round(time.Second))
 	}

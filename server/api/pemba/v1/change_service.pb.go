@@ -9,15 +9,16 @@
 package pembav1
 
 import (
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
+
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	structpb "google.golang.org/protobuf/types/known/structpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
 )
 
 const (
@@ -447,7 +448,11 @@ type UndoSelection struct {
 	// actor, if set, selects only the revisions of this key or person.
 	Actor string `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
 	// filter, if set, selects only changes to matching relationships.
-	Filter        *v1.RelationshipFilter `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
+	Filter *v1.RelationshipFilter `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
+	// force allows an undo that grants access although later revocations may be unknown. Below
+	// cluster version 7, a write without effect, such as the delete of an absent relationship,
+	// leaves no record.
+	Force         bool `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -501,6 +506,13 @@ func (x *UndoSelection) GetFilter() *v1.RelationshipFilter {
 		return x.Filter
 	}
 	return nil
+}
+
+func (x *UndoSelection) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
 }
 
 type RevisionRange struct {
@@ -617,8 +629,7 @@ type PlanUndoResponse struct {
 	// changed_at is the time of the first selected revision.
 	ChangedAt *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=changed_at,json=changedAt,proto3" json:"changed_at,omitempty"`
 	StoreId   string                 `protobuf:"bytes,5,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"` // as in the request
-	// requests_recorded is set if the cluster has had version 7 since changed_at. Otherwise Undo
-	// may reverse a write that had no effect, such as the delete of an absent relationship.
+	// requests_recorded is false if the undo requires force, and from servers before 0.4.0.
 	RequestsRecorded bool `protobuf:"varint,6,opt,name=requests_recorded,json=requestsRecorded,proto3" json:"requests_recorded,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -1064,11 +1075,12 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\x06schema\x18\v \x01(\bR\x06schema\x12\x16\n" +
 	"\x06expiry\x18\f \x01(\bR\x06expiry\x12>\n" +
 	"\bexamples\x18\r \x03(\v2\".authzed.api.v1.RelationshipUpdateR\bexamples\x12!\n" +
-	"\fundo_refusal\x18\x0e \x01(\tR\vundoRefusal\"\x98\x01\n" +
+	"\fundo_refusal\x18\x0e \x01(\tR\vundoRefusal\"\xae\x01\n" +
 	"\rUndoSelection\x125\n" +
 	"\trevisions\x18\x01 \x03(\v2\x17.pemba.v1.RevisionRangeR\trevisions\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12:\n" +
-	"\x06filter\x18\x03 \x01(\v2\".authzed.api.v1.RelationshipFilterR\x06filter\"9\n" +
+	"\x06filter\x18\x03 \x01(\v2\".authzed.api.v1.RelationshipFilterR\x06filter\x12\x14\n" +
+	"\x05force\x18\x04 \x01(\bR\x05force\"9\n" +
 	"\rRevisionRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\"c\n" +
