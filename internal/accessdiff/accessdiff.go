@@ -31,6 +31,16 @@ type Comparison struct {
 	Permissions       []Name        // empty: every permission, and no relation
 	Resource, Subject engine.Object // empty fields match everything
 
+	// Without Permissions, relations are compared if no permission uses them, if Checked names
+	// them, or with AllRelations.
+	Checked      []Name
+	AllRelations bool
+
+	Usersets bool // are also compared as subjects
+
+	// Visible, if not nil, restricts resources and subjects to some types.
+	Visible func(typeName string) bool
+
 	mostSuspects int // replaces defaultSuspects, so that tests can use small worlds
 }
 

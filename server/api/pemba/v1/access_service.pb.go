@@ -14,6 +14,7 @@ import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	structpb "google.golang.org/protobuf/types/known/structpb"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -93,7 +94,8 @@ type CompareAccessRequest struct {
 	//	*CompareAccessRequest_Model
 	After isCompareAccessRequest_After `protobuf_oneof:"after"`
 	// permissions restricts the comparison to these permissions or relations, as TYPE#NAME.
-	// The default is every permission and no relation.
+	// The default is every permission, every relation that no permission uses, and every relation
+	// that a stored assertion checks.
 	Permissions []string `protobuf:"bytes,5,rep,name=permissions,proto3" json:"permissions,omitempty"`
 	// resource and subject restrict the comparison to a TYPE or a TYPE:ID.
 	Resource string `protobuf:"bytes,6,opt,name=resource,proto3" json:"resource,omitempty"`
@@ -113,7 +115,14 @@ type CompareAccessRequest struct {
 	// are represented as relationships, and conditions as caveats. A store has no schema or moves.
 	StoreId string `protobuf:"bytes,14,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	// model_id selects the store's model. The default is the newest one at each revision.
-	ModelId       string `protobuf:"bytes,16,opt,name=model_id,json=modelId,proto3" json:"model_id,omitempty"`
+	ModelId string `protobuf:"bytes,16,opt,name=model_id,json=modelId,proto3" json:"model_id,omitempty"`
+	// usersets also compares subjects such as group:eng#member, for each TYPE#RELATION that a
+	// relation allows as a subject type.
+	Usersets bool `protobuf:"varint,17,opt,name=usersets,proto3" json:"usersets,omitempty"`
+	// all_relations extends the default of permissions to every relation.
+	AllRelations bool `protobuf:"varint,18,opt,name=all_relations,json=allRelations,proto3" json:"all_relations,omitempty"`
+	// fold_examples sends only one example for a permission that changes like an earlier one.
+	FoldExamples  bool `protobuf:"varint,19,opt,name=fold_examples,json=foldExamples,proto3" json:"fold_examples,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -277,6 +286,27 @@ func (x *CompareAccessRequest) GetModelId() string {
 	return ""
 }
 
+func (x *CompareAccessRequest) GetUsersets() bool {
+	if x != nil {
+		return x.Usersets
+	}
+	return false
+}
+
+func (x *CompareAccessRequest) GetAllRelations() bool {
+	if x != nil {
+		return x.AllRelations
+	}
+	return false
+}
+
+func (x *CompareAccessRequest) GetFoldExamples() bool {
+	if x != nil {
+		return x.FoldExamples
+	}
+	return false
+}
+
 type isCompareAccessRequest_After interface {
 	isCompareAccessRequest_After()
 }
@@ -314,9 +344,11 @@ func (*CompareAccessRequest_Model) isCompareAccessRequest_After() {}
 
 // ProposedSchema is a schema write.
 type ProposedSchema struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
-	Renames       []*ProposedMove        `protobuf:"bytes,2,rep,name=renames,proto3" json:"renames,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Text    string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	Renames []*ProposedMove        `protobuf:"bytes,2,rep,name=renames,proto3" json:"renames,omitempty"`
+	// parts is as in WriteSchemaTextRequest. The text of a scoped key is always its part.
+	Parts         []string `protobuf:"bytes,3,rep,name=parts,proto3" json:"parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -361,6 +393,13 @@ func (x *ProposedSchema) GetText() string {
 func (x *ProposedSchema) GetRenames() []*ProposedMove {
 	if x != nil {
 		return x.Renames
+	}
+	return nil
+}
+
+func (x *ProposedSchema) GetParts() []string {
+	if x != nil {
+		return x.Parts
 	}
 	return nil
 }
@@ -670,8 +709,10 @@ type AccessDifference struct {
 	// An explanation is absent if the permission or subject type does not exist in that state.
 	ExplanationBefore *ExplainResponse `protobuf:"bytes,11,opt,name=explanation_before,json=explanationBefore,proto3" json:"explanation_before,omitempty"`
 	ExplanationAfter  *ExplainResponse `protobuf:"bytes,12,opt,name=explanation_after,json=explanationAfter,proto3" json:"explanation_after,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// subject_relation is set if the subject is a userset.
+	SubjectRelation string `protobuf:"bytes,13,opt,name=subject_relation,json=subjectRelation,proto3" json:"subject_relation,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *AccessDifference) Reset() {
@@ -788,11 +829,22 @@ func (x *AccessDifference) GetExplanationAfter() *ExplainResponse {
 	return nil
 }
 
+func (x *AccessDifference) GetSubjectRelation() string {
+	if x != nil {
+		return x.SubjectRelation
+	}
+	return ""
+}
+
 type AccessProgress struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Resources     uint64                 `protobuf:"varint,1,opt,name=resources,proto3" json:"resources,omitempty"`                          // examined so far
-	Differences   uint64                 `protobuf:"varint,2,opt,name=differences,proto3" json:"differences,omitempty"`                      // found so far
-	ResourceType  string                 `protobuf:"bytes,3,opt,name=resource_type,json=resourceType,proto3" json:"resource_type,omitempty"` // being examined
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Resources    uint64                 `protobuf:"varint,1,opt,name=resources,proto3" json:"resources,omitempty"`                          // examined so far
+	Differences  uint64                 `protobuf:"varint,2,opt,name=differences,proto3" json:"differences,omitempty"`                      // found so far
+	ResourceType string                 `protobuf:"bytes,3,opt,name=resource_type,json=resourceType,proto3" json:"resource_type,omitempty"` // being examined
+	// total is the number of resources from the start of this call to the end of the comparison.
+	Total uint64 `protobuf:"varint,4,opt,name=total,proto3" json:"total,omitempty"`
+	// partial is the summary so far, without a cursor. Its counts are lower bounds.
+	Partial       *AccessSummary `protobuf:"bytes,5,opt,name=partial,proto3" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -848,6 +900,20 @@ func (x *AccessProgress) GetResourceType() string {
 	return ""
 }
 
+func (x *AccessProgress) GetTotal() uint64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *AccessProgress) GetPartial() *AccessSummary {
+	if x != nil {
+		return x.Partial
+	}
+	return nil
+}
+
 // AccessSummary counts the differences of one call. The counts of continued calls add up,
 // except for subjects, which can recur.
 type AccessSummary struct {
@@ -870,7 +936,11 @@ type AccessSummary struct {
 	// resources is the number of resources examined.
 	Resources uint64 `protobuf:"varint,10,opt,name=resources,proto3" json:"resources,omitempty"`
 	// model_plan is set for a proposed model, in the call without a cursor.
-	ModelPlan     *ModelPlan `protobuf:"bytes,11,opt,name=model_plan,json=modelPlan,proto3" json:"model_plan,omitempty"`
+	ModelPlan *ModelPlan `protobuf:"bytes,11,opt,name=model_plan,json=modelPlan,proto3" json:"model_plan,omitempty"`
+	// totals count the differences by kind and subject type: gains first, and objects before usersets.
+	Totals []*AccessTotal `protobuf:"bytes,12,rep,name=totals,proto3" json:"totals,omitempty"`
+	// coverage says what was compared. Servers before 0.4.0 omit it, and compare only permissions.
+	Coverage      *AccessCoverage `protobuf:"bytes,13,opt,name=coverage,proto3" json:"coverage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -982,6 +1052,315 @@ func (x *AccessSummary) GetModelPlan() *ModelPlan {
 	return nil
 }
 
+func (x *AccessSummary) GetTotals() []*AccessTotal {
+	if x != nil {
+		return x.Totals
+	}
+	return nil
+}
+
+func (x *AccessSummary) GetCoverage() *AccessCoverage {
+	if x != nil {
+		return x.Coverage
+	}
+	return nil
+}
+
+// AccessTotal counts the differences of one kind for one type of subject.
+type AccessTotal struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Kind            AccessDifference_Kind  `protobuf:"varint,1,opt,name=kind,proto3,enum=pemba.v1.AccessDifference_Kind" json:"kind,omitempty"`
+	SubjectType     string                 `protobuf:"bytes,2,opt,name=subject_type,json=subjectType,proto3" json:"subject_type,omitempty"`
+	SubjectRelation string                 `protobuf:"bytes,3,opt,name=subject_relation,json=subjectRelation,proto3" json:"subject_relation,omitempty"` // of usersets
+	Subjects        uint64                 `protobuf:"varint,4,opt,name=subjects,proto3" json:"subjects,omitempty"`                                     // distinct, without the wildcard
+	Everybody       bool                   `protobuf:"varint,5,opt,name=everybody,proto3" json:"everybody,omitempty"`                                   // a difference applies to the wildcard
+	SubjectIds      []string               `protobuf:"bytes,6,rep,name=subject_ids,json=subjectIds,proto3" json:"subject_ids,omitempty"`                // the first ten
+	Permissions     []string               `protobuf:"bytes,7,rep,name=permissions,proto3" json:"permissions,omitempty"`                                // as TYPE#NAME, in order
+	Resources       uint64                 `protobuf:"varint,8,opt,name=resources,proto3" json:"resources,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *AccessTotal) Reset() {
+	*x = AccessTotal{}
+	mi := &file_pemba_v1_access_service_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessTotal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessTotal) ProtoMessage() {}
+
+func (x *AccessTotal) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_access_service_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessTotal.ProtoReflect.Descriptor instead.
+func (*AccessTotal) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *AccessTotal) GetKind() AccessDifference_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return AccessDifference_KIND_UNSPECIFIED
+}
+
+func (x *AccessTotal) GetSubjectType() string {
+	if x != nil {
+		return x.SubjectType
+	}
+	return ""
+}
+
+func (x *AccessTotal) GetSubjectRelation() string {
+	if x != nil {
+		return x.SubjectRelation
+	}
+	return ""
+}
+
+func (x *AccessTotal) GetSubjects() uint64 {
+	if x != nil {
+		return x.Subjects
+	}
+	return 0
+}
+
+func (x *AccessTotal) GetEverybody() bool {
+	if x != nil {
+		return x.Everybody
+	}
+	return false
+}
+
+func (x *AccessTotal) GetSubjectIds() []string {
+	if x != nil {
+		return x.SubjectIds
+	}
+	return nil
+}
+
+func (x *AccessTotal) GetPermissions() []string {
+	if x != nil {
+		return x.Permissions
+	}
+	return nil
+}
+
+func (x *AccessTotal) GetResources() uint64 {
+	if x != nil {
+		return x.Resources
+	}
+	return 0
+}
+
+// AccessCoverage describes the extent of a comparison, within the request's restrictions.
+type AccessCoverage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// permissions and relations count the compared names, including those that the change cannot reach.
+	Permissions uint32 `protobuf:"varint,1,opt,name=permissions,proto3" json:"permissions,omitempty"`
+	Relations   uint32 `protobuf:"varint,2,opt,name=relations,proto3" json:"relations,omitempty"`
+	Usersets    bool   `protobuf:"varint,3,opt,name=usersets,proto3" json:"usersets,omitempty"`
+	// omitted_relations may be affected, and were compared only through the permissions that use
+	// them; see all_relations. Each is TYPE#NAME.
+	OmittedRelations []string `protobuf:"bytes,4,rep,name=omitted_relations,json=omittedRelations,proto3" json:"omitted_relations,omitempty"`
+	// scoped is set if only the types of the caller's key were compared.
+	Scoped bool `protobuf:"varint,5,opt,name=scoped,proto3" json:"scoped,omitempty"`
+	// The times at which expirations were evaluated.
+	BeforeTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=before_time,json=beforeTime,proto3" json:"before_time,omitempty"`
+	AfterTime  *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=after_time,json=afterTime,proto3" json:"after_time,omitempty"`
+	// The models of a store; empty for none, and for a proposed one.
+	BeforeModelId string `protobuf:"bytes,8,opt,name=before_model_id,json=beforeModelId,proto3" json:"before_model_id,omitempty"`
+	AfterModelId  string `protobuf:"bytes,9,opt,name=after_model_id,json=afterModelId,proto3" json:"after_model_id,omitempty"`
+	// related are further comparisons that may show differences: the stores that changed between two
+	// revisions, or, without model_id, the earlier models that applications may have pinned. To run
+	// one, repeat the request with its store_id and model_id. Only the call without a cursor lists them.
+	Related       []*RelatedComparison `protobuf:"bytes,10,rep,name=related,proto3" json:"related,omitempty"`
+	MoreRelated   uint32               `protobuf:"varint,11,opt,name=more_related,json=moreRelated,proto3" json:"more_related,omitempty"` // beyond the first 100
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccessCoverage) Reset() {
+	*x = AccessCoverage{}
+	mi := &file_pemba_v1_access_service_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessCoverage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessCoverage) ProtoMessage() {}
+
+func (x *AccessCoverage) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_access_service_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessCoverage.ProtoReflect.Descriptor instead.
+func (*AccessCoverage) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *AccessCoverage) GetPermissions() uint32 {
+	if x != nil {
+		return x.Permissions
+	}
+	return 0
+}
+
+func (x *AccessCoverage) GetRelations() uint32 {
+	if x != nil {
+		return x.Relations
+	}
+	return 0
+}
+
+func (x *AccessCoverage) GetUsersets() bool {
+	if x != nil {
+		return x.Usersets
+	}
+	return false
+}
+
+func (x *AccessCoverage) GetOmittedRelations() []string {
+	if x != nil {
+		return x.OmittedRelations
+	}
+	return nil
+}
+
+func (x *AccessCoverage) GetScoped() bool {
+	if x != nil {
+		return x.Scoped
+	}
+	return false
+}
+
+func (x *AccessCoverage) GetBeforeTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.BeforeTime
+	}
+	return nil
+}
+
+func (x *AccessCoverage) GetAfterTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.AfterTime
+	}
+	return nil
+}
+
+func (x *AccessCoverage) GetBeforeModelId() string {
+	if x != nil {
+		return x.BeforeModelId
+	}
+	return ""
+}
+
+func (x *AccessCoverage) GetAfterModelId() string {
+	if x != nil {
+		return x.AfterModelId
+	}
+	return ""
+}
+
+func (x *AccessCoverage) GetRelated() []*RelatedComparison {
+	if x != nil {
+		return x.Related
+	}
+	return nil
+}
+
+func (x *AccessCoverage) GetMoreRelated() uint32 {
+	if x != nil {
+		return x.MoreRelated
+	}
+	return 0
+}
+
+type RelatedComparison struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	StoreId       string                 `protobuf:"bytes,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	StoreName     string                 `protobuf:"bytes,2,opt,name=store_name,json=storeName,proto3" json:"store_name,omitempty"`
+	ModelId       string                 `protobuf:"bytes,3,opt,name=model_id,json=modelId,proto3" json:"model_id,omitempty"` // empty for the newest
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RelatedComparison) Reset() {
+	*x = RelatedComparison{}
+	mi := &file_pemba_v1_access_service_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RelatedComparison) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RelatedComparison) ProtoMessage() {}
+
+func (x *RelatedComparison) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_access_service_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RelatedComparison.ProtoReflect.Descriptor instead.
+func (*RelatedComparison) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *RelatedComparison) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
+}
+
+func (x *RelatedComparison) GetStoreName() string {
+	if x != nil {
+		return x.StoreName
+	}
+	return ""
+}
+
+func (x *RelatedComparison) GetModelId() string {
+	if x != nil {
+		return x.ModelId
+	}
+	return ""
+}
+
 // ModelPlan is what a new model changes in a store. Writing a model deletes no tuples.
 type ModelPlan struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -999,7 +1378,7 @@ type ModelPlan struct {
 
 func (x *ModelPlan) Reset() {
 	*x = ModelPlan{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[9]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1011,7 +1390,7 @@ func (x *ModelPlan) String() string {
 func (*ModelPlan) ProtoMessage() {}
 
 func (x *ModelPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[9]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1024,7 +1403,7 @@ func (x *ModelPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelPlan.ProtoReflect.Descriptor instead.
 func (*ModelPlan) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{9}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ModelPlan) GetModelId() string {
@@ -1080,14 +1459,17 @@ type AccessCount struct {
 	Subjects     uint64                 `protobuf:"varint,6,opt,name=subjects,proto3" json:"subjects,omitempty"`
 	Resources    uint64                 `protobuf:"varint,7,opt,name=resources,proto3" json:"resources,omitempty"`
 	// everybody is true if a difference applies to a wildcard.
-	Everybody     bool `protobuf:"varint,8,opt,name=everybody,proto3" json:"everybody,omitempty"`
+	Everybody bool `protobuf:"varint,8,opt,name=everybody,proto3" json:"everybody,omitempty"`
+	// fingerprint is equal for permissions that change alike: for the same subjects, on the same
+	// resources. Those of continued calls are combined by exclusive or.
+	Fingerprint   uint64 `protobuf:"fixed64,9,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AccessCount) Reset() {
 	*x = AccessCount{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[10]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1099,7 +1481,7 @@ func (x *AccessCount) String() string {
 func (*AccessCount) ProtoMessage() {}
 
 func (x *AccessCount) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[10]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1112,7 +1494,7 @@ func (x *AccessCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessCount.ProtoReflect.Descriptor instead.
 func (*AccessCount) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{10}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AccessCount) GetResourceType() string {
@@ -1171,11 +1553,18 @@ func (x *AccessCount) GetEverybody() bool {
 	return false
 }
 
+func (x *AccessCount) GetFingerprint() uint64 {
+	if x != nil {
+		return x.Fingerprint
+	}
+	return 0
+}
+
 var File_pemba_v1_access_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpemba/v1/access_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1dpemba/v1/change_service.proto\x1a\x1epemba/v1/explain_service.proto\"\xfd\x04\n" +
+	"\x1dpemba/v1/access_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1dpemba/v1/change_service.proto\x1a\x1epemba/v1/explain_service.proto\"\xe3\x05\n" +
 	"\x14CompareAccessRequest\x12=\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x129\n" +
 	"\brevision\x18\x02 \x01(\v2\x1b.authzed.api.v1.ConsistencyH\x00R\brevision\x122\n" +
@@ -1193,11 +1582,15 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\aexplain\x18\v \x01(\bR\aexplain\x12\x16\n" +
 	"\x06cursor\x18\f \x01(\tR\x06cursor\x12\x19\n" +
 	"\bstore_id\x18\x0e \x01(\tR\astoreId\x12\x19\n" +
-	"\bmodel_id\x18\x10 \x01(\tR\amodelIdB\a\n" +
-	"\x05after\"V\n" +
+	"\bmodel_id\x18\x10 \x01(\tR\amodelId\x12\x1a\n" +
+	"\busersets\x18\x11 \x01(\bR\busersets\x12#\n" +
+	"\rall_relations\x18\x12 \x01(\bR\fallRelations\x12#\n" +
+	"\rfold_examples\x18\x13 \x01(\bR\ffoldExamplesB\a\n" +
+	"\x05after\"l\n" +
 	"\x0eProposedSchema\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x120\n" +
-	"\arenames\x18\x02 \x03(\v2\x16.pemba.v1.ProposedMoveR\arenames\"\xc7\x02\n" +
+	"\arenames\x18\x02 \x03(\v2\x16.pemba.v1.ProposedMoveR\arenames\x12\x14\n" +
+	"\x05parts\x18\x03 \x03(\tR\x05parts\"\xc7\x02\n" +
 	"\rProposedWrite\x12<\n" +
 	"\aupdates\x18\x01 \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\x12<\n" +
 	"\adeletes\x18\x02 \x03(\v2\".authzed.api.v1.RelationshipFilterR\adeletes\x12,\n" +
@@ -1218,7 +1611,7 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\vdifferences\x18\x01 \x03(\v2\x1a.pemba.v1.AccessDifferenceR\vdifferences\x124\n" +
 	"\bprogress\x18\x02 \x01(\v2\x18.pemba.v1.AccessProgressR\bprogress\x121\n" +
 	"\asummary\x18\x03 \x01(\v2\x17.pemba.v1.AccessSummaryR\asummary\x12\x19\n" +
-	"\bstore_id\x18\x04 \x01(\tR\astoreId\"\xed\x05\n" +
+	"\bstore_id\x18\x04 \x01(\tR\astoreId\"\x98\x06\n" +
 	"\x10AccessDifference\x123\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1f.pemba.v1.AccessDifference.KindR\x04kind\x12;\n" +
 	"\bresource\x18\x02 \x01(\v2\x1f.authzed.api.v1.ObjectReferenceR\bresource\x12\x1e\n" +
@@ -1237,16 +1630,19 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"granted_by\x18\n" +
 	" \x03(\v2\x1c.authzed.api.v1.RelationshipR\tgrantedBy\x12H\n" +
 	"\x12explanation_before\x18\v \x01(\v2\x19.pemba.v1.ExplainResponseR\x11explanationBefore\x12F\n" +
-	"\x11explanation_after\x18\f \x01(\v2\x19.pemba.v1.ExplainResponseR\x10explanationAfter\"M\n" +
+	"\x11explanation_after\x18\f \x01(\v2\x19.pemba.v1.ExplainResponseR\x10explanationAfter\x12)\n" +
+	"\x10subject_relation\x18\r \x01(\tR\x0fsubjectRelation\"M\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vKIND_GAINED\x10\x01\x12\r\n" +
 	"\tKIND_LOST\x10\x02\x12\x0f\n" +
-	"\vKIND_UNSURE\x10\x03\"u\n" +
+	"\vKIND_UNSURE\x10\x03\"\xbe\x01\n" +
 	"\x0eAccessProgress\x12\x1c\n" +
 	"\tresources\x18\x01 \x01(\x04R\tresources\x12 \n" +
 	"\vdifferences\x18\x02 \x01(\x04R\vdifferences\x12#\n" +
-	"\rresource_type\x18\x03 \x01(\tR\fresourceType\"\xc9\x03\n" +
+	"\rresource_type\x18\x03 \x01(\tR\fresourceType\x12\x14\n" +
+	"\x05total\x18\x04 \x01(\x04R\x05total\x121\n" +
+	"\apartial\x18\x05 \x01(\v2\x17.pemba.v1.AccessSummaryR\apartial\"\xae\x04\n" +
 	"\rAccessSummary\x12\x1a\n" +
 	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\tR\x05limit\x12\x16\n" +
@@ -1260,7 +1656,39 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\tresources\x18\n" +
 	" \x01(\x04R\tresources\x122\n" +
 	"\n" +
-	"model_plan\x18\v \x01(\v2\x13.pemba.v1.ModelPlanR\tmodelPlan\"\x92\x03\n" +
+	"model_plan\x18\v \x01(\v2\x13.pemba.v1.ModelPlanR\tmodelPlan\x12-\n" +
+	"\x06totals\x18\f \x03(\v2\x15.pemba.v1.AccessTotalR\x06totals\x124\n" +
+	"\bcoverage\x18\r \x01(\v2\x18.pemba.v1.AccessCoverageR\bcoverage\"\xab\x02\n" +
+	"\vAccessTotal\x123\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1f.pemba.v1.AccessDifference.KindR\x04kind\x12!\n" +
+	"\fsubject_type\x18\x02 \x01(\tR\vsubjectType\x12)\n" +
+	"\x10subject_relation\x18\x03 \x01(\tR\x0fsubjectRelation\x12\x1a\n" +
+	"\bsubjects\x18\x04 \x01(\x04R\bsubjects\x12\x1c\n" +
+	"\teverybody\x18\x05 \x01(\bR\teverybody\x12\x1f\n" +
+	"\vsubject_ids\x18\x06 \x03(\tR\n" +
+	"subjectIds\x12 \n" +
+	"\vpermissions\x18\a \x03(\tR\vpermissions\x12\x1c\n" +
+	"\tresources\x18\b \x01(\x04R\tresources\"\xd1\x03\n" +
+	"\x0eAccessCoverage\x12 \n" +
+	"\vpermissions\x18\x01 \x01(\rR\vpermissions\x12\x1c\n" +
+	"\trelations\x18\x02 \x01(\rR\trelations\x12\x1a\n" +
+	"\busersets\x18\x03 \x01(\bR\busersets\x12+\n" +
+	"\x11omitted_relations\x18\x04 \x03(\tR\x10omittedRelations\x12\x16\n" +
+	"\x06scoped\x18\x05 \x01(\bR\x06scoped\x12;\n" +
+	"\vbefore_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"beforeTime\x129\n" +
+	"\n" +
+	"after_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\tafterTime\x12&\n" +
+	"\x0fbefore_model_id\x18\b \x01(\tR\rbeforeModelId\x12$\n" +
+	"\x0eafter_model_id\x18\t \x01(\tR\fafterModelId\x125\n" +
+	"\arelated\x18\n" +
+	" \x03(\v2\x1b.pemba.v1.RelatedComparisonR\arelated\x12!\n" +
+	"\fmore_related\x18\v \x01(\rR\vmoreRelated\"h\n" +
+	"\x11RelatedComparison\x12\x19\n" +
+	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12\x1d\n" +
+	"\n" +
+	"store_name\x18\x02 \x01(\tR\tstoreName\x12\x19\n" +
+	"\bmodel_id\x18\x03 \x01(\tR\amodelId\"\x92\x03\n" +
 	"\tModelPlan\x12\x19\n" +
 	"\bmodel_id\x18\x01 \x01(\tR\amodelId\x12\x14\n" +
 	"\x05added\x18\x02 \x03(\tR\x05added\x12\x18\n" +
@@ -1273,7 +1701,7 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a@\n" +
 	"\x12RevivedTuplesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xee\x01\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x90\x02\n" +
 	"\vAccessCount\x12#\n" +
 	"\rresource_type\x18\x01 \x01(\tR\fresourceType\x12\x1e\n" +
 	"\n" +
@@ -1284,7 +1712,8 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\x06unsure\x18\x05 \x01(\x04R\x06unsure\x12\x1a\n" +
 	"\bsubjects\x18\x06 \x01(\x04R\bsubjects\x12\x1c\n" +
 	"\tresources\x18\a \x01(\x04R\tresources\x12\x1c\n" +
-	"\teverybody\x18\b \x01(\bR\teverybody2\x88\x01\n" +
+	"\teverybody\x18\b \x01(\bR\teverybody\x12 \n" +
+	"\vfingerprint\x18\t \x01(\x06R\vfingerprint2\x88\x01\n" +
 	"\rAccessService\x12w\n" +
 	"\rCompareAccess\x12\x1e.pemba.v1.CompareAccessRequest\x1a\x1f.pemba.v1.CompareAccessResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/pemba/v1/access/compare0\x01B:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
 
@@ -1301,7 +1730,7 @@ func file_pemba_v1_access_service_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_v1_access_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pemba_v1_access_service_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_pemba_v1_access_service_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_pemba_v1_access_service_proto_goTypes = []any{
 	(AccessDifference_Kind)(0),                     // 0: pemba.v1.AccessDifference.Kind
 	(*CompareAccessRequest)(nil),                   // 1: pemba.v1.CompareAccessRequest
@@ -1313,59 +1742,70 @@ var file_pemba_v1_access_service_proto_goTypes = []any{
 	(*AccessDifference)(nil),                       // 7: pemba.v1.AccessDifference
 	(*AccessProgress)(nil),                         // 8: pemba.v1.AccessProgress
 	(*AccessSummary)(nil),                          // 9: pemba.v1.AccessSummary
-	(*ModelPlan)(nil),                              // 10: pemba.v1.ModelPlan
-	(*AccessCount)(nil),                            // 11: pemba.v1.AccessCount
-	nil,                                            // 12: pemba.v1.ModelPlan.IgnoredTuplesEntry
-	nil,                                            // 13: pemba.v1.ModelPlan.RevivedTuplesEntry
-	(*v1.Consistency)(nil),                         // 14: authzed.api.v1.Consistency
-	(*UndoSelection)(nil),                          // 15: pemba.v1.UndoSelection
-	(*structpb.Struct)(nil),                        // 16: google.protobuf.Struct
-	(*v1.RelationshipUpdate)(nil),                  // 17: authzed.api.v1.RelationshipUpdate
-	(*v1.RelationshipFilter)(nil),                  // 18: authzed.api.v1.RelationshipFilter
-	(*v1.Precondition)(nil),                        // 19: authzed.api.v1.Precondition
-	(*v1.ObjectReference)(nil),                     // 20: authzed.api.v1.ObjectReference
-	(v1.CheckPermissionResponse_Permissionship)(0), // 21: authzed.api.v1.CheckPermissionResponse.Permissionship
-	(*v1.Relationship)(nil),                        // 22: authzed.api.v1.Relationship
-	(*ExplainResponse)(nil),                        // 23: pemba.v1.ExplainResponse
-	(*v1.ZedToken)(nil),                            // 24: authzed.api.v1.ZedToken
+	(*AccessTotal)(nil),                            // 10: pemba.v1.AccessTotal
+	(*AccessCoverage)(nil),                         // 11: pemba.v1.AccessCoverage
+	(*RelatedComparison)(nil),                      // 12: pemba.v1.RelatedComparison
+	(*ModelPlan)(nil),                              // 13: pemba.v1.ModelPlan
+	(*AccessCount)(nil),                            // 14: pemba.v1.AccessCount
+	nil,                                            // 15: pemba.v1.ModelPlan.IgnoredTuplesEntry
+	nil,                                            // 16: pemba.v1.ModelPlan.RevivedTuplesEntry
+	(*v1.Consistency)(nil),                         // 17: authzed.api.v1.Consistency
+	(*UndoSelection)(nil),                          // 18: pemba.v1.UndoSelection
+	(*structpb.Struct)(nil),                        // 19: google.protobuf.Struct
+	(*v1.RelationshipUpdate)(nil),                  // 20: authzed.api.v1.RelationshipUpdate
+	(*v1.RelationshipFilter)(nil),                  // 21: authzed.api.v1.RelationshipFilter
+	(*v1.Precondition)(nil),                        // 22: authzed.api.v1.Precondition
+	(*v1.ObjectReference)(nil),                     // 23: authzed.api.v1.ObjectReference
+	(v1.CheckPermissionResponse_Permissionship)(0), // 24: authzed.api.v1.CheckPermissionResponse.Permissionship
+	(*v1.Relationship)(nil),                        // 25: authzed.api.v1.Relationship
+	(*ExplainResponse)(nil),                        // 26: pemba.v1.ExplainResponse
+	(*v1.ZedToken)(nil),                            // 27: authzed.api.v1.ZedToken
+	(*timestamppb.Timestamp)(nil),                  // 28: google.protobuf.Timestamp
 }
 var file_pemba_v1_access_service_proto_depIdxs = []int32{
-	14, // 0: pemba.v1.CompareAccessRequest.consistency:type_name -> authzed.api.v1.Consistency
-	14, // 1: pemba.v1.CompareAccessRequest.revision:type_name -> authzed.api.v1.Consistency
+	17, // 0: pemba.v1.CompareAccessRequest.consistency:type_name -> authzed.api.v1.Consistency
+	17, // 1: pemba.v1.CompareAccessRequest.revision:type_name -> authzed.api.v1.Consistency
 	2,  // 2: pemba.v1.CompareAccessRequest.schema:type_name -> pemba.v1.ProposedSchema
 	3,  // 3: pemba.v1.CompareAccessRequest.write:type_name -> pemba.v1.ProposedWrite
-	15, // 4: pemba.v1.CompareAccessRequest.undo:type_name -> pemba.v1.UndoSelection
-	16, // 5: pemba.v1.CompareAccessRequest.context:type_name -> google.protobuf.Struct
+	18, // 4: pemba.v1.CompareAccessRequest.undo:type_name -> pemba.v1.UndoSelection
+	19, // 5: pemba.v1.CompareAccessRequest.context:type_name -> google.protobuf.Struct
 	5,  // 6: pemba.v1.ProposedSchema.renames:type_name -> pemba.v1.ProposedMove
-	17, // 7: pemba.v1.ProposedWrite.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	18, // 8: pemba.v1.ProposedWrite.deletes:type_name -> authzed.api.v1.RelationshipFilter
+	20, // 7: pemba.v1.ProposedWrite.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	21, // 8: pemba.v1.ProposedWrite.deletes:type_name -> authzed.api.v1.RelationshipFilter
 	5,  // 9: pemba.v1.ProposedWrite.moves:type_name -> pemba.v1.ProposedMove
-	19, // 10: pemba.v1.ProposedWrite.preconditions:type_name -> authzed.api.v1.Precondition
+	22, // 10: pemba.v1.ProposedWrite.preconditions:type_name -> authzed.api.v1.Precondition
 	4,  // 11: pemba.v1.ProposedWrite.import:type_name -> pemba.v1.ProposedImport
 	7,  // 12: pemba.v1.CompareAccessResponse.differences:type_name -> pemba.v1.AccessDifference
 	8,  // 13: pemba.v1.CompareAccessResponse.progress:type_name -> pemba.v1.AccessProgress
 	9,  // 14: pemba.v1.CompareAccessResponse.summary:type_name -> pemba.v1.AccessSummary
 	0,  // 15: pemba.v1.AccessDifference.kind:type_name -> pemba.v1.AccessDifference.Kind
-	20, // 16: pemba.v1.AccessDifference.resource:type_name -> authzed.api.v1.ObjectReference
-	20, // 17: pemba.v1.AccessDifference.subject:type_name -> authzed.api.v1.ObjectReference
-	21, // 18: pemba.v1.AccessDifference.before:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
-	21, // 19: pemba.v1.AccessDifference.after:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
-	22, // 20: pemba.v1.AccessDifference.granted_by:type_name -> authzed.api.v1.Relationship
-	23, // 21: pemba.v1.AccessDifference.explanation_before:type_name -> pemba.v1.ExplainResponse
-	23, // 22: pemba.v1.AccessDifference.explanation_after:type_name -> pemba.v1.ExplainResponse
-	24, // 23: pemba.v1.AccessSummary.before_at:type_name -> authzed.api.v1.ZedToken
-	24, // 24: pemba.v1.AccessSummary.after_at:type_name -> authzed.api.v1.ZedToken
-	11, // 25: pemba.v1.AccessSummary.permissions:type_name -> pemba.v1.AccessCount
-	10, // 26: pemba.v1.AccessSummary.model_plan:type_name -> pemba.v1.ModelPlan
-	12, // 27: pemba.v1.ModelPlan.ignored_tuples:type_name -> pemba.v1.ModelPlan.IgnoredTuplesEntry
-	13, // 28: pemba.v1.ModelPlan.revived_tuples:type_name -> pemba.v1.ModelPlan.RevivedTuplesEntry
-	1,  // 29: pemba.v1.AccessService.CompareAccess:input_type -> pemba.v1.CompareAccessRequest
-	6,  // 30: pemba.v1.AccessService.CompareAccess:output_type -> pemba.v1.CompareAccessResponse
-	30, // [30:31] is the sub-list for method output_type
-	29, // [29:30] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	23, // 16: pemba.v1.AccessDifference.resource:type_name -> authzed.api.v1.ObjectReference
+	23, // 17: pemba.v1.AccessDifference.subject:type_name -> authzed.api.v1.ObjectReference
+	24, // 18: pemba.v1.AccessDifference.before:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
+	24, // 19: pemba.v1.AccessDifference.after:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
+	25, // 20: pemba.v1.AccessDifference.granted_by:type_name -> authzed.api.v1.Relationship
+	26, // 21: pemba.v1.AccessDifference.explanation_before:type_name -> pemba.v1.ExplainResponse
+	26, // 22: pemba.v1.AccessDifference.explanation_after:type_name -> pemba.v1.ExplainResponse
+	9,  // 23: pemba.v1.AccessProgress.partial:type_name -> pemba.v1.AccessSummary
+	27, // 24: pemba.v1.AccessSummary.before_at:type_name -> authzed.api.v1.ZedToken
+	27, // 25: pemba.v1.AccessSummary.after_at:type_name -> authzed.api.v1.ZedToken
+	14, // 26: pemba.v1.AccessSummary.permissions:type_name -> pemba.v1.AccessCount
+	13, // 27: pemba.v1.AccessSummary.model_plan:type_name -> pemba.v1.ModelPlan
+	10, // 28: pemba.v1.AccessSummary.totals:type_name -> pemba.v1.AccessTotal
+	11, // 29: pemba.v1.AccessSummary.coverage:type_name -> pemba.v1.AccessCoverage
+	0,  // 30: pemba.v1.AccessTotal.kind:type_name -> pemba.v1.AccessDifference.Kind
+	28, // 31: pemba.v1.AccessCoverage.before_time:type_name -> google.protobuf.Timestamp
+	28, // 32: pemba.v1.AccessCoverage.after_time:type_name -> google.protobuf.Timestamp
+	12, // 33: pemba.v1.AccessCoverage.related:type_name -> pemba.v1.RelatedComparison
+	15, // 34: pemba.v1.ModelPlan.ignored_tuples:type_name -> pemba.v1.ModelPlan.IgnoredTuplesEntry
+	16, // 35: pemba.v1.ModelPlan.revived_tuples:type_name -> pemba.v1.ModelPlan.RevivedTuplesEntry
+	1,  // 36: pemba.v1.AccessService.CompareAccess:input_type -> pemba.v1.CompareAccessRequest
+	6,  // 37: pemba.v1.AccessService.CompareAccess:output_type -> pemba.v1.CompareAccessResponse
+	37, // [37:38] is the sub-list for method output_type
+	36, // [36:37] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_access_service_proto_init() }
@@ -1388,7 +1828,7 @@ func file_pemba_v1_access_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_access_service_proto_rawDesc), len(file_pemba_v1_access_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   13,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

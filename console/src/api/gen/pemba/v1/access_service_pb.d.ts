@@ -8,7 +8,7 @@ import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobu
 import type { JsonObject, Message } from "@bufbuild/protobuf";
 import type { CheckPermissionResponse_Permissionship, CheckPermissionResponse_PermissionshipJson, Consistency, ConsistencyJson, Precondition, PreconditionJson, RelationshipFilter, RelationshipFilterJson } from "../../authzed/api/v1/permission_service_pb";
 import type { UndoSelection, UndoSelectionJson } from "./change_service_pb";
-import type { StructJson } from "@bufbuild/protobuf/wkt";
+import type { StructJson, Timestamp, TimestampJson } from "@bufbuild/protobuf/wkt";
 import type { ObjectReference, ObjectReferenceJson, Relationship, RelationshipJson, RelationshipUpdate, RelationshipUpdateJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
 import type { ExplainResponse, ExplainResponseJson } from "./explain_service_pb";
 
@@ -69,7 +69,8 @@ export declare type CompareAccessRequest = Message<"pemba.v1.CompareAccessReques
 
   /**
    * permissions restricts the comparison to these permissions or relations, as TYPE#NAME.
-   * The default is every permission and no relation.
+   * The default is every permission, every relation that no permission uses, and every relation
+   * that a stored assertion checks.
    *
    * @generated from field: repeated string permissions = 5;
    */
@@ -137,6 +138,28 @@ export declare type CompareAccessRequest = Message<"pemba.v1.CompareAccessReques
    * @generated from field: string model_id = 16;
    */
   modelId: string;
+
+  /**
+   * usersets also compares subjects such as group:eng#member, for each TYPE#RELATION that a
+   * relation allows as a subject type.
+   *
+   * @generated from field: bool usersets = 17;
+   */
+  usersets: boolean;
+
+  /**
+   * all_relations extends the default of permissions to every relation.
+   *
+   * @generated from field: bool all_relations = 18;
+   */
+  allRelations: boolean;
+
+  /**
+   * fold_examples sends only one example for a permission that changes like an earlier one.
+   *
+   * @generated from field: bool fold_examples = 19;
+   */
+  foldExamples: boolean;
 };
 
 /**
@@ -179,7 +202,8 @@ export declare type CompareAccessRequestJson = {
 
   /**
    * permissions restricts the comparison to these permissions or relations, as TYPE#NAME.
-   * The default is every permission and no relation.
+   * The default is every permission, every relation that no permission uses, and every relation
+   * that a stored assertion checks.
    *
    * @generated from field: repeated string permissions = 5;
    */
@@ -247,6 +271,28 @@ export declare type CompareAccessRequestJson = {
    * @generated from field: string model_id = 16;
    */
   modelId?: string;
+
+  /**
+   * usersets also compares subjects such as group:eng#member, for each TYPE#RELATION that a
+   * relation allows as a subject type.
+   *
+   * @generated from field: bool usersets = 17;
+   */
+  usersets?: boolean;
+
+  /**
+   * all_relations extends the default of permissions to every relation.
+   *
+   * @generated from field: bool all_relations = 18;
+   */
+  allRelations?: boolean;
+
+  /**
+   * fold_examples sends only one example for a permission that changes like an earlier one.
+   *
+   * @generated from field: bool fold_examples = 19;
+   */
+  foldExamples?: boolean;
 };
 
 /**
@@ -270,6 +316,13 @@ export declare type ProposedSchema = Message<"pemba.v1.ProposedSchema"> & {
    * @generated from field: repeated pemba.v1.ProposedMove renames = 2;
    */
   renames: ProposedMove[];
+
+  /**
+   * parts is as in WriteSchemaTextRequest. The text of a scoped key is always its part.
+   *
+   * @generated from field: repeated string parts = 3;
+   */
+  parts: string[];
 };
 
 /**
@@ -287,6 +340,13 @@ export declare type ProposedSchemaJson = {
    * @generated from field: repeated pemba.v1.ProposedMove renames = 2;
    */
   renames?: ProposedMoveJson[];
+
+  /**
+   * parts is as in WriteSchemaTextRequest. The text of a scoped key is always its part.
+   *
+   * @generated from field: repeated string parts = 3;
+   */
+  parts?: string[];
 };
 
 /**
@@ -636,6 +696,13 @@ export declare type AccessDifference = Message<"pemba.v1.AccessDifference"> & {
    * @generated from field: pemba.v1.ExplainResponse explanation_after = 12;
    */
   explanationAfter?: ExplainResponse;
+
+  /**
+   * subject_relation is set if the subject is a userset.
+   *
+   * @generated from field: string subject_relation = 13;
+   */
+  subjectRelation: string;
 };
 
 /**
@@ -719,6 +786,13 @@ export declare type AccessDifferenceJson = {
    * @generated from field: pemba.v1.ExplainResponse explanation_after = 12;
    */
   explanationAfter?: ExplainResponseJson;
+
+  /**
+   * subject_relation is set if the subject is a userset.
+   *
+   * @generated from field: string subject_relation = 13;
+   */
+  subjectRelation?: string;
 };
 
 /**
@@ -792,6 +866,20 @@ export declare type AccessProgress = Message<"pemba.v1.AccessProgress"> & {
    * @generated from field: string resource_type = 3;
    */
   resourceType: string;
+
+  /**
+   * total is the number of resources from the start of this call to the end of the comparison.
+   *
+   * @generated from field: uint64 total = 4;
+   */
+  total: bigint;
+
+  /**
+   * partial is the summary so far, without a cursor. Its counts are lower bounds.
+   *
+   * @generated from field: pemba.v1.AccessSummary partial = 5;
+   */
+  partial?: AccessSummary;
 };
 
 /**
@@ -818,6 +906,20 @@ export declare type AccessProgressJson = {
    * @generated from field: string resource_type = 3;
    */
   resourceType?: string;
+
+  /**
+   * total is the number of resources from the start of this call to the end of the comparison.
+   *
+   * @generated from field: uint64 total = 4;
+   */
+  total?: string;
+
+  /**
+   * partial is the summary so far, without a cursor. Its counts are lower bounds.
+   *
+   * @generated from field: pemba.v1.AccessSummary partial = 5;
+   */
+  partial?: AccessSummaryJson;
 };
 
 /**
@@ -902,6 +1004,20 @@ export declare type AccessSummary = Message<"pemba.v1.AccessSummary"> & {
    * @generated from field: pemba.v1.ModelPlan model_plan = 11;
    */
   modelPlan?: ModelPlan;
+
+  /**
+   * totals count the differences by kind and subject type: gains first, and objects before usersets.
+   *
+   * @generated from field: repeated pemba.v1.AccessTotal totals = 12;
+   */
+  totals: AccessTotal[];
+
+  /**
+   * coverage says what was compared. Servers before 0.4.0 omit it, and compare only permissions.
+   *
+   * @generated from field: pemba.v1.AccessCoverage coverage = 13;
+   */
+  coverage?: AccessCoverage;
 };
 
 /**
@@ -980,6 +1096,20 @@ export declare type AccessSummaryJson = {
    * @generated from field: pemba.v1.ModelPlan model_plan = 11;
    */
   modelPlan?: ModelPlanJson;
+
+  /**
+   * totals count the differences by kind and subject type: gains first, and objects before usersets.
+   *
+   * @generated from field: repeated pemba.v1.AccessTotal totals = 12;
+   */
+  totals?: AccessTotalJson[];
+
+  /**
+   * coverage says what was compared. Servers before 0.4.0 omit it, and compare only permissions.
+   *
+   * @generated from field: pemba.v1.AccessCoverage coverage = 13;
+   */
+  coverage?: AccessCoverageJson;
 };
 
 /**
@@ -987,6 +1117,340 @@ export declare type AccessSummaryJson = {
  * Use `create(AccessSummarySchema)` to create a new message.
  */
 export declare const AccessSummarySchema: GenMessage<AccessSummary, {jsonType: AccessSummaryJson}>;
+
+/**
+ * AccessTotal counts the differences of one kind for one type of subject.
+ *
+ * @generated from message pemba.v1.AccessTotal
+ */
+export declare type AccessTotal = Message<"pemba.v1.AccessTotal"> & {
+  /**
+   * @generated from field: pemba.v1.AccessDifference.Kind kind = 1;
+   */
+  kind: AccessDifference_Kind;
+
+  /**
+   * @generated from field: string subject_type = 2;
+   */
+  subjectType: string;
+
+  /**
+   * of usersets
+   *
+   * @generated from field: string subject_relation = 3;
+   */
+  subjectRelation: string;
+
+  /**
+   * distinct, without the wildcard
+   *
+   * @generated from field: uint64 subjects = 4;
+   */
+  subjects: bigint;
+
+  /**
+   * a difference applies to the wildcard
+   *
+   * @generated from field: bool everybody = 5;
+   */
+  everybody: boolean;
+
+  /**
+   * the first ten
+   *
+   * @generated from field: repeated string subject_ids = 6;
+   */
+  subjectIds: string[];
+
+  /**
+   * as TYPE#NAME, in order
+   *
+   * @generated from field: repeated string permissions = 7;
+   */
+  permissions: string[];
+
+  /**
+   * @generated from field: uint64 resources = 8;
+   */
+  resources: bigint;
+};
+
+/**
+ * AccessTotal counts the differences of one kind for one type of subject.
+ *
+ * @generated from message pemba.v1.AccessTotal
+ */
+export declare type AccessTotalJson = {
+  /**
+   * @generated from field: pemba.v1.AccessDifference.Kind kind = 1;
+   */
+  kind?: AccessDifference_KindJson;
+
+  /**
+   * @generated from field: string subject_type = 2;
+   */
+  subjectType?: string;
+
+  /**
+   * of usersets
+   *
+   * @generated from field: string subject_relation = 3;
+   */
+  subjectRelation?: string;
+
+  /**
+   * distinct, without the wildcard
+   *
+   * @generated from field: uint64 subjects = 4;
+   */
+  subjects?: string;
+
+  /**
+   * a difference applies to the wildcard
+   *
+   * @generated from field: bool everybody = 5;
+   */
+  everybody?: boolean;
+
+  /**
+   * the first ten
+   *
+   * @generated from field: repeated string subject_ids = 6;
+   */
+  subjectIds?: string[];
+
+  /**
+   * as TYPE#NAME, in order
+   *
+   * @generated from field: repeated string permissions = 7;
+   */
+  permissions?: string[];
+
+  /**
+   * @generated from field: uint64 resources = 8;
+   */
+  resources?: string;
+};
+
+/**
+ * Describes the message pemba.v1.AccessTotal.
+ * Use `create(AccessTotalSchema)` to create a new message.
+ */
+export declare const AccessTotalSchema: GenMessage<AccessTotal, {jsonType: AccessTotalJson}>;
+
+/**
+ * AccessCoverage describes the extent of a comparison, within the request's restrictions.
+ *
+ * @generated from message pemba.v1.AccessCoverage
+ */
+export declare type AccessCoverage = Message<"pemba.v1.AccessCoverage"> & {
+  /**
+   * permissions and relations count the compared names, including those that the change cannot reach.
+   *
+   * @generated from field: uint32 permissions = 1;
+   */
+  permissions: number;
+
+  /**
+   * @generated from field: uint32 relations = 2;
+   */
+  relations: number;
+
+  /**
+   * @generated from field: bool usersets = 3;
+   */
+  usersets: boolean;
+
+  /**
+   * omitted_relations may be affected, and were compared only through the permissions that use
+   * them; see all_relations. Each is TYPE#NAME.
+   *
+   * @generated from field: repeated string omitted_relations = 4;
+   */
+  omittedRelations: string[];
+
+  /**
+   * scoped is set if only the types of the caller's key were compared.
+   *
+   * @generated from field: bool scoped = 5;
+   */
+  scoped: boolean;
+
+  /**
+   * The times at which expirations were evaluated.
+   *
+   * @generated from field: google.protobuf.Timestamp before_time = 6;
+   */
+  beforeTime?: Timestamp;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp after_time = 7;
+   */
+  afterTime?: Timestamp;
+
+  /**
+   * The models of a store; empty for none, and for a proposed one.
+   *
+   * @generated from field: string before_model_id = 8;
+   */
+  beforeModelId: string;
+
+  /**
+   * @generated from field: string after_model_id = 9;
+   */
+  afterModelId: string;
+
+  /**
+   * related are further comparisons that may show differences: the stores that changed between two
+   * revisions, or, without model_id, the earlier models that applications may have pinned. To run
+   * one, repeat the request with its store_id and model_id. Only the call without a cursor lists them.
+   *
+   * @generated from field: repeated pemba.v1.RelatedComparison related = 10;
+   */
+  related: RelatedComparison[];
+
+  /**
+   * beyond the first 100
+   *
+   * @generated from field: uint32 more_related = 11;
+   */
+  moreRelated: number;
+};
+
+/**
+ * AccessCoverage describes the extent of a comparison, within the request's restrictions.
+ *
+ * @generated from message pemba.v1.AccessCoverage
+ */
+export declare type AccessCoverageJson = {
+  /**
+   * permissions and relations count the compared names, including those that the change cannot reach.
+   *
+   * @generated from field: uint32 permissions = 1;
+   */
+  permissions?: number;
+
+  /**
+   * @generated from field: uint32 relations = 2;
+   */
+  relations?: number;
+
+  /**
+   * @generated from field: bool usersets = 3;
+   */
+  usersets?: boolean;
+
+  /**
+   * omitted_relations may be affected, and were compared only through the permissions that use
+   * them; see all_relations. Each is TYPE#NAME.
+   *
+   * @generated from field: repeated string omitted_relations = 4;
+   */
+  omittedRelations?: string[];
+
+  /**
+   * scoped is set if only the types of the caller's key were compared.
+   *
+   * @generated from field: bool scoped = 5;
+   */
+  scoped?: boolean;
+
+  /**
+   * The times at which expirations were evaluated.
+   *
+   * @generated from field: google.protobuf.Timestamp before_time = 6;
+   */
+  beforeTime?: TimestampJson;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp after_time = 7;
+   */
+  afterTime?: TimestampJson;
+
+  /**
+   * The models of a store; empty for none, and for a proposed one.
+   *
+   * @generated from field: string before_model_id = 8;
+   */
+  beforeModelId?: string;
+
+  /**
+   * @generated from field: string after_model_id = 9;
+   */
+  afterModelId?: string;
+
+  /**
+   * related are further comparisons that may show differences: the stores that changed between two
+   * revisions, or, without model_id, the earlier models that applications may have pinned. To run
+   * one, repeat the request with its store_id and model_id. Only the call without a cursor lists them.
+   *
+   * @generated from field: repeated pemba.v1.RelatedComparison related = 10;
+   */
+  related?: RelatedComparisonJson[];
+
+  /**
+   * beyond the first 100
+   *
+   * @generated from field: uint32 more_related = 11;
+   */
+  moreRelated?: number;
+};
+
+/**
+ * Describes the message pemba.v1.AccessCoverage.
+ * Use `create(AccessCoverageSchema)` to create a new message.
+ */
+export declare const AccessCoverageSchema: GenMessage<AccessCoverage, {jsonType: AccessCoverageJson}>;
+
+/**
+ * @generated from message pemba.v1.RelatedComparison
+ */
+export declare type RelatedComparison = Message<"pemba.v1.RelatedComparison"> & {
+  /**
+   * @generated from field: string store_id = 1;
+   */
+  storeId: string;
+
+  /**
+   * @generated from field: string store_name = 2;
+   */
+  storeName: string;
+
+  /**
+   * empty for the newest
+   *
+   * @generated from field: string model_id = 3;
+   */
+  modelId: string;
+};
+
+/**
+ * @generated from message pemba.v1.RelatedComparison
+ */
+export declare type RelatedComparisonJson = {
+  /**
+   * @generated from field: string store_id = 1;
+   */
+  storeId?: string;
+
+  /**
+   * @generated from field: string store_name = 2;
+   */
+  storeName?: string;
+
+  /**
+   * empty for the newest
+   *
+   * @generated from field: string model_id = 3;
+   */
+  modelId?: string;
+};
+
+/**
+ * Describes the message pemba.v1.RelatedComparison.
+ * Use `create(RelatedComparisonSchema)` to create a new message.
+ */
+export declare const RelatedComparisonSchema: GenMessage<RelatedComparison, {jsonType: RelatedComparisonJson}>;
 
 /**
  * ModelPlan is what a new model changes in a store. Writing a model deletes no tuples.
@@ -1135,6 +1599,14 @@ export declare type AccessCount = Message<"pemba.v1.AccessCount"> & {
    * @generated from field: bool everybody = 8;
    */
   everybody: boolean;
+
+  /**
+   * fingerprint is equal for permissions that change alike: for the same subjects, on the same
+   * resources. Those of continued calls are combined by exclusive or.
+   *
+   * @generated from field: fixed64 fingerprint = 9;
+   */
+  fingerprint: bigint;
 };
 
 /**
@@ -1184,6 +1656,14 @@ export declare type AccessCountJson = {
    * @generated from field: bool everybody = 8;
    */
   everybody?: boolean;
+
+  /**
+   * fingerprint is equal for permissions that change alike: for the same subjects, on the same
+   * resources. Those of continued calls are combined by exclusive or.
+   *
+   * @generated from field: fixed64 fingerprint = 9;
+   */
+  fingerprint?: string;
 };
 
 /**

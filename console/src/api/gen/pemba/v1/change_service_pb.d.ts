@@ -500,6 +500,15 @@ export declare type UndoSelection = Message<"pemba.v1.UndoSelection"> & {
    * @generated from field: authzed.api.v1.RelationshipFilter filter = 3;
    */
   filter?: RelationshipFilter;
+
+  /**
+   * force allows an undo that grants access although later revocations may be unknown. Below
+   * cluster version 7, a write without effect, such as the delete of an absent relationship,
+   * leaves no record.
+   *
+   * @generated from field: bool force = 4;
+   */
+  force: boolean;
 };
 
 /**
@@ -528,6 +537,15 @@ export declare type UndoSelectionJson = {
    * @generated from field: authzed.api.v1.RelationshipFilter filter = 3;
    */
   filter?: RelationshipFilterJson;
+
+  /**
+   * force allows an undo that grants access although later revocations may be unknown. Below
+   * cluster version 7, a write without effect, such as the delete of an absent relationship,
+   * leaves no record.
+   *
+   * @generated from field: bool force = 4;
+   */
+  force?: boolean;
 };
 
 /**
@@ -652,8 +670,7 @@ export declare type PlanUndoResponse = Message<"pemba.v1.PlanUndoResponse"> & {
   storeId: string;
 
   /**
-   * requests_recorded is set if the cluster has had version 7 since changed_at. Otherwise Undo
-   * may reverse a write that had no effect, such as the delete of an absent relationship.
+   * requests_recorded is false if the undo requires force, and from servers before 0.4.0.
    *
    * @generated from field: bool requests_recorded = 6;
    */
@@ -696,8 +713,7 @@ export declare type PlanUndoResponseJson = {
   storeId?: string;
 
   /**
-   * requests_recorded is set if the cluster has had version 7 since changed_at. Otherwise Undo
-   * may reverse a write that had no effect, such as the delete of an absent relationship.
+   * requests_recorded is false if the undo requires force, and from servers before 0.4.0.
    *
    * @generated from field: bool requests_recorded = 6;
    */
