@@ -253,15 +253,11 @@ func (r *replay) misdated() bool {
 
 // apply reads a segment to its checksum before it applies any of it.
 func (r *replay) apply(d download) error {
-	header, body, err := d.unpack(bytes.NewReader(d.data), r.key)
+	header, deltas, err := d.readers(r.key)
 	if err != nil {
 		return err
 	}
-	deltas, err := io.ReadAll(io.LimitReader(body, maxSegmentBytes))
-	if err != nil {
-		return err
-	}
-	last, err := r.into.Replay(deltas, func(p store.Point) bool {
+	last, err := r.into.ReplayFrom(deltas[0], deltas[1], func(p store.Point) bool {
 		if p.Revision > r.include && p.Time().After(r.time) {
 			r.next = p
 		}
@@ -278,6 +274,25 @@ type download struct {
 	object
 	data []byte
 	err  error
+}
+
+// readers verifies the checksum of a segment, and returns two readers of its deltas. A large
+// segment is decompressed again for each, instead of being kept.
+func (d download) readers(key backup.Key) (header Header, deltas [2]io.Reader, err error) {
+	header, body, err := d.unpack(bytes.NewReader(d.data), key)
+	if err != nil {
+		return header, deltas, err
+	}
+	start, err := io.ReadAll(io.LimitReader(body, segmentBytes))
+	if err != nil || len(start) < segmentBytes {
+		return header, [2]io.Reader{bytes.NewReader(start), bytes.NewReader(start)}, err
+	}
+	_, err = io.Copy(io.Discard, io.LimitReader(body, maxSegmentBytes))
+	for i := 0; i < len(deltas) && err == nil; i++ {
+		_, body, err = d.unpack(bytes.NewReader(d.data), key)
+		deltas[i] = io.LimitReader(body, maxSegmentBytes)
+	}
+	return header, deltas, err
 }
 
 // downloads yields each segment that continues the state as it is then, until the target is reached.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"sync"
 	"time"
 
 	"github.com/pemba-authz/pemba/server/replica"
@@ -101,7 +102,14 @@ func (s *Shipper) startChain(source store.Shipping, history string, after store.
 
 func (s *Shipper) shipSegment(ctx context.Context, source store.Shipping) error {
 	c := s.chain
-	deltas, last, err := source.Deltas(c.end, segmentBytes)
+	last, err := source.DeltasEnd(c.end, segmentBytes)
+	if err == nil && last != c.end {
+		o := object{Point: last, dir: changesDir, from: c.end.Revision, ending: endingFor(s.Key)}
+		header := s.header(o)
+		err = s.stream(ctx, path.Join(c.history, o.name()), func(w io.Writer) error {
+			return pack(w, s.Key, header, func(w io.Writer) error { return source.WriteDeltas(w, c.end, last) })
+		})
+	}
 	if _, ok := errors.AsType[*store.ExpiredRevisionError](err); ok {
 		s.Logger.Warn("continuous backup has a gap, because unshipped revisions are older than --retention; taking a full backup", "after_revision", c.end.Revision)
 		return s.startChain(source, c.history, store.Point{})
@@ -109,21 +117,7 @@ func (s *Shipper) shipSegment(ctx context.Context, source store.Shipping) error 
 	if err != nil {
 		return err
 	}
-	if len(deltas) > 0 {
-		o := object{Point: last, dir: changesDir, from: c.end.Revision, ending: endingFor(s.Key)}
-		var packed bytes.Buffer
-		err := pack(&packed, s.Key, s.header(o), func(w io.Writer) error {
-			_, err := w.Write(deltas)
-			return err
-		})
-		if err == nil {
-			err = s.put(ctx, path.Join(c.history, o.name()), packed.Bytes())
-		}
-		if err != nil {
-			return err
-		}
-		s.update(func() { c.end = last })
-	}
+	s.update(func() { c.end = last })
 	s.hold(ctx, source, last.Revision)
 	return nil
 }
@@ -164,4 +158,16 @@ func (s *Shipper) mark(ctx context.Context, m marker, began time.Time) (err erro
 
 func (s *Shipper) put(ctx context.Context, name string, data []byte) error {
 	return s.To.Put(ctx, name, bytes.NewReader(data))
+}
+
+// stream uploads an object while write produces it.
+func (s *Shipper) stream(ctx context.Context, name string, write func(io.Writer) error) error {
+	in, out := io.Pipe()
+	defer context.AfterFunc(ctx, func() { _ = in.Close() })() // releases write's snapshot if Put hangs
+	var writing sync.WaitGroup
+	writing.Go(func() { _ = out.CloseWithError(write(out)) })
+	err := s.To.Put(ctx, name, in)
+	_ = in.Close() // it never fails
+	writing.Wait()
+	return err
 }

@@ -11,7 +11,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/pemba-authz/pemba/internal/objects"
@@ -127,16 +126,11 @@ func (s *Shipper) takeFull(ctx context.Context, history string) (object, error) 
 	}
 	o := object{Point: image.Point, dir: fullDir, taken: s.Now(), ending: endingFor(s.Key)}
 	name, header, sum := path.Join(history, o.name()), s.header(o), sha256.New()
-	in, out := io.Pipe()
-	defer context.AfterFunc(ctx, func() { _ = in.Close() })() // releases the image if Put hangs
-	var writing sync.WaitGroup
-	writing.Go(func() {
+	err = s.stream(ctx, name, func(w io.Writer) error {
 		defer image.Close()
-		_ = out.CloseWithError(pack(io.MultiWriter(out, sum), s.Key, header, func(w io.Writer) error { return image.Write(ctx, w) }))
+		return pack(io.MultiWriter(w, sum), s.Key, header, func(w io.Writer) error { return image.Write(ctx, w) })
 	})
-	err = s.To.Put(ctx, name, in)
-	_ = in.Close() // it never fails
-	if writing.Wait(); err == nil {
+	if err == nil {
 		o.bytes, err = s.readBack(ctx, name, sum.Sum(nil))
 	}
 	return o, err

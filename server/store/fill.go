@@ -155,7 +155,11 @@ func (s *Store) stateWith(from *Sorted) (*state, error) {
 func dumpWith(w io.Writer, v view, from *Sorted, after *state) error {
 	d := newDumpWriter(w)
 	d.header(after.head, after.head)
-	record, err := v.record(after.head)
+	reader, err := v.requireRecord(after.head)
+	if err != nil {
+		return err
+	}
+	record, err := reader.decode(Select())
 	if err != nil {
 		return err
 	}

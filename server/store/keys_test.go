@@ -81,7 +81,7 @@ func FuzzSplit(tf *testing.F) {
 			t.Error("a state without a fault is nil")
 		}
 		if r := (&RecordReader{first: b[:min(len(b), maxChunk-1)]}); r.readHead() == nil && r.verify() == nil {
-			if _, err := r.decode(); err != nil {
+			if _, err := r.decode(allChanges); err != nil {
 				t.Errorf("%q is verified, but cannot be decoded: %v", b, err)
 			}
 		}

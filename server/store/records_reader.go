@@ -346,13 +346,13 @@ func (c *recordCursor) unchanged(yield func([]byte) bool) {
 	}
 }
 
-// decode returns the whole record.
-func (r *RecordReader) decode() (*Record, error) {
+// decode returns the record with the selected changes.
+func (r *RecordReader) decode(s Selector) (*Record, error) {
 	out := &Record{
 		Revision: r.Revision, Previous: r.Previous, Time: r.Time, Floor: r.Floor, Hash: r.Hash,
 		Actor: r.Actor, Metadata: r.Metadata(), Schema: r.Schema, Expiry: r.Expiry,
 	}
-	for c := range r.Changes(allChanges) {
+	for c := range r.Changes(s) {
 		if inNamespace(c.Relationship.Resource.Type) {
 			out.Tuples = append(out.Tuples, c)
 		} else {

@@ -19,7 +19,7 @@ func (v view) record(rev Revision) (*Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.decode()
+	return r.decode(allChanges)
 }
 
 func (v view) requireRecord(rev Revision) (*RecordReader, error) {
@@ -41,15 +41,11 @@ func (v view) requireRecord(rev Revision) (*RecordReader, error) {
 // of documents from the snapshot, which only has the newest of several changes.
 // After an *ExpiredRevisionError, start again from a complete copy.
 func (sn *Snapshot) Changes(ctx context.Context, from Revision) iter.Seq2[*Record, error] {
-	return decodeRecords(sn.Records(ctx, from, nil))
-}
-
-func decodeRecords(readers iter.Seq2[*RecordReader, error]) iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) {
-		for reader, err := range readers {
+		for reader, err := range sn.Records(ctx, from, nil) {
 			var r *Record
 			if err == nil {
-				r, err = reader.decode()
+				r, err = reader.decode(allChanges)
 			}
 			if !yield(r, err) || err != nil {
 				return
@@ -63,7 +59,7 @@ func decodeRecords(readers iter.Seq2[*RecordReader, error]) iter.Seq2[*Record, e
 func (sn *Snapshot) Record() (r *Record, ok bool, err error) {
 	reader, err := sn.OpenRecord(context.Background(), sn.rev, nil)
 	if err == nil && reader != nil {
-		r, err = reader.decode()
+		r, err = reader.decode(allChanges)
 	}
 	return r, r != nil, err
 }

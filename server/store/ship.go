@@ -1,10 +1,14 @@
 package store
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
+	"math"
 	"time"
 )
 
@@ -122,114 +126,169 @@ func (i *Image) Write(ctx context.Context, w io.Writer) error {
 	}))
 }
 
-// Deltas returns the deltas that follow a point, until they exceed limit bytes, and the point
-// of the last. It returns an *ExpiredRevisionError if they are no longer kept.
+// Deltas returns the deltas up to DeltasEnd in one slice; WriteDeltas needs less memory.
 func (s Shipping) Deltas(after Point, limit int) (deltas []byte, last Point, err error) {
+	var buf bytes.Buffer
+	if last, err = s.writeDeltas(&buf, after, ^Revision(0), int64(limit)); err != nil {
+		return nil, after, err
+	}
+	return buf.Bytes(), last, nil
+}
+
+// DeltasEnd returns the point at which the deltas that follow a point reach limit bytes or the
+// head. It returns an *ExpiredRevisionError if they are no longer kept.
+func (s Shipping) DeltasEnd(after Point, limit int) (Point, error) {
+	return s.writeDeltas(io.Discard, after, ^Revision(0), int64(limit))
+}
+
+// WriteDeltas writes the deltas in (after, to], one chunk at a time. It fails as DeltasEnd does.
+func (s Shipping) WriteDeltas(w io.Writer, after, to Point) error {
+	last, err := s.writeDeltas(w, after, to.Revision, math.MaxInt64)
+	if err == nil && last != to {
+		err = fmt.Errorf("the store does not have revision %d with state hash %s", to.Revision, to.Hash)
+	}
+	return err
+}
+
+func (s Shipping) writeDeltas(w io.Writer, after Point, to Revision, limit int64) (last Point, err error) {
 	held, err := s.store.pinned(after.Revision)
 	if err != nil {
-		return nil, after, err
+		return after, err
 	}
 	defer held.Close()
-	head := held.db.newest()
-	records, err := held.db.backend.view(head).scanVersions([]byte{tableChanges})
+	to = min(to, held.db.newest())
+	records, err := held.db.backend.view(to).scanVersions([]byte{tableChanges})
 	if err != nil {
-		return nil, after, err
+		return after, err
 	}
 	defer records.close()
-	counters := s.store.counterHistory()
+	counters, out := s.store.counterHistory(), &deltaWriter{w: w}
 	records.seek(revisionPrefix(tableChanges, after.Revision+1))
-	for last = after; last.Revision < head && len(deltas) < limit; {
-		rev, record, err := records.nextRecord()
+	for last = after; last.Revision < to && out.written < limit && out.err == nil; {
+		r, err := records.nextRecord(held.db.backend, last.Revision)
 		if err != nil {
-			return nil, after, err
+			return after, err
 		}
-		d := decoder{rest: record}
-		point, previous, schema := d.recordStart(rev)
-		documents := d.recordRest(nil)
-		if d.bad || previous != last.Revision {
-			return nil, after, &ExpiredRevisionError{Revision: after.Revision, Floor: s.store.Floor()}
+		size, err := shippedSize(r)
+		if err != nil {
+			return after, err
 		}
-		deltas = appendBytes(binary.AppendUvarint(deltas, uint64(rev)), record[:len(record)-len(d.rest)])
-		if schema || len(documents) > 0 {
-			if deltas, err = s.appendValues(deltas, held.db.backend.view(rev), schema, documents); err != nil {
-				return nil, after, err
-			}
+		if size == 0 || r.Previous != last.Revision {
+			return after, &ExpiredRevisionError{Revision: after.Revision, Floor: s.store.Floor()}
+		}
+		out.record(r, size)
+		if err := s.writeValues(out, r); err != nil {
+			return after, err
 		}
 		var registered []byte
-		if last == after || counters.changedAfter[previous] {
-			registered = counters.encodeAt(rev)
+		if last == after || counters.changedAfter[r.Previous] {
+			registered = counters.encodeAt(r.Revision)
 		}
-		deltas, last = appendBytes(deltas, registered), point
+		out.bytes(registered)
+		last = Point{r.Revision, r.Time.UnixMilli(), r.Hash}
 	}
-	return deltas, last, held.usable()
+	return last, cmp.Or(out.err, held.usable())
 }
 
-// nextRecord reads a record from a scan of versions, which also finds pruned ones.
-func (s *scan) nextRecord() (rev Revision, record []byte, err error) {
-	for next := 0; s.valid(); s.next() {
-		_, of, chunk, err := splitChunk(s.key())
-		if err != nil || next > 0 && of != rev {
-			return rev, record, err
-		}
-		if s.removed() || chunk != next {
-			continue
-		}
-		part, err := s.value()
-		if err != nil {
-			return 0, nil, err
-		}
-		rev, record, next = of, append(record, part...), next+1
-	}
-	return rev, record, nil
-}
-
-// appendValues appends what the view's revision wrote and its record only names.
-func (s Shipping) appendValues(buf []byte, v view, schema bool, documents []DocumentChange) ([]byte, error) {
-	if schema {
-		text, _, err := v.chunks(tableSchemas, v.revision())
+// nextRecord finds the record after a revision, or nil, in a scan of versions, which includes
+// pruned ones. The reader's view is at the record's revision, which precedes the pruning.
+func (s *scan) nextRecord(b *backend, after Revision) (*RecordReader, error) {
+	for ; s.valid(); s.next() {
+		_, rev, chunk, err := splitChunk(s.key())
 		if err != nil {
 			return nil, err
 		}
-		buf = appendBytes(buf, text)
+		if rev > after && chunk == 0 && !s.removed() {
+			first, err := s.value()
+			return &RecordReader{Revision: rev, view: b.view(rev), first: first}, err
+		}
 	}
-	for _, c := range documents {
+	return nil, nil
+}
+
+// shippedSize reads the head of a record, and returns its size without requests. That is 0 if
+// the record is missing or incomplete, so that the backup continues with an image.
+func shippedSize(r *RecordReader) (int, error) {
+	if r == nil {
+		return 0, nil
+	}
+	if r.readHead() == nil {
+		c := r.tail()
+		if c.documents("", nil); r.err == nil {
+			return c.offset(), nil
+		}
+	}
+	if _, ok := errors.AsType[*StorageError](r.err); ok {
+		return 0, r.err
+	}
+	return 0, r.view.fault()
+}
+
+// deltaWriter writes the fields of deltas, and keeps the first error.
+type deltaWriter struct {
+	w       io.Writer
+	written int64
+	number  [binary.MaxVarintLen64]byte
+	err     error
+}
+
+func (w *deltaWriter) write(p []byte) {
+	if w.written += int64(len(p)); w.err == nil {
+		_, w.err = w.w.Write(p)
+	}
+}
+
+func (w *deltaWriter) uvarint(n uint64) { w.write(binary.AppendUvarint(w.number[:0], n)) }
+
+func (w *deltaWriter) bytes(p []byte) {
+	w.uvarint(uint64(len(p)))
+	w.write(p)
+}
+
+// record copies the first size bytes of a record.
+func (w *deltaWriter) record(r *RecordReader, size int) {
+	w.uvarint(uint64(r.Revision))
+	w.uvarint(uint64(size))
+	for c := r.cursor(0); c.offset() < size && w.err == nil; {
+		if !c.more() {
+			r.malformed()
+			return
+		}
+		w.write(c.take(uint64(min(len(c.rest), size-c.offset()))))
+	}
+}
+
+// writeValues writes what a revision wrote and its record only names.
+func (s Shipping) writeValues(w *deltaWriter, r *RecordReader) error {
+	if r.Schema {
+		text, _, err := r.view.chunks(tableSchemas, r.Revision)
+		if err != nil {
+			return err
+		}
+		w.bytes(text)
+	}
+	for c := range r.Documents("") {
 		if c.Op == Delete {
 			continue
 		}
 		if c.Class == ClassSealed && !s.sealed {
-			return nil, ErrSealed
+			return ErrSealed
 		}
-		found, _, err := v.get(documentKey(c.Key))
+		found, _, err := r.view.get(documentKey(c.Key))
 		if err != nil {
-			return nil, err
+			return err
 		}
-		if found.version != v.revision() {
-			return nil, &ExpiredRevisionError{Revision: v.revision(), Floor: s.store.Floor()}
+		if found.version != r.Revision {
+			return &ExpiredRevisionError{Revision: r.Revision, Floor: s.store.Floor()}
 		}
-		buf = appendBytes(buf, found.value)
+		w.bytes(found.value)
 	}
-	return buf, nil
+	return r.Err()
 }
 
-// recordStart reads a shipped record up to its hash; recordRest continues from there.
+// recordStart reads a shipped record up to its hash.
 func (d *decoder) recordStart(rev Revision) (p Point, previous Revision, schema bool) {
 	format, flags, before, millis, _ := d.byte(), d.byte(), d.uvarint(), d.varint(), d.uvarint()
 	d.bad = d.bad || format != recordFormat
 	return Point{rev, millis, d.hash()}, Revision(before), flags&1 != 0
-}
-
-// recordRest calls visit, unless it is nil, for each relationship, and returns the documents.
-func (d *decoder) recordRest(visit func(op Op, key, before, after []byte)) (documents []DocumentChange) {
-	_, _ = d.bytes(), d.bytes() // actor and metadata
-	for n := d.count(); n > 0 && !d.bad; n-- {
-		if c := d.change(); visit != nil {
-			visit(c.op, c.key, c.before, c.after)
-		}
-	}
-	for n := d.count(); n > 0 && !d.bad; n-- {
-		c, key := d.document()
-		c.Key = string(key)
-		documents = append(documents, c)
-	}
-	return documents
 }

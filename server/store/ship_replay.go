@@ -29,28 +29,23 @@ func (s *Store) LoadImage(ctx context.Context, r *bufio.Reader) error {
 	return s.Load(ctx, state, r)
 }
 
-var errDelta = errors.New("its changes are malformed")
-
-// delta is a decoded delta.
-type delta struct {
-	Point
-	previous  Revision
-	entries   []entry // of relationships
-	change    Hash    // that they make to the state hash
-	documents []entry
-	schema    []byte // nil if unchanged
-	counters  []byte
-}
-
 // Replay applies the deltas after the head to a scratch store, while accept returns true. Each
 // must lead to the state hash that the original had. It returns the point of the last one that
 // it applied, also after an error; the zero value for none.
 func (s *Store) Replay(deltas []byte, accept func(Point) bool) (last Point, err error) {
+	return s.ReplayFrom(bytes.NewReader(deltas), bytes.NewReader(deltas), accept)
+}
+
+// ReplayFrom is Replay for two readers of the same deltas. It verifies each revision from the
+// first before it writes it from the second, so that a wrong revision leaves nothing behind,
+// although only one chunk of its relationships is in memory.
+func (s *Store) ReplayFrom(first, second io.Reader, accept func(Point) bool) (last Point, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.db().graph.Close() // deltas bypass it
 	var counters []byte
-	for in := (decoder{rest: deltas}); len(in.rest) > 0; {
+	in, again := &deltaReader{from: first}, &deltaReader{from: second}
+	for in.more() {
 		d, err := in.delta()
 		if err != nil {
 			return last, err
@@ -67,44 +62,12 @@ func (s *Store) Replay(deltas []byte, accept func(Point) bool) (last Point, err 
 			return last, nil
 		}
 		d.counters, counters = counters, nil
-		if err := s.replay(d); err != nil {
+		if err := s.replay(d, again); err != nil {
 			return last, err
 		}
 		last = d.Point
 	}
-	return last, nil
-}
-
-func (d *decoder) delta() (*delta, error) {
-	rev, record, out := Revision(d.uvarint()), decoder{rest: d.bytes()}, &delta{}
-	var schema bool
-	out.Point, out.previous, schema = record.recordStart(rev)
-	documents := record.recordRest(func(op Op, key, before, after []byte) {
-		r, err := splitForward(key)
-		record.bad = record.bad || err != nil
-		if op != Create {
-			out.change.remove(key, before, 0)
-		}
-		if op != Delete {
-			out.change.add(key, after, 0)
-		}
-		out.entries = append(out.entries,
-			entry{key: bytes.Clone(key), value: after, remove: op == Delete}, entry{key: reverseKey(nil, &r), value: after, remove: op == Delete})
-	})
-	if schema {
-		out.schema = append([]byte{}, d.bytes()...)
-	}
-	for _, c := range documents {
-		e := entry{key: documentKey(c.Key), remove: c.Op == Delete}
-		if !e.remove {
-			e.value, e.mark = d.bytes(), documentMark(c.Class, c.Chained)
-		}
-		out.documents = append(out.documents, e)
-	}
-	if out.counters = d.bytes(); d.bad || record.bad || len(record.rest) > 0 {
-		return nil, errDelta
-	}
-	return out, nil
+	return last, in.err
 }
 
 // hashAfter returns the state hash that a delta leads to.
@@ -137,7 +100,7 @@ func (s *Store) hashAfter(d *delta) (Hash, error) {
 
 // replay writes at the original revision: the portal compares the versions of documents to
 // decide which credentials are revoked.
-func (s *Store) replay(d *delta) error {
+func (s *Store) replay(d *delta, changes *deltaReader) error {
 	hash, err := s.hashAfter(d)
 	if err != nil {
 		return err
@@ -145,7 +108,7 @@ func (s *Store) replay(d *delta) error {
 	if hash != d.Hash {
 		return fmt.Errorf("revision %d leads to state hash %s instead of %s", d.Revision, hash, d.Hash)
 	}
-	db, entries := s.db(), append(d.entries, d.documents...)
+	db, entries := s.db(), d.documents
 	if d.schema != nil {
 		compiled, err := db.schemas.compile(string(d.schema))
 		if err != nil {
@@ -154,14 +117,38 @@ func (s *Store) replay(d *delta) error {
 		db.schemas.add(d.Revision, compiled)
 		entries = appendChunks(entries, tableSchemas, d.Revision, d.schema)
 	}
-	if len(entries) > 0 {
-		if err := db.backend.await(db.backend.startParts(d.Revision, entries)); err != nil {
-			return &StorageError{Op: "writing", Err: err}
-		}
+	if err := db.backend.writeDelta(d, entries, changes); err != nil {
+		return &StorageError{Op: "writing", Err: err}
 	}
 	s.state.head, s.state.hash = d.Revision, hash
 	db.head.Store(uint64(d.Revision))
 	return s.state.replayNames(d)
+}
+
+// writeDelta writes entries, and the relationships of a delta in batches. Snapshots see none of
+// them before the head advances.
+func (b *backend) writeDelta(d *delta, entries []entry, in *deltaReader) error {
+	in.skipTo(d.changesAt)
+	start := in.offset()
+	for range d.changes {
+		c, r := in.relationship()
+		if in.err != nil {
+			break
+		}
+		value, remove := bytes.Clone(c.after), c.op == Delete
+		entries = append(entries,
+			entry{key: bytes.Clone(c.key), value: value, remove: remove}, entry{key: reverseKey(nil, &r), value: value, remove: remove})
+		if in.offset()-start >= maxChunk {
+			if err := b.await(b.startParts(d.Revision, entries)); err != nil {
+				return err
+			}
+			entries, start = nil, in.offset()
+		}
+	}
+	if in.err != nil || len(entries) == 0 {
+		return in.err
+	}
+	return b.await(b.startParts(d.Revision, entries))
 }
 
 // replayNames records which chains and counters exist after a delta.

@@ -1,8 +1,11 @@
 package store
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
+	"runtime"
 	"testing"
 
 	"github.com/pemba-authz/pemba/internal/testenv"
@@ -56,13 +59,111 @@ func TestShippingHoldOutlastsTheFloor(t *testing.T) {
 	}
 }
 
+// observer is told the size of each write.
+type observer func(n int)
+
+func (o observer) Write(p []byte) (int, error) {
+	o(len(p))
+	return len(p), nil
+}
+
+// retained returns how much the live heap has grown at the nth step of work. The minimum of
+// three runs excludes background allocations.
+func retained(t *testing.T, nth int, work func(step func())) int {
+	live := func() int {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int(m.HeapAlloc)
+	}
+	var growth [3]int
+	live() // empties the pools
+	for i := range growth {
+		before, steps := live(), 0
+		work(func() {
+			if steps++; steps == nth {
+				growth[i] = live() - before
+			}
+		})
+		if steps < nth {
+			t.Errorf("%d steps, want at least %d", steps, nth)
+		}
+	}
+	return min(growth[0], growth[1], growth[2])
+}
+
+func TestLargeRecordsAreStreamed(t *testing.T) {
+	const maxRetained = 20 * maxChunk // the larger record has over 70 chunks
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, size := range []int{3000, 30_000} {
+		s := emptyScratch(t)
+		source := s.Shipping(false)
+		release, err := source.Hold(0)
+		must(err)
+		t.Cleanup(release)
+		for i, tx := range []*Transaction{largeRecord(t, size), {Floor: 1}, {Floor: 2}, {Floor: 3}} { // past the record
+			_, err := s.Apply(Revision(i+1), tx)
+			must(errors.Join(err, s.Settle(Revision(i+1))))
+		}
+		deltas, end, err := source.Deltas(Point{}, 1)
+		must(err)
+		late := len(deltas)/maxChunk - 1
+		shipping := retained(t, late, func(step func()) {
+			must(source.WriteDeltas(observer(func(int) { step() }), Point{}, end))
+		})
+		startup := retained(t, late, func(step func()) {
+			r, err := s.db().backend.view(1).requireRecord(1)
+			must(err)
+			r.pause = func() error { step(); return nil }
+			newState().advance(r)
+		})
+		into := emptyScratch(t)
+		verifying := retained(t, late, func(step func()) {
+			_, err := into.ReplayFrom(io.TeeReader(bytes.NewReader(deltas), observer(func(int) { step() })), bytes.NewReader(deltas), func(Point) bool { return false })
+			must(err)
+		})
+		if max(shipping, startup, verifying) > maxRetained {
+			t.Errorf("%d changes: shipping retains %d bytes, startup %d, replay %d", size, shipping, startup, verifying)
+		}
+
+		written := func() (n int) {
+			keys, err := into.db().backend.view(1).scan([]byte{tableForward})
+			must(err)
+			defer keys.close()
+			for keys.seek(nil); keys.valid(); keys.next() {
+				n++
+			}
+			return n
+		}
+		all, wrong := func(Point) bool { return true }, bytes.Clone(deltas)
+		wrong[bytes.LastIndex(wrong, []byte("xxx"))]++
+		if _, err := into.Replay(wrong, all); err == nil || written() > 0 {
+			t.Errorf("%d changes: a wrong revision left %d relationships: %v", size, written(), err)
+		}
+		reads, pending := 0, size
+		last, err := into.ReplayFrom(bytes.NewReader(deltas), io.TeeReader(bytes.NewReader(deltas), observer(func(int) {
+			if reads++; reads == late {
+				pending -= written()
+			}
+		})), all)
+		if err != nil || last != end || written() != size+6 || pending > 2000 {
+			t.Errorf("%d changes: replayed %d to %v, %d of them with the last chunks: %v", size, written(), last, pending, err)
+		}
+	}
+}
+
 func FuzzDelta(f *testing.F) {
 	_, deltas := shippedStore(f)
 	corpus := testenv.NewCorpus(f)
 	corpus.Add(deltas)
 	corpus.Fuzz(func(t *testing.T, data []byte) {
-		in := decoder{rest: data}
-		if _, err := in.delta(); err == nil && len(in.rest) >= len(data) {
+		in := deltaReader{from: bytes.NewReader(data)}
+		if _, err := in.delta(); err == nil && in.offset() == 0 {
 			t.Error("a delta takes no bytes, so Replay would not end")
 		}
 	})

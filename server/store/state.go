@@ -131,14 +131,11 @@ func (s *state) relationships() int64 {
 }
 
 // advance applies a record to the state.
-func (s *state) advance(r *Record) {
+func (s *state) advance(r *RecordReader) {
 	s.head, s.floor, s.time, s.hash = r.Revision, r.Floor, r.Time.UnixMilli(), r.Hash
 	t := tally{state: s}
-	for i := range r.Changes {
-		t.change(&r.Changes[i])
-	}
-	for i := range r.Tuples {
-		t.change(&r.Tuples[i])
+	for c := range r.Changes(allChanges) {
+		t.change(&c)
 	}
 	t.done()
 }

@@ -245,15 +245,18 @@ func (s *Store) load() error {
 	}
 	s.saved = s.state.head
 	touched := map[string]bool{} // chains
-	for r, err := range decodeRecords(v.records(s.state.head, ^Revision(0))) {
+	for r, err := range v.records(s.state.head, ^Revision(0)) {
 		if err == nil && r.Previous != s.state.head {
 			err = fmt.Errorf("the record of revision %d follows revision %d, but the one before it is %d", r.Revision, r.Previous, s.state.head)
+		}
+		if err == nil {
+			err = r.verify()
 		}
 		if err != nil {
 			return s.corrupt("the change records are inconsistent", err)
 		}
 		s.state.advance(r)
-		for _, d := range r.Documents {
+		for d := range r.Documents("") {
 			if d.Chained {
 				touched[chainOf(d.Key)] = true
 			}

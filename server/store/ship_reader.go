@@ -1,0 +1,139 @@
+package store
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"slices"
+
+	"github.com/pemba-authz/pemba/engine"
+)
+
+var errDelta = errors.New("its changes are malformed")
+
+// delta is a decoded delta without its relationships.
+type delta struct {
+	Point
+	previous  Revision
+	changes   uint64 // the number of relationships
+	changesAt uint64 // their offset in the stream
+	change    Hash   // that they make to the state hash
+	documents []entry
+	schema    []byte // nil if unchanged
+	counters  []byte
+}
+
+// deltaReader decodes a stream of deltas one chunk at a time, and keeps the first error.
+type deltaReader struct {
+	decoder
+	from   io.Reader
+	loaded uint64 // the offset at which rest ends
+	buffer []byte
+	err    error
+}
+
+func (in *deltaReader) offset() uint64 { return in.loaded - uint64(len(in.rest)) }
+func (in *deltaReader) more() bool     { return len(in.rest) > 0 || in.load() }
+func (in *deltaReader) malformed()     { in.err = cmp.Or(in.err, errDelta) }
+
+// load appends to the unread bytes, and reports whether there was anything.
+func (in *deltaReader) load() bool {
+	unread := len(in.rest)
+	in.buffer = slices.Grow(append(in.buffer[:0], in.rest...), maxChunk)
+	n, err := io.ReadAtLeast(in.from, in.buffer[unread:unread+maxChunk], 1)
+	if err != io.EOF {
+		in.err = cmp.Or(in.err, err)
+	}
+	in.rest, in.loaded = in.buffer[:unread+n], in.loaded+uint64(n)
+	return n > 0
+}
+
+// read is like recordCursor.read.
+func (in *deltaReader) read(decode func()) bool {
+	for in.err == nil {
+		start := in.decoder
+		if decode(); !in.bad {
+			return true
+		}
+		if in.decoder = start; !in.load() {
+			in.malformed()
+		}
+	}
+	return false
+}
+
+func (in *deltaReader) skipTo(offset uint64) {
+	for in.err == nil && in.offset() < offset {
+		in.read(func() { in.take(min(offset-in.offset(), maxChunk)) })
+	}
+}
+
+func (in *deltaReader) number() (n uint64) {
+	in.read(func() { n = in.uvarint() })
+	return n
+}
+
+// field returns a copy, which is never nil, of a field with a length.
+func (in *deltaReader) field() (value []byte) {
+	in.read(func() { value = in.bytes() })
+	return append([]byte{}, value...)
+}
+
+// relationship reads a change, which is valid until the reader is used again.
+func (in *deltaReader) relationship() (c encodedChange, r engine.Relationship) {
+	if !in.read(func() { c = in.change() }) {
+		return c, r
+	}
+	r, err := splitForward(c.key)
+	if err != nil {
+		in.malformed()
+	}
+	return c, r
+}
+
+func (in *deltaReader) delta() (*delta, error) {
+	rev, size := Revision(in.number()), in.number()
+	start, out := in.offset(), &delta{}
+	var schema bool
+	in.read(func() {
+		out.Point, out.previous, schema = in.recordStart(rev)
+		_, _ = in.bytes(), in.bytes() // actor and metadata
+	})
+	out.changes, out.changesAt = in.number(), in.offset()
+	for n := out.changes; n > 0 && in.err == nil; n-- {
+		c, _ := in.relationship()
+		if c.op != Create {
+			out.change.remove(c.key, c.before, 0)
+		}
+		if c.op != Delete {
+			out.change.add(c.key, c.after, 0)
+		}
+	}
+	if out.documents = in.documentKeys(); in.offset()-start != size {
+		in.malformed()
+	}
+	if schema {
+		out.schema = in.field()
+	}
+	for i := range out.documents {
+		if e := &out.documents[i]; !e.remove {
+			e.value = in.field()
+		}
+	}
+	out.counters = in.field()
+	return out, in.err
+}
+
+// documentKeys reads the documents of a record, whose values follow the record.
+func (in *deltaReader) documentKeys() (entries []entry) {
+	var c DocumentChange
+	var key []byte
+	for n := in.number(); n > 0 && in.read(func() { c, key = in.document() }); n-- {
+		e := entry{key: documentKey(string(key)), remove: c.Op == Delete}
+		if !e.remove {
+			e.mark = documentMark(c.Class, c.Chained)
+		}
+		entries = append(entries, e)
+	}
+	return entries
+}
