@@ -127,7 +127,7 @@ func completeMember(a *cli.App) cobra.CompletionFunc {
 			status, err := cl.Clusters.Status(ctx, &pembav1.StatusRequest{})
 			for _, m := range status.GetMembers() {
 				if strings.HasPrefix(m.GetId(), prefix) {
-					words = append(words, m.GetId()+"\t"+strings.TrimSpace(m.GetName()+" "+memberRole(m)))
+					words = append(words, m.GetId()+"\t"+strings.TrimSpace(m.GetName()+" "+memberRole(status, m)))
 				}
 			}
 			return err

@@ -46,7 +46,7 @@ type strangerJSON struct {
 type memberJSON struct {
 	ID      string            `json:"id"`
 	Name    string            `json:"name,omitempty"`
-	Role    string            `json:"role"`   // leader, voter or read replica
+	Role    string            `json:"role"`   // leader, voter, read replica or empty node
 	Health  string            `json:"health"` // ok, or what is wrong
 	Healthy bool              `json:"healthy"`
 	Raft    string            `json:"raft"`
@@ -80,12 +80,14 @@ type memberJSON struct {
 	CertificateExpiries map[string]time.Time `json:"certificateExpiries,omitempty"`
 }
 
-func memberRole(m *pembav1.Member) string {
+func memberRole(s *pembav1.StatusResponse, m *pembav1.Member) string {
 	switch {
 	case m.GetLeader():
 		return "leader"
 	case m.GetVoter():
 		return "voter"
+	case s.GetCluster() == "" && s.GetQuorum() == 0: // it waits to bootstrap, to join or for a restore
+		return "empty node"
 	}
 	return "read replica"
 }
@@ -115,9 +117,9 @@ func memberHealth(m *pembav1.Member) string {
 	return "ok"
 }
 
-func memberData(m *pembav1.Member) memberJSON {
+func memberData(s *pembav1.StatusResponse, m *pembav1.Member) memberJSON {
 	d := memberJSON{
-		ID: m.GetId(), Name: m.GetName(), Role: memberRole(m), Health: memberHealth(m), Healthy: m.GetHealthy(),
+		ID: m.GetId(), Name: m.GetName(), Role: memberRole(s, m), Health: memberHealth(m), Healthy: m.GetHealthy(),
 		Raft: m.GetAddress(), Serves: m.GetServes(), Term: m.GetTerm(), Behind: m.GetLag(), ClockWarning: m.GetClockWarning(), GraphWarning: m.GetGraphWarning(),
 		Oldest: m.GetFloor(), Newest: m.GetHead(), Applied: m.GetApplied(), LastIndex: m.GetLastIndex(), Snapshot: m.GetSnapshot(),
 		FreeBytes: m.GetFreeBytes(), TotalBytes: m.GetTotalBytes(), NearlyFull: m.GetNearlyFull(),
@@ -136,8 +138,8 @@ func memberData(m *pembav1.Member) memberJSON {
 	if w := m.GetLogWrite(); w != nil {
 		d.LogWriteSeconds = new(w.AsDuration().Seconds())
 	}
-	if s := m.GetSince(); s != nil {
-		d.Since = s.AsTime().UTC().Format(time.RFC3339)
+	if since := m.GetSince(); since != nil {
+		d.Since = since.AsTime().UTC().Format(time.RFC3339)
 	}
 	return d
 }
@@ -148,7 +150,7 @@ func statusData(s *pembav1.StatusResponse) statusJSON {
 		Quorum: s.GetQuorum(), FailureTolerance: s.GetFailureTolerance(), Members: []memberJSON{}, Autopilot: autopilotData(s.GetAutopilot()),
 	}
 	for _, m := range sortedMembers(s.GetMembers()) {
-		d.Members = append(d.Members, memberData(m))
+		d.Members = append(d.Members, memberData(s, m))
 	}
 	voters, answer := countVoters(s)
 	d.QuorumLost = voters > 0 && answer < int(s.GetQuorum())
@@ -163,8 +165,8 @@ var statusColumns = []string{"member", "name", "role", "health", "term", "behind
 
 // statusCells are a member's. people says for whom: they read units, programs
 // numbers.
-func statusCells(m *pembav1.Member, people bool) []string {
-	cells := []string{m.GetId(), m.GetName(), memberRole(m), memberHealth(m)}
+func statusCells(s *pembav1.StatusResponse, m *pembav1.Member, people bool) []string {
+	cells := []string{m.GetId(), m.GetName(), memberRole(s, m), memberHealth(m)}
 	if !m.GetReachable() {
 		return append(cells, "", "", "", "", "", "", "", "", "", m.GetAddress())
 	}
@@ -276,7 +278,7 @@ func statusText(s *pembav1.StatusResponse) string {
 	row([]string{"MEMBER", "NAME", "ROLE", "HEALTH", "TERM", "BEHIND", "CONTACT", "CLOCK", "LOG WRITE", "OLDEST", "NEWEST", "DISK FREE", "BUILD", "RAFT"})
 	var notes []string
 	for _, m := range members {
-		cells := statusCells(m, true)
+		cells := statusCells(s, m, true)
 		if word, reason, ok := strings.Cut(cells[3], ": "); ok { // too long for a table
 			cells[3] = word
 			notes = append(notes, fmt.Sprintf("%s is %s: %s", memberName(m), word, strings.TrimPrefix(reason, "it stopped: ")))
@@ -380,7 +382,7 @@ func printStatus(a *cli.App, s *pembav1.StatusResponse) error {
 	}
 	out := a.List(statusColumns...)
 	for _, m := range sortedMembers(s.GetMembers()) {
-		if err := out.Add(cli.Item{Cells: statusCells(m, a.Format == "table")}); err != nil {
+		if err := out.Add(cli.Item{Cells: statusCells(s, m, a.Format == "table")}); err != nil {
 			return err
 		}
 	}
@@ -414,8 +416,8 @@ func clusterMembersCommand(a *cli.App) *cobra.Command {
 				}
 				out := a.List("member", "name", "role", "raft", "grpc", "http")
 				for _, m := range sortedMembers(s.GetMembers()) {
-					cells := []string{m.GetId(), m.GetName(), memberRole(m), m.GetAddress(), m.GetServes()["grpc"], m.GetServes()["http"]}
-					if err := out.Add(cli.Item{Text: strings.Join(cells[:4], " "), Cells: cells, Value: memberData(m)}); err != nil {
+					cells := []string{m.GetId(), m.GetName(), memberRole(s, m), m.GetAddress(), m.GetServes()["grpc"], m.GetServes()["http"]}
+					if err := out.Add(cli.Item{Text: strings.Join(cells[:4], " "), Cells: cells, Value: memberData(s, m)}); err != nil {
 						return err
 					}
 				}

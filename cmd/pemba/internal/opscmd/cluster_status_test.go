@@ -22,7 +22,7 @@ func TestMemberTerm(t *testing.T) {
 		{"silent", &pembav1.Member{Lag: 3}, "", ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			cells := statusCells(test.m, true)
+			cells := statusCells(nil, test.m, true)
 			if len(cells) != len(statusColumns) {
 				t.Fatalf("%d cells under %d columns", len(cells), len(statusColumns))
 			}
@@ -31,7 +31,7 @@ func TestMemberTerm(t *testing.T) {
 					t.Errorf("the cell is %q, not %q", cells[i], test.cell)
 				}
 			}
-			data, err := json.Marshal(memberData(test.m))
+			data, err := json.Marshal(memberData(nil, test.m))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -39,5 +39,14 @@ func TestMemberTerm(t *testing.T) {
 				t.Errorf("%s", got)
 			}
 		})
+	}
+}
+
+func TestRoleWithoutVote(t *testing.T) {
+	for want, s := range map[string]*pembav1.StatusResponse{"empty node": {}, "read replica": {Cluster: "c", Quorum: 1}} {
+		s.Members = []*pembav1.Member{{Reachable: true}}
+		if role, text := statusData(s).Members[0].Role, statusText(s); role != want || !strings.Contains(text, want) {
+			t.Errorf("role %q, want %q:\n%s", role, want, text)
+		}
 	}
 }
