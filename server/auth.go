@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/netip"
 	"strings"
 	"time"
 
@@ -103,9 +102,9 @@ var (
 		Msg: "too many invalid tokens from this address; try again later", Retry: time.Second / throttle.FailureSecond}
 )
 
-// authenticate returns the caller of a request that comes from an address, or a
-// *denial. authorization is the value of that header.
-func (a *Auth) authenticate(ctx context.Context, from netip.Addr, authorization string) (Identity, error) {
+// authenticate returns the caller of a request, or a *denial.
+// authorization is the value of that header.
+func (a *Auth) authenticate(ctx context.Context, backend *core.Backend, authorization string) (Identity, error) {
 	if !a.tokens {
 		return certified(ctx)
 	}
@@ -116,7 +115,7 @@ func (a *Auth) authenticate(ctx context.Context, from netip.Addr, authorization 
 	if session.IsPassive(ctx) { // the token was valid, so this is no guess
 		return a.identify(ctx, token)
 	}
-	record := a.peers.Record(from)
+	record := a.peers.Record(backend.From(ctx))
 	if record.Blocked() {
 		return Identity{}, errTooManyFailures
 	}
@@ -124,6 +123,7 @@ func (a *Auth) authenticate(ctx context.Context, from netip.Addr, authorization 
 	switch d, denied := errors.AsType[*wire.Denial](err); {
 	case err == nil:
 		record.Succeeded()
+	case backend.CheckClock(ctx) != nil: // the token may be valid, and the client is told to retry
 	case denied && d.Code == codes.PermissionDenied && record.Failed():
 		return Identity{}, errTooManyFailures
 	}

@@ -71,7 +71,7 @@ func (s *Server) authenticateShared(ctx context.Context, method string) error {
 	if t := bearer(token); session.IsToken(t) {
 		who, err = s.sessionIdentity(ctx, t)
 	} else {
-		who, err = s.config.Auth.authenticate(ctx, s.backend.From(ctx), token)
+		who, err = s.config.Auth.authenticate(ctx, s.backend, token)
 	}
 	if err != nil {
 		return err
@@ -215,7 +215,7 @@ func (s *Server) portalCaller(ctx context.Context, method string) (*portal.Calle
 	case s.config.Auth == nil, token == "" && s.config.Auth.tokens:
 		return nil, &portal.Refusal{Fault: portal.NotSignedIn, Msg: "you are not signed in: sign in first"}
 	}
-	who, err := s.config.Auth.authenticate(ctx, s.backend.From(ctx), authorization)
+	who, err := s.config.Auth.authenticate(ctx, s.backend, authorization)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -74,7 +75,7 @@ func (s *Server) checkKey(ctx context.Context, text string) (*Key, error) {
 		if _, err := s.config.Auth.admitKey(ctx, key); outOfScope(err) {
 			return nil, err
 		} else if err != nil {
-			return nil, &portal.Refusal{Fault: portal.NotSignedIn, Msg: err.Error()}
+			return nil, cmp.Or[error](s.backend.CheckClock(ctx), &portal.Refusal{Fault: portal.NotSignedIn, Msg: err.Error()})
 		}
 		record.Succeeded()
 		return key, nil
