@@ -18,7 +18,7 @@ function Abbreviated({ text, short }: { text: string; short: string }) {
       type="button"
       className="app-short-id"
       title={text}
-      aria-label={`${texts.common.copy} ${text}`}
+      aria-label={`${short}, ${texts.common.copy} ${text}`}
       tabIndex={use(IdsTabbable) ? undefined : -1}
       data-copied={copied ? texts.common.copied : undefined}
       onClick={(e) => {
