@@ -195,7 +195,7 @@ func TestMoves_KeepRulesOfVersion6(t *testing.T) {
 	if _, err := r.Propose(t.Context(), Proposal{Tx: movingOld(1)}); !strings.Contains(fmt.Sprint(err), "needs version 7") {
 		t.Errorf("got %v, want a refusal", err)
 	}
-	data, err := (&command{kind: kindMoving, tx: movingOld(1)}).encode() // as release 0.3 proposes it
+	data, err := (&command{kind: kindTransaction, tx: movingOld(1)}).encode() // as release 0.3 proposes it
 	if err == nil {
 		_, err = r.retryUntilKnown(t.Context(), data, false)
 	}
