@@ -116,9 +116,14 @@ func TestCompareAccessAuthors(t *testing.T) {
 }
 
 func TestCompareAccessAtLimit(t *testing.T) {
-	h := start(t, func(c *server.Config) { c.Limits.Engine.Candidates = 2 })
+	h := start(t, func(c *server.Config) { c.Limits.Engine.CandidateBytes = 20_000 })
 	h.writeSchema(comparedSchema)
-	h.write("document:a#banned@user:ana", "document:b#banned@user:ana", "document:b#banned@user:bo", "document:b#banned@user:cy")
+	h.write("document:a#banned@user:ana", "document:b#banned@user:ana")
+	var groups []string
+	for i := range 200 {
+		groups = append(groups, fmt.Sprintf("document:b#viewer@group:g%d#member", i))
+	}
+	h.write(groups...)
 	r := planOf("viewer + banned")
 	found, first := h.compareAccess(r)
 	if len(found) != 1 || first.GetComplete() || !strings.Contains(first.GetLimit(), "document:b") {

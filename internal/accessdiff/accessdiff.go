@@ -1,13 +1,17 @@
 // Package accessdiff finds the checks whose results differ between two engines.
 //
-// Checking every pair is too slow, so it narrows them first. scope.go and resources.go select
-// the permissions and resources that the change can reach. term.go writes a permission of one
-// resource as a formula over its relationships, and align.go cancels what both sides share.
-// Only subjects below the remainder can be affected: suspects.go collects these, once for each
-// shared group. results.go then asks the engines, which alone decide the results.
+// scope.go, subjects.go and resources.go select what the change can reach. evaluate.go computes
+// each permission for all subjects at once, as sets (set.go). A set that several resources use,
+// or that the change cannot reach, is evaluated once. results.go compares the sets of both sides.
+//
+// Sets cannot decide two cases. If a check may fail, on a caveat, the depth limit or a cycle
+// through an exclusion, the engine is asked. If a subject is conditional on both sides, its
+// condition may have changed: term.go writes the permission as a formula over relationships,
+// align.go cancels what both sides share, and suspects.go collects the subjects below the rest.
 package accessdiff
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -28,7 +32,7 @@ type Comparison struct {
 	Unlisted  bool
 	Renamings []engine.Renaming // already applied to After.Reader
 
-	Permissions       []Name        // empty: every permission, and no relation
+	Permissions       []Name        // empty: every permission
 	Resource, Subject engine.Object // empty fields match everything
 
 	// Without Permissions, relations are compared if no permission uses them, if Checked names
@@ -41,7 +45,10 @@ type Comparison struct {
 	// Visible, if not nil, restricts resources and subjects to some types.
 	Visible func(typeName string) bool
 
-	mostSuspects int // replaces defaultSuspects, so that tests can use small worlds
+	// Started, if not nil, gets a function that counts the resources that Run will visit.
+	Started func(total func() (uint64, error))
+
+	maxToggled int // replaces defaultMaxToggled, so that tests can use small worlds
 }
 
 // Name is a relation or permission of a type.
@@ -49,6 +56,10 @@ type Name struct{ Type, Relation string }
 
 // String returns "type#relation".
 func (n Name) String() string { return n.Type + "#" + n.Relation }
+
+func (n Name) subject(id string) engine.Subject {
+	return engine.Subject{Object: engine.Object{Type: n.Type, ID: id}, Relation: n.Relation}
+}
 
 // Kind classifies a difference.
 type Kind uint8
@@ -65,14 +76,12 @@ type Result struct {
 	Err   error // why there is no result
 }
 
-func (r Result) equal(o Result) bool { return r.State == o.State && (r.Err == nil) == (o.Err == nil) }
-
 // Difference is a check whose result differs, or may differ.
 type Difference struct {
 	Kind          Kind
 	Resource      engine.Object
 	Permission    string
-	Subject       engine.Object // the wildcard stands for all of its type except Exceptions
+	Subject       engine.Subject // the wildcard stands for all of its type except Exceptions
 	Exceptions    []string
 	Before, After Result
 }
@@ -93,60 +102,81 @@ const (
 // run is the state of one call of Run.
 type run struct {
 	*Comparison
-	ctx   context.Context
-	sides [2]*engine.Engine
-	steps int
+	algebra
+	ctx              context.Context
+	sides            [2]*engine.Engine
+	err              error // the first failure of an evaluation
+	steps, evaluated int
 
 	affected       map[Name]bool
 	changedCaveats map[string]bool
 	edits          map[engine.SetRef][]engine.Object // changed direct subjects; nil unless Changed is the whole change
-	reached        map[engine.SetRef]bool            // the sets above Changed; nil if unknown
+	reached        map[engine.Object]bool            // the objects above Changed; nil if unknown
+	kinds          []*subjectKind
 
+	slots    map[string]int // the number of formulas of each type
+	objects  map[engine.Object]*object
+	stack    []frame
 	vertices map[vertexKey]*vertex
 	open     []*vertex
-	weight   int // of vertices
+	bytes    int // of objects and vertices
+}
+
+func (c *Comparison) newRun(ctx context.Context) *run {
+	r := &run{
+		Comparison: c, algebra: newAlgebra(cmp.Or(c.maxToggled, defaultMaxToggled)), ctx: ctx, sides: [2]*engine.Engine{&c.Before, &c.After},
+		slots: map[string]int{}, objects: map[engine.Object]*object{}, vertices: map[vertexKey]*vertex{},
+	}
+	r.findAffected()
+	return r
+}
+
+func (r *run) fail(err error) {
+	if r.err == nil {
+		r.err = err
+	}
 }
 
 // Run calls visit for each examined resource after resume, in the order of type and id, with
-// all its differences in the order of permission and subject. It returns the errors of visit,
+// its changes in the order of permission and kind of subjects. It returns the errors of visit,
 // ctx and the Readers, *engine.LimitError and *CaveatError.
-func (c *Comparison) Run(ctx context.Context, resume engine.Object, visit func(engine.Object, []Difference) error) error {
-	r := &run{Comparison: c, ctx: ctx, sides: [2]*engine.Engine{&c.Before, &c.After}, vertices: map[vertexKey]*vertex{}}
-	r.findAffected()
+func (c *Comparison) Run(ctx context.Context, resume engine.Object, visit func(engine.Object, []Change) error) error {
+	r := c.newRun(ctx)
+	r.findKinds()
 	targets := r.targets()
-	if err := r.climb(targets); err != nil {
+	if err := r.climb(); err != nil {
 		return err
 	}
-	for _, ofType := range targets {
-		typeName, from := ofType[0].Type, ""
-		if typeName < resume.Type {
-			continue
-		} else if typeName == resume.Type {
-			from = resume.ID
-		}
-		err := r.eachResource(typeName, from, func(o engine.Object) error {
-			found, err := r.compareResource(o, ofType)
-			if err != nil {
-				return fmt.Errorf("comparing %s: %w", o, err)
-			}
-			return visit(o, found)
+	if c.Started != nil {
+		c.Started(func() (total uint64, _ error) {
+			err := r.eachResource(targets, resume, func(engine.Object, []target) error { total++; return nil })
+			return total, err
 		})
-		if err != nil {
-			return err
-		}
 	}
-	return nil
+	var found []Change
+	return r.eachResource(targets, resume, func(o engine.Object, ofType []target) (err error) {
+		if found, err = r.compareResource(found[:0], o, ofType); err != nil {
+			return fmt.Errorf("comparing %s: %w", o, err)
+		}
+		return visit(o, found)
+	})
 }
 
 // stepsPerPause is the number of reads and checks between two pauses.
 const stepsPerPause = 32
 
-// step lets other requests go first at intervals, and fails if the comparison has to end.
+// step pauses at intervals, and fails if the comparison has to end.
 func (r *run) step() error {
-	if r.steps++; r.steps%stepsPerPause == 0 && r.Before.Pause != nil {
-		if err := r.Before.Pause(r.ctx); err != nil {
-			return err
-		}
+	if r.steps++; r.steps%stepsPerPause == 0 {
+		return r.pause()
+	}
+	return r.ctx.Err()
+}
+
+// pause lets other requests go first.
+func (r *run) pause() error {
+	if r.Before.Pause != nil {
+		return r.Before.Pause(r.ctx)
 	}
 	return r.ctx.Err()
 }

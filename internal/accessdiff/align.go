@@ -98,7 +98,7 @@ func (x *expansion) matchAtoms(was, is []atom, compare func(a, b atom) int) (onl
 			onlyIs, is = append(onlyIs, is[0]), is[1:]
 		default:
 			if was[0].kind == link {
-				x.next = append(x.next, vertexKey{forChanges, was[0].object, [2]string{was[0].relation, is[0].relation}})
+				x.next = append(x.next, vertexKey{purpose: forChanges, object: was[0].object, names: [2]string{was[0].relation, is[0].relation}})
 			}
 			was, is = was[1:], is[1:]
 		}

@@ -9,89 +9,58 @@ import (
 )
 
 const (
-	mostReached = 300_000 // sets above a change; beyond that, all resources are examined
-	idsPerPage  = 512
+	maxReached = 300_000 // objects above a change; beyond that, all resources are examined
+	idsPerPage = 512
 )
 
-var errTooWide = errors.New("the change reaches too many sets")
+var errTooWide = errors.New("the change reaches too many objects")
 
-// use is a way in which a set depends on another.
-type use struct {
-	by      *schema.Relation
-	via     string // the relation that names the other object; "" for the same object
-	subject string // the subject relation of those relationships
+// upward is a kind of relationships through which an affected set depends on another.
+type upward struct {
+	via     Name
+	subject string // relation
 }
 
-// uses returns the inverse dependencies below the targets. Unlike Relation.Up, it covers
-// every operand.
-func uses(s *schema.Schema, targets [][]target) map[Name][]use {
-	all, seen := map[Name][]use{}, map[*schema.Relation]bool{}
-	var enter func(*schema.Relation)
-	add := func(of *schema.Relation, u use) {
-		if of != nil {
-			all[nameOf(of)] = append(all[nameOf(of)], u)
-			enter(of)
-		}
-	}
-	enter = func(q *schema.Relation) {
-		if seen[q] {
-			return
-		}
-		seen[q] = true
-		for i, kind := range subjectKinds(q) {
-			add(q.Allowed[i].Relation, use{q, q.Name, kind.Relation})
-		}
-		for todo := []schema.Expr{q.Expr}; len(todo) > 0; todo = todo[1:] {
-			switch x := todo[0].(type) {
-			case *schema.Ref:
-				add(x.Relation, use{by: q})
-			case *schema.ArrowExpr:
-				add(x.Left, use{by: q})
-				for i, kind := range subjectKinds(x.Left) {
-					add(x.Targets[i], use{q, x.Left.Name, kind.Relation})
-				}
-			case *schema.Union:
-				todo = append(todo, x.Of...)
-			case *schema.Intersection:
-				todo = append(todo, x.Of...)
-			case *schema.Exclusion:
-				todo = append(todo, x.Base, x.Minus)
+// upwardLinks returns them by the type of their subjects.
+func (r *run) upwardLinks() map[string][]upward {
+	all := map[string][]upward{}
+	add := func(via *schema.Relation, target func(allowed int) *schema.Relation) {
+		for i, kind := range subjectKinds(via) {
+			u := upward{nameOf(via), kind.Relation}
+			if q := target(i); q != nil && r.affected[nameOf(q)] && !slices.Contains(all[kind.Type], u) {
+				all[kind.Type] = append(all[kind.Type], u)
 			}
 		}
 	}
-	for _, t := range slices.Concat(targets...) {
-		enter(s.Relation(t.Type, t.Relation))
+	for _, q := range r.Before.Schema.Relations() {
+		add(q, func(i int) *schema.Relation { return q.Allowed[i].Relation })
+		eachArrow(q.Expr, func(x *schema.ArrowExpr) { add(x.Left, func(i int) *schema.Relation { return x.Targets[i] }) })
 	}
 	return all
 }
 
-// climb finds the sets above the changed relationships. One side suffices, because the path
+// climb finds the objects above the changed relationships. One side suffices, because the path
 // from a set down to its nearest change exists on both.
-func (r *run) climb(targets [][]target) error {
+func (r *run) climb() error {
 	if r.edits == nil || r.Resource.ID != "" {
 		return nil
 	}
-	users, reached := uses(r.Before.Schema, targets), map[engine.SetRef]bool{}
-	var todo []engine.SetRef
-	add := func(o engine.Object, relation string) {
-		if set := (engine.SetRef{Object: o, Relation: relation}); !reached[set] {
-			reached[set], todo = true, append(todo, set)
+	links, reached := r.upwardLinks(), map[engine.Object]bool{}
+	var todo []engine.Object
+	add := func(o engine.Object) {
+		if !reached[o] {
+			reached[o], todo = true, append(todo, o)
 		}
 	}
 	for _, c := range r.Changed {
-		add(c.Resource, c.Relation)
+		add(c.Resource)
 	}
 	for ; len(todo) > 0; todo = todo[1:] {
-		set := todo[0]
-		for _, u := range users[Name{set.Object.Type, set.Relation}] {
-			if u.via == "" {
-				add(set.Object, u.by.Name)
-				continue
-			}
+		for _, u := range links[todo[0].Type] {
 			err := r.eachEntry(func(from string) ([]engine.Entry, bool, error) {
-				return r.Before.Reader.Resources(engine.Subject{Object: set.Object, Relation: u.subject}, u.by.Type.Name, u.via, from)
+				return r.Before.Reader.Resources(engine.Subject{Object: todo[0], Relation: u.subject}, u.via.Type, u.via.Relation, from)
 			}, func(e engine.Entry) error {
-				if add(engine.Object{Type: u.by.Type.Name, ID: e.ID}, u.by.Name); len(reached) > mostReached {
+				if add(engine.Object{Type: u.via.Type, ID: e.ID}); len(reached) > maxReached {
 					return errTooWide
 				}
 				return nil
@@ -118,8 +87,8 @@ func (r *run) resourceSources(typeName string) (ids []string, indexes []engine.E
 	case r.Resource.ID != "":
 		add(r.Resource)
 	case r.reached != nil:
-		for set := range r.reached {
-			add(set.Object)
+		for o := range r.reached {
+			add(o)
 		}
 	default:
 		indexes = r.Indexes
@@ -131,8 +100,31 @@ func (r *run) resourceSources(typeName string) (ids []string, indexes []engine.E
 	return sortedSet(ids), indexes
 }
 
-// eachResource calls f for the resources after an id that may have differences, in order.
-func (r *run) eachResource(typeName, from string, f func(engine.Object) error) error {
+// eachResource calls f for the resources after resume that may have differences, in order.
+func (r *run) eachResource(targets [][]target, resume engine.Object, f func(engine.Object, []target) error) error {
+	for _, ofType := range targets {
+		typeName, from := ofType[0].Type, ""
+		if typeName < resume.Type {
+			continue
+		} else if typeName == resume.Type {
+			from = resume.ID
+		}
+		err := r.eachOfType(typeName, from, func(o engine.Object) error {
+			if r.Visible != nil && r.reached == nil && r.Resource.ID == "" { // hidden types may name it
+				if ok, err := r.exists(o); !ok {
+					return err
+				}
+			}
+			return f(o, ofType)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *run) eachOfType(typeName, from string, f func(engine.Object) error) error {
 	known, indexes := r.resourceSources(typeName)
 	for {
 		for len(known) > 0 && known[0] <= from {
@@ -150,6 +142,8 @@ func (r *run) eachResource(typeName, from string, f func(engine.Object) error) e
 		}
 		if ids = sortedSet(ids); len(ids) == 0 {
 			return nil
+		} else if err := r.pause(); err != nil {
+			return err
 		}
 		for _, from = range ids[:min(len(ids), idsPerPage)] {
 			if from == engine.Wildcard {
@@ -162,7 +156,7 @@ func (r *run) eachResource(typeName, from string, f func(engine.Object) error) e
 	}
 }
 
-// exists reports whether a relationship names an object on either side. An index may also
+// exists reports whether a visible relationship names an object on either side. An index may also
 // list deleted objects, on which "self" would differ.
 func (r *run) exists(o engine.Object) (bool, error) {
 	for _, e := range r.sides {
@@ -173,7 +167,7 @@ func (r *run) exists(o engine.Object) (bool, error) {
 				if q.Type.Name == o.Type {
 					page, _, err = e.Reader.Subjects(o, q.Name, kind.Type, kind.Relation, "")
 				}
-				if err == nil && len(page) == 0 && kind.Type == o.Type {
+				if err == nil && len(page) == 0 && kind.Type == o.Type && r.visible(q.Type.Name) {
 					page, _, err = e.Reader.Resources(engine.Subject{Object: o, Relation: kind.Relation}, q.Type.Name, q.Name, "")
 				}
 				if err != nil || len(page) > 0 {

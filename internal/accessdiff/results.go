@@ -2,202 +2,140 @@ package accessdiff
 
 import (
 	"cmp"
-	"maps"
-	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
 )
 
 // CheckedAs returns the subject to check for that of a difference. For the wildcard, it has
 // an id that no relationship can name.
-func CheckedAs(subject engine.Object) engine.Subject {
-	if subject.ID == engine.Wildcard {
+func CheckedAs(subject engine.Subject) engine.Subject {
+	if subject.IsWildcard() {
 		subject.ID = "(anybody else)"
 	}
-	return engine.Subject{Object: subject}
+	return subject
 }
 
-func (r *run) compareResource(o engine.Object, targets []target) ([]Difference, error) {
-	if r.weight > mostWeight {
-		clear(r.vertices)
-		r.weight = 0
-	}
-	var found []Difference
-	for _, t := range targets {
-		q := question{run: r, target: t, resource: o, found: found}
-		if err := q.compare(); err != nil {
-			return nil, err
+// compareResource appends the changes of a resource.
+func (r *run) compareResource(found []Change, resource engine.Object, targets []target) ([]Change, error) {
+	o := r.object(resource)
+	for i := range targets {
+		if r.trim() {
+			o = r.object(resource)
 		}
-		found = q.found
+		q := question{run: r, target: &targets[i], Change: Change{Resource: resource, Permission: targets[i].Relation, subjects: targets[i].kind}}
+		if q.compare(o); r.err != nil {
+			return nil, r.err
+		} else if len(q.classes) > 0 {
+			found = append(found, q.Change)
+		}
 	}
-	if len(found) > 0 && r.reached == nil && r.Resource.ID == "" {
-		if ok, err := r.exists(o); !ok {
+	if !o.linked {
+		r.bytes -= o.bytes
+		delete(r.objects, resource)
+	}
+	if len(found) > 0 && !o.stored && r.Resource.ID == "" {
+		if ok, err := r.exists(resource); !ok {
 			return nil, err
 		}
 	}
 	return found, r.step()
 }
 
-// question compares one permission of one resource.
+// question compares one target on one resource.
 type question struct {
 	*run
-	target   target
-	resource engine.Object
-	suspects map[engine.Object]bool // read when first needed
-	found    []Difference
+	Change
+	target *target
 }
 
-// results are those of both sides, by subject id.
-type results map[string][2]Result
+// failed extends engine.State by the outcome of a check without a result.
+const failed = engine.Yes + 1
 
-func (q *question) key(p purpose) vertexKey { return vertexKey{p, q.resource, q.target.names} }
+// partition divides all subjects by their outcome.
+type partition [failed + 1]set
 
-func (q *question) compare() error {
-	change, err := q.summarize(q.key(forChanges))
-	if err != nil || !change.changed && !q.target.reachDiffers {
-		return err
+func (q *question) compare(o *object) {
+	var sides [2]partition
+	unknown := nobody
+	for side, f := range q.target.formulas {
+		c := q.evaluate(f, o)
+		v := c.value.get()
+		if int(c.height) > cmp.Or(q.Before.Limits.Depth, engine.DefaultDepth) {
+			v.unknown = everybody
+		}
+		sides[side], unknown = partition{v.possible.not(), q.minus(v.possible, v.allowed), v.allowed}, q.or(unknown, v.unknown)
 	}
-	shape, err := q.summarize(q.key(forHeight))
-	if err != nil {
-		return err
+	if unknown = q.and(unknown, q.subjects.selected); unknown != nobody {
+		if !q.below(forChanges).changed && !q.reachDiffers(q.target) {
+			return
+		}
+		for side := range sides {
+			q.check(side, &sides[side], unknown)
+		}
+	} else if sides[before] == sides[after] && sides[before][engine.Conditional] == nobody {
+		return
 	}
-	// A cycle or the depth limit can also take the result from a subject that is no suspect.
-	fragile := q.target.unstratified || shape.height > cmp.Or(q.Before.Limits.Depth, engine.DefaultDepth)
-	for _, subjectType := range q.target.subjectTypes {
-		var all results
-		switch {
-		case q.Subject.ID != "":
-			all, err = q.check(subjectType, []engine.Object{q.Subject})
-		case fragile || slices.Contains(change.subjects, wildcard(subjectType)):
-			all, err = q.checkEverybody(subjectType)
-		case change.many:
-			all, err = q.lookUp(subjectType)
-		default:
-			all, err = q.check(subjectType, change.subjects)
-		}
-		if err != nil {
-			return err
-		}
-		if err := q.report(subjectType, all); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func wildcard(subjectType string) engine.Object {
-	return engine.Object{Type: subjectType, ID: engine.Wildcard}
-}
-
-// defined reports whether a side can be asked. If not, it denies.
-func (q *question) defined(side int, subjectType string) bool {
-	s := q.sides[side].Schema
-	return s.Type(subjectType) != nil && s.Relation(q.resource.Type, q.target.names[side]) != nil
-}
-
-// check checks those of the subjects that have the type.
-func (q *question) check(subjectType string, subjects []engine.Object) (results, error) {
-	all := results{}
-	for _, s := range subjects {
-		if s.Type != subjectType {
-			continue
-		}
-		var pair [2]Result
-		for side, e := range q.sides {
-			if !q.defined(side, subjectType) {
-				continue
-			}
-			answer, err := e.Check(q.ctx, q.resource, q.target.names[side], CheckedAs(s))
-			if err != nil && !engine.Unanswerable(err) {
-				return nil, err
-			}
-			pair[side] = Result{answer.State, err}
-		}
-		all[s.ID] = pair
-		if err := q.step(); err != nil {
-			return nil, err
-		}
-	}
-	return all, nil
-}
-
-func (q *question) checkEverybody(subjectType string) (results, error) {
-	named, err := q.allSubjects(q.key(forMembers))
-	if err != nil {
-		return nil, err
-	}
-	named[wildcard(subjectType)] = true
-	return q.check(subjectType, slices.Collect(maps.Keys(named)))
-}
-
-// lookUp merges two lookups. It leaves wildcards and failures to checks, because a lookup does
-// not name every subject that these concern.
-func (q *question) lookUp(subjectType string) (results, error) {
-	all := results{}
-	for side, e := range q.sides {
-		if !q.defined(side, subjectType) {
-			continue
-		}
-		for s, err := range e.LookupSubjects(q.ctx, q.resource, q.target.names[side], subjectType, "", "") {
-			if s.ID == engine.Wildcard || err != nil && engine.Unanswerable(err) {
-				return q.checkEverybody(subjectType)
-			}
-			if err := cmp.Or(err, q.step()); err != nil {
-				return nil, err
-			}
-			pair := all[s.ID]
-			pair[side].State = s.State
-			if all[s.ID] = pair; pair[before].State == engine.Yes && pair[after].State == engine.Yes {
-				delete(all, s.ID)
+	for was := range failed + 1 {
+		for is := range failed + 1 {
+			if was != is || was == engine.Conditional || was == failed {
+				q.classify(was, is, q.and(q.and(sides[before][was], sides[after][is]), q.subjects.selected))
 			}
 		}
 	}
-	return all, nil
 }
 
-// report adds the differences among the results, the wildcard's first.
-func (q *question) report(subjectType string, all results) error {
-	everybody, first := all[engine.Wildcard], len(q.found)
-	if err := q.classify(wildcard(subjectType), everybody); err != nil {
-		return err
-	}
-	general := len(q.found) > first
-	delete(all, engine.Wildcard)
-	for _, id := range slices.Sorted(maps.Keys(all)) {
-		pair := all[id]
-		if general {
-			if pair[before].equal(everybody[before]) && pair[after].equal(everybody[after]) {
-				continue
-			}
-			q.found[first].Exceptions = append(q.found[first].Exceptions, id)
-		}
-		if err := q.classify(engine.Object{Type: subjectType, ID: id}, pair); err != nil {
-			return err
-		}
-	}
-	return nil
+func (q *question) below(p purpose) summary {
+	return q.summarize(vertexKey{p, q.subjects, q.Change.Resource, q.target.names}).summary
 }
 
-// classify adds a difference if the results make one.
-func (q *question) classify(subject engine.Object, pair [2]Result) (err error) {
-	d := Difference{Kind: Unsure, Resource: q.resource, Permission: q.target.Relation, Subject: subject, Before: pair[before], After: pair[after]}
+// check replaces the outcomes of some subjects by those that the engine finds.
+func (q *question) check(side int, p *partition, subjects set) {
+	e, k := q.sides[side], q.subjects
+	if q.target.formulas[side] == nil || e.Schema.Type(k.Type) == nil || k.Relation != "" && e.Schema.Relation(k.Type, k.relations[side]) == nil {
+		return
+	}
+	named := subjects
+	if subjects.complement {
+		named = q.and(subjects, q.or(q.below(forMembers).subjects, q.setOf(stranger)))
+	}
+	for outcome := range p {
+		p[outcome] = q.minus(p[outcome], subjects)
+	}
+	var numbers [len(p)][]uint32
+	q.errors[side] = map[uint32]error{}
+	for n := range named.listed.all {
+		answer, err := e.Check(q.ctx, q.Change.Resource, q.target.names[side], CheckedAs(Name{k.Type, k.relations[side]}.subject(k.ids[n])))
+		if err != nil && engine.Unanswerable(err) {
+			answer.State, q.errors[side][n], err = failed, err, nil
+		}
+		if q.fail(cmp.Or(err, q.step())); q.err != nil {
+			return
+		}
+		if numbers[answer.State] = append(numbers[answer.State], n); n == stranger {
+			p[answer.State] = q.or(p[answer.State], q.minus(subjects, named))
+		}
+	}
+	for outcome := range p {
+		p[outcome] = q.or(p[outcome], q.setOf(numbers[outcome]...))
+	}
+}
+
+// classify adds the subjects with two outcomes, as far as these make a difference.
+func (q *question) classify(was, is engine.State, subjects set) {
+	kind := Unsure
 	switch {
-	case d.Before.equal(d.After):
-		if d.Before.Err == nil && d.Before.State != engine.Conditional {
-			return nil
+	case subjects == nobody:
+	case was == is:
+		if suspects := q.below(forChanges).subjects; !suspects.has(stranger) {
+			subjects = q.and(subjects, suspects)
 		}
-		if q.suspects == nil {
-			q.suspects, err = q.allSubjects(q.key(forChanges))
-		}
-		if !q.suspects[subject] && !q.suspects[wildcard(subject.Type)] {
-			return err
-		}
-	case d.Before.Err != nil || d.After.Err != nil:
-	case d.Before.State < d.After.State:
-		d.Kind = Gained
+	case was == failed || is == failed:
+	case was < is:
+		kind = Gained
 	default:
-		d.Kind = Lost
+		kind = Lost
 	}
-	q.found = append(q.found, d)
-	return nil
+	if subjects != nobody {
+		q.classes = append(q.classes, class{kind, [2]engine.State{was, is}, subjects})
+	}
 }

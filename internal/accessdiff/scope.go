@@ -2,6 +2,8 @@ package accessdiff
 
 import (
 	"cmp"
+	"context"
+	"maps"
 	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -29,9 +31,10 @@ func (c *Comparison) Validate() error {
 			}
 		}
 	}
+	selected := c.selection()
 	for _, e := range []*engine.Engine{&c.Before, &c.After} { // a suspended permission would seem unaffected
 		for _, r := range e.Schema.Relations() {
-			if e.Refuse != nil && c.selects(r) && e.Refuse(r) != nil {
+			if e.Refuse != nil && selected[nameOf(r)] && e.Refuse(r) != nil {
 				return e.Refuse(r)
 			}
 		}
@@ -50,31 +53,69 @@ func (c *Comparison) Successor(n Name) Name {
 	return n
 }
 
-func (c *Comparison) selects(r *schema.Relation) bool {
-	if c.Resource.Type != "" && c.Resource.Type != r.Type.Name {
-		return false
-	}
-	if len(c.Permissions) == 0 {
-		return r.IsPermission()
-	}
-	return slices.Contains(c.Permissions, nameOf(r)) || slices.Contains(c.Permissions, c.Successor(nameOf(r)))
-}
+func (c *Comparison) visible(typeName string) bool { return c.Visible == nil || c.Visible(typeName) }
 
-// NewPermissions returns the selected permissions that exist only afterwards, in order. They
-// are not compared.
-func (c *Comparison) NewPermissions() []Name {
-	old := map[Name]bool{}
-	for _, r := range c.Before.Schema.Relations() {
-		old[c.Successor(nameOf(r))] = true
-	}
-	var added []Name
-	for _, r := range c.After.Schema.Relations() {
-		if !old[nameOf(r)] && c.selects(r) {
-			added = append(added, nameOf(r))
+// selection has the names of both schemas that the restrictions allow, and whether each is compared.
+func (c *Comparison) selection() map[Name]bool {
+	selected := map[Name]bool{}
+	for _, e := range []*engine.Engine{&c.Before, &c.After} {
+		used := c.usedByPermissions(e.Schema)
+		for _, q := range e.Schema.Relations() {
+			switch n := nameOf(q); {
+			case !c.visible(n.Type) || c.Resource.Type != "" && c.Resource.Type != n.Type:
+			case len(c.Permissions) > 0:
+				if slices.Contains(c.Permissions, n) || slices.Contains(c.Permissions, c.Successor(n)) {
+					selected[n] = true
+				}
+			case q.IsPermission() || !e.OpenFGA: // a model's relations are compiled to permissions
+				selected[n] = selected[n] || q.IsPermission() || c.AllRelations || !used[q] || slices.Contains(c.Checked, n)
+			}
 		}
 	}
-	slices.SortFunc(added, Name.compare)
-	return added
+	return selected
+}
+
+// usedByPermissions returns the visible permissions and all that they depend on.
+func (c *Comparison) usedByPermissions(s *schema.Schema) map[*schema.Relation]bool {
+	used := map[*schema.Relation]bool{}
+	for _, q := range s.Relations() {
+		if q.IsPermission() && !used[q] && c.visible(q.Type.Name) {
+			for _, needed := range append(s.Needs(q), q) {
+				used[needed] = true
+			}
+		}
+	}
+	return used
+}
+
+// Coverage is the extent of a comparison within its restrictions. The lists are sorted.
+type Coverage struct {
+	Permissions, Relations int    // compared
+	New                    []Name // not compared, because they exist only afterwards
+	Omitted                []Name // affected relations that only count through their permissions
+}
+
+// Coverage returns what Run compares, and what it leaves out.
+func (c *Comparison) Coverage() (v Coverage) {
+	r, selected, successors := c.newRun(context.Background()), c.selection(), map[Name]bool{}
+	for _, q := range c.Before.Schema.Relations() {
+		successors[c.Successor(nameOf(q))] = true
+	}
+	for _, n := range slices.SortedFunc(maps.Keys(selected), Name.compare) {
+		switch q := c.Before.Schema.Relation(n.Type, n.Relation); {
+		case q == nil:
+			if selected[n] && !successors[n] {
+				v.New = append(v.New, n)
+			}
+		case q.IsPermission():
+			v.Permissions++
+		case selected[n]:
+			v.Relations++
+		case r.affected[n]:
+			v.Omitted = append(v.Omitted, n)
+		}
+	}
+	return v
 }
 
 // findAffected finds the relations and permissions that the change can reach in either schema.
@@ -128,56 +169,54 @@ func (r *run) redefined() map[Name]bool {
 	return changed
 }
 
-// target is a permission to compare.
+// target is a permission to compare for one kind of subjects.
 type target struct {
 	Name
-	names        [2]string // on each side
-	subjectTypes []string  // sorted
-	unstratified bool
-	reachDiffers bool // a check may enter an unchanged set on one side only, and fail there
+	kind     *subjectKind
+	names    [2]string   // on each side
+	formulas [2]*formula // nil where it is not defined
 }
 
 // targets returns the selected and affected permissions in order, grouped by type.
-func (r *run) targets() [][]target {
-	var all [][]target
-	for _, t := range r.Before.Schema.Types() {
-		var ofType []target
-		for _, q := range t.Members {
-			is := r.After.Schema.Relation(t.Name, q.Name) // a relation may have become a permission
-			if r.affected[nameOf(q)] && (r.selects(q) || is != nil && r.selects(is)) {
-				ofType = append(ofType, r.target(nameOf(q)))
-			}
+func (r *run) targets() (all [][]target) {
+	selected := r.selection()
+	for _, n := range slices.SortedFunc(maps.Keys(selected), Name.compare) {
+		if !selected[n] || !r.affected[n] || r.Before.Schema.Relation(n.Type, n.Relation) == nil {
+			continue
 		}
-		if len(ofType) > 0 {
-			slices.SortFunc(ofType, func(a, b target) int { return a.compare(b.Name) })
-			all = append(all, ofType)
+		for _, k := range r.kinds {
+			t, ok := r.target(n, k)
+			if last := len(all) - 1; ok && last >= 0 && all[last][0].Type == n.Type {
+				all[last] = append(all[last], t)
+			} else if ok {
+				all = append(all, []target{t})
+			}
 		}
 	}
 	return all
 }
 
-func (r *run) target(n Name) target {
-	t := target{Name: n, names: [2]string{n.Relation, r.Successor(n).Relation}}
+// target reports whether such subjects can have the permission on either side.
+func (r *run) target(n Name, k *subjectKind) (t target, reachable bool) {
+	t = target{Name: n, kind: k, names: [2]string{n.Relation, r.Successor(n).Relation}}
+	var relations [2]*schema.Relation
 	for side, e := range r.sides {
 		q := e.Schema.Relation(n.Type, t.names[side])
-		if q == nil {
-			continue
-		}
-		t.unstratified = t.unstratified || q.Unstratified
-		for _, s := range e.Schema.Types() {
-			if q.Reaches(s.Name, "") && (r.Subject.Type == "" || r.Subject.Type == s.Name) {
-				t.subjectTypes = append(t.subjectTypes, s.Name)
-			}
-		}
+		relations[side], reachable = q, reachable || q != nil && q.Reaches(k.Type, k.relations[side])
 	}
-	t.subjectTypes = sortedSet(t.subjectTypes)
-	if q := r.Before.Schema.Relation(n.Type, n.Relation); q != nil && r.Before.Schema != r.After.Schema {
-		t.reachDiffers = slices.ContainsFunc(append(r.Before.Schema.Needs(q), q), func(was *schema.Relation) bool {
-			is := r.After.Schema.Relation(was.Type.Name, was.Name)
-			return is != nil && slices.ContainsFunc(t.subjectTypes, func(s string) bool { return was.Reaches(s, "") != is.Reaches(s, "") })
-		})
+	for side := 0; reachable && side < len(relations); side++ {
+		t.formulas[side] = r.formula(k, side, relations[side])
 	}
-	return t
+	return t, reachable
+}
+
+// reachDiffers reports whether a check may enter an unchanged set on one side only, and fail there.
+func (r *run) reachDiffers(t *target) bool {
+	q, k := t.formulas[before].relation, t.kind
+	return r.Before.Schema != r.After.Schema && slices.ContainsFunc(append(r.Before.Schema.Needs(q), q), func(was *schema.Relation) bool {
+		is := r.After.Schema.Relation(was.Type.Name, was.Name)
+		return is != nil && was.Reaches(k.Type, k.relations[before]) != is.Reaches(k.Type, k.relations[after])
+	})
 }
 
 func sortedSet(list []string) []string {

@@ -97,6 +97,7 @@ type termReader struct {
 	side    int
 	object  engine.Object
 	purpose purpose
+	kind    *subjectKind
 	path    []*schema.Relation // the permissions being inlined
 	size    int
 }
@@ -111,7 +112,7 @@ func (r *run) read(k vertexKey, side int) (term, error) {
 	if q == nil {
 		return term{}, nil
 	}
-	b := termReader{run: r, side: side, object: k.object, purpose: k.purpose}
+	b := termReader{run: r, side: side, object: k.object, purpose: k.purpose, kind: k.kind}
 	return b.term(&schema.Ref{Relation: q})
 }
 
@@ -126,7 +127,7 @@ func (b *termReader) add(t *term, x schema.Expr) error {
 	b.size++
 	switch x := x.(type) {
 	case *schema.Self:
-		t.atoms = append(t.atoms, atom{kind: direct, object: b.object})
+		b.addSelf(t, "")
 	case *schema.Ref:
 		return b.addSet(t, x.Relation)
 	case *schema.ArrowExpr:
@@ -154,7 +155,15 @@ func (b *termReader) addOperation(t *term, op operator, of ...schema.Expr) (err 
 	return err
 }
 
+// addSelf adds the object, or one of its usersets, as a subject.
+func (b *termReader) addSelf(t *term, relation string) {
+	if b.wants(engine.Subject{Object: b.object, Relation: relation}) {
+		t.atoms = append(t.atoms, atom{kind: direct, object: b.object})
+	}
+}
+
 func (b *termReader) addSet(t *term, q *schema.Relation) error {
+	b.addSelf(t, q.Name)
 	switch {
 	case !q.IsPermission():
 		return b.addRelation(t, q)
@@ -171,7 +180,7 @@ func (b *termReader) addSet(t *term, q *schema.Relation) error {
 func (b *termReader) addRelation(t *term, q *schema.Relation) error {
 	onlyEdits := b.purpose == forChanges && b.edits != nil
 	for _, kind := range subjectKinds(q) {
-		if kind.Relation != "" || b.purpose != forHeight && !onlyEdits {
+		if kind.Relation != "" || kind == b.kind.Name && !onlyEdits {
 			if err := b.addList(t, q, kind, kind.Relation); err != nil {
 				return err
 			}
@@ -221,7 +230,7 @@ func (b *termReader) addList(t *term, q *schema.Relation, kind Name, linked stri
 
 func (b *termReader) addRelationship(t *term, q *schema.Relation, s engine.Subject, trait *engine.Trait, linked string) error {
 	e := b.sides[b.side]
-	if !trait.Alive(e.Now) || e.OpenFGA && !engine.Conforms(q, &s, trait) || linked == "" && !b.wants(s.Object) {
+	if !trait.Alive(e.Now) || e.OpenFGA && !engine.Conforms(q, &s, trait) || linked == "" && !b.wants(s) {
 		return nil
 	}
 	a := atom{kind: direct, object: s.Object, relation: linked}
@@ -242,7 +251,9 @@ func (b *termReader) addRelationship(t *term, q *schema.Relation, s engine.Subje
 }
 
 // wants reports whether a subject or wildcard matters for the selected subjects.
-func (c *Comparison) wants(o engine.Object) bool {
-	s := c.Subject
-	return s.Type == "" || s.Type == o.Type && (s.ID == "" || s.ID == o.ID || o.ID == engine.Wildcard)
+func (b *termReader) wants(s engine.Subject) (selected bool) {
+	if s.Type == b.kind.Type && s.Relation == b.kind.relations[b.side] {
+		_, selected = b.kind.number(s.ID)
+	}
+	return selected
 }

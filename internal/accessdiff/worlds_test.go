@@ -2,6 +2,7 @@ package accessdiff
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -88,7 +89,7 @@ func newTrial(seed uint64, options schema.Options) *trial {
 	default:
 		x.changeRelationships()
 	}
-	x.Indexes, x.mostSuspects = []engine.Enumerator{index(x.was.Relationships)}, x.IntN(2)
+	x.Indexes, x.maxToggled, x.Usersets = []engine.Enumerator{index(x.was.Relationships)}, x.IntN(2), true
 	for _, q := range x.Before.Schema.Relations() {
 		if q.IsPermission() || x.IntN(4) == 0 || len(x.Permissions) == 0 {
 			x.Permissions = append(x.Permissions, nameOf(q))
@@ -173,26 +174,46 @@ func (x *trial) rename() {
 type pair struct {
 	resource   engine.Object
 	permission string
-	subject    engine.Object
+	subject    engine.Subject
 }
 
-// differences runs the comparison, and checks their order.
+// differences runs the comparison, and checks their order and their tally.
 func (x *trial) differences(t *testing.T, resume engine.Object) map[pair]Difference {
-	found, last := map[pair]Difference{}, pair{}
-	err := x.Run(t.Context(), resume, func(_ engine.Object, list []Difference) error {
-		for _, d := range list {
-			p := pair{d.Resource, d.Permission, d.Subject}
-			if cmp.Or(compareObjects(last.resource, p.resource), cmp.Compare(last.permission, p.permission), compareObjects(last.subject, p.subject)) >= 0 || p.resource.ID == "deleted" {
-				return fmt.Errorf("%v follows %v", p, last)
+	found, last, tally := map[pair]Difference{}, pair{}, Tally{}
+	var remaining uint64
+	x.Started = func(total func() (uint64, error)) { remaining = must(total()) }
+	err := x.Run(t.Context(), resume, func(_ engine.Object, changes []Change) error {
+		for _, c := range changes {
+			tally.Add(&c)
+			for d := range c.All() {
+				p := pair{d.Resource, d.Permission, d.Subject}
+				if slices.Compare(last.order(), p.order()) >= 0 || p.resource.ID == "deleted" {
+					return fmt.Errorf("%v follows %v", p, last)
+				}
+				found[p], last = d, p
 			}
-			found[p], last = d, p
 		}
+		remaining--
 		return nil
 	})
-	if err != nil {
-		t.Fatalf("world %d: %v", x.was.Seed, err)
+	if err = cmp.Or(err, checkTally(&tally, found)); err != nil || remaining != 0 {
+		t.Fatalf("world %d: %v, with %d resources remaining", x.was.Seed, err, remaining)
 	}
 	return found
+}
+
+func (p pair) order() []string {
+	return []string{p.resource.Type, p.resource.ID, p.permission, p.subject.Type, p.subject.Relation, p.subject.ID}
+}
+
+// on returns the pair under the names of a side, and whether that defines them.
+func (x *trial) on(side int, p pair) (pair, bool) {
+	s := x.Before.Schema
+	if side == after {
+		s, p.permission = x.After.Schema, x.Successor(Name{p.resource.Type, p.permission}).Relation
+		p.subject.Relation = x.Successor(Name{p.subject.Type, p.subject.Relation}).Relation
+	}
+	return p, s.Relation(p.resource.Type, p.permission) != nil
 }
 
 func outcomeOf(r Result) enginetest.Outcome {
@@ -204,15 +225,14 @@ func outcomeOf(r Result) enginetest.Outcome {
 
 // outcomes asks the references about a pair. Cycle stands for every failure.
 func (x *trial) outcomes(t *testing.T, references [2]*enginetest.Reference, p pair) (out [2]enginetest.Outcome) {
-	names := [2]string{p.permission, x.Successor(Name{p.resource.Type, p.permission}).Relation}
 	for side, e := range []*engine.Engine{&x.Before, &x.After} {
-		switch {
-		case e.Schema.Relation(p.resource.Type, names[side]) == nil:
+		switch p, defined := x.on(side, p); {
+		case !defined:
 		case e.Limits.Depth > 0: // the reference has no depth limit
-			a, err := e.Check(t.Context(), p.resource, names[side], engine.Subject{Object: p.subject})
+			a, err := e.Check(t.Context(), p.resource, p.permission, p.subject)
 			out[side] = outcomeOf(Result{a.State, err})
 		default:
-			out[side] = min(references[side].Check(p.resource, names[side], engine.Subject{Object: p.subject}), enginetest.Cycle)
+			out[side] = min(references[side].Check(p.resource, p.permission, p.subject), enginetest.Cycle)
 		}
 	}
 	return out
@@ -221,17 +241,18 @@ func (x *trial) outcomes(t *testing.T, references [2]*enginetest.Reference, p pa
 // likeStranger reports whether a named subject has the same access as an unnamed one. Whether
 // its check reaches the depth limit can still depend on unrelated relationships, through pruning.
 func (x *trial) likeStranger(references [2]*enginetest.Reference, p pair) bool {
-	stranger := engine.Object{Type: p.subject.Type, ID: "stranger"}
-	names := [2]string{p.permission, x.Successor(Name{p.resource.Type, p.permission}).Relation}
-	for side, e := range []*engine.Engine{&x.Before, &x.After} {
-		check := func(o engine.Object) enginetest.Outcome {
-			return references[side].Check(p.resource, names[side], engine.Subject{Object: o})
-		}
-		if e.Schema.Relation(p.resource.Type, names[side]) != nil && check(p.subject) != check(stranger) {
+	for side, reference := range references {
+		p, defined := x.on(side, p)
+		if defined && reference.Check(p.resource, p.permission, p.subject) != reference.Check(p.resource, p.permission, withID(p.subject, "stranger")) {
 			return false
 		}
 	}
-	return p.subject != stranger
+	return p.subject.ID != "stranger"
+}
+
+func withID(s engine.Subject, id string) engine.Subject {
+	s.ID = id
+	return s
 }
 
 func (x *trial) pairs(references [2]*enginetest.Reference) (all []pair) {
@@ -239,12 +260,17 @@ func (x *trial) pairs(references [2]*enginetest.Reference) (all []pair) {
 	for _, name := range references[before].Types() {
 		ids[name] = sortedSet(slices.Concat(references[before].Objects(name), references[after].Objects(name)))
 	}
-	r := run{Comparison: &x.Comparison, sides: [2]*engine.Engine{&x.Before, &x.After}}
+	r := x.newRun(context.Background())
+	r.edits = nil // also the subjects that the change does not name
+	r.findKinds()
 	for _, n := range x.Permissions {
-		for _, subjectType := range r.target(n).subjectTypes {
-			for _, subject := range append([]string{"stranger"}, ids[subjectType]...) {
+		for _, k := range r.kinds {
+			if _, reachable := r.target(n, k); !reachable {
+				continue
+			}
+			for _, subject := range append([]string{"stranger"}, ids[k.Type]...) {
 				for _, id := range ids[n.Type] {
-					all = append(all, pair{engine.Object{Type: n.Type, ID: id}, n.Relation, engine.Object{Type: subjectType, ID: subject}})
+					all = append(all, pair{engine.Object{Type: n.Type, ID: id}, n.Relation, k.subject(subject)})
 				}
 			}
 		}
@@ -265,7 +291,7 @@ func (x *trial) verify(t *testing.T, found map[pair]Difference, census map[strin
 		if !listed && x.Before.Limits.Depth > 0 && x.likeStranger(references, p) {
 			continue
 		}
-		if all, ok := found[pair{p.resource, p.permission, wildcard(p.subject.Type)}]; ok && !listed && !slices.Contains(all.Exceptions, p.subject.ID) {
+		if all, ok := found[pair{p.resource, p.permission, withID(p.subject, engine.Wildcard)}]; ok && !listed && !slices.Contains(all.Exceptions, p.subject.ID) {
 			d, listed = all, true
 			census["wildcard"]++
 		}
@@ -287,7 +313,9 @@ func (x *trial) verify(t *testing.T, found map[pair]Difference, census map[strin
 		if d.Kind != kind || listed && want != [2]enginetest.Outcome{outcomeOf(d.Before), outcomeOf(d.After)} {
 			t.Fatalf("world %d, %v: got %+v, want %s %v\n%s\n%s\n%v\nchanged: %v", x.was.Seed, p, d, why, want, x.was.Schema, x.is.Schema, x.was.Relationships, x.Changed)
 		}
-		if census[why]++; listed && p.resource == p.subject {
+		if census[why]++; listed && p.subject.Relation != "" {
+			census["userset"]++
+		} else if listed && p.resource == p.subject.Object {
 			census["self"]++
 		}
 		if listed && x.was.Schema == x.is.Schema && !x.Unlisted && !slices.ContainsFunc(x.Changed, func(r engine.Relationship) bool { return r.Resource == p.resource }) {
@@ -330,7 +358,7 @@ func TestWorlds(t *testing.T) {
 		x.verify(t, x.differences(t, engine.Object{}), census)
 	}
 	t.Log(census)
-	for _, feature := range strings.Fields("gain loss failure condition wildcard self linked") {
+	for _, feature := range strings.Fields("gain loss failure condition wildcard self userset linked") {
 		if census[feature] == 0 {
 			t.Errorf("no difference of the kind %q", feature)
 		}

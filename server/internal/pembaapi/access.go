@@ -11,6 +11,7 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 )
 
@@ -72,13 +73,19 @@ func sendComparison(stream pembav1.AccessService_CompareAccessServer, c *accessd
 			return stream.Send(m)
 		}
 	}
-	var plan *pembav1.ModelPlan
+	if key := scope.Of(ctx); before == nil && !key.AllTypes() {
+		c.Visible = key.Type
+	}
+	if err := c.Validate(); err != nil {
+		return err
+	}
+	head := summaryHead(c, views)
 	if views.proposed != nil && r.Cursor == "" {
-		if plan, err = before.Plan(ctx, views.before.Snap.Snapshot, after); err != nil {
+		if head.ModelPlan, err = before.Plan(ctx, views.before.Snap.Snapshot, after); err != nil {
 			return err
 		}
 	}
-	report := &accessReport{comparison: c, request: r, send: send, last: views.resume, before: before, after: after}
+	report := &accessReport{comparison: c, request: r, send: send, last: views.resume, before: before, after: after, head: head}
 	report.addAuthors = func(d *pembav1.AccessDifference) error {
 		return cmp.Or(addComparedAuthors(ctx, views.before, c.Before.Reader, d.ExplanationBefore.GetSteps()),
 			addComparedAuthors(ctx, views.after, c.After.Reader, d.ExplanationAfter.GetSteps()))
@@ -87,9 +94,6 @@ func sendComparison(stream pembav1.AccessService_CompareAccessServer, c *accessd
 	if err != nil {
 		return err
 	}
-	summary.ModelPlan = plan
-	summary.BeforeAt, summary.BeforeRevision = views.before.Token(), uint64(views.before.Snap.Revision())
-	summary.AfterAt, summary.AfterRevision = views.after.Token(), uint64(views.after.Snap.Revision())
 	if !summary.Complete {
 		summary.Cursor = views.cursor(r, report.last)
 	}
@@ -111,7 +115,7 @@ func toComparison(r *pembav1.CompareAccessRequest) (c *accessdiff.Comparison, er
 	if r.StoreId != "" {
 		convert = toStoreTypeOrObject
 	}
-	c = &accessdiff.Comparison{}
+	c = &accessdiff.Comparison{Usersets: r.Usersets, AllRelations: r.AllRelations}
 	if c.Resource, err = convert("resource", r.Resource); err != nil {
 		return nil, err
 	}

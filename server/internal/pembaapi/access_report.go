@@ -4,7 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -28,45 +29,39 @@ const (
 // accessReport runs a comparison of any origin, and sends its differences and progress.
 type accessReport struct {
 	comparison    *accessdiff.Comparison
-	request       *pembav1.CompareAccessRequest // for examples, all_differences and explain
+	request       *pembav1.CompareAccessRequest // for the choice of examples and differences
 	send          func(*pembav1.CompareAccessResponse) error
 	last          engine.Object  // the last resource that is completely reported
 	before, after *openfga.State // nil for the main schema
+	addAuthors    func(*pembav1.AccessDifference) error
+	head          *pembav1.AccessSummary // what is known before the comparison
 
-	addAuthors func(*pembav1.AccessDifference) error // optional
+	tally     accessdiff.Tally
+	examples  map[*accessdiff.Count]*sentExamples
+	resources uint64
+	total     func() (uint64, error)
+	counting  bool // total is running
 
-	tallies                map[accessdiff.Name]*accessTally
-	resources, differences uint64
-	batch                  []*pembav1.AccessDifference
-	batchBytes             int
-	reported               time.Time
+	batch      []*pembav1.AccessDifference
+	batchBytes int
+	reported   time.Time
 }
 
-// accessTally counts the differences of one permission.
-type accessTally struct {
-	count            pembav1.AccessCount
-	subjects         map[engine.Object]bool
-	lastID           string
-	named, wildcards uint64
-}
+// sentExamples counts the examples of one permission.
+type sentExamples struct{ objects, usersets, wildcards int }
 
-// run returns the summary without its revisions and cursor. It is incomplete at the deadline
-// and at any limit.
+// run returns the summary without its cursor. It is incomplete at the deadline and at any limit.
 func (p *accessReport) run(ctx context.Context, deadline time.Time) (*pembav1.AccessSummary, error) {
 	c := p.comparison
-	if err := c.Validate(); err != nil {
-		return nil, err
-	}
-	p.tallies, p.reported = map[accessdiff.Name]*accessTally{}, time.Now()
+	p.examples, p.reported = map[*accessdiff.Count]*sentExamples{}, time.Now()
+	c.Started = func(total func() (uint64, error)) { p.total = sync.OnceValues(total) }
 	c.Before.Pause = func(limited context.Context) error { return cmp.Or(p.progress(), core.Pause(ctx), limited.Err()) }
 	c.After.Pause = c.Before.Pause
 	limited, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	err := c.Run(limited, p.last, func(o engine.Object, found []accessdiff.Difference) error {
-		for i := range found {
-			if err := p.add(ctx, &found[i]); err != nil {
-				return err
-			}
+	err := c.Run(limited, p.last, func(o engine.Object, found []accessdiff.Change) error {
+		if err := p.addResource(ctx, found); err != nil {
+			return err
 		}
 		p.last = o
 		p.resources++
@@ -74,10 +69,12 @@ func (p *accessReport) run(ctx context.Context, deadline time.Time) (*pembav1.Ac
 	})
 	summary := p.summary()
 	_, atLimit := errors.AsType[*engine.LimitError](err)
-	_, undefined := errors.AsType[*accessdiff.CaveatError](err)
+	caveat, undefined := errors.AsType[*accessdiff.CaveatError](err)
 	switch {
 	case err == nil:
 		summary.Complete = true
+	case undefined && c.Visible != nil && !c.Visible(caveat.Relationship.Resource.Type):
+		summary.Limit = "the schema lacks a caveat that relationships outside the key's types use"
 	case atLimit || undefined:
 		summary.Limit = p.before.Reword(err.Error())
 	case errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil:
@@ -88,32 +85,24 @@ func (p *accessReport) run(ctx context.Context, deadline time.Time) (*pembav1.Ac
 	return summary, p.flush()
 }
 
-func (p *accessReport) summary() *pembav1.AccessSummary {
-	s := &pembav1.AccessSummary{Resources: p.resources}
-	for _, t := range p.tallies {
-		t.count.Subjects, t.count.Everybody = uint64(len(t.subjects)), t.wildcards > 0
-		s.Permissions = append(s.Permissions, &t.count)
-	}
-	slices.SortFunc(s.Permissions, func(a, b *pembav1.AccessCount) int {
-		return cmp.Or(cmp.Compare(a.ResourceType, b.ResourceType), cmp.Compare(a.Permission, b.Permission))
-	})
-	for _, n := range p.comparison.NewPermissions() {
-		s.NewPermissions = append(s.NewPermissions, p.before.PlainType(n.String()))
-	}
-	return s
-}
-
 func (p *accessReport) progress() error {
-	if time.Since(p.reported) < progressInterval {
+	if p.counting || time.Since(p.reported) < progressInterval {
 		return nil
 	}
-	p.reported = time.Now()
 	if err := p.flush(); err != nil {
 		return err
 	}
-	return p.send(&pembav1.CompareAccessResponse{
-		Progress: &pembav1.AccessProgress{Resources: p.resources, Differences: p.differences, ResourceType: p.before.PlainType(p.last.Type)},
-	})
+	m := &pembav1.AccessProgress{Resources: p.resources, ResourceType: p.before.PlainType(p.last.Type), Partial: p.summary()}
+	for _, c := range m.Partial.Permissions {
+		m.Differences += c.Gained + c.Lost + c.Unsure
+	}
+	if p.counting = true; p.total != nil {
+		if total, err := p.total(); err == nil { // otherwise the comparison meets the same error
+			m.Total = total
+		}
+	}
+	p.counting, p.reported = false, time.Now()
+	return p.send(&pembav1.CompareAccessResponse{Progress: m})
 }
 
 func (p *accessReport) flush() error {
@@ -124,53 +113,70 @@ func (p *accessReport) flush() error {
 	return p.send(&pembav1.CompareAccessResponse{Differences: batch})
 }
 
-// count counts a difference, and reports whether it is an example.
-func (p *accessReport) count(d *accessdiff.Difference) bool {
-	name := accessdiff.Name{Type: d.Resource.Type, Relation: d.Permission}
-	t := p.tallies[name]
-	if t == nil {
-		t = &accessTally{count: pembav1.AccessCount{ResourceType: p.before.PlainType(name.Type), Permission: name.Relation}, subjects: map[engine.Object]bool{}}
-		p.tallies[name] = t
+// addResource counts and sends the changes of a resource.
+func (p *accessReport) addResource(ctx context.Context, changes []accessdiff.Change) error {
+	fingerprints := map[uint64]bool{}
+	for len(changes) > 0 {
+		n, count := 1, p.tally.Add(&changes[0])
+		for ; n < len(changes) && changes[n].Permission == count.Relation; n++ {
+			p.tally.Add(&changes[n])
+		}
+		limit := int(cmp.Or(p.request.Examples, defaultExamples))
+		if fingerprints[count.Fingerprint] {
+			limit = 1
+		}
+		if fingerprints[count.Fingerprint] = p.request.FoldExamples; p.examples[count] == nil {
+			p.examples[count] = &sentExamples{}
+		}
+		for i := range n {
+			if err := p.addChange(ctx, &changes[i], p.examples[count], limit); err != nil {
+				return err
+			}
+		}
+		changes = changes[n:]
 	}
-	switch p.differences++; d.Kind {
-	case accessdiff.Gained:
-		t.count.Gained++
-	case accessdiff.Lost:
-		t.count.Lost++
-	case accessdiff.Unsure:
-		t.count.Unsure++
-	}
-	if t.subjects[d.Subject] = true; t.lastID != d.Resource.ID {
-		t.lastID = d.Resource.ID
-		t.count.Resources++
-	}
-	seen := &t.named
-	if d.Subject.ID == engine.Wildcard {
-		seen = &t.wildcards
-	}
-	*seen++
-	return *seen <= uint64(cmp.Or(p.request.Examples, defaultExamples))
+	return nil
 }
 
-func (p *accessReport) add(ctx context.Context, d *accessdiff.Difference) error {
-	example := p.count(d)
-	if !example && !p.request.AllDifferences {
-		return nil
+func (p *accessReport) addChange(ctx context.Context, c *accessdiff.Change, sent *sentExamples, limit int) error {
+	named := &sent.objects
+	if c.Usersets() {
+		named = &sent.usersets
 	}
-	out := fromDifference(d)
-	out.Resource.ObjectType, out.Subject.ObjectType = p.before.PlainType(d.Resource.Type), p.before.PlainType(d.Subject.Type)
-	out.Reason = p.before.Reword(out.Reason)
-	if out.Example = example; example {
-		name := accessdiff.Name{Type: d.Resource.Type, Relation: d.Permission}
-		var errBefore, errAfter error
-		out.ExplanationBefore, errBefore = p.explain(ctx, p.before, &p.comparison.Before, name, d, d.Kind == accessdiff.Lost, out)
-		out.ExplanationAfter, errAfter = p.explain(ctx, p.after, &p.comparison.After, p.comparison.Successor(name), d, d.Kind == accessdiff.Gained, out)
-		if err := cmp.Or(errBefore, errAfter); err != nil {
+	differences := c.Differences(sent.wildcards < limit, max(limit-*named, 0))
+	if p.request.AllDifferences {
+		differences = c.All()
+	}
+	for d := range differences {
+		n := named
+		if d.Subject.IsWildcard() {
+			n = &sent.wildcards
+		}
+		if err := p.add(ctx, &d, *n < limit); err != nil {
 			return err
 		}
+		*n++
 	}
-	if example && p.addAuthors != nil {
-		if err := p.addAuthors(out); err != nil {
+	return nil
+}
+
+func (p *accessReport) add(ctx context.Context, d *accessdiff.Difference, example bool) error {
+	name, c := accessdiff.Name{Type: d.Resource.Type, Relation: d.Permission}, p.comparison
+	withheld := (example || d.Kind == accessdiff.Unsure) && c.Visible != nil && cmp.Or(
+		core.MayReveal(ctx, c.Before.Schema, name.Type, name.Relation),
+		core.MayReveal(ctx, c.After.Schema, name.Type, c.Successor(name).Relation)) != nil
+	out := fromDifference(d)
+	out.Resource.ObjectType, out.Subject.ObjectType = p.before.PlainType(d.Resource.Type), p.before.PlainType(d.Subject.Type)
+	if out.Reason = p.before.Reword(out.Reason); withheld {
+		out.Reason, _, _ = strings.Cut(out.Reason, ":")
+	}
+	if out.Example = example; example && !withheld {
+		var errBefore, errAfter error
+		renamed := *d
+		renamed.Subject.Relation = c.Successor(accessdiff.Name{Type: d.Subject.Type, Relation: d.Subject.Relation}).Relation
+		out.ExplanationBefore, errBefore = p.explain(ctx, p.before, &c.Before, name, d, d.Kind == accessdiff.Lost, out)
+		out.ExplanationAfter, errAfter = p.explain(ctx, p.after, &c.After, c.Successor(name), &renamed, d.Kind == accessdiff.Gained, out)
+		if err := cmp.Or(errBefore, errAfter, p.addAuthors(out)); err != nil {
 			return err
 		}
 	}
@@ -178,13 +184,14 @@ func (p *accessReport) add(ctx context.Context, d *accessdiff.Difference) error 
 	if p.batchBytes += proto.Size(out); p.batchBytes < differenceBytes {
 		return nil
 	}
-	return p.flush()
+	return cmp.Or(p.flush(), core.Pause(ctx))
 }
 
 // explain returns the explanation of one side, if it was requested. For the side that grants,
 // it also sets out.GrantedBy.
 func (p *accessReport) explain(ctx context.Context, in *openfga.State, e *engine.Engine, name accessdiff.Name, d *accessdiff.Difference, grants bool, out *pembav1.AccessDifference) (*pembav1.ExplainResponse, error) {
-	if !grants && !p.request.Explain || e.Schema.Relation(name.Type, name.Relation) == nil || e.Schema.Type(d.Subject.Type) == nil {
+	if !grants && !p.request.Explain || e.Schema.Relation(name.Type, name.Relation) == nil || e.Schema.Type(d.Subject.Type) == nil ||
+		d.Subject.Relation != "" && e.Schema.Relation(d.Subject.Type, d.Subject.Relation) == nil {
 		return nil, nil
 	}
 	answer, root, err := e.Explain(ctx, d.Resource, name.Relation, accessdiff.CheckedAs(d.Subject))
@@ -219,7 +226,8 @@ func (p *accessReport) explain(ctx context.Context, in *openfga.State, e *engine
 func fromDifference(d *accessdiff.Difference) *pembav1.AccessDifference {
 	out := &pembav1.AccessDifference{
 		Kind: pembav1.AccessDifference_Kind(d.Kind), Resource: wire.FromObject(d.Resource), Permission: d.Permission,
-		Subject: wire.FromObject(d.Subject), Before: fromResult(d.Before), After: fromResult(d.After), Exceptions: d.Exceptions,
+		Subject: wire.FromObject(d.Subject.Object), SubjectRelation: d.Subject.Relation,
+		Before: fromResult(d.Before), After: fromResult(d.After), Exceptions: d.Exceptions,
 	}
 	switch {
 	case d.After.Err != nil:

@@ -161,9 +161,11 @@ func (p *Plan) wrongGrants(ctx context.Context, src Source, grants []*entry, now
 		for _, r := range (effect.Model{Schemas: p.config.Schemas[i : i+1]}).Roots() {
 			c.Permissions = append(c.Permissions, accessdiff.Name{Type: r.Type.Name, Relation: r.Name})
 		}
-		err := c.Run(ctx, engine.Object{}, func(_ engine.Object, found []accessdiff.Difference) error {
-			for _, d := range found {
-				g.add(ctx, &current, d)
+		err := c.Run(ctx, engine.Object{}, func(_ engine.Object, found []accessdiff.Change) error {
+			for _, change := range found {
+				for d := range change.All() {
+					g.add(ctx, &current, d)
+				}
 			}
 			return cmp.Or(ctx.Err(), p.config.Pause(ctx))
 		})
@@ -179,15 +181,11 @@ func (g *gains) add(ctx context.Context, current *engine.Engine, d accessdiff.Di
 	if d.Kind == accessdiff.Lost || d.After.Err != nil || d.After.State == engine.No {
 		return
 	}
-	subject := engine.Subject{Object: d.Subject}
-	if subject.IsWildcard() {
-		subject.ID = "pemba-any-subject" // a wildcard cannot be checked
-	}
-	if a, err := current.Check(ctx, d.Resource, d.Permission, subject); err == nil && (a.State == engine.Yes || a.State == d.After.State) {
+	if a, err := current.Check(ctx, d.Resource, d.Permission, accessdiff.CheckedAs(d.Subject)); err == nil && (a.State == engine.Yes || a.State == d.After.State) {
 		return
 	}
-	g.resources[d.Resource], g.subjects[d.Subject], g.subjects[engine.Object{Type: d.Subject.Type}] = true, true, true
-	pair := [2]engine.Object{d.Resource, d.Subject}
+	g.resources[d.Resource], g.subjects[d.Subject.Object], g.subjects[engine.Object{Type: d.Subject.Type}] = true, true, true
+	pair := [2]engine.Object{d.Resource, d.Subject.Object}
 	if _, pending := g.pairs[pair]; pending {
 		g.pairs[pair] = true
 	}

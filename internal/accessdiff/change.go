@@ -1,0 +1,71 @@
+package accessdiff
+
+import (
+	"cmp"
+	"iter"
+	"math"
+	"slices"
+
+	"github.com/pemba-authz/pemba/engine"
+)
+
+// Change is the differences of one permission on one resource, for one kind of subjects. It is
+// valid until the function that received it returns.
+type Change struct {
+	Resource   engine.Object
+	Permission string
+
+	subjects *subjectKind
+	classes  []class
+	errors   [2]map[uint32]error
+}
+
+// class is the subjects that have the same outcome before, and the same after.
+type class struct {
+	kind     Kind
+	outcomes [2]engine.State
+	subjects set
+}
+
+// Usersets reports whether the subjects are usersets.
+func (c *Change) Usersets() bool { return c.subjects.Relation != "" }
+
+// All yields every difference, by subject.
+func (c *Change) All() iter.Seq[Difference] { return c.Differences(true, math.MaxInt) }
+
+// Differences yields that of the wildcard if it is requested, and then up to limit others, by id.
+func (c *Change) Differences(wildcard bool, limit int) iter.Seq[Difference] {
+	return func(yield func(Difference) bool) {
+		var ids []string
+		for _, x := range c.classes {
+			if !x.subjects.complement && limit > 0 {
+				ids = append(ids, c.subjects.sorted(x.subjects.listed.all, limit)...)
+			} else if x.subjects.complement && wildcard {
+				d := c.difference(stranger)
+				if d.Exceptions = c.subjects.sorted(x.subjects.listed.all, math.MaxInt); !yield(d) {
+					return
+				}
+			}
+		}
+		slices.Sort(ids)
+		for _, id := range ids[:min(len(ids), limit)] {
+			if !yield(c.difference(c.subjects.numbers[id])) {
+				return
+			}
+		}
+	}
+}
+
+func (c *Change) difference(n uint32) Difference {
+	x := c.classes[slices.IndexFunc(c.classes, func(x class) bool { return x.subjects.has(n) })]
+	var results [2]Result
+	for side, outcome := range x.outcomes {
+		if results[side].State = outcome; outcome == failed {
+			results[side] = Result{Err: cmp.Or(c.errors[side][n], c.errors[side][stranger])}
+		}
+	}
+	return Difference{
+		Kind: x.kind, Resource: c.Resource, Permission: c.Permission, Subject: c.subjects.subject(c.subjects.ids[n]),
+		Before: results[before], After: results[after],
+	}
+}

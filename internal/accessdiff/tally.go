@@ -1,0 +1,143 @@
+package accessdiff
+
+import (
+	"cmp"
+	"hash/maphash"
+	"maps"
+	"slices"
+
+	"github.com/pemba-authz/pemba/engine"
+)
+
+// Tally counts the changes of one run without listing their subjects. The zero value is empty.
+type Tally struct {
+	counts map[Name]*Count
+	totals map[totalKey]*Total
+}
+
+// Count has the differences of a permission. A wildcard counts as one subject.
+type Count struct {
+	Name
+	Differences [Unsure + 1]uint64 // by Kind
+	Subjects    uint64
+	Everybody   bool
+	Fingerprint uint64 // equal for permissions with the same differences
+	resources
+
+	byKind map[*subjectKind]*subjectUnion
+}
+
+// Total has the differences of one Kind for one kind of subjects.
+type Total struct {
+	Kind    Kind
+	Subject Name
+	subjectUnion
+	resources
+
+	kind        *subjectKind
+	permissions map[*Count]bool
+}
+
+type totalKey struct {
+	kind     Kind
+	subjects *subjectKind
+}
+
+// resources counts distinct resources that arrive in order.
+type resources struct {
+	Resources uint64
+	last      engine.Object
+}
+
+func (r *resources) count(o engine.Object) {
+	if o != r.last {
+		r.Resources, r.last = r.Resources+1, o
+	}
+}
+
+type subjectUnion struct {
+	Everybody bool
+	named     bitmap
+	recent    *members
+}
+
+// add returns the number of new subjects.
+func (u *subjectUnion) add(s set) uint64 {
+	had := u.named.size
+	if s.complement && !u.Everybody {
+		u.Everybody = true
+		return 1
+	} else if !s.complement && s.listed != u.recent {
+		u.recent = s.listed
+		u.named.add(s.listed)
+	}
+	return uint64(u.named.size - had)
+}
+
+// Add counts a change, and returns the count of its permission.
+func (t *Tally) Add(c *Change) *Count {
+	if t.counts == nil {
+		t.counts, t.totals = map[Name]*Count{}, map[totalKey]*Total{}
+	}
+	name := Name{c.Resource.Type, c.Permission}
+	count := t.counts[name]
+	if count == nil {
+		count = &Count{Name: name, byKind: map[*subjectKind]*subjectUnion{}}
+		t.counts[name] = count
+	}
+	if count.count(c.Resource); count.byKind[c.subjects] == nil {
+		count.byKind[c.subjects] = &subjectUnion{}
+	}
+	for _, x := range c.classes {
+		count.add(c, x)
+		key := totalKey{x.kind, c.subjects}
+		total := t.totals[key]
+		if total == nil {
+			total = &Total{Kind: x.kind, Subject: c.subjects.Name, kind: c.subjects, permissions: map[*Count]bool{}}
+			t.totals[key] = total
+		}
+		total.add(x.subjects)
+		total.count(c.Resource)
+		total.permissions[count] = true
+	}
+	return count
+}
+
+func (n *Count) add(c *Change, x class) {
+	size := x.subjects.listed.len()
+	if x.subjects.complement {
+		size, n.Everybody = 1, true
+	}
+	n.Differences[x.kind] += uint64(size)
+	n.Subjects += n.byKind[c.subjects].add(x.subjects)
+	hash := maphash.Comparable(hashSeed, struct {
+		resource   engine.Object
+		kind       *subjectKind
+		listed     uint64
+		outcomes   [2]engine.State
+		complement bool
+	}{c.Resource, c.subjects, x.subjects.listed.fingerprint(), x.outcomes, x.subjects.complement})
+	n.Fingerprint ^= maphash.Comparable(hashSeed, hash) // hashed once, the fields of several changes can cancel out
+}
+
+func compareCounts(a, b *Count) int { return a.compare(b.Name) }
+
+// Counts returns the permissions with differences, in order.
+func (t *Tally) Counts() []*Count { return slices.SortedFunc(maps.Values(t.counts), compareCounts) }
+
+// Totals returns the totals by Kind, and objects before usersets.
+func (t *Tally) Totals() []*Total {
+	return slices.SortedFunc(maps.Values(t.totals), func(a, b *Total) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Subject.Relation, b.Subject.Relation), a.Subject.compare(b.Subject))
+	})
+}
+
+// Subjects returns the number of distinct subjects without the wildcard, and the first ids.
+func (t *Total) Subjects(limit int) (uint64, []string) {
+	return uint64(t.named.size), t.kind.sorted((&members{base: &t.named}).all, limit)
+}
+
+// Permissions returns the permissions that contribute to the total, in order.
+func (t *Total) Permissions() []*Count {
+	return slices.SortedFunc(maps.Keys(t.permissions), compareCounts)
+}
