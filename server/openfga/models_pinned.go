@@ -8,6 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/openfga/model"
+	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -25,12 +27,37 @@ func (t *State) Models(ctx context.Context) ([]*schema.Schema, error) {
 	return v.models(ctx)
 }
 
-// models compiles equal models once, because some applications write theirs at every start.
+// Earlier returns the store under each distinct model before its newest, newest first. Copies of
+// the newest model are omitted if the other side of the comparison also has that model.
+func (t *State) Earlier(ctx context.Context, snap *replica.Snapshot, other *State) (earlier []*State, _ error) {
+	if t.Model == nil {
+		return nil, nil
+	}
+	skip := ""
+	if other.Model.ID != t.Model.ID {
+		skip = t.Model.ID
+	}
+	err := (&view{knownStore: t.known, service: t.service, snap: snap}).eachModel(ctx, skip, func(m *model.Model) {
+		if pinned := *t; m.ID != t.Model.ID {
+			pinned.Model = m
+			earlier = append(earlier, &pinned)
+		}
+	})
+	return earlier, err
+}
+
 func (v *view) models(ctx context.Context) ([]*schema.Schema, error) {
-	all, seen := []*schema.Schema{}, map[[sha256.Size]byte]bool{}
-	err := forEach(v.snap.DocumentsBackward(ctx, v.Space.models(), ""), func(part store.Document) error {
+	all := []*schema.Schema{}
+	err := v.eachModel(ctx, "", func(m *model.Model) { all = append(all, m.Schema) })
+	return all, err
+}
+
+// eachModel visits equal models once, because some applications write theirs at every start.
+func (v *view) eachModel(ctx context.Context, skipID string, visit func(*model.Model)) error {
+	seen := map[[sha256.Size]byte]bool{}
+	return forEach(v.snap.DocumentsBackward(ctx, v.Space.models(), ""), func(part store.Document) error {
 		id, first := strings.CutSuffix(strings.TrimPrefix(part.Key, v.Space.models()), partKey("/", 0))
-		if !first {
+		if !first || id == skipID {
 			return nil
 		}
 		source, err := v.readModel(ctx, id)
@@ -48,9 +75,8 @@ func (v *view) models(ctx context.Context) ([]*schema.Schema, error) {
 		if is[*refusal](err) { // an invalid model answers nothing
 			return nil
 		} else if err == nil {
-			all = append(all, m.Schema)
+			visit(m)
 		}
 		return err
 	})
-	return all, err
 }

@@ -25,9 +25,11 @@ type State struct {
 	Prefix    model.Prefix
 	Namespace store.Namespace
 	Model     *model.Model // nil if the store has none
+	Empty     bool         // from StatesAt: the store was absent or had no model, so no tuple counts
 
 	service *Service
 	known   *knownStore
+	deleted bool // StatesAt found it only in the past
 }
 
 // StateAt returns a store at the revision of snap, with the given model, or else the newest
@@ -41,13 +43,21 @@ func (s *Service) StateAt(ctx context.Context, snap *replica.Snapshot, id, model
 	if err != nil {
 		return nil, err
 	}
-	v := &view{service: s, snap: snap}
-	if v.knownStore, err = s.findStore(snap.Snapshot, id); isNotFound(err) || err == nil && v.Space != now.Space {
-		return nil, refuse(fga.NotFoundErrorCode_store_id_not_found, "store '%s' did not exist at revision %d", id, snap.Revision())
-	}
-	if err != nil {
+	known, err := s.findStore(snap.Snapshot, id)
+	if isNotFound(err) || err == nil && known.Space != now.Space {
+		return nil, absentAt(id, snap)
+	} else if err != nil {
 		return nil, err
 	}
+	return s.stateOf(ctx, snap, known, modelID)
+}
+
+func absentAt(id string, snap *replica.Snapshot) error {
+	return refuse(fga.NotFoundErrorCode_store_id_not_found, "store '%s' did not exist at revision %d", id, snap.Revision())
+}
+
+func (s *Service) stateOf(ctx context.Context, snap *replica.Snapshot, known *knownStore, modelID string) (_ *State, err error) {
+	v, id := &view{knownStore: known, service: s, snap: snap}, known.id
 	if v.Suspended != "" {
 		return nil, refuse(fga.InternalErrorCode_unavailable, "store '%s' was suspended at revision %d: %s", id, snap.Revision(), v.Suspended)
 	}
@@ -75,6 +85,9 @@ func (s *Service) answering(ctx context.Context, id string) (*knownStore, error)
 // Recheck fails if the store has since been deleted or suspended. A store can become stale
 // without a revision, so streams also call it while they are idle.
 func (t *State) Recheck(ctx context.Context) error {
+	if t.deleted {
+		return nil
+	}
 	now, err := t.service.answering(ctx, t.ID)
 	if err == nil && now.Space != t.known.Space {
 		return storeNotFound(t.ID)

@@ -25,8 +25,10 @@ func refusal(kind, format string, args ...any) *wire.Denial {
 // Gates limit how many calls run at the same time.
 type Gates struct {
 	Calls, Streams, Watches, Open Gate
-	Sandboxes, Comparisons        Gate
+	Sandboxes                     Gate
 	Memory                        MemoryGate
+
+	comparisons comparisonGate
 }
 
 // Gate limits the calls of one kind.
@@ -44,8 +46,6 @@ type Gate struct {
 // so that one caller with very many calls cannot lock out the others.
 const spare = 8
 
-const maxComparisons = 2
-
 func newGates(l Limits) *Gates {
 	g := &Gates{Memory: MemoryGate{limit: l.Memory, made: time.Now()}}
 	for _, k := range []struct {
@@ -59,7 +59,6 @@ func newGates(l Limits) *Gates {
 		{&g.Watches, "watches", l.Watches, "concurrent watches (--max-watches)"},
 		{&g.Open, "open", l.Streams, "concurrent health watches and reflection streams (--max-streams)"},
 		{&g.Sandboxes, "sandboxes", MaxSandboxes, "concurrent sandboxes"},
-		{&g.Comparisons, "comparisons", maxComparisons, "concurrent access comparisons"},
 	} {
 		k.gate.most, k.gate.of = int64(k.most), map[turns.Caller]int64{}
 		k.gate.full = refusal(k.kind, "the server allows at most %d %s; try again", k.most, k.what)

@@ -6,9 +6,10 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/protobuf/types/known/structpb"
 
-	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/openfga/model"
+	"github.com/pemba-authz/pemba/server/replica"
 )
 
 // DefaultConsistency applies to AuthZEN, whose clients cannot choose one, and to stores.
@@ -45,15 +46,39 @@ func (s *Backend) ReadViewIn(ctx context.Context, storeID, modelID string, consi
 		snap.Close()
 		return nil, err
 	}
-	a := &ReadView{Snap: snap, Engine: state.Engine(snap), Store: state}
-	a.Engine.Now, a.Engine.Context = s.Now(), model.Values(values)
-	return a, nil
+	return s.storeView(snap, state, values), nil
 }
 
-// Validate fails unless the schema or model of the view allows a relationship.
-func (a *ReadView) Validate(r engine.Relationship) error {
-	if a.Store != nil {
-		return a.Store.Allows(r)
+// ReadViewsIn is ReadViewIn for the two sides of a comparison; see openfga.Service.StatesAt.
+func (s *Backend) ReadViewsIn(ctx context.Context, storeID, modelID string, at [2]*v1.Consistency, values *structpb.Struct) (views [2]*ReadView, err error) {
+	var snaps [2]*replica.Snapshot
+	defer func() {
+		for _, snap := range snaps {
+			if err != nil && snap != nil {
+				snap.Close()
+			}
+		}
+	}()
+	_, err = wire.ToContext(values, s.Limits.Context)
+	for i := 0; i < len(at) && err == nil; i++ {
+		if storeID != "" {
+			snaps[i], err = s.Snapshot(ctx, at[i])
+		} else if views[i], err = s.NewReadView(ctx, at[i], values); err == nil {
+			snaps[i] = views[i].Snap
+		}
 	}
-	return engine.Validate(a.Engine.Schema, r)
+	if err != nil || storeID == "" {
+		return views, err
+	}
+	states, err := s.Stores.StatesAt(ctx, snaps, storeID, modelID)
+	if err != nil {
+		return views, err
+	}
+	return [2]*ReadView{s.storeView(snaps[0], states[0], values), s.storeView(snaps[1], states[1], values)}, nil
+}
+
+func (s *Backend) storeView(snap *replica.Snapshot, state *openfga.State, values *structpb.Struct) *ReadView {
+	a := &ReadView{Snap: snap, Engine: state.Engine(snap), Store: state}
+	a.Engine.Now, a.Engine.Context = s.Now(), model.Values(values)
+	return a
 }

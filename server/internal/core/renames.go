@@ -124,20 +124,30 @@ func readersOf(ctx context.Context, snap *replica.Snapshot, m store.Move) (users
 			users = append(users, "followed permission "+p.String())
 		}
 	}
+	listed := map[string]bool{}
+	err = EachAssertion(ctx, snap, func(set string, r engine.Relationship) {
+		if !listed[set] && m.Rewrites(store.KindOf(&r)) {
+			listed[set], users = true, append(users, fmt.Sprintf("assertion set %q (%s)", set, r))
+		}
+	})
+	return users, err
+}
+
+// EachAssertion visits the checks of all stored assertions.
+func EachAssertion(ctx context.Context, snap *replica.Snapshot, visit func(set string, check engine.Relationship)) error {
 	for doc, err := range snap.Documents(ctx, AssertionsPrefix, "") {
 		if err != nil {
-			return nil, err
+			return err
 		}
 		var set struct{ Assertions []struct{ Text string } }
 		if doc.Class != store.ClassOpen || json.Unmarshal(doc.Value, &set) != nil {
 			continue // it cannot be run either
 		}
 		for _, a := range set.Assertions {
-			if r, err := engine.ParseRelationship(strings.TrimSpace(a.Text)); err == nil && m.Rewrites(store.KindOf(&r)) {
-				users = append(users, fmt.Sprintf("assertion set %q (%s)", strings.TrimPrefix(doc.Key, AssertionsPrefix), r))
-				break
+			if r, err := engine.ParseRelationship(strings.TrimSpace(a.Text)); err == nil {
+				visit(strings.TrimPrefix(doc.Key, AssertionsPrefix), r)
 			}
 		}
 	}
-	return users, nil
+	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pemba-authz/pemba/schema"
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
 	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/wire"
@@ -71,14 +72,14 @@ func (s *Backend) writeSchemaOnce(ctx context.Context, w SchemaWrite) (replica.R
 		return inForce, nil
 	}
 	result, err := s.ProposeOnce(ctx, p.Tx, w.IdempotencyKey)
-	if _, reused := errors.AsType[*replica.RetryMismatchError](err); reused && p.unchanged && w.isPart(ctx) {
+	if _, reused := errors.AsType[*replica.RetryMismatchError](err); reused && p.unchanged && w.IsPart(ctx) {
 		return inForce, nil // a retry joins to a different text after another team's write
 	}
 	return result, err
 }
 
-// isPart reports whether the caller's key or request limits the write to a part.
-func (w *SchemaWrite) isPart(ctx context.Context) bool {
+// IsPart reports whether the caller's key or request limits the write to a part.
+func (w *SchemaWrite) IsPart(ctx context.Context) bool {
 	return !scope.Of(ctx).Writes("", "") || len(w.Parts) > 0 && !slices.Contains(w.Parts, "*")
 }
 
@@ -115,7 +116,7 @@ func (s *Backend) PlanSchema(ctx context.Context, snap *replica.Snapshot, w Sche
 	if err != nil {
 		return p, err
 	}
-	if w.isPart(ctx) {
+	if w.IsPart(ctx) {
 		text, err = joinPart(sc, stored, text, w.Parts, p.Tx.Moves)
 	} else if w.Bootstrap && len(others) > 0 {
 		text, err = others.keep(s.Log, stored, text)
@@ -131,10 +132,22 @@ func (s *Backend) PlanSchema(ctx context.Context, snap *replica.Snapshot, w Sche
 			"with `pemba schema write --part PATTERN`, or --part '*' for everything: %.1000s", strings.Join(p.Overrides, "; "))
 	}
 	p.Tx.Schema, p.Tx.SchemaSeen, p.unchanged = &text, w.IfVersion, text == stored.Source()
-	if (w.isPart(ctx) || len(others) > 0) && (w.IfVersion == nil || *w.IfVersion > snap.Revision()) {
+	if (w.IsPart(ctx) || len(others) > 0) && (w.IfVersion == nil || *w.IfVersion > snap.Revision()) {
 		p.Tx.SchemaSeen = new(snap.Revision())
 	}
 	return p, nil
+}
+
+// PreviewSchema is PlanSchema for a caller that need not have the role to write the schema.
+func (s *Backend) PreviewSchema(ctx context.Context, v *ReadView, w SchemaWrite) (SchemaPlan, error) {
+	if key := scope.Of(ctx); !key.AllTypes() && !s.Access.IsAdmin(ctx) {
+		for _, r := range v.Engine.Schema.Relations() { // a proposed arrow could read any relation of the hidden type
+			if key.Writes(r.Type.Name, "") && slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool { return !key.Type(a.Type.Name) }) {
+				return SchemaPlan{}, key.RefuseType("%s allows other types, so a preview of the schema requires the role admin", r)
+			}
+		}
+	}
+	return s.PlanSchema(ctx, v.Snap, w)
 }
 
 // JudgeSchema returns the error with which the write of a plan would fail at snap.

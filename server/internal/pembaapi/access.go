@@ -34,10 +34,11 @@ func (s *accessService) CompareAccess(r *pembav1.CompareAccessRequest, stream pe
 	if err != nil {
 		return err
 	}
-	if err := s.Gates.Comparisons.Enter(); err != nil {
-		return s.Overloaded(err)
+	leave, err := s.EnterComparison(ctx)
+	if err != nil {
+		return err
 	}
-	defer s.Gates.Comparisons.Leave()
+	defer leave()
 	views, err := s.openViews(ctx, r)
 	if err != nil {
 		return err
@@ -55,10 +56,10 @@ func (s *accessService) CompareAccess(r *pembav1.CompareAccessRequest, stream pe
 	if err := s.sides(ctx, c, r, write, views); err != nil {
 		return s.reworded(ctx, views.before.Store, err)
 	}
-	return s.reworded(ctx, views.before.Store, sendComparison(stream, c, r, views, deadline))
+	return s.reworded(ctx, views.before.Store, s.sendComparison(stream, c, r, views, deadline))
 }
 
-func sendComparison(stream pembav1.AccessService_CompareAccessServer, c *accessdiff.Comparison, r *pembav1.CompareAccessRequest, views *accessViews, deadline time.Time) (err error) {
+func (s *accessService) sendComparison(stream pembav1.AccessService_CompareAccessServer, c *accessdiff.Comparison, r *pembav1.CompareAccessRequest, views *accessViews, deadline time.Time) (err error) {
 	ctx, before, after := stream.Context(), views.before.Store, cmp.Or(views.proposed, views.after.Store)
 	send := stream.Send
 	if before != nil {
@@ -80,6 +81,12 @@ func sendComparison(stream pembav1.AccessService_CompareAccessServer, c *accessd
 		return err
 	}
 	head := summaryHead(c, views)
+	related, err := s.related(ctx, c, r, views)
+	if err != nil {
+		return err
+	}
+	listed := min(len(related), maxRelated)
+	head.Coverage.Related, head.Coverage.MoreRelated = related[:listed], uint32(len(related)-listed)
 	if views.proposed != nil && r.Cursor == "" {
 		if head.ModelPlan, err = before.Plan(ctx, views.before.Snap.Snapshot, after); err != nil {
 			return err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 	"strings"
 
@@ -14,6 +15,7 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/store"
 	"github.com/pemba-authz/pemba/server/textfile"
 )
@@ -30,13 +32,21 @@ func (s *accessService) sides(ctx context.Context, c *accessdiff.Comparison, r *
 	// An overlay bypasses the result cache, which a comparison would flood.
 	c.Before.Reader, c.After.Reader = engine.Overlay(v.before.Snap, nil), engine.Overlay(v.after.Snap, nil)
 	c.Indexes = []engine.Enumerator{v.before.Snap}
+	if err := listChecked(ctx, c, v); err != nil {
+		return err
+	}
 	switch after := r.After.(type) {
 	case *pembav1.CompareAccessRequest_Revision:
 		c.Indexes = append(c.Indexes, v.after.Snap)
+		for side, in := range map[*engine.Engine]*openfga.State{&c.Before: v.before.Store, &c.After: v.after.Store} {
+			if in != nil && in.Empty { // its tuples may not have been purged yet
+				side.Reader, c.Unlisted = engine.NewMemory(), true
+				return nil
+			}
+		}
 		return listChanged(ctx, c, changedBetween(ctx, v.before, v.after))
 	case *pembav1.CompareAccessRequest_Schema:
-		text := strings.TrimPrefix(after.Schema.GetText(), textfile.Mark)
-		if c.After.Schema, err = schema.Compile(text, schema.Options{Caveats: s.caveats}); err != nil {
+		if c.After.Schema, err = s.proposedSchema(ctx, v.before, after.Schema); err != nil {
 			return err
 		}
 		return proposeMoves(c, after.Schema.GetRenames(), true)
@@ -53,6 +63,39 @@ func (s *accessService) sides(ctx context.Context, c *accessdiff.Comparison, r *
 	err = cmp.Or(proposeDeletes(ctx, c, v.before, write.Deletes), proposeMoves(c, r.GetWrite().GetMoves(), false))
 	proposeUpdates(c, write.Updates)
 	return err
+}
+
+// listChecked selects the relations that stored assertions check, because applications do too.
+func listChecked(ctx context.Context, c *accessdiff.Comparison, v *accessViews) error {
+	if v.before.Store != nil {
+		return nil
+	}
+	checked := map[accessdiff.Name]bool{}
+	for _, side := range slices.Compact([]*core.ReadView{v.before, v.after}) {
+		if err := core.EachAssertion(ctx, side.Snap, func(_ string, r engine.Relationship) {
+			checked[accessdiff.Name{Type: r.Resource.Type, Relation: r.Relation}] = true
+		}); err != nil {
+			return err
+		}
+	}
+	c.Checked = slices.Collect(maps.Keys(checked))
+	return nil
+}
+
+// proposedSchema compiles the whole schema that a write would store.
+func (s *accessService) proposedSchema(ctx context.Context, v *core.ReadView, p *pembav1.ProposedSchema) (*schema.Schema, error) {
+	w := core.SchemaWrite{Text: strings.TrimPrefix(p.GetText(), textfile.Mark), Parts: p.GetParts()}
+	if w.IsPart(ctx) {
+		for _, m := range p.GetRenames() {
+			w.Renames = append(w.Renames, m.ResourceType+"#"+m.From+"="+m.To)
+		}
+		plan, err := s.PreviewSchema(ctx, v, w)
+		if err != nil {
+			return nil, err
+		}
+		w.Text = *plan.Tx.Schema
+	}
+	return schema.Compile(w.Text, schema.Options{Caveats: s.caveats})
 }
 
 // listChanged adds relationships to c.Changed, unless there are too many.

@@ -81,14 +81,15 @@ func (s *accessService) previewStoreWrite(ctx context.Context, v *core.ReadView,
 			return nil, fmt.Errorf("update %d: %w", i, err)
 		} else if named[r.Key()] {
 			return nil, &store.DuplicateUpdateError{Relationship: r}
-		} else if err := v.Validate(r); err != nil && u.Op != store.Delete {
-			return nil, &store.UpdateError{Update: u, Err: err}
 		}
 		if slices.ContainsFunc(tx.Deletes, func(d store.FilterDelete) bool { return d.Filter.Matches(&r) }) {
 			tuples = append(tuples, store.TupleUpdate{Op: store.Delete, Relationship: r, Lenient: true})
 		}
 		named[r.Key()], tx.Updates = true, append(tx.Updates, u)
 		tuples = append(tuples, store.TupleUpdate{Op: u.Op, Relationship: r, Lenient: u.Op == store.Delete && !w.GetAtomic()})
+	}
+	if err := s.validateTuples(ctx, v, tx); err != nil {
+		return nil, err
 	}
 	_, err = s.Replica.Judge(ctx, v.Snap, store.Transaction{Tuples: tuples})
 	if e, ok := errors.AsType[*store.TupleError](err); ok && e.Fault == store.TupleExists {
@@ -97,6 +98,27 @@ func (s *accessService) previewStoreWrite(ctx context.Context, v *core.ReadView,
 		err = wire.Invalid("%v", e)
 	}
 	return tx, err
+}
+
+// validateTuples applies the compared model. A write under the newest model can affect an earlier
+// one that allows only some of its tuples, so that is accepted too.
+func (s *accessService) validateTuples(ctx context.Context, v *core.ReadView, tx *store.Transaction) error {
+	validate := func(in *openfga.State) error {
+		for _, u := range tx.Updates {
+			if err := in.Allows(u.Relationship); err != nil && u.Op != store.Delete {
+				return &store.UpdateError{Update: u, Err: err}
+			}
+		}
+		return nil
+	}
+	refusal := validate(v.Store)
+	affects := func(u store.Update) bool { return allowsKind(v.Engine.Schema, store.KindOf(&u.Relationship)) }
+	if refusal != nil && (len(tx.Deletes) > 0 || slices.ContainsFunc(tx.Updates, affects)) {
+		if newest, err := s.Stores.StateAt(ctx, v.Snap, v.Store.ID, ""); err != nil || validate(newest) == nil {
+			return err
+		}
+	}
+	return refusal
 }
 
 func toStoreUpdate(in *openfga.State, u *v1.RelationshipUpdate) (out store.Update, err error) {

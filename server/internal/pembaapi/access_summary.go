@@ -35,7 +35,7 @@ func summaryHead(c *accessdiff.Comparison, v *accessViews) *pembav1.AccessSummar
 }
 
 func modelID(in *openfga.State) string {
-	if in == nil || in.Model == nil {
+	if in == nil || in.Model == nil || in.Empty {
 		return ""
 	}
 	return in.Model.ID

@@ -69,27 +69,22 @@ func (s *accessService) openViews(ctx context.Context, r *pembav1.CompareAccessR
 	return v, nil
 }
 
-// useOwnTime judges expirations at the time of the revision, unless its token names a time.
+// useOwnTime evaluates the expirations of an exact snapshot at the time that its token names, or
+// else at the time of its revision. Any other view is of the present.
 func useOwnTime(v *core.ReadView, c *v1.Consistency) (err error) {
 	at, named := replica.TokenTime(c.GetAtExactSnapshot().GetToken())
 	if !named {
 		at, err = v.Snap.Time()
 	}
-	v.Engine.Now = at
+	if c.GetAtExactSnapshot() != nil || at.After(v.Engine.Now) { // a slow clock must not reverse the range
+		v.Engine.Now = at
+	}
 	return err
 }
 
 func (s *accessService) openPair(ctx context.Context, r *pembav1.CompareAccessRequest, from, to *v1.Consistency) (*accessViews, error) {
-	before, err := s.ReadViewIn(ctx, r.StoreId, r.ModelId, from, r.Context)
-	if err != nil {
-		return nil, err
-	}
-	after, err := s.ReadViewIn(ctx, r.StoreId, r.ModelId, to, r.Context)
-	if err != nil {
-		before.Close()
-		return nil, err
-	}
-	return &accessViews{before: before, after: after}, nil
+	views, err := s.ReadViewsIn(ctx, r.StoreId, r.ModelId, [2]*v1.Consistency{from, to}, r.Context)
+	return &accessViews{before: views[0], after: views[1]}, err
 }
 
 func (s *accessService) resumeViews(ctx context.Context, r *pembav1.CompareAccessRequest) (*accessViews, error) {

@@ -76,18 +76,18 @@ func planUndo(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pemba
 	for u := range plan.Updates() {
 		// Constraints connect only the relationships of one resource.
 		if n := len(batch); n >= undoPartSize && batch[n-1].Relationship.Resource != u.Relationship.Resource {
-			if err := judgeUndo(ctx, b, v, batch); err != nil {
+			if err := judgeUndo(ctx, b, v, schemas, batch); err != nil {
 				return nil, err
 			}
 			batch = batch[:0]
 		}
 		batch = append(batch, u)
 	}
-	return plan, judgeUndo(ctx, b, v, batch)
+	return plan, judgeUndo(ctx, b, v, schemas, batch)
 }
 
 // judgeUndo returns the refusal of some updates, so that an undo does not stop halfway.
-func judgeUndo(ctx context.Context, b *core.Backend, v *core.ReadView, updates []store.Update) (err error) {
+func judgeUndo(ctx context.Context, b *core.Backend, v *core.ReadView, models []*schema.Schema, updates []store.Update) (err error) {
 	var refused engine.Relationship
 	if v.Store == nil && len(updates) > 0 {
 		tx := store.Transaction{Updates: updates, Bulk: true}
@@ -104,7 +104,11 @@ func judgeUndo(ctx context.Context, b *core.Backend, v *core.ReadView, updates [
 		}
 	}
 	for _, u := range updates {
-		if err == nil && v.Store != nil && u.Op != store.Delete {
+		allows := func(m *schema.Schema) bool {
+			r := m.Relation(u.Relationship.Resource.Type, u.Relationship.Relation)
+			return r != nil && engine.Conforms(r, &u.Relationship.Subject, u.Relationship.Trait)
+		}
+		if err == nil && v.Store != nil && u.Op != store.Delete && !slices.ContainsFunc(models, allows) {
 			refused, err = u.Relationship, v.Store.Allows(u.Relationship)
 		}
 	}

@@ -1,0 +1,96 @@
+package pembaapi
+
+import (
+	"context"
+	"slices"
+
+	"github.com/pemba-authz/pemba/internal/accessdiff"
+	"github.com/pemba-authz/pemba/schema"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/openfga"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+const maxRelated = 100
+
+// related returns the further comparisons that may show differences; see AccessCoverage.
+func (s *accessService) related(ctx context.Context, c *accessdiff.Comparison, r *pembav1.CompareAccessRequest, v *accessViews) ([]*pembav1.RelatedComparison, error) {
+	older, newer := v.before, v.after
+	if older.Snap.Revision() > newer.Snap.Revision() {
+		older, newer = newer, older
+	}
+	snaps := [2]*replica.Snapshot{older.Snap, newer.Snap}
+	switch {
+	case r.Cursor != "" || r.ModelId != "" || v.proposed != nil:
+		return nil, nil
+	case r.StoreId == "":
+		return s.relatedStores(ctx, r, snaps)
+	}
+	kinds := map[store.Kind]bool{}
+	for i := range c.Changed {
+		kinds[store.KindOf(&c.Changed[i])] = true
+	}
+	return relatedModels(ctx, r, snaps, [2]*openfga.State{older.Store, newer.Store}, func(m *schema.Schema) bool {
+		for k := range kinds {
+			if allowsKind(m, k) {
+				return true
+			}
+		}
+		return c.Unlisted
+	})
+}
+
+func (s *accessService) relatedStores(ctx context.Context, r *pembav1.CompareAccessRequest, snaps [2]*replica.Snapshot) (related []*pembav1.RelatedComparison, _ error) {
+	changed, err := s.Stores.ChangedStores(ctx, snaps[0], snaps[1])
+	if err != nil || len(r.Permissions) == 0 && r.Resource == "" && r.Subject == "" {
+		return changed, err
+	}
+	for _, one := range changed {
+		if err := core.Pause(ctx); err != nil {
+			return nil, err
+		}
+		states, err := s.Stores.StatesAt(ctx, snaps, one.StoreId, "")
+		if err != nil || definesRestrictions(r, states[0], states[1]) { // its own comparison reports the error
+			related = append(related, one)
+			continue
+		}
+		earlier, err := relatedModels(ctx, r, snaps, states, func(*schema.Schema) bool { return true })
+		if err != nil {
+			return nil, err
+		}
+		related = append(related, earlier...)
+	}
+	return related, nil
+}
+
+// relatedModels lists the earlier models that a change affects. The older side comes first.
+func relatedModels(ctx context.Context, r *pembav1.CompareAccessRequest, snaps [2]*replica.Snapshot, states [2]*openfga.State, affected func(*schema.Schema) bool) (related []*pembav1.RelatedComparison, _ error) {
+	last := 1
+	if states[last].Empty {
+		last = 0
+	}
+	earlier, err := states[last].Earlier(ctx, snaps[last], states[1-last])
+	for _, t := range earlier {
+		if affected(t.Schema()) && definesRestrictions(r, t, t) {
+			related = append(related, &pembav1.RelatedComparison{StoreId: t.ID, StoreName: t.Name(), ModelId: t.Model.ID})
+		}
+	}
+	return related, err
+}
+
+// definesRestrictions reports whether a store would accept the restrictions of a request.
+func definesRestrictions(r *pembav1.CompareAccessRequest, before, after *openfga.State) bool {
+	c, err := toComparison(&pembav1.CompareAccessRequest{StoreId: before.ID, After: r.After, Permissions: r.Permissions, Resource: r.Resource, Subject: r.Subject})
+	return err == nil && restrictToStore(c, before, after) == nil
+}
+
+// allowsKind ignores conditions, because a change may have replaced them.
+func allowsKind(m *schema.Schema, k store.Kind) bool {
+	r := m.Relation(k.Type, k.Relation)
+	return r != nil && slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool {
+		return a.Type.Name == k.SubjectType && a.Wildcard == k.Wildcard &&
+			(a.Relation == nil && k.SubjectRelation == "" || a.Relation != nil && a.Relation.Name == k.SubjectRelation)
+	})
+}
