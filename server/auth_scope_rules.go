@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	materialize "github.com/authzed/authzed-go/proto/authzed/api/materialize/v0"
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -174,15 +175,40 @@ func bulkRule(s *scope.Scope, at place, r *pembav1.WriteBulkRequest) error {
 	return err
 }
 
-func planUndoRule(s *scope.Scope, at place, r *pembav1.PlanUndoRequest) error {
-	return filteredRule(s, at, r.Selection)
+// selectionRule treats an undo as a read. Its plan confines what the revisions changed.
+func selectionRule(s *scope.Scope, at place, r interface{ GetSelection() *pembav1.UndoSelection }) error {
+	return optionalFilterRule(s, at, r.GetSelection().GetFilter())
 }
 
-// undoRule also requires a subject type, because an undo creates relationships.
-func undoRule(s *scope.Scope, _ place, r *pembav1.UndoRequest) error {
-	f := r.Selection.GetFilter()
-	return cmp.Or(relationRule(s, place{"the filter", -1}, f.GetResourceType(), f.GetOptionalRelation()),
-		typeRule(s, place{"the filter's subject", -1}, f.GetOptionalSubjectFilter().GetSubjectType()))
+func optionalFilterRule(s *scope.Scope, at place, f *v1.RelationshipFilter) error {
+	if f == nil {
+		return schemaRule(s, at, f)
+	}
+	return filterRule(s, place{"the filter", -1}, f)
+}
+
+// compareRule has the rules of the proposed write. The handler joins a schema, and narrows the result.
+func compareRule(s *scope.Scope, at place, r *pembav1.CompareAccessRequest) error {
+	w := r.GetWrite()
+	return cmp.Or(optionalFilterRule(s, at, r.GetUndo().GetFilter()),
+		restrictionRule(s, at, r.Resource), restrictionRule(s, at, r.Subject), eachInScope(s, "permission", r.Permissions, restrictionRule),
+		eachInScope(s, "update", w.GetUpdates(), updateRule), eachInScope(s, "delete", w.GetDeletes(), deleteFilterRule),
+		eachInScope(s, "precondition", w.GetPreconditions(), filteredRule), eachInScope(s, "move", w.GetMoves(), moveRule))
+}
+
+// restrictionRule is for TYPE, TYPE:ID and TYPE#NAME.
+func restrictionRule(s *scope.Scope, at place, text string) error {
+	if text == "" {
+		return nil
+	}
+	return typeRule(s, at, text[:strings.IndexAny(text+":", ":#")])
+}
+
+func moveRule(s *scope.Scope, at place, m *pembav1.ProposedMove) error {
+	if m.GetSubjects() && !s.AllTypes() {
+		return s.RefuseType("%s rewrites subjects in any type, which requires access to all types", at)
+	}
+	return cmp.Or(relationRule(s, at, m.GetResourceType(), m.GetFrom()), relationRule(s, at, m.GetResourceType(), m.GetTo()))
 }
 
 func documentRule[T documentRequest](s *scope.Scope, at place, r T) error {
@@ -203,13 +229,6 @@ func listDocumentsRule(s *scope.Scope, _ place, r *pembav1.ListDocumentsRequest)
 func schemaRule(s *scope.Scope, at place, _ any) error {
 	if !s.AnyType() {
 		return s.Refuse("may access only its stores; %s names no store", at)
-	}
-	return nil
-}
-
-func allTypesRule(s *scope.Scope, at place, _ any) error {
-	if !s.AllTypes() {
-		return s.RefuseType("%s requires access to all types", at)
 	}
 	return nil
 }

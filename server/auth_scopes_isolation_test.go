@@ -49,6 +49,8 @@ const isolationFields = `"resource": $R
 "limit": 100
 "examples": 10
 "schema": "definition TYPE {}"
+"schemaText": "definition TYPE {}"
+"runAssertions": true
 "comparisonSchema": "definition TYPE {}"
 "key": "TYPE"
 "prefix": "TYPE"
@@ -67,14 +69,34 @@ const isolationFields = `"resource": $R
 "object": {"type": "doc", "id": "1"}
 "user_filters": [{"type": "user"}]`
 
-func isolationRequest(t *testing.T, m protoreflect.MethodDescriptor, names *strings.Replacer) proto.Message {
+// isolationVariants are further requests of methods whose fields exclude each other.
+var isolationVariants = map[protoreflect.Name][]string{
+	"PlanUndo": {`"selection": {"revisions": [{"first": FIRST, "last": LAST}]}`},
+	"Undo":     {`"selection": {"revisions": [{"first": FIRST, "last": LAST}]}`},
+	"CompareAccess": {
+		`$C, "storeId": "STORE"`, `$C, "resource": "TYPE:1"`, `$C, "subject": "TYPE"`, `$C, "permissions": ["TYPE#VIEW"]`,
+		`"undo": {"revisions": [{"first": FIRST, "last": LAST}], "filter": $F}`,
+		`"schema": {"text": "definition TYPE {}"}, "explain": true`,
+		`"schema": {"parts": ["TYPE"]}`,
+		`"schema": {"text": "definition one/doc { relation next: user }", "renames": [{"resourceType": "TYPE", "from": "VIEWER", "to": "next"}]}`,
+		`"write": {"deletes": [$F]}`,
+		`"write": {"preconditions": [{"operation": "OPERATION_MUST_MATCH", "filter": $F}]}`,
+		`"write": {"moves": [{"resourceType": "TYPE", "from": "VIEWER", "to": "editor"}]}`,
+		`"write": {"import": {}, "updates": [{"operation": "OPERATION_TOUCH", "relationship": {"resource": $R, "relation": "VIEWER", "subject": $S}}]}`,
+	},
+}
+
+func isolationRequest(t *testing.T, m protoreflect.MethodDescriptor, fields string, names *strings.Replacer) proto.Message {
 	request := newMessage(t, m.Input())
 	parts := strings.NewReplacer("$R", `{"objectType": "TYPE", "objectId": "1"}`, "$S", `{"object": {"objectType": "user", "objectId": "ana"}}`,
+		"$C", `"consistency": {"atExactSnapshot": {"token": "START"}}, "revision": {"fullyConsistent": true}, "explain": true, "usersets": true`,
 		"$F", `{"resourceType": "TYPE", "optionalSubjectFilter": {"subjectType": "user"}}`,
 		"$P", `{"resourceType": "TYPE", "permission": "VIEW", "subjectType": "user"}`, "$T", `{"object": "doc:1", "relation": "viewer", "user": "user:ana"}`)
-	for line := range strings.Lines(names.Replace(parts.Replace(isolationFields))) {
+	for line := range strings.Lines(names.Replace(parts.Replace(fields))) {
 		if field := newMessage(t, m.Input()); protojson.Unmarshal([]byte("{"+line+"}"), field) == nil {
 			proto.Merge(request, field)
+		} else if fields != isolationFields {
+			t.Fatalf("%s does not accept %s", m.FullName(), line)
 		}
 	}
 	return request
@@ -92,6 +114,7 @@ func (s *scopeServer) addTenant(name, relation string) string {
 	}
 	s.must("root", "/WriteDocument", fmt.Sprintf("key: '%s/doc' document_class: DOCUMENT_CLASS_OPEN value { string_value: '%[1]s_value' }", name))
 	s.must("root", "/WriteFollowed", fmt.Sprintf("follow { resource_type: '%s/doc' permission: '%s' subject_type: 'user' }", name, relation))
+	s.must("root", "/SaveAssertions", fmt.Sprintf("set { name: 'marker_%s' assertions { text: '%[1]s/doc:%[1]s_id#%s@user:ana' expected: ANSWER_NO note: 'marker_note' } }", name, relation))
 	return id
 }
 
@@ -111,6 +134,7 @@ func TestScopeIsolation(t *testing.T) {
 	own, other := s.addTenant("one", "viewer"), s.addTenant("marker", "marker_viewer")
 	_, last := revision()
 	s.setKeys(t, "one types=one/*,user writes=one/* documents=one/ stores="+own, "two types=marker/*,user documents=marker/ stores="+other)
+	s.must("root", "/WriteSchemaText", fmt.Sprintf("parts: '*' reason: 'marker_reason' schema_text: %q", scopeSchema+"definition one/more {}\ndefinition marker/more {}"))
 	export := func() (text string) {
 		for _, c := range [][2]string{
 			{"/ReadSchema", ""}, {"/ExportBulkRelationships", "optional_relationship_filter { resource_type: 'marker/doc' }"},
@@ -138,9 +162,11 @@ func TestScopeIsolation(t *testing.T) {
 			requests := []proto.Message{newMessage(t, m.Input())}
 			for _, store := range []string{"", own, other} {
 				for _, n := range [][2]string{{"one/doc", "view"}, {"marker/doc", "marker_view"}, {"doc", "viewer"}} {
-					r := isolationRequest(t, m, strings.NewReplacer("TYPE", n[0], "VIEWER", n[1]+"er", "VIEW", n[1], "STORE", store, "START", start, "FIRST", first, "LAST", last))
-					if !slices.ContainsFunc(requests, func(known proto.Message) bool { return proto.Equal(known, r) }) {
-						requests = append(requests, r)
+					for _, fields := range append(isolationVariants[m.Name()], isolationFields) {
+						r := isolationRequest(t, m, fields, strings.NewReplacer("TYPE", n[0], "VIEWER", n[1]+"er", "VIEW", n[1], "STORE", store, "START", start, "FIRST", first, "LAST", last))
+						if !slices.ContainsFunc(requests, func(known proto.Message) bool { return proto.Equal(known, r) }) {
+							requests = append(requests, r)
+						}
 					}
 				}
 			}
@@ -152,7 +178,7 @@ func TestScopeIsolation(t *testing.T) {
 	if after := export(); after != before || !strings.Contains(before, "marker_id") {
 		t.Errorf("the second tenant had %s\nand has %s", before, after)
 	}
-	if answered < 45 {
+	if answered < 48 {
 		t.Errorf("only %d methods answered a request", answered)
 	}
 }

@@ -158,7 +158,8 @@ const (
 
 // refusedWithScope has parts of the paths of the methods that no scoped key may call.
 const refusedWithScope = `/pemba.portal.v1. .BackupService/ .ClusterService/ .NodeService/ .KeyService/ /MoveRelationships
-	.AssertionService/ .SandboxService/ .SchemaToolsService/ .ModelToolsService/
+	.AssertionService/ .SandboxService/ .ModelToolsService/
+	/DiagnoseSchema SchemaToolsService/WriteSchema SchemaToolsService/ReadSchema /DiffSchemas /DescribeRelation
 	RelationshipCounter ExperimentalService/ExperimentalCountRelationships /DownloadPermissionSets
 	/ImportTransaction /CreateStore /ImportStore /ImportModel /ImportChanges`
 
@@ -232,7 +233,11 @@ func TestScopeRequests(t *testing.T) {
 		{"one", "/WriteTransaction", "document_updates { key: 'two/a' }", "document update 0"},
 		{"one", "/WriteTransaction", "document_preconditions { key: 'two/a' }", "document precondition 0"},
 		{"one", "/ListDocuments", "prefix: 'one'", "documents under"},
-		{"one", "/Undo", "selection { filter { resource_type: 'one/doc' } }", "subject"},
+		{"one", "/Undo", "selection { filter { optional_relation: 'viewer' } }", "omits a type"},
+		{"one", "/CompareAccess", "write {" + foreign + "}", "precondition 0"},
+		{"one", "/CompareAccess", "write {" + touchText("one/link:a#target@marker/doc:a") + "}", "update 0 names"},
+		{"one", "/CompareAccess", "write { moves { resource_type: 'one/doc' from: 'viewer' to: 'editor' subjects: true } }", "move 0"},
+		{"store", "/CompareAccess", "write {}", "only its stores"},
 		{"one", "/CheckPermission", linked, ""},
 		{"one", "/CheckPermission", linked + "with_tracing: true", "other types"},
 		{"one", "/CheckBulkPermissions", "with_tracing: true items {" + linked + "}", "other types"},

@@ -125,7 +125,7 @@ var policies = byFullMethod(map[string]map[string]policy{
 		"ListUsers":               {RoleCheck, ruleFor(storeRule), decides | clockAware},
 	},
 	"pemba.v1.AccessService": {
-		"CompareAccess": {RoleRead, storeOr(ruleFor(allTypesRule)), decides},
+		"CompareAccess": {RoleRead, storeOr(ruleFor(compareRule)), decides},
 	},
 	"pemba.v1.BackupService": {
 		"ExportDocuments":  {RoleAdmin, nil, strict | clockAware},
@@ -133,8 +133,8 @@ var policies = byFullMethod(map[string]map[string]policy{
 	},
 	"pemba.v1.ChangeService": {
 		"ListChanges": {RoleRead, storeOr(ruleFor(filteredRule[*pembav1.ListChangesRequest])), 0},
-		"PlanUndo":    {RoleRead, storeOr(ruleFor(planUndoRule)), longRunning},
-		"Undo":        {RoleWrite, storeOr(ruleFor(undoRule)), writes},
+		"PlanUndo":    {RoleRead, storeOr(ruleFor(selectionRule)), longRunning},
+		"Undo":        {RoleWrite, storeOr(ruleFor(selectionRule)), writes},
 	},
 	"pemba.v1.ClusterService": {
 		"Status":         {RoleRead, nil, 0},
@@ -238,9 +238,9 @@ var policies = byFullMethod(map[string]map[string]policy{
 	},
 	"pemba.console.v1.SchemaToolsService": {
 		"DiagnoseSchema":   {RoleRead, nil, 0},
-		"ReviewSchema":     {RoleRead, nil, 0},
+		"ReviewSchema":     {RoleRead, ruleFor(schemaRule), 0},
 		"WriteSchema":      {RoleAdmin, nil, writes},
-		"ListSchemas":      {RoleRead, nil, 0},
+		"ListSchemas":      {RoleRead, ruleFor(schemaRule), 0},
 		"ReadSchema":       {RoleRead, nil, 0},
 		"DiffSchemas":      {RoleRead, nil, 0},
 		"DescribeRelation": {RoleRead, nil, 0},

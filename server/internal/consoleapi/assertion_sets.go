@@ -8,6 +8,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
+	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -164,6 +165,6 @@ func judgeAssertion(ctx context.Context, e engine.Engine, a *consolev1.Assertion
 	if _, known := wire.Classify(err); !known {
 		return nil, err // from the store
 	}
-	out.Error = err.Error()
+	out.Error = core.ErrorText(ctx, err)
 	return out, nil
 }

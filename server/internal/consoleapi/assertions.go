@@ -180,7 +180,7 @@ func (s *API) named(ctx context.Context, a *core.ReadView, names []string) ([]*c
 // assertions runs all stored assertions with the current and the new schema. It
 // lists those whose answer changes, and those that do not pass with the new schema.
 func (v *review) assertions(ctx context.Context, s *API, resp *consolev1.ReviewSchemaResponse) error {
-	sets, err := s.named(ctx, v.ReadView, nil)
+	sets, err := s.reviewedSets(ctx, v.ReadView)
 	if err != nil {
 		return err
 	}

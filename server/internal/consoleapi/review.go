@@ -3,6 +3,7 @@ package consoleapi
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"google.golang.org/grpc/codes"
@@ -12,6 +13,7 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -25,7 +27,7 @@ func (t *schemaTools) ReviewSchema(ctx context.Context, r *consolev1.ReviewSchem
 		return nil, err
 	}
 	defer live.Close()
-	plan, err := t.PlanSchema(ctx, live.Snap, core.SchemaWrite{Text: r.SchemaText, Parts: r.Parts, Renames: r.Renames})
+	plan, err := t.PreviewSchema(ctx, live, core.SchemaWrite{Text: r.SchemaText, Parts: r.Parts, Renames: r.Renames})
 	if err != nil {
 		return nil, err
 	}
@@ -39,8 +41,10 @@ func (t *schemaTools) ReviewSchema(ctx context.Context, r *consolev1.ReviewSchem
 	}
 	if text.Source() == r.SchemaText {
 		resp.Warnings = newRanges(r.SchemaText).problems(consolev1.Problem_SEVERITY_WARNING, text.Warnings())
+	} else if joined, err := visibleText(ctx, text); err != nil {
+		return nil, err
 	} else {
-		resp.JoinedText = plan.Tx.Schema
+		resp.JoinedText = &joined
 	}
 	if n := len(resp.Warnings); n > maxProblems {
 		resp.Warnings = resp.Warnings[:maxProblems]
@@ -51,6 +55,8 @@ func (t *schemaTools) ReviewSchema(ctx context.Context, r *consolev1.ReviewSchem
 	case !errors.Is(err, store.ErrNoSchema):
 		return nil, err
 	}
+	counts = maps.Clone(counts) // obstacles and renames report only the kinds that are counted
+	maps.DeleteFunc(counts, func(k store.Kind, _ int64) bool { return !scope.Of(ctx).Type(k.Type) })
 	v := &review{ReadView: live, counts: counts, text: text, renames: plan.Tx.Moves, left: reviewReads, reserved: t.Reserved}
 	if err := v.decide(ctx, t.API, plan, resp); err != nil {
 		return nil, err
@@ -147,7 +153,7 @@ func (v *review) under() engine.Engine {
 
 // changes returns the differences, each with its class and, if there is a refusal, its obstacles.
 func (v *review) changes(ctx context.Context, refusal error) ([]*consolev1.SchemaChange, error) {
-	found := schema.Diff(v.Engine.Schema, v.text)
+	found := visibleChanges(ctx, v.Engine.Schema, v.text)
 	var demands schema.Demands
 	if refusal != nil {
 		demands = schema.Compat(v.Engine.Schema, v.text)
@@ -163,7 +169,7 @@ func (v *review) changes(ctx context.Context, refusal error) ([]*consolev1.Schem
 	for i := range found {
 		c := &found[i]
 		out[i] = fromSchemaChange(c)
-		out[i].Class, out[i].Reasons = v.class(c)
+		out[i].Class, out[i].Reasons = v.class(ctx, c)
 		if out[i].Obstacles, err = v.obstacles(ctx, c, &demands); err != nil {
 			return nil, err
 		}
@@ -183,7 +189,7 @@ func (v *review) changes(ctx context.Context, refusal error) ([]*consolev1.Schem
 
 // class reports whether a change is safe, and if not, why. It does not look at the
 // stored relationships.
-func (v *review) class(c *schema.Change) (consolev1.SchemaChange_Class, []string) {
+func (v *review) class(ctx context.Context, c *schema.Change) (consolev1.SchemaChange_Class, []string) {
 	const changes = consolev1.SchemaChange_CLASS_CHANGES_MEANING
 	switch c.Kind {
 	case schema.DefinitionRemoved, schema.CaveatRemoved:
@@ -200,22 +206,24 @@ func (v *review) class(c *schema.Change) (consolev1.SchemaChange_Class, []string
 	case schema.PermissionExprChanged, schema.CaveatExprChanged, schema.ParameterAdded, schema.ParameterRemoved, schema.ParameterTypeChanged:
 		return changes, nil
 	case schema.RelationAdded, schema.PermissionAdded:
-		if by := arrowsTo(v.Engine.Schema, c.Relation); by != "" {
-			return changes, []string{"an arrow of " + by + " leads to it"}
+		if by := arrowsTo(v.Engine.Schema, c.Relation); by != nil && scope.Of(ctx).Type(by.Type.Name) {
+			return changes, []string{"an arrow of " + by.String() + " leads to it"}
+		} else if by != nil {
+			return changes, []string{"an arrow of a definition outside the key's types leads to it"}
 		}
 	}
 	return consolev1.SchemaChange_CLASS_SAFE, nil
 }
 
 // arrowsTo returns a permission of s with an arrow that would lead to a relation or
-// permission that is added, or "" if there is none.
-func arrowsTo(s *schema.Schema, added *schema.Relation) string {
+// permission that is added, or nil if there is none.
+func arrowsTo(s *schema.Schema, added *schema.Relation) *schema.Relation {
 	for _, r := range s.Relations() {
 		if r.IsPermission() && leadsTo(r.Expr, added) {
-			return r.String()
+			return r
 		}
 	}
-	return ""
+	return nil
 }
 
 func leadsTo(x schema.Expr, added *schema.Relation) bool {

@@ -9,12 +9,17 @@ import (
 	"github.com/pemba-authz/pemba/internal/plural"
 	"github.com/pemba-authz/pemba/schema"
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
+	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
 // describeRenames counts what the renames rewrite, and warns of the readers and keys that they affect.
 func (v *review) describeRenames(ctx context.Context, s *API, resp *consolev1.ReviewSchemaResponse) {
-	note := func(format string, args ...any) { resp.Notes = append(resp.Notes, fmt.Sprintf(format, args...)) }
+	note := func(format string, args ...any) {
+		if text := fmt.Sprintf(format, args...); !slices.Contains(resp.Notes, text) {
+			resp.Notes = append(resp.Notes, text)
+		}
+	}
 	keys := s.ScopedKeys()
 	for _, m := range v.renames {
 		r := &consolev1.ReviewedRename{Rename: m.String(), Relationships: v.rewrittenBy(m)}
@@ -34,7 +39,7 @@ func (v *review) describeRenames(ctx context.Context, s *API, resp *consolev1.Re
 		}
 		for _, k := range keys {
 			name := "a key"
-			if s.Access.IsAdmin(ctx) {
+			if s.Access.IsAdmin(ctx) && scope.Of(ctx) == nil {
 				name = fmt.Sprintf("the key %q", k.Name)
 			}
 			if from, to := k.Writes.Match(m.Type, m.From), k.Writes.Match(m.Type, m.To); from && !to {

@@ -66,6 +66,18 @@ func (t *schemaTools) schemaVersion(snap *replica.Snapshot, rev store.Revision) 
 	return v, text, nil
 }
 
+// compiledAt returns the schema that a revision wrote, or an empty one for 0.
+func (t *schemaTools) compiledAt(snap *replica.Snapshot, rev store.Revision) (*schema.Schema, error) {
+	if rev == 0 {
+		return &schema.Schema{}, nil
+	}
+	_, text, err := t.schemaVersion(snap, rev)
+	if err != nil {
+		return nil, err
+	}
+	return schema.Compile(text, schema.Options{Caveats: t.caveats, Lenient: true})
+}
+
 // ListSchemas lists the schemas that were written, the newest first.
 func (t *schemaTools) ListSchemas(ctx context.Context, r *consolev1.ListSchemasRequest) (*consolev1.ListSchemasResponse, error) {
 	if err := wire.CheckLimit(r.OptionalLimit, t.Limits.PageLimit); err != nil {
@@ -94,16 +106,22 @@ func (t *schemaTools) ListSchemas(ctx context.Context, r *consolev1.ListSchemasR
 	}
 	resp := &consolev1.ListSchemasResponse{ReadAt: a.Token(), RecordedFrom: uint64(floor)}
 	limit := cmp.Or(int(r.OptionalLimit), defaultSchemas)
-	for _, rev := range slices.Backward(revisions) {
+	done, err := t.Work(ctx, core.ShortWork)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	for i := range slices.Backward(revisions) {
 		if n := len(resp.Schemas); n == limit {
 			resp.AfterResultCursor = cursors.At(strconv.FormatUint(resp.Schemas[n-1].Revision, 10))
 			break
 		}
-		v, _, err := t.schemaVersion(a.Snap, rev)
+		v, err := t.visibleVersion(ctx, a.Snap, revisions[:i+1])
 		if err != nil {
 			return nil, err
+		} else if v != nil {
+			resp.Schemas = append(resp.Schemas, v)
 		}
-		resp.Schemas = append(resp.Schemas, v)
 	}
 	return resp, nil
 }
@@ -136,21 +154,11 @@ func (t *schemaTools) DiffSchemas(ctx context.Context, r *consolev1.DiffSchemasR
 		return nil, err
 	}
 	defer snap.Close()
-	compiled := func(rev uint64) (*schema.Schema, error) {
-		if rev == 0 {
-			return &schema.Schema{}, nil
-		}
-		_, text, err := t.schemaVersion(snap, store.Revision(rev))
-		if err != nil {
-			return nil, err
-		}
-		return schema.Compile(text, schema.Options{Caveats: t.caveats, Lenient: true})
-	}
-	from, err := compiled(r.From)
+	from, err := t.compiledAt(snap, store.Revision(r.From))
 	if err != nil {
 		return nil, err
 	}
-	to, err := compiled(r.To)
+	to, err := t.compiledAt(snap, store.Revision(r.To))
 	if err != nil {
 		return nil, err
 	}

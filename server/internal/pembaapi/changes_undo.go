@@ -14,6 +14,7 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/undo"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
@@ -49,11 +50,12 @@ func planUndo(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pemba
 	if err := b.Gates.Memory.Check(true); err != nil {
 		return nil, b.Overloaded(err)
 	}
+	var key *scope.Scope
 	schemas, err := v.Store.Models(ctx)
 	if err != nil {
 		return nil, err
 	} else if v.Store == nil {
-		schemas = []*schema.Schema{b.Unsuspended(v.Engine.Schema)}
+		schemas, key = []*schema.Schema{b.Unsuspended(v.Engine.Schema)}, scope.Of(ctx)
 	}
 	moves, err := v.Snap.RecordedMoves()
 	if err != nil {
@@ -61,7 +63,7 @@ func planUndo(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pemba
 	}
 	plan, err := undo.New(ctx, undoSource{v.Snap.Snapshot, b, v.Store}, selection, undo.Config{
 		Schemas: schemas, Engine: v.Engine, Now: b.Now, Pause: core.Pause, Legacy: !b.Replica.KeepsRevocations(),
-		Namespace: v.Store.Filter().Namespace, Moves: moves,
+		Namespace: v.Store.Filter().Namespace, Moves: moves, Scope: key, Caller: core.CallerName(ctx),
 	})
 	if _, refused := errors.AsType[*undo.RefusedError](err); refused {
 		return nil, undoRefusal(v.Store, err)
@@ -113,7 +115,7 @@ func judgeUndo(ctx context.Context, b *core.Backend, v *core.ReadView, models []
 		}
 	}
 	if err != nil {
-		return undoRefusal(v.Store, fmt.Errorf("the schema no longer allows %s: %w; restore the schema first, or undo the rest with a filter", refused.Key(), err))
+		return undoRefusal(v.Store, fmt.Errorf("the schema no longer allows %s: %s; restore the schema first, or undo the rest with a filter", refused.Key(), core.ErrorText(ctx, err)))
 	}
 	return core.Pause(ctx)
 }

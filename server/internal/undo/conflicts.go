@@ -3,6 +3,7 @@ package undo
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -170,6 +171,9 @@ func (p *Plan) wrongGrants(ctx context.Context, src Source, grants []*entry, now
 			return cmp.Or(ctx.Err(), p.config.Pause(ctx))
 		})
 		if err != nil {
+			for !p.config.Scope.AllTypes() && errors.Unwrap(err) != nil { // the resource may be another team's
+				err = errors.Unwrap(err)
+			}
 			return nil, fmt.Errorf("checking the effect of skipped relationships (a filter narrows the undo): %w", err)
 		}
 	}

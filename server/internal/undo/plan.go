@@ -3,7 +3,7 @@
 // A Plan follows the change records from the first selected revision on, which gives the
 // earlier and the current state of each affected relationship. It stores nothing, so an
 // interrupted undo is simply planned again. Start with plan.go; conflicts.go decides what is
-// skipped, and run.go writes the rest.
+// skipped, scope.go what a key may undo, and run.go writes the rest.
 package undo
 
 import (
@@ -19,6 +19,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/effect"
 	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -44,6 +45,8 @@ type Config struct {
 	Legacy  bool                        // the cluster does not support store.Transaction.UnnamedSince
 
 	Namespace store.Namespace // of a store; empty for the main schema
+	Scope     *scope.Scope    // of the caller; nil in a store
+	Caller    string
 }
 
 // Plan is the inverse of a selection. It is not safe for concurrent use.
@@ -70,6 +73,8 @@ type Plan struct {
 	deletions map[deletion]bool                      // of the selected change; true until finished
 	revoked   map[[2]engine.Object]*store.RecordHead // the ends of mistaken grants that were revoked
 	unsettled bool                                   // there are new conflicts
+
+	remainders map[string]*remainder // by actor
 }
 
 // state is the stored state of a relationship.
@@ -156,12 +161,16 @@ func New(ctx context.Context, src Source, s Selection, c Config) (*Plan, error) 
 		config: c, selection: s, revisions: s.Revisions(), seen: first - 1, byKey: map[engine.Relationship]*entry{},
 		granting: model.Granting(), excluding: model.Excluding(), Unrecorded: c.Legacy, types: map[store.Filter]bool{},
 		actors: map[string]bool{}, deletions: map[deletion]bool{}, revoked: map[[2]engine.Object]*store.RecordHead{},
+		remainders: map[string]*remainder{},
 	}
 	if err := p.follow(ctx, src); err != nil {
 		return nil, err
 	}
 	if p.Revisions == 0 {
 		return nil, refuse("revision %.200s has no matching changes to undo; \"pemba relationship changes\" lists revisions and their actors", s.Revisions())
+	}
+	if err := p.checkRemainders(); err != nil {
+		return nil, err
 	}
 	slices.SortFunc(p.entries, func(a, b *entry) int { return a.key.Compare(b.key) })
 	if counts, _ := p.Summary(0); c.Legacy && counts[Reverted] > 0 {
@@ -184,9 +193,12 @@ func (p *Plan) follow(ctx context.Context, src Source) error {
 			return err
 		}
 		r := NewRecord(reader, p.config.Namespace)
+		if err := p.confine(r); err != nil {
+			return err
+		}
 		p.Unrecorded = p.Unrecorded || p.Revisions > 0 && !r.HasRequests && !r.Expiry && !p.selection.selects(r) && !p.isUndo(r)
 		head := &store.RecordHead{Revision: r.Revision, Time: r.Time, Actor: r.Actor}
-		if p.trackDeletions(r, head); p.selection.covers(r) {
+		if p.trackDeletions(r, head); p.selection.covers(r) && !r.hidden {
 			err = p.add(r)
 		} else {
 			p.track(r, head)
@@ -200,7 +212,8 @@ func (p *Plan) follow(ctx context.Context, src Source) error {
 	return p.settle(ctx, src)
 }
 
-func after(c store.Change) state { return state{c.Op != store.Delete, c.Relationship.Trait} }
+func before(c store.Change) state { return state{c.Op != store.Create, c.Before} }
+func after(c store.Change) state  { return state{c.Op != store.Delete, c.Relationship.Trait} }
 
 // add records a revision within the selection.
 func (p *Plan) add(r *Record) error {
@@ -223,7 +236,7 @@ func (p *Plan) add(r *Record) error {
 			if len(p.byKey) == MaxRelationships {
 				return refuse("the selection changed more than %d relationships; undo it in smaller ranges, newest first, or with filters", MaxRelationships)
 			}
-			e = &entry{key: key, want: state{c.Op != store.Create, c.Before}}
+			e = &entry{key: key, want: before(c)}
 			p.byKey[key] = e
 			p.types[store.Filter{Namespace: p.config.Namespace, ResourceType: key.Resource.Type}] = true
 			if p.index.Add(&e.key); matches {
@@ -318,5 +331,11 @@ func (p *Plan) Summary(limit int) (counts Counts, conflicts []Conflict) {
 
 // String identifies the selection.
 func (p *Plan) String() string {
-	return fmt.Sprint(p.revisions, " ", p.selection.Actor, " ", p.selection.Filter)
+	id := fmt.Sprint(p.revisions, " ", p.selection.Actor, " ", p.selection.Filter)
+	for _, rest := range p.remainders {
+		if rest.hidden != 0 { // another key would undo other revisions
+			return id + " " + p.config.Caller
+		}
+	}
+	return id
 }

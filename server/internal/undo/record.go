@@ -9,6 +9,7 @@ type Record struct {
 	Documents int // that callers can read; 0 in a store
 
 	changes, tuples, documents bool // whether it has any
+	hidden                     bool // from the caller's key
 }
 
 // NewRecord describes a revision within a namespace. For a store, r.Schema must report a new

@@ -68,7 +68,7 @@ func (s *Selection) replaces(c store.Change) bool {
 }
 
 func (s *Selection) selects(r *Record) bool {
-	return s.covers(r) && Visible(r) && (s.Filter == nil || r.Has(store.Select(*s.Filter)))
+	return s.covers(r) && !r.hidden && Visible(r) && (s.Filter == nil || r.Has(store.Select(*s.Filter)))
 }
 
 func (s *Selection) matches(c store.Change) bool {

@@ -2,6 +2,7 @@ package datacmd
 
 import (
 	"context"
+	"path"
 	"slices"
 	"strings"
 
@@ -12,13 +13,15 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/schemapart"
 	"github.com/pemba-authz/pemba/schema"
+	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
 )
 
 // schemaPart is a file whose only errors are references to definitions or caveats that it
 // lacks. With a scoped key or --part, the server supplies those.
 type schemaPart struct {
 	name, text string
-	faults     error // of the file alone
+	faults     error    // of the file alone
+	patterns   []string // for --part, if neither it nor a scope selects one
 }
 
 // asPart returns nil if the text is a whole schema, has other errors, or is for a data
@@ -38,16 +41,40 @@ func asPart(a *cli.App, name, text string, parts ...string) *schemaPart {
 	if err != nil {
 		return nil
 	}
-	return &schemaPart{name, text, faults}
+	_, patterns := schemapart.Only(text, own)
+	for i, name := range patterns {
+		if prefix, _ := path.Split(name); prefix != "" { // a team's write also removes what its file omits
+			patterns[i] = prefix + "*"
+		}
+	}
+	slices.Sort(patterns)
+	return &schemaPart{name, text, faults, slices.Compact(patterns)}
+}
+
+// review reviews the file as the part that it defines, if the server takes it for a whole schema.
+func (p *schemaPart) review(ctx context.Context, a *cli.App, cl *cli.Client, req *consolev1.ReviewSchemaRequest) (*consolev1.ReviewSchemaResponse, error) {
+	review, err := reviewSchema(ctx, cl, req)
+	if len(req.Parts) == 0 && cli.IsCode(err, codes.InvalidArgument) && strings.Contains(err.Error(), "is not defined") {
+		req.Parts = p.patterns
+		if review, err = reviewSchema(ctx, cl, req); err == nil {
+			a.Note("%s is not a whole schema, so it is planned as a part; write it with its team's key, or with --part '%s'",
+				cli.DisplayName(p.name), strings.Join(p.patterns, "' --part '"))
+		}
+	}
+	return review, p.withSource(a, err)
+}
+
+// withSource adds the source lines if the server reports the errors of the file alone.
+func (p *schemaPart) withSource(a *cli.App, err error) error {
+	if strings.Contains(status.Convert(err).Message(), p.faults.Error()) {
+		return schemaRefused(a, p.name, p.faults)
+	}
+	return err
 }
 
 func (p *schemaPart) write(ctx context.Context, a *cli.App, change *schemaChange) error {
 	return a.WithClient(ctx, func(cl *cli.Client) error {
-		err := change.write(ctx, a, cl, p.text)
-		if strings.Contains(status.Convert(err).Message(), p.faults.Error()) {
-			return schemaRefused(a, p.name, p.faults) // the same errors, with their source lines
-		}
-		return err
+		return p.withSource(a, change.write(ctx, a, cl, p.text))
 	})
 }
 

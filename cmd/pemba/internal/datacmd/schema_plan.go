@@ -25,6 +25,9 @@ and the stored assertions that would fail (exit code 3). It then compares the re
 checks on the stored relationships under both schemas. It writes nothing, and prints the
 version for "pemba schema write --if-version".
 
+A scoped key plans its part, and compares its types. With another key and no --part, a file
+that refers to definitions that it lacks is planned as the part with its prefixes and names.
+
 ` + comparisonHelp,
 		Example: "  pemba schema plan next.zed\n  pemba schema plan next.zed --fail-on gain,loss",
 		Args:    cli.ExactArgs(1, "FILE or -"),
@@ -33,17 +36,15 @@ version for "pemba schema write --if-version".
 			if err != nil {
 				return err
 			}
+			part := asPart(a, args[0], source, change.parts...)
 			plan := func(text string) error {
-				return a.WithClient(c.Context(), func(cl *cli.Client) error { return compare.plan(c.Context(), a, cl, text, &change) })
+				return a.WithClient(c.Context(), func(cl *cli.Client) error { return compare.plan(c.Context(), a, cl, text, part, &change) })
 			}
-			if part := asPart(a, args[0], source, change.parts...); part != nil && len(change.parts) > 0 {
+			if part != nil {
 				return plan(part.text)
 			}
 			compiled, warnings, err := schemaFromText(a, args[0], source)
 			if err != nil {
-				if _, _, invalid := cli.CompilePart(args[0], source); invalid == nil {
-					a.Note("a plan requires the whole schema or --part, and an unscoped key; with a team's key, use `pemba schema diff`")
-				}
 				return err
 			}
 			if len(compiled.Types()) == 0 {
@@ -64,18 +65,24 @@ version for "pemba schema write --if-version".
 	return c
 }
 
-// plan reviews a schema and compares access under it, both at one revision.
-func (c *comparison) plan(ctx context.Context, a *cli.App, cl *cli.Client, text string, change *schemaChange) error {
+// plan reviews a schema and compares access under it, both at one revision. part may be nil.
+func (c *comparison) plan(ctx context.Context, a *cli.App, cl *cli.Client, text string, part *schemaPart, change *schemaChange) error {
 	moves, err := parseRenames(change.renames)
 	if err != nil {
 		return err
 	}
-	review, err := reviewSchema(ctx, cl, &consolev1.ReviewSchemaRequest{SchemaText: text, RunAssertions: true, Parts: change.parts, Renames: change.renames})
+	req := &consolev1.ReviewSchemaRequest{SchemaText: text, RunAssertions: true, Parts: change.parts, Renames: change.renames}
+	var review *consolev1.ReviewSchemaResponse
+	if part != nil {
+		review, err = part.review(ctx, a, cl, req)
+	} else {
+		review, err = reviewSchema(ctx, cl, req)
+	}
 	if err != nil {
 		return err
 	}
 	text = cmp.Or(review.GetJoinedText(), text)
-	if whole, err := cli.CompileSchema("", text); err == nil {
+	if whole, _, err := cli.CompilePart("", text); err == nil {
 		warnOfFollowed(ctx, a, cl, whole)
 	}
 	failing := failingAssertions(review)
@@ -83,34 +90,38 @@ func (c *comparison) plan(ctx context.Context, a *cli.App, cl *cli.Client, text 
 	if a.Format != "auto" {
 		out = a.Stderr
 	}
-	if _, err := fmt.Fprintf(out, "%s\n\n", strings.Join(append(reviewLines(review), failing...), "\n")); err != nil {
-		return err
-	}
+	details := strings.Join(append(reviewLines(review), failing...), "\n")
 	if review.Blocked {
-		return cli.Refusedf("the schema would be refused, so access was not compared")
+		_, err := fmt.Fprintln(out, details)
+		return cmp.Or(err, cli.Refusedf("the schema would be refused, so access was not compared"))
 	}
 	_, err = c.run(ctx, a, cl, &pembav1.CompareAccessRequest{
 		Consistency: cli.ConsistencyAt(review.ReadAt.GetToken()),
-		After:       &pembav1.CompareAccessRequest_Schema{Schema: &pembav1.ProposedSchema{Text: text, Renames: moves}},
+		After:       &pembav1.CompareAccessRequest_Schema{Schema: &pembav1.ProposedSchema{Text: text, Renames: moves, Parts: req.Parts}},
 	})
-	a.Note("to write only if the schema is still the one compared, pass --if-version %s", cl.Number(ctx, cmp.Or(review.WrittenAt, review.ReadAt).GetToken()))
-	for _, r := range review.Renames { // a loss, or under an exclusion a gain
-		if typ, _, _ := strings.Cut(r.Rename, "#"); err == nil && r.ChangesUsersets && len(c.failOn) > 0 && (c.subject == "" || strings.HasPrefix(c.subject+":", typ+":")) {
-			return &cli.CodedError{Code: cli.ExitNegative, Err: fmt.Errorf("--fail-on %s applies to the usersets that %s rewrites; "+
-				"if no application uses them as the subject of a check, select other subjects with --subject", &c.failOn, r.Rename)}
-		}
+	if _, err := fmt.Fprintf(out, "\n%s\n", details); err != nil {
+		return err
 	}
+	a.Note("to write only if the schema is still the one compared, pass --if-version %s", cl.Number(ctx, cmp.Or(review.WrittenAt, review.ReadAt).GetToken()))
 	if err == nil && len(failing) > 0 {
 		return &cli.CodedError{Code: cli.ExitNegative, Err: fmt.Errorf("%s would fail", plural.Count(len(failing), "assertion"))}
 	}
 	return err
 }
 
+// maxPlanChanges keeps the result of the comparison on the screen. Blocked changes are always listed.
+const maxPlanChanges = 10
+
 func reviewLines(review *consolev1.ReviewSchemaResponse) (lines []string) {
 	if len(review.Changes) == 0 {
 		lines = append(lines, "the schema is unchanged")
 	}
-	for _, c := range review.Changes {
+	folded := 0
+	for i, c := range review.Changes {
+		if i >= maxPlanChanges && c.Class != consolev1.SchemaChange_CLASS_BLOCKED {
+			folded++
+			continue
+		}
 		lines = append(lines, c.Text)
 		if c.Class == consolev1.SchemaChange_CLASS_BLOCKED && len(c.Obstacles) == 0 {
 			lines = append(lines, "  blocked: "+strings.Join(c.Reasons, "; "))
@@ -125,6 +136,9 @@ func reviewLines(review *consolev1.ReviewSchemaResponse) (lines []string) {
 				lines = append(lines, "    "+cli.RelationshipFrom(r).String())
 			}
 		}
+	}
+	if folded > 0 {
+		lines = append(lines, fmt.Sprintf("and %s; `pemba schema diff` lists all", plural.Count(folded, "more change")))
 	}
 	for _, name := range review.Unjudged {
 		lines = append(lines, "too many relationships to check in advance; the write checks the constraint "+name)
@@ -144,7 +158,10 @@ func failingAssertions(review *consolev1.ReviewSchemaResponse) (lines []string) 
 		if r.Then.GetPassed() {
 			continue
 		}
-		line := fmt.Sprintf("assertion would fail: %s (set %s)", r.Assertion.GetText(), r.Set)
+		line := "assertion would fail: " + r.Assertion.GetText()
+		if r.Set != "" { // withheld from a scoped key
+			line += " (set " + r.Set + ")"
+		}
 		if r.Then.GetError() != "" {
 			line += ": " + r.Then.GetError()
 		}
