@@ -118,7 +118,7 @@ func startCrossing(t *testing.T) *crossing {
 	for _, path := range slices.Sorted(maps.Keys(s.methods)) {
 		for _, n := range [][3]string{{"one/doc", "view", ""}, {"doc", "viewer", s.storeID}} {
 			p := rpcProbe{path: path, form: "first page", inStore: n[2] != ""}
-			p.request = isolationRequest(t, s.methods[path], strings.NewReplacer("TYPE", n[0], "VIEWER", "viewer", "VIEW", n[1], "STORE", n[2], "START", start, "FIRST", revision, "LAST", revision))
+			p.request = isolationRequest(t, s.methods[path], isolationFields, strings.NewReplacer("TYPE", n[0], "VIEWER", "viewer", "VIEW", n[1], "STORE", n[2], "START", start, "FIRST", revision, "LAST", revision))
 			if _, ok := p.request.(interface{ GetStoreId() string }); p.inStore && !ok {
 				continue
 			}

@@ -192,7 +192,7 @@ var layers = map[string]room{
 	},
 	"server/internal/consoleapi": {
 		ours: []string{
-			"internal/plural", "engine", "engine/caveat", "schema", "schema/syntax", "server/api/pemba/console/v1", "server/backup", "server/internal/core",
+			"server/internal/scope", "internal/schemapart", "internal/plural", "engine", "engine/caveat", "schema", "schema/syntax", "server/api/pemba/console/v1", "server/backup", "server/internal/core",
 			"server/internal/metrics", "server/internal/pembaapi", "server/internal/wire", "server/openfga", "server/replica", "server/store",
 			"server/suite", "server/textfile", "server/turns", "server/api/pemba/v1", "internal/fgafile",
 		},
@@ -217,7 +217,7 @@ var layers = map[string]room{
 	"server/internal/openapi": {},
 	"server/internal/pembaapi": {
 		ours: []string{
-			"internal/sourcestate",
+			"internal/effect", "internal/sourcestate",
 			"internal/pagesize",
 			"engine/caveat", "internal/accessdiff", "schema", "server/textfile",
 			"engine", "server/api/pemba/v1", "server/backup", "server/internal/core", "server/internal/wire", "server/openfga", "server/portal",
@@ -242,7 +242,7 @@ var layers = map[string]room{
 		ours:   []string{"server/bounded", "server/internal/wire"},
 		others: []string{"golang.org/x/time/rate", "google.golang.org/grpc"},
 	},
-	"server/internal/undo": {ours: []string{"internal/accessdiff", "engine", "internal/effect", "schema", "server/store"}},
+	"server/internal/undo": {ours: []string{"server/internal/scope", "internal/accessdiff", "engine", "internal/effect", "schema", "server/store"}},
 	"server/internal/wire": {
 		ours: []string{
 			"engine", "engine/caveat", "schema", "schema/syntax", "server/api/pemba/console/v1", "server/api/pemba/v1", "server/openfga",

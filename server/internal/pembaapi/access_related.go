@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"github.com/pemba-authz/pemba/internal/accessdiff"
+	"github.com/pemba-authz/pemba/internal/effect"
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/replica"
-	"github.com/pemba-authz/pemba/server/store"
 )
 
 const maxRelated = 100
@@ -28,9 +28,9 @@ func (s *accessService) related(ctx context.Context, c *accessdiff.Comparison, r
 	case r.StoreId == "":
 		return s.relatedStores(ctx, r, snaps)
 	}
-	kinds := map[store.Kind]bool{}
+	kinds := map[effect.Kind]bool{}
 	for i := range c.Changed {
-		kinds[store.KindOf(&c.Changed[i])] = true
+		kinds[effect.KindOf(&c.Changed[i])] = true
 	}
 	return relatedModels(ctx, r, snaps, [2]*openfga.State{older.Store, newer.Store}, func(m *schema.Schema) bool {
 		for k := range kinds {
@@ -87,10 +87,7 @@ func definesRestrictions(r *pembav1.CompareAccessRequest, before, after *openfga
 }
 
 // allowsKind ignores conditions, because a change may have replaced them.
-func allowsKind(m *schema.Schema, k store.Kind) bool {
+func allowsKind(m *schema.Schema, k effect.Kind) bool {
 	r := m.Relation(k.Type, k.Relation)
-	return r != nil && slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool {
-		return a.Type.Name == k.SubjectType && a.Wildcard == k.Wildcard &&
-			(a.Relation == nil && k.SubjectRelation == "" || a.Relation != nil && a.Relation.Name == k.SubjectRelation)
-	})
+	return r != nil && slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool { return effect.AllowedKind(r, a) == k })
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/accessdiff"
+	"github.com/pemba-authz/pemba/internal/effect"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
@@ -112,7 +113,7 @@ func (s *accessService) validateTuples(ctx context.Context, v *core.ReadView, tx
 		return nil
 	}
 	refusal := validate(v.Store)
-	affects := func(u store.Update) bool { return allowsKind(v.Engine.Schema, store.KindOf(&u.Relationship)) }
+	affects := func(u store.Update) bool { return allowsKind(v.Engine.Schema, effect.KindOf(&u.Relationship)) }
 	if refusal != nil && (len(tx.Deletes) > 0 || slices.ContainsFunc(tx.Updates, affects)) {
 		if newest, err := s.Stores.StateAt(ctx, v.Snap, v.Store.ID, ""); err != nil || validate(newest) == nil {
 			return err
