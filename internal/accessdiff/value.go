@@ -71,5 +71,5 @@ func (g *algebra) exclusion(a, b *value) *value {
 	if a == nil || b == nil {
 		return a
 	}
-	return g.intersection(a, &value{allowed: b.possible.not(), possible: b.allowed.not(), unknown: b.unknown})
+	return g.intersection(a, value{allowed: b.possible.not(), possible: b.allowed.not(), unknown: b.unknown}.shared(a, b))
 }
