@@ -254,6 +254,8 @@ A two-minute tour
      save again: refused, at once, with the reason and who can restore access.
   6. Audit log: who did what, from where, and which relationships allowed it.
   7. Check, in the workbench: model:%s, edit, user:%s.
+  8. Changes: the key “demo” deleted the readers of all reports by mistake. Select Undo,
+     and see who regains access.
 
 An explained check, to paste into another terminal
   %s check model:%s edit user:%s --explain --endpoint %s --insecure --token %s

@@ -58,16 +58,18 @@ func (d *demo) fill(ctx context.Context, code string) (err error) {
 	defer func() { err = errors.Join(err, d.conn.Close()) }()
 	for _, step := range []func(context.Context) error{
 		func(ctx context.Context) error { return d.found(ctx, code) },
-		d.hire, d.invite, d.groupUp, d.subscribe, d.model1, d.models, d.draw, d.registerClient,
+		d.hire, d.invite, d.groupUp, d.subscribe, d.model1, d.models, d.draw, d.registerClient, d.shareReports,
 	} {
 		if err := step(ctx); err != nil {
 			return err
 		}
 	}
 	if d.history {
-		return d.live(ctx)
+		if err := d.live(ctx); err != nil {
+			return err
+		}
 	}
-	return nil
+	return d.makeMistake(ctx)
 }
 
 // by is the client of a user.
