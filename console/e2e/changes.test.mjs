@@ -37,7 +37,7 @@ const flow = (run) => () => scenario([], async ({ page, server, browser }) => {
 
 async function undo(page, outcome = 'The changes are undone') {
   const dialog = page.getByRole('dialog', { name: 'Undo changes' })
-  await dialog.getByText('Complete, for the data').waitFor()
+  await dialog.getByRole('group', { name: 'What was compared' }).waitFor()
   await press(dialog, 'Undo')
   await dialog.getByText(outcome).waitFor()
   await press(dialog, 'Close')
@@ -53,7 +53,7 @@ export const planAndRename = flow(async ({ page, server, views }) => {
   await go(page, '/workbench/schema', 'Schema')
   await draft(schema.replace('viewer - banned', 'viewer + banned'))
   await press(page, 'Review changes')
-  await page.getByRole('row', { name: 'document#view 2 0 0 2 1' }).waitFor()
+  await page.getByText('2 users gain document#view on 1 resource.').waitFor()
   await audit(page, 'plan')
   await example(page, 'user:bo gains view on document:plan').click()
   await page.getByRole('region', { name: 'Before' }).locator('[data-answer=no]').waitFor()
@@ -65,7 +65,7 @@ export const planAndRename = flow(async ({ page, server, views }) => {
   await draft(schema.replaceAll('viewer', 'reader'))
   await press(page, 'Rename document#viewer to reader')
   await page.getByText('rewrites 1 relationship.').waitFor()
-  await page.getByText('Nobody gains or loses access.').waitFor()
+  await page.getByText('No difference in what was compared.').waitFor()
   await audit(page, 'plan-rename')
   await press(page, 'Write')
   const dialog = page.getByRole('dialog', { name: 'Write the schema' })
@@ -81,7 +81,7 @@ export const deleteAndUndo = flow(async ({ page, browser, write, views }) => {
   await go(page, '/workbench/relationships?filter=group', 'Relationships')
   await press(page, 'Delete all that match')
   const dialog = page.getByRole('dialog', { name: /^Delete/ })
-  await dialog.getByRole('row', { name: 'document#view 0 1,001 0 1,001 1' }).waitFor()
+  await dialog.getByText('1,001 users lose document#view on 1 resource.').waitFor()
   await audit(page, 'delete-compared')
   await example(dialog, 'user:ann loses view').click()
   await page.getByRole('region', { name: 'After' }).locator('[data-answer=no]').waitFor()
@@ -116,7 +116,7 @@ export const previewAndHistory = flow(async ({ page, write, views }) => {
   await press(page, 'Add')
   await page.getByRole('dialog').getByRole('combobox', { name: 'Subject' }).fill('user:*')
   await press(page, 'Preview access')
-  await example(page, /^Everybody \(user:\*\) except .*eve gains view/).click()
+  await example(page, /^Every user except .*eve gains view/).click()
   await page.getByRole('region', { name: 'After' }).locator('[data-answer=yes]').waitFor()
   await page.keyboard.press('Control+Enter') // must not submit the form underneath
   await page.keyboard.press('Escape')
@@ -159,13 +159,13 @@ export const listAndCompare = flow(async ({ page, write, views, first }) => {
   await page.getByText('Compare two points in time').waitFor()
   await page.getByLabel('From', { exact: true }).fill(first.revision)
   await press(page, 'Compare')
-  await page.getByRole('row', { name: 'document#view 1 0 0 1 1' }).waitFor()
+  await page.getByText('1 user gains document#view on 1 resource.').waitFor()
   await write('DELETE', 'document:plan#viewer@user:cy')
   await press(page, 'Compare')
-  await page.getByText('Nobody gains or loses access.').waitFor()
+  await page.getByText('No difference in what was compared.').waitFor()
   await page.getByLabel('To', { exact: true }).fill(removed.revision)
   await press(page, 'Compare')
-  await page.getByRole('row', { name: 'document#view 2 1 0 3 1' }).waitFor()
+  await page.getByText('2 users gain document#view on 1 resource; 1 user loses').waitFor()
   await audit(page, 'changes-compared')
 
   // A comparison that is stopped does not look like one without differences.
@@ -173,7 +173,7 @@ export const listAndCompare = flow(async ({ page, write, views, first }) => {
   await press(page, 'Compare again')
   await press(page, 'Stop')
   await page.getByText('The comparison is incomplete').waitFor()
-  assert.equal(await page.getByText('Complete, from').count(), 0)
+  assert.equal(await page.getByText(/^Compared|No difference/).count(), 0)
 })
 
 export const earlierTime = flow(async ({ page, browser, write, first }) => {

@@ -23,6 +23,7 @@ export const answers = [['stores'], ['relationships'], ['explain'], ['ids'], ['h
 export function useForget(): () => Promise<void> {
   const client = useQueryClient()
   return async () => {
+    client.removeQueries({ queryKey: ['comparison'], type: 'inactive' })
     await Promise.all(answers.map((queryKey) => client.invalidateQueries({ queryKey })))
   }
 }

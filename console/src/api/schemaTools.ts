@@ -12,7 +12,7 @@ import type {
 const path = '/pemba/console/v1/schema/'
 
 // The editor merges concurrent changes and writes conditionally, so it may change every team's part.
-const parts = ['*']
+export const parts = ['*']
 
 /** Live is the schema that counts; null: there is none. */
 export type Live = { text: string; revision: string; token: string } | null
@@ -48,11 +48,11 @@ export const useDiagnosis = (text: string) =>
 
 export const useReview = (text: string, renames: string[], enabled: boolean) =>
   useQuery({
-    queryKey: ['schema', 'review', text, renames],
+    queryKey: ['schema', 'review', text, renames, useLiveSchema().data?.revision],
     queryFn: ({ signal }) => post<ReviewSchemaResponseJson>(path + 'review', { schemaText: text, parts, renames, runAssertions: true }, { signal }),
     enabled,
     staleTime: 0,
-    refetchOnWindowFocus: (q) => !!q.state.data?.blocked, // otherwise it would restart the comparison
+    refetchOnWindowFocus: (q) => !!q.state.data?.blocked,
   })
 
 export const useSchemaHistory = () =>

@@ -1,7 +1,7 @@
 import { Button, Group, Switch, Text, Tooltip } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { resolve } from '../api/revisions'
-import { clock, count } from '../lib/format'
+import { clock } from '../lib/format'
 import { texts } from '../lib/texts'
 import { Instant } from './When'
 
@@ -29,7 +29,7 @@ export function AsOf({ token, time, busy, onRefresh, full, onFull }: Props) {
     <Group gap="md" wrap="wrap">
       <Text size="sm" c="dimmed">
         {!token && (time > 0 ? <>{t.readAt} <time dateTime={at.toISOString()}>{clock(at)}</time></> : t.loading)}
-        {revision.data && <>{t.asOf} {revision.data.asOf && <><Instant at={revision.data.asOf} />, </>}{t.revision(count(revision.data.revision ?? 0))}</>}
+        {revision.data && <>{t.asOf} {revision.data.asOf && <><Instant at={revision.data.asOf} />, </>}{t.revision(revision.data.revision ?? '0')}</>}
         {revision.data?.time && <>, {t.written} <Instant at={revision.data.time} /></>}
       </Text>
       <Button size="compact-sm" variant="default" loading={busy} onClick={() => void onRefresh()}>{t.refresh}</Button>

@@ -1,7 +1,7 @@
 import { useState, type ReactNode } from 'react'
-import { Button, Group, Stack, TextInput, type MantineSize } from '@mantine/core'
+import { Button, Stack, TextInput, type MantineSize } from '@mantine/core'
 import { texts } from '../lib/texts'
-import { Dialog } from './Dialog'
+import { Dialog, DialogButtons } from './Dialog'
 import { Failure } from './Failure'
 import { WriteButton } from './WriteButton'
 
@@ -58,10 +58,10 @@ function Body({ onClose, children, action, onConfirm, danger = true, stored = tr
       {typeName !== undefined && <TextInput label={t.typeName(typeName)} value={typed} onChange={(e) => setTyped(e.currentTarget.value)} autoComplete="off" />}
       {blocked && <div id="confirm-blocked">{blocked}</div>}
       {error !== undefined && <Failure error={error} what={action} />}
-      <Group justify="flex-end">
+      <DialogButtons>
         <Button variant="default" data-autofocus onClick={onClose}>{t.cancel}</Button>
         <Act {...(danger ? { color: 'red' } : {})} disabled={!ready} loading={busy} onClick={() => void confirm()} {...(blocked ? { 'aria-describedby': 'confirm-blocked' } : {})}>{action}</Act>
-      </Group>
+      </DialogButtons>
     </Stack>
   )
 }

@@ -1,8 +1,8 @@
 import type { ReactNode } from 'react'
-import { Button, Group, Stack } from '@mantine/core'
+import { Box, Button, Group, Stack } from '@mantine/core'
 import { useMe } from '../api/me'
 import { texts } from '../lib/texts'
-import { useUnsaved } from './Dialog'
+import { DialogButtons, useUnsaved } from './Dialog'
 import { Form } from './Form'
 import { WriteButton } from './WriteButton'
 
@@ -35,13 +35,13 @@ export function DialogForm({ onSubmit, onCancel, cancel = texts.common.cancel, a
     <Form onSubmit={() => { if (ready && !busy && !(stored && readOnly)) onSubmit() }}>
       <Stack>
         {children}
-        <Group justify="space-between">
-          <div>{aside}</div>
+        <DialogButtons>
+          {aside && <Box mr="auto">{aside}</Box>}
           <Group>
             <Button variant="default" onClick={onCancel} {...(danger ? { 'data-autofocus': true } : {})}>{cancel}</Button>
             <Act type="submit" loading={busy} disabled={!ready} {...(danger ? { color: 'red' } : {})}>{action}</Act>
           </Group>
-        </Group>
+        </DialogButtons>
       </Stack>
     </Form>
   )

@@ -8,7 +8,7 @@ import type { RelationshipJson } from '../api/gen/authzed/api/v1/core_pb'
 import type { HistoryEvent_OperationJson, ReadHistoryResponseJson } from '../api/gen/pemba/console/v1/history_pb'
 import { atLeast, useMe } from '../api/me'
 import { exactly } from '../lib/filter'
-import { ago, count, moment } from '../lib/format'
+import { ago, moment } from '../lib/format'
 import { texts } from '../lib/texts'
 import { Failure } from './Failure'
 import { Loading } from './Loading'
@@ -59,7 +59,7 @@ function Events({ of: r, onUndo }: { of: RelationshipJson; onUndo?: (revision: s
             <Table.Td>{words[e.operation ?? 'OPERATION_UNSPECIFIED']}</Table.Td>
             <Table.Td>{e.recorded && e.time ? <time dateTime={e.time} title={moment(new Date(e.time))}>{ago(new Date(e.time), now)}</time> : t.unknown}</Table.Td>
             <Table.Td>{e.recorded ? (e.actor ? <Named of={e.actor} /> : t.nobody) : t.unknown}</Table.Td>
-            <Table.Td>{count(e.revision ?? 0)}</Table.Td>
+            <Table.Td>{e.revision ?? '0'}</Table.Td>
             {onUndo && (
               <Table.Td>
                 {e.recorded && e.operation !== 'OPERATION_EXPIRED' && <WriteButton size="compact-sm" variant="default" aria-label={texts.changes.undo.revision(e.revision ?? '0')} onClick={() => onUndo(e.revision)}>{texts.changes.undo.action}</WriteButton>}

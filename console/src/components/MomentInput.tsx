@@ -1,6 +1,6 @@
 import { useState } from 'react'
 import { TextInput } from '@mantine/core'
-import { fromLocalTime, localTime } from '../lib/moment'
+import { fromDisplayed, fromLocalTime, localTime } from '../lib/moment'
 import { texts } from '../lib/texts'
 import { DateInput } from './DateInput'
 
@@ -13,7 +13,7 @@ export function MomentInput({ value, onChange, ...field }: Props) {
   const [edits, setEdits] = useState(0) // typed text replaces an incomplete date in the picker
   const type = (text: string) => {
     setEdits(edits + 1)
-    onChange(text.trim())
+    onChange(fromDisplayed(text.trim()))
   }
   const pick = (local: string) => {
     setPicked(local)

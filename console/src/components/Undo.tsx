@@ -1,10 +1,9 @@
-import { Alert, Button, Group, Progress, Stack, Text } from '@mantine/core'
+import { Alert, Button, Progress, Stack, Text } from '@mantine/core'
 import type { PlanUndoResponseJson, UndoSelectionJson, UndoSummaryJson } from '../api/gen/pemba/v1/change_service_pb'
 import { useUndo, useUndoPlan } from '../api/undo'
-import { ago } from '../lib/format'
 import { texts } from '../lib/texts'
 import { Comparison } from './Comparison'
-import { Dialog } from './Dialog'
+import { Dialog, DialogButtons } from './Dialog'
 import { Failure } from './Failure'
 import { Loading } from './Loading'
 import { Said } from './Said'
@@ -30,16 +29,16 @@ export function Undo({ selection, onClose }: { selection: UndoSelectionJson; onC
       <Stack gap="sm">
         {plan.isPending && <Loading rows={3} label={t.planning} />}
         {plan.isError && <Failure error={plan.error} what={t.planning} retry={plan.refetch} />}
-        {plan.data && undo.isIdle && <Plan plan={plan.data} selection={selection} now={new Date(plan.dataUpdatedAt)} />}
+        {plan.data && undo.isIdle && <Plan plan={plan.data} selection={selection} />}
         {undo.isPending && <div><Progress value={(100 * updatesOf(progress?.summary)) / total} aria-label={t.action} /><Text size="sm" mt={4}>{t.remaining(progress?.remaining ?? String(total))}</Text></div>}
         {undo.isError && <><Failure error={undo.error} what={t.action} /><Text size="sm">{t.resume}</Text></>}
         {undo.isSuccess && <><Alert color={partly ? 'yellow' : 'green'} variant="light" title={partly ? t.partly : t.done} /><Summary of={undo.data} done /></>}
-        <Group justify="flex-end">
+        <DialogButtons>
           {!undo.isSuccess && <Button variant="default" data-autofocus disabled={undo.isPending} onClick={close}>{texts.common.cancel}</Button>}
           {undo.isSuccess
             ? <Button ref={focus} onClick={close}>{texts.common.close}</Button>
             : <WriteButton disabled={total === 0} loading={undo.isPending} onClick={() => undo.mutate()}>{t.action}</WriteButton>}
-        </Group>
+        </DialogButtons>
       </Stack>
     </Dialog>
   )
@@ -48,16 +47,15 @@ export function Undo({ selection, onClose }: { selection: UndoSelectionJson; onC
 /** focus keeps the keyboard in the dialog when its focused button is replaced. */
 const focus = (button: HTMLButtonElement | null) => button?.focus()
 
-function Plan({ plan, selection, now }: { plan: PlanUndoResponseJson; selection: UndoSelectionJson; now: Date }) {
+function Plan({ plan, selection }: { plan: PlanUndoResponseJson; selection: UndoSelectionJson }) {
   const summary = plan.summary ?? {}
   const total = updatesOf(summary)
   if (total === 0) return <><Text size="sm" fw={600}>{t.nothing}</Text><Summary of={summary} /></>
   return (
     <>
       <Summary of={summary} />
-      <Updates first={plan.examples?.slice(0, few) ?? []} total={total} />
+      <Updates first={plan.examples?.slice(0, few) ?? []} total={total} planned />
       {selection.filter && <Text size="sm">{t.filtered}</Text>}
-      {!plan.requestsRecorded && plan.changedAt && <Alert color="yellow" variant="light" role="note">{t.unseen(ago(new Date(plan.changedAt), now))}</Alert>}
       <Comparison request={{ undo: selection }} />
     </>
   )

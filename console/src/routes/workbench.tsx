@@ -13,7 +13,7 @@ const lookup = (s: Search) => optional({
 
 const changes = (s: Search) => ({
   from: text(s, 'from'), to: text(s, 'to'),
-  filter: text(s, 'filter'), actor: text(s, 'actor'), kind: oneOf(s, 'kind', ['created', 'replaced', 'deleted', 'schema', 'expired']),
+  filter: text(s, 'filter'), actor: text(s, 'actor'), kind: oneOf(s, 'kind', ['created', 'replaced', 'deleted', 'schema', 'expired', 'documents']),
   permission: text(s, 'permission'), resource: text(s, 'resource'), subject: text(s, 'subject'), context: text(s, 'context'),
 })
 

@@ -8,32 +8,50 @@ import { answer, lines, serveWith, visit } from './page'
 const server = serveWith()
 const compare = '/pemba/v1/access/compare'
 const compared = '/workbench/changes?view=access&from=1'
+const counted = {
+  permissions: [{ resourceType: 'model', permission: 'edit', lost: '30', resources: '1' }],
+  totals: [{ kind: 'KIND_LOST', subjectType: 'user', subjects: '30', subjectIds: ['ann'], permissions: ['model#edit'], resources: '1' }],
+}
 
 test.each([
   ['ends without a summary', lines(compare, [{ progress: { resources: '5' } }])],
   ['stops advancing', lines(compare, [{ summary: { limit: 'too many subjects', cursor: 'a' } }])],
+  ['leaves out stores', lines(compare, [{ summary: { complete: true, coverage: { moreRelated: 1 } } }])],
+  ['fails for a related store', lines(compare, [{ summary: { complete: true, coverage: { related: [{ storeId: 'unconfirmed' }] } } }])],
   ['fails', answer(compare, { code: 8, message: 'busy' }, 429)],
 ])('a comparison that %s is incomplete', async (_, handler) => {
   server.use(handler)
   visit(compared)
   expect(await screen.findByText('The comparison is incomplete')).toBeVisible()
-  expect(screen.queryByText(/Nobody gains|Complete,/)).toBeNull()
+  expect(screen.queryByText(/No difference/)).toBeNull()
 })
 
-test('a running comparison shows its progress', async () => {
-  const line = new TextEncoder().encode(JSON.stringify({ result: { progress: { resources: '1200', differences: '3' } } }) + '\n')
+test('a running comparison shows its progress and what it has found', async () => {
+  const example = { kind: 'KIND_LOST', resource: { objectType: 'model', objectId: 'a' }, permission: 'edit', subject: { objectType: 'user', objectId: 'ann' } }
+  const messages = [{ differences: [example] }, { progress: { resources: '1200', total: '4800', partial: counted } }]
+  const line = new TextEncoder().encode(messages.map((result) => JSON.stringify({ result }) + '\n').join(''))
   server.use(http.post('*' + compare, () => new HttpResponse(new ReadableStream({ start: (c) => c.enqueue(line) }))))
   visit(compared)
-  expect(await screen.findByText('Comparing: 1,200 resources examined, 3 differences so far')).toBeVisible()
+  expect(await screen.findByText('Comparing: 1,200 of 4,800 resources')).toBeVisible()
+  expect(screen.getByRole('progressbar')).toHaveAttribute('aria-valuenow', '25')
+  expect(screen.getByText('At least 30 users lose model#edit on at least 1 resource.')).toBeVisible()
+  expect(screen.getByRole('button', { name: 'user:ann loses edit on model:a' })).toBeVisible()
+})
+
+test('the verdict says what an older server omits', async () => {
+  server.use(lines(compare, [{ summary: { complete: true } }]))
+  visit(compared)
+  expect(await screen.findByRole('group', { name: 'What was compared' })).toHaveTextContent(/No difference.*does not compare relations/)
 })
 
 test('a continued comparison adds its counts, except subjects', async () => {
   server.use(http.post<never, { cursor: string }>('*' + compare, async ({ request }) => {
     const end = (await request.json()).cursor ? { complete: true } : { cursor: 'a' }
-    return HttpResponse.json({ result: { summary: { ...end, permissions: [{ resourceType: 'model', permission: 'edit', lost: '3', subjects: '3', resources: '1' }] } } })
+    return HttpResponse.json({ result: { summary: { ...end, ...counted } } })
   }))
   visit(compared)
-  expect(await screen.findByRole('row', { name: 'model#edit 0 6 0 ≥ 3 2' })).toBeVisible()
+  expect(await screen.findByText('At least 30 users lose model#edit on 2 resources.')).toBeVisible()
+  expect(screen.getByText('60 lost on 2 resources')).toBeVisible()
 })
 
 test('an interrupted undo is not reported as done', async () => {

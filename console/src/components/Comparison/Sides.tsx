@@ -1,7 +1,7 @@
 import { useMemo } from 'react'
 import { Paper, SimpleGrid, Stack, Text, Title } from '@mantine/core'
-import { useExplained } from '../../api/comparison'
-import type { AccessDifferenceJson, AccessSummaryJson, CompareAccessRequestJson } from '../../api/gen/pemba/v1/access_service_pb'
+import { subjectOf, useExplained, type Compared } from '../../api/comparison'
+import type { AccessDifferenceJson } from '../../api/gen/pemba/v1/access_service_pb'
 import type { ExplainResponseJson } from '../../api/gen/pemba/v1/explain_service_pb'
 import { objectText } from '../../lib/relationship'
 import { deciding, tree } from '../../lib/steps'
@@ -14,8 +14,8 @@ import { Loading } from '../Loading'
 const t = texts.comparison
 
 /** Sides explains one check before and after a change. */
-export function Sides({ request, summary, difference }: { request: CompareAccessRequestJson; summary: AccessSummaryJson | undefined; difference: AccessDifferenceJson }) {
-  const explained = useExplained(request, summary, difference)
+export function Sides({ result, difference }: { result: Compared; difference: AccessDifferenceJson }) {
+  const explained = useExplained(result, difference)
   if (explained.isPending) return <Loading rows={4} />
   if (explained.isError) return <Failure error={explained.error} what={t.explaining} retry={explained.refetch} />
   return (
@@ -34,7 +34,7 @@ function Side({ title, of: d, answer }: { title: string; of: AccessDifferenceJso
   return (
     <Stack component="section" aria-label={title} gap="xs">
       <Title order={3} size="h5">{title}</Title>
-      {answer ? <AnswerLine question={{ resource: objectText(d.resource), permission: d.permission ?? '', subject: objectText(d.subject) }} answer={answer} /> : <Text size="sm">{t.absent}</Text>}
+      {answer ? <AnswerLine question={{ resource: objectText(d.resource), permission: d.permission ?? '', subject: subjectOf(d) }} answer={answer} /> : <Text size="sm">{t.absent}</Text>}
       {root && <Paper withBorder p="xs" style={{ overflowX: 'auto' }}><StepTree root={root} onSelect={() => undefined} /></Paper>}
       {!!answer?.stepsLeftOut && <Text size="sm">{texts.explanation.leftOut(answer.stepsLeftOut)}</Text>}
     </Stack>

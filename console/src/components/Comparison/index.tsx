@@ -1,44 +1,65 @@
-import { Alert, Button, Group, Loader, Stack, Table, Text } from '@mantine/core'
+import { useState } from 'react'
+import { Alert, Button, Group, Loader, Progress, Stack, Text } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
-import { once, useComparison, type Counts } from '../../api/comparison'
+import { differs, once, useComparison, type Run } from '../../api/comparison'
 import type { CompareAccessRequestJson } from '../../api/gen/pemba/v1/access_service_pb'
+import { PortalNames } from '../../api/portal/names'
 import { at } from '../../api/revisions'
-import { count } from '../../lib/format'
 import { sentence } from '../../lib/sentence'
 import { texts } from '../../lib/texts'
 import { Failure } from '../Failure'
 import { Loading } from '../Loading'
-import { ScrollBox } from '../ScrollBox'
-import { Examples } from './Examples'
+import { Differences } from './Differences'
+import { Verdict } from './Verdict'
 
 const t = texts.comparison
+const fewRelated = 2
 
 /** Comparison shows who gains or loses access. Only a complete one says that nobody does. */
-export function Comparison({ request }: { request: CompareAccessRequestJson }) {
-  const { result, running, complete, error, stop, again } = useComparison(request)
-  const { limit, beforeRevision = '0', afterRevision = '0', newPermissions = [] } = result?.summary ?? {}
-  const same = complete && result?.counts.length === 0
+export function Comparison({ request, schemaVersion }: { request: CompareAccessRequestJson; schemaVersion?: string }) {
+  const { run, running, complete, error, stop, again } = useComparison(request, schemaVersion)
+  const summary = run?.main.summary
+  const related = run?.related.filter((r) => differs(r) && !r.repeats) ?? []
+  const found = !!run && differs(run.main)
   return (
-    <Stack gap="xs" mt="xs" role="group" aria-label={t.title}>
-      <Group justify="space-between" gap="xs">
-        <Text size="sm" fw={600}>{t.title}</Text>
-        <Button size="compact-sm" variant="default" onClick={running ? stop : again}>{running ? texts.common.stop : t.again}</Button>
+    <Stack gap="xs" mt="xs" role="group" aria-label={t.title} aria-busy={running}>
+      <Group justify="space-between" gap="xs" wrap="nowrap" align="flex-start">
+        <Text size="sm" c="dimmed">{request.revision ? t.title : t.proposed(summary?.beforeRevision)}</Text>
+        <Button size="compact-sm" variant="default" className="app-no-shrink" onClick={running ? stop : () => again()}>{running ? texts.common.stop : t.again}</Button>
       </Group>
-      <div aria-live="polite" aria-busy={running}>
-        {running && <Group gap="xs" wrap="nowrap"><Loader size="xs" /><Text size="sm">{result && !result.summary ? t.progress(result.examined, result.found) : t.progress(0, 0)}</Text></Group>}
-        {same && <Text size="sm">{t.none}</Text>}
-        {complete && <Text size="sm" c="dimmed">{request.revision ? t.completeBetween(beforeRevision, afterRevision) : t.completeAt(beforeRevision)} {same && (request.schema ?? request.model) && t.noProof}</Text>}
-      </div>
-      {!running && !complete && <Alert color="yellow" variant="light" title={t.incomplete}>{limit && sentence(limit)} {t.incompleteHint}</Alert>}
+      {running && <Running run={run} />}
+      {!running && !complete && <Alert color="yellow" variant="light" title={t.incomplete}>{summary?.limit && sentence(summary.limit)} {t.incompleteHint}</Alert>}
       {!running && error && <Failure error={error} what={t.what} />}
-      {!running && result && (
-        <>
-          {result.counts.length > 0 && <CountTable counts={result.counts} />}
-          {result.examples.length > 0 && <Examples request={request} result={result} />}
-          {newPermissions.length > 0 && <Text size="sm">{t.added(newPermissions)}</Text>}
-        </>
-      )}
+      {found && <Differences result={run.main} />}
+      <PortalNames value={false}><RelatedList all={related} /></PortalNames>
+      <div aria-live="polite">{!running && run && summary && <Verdict run={run} same={complete && !found && related.length === 0} onAllRelations={() => again(true)} />}</div>
     </Stack>
+  )
+}
+
+function Running({ run }: { run: Run | undefined }) {
+  const related = run?.main.summary?.complete ? run.related.find((r) => !r.summary?.complete && !r.failure) : undefined
+  const { examined = 0, total = 0 } = related ?? run?.main ?? {}
+  return (
+    <div>
+      <Progress value={total && (100 * examined) / total} aria-label={t.what} />
+      <Group gap="xs" wrap="nowrap" mt={4}><Loader size="xs" /><Text size="sm" className="app-wrap">{t.progress(related && t.related(related.of), examined, total)}</Text></Group>
+    </div>
+  )
+}
+
+function RelatedList({ all }: { all: Run['related'] }) {
+  const [limit, setLimit] = useState(fewRelated)
+  return (
+    <>
+      {all.slice(0, limit).map((r) => (
+        <div key={`${r.of.storeId} ${r.of.modelId}`} role="group" aria-label={t.related(r.of)}>
+          <Text size="sm" fw={600} className="app-wrap">{t.within(t.related(r.of))}</Text>
+          <Differences result={r} />
+        </div>
+      ))}
+      {all.length > limit && <div><Button size="compact-sm" variant="subtle" onClick={() => setLimit(Infinity)}>{t.moreRelated(all.length - limit)}</Button></div>}
+    </>
   )
 }
 
@@ -53,21 +74,3 @@ export function ComparisonBetween({ from, to, scope }: { from: string; to?: stri
   if (sides.isError) return <Failure error={sides.error} what={t.what} retry={sides.refetch} />
   return <Comparison request={{ ...scope, ...sides.data }} />
 }
-
-const CountTable = ({ counts }: { counts: Counts[] }) => (
-  <ScrollBox label={t.counts} low>
-    <Table verticalSpacing={4} miw={520} maw={820}>
-      <Table.Thead><Table.Tr><Table.Th scope="col">{t.permission}</Table.Th>{t.columns.map((c) => <Table.Th key={c} scope="col" ta="right">{c}</Table.Th>)}</Table.Tr></Table.Thead>
-      <Table.Tbody>
-        {counts.map((c) => (
-          <Table.Tr key={c.name}>
-            <Table.Td className="app-mono">{c.name}</Table.Td>
-            {[c.gained, c.lost, c.unsure].map((n, i) => <Table.Td key={i} ta="right" {...(n > 0 ? { fw: 600 } : { c: 'dimmed' })}>{count(n)}</Table.Td>)}
-            <Table.Td ta="right">{c.everybody ? <b>{t.everybody}</b> : `${c.atLeast ? '≥ ' : ''}${count(c.subjects)}`}</Table.Td>
-            <Table.Td ta="right">{count(c.resources)}</Table.Td>
-          </Table.Tr>
-        ))}
-      </Table.Tbody>
-    </Table>
-  </ScrollBox>
-)

@@ -6,6 +6,7 @@ import type { AddMyFactorResponseJson, BeginMyFactorResponseJson } from '../../a
 import { path } from '../../api/portal/lists'
 import { hasPasskeys, makePasskey } from '../../lib/passkey'
 import { texts } from '../../lib/texts'
+import { DialogButtons } from '../Dialog'
 import { Form } from '../Form'
 
 const t = texts.factor
@@ -46,7 +47,7 @@ export function Enrol({ ticket = '', password = '', onMade }: Props) {
         <Text size="sm">{t.byHand} <Code className="app-wrap" data-secret>{begun.secret}</Code></Text>
         <TextInput label={t.code} description={t.proveHint} autoComplete="one-time-code" inputMode="numeric" required value={code} onChange={(e) => setCode(e.currentTarget.value)} data-autofocus />
         {alert}
-        <Group><Button type="submit" loading={add.isPending}>{t.check}</Button></Group>
+        <DialogButtons><Button type="submit" loading={add.isPending}>{t.check}</Button></DialogButtons>
       </Stack>
     </Form>
   )

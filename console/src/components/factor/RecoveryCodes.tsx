@@ -1,5 +1,6 @@
-import { Button, Group, Stack, Text } from '@mantine/core'
+import { Button, Stack, Text } from '@mantine/core'
 import { texts } from '../../lib/texts'
+import { DialogButtons } from '../Dialog'
 import { Secret } from '../portal/Secret'
 
 const t = texts.factor
@@ -10,7 +11,7 @@ export function RecoveryCodes({ codes, onDone }: { codes: readonly string[]; onD
     <Stack>
       <Text size="sm">{t.recoveryAbout}</Text>
       {codes.length > 0 && <Secret title={t.recovery} value={codes.join('\n')} />}
-      <Group justify="flex-end"><Button onClick={onDone}>{texts.common.iHaveIt}</Button></Group>
+      <DialogButtons><Button onClick={onDone}>{texts.common.iHaveIt}</Button></DialogButtons>
     </Stack>
   )
 }

@@ -42,7 +42,7 @@ export const common = {
   written: 'written',
   by: (name: string) => `by ${name},`,
   olderNode: 'The node that answered runs an older version, which cannot do this for a store. Upgrade all nodes.',
-  momentExample: 'Revision, or 20m, 3d',
+  momentExample: 'Revision, or 20m',
   badDate: { date: 'Enter a complete, valid date, or clear the field.', 'datetime-local': 'Enter a complete, valid date and time, or clear the field.' },
   badHidden: 'A collapsed field is incomplete. Expand it, then correct or clear it.',
   pickTime: (field: string) => `${field}: local date and time`,

@@ -1,7 +1,7 @@
-import { Alert, Button, Group, List, Stack, Text } from '@mantine/core'
+import { Alert, Button, List, Stack, Text } from '@mantine/core'
 import { verifyBackup } from '../../api/backups'
 import { Coded } from '../../components/Coded'
-import { Dialog } from '../../components/Dialog'
+import { Dialog, DialogButtons } from '../../components/Dialog'
 import { Failure } from '../../components/Failure'
 import { texts } from '../../lib/texts'
 import { useStream } from './useStream'
@@ -20,7 +20,7 @@ export function Verify({ name, onClose }: { name: string; onClose: () => void })
         {done && error === undefined && (faults.length === 0
           ? <Alert color="green" title={t.good} />
           : <Alert color="red" title={t.bad}><List size="sm">{faults.map((f) => <List.Item key={f}><Coded>{f}</Coded></List.Item>)}</List></Alert>)}
-        <Group justify="flex-end"><Button variant="default" data-autofocus onClick={onClose}>{done ? texts.common.close : texts.common.stop}</Button></Group>
+        <DialogButtons><Button variant="default" data-autofocus onClick={onClose}>{done ? texts.common.close : texts.common.stop}</Button></DialogButtons>
       </Stack>
     </Dialog>
   )

@@ -19,7 +19,7 @@ export function Detail({ change: c, onClose }: { change: RevisionChangesJson; on
         <Text size="sm"><Summary of={c} /> · <Written of={{ actor: c.actor, time: c.time }} /></Text>
         {Object.keys(c.metadata ?? {}).length > 0 && <Text size="sm" className="app-mono">{JSON.stringify(c.metadata)}</Text>}
         {total > 0 && <Updates first={c.examples ?? []} total={total} />}
-        {previous > 0n && (total > 0 || c.schema) && <ComparisonBetween from={String(previous)} to={revisionOf(c)} />}
+        {previous > 0n && (total > 0 || c.schema || Number(c.tuples ?? 0) > 0) && <ComparisonBetween from={String(previous)} to={revisionOf(c)} />}
       </Stack>
     </Dialog>
   )

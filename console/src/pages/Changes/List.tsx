@@ -3,6 +3,7 @@ import { Button, Grid, Group, NativeSelect, Stack, Text, TextInput } from '@mant
 import type { RevisionChangesJson, UndoSelectionJson } from '../../api/gen/pemba/v1/change_service_pb'
 import { InStore } from '../../api/inStore'
 import { atLeast, useMe } from '../../api/me'
+import { PortalNames } from '../../api/portal/names'
 import { selectionOf } from '../../api/undo'
 import { DataTable } from '../../components/DataTable'
 import { Empty } from '../../components/Empty'
@@ -16,13 +17,14 @@ import { neverMatches, parseFilter, type Shape } from '../../lib/filter'
 import { instant } from '../../lib/format'
 import { texts } from '../../lib/texts'
 import { useFollowing } from '../../lib/useFollowing'
+import { AuthorInput } from './AuthorInput'
 import { columns, refusalOf, revisionOf, undoColumn } from './columns'
 import { Detail } from './Detail'
 import { filterOf, useChangeList, useFields, type Props } from './query'
 
 const t = texts.changes
 const kinds = [{ value: '', label: t.anyKind }, ...Object.entries(t.kinds).map(([value, label]) => ({ value, label }))]
-const storeKinds = kinds.filter((k) => k.value !== 'expired').map((k) => (k.value === 'schema' ? { ...k, label: t.inStore.model } : k))
+const storeKinds = kinds.filter((k) => k.value !== 'expired' && k.value !== 'documents').map((k) => (k.value === 'schema' ? { ...k, label: t.inStore.model } : k))
 
 /** List shows the revisions that match the filters, newest first. */
 export function List({ shapes, ...props }: Props & { shapes: Shape[] }) {
@@ -47,7 +49,7 @@ export function List({ shapes, ...props }: Props & { shapes: Shape[] }) {
           <Grid.Col span={{ base: 12, sm: 6 }}><MomentInput label={t.from} {...field('from')} /></Grid.Col>
           <Grid.Col span={{ base: 12, sm: 6 }}><MomentInput label={t.to} {...field('to')} /></Grid.Col>
           <Grid.Col span={{ base: 12, sm: 5 }}><TextInput label={storeId ? t.inStore.filter : t.filter} placeholder={texts.relationships.filterHint} classNames={{ input: 'app-mono' }} {...field('filter')} {...(unmatchable ? { error: unmatchable } : {})} /></Grid.Col>
-          <Grid.Col span={{ base: 6, sm: 3 }}><TextInput label={t.columns.actor} {...field('actor')} /></Grid.Col>
+          <Grid.Col span={{ base: 6, sm: 3 }}><PortalNames value><AuthorInput listed={rows.map((r) => r.actor ?? '')} {...field('actor')} /></PortalNames></Grid.Col>
           <Grid.Col span={{ base: 6, sm: 2 }}><NativeSelect label={t.kind} data={storeId ? storeKinds : kinds} {...field('kind')} /></Grid.Col>
           <Grid.Col span={{ base: 12, sm: 2 }} className="app-beside-label"><Button type="submit" fullWidth>{texts.relationships.apply}</Button></Grid.Col>
         </Grid>
@@ -56,7 +58,7 @@ export function List({ shapes, ...props }: Props & { shapes: Shape[] }) {
       {list.isError && <Refused error={list.error} what={t.reading} permission={texts.workbench.permission} retry={list.refetch} />}
       {list.isSuccess && !unmatchable && (
         <Group gap="xs">
-          <Text size="sm" c="dimmed" className="app-grow">{since && t.retained(instant(new Date(since)))} {asked.filter && t.filtered}</Text>
+          <Text size="sm" c="dimmed" className="app-grow">{since && t.retained(instant(new Date(since)))} {asked.filter && t.filtered} {list.data.pages.some((p) => p.documentsHidden) && t.documentsHidden}</Text>
           {chosen.length > 0 && <WriteButton size="compact-sm" reason={chosen.map(refusalOf).find(Boolean)} onClick={() => undo(chosen)}>{t.undo.selected(chosen.length)}</WriteButton>}
           <Button size="compact-sm" variant="default" loading={list.isRefetching} onClick={() => void list.refetch()}>{texts.common.refresh}</Button>
         </Group>

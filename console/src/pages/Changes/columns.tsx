@@ -7,7 +7,6 @@ import { Named } from '../../components/Named'
 import { Said } from '../../components/Said'
 import { Instant } from '../../components/When'
 import { WriteButton } from '../../components/WriteButton'
-import { count } from '../../lib/format'
 import { sentence } from '../../lib/sentence'
 import { texts } from '../../lib/texts'
 
@@ -29,7 +28,7 @@ export function Summary({ of: c }: { of: RevisionChangesJson }) {
 }
 
 export const columns: Column<RevisionChangesJson>[] = [
-  { id: 'revision', header: t.columns.revision, width: '90px', cell: (c) => count(revisionOf(c)) },
+  { id: 'revision', header: t.columns.revision, width: '90px', cell: revisionOf },
   { id: 'time', header: t.columns.time, width: 'minmax(130px, 1fr)', cell: (c) => c.time && <Instant at={c.time} /> },
   { id: 'actor', header: t.columns.actor, width: 'minmax(160px, 1fr)', cell: (c) => (c.actor ? <PortalNames value><Named of={c.actor} /></PortalNames> : <span className="app-step-kind">{texts.workbench.history.nobody}</span>) },
   { id: 'counts', header: t.columns.counts, width: 'minmax(120px, 1fr)', cell: (c) => <Summary of={c} /> },

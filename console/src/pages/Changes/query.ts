@@ -1,19 +1,22 @@
 import { use } from 'react'
 import { useInfiniteQuery } from '@tanstack/react-query'
 import { post } from '../../api/client'
-import type { ListChangesRequestJson, ListChangesResponseJson } from '../../api/gen/pemba/v1/change_service_pb'
+import type { ListChangesRequestJson, ListChangesResponseJson, RevisionChangesJson } from '../../api/gen/pemba/v1/change_service_pb'
 import { confirmed, InStore } from '../../api/inStore'
+import { useMe, type Me } from '../../api/me'
+import { findObjects } from '../../api/portal/names'
 import { faultsOf } from '../../lib/faults'
 import { parseFilter, toRequest } from '../../lib/filter'
 import { parseMoment } from '../../lib/moment'
-import { parseContext } from '../../lib/relationship'
+import { parseContext, shortened } from '../../lib/relationship'
+import { texts } from '../../lib/texts'
 import { useFollowing } from '../../lib/useFollowing'
 
 /** Asked holds the fields of both views, as in the URL. */
 export type Asked = Partial<Record<'from' | 'to' | 'filter' | 'actor' | 'permission' | 'resource' | 'subject' | 'context', string>> & { kind?: keyof typeof kinds }
 export type Props = { asked: Asked; onAsk: (a: Asked) => void }
 
-const kinds = { created: 'KIND_CREATED', replaced: 'KIND_REPLACED', deleted: 'KIND_DELETED', schema: 'KIND_SCHEMA', expired: 'KIND_EXPIRED' } as const
+const kinds = { created: 'KIND_CREATED', replaced: 'KIND_REPLACED', deleted: 'KIND_DELETED', schema: 'KIND_SCHEMA', expired: 'KIND_EXPIRED', documents: 'KIND_UNSPECIFIED' } as const
 
 /** useFields edits what is asked. valid and the errors describe the submitted values; onSame runs if those are submitted again. */
 export function useFields({ asked, onAsk }: Props) {
@@ -43,18 +46,44 @@ function bound(text: string | undefined): { revision?: string; time?: string } {
 
 const nextOf = (page: ListChangesResponseJson) => (Number(page.nextRevision ?? 0) > 0 ? page.nextRevision : undefined)
 
-export const useChangeList = (a: Asked, storeId: string | undefined, enabled: boolean) =>
-  useInfiniteQuery({
+/** authorFilter resolves whatever the Author column shows, or an email address. The server can filter only by one exact actor. */
+async function authorFilter(me: Me, text: string | undefined, signal: AbortSignal): Promise<{ actor?: string; matches?: (actor: string) => boolean }> {
+  if (!text) return {}
+  if (text === texts.workbench.history.nobody) return { matches: (actor) => actor === '' || actor === text }
+  if (text.includes('…')) return { matches: (actor) => shortened(actor) === text }
+  const found = text.includes(':') ? [] : await findObjects(me, text, 'user', signal)
+  const people = found.filter((p) => [p.name, p.about].some((s) => s?.toLowerCase() === text.toLowerCase())).map((p) => p.object)
+  return people.length > 1 ? { matches: (actor) => people.includes(actor) } : { actor: people[0] ?? text }
+}
+
+const hasDocuments = (c: RevisionChangesJson) => Number(c.documents ?? 0) > 0
+const onlyDocuments = (c: RevisionChangesJson) => hasDocuments(c) && !c.schema && [c.created, c.replaced, c.deleted, c.tuples].every((n) => Number(n ?? 0) === 0)
+
+const minRows = 20
+const maxLimit = 1000
+
+export function useChangeList(a: Asked, storeId: string | undefined, enabled: boolean) {
+  const me = useMe()
+  return useInfiniteQuery({
     queryKey: storeId ? ['stores', storeId, 'changes', a] : ['history', 'changes', a],
     queryFn: async ({ signal, pageParam }) => {
       const [from, to] = [bound(a.from), bound(a.to)]
+      const { actor, matches } = await authorFilter(me, a.actor, signal)
       const request: ListChangesRequestJson = {
-        fromRevision: from.revision, since: from.time, toRevision: pageParam || to.revision, until: to.time, actor: a.actor, filter: filterOf(a, storeId), kind: a.kind && kinds[a.kind], examples: 10, storeId,
+        fromRevision: from.revision, since: from.time, toRevision: pageParam || to.revision, until: to.time, actor, filter: filterOf(a, storeId), kind: a.kind && kinds[a.kind], examples: 10, storeId,
       }
+      const changes: RevisionChangesJson[] = []
+      let documentsHidden = false
       for (;;) { // an empty page need not be the last
         const page = confirmed(await post<ListChangesResponseJson>('/pemba/v1/changes/list', request, { signal }), storeId)
         request.toRevision = nextOf(page)
-        if (page.changes?.length || !request.toRevision) return page
+        const all = page.changes ?? []
+        const kept = all.filter((c) => (a.kind === 'documents' ? hasDocuments(c) : !onlyDocuments(c)) && (matches?.(c.actor ?? '') ?? true))
+        documentsHidden ||= !a.kind && all.some(onlyDocuments)
+        changes.push(...kept)
+        const thinned = kept.length < all.length
+        if (changes.length >= (thinned ? minRows : 1) || !request.toRevision) return { ...page, changes, documentsHidden }
+        if (thinned) request.limit = maxLimit
       }
     },
     initialPageParam: '',
@@ -62,3 +91,4 @@ export const useChangeList = (a: Asked, storeId: string | undefined, enabled: bo
     staleTime: 0,
     enabled,
   })
+}

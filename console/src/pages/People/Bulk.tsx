@@ -1,5 +1,5 @@
 import { useEffect, useRef, useState } from 'react'
-import { Button, Group, Progress as Bar, Select, Stack, Text } from '@mantine/core'
+import { Button, Progress as Bar, Select, Stack, Text } from '@mantine/core'
 import { useQueryClient } from '@tanstack/react-query'
 import { post } from '../../api/client'
 import type { MemberJson } from '../../api/gen/pemba/portal/v1/common_pb'
@@ -8,7 +8,7 @@ import { path } from '../../api/portal/lists'
 import { useSubscriptions } from '../../api/portal/subscriptions'
 import { can, serviceName } from '../../api/portal/words'
 import { announce } from '../../components/Announcer'
-import { Dialog } from '../../components/Dialog'
+import { Dialog, DialogButtons } from '../../components/Dialog'
 import { DialogForm } from '../../components/DialogForm'
 import { Partial } from '../../components/Outcome'
 import { MemberPicker } from '../../components/portal/MemberPicker'
@@ -65,11 +65,11 @@ function Body({ what, items, onClose }: Props) {
   return (
     <Stack>
       <How progress={progress} />
-      <Group justify="flex-end">
+      <DialogButtons>
         {progress.finished
           ? <Button variant="default" onClick={onClose}>{texts.common.close}</Button>
           : <Button variant="default" onClick={() => stop.current?.abort()}>{texts.common.stop}</Button>}
-      </Group>
+      </DialogButtons>
     </Stack>
   )
 }

@@ -1,7 +1,7 @@
 import { useEffect, useRef } from 'react'
 import { Alert, Button, Group, Paper, Stack, Text, TextInput } from '@mantine/core'
 import { CopyButton } from '../../components/CopyButton'
-import { useUnsaved } from '../../components/Dialog'
+import { DialogButtons, useUnsaved } from '../../components/Dialog'
 import { Who } from '../../components/portal/Who'
 import { texts } from '../../lib/texts'
 import type { Invitation } from './invite'
@@ -36,12 +36,12 @@ export function Invitations({ of: all, total, running, onStop, onRetry, onClose 
           </li>
         ))}
       </Paper>
-      {running ? <Button ml="auto" variant="default" onClick={onStop}>{texts.common.stop}</Button> : (
-        <Group justify="flex-end">
+      {running ? <DialogButtons><Button variant="default" onClick={onStop}>{texts.common.stop}</Button></DialogButtons> : (
+        <DialogButtons>
           {links.length > 1 && <CopyButton size="sm" mr="auto" value={links.map((i) => `${i.email}\t${i.link}`).join('\n')}>{t.copyAll}</CopyButton>}
           {failed > 0 && <Button variant="default" onClick={onRetry}>{t.retry(failed)}</Button>}
           <Button onClick={onClose}>{t.done}</Button>
-        </Group>
+        </DialogButtons>
       )}
     </Stack>
   )

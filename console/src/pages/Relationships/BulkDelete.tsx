@@ -1,8 +1,9 @@
 import { useEffect, useRef, useState } from 'react'
-import { Button, Group, Stack, Text } from '@mantine/core'
+import { Button, Stack, Text } from '@mantine/core'
 import { countMatches } from '../../api/browse'
 import { useBulkDelete, type Deletion } from '../../api/relationships'
 import { Comparison } from '../../components/Comparison'
+import { DialogButtons } from '../../components/Dialog'
 import { Failure } from '../../components/Failure'
 import { filterText, toRequest, type Filter } from '../../lib/filter'
 import { count } from '../../lib/format'
@@ -62,10 +63,10 @@ export function BulkDelete({ filter, onDeleted, onDone }: { filter: Filter; onDe
       </Text>
       {state.phase === 'ready' && !state.error && <Comparison request={{ write: { deletes: [toRequest(filter)] } }} />}
       {state.error !== undefined && <Failure error={state.error} what={t.bulk} />}
-      <Group justify="flex-end">
+      <DialogButtons>
         <Button variant="default" data-autofocus onClick={() => (state.phase === 'deleting' ? (stop.current = true) : onDone())}>{state.phase === 'deleting' ? texts.common.stop : texts.common.cancel}</Button>
         <Button color="red" disabled={state.phase === 'counting' || (state.n === 0 && state.error !== undefined)} loading={state.phase === 'deleting'} onClick={() => void run()}>{t.delete}</Button>
-      </Group>
+      </DialogButtons>
     </Stack>
   )
 }

@@ -1,6 +1,7 @@
 import { useEffect, useRef, useState } from 'react'
-import { Button, Group, Stack, Text } from '@mantine/core'
+import { Button, Stack, Text } from '@mantine/core'
 import { exportAll } from '../../api/browse'
+import { DialogButtons } from '../../components/Dialog'
 import { Failure } from '../../components/Failure'
 import { download } from '../../lib/download'
 import { filterText, type Filter } from '../../lib/filter'
@@ -41,10 +42,10 @@ export function Export({ filter, onDone }: { filter: Filter; onDone: () => void 
       {filterText(filter) && <Text className="app-mono" size="sm">{filterText(filter)}</Text>}
       {n !== undefined && <Text role="status" size="sm">{t.exported(count(n))}</Text>}
       {error !== undefined && <Failure error={error} what={t.export} />}
-      <Group justify="flex-end">
+      <DialogButtons>
         <Button variant="default" onClick={() => (n === undefined ? onDone() : stop.current?.abort())}>{n === undefined ? texts.common.cancel : texts.common.stop}</Button>
         <Button loading={n !== undefined} onClick={() => void run()} data-autofocus>{t.export}</Button>
-      </Group>
+      </DialogButtons>
     </Stack>
   )
 }

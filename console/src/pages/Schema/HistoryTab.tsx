@@ -6,7 +6,7 @@ import { Dialog } from '../../components/Dialog'
 import { Failure } from '../../components/Failure'
 import { Loading } from '../../components/Loading'
 import { ScrollBox } from '../../components/ScrollBox'
-import { ago, count, moment } from '../../lib/format'
+import { ago, moment } from '../../lib/format'
 import { texts } from '../../lib/texts'
 import { Changes } from './Changes'
 
@@ -31,7 +31,7 @@ export function HistoryTab() {
               <Table.Td>{v.time ? <time dateTime={v.time} title={moment(new Date(v.time))}>{ago(new Date(v.time), now)}</time> : t.historyOld}</Table.Td>
               <Table.Td>{v.recorded ? v.actor || texts.workbench.history.nobody : t.historyOld}</Table.Td>
               <Table.Td>{v.reason}</Table.Td>
-              <Table.Td>{count(v.revision ?? 0)}</Table.Td>
+              <Table.Td>{v.revision ?? '0'}</Table.Td>
               <Table.Td>
                 <Group gap="xs" wrap="nowrap">
                   {/* the one before the last is read first */}<Button size="compact-xs" variant="default" disabled={i === all.length - 1 && history.hasNextPage} onClick={() => setChosen({ kind: 'diff', version: v, before: all[i + 1]?.revision ?? '0' })} aria-label={`${t.historyDiff}, ${v.revision}`}>{t.historyDiff}</Button>
@@ -43,7 +43,7 @@ export function HistoryTab() {
         </Table.Tbody>
       </Table>
       {history.hasNextPage && <Button size="compact-sm" variant="default" m="xs" loading={history.isFetchingNextPage} onClick={() => void history.fetchNextPage()}>{texts.workbench.history.more}</Button>}
-      <Dialog opened={chosen !== undefined} onClose={() => setChosen(undefined)} title={chosen?.kind === 'text' ? t.textOf(count(chosen.version.revision ?? 0)) : t.diffOf(count(chosen?.version.revision ?? 0))} size="xl">
+      <Dialog opened={chosen !== undefined} onClose={() => setChosen(undefined)} title={chosen?.kind === 'text' ? t.textOf(chosen.version.revision ?? '0') : t.diffOf(chosen?.version.revision ?? '0')} size="xl">
         {chosen?.kind === 'diff' && <Diff from={chosen.before} to={chosen.version.revision ?? ''} />}
         {chosen?.kind === 'text' && <SchemaText revision={chosen.version.revision ?? ''} />}
       </Dialog>

@@ -1,6 +1,6 @@
 import { Alert, List, Stack, Text } from '@mantine/core'
 import type { ReviewSchemaResponseJson } from '../../api/gen/pemba/console/v1/schema_tools_pb'
-import { useReview } from '../../api/schemaTools'
+import { parts, useReview } from '../../api/schemaTools'
 import { Comparison } from '../../components/Comparison'
 import { Failure } from '../../components/Failure'
 import { Loading } from '../../components/Loading'
@@ -40,7 +40,7 @@ export function Reviewed({ review: r, proposal }: { review: ReviewSchemaResponse
       {r.renames?.map((m) => <Text key={m.rename} size="sm">{texts.comparison.renames.moves(m.rename ?? '', m.relationships ?? '0')}</Text>)}
       {!!r.notes?.length && <Alert color="yellow" py={8} variant="light">{r.notes.map((note, i) => <Text key={i} size="sm">{sentence(note)}</Text>)}</Alert>}
       {!r.blocked && !proposal.first && changes.length + proposal.renames.length > 0 && (
-        <Comparison request={{ consistency: { atLeastAsFresh: r.readAt }, schema: { text: proposal.text, renames: proposal.renames.map(moveOf) } }} />
+        <Comparison schemaVersion={r.writtenAt?.token} request={{ schema: { text: proposal.text, parts, renames: proposal.renames.map(moveOf) } }} />
       )}
       {changes.length === 0 ? <Text size="sm">{t.unchanged}</Text> : <Changes changes={changes} />}
       {(r.unjudged?.length ?? 0) > 0 && <Alert color="yellow" variant="light" title={t.unjudged(list(r.unjudged ?? []))} />}

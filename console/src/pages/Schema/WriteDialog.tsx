@@ -20,6 +20,7 @@ export function WriteDialog({ text, renames, base, onClose }: { text: string; re
   const client = useQueryClient()
   const write = useWriteSchema()
   const review = useReview(text, renames, true)
+  const reviewed = review.isFetchedAfterMount && review.isSuccess // a cached review may be of a replaced schema
   const [reason, setReason] = useState('')
   const [missing, setMissing] = useState(false)
   const submit = () => {
@@ -33,10 +34,10 @@ export function WriteDialog({ text, renames, base, onClose }: { text: string; re
   }
   return (
     <Dialog opened onClose={onClose} title={t.writeTitle} size="xl">
-      <DialogForm onSubmit={submit} onCancel={onClose} action={t.write} dirty={reason !== ''} busy={write.isPending} ready={review.isSuccess && !review.data.blocked}>
-        {review.isPending && <Loading rows={3} label={t.reviewing} />}
+      <DialogForm onSubmit={submit} onCancel={onClose} action={t.write} dirty={reason !== ''} busy={write.isPending} ready={reviewed && !review.data.blocked}>
+        {!reviewed && !review.isError && <Loading rows={3} label={t.reviewing} />}
         {review.isError && <Failure error={review.error} what={t.reviewing} retry={review.refetch} />}
-        {review.data && <ScrollBox label={t.tabs.review} low><Reviewed review={review.data} proposal={{ text, renames, first: !base }} /></ScrollBox>}
+        {reviewed && <ScrollBox label={t.tabs.review} low><Reviewed review={review.data} proposal={{ text, renames, first: !base }} /></ScrollBox>}
         <TextInput label={t.reason} description={t.reasonHint} value={reason} onChange={(e) => setReason(e.currentTarget.value)} maxLength={500} required data-autofocus {...(missing ? { error: t.reasonNeeded } : {})} />
         {isApiError(write.error, 'ABORTED') ? <Conflict onReload={reload}>{write.error.message}</Conflict> : write.isError && <Failure error={write.error} what={t.writeTitle} />}
       </DialogForm>

@@ -1,6 +1,6 @@
-import { Button, Group, Stack } from '@mantine/core'
+import { Button, Stack } from '@mantine/core'
 import type { SaveClientResponseJson } from '../../api/gen/pemba/portal/v1/settings_pb'
-import { Dialog } from '../../components/Dialog'
+import { Dialog, DialogButtons } from '../../components/Dialog'
 import { Secret } from '../../components/portal/Secret'
 import { Terms } from '../../components/Terms'
 import { texts } from '../../lib/texts'
@@ -15,7 +15,7 @@ export function ClientSecret({ made, issuer, onDone }: { made: SaveClientRespons
       <Stack>
         <Terms of={[[texts.settings.authenticators.fields.issuer, issuer], [t.id, made?.client?.id]]} />
         <Secret title={t.saved(name)} value={made?.secret ?? ''} />
-        <Group justify="flex-end"><Button data-autofocus onClick={onDone}>{texts.common.iHaveIt}</Button></Group>
+        <DialogButtons><Button data-autofocus onClick={onDone}>{texts.common.iHaveIt}</Button></DialogButtons>
       </Stack>
     </Dialog>
   )

@@ -9,7 +9,7 @@ import { useScimTokens } from '../../api/portal/settings'
 import { saved } from '../../components/Announcer'
 import { Confirm } from '../../components/Confirm'
 import { DataTable, type Column } from '../../components/DataTable'
-import { Dialog } from '../../components/Dialog'
+import { Dialog, DialogButtons } from '../../components/Dialog'
 import { DialogForm } from '../../components/DialogForm'
 import { Empty } from '../../components/Empty'
 import { Refused } from '../../components/Failure'
@@ -58,7 +58,7 @@ export function Directory() {
         <Stack>
           <Terms of={[[t.url, made?.url]]} />
           <Secret title={t.secret} value={made?.secret ?? ''} />
-          <Group justify="flex-end"><Button data-autofocus onClick={() => setMade(undefined)}>{texts.common.iHaveIt}</Button></Group>
+          <DialogButtons><Button data-autofocus onClick={() => setMade(undefined)}>{texts.common.iHaveIt}</Button></DialogButtons>
         </Stack>
       </Dialog>
       <Confirm opened={!!revoking} onClose={() => setRevoking(undefined)} title={t.revokeTitle(revoking?.name ?? '')} action={t.revoke} onConfirm={async () => { await revoke.mutateAsync(revoking?.id ?? ''); saved(t.revoked) }}>

@@ -1,12 +1,12 @@
 import { useEffect, useRef, useState } from 'react'
-import { Alert, Button, Checkbox, FileButton, Group, Stack, Text } from '@mantine/core'
+import { Alert, Button, Checkbox, FileButton, Stack, Text } from '@mantine/core'
 import { useMutation } from '@tanstack/react-query'
 import { getRouteApi } from '@tanstack/react-router'
 import { atLeast, useMe } from '../../api/me'
 import { parseStoreFile, useModelDiagnosis, type StoreFile } from '../../api/modelTools'
 import { useChange, writeTuples } from '../../api/stores'
 import { Coded } from '../../components/Coded'
-import { Dialog } from '../../components/Dialog'
+import { Dialog, DialogButtons } from '../../components/Dialog'
 import { DialogForm } from '../../components/DialogForm'
 import { Failure } from '../../components/Failure'
 import { Loading } from '../../components/Loading'
@@ -84,10 +84,10 @@ function Result({ file, withModel, done, failed, onClose }: Imported & { file: S
     <Stack>
       <Alert color={done === total ? 'green' : 'yellow'} variant="light" role="status">{withModel && texts.stores.editor.saved} {total > 0 && t.imported(done, total)}</Alert>
       <Partial done={done} failed={failed} name="refused.tsv" />
-      <Group justify="flex-end">
+      <DialogButtons>
         <Button variant="default" ref={focus} onClick={onClose}>{texts.common.close}</Button>
         {file === example && <Button onClick={() => { onClose(); void navigate({ search: { tab: 'check', ...exampleCheck } }) }}>{t.tryCheck}</Button>}
-      </Group>
+      </DialogButtons>
     </Stack>
   )
 }

@@ -10,10 +10,11 @@ const hues = { removed: 'red', changed: 'yellow', added: 'green' } as const
 /** Plan shows how a model, given as JSON, differs from the newest, and who gains or loses access by it. */
 export function Plan({ model, newest }: { model: string; newest: string }) {
   const request = { model, modelId: newest }
-  const plan = useComparison(request).result?.summary?.modelPlan
+  const plan = useComparison(request).run?.main.summary?.modelPlan
   const changes = (['removed', 'changed', 'added'] as const).flatMap((kind) => (plan?.[kind] ?? []).map((name) => ({ kind, name })))
   return (
     <Stack gap="xs">
+      <Comparison request={request} />
       {plan && changes.length === 0 && <Text size="sm">{t.same}</Text>}
       {changes.length > 0 && (
         <ScrollBox label={t.changes} low>
@@ -22,7 +23,6 @@ export function Plan({ model, newest }: { model: string; newest: string }) {
       )}
       <TupleCounts title={t.ignored} counts={plan?.ignoredTuples} />
       <TupleCounts title={t.revived} counts={plan?.revivedTuples} />
-      <Comparison request={request} />
     </Stack>
   )
 }

@@ -4,7 +4,7 @@ import { post } from '../../api/client'
 import type { DiagramJson, ListCommentsResponseJson } from '../../api/gen/pemba/portal/v1/diagrams_pb'
 import { path, useChange, usePaged } from '../../api/portal/lists'
 import { can, personName } from '../../api/portal/words'
-import { Dialog, useUnsaved } from '../../components/Dialog'
+import { Dialog, DialogButtons, useUnsaved } from '../../components/Dialog'
 import { Failure, Refused } from '../../components/Failure'
 import { Form } from '../../components/Form'
 import { Loading } from '../../components/Loading'
@@ -39,11 +39,15 @@ function Body({ diagram: d }: { diagram: DiagramJson }) {
       </Stack>
       {all.hasNextPage && <Button variant="default" onClick={all.more} loading={all.isFetchingNextPage}>{texts.common.next}</Button>}
       {can(d.allowed, 'comment') && (
-        <Form onSubmit={() => { if (text.trim() && !add.isPending) add.mutate(undefined, { onSuccess: () => setText('') }) }}>
-          <Textarea label={t.comment} autosize minRows={2} maxLength={4000} value={text} onChange={(e) => setText(e.currentTarget.value)} data-autofocus />
-          {add.isError && <Failure error={add.error} what={t.add} />}
-          <Group justify="flex-end" mt="xs"><WriteButton type="submit" disabled={text.trim() === ''} loading={add.isPending}>{t.add}</WriteButton></Group>
-        </Form>
+        <DialogButtons>
+          <div className="app-wide">
+            <Form onSubmit={() => { if (text.trim() && !add.isPending) add.mutate(undefined, { onSuccess: () => setText('') }) }}>
+              <Textarea label={t.comment} autosize minRows={2} maxRows={6} maxLength={4000} value={text} onChange={(e) => setText(e.currentTarget.value)} data-autofocus />
+              {add.isError && <Failure error={add.error} what={t.add} />}
+              <Group justify="flex-end" mt="xs"><WriteButton type="submit" disabled={text.trim() === ''} loading={add.isPending}>{t.add}</WriteButton></Group>
+            </Form>
+          </div>
+        </DialogButtons>
       )}
     </Stack>
   )
