@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -31,14 +33,14 @@ func (p *twoParts) CompareAccess(r *pembav1.CompareAccessRequest, stream pembav1
 	return stream.Send(&pembav1.CompareAccessResponse{Summary: summary})
 }
 
-func (p *twoParts) dryRun(ctx context.Context, t *testing.T, format string) (code int, output string) {
+func dryRunOn(ctx context.Context, t *testing.T, p pembav1.AccessServiceServer, format string, flags ...string) (code int, output string) {
 	endpoint, stop := clitest.ListenAt(t, "127.0.0.1:0", func(g *grpc.Server) { pembav1.RegisterAccessServiceServer(g, p) })
 	defer stop()
 	var out strings.Builder
 	args := strings.Fields("relationship touch document:a viewer user:ana --dry-run --insecure --token key -o " + format + " --endpoint " + endpoint)
 	a := &cli.App{Stdout: &out, Stderr: &out}
 	root := newRoot(a)
-	root.SetArgs(args)
+	root.SetArgs(append(args, flags...))
 	code = a.Report(root.ExecuteContext(ctx))
 	return code, out.String()
 }
@@ -59,7 +61,7 @@ func TestInterruptedComparison(t *testing.T) {
 				}
 				return nil, nil
 			}}
-			code, out := server.dryRun(ctx, t, format)
+			code, out := dryRunOn(ctx, t, server, format)
 			if code != cli.ExitRefused || !strings.Contains(out, "incomplete") || strings.Contains(out, "no difference") || strings.Contains(out, `"complete": true`) {
 				t.Errorf("%s, -o %s: exit code %d with\n%s", end, format, code, out)
 			}
@@ -73,7 +75,90 @@ func TestContinuedComparison(t *testing.T) {
 	server := &twoParts{counts: counts, rest: func(context.Context) (*pembav1.AccessSummary, error) {
 		return &pembav1.AccessSummary{Complete: true, Permissions: counts}, nil
 	}}
-	if code, out := server.dryRun(t.Context(), t, "auto"); code != cli.ExitOK || !strings.Contains(strings.Join(strings.Fields(out), " "), "document#view 6 0 0 >=2 4") {
+	if code, out := dryRunOn(t.Context(), t, server, "auto"); code != cli.ExitOK || !strings.Contains(strings.Join(strings.Fields(out), " "), "document#view 6 0 0 >=2 4") {
 		t.Errorf("exit code %d with\n%s", code, out)
+	}
+}
+
+// scriptedAccess answers the main schema with fixed responses, and fails for stores.
+type scriptedAccess struct {
+	pembav1.UnimplementedAccessServiceServer
+	responses []*pembav1.CompareAccessResponse
+}
+
+func (p *scriptedAccess) CompareAccess(r *pembav1.CompareAccessRequest, stream pembav1.AccessService_CompareAccessServer) error {
+	if r.StoreId != "" {
+		return status.Errorf(codes.OutOfRange, "%s has expired", r.Consistency.GetAtExactSnapshot().GetToken())
+	}
+	for _, m := range p.responses {
+		if err := stream.Send(m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func gainOf(permission string) *pembav1.AccessDifference {
+	return &pembav1.AccessDifference{
+		Kind: pembav1.AccessDifference_KIND_GAINED, Permission: permission,
+		Resource: &v1.ObjectReference{ObjectType: "document", ObjectId: "a"}, Subject: &v1.ObjectReference{ObjectType: "user", ObjectId: "ana"},
+	}
+}
+
+func TestDecidedComparison(t *testing.T) {
+	gains := func(n uint64, complete bool) *pembav1.AccessSummary {
+		return &pembav1.AccessSummary{
+			Complete: complete, Permissions: []*pembav1.AccessCount{{ResourceType: "document", Permission: "view", Gained: n}},
+			Totals: []*pembav1.AccessTotal{{Kind: pembav1.AccessDifference_KIND_GAINED, SubjectType: "user", Subjects: 1, Permissions: []string{"document#view"}, Resources: n}},
+		}
+	}
+	for _, c := range []struct {
+		format, failOn string
+		total          uint64
+		complete       bool
+		code           int
+		want           string
+	}{
+		{"auto", "gain", 1000, true, cli.ExitNegative, "at least 1 user gains document#view on at least 10 resources"},
+		{"auto", "gain", 20, true, cli.ExitNegative, "found so far: + document:a view user:ana\n1 user gains document#view on 20 resources"},
+		{"auto", "gain", 20, false, cli.ExitRefused, "INCOMPLETE"},
+		{"auto", "loss", 1000, true, cli.ExitOK, "on 1000 resources"},
+		{"json", "gain", 1000, true, cli.ExitNegative, "on 1000 resources"},
+		{"csv", "gain", 1000, true, cli.ExitNegative, "on 1000 resources"},
+	} {
+		server := &scriptedAccess{responses: []*pembav1.CompareAccessResponse{
+			{Differences: []*pembav1.AccessDifference{gainOf("view")}},
+			{Progress: &pembav1.AccessProgress{Resources: 10, Total: c.total, Partial: gains(10, false)}},
+			{Summary: gains(c.total, c.complete)},
+		}}
+		if code, out := dryRunOn(t.Context(), t, server, c.format, "--fail-on", c.failOn); code != c.code || !strings.Contains(out, c.want) {
+			t.Errorf("%+v: exit code %d with\n%s", c, code, out)
+		}
+	}
+}
+
+func TestFailedRelatedComparison(t *testing.T) {
+	server := &scriptedAccess{responses: []*pembav1.CompareAccessResponse{{Summary: &pembav1.AccessSummary{
+		Complete: true, BeforeAt: &v1.ZedToken{Token: "first"}, Coverage: &pembav1.AccessCoverage{Related: []*pembav1.RelatedComparison{{StoreId: "S"}}},
+	}}}}
+	code, out := dryRunOn(t.Context(), t, server, "auto")
+	if code != cli.ExitRefused || strings.Contains(out, "no difference") || !strings.Contains(out, "not compared: store S: ") || !strings.Contains(out, "first has expired") {
+		t.Errorf("exit code %d with\n%s", code, out)
+	}
+}
+
+func TestBoundedComparison(t *testing.T) {
+	summary, examples := &pembav1.AccessSummary{Complete: true}, &pembav1.CompareAccessResponse{}
+	for i := range uint64(700) {
+		name := fmt.Sprintf("p%03d", i)
+		summary.Permissions = append(summary.Permissions, &pembav1.AccessCount{ResourceType: "document", Permission: name, Gained: 1, Fingerprint: 1 + i/20, Everybody: i >= 680})
+		summary.NewPermissions = append(summary.NewPermissions, "folder#"+name)
+		examples.Differences = append(examples.Differences, gainOf(name))
+	}
+	_, out := dryRunOn(t.Context(), t, &scriptedAccess{responses: []*pembav1.CompareAccessResponse{examples, {Summary: summary}}}, "auto")
+	for _, want := range []string{"resources\ndocument#p680 ", "likewise p681, ", "and 600 more permissions", "older than 0.4.0"} {
+		if !strings.Contains(out, want) || len(out) > 2000 {
+			t.Fatalf("expected a short output with %q, but got\n%s", want, out)
+		}
 	}
 }

@@ -20,7 +20,7 @@ func accessDiffCommand(a *cli.App) *cobra.Command {
 		Use:   "diff --from REVISION [--to REVISION]",
 		Short: "Show who gained or lost access between two revisions",
 		Long: `Compares the results of all checks at two retained revisions. Each uses its own schema,
-and its own time for expirations.
+and its own time for expirations. Without --store, the stores that changed are compared too.
 
 ` + comparisonHelp,
 		Example: "  pemba access diff --from 1200 --to 1300\n  pemba access diff --from 20m --subject user:ana",
@@ -49,7 +49,7 @@ and its own time for expirations.
 		},
 	}
 	c.Flags().StringVar(&from, "from", "", "the first revision: "+cli.RevisionForms)
-	c.Flags().StringVar(&to, "to", "", "the second revision (default: the latest)")
+	c.Flags().StringVar(&to, "to", "", "the second revision (default: the present)")
 	store.declare(c)
 	compare.flags(c)
 	return c

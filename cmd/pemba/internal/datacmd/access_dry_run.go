@@ -25,7 +25,7 @@ func (d *dryRun) declare(c *cobra.Command) {
 	c.Flags().BoolVar(&d.enabled, "dry-run", false, "show who would gain or lose access, and write nothing")
 	d.flags(c)
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
-		for _, name := range []string{"permission", "resource", "subject", "caveat-context", "fail-on"} {
+		for _, name := range comparisonFlags {
 			if !d.enabled && c.Flags().Changed(name) {
 				return cli.Usagef("--%s applies only to the comparison of --dry-run: nothing was written", name)
 			}

@@ -1,8 +1,6 @@
 package datacmd
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -10,31 +8,9 @@ import (
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/moment"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
-
-// shownExamples is the number of examples per permission, and of exceptions per example.
-const shownExamples = 10
-
-// accessOutput collects and prints the responses of a comparison.
-type accessOutput struct {
-	app     *cli.App
-	list    *cli.Printer // for the formats that list every difference
-	started bool
-
-	total            *pembav1.AccessSummary
-	continued        map[string]bool // permissions counted by several calls, whose subjects may overlap
-	everybody, named []differenceJSON
-	examples         map[string]int
-}
-
-func newAccessOutput(a *cli.App) *accessOutput {
-	o := &accessOutput{app: a, total: &pembav1.AccessSummary{}, continued: map[string]bool{}, examples: map[string]int{}}
-	if a.Format == "jsonl" || a.Format == "csv" || a.Format == "table" {
-		o.list = a.List("change", "resource", "permission", "subject", "before", "after", "exceptions", "reason")
-	}
-	return o
-}
 
 type differenceJSON struct {
 	Change     string   `json:"change"`
@@ -46,6 +22,8 @@ type differenceJSON struct {
 	Exceptions []string `json:"exceptions,omitempty"`
 	Reason     string   `json:"reason,omitempty"`
 	GrantedBy  []string `json:"granted_by,omitempty"`
+	Store      string   `json:"store,omitempty"`    // in listings
+	Model      string   `json:"model_id,omitempty"` // in listings; empty for the newest
 }
 
 type accessCountJSON struct {
@@ -68,6 +46,43 @@ type comparisonJSON struct {
 	NewPermissions []string          `json:"new_permissions,omitempty"`
 	Examples       []differenceJSON  `json:"examples"`
 	Model          *modelPlanJSON    `json:"model,omitempty"`
+
+	Summary     string            `json:"summary,omitempty"`
+	Totals      []accessTotalJSON `json:"totals,omitempty"`
+	Store       string            `json:"store,omitempty"`
+	ModelID     string            `json:"model_id,omitempty"` // empty for the newest
+	Coverage    *coverageJSON     `json:"coverage,omitempty"`
+	Compared    string            `json:"compared,omitempty"`
+	NotCompared []string          `json:"not_compared,omitempty"`
+	Related     []comparisonJSON  `json:"related,omitempty"`
+}
+
+type accessTotalJSON struct {
+	Change          string   `json:"change"`
+	SubjectType     string   `json:"subject_type"`
+	SubjectRelation string   `json:"subject_relation,omitempty"`
+	Subjects        uint64   `json:"subjects"`
+	SubjectsAtLeast bool     `json:"subjects_at_least,omitempty"`
+	Everybody       bool     `json:"everybody,omitempty"`
+	SubjectIDs      []string `json:"subject_ids,omitempty"`
+	Permissions     []string `json:"permissions"`
+	Resources       uint64   `json:"resources"`
+}
+
+type coverageJSON struct {
+	Permissions      uint32   `json:"permissions"`
+	Relations        uint32   `json:"relations"`
+	Usersets         bool     `json:"usersets"`
+	OmittedRelations []string `json:"omitted_relations,omitempty"`
+	Scoped           bool     `json:"scoped,omitempty"`
+	FromTime         string   `json:"from_time"`
+	ToTime           string   `json:"to_time"`
+	FromModel        string   `json:"from_model_id,omitempty"`
+	ToModel          string   `json:"to_model_id,omitempty"`
+}
+
+func changeWord(k pembav1.AccessDifference_Kind) string {
+	return strings.ToLower(strings.TrimPrefix(k.String(), "KIND_"))
 }
 
 func accessWord(p v1.CheckPermissionResponse_Permissionship) string {
@@ -77,10 +92,10 @@ func accessWord(p v1.CheckPermissionResponse_Permissionship) string {
 	return [...]string{"denied", "conditional", "allowed"}[cli.StateOf(p)]
 }
 
-func (o *accessOutput) add(d *pembav1.AccessDifference) error {
+func differenceData(d *pembav1.AccessDifference) differenceJSON {
 	j := differenceJSON{
-		Change: strings.ToLower(strings.TrimPrefix(d.Kind.String(), "KIND_")), Resource: cli.ObjectOf(d.Resource).String(),
-		Permission: d.Permission, Subject: cli.ObjectOf(d.Subject).String(),
+		Change: changeWord(d.Kind), Resource: cli.ObjectOf(d.Resource).String(),
+		Permission: d.Permission, Subject: engine.Subject{Object: cli.ObjectOf(d.Subject), Relation: d.SubjectRelation}.String(),
 		Before: accessWord(d.Before), After: accessWord(d.After), Reason: d.Reason,
 	}
 	for _, id := range d.Exceptions {
@@ -89,159 +104,88 @@ func (o *accessOutput) add(d *pembav1.AccessDifference) error {
 	for _, r := range d.GrantedBy {
 		j.GrantedBy = append(j.GrantedBy, cli.RelationshipFrom(r).String())
 	}
-	if o.list != nil {
-		return o.list.Add(cli.Item{Value: j, Cells: []string{j.Change, j.Resource, j.Permission, j.Subject, j.Before, j.After, strings.Join(j.Exceptions, " "), j.Reason}})
-	}
-	key, kept := d.Resource.GetObjectType()+"#"+d.Permission, &o.named
-	if d.Subject.GetObjectId() == engine.Wildcard {
-		key, kept = key+engine.Wildcard, &o.everybody
-	}
-	if o.examples[key]++; o.examples[key] <= shownExamples {
-		*kept = append(*kept, j)
-	}
-	return nil
+	return j
 }
 
-func countedName(c *pembav1.AccessCount) string { return c.ResourceType + "#" + c.Permission }
-
-// addSummary makes the summary of the latest call the total, by adding the earlier counts.
-func (o *accessOutput) addSummary(s *pembav1.AccessSummary) {
-	s.Resources += o.total.Resources
-	s.ModelPlan = cmp.Or(s.ModelPlan, o.total.ModelPlan)
-	for _, earlier := range o.total.Permissions {
-		name := countedName(earlier)
-		i, found := slices.BinarySearchFunc(s.Permissions, name, func(c *pembav1.AccessCount, name string) int { return cmp.Compare(countedName(c), name) })
-		if !found {
-			s.Permissions = slices.Insert(s.Permissions, i, earlier)
-			continue
-		}
-		c := s.Permissions[i]
-		c.Gained, c.Lost, c.Unsure, c.Resources = c.Gained+earlier.Gained, c.Lost+earlier.Lost, c.Unsure+earlier.Unsure, c.Resources+earlier.Resources
-		c.Subjects, c.Everybody, o.continued[name] = max(c.Subjects, earlier.Subjects), c.Everybody || earlier.Everybody, true
-	}
-	o.total = s
+func (d *differenceJSON) countedName() string {
+	typeName, _, _ := strings.Cut(d.Resource, ":")
+	return typeName + "#" + d.Permission
 }
 
-func (o *accessOutput) print(r *pembav1.CompareAccessRequest) error {
-	s, plan := o.total, modelPlanData(o.total.ModelPlan)
-	if o.list != nil {
-		err := o.list.Close()
-		o.app.Note("%s", plan.text()+comparisonVerdict(r, s))
-		return err
+// rank orders wildcards before objects, and those before usersets.
+func (d *differenceJSON) rank() int {
+	switch {
+	case strings.HasSuffix(d.Subject, ":"+engine.Wildcard):
+		return 0
+	case strings.Contains(d.Subject, "#"):
+		return 2
 	}
+	return 1
+}
+
+func rankedExamples(examples []differenceJSON) []differenceJSON {
+	examples = append([]differenceJSON{}, examples...)
+	slices.SortStableFunc(examples, func(a, b differenceJSON) int { return a.rank() - b.rank() })
+	return examples
+}
+
+// row drops the last two cells, the store and the model, unless a store can be compared.
+func (o *accessRun) row(cells ...string) []string {
+	if o.request.StoreId == "" && o.request.GetRevision() == nil {
+		return cells[:len(cells)-2]
+	}
+	return cells
+}
+
+func (o *accessRun) startList() {
+	o.list = o.app.List(o.row("change", "resource", "permission", "subject", "before", "after", "exceptions", "reason", "store", "model_id")...)
+}
+
+func (o *accessRun) listDifference(r *accessResult, d *pembav1.AccessDifference) error {
+	j := differenceData(d)
+	j.Store, j.Model = r.target.StoreId, r.target.ModelId
+	cells := o.row(j.Change, j.Resource, j.Permission, j.Subject, j.Before, j.After, strings.Join(j.Exceptions, " "), j.Reason, j.Store, j.Model)
+	return o.list.Add(cli.Item{Value: j, Cells: cells})
+}
+
+func (r *accessResult) data() comparisonJSON {
+	s := r.total
 	j := comparisonJSON{
 		Complete: s.Complete, Limit: s.Limit, From: s.BeforeRevision, To: s.AfterRevision, NewPermissions: s.NewPermissions,
-		Permissions: []accessCountJSON{}, Examples: append(append([]differenceJSON{}, o.everybody...), o.named...), Model: plan,
+		Permissions: []accessCountJSON{}, Examples: rankedExamples(r.examples), Model: modelPlanData(s.ModelPlan),
+		Summary: r.sentence(), Store: r.target.StoreId, ModelID: r.target.ModelId,
 	}
 	for _, c := range s.Permissions {
 		name := countedName(c)
-		j.Permissions = append(j.Permissions, accessCountJSON{name, c.Gained, c.Lost, c.Unsure, c.Subjects, o.continued[name], c.Everybody, c.Resources})
+		j.Permissions = append(j.Permissions, accessCountJSON{name, c.Gained, c.Lost, c.Unsure, c.Subjects, r.continued[name], c.Everybody, c.Resources})
 	}
-	return o.app.One(nil, cli.Item{Value: j, Text: plan.text() + j.countsText() + j.examplesText() + comparisonVerdict(r, s)})
-}
-
-func (j *comparisonJSON) countsText() string {
-	if len(j.Permissions) == 0 {
-		return ""
+	for _, t := range s.Totals {
+		j.Totals = append(j.Totals, accessTotalJSON{
+			changeWord(t.Kind), t.SubjectType, t.SubjectRelation, t.Subjects, r.continued[totalKey(t)], t.Everybody, t.SubjectIds, t.Permissions, t.Resources,
+		})
 	}
-	rows := [][]string{{"permission", "gained", "lost", "unsure", "subjects", "resources"}}
-	for _, c := range j.Permissions {
-		subjects := fmt.Sprint(c.Subjects)
-		if c.Everybody {
-			subjects = "everybody"
-		} else if c.SubjectsAtLeast {
-			subjects = ">=" + subjects
-		}
-		rows = append(rows, []string{c.Permission, fmt.Sprint(c.Gained), fmt.Sprint(c.Lost), fmt.Sprint(c.Unsure), subjects, fmt.Sprint(c.Resources)})
-	}
-	widths := make([]int, len(rows[0]))
-	for _, row := range rows {
-		for i, cell := range row {
-			widths[i] = max(widths[i], len(cell))
+	if c := s.Coverage; c != nil {
+		j.Coverage = &coverageJSON{
+			c.Permissions, c.Relations, c.Usersets, c.OmittedRelations, c.Scoped,
+			moment.Format(c.BeforeTime.AsTime()), moment.Format(c.AfterTime.AsTime()), c.BeforeModelId, c.AfterModelId,
 		}
 	}
-	var b strings.Builder
-	for _, row := range rows {
-		fmt.Fprintf(&b, "%-*s", widths[0], row[0])
-		for i := 1; i < len(row); i++ {
-			fmt.Fprintf(&b, "  %*s", widths[i], row[i])
+	return j
+}
+
+func (o *accessRun) print() error {
+	j := o.results[0].data()
+	text := j.Model.text() + o.text() + o.verdict()
+	if o.list != nil {
+		err := o.list.Close()
+		o.app.Note("%s", text)
+		return err
+	}
+	j.Complete, j.Limit, j.Compared, j.NotCompared = o.complete(), o.limit(), o.compared(), o.omissions()
+	for _, r := range o.results[1:] {
+		if r.shown() || !r.total.Complete {
+			j.Related = append(j.Related, r.data())
 		}
-		b.WriteByte('\n')
 	}
-	return b.String() + "\n"
-}
-
-func (j *comparisonJSON) examplesText() string {
-	width := 0
-	for _, d := range j.Examples {
-		width = max(width, len(d.heading()))
-	}
-	var b strings.Builder
-	for _, d := range j.Examples {
-		b.WriteString(strings.TrimRight(fmt.Sprintf("%-*s   %s", width, d.heading(), d.detail()), " ") + "\n")
-	}
-	more := -len(j.Examples)
-	for _, c := range j.Permissions {
-		more += int(c.Gained + c.Lost + c.Unsure)
-	}
-	if more > 0 {
-		fmt.Fprintf(&b, "and %d more; -o jsonl or -o csv lists all\n", more)
-	}
-	return b.String()
-}
-
-func (d *differenceJSON) heading() string {
-	subject := d.Subject
-	if strings.HasSuffix(subject, ":"+engine.Wildcard) {
-		subject = "everybody (" + subject + ")"
-	}
-	sign := cmp.Or(map[string]string{"gained": "+", "lost": "-"}[d.Change], "?")
-	return strings.Join([]string{sign, d.Resource, d.Permission, subject}, " ")
-}
-
-func (d *differenceJSON) detail() string {
-	var parts []string
-	if n := len(d.Exceptions); n > shownExamples {
-		parts = append(parts, fmt.Sprintf("except %s and %d more", strings.Join(d.Exceptions[:shownExamples], ", "), n-shownExamples))
-	} else if n > 0 {
-		parts = append(parts, "except "+strings.Join(d.Exceptions, ", "))
-	}
-	if d.Reason != "" {
-		parts = append(parts, d.Reason)
-	} else if d.Before == "conditional" || d.After == "conditional" {
-		parts = append(parts, "now "+d.After+", was "+d.Before)
-	}
-	if len(d.GrantedBy) > 0 && d.Change == "lost" {
-		parts = append(parts, "had it by "+d.GrantedBy[0])
-	} else if len(d.GrantedBy) > 0 {
-		parts = append(parts, "by "+d.GrantedBy[0])
-	}
-	return strings.Join(parts, "; ")
-}
-
-// comparisonVerdict returns the last lines. Only a complete comparison says "no difference".
-func comparisonVerdict(r *pembav1.CompareAccessRequest, s *pembav1.AccessSummary) string {
-	text := ""
-	if len(s.NewPermissions) > 0 {
-		text = "new, not compared: " + strings.Join(s.NewPermissions, ", ") + "\n"
-	}
-	if !s.Complete {
-		return text + "INCOMPLETE: there may be differences that are not shown"
-	}
-	if len(s.Permissions) == 0 {
-		text += "no difference in access"
-		if len(r.Permissions) > 0 || r.Resource != "" || r.Subject != "" {
-			text += " within the selection"
-		}
-		if r.GetSchema() != nil {
-			text += " for this revision's relationships; this does not prove the schemas equivalent"
-		} else if r.GetModel() != "" {
-			text += " for this revision's tuples; this does not prove the models equivalent"
-		}
-		text += "\n"
-	}
-	if r.GetRevision() != nil {
-		return text + fmt.Sprintf("complete, from revision %d to %d", s.BeforeRevision, s.AfterRevision)
-	}
-	return text + fmt.Sprintf("complete, at revision %d", s.BeforeRevision)
+	return o.app.One(nil, cli.Item{Value: j, Text: text})
 }

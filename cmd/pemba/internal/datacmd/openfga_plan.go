@@ -32,7 +32,7 @@ would ignore, and those that it would put back in force.
 	}
 	withStore, compare := inStore(a, c), &comparison{}
 	compare.flags(c)
-	modelID := c.Flags().String("model-id", "", "id of the model to compare with (default: the newest)")
+	c.Flags().Lookup("model-id").Usage = "id of the model to compare with (default: the newest)"
 	c.RunE = func(c *cobra.Command, args []string) error {
 		m, err := cli.UntilDone(c.Context(), func() (*fga.AuthorizationModel, error) { return fgafile.ReadModel(args[0]) })
 		if cli.Is[*fs.PathError](err) {
@@ -46,7 +46,7 @@ would ignore, and those that it would put back in force.
 		}
 		return withStore(func(cl *cli.Client, id string) error {
 			compare.storeID = id
-			_, err := compare.run(c.Context(), a, cl, &pembav1.CompareAccessRequest{ModelId: *modelID, After: &pembav1.CompareAccessRequest_Model{Model: string(text)}})
+			_, err := compare.run(c.Context(), a, cl, &pembav1.CompareAccessRequest{After: &pembav1.CompareAccessRequest_Model{Model: string(text)}})
 			return err
 		})
 	}
@@ -75,12 +75,20 @@ func (p *modelPlanJSON) text() string {
 	}
 	var b strings.Builder
 	declarations := func(verb string, names []string) {
-		for _, name := range names {
+		for i, name := range names {
+			if i == shownGroups {
+				fmt.Fprintf(&b, "%s %d more; -o json lists all\n", verb, len(names)-i)
+				break
+			}
 			fmt.Fprintln(&b, verb, name)
 		}
 	}
 	tuples := func(effect string, counts map[string]uint64) {
-		for _, name := range slices.Sorted(maps.Keys(counts)) {
+		for i, name := range slices.Sorted(maps.Keys(counts)) {
+			if i == shownGroups {
+				fmt.Fprintf(&b, "stored tuples of %s would %s\n", plural.Count(len(counts)-i, "more relation"), effect)
+				break
+			}
 			fmt.Fprintf(&b, "%s of %s would %s\n", plural.Count(int64(counts[name]), "stored tuple"), name, effect)
 		}
 	}

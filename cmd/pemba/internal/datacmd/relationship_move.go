@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -78,8 +79,10 @@ func (f *moveFlags) run(ctx context.Context, a *cli.App, cl *cli.Client, m store
 		return err
 	case err != nil:
 		objection = err.Error()
-	case len(summary.GetPermissions()) > 0:
+	case changesAccess(m, summary):
 		objection = "the move changes access"
+	case len(summary.GetPermissions()) > 0:
+		a.Note("warning: after the move, checks and lookups with the subject %s:ID#%s must use %[1]s:ID#%[3]s", m.Type, m.From, m.To)
 	}
 	if objection != "" {
 		if !f.force && !f.dry.enabled {
@@ -97,12 +100,22 @@ func (f *moveFlags) run(ctx context.Context, a *cli.App, cl *cli.Client, m store
 
 // compare prints the comparison, to standard error unless it is the command's result.
 func (f *moveFlags) compare(ctx context.Context, a *cli.App, cl *cli.Client, m store.Move) (*pembav1.AccessSummary, error) {
-	if stdout := a.Stdout; !f.dry.enabled {
-		a.Stdout = a.Stderr
-		defer func() { a.Stdout = stdout }()
-	}
 	write := &pembav1.ProposedWrite{Moves: []*pembav1.ProposedMove{proposedMove(m)}}
-	return f.dry.run(ctx, a, cl, &pembav1.CompareAccessRequest{After: &pembav1.CompareAccessRequest_Write{Write: write}})
+	r := &pembav1.CompareAccessRequest{After: &pembav1.CompareAccessRequest_Write{Write: write}}
+	if f.dry.enabled {
+		return f.dry.run(ctx, a, cl, r)
+	}
+	return f.dry.guard(ctx, a, cl, r, func(s *pembav1.AccessSummary) bool { return changesAccess(m, s) })
+}
+
+// changesAccess disregards the usersets that the move was asked to rewrite.
+func changesAccess(m store.Move, s *pembav1.AccessSummary) bool {
+	if !m.Subjects || len(s.GetTotals()) == 0 {
+		return len(s.GetPermissions()) > 0
+	}
+	return slices.ContainsFunc(s.Totals, func(t *pembav1.AccessTotal) bool {
+		return t.SubjectType != m.Type || t.SubjectRelation != m.From && t.SubjectRelation != m.To
+	})
 }
 
 // movedJSON is the result of a move.

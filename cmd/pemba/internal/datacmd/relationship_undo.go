@@ -38,6 +38,7 @@ func relationshipUndoCommand(a *cli.App) *cobra.Command {
 		Long: `Returns each relationship to its state before the first selected revision that changed it.
 The command shows who gains or loses access, and asks for confirmation. Ranges are inclusive,
 and their bounds can also be times. "pemba relationship changes" lists the revisions.
+A long comparison stops after a few seconds; --dry-run completes it.
 
 A relationship is skipped and listed if a later write contradicts the undo, even one that had
 no effect, such as the delete of an absent relationship. The exit code is then 6.
@@ -65,7 +66,7 @@ More than 1000 updates take several transactions. If interrupted, repeat the com
 
 // checkFlags refuses flags that seem to narrow the undo, but would not.
 func (u *undoRun) checkFlags(c *cobra.Command) (err error) {
-	for _, name := range []string{"permission", "resource", "subject", "caveat-context", "fail-on"} {
+	for _, name := range comparisonFlags {
 		if c.Flags().Changed(name) && !u.dryRun {
 			return cli.Usagef("--%s applies only to the comparison of --dry-run; to undo part of a revision, use --filter", name)
 		}
@@ -110,6 +111,7 @@ func (u *undoRun) run(ctx context.Context, cl *cli.Client, args []string) error 
 			max(0, time.Since(plan.GetChangedAt().AsTime())).Round(time.Second))
 	}
 	if u.dryRun {
+		u.app.Note("dry run: nothing was undone")
 		return undoConflicts(s, "would be")
 	}
 	if !u.yes && undoUpdates(s) > 0 {
@@ -165,17 +167,19 @@ func undoUpdates(s *pembav1.UndoSummary) uint64 {
 func (u *undoRun) preview(ctx context.Context, cl *cli.Client, plan *pembav1.PlanUndoResponse) error {
 	a, s := u.app, plan.GetSummary()
 	a.Note("undo of %s: %s%s%s", plural.Count(int64(s.GetRevisions()), "revision"), undoCounts(s, "to be "), updateLines(plan.GetExamples(), undoUpdates(s)), conflictLines(s))
-	if !u.dryRun {
-		a = new(*a)
-		a.Stdout, a.Format = a.Stderr, "auto"
-	}
-	_, err := u.comparison.run(ctx, a, cl, &pembav1.CompareAccessRequest{
+	r := &pembav1.CompareAccessRequest{
 		Consistency: cli.ConsistencyAt(plan.GetReadAt().GetToken()), After: &pembav1.CompareAccessRequest_Undo{Undo: &u.selection},
-	})
-	if err != nil && !u.dryRun {
+	}
+	if u.dryRun {
+		_, err := u.comparison.run(ctx, a, cl, r)
+		return err
+	}
+	began := time.Now()
+	_, err := u.comparison.guard(ctx, a, cl, r, func(*pembav1.AccessSummary) bool { return time.Since(began) > comparisonPatience })
+	if err != nil {
 		return fmt.Errorf("%w; nothing was undone (--yes skips the comparison)", err)
 	}
-	return err
+	return nil
 }
 
 func (u *undoRun) confirm(ctx context.Context) error {
