@@ -104,26 +104,26 @@ func (m *members) all(yield func(uint32) bool) {
 
 var hashSeed = maphash.MakeSeed()
 
-func hashOf(numbers iter.Seq[uint32]) (hash uint64) {
+func hashOf(numbers iter.Seq[uint32], id func(uint32) string) (hash uint64) {
 	for n := range numbers {
-		hash ^= maphash.Comparable(hashSeed, n)
+		hash ^= maphash.String(hashSeed, id(n))
 	}
 	return hash
 }
 
-// fingerprint does not depend on the representation.
-func (m *members) fingerprint() uint64 {
+// fingerprint does not depend on the representation or the numbering, which differ between runs.
+func (m *members) fingerprint(id func(uint32) string) uint64 {
 	if m == nil {
 		return 0
 	}
 	if m.hash == 0 {
 		if b := m.base; b != nil {
 			if b.hash == 0 {
-				b.hash = hashOf((&members{base: b}).all)
+				b.hash = hashOf((&members{base: b}).all, id)
 			}
 			m.hash = b.hash
 		}
-		m.hash ^= hashOf(slices.Values(m.toggled))
+		m.hash ^= hashOf(slices.Values(m.toggled), id)
 	}
 	return m.hash
 }

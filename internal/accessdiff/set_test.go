@@ -35,7 +35,8 @@ func TestAlgebraAgreesWithArrays(t *testing.T) {
 				listed = append(listed, uint32(n))
 			}
 		}
-		if m := c.listed; !slices.Equal(slices.Collect(m.all), listed) || m.len() != len(listed) || m.fingerprint() != hashOf(slices.Values(listed)) {
+		id := func(n uint32) string { return string(rune(n)) }
+		if m := c.listed; !slices.Equal(slices.Collect(m.all), listed) || m.len() != len(listed) || m.fingerprint(id) != hashOf(slices.Values(listed), id) {
 			t.Fatalf("operation %d: got %+v, want %v", op, m, listed)
 		}
 		samples[random.IntN(8)] = c

@@ -110,13 +110,14 @@ func (n *Count) add(c *Change, x class) {
 	}
 	n.Differences[x.kind] += uint64(size)
 	n.Subjects += n.byKind[c.subjects].add(x.subjects)
+	id := func(number uint32) string { return c.subjects.ids[number] }
 	hash := maphash.Comparable(hashSeed, struct {
 		resource   engine.Object
-		kind       *subjectKind
+		kind       Name
 		listed     uint64
 		outcomes   [2]engine.State
 		complement bool
-	}{c.Resource, c.subjects, x.subjects.listed.fingerprint(), x.outcomes, x.subjects.complement})
+	}{c.Resource, c.subjects.Name, x.subjects.listed.fingerprint(id), x.outcomes, x.subjects.complement})
 	n.Fingerprint ^= maphash.Comparable(hashSeed, hash) // hashed once, the fields of several changes can cancel out
 }
 
