@@ -228,13 +228,25 @@ func (s *auditService) Explain(ctx context.Context, r *portalv1.ExplainRequest) 
 	}
 	if resp.Holds {
 		resp.Sentence = fmt.Sprintf("%s %s the permission %s on %s: %s.", who, has, r.Permission, v.called(on), reason(resp.Why))
+		for _, step := range resp.Why {
+			if step.Relation == "pool_user" && r.Permission != step.Relation { // permissions use it only in active_user
+				step.Sentence += " and is not deactivated"
+			}
+		}
 		return resp, v.addAuthors(resp.Why)
 	}
 	resp.Sentence = fmt.Sprintf("%s %s the permission %s on %s.", who, lacks, r.Permission, v.called(on))
+	_, refusal, err := v.engine.Explain(ctx, on, r.Permission, subject(user(r.UserId), ""))
+	if err != nil {
+		return nil, err
+	}
+	for _, cause := range excludedBy(refusal) {
+		resp.Sentence += " " + v.sentence(cause) + "."
+	}
 	if v.present != nil {
 		return resp, nil
 	}
-	return resp, v.remedies(ctx, resp, on, r.Permission, r.UserId)
+	return resp, v.remedies(ctx, resp, on, r.Permission, r.UserId, refusal)
 }
 
 // reason returns a sentence that says why a user has a permission: the role that grants
@@ -262,12 +274,8 @@ func reason(steps []*portalv1.Step) string {
 }
 
 // remedies adds the changes that would grant a permission, and who can make them.
-func (v *view) remedies(ctx context.Context, resp *portalv1.ExplainResponse, on engine.Object, permission, userID string) error {
+func (v *view) remedies(ctx context.Context, resp *portalv1.ExplainResponse, on engine.Object, permission, userID string, refusal *engine.Step) error {
 	who := subject(user(userID), "")
-	_, refusal, err := v.engine.Explain(ctx, on, permission, who)
-	if err != nil {
-		return err
-	}
 	found, err := v.engine.Remedies(ctx, on, permission, who, refusal, maxRemedies)
 	if err != nil {
 		return err

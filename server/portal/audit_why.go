@@ -27,6 +27,19 @@ func (v *view) whyHas(ctx context.Context, who engine.Subject, on engine.Object,
 	return steps, nil
 }
 
+// excludedBy returns the relationships behind the first exclusion that applies in a denial.
+func excludedBy(s *engine.Step) []engine.Relationship {
+	if s.Kind == engine.StepExclusion && len(s.Steps) == 2 && s.Steps[1].State == engine.Yes {
+		return s.Steps[1].Granting()
+	}
+	for _, below := range s.Steps {
+		if found := excludedBy(below); found != nil {
+			return found
+		}
+	}
+	return nil
+}
+
 // step returns a relationship as data and as a sentence.
 func (v *view) step(r engine.Relationship) *portalv1.Step {
 	return &portalv1.Step{
@@ -52,6 +65,8 @@ func (v *view) sentence(r engine.Relationship) string {
 		return capital(on) + " belongs to " + who
 	case "pool_user":
 		return capital(who) + " " + is + " registered in " + on
+	case "deactivated":
+		return capital(who) + " " + is + " deactivated"
 	case "participant":
 		return capital(who) + " " + is + " included in " + on
 	case "direct_member":

@@ -1,6 +1,7 @@
 package portal
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -68,6 +69,11 @@ func TestWorkspaceOpensInItsPortal(t *testing.T) {
 	opens := func(id string) string {
 		got, err := (&workspaceService{Portal: o.Portal}).GetWorkspace(o.as("uli"), &portalv1.GetWorkspaceRequest{Id: id})
 		done(t, err)
+		list, err := (&workspaceService{Portal: o.Portal}).ListWorkspaces(o.as("ada"), &portalv1.ListWorkspacesRequest{SubscriptionId: got.Workspace.SubscriptionId})
+		done(t, err)
+		if len(list.Workspaces) != 1 || list.Workspaces[0].PortalUrl != got.Workspace.PortalUrl {
+			t.Errorf("the list lacks the URL %q: %v", got.Workspace.PortalUrl, list.Workspaces)
+		}
 		return got.Workspace.PortalUrl
 	}
 	done(t, save(portalv1.Service_SERVICE_MODELER, "https://modeler.example/", ""))
@@ -101,5 +107,24 @@ func TestExplanationBeginsWithTheReason(t *testing.T) {
 		if got.Sentence != want {
 			t.Errorf("%s", got.Sentence)
 		}
+	}
+}
+
+func TestExplanationCoversConditions(t *testing.T) {
+	o := newOffice(t)
+	request := &portalv1.ExplainRequest{Resource: "model:" + o.workspace("uli", "acme-modeler"), Permission: "edit", UserId: o.id["uli"]}
+	s := &auditService{Portal: o.Portal}
+	got, err := s.Explain(o.as("ada"), request)
+	done(t, err)
+	for _, want := range []string{"is owner of", "is included in", "is not deactivated"} {
+		if !slices.ContainsFunc(got.Why, func(s *portalv1.Step) bool { return strings.Contains(s.Sentence, want) }) {
+			t.Errorf("no step says %q: %v", want, got.Why)
+		}
+	}
+	o.deactivate("uli")
+	got, err = s.Explain(o.as("ada"), request)
+	done(t, err)
+	if got.Holds || !strings.HasSuffix(got.Sentence, ". Uli Acme is deactivated.") {
+		t.Errorf("after deactivation: %s", got.Sentence)
 	}
 }

@@ -64,7 +64,12 @@ type belonging struct {
 // belongings returns everything that a user is in, starting with the user. Each appears
 // once, by one of the shortest paths.
 func (v *view) belongings(userID string) ([]belonging, error) {
-	out := []belonging{{as: subject(user(userID), "")}}
+	return v.belongingsOf(subject(user(userID), ""))
+}
+
+// belongingsOf is belongings for a user or the members of a group.
+func (v *view) belongingsOf(who engine.Subject) ([]belonging, error) {
+	out := []belonging{{as: who}}
 	seen := map[engine.Subject]bool{}
 	for i := 0; i < len(out); i++ {
 		b := out[i]

@@ -87,3 +87,22 @@ func TestSubscriptionUsers_RemoveDirectEntry(t *testing.T) {
 		t.Errorf("refusal: %s", got)
 	}
 }
+
+func TestSubscriptionUsers_CountsRolesThroughGroups(t *testing.T) {
+	o := newOffice(t)
+	inner := o.group("Inner", o.titled("otto", "Mover"), o.member("uli"))
+	outer := o.group("Outer", theGroup(inner))
+	done(t, o.includeGroup(inner))
+	o.workspace("vera", "acme-modeler")
+	_, err := (&workspaceService{Portal: o.Portal}).ChangeAccess(o.as("ada"), &portalv1.ChangeAccessRequest{
+		Id: o.workspace("uli", "acme-modeler"), Changes: []*portalv1.AccessChange{{Member: theGroup(outer), Role: roleContributor, Include: true}},
+	})
+	done(t, err)
+	for _, name := range []string{"otto", "uli", "vera", "inner", "outer"} { // uli has two roles on one model
+		list, err := (&subscriptionService{Portal: o.Portal}).ListSubscriptionUsers(o.as("ada"), &portalv1.ListSubscriptionUsersRequest{Id: "acme-modeler", Search: name, Indirect: true})
+		done(t, err)
+		if len(list.Users) != 1 || list.Users[0].Workspaces != 1 {
+			t.Errorf("%s: got %v, want one workspace", name, list.Users)
+		}
+	}
+}

@@ -45,9 +45,13 @@ func (s *subscriptionService) ListSubscriptionUsers(ctx context.Context, r *port
 		return nil, err
 	}
 	resp := &portalv1.ListSubscriptionUsersResponse{Page: l.page(next, len(rows))}
+	roles := map[engine.Subject][]held{}
 	for _, row := range page {
 		u, err := l.subscriptionUser(r.Id, row, allowed)
 		if err != nil {
+			return nil, err
+		}
+		if u.Workspaces, err = l.countWorkspacesWithRole(r.Id, row.subject, roles); err != nil {
 			return nil, err
 		}
 		resp.Users = append(resp.Users, u)
@@ -100,15 +104,11 @@ func (l *listing) subscriptionUser(sub string, row includedRow, allowed []string
 	if err != nil {
 		return nil, err
 	}
-	roles, err := l.rolesIn(sub, row.subject)
-	if err != nil {
-		return nil, err
-	}
 	in, err := l.inclusionOf(sub, row.subject)
 	if err != nil {
 		return nil, err
 	}
-	u := &portalv1.SubscriptionUser{Member: m, Role: row.role, Workspaces: uint64(len(roles)), Groups: in.groups, GroupRole: in.role}
+	u := &portalv1.SubscriptionUser{Member: m, Role: row.role, Groups: in.groups, GroupRole: in.role}
 	if row.role == "" { // there is no entry to change or remove
 		u.Role, u.Indirect = in.role, true
 		return u, nil
@@ -120,6 +120,27 @@ func (l *listing) subscriptionUser(sub string, row includedRow, allowed []string
 		u.Allowed = append(u.Allowed, permission)
 	}
 	return u, nil
+}
+
+// countWorkspacesWithRole counts the workspaces on which a user or group has a role,
+// directly or through groups. cache holds the results of rolesIn, as rows share groups.
+func (v *view) countWorkspacesWithRole(sub string, who engine.Subject, cache map[engine.Subject][]held) (uint64, error) {
+	all, err := v.belongingsOf(who)
+	if err != nil {
+		return 0, err
+	}
+	workspaces := map[engine.Object]bool{}
+	for _, b := range all {
+		if _, ok := cache[b.as]; !ok {
+			if cache[b.as], err = v.rolesIn(sub, b.as); err != nil {
+				return 0, err
+			}
+		}
+		for _, h := range cache[b.as] {
+			workspaces[h.on] = true
+		}
+	}
+	return uint64(len(workspaces)), nil
 }
 
 // subscriptionRole is the direct role of a user or group in a subscription; "" for

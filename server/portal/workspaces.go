@@ -255,6 +255,9 @@ func (v *view) workspaceMessage(ctx context.Context, id string, d *workspaceDoc,
 		return nil, err
 	}
 	w.Diagrams = counted.Count
+	if w.PortalUrl, err = v.workspaceURL(ctx, service, on); err != nil {
+		return nil, err
+	}
 	w.OnlyInactiveOwners, err = v.onlyInactiveOwners(ctx, &workspaceRow{id: id, doc: *d})
 	return w, err
 }
@@ -365,11 +368,7 @@ func (s *workspaceService) GetWorkspace(ctx context.Context, r *portalv1.GetWork
 	if w.Allowed, err = v.allowed(ctx, on, workspacePermissions[d.Kind]...); err != nil {
 		return nil, err
 	}
-	service, err := v.serviceOf(d.Subscription)
-	if err == nil {
-		w.PortalUrl, err = v.workspaceURL(ctx, service, on)
-	}
-	return &portalv1.GetWorkspaceResponse{Workspace: w, ReadAt: v.token()}, err
+	return &portalv1.GetWorkspaceResponse{Workspace: w, ReadAt: v.token()}, nil
 }
 
 // described is what sentences call a workspace that is not stored yet, or any more.

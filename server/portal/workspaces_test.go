@@ -2,6 +2,8 @@ package portal
 
 import (
 	"context"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -401,5 +403,20 @@ func TestInheritedAccess(t *testing.T) {
 	}
 	if want := "Ada Min: administrator, Vera Acme: viewer"; strings.Join(roles, ", ") != want { // Ada owns the subscription, too
 		t.Errorf("%q, want %q", roles, want)
+	}
+}
+
+func TestDocumentedRolesThatRename(t *testing.T) {
+	manual, err := os.ReadFile("../../docs/portal.md")
+	done(t, err)
+	o := newOffice(t)
+	w := o.workspace("ada", "acme-modeler")
+	done(t, o.give("ada", w, "uli", roleEditor, ""))
+	done(t, o.give("ada", w, "vera", roleContributor, ""))
+	for role, name := range map[string]string{"Workspace owner": "ada", "Editor": "uli", "Contributor": "vera"} {
+		documented := regexp.MustCompile(`(?m)^\| ` + role + ` .*name and description`).Match(manual)
+		if may := o.may(w, name, "edit_info"); may != documented {
+			t.Errorf("%s: edit_info is %t, but the table of roles says %t", role, may, documented)
+		}
 	}
 }

@@ -9,13 +9,14 @@
 package portalv1
 
 import (
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
+
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
 )
 
 const (
@@ -496,7 +497,7 @@ type SubscriptionUser struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Member     *Member                `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
 	Role       string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`              // "owner", "viewer", "user"
-	Workspaces uint64                 `protobuf:"varint,3,opt,name=workspaces,proto3" json:"workspaces,omitempty"` // number of workspaces with a direct role
+	Workspaces uint64                 `protobuf:"varint,3,opt,name=workspaces,proto3" json:"workspaces,omitempty"` // number of workspaces with a role, directly or through groups
 	// allowed lists what the caller may do with this user: "set_owner", "change_user_role",
 	// "remove_user".
 	Allowed []string `protobuf:"bytes,4,rep,name=allowed,proto3" json:"allowed,omitempty"`

@@ -457,7 +457,7 @@ export declare type SubscriptionUser = Message<"pemba.portal.v1.SubscriptionUser
   role: string;
 
   /**
-   * number of workspaces with a direct role
+   * number of workspaces with a role, directly or through groups
    *
    * @generated from field: uint64 workspaces = 3;
    */
@@ -510,7 +510,7 @@ export declare type SubscriptionUserJson = {
   role?: string;
 
   /**
-   * number of workspaces with a direct role
+   * number of workspaces with a role, directly or through groups
    *
    * @generated from field: uint64 workspaces = 3;
    */
