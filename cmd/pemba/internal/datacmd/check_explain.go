@@ -2,6 +2,7 @@ package datacmd
 
 import (
 	"context"
+	"regexp"
 	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -107,7 +108,29 @@ func explanation(color cli.Palette, root *engine.Step) string {
 	if root == nil {
 		return ""
 	}
-	return stepBranch(color, deciding(root, map[*engine.Step]bool{})).Draw(color)
+	return abbreviateRepeats(stepBranch(color, deciding(root, map[*engine.Step]bool{})).Draw(color))
+}
+
+// longID matches a long object id with the two characters before it.
+var longID = regexp.MustCompile(`\w:[\w/|=+-]{32,}`)
+
+// abbreviateRepeats shortens a long id after its first occurrence, from which it can be
+// copied. An id stays whole if its short form would be ambiguous.
+func abbreviateRepeats(text string) string {
+	shorten := func(id string) string { return id[:8] + "…" + id[len(id)-4:] }
+	occurrences, sharing := map[string]int{}, map[string]int{}
+	for _, id := range longID.FindAllString(text, -1) {
+		occurrences[id]++
+		sharing[shorten(id)]++
+	}
+	seen := map[string]bool{}
+	return longID.ReplaceAllStringFunc(text, func(id string) string {
+		if short := shorten(id); seen[id] && sharing[short] == occurrences[id] {
+			return short
+		}
+		seen[id] = true
+		return id
+	})
 }
 
 // deciding leaves out of a grant what did not contribute to it: the alternatives
@@ -143,6 +166,10 @@ func inVain(s *engine.Step) bool {
 // shares its line with it.
 func stepBranch(color cli.Palette, s *engine.Step) cli.Branch {
 	b := cli.Branch{Text: mark(color, s) + " " + stepText(color, s)}
+	for next := aliased(s); next != nil; next = aliased(s) {
+		b.Text += color.Dim(" = " + next.Relation)
+		s = next
+	}
 	steps := s.Steps
 	if only := onlyStep(s); only != nil {
 		switch only.Kind {
@@ -160,6 +187,17 @@ func stepBranch(color cli.Palette, s *engine.Step) cli.Branch {
 		b.Below = append(b.Below, stepBranch(color, child))
 	}
 	return b
+}
+
+// aliased returns the permission for which a set is only another name, or nil. A relation,
+// or a step with a remark, keeps its own line.
+func aliased(s *engine.Step) *engine.Step {
+	next := onlyStep(s)
+	if next == nil || next.Kind != engine.StepSet || s.Reason != "" || next.Reason != "" ||
+		len(next.Steps) == 0 || next.Steps[0].Relationship != nil {
+		return nil
+	}
+	return next
 }
 
 // onlyStep returns the step that stands alone below a set or an arrow and says
