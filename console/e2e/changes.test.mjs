@@ -232,7 +232,6 @@ export const shareAndLookBack = () => company(async ({ d, as }) => {
   await nia.waitFor({ state: 'detached' })
   await page.getByRole('row', { name: /Lena Vogt/ }).locator('[data-holds]').first().click()
   assert.equal(await nia.count(), 0)
-  await page.getByText('Who granted it, and when').click()
   await page.getByText('written by').first().waitFor()
   await audit(page, 'access-earlier')
 

@@ -113,7 +113,7 @@ xx......  service: tab Settings
 xxxxxxx.  service: button Create model
 xx.xx...  service: entry Edit information
 xx.x....  service: entry Share
-xxxxxx..  service: entry Open
+xxxxxx..  service: entry Open in Modeler Services
 xx.x....  service: entry Delete
 .......x  service: not allowed
 x.......  users: button Create user

@@ -1,4 +1,4 @@
-import { createContext, use, useEffect, useRef, useState, type MouseEvent, type ReactNode } from 'react'
+import { createContext, use, useEffect, useRef, useState, type MouseEvent, type ReactNode, type RefObject } from 'react'
 import { Button, Group, Modal, Text, type MantineSize } from '@mantine/core'
 import { texts } from '../lib/texts'
 
@@ -47,6 +47,7 @@ export function Dialog({ opened, onClose, title, size = 'md', children }: Props)
         <Modal.Overlay />
         <Modal.Content ref={content}>
           <FocusBack />
+          <FocusLate within={content} />
           {/* else it counts as a second banner of the page */}
           <Modal.Header role="none">
             <Modal.Title>{title}</Modal.Title>
@@ -107,5 +108,24 @@ function FocusBack() {
       if (before instanceof HTMLElement && before.isConnected) setTimeout(() => before.focus({ preventScroll: true }))
     }
   }, [])
+  return null
+}
+
+/** FocusLate focuses a data-autofocus element that appears after loading, unless the user has moved on. */
+function FocusLate({ within }: { within: RefObject<HTMLElement | null> }) {
+  useEffect(() => {
+    const dialog = within.current
+    if (!dialog) return
+    const find = () => dialog.querySelector<HTMLElement>('[data-autofocus]')
+    let known = find()
+    const observer = new MutationObserver(() => {
+      const target = find()
+      const active = document.activeElement
+      if (target !== known && isOnTop(dialog) && (active?.matches('.mantine-Modal-close') || active?.contains(target))) target?.focus()
+      known = target
+    })
+    observer.observe(dialog, { childList: true, subtree: true })
+    return () => observer.disconnect()
+  }, [within])
   return null
 }

@@ -5,7 +5,7 @@ import { label, type Step } from './steps'
 import { texts } from './texts'
 
 const t = texts.explanation
-type Names = ReadonlyMap<string, { name: string }>
+export type Names = ReadonlyMap<string, { name: string }>
 
 /** objectsOf are the objects whose names a step needs. */
 export const objectsOf = (s: Step): string[] => [s.resource, ...(s.relationship ? objectsIn(s.relationship) : [])].filter(Boolean)
@@ -16,6 +16,7 @@ export function saying(r: RelationshipJson, names: Names): string {
   const of = (object: string) => names.get(object)?.name ?? object
   const subject = objectText(r.subject?.object)
   const set = r.subject?.optionalRelation
+  if (r.subject?.object?.objectId === '*') return t.is(t.wildcard(r.subject.object.objectType ?? ''), r.relation ?? '', of(objectText(r.resource)))
   return t.is(!set ? of(subject) : names.has(subject) ? t.userset(set, of(subject)) : subjectText(r.subject), r.relation ?? '', of(objectText(r.resource)))
 }
 

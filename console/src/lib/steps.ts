@@ -23,7 +23,10 @@ export type Step = {
   /** reason says why where the steps below do not show it; '' where they do. */
   reason: string
   repeated: boolean
-  answeredBy: number | undefined
+  /** answeredBy is the step that answers a repeated one; undefined in a cycle. */
+  answeredBy?: Step
+  /** via lists the names and expressions that were folded into this step. */
+  via?: string[]
   children: Step[]
 }
 
@@ -42,9 +45,10 @@ export function tree(list: ExplainStepJson[]): Step | undefined {
     id, kind: s.kind ?? 'KIND_SET', answer: answerOf(s.permissionship),
     resource: s.resource ? `${s.resource.objectType ?? ''}:${s.resource.objectId ?? ''}` : '',
     relation: s.relation ?? '', relationship: s.relationship ?? undefined, stored: s.stored ?? false, written: s.written ?? undefined, all: s.all ?? false,
-    missing: s.missing ?? [], reason: s.reason ?? '', repeated: s.repeated ?? false, answeredBy: s.answeredBy ?? undefined, children: [],
+    missing: s.missing ?? [], reason: s.reason ?? '', repeated: s.repeated ?? false, children: [],
   }))
   list.forEach((s, i) => {
+    if (steps[i]) steps[i].answeredBy = steps[s.answeredBy ?? -1]
     for (const c of s.children ?? []) {
       const child = steps[c]
       if (child && c > i) steps[i]?.children.push(child)
@@ -62,11 +66,33 @@ function inVain(s: Step): boolean {
 
 /**
  * deciding leaves out of a grant the alternatives that were tried in vain, as
- * `pemba check --explain` does. Of a refusal every step counts.
+ * `pemba check --explain` does. Of a refusal every step counts. A repeated step
+ * changes places with its answer if that was left out.
  */
-export function deciding(s: Step): Step {
-  const alternatives = s.answer !== 'no' && s.answer !== 'undecided' && !s.all && !exhaustive.includes(s.kind)
-  return { ...s, children: s.children.filter((c) => !alternatives || !inVain(c)).map(deciding) }
+export function deciding(root: Step): Step {
+  const shownAt = new Map<number, Step>()
+  const keep = (at: Step): Step => {
+    const moved = shownAt.get(at.id)
+    if (moved) return moved
+    const s = at.answeredBy && !shownAt.has(at.answeredBy.id) ? at.answeredBy : at
+    shownAt.set(s.id, at)
+    const alternatives = s.answer !== 'no' && s.answer !== 'undecided' && !s.all && !exhaustive.includes(s.kind)
+    return { ...s, children: s.children.filter((c) => !alternatives || !inVain(c)).map(keep) }
+  }
+  return keep(root)
+}
+
+/** folded merges into each set the steps on the same object that only pass an answer on, such as aliases. */
+export function folded(s: Step): Step {
+  const passesOn = (c: Step) => c.resource === s.resource && c.answer === s.answer && !c.reason && !c.repeated && !c.all &&
+    (c.kind === 'KIND_SET' || c.kind === 'KIND_ARROW' || c.kind === 'KIND_UNION')
+  const via: string[] = []
+  let below = s.children
+  while (s.kind === 'KIND_SET' && below.length === 1 && below[0] && passesOn(below[0])) {
+    via.push(below[0].relation)
+    below = below[0].children
+  }
+  return { ...s, via, children: below.map(folded) }
 }
 
 /** Way is the relationships of one way to a grant, from the resource to the subject. */
@@ -76,7 +102,7 @@ const cost = (w: Way): number => w.relationships.length + 10 * w.arrows
 const cheapest = (ways: Way[]): Way | undefined => ways.sort((a, b) => cost(a) - cost(b))[0]
 
 /**
- * way is the shortest way to a grant, for saying it in a sentence; undefined:
+ * way is the shortest way to a grant, for classifying it; undefined:
  * there is none. Where several conditions must hold it goes through the one that
  * is closest to the subject: rather by membership than by an arrow.
  */

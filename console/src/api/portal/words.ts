@@ -25,8 +25,8 @@ const roles: Record<string, { label: string; about: string }> = {
   participant: { label: 'User', about: 'is included, and may have roles on workspaces' },
   direct_member: { label: 'Member', about: 'is in the group' },
   audience: { label: 'Audience', about: 'sees the diagram under My processes' },
-  editor: { label: 'Editor', about: 'reads, comments, edits and publishes' },
-  developer: { label: 'Developer', about: 'reads and edits' },
+  editor: { label: 'Editor', about: 'reads, comments, edits, renames and publishes' },
+  developer: { label: 'Developer', about: 'reads, edits and renames' },
   contributor: { label: 'Contributor', about: 'reads and comments' },
 }
 
@@ -46,3 +46,6 @@ export const memberKind = (m: MemberJson | undefined): string => (m?.group ? 'gr
 export const asMember = (m: MemberJson): MemberJson => (m.user ? { user: m.user } : m.group ? { group: m.group } : { jobTitle: m.jobTitle ?? '' })
 
 export const can = (allowed: readonly string[] | undefined, permission: string): boolean => allowed?.includes(permission) ?? false
+
+/** displayed omits the permission to attach files: it is for services to check, and Pemba has no attachments. */
+export const displayed = (permissions: readonly string[] = []): string[] => permissions.filter((p) => p !== 'upload_attachment')

@@ -7,7 +7,7 @@ import { count } from '../../lib/format'
 import { shortened } from '../../lib/relationship'
 import { arrows, nearest } from '../../lib/spatial'
 import { objectsOf, spoken } from '../../lib/spoken'
-import { label, type Step } from '../../lib/steps'
+import { folded, label, type Step } from '../../lib/steps'
 import { texts } from '../../lib/texts'
 import { marks } from './AnswerLine'
 import { atFirst, box, layout, type StepNode } from './layout'
@@ -15,7 +15,7 @@ import { atFirst, box, layout, type StepNode } from './layout'
 const t = texts.explanation
 
 function Box({ data: { step, left } }: NodeProps<StepNode>) {
-  const kind = t.kinds[step.kind]
+  const kind = step.via?.length ? t.folded(step.via.length) : t.kinds[step.kind]
   const text = spoken(step, useNames(objectsOf(step)))
   return (
     <div className={`app-node app-node-${step.answer}`} style={{ width: box.width, minHeight: box.height }}>
@@ -34,7 +34,7 @@ const said = { 'node.a11yDescription.default': t.nodeHelp, 'node.a11yDescription
 
 /** Graph shows a walk as a graph; the arrow keys go by position. */
 export default function Graph({ root, onSelect }: { root: Step; onSelect: (s: Step) => void }) {
-  const { nodes, edges, left } = useMemo(() => layout(root), [root])
+  const { nodes, edges, left } = useMemo(() => layout(folded(root)), [root])
   const scheme = useComputedColorScheme('light')
   const flow = useRef<ReactFlowInstance<StepNode>>(null)
   const frame = useRef<HTMLDivElement>(null)

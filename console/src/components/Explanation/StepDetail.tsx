@@ -14,7 +14,7 @@ export function StepDetail({ step, live, onClose }: { step: Step; live: boolean;
         <Title order={2} size="h5">{t.detail}</Title>
         <ActionIcon variant="subtle" color="gray" aria-label={texts.common.close} onClick={onClose}><Icon name="close" size={16} /></ActionIcon>
       </Group>
-      <Group gap={8} wrap="nowrap" className="app-step-wrap"><StepLine step={step} /></Group>
+      <Group gap={8} wrap="nowrap" className="app-step-wrap"><StepLine step={step} detailed /></Group>
       {step.relationship && <Text size="sm" mt={4}>{step.stored ? t.stored : t.notStored}</Text>}
       {live && step.relationship && step.stored && <History relationship={step.relationship} />}
     </Paper>

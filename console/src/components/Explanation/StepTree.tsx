@@ -4,8 +4,9 @@ import { useAllNames, useNames } from '../../api/portal/names'
 import { fold } from '../../lib/fold'
 import { plural } from '../../lib/format'
 import { objectsOf, spoken } from '../../lib/spoken'
-import { label, walk, type Step } from '../../lib/steps'
+import { folded, label, walk, type Step } from '../../lib/steps'
 import { texts } from '../../lib/texts'
+import { IdsTabbable, ShortId } from '../ShortId'
 import { Written } from '../Written'
 import { colors, marks } from './AnswerLine'
 import { TreeRows } from './TreeRows'
@@ -17,7 +18,8 @@ const openAtFirst = 60 // steps that are all open when the tree is shown; a larg
 type Props = { root: Step; onSelect: (s: Step) => void }
 
 /** StepTree shows a walk as a tree for mouse, keyboard and screen reader. */
-export function StepTree({ root, onSelect }: Props) {
+export function StepTree({ root: unfolded, onSelect }: Props) {
+  const root = useMemo(() => folded(unfolded), [unfolded])
   const [wanted, setWanted] = useState('')
   const objects = useMemo(() => {
     const all = new Set<string>()
@@ -39,13 +41,14 @@ export function StepTree({ root, onSelect }: Props) {
           <Text size="xs" c="dimmed" role="status">{found && (found.count > 0 ? t.found(plural(found.count, 'step')) : t.foundNothing)}</Text>
         </Group>
       )}
-      {shown && <TreeRows key={`${wanted.trim()} ${found?.count}`} root={shown} openAtFirst={() => found?.open ?? first(root, openAtFirst)} onSelect={onSelect} line={(s) => <StepLine step={s} />} />}
+      {shown && <TreeRows key={`${wanted.trim()} ${found?.count}`} root={shown} openAtFirst={() => found?.open ?? first(root, openAtFirst)} onSelect={onSelect} line={(s) => <IdsTabbable value={false}><StepLine step={s} /></IdsTabbable>} />}
     </>
   )
 }
 
-/** StepLine is one step in words. */
-export function StepLine({ step: s }: { step: Step }) {
+/** StepLine is one step in words. With detailed, it names every step that was folded into it. */
+export function StepLine({ step: s, detailed = false }: { step: Step; detailed?: boolean }) {
+  const via = s.via ?? []
   const kind = t.kinds[s.kind]
   const text = spoken(s, useNames(objectsOf(s)))
   const remarks = [
@@ -59,7 +62,8 @@ export function StepLine({ step: s }: { step: Step }) {
       <Badge size="sm" variant="light" color={colors[s.answer]} className="app-step-mark" aria-label={t.answers[s.answer]} role="img">{marks[s.answer]}</Badge>
       <Text size="sm" component="span" className="app-step-text">
         {kind && <span className="app-step-kind">{kind} </span>}
-        {text === label(s) ? <span className="app-mono">{text}</span> : <span title={label(s)}>{text}</span>}
+        {text === label(s) ? <span className="app-mono"><ShortId of={text} /></span> : <span title={label(s)}><ShortId of={text} /></span>}
+        {via.length > 0 && <span className="app-step-kind" title={t.via(via)}> {detailed || via.length === 1 ? t.via(via) : `${t.via(via.slice(-1))} (${t.folded(via.length - 1)})`}</span>}
         {remarks && <span className="app-step-kind"> · {remarks}</span>}
         {s.written && <span className="app-step-kind"> · <Written of={s.written} /></span>}
       </Text>

@@ -9,7 +9,7 @@ import { keyed, rows, type Row } from './rows'
 const t = texts.explanation
 const inFlow = 200 // rows that the page can have at once
 const rowHeight = 32
-const indent = 22
+const indent = 'min(22px, 2%)'
 
 type Props = {
   root: Step
@@ -72,7 +72,7 @@ export function TreeRows({ root, openAtFirst, onSelect, line }: Props) {
     )
   }
   return (
-    <div ref={scroller} className={long ? 'app-tree app-tree-long' : 'app-tree'}>
+    <div ref={scroller} className={long ? 'app-tree app-tree-long' : 'app-tree app-step-wrap'}>
       <div role="tree" aria-label={t.treeLabel} tabIndex={-1} onKeyDown={onKeyDown} style={long ? { height: virtual.getTotalSize(), position: 'relative' } : undefined}>
         {long ? virtual.getVirtualItems().map((v) => draw(v.index, v.start)) : all.map((_, i) => draw(i))}
       </div>
@@ -100,7 +100,7 @@ function TreeRow({ row: { step, level, place: nth, size: of }, index, open, acti
     // eslint-disable-next-line jsx-a11y-x/click-events-have-key-events
     <div role="treeitem" aria-level={level} aria-posinset={nth} aria-setsize={of} aria-selected={selected} {...(parts ? { 'aria-expanded': open } : {})}
       tabIndex={active ? 0 : -1} data-index={index} ref={place?.measure} onFocus={onFocus} onClick={onClick}
-      className="app-tree-row" style={{ paddingInlineStart: (level - 1) * indent, ...(place ? { position: 'absolute', top: 0, transform: `translateY(${place.start}px)` } : {}) }}>
+      className="app-tree-row" style={{ paddingInlineStart: `calc(${level - 1} * ${indent})`, ...(place ? { position: 'absolute', top: 0, transform: `translateY(${place.start}px)` } : {}) }}>
       <Group gap={8} wrap="nowrap" className="app-step" data-selected={selected || undefined}>
         <span className="app-step-arrow" aria-hidden>{parts && <Icon name={open ? 'down' : 'right'} size={14} />}</span>
         {children}

@@ -69,7 +69,7 @@ export function find(root: Step, text: string, named: ReadonlySet<string> = new 
   const open = new Set<number>()
   let count = 0
   const keep = (s: Step): Step | undefined => {
-    const hit = label(s).toLowerCase().includes(wanted) || objectsOf(s).some((o) => named.has(o))
+    const hit = [label(s), ...(s.via ?? []).map((v) => `${s.resource}#${v}`)].some((l) => l.toLowerCase().includes(wanted)) || objectsOf(s).some((o) => named.has(o))
     if (hit) count++
     const below = s.children.flatMap((c) => keep(c) ?? [])
     if (below.length > 0) open.add(s.id)

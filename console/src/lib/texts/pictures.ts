@@ -23,7 +23,7 @@ export const pictures = {
   },
   rights: {
     names: {
-      read: 'Read', view: 'View', comment: 'Comment', edit: 'Edit', edit_info: 'Rename', create_diagram: 'Create diagrams', upload_attachment: 'Attach files', share: 'Share',
+      read: 'Read', view: 'View', comment: 'Comment', edit: 'Edit', edit_info: 'Rename', create_diagram: 'Create diagrams', share: 'Share',
       change_user_role: 'Change roles', remove_user: 'Remove people', delete: 'Delete', publish: 'Publish', unpublish: 'Unpublish', force_check_in: 'Force check-in',
       check_out: 'Check out', save: 'Save', work_offline: 'Work offline', access_management_console: 'Management console',
     } as Record<string, string>,

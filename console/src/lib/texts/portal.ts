@@ -51,13 +51,15 @@ export const portal = {
   workspace: {
     tabs: { overview: 'Overview', access: 'Access', diagrams: 'Diagrams', activity: 'Activity' },
     kind: 'Workspace', loading: 'Reading the workspace', edit: 'Edit information', share: 'Share', open: 'Open', delete: 'Delete',
+    noPortal: 'An administrator must first enter the address of this service’s portal in Settings.',
+    editProject: 'edit it',
     create: (noun: string) => `Create ${noun}`, createAbout: (noun: string) => `You own the ${noun} that you create.`, created: (n: string) => `${n} was created`,
     setOwnerOf: (some: string) => `Give ${some} an owner`, chosenAbout: (names: string) => `For ${names}. Current owners keep their role.`, more: (n: number) => `${n} more`,
     setOwner: 'Give them an owner', setOwnerAbout: 'This person becomes the owner of every workspace here that has no active owner.', newOwner: 'New owner', ownerSet: (n: string, w: string) => `${n} owns ${w} now`,
     search: 'Search by name', all: 'All', mine: 'Mine', inactive: 'Without active owner', none: (noun: string) => `No ${noun}s yet`, noneHint: (noun: string) => `A ${noun} is where people work together. Create the first one.`,
     noMatch: 'No results', deleteTitle: (n: string) => `Delete ${n}?`, deleted: (n: string) => `${n} was deleted`, saved: 'Saved',
     noDescription: 'No description', changedMeanwhile: 'Somebody else changed the name or the description while you were editing.', createdAt: 'Created', yourRole: 'Your role', youMay: 'You may', fromAbove: 'Through your role in the service or the company.',
-    may: { read: 'read it', edit: 'edit diagrams', edit_info: 'change its name and description', share: 'share it', change_user_role: 'change roles', remove_user: 'remove people', delete: 'delete it', create_diagram: 'create diagrams', comment: 'comment', upload_attachment: 'attach files', publish: 'publish diagrams', force_check_in: 'force a check-in' } as Record<string, string>, noRole: 'No role', activityNone: 'No activity yet',
+    may: { read: 'read it', edit: 'edit diagrams', edit_info: 'change its name and description', share: 'share it', change_user_role: 'change roles', remove_user: 'remove people', delete: 'delete it', create_diagram: 'create diagrams', comment: 'comment', publish: 'publish diagrams', force_check_in: 'force a check-in' } as Record<string, string>, noRole: 'No role', activityNone: 'No activity yet',
   },
   share: {
     title: (n: string) => `Share ${n}`, who: 'People or groups', role: 'Role', add: 'Add', present: 'Who has a role', also: (n: number) => `Also have access (${n})`,

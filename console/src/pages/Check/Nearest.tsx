@@ -8,6 +8,7 @@ import type { RemedyJson } from '../../api/gen/pemba/v1/explain_service_pb'
 import { saved } from '../../components/Announcer'
 import { Comparison } from '../../components/Comparison'
 import { Confirm } from '../../components/Confirm'
+import { ShortId } from '../../components/ShortId'
 import { WriteButton } from '../../components/WriteButton'
 import { relationshipText } from '../../lib/relationship'
 import { texts } from '../../lib/texts'
@@ -60,9 +61,9 @@ export function Nearest({ remedies: all, past, subject }: { remedies: RemedyJson
           return (
             <List.Item key={i} classNames={{ itemWrapper: 'app-wide', itemLabel: 'app-wide' }}>
               <Group justify="space-between" wrap="nowrap">
-                <span>{changes.map((c) => <span key={c} className="app-mono app-block">{c}</span>)}</span>
+                <span className="app-grow">{changes.map((c) => <span key={c} className="app-mono app-wide"><ShortId of={c} /></span>)}</span>
                 {mayWrite && reserved && <InPortal resource={reserved.relationship?.resource} />}
-                {mayWrite && !reserved && <WriteButton size="compact-sm" variant="default" onClick={() => setChosen(r)} aria-label={`${t.addIt}: ${changes.join(', ')}`}>{t.addIt}</WriteButton>}
+                {mayWrite && !reserved && <WriteButton className="app-no-shrink" size="compact-sm" variant="default" onClick={() => setChosen(r)} aria-label={`${t.addIt}: ${changes.join(', ')}`}>{t.addIt}</WriteButton>}
               </Group>
             </List.Item>
           )

@@ -4,7 +4,7 @@ import { getRouteApi } from '@tanstack/react-router'
 import type { SubscriptionJson } from '../../api/gen/pemba/portal/v1/subscriptions_pb'
 import type { ListWorkspacesResponseJson, WorkspaceJson } from '../../api/gen/pemba/portal/v1/workspaces_pb'
 import { path, usePaged } from '../../api/portal/lists'
-import { can, memberName, personName, roleLabel, workspaceNoun } from '../../api/portal/words'
+import { can, memberName, personName, roleLabel, serviceName, workspaceNoun } from '../../api/portal/words'
 import { DataTable, type Column, type RowAction } from '../../components/DataTable'
 import { Empty } from '../../components/Empty'
 import { Refused } from '../../components/Failure'
@@ -48,7 +48,8 @@ export function Workspaces({ of: s }: { of: SubscriptionJson }) {
   const actions = (w: WorkspaceJson): RowAction[] => [
     ...(can(w.allowed, 'edit_info') ? [{ label: t.edit, onClick: () => setOpen({ what: 'edit', workspace: w }) }] : []),
     ...(can(w.allowed, 'share') ? [{ label: t.share, onClick: () => setOpen({ what: 'share', workspace: w }) }] : []),
-    { label: t.open, onClick: () => go(w) },
+    ...(w.portalUrl ? [] : [{ label: t.open, onClick: () => go(w) }]),
+    { label: texts.portal.home.open(serviceName(s.service)), onClick: () => window.location.assign(w.portalUrl ?? ''), ...(w.portalUrl ? {} : { reason: t.noPortal }) },
     ...(can(w.allowed, 'delete') ? [{ label: t.delete, danger: true, onClick: () => setOpen({ what: 'delete', workspace: w }) }] : []),
   ]
   const close = () => setOpen(undefined)

@@ -7,6 +7,7 @@ import { CopyButton } from '../../components/CopyButton'
 import { Explanation } from '../../components/Explanation'
 import { AnswerLine } from '../../components/Explanation/AnswerLine'
 import { Loading } from '../../components/Loading'
+import { ShortId } from '../../components/ShortId'
 import { list } from '../../lib/format'
 import { objectText, subjectText } from '../../lib/relationship'
 import { texts } from '../../lib/texts'
@@ -41,7 +42,7 @@ export function Checked({ scope, question }: { scope: Scope; question: Question 
         <Paper withBorder p="md" component="section" aria-label={t.nearest}>
           <Title order={2} size="h5">{t.nearest}</Title>
           <Text size="sm" c="dimmed" mb="xs">{t.nearestHint}</Text>
-          <List size="sm" spacing={4}>{remedies.map((text) => <List.Item key={text}><span className="app-mono">{text}</span></List.Item>)}</List>
+          <List size="sm" spacing={4}>{remedies.map((text) => <List.Item key={text}><span className="app-mono"><ShortId of={text} /></span></List.Item>)}</List>
         </Paper>
       )}
       <Explanation answer={answer.data} live={false} view={view} onView={(to) => void navigate({ search: (old) => ({ ...old, view: to }), replace: true, resetScroll: false })} />

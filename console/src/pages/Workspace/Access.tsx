@@ -3,7 +3,7 @@ import { Button, Group, Stack, Text } from '@mantine/core'
 import type { AccessHolderJson, ListAccessToResponseJson } from '../../api/gen/pemba/portal/v1/audit_pb'
 import type { AccessEntryJson, ListAccessResponseJson, WorkspaceJson } from '../../api/gen/pemba/portal/v1/workspaces_pb'
 import { path, usePaged } from '../../api/portal/lists'
-import { can, memberKey, memberName, personName, roleLabel, serviceName } from '../../api/portal/words'
+import { can, displayed, memberKey, memberName, personName, roleLabel, serviceName } from '../../api/portal/words'
 import { useAccess } from '../../api/portal/workspaces'
 import { DataTable, type Column } from '../../components/DataTable'
 import { Empty } from '../../components/Empty'
@@ -68,7 +68,7 @@ export function Access({ of: w }: { of: WorkspaceJson }) {
   const every = waysOf(access.data, holders.rows)
   const ways = search ? withPeople(every, (p) => fits(p.name)) : every
   const entries = listed(access.data, holders.rows).filter((e) => fits(memberName(e.member)))
-  const permissions = holders.first?.permissions ?? []
+  const permissions = displayed(holders.first?.permissions)
   const strongestFirst = holders.rows.toSorted((a, b) => (b.permissions?.length ?? 0) - (a.permissions?.length ?? 0))
   const shown = { graph: ways, list: entries, rights: holders.rows }[view].length > 0 ? view : undefined
   return (

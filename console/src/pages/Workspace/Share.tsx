@@ -40,9 +40,15 @@ export function Share({ workspace, begin, onClose }: { workspace: WorkspaceJson 
 function Body({ workspace, begin, onClose }: { workspace: WorkspaceJson; begin: Begin; onClose: () => void }) {
   const access = useAccess(workspace.id ?? '')
   const outside = useOutside(workspace.id ?? '', begin?.member)
-  if (access.isPending || outside.isLoading) return <Loading />
-  if (access.isError) return <Refused error={access.error} what={t.present} permission="read" retry={access.refetch} />
-  return <Form workspace={workspace} access={access.data} begin={begin} outside={outside.data ?? []} onReload={() => void access.refetch()} onClose={onClose} />
+  const loading = access.isPending || outside.isLoading
+  return (
+    // Holds the focus until the field exists: on Close, a typed space would close the dialog.
+    <div tabIndex={-1} data-autofocus={loading || undefined} style={{ outline: 'none' }}>
+      {loading && <Loading />}
+      {!loading && access.isError && <Refused error={access.error} what={t.present} permission="read" retry={access.refetch} />}
+      {!loading && access.isSuccess && <Form workspace={workspace} access={access.data} begin={begin} outside={outside.data ?? []} onReload={() => void access.refetch()} onClose={onClose} />}
+    </div>
+  )
 }
 
 /** useOutside tells whether somebody has to be included in the subscription first: then it has their key. */

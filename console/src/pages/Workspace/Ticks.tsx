@@ -74,7 +74,7 @@ function Reason({ of: { resource, user }, permission, at }: { at?: string; of: T
         <Text size="sm" fw={500} className="app-grow">{sentence.replace(`permission ${permission} on`, `permission “${rightName(permission)}” on`)} {grantors.length > 0 && t.grantors(grantors.map(personName))}</Text>
         {checks && <TextLink size="sm" mih={24} to="/workbench/check" search={{ resource, permission, subject: `user:${user}`, at }}>{t.check}</TextLink>}
       </Group>
-      {why.some((s) => s.writeTime) && <details><summary>{texts.explanation.authors}</summary><Why steps={why} /></details>}
+      {why.length > 0 && <Why steps={why} />}
       {remedies.length > 0 && <details><summary>{t.remedies}</summary><List size="sm">{remedies.map((r, i) => <List.Item key={i}>{r.sentence}</List.Item>)}</List></details>}
     </>
   )
