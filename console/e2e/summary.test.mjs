@@ -5,7 +5,6 @@ import { audit, go, inServer, temporary, until } from './harness.mjs'
 
 const role = 'role:0445d656-de3a-4db5-954e-d51212093d26'
 const data = `schema: |-
-  use expiration
   caveat daytime(hour int) { hour < 18 }
   definition user {}
   definition role {
@@ -21,7 +20,7 @@ const data = `schema: |-
     relation folder: folder
     relation owner: user
     relation signer: user
-    relation banned: user | user with expiration | user with daytime
+    relation banned: user | user with daytime
     permission read = owner & role->reader
     permission can_view = read
     permission view = can_view
@@ -39,7 +38,7 @@ relationships: |-
   doc:d#owner@user:cy
   doc:d#owner@user:di
   doc:d#banned@user:bo
-  doc:d#banned@user:cy[expiration:2001-01-01T00:00:00Z]
+  doc:d#banned@user:cy[daytime:{"hour":20}]
   doc:d#banned@user:di[daytime]
   doc:d#folder@folder:a
   doc:d#folder@folder:b
@@ -83,7 +82,7 @@ export async function operators({ page }) {
     ['ann', 'sign', owner('ann'), 'doc:d requires “owner & signer”, but user:ann does not have “signer”.'],
     ['ann', 'edit', owner('ann'), notBanned('ann')],
     ['bo', 'edit', owner('bo'), 'user:bo is banned of doc:d.', 'The exclusion applies: user:bo has “banned” on doc:d.'],
-    ['cy', 'edit', owner('cy'), 'user:cy is banned of doc:d, but this has expired.', notBanned('cy')],
+    ['cy', 'edit', owner('cy'), 'user:cy is banned of doc:d, but “daytime” is false.', notBanned('cy')],
     [
       'di',
       'edit',
