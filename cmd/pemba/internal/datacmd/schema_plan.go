@@ -116,10 +116,10 @@ func reviewLines(review *consolev1.ReviewSchemaResponse) (lines []string) {
 	if len(review.Changes) == 0 {
 		lines = append(lines, "the schema is unchanged")
 	}
-	folded := 0
+	folded := map[string]bool{}
 	for i, c := range review.Changes {
 		if i >= maxPlanChanges && c.Class != consolev1.SchemaChange_CLASS_BLOCKED {
-			folded++
+			folded[c.Text] = true
 			continue
 		}
 		lines = append(lines, c.Text)
@@ -137,8 +137,8 @@ func reviewLines(review *consolev1.ReviewSchemaResponse) (lines []string) {
 			}
 		}
 	}
-	if folded > 0 {
-		lines = append(lines, fmt.Sprintf("and %s; `pemba schema diff` lists all", plural.Count(folded, "more change")))
+	if len(folded) > 0 {
+		lines = append(lines, fmt.Sprintf("and %s; `pemba schema diff` lists all", plural.Count(len(folded), "more change")))
 	}
 	for _, name := range review.Unjudged {
 		lines = append(lines, "too many relationships to check in advance; the write checks the constraint "+name)
@@ -147,8 +147,11 @@ func reviewLines(review *consolev1.ReviewSchemaResponse) (lines []string) {
 		lines = append(lines, "refused: "+review.Refusal)
 	}
 	lines = append(lines, renameLines(review)...)
+	named := map[string]bool{} // every affected team is named at least once
 	for _, note := range review.Notes {
-		lines = append(lines, "warning: "+note)
+		if change, team, _ := strings.Cut(note, " (in the part of "); !folded[change] || !named[team] {
+			named[team], lines = true, append(lines, "warning: "+note)
+		}
 	}
 	return lines
 }
