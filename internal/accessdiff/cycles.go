@@ -38,8 +38,8 @@ func (r *run) finish(first int) {
 			r.fail(r.step())
 		}
 	}
-	if len(r.stack) > first+1 {
-		height += min(r.radius(first, false)+r.radius(first, true), int32(len(r.stack)-first))
+	if len(r.stack[first].inner) > 0 { // a walk takes one more hop to close the cycle
+		height += min(r.radius(first, false)+r.radius(first, true)+1, int32(len(r.stack)-first))
 	}
 	for _, f := range r.stack[first:] {
 		c := f.cell()

@@ -324,12 +324,16 @@ func (x *trial) verify(t *testing.T, found map[pair]Difference, census map[strin
 	}
 }
 
-// In this world, the new schema lets a subject type reach an unchanged set that is too deep.
-func TestNewlyReachableSet(t *testing.T) {
-	for depth := 1; depth <= 3; depth++ {
-		x := newTrial(3634, schema.Options{Caveats: programs{}})
-		x.Before.Limits.Depth, x.After.Limits.Depth = depth, depth
-		x.verify(t, x.differences(t, engine.Object{}), map[string]int{})
+func TestDepthLimit(t *testing.T) {
+	for _, seed := range []uint64{
+		3634,                 // the new schema lets a subject type reach an unchanged set that is too deep
+		10372368612466219172, // a set at the limit contains itself
+	} {
+		for depth := 1; depth <= 3; depth++ {
+			x := newTrial(seed, schema.Options{Caveats: programs{}})
+			x.Before.Limits.Depth, x.After.Limits.Depth = depth, depth
+			x.verify(t, x.differences(t, engine.Object{}), map[string]int{})
+		}
 	}
 }
 
