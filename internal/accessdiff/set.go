@@ -46,13 +46,23 @@ func (b *bitmap) bit(n uint32) uint64 { return b.word(int(n/64)) >> (n % 64) & 1
 
 // add inserts members. Only a bitmap that no set uses may be changed.
 func (b *bitmap) add(m *members) {
-	for i, word := range m.words {
-		if i >= len(b.words) {
-			b.words = append(b.words, make([]uint64, i+1-len(b.words))...)
+	if m.base != nil {
+		for i, word := range m.words {
+			b.addWord(i, word)
 		}
-		b.size += bits.OnesCount64(word &^ b.words[i])
-		b.words[i] |= word
+		return
 	}
+	for _, n := range m.toggled {
+		b.addWord(int(n/64), 1<<(n%64))
+	}
+}
+
+func (b *bitmap) addWord(i int, word uint64) {
+	if i >= len(b.words) {
+		b.words = append(b.words, make([]uint64, i+1-len(b.words))...)
+	}
+	b.size += bits.OnesCount64(word &^ b.words[i])
+	b.words[i] |= word
 }
 
 func (m *members) len() int {
@@ -104,26 +114,26 @@ func (m *members) all(yield func(uint32) bool) {
 
 var hashSeed = maphash.MakeSeed()
 
-func hashOf(numbers iter.Seq[uint32], id func(uint32) string) (hash uint64) {
+func hashOf(numbers iter.Seq[uint32], hashes []uint64) (hash uint64) {
 	for n := range numbers {
-		hash ^= maphash.String(hashSeed, id(n))
+		hash ^= hashes[n]
 	}
 	return hash
 }
 
 // fingerprint does not depend on the representation or the numbering, which differ between runs.
-func (m *members) fingerprint(id func(uint32) string) uint64 {
+func (m *members) fingerprint(hashes []uint64) uint64 {
 	if m == nil {
 		return 0
 	}
 	if m.hash == 0 {
 		if b := m.base; b != nil {
 			if b.hash == 0 {
-				b.hash = hashOf((&members{base: b}).all, id)
+				b.hash = hashOf((&members{base: b}).all, hashes)
 			}
 			m.hash = b.hash
 		}
-		m.hash ^= hashOf(slices.Values(m.toggled), id)
+		m.hash ^= hashOf(slices.Values(m.toggled), hashes)
 	}
 	return m.hash
 }

@@ -16,6 +16,10 @@ func TestAlgebraAgreesWithArrays(t *testing.T) {
 	}
 	random, g := rand.New(rand.NewPCG(testenv.Seed(t), 0)), newAlgebra(20)
 	var samples [8]sample
+	hashes := make([]uint64, len(samples[0].want))
+	for n := range hashes {
+		hashes[n] = random.Uint64()
+	}
 	for range 5000 {
 		a, b, c := samples[random.IntN(8)], samples[random.IntN(8)], sample{}
 		var numbers []uint32
@@ -35,9 +39,13 @@ func TestAlgebraAgreesWithArrays(t *testing.T) {
 				listed = append(listed, uint32(n))
 			}
 		}
-		id := func(n uint32) string { return string(rune(n)) }
-		if m := c.listed; !slices.Equal(slices.Collect(m.all), listed) || m.len() != len(listed) || m.fingerprint(id) != hashOf(slices.Values(listed), id) {
+		if m := c.listed; !slices.Equal(slices.Collect(m.all), listed) || m.len() != len(listed) || m.fingerprint(hashes) != hashOf(slices.Values(listed), hashes) {
 			t.Fatalf("operation %d: got %+v, want %v", op, m, listed)
+		}
+		var union subjectUnion
+		x, y := set{listed: a.listed}, set{listed: c.listed}
+		if x != nobody && y != nobody && int(union.add(x)+union.add(y)) != g.or(x, y).listed.len() {
+			t.Fatalf("operation %d: wrong size of the union with its operand", op)
 		}
 		samples[random.IntN(8)] = c
 	}

@@ -1,6 +1,7 @@
 package accessdiff
 
 import (
+	"hash/maphash"
 	"iter"
 	"slices"
 
@@ -15,6 +16,7 @@ type subjectKind struct {
 	formulas  [2][]*formula
 
 	ids     []string
+	hashes  []uint64 // of the ids
 	numbers map[string]uint32
 
 	// Only the selected subjects are read and compared. Unless that is everybody, ids is fixed.
@@ -28,7 +30,7 @@ func (k *subjectKind) number(id string) (n uint32, selected bool) {
 	n, known := k.numbers[id]
 	if !known && k.selected == everybody {
 		n, known = uint32(len(k.ids)), true
-		k.ids, k.numbers[id] = append(k.ids, id), n
+		k.ids, k.hashes, k.numbers[id] = append(k.ids, id), append(k.hashes, maphash.String(hashSeed, id)), n
 	}
 	return n, known
 }

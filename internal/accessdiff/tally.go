@@ -59,6 +59,8 @@ type subjectUnion struct {
 	Everybody bool
 	named     bitmap
 	recent    *members
+	base      *bitmap  // the last one that was added
+	missing   []uint32 // includes all of base that named lacks
 }
 
 // add returns the number of new subjects.
@@ -68,10 +70,29 @@ func (u *subjectUnion) add(s set) uint64 {
 		u.Everybody = true
 		return 1
 	} else if !s.complement && s.listed != u.recent {
-		u.recent = s.listed
-		u.named.add(s.listed)
+		u.addMembers(s.listed)
 	}
 	return uint64(u.named.size - had)
+}
+
+// addMembers does not read a bitmap again, because many resources may share a large one.
+func (u *subjectUnion) addMembers(m *members) {
+	if u.recent = m; m.base == nil {
+		u.named.add(m)
+		return
+	} else if m.base != u.base {
+		u.named.add(m)
+		u.base, u.missing = m.base, append(u.missing[:0], m.toggled...)
+	}
+	for _, n := range m.toggled {
+		u.named.addWord(int(n/64), (1-m.base.bit(n))<<(n%64))
+	}
+	u.missing = slices.DeleteFunc(u.missing, func(n uint32) bool {
+		if m.has(n) {
+			u.named.addWord(int(n/64), 1<<(n%64))
+		}
+		return u.named.bit(n) == 1
+	})
 }
 
 // Add counts a change, and returns the count of its permission.
@@ -110,14 +131,13 @@ func (n *Count) add(c *Change, x class) {
 	}
 	n.Differences[x.kind] += uint64(size)
 	n.Subjects += n.byKind[c.subjects].add(x.subjects)
-	id := func(number uint32) string { return c.subjects.ids[number] }
 	hash := maphash.Comparable(hashSeed, struct {
 		resource   engine.Object
 		kind       Name
 		listed     uint64
 		outcomes   [2]engine.State
 		complement bool
-	}{c.Resource, c.subjects.Name, x.subjects.listed.fingerprint(id), x.outcomes, x.subjects.complement})
+	}{c.Resource, c.subjects.Name, x.subjects.listed.fingerprint(c.subjects.hashes), x.outcomes, x.subjects.complement})
 	n.Fingerprint ^= maphash.Comparable(hashSeed, hash) // hashed once, the fields of several changes can cancel out
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/pemba-authz/pemba/server/replica"
 )
 
-const maxRelated = 100
+const maxRelated = 2_000
 
 // related returns the further comparisons that may show differences; see AccessCoverage.
 func (s *accessService) related(ctx context.Context, c *accessdiff.Comparison, r *pembav1.CompareAccessRequest, v *accessViews) ([]*pembav1.RelatedComparison, error) {

@@ -212,7 +212,7 @@ func (o *accessRun) clearProgress() {
 }
 
 func (o *accessRun) complete() bool {
-	return !slices.ContainsFunc(o.results, func(r *accessResult) bool { return !r.total.Complete })
+	return !slices.ContainsFunc(o.results, func(r *accessResult) bool { return !r.total.Complete || r.total.Coverage.GetMoreRelated() > 0 })
 }
 
 // limit returns why the first failed comparison is incomplete, or "".
@@ -222,6 +222,8 @@ func (o *accessRun) limit() string {
 			return r.name() + ": " + r.total.Limit
 		} else if r.total.Limit != "" {
 			return r.total.Limit
+		} else if r.total.Coverage.GetMoreRelated() > 0 {
+			return "too many stores or models are affected; select one with --store and --model-id"
 		}
 	}
 	return ""

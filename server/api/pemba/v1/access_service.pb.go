@@ -103,7 +103,7 @@ type CompareAccessRequest struct {
 	// context has the values of caveat parameters, for both states.
 	Context *structpb.Struct `protobuf:"bytes,8,opt,name=context,proto3" json:"context,omitempty"`
 	// examples is the number of differences per permission that are sent with their reasons.
-	// The default is 10, the maximum 100. Up to as many wildcard differences are added.
+	// The default is 10, the maximum 100. Up to as many are added for wildcards, and for usersets.
 	Examples uint32 `protobuf:"varint,9,opt,name=examples,proto3" json:"examples,omitempty"`
 	// all_differences also sends the differences that are not examples.
 	AllDifferences bool `protobuf:"varint,10,opt,name=all_differences,json=allDifferences,proto3" json:"all_differences,omitempty"`
@@ -1189,7 +1189,7 @@ type AccessCoverage struct {
 	// revisions, or, without model_id, the earlier models that applications may have pinned. To run
 	// one, repeat the request with its store_id and model_id. Only the call without a cursor lists them.
 	Related       []*RelatedComparison `protobuf:"bytes,10,rep,name=related,proto3" json:"related,omitempty"`
-	MoreRelated   uint32               `protobuf:"varint,11,opt,name=more_related,json=moreRelated,proto3" json:"more_related,omitempty"` // beyond the first 100
+	MoreRelated   uint32               `protobuf:"varint,11,opt,name=more_related,json=moreRelated,proto3" json:"more_related,omitempty"` // beyond the first 2,000
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -97,7 +97,7 @@ export declare type CompareAccessRequest = Message<"pemba.v1.CompareAccessReques
 
   /**
    * examples is the number of differences per permission that are sent with their reasons.
-   * The default is 10, the maximum 100. Up to as many wildcard differences are added.
+   * The default is 10, the maximum 100. Up to as many are added for wildcards, and for usersets.
    *
    * @generated from field: uint32 examples = 9;
    */
@@ -230,7 +230,7 @@ export declare type CompareAccessRequestJson = {
 
   /**
    * examples is the number of differences per permission that are sent with their reasons.
-   * The default is 10, the maximum 100. Up to as many wildcard differences are added.
+   * The default is 10, the maximum 100. Up to as many are added for wildcards, and for usersets.
    *
    * @generated from field: uint32 examples = 9;
    */
@@ -1310,7 +1310,7 @@ export declare type AccessCoverage = Message<"pemba.v1.AccessCoverage"> & {
   related: RelatedComparison[];
 
   /**
-   * beyond the first 100
+   * beyond the first 2,000
    *
    * @generated from field: uint32 more_related = 11;
    */
@@ -1389,7 +1389,7 @@ export declare type AccessCoverageJson = {
   related?: RelatedComparisonJson[];
 
   /**
-   * beyond the first 100
+   * beyond the first 2,000
    *
    * @generated from field: uint32 more_related = 11;
    */
