@@ -101,7 +101,7 @@ func TestSubscriptionUsers_CountsRolesThroughGroups(t *testing.T) {
 	for _, name := range []string{"otto", "uli", "vera", "inner", "outer"} { // uli has two roles on one model
 		list, err := (&subscriptionService{Portal: o.Portal}).ListSubscriptionUsers(o.as("ada"), &portalv1.ListSubscriptionUsersRequest{Id: "acme-modeler", Search: name, Indirect: true})
 		done(t, err)
-		if len(list.Users) != 1 || list.Users[0].Workspaces != 1 {
+		if len(list.Users) != 1 || list.Users[0].EffectiveWorkspaces != 1 || name == "otto" && list.Users[0].Workspaces != 0 {
 			t.Errorf("%s: got %v, want one workspace", name, list.Users)
 		}
 	}

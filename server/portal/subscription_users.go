@@ -51,9 +51,10 @@ func (s *subscriptionService) ListSubscriptionUsers(ctx context.Context, r *port
 		if err != nil {
 			return nil, err
 		}
-		if u.Workspaces, err = l.countWorkspacesWithRole(r.Id, row.subject, roles); err != nil {
+		if u.EffectiveWorkspaces, err = l.countWorkspacesWithRole(r.Id, row.subject, roles); err != nil {
 			return nil, err
 		}
+		u.Workspaces = uint64(len(roles[row.subject]))
 		resp.Users = append(resp.Users, u)
 	}
 	return resp, nil

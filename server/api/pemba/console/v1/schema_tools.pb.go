@@ -603,7 +603,7 @@ type ReviewSchemaResponse struct {
 	// notes warn of effects on applications, keys and teams' parts.
 	Notes []string `protobuf:"bytes,13,rep,name=notes,proto3" json:"notes,omitempty"`
 	// joined_text is set if the request has parts. It is the whole schema that would be
-	// stored, or empty if that is schema_text.
+	// stored, or empty if that is schema_text. A scoped key gets only what it may read.
 	JoinedText    *string `protobuf:"bytes,14,opt,name=joined_text,json=joinedText,proto3,oneof" json:"joined_text,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -496,7 +496,7 @@ type SubscriptionUser struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Member     *Member                `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
 	Role       string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`              // "owner", "viewer", "user"
-	Workspaces uint64                 `protobuf:"varint,3,opt,name=workspaces,proto3" json:"workspaces,omitempty"` // number of workspaces with a role, directly or through groups
+	Workspaces uint64                 `protobuf:"varint,3,opt,name=workspaces,proto3" json:"workspaces,omitempty"` // number of workspaces with a direct role
 	// allowed lists what the caller may do with this user: "set_owner", "change_user_role",
 	// "remove_user".
 	Allowed []string `protobuf:"bytes,4,rep,name=allowed,proto3" json:"allowed,omitempty"`
@@ -505,9 +505,11 @@ type SubscriptionUser struct {
 	// indirect is true for a user without a direct entry. Their role is group_role.
 	Indirect bool `protobuf:"varint,6,opt,name=indirect,proto3" json:"indirect,omitempty"`
 	// group_role is the highest role that the user has through groups; empty for none.
-	GroupRole     string `protobuf:"bytes,7,opt,name=group_role,json=groupRole,proto3" json:"group_role,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	GroupRole string `protobuf:"bytes,7,opt,name=group_role,json=groupRole,proto3" json:"group_role,omitempty"`
+	// effective_workspaces counts the workspaces with a role, directly or through groups.
+	EffectiveWorkspaces uint64 `protobuf:"varint,8,opt,name=effective_workspaces,json=effectiveWorkspaces,proto3" json:"effective_workspaces,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *SubscriptionUser) Reset() {
@@ -587,6 +589,13 @@ func (x *SubscriptionUser) GetGroupRole() string {
 		return x.GroupRole
 	}
 	return ""
+}
+
+func (x *SubscriptionUser) GetEffectiveWorkspaces() uint64 {
+	if x != nil {
+		return x.EffectiveWorkspaces
+	}
+	return 0
 }
 
 type ListSubscriptionUsersResponse struct {
@@ -1415,7 +1424,7 @@ const file_pemba_portal_v1_subscriptions_proto_rawDesc = "" +
 	"\x06paging\x18\x02 \x01(\v2\x17.pemba.portal.v1.PagingR\x06paging\x12\x16\n" +
 	"\x06search\x18\x03 \x01(\tR\x06search\x12\x12\n" +
 	"\x04role\x18\x04 \x01(\tR\x04role\x12\x1a\n" +
-	"\bindirect\x18\x05 \x01(\bR\bindirect\"\xfd\x01\n" +
+	"\bindirect\x18\x05 \x01(\bR\bindirect\"\xb0\x02\n" +
 	"\x10SubscriptionUser\x12/\n" +
 	"\x06member\x18\x01 \x01(\v2\x17.pemba.portal.v1.MemberR\x06member\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x1e\n" +
@@ -1426,7 +1435,8 @@ const file_pemba_portal_v1_subscriptions_proto_rawDesc = "" +
 	"\x06groups\x18\x05 \x03(\v2\x17.pemba.portal.v1.MemberR\x06groups\x12\x1a\n" +
 	"\bindirect\x18\x06 \x01(\bR\bindirect\x12\x1d\n" +
 	"\n" +
-	"group_role\x18\a \x01(\tR\tgroupRole\"\x83\x01\n" +
+	"group_role\x18\a \x01(\tR\tgroupRole\x121\n" +
+	"\x14effective_workspaces\x18\b \x01(\x04R\x13effectiveWorkspaces\"\x83\x01\n" +
 	"\x1dListSubscriptionUsersResponse\x127\n" +
 	"\x05users\x18\x01 \x03(\v2!.pemba.portal.v1.SubscriptionUserR\x05users\x12)\n" +
 	"\x04page\x18\x02 \x01(\v2\x15.pemba.portal.v1.PageR\x04page\"i\n" +

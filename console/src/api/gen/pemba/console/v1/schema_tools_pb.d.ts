@@ -495,7 +495,7 @@ export declare type ReviewSchemaResponse = Message<"pemba.console.v1.ReviewSchem
 
   /**
    * joined_text is set if the request has parts. It is the whole schema that would be
-   * stored, or empty if that is schema_text.
+   * stored, or empty if that is schema_text. A scoped key gets only what it may read.
    *
    * @generated from field: optional string joined_text = 14;
    */
@@ -604,7 +604,7 @@ export declare type ReviewSchemaResponseJson = {
 
   /**
    * joined_text is set if the request has parts. It is the whole schema that would be
-   * stored, or empty if that is schema_text.
+   * stored, or empty if that is schema_text. A scoped key gets only what it may read.
    *
    * @generated from field: optional string joined_text = 14;
    */

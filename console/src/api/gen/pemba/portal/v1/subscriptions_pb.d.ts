@@ -457,7 +457,7 @@ export declare type SubscriptionUser = Message<"pemba.portal.v1.SubscriptionUser
   role: string;
 
   /**
-   * number of workspaces with a role, directly or through groups
+   * number of workspaces with a direct role
    *
    * @generated from field: uint64 workspaces = 3;
    */
@@ -491,6 +491,13 @@ export declare type SubscriptionUser = Message<"pemba.portal.v1.SubscriptionUser
    * @generated from field: string group_role = 7;
    */
   groupRole: string;
+
+  /**
+   * effective_workspaces counts the workspaces with a role, directly or through groups.
+   *
+   * @generated from field: uint64 effective_workspaces = 8;
+   */
+  effectiveWorkspaces: bigint;
 };
 
 /**
@@ -510,7 +517,7 @@ export declare type SubscriptionUserJson = {
   role?: string;
 
   /**
-   * number of workspaces with a role, directly or through groups
+   * number of workspaces with a direct role
    *
    * @generated from field: uint64 workspaces = 3;
    */
@@ -544,6 +551,13 @@ export declare type SubscriptionUserJson = {
    * @generated from field: string group_role = 7;
    */
   groupRole?: string;
+
+  /**
+   * effective_workspaces counts the workspaces with a role, directly or through groups.
+   *
+   * @generated from field: uint64 effective_workspaces = 8;
+   */
+  effectiveWorkspaces?: string;
 };
 
 /**
