@@ -41,6 +41,7 @@ type Comparison struct {
 	AllRelations bool
 
 	Usersets bool // are also compared as subjects
+	NewTypes bool // are compared too, as denying everything before
 
 	// Visible, if not nil, restricts resources and subjects to some types.
 	Visible func(typeName string) bool

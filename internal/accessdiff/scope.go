@@ -72,7 +72,20 @@ func (c *Comparison) selection() map[Name]bool {
 			}
 		}
 	}
+	if !slices.Contains(slices.Collect(maps.Values(selected)), true) { // the restrictions leave only relations
+		for n := range selected {
+			selected[n] = true
+		}
+	}
 	return selected
+}
+
+// compared returns the relation or permission of a name, or nil if it is new and not compared.
+func (c *Comparison) compared(n Name) *schema.Relation {
+	if c.NewTypes && c.Before.Schema.Type(n.Type) == nil {
+		return c.After.Schema.Relation(n.Type, n.Relation)
+	}
+	return c.Before.Schema.Relation(n.Type, n.Relation)
 }
 
 // usedByPermissions returns the visible permissions and all that they depend on.
@@ -93,6 +106,7 @@ type Coverage struct {
 	Permissions, Relations int    // compared
 	New                    []Name // not compared, because they exist only afterwards
 	Omitted                []Name // affected relations that only count through their permissions
+	Expirations            bool   // one changes, so access may differ later
 }
 
 // Coverage returns what Run compares, and what it leaves out.
@@ -102,7 +116,7 @@ func (c *Comparison) Coverage() (v Coverage) {
 		successors[c.Successor(nameOf(q))] = true
 	}
 	for _, n := range slices.SortedFunc(maps.Keys(selected), Name.compare) {
-		switch q := c.Before.Schema.Relation(n.Type, n.Relation); {
+		switch q := c.compared(n); {
 		case q == nil:
 			if selected[n] && !successors[n] {
 				v.New = append(v.New, n)
@@ -115,7 +129,20 @@ func (c *Comparison) Coverage() (v Coverage) {
 			v.Omitted = append(v.Omitted, n)
 		}
 	}
+	v.Expirations = slices.ContainsFunc(c.Changed, r.reschedules)
 	return v
+}
+
+// reschedules reports whether a relationship holds after the change, and may have a new expiration.
+func (r *run) reschedules(c engine.Relationship) bool {
+	q := r.After.Schema.Relation(c.Resource.Type, c.Relation)
+	if q == nil || !r.visible(q.Type.Name) || !slices.ContainsFunc(q.Allowed, func(a *schema.Allowed) bool { return a.Expiration }) {
+		return false
+	}
+	was, _, errBefore := r.Before.Reader.Find(c.Resource, c.Relation, c.Subject)
+	is, stored, errAfter := r.After.Reader.Find(c.Resource, c.Relation, c.Subject)
+	never := &engine.Trait{}
+	return errBefore != nil || errAfter != nil || stored && is.Alive(r.After.Now) && !cmp.Or(was, never).Expires.Equal(cmp.Or(is, never).Expires)
 }
 
 // findAffected finds the relations and permissions that the change can reach in either schema.
@@ -181,7 +208,7 @@ type target struct {
 func (r *run) targets() (all [][]target) {
 	selected := r.selection()
 	for _, n := range slices.SortedFunc(maps.Keys(selected), Name.compare) {
-		if !selected[n] || !r.affected[n] || r.Before.Schema.Relation(n.Type, n.Relation) == nil {
+		if !selected[n] || !r.affected[n] || r.compared(n) == nil {
 			continue
 		}
 		for _, k := range r.kinds {
@@ -212,6 +239,9 @@ func (r *run) target(n Name, k *subjectKind) (t target, reachable bool) {
 
 // reachDiffers reports whether a check may enter an unchanged set on one side only, and fail there.
 func (r *run) reachDiffers(t *target) bool {
+	if t.formulas[before] == nil {
+		return true
+	}
 	q, k := t.formulas[before].relation, t.kind
 	return r.Before.Schema != r.After.Schema && slices.ContainsFunc(append(r.Before.Schema.Needs(q), q), func(was *schema.Relation) bool {
 		is := r.After.Schema.Relation(was.Type.Name, was.Name)

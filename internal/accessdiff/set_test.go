@@ -63,8 +63,8 @@ func checkTally(tally *Tally, found map[pair]Difference) error {
 		add(fmt.Sprint(name, " subjects"), p.subject)
 		add(fmt.Sprint(name, " resources"), p.resource)
 		add(fmt.Sprint(d.Kind, kind, p.subject.IsWildcard()), p.subject)
-		add(fmt.Sprint(d.Kind, kind, " resources"), p.resource)
-		add(fmt.Sprint(d.Kind, kind, " permissions"), name)
+		add(fmt.Sprint(d.Kind, kind, p.subject.IsWildcard(), " resources"), p.resource)
+		add(fmt.Sprint(d.Kind, kind, p.subject.IsWildcard(), " permissions"), name)
 	}
 	for _, c := range tally.Counts() {
 		if c.Differences != [...]uint64{0, distinct(c.Name, Gained), distinct(c.Name, Lost), distinct(c.Name, Unsure)} ||
@@ -78,8 +78,8 @@ func checkTally(tally *Tally, found map[pair]Difference) error {
 		}
 	}
 	for _, x := range tally.Totals() {
-		if n, _ := x.Subjects(1); n != distinct(x.Kind, x.Subject, false) || x.Everybody != (distinct(x.Kind, x.Subject, true) > 0) ||
-			x.Resources != distinct(x.Kind, x.Subject, " resources") || uint64(len(x.Permissions())) != distinct(x.Kind, x.Subject, " permissions") {
+		if n, _ := x.Subjects(1); max(n, 1) != distinct(x.Kind, x.Subject, x.Everybody) || x.Everybody != (n == 0) ||
+			x.Resources != distinct(x.Kind, x.Subject, x.Everybody, " resources") || uint64(len(x.Permissions())) != distinct(x.Kind, x.Subject, x.Everybody, " permissions") {
 			return fmt.Errorf("wrong total for %s", x.Subject)
 		}
 	}

@@ -27,7 +27,7 @@ type Count struct {
 	byKind map[*subjectKind]*subjectUnion
 }
 
-// Total has the differences of one Kind for one kind of subjects.
+// Total has the differences of one Kind for one kind of subjects, or for its wildcard.
 type Total struct {
 	Kind    Kind
 	Subject Name
@@ -39,8 +39,9 @@ type Total struct {
 }
 
 type totalKey struct {
-	kind     Kind
-	subjects *subjectKind
+	kind      Kind
+	subjects  *subjectKind
+	everybody bool
 }
 
 // resources counts distinct resources that arrive in order.
@@ -111,7 +112,7 @@ func (t *Tally) Add(c *Change) *Count {
 	}
 	for _, x := range c.classes {
 		count.add(c, x)
-		key := totalKey{x.kind, c.subjects}
+		key := totalKey{x.kind, c.subjects, x.subjects.complement}
 		total := t.totals[key]
 		if total == nil {
 			total = &Total{Kind: x.kind, Subject: c.subjects.Name, kind: c.subjects, permissions: map[*Count]bool{}}
@@ -149,7 +150,7 @@ func (t *Tally) Counts() []*Count { return slices.SortedFunc(maps.Values(t.count
 // Totals returns the totals by Kind, and objects before usersets.
 func (t *Tally) Totals() []*Total {
 	return slices.SortedFunc(maps.Values(t.totals), func(a, b *Total) int {
-		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Subject.Relation, b.Subject.Relation), a.Subject.compare(b.Subject))
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Subject.Relation, b.Subject.Relation), a.Subject.compare(b.Subject), a.named.size-b.named.size)
 	})
 }
 

@@ -72,7 +72,7 @@ export function add(tally: Tally, summary: AccessSummaryJson | undefined): Tally
     counts[key] = addCounts(counts[key], c)
   }
   for (const t of summary?.totals ?? []) {
-    const key = `${t.kind} ${t.subjectType}#${t.subjectRelation ?? ''}`
+    const key = `${t.kind} ${t.subjectType}#${t.subjectRelation ?? ''} ${!!t.everybody}`
     totals[key] = addTotal(totals[key], t)
   }
   return { counts, totals }

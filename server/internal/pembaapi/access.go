@@ -122,7 +122,7 @@ func toComparison(r *pembav1.CompareAccessRequest) (c *accessdiff.Comparison, er
 	if r.StoreId != "" {
 		convert = toStoreTypeOrObject
 	}
-	c = &accessdiff.Comparison{Usersets: r.Usersets, AllRelations: r.AllRelations}
+	c = &accessdiff.Comparison{Usersets: r.Usersets, AllRelations: r.AllRelations, NewTypes: r.GetRevision() != nil}
 	if c.Resource, err = convert("resource", r.Resource); err != nil {
 		return nil, err
 	}

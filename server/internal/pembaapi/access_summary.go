@@ -24,7 +24,7 @@ func summaryHead(c *accessdiff.Comparison, v *accessViews) *pembav1.AccessSummar
 		NewPermissions: texts(coverage.New),
 		Coverage: &pembav1.AccessCoverage{
 			Permissions: uint32(coverage.Permissions), Relations: uint32(coverage.Relations), OmittedRelations: texts(coverage.Omitted),
-			Usersets: c.Usersets, Scoped: c.Visible != nil,
+			Usersets: c.Usersets, Scoped: c.Visible != nil, ChangedExpirations: coverage.Expirations,
 			BeforeTime: wire.FromTime(c.Before.Now), AfterTime: wire.FromTime(c.After.Now), BeforeModelId: modelID(v.before.Store),
 		},
 	}

@@ -167,7 +167,7 @@ func New(ctx context.Context, src Source, s Selection, c Config) (*Plan, error) 
 		return nil, err
 	}
 	if p.Revisions == 0 {
-		return nil, refuse("revision %.200s has no matching changes to undo; \"pemba relationship changes\" lists revisions and their actors", s.Revisions())
+		return nil, refuse("revision %.200s has no matching changes to undo; \"pemba relationship changes --filter TYPE\" lists revisions and their actors", s.Revisions())
 	}
 	if err := p.checkRemainders(); err != nil {
 		return nil, err

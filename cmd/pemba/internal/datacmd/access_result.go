@@ -50,7 +50,7 @@ func findCount(s *pembav1.AccessSummary, c *pembav1.AccessCount) (int, bool) {
 
 // totalKey identifies a total. It sorts by kind, and then objects before usersets.
 func totalKey(t *pembav1.AccessTotal) string {
-	return fmt.Sprintf("%d %s %s", t.Kind, t.SubjectRelation, t.SubjectType)
+	return fmt.Sprintf("%d %s %s %t", t.Kind, t.SubjectRelation, t.SubjectType, !t.Everybody)
 }
 
 // addSummary makes the summary of the latest call the total, by adding the earlier counts.

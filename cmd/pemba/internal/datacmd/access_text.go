@@ -172,6 +172,9 @@ func (r *accessResult) groups() (groups []*accessGroup) {
 // groupsText returns the counts and examples of the first groups.
 func (r *accessResult) groupsText(maxGroups, maxLines int) string {
 	groups := r.groups()
+	if n := slices.IndexFunc(groups, func(g *accessGroup) bool { return g.rank() > 0 }); n >= maxGroups {
+		groups = slices.Delete(groups, maxGroups/2, n) // wildcards must not hide all others
+	}
 	groups = groups[:min(len(groups), maxGroups)]
 	examples := rankedExamples(r.examples)
 	wide := slices.ContainsFunc(examples, func(d differenceJSON) bool { return len(d.heading()) > listWidth })

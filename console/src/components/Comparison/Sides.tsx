@@ -32,11 +32,17 @@ function Side({ title, of: d, answer }: { title: string; of: AccessDifferenceJso
     return all && deciding(all)
   }, [answer])
   return (
-    <Stack component="section" aria-label={title} gap="xs">
-      <Title order={3} size="h5">{title}</Title>
-      {answer ? <AnswerLine question={{ resource: objectText(d.resource), permission: d.permission ?? '', subject: subjectOf(d) }} answer={answer} /> : <Text size="sm">{t.absent}</Text>}
-      {root && <Paper withBorder p="xs" style={{ overflowX: 'auto' }}><StepTree root={root} onSelect={() => undefined} /></Paper>}
-      {!!answer?.stepsLeftOut && <Text size="sm">{texts.explanation.leftOut(answer.stepsLeftOut)}</Text>}
-    </Stack>
+    // Both summaries precede the trees, which would push the second off a narrow screen.
+    <section aria-label={title} style={{ display: 'contents' }}>
+      <Stack gap="xs">
+        <Title order={3} size="h5">{title}</Title>
+        {answer ? <AnswerLine question={{ resource: objectText(d.resource), permission: d.permission ?? '', subject: subjectOf(d) }} answer={answer} /> : <Text size="sm">{t.absent}</Text>}
+      </Stack>
+      <Stack gap="xs" style={{ order: 1 }}>
+        {root && <Text size="sm" fw={600} hiddenFrom="md" aria-hidden>{title}</Text>}
+        {root && <Paper withBorder p="xs" style={{ overflowX: 'auto' }}><StepTree root={root} onSelect={() => undefined} /></Paper>}
+        {!!answer?.stepsLeftOut && <Text size="sm">{texts.explanation.leftOut(answer.stepsLeftOut)}</Text>}
+      </Stack>
+    </section>
   )
 }

@@ -29,6 +29,7 @@ function extent({ request, summary = {} }: Compared): string {
       t.expirations(instant(new Date(c.beforeTime)), instant(new Date(c.afterTime))),
     restrictions.length > 0 && t.restricted(restrictions),
     c?.scoped && t.scoped,
+    c?.changedExpirations && t.later,
     c ? !c.usersets && t.noUsersets : t.olderServer,
   ]
     .filter(Boolean)

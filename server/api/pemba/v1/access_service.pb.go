@@ -931,7 +931,8 @@ type AccessSummary struct {
 	AfterRevision  uint64       `protobuf:"varint,7,opt,name=after_revision,json=afterRevision,proto3" json:"after_revision,omitempty"`
 	// permissions are those with differences, in order.
 	Permissions []*AccessCount `protobuf:"bytes,8,rep,name=permissions,proto3" json:"permissions,omitempty"`
-	// new_permissions exist only after the change, as TYPE#NAME. They are not compared.
+	// new_permissions exist only after the change, as TYPE#NAME. They are not compared. Between
+	// two revisions, those of a new type are compared instead.
 	NewPermissions []string `protobuf:"bytes,9,rep,name=new_permissions,json=newPermissions,proto3" json:"new_permissions,omitempty"`
 	// resources is the number of resources examined.
 	Resources uint64 `protobuf:"varint,10,opt,name=resources,proto3" json:"resources,omitempty"`
@@ -1066,14 +1067,14 @@ func (x *AccessSummary) GetCoverage() *AccessCoverage {
 	return nil
 }
 
-// AccessTotal counts the differences of one kind for one type of subject.
+// AccessTotal counts the differences of one kind for one type of subject, or for its wildcard.
 type AccessTotal struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Kind            AccessDifference_Kind  `protobuf:"varint,1,opt,name=kind,proto3,enum=pemba.v1.AccessDifference_Kind" json:"kind,omitempty"`
 	SubjectType     string                 `protobuf:"bytes,2,opt,name=subject_type,json=subjectType,proto3" json:"subject_type,omitempty"`
 	SubjectRelation string                 `protobuf:"bytes,3,opt,name=subject_relation,json=subjectRelation,proto3" json:"subject_relation,omitempty"` // of usersets
-	Subjects        uint64                 `protobuf:"varint,4,opt,name=subjects,proto3" json:"subjects,omitempty"`                                     // distinct, without the wildcard
-	Everybody       bool                   `protobuf:"varint,5,opt,name=everybody,proto3" json:"everybody,omitempty"`                                   // a difference applies to the wildcard
+	Subjects        uint64                 `protobuf:"varint,4,opt,name=subjects,proto3" json:"subjects,omitempty"`                                     // distinct; 0 for the wildcard
+	Everybody       bool                   `protobuf:"varint,5,opt,name=everybody,proto3" json:"everybody,omitempty"`                                   // this is the total of the wildcard
 	SubjectIds      []string               `protobuf:"bytes,6,rep,name=subject_ids,json=subjectIds,proto3" json:"subject_ids,omitempty"`                // the first ten
 	Permissions     []string               `protobuf:"bytes,7,rep,name=permissions,proto3" json:"permissions,omitempty"`                                // as TYPE#NAME, in order
 	Resources       uint64                 `protobuf:"varint,8,opt,name=resources,proto3" json:"resources,omitempty"`
@@ -1188,10 +1189,12 @@ type AccessCoverage struct {
 	// related are further comparisons that may show differences: the stores that changed between two
 	// revisions, or, without model_id, the earlier models that applications may have pinned. To run
 	// one, repeat the request with its store_id and model_id. Only the call without a cursor lists them.
-	Related       []*RelatedComparison `protobuf:"bytes,10,rep,name=related,proto3" json:"related,omitempty"`
-	MoreRelated   uint32               `protobuf:"varint,11,opt,name=more_related,json=moreRelated,proto3" json:"more_related,omitempty"` // beyond the first 2,000
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Related     []*RelatedComparison `protobuf:"bytes,10,rep,name=related,proto3" json:"related,omitempty"`
+	MoreRelated uint32               `protobuf:"varint,11,opt,name=more_related,json=moreRelated,proto3" json:"more_related,omitempty"` // beyond the first 2,000
+	// changed_expirations is set if the change sets or removes an expiration, so access may differ later.
+	ChangedExpirations bool `protobuf:"varint,12,opt,name=changed_expirations,json=changedExpirations,proto3" json:"changed_expirations,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *AccessCoverage) Reset() {
@@ -1299,6 +1302,13 @@ func (x *AccessCoverage) GetMoreRelated() uint32 {
 		return x.MoreRelated
 	}
 	return 0
+}
+
+func (x *AccessCoverage) GetChangedExpirations() bool {
+	if x != nil {
+		return x.ChangedExpirations
+	}
+	return false
 }
 
 type RelatedComparison struct {
@@ -1668,7 +1678,7 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\vsubject_ids\x18\x06 \x03(\tR\n" +
 	"subjectIds\x12 \n" +
 	"\vpermissions\x18\a \x03(\tR\vpermissions\x12\x1c\n" +
-	"\tresources\x18\b \x01(\x04R\tresources\"\xd1\x03\n" +
+	"\tresources\x18\b \x01(\x04R\tresources\"\x82\x04\n" +
 	"\x0eAccessCoverage\x12 \n" +
 	"\vpermissions\x18\x01 \x01(\rR\vpermissions\x12\x1c\n" +
 	"\trelations\x18\x02 \x01(\rR\trelations\x12\x1a\n" +
@@ -1683,7 +1693,8 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\x0eafter_model_id\x18\t \x01(\tR\fafterModelId\x125\n" +
 	"\arelated\x18\n" +
 	" \x03(\v2\x1b.pemba.v1.RelatedComparisonR\arelated\x12!\n" +
-	"\fmore_related\x18\v \x01(\rR\vmoreRelated\"h\n" +
+	"\fmore_related\x18\v \x01(\rR\vmoreRelated\x12/\n" +
+	"\x13changed_expirations\x18\f \x01(\bR\x12changedExpirations\"h\n" +
 	"\x11RelatedComparison\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12\x1d\n" +
 	"\n" +

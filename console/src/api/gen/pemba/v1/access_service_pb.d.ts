@@ -985,7 +985,8 @@ export declare type AccessSummary = Message<"pemba.v1.AccessSummary"> & {
   permissions: AccessCount[];
 
   /**
-   * new_permissions exist only after the change, as TYPE#NAME. They are not compared.
+   * new_permissions exist only after the change, as TYPE#NAME. They are not compared. Between
+   * two revisions, those of a new type are compared instead.
    *
    * @generated from field: repeated string new_permissions = 9;
    */
@@ -1077,7 +1078,8 @@ export declare type AccessSummaryJson = {
   permissions?: AccessCountJson[];
 
   /**
-   * new_permissions exist only after the change, as TYPE#NAME. They are not compared.
+   * new_permissions exist only after the change, as TYPE#NAME. They are not compared. Between
+   * two revisions, those of a new type are compared instead.
    *
    * @generated from field: repeated string new_permissions = 9;
    */
@@ -1119,7 +1121,7 @@ export declare type AccessSummaryJson = {
 export declare const AccessSummarySchema: GenMessage<AccessSummary, {jsonType: AccessSummaryJson}>;
 
 /**
- * AccessTotal counts the differences of one kind for one type of subject.
+ * AccessTotal counts the differences of one kind for one type of subject, or for its wildcard.
  *
  * @generated from message pemba.v1.AccessTotal
  */
@@ -1142,14 +1144,14 @@ export declare type AccessTotal = Message<"pemba.v1.AccessTotal"> & {
   subjectRelation: string;
 
   /**
-   * distinct, without the wildcard
+   * distinct; 0 for the wildcard
    *
    * @generated from field: uint64 subjects = 4;
    */
   subjects: bigint;
 
   /**
-   * a difference applies to the wildcard
+   * this is the total of the wildcard
    *
    * @generated from field: bool everybody = 5;
    */
@@ -1176,7 +1178,7 @@ export declare type AccessTotal = Message<"pemba.v1.AccessTotal"> & {
 };
 
 /**
- * AccessTotal counts the differences of one kind for one type of subject.
+ * AccessTotal counts the differences of one kind for one type of subject, or for its wildcard.
  *
  * @generated from message pemba.v1.AccessTotal
  */
@@ -1199,14 +1201,14 @@ export declare type AccessTotalJson = {
   subjectRelation?: string;
 
   /**
-   * distinct, without the wildcard
+   * distinct; 0 for the wildcard
    *
    * @generated from field: uint64 subjects = 4;
    */
   subjects?: string;
 
   /**
-   * a difference applies to the wildcard
+   * this is the total of the wildcard
    *
    * @generated from field: bool everybody = 5;
    */
@@ -1315,6 +1317,13 @@ export declare type AccessCoverage = Message<"pemba.v1.AccessCoverage"> & {
    * @generated from field: uint32 more_related = 11;
    */
   moreRelated: number;
+
+  /**
+   * changed_expirations is set if the change sets or removes an expiration, so access may differ later.
+   *
+   * @generated from field: bool changed_expirations = 12;
+   */
+  changedExpirations: boolean;
 };
 
 /**
@@ -1394,6 +1403,13 @@ export declare type AccessCoverageJson = {
    * @generated from field: uint32 more_related = 11;
    */
   moreRelated?: number;
+
+  /**
+   * changed_expirations is set if the change sets or removes an expiration, so access may differ later.
+   *
+   * @generated from field: bool changed_expirations = 12;
+   */
+  changedExpirations?: boolean;
 };
 
 /**
