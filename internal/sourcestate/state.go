@@ -55,6 +55,9 @@ type State struct {
 
 	Created time.Time `json:"created,omitzero"`  // the lag counts from here until a round is done
 	Problem string    `json:"problem,omitempty"` // why no round completes
+
+	MaxStaleness time.Duration `json:"max_staleness,omitempty"` // the lag from which its relationships decide nothing; 0 for no limit
+	Repaired     time.Time     `json:"repaired,omitzero"`       // when a periodic comparison last found a difference
 }
 
 // Parse decodes and validates a document. It ignores fields that only the follower uses.
