@@ -357,6 +357,7 @@ var layers = map[string]room{
 	"server/internal/bulk":            {ours: []string{"server/store", "schema", "internal/graph", "internal/effect", "engine"}},
 	"server/internal/codec":           {},
 	"server/replica/internal/raftlog": {ours: []string{"server/store", "server/internal/codec", "internal/durable"}, others: []string{"go.etcd.io/bbolt", "github.com/hashicorp/raft-boltdb/v2", "github.com/hashicorp/raft"}},
+	"cmd/pemba/internal/retry":        {others: []string{"google.golang.org/grpc/status", "google.golang.org/grpc/codes", "google.golang.org/genproto/googleapis/rpc/errdetails"}},
 	"server/suite": {
 		ours:   []string{"engine", "schema", "schema/syntax", "server/table", "server/textfile", "server/typed"},
 		others: []string{"go.yaml.in/yaml/v3", "go.yaml.in/yaml/v4"},
