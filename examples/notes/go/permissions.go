@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
+	"fmt"
 	"io"
+	"regexp"
+	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 )
@@ -15,9 +17,19 @@ func resource(id string) *v1.ObjectReference {
 	return &v1.ObjectReference{ObjectType: "note", ObjectId: id}
 }
 
+var (
+	needsEncoding = regexp.MustCompile(`^$|^=_|[^\w/|=+-]`)
+	escaped       = regexp.MustCompile(`[^\w/|+-]`)
+)
+
 // subject encodes the name, because IDs cannot contain "@" or ".", and "*" is the wildcard.
 func subject(user string) *v1.SubjectReference {
-	id := base64.RawURLEncoding.EncodeToString([]byte(user))
+	id := user
+	if needsEncoding.MatchString(user) {
+		id = "=_" + escaped.ReplaceAllStringFunc(user, func(c string) string {
+			return strings.ReplaceAll(fmt.Sprintf("=% x", c), " ", "=")
+		})
+	}
 	return &v1.SubjectReference{Object: &v1.ObjectReference{ObjectType: "user", ObjectId: id}}
 }
 

@@ -30,7 +30,7 @@ test("notes", async (t) => {
   await expect(401, "", "GET", `/notes/${id}`);
 
   const ids = Array.from({ length: pageSize + 2 }, (_, i) => `n${i}`).sort();
-  const bo = `user:${Buffer.from("bo").toString("base64url")}`;
+  const bo = "user:bo";
   await pemba.write(...[...ids, "revoked"].map((id) => `note:${id}#viewer@${bo}`));
   await pemba.delete(`note:revoked#viewer@${bo}`);
   assert.deepEqual(await pemba.lookupResources("note", "view", bo), ids);

@@ -2,7 +2,9 @@ export const pageSize = 20;
 
 const resource = (note) => ({ objectType: "note", objectId: note.id });
 // Names are encoded, because IDs cannot contain "@" or ".", and "*" is the wildcard.
-const subject = (user) => ({ object: { objectType: "user", objectId: Buffer.from(user).toString("base64url") } });
+const hex = (text) => Buffer.from(text).toString("hex").replace(/../g, "=$&");
+const encode = (name) => (/^$|^=_|[^\w/|=+-]/.test(name) ? "=_" + name.replace(/[^\w/|+-]+/g, hex) : name);
+const subject = (user) => ({ object: { objectType: "user", objectId: encode(user) } });
 const consistency = (token) => (token ? { atLeastAsFresh: { token } } : { fullyConsistent: true });
 const failure = ({ message, code }) => Object.assign(new Error(message), { code });
 
