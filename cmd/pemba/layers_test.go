@@ -119,7 +119,7 @@ var layers = map[string]room{
 	},
 	"cmd/pemba/internal/synccmd": {
 		ours: []string{
-			"engine/caveat", "server/openfga/model",
+			"internal/sourcestate", "engine/caveat", "server/openfga/model",
 			"cmd/pemba/internal/cli", "cmd/pemba/ossync", "cmd/pemba/pgsync", "cmd/pemba/setrows", "engine", "internal/pgwriter", "schema",
 			"server/api/pemba/v1", "server/permsets", "server/replica",
 		},
@@ -134,9 +134,9 @@ var layers = map[string]room{
 		ours:   []string{"server", "server/replica", "server/store", "engine"},
 		others: []string{"github.com/authzed/authzed-go", "google.golang.org/grpc"},
 	},
-	"cmd/pemba/ossync":  {ours: []string{"cmd/pemba/setrows", "engine"}},
+	"cmd/pemba/ossync":  {ours: []string{"internal/namecode", "cmd/pemba/setrows", "engine"}},
 	"cmd/pemba/setrows": {ours: []string{"engine"}},
-	"cmd/pemba/pgsync":  {ours: []string{"cmd/pemba/setrows", "engine", "internal/pgwriter"}, others: []string{"github.com/jackc/pgx/v5"}},
+	"cmd/pemba/pgsync":  {ours: []string{"internal/sourcestate", "internal/namecode", "cmd/pemba/setrows", "engine", "internal/pgwriter"}, others: []string{"github.com/jackc/pgx/v5"}},
 	"internal/moment":   {},
 	"internal/pgwriter": {others: []string{"github.com/jackc/pgx/v5"}},
 	"cmd/pemba/fgafile": {ours: []string{"internal/fgafile"}, others: []string{"github.com/openfga/api/proto"}},
@@ -157,7 +157,7 @@ var layers = map[string]room{
 		others: []string{"github.com/authzed/authzed-go", "github.com/klauspost/compress/snappy", "google.golang.org/protobuf"},
 	},
 	"embedded": {
-		ours:   []string{"engine", "server", "server/replica", "server/store"},
+		ours:   []string{"internal/namecode", "engine", "server", "server/replica", "server/store"},
 		others: []string{"github.com/authzed/authzed-go", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},
 	"examples/notes/go": {others: []string{"github.com/authzed/authzed-go", "google.golang.org/grpc"}},

@@ -21,7 +21,7 @@ func (all searchScenarios) run(t *testing.T, url string) {
 }
 
 func plainSearchScenarios() searchScenarios {
-	return searchScenarios{"long-ids": searchLongIDs, "rewritten": searchRewritten, "deleted": searchDeleted, "upgrade": searchUpgrade, "epoch": searchEpoch}
+	return searchScenarios{"encoded-ids": searchEncodedIDs, "long-ids": searchLongIDs, "rewritten": searchRewritten, "deleted": searchDeleted, "upgrade": searchUpgrade, "epoch": searchEpoch}
 }
 
 func TestOpenSearchStandIn(t *testing.T) {
@@ -50,6 +50,26 @@ func TestRealOpenSearch(t *testing.T) {
 			searchUnderFaults(w, 4, allSearchFaults()...)
 		},
 	}.run(t, url)
+}
+
+func searchEncodedIDs(w *searchWorld) {
+	const bo = "=_bo=40example=2ecom"
+	w.write("document:a#viewer@user:*", "document:a#banned@user:"+bo, "group:g#member@user:"+bo,
+		"document:b#folder@folder:f", "folder:f#viewer@user:*", "folder:f#banned@user:"+bo,
+		"document:=_q3=2epdf#viewer@group:g#member", "document:=_q4=2epdf#viewer@user:"+bo,
+		"document:c#viewer@user:=_=2a", "document:c#viewer@user:=_=3d_bo=3d40example=3d2ecom")
+	w.sync(0, "--once")
+	w.do("PUT /DOCS/_doc/q3.pdf", `{"title":"Q3"}`)
+	w.do("PUT /DOCS/_doc/=_q4=2epdf", `{"title":"Q4"}`)
+	w.sync(0, "--once")
+	w.finds(bo, "=_q4=2epdf", "q3.pdf")
+	w.finds("bo@example.com", "=_q4=2epdf", "q3.pdf")
+	w.finds("ana", "a", "b")
+	w.sync(0, "--verify")
+	log, _ := w.start()
+	w.logs(log, "loaded")
+	w.write("-document:=_q3=2epdf#viewer@group:g#member", "-document:=_q4=2epdf#viewer@user:"+bo)
+	w.soonFinds("bo@example.com")
 }
 
 func searchLongIDs(w *searchWorld) {

@@ -54,6 +54,7 @@ func (w *pgWorld) ofStore() {
 	w.run(append(sync, "--verify")...)
 	w.refused("permissions of store "+id, w.sync("--once")...)
 	w.expect("d1", pgIDs, ana)
+	w.expect("=_=2a a.b", "VALUES (pemba.decode_id('=_=2a')), (pemba.encode_id('a.b'))")
 
 	running := w.start(sync...)
 	change("document:d2", "view", "user:"+ana, false)

@@ -62,9 +62,13 @@ func (a *application) list(ctx context.Context, p *page) error {
 
 // naive is the page by the ids of a lookup.
 func (a *application) naive(ctx context.Context, p *page) error {
+	var user string
+	if err := a.db.QueryRow(ctx, "SELECT pemba.encode_id($1)", p.User).Scan(&user); err != nil {
+		return err
+	}
 	found, err := a.pemba.LookupResources(ctx, &v1.LookupResourcesRequest{
 		ResourceObjectType: "document", Permission: "view",
-		Subject: &v1.SubjectReference{Object: &v1.ObjectReference{ObjectType: "user", ObjectId: p.User}},
+		Subject: &v1.SubjectReference{Object: &v1.ObjectReference{ObjectType: "user", ObjectId: user}},
 	})
 	ids := []string{}
 	for err == nil {
@@ -76,7 +80,7 @@ func (a *application) naive(ctx context.Context, p *page) error {
 	if !errors.Is(err, io.EOF) {
 		return err
 	}
-	const byID = "(SELECT * FROM documents WHERE id = ANY ($1)) d"
+	const byID = "(SELECT * FROM documents WHERE id IN (SELECT pemba.decode_id(unnest($1::text[])))) d"
 	return a.query(ctx, p, byID, byID, ids)
 }
 

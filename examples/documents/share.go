@@ -29,16 +29,13 @@ func (a *application) share(ctx context.Context, document, from, to string) erro
 	if err := a.db.QueryRow(ctx, insert, document, to).Scan(&token); err != nil {
 		return err
 	}
-	if checked, err = a.check(ctx, document, to, token); err != nil {
-		return err
-	}
-	_, err = a.db.Exec(ctx, "SELECT pemba.wait_for($1, '30 seconds')", checked.CheckedAt.Token) // until the join has it too
+	_, err = a.db.Exec(ctx, "SELECT pemba.wait_for($1, '30 seconds')", token) // until the join has it
 	return err
 }
 
 // check evaluates view on a state that includes the token's transaction.
 func (a *application) check(ctx context.Context, document, user, token string) (*v1.CheckPermissionResponse, error) {
-	if err := a.db.QueryRow(ctx, "SELECT pemba_app.id($1::text), pemba_app.id($2::text)", document, user).Scan(&document, &user); err != nil {
+	if err := a.db.QueryRow(ctx, "SELECT pemba.encode_id($1::text), pemba.encode_id($2::text)", document, user).Scan(&document, &user); err != nil {
 		return nil, err
 	}
 	return a.pemba.CheckPermission(ctx, &v1.CheckPermissionRequest{

@@ -1,4 +1,4 @@
-// Package namecode encodes the names of AuthZEN requests and PostgreSQL rows as valid ids.
+// Package namecode encodes arbitrary names as valid ids, for AuthZEN, sources and sync.
 package namecode
 
 import (

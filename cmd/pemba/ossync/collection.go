@@ -87,6 +87,8 @@ func (all *collections) add(name string) *collection {
 
 // record applies a row in memory.
 func (x *Indexes) record(all collections, r *setrows.Row) {
+	// A placeholder in the spelling that the application does not use would be found by searches.
+	creatable := len(x.spellings(r.Set.Object.ID)) == 1
 	x.places(&r.Key, func(index, id string, member entry) {
 		c := all.named(index)
 		values, known := c.rows[id]
@@ -108,7 +110,7 @@ func (x *Indexes) record(all collections, r *setrows.Row) {
 		}
 		if len(id) > maxID {
 			x.recordOversize(c, id, exception)
-		} else if c.dirty[id] = true; !known && !c.own {
+		} else if c.dirty[id] = true; !known && !c.own && creatable {
 			c.create[id] = true
 		}
 		if len(values) == 0 {

@@ -23,9 +23,11 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/namecode"
 )
 
 // Config says where the rows are kept.
@@ -127,12 +129,38 @@ func FieldOf(set string) string {
 // places calls f for each document that stores a row.
 func (x *Indexes) places(k *setrows.Key, f func(index, id string, e entry)) {
 	set := setrows.TypeOf(k.Set)
-	if slices.ContainsFunc(x.Roots, func(r setrows.Root) bool { return r.Set == set }) {
-		f(x.indexOf(k.Set.Object.Type), k.Set.Object.ID, entry{field: FieldOf(set), name: setrows.NameOf(k.Subject)})
+	followed := slices.ContainsFunc(x.Roots, func(r setrows.Root) bool { return r.Set == set })
+	for _, subject := range x.namesOf(k.Subject) {
+		if followed {
+			for _, id := range x.spellings(k.Set.Object.ID) {
+				f(x.indexOf(k.Set.Object.Type), id, entry{field: FieldOf(set), name: subject})
+			}
+		}
+		if k.Subject.Relation == "" && x.Linked[set] {
+			f(x.subjects(), subject, entry{field: setsField, name: k.Set.String()})
+		}
 	}
-	if k.Subject.Relation == "" && x.Linked[set] {
-		f(x.subjects(), k.Subject.Object.String(), entry{field: setsField, name: k.Set.String()})
+}
+
+// spellings returns an ID and, if it is encoded, the application's text, unless that text is
+// itself an ID. OpenSearch cannot encode, so both are stored.
+func (x *Indexes) spellings(id string) []string {
+	text := namecode.ID.Decode(id)
+	if text == id || text == "" || x.OfStore() || !utf8.ValidString(text) || engine.CheckObjectID(text) == nil {
+		return []string{id}
 	}
+	return []string{id, text}
+}
+
+// namesOf returns the names of a subject, except one that would denote the wildcard or a set.
+func (x *Indexes) namesOf(s engine.SetRef) []string {
+	names := []string{setrows.NameOf(s)}
+	for _, text := range x.spellings(s.Object.ID)[1:] {
+		if _, relation, _ := strings.Cut(text, "#"); s.Relation == "" && text != "*" && !x.Linked[s.Object.Type+"#"+relation] {
+			names = append(names, s.Object.Type+":"+text)
+		}
+	}
+	return names
 }
 
 // Has implements setrows.Target. A conditional row is stored as a denial.

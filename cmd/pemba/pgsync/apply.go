@@ -32,10 +32,11 @@ func (t *Tables) Apply(ctx context.Context, rows []setrows.Row, p setrows.Positi
 	if pgwriter.Code(err) == "22003" { // the set numbers are exhausted, and a load renumbers them
 		return setrows.ErrAgain
 	}
-	if err == nil {
-		t.token = p.Token
+	if err != nil {
+		return err
 	}
-	return err
+	t.token = p.Token
+	return t.recordSources(ctx)
 }
 
 // queueSequence keeps the sequence usable for release 0.2.0, which numbers sets with it.

@@ -46,23 +46,48 @@ BEGIN
 	history := substr(b, pos + 1, size - pos);
 END $$;
 
+-- This is sourcestate.Position.Reached. It returns null for an unknown source.
+CREATE OR REPLACE FUNCTION {schema}.source_reached(token text) RETURNS bool LANGUAGE plpgsql STABLE AS $$
+DECLARE f text[] := regexp_match(token COLLATE "C", '^pg[.]([a-z][a-z0-9_]*)[.]([0-9]{1,18})[.]([0-9]{1,18})[.]([0-9]{1,18})$');
+BEGIN
+	IF f IS NULL THEN
+		RAISE '% is not of the form pg.NAME.START.TIME.XID', quote_literal(left(token, 120))
+			USING ERRCODE = 'invalid_parameter_value', HINT = 'Pass the result of token() unchanged.';
+	END IF;
+	RETURN (SELECT CASE WHEN start = f[2]::bigint THEN txid_visible_in_snapshot(f[4]::bigint, snapshot::txid_snapshot) ELSE f[3]::bigint < at END
+		FROM {schema}."pemba:sources" WHERE name = f[1]);
+EXCEPTION WHEN undefined_table THEN
+	RETURN NULL;
+END $$;
+
 -- Revisions are comparable only within a history. A token from before a restore waits for
 -- the next heartbeat, which equals a fully consistent read.
 CREATE OR REPLACE FUNCTION {schema}.wait_for(token text, timeout interval DEFAULT '5 seconds') RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-DECLARE began timestamptz := clock_timestamp(); want record; have record; same bool;
+DECLARE began timestamptz := clock_timestamp(); want record; have record; same bool; reached bool;
+	of_source bool := token LIKE 'pg.%';
 BEGIN
-	SELECT * INTO want FROM {schema}.parse_token(token);
 	LOOP
-		SELECT p.*, s.heartbeat INTO have FROM {schema}.sync s, {schema}.parse_token(s.token) p;
-		same := (have.cluster_id, have.epoch, have.history) = (want.cluster_id, want.epoch, want.history);
-		IF same AND have.revision >= want.revision
-			OR have.cluster_id = want.cluster_id AND have.epoch > want.epoch AND have.heartbeat >= began THEN
+		IF of_source THEN
+			SELECT r INTO reached FROM {schema}.source_reached(token) r;
+		ELSE
+			SELECT * INTO want FROM {schema}.parse_token(token);
+			SELECT p.*, s.heartbeat INTO have FROM {schema}.sync s, {schema}.parse_token(s.token) p;
+			same := (have.cluster_id, have.epoch, have.history) = (want.cluster_id, want.epoch, want.history);
+			reached := same AND have.revision >= want.revision
+				OR have.cluster_id = want.cluster_id AND have.epoch > want.epoch AND have.heartbeat >= began;
+		END IF;
+		IF reached THEN
 			RETURN;
 		ELSIF current_setting('transaction_isolation') IN ('repeatable read', 'serializable') THEN
 			RAISE 'the snapshot of this transaction does not include the token'
 				USING ERRCODE = 'PM003', HINT = 'Call wait_for before the transaction, in READ COMMITTED.';
 		ELSIF (clock_timestamp() - began < timeout) IS NOT TRUE THEN
+			IF of_source THEN
+				RAISE 'permissions did not reach the token of source % within %', split_part(token, '.', 2), timeout USING ERRCODE = 'PM003',
+					HINT = CASE WHEN reached IS NULL THEN 'Sync has not seen this source. See pemba source status; a scoped key of sync needs documents=pemba-source/.'
+						ELSE 'Commit the transaction first, see pemba source status, and check that sync runs.' END;
+			END IF;
 			RAISE 'permissions did not reach revision % within %', want.revision, timeout USING ERRCODE = 'PM003',
 				DETAIL = CASE WHEN same THEN format('They are at revision %s.', have.revision) ELSE 'The token is from another cluster or history.' END;
 		END IF;

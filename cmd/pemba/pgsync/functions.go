@@ -8,6 +8,9 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/namecode"
 )
 
 // The functions that applications call. Views and policies depend on them, so their
@@ -15,6 +18,8 @@ import (
 var (
 	//go:embed freshness.sql
 	freshnessSQL string
+	//go:embed ids.sql
+	idsSQL string
 	//go:embed subjects.sql
 	subjectsSQL string
 	//go:embed permission.sql
@@ -35,9 +40,15 @@ func (t *Tables) functions(sizes map[string]int) string {
 		IF EXISTS (SELECT FROM %[2]s e JOIN %[2]s w USING (id) WHERE e.set_id = own AND e.state < 2 AND w.set_id = wild AND w.state = 2) THEN RETURN true; END IF;
 	END IF; `, literal(t.name(table)), t.name(table))
 	}
-	all.WriteString(t.expand(freshnessSQL+subjectsSQL, "{exceptions}", exceptions.String()))
+	all.WriteString(t.expand(freshnessSQL+idsSQL+subjectsSQL, "{encode}", namecode.EncodeSQL,
+		"{store}", strconv.FormatBool(t.OfStore()), "{max}", strconv.Itoa(engine.MaxObjectID), "{exceptions}", exceptions.String()))
+	anonymous := "*"
+	if !t.OfStore() { // there * is a login, but no text in PostgreSQL has a zero byte
+		anonymous = namecode.ID.Encode("\x00")
+	}
 	for _, r := range t.Roots { // neither schemas nor the command allow quotes in names
-		all.WriteString(t.expand(permissionSQL, "{permission}", r.Set, "{prefix}", prefixOf(r.Set), "{table}", t.tables[r.Set], "{few}", strconv.Itoa(fewRows(sizes[r.Set]))))
+		all.WriteString(t.expand(permissionSQL, "{anonymous}", anonymous,
+			"{permission}", r.Set, "{prefix}", prefixOf(r.Set), "{table}", t.tables[r.Set], "{few}", strconv.Itoa(fewRows(sizes[r.Set]))))
 	}
 	return all.String()
 }

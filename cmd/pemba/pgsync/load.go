@@ -179,6 +179,9 @@ func (l *load) Finish(ctx context.Context, p setrows.Position) error {
 		for _, table := range t.retired() {
 			b.Queue("DELETE FROM " + t.name(table))
 		}
+		if t.exists[sourcesTable] { // a restored cluster is behind these positions
+			b.Queue("DELETE FROM " + t.name(sourcesTable))
+		}
 		t.queueSequence(b)
 		b.Queue("INSERT INTO "+t.name("sync")+" (format) SELECT $1::int WHERE NOT EXISTS (SELECT FROM "+t.name("sync")+")", format)
 		b.Queue("UPDATE "+t.name("sync")+" SET format = $1, follow = $2, revision = $3, token = $4, at = $5, missing = $6", format, t.Follow, p.Revision, p.Token, p.Time, t.Missing)
@@ -193,7 +196,7 @@ func (l *load) Finish(ctx context.Context, p setrows.Position) error {
 	if err != nil {
 		return err
 	}
-	t.token = p.Token
+	t.token, t.recorded = p.Token, ""
 	for _, table := range t.names() {
 		if !t.exists[table] { // enables index-only scans; after a failure, autovacuum does it
 			_ = t.conn.Maintain(ctx, "VACUUM (SKIP_LOCKED) "+t.name(table))

@@ -3,7 +3,7 @@
 
 -- The objects on which the wildcard does not apply to the subject.
 CREATE OR REPLACE FUNCTION {schema}."{prefix}_except"(t text, i text) RETURNS SETOF text LANGUAGE plpgsql STABLE ROWS 10 AS $$
-DECLARE own int := {schema}.subject_number(t, i);
+DECLARE own int := {schema}.subject_number(t, {schema}.stored_subject(t, i));
 BEGIN
 	RETURN QUERY SELECT id FROM {schema}."{table}" WHERE set_id = own AND state < 2;
 END $$;
@@ -16,11 +16,20 @@ CREATE OR REPLACE FUNCTION {schema}."{prefix}_rows"(t text, i text) RETURNS SETO
 $$;
 GRANT EXECUTE ON FUNCTION {schema}."{prefix}_except"(text, text), {schema}."{prefix}_rows"(text, text) TO PUBLIC;
 
+-- Both spellings of an encoded id, because applications join on either.
 CREATE OR REPLACE FUNCTION {schema}."{prefix}_ids"(t text, i text) RETURNS SETOF text
 LANGUAGE plpgsql STABLE ROWS 100 SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
 	PERFORM {schema}.assert_fresh('{permission}@' || t); -- the scan of an empty table would not
-	RETURN QUERY SELECT DISTINCT id FROM {schema}."{prefix}_rows"(t, i) id;
+	RETURN QUERY SELECT unnest(CASE WHEN bool_or(ascii(id) = ascii('=')) THEN array_agg(id) || {schema}.other_spellings(array_agg(id)) ELSE array_agg(id) END)
+		FROM (SELECT DISTINCT id FROM {schema}."{prefix}_rows"(t, i) id) q;
+END $$;
+
+CREATE OR REPLACE FUNCTION {schema}."{prefix}_keys"(t text, i text) RETURNS SETOF text
+LANGUAGE plpgsql STABLE ROWS 100 SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+	PERFORM {schema}.assert_fresh('{permission}@' || t);
+	RETURN QUERY SELECT DISTINCT CASE WHEN ascii(id) = ascii('=') THEN {schema}.decode_id(id) ELSE id END FROM {schema}."{prefix}_rows"(t, i) id;
 END $$;
 
 CREATE OR REPLACE FUNCTION {schema}."{prefix}_uuids"(t text, i text) RETURNS SETOF uuid LANGUAGE sql STABLE AS $$
@@ -35,6 +44,7 @@ CREATE OR REPLACE FUNCTION {schema}."{prefix}_check"(t text, i text, k text) RET
 LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
 	PERFORM {schema}.assert_fresh('{permission}@' || t);
+	k := {schema}.stored_id(k);
 	RETURN EXISTS (SELECT FROM {schema}."{prefix}_rows"(t, i) id WHERE id = k COLLATE "default");
 END $$;
 
@@ -49,19 +59,20 @@ $$;
 -- The ids for the query in query.go: few to fetch by key, many to hash, or neither.
 CREATE OR REPLACE FUNCTION {schema}."{prefix}_page"(t text, i text, OUT few text[], OUT many text[])
 LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan AS $$
-DECLARE sets int[] := {schema}.subject_sets('{permission}', t, i); ids text[];
+DECLARE sets int[] := {schema}.subject_sets('{permission}', t, i); ids text[]; encoded bool; keys text[];
 BEGIN
 	IF EXISTS (SELECT FROM {schema}."{table}" WHERE state = 2 AND set_id = ANY (sets) OFFSET 10000) THEN
 		RETURN;
 	ELSIF EXISTS (SELECT FROM {schema}."{prefix}_except"(t, i)) THEN
-		ids := ARRAY (SELECT id FROM {schema}."{prefix}_rows"(t, i) id);
+		SELECT array_agg(id), bool_or(ascii(id) = ascii('=')) INTO ids, encoded FROM {schema}."{prefix}_rows"(t, i) id;
 	ELSE
-		ids := ARRAY (SELECT id FROM {schema}."{table}" WHERE state = 2 AND set_id = ANY (sets));
+		SELECT array_agg(id), bool_or(ascii(id) = ascii('=')) INTO ids, encoded FROM {schema}."{table}" WHERE state = 2 AND set_id = ANY (sets);
 	END IF;
-	IF cardinality(ids) <= {few} THEN
-		few := ARRAY (SELECT DISTINCT unnest(ids));
+	IF encoded THEN keys := {schema}.other_spellings(ids); END IF;
+	IF ids IS NULL OR cardinality(ids) <= {few} THEN
+		few := ARRAY (SELECT DISTINCT unnest(ids || keys));
 	ELSE
-		many := ids;
+		many := ids || keys;
 	END IF;
 END $$;
 
@@ -70,11 +81,11 @@ END $$;
 CREATE OR REPLACE FUNCTION {schema}."{table}_many"(t text, i text) RETURNS bool
 LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
-	RETURN EXISTS (SELECT FROM {schema}."{prefix}_rows"(t, coalesce(nullif(i, ''), '*')) OFFSET {few}) AND NOT {schema}.is_excepted(t, i);
+	RETURN EXISTS (SELECT FROM {schema}."{prefix}_rows"(t, coalesce(nullif(i, ''), '{anonymous}')) OFFSET {few}) AND NOT {schema}.is_excepted(t, i);
 END $$;
 
 CREATE OR REPLACE FUNCTION {schema}."{table}_few"(t text, i text) RETURNS text[]
 LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
-	RETURN CASE WHEN NOT {schema}."{table}_many"(t, i) THEN ARRAY (SELECT DISTINCT id FROM {schema}."{prefix}_rows"(t, coalesce(nullif(i, ''), '*')) id) END;
+	RETURN CASE WHEN NOT {schema}."{table}_many"(t, i) THEN ARRAY (SELECT DISTINCT id FROM {schema}."{prefix}_rows"(t, coalesce(nullif(i, ''), '{anonymous}')) id) END;
 END $$;

@@ -35,11 +35,13 @@ func (l Listing) Query(schema string, root *setrows.Root, subjectType string) st
 	}
 	key := pgx.Identifier{cmp.Or(l.Key, "id")}.Sanitize()
 	typed, text := "f.id", "d."+key
+	stored := pgx.Identifier{schema, "stored_id"}.Sanitize() + "(" + text + ")"
 	if l.KeyType != "" && l.KeyType != "text" {
 		typed, text = pgx.Identifier{schema, "to_" + l.KeyType}.Sanitize()+"(f.id)", text+"::text"
+		stored = text
 	}
 	return strings.NewReplacer(
-		"{page}", call("_page"), "{rows}", call("_rows"), "{key}", key, "{typed}", typed, "{text}", text,
+		"{page}", call("_page"), "{rows}", call("_rows"), "{key}", key, "{typed}", typed, "{text}", text, "{stored}", stored,
 		"{table}", pgx.Identifier(strings.SplitN(cmp.Or(l.Table, root.Object()+"s"), ".", 2)).Sanitize(),
 		"{order}", pgx.Identifier{cmp.Or(l.Order, "created")}.Sanitize(),
 	).Replace(`WITH mine AS MATERIALIZED (SELECT * FROM {page})
@@ -48,7 +50,7 @@ SELECT d.* FROM (
 	UNION ALL SELECT o.*, false FROM {table} o
 ) d
 WHERE (d.few OR (SELECT few IS NULL FROM mine) AND CASE
-	WHEN (SELECT many IS NULL FROM mine) THEN EXISTS (SELECT FROM {rows} r (id) WHERE r.id = {text} OFFSET 0)
+	WHEN (SELECT many IS NULL FROM mine) THEN EXISTS (SELECT FROM {rows} r (id) WHERE r.id = {stored} OFFSET 0)
 	ELSE {text} IN (SELECT unnest(many) FROM mine) END)
 ORDER BY d.{order} DESC, d.{key} LIMIT 50;`)
 }

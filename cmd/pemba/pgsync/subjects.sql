@@ -6,12 +6,27 @@ BEGIN
 	RETURN coalesce((SELECT id FROM {schema}.sets WHERE type = t AND object_id = i AND relation = ''), 0);
 END $$;
 
+-- The id for either spelling of a subject. Text that begins with =_ without being encoded is a
+-- key, unless a client wrote it to Pemba as it is.
+CREATE OR REPLACE FUNCTION {schema}.stored_subject(t text, i text) RETURNS text LANGUAGE plpgsql STABLE AS $$
+BEGIN
+	IF starts_with(i COLLATE "C", '=_') THEN
+		IF {schema}.is_encoded(i) THEN RETURN i; END IF;
+		IF {schema}.subject_number(t, i) <> 0 OR EXISTS (SELECT FROM {schema}.members WHERE type = t AND id = i) THEN RETURN i; END IF;
+	END IF;
+	RETURN {schema}.encode_id(i);
+END $$;
+
 -- The sets that a subject is in, including itself and the wildcard.
 CREATE OR REPLACE FUNCTION {schema}.subject_sets(permission text, t text, i text) RETURNS int[]
 LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
 	PERFORM {schema}.assert_fresh(permission || '@' || t);
 	IF permission IS NOT NULL AND coalesce(i, '') = '' THEN -- an unset variable in a policy
+		RETURN NULL;
+	END IF;
+	i := {schema}.stored_subject(t, i);
+	IF NOT {store} AND octet_length(i) > {max} THEN -- Pemba cannot hold a ban of this subject
 		RETURN NULL;
 	END IF;
 	RETURN (SELECT array_agg(x) FROM (
@@ -29,7 +44,7 @@ LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp A
 DECLARE wild int := {schema}.subject_number(t, '*'); own int;
 BEGIN
 	IF wild = 0 THEN RETURN false; END IF;
-	own := {schema}.subject_number(t, i);
+	own := {schema}.subject_number(t, {schema}.stored_subject(t, i));
 	{exceptions}
 	RETURN false;
 END $$;
@@ -40,7 +55,8 @@ CREATE OR REPLACE FUNCTION {schema}.sets_of(t text, i text) RETURNS int[] LANGUA
 BEGIN
 	RETURN array_remove({schema}.subject_sets(NULL, t, i), CASE WHEN {schema}.is_excepted(t, i) THEN {schema}.subject_number(t, '*') END);
 END $$;
-GRANT EXECUTE ON FUNCTION {schema}.subject_number(text, text), {schema}.subject_sets(text, text, text), {schema}.is_excepted(text, text) TO PUBLIC;
+GRANT EXECUTE ON FUNCTION {schema}.subject_number(text, text), {schema}.stored_subject(text, text),
+	{schema}.subject_sets(text, text, text), {schema}.is_excepted(text, text) TO PUBLIC;
 
 -- Only the canonical text of a key converts: 7 and 007 are different objects in Pemba.
 CREATE OR REPLACE FUNCTION {schema}.to_uuid(id text) RETURNS uuid LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$

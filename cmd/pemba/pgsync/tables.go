@@ -30,6 +30,9 @@ type Options struct {
 
 	// ClusterList says that the followed permissions are those of the cluster.
 	ClusterList bool
+
+	// Sources, if set, lets wait_for confirm the tokens of sources.
+	Sources sourceReader
 }
 
 // Tables are the tables in one schema of a database. They belong to one writer.
@@ -39,6 +42,8 @@ type Tables struct {
 	options Options
 	conn    *pgwriter.Conn
 	token   string // the stored position, which each write checks
+
+	recorded string // the token at which sourcesTable was written
 
 	tables map[string]string  // by permission, including those no longer followed
 	exists map[string]bool    // relations in the schema
@@ -160,6 +165,9 @@ func (t *Tables) Age(ctx context.Context) (age time.Duration, ok bool, err error
 // Heartbeat implements setrows.Heartbeater.
 func (t *Tables) Heartbeat(ctx context.Context, age time.Duration) error {
 	proven := time.Now().Add(-age)
+	if err := t.recordSources(ctx); err != nil {
+		return err
+	}
 	return t.conn.Write(ctx, func(tx pgx.Tx) error {
 		// now() is the start of the transaction, so a delay only makes the heartbeat older.
 		return t.updateState(ctx, tx, "heartbeat = now() - make_interval(secs => $2)", time.Since(proven).Seconds())

@@ -13,6 +13,9 @@ func InStore(follow, storeID string) string {
 	return follow + storeMark + storeID
 }
 
+// OfStore reports whether the permissions are those of a store, whose ids are not encoded.
+func (f *Followed) OfStore() bool { return strings.Contains(f.Follow, storeMark) }
+
 // Permissions returns the entries in a value of Followed.Follow.
 func Permissions(follow string) []string {
 	list, _, _ := strings.Cut(follow, storeMark)

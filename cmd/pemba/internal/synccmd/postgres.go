@@ -33,6 +33,7 @@ func syncPostgresCommand(a *cli.App) *cobra.Command {
 		listing     pgsync.Listing
 	)
 	c := f.command(a, &keeper{
+		attach: func(s *syncer) { options.Sources = &sourcePositions{syncer: s} },
 		open: func(ctx context.Context, _ func()) (setrows.Target, error) {
 			return pgsync.Connect(ctx, url, schema, options)
 		},
