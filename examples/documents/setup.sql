@@ -16,7 +16,8 @@ SELECT d.id, d.title, d.created FROM (
 	UNION ALL SELECT o.*, false FROM documents o
 ) d
 WHERE (d.few OR (SELECT few IS NULL FROM mine) AND CASE
-	WHEN (SELECT many IS NULL FROM mine) THEN EXISTS (SELECT FROM pemba.document_view_rows('user', pemba.encode_id(who)) r (id) WHERE r.id = pemba.stored_id(d.id) OFFSET 0)
+	WHEN (SELECT many IS NULL FROM mine) THEN EXISTS (SELECT FROM pemba.document_view_rows('user', pemba.encode_id(who)) r (id)
+		WHERE r.id = CASE WHEN (SELECT pemba.document_view_encoded()) THEN pemba.stored_id(d.id) ELSE d.id END OFFSET 0)
 	ELSE d.id IN (SELECT unnest(many) FROM mine) END)
 $$;
 

@@ -188,15 +188,18 @@ func (t *Tables) install(ctx context.Context, tx pgx.Tx) error {
 	sizes := map[string]int{}
 	for _, r := range t.Roots {
 		var size int
-		var indexed bool
+		var predicates []string
 		table := t.name(t.tables[r.Set])
-		err := tx.QueryRow(ctx, `SELECT greatest(reltuples, 0)::bigint, EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND pg_get_expr(indpred, indrelid) = '(state < 2)')
-			FROM pg_class c WHERE oid = to_regclass($1)`, table).Scan(&size, &indexed)
+		err := tx.QueryRow(ctx, `SELECT greatest(reltuples, 0)::bigint, ARRAY (SELECT pg_get_expr(indpred, indrelid) FROM pg_index WHERE indrelid = c.oid AND indpred IS NOT NULL)
+			FROM pg_class c WHERE oid = to_regclass($1)`, table).Scan(&size, &predicates)
 		if err != nil {
 			return err
 		}
-		if sizes[r.Set] = size; !indexed { // for the exceptions to wildcards
-			b.Queue("CREATE INDEX ON " + table + " (set_id, id) WHERE state < 2")
+		sizes[r.Set] = size
+		for _, predicate := range []string{"(state < 2)", "(ascii(id) = 61)"} { // exceptions to wildcards, and encoded ids
+			if !slices.Contains(predicates, predicate) {
+				b.Queue("CREATE INDEX ON " + table + " (set_id, id) WHERE " + predicate)
+			}
 		}
 	}
 	if err := tx.SendBatch(ctx, b).Close(); err != nil {

@@ -16,20 +16,29 @@ CREATE OR REPLACE FUNCTION {schema}."{prefix}_rows"(t text, i text) RETURNS SETO
 $$;
 GRANT EXECUTE ON FUNCTION {schema}."{prefix}_except"(text, text), {schema}."{prefix}_rows"(text, text) TO PUBLIC;
 
+-- Whether any object's id may be encoded; 61 is the equals sign. min selects the partial index.
+CREATE OR REPLACE FUNCTION {schema}."{prefix}_encoded"() RETURNS bool LANGUAGE plpgsql STABLE AS $$
+BEGIN
+	RETURN (SELECT min(set_id) FROM {schema}."{table}" WHERE ascii(id) = 61) IS NOT NULL;
+END $$;
+GRANT EXECUTE ON FUNCTION {schema}."{prefix}_encoded"() TO PUBLIC;
+
 -- Both spellings of an encoded id, because applications join on either.
 CREATE OR REPLACE FUNCTION {schema}."{prefix}_ids"(t text, i text) RETURNS SETOF text
 LANGUAGE plpgsql STABLE ROWS 100 SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
 	PERFORM {schema}.assert_fresh('{permission}@' || t); -- the scan of an empty table would not
-	RETURN QUERY SELECT unnest(CASE WHEN bool_or(ascii(id) = ascii('=')) THEN array_agg(id) || {schema}.other_spellings(array_agg(id)) ELSE array_agg(id) END)
-		FROM (SELECT DISTINCT id FROM {schema}."{prefix}_rows"(t, i) id) q;
+	RETURN QUERY SELECT DISTINCT id FROM {schema}."{prefix}_rows"(t, i) id;
+	IF {schema}."{prefix}_encoded"() THEN
+		RETURN QUERY SELECT unnest({schema}.other_spellings(ARRAY (SELECT DISTINCT id FROM {schema}."{prefix}_rows"(t, i) id WHERE ascii(id) = 61)));
+	END IF;
 END $$;
 
 CREATE OR REPLACE FUNCTION {schema}."{prefix}_keys"(t text, i text) RETURNS SETOF text
 LANGUAGE plpgsql STABLE ROWS 100 SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
 	PERFORM {schema}.assert_fresh('{permission}@' || t);
-	RETURN QUERY SELECT DISTINCT CASE WHEN ascii(id) = ascii('=') THEN {schema}.decode_id(id) ELSE id END FROM {schema}."{prefix}_rows"(t, i) id;
+	RETURN QUERY SELECT DISTINCT CASE WHEN ascii(id) = 61 THEN {schema}.decode_id(id) ELSE id END FROM {schema}."{prefix}_rows"(t, i) id;
 END $$;
 
 CREATE OR REPLACE FUNCTION {schema}."{prefix}_uuids"(t text, i text) RETURNS SETOF uuid LANGUAGE sql STABLE AS $$
@@ -59,20 +68,20 @@ $$;
 -- The ids for the query in query.go: few to fetch by key, many to hash, or neither.
 CREATE OR REPLACE FUNCTION {schema}."{prefix}_page"(t text, i text, OUT few text[], OUT many text[])
 LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan AS $$
-DECLARE sets int[] := {schema}.subject_sets('{permission}', t, i); ids text[]; encoded bool; keys text[];
+DECLARE sets int[] := {schema}.subject_sets('{permission}', t, i); ids text[]; keys text[];
 BEGIN
 	IF EXISTS (SELECT FROM {schema}."{table}" WHERE state = 2 AND set_id = ANY (sets) OFFSET 10000) THEN
 		RETURN;
 	ELSIF EXISTS (SELECT FROM {schema}."{prefix}_except"(t, i)) THEN
-		SELECT array_agg(id), bool_or(ascii(id) = ascii('=')) INTO ids, encoded FROM {schema}."{prefix}_rows"(t, i) id;
+		ids := ARRAY (SELECT id FROM {schema}."{prefix}_rows"(t, i) id);
 	ELSE
-		SELECT array_agg(id), bool_or(ascii(id) = ascii('=')) INTO ids, encoded FROM {schema}."{table}" WHERE state = 2 AND set_id = ANY (sets);
+		ids := ARRAY (SELECT id FROM {schema}."{table}" WHERE state = 2 AND set_id = ANY (sets));
 	END IF;
-	IF encoded THEN keys := {schema}.other_spellings(ids); END IF;
-	IF ids IS NULL OR cardinality(ids) <= {few} THEN
+	IF {schema}."{prefix}_encoded"() THEN keys := {schema}.other_spellings(ids); END IF;
+	IF cardinality(ids) <= {few} THEN
 		few := ARRAY (SELECT DISTINCT unnest(ids || keys));
 	ELSE
-		many := ids || keys;
+		many := CASE WHEN keys IS NULL THEN ids ELSE ids || keys END;
 	END IF;
 END $$;
 

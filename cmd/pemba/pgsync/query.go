@@ -35,7 +35,8 @@ func (l Listing) Query(schema string, root *setrows.Root, subjectType string) st
 	}
 	key := pgx.Identifier{cmp.Or(l.Key, "id")}.Sanitize()
 	typed, text := "f.id", "d."+key
-	stored := pgx.Identifier{schema, "stored_id"}.Sanitize() + "(" + text + ")"
+	stored := fmt.Sprintf("CASE WHEN (SELECT %s()) THEN %s(%s) ELSE %[3]s END",
+		pgx.Identifier{schema, prefixOf(root.Set) + "_encoded"}.Sanitize(), pgx.Identifier{schema, "stored_id"}.Sanitize(), text)
 	if l.KeyType != "" && l.KeyType != "text" {
 		typed, text = pgx.Identifier{schema, "to_" + l.KeyType}.Sanitize()+"(f.id)", text+"::text"
 		stored = text
@@ -50,7 +51,8 @@ SELECT d.* FROM (
 	UNION ALL SELECT o.*, false FROM {table} o
 ) d
 WHERE (d.few OR (SELECT few IS NULL FROM mine) AND CASE
-	WHEN (SELECT many IS NULL FROM mine) THEN EXISTS (SELECT FROM {rows} r (id) WHERE r.id = {stored} OFFSET 0)
+	WHEN (SELECT many IS NULL FROM mine) THEN EXISTS (SELECT FROM {rows} r (id)
+		WHERE r.id = {stored} OFFSET 0)
 	ELSE {text} IN (SELECT unnest(many) FROM mine) END)
 ORDER BY d.{order} DESC, d.{key} LIMIT 50;`)
 }
