@@ -105,7 +105,7 @@ var layers = map[string]room{
 	"internal/effect": {ours: []string{"internal/scc", "engine", "schema"}},
 	"cmd/pemba/internal/pgsource": {
 		ours: []string{
-			"cmd/pemba/internal/cli", "cmd/pemba/migrate", "engine", "internal/effect", "internal/namecode", "internal/pgwriter", "internal/sourcestate", "schema",
+			"cmd/pemba/internal/retry", "cmd/pemba/internal/cli", "cmd/pemba/migrate", "engine", "internal/effect", "internal/namecode", "internal/pgwriter", "internal/sourcestate", "schema",
 			"server/api/pemba/v1", "server/suite",
 		},
 		others: []string{

@@ -22,14 +22,14 @@ func BenchmarkSource(b *testing.B) {
 	w.run(w.command("setup", w.file(grantRules))...)
 	began := time.Now()
 	loader := w.start(w.command("follow", "app")...)
-	w.awaitLoad(loader)
+	w.awaitNote(loader, "up to date")
 	load, loadMB := time.Since(began), w.peakMB(loader)
 	loader.kill()
 
 	w.exec("UPDATE pemba_app.state SET compared = '2000-01-01'") // a full comparison is due
 	began = time.Now()
 	follower := w.start(w.command("follow", "app")...)
-	w.awaitLoad(follower)
+	w.awaitNote(follower, "found no difference")
 	comparison := time.Since(began)
 	var delays []time.Duration
 	for b.Loop() {
@@ -60,9 +60,9 @@ func (w *appWorld) insertCost(table string) (microseconds, bytes float64) {
 	return float64(time.Since(began).Microseconds()) / rows, bytes / rows
 }
 
-// awaitLoad has no deadline, because the time depends on the scale.
-func (w *appWorld) awaitLoad(follower *background) {
-	for tick := time.Tick(20 * time.Millisecond); !strings.Contains(follower.stderr.String(), "up to date"); <-tick {
+// awaitNote has no deadline, because the time depends on the scale.
+func (w *appWorld) awaitNote(follower *background, text string) {
+	for tick := time.Tick(20 * time.Millisecond); !strings.Contains(follower.stderr.String(), text); <-tick {
 		if log := follower.stderr.String(); strings.Count(log, "pemba:") > 3 || w.peakMB(follower) == 0 {
 			w.Fatal(log)
 		}

@@ -29,6 +29,9 @@ func (w *appWorld) refusals() {
 	w.admin.exec("CREATE FOREIGN DATA WRAPPER nothing; CREATE SERVER nowhere FOREIGN DATA WRAPPER nothing; CREATE FOREIGN TABLE far (doc int, login text) SERVER nowhere")
 	for _, c := range [][3]string{
 		{"o.paid", "EXISTS (TABLE nested)", ":3: the query reads public.bans"},
+		{"o.paid", "now() IS NOT NULL", "`expires: ends_at`"},
+		{"o.paid", "'2030-01-01'::date > 'today'", "`expires: ends_at`"},
+		{"AS subject", "AS subject, '2030-01-01'::timestamp AS expires", "AT TIME ZONE"},
 		{"o.paid", "lucky()", "not immutable"},
 		{"o.paid", "true; DROP TABLE bans", "multiple commands"},
 		{"AS subject", "AS subject, now() AS expiry", `:3: the query has a column "expiry"`},
@@ -41,7 +44,7 @@ func (w *appWorld) refusals() {
 		w.refused(c[2], w.command("setup", w.file(strings.Replace(appRules, c[0], c[1], 1)))...)
 	}
 	limited := strings.Replace(appRules, "o.paid", "o.paid LIMIT 5", 1)
-	w.prints(":3: warning: with LIMIT", w.command("setup", w.file(limited), "--print-sql")...)
+	w.prints("every change to that table compares the whole rule", w.command("setup", w.file(limited), "--print-sql")...)
 	w.define("permission view", "relation guest: user with expiration\nrelation trial: user with funded\npermission view",
 		"definition user", "use expiration\ncaveat funded(ok bool) { ok }\ndefinition user")
 	for relation, column := range map[string]string{"#guest": "expires", "#trial": "caveat"} {
@@ -58,9 +61,7 @@ func (w *appWorld) refusals() {
 	w.refused("has no source", w.command("follow", "app")...)
 	w.expect("", "SELECT to_regnamespace('pemba_app')")
 	w.exec("DROP INDEX users_login_idx")
-	if out := w.prints("now()", w.command("setup", w.file(strings.Replace(appRules, "o.paid", "now() IS NOT NULL", 1)))...); !strings.Contains(out, ":11: warning: public.users has no index") {
-		w.Error(out)
-	}
+	w.prints(":11: warning: public.users has no index", w.command("setup", w.file(appRules))...)
 	w.exec("REVOKE SELECT ON pemba_app.state FROM CURRENT_USER")
 	for _, command := range []string{"follow", "verify", "remove"} {
 		w.refused("connect as the role that ran", w.command(command, "app")...)
@@ -70,7 +71,7 @@ func (w *appWorld) refusals() {
 func (w *appWorld) triggers() {
 	w.install(appRules)
 	w.exec(`UPDATE users SET bio = '{}', login = login`)
-	w.expect("0", "SELECT count(*) FROM pemba_app.marks WHERE round IS NULL")
+	w.expect("0", "SELECT count(*) FROM pemba_app.marks")
 	w.gives("1#viewer@u1", "BEGIN; INSERT INTO shares VALUES (5, 1); SELECT pemba_app.token(); PREPARE TRANSACTION 'p'")
 	w.gives("1#viewer@u1 5#viewer@u1", "COMMIT PREPARED 'p'")
 
@@ -83,12 +84,12 @@ func (w *appWorld) triggers() {
 	w.gives("3#viewer@u3", "-- a replicated write, and a role without rights on marks")
 	w.gives("3#viewer@x", "ALTER TABLE users RENAME login TO handle; ALTER TABLE users RENAME TO people; UPDATE people SET handle = 'x'")
 
-	const fingerprint = "SELECT fingerprint FROM pemba_app.state"
+	const fingerprint = "SELECT rules FROM pemba_app.state"
 	before := w.answer(fingerprint)
 	w.gives("3#viewer@x", "VACUUM FREEZE shares")
 	w.expect(before, fingerprint)
 	w.gives("3#viewer@x", "VACUUM FULL shares")
-	w.expect("", fingerprint+" WHERE fingerprint = $1", before)
+	w.expect("", fingerprint+" WHERE rules = $1", before)
 	w.gives("", "ALTER TABLE shares DISABLE TRIGGER USER; DELETE FROM shares; ALTER TABLE shares ENABLE TRIGGER USER")
 	w.prints("ENABLE ALWAYS", "source", "status")
 
@@ -130,12 +131,12 @@ func (w *appWorld) truncateDuringRound() {
 
 func (w *appWorld) blocked() {
 	w.install(strings.Replace(appRules, "o.paid", "1 / (length(u.login) - 3) < 9", 1))
-	w.blocks("could grant access", "INSERT INTO bans VALUES (1, repeat('x', 1025))")
+	w.gives("1#viewer@u1", "INSERT INTO bans VALUES (1, repeat('x', 1025))")
 	w.blocks("division by zero", "DELETE FROM bans; UPDATE users SET login = 'abc'; INSERT INTO shares VALUES (1, 2)")
 	w.gives("", "UPDATE users SET login = repeat('x', 1025)")
 	w.prints("bad rows: 1", "source", "status")
 	w.blocks("row-level security", "UPDATE users SET login = 'a'; ALTER TABLE users ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY")
-	w.blocks("trigger on shares", `ALTER TABLE users DISABLE ROW LEVEL SECURITY; DROP TRIGGER "pemba_app:1:rows" ON shares`)
+	w.blocks("trigger on shares", `ALTER TABLE users DISABLE ROW LEVEL SECURITY; ALTER TABLE shares DISABLE TRIGGER USER`)
 	w.exec("INSERT INTO bans SELECT generate_series(1, 1001), 'a'")
 	w.install(appRules)
 	w.blocks("1001 of 1001", "TRUNCATE bans")
@@ -166,10 +167,11 @@ func (w *appWorld) restores() {
 	w.arrives("-- Pemba is back")
 	b.kill()
 
-	w.exec("UPDATE pemba_app.state SET id = 'another'")
 	replaced := w.command("follow", "app", "--once")
 	w.url += " dbname=older"
-	w.gives("1#viewer@u1", "-- the database was restored")
+	w.refused("this is a copy", w.command("follow", "app", "--once")...)
+	w.run(w.command("follow", "app", "--once", "--replace")...)
+	w.gives("1#viewer@u1", "UPDATE pemba_app.state SET id = 'another'")
 	w.refused("another database", replaced...)
 	w.run(append(replaced, "--replace")...)
 	w.arrives("-- the other database was accepted")
@@ -224,6 +226,8 @@ func (w *appWorld) strict() {
 		ALTER ROLE strict_app SET statement_timeout = '500ms'; ALTER ROLE strict_app SET default_transaction_isolation = serializable`)
 	w.refused("own the schema", w.command("setup", w.file(appRules))...)
 	w.admin.exec("CREATE SCHEMA pemba_app AUTHORIZATION strict_app")
+	w.refused("the publication everything", w.command("setup", w.file(appRules))...)
+	w.run(w.command("setup", w.file(appRules), "--allow-publication")...)
 	w.install(appRules)
 	w.gives("", `CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.6); RETURN NULL; END';
 		CREATE TRIGGER slow AFTER DELETE ON pemba_app.marks EXECUTE FUNCTION slow(); UPDATE orgs SET paid = false`)
@@ -239,12 +243,13 @@ func (w *appWorld) strict() {
 }
 
 func (w *appWorld) repairs() {
-	w.install(strings.Replace(appRules, "{subject: login}", "{subject: id}", 1))
-	w.gives("1#viewer@u1", "UPDATE users SET active = false")
+	w.install(appRules)
+	w.gives("1#viewer@u1", "UPDATE users SET active = false; DELETE FROM pemba_app.marks")
 	w.exec("INSERT INTO bans VALUES (1, 'a'); UPDATE pemba_app.state SET compared = now() - interval '25 hours'")
 	w.refused("missing: 0, surplus: 1, pending: 1", w.command("verify", "app")...)
 	b := w.start(w.command("follow", "app", "--metrics-addr", "127.0.0.1:0")...)
-	w.logs(b, "up to date")
+	w.logs(b, "repairs 1 relationships")
+	w.arrives("-- the repair")
 	if text := w.get(regexp.MustCompile(`http://\S+`).FindString(b.stderr.String())); !strings.Contains(text, "pemba_source_repaired_total 1\n") {
 		w.Error(text)
 	}
@@ -255,7 +260,7 @@ func (w *appWorld) migrations() {
 	const objects = "SELECT oid FROM pg_trigger UNION SELECT oid FROM pg_namespace"
 	const retype = "ALTER TABLE users ALTER login TYPE varchar USING upper(login)"
 	before, setup := w.answer(objects), w.command("setup", w.file(appRules), "--print-sql")
-	up, down := w.prints("CREATE TRIGGER", setup...), w.prints("DROP VIEW", append(setup, "--down")...)
+	up, down := w.prints("TRIGGER", setup...), w.prints("DROP VIEW", append(setup, "--down")...)
 	w.expect(before, objects)
 	w.gives("1#viewer@u1", up)
 	if _, err := w.db.Exec(w.Context(), retype); err == nil {

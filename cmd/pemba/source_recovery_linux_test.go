@@ -22,14 +22,14 @@ import (
 
 func TestSourceRecovery(t *testing.T) {
 	appCases(t, map[string]func(*appWorld){
-		"clone": (*appWorld).clone, "late_round": (*appWorld).lateRound, "halfway": (*appWorld).halfway, "backlog": (*appWorld).backlog,
+		"dump": (*appWorld).dump, "halfway": (*appWorld).halfway, "backlog": (*appWorld).backlog,
 		"stalls": (*appWorld).stalls, "busy_setup": (*appWorld).busySetup, "keys": (*appWorld).keys, "indexes": (*appWorld).indexes,
 	})
 }
 
 // TestSourceFailover has a PostgreSQL of its own, which keeps the base backup small.
 func TestSourceFailover(t *testing.T) {
-	appCases(t, map[string]func(*appWorld){"failover": (*appWorld).failover})
+	appCases(t, map[string]func(*appWorld){"failover": (*appWorld).failover, "clone": (*appWorld).clone, "late_round": (*appWorld).lateRound})
 }
 
 // at returns the same application in another database.
@@ -105,12 +105,30 @@ func (w *appWorld) copied() *appWorld {
 	return w.at(w.url + " dbname=" + name + "_copy")
 }
 
+func (w *appWorld) cloned() *appWorld {
+	other := w.at(startPostgresFrom(w, "pg_basebackup", "-d", w.admin.url, "-N", "-c", "fast") + " dbname=postgres")
+	return w.at(w.url + " host=" + other.db.Config().Host)
+}
+
+// dump needs no running follower to tell the copy from the original.
+func (w *appWorld) dump() {
+	w.install(appRules)
+	staging := w.copied()
+	for _, args := range [][]string{{"follow", "app"}, {"verify", "app"}, {"setup", w.file(appRules)}} {
+		w.refused("this is a copy", staging.command(args[0], args[1])...)
+	}
+	w.prints("another database", staging.command("remove", "app")...)
+	w.prints("owns document#viewer@user", "source", "status")
+	w.gives("", "DELETE FROM shares")
+}
+
 func (w *appWorld) clone() {
 	w.install(appRules)
-	clone := w.copied()
+	clone := w.cloned()
 	clone.exec("INSERT INTO shares VALUES (7, 7)")
 	b := w.start(w.command("follow", "app")...)
 	w.arrives("DELETE FROM shares")
+	w.refused("this is a copy", clone.command("setup", w.file(appRules))...)
 	w.refused("a copy of this database", clone.command("follow", "app", "--once")...)
 	w.logs(b, "was refused")
 	w.prints("was refused", "source", "status")
@@ -126,7 +144,7 @@ func (w *appWorld) clone() {
 // lateRound lets the former primary's last round overtake the new one's of the same number.
 func (w *appWorld) lateRound() {
 	w.install(appRules)
-	promoted := w.copied()
+	promoted := w.cloned()
 	promoted.exec("DELETE FROM shares")
 	f := promoted.intercepted(func(send func() error) error {
 		if w.answer("SELECT round FROM pemba_app.state") == "1" {
@@ -163,7 +181,7 @@ func (w *appWorld) halfway() {
 func (w *appWorld) backlog() {
 	const grant = "INSERT INTO grants SELECT generate_series(1, 1100), 'a'"
 	w.exec("CREATE TABLE grants (LIKE bans);" + grant)
-	w.install("name: app\nrules: [{gives: document#viewer@user, query: 'SELECT doc resource, login subject FROM grants', tables: {grants: all}}]")
+	w.install("name: app\nrules: [{gives: document#viewer@user, query: 'SELECT doc resource, login subject FROM grants OFFSET 0', tables: {grants: all}}]")
 	w.gives("", "DELETE FROM grants")
 	w.exec(grant + "; INSERT INTO grants SELECT generate_series(1, 100000)")
 	w.install(grantRules)
@@ -183,7 +201,7 @@ func (w *appWorld) backlog() {
 func (w *appWorld) indexes() {
 	w.define() // a wildcard rules out filter deletes
 	w.exec("CREATE TABLE grants AS SELECT generate_series(1, 52000) doc, 'a' login; CREATE INDEX ON grants (doc); ANALYZE grants")
-	w.install("name: app\nrules: [{gives: document#viewer@user, query: 'SELECT doc resource, login subject FROM grants', tables: {grants: {resource: doc}}}]")
+	w.install("name: app\nrules: [{gives: document#viewer@user, query: 'SELECT doc resource, min(login) subject FROM grants GROUP BY 1', tables: {grants: {resource: doc}}}]")
 	w.exec(`CREATE TABLE scans (n bigint);
 		CREATE FUNCTION see() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO scans SELECT pg_stat_get_xact_numscans('grants'::regclass); RETURN NULL; END $$;
 		CREATE CONSTRAINT TRIGGER see AFTER UPDATE ON pemba_app.state INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION see();

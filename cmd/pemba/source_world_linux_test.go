@@ -176,12 +176,12 @@ func (w *appWorld) gives(want, statements string) {
 	}
 }
 
-// blocks requires that statements stop all rounds, and that status says why.
+// blocks requires that statements block the source, that nothing is granted, and that status says why.
 func (w *appWorld) blocks(reason, statements string) {
 	w.Helper()
 	before := w.stored()
 	w.exec(statements)
-	if err := w.once(); err == nil || w.stored() != before {
+	if err := w.once(); err == nil || strings.Count(w.stored(), "viewer") > strings.Count(before, "viewer") {
 		w.Fatalf("a round was applied after %s: %v", statements, err)
 	}
 	w.refused(reason, "source", "status")

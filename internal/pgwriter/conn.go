@@ -57,6 +57,7 @@ func Connect(ctx context.Context, url, schema, name string) (*Conn, error) {
 		return nil, fmt.Errorf("invalid database address: %w", err)
 	}
 	config.RuntimeParams["application_name"] = name
+	config.RuntimeParams["client_encoding"] = "UTF8"    // the default is the database's
 	config.DefaultQueryExecMode = pgx.QueryExecModeExec // prepared statements would stay in a pool
 	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, responseTimeout)
 	if config.ValidateConnect == nil {

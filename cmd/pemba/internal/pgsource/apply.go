@@ -8,6 +8,8 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
+	"github.com/pemba-authz/pemba/internal/effect"
 	"github.com/pemba-authz/pemba/internal/sourcestate"
 	"github.com/pemba-authz/pemba/schema"
 )
@@ -18,11 +20,11 @@ const freeDeletes = 1_000
 // apply makes Pemba equal to the round's rows, without reading it if the round is small.
 func (f *Follower) apply(ctx context.Context, rd *round) error {
 	deletes, ok := f.filters(rd)
-	if !ok || !f.fitsTransaction(&rd.rows) {
+	if !ok || !f.fitsTransaction(&rd.rows) || len(f.stopRevoker().written) > 0 {
 		return f.applyDifferences(ctx, rd)
 	}
 	err := f.writeRound(ctx, rd, deletes, &rd.rows)
-	if err == nil || errors.Is(err, errOldServer) || errors.Is(err, errStalled) || cli.ConnectionLost(err) && !cli.TooLarge(err) {
+	if err == nil || errors.Is(err, errOldServer) || errors.Is(err, errStalled) || retry.Transient(err) && !cli.TooLarge(err) {
 		return err
 	}
 	return f.applyDifferences(ctx, rd) // the filters may have matched too much; other errors recur
@@ -30,7 +32,7 @@ func (f *Follower) apply(ctx context.Context, rd *round) error {
 
 // filters returns filter deletes for exactly the round's scope, if a transaction can hold them.
 func (f *Follower) filters(rd *round) (filters []*v1.RelationshipFilter, ok bool) {
-	for _, r := range f.rules {
+	for _, r := range rd.rules {
 		g := r.Gives
 		reachesWildcard := !g.Wildcard && g.SubjectRelation == "" && slices.ContainsFunc(f.schema.Relation(g.Type, g.Relation).Allowed,
 			func(a *schema.Allowed) bool { return a.Wildcard && a.Type.Name == g.SubjectType })
@@ -46,36 +48,49 @@ func (f *Follower) filters(rd *round) (filters []*v1.RelationshipFilter, ok bool
 	return filters, true
 }
 
+func deletesMost(deleted, stored int) bool { return deleted > freeDeletes && 2*deleted > stored }
+
+var errOvertaken = errors.New("revocations that were applied meanwhile may interact with the round")
+
 // applyDifferences compares the round's scope with Pemba, and writes what differs.
 func (f *Follower) applyDifferences(ctx context.Context, rd *round) error {
-	updates, onlyTouches := &spool{}, true
+	updates, rest, onlyTouches, addsExclusion := &spool{}, &spool{}, true, false
 	defer updates.close()
-	deleted, repaired, example := map[sourcestate.Gives]int{}, 0, ""
+	defer rest.close()
+	deleted := map[sourcestate.Gives]int{}
 	stored, err := f.compare(ctx, "", rd, func(d difference) {
-		r := d.relationship()
-		g, line, unmarked := sourcestate.GivesOf(&r), d.line, rd.all || rd.audit && !rd.explains(d)
-		if unmarked && !rd.all {
-			repaired, example = repaired+1, keyOf(line)
+		g := sourcestate.GivesOf(new(d.relationship()))
+		if updates.add(d.update()); d.wanted != nil {
+			addsExclusion = addsExclusion || f.links[effect.Kind(g)] && f.excluding[effect.Kind(g)]
+		} else if onlyTouches = false; rd.all || rd.altered[g] { // the application's own revocations never wait
+			deleted[g]++
 		}
-		if d.wanted == nil {
-			if line, onlyTouches = "-"+keyOf(line), false; unmarked { // the application's own revocations never wait
-				deleted[g]++
-			}
-		}
-		updates.add(line)
 	})
+	ahead := f.stopRevoker()
 	if err != nil {
 		return err
 	}
-	for _, r := range f.rules {
-		if n := deleted[r.Gives]; n > freeDeletes && 2*n > stored[r.Gives] && !f.AllowDeletes {
+	for _, r := range rd.rules {
+		if n := deleted[r.Gives]; deletesMost(n, stored[r.Gives]) && !f.AllowDeletes {
+			if c := f.cursors[r.Gives]; c != nil {
+				c.whole = false // the revoker would find the same
+			}
 			return cli.Refusedf("the round would delete %d of %d relationships %s; if that is intended, run pemba source follow %s --once --allow-deletes", n, stored[r.Gives], r.Gives, f.Name)
 		}
 	}
-	err = f.writeParts(ctx, rd, updates, onlyTouches)
-	if err == nil && repaired > 0 {
-		f.Metrics.repaired.Add(float64(repaired))
-		f.Reporter.Note("warning: repaired %d relationships that no trigger had marked, such as %s; check the rule's tables", repaired, example)
+	if len(ahead.written) == 0 {
+		return f.writeParts(ctx, rd, updates, onlyTouches)
+	} else if ahead.usedGraph && addsExclusion {
+		f.byKind = true
+		return errOvertaken
 	}
-	return err
+	if err := updates.each(func(line string) error {
+		if !ahead.written[updatedKey(line)] {
+			rest.add(line)
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	return f.writeParts(ctx, rd, rest, onlyTouches)
 }

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
-
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -63,10 +61,6 @@ func (s singleUpdates) RecvMsg(m any) error {
 	return err
 }
 
-type silent struct{ migrate.Reporter }
-
-func (silent) Progress(string, int) {}
-
 // TestSplitRoundRevokesFirst changes two relationships of each user, who is denied both
 // before and after the round.
 func TestSplitRoundRevokesFirst(t *testing.T) {
@@ -115,12 +109,12 @@ func TestSplitRoundRevokesFirst(t *testing.T) {
 		}
 	})
 	for _, relation := range []string{"banned", "viewer"} {
-		f.rules = append(f.rules, &rule{Gives: sourcestate.Gives{Type: "document", Relation: relation, SubjectType: "user"}})
+		f.Rules = append(f.Rules, &rule{Gives: sourcestate.Gives{Type: "document", Relation: relation, SubjectType: "user"}})
 	}
 	if err := cmp.Or(f.readSchema(ctx), f.claim(ctx)); err != nil {
 		t.Fatal(err)
 	}
-	rd.next = f.doc
+	rd.next, rd.rules = f.doc, f.Rules
 	rd.next.Begun, rd.next.Done = 1, 1
 	if err := f.apply(ctx, rd); err != nil || f.doc.Done != 1 || revisions <= len(users) {
 		t.Fatalf("round %d is done after %d revisions: %v", f.doc.Done, revisions, err)

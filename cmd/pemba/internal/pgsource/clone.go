@@ -8,12 +8,12 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
 )
 
 const (
 	rivalSilence = 3 * heartbeatEvery // after which a copy counts as a restore or failover
-	rivalShown   = 24 * time.Hour
+	eventShown   = 24 * time.Hour
 )
 
 // checkClone refuses a database while a copy of it is being followed. The database gets a
@@ -44,14 +44,12 @@ func (f *Follower) checkClone(ctx context.Context) error {
 // hasRival reports whether rounds arrive although this process has the database's lease.
 // One round may be a displaced follower's last; a second must come from another database.
 func (f *Follower) hasRival(ctx context.Context) (bool, error) {
-	var known bool
-	err := f.query(ctx, f.sql("SELECT %s IN ('', nonce, base) FROM @.state", literal(f.doc.Nonce)), &known)
-	if err != nil || known {
-		return false, err
+	if f.hasLastRound() {
+		return false, nil
 	}
 	for rounds, written := 0, time.Now(); time.Since(written) < rivalSilence; {
 		version, nonce := f.version, f.doc.Nonce
-		if err := migrate.Pause(ctx, 5*pollEvery); err != nil {
+		if err := retry.Sleep(ctx, 5*pollEvery); err != nil {
 			return false, err
 		}
 		if _, err := f.readDocument(ctx); err != nil {
@@ -69,10 +67,13 @@ func (f *Follower) hasRival(ctx context.Context) (bool, error) {
 	return false, f.claim(ctx) // the document may have been replaced meanwhile
 }
 
-// cloneWarning tells the operators of the database that was kept, which may be the wrong one.
-func (d *Document) cloneWarning() string {
-	if d.Position.Time.Sub(d.CloneRefused) > rivalShown {
-		return ""
+// warning reports recent events. After a refused clone, the wrong database may have been kept.
+func (d *Document) warning() string {
+	switch {
+	case d.Position.Time.Sub(d.CloneRefused) < eventShown:
+		return "a follower on a copy of the database was refused at " + d.CloneRefused.UTC().Format(time.RFC3339) + ": check that the right database is followed"
+	case d.Position.Time.Sub(d.Repaired) < eventShown:
+		return "the periodic comparison found unmarked differences at " + d.Repaired.UTC().Format(time.RFC3339) + ": see the follower's log"
 	}
-	return "a follower on a copy of the database was refused at " + d.CloneRefused.UTC().Format(time.RFC3339) + ": check that the right database is followed"
+	return ""
 }

@@ -38,6 +38,16 @@ func (d difference) relationship() engine.Relationship {
 	return *d.stored
 }
 
+// update returns the line that updateOf parses.
+func (d difference) update() string {
+	if d.wanted == nil {
+		return "-" + keyOf(d.line)
+	}
+	return d.line
+}
+
+func updatedKey(update string) string { return keyOf(strings.TrimPrefix(update, "-")) }
+
 // explains reports whether a mark or the passage of time accounts for a difference.
 func (rd *round) explains(d difference) bool {
 	r := d.relationship()
@@ -122,7 +132,7 @@ func (s *Source) compare(ctx context.Context, at string, rd *round, visit func(d
 	var stored spool
 	defer stored.close()
 	counts, size := map[sourcestate.Gives]int{}, int64(0)
-	for _, r := range s.rules {
+	for _, r := range rd.rules {
 		before := stored.lines
 		err := s.stored(ctx, at, r.Gives, rd.scope(r), func(line string) error {
 			size += int64(len(line) + entryBytes)

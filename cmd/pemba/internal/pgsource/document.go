@@ -11,19 +11,18 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pemba-authz/pemba/schema"
-
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/effect"
 	"github.com/pemba-authz/pemba/internal/sourcestate"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 var errForeignDocument = errors.New("is an application's document: give the source another name")
+
+var errUnclaimed = errors.New("the source does not own what its rules give: run pemba source setup, or follow --once, with an admin key")
 
 var errOldServer = errors.New("the server does not support sources: upgrade every member to 0.3.0 or newer")
 
@@ -37,6 +36,9 @@ type Document struct {
 	// Nonce identifies round Begun, whose number a copy of the database may also use.
 	Nonce        string    `json:"nonce,omitempty"`
 	CloneRefused time.Time `json:"clone_refused,omitzero"`
+	Database     Identity  `json:"database,omitzero"`
+
+	Ahead bool `json:"ahead,omitempty"` // some revocations after the position are applied
 }
 
 func decode(d *pembav1.Document) (doc Document, err error) {
@@ -103,7 +105,7 @@ func (s *Source) readSchema(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.schema, s.excluding = compiled, effect.Model{Schemas: []*schema.Schema{compiled}}.Excluding()
+	s.schema, s.usage = compiled, usageOf(compiled)
 	s.schemaText, s.schemaHash = stored.Text, fmt.Sprintf("%x", sha256.Sum256([]byte(stored.Text)))
 	return nil
 }
@@ -151,13 +153,6 @@ func (s *Source) write(ctx context.Context, doc Document, deletes []*v1.Relation
 	return err
 }
 
-func (s *Source) checkID() error {
-	if s.doc.ID != s.id && s.doc.Begun > 0 && !s.Replace {
-		return cli.Refusedf("the source %s follows another database (id %s, not %s): check --url, or use --replace with setup or follow", s.Name, s.doc.ID, s.id)
-	}
-	return nil
-}
-
 // amend reads the document and calls f, again if a follower's round got ahead of f's write.
 func (s *Source) amend(ctx context.Context, f func() error) (failed error) {
 	for range 20 {
@@ -178,7 +173,7 @@ func (s *Source) claim(ctx context.Context) error {
 		return err
 	}
 	var owns []sourcestate.Gives
-	for _, r := range s.rules {
+	for _, r := range s.Rules {
 		owns = append(owns, r.Gives)
 	}
 	return s.own(ctx, owns)
@@ -187,12 +182,18 @@ func (s *Source) claim(ctx context.Context) error {
 // own records a changed id or ownership, which makes the next round a full comparison.
 func (s *Source) own(ctx context.Context, owns []sourcestate.Gives) error {
 	return s.amend(ctx, func() error {
-		if err := s.checkID(); err != nil || s.doc.ID == s.id && slices.Equal(owns, s.doc.Owns) {
+		if err := s.checkID(); err != nil || s.isFollowed() && slices.Equal(owns, s.doc.Owns) {
 			return err
 		}
 		before := s.doc
 		claimed := sourcestate.State{ID: s.id, Owns: owns, Begun: before.Begun, Created: cmp.Or(before.Position.Time, before.Created, time.Now().UTC())}
-		if err := s.write(ctx, Document{State: claimed}, nil, nil); err != nil {
+		doc := Document{State: claimed}
+		if doc.MaxStaleness = before.MaxStaleness; s.database.Table != 0 {
+			doc.Database = s.database
+		}
+		if err := s.write(ctx, doc, nil, nil); cli.IsCode(err, codes.PermissionDenied) {
+			return fmt.Errorf("%w: %w", errUnclaimed, err)
+		} else if err != nil {
 			return fmt.Errorf("claiming the relationships: %w", err)
 		}
 		for _, g := range before.Owns {

@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
 	"github.com/pemba-authz/pemba/internal/pgwriter"
 	"github.com/pemba-authz/pemba/internal/sourcestate"
 )
@@ -28,36 +30,72 @@ type Follower struct {
 	Metrics      *Metrics
 	Once         bool
 	AllowDeletes bool
-	VerifyEvery  time.Duration // 0 for never
+	VerifyEvery  time.Duration  // 0 for never
+	MaxStaleness *time.Duration // nil keeps the recorded limit
 
-	started  bool          // it has found its source, so its settings are right
-	failures int           // since the last complete round
-	wasted   time.Duration // by the round that just failed
-	deleted  int64         // marks, since the last vacuum
-	ignored  bool          // an old server may have ignored deletes
+	loop     retry.Loop
+	started  bool                 // it has found its source, so its settings are right
+	accepted bool                 // the last session found the database to be the source's
+	wasted   time.Duration        // by the round that just failed
+	swept    sourcestate.Snapshot // the marks that it sees are deleted
+	deleted  int64                // marks, since the last vacuum
+	ignored  bool                 // an old server may have ignored deletes
+
+	audit     audit
+	revoker   *revoker // of the current round
+	cursors   map[sourcestate.Gives]*cursor
+	cursorsAt int64 // the complete round that they continue
+	byKind    bool  // see revoker
+}
+
+// transient reports whether an attempt may succeed although nobody intervenes.
+func transient(err error) bool {
+	return pgwriter.Transient(err) || retry.Transient(err) ||
+		slices.ContainsFunc([]error{errNewRules, errStalled, errAltered, errMigrating, errOvertaken}, func(e error) bool { return errors.Is(err, e) })
 }
 
 // Run follows until ctx ends. Once started it retries every error, because an exit would
 // leave revoked access in place. With Once it returns after one round.
 func (f *Follower) Run(ctx context.Context) error {
-	for {
-		err := f.connected(ctx, func() error { return f.session(ctx) })
-		if err == nil || ctx.Err() != nil && !f.Once {
-			return nil
+	var last error
+	var logged string
+	f.loop = retry.Loop{Retryable: func(err error) bool { return transient(err) || f.started && !f.Once }}
+	if f.Once {
+		f.loop.MaxAttempts = onceAttempts
+	}
+	f.loop.Wait = func(ctx context.Context, pause time.Duration) error {
+		if f.accepted && !retry.Transient(last) {
+			pause = min(pause, heartbeatEvery) // tokens wait for the end of a migration
 		}
-		f.failures++
-		f.Metrics.failures.Inc()
-		transient := pgwriter.Transient(err) || cli.ConnectionLost(err) || errors.Is(err, errNewRules) || errors.Is(err, errStalled)
-		if !transient && (f.Once || !f.started) || f.Once && (f.failures == onceAttempts || ctx.Err() != nil) {
-			return err
-		}
-		pause := min(cli.FirstPause<<min(f.failures-1, 10), cli.MaxPause)
-		if !transient { // a failing comparison must not keep the database busy
+		if !transient(last) { // a failing comparison must not keep the database busy
 			pause += min(f.wasted, time.Minute).Round(time.Second)
 		}
-		f.wasted = 0
-		f.Reporter.Note("pemba: %s; retrying in %v", cli.Message(err), pause)
-		_ = migrate.Pause(ctx, pause) // the next attempt notices a cancellation
+		if text := cli.Message(last); text != logged || f.loop.Failures()%30 == 1 {
+			f.Reporter.Note("pemba: %s; retrying in %v", text, pause)
+			logged = text
+		}
+		deadline := time.Now().Add(pause)
+		f.revokeUntil(ctx, deadline, last)
+		return retry.Sleep(ctx, time.Until(deadline))
+	}
+	err := f.loop.Run(ctx, func() error {
+		f.accepted, f.wasted, f.swept = false, 0, sourcestate.Snapshot{}
+		if last = f.connected(ctx, func() error { return f.session(ctx) }); last != nil && ctx.Err() == nil {
+			f.Metrics.failures.Inc()
+		}
+		return last
+	})
+	if err == nil || ctx.Err() != nil && !f.Once {
+		return nil
+	}
+	f.revokeUntil(ctx, time.Now(), err)
+	return err
+}
+
+// revokeUntil applies the revocations of the rules that a failure does not concern.
+func (f *Follower) revokeUntil(ctx context.Context, deadline time.Time, cause error) {
+	if f.accepted && f.schema != nil && !retry.Transient(cause) && !errors.Is(cause, errOldServer) && !errors.Is(cause, pgwriter.ErrDisplaced) {
+		f.newRevoker().run(ctx, deadline)
 	}
 }
 
@@ -78,33 +116,60 @@ func (f *Follower) acquire(ctx context.Context) error {
 		if pause == pollEvery {
 			f.Reporter.Note("another process follows this source; waiting to take over")
 		}
-		if err := migrate.Pause(ctx, pause); err != nil {
+		if err := retry.Sleep(ctx, pause); err != nil {
 			return err
 		}
 	}
 }
 
-func (f *Follower) session(ctx context.Context) error {
-	for _, step := range []func(context.Context) error{f.acquire, f.claim, f.checkClone} {
-		if err := step(ctx); err != nil {
-			return err
-		}
-	}
-	if !f.started { // an unsuitable key is a wrong setting
-		if err := f.readSchema(ctx); err != nil {
-			return err
-		}
-	}
-	f.started, f.Replace = true, false
-	for first, vacuumAt := true, time.Now().Add(vacuumEvery); ; first = false {
-		began := time.Now()
-		if err := f.round(ctx, first); err != nil {
-			f.wasted = time.Since(began)
+func (f *Follower) session(ctx context.Context) (err error) {
+	defer f.audit.stop()
+	for _, step := range []func(context.Context) error{f.acquire, f.load, f.identify, f.claim, f.checkClone, f.readSchema} {
+		if err = step(ctx); errors.Is(err, errUnclaimed) && f.isFollowed() {
+			f.accepted, f.Rules = true, slices.DeleteFunc(f.Rules, func(r *rule) bool { return !slices.Contains(f.doc.Owns, r.Gives) })
 			f.report(ctx, err)
+		}
+		if err != nil {
 			return err
 		}
-		if f.Once {
-			return nil
+	}
+	f.started, f.accepted, f.Replace = true, true, false
+	if f.MaxStaleness != nil && *f.MaxStaleness != f.doc.MaxStaleness {
+		doc := f.doc
+		doc.MaxStaleness = *f.MaxStaleness
+		err = f.write(ctx, doc, nil, nil)
+	}
+	if err == nil {
+		err = f.bind(ctx)
+	}
+	if err == nil {
+		err = f.rounds(ctx)
+	}
+	if err != nil {
+		f.report(ctx, err)
+	}
+	return err
+}
+
+func (f *Follower) rounds(ctx context.Context) error {
+	for first, vacuumAt := true, time.Now().Add(vacuumEvery); ; first = false {
+		began, rd := time.Now(), &round{}
+		err := f.round(ctx, rd, first)
+		if err == errAltered { // the connection is still usable
+			f.audit.stop()
+			if err = f.bind(ctx); err == nil {
+				err = f.round(ctx, rd, first)
+			}
+		}
+		if err != nil {
+			f.wasted = time.Since(began)
+			return err
+		}
+		if (first || !f.Once) && f.audit.startIfDue(ctx, f, rd) && f.Once {
+			<-f.audit.done
+			continue
+		} else if f.Once {
+			return f.audit.err
 		}
 		if now := time.Now(); now.After(vacuumAt) || f.deleted > maxMarks {
 			f.vacuum(ctx)
@@ -116,33 +181,49 @@ func (f *Follower) session(ctx context.Context) error {
 	}
 }
 
-func (f *Follower) round(ctx context.Context, first bool) error {
+// read fills a round in its snapshot.
+func (f *Follower) read(ctx, roundCtx context.Context, tx pgx.Tx, rd *round) error {
+	if rd.unbound != nil {
+		return rd.unbound
+	} else if err := f.stamp(ctx, tx, rd); err != nil {
+		return err
+	} else if err := f.readMarks(ctx, tx, rd, f.doc.Position.Snapshot); err != nil {
+		return err
+	}
+	for _, r := range rd.rules {
+		if rd.altered[r.Gives] && f.loop.Failures() == 0 {
+			f.Reporter.Note("comparing all relationships %s", r.Gives)
+		}
+	}
+	f.revokeBeside(roundCtx, rd)
+	if err := f.readRows(ctx, tx, rd); err != nil || rd.unsafe != nil {
+		return cmp.Or(err, rd.unsafe)
+	}
+	return f.recordBadRows(ctx, tx, rd)
+}
+
+func (f *Follower) round(ctx context.Context, rd *round, first bool) error {
 	if err := cmp.Or(f.markIgnored(ctx), f.readSchema(ctx)); err != nil {
 		return err
 	}
-	for _, r := range f.rules {
+	for _, r := range f.Rules {
 		if err := f.checkGives(r); err != nil {
 			return err
 		}
 	}
-	rd, before := &round{}, f.doc
+	before := f.doc
+	rd.rules, f.revoker = f.Rules, nil
 	defer rd.rows.close()
-	err := f.snapshot(ctx, rd, func(ctx context.Context, tx pgx.Tx) error {
-		for _, step := range []func(context.Context, pgx.Tx, *round) error{f.stamp, f.readMarks, f.readRows, f.recordBadRows} {
-			if err := step(ctx, tx, rd); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	if err != nil {
+	defer f.stopRevoker()
+	if err := f.snapshot(ctx, rd, func(watched context.Context, tx pgx.Tx) error { return f.read(watched, ctx, tx, rd) }); err != nil {
 		return err
 	}
 	if err := f.apply(ctx, rd); err != nil {
 		f.ignored = errors.Is(err, errOldServer)
 		return errors.Join(err, f.markIgnored(ctx))
 	}
-	f.failures, f.stalls = 0, 0
+	f.stalls, f.byKind = 0, false
+	f.loop.Reset()
 	f.Metrics.rounds.Inc()
 	f.Metrics.badRows.Set(float64(f.doc.BadRows))
 	if f.doc.BadRows > 0 && (first || f.doc.BadRows > before.BadRows) {
@@ -151,7 +232,7 @@ func (f *Follower) round(ctx context.Context, first bool) error {
 	if f.doc.Warning != "" && (first || f.doc.Warning != before.Warning) {
 		f.Reporter.Note("warning: %s", f.doc.Warning)
 	}
-	if first || rd.all || rd.audit || rd.rows.lines >= sourcestate.MaxUpdates {
+	if first || rd.all || slices.Contains(slices.Collect(maps.Values(rd.altered)), true) || rd.rows.lines >= sourcestate.MaxUpdates {
 		f.Reporter.Note("%s is up to date (round %d, rows read: %d)", f.Name, f.doc.Done, rd.rows.lines)
 	}
 	return nil
@@ -162,7 +243,7 @@ func (f *Follower) markIgnored(ctx context.Context) error {
 	if !f.ignored {
 		return nil
 	}
-	err := f.query(ctx, f.sql("INSERT INTO @.marks (entry) VALUES (%d) RETURNING entry", markAll), new(int))
+	err := f.markRules(ctx, f.Rules)
 	f.ignored = err != nil
 	return err
 }
@@ -172,7 +253,7 @@ func (f *Follower) markIgnored(ctx context.Context) error {
 func (f *Follower) report(ctx context.Context, cause error) {
 	doc := f.doc
 	doc.Problem = fmt.Sprintf("%.1000s", cause)
-	if doc.Problem != f.doc.Problem && !cli.ConnectionLost(cause) && (f.failures > 3 || !pgwriter.Transient(cause)) {
+	if doc.Problem != f.doc.Problem && !retry.Transient(cause) && (f.loop.Failures() > 3 || !transient(cause)) {
 		_ = f.write(ctx, doc, nil, nil) // the cause is logged, and the lag grows in any case
 	}
 }
@@ -180,10 +261,10 @@ func (f *Follower) report(ctx context.Context, cause error) {
 // awaitMarks returns when there are new marks or a heartbeat is due.
 func (f *Follower) awaitMarks(ctx context.Context, lastRound time.Time) error {
 	for polled, found := lastRound, false; !found && time.Since(lastRound) < heartbeatEvery; polled = time.Now() {
-		if err := migrate.Pause(ctx, pollEvery-time.Since(polled)); err != nil {
+		if err := retry.Sleep(ctx, pollEvery-time.Since(polled)); err != nil {
 			return err
 		}
-		if err := f.query(ctx, f.sql("SELECT EXISTS (SELECT FROM @.marks WHERE round IS NULL)"), &found); err != nil {
+		if err := f.query(ctx, f.sql("SELECT EXISTS (SELECT FROM @.marks WHERE %s)", after(f.doc.Position.Snapshot)), &found); err != nil {
 			return err
 		}
 	}

@@ -16,42 +16,38 @@ import (
 	"github.com/pemba-authz/pemba/internal/sourcestate"
 )
 
-// Values of marks.entry other than the numbers of entries.
-const (
-	markToken = 0  // only starts a round
-	markAll   = -1 // anything may have changed
-	markAudit = -2 // the periodic comparison, which expects no unmarked difference
-)
-
-// maxMarks is the number of keys above which a round compares the marked rules in full.
-const maxMarks = 100_000
-
-// indexesOnly precedes queries of marks. The table keeps the size of its largest backlog,
-// and its statistics are always out of date.
-const indexesOnly = "SELECT set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true), set_config('jit', 'off', true)"
-
 var errNewRules = errors.New("the rules have changed")
 
-// round is what one snapshot of the database says.
+// discontinued precedes a nonce in the table state if the marks since its round are incomplete.
+const discontinued = "!"
+
+func (s *Source) discontinueSQL() string {
+	return s.sql("UPDATE @.state SET nonce = %[1]s || ltrim(nonce, %[1]s), base = %[1]s || ltrim(base, %[1]s)", literal(discontinued))
+}
+
+// round is what one snapshot of the database says about some rules.
 type round struct {
-	next       Document // to be stored when the round is complete
-	marked     map[sourcestate.Gives]scope
-	all, audit bool
-	rows       spool // the relationships in scope
-	bad        []badRow
+	rules []*rule
+	next  Document // to be stored when the round is complete
+
+	marked  map[sourcestate.Gives]scope
+	altered map[sourcestate.Gives]bool // the marks may not cover its differences
+	all     bool                       // that applies to every rule
+	rows    spool                      // the relationships in scope
+	bad     []badRow
+	unsafe  error // a bad row whose omission could grant access
+	unbound error // why the triggers may have missed changes
 
 	// The row of the table state.
-	number, cleared         int64
-	fingerprint, schemaHash string
-	nonce, base             string // of the last round, and of the round in Pemba that it continued
-	compared                time.Time
-
-	altered bool // the fingerprint has changed
+	number, cleared int64
+	schemaHash      string
+	nonce, base     string // of the last round, and of the round in Pemba that it continued
+	compared        time.Time
 }
 
 // scope returns the part of a rule that the round replaces.
 func (rd *round) scope(r *rule) scope {
-	if rd.all || rd.audit || rd.marked[r.Gives].whole() {
+	if rd.all || rd.altered[r.Gives] || rd.marked[r.Gives].whole() {
 		return scope{{}: {}}
 	}
 	return rd.marked[r.Gives]
@@ -60,8 +56,8 @@ func (rd *round) scope(r *rule) scope {
 // snapshot reads the state and runs f. It locks the views before it takes the snapshot,
 // because a table that is truncated later would appear empty.
 func (s *Source) snapshot(ctx context.Context, rd *round, f func(context.Context, pgx.Tx) error) error {
-	prelude := "SET LOCAL synchronous_commit = on; SET LOCAL jit = off; SET LOCAL DateStyle = ISO; SET LOCAL client_encoding = UTF8; " +
-		"LOCK " + strings.Join(s.views(), ", ") + " IN ACCESS SHARE MODE NOWAIT"
+	prelude := "SET LOCAL synchronous_commit = on; SET LOCAL jit = off; SET LOCAL DateStyle = ISO; " +
+		"LOCK " + strings.Join(s.views(rd.rules), ", ") + " IN ACCESS SHARE MODE NOWAIT"
 	err := s.watched(ctx, "PostgreSQL", func(ctx context.Context) error {
 		return s.db.Snapshot(ctx, prelude, func(tx pgx.Tx) error {
 			if err := s.readState(ctx, tx, rd); err != nil {
@@ -71,20 +67,20 @@ func (s *Source) snapshot(ctx context.Context, rd *round, f func(context.Context
 		})
 	})
 	if pgwriter.Code(err) == undefinedTable {
-		return fmt.Errorf("%w: run pemba source setup again", err)
+		return fmt.Errorf("%w: %w", errAltered, err)
 	}
 	return err
 }
 
 func (s *Source) readState(ctx context.Context, tx pgx.Tx, rd *round) error {
-	var id, rules, snapshot, fingerprint, warning string
+	var id, rules, snapshot string
 	var backlog int
 	rd.next = s.doc
 	at := &rd.next.Position
-	err := tx.QueryRow(ctx, s.sql(`SELECT id, rules, round, cleared, nonce, base, fingerprint, schema_hash, compared,
-		pg_current_snapshot()::text, pg_postmaster_start_time(), now(), pg_relation_size('@.marks') >> 25, b.* FROM @.state, (%s) b`, s.badRowsSQL())).
-		Scan(&id, &rules, &rd.number, &rd.cleared, &rd.nonce, &rd.base, &fingerprint, &rd.schemaHash, &rd.compared,
-			&snapshot, &at.Start, &at.Time, &backlog, &rd.next.BadRows, &rd.next.BadRow)
+	err := tx.QueryRow(ctx, s.sql(`SELECT id, rules, round, cleared, nonce, base, schema_hash, compared, pg_current_snapshot()::text, pg_postmaster_start_time(),
+		now(), pg_relation_size('@.marks') >> 25, b.*, set_config('search_path', $1, true) FROM @.state, (%s) b`, s.badRowsSQL()), s.Path).
+		Scan(&id, &rules, &rd.number, &rd.cleared, &rd.nonce, &rd.base, &rd.schemaHash, &rd.compared,
+			&snapshot, &at.Start, &at.Time, &backlog, &rd.next.BadRows, &rd.next.BadRow, nil)
 	if err != nil {
 		return err
 	}
@@ -92,131 +88,65 @@ func (s *Source) readState(ctx context.Context, tx pgx.Tx, rd *round) error {
 	if id != s.id || rules != s.rulesJSON {
 		return errNewRules
 	}
-	if at.Snapshot, err = sourcestate.ParseSnapshot(snapshot); err != nil {
+	if at.Snapshot, err = sourcestate.ParseSnapshot(snapshot); err != nil || s.legacy {
+		rd.unbound = errAltered
 		return err
 	}
-	rd.fingerprint, warning, err = s.fingerprint(ctx, tx)
-	rd.altered, rd.next.Warning = fingerprint != rd.fingerprint, cmp.Or(rd.next.cloneWarning(), warning)
+	found, err := s.inspect(ctx, tx, rd.rules)
+	rd.next.Warning, rd.unbound = rd.next.warning(), nil
+	for i, x := range found {
+		r := rd.rules[i]
+		if rd.next.Warning = cmp.Or(rd.next.Warning, x.warning); r.Unstable != "" {
+			rd.next.Warning = cmp.Or(rd.next.Warning, fmt.Sprintf("every round compares the whole rule for %s: %s", r.Gives, unstableAdvice(r.Unstable)))
+		}
+		if x.fingerprint != r.Fingerprint {
+			rd.unbound = errAltered
+		} else if x.problem != nil && rd.unbound == nil {
+			rd.unbound = &ruleError{r, x.problem}
+		}
+	}
 	return err
 }
 
-// unmarked returns why the marks may not cover all differences, or "".
+// unmarked returns why the marks after Pemba's position may not cover all differences, or "".
 func (s *Source) unmarked(rd *round) string {
-	switch {
-	case s.doc.Done == 0:
+	switch d := &s.doc; {
+	case d.Done == 0:
 		return "first load"
-	case rd.number < s.doc.Begun:
+	case rd.number < d.Begun, d.Ahead && !d.Position.Start.Equal(rd.next.Position.Start):
 		return "the database was restored or has failed over"
-	case rd.cleared > s.doc.Done:
+	case rd.cleared > d.Done:
 		return "Pemba was restored"
-	case s.doc.Nonce != rd.nonce && s.doc.Nonce != rd.base:
+	case rd.nonce == discontinued+d.Nonce:
+		return "the source was upgraded or copied"
+	case rd.base == discontinued+d.Nonce, d.Begun > d.Done && strings.HasPrefix(rd.base, discontinued):
+		return "the last comparison did not complete"
+	case d.Nonce != rd.nonce && d.Nonce != rd.base:
 		return "the last round came from a displaced follower or a copy of the database"
-	case rd.altered:
-		return "a table, view or trigger was altered"
 	case rd.next.BadRows > 0 && rd.schemaHash != s.schemaHash:
 		return "the schema has changed and there are bad rows"
 	}
 	return ""
 }
 
-// stamp deletes the marks that Pemba has applied, and assigns new ones to this round.
-// The need for a full comparison is itself a mark, so it survives an interruption.
+// stamp records the round, and deletes the marks that Pemba has applied.
 func (f *Follower) stamp(ctx context.Context, tx pgx.Tx, rd *round) error {
+	applied, base := after(f.swept)+" AND NOT "+after(f.doc.Position.Snapshot), f.doc.Nonce
+	if f.swept = f.doc.Position.Snapshot; f.unmarked(rd) != "" {
+		f.Reporter.Note("comparing all relationships: %s", f.unmarked(rd))
+		rd.all, rd.compared, applied, base, f.swept = true, rd.next.Position.Time, "true", discontinued+base, sourcestate.Snapshot{}
+	}
+	f.stamped = max(rd.number, f.doc.Begun) + 1
+	next := &rd.next
+	next.Begun, next.Done, next.Nonce, next.Problem, next.Ahead, next.Database = f.stamped, f.stamped, rand.Text(), "", false, f.database
+	f.audit.conclude(f, rd)
 	b := &pgx.Batch{}
 	b.Queue(indexesOnly)
-	b.Queue(f.sql("DELETE FROM @.marks WHERE round <= $1"), f.doc.Done).Exec(func(tag pgconn.CommandTag) error {
+	b.Queue(f.sql("DELETE FROM @.marks WHERE %s", applied)).Exec(func(tag pgconn.CommandTag) error {
 		f.deleted += tag.RowsAffected()
 		return nil
 	})
-	mark, why := markAll, f.unmarked(rd)
-	if why == "" && f.VerifyEvery > 0 && rd.next.Position.Time.Sub(rd.compared) >= f.VerifyEvery {
-		mark, why = markAudit, "--verify-every"
-	}
-	if why != "" {
-		f.Reporter.Note("comparing all relationships: %s", why)
-		b.Queue(f.sql("INSERT INTO @.marks (entry) VALUES ($1)"), mark)
-		b.Queue(f.sql("UPDATE @.state SET compared = now()"))
-	}
-	n := max(rd.number, f.doc.Begun) + 1
-	rd.next.Begun, rd.next.Done, rd.next.Nonce, rd.next.Problem = n, n, rand.Text(), ""
-	b.Queue(f.sql("UPDATE @.marks SET round = $1 WHERE round IS NULL"), n)
-	b.Queue(f.sql("UPDATE @.state SET round = $1, cleared = $2, fingerprint = $3, schema_hash = $4, nonce = $5, base = $6"),
-		n, f.doc.Done, rd.fingerprint, f.schemaHash, rd.next.Nonce, f.doc.Nonce)
+	b.Queue(f.sql("UPDATE @.state SET round = $1, cleared = $2, compared = $3, schema_hash = $4, nonce = $5, base = $6"),
+		f.stamped, f.doc.Done, rd.compared, f.schemaHash, next.Nonce, base)
 	return tx.SendBatch(ctx, b).Close()
-}
-
-// pendingMarks returns the keys that Pemba has not applied, by entry. If there are too many,
-// only the set of entries is complete.
-func (s *Source) pendingMarks(ctx context.Context, tx pgx.Tx) (keys map[int][]key, n int, err error) {
-	pending := s.sql("(SELECT * FROM @.marks WHERE round IS NULL UNION ALL SELECT * FROM @.marks WHERE round > %d) m WHERE entry <> %d", s.doc.Done, markToken)
-	keys = map[int][]key{}
-	read := func(query string) error {
-		b := &pgx.Batch{}
-		b.Queue(query).Query(func(rows pgx.Rows) error {
-			var entry int
-			var k key
-			_, err := pgx.ForEachRow(rows, []any{&entry, &k.resource, &k.subject}, func() error {
-				keys[entry], n = append(keys[entry], k), n+1
-				return nil
-			})
-			return err
-		})
-		b.Queue("SET LOCAL enable_seqscan TO DEFAULT") // ends indexesOnly
-		b.Queue("SET LOCAL enable_bitmapscan TO DEFAULT")
-		return tx.SendBatch(ctx, b).Close()
-	}
-	err = read(fmt.Sprintf(`SELECT DISTINCT entry, coalesce(key, '') COLLATE "C", coalesce(subject, '') COLLATE "C" FROM %s LIMIT %d`, pending, maxMarks+1))
-	if err == nil && n > maxMarks {
-		err = read("SELECT DISTINCT entry, '', '' FROM " + pending)
-	}
-	return keys, n, err
-}
-
-// readMarks converts the pending marks to scopes.
-func (s *Source) readMarks(ctx context.Context, tx pgx.Tx, rd *round) error {
-	keys, n, err := s.pendingMarks(ctx, tx)
-	if err != nil {
-		return err
-	}
-	if rd.all, rd.audit = keys[markAll] != nil, keys[markAudit] != nil; rd.all {
-		return nil // the other marks may be of earlier rules
-	}
-	rd.marked = map[sourcestate.Gives]scope{}
-	for _, r := range s.rules {
-		rd.marked[r.Gives] = scope{}
-		for _, e := range r.Entries {
-			if n > maxMarks && keys[e.Number] != nil {
-				rd.marked[r.Gives].add(key{})
-			} else if err := s.resolve(ctx, tx, e, keys[e.Number], rd.marked[r.Gives]); err != nil {
-				return fmt.Errorf("a resources query of %s: %w", r.Gives, err)
-			}
-		}
-	}
-	return nil
-}
-
-// resolve adds the marks of an entry to a scope.
-func (s *Source) resolve(ctx context.Context, tx pgx.Tx, e *entry, marks []key, sc scope) error {
-	var keys []string
-	for _, k := range marks {
-		switch {
-		case e.Key != "":
-			if k.resource != "" || e.KeyType == "text" {
-				keys = append(keys, k.resource)
-			}
-		case (e.Resource == "" || k.resource != "") && (e.Subject == "" || k.subject != ""):
-			sc.add(k)
-		}
-	}
-	if keys == nil {
-		return nil
-	}
-	found, err := collect[struct{ ID string }](ctx, tx, s.sql("SELECT DISTINCT id FROM unnest(@.find_%d($1)) id WHERE id <> '' LIMIT $2", e.Number), keys, maxMarks+1)
-	for _, resource := range found {
-		sc.add(key{resource: resource.ID})
-	}
-	if len(found) > maxMarks {
-		sc.add(key{})
-	}
-	return err
 }

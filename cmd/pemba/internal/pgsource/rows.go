@@ -62,9 +62,9 @@ func (s *Source) rowsSQL(r *rule, conditions []string) string {
 
 // readRows reads the views in the round's scope.
 func (s *Source) readRows(ctx context.Context, tx pgx.Tx, rd *round) error {
-	for _, r := range s.rules {
+	for _, r := range rd.rules {
 		if err := s.readRule(ctx, tx, rd, r); err != nil {
-			return fmt.Errorf("the rule for %s: %w", r.Gives, err)
+			return &ruleError{r, err}
 		}
 	}
 	return nil
@@ -83,6 +83,7 @@ func (s *Source) readRule(ctx context.Context, tx pgx.Tx, rd *round, r *rule) er
 		return err
 	}
 	var v row
+	sc := rd.scope(r)
 	var last key
 	fields := []any{&v.resource, &v.subject, &v.expires, &v.caveat, &v.context, &v.conflict}
 	if r.plain() {
@@ -94,7 +95,9 @@ func (s *Source) readRule(ctx context.Context, tx pgx.Tx, rd *round, r *rule) er
 		}
 		last = v.key
 		relationship, err := v.relationship(r.Gives)
-		if err == nil {
+		if _, ok := sc.match(relationship); !ok { // SQL may equate different texts
+			return nil
+		} else if err == nil {
 			err = engine.Validate(s.schema, relationship)
 		}
 		switch {
@@ -103,14 +106,20 @@ func (s *Source) readRule(ctx context.Context, tx pgx.Tx, rd *round, r *rule) er
 				s.allow(1)
 				s.Reporter.Progress("rows read", sourcestate.MaxUpdates)
 			}
-		case s.excluding[effect.Kind(r.Gives)]:
-			return fmt.Errorf("bad row (%.80q, %.80q), whose omission could grant access: %w", v.resource, v.subject, err)
+		case s.excluding[effect.Kind(r.Gives)] && !s.unreachable(relationship):
+			rd.unsafe = &ruleError{r, fmt.Errorf("bad row (%.80q, %.80q), whose omission could grant access: %w", v.resource, v.subject, err)}
 		case len(rd.bad) < maxBadRows:
 			rd.bad = append(rd.bad, badRow{v.key, r.Gives.String(), strings.ToValidUTF8(fmt.Sprintf("(%.80q, %.80q): %.300v", v.resource, v.subject, err), "?")})
 		}
 		return nil
 	})
 	return err
+}
+
+// unreachable reports whether a relationship only concerns an id that no check can name.
+func (s *Source) unreachable(r engine.Relationship) bool {
+	return key{resource: r.Resource.ID}.check() != nil ||
+		!r.Subject.IsWildcard() && !s.links[effect.KindOf(&r)] && key{subject: r.Subject.ID}.check() != nil
 }
 
 func (v *row) relationship(g sourcestate.Gives) (r engine.Relationship, err error) {
@@ -158,7 +167,7 @@ func (s *Source) recordBadRows(ctx context.Context, tx pgx.Tx, rd *round) error 
 	if rd.all { // including those of former rules
 		b.Queue(s.sql("DELETE FROM @.bad_rows"))
 	}
-	for _, r := range s.rules {
+	for _, r := range rd.rules {
 		if conditions, args := rd.scope(r).conditions("text", "text"); conditions != nil {
 			b.Queue(s.sql("DELETE FROM @.bad_rows WHERE gives = %s AND (%s)", literal(r.Gives.String()), strings.Join(conditions, " OR ")), args...)
 		}

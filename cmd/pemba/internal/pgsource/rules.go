@@ -1,6 +1,7 @@
 package pgsource
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -20,35 +21,25 @@ type Rules struct {
 	rules []*rule
 }
 
-// rule defines one kind of relationship. Its exported fields are stored in the database.
-type rule struct {
-	Number  int               `json:"number"`
-	Gives   sourcestate.Gives `json:"gives"`
-	Entries []*entry          `json:"entries"`
-	Columns map[string]string `json:"columns"` // the view's, with the types of columnTypes
-
-	query string
-	place string // file:line
+// writtenRule is what only the file says about a rule.
+type writtenRule struct {
+	place          string // file:line
+	entries        []*entry
+	short          bool // the query is built from the only entry, and these:
+	expires, where string
 }
 
-// entry says which relationships a changed row of a table can concern; if empty, all.
+// entry is an item of tables. Setup validates it, but proves the keys from the query.
 type entry struct {
-	Number   int    `json:"number"` // unique in the source, from 1
-	Resource string `json:"resource,omitempty"`
-	Subject  string `json:"subject,omitempty"`
-	Key      string `json:"key,omitempty"`
-	KeyType  string `json:"key_type,omitempty"`
-
-	table     string // quoted
-	resources string
-	place     string
+	place                  string
+	table                  string // quoted
+	resource, subject, key string // columns or expressions
 }
 
 // parser keeps the first error.
 type parser struct {
-	file    string
-	entries int
-	err     error
+	file string
+	err  error
 }
 
 // ParseRules parses a rules file. Errors name the file and line.
@@ -147,22 +138,22 @@ func (p *parser) required(n *yaml.Node, fields map[string]*yaml.Node, key string
 }
 
 func (p *parser) rule(n *yaml.Node) *rule {
-	fields := p.fields(n, "gives", "query", "tables", "table", "resource", "subject", "where")
+	fields := p.fields(n, "gives", "query", "tables", "table", "resource", "subject", "expires", "where")
 	gives, err := sourcestate.ParseGives(p.required(n, fields, "gives"))
 	if err != nil {
 		p.fail(fields["gives"], "%v", err)
 	}
-	r := &rule{Gives: gives, place: p.place(n)}
+	r := &rule{Gives: gives, written: &writtenRule{place: p.place(n)}}
 	if fields["table"] != nil {
 		p.shortRule(r, n)
 		return r
 	}
-	tables := fields["tables"]
-	if fields["query"] == nil || tables == nil || tables.Kind != yaml.MappingNode {
-		p.fail(n, "a rule needs either table, or query and the mapping tables")
+	tables := cmp.Or(fields["tables"], &yaml.Node{Kind: yaml.MappingNode})
+	if fields["query"] == nil || tables.Kind != yaml.MappingNode {
+		p.fail(n, "a rule needs either table, or query and optionally the mapping tables")
 		return r
 	}
-	r.query = p.statement(p.fields(n, "gives", "query", "tables")["query"])
+	r.Query = p.statement(p.fields(n, "gives", "query", "tables")["query"])
 	for pair := range slices.Chunk(tables.Content, 2) {
 		items := []*yaml.Node{resolved(pair[1])}
 		if items[0].Kind == yaml.SequenceNode {
@@ -176,24 +167,17 @@ func (p *parser) rule(n *yaml.Node) *rule {
 }
 
 func (p *parser) shortRule(r *rule, n *yaml.Node) {
-	fields := p.fields(n, "gives", "table", "resource", "subject", "where")
+	fields := p.fields(n, "gives", "table", "resource", "subject", "expires", "where")
 	e := p.addEntry(r, fields["table"])
-	e.Resource = p.required(n, fields, "resource")
-	r.query = "SELECT " + identifier(e.Resource) + " AS resource"
-	if !r.Gives.Wildcard || fields["subject"] != nil {
-		e.Subject = p.required(n, fields, "subject")
-		r.query += ", " + identifier(e.Subject) + " AS subject"
+	if e.resource = p.required(n, fields, "resource"); !r.Gives.Wildcard || fields["subject"] != nil {
+		e.subject = p.required(n, fields, "subject")
 	}
-	r.query += " FROM " + e.table
-	if fields["where"] != nil {
-		r.query += " WHERE (" + p.statement(fields["where"]) + "\n)"
-	}
+	r.written.short, r.written.expires, r.written.where = true, p.text(fields["expires"]), p.statement(fields["where"])
 }
 
 func (p *parser) addEntry(r *rule, table *yaml.Node) *entry {
-	p.entries++
-	e := &entry{Number: p.entries, place: p.place(table), table: pgx.Identifier(strings.SplitN(p.text(table), ".", 2)).Sanitize()}
-	r.Entries = append(r.Entries, e)
+	e := &entry{place: p.place(table), table: pgx.Identifier(strings.SplitN(p.text(table), ".", 2)).Sanitize()}
+	r.written.entries = append(r.written.entries, e)
 	return e
 }
 
@@ -202,8 +186,8 @@ func (p *parser) entry(e *entry, n *yaml.Node) {
 		return
 	}
 	f := p.fields(n, "resource", "subject", "key", "resources")
-	e.Resource, e.Subject, e.Key, e.resources = p.text(f["resource"]), p.text(f["subject"]), p.text(f["key"]), p.statement(f["resources"])
-	if direct, indirect := e.Resource+e.Subject != "", e.Key != ""; direct == indirect || indirect != (e.resources != "") {
+	e.resource, e.subject, e.key = p.text(f["resource"]), p.text(f["subject"]), p.text(f["key"])
+	if direct, indirect := e.resource+e.subject != "", e.key != ""; direct == indirect || indirect != (p.text(f["resources"]) != "") {
 		p.fail(n, "expected resource, subject or both; or key with resources; or the word all")
 	}
 }

@@ -2,6 +2,8 @@ package pgsource
 
 import (
 	"fmt"
+	"regexp"
+	"strconv"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
@@ -42,6 +44,7 @@ func (sc scope) conditions(resourceType, subjectType string) (conditions []strin
 	var resources, subjects, left, right []string
 	for _, k := range sc {
 		switch {
+		case k.resource != "" && !fits(k.resource, resourceType), k.subject != "" && !fits(k.subject, subjectType):
 		case k.subject == "":
 			resources = append(resources, k.resource)
 		case k.resource == "":
@@ -50,21 +53,39 @@ func (sc scope) conditions(resourceType, subjectType string) (conditions []strin
 			left, right = append(left, k.resource), append(right, k.subject)
 		}
 	}
+	resource, subject := "resource", "subject"
+	if resourceType == "enum" {
+		resource, resourceType = "resource::text", "text"
+	}
+	if subjectType == "enum" {
+		subject, subjectType = "subject::text", "text"
+	}
 	array := func(values []string, of string) string {
 		args = append(args, values)
 		return fmt.Sprintf("$%d::%s[]", len(args), of)
 	}
 	if resources != nil {
-		conditions = append(conditions, "resource = ANY ("+array(resources, resourceType)+")")
+		conditions = append(conditions, resource+" = ANY ("+array(resources, resourceType)+")")
 	}
 	if subjects != nil {
-		conditions = append(conditions, "subject = ANY ("+array(subjects, subjectType)+")")
+		conditions = append(conditions, subject+" = ANY ("+array(subjects, subjectType)+")")
 	}
 	if left != nil { // the planner can push ANY into a UNION, but not a join
-		conditions = append(conditions, fmt.Sprintf("resource = ANY (%[1]s) AND (resource, subject) IN (SELECT * FROM unnest(%[1]s, %[2]s))",
-			array(left, resourceType), array(right, subjectType)))
+		conditions = append(conditions, fmt.Sprintf("%[3]s = ANY (%[1]s) AND (%[3]s, %[4]s) IN (SELECT * FROM unnest(%[1]s, %[2]s))",
+			array(left, resourceType), array(right, subjectType), resource, subject))
 	}
 	return conditions, args
+}
+
+var uuidText = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+
+// fits reports whether a marked key is a value of a type, which a migration may have changed since.
+func fits(text, family string) bool {
+	if family == "bigint" {
+		_, err := strconv.ParseInt(text, 10, 64)
+		return err == nil
+	}
+	return family != "uuid" || uuidText.MatchString(text)
 }
 
 // check fails if an encoded id is too long to be stored.

@@ -3,16 +3,16 @@ package pgsource
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
 	"github.com/pemba-authz/pemba/internal/pgwriter"
 )
 
@@ -26,13 +26,15 @@ type installer struct {
 	tx       pgx.Tx
 	script   []string
 	warnings []string
-	tables   []*table
 }
 
 // Setup installs or replaces the rules, claims their relationships, and returns its SQL.
 // A dry run rolls back and claims nothing.
 func (s *Source) Setup(ctx context.Context, rules *Rules, dryRun bool) (script string, err error) {
-	s.rules = rules.rules
+	if err := s.connected(ctx, func() error { return s.checkTarget(ctx, dryRun) }); err != nil {
+		return "", err
+	}
+	s.installation = installation{Rules: rules.rules}
 	if err := s.readSchema(ctx); err != nil {
 		return "", err
 	}
@@ -46,7 +48,7 @@ func (s *Source) Setup(ctx context.Context, rules *Rules, dryRun bool) (script s
 			if err := in.addTriggers(ctx); err != nil || dryRun {
 				return cmp.Or(err, errDryRun)
 			}
-			_, err := tx.Exec(ctx, s.sql("UPDATE @.state SET id = $1"), s.id)
+			_, err := tx.Exec(ctx, s.sql("UPDATE @.state SET id = $1, %s", followedHere), s.id)
 			return err
 		})
 	}
@@ -62,6 +64,19 @@ func (s *Source) Setup(ctx context.Context, rules *Rules, dryRun bool) (script s
 		s.Reporter.Note("%s", w)
 	}
 	return strings.Join(in.script, ";\n") + ";", nil
+}
+
+// checkTarget refuses a physical clone of a database whose rounds are arriving.
+func (s *Source) checkTarget(ctx context.Context, dryRun bool) error {
+	if err := s.identify(ctx); err != nil && pgwriter.Code(err) != notPermitted {
+		return err
+	} else if err == nil && s.database.Version < 14 {
+		return fmt.Errorf("the server is PostgreSQL %d; sources need 14 or newer", s.database.Version)
+	}
+	if !dryRun && !s.Replace && s.loadBoth(ctx) == nil && s.doc.ID == s.id && !s.hasLastRound() && s.doc.Lag(time.Now()) < time.Minute {
+		return s.errCopy()
+	}
+	return nil // setup itself reports any other failure
 }
 
 // withClaim validates the rules and claims their relationships before install, so that the
@@ -90,7 +105,7 @@ func (s *Source) withClaim(ctx context.Context, install func() error) error {
 	if ctx = context.WithoutCancel(ctx); before.ID == "" {
 		err = s.Release(ctx)
 	} else {
-		s.id = before.ID
+		s.id, s.database = before.ID, before.Database
 		err = s.own(ctx, before.Owns)
 	}
 	if err != nil {
@@ -101,9 +116,9 @@ func (s *Source) withClaim(ctx context.Context, install func() error) error {
 
 // locate adds the place of the rule that the server's refusal names.
 func (s *Source) locate(err error) error {
-	for _, r := range s.rules {
+	for _, r := range s.Rules {
 		if err != nil && (strings.Contains(err.Error(), r.Gives.String()) || strings.Contains(err.Error(), `"`+r.Gives.Type+`"`)) {
-			return fmt.Errorf("%s: %w", r.place, err)
+			return fmt.Errorf("%s: %w", r.written.place, err)
 		}
 	}
 	return err
@@ -112,23 +127,31 @@ func (s *Source) locate(err error) error {
 // alter runs DDL in a transaction, again if a lock is not available.
 func (s *Source) alter(ctx context.Context, f func(pgx.Tx) error) error {
 	return s.connected(ctx, func() error {
-		for attempt := 1; ; attempt++ {
-			err := s.db.Read(ctx, f)
-			switch code := pgwriter.Code(err); {
-			case errors.Is(err, errDryRun):
-				return nil
-			case code == notPermitted:
-				return fmt.Errorf("%w; the role must own the tables, be exempt from their row security, and own the schema %s or have CREATE on the database", err, s.namespace())
-			case code != lockNotAvailable && code != deadlockDetected:
-				return err
-			case attempt == lockAttempts:
-				return fmt.Errorf("%w; the database is unchanged: try again when long transactions have ended", err)
-			case attempt == 1:
+		loop := retry.Loop{MaxAttempts: lockAttempts, Retryable: func(err error) bool {
+			return pgwriter.Code(err) == lockNotAvailable || pgwriter.Code(err) == deadlockDetected
+		}}
+		loop.Wait = func(ctx context.Context, _ time.Duration) error {
+			if loop.Failures() == 1 {
 				s.Reporter.Note("waiting for transactions that use the tables")
 			}
-			if err := migrate.Pause(ctx, time.Second); err != nil {
-				return err
-			}
+			return retry.Sleep(ctx, time.Second)
+		}
+		switch err := loop.Run(ctx, func() error {
+			return s.db.Read(ctx, func(tx pgx.Tx) error {
+				if _, err := tx.Exec(ctx, shortLocks+"; SET LOCAL jit = off"); err != nil {
+					return err
+				}
+				return f(tx)
+			})
+		}); {
+		case errors.Is(err, errDryRun):
+			return nil
+		case pgwriter.Code(err) == notPermitted:
+			return fmt.Errorf("%w; the role must own the tables, be exempt from their row security, and own the schema %s or have CREATE on the database", err, s.namespace())
+		case loop.Retryable(err):
+			return fmt.Errorf("%w; the database is unchanged: try again when long transactions have ended", err)
+		default:
+			return err
 		}
 	})
 }
@@ -139,24 +162,23 @@ func (in *installer) exec(ctx context.Context, statements ...string) error {
 		if _, err := in.tx.Conn().PgConn().ExecParams(ctx, statement, nil, nil, nil, nil).Close(); err != nil {
 			return err
 		}
+		if strings.ContainsAny(statement, "?%") { // from a rule
+			statement = "DO $$ BEGIN EXECUTE " + literal(statement) + "; END $$"
+		}
+		in.script = append(in.script, statement)
 	}
-	in.script = append(in.script, statements...)
 	return nil
 }
 
 // addViews does the part of a setup that does not block the application.
 func (in *installer) addViews(ctx context.Context) error {
-	var version int
-	if err := in.tx.QueryRow(ctx, "SELECT current_setting('server_version_num')::int / 10000").Scan(&version); err != nil {
+	if err := in.tx.QueryRow(ctx, "SHOW search_path").Scan(&in.Path); err != nil {
 		return err
 	}
-	if version < 14 {
-		return fmt.Errorf("the server is PostgreSQL %d; sources need 14 or newer", version)
-	}
-	if err := in.exec(ctx, append([]string{shortLocks, in.dropViewsSQL(), in.dropFunctionsSQL("find")}, in.baseSQL()...)...); err != nil {
+	if err := in.exec(ctx, append([]string{in.dropViewsSQL(), in.tablesSQL()}, in.functionsSQL()...)...); err != nil {
 		return err
 	}
-	for _, r := range in.rules {
+	for _, r := range in.Rules {
 		if err := in.addRule(ctx, r); err != nil {
 			return err
 		}
@@ -164,70 +186,46 @@ func (in *installer) addViews(ctx context.Context) error {
 	return nil
 }
 
+// addTriggers replaces all triggers, so that its script does not depend on the database's.
 func (in *installer) addTriggers(ctx context.Context) error {
-	if err := in.exec(ctx, in.lockSQL(in.tables), in.dropFunctionsSQL("mark|key")); err != nil {
+	tables := tablesOf(in.Rules)
+	names := slices.Sorted(maps.Keys(tables))
+	if _, err := in.tx.Exec(ctx, in.lockSQL(in.triggeredTables(), names, "'0'")); err != nil {
 		return err
 	}
-	for i, t := range in.tables {
-		if err := in.exec(ctx, in.triggerSQL(i+1, t)...); err != nil {
-			return fmt.Errorf("%s: %w", t.entries[0].place, err)
-		}
+	in.script = append(in.script, in.lockSQL(in.triggeredTables(), names, scriptPatience))
+	statements := []string{in.dropFunctionsSQL("mark|key|find"), in.marksKeySQL()}
+	for i, name := range names {
+		create, _ := in.triggerSQL(i+1, tables[name])
+		statements = append(statements, create...)
 	}
-	if _, _, err := in.fingerprint(ctx, in.tx); err != nil {
+	if err := in.store(ctx, append(statements, in.discontinueSQL()+" WHERE starts_with(rules, '[') OR NOT "+followedHere)...); err != nil {
 		return err
 	}
-	stored, err := json.Marshal(in.rules)
-	if err != nil {
-		return err
+	found, err := in.inspect(ctx, in.tx, in.Rules)
+	for _, x := range found {
+		err = cmp.Or(err, x.problem)
 	}
-	return in.exec(ctx, in.sql("UPDATE @.state SET rules = %s", literal(string(stored))))
+	return err
 }
 
-func (in *installer) addRule(ctx context.Context, r *rule) error {
-	reads, err := in.addView(ctx, r)
-	if err != nil {
-		return fmt.Errorf("%s: %w", r.place, err)
-	}
-	listed := map[uint32]bool{}
-	for _, e := range r.Entries {
-		var oid uint32
-		err := in.tx.QueryRow(ctx, "SELECT $1::text::regclass::oid", e.table).Scan(&oid)
-		if i := slices.IndexFunc(reads, func(d dependency) bool { return d.OID == oid }); i >= 0 {
-			err = in.addEntry(ctx, r, e, reads[i])
-		} else if err == nil {
-			err = fmt.Errorf("%s is not a table that the query reads; for a view, list its tables", e.table)
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", e.place, err)
-		}
-		listed[oid] = true
-	}
-	for _, d := range reads {
-		if !listed[d.OID] {
-			return fmt.Errorf("%s: the query reads %s, which needs an entry in tables", r.place, d.Name)
-		}
-	}
-	return nil
-}
-
-// Remove drops everything that setup created, and then releases the relationships.
+// Remove drops everything that setup created, and then releases the relationships, unless
+// Pemba follows another database.
 func (s *Source) Remove(ctx context.Context) error {
-	if _, err := s.readDocument(ctx); err != nil {
-		return err
-	}
-	if err := s.connected(ctx, func() error { return s.load(ctx) }); pgwriter.Code(err) == notPermitted || err != nil && s.version == 0 {
-		return err // releasing would leave the triggers behind, or there is nothing to release
-	} else if err != nil {
+	err := s.connected(ctx, func() error { return cmp.Or(s.identify(ctx), s.loadBoth(ctx)) })
+	if pgwriter.Code(err) == notPermitted {
+		return err // releasing would leave the triggers behind
+	} else if err != nil && (!errors.Is(err, errNoSource) || s.database.Table == 0) { // a dump of the schema has no row
 		return fmt.Errorf("%w; --release-only releases the relationships without the database", err)
 	}
-	if s.version != 0 && s.doc.ID != s.id {
-		s.Reporter.Note("Pemba follows another database as %s, which keeps its relationships", s.Name)
-	}
-	err := s.alter(ctx, func(tx pgx.Tx) error {
-		return (&installer{Source: s, tx: tx}).exec(ctx, slices.Concat([]string{shortLocks}, s.downSQL(), []string{s.removeSQL()})...)
+	err = s.alter(ctx, func(tx pgx.Tx) error {
+		return (&installer{Source: s, tx: tx}).exec(ctx, s.dropViewsSQL(), s.lockSQL(s.triggeredTables(), nil, "'0'"), s.dropFunctionsSQL("mark|key|find"), s.removeSQL())
 	})
-	if err != nil || s.doc.ID != s.id {
+	if err != nil || s.version == 0 {
 		return err
+	} else if !s.isFollowed() || !s.hasLastRound() {
+		s.Reporter.Note("Pemba follows another database as %s, which keeps its relationships; if that database is gone, repeat with --release-only", s.Name)
+		return nil
 	}
 	if err := s.Release(ctx); err != nil {
 		return fmt.Errorf("the triggers are removed, but the source still owns its relationships; repeat with --release-only: %w", err)

@@ -15,12 +15,29 @@ import (
 )
 
 // unstable matches built-in functions whose results change without a write.
-var unstable = regexp.MustCompile(`\b(now|age|random|\w+_timestamp|timeofday|current_setting)\(|\b(CURRENT_(DATE|TIME|TIMESTAMP|USER|ROLE)|LOCALTIME(STAMP)?|SESSION_USER)\b`)
+var unstable = regexp.MustCompile(`\b(now|age|random|(clock|statement|transaction)_timestamp|timeofday|current_setting|pg_has_role|has_\w+_privilege)\(|` +
+	`\b(CURRENT_(DATE|TIME|TIMESTAMP|USER|ROLE)|LOCALTIME(STAMP)?|SESSION_USER)\b`)
 
-// crossRow matches clauses, as pg_get_viewdef prints them, by which one row can displace or add others.
-var crossRow = regexp.MustCompile(`\b(LIMIT|OFFSET|FETCH FIRST|DISTINCT ON|OVER|WITH RECURSIVE)\b`)
+// frozenTime matches the times that PostgreSQL evaluates once, when it creates a view.
+var frozenTime = regexp.MustCompile(`(?i)([<>]=?|timestamp\w*|date)\s*'(now|today|tomorrow|yesterday)'|'(now|today|tomorrow|yesterday)'\s*(::\s*(time|date)|[<>])`)
 
-func idTypes() []string { return []string{"text", "bigint", "uuid"} }
+// zonedExpiration matches a conversion that depends on the session's time zone.
+var zonedExpiration = regexp.MustCompile(`\)::timestamp(\(\d\))? with time zone AS expires`)
+
+func unstableFunction(definition string) string {
+	return strings.Replace(unstable.FindString(withoutQuoted(definition)), "(", "()", 1)
+}
+
+func unstableAdvice(name string) string {
+	return "the result of " + name + " changes without a write, which no trigger notices. For a deadline, remove the condition, " +
+		"write `expires: ends_at` (in a query: `ends_at AS expires`), and allow `with expiration` in the schema"
+}
+
+const zoneAdvice = "name its time zone, as in ends_at::timestamp AT TIME ZONE 'UTC'"
+
+func isIDType(family string) bool {
+	return slices.Contains([]string{"text", "bigint", "uuid", "bpchar", "enum"}, family) || strings.HasSuffix(family, ".citext")
+}
 
 func (in *installer) warn(place, format string, args ...any) {
 	in.warnings = append(in.warnings, place+": warning: "+fmt.Sprintf(format, args...))
@@ -73,52 +90,63 @@ func (s *Source) checkRequired(r *rule) error {
 
 // addView creates the view of a rule and returns the tables that it reads.
 func (in *installer) addView(ctx context.Context, r *rule) (tables []dependency, err error) {
-	if err := in.checkGives(r); err != nil {
-		return nil, err
+	if err = in.checkGives(r); err == nil && r.written.short {
+		r.Query, err = in.shortQuery(ctx, r.written)
 	}
-	view := in.view(r)
-	if err := in.exec(ctx, "CREATE VIEW "+view+" AS\n"+r.query+"\n"); err != nil {
-		return nil, err
+	if err == nil {
+		err = in.exec(ctx, createViewSQL(in.view(r), r.Query))
 	}
-	if r.Columns, err = columnTypes(ctx, in.tx, view); err != nil {
-		return nil, err
+	if err == nil {
+		tables, err = in.analyze(ctx, r)
 	}
-	if err := cmp.Or(r.checkColumns(), in.checkRequired(r)); err != nil {
-		return nil, err
-	}
-	reads, err := dependencies(ctx, in.tx, view)
 	if err != nil {
 		return nil, err
 	}
-	wholeRows := slices.ContainsFunc(reads, func(d dependency) bool { return d.WholeRows })
-	byColumn := slices.ContainsFunc(r.Entries, func(e *entry) bool { return e.Resource != "" || e.Subject != "" })
-	for _, d := range reads {
-		if d.Unfit != "" {
-			return nil, fmt.Errorf("the query uses %s, which is %s: triggers cannot observe its changes", d.Name, d.Unfit)
-		}
-		if name := unstable.FindString(d.Definition); name != "" {
-			in.warn(r.place, "the result of %s changes without a write, which only a full comparison notices; for deadlines, select a column expires", strings.Replace(name, "(", "()", 1))
-		}
-		if clause := crossRow.FindString(d.Definition); clause != "" && byColumn {
-			in.warn(r.place, "with %s, a changed row can affect the relationships of other rows: revocations are missed unless its entry in tables covers them, as the entry all does", clause)
-		}
-		if d.Definition == "" {
-			d.WholeRows = wholeRows
-			tables = append(tables, d)
+	if name := cmp.Or(r.Unstable, frozenTime.FindString(r.Query)); name != "" {
+		return nil, errors.New(unstableAdvice(name))
+	}
+	var definition, zone string
+	err = in.tx.QueryRow(ctx, "SELECT pg_get_viewdef($1::text::regclass), current_setting('TimeZone')", in.view(r)).Scan(&definition, &zone)
+	if zonedExpiration.MatchString(definition) && !strings.HasSuffix(zone, "UTC") && zone != "GMT" {
+		err = fmt.Errorf("the cast of expires assumes the database's time zone, %s; %s", zone, zoneAdvice)
+	}
+	return tables, cmp.Or(err, in.checkRequired(r))
+}
+
+func (in *installer) shortQuery(ctx context.Context, w *writtenRule) (string, error) {
+	e := w.entries[0]
+	types, err := columnTypes(ctx, in.tx, e.table)
+	var columns []string
+	for _, c := range [][2]string{{e.resource, "resource"}, {e.subject, "subject"}, {w.expires, "expires"}} {
+		if c[0] != "" {
+			columns = append(columns, columnOrExpression(c[0], types)+" AS "+c[1])
 		}
 	}
-	_, err = in.tx.Exec(ctx, "SELECT FROM "+view+" LIMIT 0") // checks privileges and row security
-	return tables, err
+	query := "SELECT " + strings.Join(columns, ", ") + " FROM " + e.table
+	if w.where != "" {
+		query += " WHERE (" + w.where + "\n)"
+	}
+	return query, err
+}
+
+// columnOrExpression takes a single word for a column, because SQL would accept "user".
+func columnOrExpression(text string, columns map[string]string) string {
+	if columns[text] != "" || !strings.ContainsAny(text, ` ()'"|:.+-*/[`) {
+		return identifier(text)
+	}
+	return "(" + text + "\n)"
 }
 
 func (r *rule) checkColumns() error {
-	allowed := map[string][]string{"resource": idTypes(), "subject": idTypes(), "expires": {"timestamptz"}, "caveat": {"text"}, "context": {"jsonb"}}
+	allowed := map[string]string{"resource": "text", "subject": "text", "expires": "timestamptz", "caveat": "text", "context": "jsonb"}
 	for _, name := range slices.Sorted(maps.Keys(r.Columns)) {
-		if allowed[name] == nil {
+		switch have, want := r.Columns[name], allowed[name]; {
+		case want == "":
 			return fmt.Errorf("the query has a column %q; expected resource, subject, expires, caveat or context", name)
-		}
-		if !slices.Contains(allowed[name], r.Columns[name]) {
-			return fmt.Errorf("the column %s has type %s; cast it to %s", name, r.Columns[name], strings.Join(allowed[name], " or "))
+		case name == "expires" && (have == "timestamp" || have == "date"):
+			return fmt.Errorf("the column expires has type %s; %s", have, zoneAdvice)
+		case have != want && (want != "text" || !isIDType(have)):
+			return fmt.Errorf("the column %s has type %s; cast it to %s", name, have, want)
 		}
 	}
 	switch {
@@ -134,45 +162,77 @@ func (r *rule) checkColumns() error {
 	return nil
 }
 
-func (in *installer) addEntry(ctx context.Context, r *rule, e *entry, d dependency) error {
-	types, err := columnTypes(ctx, in.tx, d.Name)
+func (in *installer) addRule(ctx context.Context, r *rule) error {
+	tables, err := in.addView(ctx, r)
 	if err != nil {
+		return fmt.Errorf("%s: %w", r.written.place, err)
+	}
+	places := map[string]string{}
+	for _, e := range r.written.entries {
+		name, err := in.checkEntry(ctx, e, tables, r.written.short)
+		if err != nil {
+			return fmt.Errorf("%s: %w", e.place, err)
+		}
+		places[name] = e.place
+	}
+	for _, w := range r.Watches {
+		if places[w.Table] == "" && len(places) > 0 && !r.written.short {
+			return fmt.Errorf("%s: the query reads %s, which needs an entry in tables; or omit tables", r.written.place, w.Table)
+		}
+		if err := in.warnOfCost(ctx, cmp.Or(places[w.Table], r.written.place), r, w, tables); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkEntry returns the qualified name of an entry's table.
+func (in *installer) checkEntry(ctx context.Context, e *entry, tables []dependency, short bool) (string, error) {
+	var oid uint32
+	if err := in.tx.QueryRow(ctx, "SELECT $1::text::regclass::oid", e.table).Scan(&oid); err != nil || short {
+		return "", err
+	}
+	i := slices.IndexFunc(tables, func(d dependency) bool { return d.OID == oid })
+	if i < 0 {
+		return "", fmt.Errorf("%s is not a table that the query reads; for a view, list its tables", e.table)
+	}
+	for _, key := range []string{e.resource, e.subject, e.key} {
+		if key != "" && in.typeOf(ctx, tables[i].Name, columnOrExpression(key, tables[i].Types)) == "" {
+			return "", fmt.Errorf("%s has no column %q, nor is that an expression on its columns", tables[i].Name, key)
+		}
+	}
+	return tables[i].Name, nil
+}
+
+// warnOfCost says if a change to a table reads more than the affected rows.
+func (in *installer) warnOfCost(ctx context.Context, place string, r *rule, w watch, tables []dependency) error {
+	if w.Keys == [2]string{} {
+		var plans []struct {
+			Plan struct {
+				Rows float64 `json:"Plan Rows"`
+			}
+		}
+		err := in.tx.QueryRow(ctx, "EXPLAIN (FORMAT json) TABLE "+in.view(r)).Scan(&plans)
+		if err == nil {
+			in.warn(place, "setup cannot prove which relationships a row of %s affects, so every change to that table compares the whole rule "+
+				"(an estimated %.0f rows), and tokens wait for that", w.Table, plans[0].Plan.Rows)
+		}
 		return err
 	}
-	var keys []string
-	for _, k := range []struct{ column, compared string }{{e.Resource, r.Columns["resource"]}, {e.Subject, r.Columns["subject"]}, {e.Key, "text"}} {
-		switch have := types[k.column]; {
-		case k.column == "":
-			continue
-		case have == "":
-			return fmt.Errorf("%s has no column %q", d.Name, k.column)
-		case k.compared == "":
-			return errors.New("a rule for a wildcard has no subject")
-		case !slices.Contains(idTypes(), have):
-			return fmt.Errorf("the column %q has type %s; keys are text, integers or UUIDs", k.column, have)
-		case have != k.compared && k.compared != "text":
-			return fmt.Errorf("the column %q has type %s, but the query gives %s; name the column that holds the id itself", k.column, have, k.compared)
-		case have != k.compared && e.Key == "":
-			in.warn(e.place, "the column %q has type %s, but the query gives text: changes are missed unless it holds the id itself", k.column, have)
+	var keys, forms []string
+	types := tables[slices.IndexFunc(tables, func(d dependency) bool { return d.Name == w.Table })].Types
+	for _, key := range slices.DeleteFunc(w.Keys[:], func(k string) bool { return k == "" }) {
+		if m := plainColumn.FindStringSubmatch(key); m != nil && strings.HasSuffix(types[unquote(m[1])], "text") {
+			key = m[1]
 		}
-		keys = append(keys, k.column)
-	}
-	i := slices.IndexFunc(in.tables, func(t *table) bool { return t.name == d.Name })
-	if i < 0 {
-		i, in.tables = len(in.tables), append(in.tables, &table{name: d.Name})
-	}
-	t := in.tables[i]
-	t.entries, t.columns, t.wholeRows = append(t.entries, e), slices.Concat(t.columns, d.Columns, keys), t.wholeRows || d.WholeRows
-	if e.Key != "" {
-		e.KeyType = types[e.Key]
-		return in.exec(ctx, in.sql("CREATE FUNCTION @.find_%d(%s[]) RETURNS text[] LANGUAGE sql STABLE RETURN ARRAY(\n%s\n)::%s[]::text[]",
-			e.Number, e.KeyType, e.resources, r.Columns["resource"]))
+		key = strings.ReplaceAll(key, rowAlias+".", "")
+		keys, forms = append(keys, key), append(forms, key, "("+key+")")
 	}
 	var indexed bool
-	err = in.tx.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = indkey[0]
-		WHERE indrelid = $1::text::regclass AND attname = ANY ($2::text[]))`, d.Name, keys).Scan(&indexed)
-	if !indexed && len(keys) > 0 {
-		in.warn(e.place, "%s has no index on %s, so rounds read the whole table", d.Name, strings.Join(keys, " or "))
+	err := in.tx.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_index WHERE indrelid = $1::text::regclass AND pg_get_indexdef(indexrelid, 1, false) = ANY ($2::text[]))`,
+		w.Table, forms).Scan(&indexed)
+	if !indexed {
+		in.warn(place, "%s has no index on %s, so rounds read the whole table", w.Table, strings.Join(keys, " or "))
 	}
 	return err
 }

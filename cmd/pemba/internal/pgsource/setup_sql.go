@@ -1,165 +1,202 @@
 package pgsource
 
 import (
-	"cmp"
-	"fmt"
-	"slices"
 	"strings"
+
+	"github.com/pemba-authz/pemba/internal/namecode"
 )
+
+// The statements in this file are also printed for migration tools, some of which replace question
+// marks and percent signs. They leave no setting changed.
 
 // shortLocks is below the default deadlock_timeout, so that setup yields to the application.
 const shortLocks = "SET LOCAL lock_timeout = '200ms'"
 
-// DownSQL drops the views and triggers, which block some migrations. token() keeps working.
-// Views go first: waiting for a round must not keep the application's tables locked.
-func (s *Source) DownSQL() string { return strings.Join(s.downSQL(), ";\n") }
+// scriptPatience is how long a migration waits for other transactions.
+const scriptPatience = "'1 minute'"
 
-func (s *Source) downSQL() []string {
-	return []string{s.dropViewsSQL(), s.dropFunctionsSQL("find"), s.lockSQL(nil), s.dropFunctionsSQL("mark|key")}
+// bindingLock is the key of the advisory lock of whoever changes the views or triggers.
+const bindingLock = "hashtext('@ binding')"
+
+// DownSQL drops the views and triggers, which block some migrations. token() keeps working.
+func (s *Source) DownSQL() string {
+	return strings.Join([]string{s.dropViewsSQL(), s.lockSQL(s.triggeredTables(), nil, scriptPatience), s.dropFunctionsSQL("mark|key|find")}, ";\n")
 }
 
+// dropViewsSQL precedes the locks on tables: waiting for a round must not block the application.
 func (s *Source) dropViewsSQL() string {
 	return s.sql(`DO $$ DECLARE o text; BEGIN
-  FOR o IN SELECT oid::regclass FROM pg_class WHERE relnamespace = to_regnamespace('@') AND relname ~ '^rule_[0-9]+$' LOOP
+  PERFORM pg_advisory_xact_lock(` + bindingLock + `);
+  FOR o IN SELECT oid::regclass FROM pg_class WHERE relnamespace = to_regnamespace('@') AND relname ~ '^(rule_[0-9]+|suspended)$' LOOP
     EXECUTE 'DROP VIEW ' || o;
   END LOOP;
 END $$`)
 }
 
-// dropFunctionsSQL also drops the triggers that call the functions.
+// dropFunctionsSQL drops the numbered functions with some prefixes, and the triggers that call them.
 func (s *Source) dropFunctionsSQL(prefixes string) string {
 	return s.sql(`DO $$ DECLARE o text; BEGIN
-  FOR o IN SELECT oid::regprocedure FROM pg_proc WHERE pronamespace = to_regnamespace('@') AND proname ~ '^(%s)_[0-9_]+$' LOOP
-    EXECUTE 'DROP FUNCTION ' || o || CASE WHEN o LIKE '%%()' THEN ' CASCADE' ELSE '' END;
+  FOR o IN SELECT oid::regprocedure FROM pg_proc WHERE pronamespace = to_regnamespace('@') AND proname ~ '^(%s)(_[0-9]+)*$' LOOP
+    EXECUTE 'DROP FUNCTION ' || o || CASE right(o, 2) WHEN '()' THEN ' CASCADE' ELSE '' END;
   END LOOP;
 END $$`, prefixes)
 }
 
-// lockSQL locks the tables that lose or get triggers. The application queues behind a lock
-// request, so none is made behind a long transaction. All waits share one limit, so that
-// they end before a statement of the application looks for a deadlock.
-func (s *Source) lockSQL(tables []*table) string {
+func (s *Source) triggeredTables() string {
+	return s.sql("ARRAY(SELECT tgrelid FROM pg_trigger WHERE starts_with(tgname, '@:'))")
+}
+
+func (s *Source) lockSQL(losing string, getting []string, patience string) string {
+	return "DO $$ " + lockBlock(losing, getting, patience) + " $$"
+}
+
+// lockBlock locks the tables that lose or get triggers. The application queues behind a lock
+// request, so none is made behind a long transaction. The waits of an attempt share one limit, so
+// that they end before a statement of the application looks for a deadlock.
+func lockBlock(losing string, getting []string, patience string) string {
 	var names []string
-	for _, t := range tables {
-		names = append(names, strings.ReplaceAll(literal(t.name), "$", `\x24`))
+	for _, name := range getting {
+		names = append(names, literal(name))
 	}
-	return s.sql(`DO $$ DECLARE
-  losing oid[] := ARRAY(SELECT tgrelid FROM pg_trigger WHERE starts_with(tgname, '@:'));
-  tables oid[] := losing || ARRAY(SELECT coalesce(relid, n)::oid FROM unnest(ARRAY[%s]::regclass[]) n LEFT JOIN pg_partition_tree(n) ON true);
-  holders text[] := ARRAY(SELECT virtualtransaction FROM pg_locks JOIN pg_database d ON d.oid = database
-    WHERE datname = current_database() AND pid IS DISTINCT FROM pg_backend_pid() AND relation = ANY (tables) AND mode <> 'SIReadLock'
+	return `DECLARE
+  losing oid[] := ` + losing + `;
+  locked oid[] := losing || ARRAY(SELECT coalesce(relid, n)::oid FROM unnest(ARRAY[` + strings.Join(names, ", ") + `]::regclass[]) n LEFT JOIN pg_partition_tree(n) ON true);
+  ending timestamptz := clock_timestamp() + ` + patience + `;
+  saved text := current_setting('lock_timeout'); holders text[]; deadline timestamptz; t oid;
+BEGIN LOOP BEGIN
+  holders := ARRAY(SELECT virtualtransaction FROM pg_locks JOIN pg_database d ON d.oid = database
+    WHERE datname = current_database() AND pid IS DISTINCT FROM pg_backend_pid() AND relation = ANY (locked) AND mode <> 'SIReadLock' AND granted
     AND (relation = ANY (losing) OR mode NOT IN ('AccessShareLock', 'RowShareLock')));
-  saved text := current_setting('lock_timeout'); deadline timestamptz; t oid;
-BEGIN
   PERFORM pg_sleep(0.2) WHERE holders <> '{}';
   IF EXISTS (SELECT FROM pg_locks WHERE virtualtransaction = ANY (holders) AND mode <> 'SIReadLock') THEN
     RAISE lock_not_available USING MESSAGE = 'a long transaction uses the tables';
   END IF;
   deadline := clock_timestamp() + interval '200ms';
-  FOR t IN SELECT oid FROM pg_class WHERE oid = ANY (tables) AND relkind IN ('r', 'p') ORDER BY relispartition, random() LOOP
+  FOR t IN SELECT oid FROM pg_class WHERE oid = ANY (locked) AND relkind IN ('r', 'p') ORDER BY relispartition, random() LOOP
     PERFORM set_config('lock_timeout', greatest(1, 1000 * extract(epoch FROM deadline - clock_timestamp()))::int::text, true);
     EXECUTE 'LOCK ONLY ' || t::regclass || CASE WHEN t = ANY (losing) THEN '' ELSE ' IN SHARE ROW EXCLUSIVE MODE' END;
   END LOOP;
   PERFORM set_config('lock_timeout', saved, true);
-END $$`, strings.Join(names, ", "))
+  EXIT;
+EXCEPTION WHEN lock_not_available THEN
+  IF clock_timestamp() >= ending THEN RAISE; END IF;
+  PERFORM pg_sleep(0.3);
+END; END LOOP; END`
 }
 
-// baseSQL creates what does not depend on the rules. Every table has a replica identity,
-// which a publication FOR ALL TABLES requires. Vacuum must not truncate marks: its exclusive
-// lock would fail writes that have a short lock_timeout.
-func (s *Source) baseSQL() []string {
-	return []string{s.sql(`DO $$ BEGIN
+// tablesSQL creates the tables. Each has a replica identity, which a publication requires, and
+// none changes while it is published. Vacuum must not truncate marks: its exclusive lock would
+// fail writes that have a short lock_timeout.
+func (s *Source) tablesSQL() string {
+	return s.sql(`DO $$ DECLARE created bool := to_regclass('@.state') IS NULL; publication text; BEGIN
   IF to_regnamespace('@') IS NULL THEN
     CREATE SCHEMA @;
     COMMENT ON SCHEMA @ IS 'created by pemba source';
   END IF;
-  IF to_regclass('@.marks') IS NULL THEN
+  IF created THEN
     CREATE TABLE @.state (id text PRIMARY KEY DEFAULT gen_random_uuid(), rules text, round bigint DEFAULT 0, cleared bigint DEFAULT 0,
       nonce text DEFAULT '', base text DEFAULT '', fingerprint text DEFAULT '', schema_hash text DEFAULT '', compared timestamptz DEFAULT now());
-    INSERT INTO @.state DEFAULT VALUES;
-    CREATE TABLE @.marks (entry int NOT NULL, key text, subject text, round bigint) WITH (vacuum_truncate = false);
-    CREATE INDEX ON @.marks (round);
-    ALTER TABLE @.marks REPLICA IDENTITY FULL;
     CREATE TABLE @.bad_rows (gives text, resource text, subject text, reason text);
     ALTER TABLE @.bad_rows REPLICA IDENTITY FULL;
   END IF;
-END $$`),
-		s.sql(`CREATE OR REPLACE FUNCTION @.token() RETURNS text %s AS $$ BEGIN
-  INSERT INTO @.marks (entry) VALUES (%d);
-  RETURN concat_ws('.', 'pg.%s', (extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint,
-    (extract(epoch FROM clock_timestamp()) * 1000000)::bigint, pg_current_xact_id());
-END $$`, definer, markToken, s.Name),
-		s.sql(`CREATE OR REPLACE FUNCTION @.id(text) RETURNS text LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
-RETURN CASE WHEN $1 COLLATE "C" ~ '^(?!=_)[a-zA-Z0-9/_|=+-]*$' THEN $1 ELSE '=_' || (
-  SELECT string_agg(CASE WHEN c ~ '[a-zA-Z0-9/_|+-]' THEN c
-    ELSE regexp_replace(encode(convert_to(c, 'UTF8'), 'hex'), '(..)', E'=\\1', 'g') END, '' ORDER BY n)
-  FROM unnest(string_to_array($1 COLLATE "C", NULL)) WITH ORDINALITY u (c, n)) END`),
-		s.sql("GRANT USAGE ON SCHEMA @ TO PUBLIC"),
-		s.sql("GRANT EXECUTE ON FUNCTION @.token, @.id TO PUBLIC"),
-	}
+  INSERT INTO @.state SELECT WHERE NOT EXISTS (TABLE @.state);
+  SELECT pubname INTO publication FROM pg_publication_tables WHERE schemaname = '@';
+  IF created AND publication IS NOT NULL AND NOT %t THEN
+    RAISE USING MESSAGE = 'the publication ' || publication || ' would include the tables of @, and a subscriber that lacks them stops: '
+      'run the output of setup --print-sql --allow-publication on each subscriber, and then setup with --allow-publication';
+  END IF;
+  IF to_regclass('@.marks') IS NULL THEN
+    CREATE TABLE @.marks (entry int NOT NULL, key text, subject text, round bigint DEFAULT %[2]d, id uuid DEFAULT gen_random_uuid(),
+      PRIMARY KEY (round, id)) WITH (vacuum_truncate = false);
+  END IF;
+END $$`, s.AllowPublication, alwaysPending)
+}
+
+// marksKeySQL gives the marks of release 0.3 their key, which only a subscriber needs. It must be
+// followed by a full comparison.
+func (s *Source) marksKeySQL() string {
+	return s.sql(`DO $$ BEGIN
+  IF to_regclass('@.marks_pkey') IS NULL AND NOT EXISTS (SELECT FROM pg_publication_tables WHERE schemaname = '@') THEN
+    LOCK @.marks NOWAIT;
+    TRUNCATE @.marks;
+    DROP INDEX IF EXISTS @.marks_round_idx;
+    ALTER TABLE @.marks ALTER round SET DEFAULT %d, ADD id uuid DEFAULT gen_random_uuid(), ADD PRIMARY KEY (round, id), REPLICA IDENTITY DEFAULT;
+  END IF;
+EXCEPTION WHEN lock_not_available THEN NULL;
+END $$`, alwaysPending)
 }
 
 const definer = "LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp"
 
+// functionsSQL creates the functions that do not depend on the rules.
+func (s *Source) functionsSQL() []string {
+	const unknown = "(anyelement) RETURNS anyelement LANGUAGE plpgsql STABLE AS 'BEGIN RETURN $1; END'"
+	return []string{
+		s.sql(`CREATE OR REPLACE FUNCTION @.token() RETURNS text %s AS $$ BEGIN
+  INSERT INTO @.marks (entry, round) VALUES (%d, %s);
+  RETURN concat_ws('.', 'pg.%s', (extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint,
+    (extract(epoch FROM clock_timestamp()) * 1000000)::bigint, pg_current_xact_id());
+END $$`, definer, markToken, currentXID, s.Name),
+		s.sql("CREATE OR REPLACE FUNCTION @.id(text) RETURNS text LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE\nRETURN %s", namecode.EncodeSQL),
+		s.suspendSQL(), s.resumeSQL(),
+		s.sql("CREATE OR REPLACE FUNCTION @.any_resource" + unknown), s.sql("CREATE OR REPLACE FUNCTION @.any_subject" + unknown),
+		// A function keeps its plan, which takes longer to make than to run.
+		s.sql(`CREATE OR REPLACE FUNCTION @.objects(text[], bool[]) RETURNS TABLE (o1 bigint, o2 text, o3 text, o4 bool, o5 bool, o6 text)
+LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan SET jit = off AS $$ BEGIN RETURN QUERY ` + objectsQuery + "; END $$"),
+		s.sql(`CREATE OR REPLACE FUNCTION @.trigger_digest(int) RETURNS text LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+  SELECT encode(sha256(convert_to(ARRAY(SELECT pg_get_triggerdef(oid) FROM pg_trigger WHERE starts_with(tgname, '@:' || $1 || ':') AND tgparentid = 0
+    UNION SELECT pg_get_functiondef(oid) FROM pg_proc WHERE pronamespace = '@'::regnamespace AND starts_with(proname, 'key_' || $1 || '_')
+    ORDER BY 1)::text, 'UTF8')), 'hex') $$`),
+		s.sql("GRANT USAGE ON SCHEMA @ TO PUBLIC"),
+		s.sql("GRANT EXECUTE ON FUNCTION @.token, @.id TO PUBLIC"),
+		s.sql("REVOKE ALL ON FUNCTION @.suspend, @.resume FROM PUBLIC"),
+	}
+}
+
+// suspendSQL defines a function that frees some or all tables of the source's objects. The view
+// suspended keeps the follower from restoring them.
+func (s *Source) suspendSQL() string {
+	return s.sql(`CREATE OR REPLACE FUNCTION @.suspend(VARIADIC tables regclass[] DEFAULT NULL) RETURNS void %s AS $$ DECLARE o text; BEGIN
+  PERFORM pg_advisory_xact_lock(`+bindingLock+`);
+  CREATE OR REPLACE VIEW @.suspended AS SELECT true AS suspended;
+  FOR o IN SELECT oid::regclass FROM pg_class WHERE CASE WHEN relnamespace = '@'::regnamespace AND relname ~ '^rule_[0-9]+$' THEN
+      tables IS NULL OR EXISTS (SELECT FROM @.objects(ARRAY[oid::regclass::text], '{f}') WHERE o2 = ANY (tables::text[])) END LOOP
+    EXECUTE 'DROP VIEW ' || o;
+  END LOOP;
+  tables := ARRAY(SELECT tgrelid FROM pg_trigger WHERE starts_with(tgname, '@:') AND (tables IS NULL OR tgfoid IN
+    (SELECT tgfoid FROM pg_trigger WHERE tgrelid = ANY (tables))));
+  %s;
+  FOR o IN SELECT 'TRIGGER ' || quote_ident(tgname) || ' ON ' || tgrelid::regclass FROM pg_trigger
+      WHERE starts_with(tgname, '@:') AND tgrelid = ANY (tables) AND tgparentid = 0
+    UNION SELECT 'FUNCTION ' || p.oid::regprocedure FROM pg_proc p JOIN pg_type y ON y.oid = proargtypes[0]
+      WHERE pronamespace = '@'::regnamespace AND starts_with(proname, 'key_') AND typrelid = ANY (tables) LOOP
+    EXECUTE 'DROP ' || o;
+  END LOOP;
+END $$`, definer, lockBlock("tables", nil, scriptPatience))
+}
+
+// resumeSQL defines a function that fails a migration which has broken a rule, and otherwise lets
+// the follower bind the rules again.
+func (s *Source) resumeSQL() string {
+	return s.sql(`CREATE OR REPLACE FUNCTION @.resume() RETURNS void %s AS $$ DECLARE r record; BEGIN
+  FOR r IN SELECT rules::json->>'search_path' AS path, x.* FROM @.state, json_to_recordset(rules::json->'rules') x (number int, gives text, query text)
+      WHERE to_regclass('@.rule_' || number) IS NULL LOOP BEGIN
+    PERFORM pg_catalog.set_config('search_path', r.path || ', pg_temp', true);
+    EXECUTE 'SELECT FROM (' || r.query || E'\n) q LIMIT 0';
+  EXCEPTION WHEN syntax_error_or_access_rule_violation OR data_exception THEN
+    RAISE USING ERRCODE = SQLSTATE, MESSAGE = 'the rule for ' || r.gives || ' no longer works: ' || SQLERRM,
+      HINT = 'Instead of resume(), run pemba source setup with the new rules, or the output of its --print-sql.';
+  END; END LOOP;
+  DROP VIEW IF EXISTS @.suspended;
+END $$`, definer)
+}
+
 // removeSQL fails rather than drop an object of the application that depends on the source.
 func (s *Source) removeSQL() string {
 	return s.sql(`DO $$ BEGIN
-  DROP FUNCTION IF EXISTS @.token(), @.id(text);
+  DROP FUNCTION IF EXISTS @.token(), @.id(text), @.suspend, @.resume, @.any_resource, @.any_subject, @.objects, @.trigger_digest;
   DROP TABLE IF EXISTS @."pemba:writers", @.marks, @.bad_rows, @.state;
   REVOKE USAGE ON SCHEMA @ FROM PUBLIC;
   IF obj_description('@'::regnamespace, 'pg_namespace') = 'created by pemba source' THEN DROP SCHEMA @; END IF;
 END $$`)
-}
-
-// table is a table that gets triggers.
-type table struct {
-	name      string
-	entries   []*entry
-	columns   []string // whose updates matter
-	wholeRows bool     // all updates matter
-}
-
-// triggerSQL creates the triggers of the nth table. They read keys through functions with
-// parsed bodies, which survive the renaming of a column.
-func (s *Source) triggerSQL(n int, t *table) (statements []string) {
-	var rows []string
-	for _, e := range t.entries {
-		values := [2]string{"NULL", "NULL"}
-		for i, column := range []string{cmp.Or(e.Resource, e.Key), e.Subject} {
-			if column != "" {
-				name := s.sql("@.key_%d_%d", e.Number, i)
-				values[i] = name + "(NEW)"
-				statements = append(statements, fmt.Sprintf("CREATE FUNCTION %s(%s) RETURNS text LANGUAGE sql IMMUTABLE RETURN ($1).%s::text", name, t.name, identifier(column)))
-			}
-		}
-		rows = append(rows, fmt.Sprintf("(%d, %s, %s)", e.Number, values[0], values[1]))
-	}
-	mark, insert := s.sql("@.mark_%d()", n), s.sql("INSERT INTO @.marks (entry, key, subject) VALUES %s", strings.Join(rows, ", "))
-	onRows, onUpdate := s.sql(`"@:%d:rows"`, n), s.sql(`"@:%d:update"`, n)
-	return append(statements,
-		fmt.Sprintf(`CREATE FUNCTION %s RETURNS trigger %s AS $$ BEGIN
-  IF TG_OP <> 'INSERT' THEN %s; END IF;
-  IF TG_OP <> 'DELETE' THEN %s; END IF;
-  RETURN NULL;
-END $$`, mark, definer, strings.ReplaceAll(insert, "(NEW)", "(OLD)"), insert),
-		// Only the table's owner may attach the function, as creating a partition does.
-		"REVOKE ALL ON FUNCTION "+mark+" FROM PUBLIC",
-		fmt.Sprintf("CREATE TRIGGER %s AFTER INSERT OR DELETE ON %s FOR EACH ROW EXECUTE FUNCTION %s", onRows, t.name, mark),
-		fmt.Sprintf("CREATE TRIGGER %s AFTER UPDATE ON %s FOR EACH ROW%s EXECUTE FUNCTION %s", onUpdate, t.name, t.changed(), mark),
-		fmt.Sprintf("ALTER TABLE %s ENABLE ALWAYS TRIGGER %s, ENABLE ALWAYS TRIGGER %s", t.name, onRows, onUpdate),
-		fmt.Sprintf(`DO $$ BEGIN EXECUTE 'GRANT EXECUTE ON FUNCTION %[1]s TO ' || (SELECT string_agg(DISTINCT relowner::regrole::text, ', ')
-  FROM pg_trigger JOIN pg_class c ON c.oid = tgrelid WHERE tgfoid = '%[1]s'::regprocedure); END $$`, mark),
-	)
-}
-
-// changed returns a WHEN clause. It compares bytes: json has no equality, and citext ignores case.
-func (t *table) changed() string {
-	if t.wholeRows || len(t.columns) == 0 {
-		return ""
-	}
-	var columns []string
-	for _, c := range slices.Compact(slices.Sorted(slices.Values(t.columns))) {
-		columns = append(columns, identifier(c))
-	}
-	return fmt.Sprintf("\n  WHEN (pg_catalog.record_image_ne(ROW(OLD.%s), ROW(NEW.%s)))", strings.Join(columns, ", OLD."), strings.Join(columns, ", NEW."))
 }

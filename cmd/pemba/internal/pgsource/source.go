@@ -1,14 +1,30 @@
 // Package pgsource keeps relationships equal to views of an application's PostgreSQL tables.
 //
-// Setup (setup.go) turns a rules file (rules.go) into views, and into triggers that mark
-// the keys of changed rows. In each round the follower (follow.go) reads the views at the
-// marked keys in one snapshot (round.go), and replaces what Pemba stores there (apply.go).
-// Marks are deleted only after Pemba has recorded their round, so any step may be interrupted.
+// Setup (setup.go) stores the rules of a file (rules.go). Binding a rule (bind.go) creates its view,
+// proves which of its relationships a changed row can affect (keys.go), and installs triggers that
+// mark these keys (triggers.go). In each round the follower (follow.go) reads the views at the marked
+// keys in one snapshot (round.go), and replaces what Pemba stores there (apply.go).
+//
+// # Invariants
+//
+//   - A trigger does not fail. If it cannot compute a row's keys, it marks the table's whole rules.
+//   - Pemba's position is the snapshot of the last complete round, and only it confirms tokens. A
+//     round completes only if every rule's objects have, in that snapshot, the fingerprint with
+//     which the rule was bound (catalog.go).
+//   - A new fingerprint commits together with a mark for the whole rule. Triggers change under a
+//     lock that excludes writers, so a later commit has marks from the new ones.
+//   - Every difference between Pemba and a bound view is covered by a mark that the position does
+//     not see, unless Source.unmarked returns a reason to compare everything. Marks are deleted only
+//     when the position sees them or such a reason is recorded, so any step may be interrupted.
+//   - While a round is slow or blocked, only changes that cannot grant are written (revoke.go). Their
+//     marks remain, and a round with an older snapshot does not overwrite them.
+//   - Every write to Pemba is conditional on the version of the source's document, which names the
+//     database (identity.go) and its last round (clone.go).
 package pgsource
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -17,26 +33,29 @@ import (
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
-	"github.com/pemba-authz/pemba/internal/effect"
 	"github.com/pemba-authz/pemba/internal/pgwriter"
 	"github.com/pemba-authz/pemba/schema"
 )
 
 // Source connects one database to Pemba. It is not safe for concurrent use.
 type Source struct {
-	Name     string // must pass sourcestate.CheckName, which makes it safe in SQL
-	URL      string
-	Client   *cli.Client
-	Reporter migrate.Reporter
-	Replace  bool          // accept a database with another id
-	Patience time.Duration // replaces defaultPatience
+	Name             string // must pass sourcestate.CheckName, which makes it safe in SQL
+	URL              string
+	Client           *cli.Client
+	Reporter         migrate.Reporter
+	Replace          bool          // accept a database with another id
+	AllowPublication bool          // create tables that a publication includes
+	Patience         time.Duration // replaces defaultPatience
 
 	watchdog *time.Timer
 	stalls   int // since the last complete round
 
-	db        *pgwriter.Conn
-	id        string
-	rules     []*rule
+	db       *pgwriter.Conn
+	id       string
+	database Identity
+	nonces   [2]string // of the last two rounds
+	stamped  int64     // the number of the last round
+	installation
 	rulesJSON string
 
 	doc     Document
@@ -45,7 +64,7 @@ type Source struct {
 	schemaText, schemaHash string
 	schema                 *schema.Schema
 	scopeChecked           time.Time
-	excluding              map[effect.Kind]bool
+	usage
 }
 
 func (s *Source) namespace() string { return "pemba_" + s.Name }
@@ -57,8 +76,8 @@ func (s *Source) sql(format string, args ...any) string {
 
 func (s *Source) view(r *rule) string { return s.sql("@.rule_%d", r.Number) }
 
-func (s *Source) views() (names []string) {
-	for _, r := range s.rules {
+func (s *Source) views(rules []*rule) (names []string) {
+	for _, r := range rules {
 		names = append(names, s.view(r))
 	}
 	return names
@@ -66,25 +85,43 @@ func (s *Source) views() (names []string) {
 
 func identifier(name string) string { return pgx.Identifier{name}.Sanitize() }
 
-// literal quotes text for any value of standard_conforming_strings.
+// literal quotes text for any value of standard_conforming_strings, for dollar quotes, and for
+// tools that replace placeholders.
 func literal(text string) string {
-	return "E'" + strings.NewReplacer(`\`, `\\`, `'`, `''`).Replace(text) + "'"
+	return "E'" + strings.NewReplacer(`\`, `\\`, `'`, `''`, `$`, `\x24`, `?`, `\x3f`, `%`, `\x25`).Replace(text) + "'"
 }
 
-// connected runs f with a new connection.
-func (s *Source) connected(ctx context.Context, f func() error) (err error) {
+func (s *Source) connect(ctx context.Context) (err error) {
 	if s.db, err = pgwriter.Connect(ctx, s.URL, s.namespace(), "pemba source"); err != nil {
 		return fmt.Errorf("connecting to the primary database: %w", err)
 	}
-	defer func() { _ = s.db.Close() }() // the result of f is final
+	return nil
+}
+
+func (s *Source) disconnect() {
+	if s.db != nil {
+		_ = s.db.Close() // every transaction has ended
+		s.db = nil
+	}
+}
+
+// connected runs f with a new connection.
+func (s *Source) connected(ctx context.Context, f func() error) error {
+	if err := s.connect(ctx); err != nil {
+		return err
+	}
+	defer s.disconnect()
 	return f()
 }
 
+var errNoSource = errors.New("this database has no source")
+
 // load reads what setup stored.
 func (s *Source) load(ctx context.Context) error {
-	err := s.query(ctx, s.sql("SELECT id, rules FROM @.state"), &s.id, &s.rulesJSON)
-	if pgwriter.Code(err) == undefinedTable {
-		return cli.Refusedf("this database has no source %s: check --url, or run pemba source setup", s.Name)
+	err := s.query(ctx, s.sql("SELECT id, rules, round, ltrim(nonce, %[1]s), ltrim(base, %[1]s) FROM @.state", literal(discontinued)),
+		&s.id, &s.rulesJSON, &s.stamped, &s.nonces[0], &s.nonces[1])
+	if pgwriter.Code(err) == undefinedTable || errors.Is(err, pgx.ErrNoRows) {
+		return cli.Refusedf("%w %s: check --url, or run pemba source setup", errNoSource, s.Name)
 	}
 	if pgwriter.Code(err) == notPermitted {
 		return fmt.Errorf("%w; connect as the role that ran pemba source setup", err)
@@ -92,8 +129,8 @@ func (s *Source) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.rules = nil
-	return json.Unmarshal([]byte(s.rulesJSON), &s.rules)
+	s.installation, err = parseInstallation(s.rulesJSON)
+	return err
 }
 
 // SQLSTATE codes.
@@ -103,3 +140,6 @@ const (
 	deadlockDetected = "40P01"
 	notPermitted     = "42501"
 )
+
+// undefinedNames are the codes for a missing table, column, function, type, schema or enum label.
+var undefinedNames = []string{undefinedTable, "42703", "42883", "42704", "3F000", "22P02"}

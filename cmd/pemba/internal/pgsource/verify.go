@@ -3,10 +3,15 @@ package pgsource
 import (
 	"cmp"
 	"context"
+	"errors"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
+	"github.com/pemba-authz/pemba/internal/pgwriter"
+	"github.com/pemba-authz/pemba/internal/sourcestate"
 )
 
 // Verification is the result of Verify.
@@ -17,28 +22,49 @@ type Verification struct {
 	Pending       int      `json:"pending"` // differences that the next round applies
 	BadRows       int      `json:"bad_rows"`
 	Examples      []string `json:"examples,omitempty"`
+	Blocked       []string `json:"blocked,omitempty"` // rules whose changes do not arrive
+
+	// The differences that no alteration accounts for.
+	unexplained int
+	differing   []*rule
 }
 
 // Verify compares the views with Pemba, and writes nothing.
-func (s *Source) Verify(ctx context.Context) (Verification, error) {
+func (s *Source) Verify(ctx context.Context) (v Verification, err error) {
+	loop := retry.Loop{MaxAttempts: onceAttempts, Retryable: func(err error) bool { // a follower may be binding the rules
+		return errors.Is(err, errNewRules) || errors.Is(err, errMigrating) || pgwriter.Code(err) == lockNotAvailable
+	}}
+	err = loop.Run(ctx, func() error {
+		v = Verification{}
+		return s.verify(ctx, &v)
+	})
+	return v, err
+}
+
+func (s *Source) verify(ctx context.Context, v *Verification) error {
 	var at string
 	rd := &round{}
 	defer rd.rows.close()
 	err := s.connected(ctx, func() (err error) {
-		if err := cmp.Or(s.load(ctx), s.readSchema(ctx)); err != nil {
+		if err := cmp.Or(s.load(ctx), s.identify(ctx), s.readSchema(ctx)); err != nil {
 			return err
 		}
-		at, err = s.readAll(ctx, rd)
-		return err
+		if rd.rules, v.Blocked, err = s.boundRules(ctx); err == nil && len(rd.rules) > 0 {
+			at, err = s.readAll(ctx, rd)
+		}
+		return cmp.Or(err, rd.unsafe)
 	})
 	if err != nil {
-		return Verification{}, err
+		return err
+	}
+	if e, ok := errors.AsType[*ruleError](rd.unbound); ok {
+		v.Blocked = append(v.Blocked, e.Error())
 	}
 	var verdict migrate.Verdict
-	pending := 0
+	differs := map[sourcestate.Gives]bool{}
 	_, err = s.compare(ctx, at, rd, func(d difference) {
 		if rd.explains(d) {
-			pending++
+			v.Pending++
 			return
 		}
 		if d.wanted != nil {
@@ -47,8 +73,45 @@ func (s *Source) Verify(ctx context.Context) (Verification, error) {
 		if d.stored != nil {
 			verdict.AddSurplus(d.stored.String())
 		}
+		if g := sourcestate.GivesOf(new(d.relationship())); rd.unbound == nil && !rd.altered[g] {
+			differs[g], v.unexplained = true, v.unexplained+1
+		}
 	})
-	return Verification{rd.rows.lines, verdict.Missing, verdict.Surplus, pending, len(rd.bad), verdict.Examples}, err
+	for _, r := range rd.rules {
+		if differs[r.Gives] {
+			v.differing = append(v.differing, r)
+		}
+	}
+	v.Relationships, v.Missing, v.Surplus, v.BadRows, v.Examples = rd.rows.lines, verdict.Missing, verdict.Surplus, len(rd.bad), verdict.Examples
+	return err
+}
+
+// boundRules returns the rules whose views still mean what their queries say, and describes the others.
+func (s *Source) boundRules(ctx context.Context) (bound []*rule, blocked []string, _ error) {
+	err := s.db.Read(ctx, func(tx pgx.Tx) error {
+		in := &installer{Source: s, tx: tx}
+		found, err := in.survey(ctx)
+		for i := 0; i < len(s.Rules) && err == nil; i++ {
+			r := s.Rules[i]
+			var problem error
+			var replace bool
+			if slices.Contains(found.altered, r) {
+				replace, problem = in.resolve(ctx, new(*r))
+			}
+			if found.suspended && replace {
+				problem = s.errSuspended()
+			} else if problem == nil && (replace || r.Columns == nil) {
+				problem = errors.New("a migration has replaced what it reads, and no follower has bound it since; see pemba source status")
+			}
+			if problem == nil {
+				bound = append(bound, r)
+			} else {
+				blocked = append(blocked, (&ruleError{r, problem}).Error())
+			}
+		}
+		return err
+	})
+	return bound, blocked, err
 }
 
 // readAll reads the views, and returns a revision of Pemba whose later marks still exist.
@@ -64,8 +127,8 @@ func (s *Source) readAll(ctx context.Context, rd *round) (at string, err error) 
 			if rd.cleared > s.doc.Done && attempt < attempts {
 				return nil
 			}
-			if !rd.altered {
-				if err := s.readMarks(ctx, tx, rd); err != nil {
+			if rd.unbound == nil {
+				if err := s.readMarks(ctx, tx, rd, s.doc.Position.Snapshot); err != nil {
 					return err
 				}
 			}

@@ -20,6 +20,9 @@ PostgreSQL's own tools: PGHOST, PGUSER, PGSERVICE and the others.`,
 		setupCommand(a), followCommand(a), verifyCommand(a), statusCommand(a), removeCommand(a))
 }
 
+// minStaleness exceeds the interval of idle rounds.
+const minStaleness = 2 * time.Second
+
 const replaceUsage = "accept a database other than the one that the source has followed"
 
 func newSource(a *cli.App, c *cobra.Command) *pgsource.Source {
@@ -50,6 +53,7 @@ Requires the role admin, and ownership of the tables.`,
 	s := newSource(a, c)
 	printSQL := c.Flags().Bool("print-sql", false, "check the rules in the database, roll back, and print the SQL for a migration")
 	down := c.Flags().Bool("down", false, "with --print-sql, print the SQL that drops the views and triggers")
+	c.Flags().BoolVar(&s.AllowPublication, "allow-publication", false, "proceed although a publication will include the source's tables")
 	c.Flags().BoolVar(&s.Replace, "replace", false, replaceUsage)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if *down && !*printSQL {
@@ -94,7 +98,13 @@ moment. If several processes follow a source, one writes and the others wait to 
 	cli.SuspendFlag(c)
 	flags.BoolVar(&f.AllowDeletes, "allow-deletes", false, "let a full comparison delete most relationships of a rule")
 	flags.DurationVar(&f.VerifyEvery, "verify-every", 24*time.Hour, "interval of full comparisons that repair differences; 0 disables them")
+	staleness := flags.Duration("max-staleness", 0, "fail checks that depend on the source while its lag exceeds this; 0 removes the limit (default: unchanged)")
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if *staleness != 0 && *staleness < minStaleness {
+			return cli.Usagef("--max-staleness is %v, but must be 0 or at least %v", *staleness, minStaleness)
+		} else if flags.Changed("max-staleness") {
+			f.MaxStaleness = staleness
+		}
 		if f.VerifyEvery < 0 {
 			return cli.Usagef("--verify-every is %v, but must not be negative", f.VerifyEvery)
 		}

@@ -55,7 +55,7 @@ func statusItem(name string, d pgsource.Document) (_ cli.Item, healthy bool) {
 		state = "blocked"
 	case d.Done == 0:
 		state = "not loaded"
-	case lag > staleAfter:
+	case lag > min(staleAfter, cmp.Or(d.MaxStaleness, staleAfter)):
 		state = "stale"
 	case d.Begun > d.Done:
 		state = "applying"
@@ -66,6 +66,9 @@ func statusItem(name string, d pgsource.Document) (_ cli.Item, healthy bool) {
 	}
 	if state == "stale" {
 		lines = append(lines, "no recent round: the follower is stopped, disconnected or in a long round; see its log")
+	}
+	if d.MaxStaleness > 0 {
+		lines = append(lines, fmt.Sprintf("checks fail beyond a lag of %v", d.MaxStaleness))
 	}
 	if d.BadRows > 0 {
 		lines = append(lines, fmt.Sprintf("bad rows: %d, such as %s", d.BadRows, d.BadRow))
@@ -87,8 +90,8 @@ func statusItem(name string, d pgsource.Document) (_ cli.Item, healthy bool) {
 func verifyCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "verify NAME", Short: "Compare a source's queries with the stored relationships", Args: cli.ExactArgs(1, "NAME"),
-		Long: `Writes nothing, and exits with 3 if relationships are missing or surplus. Changes that wait
-for the next round count as pending, so it can run beside a follower.`,
+		Long: `Writes nothing, and exits with 3 if relationships are missing or surplus, or a rule is blocked.
+Changes that wait for the next round count as pending, so it can run beside a follower.`,
 	}
 	s := newSource(a, c)
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -100,8 +103,8 @@ for the next round count as pending, so it can run beside a follower.`,
 			counts := []any{v.Relationships, v.Missing, v.Surplus, v.Pending, v.BadRows}
 			summary := fmt.Sprintf("relationships: %d, missing: %d, surplus: %d, pending: %d, bad rows: %d", counts...)
 			err = a.One([]string{"relationships", "missing", "surplus", "pending", "bad_rows"},
-				cli.Item{Text: strings.Join(append([]string{summary}, v.Examples...), "\n  "), Cells: strings.Fields(fmt.Sprint(counts...)), Value: v})
-			if err == nil && v.Missing+v.Surplus > 0 {
+				cli.Item{Text: strings.Join(slices.Concat([]string{summary}, v.Blocked, v.Examples), "\n  "), Cells: strings.Fields(fmt.Sprint(counts...)), Value: v})
+			if err == nil && v.Missing+v.Surplus+len(v.Blocked) > 0 {
 				return cli.ErrNegative
 			}
 			return err

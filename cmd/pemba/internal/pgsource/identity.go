@@ -1,0 +1,70 @@
+package pgsource
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+)
+
+// Identity distinguishes a database from its dumps and logical replicas. A failover or a
+// physical restore keeps it.
+type Identity struct {
+	System   string `json:"system"` // empty if the role may not read it
+	Database uint32 `json:"database"`
+
+	// pg_upgrade changes the above, but not the oid of the table state.
+	Table   uint32 `json:"table"`
+	Version int    `json:"version"`
+}
+
+func (s *Source) identify(ctx context.Context) error {
+	var permitted bool
+	d := Identity{}
+	err := s.query(ctx, s.sql(`SELECT oid, coalesce(to_regclass('@.state')::oid, 0), current_setting('server_version_num')::int / 10000,
+		has_function_privilege('pg_control_system()', 'EXECUTE') FROM pg_database WHERE datname = current_database()`), &d.Database, &d.Table, &d.Version, &permitted)
+	if permitted {
+		err = s.query(ctx, "SELECT system_identifier::text FROM pg_control_system()", &d.System)
+	}
+	if err == nil {
+		s.database = d
+	}
+	return err
+}
+
+// isFollowed reports whether the document belongs to the connected database.
+func (s *Source) isFollowed() bool {
+	was, is := s.doc.Database, s.database
+	same := was.System == is.System && was.Database == is.Database && was.Table == is.Table
+	upgraded := was.Version < is.Version && was.Table == is.Table && s.hasLastRound()
+	return s.doc.ID == s.id && (was == Identity{} || same || upgraded)
+}
+
+// hasLastRound reports whether Pemba's last round came from the database as it was loaded.
+func (s *Source) hasLastRound() bool {
+	return s.doc.Nonce == "" || slices.Contains(s.nonces[:], s.doc.Nonce)
+}
+
+func (s *Source) checkID() error {
+	switch {
+	case s.isFollowed() || s.doc.Begun == 0 || s.Replace:
+		return nil
+	case s.doc.ID == s.id:
+		return s.errCopy()
+	}
+	return cli.Refusedf("the source %s follows another database (id %s, not %s): check --url, or use --replace with setup or follow", s.Name, s.doc.ID, s.id)
+}
+
+func (s *Source) errCopy() error {
+	return cli.Refusedf("the source %s follows another database, of which this is a copy: check --url, or use --replace with setup or follow", s.Name)
+}
+
+// loadBoth reads the document and the state, again if a follower's rounds came between them.
+func (s *Source) loadBoth(ctx context.Context) (err error) {
+	for attempt := 0; err == nil && (attempt == 0 || attempt < 50 && !s.hasLastRound()); attempt++ {
+		_, err = s.readDocument(ctx)
+		err = cmp.Or(err, s.load(ctx))
+	}
+	return err
+}

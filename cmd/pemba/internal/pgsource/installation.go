@@ -1,0 +1,73 @@
+package pgsource
+
+import (
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+	"strings"
+
+	"github.com/pemba-authz/pemba/internal/sourcestate"
+)
+
+// installation is the value of state.rules. Release 0.3 stored only an array of rules, so its
+// followers stop at this form instead of misreading the marks.
+type installation struct {
+	Path  string  `json:"search_path"` // under which the queries were written
+	Rules []*rule `json:"rules"`
+
+	legacy bool // it is from release 0.3
+}
+
+func parseInstallation(text string) (in installation, err error) {
+	if in.legacy = strings.HasPrefix(text, "["); in.legacy {
+		err = json.Unmarshal([]byte(text), &in.Rules)
+	} else {
+		err = json.Unmarshal([]byte(text), &in)
+	}
+	return in, err
+}
+
+// rule defines one kind of relationship.
+type rule struct {
+	Number int               `json:"number"`
+	Gives  sourcestate.Gives `json:"gives"`
+	Query  string            `json:"query"`
+
+	// Names has the relations that the query itself names, with the columns that it uses. After a
+	// rename, it also has the earlier ones.
+	Names map[string][]string `json:"names"`
+
+	binding
+	written *writtenRule // only during setup
+}
+
+// binding is what a rule meant when it was last bound.
+type binding struct {
+	Fingerprint string              `json:"fingerprint,omitempty"` // of the catalog; empty until a follower binds it
+	Columns     map[string]string   `json:"columns"`               // the view's, with their type families
+	Reads       map[string][]string `json:"reads"`                 // the columns by table
+	WholeRows   bool                `json:"whole_rows,omitempty"`  // other columns may matter too
+	Watches     []watch             `json:"watches"`
+	Renamed     bool                `json:"renamed,omitempty"`  // Query no longer compiles, but its view works
+	Unstable    string              `json:"unstable,omitempty"` // a function whose result changes without a write
+}
+
+// watch says which relationships a changed row of a table can affect; without keys, all.
+type watch struct {
+	Table string    `json:"table"`
+	Keys  [2]string `json:"keys"`  // expressions on rowAlias
+	Gives [2]bool   `json:"gives"` // whether the resource and the subject are determined
+
+	// With joins, the keys are not the ids. Find selects those, and lacks the innermost subquery.
+	Joins int       `json:"joins,omitempty"`
+	Find  string    `json:"find,omitempty"`
+	Types [2]string `json:"types,omitzero"` // of the keys
+}
+
+// entry is the number of the watch in marks. Rules with the same keys share their marks.
+func (w watch) entry() int {
+	return int(crc32.ChecksumIEEE(fmt.Appendf(nil, "%q %q", w.Table, w.Keys))>>2) + 2
+}
+
+// unkeyed is the entry of a table's row whose keys could not be computed.
+func unkeyed(table string) int { return -watch{Table: table}.entry() }

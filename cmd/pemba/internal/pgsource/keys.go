@@ -1,0 +1,128 @@
+package pgsource
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// The keys of a table are proved by PostgreSQL's planner. It plans the rule for one unknown
+// resource and subject. If it filters a scan by "expression = that resource", no row with another
+// value of the expression can affect the resource. A table without such a filter may be joined to
+// one that has it. These settings make every condition appear as the filter of a scan or join.
+const provingSettings = `SELECT set_config(name, CASE name WHEN 'search_path' THEN 'pg_catalog'
+	WHEN 'max_parallel_workers_per_gather' THEN '0' ELSE 'off' END, true) FROM pg_settings WHERE name IN
+	('search_path', 'max_parallel_workers_per_gather', 'constraint_exclusion', 'jit', 'quote_all_identifiers')
+	OR name ~ '^enable_(index|bitmap|tid|hashjoin|mergejoin|partition|self_join)'`
+
+var idColumns = [2]string{"resource", "subject"}
+
+// proveKeys returns the watches that cover every change to a rule's tables.
+func (in *installer) proveKeys(ctx context.Context, r *rule, tables []dependency) (watches []watch, _ error) {
+	p := &plan{tables: tables}
+	exact := !slices.ContainsFunc(tables, func(d dependency) bool { return d.Nondeterministic })
+	err := in.trial(ctx, func() error {
+		var plans []struct{ Plan planNode }
+		if _, err := in.tx.Exec(ctx, provingSettings); err != nil {
+			return err
+		}
+		if err := in.tx.QueryRow(ctx, "EXPLAIN (VERBOSE, COSTS off, FORMAT json) "+in.probeSQL(r, exact)).Scan(&plans); err != nil {
+			return err
+		}
+		p.add(plans[0].Plan)
+		for _, s := range p.scans {
+			in.proveByFilter(ctx, s)
+		}
+		for progress := exact; progress; {
+			progress = slices.ContainsFunc(p.joins, func(j join) bool {
+				return j.dependent.watch == nil && j.driver.watch != nil && !p.ambiguous(j.dependent) && !p.ambiguous(j.driver) && in.proveByJoin(ctx, j)
+			})
+		}
+		return nil
+	})
+	for i := range tables {
+		watches = append(watches, p.watchesOf(&tables[i])...)
+	}
+	return watches, err
+}
+
+// watchesOf returns one without keys unless every use of the table is proved.
+func (p *plan) watchesOf(t *dependency) (watches []watch) {
+	for _, s := range p.scans {
+		if s.table == t && (s.watch == nil || t.Aliased) {
+			watches = nil
+			break
+		} else if s.table == t && !slices.Contains(watches, *s.watch) {
+			watches = append(watches, *s.watch)
+		}
+	}
+	if watches == nil {
+		return []watch{{Table: t.Name}}
+	}
+	return watches
+}
+
+// probeSQL compares the ids by an equality under which equal values have the same text.
+func (s *Source) probeSQL(r *rule, exact bool) string {
+	var conditions []string
+	for _, column := range idColumns {
+		family, collation := r.Columns[column], ""
+		if family == "" {
+			continue
+		} else if family != "bigint" && family != "uuid" && !exact {
+			collation = ` COLLATE "C"`
+		}
+		left := column
+		if family != "bigint" && family != "uuid" && family != "bpchar" {
+			left, family = column+"::text", "text"
+		}
+		conditions = append(conditions, s.sql("%s%s = @.any_%s(NULL::%s)", left, collation, column, family))
+	}
+	return "SELECT * FROM " + s.view(r) + " WHERE " + strings.Join(conditions, " AND ")
+}
+
+func (in *installer) proveByFilter(ctx context.Context, s *scan) {
+	w := watch{Table: s.table.Name}
+	for _, sides := range equalities(s.filter) {
+		for i, column := range idColumns {
+			if key := s.own(sides[0]); key != "" && strings.HasPrefix(sides[1].String(), in.sql("@.any_%s(", column)) && in.typeOf(ctx, s.table.Name, key) != "" {
+				w.Keys[i], w.Gives[i], s.watch = key, true, &w
+			}
+		}
+	}
+}
+
+// proveByJoin uses up to two of the join's equalities.
+func (in *installer) proveByJoin(ctx context.Context, j join) bool {
+	driver := j.driver.watch
+	w := watch{Table: j.dependent.table.Name, Gives: driver.Gives}
+	var matched []string
+	for _, sides := range equalities(j.condition) {
+		key, other := j.dependent.own(sides[0]), j.driver.own(sides[1])
+		if n := len(matched); n < len(w.Keys) && plainColumn.MatchString(key) && plainColumn.MatchString(other) {
+			if family := in.typeOf(ctx, w.Table, key); slices.Contains([]string{"text", "bigint", "uuid", "bpchar"}, family) {
+				w.Keys[n], w.Types[n], matched = key, family, append(matched, other)
+			}
+		}
+	}
+	if matched == nil {
+		return false
+	}
+	selected := []string{cmp.Or(driver.Keys[0], "NULL"), cmp.Or(driver.Keys[1], "NULL")}
+	if driver.Joins > 0 && driver.Keys[1] == "" {
+		selected = selected[:1]
+	}
+	w.Find = driver.Find + fmt.Sprintf("SELECT %s FROM %s %s WHERE (%s) IN (", strings.Join(selected, ", "), driver.Table, rowAlias, strings.Join(matched, ", "))
+	w.Joins, j.dependent.watch = driver.Joins+1, &w
+	return true
+}
+
+// typeOf returns the type family of an expression on a table's row, or "" if it is invalid.
+func (in *installer) typeOf(ctx context.Context, table, x string) (family string) {
+	_ = in.trial(ctx, func() error { // any failure leaves the key unproved
+		return in.tx.QueryRow(ctx, fmt.Sprintf("SELECT %s WHERE t.oid = pg_typeof((SELECT %s\nFROM %s %s LIMIT 0))", typeFamily, x, table, rowAlias)).Scan(&family)
+	})
+	return family
+}

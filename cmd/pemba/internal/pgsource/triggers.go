@@ -1,0 +1,156 @@
+package pgsource
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// table is what all rules need from the triggers of a table.
+type table struct {
+	name      string
+	watches   []watch  // with distinct entries
+	columns   []string // whose updates matter
+	wholeRows bool     // all updates matter
+}
+
+func tablesOf(rules []*rule) map[string]*table {
+	tables := map[string]*table{}
+	for _, r := range rules {
+		for _, w := range r.Watches {
+			t := tables[w.Table]
+			if t == nil {
+				t = &table{name: w.Table}
+				tables[w.Table] = t
+			}
+			if !slices.ContainsFunc(t.watches, func(o watch) bool { return o.Keys == w.Keys }) {
+				t.watches = append(t.watches, w)
+			}
+			t.columns, t.wholeRows = append(t.columns, r.Reads[w.Table]...), t.wholeRows || r.WholeRows
+		}
+	}
+	return tables
+}
+
+// installedTriggers describes a function mark_N and the triggers that call it.
+type installedTriggers struct {
+	N      int
+	Tables []string
+	Label  string // of the statements that made them; empty if they have been altered
+}
+
+// updateTriggers gives the tables of some rules the triggers that all rules need, and with prune
+// drops all others. It locks only what it changes, unless lockAll is set.
+func (in *installer) updateTriggers(ctx context.Context, rules []*rule, prune, lockAll bool) error {
+	found, err := collect[installedTriggers](ctx, in.tx, in.sql(`SELECT n, ARRAY(SELECT DISTINCT `+qualifiedName+`
+		FROM pg_trigger JOIN pg_class c ON c.oid = tgrelid WHERE tgfoid = p.oid AND tgparentid = 0),
+		CASE split_part(note, ' ', 2) WHEN @.trigger_digest(n) THEN split_part(note, ' ', 1) ELSE '' END
+		FROM (SELECT oid, substr(proname, 6)::int AS n, obj_description(oid, 'pg_proc') AS note FROM pg_proc
+			WHERE pronamespace = '@'::regnamespace AND proname ~ '^mark_[0-9]+$' OFFSET 0) p ORDER BY n`))
+	if err != nil {
+		return err
+	}
+	var statements, getting, losing []string
+	needed, kept, last := tablesOf(in.Rules), map[string]installedTriggers{}, 0
+	for _, t := range found {
+		if last = t.N; len(t.Tables) == 1 && needed[t.Tables[0]] != nil && kept[t.Tables[0]].N == 0 {
+			kept[t.Tables[0]] = t
+		} else if prune {
+			statements, losing = append(statements, in.dropFunctionsSQL(fmt.Sprintf("(mark|key)_%d", t.N))), append(losing, in.sql("@.mark_%d", t.N))
+		}
+	}
+	if in.legacy { // its functions are numbered differently
+		statements = append(statements, in.dropFunctionsSQL("key|find"), in.marksKeySQL())
+	}
+	for _, name := range slices.Sorted(maps.Keys(tablesOf(rules))) {
+		t := kept[name]
+		if t.N == 0 {
+			last++
+			t.N = last
+		}
+		if create, label := in.triggerSQL(t.N, needed[name]); label != t.Label || lockAll {
+			statements, getting = slices.Concat(statements, []string{in.dropFunctionsSQL(fmt.Sprint("key_", t.N))}, create), append(getting, name)
+		}
+	}
+	if statements == nil {
+		return nil
+	}
+	lock := in.lockSQL(fmt.Sprintf("ARRAY(SELECT tgrelid FROM pg_trigger WHERE tgfoid = ANY ('{%s}'::regproc[]))", strings.Join(losing, ",")), getting, "'0'")
+	return in.exec(ctx, append([]string{lock}, statements...)...)
+}
+
+// triggerSQL creates the triggers of the nth table. They read keys through functions with
+// parsed bodies, which survive the renaming of a column.
+func (s *Source) triggerSQL(n int, t *table) (statements []string, label string) {
+	var keys, calls, rows []string
+	for _, w := range t.watches {
+		values := [2]string{"NULL", "NULL"}
+		for i, key := range w.Keys {
+			if key == "" {
+				continue
+			} else if !slices.Contains(keys, key) {
+				name := s.sql("@.key_%d_%d", n, len(keys))
+				body, _ := tokenize(key).requalify(rowAlias, "($1)")
+				statements = append(statements, fmt.Sprintf("CREATE FUNCTION %s(%s) RETURNS text LANGUAGE sql STABLE RETURN (%s)::text", name, t.name, body))
+				keys, calls = append(keys, key), append(calls, name+"(NEW)")
+			}
+			values[i] = fmt.Sprintf("new_keys[%d]", 1+slices.Index(keys, key))
+		}
+		rows = append(rows, fmt.Sprintf("(%d, %s, %s, xid)", w.entry(), values[0], values[1]))
+	}
+	mark, onRows, onUpdate := s.sql("@.mark_%d()", n), s.sql(`"@:%d:rows"`, n), s.sql(`"@:%d:update"`, n)
+	statements = append(statements,
+		"CREATE OR REPLACE FUNCTION "+mark+s.markBody(t, strings.Join(calls, ", "), strings.Join(rows, ", ")),
+		// Only the table's owner may attach the function, as creating a partition does.
+		"REVOKE ALL ON FUNCTION "+mark+" FROM PUBLIC",
+		fmt.Sprintf("CREATE OR REPLACE TRIGGER %s AFTER INSERT OR DELETE ON %s FOR EACH ROW EXECUTE FUNCTION %s", onRows, t.name, mark),
+		fmt.Sprintf("CREATE OR REPLACE TRIGGER %s AFTER UPDATE ON %s FOR EACH ROW%s EXECUTE FUNCTION %s", onUpdate, t.name, t.changed(), mark),
+		fmt.Sprintf("ALTER TABLE %s ENABLE ALWAYS TRIGGER %s, ENABLE ALWAYS TRIGGER %s", t.name, onRows, onUpdate),
+	)
+	label = fmt.Sprintf("%.16x", sha256.Sum256([]byte(strings.Join(statements, ";"))))
+	return append(statements, s.sql(`DO $$ BEGIN
+  EXECUTE 'GRANT EXECUTE ON FUNCTION %[1]s TO ' || (SELECT string_agg(DISTINCT relowner::regrole::text, ', ')
+    FROM pg_trigger JOIN pg_class c ON c.oid = tgrelid WHERE tgfoid = '%[1]s'::regprocedure);
+  EXECUTE 'COMMENT ON FUNCTION %[1]s IS ' || quote_literal('%[2]s ' || @.trigger_digest(%[3]d));
+END $$`, mark, label, n)), label
+}
+
+// markBody catches the errors of everything that DDL can break. That block writes nothing, so it
+// uses no subtransaction id. A subscriber that nobody follows gets no marks, as nothing would delete them.
+func (s *Source) markBody(t *table, calls, rows string) string {
+	return s.sql(` RETURNS trigger %s AS $$
+DECLARE xid bigint := %s; old_keys text[]; new_keys text[];
+BEGIN
+  BEGIN
+    IF '@.marks'::regclass IS NULL OR current_setting('session_replication_role') = 'replica' THEN
+      IF NOT EXISTS (SELECT FROM @.state WHERE %s) THEN RETURN NULL; END IF;
+    END IF;
+    IF TG_OP <> 'INSERT' THEN old_keys := ARRAY[%s]::text[]; END IF;
+    IF TG_OP <> 'DELETE' THEN new_keys := nullif(ARRAY[%s]::text[], old_keys); END IF;
+  EXCEPTION WHEN OTHERS THEN
+    IF to_regclass('@.marks') IS NOT NULL THEN INSERT INTO @.marks (entry, round) VALUES (%d, xid); END IF;
+    RETURN NULL;
+  END;
+  IF old_keys IS NOT NULL THEN INSERT INTO @.marks (entry, key, subject, round) VALUES %s; END IF;
+  IF new_keys IS NOT NULL THEN INSERT INTO @.marks (entry, key, subject, round) VALUES %s; END IF;
+  RETURN NULL;
+END $$`, definer, currentXID, followedHere, strings.ReplaceAll(calls, "(NEW)", "(OLD)"), calls, unkeyed(t.name), strings.ReplaceAll(rows, "new_", "old_"), rows)
+}
+
+// followedHere tests, or sets, that the row of state was not copied from another database.
+const followedHere = "fingerprint = tableoid::text"
+
+// changed returns a WHEN clause. It compares bytes: json has no equality, and citext ignores case.
+func (t *table) changed() string {
+	if t.wholeRows || len(t.columns) == 0 {
+		return ""
+	}
+	var columns []string
+	for _, c := range slices.Compact(slices.Sorted(slices.Values(t.columns))) {
+		columns = append(columns, identifier(c))
+	}
+	return fmt.Sprintf("\n  WHEN (pg_catalog.record_image_ne(ROW(OLD.%s), ROW(NEW.%s)))", strings.Join(columns, ", OLD."), strings.Join(columns, ", NEW."))
+}

@@ -1,0 +1,82 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/pemba-authz/pemba/internal/testenv"
+)
+
+func TestSourceRulesAreIndependent(t *testing.T) {
+	appCases(t, map[string]func(*appWorld){"held": (*appWorld).held, "slow": (*appWorld).slow, "subscriber": (*appWorld).replicatedCopy})
+}
+
+func (w *appWorld) has(want string) {
+	w.Helper()
+	testenv.Eventually(w, "Pemba has "+want, func() bool { return w.stored() == want })
+}
+
+// held blocks one rule in several ways, while another revokes and grants.
+func (w *appWorld) held() {
+	w.serve("--in-memory", "--max-token-wait", "200ms")
+	w.dial()
+	w.run("schema", "write", w.file(`definition user {}
+		definition group { relation member: user }
+		definition document {
+			relation viewer: user
+			relation banned: user | group#member
+			permission view = viewer - banned
+		}`))
+	w.exec("CREATE TABLE grants (LIKE bans); CREATE TABLE teams (LIKE bans)")
+	w.install(grantRules + "  - {gives: document#banned@group#member, table: teams, resource: doc, subject: login}")
+	w.start(w.command("follow", "app")...)
+	for _, c := range [][2]string{
+		{"INSERT INTO teams VALUES (1, repeat('x', 1025))", "DELETE FROM teams"},
+		{"SELECT pemba_app.suspend('teams')", "ALTER TABLE teams ALTER doc TYPE bigint; SELECT pemba_app.resume()"},
+		{"ALTER TABLE teams DROP login CASCADE; INSERT INTO teams VALUES (1)", "ALTER TABLE teams ADD login text"},
+		{"BEGIN; TRUNCATE teams", "COMMIT"},
+	} {
+		w.exec("DELETE FROM grants; DELETE FROM bans; INSERT INTO grants VALUES (1, 'u1'); INSERT INTO bans VALUES (2, 'u2')")
+		w.has("1#viewer@u1 2#banned@u2")
+		w.admin.exec(c[0])
+		token := w.commit("WITH b AS (UPDATE bans SET doc = 4) UPDATE grants SET doc = 3")
+		w.has("2#banned@u2 4#banned@u2")
+		if _, err := w.viewAt("1", "u1", token); err == nil {
+			w.Errorf("a token was confirmed after %s", c[0])
+		}
+		w.admin.exec(c[1])
+		w.sees(false, "1", token)
+		w.has("3#viewer@u1 4#banned@u2")
+	}
+}
+
+// slow revokes a relationship that a paused full comparison has in its snapshot.
+func (w *appWorld) slow() {
+	w.exec(`CREATE TABLE grants (LIKE bans); INSERT INTO grants VALUES (1, 'a'); INSERT INTO bans VALUES (2, 'b');
+		CREATE FUNCTION pause(int) RETURNS bool IMMUTABLE LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_xact_lock(1); RETURN true; END'`)
+	w.install(strings.Replace(grantRules, "table: bans", "table: bans, where: pause(doc)", 1))
+	w.exec("VACUUM FULL grants, bans")
+	w.exec("SELECT pg_advisory_lock(1)")
+	done := make(chan error, 1)
+	go func() { done <- w.once() }()
+	w.await("advisory", "SELECT DISTINCT locktype FROM pg_locks JOIN pg_database d ON d.oid = database WHERE NOT granted AND datname = current_database()")
+	w.exec("DELETE FROM grants")
+	w.has("2#banned@b")
+	w.exec("SELECT pg_advisory_unlock(1)")
+	if err := <-done; err != nil || w.stored() != "2#banned@b" {
+		w.Errorf("the slow round left %q: %v", w.stored(), err)
+	}
+}
+
+// replicatedCopy has the objects of a source, as a subscriber does, but nobody follows it.
+func (w *appWorld) replicatedCopy() {
+	script := w.prints("TRIGGER", w.command("setup", w.file(strings.Replace(appRules, "o.paid", "u.login NOT LIKE '%?'", 1)), "--print-sql")...)
+	w.exec(strings.NewReplacer("?", "$1", "%", "").Replace(script) + "DELETE FROM pemba_app.state")
+	w.admin.exec("SET session_replication_role = replica; INSERT INTO shares VALUES (2, 2)")
+	w.expect("0", "SELECT count(*) FROM pemba_app.marks")
+	w.refused("run pemba source setup", w.command("follow", "app")...)
+	w.exec(script)
+	w.gives("1#viewer@u1 2#viewer@u2", "-- it becomes the source")
+	w.admin.exec("DELETE FROM shares")
+	w.gives("", "-- a replicated write")
+}
