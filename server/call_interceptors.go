@@ -197,7 +197,7 @@ func (s *Server) checkMessage(ctx context.Context, req any) (*Key, error) {
 	return k, err
 }
 
-// refuseStaleCopy fails a request that decides access on a stale copy of SpiceDB. It precedes the
+// refuseStaleCopy keeps a request from deciding access on a stale import or source. It precedes the
 // handler's snapshot, which could otherwise be older than the state that was found current.
 func (s *Server) refuseStaleCopy(ctx context.Context, c *core.Call, req any) error {
 	if r, ok := req.(storeRequest); c == nil || ok && r.GetStoreId() != "" { // a store is checked when it is opened

@@ -77,6 +77,10 @@ func TestSourceLagMetric(t *testing.T) {
 			t.Errorf("with %s: %v", field, got)
 		}
 	}
+	h.transact(t.Context(), codes.OK, sourceRequest(t, "app", version, ownsViewers+`, "repaired": "1970-01-01T00:01:00Z"`))
+	if got := scrape(t, p)["pemba_source_last_repair_timestamp_seconds"].GetMetric(); len(got) != 1 || got[0].GetGauge().GetValue() != 60 {
+		t.Errorf("last repair: %v", got)
+	}
 }
 
 func TestSourceTokenReadPaths(t *testing.T) {

@@ -10,7 +10,8 @@ import (
 const (
 	// Key is the key of the document.
 	Key = "pemba-import/spicedb"
-	// VerifyHeader exempts a call from MaxStaleness, so that a stale copy can be verified.
+	// VerifyHeader exempts a call from the staleness limits of the import and of sources, so that
+	// a stale copy can be verified or synchronized.
 	VerifyHeader = "pemba-import-verify"
 	// Diverged begins the error for an import's write that could undo those of other clients.
 	Diverged = "the import could undo revocations made in Pemba"

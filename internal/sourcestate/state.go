@@ -75,14 +75,16 @@ func Parse(value []byte) (State, error) {
 	return s, nil
 }
 
-// Lag returns the age of the last complete round, or of the source if it has none.
-func (s *State) Lag(now time.Time) time.Duration {
-	since := s.Position.Time
-	if since.IsZero() {
-		since = s.Created
+// AsOf returns the time of the last complete round, or of the source's creation if it has none.
+func (s *State) AsOf() time.Time {
+	if s.Position.Time.IsZero() {
+		return s.Created
 	}
-	return max(now.Sub(since), 0)
+	return s.Position.Time
 }
+
+// Lag returns the time since AsOf.
+func (s *State) Lag(now time.Time) time.Duration { return max(now.Sub(s.AsOf()), 0) }
 
 // Gives is the kind of relationship that a rule owns. @user and @user:* are distinct kinds.
 type Gives struct {

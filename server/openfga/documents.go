@@ -107,6 +107,7 @@ type storeDocument struct {
 	// Set by imports; see import_state.go.
 	Suspended string    `json:"suspended,omitempty"`
 	StaleAt   time.Time `json:"stale_at,omitzero"`
+	AsOf      time.Time `json:"current_as_of,omitzero"`
 	Mirror    bool      `json:"mirror,omitempty"`
 }
 

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/upstream"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -34,25 +35,36 @@ func (s *Service) openAnswering(ctx context.Context, want scope) (*view, error) 
 
 // suspension returns the error of a store that must not answer now, or nil.
 func (v *view) suspension() error {
-	if !v.StaleAt.IsZero() {
-		if err := v.service.config.Replica.RequireClock(); err != nil {
-			return err
-		}
+	suspended := func(reason string) error {
+		return refuse(fga.InternalErrorCode_unavailable, "store '%s' is suspended until %s: %s", v.id, suspensionEnd(reason), reason)
 	}
-	reason := v.Suspended
-	if reason == "" && !v.StaleAt.IsZero() && v.service.config.Now().After(v.StaleAt) {
-		reason = "it has been stale since " + v.StaleAt.Format(time.RFC3339) + " (--max-staleness)"
+	if v.Suspended != "" {
+		return suspended(v.Suspended)
 	}
-	if reason == "" {
-		return nil
-	}
-	return refuse(fga.InternalErrorCode_unavailable, "store '%s' is suspended until %s: %s", v.id, suspensionEnd(reason), reason)
+	copied := v.upstream()
+	return copied.Check(v.service.config.Replica, v.service.config.Now(), func() error {
+		return suspended("it has been stale since " + v.StaleAt.Format(time.RFC3339) + " (--max-staleness)")
+	})
 }
+
+func (d *storeDocument) upstream() upstream.Copy {
+	c := upstream.Copy{Name: "the copy of OpenFGA", Remedy: "run `pemba import openfga --follow`, or after the switch `pemba openfga store resume`", StaleAt: d.StaleAt}
+	if d.Mirror || c.Limited() { // otherwise its writers have switched to Pemba
+		c.AsOf = d.AsOf
+	}
+	return c
+}
+
+// Upstream describes the import that the store follows, if any.
+func (t *State) Upstream() *upstream.Copy { return new(t.known.upstream()) }
 
 func (v *view) importState() *pembav1.ImportState {
 	state := &pembav1.ImportState{Suspended: v.Suspended}
 	if !v.StaleAt.IsZero() {
 		state.StaleAt = timestamppb.New(v.StaleAt)
+	}
+	if !v.AsOf.IsZero() {
+		state.CurrentAsOf = timestamppb.New(v.AsOf)
 	}
 	return state
 }
@@ -83,6 +95,9 @@ func (v *view) importedDocuments(ctx context.Context, r *pembav1.ImportChangesRe
 	if state := r.GetState(); state != nil {
 		if doc.Suspended = state.GetSuspended(); len(doc.Suspended) > maxSuspension {
 			return nil, invalid("state.suspended has %d bytes; at most %d are allowed", len(doc.Suspended), maxSuspension)
+		}
+		if doc.AsOf, err = timeOr(state.GetCurrentAsOf(), time.Time{}); err != nil {
+			return nil, err
 		}
 		if doc.StaleAt, err = timeOr(state.GetStaleAt(), time.Time{}); err != nil {
 			return nil, err

@@ -70,7 +70,7 @@ type Backend struct {
 
 	turns      *turns.Queue
 	seed       maphash.Seed               // for the hashes of keys in turns
-	imported   atomic.Pointer[importAt]   // see importState
+	copies     atomic.Pointer[Copies]     // see headCopies
 	suspension atomic.Pointer[suspension] // see suspensionOf
 	pages      pagedDeletes
 	sources    atomic.Pointer[Sources] // see Sources

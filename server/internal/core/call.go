@@ -34,6 +34,7 @@ type Call struct {
 	// clock. Any other method is then refused if the schema allows an expiration anywhere.
 	ClockAware bool
 	usesClock  atomic.Bool // see UseClock
+	copies     copyGate    // see CheckCurrent
 
 	Stream    bool         // the call has more than one message each way
 	Staleness atomic.Int64 // age in milliseconds of the state that was read, plus 1; 0 if no state was read, or one at a revision of the caller's choice

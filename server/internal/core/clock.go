@@ -67,13 +67,10 @@ func (s *Backend) guardExpirations(a *ReadView) {
 	if a.ClockFault = s.Replica.ClockFault(); a.ClockFault == nil {
 		return
 	}
-	next := a.Engine.Refuse
-	a.Engine.Refuse = func(r *schema.Relation) error {
+	a.alsoRefuse(func(r *schema.Relation) error {
 		if replica.ExpirationsAffect(a.Engine.Schema, r) {
 			return a.ClockFault
-		} else if next != nil {
-			return next(r)
 		}
 		return nil
-	}
+	})
 }

@@ -31,6 +31,17 @@ type ReadView struct {
 // Close releases the snapshot.
 func (a *ReadView) Close() { a.Snap.Close() }
 
+// alsoRefuse adds a condition to Engine.Refuse.
+func (a *ReadView) alsoRefuse(refuse func(*schema.Relation) error) {
+	next := a.Engine.Refuse
+	a.Engine.Refuse = func(r *schema.Relation) error {
+		if err := refuse(r); err != nil || next == nil {
+			return err
+		}
+		return next(r)
+	}
+}
+
 // Token returns the token of the snapshot.
 func (a *ReadView) Token() *v1.ZedToken { return wire.FromToken(a.Snap.Token()) }
 
@@ -59,6 +70,8 @@ func (s *Backend) viewForCall(ctx context.Context, snap *replica.Snapshot, now t
 	if err == nil && a.Engine.Schema.Type(SuspendedDefinition) != nil && s.Access.Evaluates(ctx) {
 		a.Close()
 		return nil, errSuspended
+	} else if err == nil {
+		guardCopies(ctx, a)
 	}
 	return a, err
 }

@@ -75,10 +75,10 @@ func (s *Backend) CheckMove(ctx context.Context, snap *replica.Snapshot, m store
 	} else if err := all.checkMove(m); err != nil {
 		return err
 	}
-	switch imported, err := s.importState(); {
+	switch copies, err := s.headCopies(); {
 	case err != nil:
 		return err
-	case imported.Following: // its deletes would miss the moved relationships
+	case copies.imported.Following: // its deletes would miss the moved relationships
 		return &store.MoveError{Move: m, Msg: "the relationships are copied from SpiceDB; run `pemba import spicedb --finish` first"}
 	}
 	if next == nil {

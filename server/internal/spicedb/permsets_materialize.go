@@ -1,6 +1,7 @@
 package spicedb
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -105,7 +106,7 @@ func (s *materializeService) listedAt(ctx context.Context, r *materialize.Lookup
 	if err != nil {
 		return nil, err
 	}
-	if err := followed(view); err != nil {
+	if err := cmp.Or(followed(view), s.CheckSetsCurrent(ctx, view.Schema, relationsOf(view.Schema, view.List))); err != nil {
 		view.Close()
 		return nil, err
 	}

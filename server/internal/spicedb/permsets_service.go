@@ -53,6 +53,9 @@ func (s *permissionSetsService) ReadFollowed(ctx context.Context, r *pembav1.Rea
 		list = visibleSets(ctx, list)
 	}
 	resp := &pembav1.ReadFollowedResponse{ReadAt: a.Token(), StoreId: r.StoreId}
+	if resp.Upstream, err = owner.oldestUpstream(ctx, a, r.UpstreamOf); err != nil {
+		return nil, err
+	}
 	if owner.state != nil && owner.state.Model != nil {
 		resp.ModelId = owner.state.Model.ID
 	}
@@ -200,7 +203,7 @@ func (s *permissionSetsService) ListRows(r *pembav1.ListRowsRequest, out grpc.Se
 	}
 	resp := make()
 	send := func() error {
-		if err := owner.recheck(ctx); err != nil {
+		if err := owner.recheck(ctx, view); err != nil {
 			return err
 		}
 		return out.Send(resp)

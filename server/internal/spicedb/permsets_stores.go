@@ -2,14 +2,18 @@ package spicedb
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/upstream"
 	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/openfga/model"
 	"github.com/pemba-authz/pemba/server/permsets"
@@ -59,11 +63,46 @@ func (o *setsOwner) writeList(ctx context.Context, value []byte, version store.R
 }
 
 // recheck fails if the owner has become stale during a stream, or its store was deleted or suspended.
-func (o *setsOwner) recheck(ctx context.Context) error {
+func (o *setsOwner) recheck(ctx context.Context, view *permsets.View) error {
 	if o.state == nil {
-		return o.CheckCurrent(ctx, nil, codes.Unavailable)
+		return o.CheckSetsCurrent(ctx, view.Schema, relationsOf(view.Schema, view.List))
 	}
 	return o.state.Recheck(ctx)
+}
+
+// relationsOf has nil for a permission that the schema lacks.
+func relationsOf(s *schema.Schema, list permsets.List) []*schema.Relation {
+	all := make([]*schema.Relation, len(list))
+	for i, p := range list {
+		all[i] = s.Relation(p.ResourceType, p.Permission)
+	}
+	return all
+}
+
+// oldestUpstream returns the least current copy on which the permissions depend, or nil.
+func (o *setsOwner) oldestUpstream(ctx context.Context, a *core.ReadView, permissions []*pembav1.FollowedPermission) (oldest *pembav1.Upstream, err error) {
+	list, err := toFollowed(permissions)
+	if err != nil || len(list) == 0 {
+		return nil, err
+	}
+	var all []*upstream.Copy
+	if o.state != nil {
+		all = append(all, o.state.Upstream())
+	} else {
+		copies, err := o.CopiesAt(a.Snap)
+		if err != nil {
+			return nil, err
+		}
+		all, list = copies.All, visibleSets(ctx, list)
+	}
+	relations := relationsOf(a.Engine.Schema, list)
+	for _, c := range all {
+		older := !c.AsOf.IsZero() && (oldest == nil || c.AsOf.Before(oldest.CurrentAsOf.AsTime()))
+		if older && slices.ContainsFunc(relations, func(r *schema.Relation) bool { return c.Feeds(a.Engine.Schema, r) }) {
+			oldest = &pembav1.Upstream{Name: c.Name, CurrentAsOf: timestamppb.New(c.AsOf), Remedy: c.Remedy}
+		}
+	}
+	return oldest, nil
 }
 
 // next returns the next step of a watch, or nil after an idle period.
@@ -72,7 +111,7 @@ func (o *setsOwner) next(ctx context.Context, f *permsets.Follower) (*permsets.S
 	if err != nil {
 		return nil, err
 	}
-	return step, o.recheck(ctx)
+	return step, o.recheck(ctx, f.View())
 }
 
 // reword puts a message into the names of the store's model.

@@ -161,7 +161,9 @@ type ReadFollowedRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Consistency *v1.Consistency        `protobuf:"bytes,1,opt,name=consistency,proto3" json:"consistency,omitempty"`
 	// store_id selects an OpenFGA store instead of the main schema.
-	StoreId       string `protobuf:"bytes,2,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	StoreId string `protobuf:"bytes,2,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	// upstream_of are the permissions that the response's upstream describes.
+	UpstreamOf    []*FollowedPermission `protobuf:"bytes,3,rep,name=upstream_of,json=upstreamOf,proto3" json:"upstream_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -210,6 +212,13 @@ func (x *ReadFollowedRequest) GetStoreId() string {
 	return ""
 }
 
+func (x *ReadFollowedRequest) GetUpstreamOf() []*FollowedPermission {
+	if x != nil {
+		return x.UpstreamOf
+	}
+	return nil
+}
+
 type ReadFollowedResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	ReadAt *v1.ZedToken           `protobuf:"bytes,1,opt,name=read_at,json=readAt,proto3" json:"read_at,omitempty"`
@@ -218,7 +227,9 @@ type ReadFollowedResponse struct {
 	// store_id confirms the store. Older servers ignore it in the request and omit it here.
 	StoreId string `protobuf:"bytes,3,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	// model_id is the store's newest model at read_at; empty if it has none.
-	ModelId       string `protobuf:"bytes,4,opt,name=model_id,json=modelId,proto3" json:"model_id,omitempty"`
+	ModelId string `protobuf:"bytes,4,opt,name=model_id,json=modelId,proto3" json:"model_id,omitempty"`
+	// upstream is the least current source or import on which upstream_of depends at read_at, if any.
+	Upstream      *Upstream `protobuf:"bytes,5,opt,name=upstream,proto3" json:"upstream,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -281,6 +292,77 @@ func (x *ReadFollowedResponse) GetModelId() string {
 	return ""
 }
 
+func (x *ReadFollowedResponse) GetUpstream() *Upstream {
+	if x != nil {
+		return x.Upstream
+	}
+	return nil
+}
+
+// Upstream is a system from which relationships are copied.
+type Upstream struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// name identifies it in messages.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// current_as_of is the time until which the copy has all changes.
+	CurrentAsOf *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=current_as_of,json=currentAsOf,proto3" json:"current_as_of,omitempty"`
+	// remedy says what to do if it is behind.
+	Remedy        string `protobuf:"bytes,3,opt,name=remedy,proto3" json:"remedy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Upstream) Reset() {
+	*x = Upstream{}
+	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Upstream) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Upstream) ProtoMessage() {}
+
+func (x *Upstream) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Upstream.ProtoReflect.Descriptor instead.
+func (*Upstream) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_permission_sets_service_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Upstream) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Upstream) GetCurrentAsOf() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CurrentAsOf
+	}
+	return nil
+}
+
+func (x *Upstream) GetRemedy() string {
+	if x != nil {
+		return x.Remedy
+	}
+	return ""
+}
+
 // Followed is a followed permission and how the current schema resolves it.
 type Followed struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -298,7 +380,7 @@ type Followed struct {
 
 func (x *Followed) Reset() {
 	*x = Followed{}
-	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[3]
+	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -310,7 +392,7 @@ func (x *Followed) String() string {
 func (*Followed) ProtoMessage() {}
 
 func (x *Followed) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[3]
+	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -323,7 +405,7 @@ func (x *Followed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Followed.ProtoReflect.Descriptor instead.
 func (*Followed) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_permission_sets_service_proto_rawDescGZIP(), []int{3}
+	return file_pemba_v1_permission_sets_service_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Followed) GetPermission() *FollowedPermission {
@@ -362,7 +444,7 @@ type WriteFollowedRequest struct {
 
 func (x *WriteFollowedRequest) Reset() {
 	*x = WriteFollowedRequest{}
-	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[4]
+	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -374,7 +456,7 @@ func (x *WriteFollowedRequest) String() string {
 func (*WriteFollowedRequest) ProtoMessage() {}
 
 func (x *WriteFollowedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[4]
+	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -387,7 +469,7 @@ func (x *WriteFollowedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteFollowedRequest.ProtoReflect.Descriptor instead.
 func (*WriteFollowedRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_permission_sets_service_proto_rawDescGZIP(), []int{4}
+	return file_pemba_v1_permission_sets_service_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *WriteFollowedRequest) GetFollow() []*FollowedPermission {
@@ -422,7 +504,7 @@ type WriteFollowedResponse struct {
 
 func (x *WriteFollowedResponse) Reset() {
 	*x = WriteFollowedResponse{}
-	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[5]
+	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -434,7 +516,7 @@ func (x *WriteFollowedResponse) String() string {
 func (*WriteFollowedResponse) ProtoMessage() {}
 
 func (x *WriteFollowedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[5]
+	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -447,7 +529,7 @@ func (x *WriteFollowedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteFollowedResponse.ProtoReflect.Descriptor instead.
 func (*WriteFollowedResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_permission_sets_service_proto_rawDescGZIP(), []int{5}
+	return file_pemba_v1_permission_sets_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *WriteFollowedResponse) GetWrittenAt() *v1.ZedToken {
@@ -479,7 +561,7 @@ type PermissionSetRow struct {
 
 func (x *PermissionSetRow) Reset() {
 	*x = PermissionSetRow{}
-	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -491,7 +573,7 @@ func (x *PermissionSetRow) String() string {
 func (*PermissionSetRow) ProtoMessage() {}
 
 func (x *PermissionSetRow) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -504,7 +586,7 @@ func (x *PermissionSetRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PermissionSetRow.ProtoReflect.Descriptor instead.
 func (*PermissionSetRow) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_permission_sets_service_proto_rawDescGZIP(), []int{6}
+	return file_pemba_v1_permission_sets_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PermissionSetRow) GetSet() *v1.SubjectReference {
@@ -545,7 +627,7 @@ type ListRowsRequest struct {
 
 func (x *ListRowsRequest) Reset() {
 	*x = ListRowsRequest{}
-	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[7]
+	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -557,7 +639,7 @@ func (x *ListRowsRequest) String() string {
 func (*ListRowsRequest) ProtoMessage() {}
 
 func (x *ListRowsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[7]
+	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -570,7 +652,7 @@ func (x *ListRowsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRowsRequest.ProtoReflect.Descriptor instead.
 func (*ListRowsRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_permission_sets_service_proto_rawDescGZIP(), []int{7}
+	return file_pemba_v1_permission_sets_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListRowsRequest) GetConsistency() *v1.Consistency {
@@ -624,7 +706,7 @@ type ListRowsResponse struct {
 
 func (x *ListRowsResponse) Reset() {
 	*x = ListRowsResponse{}
-	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[8]
+	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -636,7 +718,7 @@ func (x *ListRowsResponse) String() string {
 func (*ListRowsResponse) ProtoMessage() {}
 
 func (x *ListRowsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[8]
+	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -649,7 +731,7 @@ func (x *ListRowsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRowsResponse.ProtoReflect.Descriptor instead.
 func (*ListRowsResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_permission_sets_service_proto_rawDescGZIP(), []int{8}
+	return file_pemba_v1_permission_sets_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListRowsResponse) GetReadAt() *v1.ZedToken {
@@ -724,7 +806,7 @@ type WatchRowsRequest struct {
 
 func (x *WatchRowsRequest) Reset() {
 	*x = WatchRowsRequest{}
-	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[9]
+	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -736,7 +818,7 @@ func (x *WatchRowsRequest) String() string {
 func (*WatchRowsRequest) ProtoMessage() {}
 
 func (x *WatchRowsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[9]
+	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -749,7 +831,7 @@ func (x *WatchRowsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRowsRequest.ProtoReflect.Descriptor instead.
 func (*WatchRowsRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_permission_sets_service_proto_rawDescGZIP(), []int{9}
+	return file_pemba_v1_permission_sets_service_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *WatchRowsRequest) GetFollow() []*FollowedPermission {
@@ -795,7 +877,7 @@ type WatchRowsResponse struct {
 
 func (x *WatchRowsResponse) Reset() {
 	*x = WatchRowsResponse{}
-	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[10]
+	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -807,7 +889,7 @@ func (x *WatchRowsResponse) String() string {
 func (*WatchRowsResponse) ProtoMessage() {}
 
 func (x *WatchRowsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[10]
+	mi := &file_pemba_v1_permission_sets_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -820,7 +902,7 @@ func (x *WatchRowsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRowsResponse.ProtoReflect.Descriptor instead.
 func (*WatchRowsResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_permission_sets_service_proto_rawDescGZIP(), []int{10}
+	return file_pemba_v1_permission_sets_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *WatchRowsResponse) GetChangesThrough() *v1.ZedToken {
@@ -883,15 +965,22 @@ const file_pemba_v1_permission_sets_service_proto_rawDesc = "" +
 	"permission\x18\x02 \x01(\tR\n" +
 	"permission\x12!\n" +
 	"\fsubject_type\x18\x03 \x01(\tR\vsubjectType\x12\x1c\n" +
-	"\twildcards\x18\x04 \x01(\bR\twildcards\"o\n" +
+	"\twildcards\x18\x04 \x01(\bR\twildcards\"\xae\x01\n" +
 	"\x13ReadFollowedRequest\x12=\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x12\x19\n" +
-	"\bstore_id\x18\x02 \x01(\tR\astoreId\"\xaf\x01\n" +
+	"\bstore_id\x18\x02 \x01(\tR\astoreId\x12=\n" +
+	"\vupstream_of\x18\x03 \x03(\v2\x1c.pemba.v1.FollowedPermissionR\n" +
+	"upstreamOf\"\xdf\x01\n" +
 	"\x14ReadFollowedResponse\x121\n" +
 	"\aread_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\x12.\n" +
 	"\bfollowed\x18\x02 \x03(\v2\x12.pemba.v1.FollowedR\bfollowed\x12\x19\n" +
 	"\bstore_id\x18\x03 \x01(\tR\astoreId\x12\x19\n" +
-	"\bmodel_id\x18\x04 \x01(\tR\amodelId\"z\n" +
+	"\bmodel_id\x18\x04 \x01(\tR\amodelId\x12.\n" +
+	"\bupstream\x18\x05 \x01(\v2\x12.pemba.v1.UpstreamR\bupstream\"v\n" +
+	"\bUpstream\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12>\n" +
+	"\rcurrent_as_of\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\vcurrentAsOf\x12\x16\n" +
+	"\x06remedy\x18\x03 \x01(\tR\x06remedy\"z\n" +
 	"\bFollowed\x12<\n" +
 	"\n" +
 	"permission\x18\x01 \x01(\v2\x1c.pemba.v1.FollowedPermissionR\n" +
@@ -961,63 +1050,67 @@ func file_pemba_v1_permission_sets_service_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_v1_permission_sets_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pemba_v1_permission_sets_service_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_pemba_v1_permission_sets_service_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_pemba_v1_permission_sets_service_proto_goTypes = []any{
 	(RowState)(0),                 // 0: pemba.v1.RowState
 	(*FollowedPermission)(nil),    // 1: pemba.v1.FollowedPermission
 	(*ReadFollowedRequest)(nil),   // 2: pemba.v1.ReadFollowedRequest
 	(*ReadFollowedResponse)(nil),  // 3: pemba.v1.ReadFollowedResponse
-	(*Followed)(nil),              // 4: pemba.v1.Followed
-	(*WriteFollowedRequest)(nil),  // 5: pemba.v1.WriteFollowedRequest
-	(*WriteFollowedResponse)(nil), // 6: pemba.v1.WriteFollowedResponse
-	(*PermissionSetRow)(nil),      // 7: pemba.v1.PermissionSetRow
-	(*ListRowsRequest)(nil),       // 8: pemba.v1.ListRowsRequest
-	(*ListRowsResponse)(nil),      // 9: pemba.v1.ListRowsResponse
-	(*WatchRowsRequest)(nil),      // 10: pemba.v1.WatchRowsRequest
-	(*WatchRowsResponse)(nil),     // 11: pemba.v1.WatchRowsResponse
-	(*v1.Consistency)(nil),        // 12: authzed.api.v1.Consistency
-	(*v1.ZedToken)(nil),           // 13: authzed.api.v1.ZedToken
-	(*v1.SubjectReference)(nil),   // 14: authzed.api.v1.SubjectReference
-	(*v1.Cursor)(nil),             // 15: authzed.api.v1.Cursor
-	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
+	(*Upstream)(nil),              // 4: pemba.v1.Upstream
+	(*Followed)(nil),              // 5: pemba.v1.Followed
+	(*WriteFollowedRequest)(nil),  // 6: pemba.v1.WriteFollowedRequest
+	(*WriteFollowedResponse)(nil), // 7: pemba.v1.WriteFollowedResponse
+	(*PermissionSetRow)(nil),      // 8: pemba.v1.PermissionSetRow
+	(*ListRowsRequest)(nil),       // 9: pemba.v1.ListRowsRequest
+	(*ListRowsResponse)(nil),      // 10: pemba.v1.ListRowsResponse
+	(*WatchRowsRequest)(nil),      // 11: pemba.v1.WatchRowsRequest
+	(*WatchRowsResponse)(nil),     // 12: pemba.v1.WatchRowsResponse
+	(*v1.Consistency)(nil),        // 13: authzed.api.v1.Consistency
+	(*v1.ZedToken)(nil),           // 14: authzed.api.v1.ZedToken
+	(*timestamppb.Timestamp)(nil), // 15: google.protobuf.Timestamp
+	(*v1.SubjectReference)(nil),   // 16: authzed.api.v1.SubjectReference
+	(*v1.Cursor)(nil),             // 17: authzed.api.v1.Cursor
 }
 var file_pemba_v1_permission_sets_service_proto_depIdxs = []int32{
-	12, // 0: pemba.v1.ReadFollowedRequest.consistency:type_name -> authzed.api.v1.Consistency
-	13, // 1: pemba.v1.ReadFollowedResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	4,  // 2: pemba.v1.ReadFollowedResponse.followed:type_name -> pemba.v1.Followed
-	1,  // 3: pemba.v1.Followed.permission:type_name -> pemba.v1.FollowedPermission
-	1,  // 4: pemba.v1.WriteFollowedRequest.follow:type_name -> pemba.v1.FollowedPermission
-	1,  // 5: pemba.v1.WriteFollowedRequest.unfollow:type_name -> pemba.v1.FollowedPermission
-	13, // 6: pemba.v1.WriteFollowedResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	14, // 7: pemba.v1.PermissionSetRow.set:type_name -> authzed.api.v1.SubjectReference
-	14, // 8: pemba.v1.PermissionSetRow.subject:type_name -> authzed.api.v1.SubjectReference
-	0,  // 9: pemba.v1.PermissionSetRow.state:type_name -> pemba.v1.RowState
-	12, // 10: pemba.v1.ListRowsRequest.consistency:type_name -> authzed.api.v1.Consistency
-	1,  // 11: pemba.v1.ListRowsRequest.follow:type_name -> pemba.v1.FollowedPermission
-	15, // 12: pemba.v1.ListRowsRequest.optional_cursor:type_name -> authzed.api.v1.Cursor
-	13, // 13: pemba.v1.ListRowsResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	16, // 14: pemba.v1.ListRowsResponse.time:type_name -> google.protobuf.Timestamp
-	7,  // 15: pemba.v1.ListRowsResponse.rows:type_name -> pemba.v1.PermissionSetRow
-	15, // 16: pemba.v1.ListRowsResponse.after_result_cursor:type_name -> authzed.api.v1.Cursor
-	14, // 17: pemba.v1.ListRowsResponse.resolved:type_name -> authzed.api.v1.SubjectReference
-	1,  // 18: pemba.v1.WatchRowsRequest.follow:type_name -> pemba.v1.FollowedPermission
-	13, // 19: pemba.v1.WatchRowsRequest.after:type_name -> authzed.api.v1.ZedToken
-	13, // 20: pemba.v1.WatchRowsResponse.changes_through:type_name -> authzed.api.v1.ZedToken
-	16, // 21: pemba.v1.WatchRowsResponse.time:type_name -> google.protobuf.Timestamp
-	7,  // 22: pemba.v1.WatchRowsResponse.rows:type_name -> pemba.v1.PermissionSetRow
-	2,  // 23: pemba.v1.PermissionSetsService.ReadFollowed:input_type -> pemba.v1.ReadFollowedRequest
-	5,  // 24: pemba.v1.PermissionSetsService.WriteFollowed:input_type -> pemba.v1.WriteFollowedRequest
-	8,  // 25: pemba.v1.PermissionSetsService.ListRows:input_type -> pemba.v1.ListRowsRequest
-	10, // 26: pemba.v1.PermissionSetsService.WatchRows:input_type -> pemba.v1.WatchRowsRequest
-	3,  // 27: pemba.v1.PermissionSetsService.ReadFollowed:output_type -> pemba.v1.ReadFollowedResponse
-	6,  // 28: pemba.v1.PermissionSetsService.WriteFollowed:output_type -> pemba.v1.WriteFollowedResponse
-	9,  // 29: pemba.v1.PermissionSetsService.ListRows:output_type -> pemba.v1.ListRowsResponse
-	11, // 30: pemba.v1.PermissionSetsService.WatchRows:output_type -> pemba.v1.WatchRowsResponse
-	27, // [27:31] is the sub-list for method output_type
-	23, // [23:27] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	13, // 0: pemba.v1.ReadFollowedRequest.consistency:type_name -> authzed.api.v1.Consistency
+	1,  // 1: pemba.v1.ReadFollowedRequest.upstream_of:type_name -> pemba.v1.FollowedPermission
+	14, // 2: pemba.v1.ReadFollowedResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	5,  // 3: pemba.v1.ReadFollowedResponse.followed:type_name -> pemba.v1.Followed
+	4,  // 4: pemba.v1.ReadFollowedResponse.upstream:type_name -> pemba.v1.Upstream
+	15, // 5: pemba.v1.Upstream.current_as_of:type_name -> google.protobuf.Timestamp
+	1,  // 6: pemba.v1.Followed.permission:type_name -> pemba.v1.FollowedPermission
+	1,  // 7: pemba.v1.WriteFollowedRequest.follow:type_name -> pemba.v1.FollowedPermission
+	1,  // 8: pemba.v1.WriteFollowedRequest.unfollow:type_name -> pemba.v1.FollowedPermission
+	14, // 9: pemba.v1.WriteFollowedResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	16, // 10: pemba.v1.PermissionSetRow.set:type_name -> authzed.api.v1.SubjectReference
+	16, // 11: pemba.v1.PermissionSetRow.subject:type_name -> authzed.api.v1.SubjectReference
+	0,  // 12: pemba.v1.PermissionSetRow.state:type_name -> pemba.v1.RowState
+	13, // 13: pemba.v1.ListRowsRequest.consistency:type_name -> authzed.api.v1.Consistency
+	1,  // 14: pemba.v1.ListRowsRequest.follow:type_name -> pemba.v1.FollowedPermission
+	17, // 15: pemba.v1.ListRowsRequest.optional_cursor:type_name -> authzed.api.v1.Cursor
+	14, // 16: pemba.v1.ListRowsResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	15, // 17: pemba.v1.ListRowsResponse.time:type_name -> google.protobuf.Timestamp
+	8,  // 18: pemba.v1.ListRowsResponse.rows:type_name -> pemba.v1.PermissionSetRow
+	17, // 19: pemba.v1.ListRowsResponse.after_result_cursor:type_name -> authzed.api.v1.Cursor
+	16, // 20: pemba.v1.ListRowsResponse.resolved:type_name -> authzed.api.v1.SubjectReference
+	1,  // 21: pemba.v1.WatchRowsRequest.follow:type_name -> pemba.v1.FollowedPermission
+	14, // 22: pemba.v1.WatchRowsRequest.after:type_name -> authzed.api.v1.ZedToken
+	14, // 23: pemba.v1.WatchRowsResponse.changes_through:type_name -> authzed.api.v1.ZedToken
+	15, // 24: pemba.v1.WatchRowsResponse.time:type_name -> google.protobuf.Timestamp
+	8,  // 25: pemba.v1.WatchRowsResponse.rows:type_name -> pemba.v1.PermissionSetRow
+	2,  // 26: pemba.v1.PermissionSetsService.ReadFollowed:input_type -> pemba.v1.ReadFollowedRequest
+	6,  // 27: pemba.v1.PermissionSetsService.WriteFollowed:input_type -> pemba.v1.WriteFollowedRequest
+	9,  // 28: pemba.v1.PermissionSetsService.ListRows:input_type -> pemba.v1.ListRowsRequest
+	11, // 29: pemba.v1.PermissionSetsService.WatchRows:input_type -> pemba.v1.WatchRowsRequest
+	3,  // 30: pemba.v1.PermissionSetsService.ReadFollowed:output_type -> pemba.v1.ReadFollowedResponse
+	7,  // 31: pemba.v1.PermissionSetsService.WriteFollowed:output_type -> pemba.v1.WriteFollowedResponse
+	10, // 32: pemba.v1.PermissionSetsService.ListRows:output_type -> pemba.v1.ListRowsResponse
+	12, // 33: pemba.v1.PermissionSetsService.WatchRows:output_type -> pemba.v1.WatchRowsResponse
+	30, // [30:34] is the sub-list for method output_type
+	26, // [26:30] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_permission_sets_service_proto_init() }
@@ -1031,7 +1124,7 @@ func file_pemba_v1_permission_sets_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_permission_sets_service_proto_rawDesc), len(file_pemba_v1_permission_sets_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -238,8 +238,9 @@ func (x *TupleReport) GetStored() bool {
 // does not, they fail with UNAVAILABLE.
 type ImportState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Suspended     string                 `protobuf:"bytes,1,opt,name=suspended,proto3" json:"suspended,omitempty"`            // why it does not answer, in at most 1,000 bytes; empty if it does
-	StaleAt       *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=stale_at,json=staleAt,proto3" json:"stale_at,omitempty"` // when it stops answering; never, if not set
+	Suspended     string                 `protobuf:"bytes,1,opt,name=suspended,proto3" json:"suspended,omitempty"`                          // why it does not answer, in at most 1,000 bytes; empty if it does
+	StaleAt       *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=stale_at,json=staleAt,proto3" json:"stale_at,omitempty"`               // when it stops answering; never, if not set
+	CurrentAsOf   *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=current_as_of,json=currentAsOf,proto3" json:"current_as_of,omitempty"` // until when it has all changes; set only by an import that follows
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -284,6 +285,13 @@ func (x *ImportState) GetSuspended() string {
 func (x *ImportState) GetStaleAt() *timestamppb.Timestamp {
 	if x != nil {
 		return x.StaleAt
+	}
+	return nil
+}
+
+func (x *ImportState) GetCurrentAsOf() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CurrentAsOf
 	}
 	return nil
 }
@@ -1222,10 +1230,11 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"unstorable\x18\x01 \x01(\tR\n" +
 	"unstorable\x12\x18\n" +
 	"\aignored\x18\x02 \x01(\tR\aignored\x12\x16\n" +
-	"\x06stored\x18\x03 \x01(\bR\x06stored\"b\n" +
+	"\x06stored\x18\x03 \x01(\bR\x06stored\"\xa2\x01\n" +
 	"\vImportState\x12\x1c\n" +
 	"\tsuspended\x18\x01 \x01(\tR\tsuspended\x125\n" +
-	"\bstale_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\astaleAt\"\xa9\x02\n" +
+	"\bstale_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\astaleAt\x12>\n" +
+	"\rcurrent_as_of\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\vcurrentAsOf\"\xa9\x02\n" +
 	"\x15DescribeStoreResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06tuples\x18\x02 \x01(\x04R\x06tuples\x12\x19\n" +
@@ -1348,40 +1357,41 @@ var file_pemba_v1_stores_proto_depIdxs = []int32{
 	18, // 0: pemba.v1.Tuple.context:type_name -> google.protobuf.Struct
 	0,  // 1: pemba.v1.DescribeStoreRequest.inspect:type_name -> pemba.v1.Tuple
 	19, // 2: pemba.v1.ImportState.stale_at:type_name -> google.protobuf.Timestamp
-	2,  // 3: pemba.v1.DescribeStoreResponse.reports:type_name -> pemba.v1.TupleReport
-	3,  // 4: pemba.v1.DescribeStoreResponse.import_state:type_name -> pemba.v1.ImportState
-	18, // 5: pemba.v1.ExplainCheckRequest.context:type_name -> google.protobuf.Struct
-	0,  // 6: pemba.v1.ExplainCheckRequest.contextual_tuples:type_name -> pemba.v1.Tuple
-	20, // 7: pemba.v1.WatchStoreRequest.watch:type_name -> authzed.api.v1.WatchRequest
-	0,  // 8: pemba.v1.WriteTuplesRequest.tuples:type_name -> pemba.v1.Tuple
-	21, // 9: pemba.v1.WriteTuplesResponse.refused:type_name -> pemba.v1.RefusedItem
-	19, // 10: pemba.v1.ImportStoreRequest.created_at:type_name -> google.protobuf.Timestamp
-	19, // 11: pemba.v1.ImportStoreRequest.updated_at:type_name -> google.protobuf.Timestamp
-	0,  // 12: pemba.v1.TupleChange.tuple:type_name -> pemba.v1.Tuple
-	19, // 13: pemba.v1.TupleChange.time:type_name -> google.protobuf.Timestamp
-	15, // 14: pemba.v1.ImportChangesRequest.changes:type_name -> pemba.v1.TupleChange
-	3,  // 15: pemba.v1.ImportChangesRequest.state:type_name -> pemba.v1.ImportState
-	1,  // 16: pemba.v1.StoreService.DescribeStore:input_type -> pemba.v1.DescribeStoreRequest
-	5,  // 17: pemba.v1.StoreService.ExplainCheck:input_type -> pemba.v1.ExplainCheckRequest
-	6,  // 18: pemba.v1.StoreService.WatchStore:input_type -> pemba.v1.WatchStoreRequest
-	7,  // 19: pemba.v1.StoreService.DeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
-	9,  // 20: pemba.v1.StoreService.WriteTuples:input_type -> pemba.v1.WriteTuplesRequest
-	11, // 21: pemba.v1.StoreService.ImportStore:input_type -> pemba.v1.ImportStoreRequest
-	13, // 22: pemba.v1.StoreService.ImportModel:input_type -> pemba.v1.ImportModelRequest
-	16, // 23: pemba.v1.StoreService.ImportChanges:input_type -> pemba.v1.ImportChangesRequest
-	4,  // 24: pemba.v1.StoreService.DescribeStore:output_type -> pemba.v1.DescribeStoreResponse
-	22, // 25: pemba.v1.StoreService.ExplainCheck:output_type -> pemba.v1.ExplainResponse
-	23, // 26: pemba.v1.StoreService.WatchStore:output_type -> authzed.api.v1.WatchResponse
-	8,  // 27: pemba.v1.StoreService.DeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
-	10, // 28: pemba.v1.StoreService.WriteTuples:output_type -> pemba.v1.WriteTuplesResponse
-	12, // 29: pemba.v1.StoreService.ImportStore:output_type -> pemba.v1.ImportStoreResponse
-	14, // 30: pemba.v1.StoreService.ImportModel:output_type -> pemba.v1.ImportModelResponse
-	17, // 31: pemba.v1.StoreService.ImportChanges:output_type -> pemba.v1.ImportChangesResponse
-	24, // [24:32] is the sub-list for method output_type
-	16, // [16:24] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	19, // 3: pemba.v1.ImportState.current_as_of:type_name -> google.protobuf.Timestamp
+	2,  // 4: pemba.v1.DescribeStoreResponse.reports:type_name -> pemba.v1.TupleReport
+	3,  // 5: pemba.v1.DescribeStoreResponse.import_state:type_name -> pemba.v1.ImportState
+	18, // 6: pemba.v1.ExplainCheckRequest.context:type_name -> google.protobuf.Struct
+	0,  // 7: pemba.v1.ExplainCheckRequest.contextual_tuples:type_name -> pemba.v1.Tuple
+	20, // 8: pemba.v1.WatchStoreRequest.watch:type_name -> authzed.api.v1.WatchRequest
+	0,  // 9: pemba.v1.WriteTuplesRequest.tuples:type_name -> pemba.v1.Tuple
+	21, // 10: pemba.v1.WriteTuplesResponse.refused:type_name -> pemba.v1.RefusedItem
+	19, // 11: pemba.v1.ImportStoreRequest.created_at:type_name -> google.protobuf.Timestamp
+	19, // 12: pemba.v1.ImportStoreRequest.updated_at:type_name -> google.protobuf.Timestamp
+	0,  // 13: pemba.v1.TupleChange.tuple:type_name -> pemba.v1.Tuple
+	19, // 14: pemba.v1.TupleChange.time:type_name -> google.protobuf.Timestamp
+	15, // 15: pemba.v1.ImportChangesRequest.changes:type_name -> pemba.v1.TupleChange
+	3,  // 16: pemba.v1.ImportChangesRequest.state:type_name -> pemba.v1.ImportState
+	1,  // 17: pemba.v1.StoreService.DescribeStore:input_type -> pemba.v1.DescribeStoreRequest
+	5,  // 18: pemba.v1.StoreService.ExplainCheck:input_type -> pemba.v1.ExplainCheckRequest
+	6,  // 19: pemba.v1.StoreService.WatchStore:input_type -> pemba.v1.WatchStoreRequest
+	7,  // 20: pemba.v1.StoreService.DeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
+	9,  // 21: pemba.v1.StoreService.WriteTuples:input_type -> pemba.v1.WriteTuplesRequest
+	11, // 22: pemba.v1.StoreService.ImportStore:input_type -> pemba.v1.ImportStoreRequest
+	13, // 23: pemba.v1.StoreService.ImportModel:input_type -> pemba.v1.ImportModelRequest
+	16, // 24: pemba.v1.StoreService.ImportChanges:input_type -> pemba.v1.ImportChangesRequest
+	4,  // 25: pemba.v1.StoreService.DescribeStore:output_type -> pemba.v1.DescribeStoreResponse
+	22, // 26: pemba.v1.StoreService.ExplainCheck:output_type -> pemba.v1.ExplainResponse
+	23, // 27: pemba.v1.StoreService.WatchStore:output_type -> authzed.api.v1.WatchResponse
+	8,  // 28: pemba.v1.StoreService.DeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
+	10, // 29: pemba.v1.StoreService.WriteTuples:output_type -> pemba.v1.WriteTuplesResponse
+	12, // 30: pemba.v1.StoreService.ImportStore:output_type -> pemba.v1.ImportStoreResponse
+	14, // 31: pemba.v1.StoreService.ImportModel:output_type -> pemba.v1.ImportModelResponse
+	17, // 32: pemba.v1.StoreService.ImportChanges:output_type -> pemba.v1.ImportChangesResponse
+	25, // [25:33] is the sub-list for method output_type
+	17, // [17:25] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_stores_proto_init() }

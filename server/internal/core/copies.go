@@ -1,0 +1,212 @@
+package core
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/internal/importstate"
+	"github.com/pemba-authz/pemba/internal/sourcestate"
+	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/internal/upstream"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// Copies are the SpiceDB import and the sources of the main schema at a revision.
+type Copies struct {
+	All []*upstream.Copy
+
+	limited  []*upstream.Copy
+	imported importstate.State
+	keys     []string // of the documents that describe them
+	revision store.Revision
+}
+
+func (s *Backend) headCopies() (*Copies, error) {
+	known, head := s.copies.Load(), s.Replica.Head()
+	if known != nil && known.revision == head {
+		return known, nil
+	} else if head == 0 {
+		return &Copies{}, nil
+	}
+	snap, err := s.Replica.AnyClock().SnapshotAt(head)
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	if known, err = s.CopiesAt(snap); err == nil {
+		s.copies.Store(known)
+	}
+	return known, err
+}
+
+// CopiesAt reads the documents only if they may have changed.
+func (s *Backend) CopiesAt(snap *replica.Snapshot) (*Copies, error) {
+	known := s.copies.Load()
+	changed := func(key string) bool { return !snap.DocumentUnchanged(key, known.revision) }
+	if known == nil || known.revision > snap.Revision() || slices.ContainsFunc(known.keys, changed) {
+		return readCopies(snap)
+	}
+	next := *known
+	next.revision = snap.Revision()
+	return &next, nil
+}
+
+func readCopies(snap *replica.Snapshot) (*Copies, error) {
+	c := &Copies{revision: snap.Revision(), keys: []string{importstate.Key, store.ClaimsKey}}
+	doc, _, err := snap.Document(importstate.Key)
+	if err != nil {
+		return nil, err
+	}
+	c.imported, _ = importstate.Parse(doc.Value) // no import wrote it, so it sets no limit
+	if at := c.imported; !at.CurrentAsOf.IsZero() && (at.Following || at.MaxStaleness > 0) {
+		c.add(&upstream.Copy{
+			Name: "the copy of SpiceDB", AsOf: at.CurrentAsOf,
+			Remedy: "run `pemba import spicedb --follow`, or after the switch `pemba import spicedb --finish`",
+		}, time.Duration(at.MaxStaleness*float64(time.Second)))
+	}
+	if doc, _, err = snap.Document(store.ClaimsKey); err != nil {
+		return nil, err
+	}
+	for _, name := range listedSources(doc.Value) {
+		c.keys = append(c.keys, sourcestate.Key(name))
+		state, err := readSource(snap, name)
+		if err != nil {
+			return nil, err
+		} else if state == nil {
+			continue
+		}
+		owned := map[string]bool{}
+		for _, g := range state.Owns {
+			owned[g.Type+"#"+g.Relation] = true
+		}
+		c.add(&upstream.Copy{Name: fmt.Sprintf("source %q", name), Remedy: "see `pemba source status`", AsOf: state.AsOf(), Relations: owned}, state.MaxStaleness)
+	}
+	return c, nil
+}
+
+func (c *Copies) add(one *upstream.Copy, limit time.Duration) {
+	if c.All = append(c.All, one); limit > 0 {
+		one.StaleAt, c.limited = one.AsOf.Add(limit), append(c.limited, one)
+	}
+}
+
+// copyGate decides which permissions may be evaluated at a time. The zero value allows all.
+type copyGate struct {
+	replica *replica.Replica
+	limited []*upstream.Copy
+	now     time.Time
+	code    codes.Code
+}
+
+func (s *Backend) copyGate(code codes.Code) (copyGate, error) {
+	copies, err := s.headCopies()
+	if err != nil || len(copies.limited) == 0 {
+		return copyGate{}, err
+	}
+	return copyGate{s.Replica, copies.limited, s.Clock(), code}, nil
+}
+
+// open reports cheaply that the gate refuses nothing.
+func (g copyGate) open() bool {
+	return !slices.ContainsFunc(g.limited, func(c *upstream.Copy) bool { return c.Stale(g.now) || g.replica.ClockFault() != nil })
+}
+
+// refuse fails if r depends on a stale copy; see upstream.Copy.Feeds for nil.
+func (g copyGate) refuse(current *schema.Schema, r *schema.Relation) error {
+	if g.open() {
+		return nil
+	}
+	for _, c := range g.limited {
+		if !c.Feeds(current, r) {
+			continue
+		}
+		if err := c.Check(g.replica, g.now, func() error {
+			return status.Errorf(g.code, "%s is stale: it may lack changes since %s, and --max-staleness is %gs; %s",
+				c.Name, c.AsOf.UTC().Format(time.RFC3339), c.StaleAt.Sub(c.AsOf).Seconds(), c.Remedy)
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CheckCurrent fails with a code if the whole main schema is a stale copy. Otherwise the views
+// that the call opens afterwards refuse the permissions that depend on a stale source.
+func (s *Backend) CheckCurrent(ctx context.Context, consistency *v1.Consistency, code codes.Code) error {
+	gate, err := s.copyGate(code)
+	if err != nil || !gate.open() {
+		if wire.Header(ctx, importstate.VerifyHeader) != "" {
+			return nil
+		}
+		snap, err := s.Snapshot(ctx, consistency) // this node may only be behind
+		if err != nil {
+			return err
+		}
+		snap.Close()
+		if gate, err = s.copyGate(code); err != nil {
+			return err
+		}
+	}
+	if c := CallOf(ctx); c != nil {
+		c.copies = gate
+	}
+	return gate.refuse(nil, nil)
+}
+
+// CheckSetsCurrent fails if one of the permissions depends on a stale copy.
+func (s *Backend) CheckSetsCurrent(ctx context.Context, current *schema.Schema, permissions []*schema.Relation) error {
+	gate, err := s.copyGate(codes.Unavailable)
+	if err != nil || gate.open() || wire.Header(ctx, importstate.VerifyHeader) != "" {
+		return err
+	}
+	for _, r := range permissions {
+		if err := gate.refuse(current, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// guardCopies applies the result of CheckCurrent to a view.
+func guardCopies(ctx context.Context, a *ReadView) {
+	if c := CallOf(ctx); c != nil && !c.copies.open() {
+		gate, current := c.copies, a.Engine.Schema
+		a.alsoRefuse(func(r *schema.Relation) error { return gate.refuse(current, current.Relation(r.Type.Name, r.Name)) })
+	}
+}
+
+// checkGuardsOnCopy refuses guards where a check would fail. A guard that must not hold would
+// otherwise pass because of what the copy lacks.
+func (a *admission) checkGuardsOnCopy(context.Context) error {
+	if len(a.tx.Guards) == 0 {
+		return nil
+	} else if a.stored.Type(SuspendedDefinition) != nil {
+		return errSuspended
+	}
+	gate, err := a.copyGate(codes.FailedPrecondition)
+	if err != nil || gate.open() {
+		return err
+	}
+	schemas := []*schema.Schema{a.stored}
+	if a.tx.Schema != nil {
+		if next, err := compileSchema(*a.tx.Schema); err == nil { // the store reports errors
+			schemas = append(schemas, next)
+		}
+	}
+	for _, s := range schemas {
+		for _, g := range a.tx.Guards {
+			if err := gate.refuse(s, s.Relation(g.Resource.Type, g.Permission)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,91 @@
+package server_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/internal/importstate"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+func TestStaleSource(t *testing.T) {
+	h := startForTokens(t, time.Minute, nil)
+	h.writeSchema(`definition user {}
+definition group { relation member: user }
+definition doc {
+	relation editor: user
+	relation banned: group
+	permission view = editor - banned->member
+}`)
+	h.write("doc:a#editor@user:ana")
+	var version uint64
+	round := func(limit time.Duration) {
+		version = h.transact(t.Context(), codes.OK, sourceRequest(t, "app", version, fmt.Sprintf(
+			`"id": "1", "owns": ["group#member@user"], "max_staleness": %d, "position": {"time": %q}`, limit, h.clock.now().Format(time.RFC3339))))
+	}
+	sets := pembav1.NewPermissionSetsServiceClient(h.conn)
+	follow := func(permission string) []*pembav1.FollowedPermission {
+		return []*pembav1.FollowedPermission{{ResourceType: "doc", Permission: permission, SubjectType: "user"}}
+	}
+	list := func(permission string, headers ...string) codes.Code {
+		stream, err := sets.ListRows(metadata.AppendToOutgoingContext(t.Context(), headers...), &pembav1.ListRowsRequest{Follow: follow(permission)})
+		if err == nil {
+			_, err = stream.Recv()
+		}
+		return status.Code(err)
+	}
+	expect := func(permission string, stale bool) {
+		t.Helper()
+		code, setsCode, text := codes.OK, codes.OK, ""
+		if stale {
+			code, setsCode, text = codes.FailedPrecondition, codes.Unavailable, "is stale"
+		}
+		set := "resource `doc:a` permission: '" + permission + "' "
+		check := set + "subject `user:ana`"
+		h.replies(code, text, "CheckPermission", check)
+		h.replies(code, text, "CheckBulkPermissions", "items {"+check+"}")
+		h.replies(code, text, "ExpandPermissionTree", set)
+		h.replies(code, text, "LookupSubjects", set+"subject_object_type: 'user'")
+		h.replies(code, text, "LookupResources", "resource_object_type: 'doc' permission: '"+permission+"' subject `user:ana`")
+		h.replies(code, text, "WriteTransaction", "guards { requirement: REQUIREMENT_MUST_HOLD "+check+"} "+updateText(t, "TOUCH", "doc:b#editor@user:bo"))
+		if got := list(permission); got != setsCode {
+			t.Errorf("rows of %s: got %v, want %v", permission, got, setsCode)
+		}
+	}
+
+	round(0)
+	h.clock.set(startOfTime.Add(time.Minute))
+	expect("view", false)
+	for permission, depends := range map[string]bool{"view": true, "editor": false} {
+		r, err := sets.ReadFollowed(t.Context(), &pembav1.ReadFollowedRequest{UpstreamOf: follow(permission)})
+		if err != nil || r.GetUpstream().GetCurrentAsOf().AsTime().Equal(startOfTime) != depends {
+			t.Errorf("upstream of %s: %v, %v", permission, r, err)
+		}
+	}
+
+	round(30 * time.Second)
+	expect("view", false)
+	h.clock.set(startOfTime.Add(2 * time.Minute))
+	expect("view", true)
+	expect("editor", false)
+	h.replies(codes.OK, "ana", "ExportBulkRelationships", "")
+	if got := list("view", importstate.VerifyHeader, "true"); got != codes.OK {
+		t.Errorf("rows for sync: %v", got)
+	}
+
+	round(30 * time.Second)
+	expect("view", false)
+}
+
+func TestEveryRPCOnAStaleSource(t *testing.T) {
+	s := startCrossing(t)
+	s.outdate(t, false, "is stale", func() {
+		s.transact(as(s.ctx, "root"), codes.OK, sourceRequest(t, "app", 0,
+			`"id": "1", "owns": ["one/doc#editor@user"], "max_staleness": 1000000000, "created": "2020-01-01T00:00:00Z"`))
+	})
+}
