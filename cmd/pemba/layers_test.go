@@ -31,7 +31,7 @@ var layers = map[string]room{
 	},
 	"cmd/pemba/internal/cli": {
 		ours: []string{
-			"internal/importstate", "engine", "engine/caveat", "schema", "schema/syntax", "server", "server/api/pemba/console/v1", "server/api/pemba/v1",
+			"cmd/pemba/internal/retry", "internal/importstate", "engine", "engine/caveat", "schema", "schema/syntax", "server", "server/api/pemba/console/v1", "server/api/pemba/v1",
 			"server/backup", "server/openfga", "server/permsets", "server/replica", "server/store", "server/suite", "server/textfile",
 			"internal/moment", "internal/schemapart",
 		},
@@ -47,7 +47,7 @@ var layers = map[string]room{
 	},
 	"cmd/pemba/internal/datacmd": {
 		ours: []string{
-			"internal/effect", "cmd/pemba/internal/fgaexport",
+			"cmd/pemba/internal/retry", "internal/effect", "cmd/pemba/internal/fgaexport",
 			"cmd/pemba/fgafile", "cmd/pemba/internal/cli", "cmd/pemba/migrate", "cmd/pemba/migrate/openfga", "engine", "internal/importgate",
 			"internal/pagesize", "internal/plural", "schema", "schema/syntax", "server", "server/api/pemba/console/v1", "server/api/pemba/v1",
 			"server/backup", "server/lsp", "server/openfga", "server/openfga/model", "server/replica", "server/store", "server/suite",
@@ -64,14 +64,14 @@ var layers = map[string]room{
 	},
 	"cmd/pemba/internal/migratecmd": {
 		ours: []string{
-			"cmd/pemba/fgafile", "cmd/pemba/internal/cli", "cmd/pemba/internal/datacmd", "cmd/pemba/migrate", "cmd/pemba/migrate/openfga",
+			"cmd/pemba/internal/retry", "cmd/pemba/fgafile", "cmd/pemba/internal/cli", "cmd/pemba/internal/datacmd", "cmd/pemba/migrate", "cmd/pemba/migrate/openfga",
 			"cmd/pemba/migrate/spicedb", "cmd/pemba/migrate/zedbackup", "internal/plural", "schema", "server/suite", "server/textfile",
 		},
 		others: []string{"github.com/authzed/authzed-go", "github.com/spf13/cobra", "google.golang.org/grpc"},
 	},
 	"cmd/pemba/internal/opscmd": {
 		ours: []string{
-			"internal/moment",
+			"cmd/pemba/internal/retry", "internal/moment",
 			"cmd/pemba/internal/cli", "cmd/pemba/internal/datacmd", "cmd/pemba/migrate", "engine", "internal/archive", "internal/certwatch",
 			"internal/durable", "internal/importgate", "internal/objects", "internal/plural", "server", "server/api/pemba/console/v1",
 			"server/api/pemba/v1", "server/backup", "server/openfga", "server/portal", "server/replica", "server/store", "server/textfile",
@@ -119,7 +119,7 @@ var layers = map[string]room{
 	},
 	"cmd/pemba/internal/synccmd": {
 		ours: []string{
-			"internal/sourcestate", "engine/caveat", "server/openfga/model",
+			"internal/importstate", "cmd/pemba/internal/retry", "internal/sourcestate", "engine/caveat", "server/openfga/model",
 			"cmd/pemba/internal/cli", "cmd/pemba/ossync", "cmd/pemba/pgsync", "cmd/pemba/setrows", "engine", "internal/pgwriter", "schema",
 			"server/api/pemba/v1", "server/permsets", "server/replica",
 		},
@@ -134,7 +134,7 @@ var layers = map[string]room{
 		ours:   []string{"server", "server/replica", "server/store", "engine"},
 		others: []string{"github.com/authzed/authzed-go", "google.golang.org/grpc"},
 	},
-	"cmd/pemba/ossync":  {ours: []string{"internal/namecode", "cmd/pemba/setrows", "engine"}},
+	"cmd/pemba/ossync":  {ours: []string{"cmd/pemba/internal/retry", "internal/namecode", "cmd/pemba/setrows", "engine"}},
 	"cmd/pemba/setrows": {ours: []string{"engine"}},
 	"cmd/pemba/pgsync":  {ours: []string{"internal/sourcestate", "internal/namecode", "cmd/pemba/setrows", "engine", "internal/pgwriter"}, others: []string{"github.com/jackc/pgx/v5"}},
 	"internal/moment":   {},
@@ -144,13 +144,13 @@ var layers = map[string]room{
 		ours:   []string{"schema", "schema/syntax", "server/suite", "server/table", "server/textfile"},
 		others: []string{"github.com/openfga/api/proto", "github.com/openfga/language/pkg/go", "go.yaml.in/yaml/v3", "google.golang.org/protobuf"},
 	},
-	"cmd/pemba/migrate": {others: []string{"golang.org/x/sync/errgroup", "google.golang.org/grpc"}},
+	"cmd/pemba/migrate": {ours: []string{"cmd/pemba/internal/retry"}, others: []string{"golang.org/x/sync/errgroup", "google.golang.org/grpc"}},
 	"cmd/pemba/migrate/openfga": {
-		ours:   []string{"cmd/pemba/fgafile", "cmd/pemba/migrate", "server/api/pemba/v1", "server/openfga/model"},
+		ours:   []string{"cmd/pemba/internal/retry", "cmd/pemba/fgafile", "cmd/pemba/migrate", "server/api/pemba/v1", "server/openfga/model"},
 		others: []string{"github.com/oklog/ulid/v2", "github.com/openfga/api/proto", "golang.org/x/oauth2", "golang.org/x/sync/errgroup", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},
 	"cmd/pemba/migrate/spicedb": {
-		ours:   []string{"cmd/pemba/migrate", "cmd/pemba/migrate/zedbackup", "internal/importstate", "server", "server/api/pemba/v1", "server/store", "engine", "engine/caveat", "schema"},
+		ours:   []string{"cmd/pemba/internal/retry", "cmd/pemba/migrate", "cmd/pemba/migrate/zedbackup", "internal/importstate", "server", "server/api/pemba/v1", "server/store", "engine", "engine/caveat", "schema"},
 		others: []string{"github.com/authzed/authzed-go", "golang.org/x/sync/errgroup", "google.golang.org/genproto/googleapis/rpc", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},
 	"cmd/pemba/migrate/zedbackup": {
@@ -200,7 +200,7 @@ var layers = map[string]room{
 	},
 	"server/internal/core": {
 		ours: []string{
-			"server/textfile", "server/api/pemba/console/v1", "server/internal/bulk", "internal/effect", "internal/sourcestate",
+			"server/internal/upstream", "server/textfile", "server/api/pemba/console/v1", "server/internal/bulk", "internal/effect", "internal/sourcestate",
 			"server/internal/scope",
 			"engine", "engine/caveat", "internal/importstate", "schema", "server/api/pemba/v1", "server/decisions", "server/internal/metrics",
 			"server/internal/throttle", "server/internal/wire", "server/openfga", "server/permsets", "server/replica", "server/store", "server/turns", "server/openfga/model", "internal/schemapart",
@@ -227,7 +227,7 @@ var layers = map[string]room{
 	},
 	"server/internal/spicedb": {
 		ours: []string{
-			"server/openfga/model",
+			"server/internal/upstream", "server/openfga/model",
 			"engine", "engine/caveat", "internal/pagesize", "schema", "schema/syntax", "server/api/pemba/v1", "server/bounded", "server/decisions",
 			"server/internal/core", "server/internal/metrics", "server/internal/wire", "server/permsets", "server/replica", "server/store",
 			"server/textfile", "server/openfga", "internal/schemapart", "server/internal/scope",
@@ -254,7 +254,7 @@ var layers = map[string]room{
 		},
 	},
 	"server/openfga": {
-		ours: []string{"internal/graph", "internal/effect", "internal/moment", "server/openfga/model", "server/api/pemba/v1", "server/bounded", "server/decisions", "server/replica", "server/store", "engine", "engine/caveat", "schema", "server/internal/scope"},
+		ours: []string{"server/internal/upstream", "internal/graph", "internal/effect", "internal/moment", "server/openfga/model", "server/api/pemba/v1", "server/bounded", "server/decisions", "server/replica", "server/store", "engine", "engine/caveat", "schema", "server/internal/scope"},
 		others: []string{
 			"github.com/grpc-ecosystem/grpc-gateway/v2", "github.com/oklog/ulid/v2", "github.com/openfga/api/proto",
 			"google.golang.org/grpc", "google.golang.org/protobuf",
@@ -358,6 +358,7 @@ var layers = map[string]room{
 	"server/internal/codec":           {},
 	"server/replica/internal/raftlog": {ours: []string{"server/store", "server/internal/codec", "internal/durable"}, others: []string{"go.etcd.io/bbolt", "github.com/hashicorp/raft-boltdb/v2", "github.com/hashicorp/raft"}},
 	"cmd/pemba/internal/retry":        {others: []string{"google.golang.org/grpc/status", "google.golang.org/grpc/codes", "google.golang.org/genproto/googleapis/rpc/errdetails"}},
+	"server/internal/upstream":        {ours: []string{"schema"}},
 	"server/suite": {
 		ours:   []string{"engine", "schema", "schema/syntax", "server/table", "server/textfile", "server/typed"},
 		others: []string{"go.yaml.in/yaml/v3", "go.yaml.in/yaml/v4"},

@@ -4,13 +4,12 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
 )
 
 // Reporter tells the user what an import is doing. It must be safe for concurrent use.
@@ -31,62 +30,43 @@ func Conflictf(format string, args ...any) error {
 	return &ConflictError{fmt.Sprintf(format, args...)}
 }
 
-const (
-	firstPause   = 100 * time.Millisecond
-	longestPause = 10 * time.Second
-	mostFailures = 12 // their pauses add up to about a minute
-)
+// maxAttempts makes the pauses add up to about a minute.
+const maxAttempts = 18
 
 // Backoff pauses between attempts, longer after each failure.
 type Backoff struct {
 	Reporter Reporter
 	Forever  bool // never give up on a transient error
+	Started  bool // the call has worked before, so only a server's verdict on it is final
 
-	failures int
+	loop *retry.Loop
 }
 
 // Reset is called when an attempt has made progress.
-func (b *Backoff) Reset() { b.failures = 0 }
+func (b *Backoff) Reset() {
+	if b.loop != nil {
+		b.loop.Reset()
+	}
+}
 
 // Do calls attempt until it succeeds, fails for good, or has failed too often in a row.
 // An error with a method RetryAfter can ask for a longer pause.
 func (b *Backoff) Do(ctx context.Context, attempt func() error) error {
-	for b.Reset(); ; b.failures++ {
-		err := attempt()
-		switch {
-		case err != nil && ctx.Err() != nil:
-			return ctx.Err()
-		case !Transient(err), b.failures >= mostFailures && !b.Forever:
-			return err
-		}
-		pause := min(firstPause<<min(b.failures, mostFailures), longestPause)
-		var asked interface{ RetryAfter() time.Duration }
-		if errors.As(err, &asked) {
-			pause = max(pause, asked.RetryAfter())
-		}
-		b.Reporter.Note("%v; retrying in %v", err, pause)
-		if err := Pause(ctx, pause); err != nil {
-			return err
-		}
+	b.loop = &retry.Loop{
+		Retryable: func(err error) bool { return retry.Transient(err) || b.Started && retry.Unanswered(err) },
+		Notify:    func(err error, pause time.Duration) { b.Reporter.Note("%v; retrying in %v", err, pause) },
 	}
+	if !b.Forever {
+		b.loop.MaxAttempts = maxAttempts
+	}
+	if err := b.loop.Run(ctx, attempt); err != nil {
+		return cmp.Or(ctx.Err(), err)
+	}
+	return nil
 }
 
-// Transient reports whether a call may succeed if it is repeated. INTERNAL counts, because
-// gRPC uses it for a stream that a proxy has cut.
-func Transient(err error) bool {
-	switch status.Code(err) {
-	case codes.Unavailable, codes.DeadlineExceeded, codes.ResourceExhausted, codes.Internal:
-		return true
-	}
-	return false
-}
+// Transient reports whether a call may succeed if it is repeated.
+func Transient(err error) bool { return retry.Transient(err) }
 
 // Pause waits for a while, or until ctx ends.
-func Pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
+func Pause(ctx context.Context, d time.Duration) error { return retry.Sleep(ctx, d) }

@@ -14,6 +14,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
 )
 
 type object = map[string]any
@@ -128,27 +130,10 @@ type lines []any
 // retries is how often a throttled or conflicting request is repeated before its step fails.
 const retries = 3
 
-func backOff(ctx context.Context, attempt int) error {
-	return sleep(ctx, 25*time.Millisecond<<(2*attempt))
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // call sends a request, repeats it if it is throttled, and decodes the response into to.
 func (c *client) call(ctx context.Context, method, path string, body, to any) error {
-	for attempt := 0; ; attempt++ {
-		err := c.send(ctx, method, path, body, to)
-		if statusOf(err) != http.StatusTooManyRequests || attempt == retries || backOff(ctx, attempt) != nil {
-			return err
-		}
-	}
+	loop := retry.Loop{MaxAttempts: 1 + retries, Retryable: func(err error) bool { return statusOf(err) == http.StatusTooManyRequests }}
+	return loop.Run(ctx, func() error { return c.send(ctx, method, path, body, to) })
 }
 
 func (c *client) send(ctx context.Context, method, path string, body, to any) error {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
 	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
 )
 
@@ -129,7 +130,7 @@ func (x *Indexes) awaitTurn(ctx context.Context) (position, error) {
 	x.log("another process may be writing these indexes; waiting to take over")
 	// The wait grows, so that two slow processes do not displace each other for ever.
 	for changed := time.Now(); time.Since(changed) < silence*time.Duration(max(1, x.writer.displaced)); {
-		if err := sleep(ctx, touchEvery); err != nil {
+		if err := retry.Sleep(ctx, touchEvery); err != nil {
 			return position{}, err
 		}
 		now, err := x.readStatus(ctx)

@@ -10,6 +10,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
 )
 
 // phase is one pass over the dirty documents. While revoking, access only shrinks. Granting
@@ -48,10 +50,8 @@ func (w *flush) run(ctx context.Context, p phase) (failed error) {
 			continue
 		}
 		for ids := range slices.Chunk(slices.Sorted(maps.Keys(c.dirty)), batchSize) {
-			err := w.batch(ctx, c, ids, p, 0)
-			for attempt := 1; attempt <= retries && contended(err) && backOff(ctx, attempt-1) == nil; attempt++ {
-				err = w.batch(ctx, c, ids, p, attempt)
-			}
+			loop := retry.Loop{MaxAttempts: 1 + retries, Retryable: contended}
+			err := loop.Run(ctx, func() error { return w.batch(ctx, c, ids, p, loop.Failures()) })
 			failed = cmp.Or(failed, err)
 			if _, unreachable := errors.AsType[*url.Error](err); unreachable && c.refreshErr == nil || errors.Is(err, errDisplaced) {
 				break

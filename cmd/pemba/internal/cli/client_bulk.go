@@ -7,14 +7,12 @@ import (
 	"iter"
 	"time"
 
-	"github.com/pemba-authz/pemba/internal/importstate"
-
-	"google.golang.org/grpc/codes"
-
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/pemba-authz/pemba/internal/importstate"
 	"github.com/pemba-authz/pemba/server"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -52,21 +50,22 @@ type BulkWrite struct {
 }
 
 // StartBulk has no effect if it fails. Servers before 0.4.0 answer UNIMPLEMENTED.
-func (c *Client) StartBulk(ctx context.Context, options *pembav1.WriteBulkOptions) (*BulkWrite, error) {
-	for began := time.Now(); ; {
+func (c *Client) StartBulk(ctx context.Context, options *pembav1.WriteBulkOptions) (w *BulkWrite, err error) {
+	err = paced(ctx, func() error {
 		call, cancel := context.WithCancel(ctx)
 		stream, err := c.transactions.WriteBulk(call)
 		if err == nil {
 			_ = stream.Send(&pembav1.WriteBulkRequest{Options: options}) // Recv has the reason
 			_, err = stream.Recv()
 		}
-		if err == nil {
-			return &BulkWrite{stream, cancel, int(options.BatchSize)}, nil
+		if err != nil {
+			cancel()
+			return err
 		}
-		if cancel(); !awaitRate(ctx, began, err) {
-			return nil, err
-		}
-	}
+		w = &BulkWrite{stream, cancel, int(options.BatchSize)}
+		return nil
+	})
+	return w, err
 }
 
 // Run sends the updates, which may be nil, and returns the last response even after an error.

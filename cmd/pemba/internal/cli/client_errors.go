@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
@@ -194,17 +193,4 @@ func TooLarge(err error) bool {
 // IsCode reports whether a server answered with a code.
 func IsCode(err error, code codes.Code) bool {
 	return err != nil && status.Code(err) == code
-}
-
-// How long a watch waits before it connects again: longer each time in vain.
-const (
-	FirstPause = 100 * time.Millisecond
-	MaxPause   = 5 * time.Second
-)
-
-// ConnectionLost reports whether a watch that ended so may go on: the server is gone, or
-// cut off a reader that was too slow.
-func ConnectionLost(err error) bool {
-	return IsCode(err, codes.Unavailable) || IsCode(err, codes.ResourceExhausted) ||
-		IsCode(err, codes.Canceled) || IsCode(err, codes.DeadlineExceeded)
 }

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
 )
 
 // ratePatience is how long one call waits for its key's rate. Most commands make several
@@ -22,29 +22,18 @@ func RateLimited(err error) bool {
 	return IsCode(err, codes.ResourceExhausted) && strings.Contains(err.Error(), " exceeded its rate of ")
 }
 
-// awaitRate waits as long as a rate refusal asks, and reports whether to repeat the call.
-func awaitRate(ctx context.Context, began time.Time, err error) bool {
-	if !RateLimited(CallError("", err)) { // converts OpenFGA's codes
-		return false
+// paced repeats a call while it exceeds its key's rate, and returns the call's last error.
+func paced(ctx context.Context, call func() error) (last error) {
+	loop := retry.Loop{
+		MaxWait:   ratePatience,
+		Retryable: func(err error) bool { return RateLimited(CallError("", err)) }, // converts OpenFGA's codes
 	}
-	for _, d := range status.Convert(err).Details() {
-		if info, ok := d.(*errdetails.RetryInfo); ok && time.Since(began)+info.GetRetryDelay().AsDuration() < ratePatience {
-			select {
-			case <-time.After(info.GetRetryDelay().AsDuration()):
-				return true
-			case <-ctx.Done():
-			}
-		}
-	}
-	return false
+	_ = loop.Run(ctx, func() error { last = call(); return last })
+	return last
 }
 
 func paceCall(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, call grpc.UnaryInvoker, options ...grpc.CallOption) error {
-	for began := time.Now(); ; {
-		if err := call(ctx, method, req, reply, conn, options...); !awaitRate(ctx, began, err) {
-			return err
-		}
-	}
+	return paced(ctx, func() error { return call(ctx, method, req, reply, conn, options...) })
 }
 
 func paceStream(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
@@ -70,18 +59,22 @@ func (s *pacedStream) SendMsg(m any) error {
 }
 
 func (s *pacedStream) RecvMsg(m any) error {
-	for began := time.Now(); ; {
-		if err := s.ClientStream.RecvMsg(m); s.request == nil || !awaitRate(s.ctx, began, err) {
-			s.request = nil
-			return err
-		}
-		next, err := s.reopen()
-		if err != nil {
-			return err
-		}
-		s.ClientStream = next
-		if err := errors.Join(next.SendMsg(s.request), next.CloseSend()); err != nil && !errors.Is(err, io.EOF) {
-			return err
-		}
+	request, refused := s.request, false
+	if s.request = nil; request == nil {
+		return s.ClientStream.RecvMsg(m)
 	}
+	return paced(s.ctx, func() error {
+		if refused {
+			next, err := s.reopen()
+			if err != nil {
+				return err
+			}
+			s.ClientStream = next
+			if err := errors.Join(next.SendMsg(request), next.CloseSend()); err != nil && !errors.Is(err, io.EOF) {
+				return err
+			}
+		}
+		refused = true
+		return s.ClientStream.RecvMsg(m)
+	})
 }

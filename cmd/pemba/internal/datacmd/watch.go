@@ -8,9 +8,9 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/backup"
 )
@@ -120,28 +120,25 @@ func watch(ctx context.Context, a *cli.App, cl *cli.Client, storeID string, requ
 		request.OptionalStartCursor = &v1.ZedToken{Token: token}
 	}
 	w := &watcher{app: a, out: a.List(), request: request, storeID: storeID}
-	pause, reported := cli.FirstPause, ""
-	for {
-		before := w.received
-		err := w.follow(ctx, cl)
-		switch {
-		case ctx.Err() != nil:
-			return w.out.Close()
-		case !w.resumes(err):
-			return errors.Join(w.out.Close(), err)
-		case w.received > before, reported == "":
-			pause = cli.FirstPause
-			fallthrough
-		case pause == cli.MaxPause && cli.Message(err) != reported: // such as a certificate that is now refused
+	loop, reported := retry.Loop{Retryable: w.resumes}, ""
+	loop.Notify = func(err error, pause time.Duration) {
+		if loop.Failures() == 1 || pause >= retry.MaxPause && cli.Message(err) != reported { // such as a certificate that is now refused
 			reported = cli.Message(err)
 			a.Note("pemba: %s; reconnecting", reported)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
-		pause = min(2*pause, cli.MaxPause)
 	}
+	err := loop.Run(ctx, func() error {
+		before := w.received
+		err := w.follow(ctx, cl)
+		if w.received > before {
+			loop.Reset()
+		}
+		return err
+	})
+	if ctx.Err() != nil {
+		err = nil
+	}
+	return errors.Join(w.out.Close(), err)
 }
 
 func newestToken(ctx context.Context, cl *cli.Client, storeID string) (string, error) {
@@ -172,7 +169,7 @@ type watcher struct {
 // resumes reports whether to reconnect after an error. An idle watch can lose its server
 // before the first response.
 func (w *watcher) resumes(err error) bool {
-	return w.received > 0 && cli.ConnectionLost(err) || w.opened && cli.IsCode(err, codes.Unavailable)
+	return w.received > 0 && retry.Unanswered(err) || w.opened && retry.Transient(err)
 }
 
 func (w *watcher) open(ctx context.Context, cl *cli.Client) (v1.WatchService_WatchClient, error) {

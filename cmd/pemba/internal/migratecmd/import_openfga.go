@@ -19,6 +19,7 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/fgafile"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/datacmd"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate/openfga"
 	"github.com/pemba-authz/pemba/internal/plural"
@@ -51,7 +52,7 @@ FILE is a store file of OpenFGA's command line. Its tests are run, and stored as
 				return err
 			}
 			err := importOpenFGA(c.Context(), a, f, args)
-			if migrate.Transient(err) {
+			if retry.Transient(err) {
 				return &cli.CodedError{Code: cli.ExitUnavailable, Err: err}
 			} else if cli.Is[*openfga.SourceError](err) {
 				return cli.Refusedf("%w", err)
@@ -151,7 +152,7 @@ func importOpenFGA(ctx context.Context, a *cli.App, f openFGAImportFlags, files 
 			err = cmp.Or(err, printImportedStores(a, results))
 		}
 		sound := func(r openfga.Result) bool {
-			away := r.Name != "" && migrate.Transient(err) // after the source had answered
+			away := r.Name != "" && retry.Transient(err) // after the source had answered
 			return away || r.Error == "" && (r.Verification == nil || r.Verification.Same())
 		}
 		if !f.follow || err != nil && !slices.ContainsFunc(results, sound) {

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
 )
 
@@ -45,7 +45,7 @@ func awaitCompaction(ctx context.Context, a *cli.App, cl *cli.Client) (*consolev
 	defer bar.Finish()
 	r, err := cl.Nodes.Compact(ctx, &consolev1.CompactRequest{Start: true})
 	for pause := 300 * time.Millisecond; err == nil && r.GetRunning(); pause = min(pause*3/2, 5*time.Second) { // the node logs each call
-		if err = migrate.Pause(ctx, pause); err == nil {
+		if err = retry.Sleep(ctx, pause); err == nil {
 			r, err = cl.Nodes.Compact(ctx, &consolev1.CompactRequest{OptionalNode: r.GetNode()})
 		}
 	}

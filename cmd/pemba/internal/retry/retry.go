@@ -97,6 +97,14 @@ func Transient(err error) bool {
 	return false
 }
 
+// Unanswered reports whether a gRPC call that has worked before failed without a verdict on the
+// request. A proxy without a backend can send any HTTP status, such as 404 or 500. This is for
+// followers that cannot start over when their position is rejected.
+func Unanswered(err error) bool {
+	s, ok := status.FromError(err)
+	return ok && (Transient(err) || s.Code() == codes.Unknown || s.Code() == codes.Unimplemented)
+}
+
 // RefusedKey reports whether a server does not know the key, or does not allow it the call.
 func RefusedKey(err error) bool {
 	code := status.Code(err)

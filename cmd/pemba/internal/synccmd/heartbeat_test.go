@@ -7,7 +7,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 // heartbeatTarget records the time up to which readers would trust its rows.
@@ -36,8 +41,12 @@ func TestHeartbeatCoversOnlyStoredRows(t *testing.T) {
 			syncer:  &syncer{target: target, metrics: newSyncMetrics()},
 			pending: setrows.Position{Revision: 40},
 			latest:  ago(0),
-			heads:   []setrows.Position{{Revision: 10, Time: ago(50)}, {Revision: 10, Time: ago(40)}, {Revision: 20, Time: ago(30)}, {Revision: 30, Time: ago(10)}},
 		}
+		for _, p := range []setrows.Position{{Revision: 10, Time: ago(50)}, {Revision: 10, Time: ago(40)}, {Revision: 20, Time: ago(30)}, {Revision: 30, Time: ago(10)}, {Revision: 50, Time: ago(5)}, {Revision: 60, Time: ago(2)}} {
+			w.heads = append(w.heads, clusterHead{Position: p})
+		}
+		w.heads[4].upstream = &pembav1.Upstream{CurrentAsOf: timestamppb.New(ago(25))}
+		w.heads[5].upstream = &pembav1.Upstream{CurrentAsOf: timestamppb.New(ago(-60))}
 		for _, step := range []struct {
 			name        string
 			stored      uint64
@@ -51,6 +60,8 @@ func TestHeartbeatCoversOnlyStoredRows(t *testing.T) {
 			{"the write is repeated", 20, ago(20), ago(30), nil},
 			{"a silent watch may withhold expirations", 30, ago(15), ago(15), nil},
 			{"a watch without new heads may be cut off", 40, ago(0), ago(10), nil},
+			{"a source is behind", 50, ago(0), ago(25), nil},
+			{"the clock of a source is ahead", 60, ago(0), ago(2), nil},
 		} {
 			w.stored.Revision, w.heard, target.err = step.stored, step.heard, step.err
 			if err := w.heartbeat(t.Context()); !errors.Is(err, step.err) {
@@ -65,4 +76,18 @@ func TestHeartbeatCoversOnlyStoredRows(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestOnlyARefusedKeyEndsAStartedSync(t *testing.T) {
+	s := &syncer{flags: &syncFlags{}, keeper: &keeper{lost: func(error) bool { return false }}}
+	for code, want := range map[codes.Code][2]bool{ // before and after the start
+		codes.Internal: {true, true}, codes.Unimplemented: {false, true}, codes.Unknown: {false, true},
+		codes.Unauthenticated: {}, codes.PermissionDenied: {},
+	} {
+		for i := range want {
+			if s.started = i == 1; s.retries(status.Error(code, "")) != want[i] {
+				t.Errorf("%v, started=%v: want retries=%v", code, s.started, want[i])
+			}
+		}
+	}
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/pgsync"
 	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
-	"github.com/pemba-authz/pemba/internal/pgwriter"
 )
 
 const syncPostgresHelp = `Creates tables of permission sets in a PostgreSQL database, and functions that query them.
@@ -37,8 +36,7 @@ func syncPostgresCommand(a *cli.App) *cobra.Command {
 		open: func(ctx context.Context, _ func()) (setrows.Target, error) {
 			return pgsync.Connect(ctx, url, schema, options)
 		},
-		lost:       pgsync.Lost,
-		repairable: func(err error) bool { return pgwriter.Code(err) != "" },
+		lost: pgsync.Lost,
 		query: func(root *setrows.Root, subjectType string) (string, error) {
 			return listing.Query(schema, root, subjectType), nil
 		},

@@ -51,8 +51,8 @@ func (c setsClient) confirm(response interface{ GetStoreId() string }, err error
 	return err
 }
 
-func (c setsClient) readFollowed(ctx context.Context, token string) (*pembav1.ReadFollowedResponse, error) {
-	r, err := c.Sets.ReadFollowed(ctx, &pembav1.ReadFollowedRequest{Consistency: cli.ConsistencyAt(token), StoreId: c.store})
+func (c setsClient) readFollowed(ctx context.Context, token string, upstreamOf ...*pembav1.FollowedPermission) (*pembav1.ReadFollowedResponse, error) {
+	r, err := c.Sets.ReadFollowed(ctx, &pembav1.ReadFollowedRequest{Consistency: cli.ConsistencyAt(token), StoreId: c.store, UpstreamOf: upstreamOf})
 	return r, c.confirm(r, err)
 }
 
@@ -86,12 +86,6 @@ func (c setsClient) schemaAt(ctx context.Context, token string) (*schema.Schema,
 // storeGone reports whether an error says that the store does not exist.
 func (c setsClient) storeGone(err error) bool {
 	return c.store != "" && cli.IsCode(err, codes.NotFound)
-}
-
-// storeRecovers reports whether a running sync should retry after an error: the store was
-// deleted during a load, its imported model is invalid, or an older member answered.
-func (c setsClient) storeRecovers(err error) bool {
-	return c.storeGone(err) || c.store != "" && (cli.IsCode(err, codes.InvalidArgument) || cli.IsCode(err, codes.Unimplemented))
 }
 
 var safePermission = regexp.MustCompile(`^[\w./-]+#[\w./-]+@[\w./-]+$`)

@@ -10,10 +10,12 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
 	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
+	"github.com/pemba-authz/pemba/internal/importstate"
 )
 
 func Commands(a *cli.App) *cobra.Command {
@@ -67,10 +69,6 @@ type keeper struct {
 	query func(root *setrows.Root, subjectType string) (string, error)
 
 	attach func(*syncer) // unless nil, called before all else
-
-	// repairable, unless nil, accepts errors that end the command at its start, but are
-	// retried once it has worked: an exit would leave revoked rows visible.
-	repairable func(error) bool
 }
 
 // syncer keeps the rows of one list of permissions.
@@ -107,26 +105,28 @@ func (s *syncer) run(ctx context.Context) (err error) {
 		}
 		defer stop()
 	}
-	for pause := cli.FirstPause; ; pause = min(2*pause, cli.MaxPause) {
-		err := s.session(ctx)
-		s.started = s.started || s.reached
-		switch {
-		case ctx.Err() != nil:
-			return nil
-		case errors.Is(err, setrows.ErrAgain):
-			pause, s.rebuild = cli.FirstPause, cmp.Or(s.rebuild, "the database requires it")
-			continue
-		case err == nil, !s.retries(err):
-			return err
-		case s.reached:
-			pause, s.reached = cli.FirstPause, false
-		}
-		s.app.Note("pemba: %s; reconnecting", cli.Message(err))
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+	if !s.flags.once {
+		// The heartbeat includes the age of a stale source, which must not hold back other revocations.
+		ctx = metadata.AppendToOutgoingContext(ctx, importstate.VerifyHeader, "true")
 	}
+	loop := retry.Loop{Retryable: s.retries, Notify: func(err error, _ time.Duration) { s.app.Note("pemba: %s; reconnecting", cli.Message(err)) }}
+	err = loop.Run(ctx, func() error {
+		for {
+			err := s.session(ctx)
+			if s.reached {
+				s.started, s.reached = true, false
+				loop.Reset()
+			}
+			if !errors.Is(err, setrows.ErrAgain) || ctx.Err() != nil {
+				return err
+			}
+			s.rebuild = cmp.Or(s.rebuild, "the database requires it")
+		}
+	})
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
 }
 
 // warnOfStaleRows says what it means for the application that sync has lost its key or its store.
@@ -134,7 +134,7 @@ func (s *syncer) warnOfStaleRows(err error) {
 	const stale = "warning: revocations are not synchronized, and rows written earlier still grant access, up to any staleness limit"
 	switch {
 	case s.flags.print, s.flags.verify:
-	case cli.IsCode(err, codes.PermissionDenied), cli.IsCode(err, codes.Unauthenticated):
+	case retry.RefusedKey(err):
 		s.app.Note("%s; restart sync with a key that may read them", stale)
 	case s.target == nil && s.cl.storeGone(err), cli.Is[cli.NoStoreError](err):
 		s.app.Note("%s; if the store was deleted, remove them by running sync with --store ID and --follow", stale)
@@ -142,10 +142,7 @@ func (s *syncer) warnOfStaleRows(err error) {
 }
 
 func (s *syncer) retries(err error) bool {
-	if s.started && !s.flags.once && s.cl.storeRecovers(err) {
-		return true
-	}
-	return cli.ConnectionLost(err) || s.keeper.lost(err) || s.started && !s.flags.once && s.keeper.repairable != nil && s.keeper.repairable(err)
+	return retry.Transient(err) || s.keeper.lost(err) || s.started && !s.flags.once && !retry.RefusedKey(err)
 }
 
 // session is one connection to each side.
@@ -274,10 +271,8 @@ func (s *syncer) acquire(ctx context.Context, waiting func()) error {
 			return err
 		}
 		waiting()
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(acquireEvery):
+		if err := retry.Sleep(ctx, acquireEvery); err != nil {
+			return err
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
 	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/permsets"
@@ -20,6 +21,8 @@ const (
 	headTimeout  = 10 * time.Second
 	headAttempts = 3    // an election does not end the watch
 	mostHeads    = 1024 // that wait for their rows
+
+	upstreamWarning = 30 * time.Second // as the alert PembaSyncStale
 )
 
 // clusterHead is a revision that includes everything committed before its Time, by the
@@ -27,14 +30,15 @@ const (
 type clusterHead struct {
 	setrows.Position
 	followed []*pembav1.Followed
-	gone     error // why the store was not found
+	upstream *pembav1.Upstream // the least current source or import at that revision
+	gone     error             // why the store was not found
 }
 
-func readHead(ctx context.Context, c setsClient) (clusterHead, error) {
+func readHead(ctx context.Context, c setsClient, upstreamOf ...*pembav1.FollowedPermission) (clusterHead, error) {
 	ctx, cancel := context.WithTimeout(ctx, headTimeout)
 	defer cancel()
 	asked := time.Now()
-	r, err := c.readFollowed(ctx, "")
+	r, err := c.readFollowed(ctx, "", upstreamOf...)
 	token := r.GetReadAt().GetToken()
 	var gone error
 	if c.storeGone(err) { // its rows must be removed as of some revision
@@ -45,7 +49,7 @@ func readHead(ctx context.Context, c setsClient) (clusterHead, error) {
 	if err == nil && revision == 0 {
 		err = fmt.Errorf("the server's token %q has an unknown format: upgrade this program", token)
 	}
-	return clusterHead{setrows.Position{Revision: revision, Token: token, Time: asked}, r.GetFollowed(), gone}, err
+	return clusterHead{setrows.Position{Revision: revision, Token: token, Time: asked}, r.GetFollowed(), r.GetUpstream(), gone}, err
 }
 
 func sameHistory(a, b string) bool {
@@ -59,7 +63,7 @@ type syncEvent struct {
 	err     error
 	message *pembav1.WatchRowsResponse
 	arrived time.Time
-	head    setrows.Position
+	head    clusterHead
 }
 
 // events reads the watch and polls the head until ctx ends.
@@ -73,18 +77,13 @@ func (s *syncer) events(ctx context.Context, after string) (<-chan syncEvent, er
 			return false
 		}
 	}
+	follow := s.follow // the next session replaces it
 	go func() {
-		for failures := 0; ; {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(headEvery):
-			}
-			head, err := readHead(ctx, s.cl)
-			if failures++; err != nil && failures < headAttempts {
-				continue
-			}
-			if failures = 0; !send(syncEvent{err: err, head: head.Position}) {
+		loop := retry.Loop{MaxAttempts: headAttempts, Retryable: func(error) bool { return true }}
+		for retry.Sleep(ctx, headEvery) == nil {
+			var e syncEvent
+			e.err = loop.Run(ctx, func() (err error) { e.head, err = readHead(ctx, s.cl, follow...); return err })
+			if !send(e) {
 				return
 			}
 		}
@@ -113,23 +112,24 @@ type syncWatch struct {
 	whole, partial  []setrows.Row // up to pending, and of the revision after it
 	written         time.Time
 
-	heads  []setrows.Position // that are not stored yet
-	proven time.Time          // of the newest head that is
-	heard  time.Time          // when the watch last confirmed a revision that is stored
-	latest time.Time          // when it confirmed pending
-	beat   time.Time          // the last heartbeat
+	heads  []clusterHead // that are not stored yet
+	proven clusterHead   // the newest head that is
+	heard  time.Time     // when the watch last confirmed a revision that is stored
+	latest time.Time     // when it confirmed pending
+	beat   time.Time     // the last heartbeat, without the lag of upstream
+	warned bool          // of that lag
 }
 
 // watch applies what changes after a revision.
 func (s *syncer) watch(ctx context.Context, at setrows.Position) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	goal, err := readHead(ctx, s.cl)
+	goal, err := readHead(ctx, s.cl, s.follow...)
 	if err != nil {
 		return err
 	}
 	w := &syncWatch{syncer: s, stored: at, pending: at}
-	if err := w.takeHead(ctx, goal.Position); err != nil {
+	if err := w.takeHead(ctx, goal); err != nil {
 		return err
 	}
 	s.metrics.applied(at, 0)
@@ -181,12 +181,12 @@ func (w *syncWatch) take(ctx context.Context, e *syncEvent) error {
 	return nil
 }
 
-func (w *syncWatch) takeHead(ctx context.Context, head setrows.Position) error {
+func (w *syncWatch) takeHead(ctx context.Context, head clusterHead) error {
 	if !sameHistory(head.Token, w.stored.Token) { // a proxy can keep the watch on a superseded member
 		return w.again(ctx, otherHistory)
 	}
 	if len(w.follow) == 0 { // there are no rows, and no watch
-		w.pending, w.latest = head, head.Time
+		w.pending, w.latest = head.Position, head.Time
 	}
 	w.heads = append(w.heads[:min(len(w.heads), mostHeads)], head)
 	return nil
@@ -210,21 +210,36 @@ func (w *syncWatch) store(ctx context.Context) error {
 // for writes. Only the watch proves it for expirations, which need no write.
 func (w *syncWatch) heartbeat(ctx context.Context) error {
 	for len(w.heads) > 0 && w.heads[0].Revision <= w.stored.Revision {
-		w.proven, w.heads = w.heads[0].Time, w.heads[1:]
+		w.proven, w.heads = w.heads[0], w.heads[1:]
 	}
-	beat := w.proven
+	beat := w.proven.Time
 	if w.heard.Before(beat) {
 		beat = w.heard
 	}
 	if beat.Sub(w.beat) < headEvery {
 		return nil
 	}
+	fresh := w.withUpstream(beat)
 	if t, ok := w.target.(setrows.Heartbeater); ok {
-		if err := t.Heartbeat(ctx, time.Since(beat)); err != nil {
+		if err := t.Heartbeat(ctx, time.Since(fresh)); err != nil {
 			return err
 		}
 	}
 	w.beat, w.reached = beat, true
-	w.metrics.fresh.Store(&beat)
+	w.metrics.fresh.Store(&fresh)
 	return nil
+}
+
+// withUpstream returns the time of a heartbeat: rows are only as current as their sources.
+func (w *syncWatch) withUpstream(beat time.Time) time.Time {
+	u, fresh := w.proven.upstream, beat
+	if at := u.GetCurrentAsOf(); at != nil && at.AsTime().Before(beat) {
+		fresh = at.AsTime()
+	}
+	behind := beat.Sub(fresh) > upstreamWarning
+	if behind && !w.warned {
+		w.app.Note("warning: %s may lack changes since %s, which holds back the heartbeat; %s", u.GetName(), fresh.Format(time.RFC3339), u.GetRemedy())
+	}
+	w.warned = behind
+	return fresh
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
 )
 
@@ -43,8 +44,9 @@ func (s *store) fail(err error) {
 
 // listing is the stores that the source had at a time.
 type listing struct {
-	at     time.Time
-	stores []*store
+	at         time.Time
+	stores     []*store
+	beforeCopy bool // it lacks the stores that were created during the copy
 }
 
 // lagReport prints how far Pemba is behind. It calls no server, so that it goes on while
@@ -59,7 +61,7 @@ const lagEvery = 5 * time.Second
 
 func (l *lagReport) run(ctx context.Context) {
 	told, toldAt, wasIdle := "", time.Time{}, true
-	for migrate.Pause(ctx, min(l.Interval, time.Second)) == nil {
+	for retry.Sleep(ctx, min(l.Interval, time.Second)) == nil {
 		applied := l.followed.Load()
 		line, idle := l.describe()
 		line += fmt.Sprintf("; %d applied since the copy", applied)
@@ -73,7 +75,7 @@ func (l *lagReport) run(ctx context.Context) {
 // describe bounds the age of the oldest change that is not applied.
 func (l *lagReport) describe() (line string, idle bool) {
 	listed := l.listed.Load()
-	oldest, where, busy := listed.at, "the list of stores", false
+	oldest, where, busy := listed.at, "the list of stores", listed.beforeCopy
 	problems, example := 0, ""
 	for _, s := range listed.stores {
 		st := s.standing.Load()

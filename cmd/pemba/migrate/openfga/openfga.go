@@ -56,6 +56,7 @@ type Import struct {
 	from, to fga.OpenFGAServiceClient
 	imports  pembav1.StoreServiceClient
 	stores   []*store
+	listedAt time.Time     // when stores was read
 	turns    chan struct{} // held by a store that is copied or compared
 	followed atomic.Int64  // changes applied since the copy
 }

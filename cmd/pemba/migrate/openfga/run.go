@@ -12,7 +12,7 @@ import (
 
 	fga "github.com/openfga/api/proto/openfga/v1"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
 )
 
 // Copy brings every store up to date, and verifies it. A store that fails does not stop the
@@ -133,9 +133,15 @@ func (m *Import) Follow(ctx context.Context, interval time.Duration) error {
 	m.Interval = interval
 	m.followed.Store(0)
 	lag, stops := &lagReport{Import: m}, map[*store]context.CancelFunc{}
-	lag.listed.Store(&listing{time.Now(), m.stores})
+	lag.listed.Store(&listing{at: m.listedAt, stores: m.stores, beforeCopy: true})
 	running.Go(func() { lag.run(ctx) })
-	for {
+	loop := retry.Loop{
+		Retryable: func(err error) bool { return !retry.RefusedKey(err) },
+		Notify: func(err error, pause time.Duration) {
+			m.Reporter.Note("warning: cannot list the stores: %v; retrying in %v", err, pause)
+		},
+	}
+	for pause := time.Duration(0); ; pause = interval {
 		for _, s := range m.stores {
 			if stops[s] == nil {
 				following, stop := context.WithCancel(ctx)
@@ -143,14 +149,11 @@ func (m *Import) Follow(ctx context.Context, interval time.Duration) error {
 				running.Go(func() { s.follow(following, nil) })
 			}
 		}
-		if err := cmp.Or(migrate.Pause(ctx, interval), m.allEnded()); err != nil {
+		if err := cmp.Or(retry.Sleep(ctx, pause), m.allEnded()); err != nil {
 			return err
 		}
-		asked := time.Now()
-		deleted, err := m.findStores(ctx)
-		if migrate.Transient(err) {
-			continue
-		} else if err != nil {
+		var deleted []*store
+		if err := loop.Run(ctx, func() (err error) { deleted, err = m.findStores(ctx); return err }); err != nil {
 			return err
 		}
 		for _, s := range deleted {
@@ -158,7 +161,7 @@ func (m *Import) Follow(ctx context.Context, interval time.Duration) error {
 			stops[s]()
 			delete(stops, s)
 		}
-		lag.listed.Store(&listing{asked, m.stores})
+		lag.listed.Store(&listing{at: m.listedAt, stores: m.stores})
 	}
 }
 
@@ -224,7 +227,7 @@ func (s *store) round(ctx context.Context) error {
 
 // findStores updates the list of stores, and returns those that the source has deleted.
 func (m *Import) findStores(ctx context.Context) (deleted []*store, err error) {
-	known, now := map[string]*store{}, []*store{}
+	known, now, asked := map[string]*store{}, []*store{}, time.Now()
 	for _, s := range m.stores {
 		known[s.ID] = s
 	}
@@ -249,7 +252,7 @@ func (m *Import) findStores(ctx context.Context) (deleted []*store, err error) {
 			keep(original.GetId(), original)
 		}
 	}
-	m.stores = now
+	m.stores, m.listedAt = now, asked
 	return slices.Collect(maps.Values(known)), nil
 }
 

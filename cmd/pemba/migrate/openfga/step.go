@@ -264,6 +264,9 @@ func (s *store) correct(b *batch, h *history, r *reading) {
 	}
 }
 
+// idleSave is how often a followed store records that it is current, for the heartbeat of sync.
+const idleSave = 15 * time.Second
+
 // stateAfter returns whether, and until when, the store answers after a step.
 func (s *store) stateAfter(after progress, at time.Time) *pembav1.ImportState {
 	switch left := s.state.GetStaleAt().AsTime().Sub(at); {
@@ -272,10 +275,15 @@ func (s *store) stateAfter(after progress, at time.Time) *pembav1.ImportState {
 			return &pembav1.ImportState{Suspended: fmt.Sprintf("Pemba cannot store the tuple %.200s, which may be a ban; delete or replace it at the source", strconv.Quote(ban))}
 		}
 		return incomplete()
-	case s.MaxStaleness == 0:
+	case s.MaxStaleness == 0 && !s.Forever:
 		return &pembav1.ImportState{}
-	case left > s.MaxStaleness*3/4 && left <= s.MaxStaleness: // an idle store is not written at every step
-		return s.state
+	case at.Sub(s.state.GetCurrentAsOf().AsTime()) >= idleSave:
+	case s.MaxStaleness == 0 && s.state.GetStaleAt() == nil, left > s.MaxStaleness*3/4 && left <= s.MaxStaleness:
+		return s.state // an idle store is not written at every step
 	}
-	return &pembav1.ImportState{StaleAt: timestamppb.New(at.Add(s.MaxStaleness))}
+	state := &pembav1.ImportState{CurrentAsOf: timestamppb.New(at)}
+	if s.MaxStaleness > 0 {
+		state.StaleAt = timestamppb.New(at.Add(s.MaxStaleness))
+	}
+	return state
 }

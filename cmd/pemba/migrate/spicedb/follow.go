@@ -10,9 +10,8 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
 )
 
@@ -60,6 +59,7 @@ type follower struct {
 // Follow applies the changes of a running source after a complete copy, whole transactions
 // of each interval together, until ctx ends.
 func (m *Import) Follow(ctx context.Context, interval time.Duration) error {
+	m.started = true
 	f := &follower{Import: m, interval: interval, told: -1}
 	for err := f.resume(); ; {
 		if err == nil {
@@ -104,14 +104,11 @@ func (f *follower) resume() error {
 
 // head reads the source's newest revision and schema.
 func (f *follower) head(ctx context.Context) (now *Source, err error) {
-	err = f.backoff().Do(ctx, func() error {
+	err = f.followBackoff().Do(ctx, func() error {
 		ctx, cancel := context.WithTimeout(ctx, staleAfter)
 		defer cancel()
 		if now, err = Server(ctx, f.Source.Name, f.Source.conn); err != nil {
 			f.reportStale()
-		}
-		if status.Code(err) == codes.Unknown { // its datastore is away
-			return status.Error(codes.Unavailable, err.Error())
 		}
 		return err
 	})
@@ -150,7 +147,7 @@ func (f *follower) copyAgain(ctx context.Context) error {
 		return nil
 	}
 	f.reportWaiting(now.readAt)
-	return migrate.Pause(ctx, f.interval)
+	return retry.Sleep(ctx, f.interval)
 }
 
 func (f *follower) follow(ctx context.Context) error {

@@ -56,6 +56,8 @@ type Import struct {
 	obstacles int                         // found by the last full read of the source
 	warned    map[string]bool
 	scanTime  time.Duration // of the last comparison of both sides
+
+	started bool // Follow was called
 }
 
 // Begin checks that the import may write to Pemba, and reports whether an earlier run has
@@ -161,4 +163,9 @@ func (m *Import) eachStored(ctx context.Context, f visitor) error {
 
 func (m *Import) backoff() *migrate.Backoff {
 	return &migrate.Backoff{Reporter: m.Reporter, Forever: m.Forever}
+}
+
+// followBackoff is for calls that the copy has already made successfully.
+func (m *Import) followBackoff() *migrate.Backoff {
+	return &migrate.Backoff{Reporter: m.Reporter, Forever: m.Forever, Started: m.started}
 }

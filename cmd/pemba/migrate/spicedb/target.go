@@ -124,7 +124,7 @@ func (m *Import) transact(ctx context.Context, tx *pembav1.ImportTransactionRequ
 	tx.Progress = &pembav1.DocumentUpdate{
 		Operation: pembav1.DocumentUpdate_OPERATION_WRITE, Key: stateKey, DocumentClass: pembav1.DocumentClass_DOCUMENT_CLASS_OPEN, Value: value, IfVersion: &mine,
 	}
-	err = m.backoff().Do(ctx, func() error {
+	err = m.followBackoff().Do(ctx, func() error {
 		written, err := pembav1.NewTransactionServiceClient(m.Pemba).ImportTransaction(ctx, tx)
 		version = written.GetDocumentVersion()
 		return notAtomic(err)

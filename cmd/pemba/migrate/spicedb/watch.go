@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
 )
 
@@ -30,13 +31,13 @@ type watcher struct {
 func (w *watcher) run(ctx context.Context) error {
 	err := w.backoff.Do(ctx, func() error {
 		err := w.stream(ctx)
-		if code := status.Code(err); code == codes.Canceled || code == codes.Unknown || code == codes.Aborted {
+		if code := status.Code(err); code == codes.Unknown || code == codes.Aborted {
 			return status.Errorf(codes.Unavailable, "the source has ended the watch: %v", err)
 		}
 		return err
 	})
 	switch {
-	case ctx.Err() != nil || migrate.Transient(err):
+	case ctx.Err() != nil || retry.Transient(err):
 		return err
 	case status.Code(err) == codes.OutOfRange:
 		return recopy("the source no longer keeps the revision of the copy")
@@ -51,7 +52,7 @@ func (w *watcher) checkRetained(ctx context.Context) error {
 	_, err := v1.NewPermissionsServiceClient(w.source.conn).CheckPermission(ctx, &v1.CheckPermissionRequest{
 		Consistency: exactly(w.position.token), Resource: probe, Permission: "probe", Subject: &v1.SubjectReference{Object: probe},
 	})
-	if code := status.Code(err); code == codes.OutOfRange || code == codes.Unknown || migrate.Transient(err) {
+	if code := status.Code(err); code == codes.OutOfRange || code == codes.Unknown || retry.Transient(err) {
 		return err
 	}
 	return nil
@@ -77,6 +78,7 @@ func (w *watcher) stream(ctx context.Context) error {
 			return err
 		}
 		w.backoff.Reset()
+		w.backoff.Started = true
 		token := r.GetChangesThrough().GetToken()
 		if open.position.token != "" && open.position.token != token {
 			w.send(ctx, &open)
