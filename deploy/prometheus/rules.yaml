@@ -417,6 +417,13 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: source {{ $labels.source }} is stale"
           description: Revocations do not arrive. Checks answer from old data, or fail if they have its token.
+      - alert: PembaSourceRepaired
+        expr: time() - max by (namespace, job, source) (pemba_source_last_repair_timestamp_seconds > 0) < 86400
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: the periodic comparison repaired source {{ $labels.source }}"
+          description: Relationships differed from the tables, so checks may have been wrong until the repair.
   # Scrape `pemba sync` as a job whose name begins with "sync-pemba".
   - name: pemba-sync
     rules:

@@ -1407,6 +1407,28 @@ tests:
   - eval_time: 13m
     alertname: PembaSourceStale
     exp_alerts: []
+- name: the periodic comparison repairs a source once
+  interval: 1m
+  input_series:
+  - series: pemba_source_last_repair_timestamp_seconds{job="pemba",instance="n1",source="app"}
+    values: 0x5 360x1500
+  alert_rule_test:
+  - eval_time: 5m
+    alertname: PembaSourceRepaired
+    exp_alerts: []
+  - eval_time: 9m
+    alertname: PembaSourceRepaired
+    exp_alerts:
+    - exp_labels:
+        job: pemba
+        source: app
+        severity: warning
+      exp_annotations:
+        summary: 'pemba: the periodic comparison repaired source app'
+        description: Relationships differed from the tables, so checks may have been wrong until the repair.
+  - eval_time: 1450m
+    alertname: PembaSourceRepaired
+    exp_alerts: []
 - name: one node cannot build its graph, and another takes five minutes
   interval: 1m
   input_series:
