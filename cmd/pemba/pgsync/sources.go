@@ -14,8 +14,7 @@ type sourceReader interface {
 	PositionsAt(ctx context.Context, token string) (positions map[string]sourcestate.Position, ok bool)
 }
 
-// sourcesTable has the positions of sources that the rows include, for wait_for. It exists only
-// once the cluster has a source, because a new table stops logical subscribers that lack it.
+// sourcesTable has the positions of sources that the rows include, for wait_for.
 const sourcesTable = "pemba:sources"
 
 // recordSources stores the positions at the stored revision. It runs after the rows have been
@@ -46,7 +45,7 @@ func (t *Tables) recordSources(ctx context.Context) error {
 			return err
 		}
 		if !t.exists[sourcesTable] {
-			if _, err := tx.Exec(ctx, "CREATE TABLE "+table+" (name text PRIMARY KEY, start bigint, at bigint, snapshot text) WITH (vacuum_truncate = false)"); err != nil {
+			if err := t.createSources(ctx, tx); err != nil {
 				return err
 			}
 		}
@@ -54,6 +53,17 @@ func (t *Tables) recordSources(ctx context.Context) error {
 	})
 	if err == nil {
 		t.recorded, t.exists[sourcesTable] = t.token, true
+	}
+	return err
+}
+
+// createSources keeps the table out of publications, because it would stop subscribers that lack it.
+func (t *Tables) createSources(ctx context.Context, tx pgx.Tx) error {
+	var kind string
+	err := tx.QueryRow(ctx, `SELECT CASE WHEN EXISTS (SELECT FROM pg_publication_tables
+		WHERE format('%I.%I', schemaname, tablename) = (pg_identify_object('pg_class'::regclass, to_regclass($1), 0)).identity) THEN 'UNLOGGED' ELSE '' END`, t.name("sync")).Scan(&kind)
+	if err == nil {
+		_, err = tx.Exec(ctx, "CREATE "+kind+" TABLE "+t.name(sourcesTable)+" (name text PRIMARY KEY, start bigint, at bigint, snapshot text) WITH (vacuum_truncate = false)")
 	}
 	return err
 }

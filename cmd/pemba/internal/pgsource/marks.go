@@ -21,7 +21,7 @@ const (
 
 // marks.round is the id of the marking transaction, so a snapshot tells which marks it covers.
 const (
-	currentXID          = "pg_current_xact_id()::text::bigint"
+	currentXID          = "txid_current()"
 	alwaysPending int64 = math.MaxInt64 // for triggers of release 0.3, which an old migration may restore
 )
 

@@ -86,7 +86,8 @@ END; END LOOP; END`
 
 // tablesSQL creates the tables. Each has a replica identity, which a publication requires, and
 // none changes while it is published. Vacuum must not truncate marks: its exclusive lock would
-// fail writes that have a short lock_timeout.
+// fail writes that have a short lock_timeout. Their key is no UUID, which is slow, and no sequence,
+// which would change the application's lastval().
 func (s *Source) tablesSQL() string {
 	return s.sql(`DO $$ DECLARE created bool := to_regclass('@.state') IS NULL; publication text; BEGIN
   IF to_regnamespace('@') IS NULL THEN
@@ -106,8 +107,8 @@ func (s *Source) tablesSQL() string {
       'run the output of setup --print-sql --allow-publication on each subscriber, and then setup with --allow-publication';
   END IF;
   IF to_regclass('@.marks') IS NULL THEN
-    CREATE TABLE @.marks (entry int NOT NULL, key text, subject text, round bigint DEFAULT %[2]d, id uuid DEFAULT gen_random_uuid(),
-      PRIMARY KEY (round, id)) WITH (vacuum_truncate = false);
+    CREATE TABLE @.marks (entry int NOT NULL, key text, subject text, round bigint DEFAULT %[2]d,
+      at timestamptz DEFAULT clock_timestamp(), salt float8 DEFAULT random(), PRIMARY KEY (round, at, salt)) WITH (vacuum_truncate = false);
   END IF;
 END $$`, s.AllowPublication, alwaysPending)
 }
@@ -120,7 +121,8 @@ func (s *Source) marksKeySQL() string {
     LOCK @.marks NOWAIT;
     TRUNCATE @.marks;
     DROP INDEX IF EXISTS @.marks_round_idx;
-    ALTER TABLE @.marks ALTER round SET DEFAULT %d, ADD id uuid DEFAULT gen_random_uuid(), ADD PRIMARY KEY (round, id), REPLICA IDENTITY DEFAULT;
+    ALTER TABLE @.marks ALTER round SET DEFAULT %d, ADD at timestamptz DEFAULT clock_timestamp(), ADD salt float8 DEFAULT random(),
+      ADD PRIMARY KEY (round, at, salt), REPLICA IDENTITY DEFAULT;
   END IF;
 EXCEPTION WHEN lock_not_available THEN NULL;
 END $$`, alwaysPending)

@@ -96,6 +96,13 @@ export declare type ReadFollowedRequest = Message<"pemba.v1.ReadFollowedRequest"
    * @generated from field: string store_id = 2;
    */
   storeId: string;
+
+  /**
+   * upstream_of are the permissions that the response's upstream describes.
+   *
+   * @generated from field: repeated pemba.v1.FollowedPermission upstream_of = 3;
+   */
+  upstreamOf: FollowedPermission[];
 };
 
 /**
@@ -113,6 +120,13 @@ export declare type ReadFollowedRequestJson = {
    * @generated from field: string store_id = 2;
    */
   storeId?: string;
+
+  /**
+   * upstream_of are the permissions that the response's upstream describes.
+   *
+   * @generated from field: repeated pemba.v1.FollowedPermission upstream_of = 3;
+   */
+  upstreamOf?: FollowedPermissionJson[];
 };
 
 /**
@@ -150,6 +164,13 @@ export declare type ReadFollowedResponse = Message<"pemba.v1.ReadFollowedRespons
    * @generated from field: string model_id = 4;
    */
   modelId: string;
+
+  /**
+   * upstream is the least current source or import on which upstream_of depends at read_at, if any.
+   *
+   * @generated from field: pemba.v1.Upstream upstream = 5;
+   */
+  upstream?: Upstream;
 };
 
 /**
@@ -181,6 +202,13 @@ export declare type ReadFollowedResponseJson = {
    * @generated from field: string model_id = 4;
    */
   modelId?: string;
+
+  /**
+   * upstream is the least current source or import on which upstream_of depends at read_at, if any.
+   *
+   * @generated from field: pemba.v1.Upstream upstream = 5;
+   */
+  upstream?: UpstreamJson;
 };
 
 /**
@@ -188,6 +216,68 @@ export declare type ReadFollowedResponseJson = {
  * Use `create(ReadFollowedResponseSchema)` to create a new message.
  */
 export declare const ReadFollowedResponseSchema: GenMessage<ReadFollowedResponse, {jsonType: ReadFollowedResponseJson}>;
+
+/**
+ * Upstream is a system from which relationships are copied.
+ *
+ * @generated from message pemba.v1.Upstream
+ */
+export declare type Upstream = Message<"pemba.v1.Upstream"> & {
+  /**
+   * name identifies it in messages.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * current_as_of is the time until which the copy has all changes.
+   *
+   * @generated from field: google.protobuf.Timestamp current_as_of = 2;
+   */
+  currentAsOf?: Timestamp;
+
+  /**
+   * remedy says what to do if it is behind.
+   *
+   * @generated from field: string remedy = 3;
+   */
+  remedy: string;
+};
+
+/**
+ * Upstream is a system from which relationships are copied.
+ *
+ * @generated from message pemba.v1.Upstream
+ */
+export declare type UpstreamJson = {
+  /**
+   * name identifies it in messages.
+   *
+   * @generated from field: string name = 1;
+   */
+  name?: string;
+
+  /**
+   * current_as_of is the time until which the copy has all changes.
+   *
+   * @generated from field: google.protobuf.Timestamp current_as_of = 2;
+   */
+  currentAsOf?: TimestampJson;
+
+  /**
+   * remedy says what to do if it is behind.
+   *
+   * @generated from field: string remedy = 3;
+   */
+  remedy?: string;
+};
+
+/**
+ * Describes the message pemba.v1.Upstream.
+ * Use `create(UpstreamSchema)` to create a new message.
+ */
+export declare const UpstreamSchema: GenMessage<Upstream, {jsonType: UpstreamJson}>;
 
 /**
  * Followed is a followed permission and how the current schema resolves it.

@@ -252,6 +252,13 @@ export declare type ImportState = Message<"pemba.v1.ImportState"> & {
    * @generated from field: google.protobuf.Timestamp stale_at = 2;
    */
   staleAt?: Timestamp;
+
+  /**
+   * until when it has all changes; set only by an import that follows
+   *
+   * @generated from field: google.protobuf.Timestamp current_as_of = 3;
+   */
+  currentAsOf?: Timestamp;
 };
 
 /**
@@ -274,6 +281,13 @@ export declare type ImportStateJson = {
    * @generated from field: google.protobuf.Timestamp stale_at = 2;
    */
   staleAt?: TimestampJson;
+
+  /**
+   * until when it has all changes; set only by an import that follows
+   *
+   * @generated from field: google.protobuf.Timestamp current_as_of = 3;
+   */
+  currentAsOf?: TimestampJson;
 };
 
 /**
