@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -102,6 +103,10 @@ func (in *installer) rebind(ctx context.Context) (failed []error, _ error) {
 			bound = append(bound, r)
 		}
 	}
+	confirmed, err := in.confirm(ctx, bound)
+	if err != nil {
+		return nil, err
+	}
 	if err := in.updateTriggers(ctx, bound, failed == nil || in.legacy, s.copied); err != nil {
 		return nil, fmt.Errorf("replacing the triggers: %w", err)
 	}
@@ -111,12 +116,35 @@ func (in *installer) rebind(ctx context.Context) (failed []error, _ error) {
 	}
 	var statements []string
 	for i, r := range bound {
+		if !slices.Equal(found[i].definitions, confirmed[i].definitions) {
+			return nil, errAltered
+		}
 		r.Fingerprint, statements = found[i].fingerprint, append(statements, in.markRuleSQL(r))
 	}
 	if s.copied { // the marks have other transaction ids, or none
 		statements = append(statements, in.discontinueSQL()+", "+followedHere)
 	}
 	return failed, in.store(ctx, statements...)
+}
+
+// confirm inspects bound rules, and then derives their bindings again. No lock keeps a name, a
+// function or an enum from changing, so a binding is valid only between two equal inspections.
+func (in *installer) confirm(ctx context.Context, rules []*rule) ([]inspection, error) {
+	found, err := in.inspect(ctx, in.tx, rules)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range rules {
+		again := *r
+		replace, err := in.resolve(ctx, &again)
+		if err == nil {
+			_, err = in.analyze(ctx, &again)
+		}
+		if err != nil || replace || !reflect.DeepEqual(again.binding, r.binding) {
+			return nil, cmp.Or(err, errAltered)
+		}
+	}
+	return found, nil
 }
 
 func (s *Source) errSuspended() error {
@@ -226,6 +254,7 @@ func (in *installer) analyze(ctx context.Context, r *rule) (tables []dependency,
 		}
 		if d.Named {
 			r.Names[d.Name] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Names[d.Name], d.Columns))))
+			r.Names[d.ShortName] = r.Names[d.Name] // another schema may come to shadow it
 		}
 		if d.Definition == "" {
 			tables, r.Reads[d.Name] = append(tables, d), d.Columns

@@ -33,11 +33,13 @@ const columnTypesOf = `SELECT coalesce(json_object_agg(attname, (SELECT ` + type
 type dependency struct {
 	OID              uint32
 	Name             string // quoted and qualified
+	ShortName        string // qualified only if the search path requires it
 	Unfit            string // why triggers cannot observe it
 	Definition       string // of a view
 	Named            bool   // by the rule's own query
 	WholeRows        bool   // it reads columns that pg_depend omits
-	Aliased          bool   // the columns of a table have other names in some query
+	Aliased          bool   // a plan may show its columns under aliases or, in partitions, former names
+	Collated         bool   // some query has a COLLATE clause, which plans do not show
 	Nondeterministic bool   // a column's collation equates different texts
 	Columns          []string
 	Types            map[string]string // of all columns
@@ -46,14 +48,17 @@ type dependency struct {
 
 func dependencies(ctx context.Context, tx pgx.Tx, view string) ([]dependency, error) {
 	return collect[dependency](ctx, tx, viewDependencies+`, actions AS (SELECT ev_action::text AS tree FROM pg_rewrite WHERE ev_class IN (SELECT id FROM uses))
-		SELECT c.oid, `+qualifiedName+`,
+		SELECT c.oid, `+qualifiedName+`, c.oid::regclass::text,
 		CASE WHEN relkind = 'f' THEN 'a foreign table' WHEN relkind = 'm' THEN 'a materialized view'
 			WHEN relkind NOT IN ('r', 'p', 'v') THEN 'not a table' WHEN relpersistence <> 'p' THEN 'an unlogged table'
 			WHEN relkind = 'r' AND EXISTS (SELECT FROM pg_inherits WHERE inhparent = c.oid) THEN 'a table with inheritance children' ELSE '' END,
 		coalesce(pg_get_viewdef(c.oid), ''),
 		EXISTS (SELECT FROM pg_rewrite w JOIN pg_depend ON objid = w.oid WHERE ev_class = to_regclass($2) AND refobjid = c.oid AND c.oid <> ev_class),
 		coalesce(a.virtual, false) OR EXISTS (SELECT FROM actions WHERE tree LIKE '%:varattno 0 %'),
-		EXISTS (SELECT FROM actions WHERE tree ~ (':alias \{ALIAS [^}]*\)\} :eref \{[^}]*\} :rtekind 0 :relid ' || c.oid || ' ')),
+		EXISTS (SELECT FROM actions WHERE tree ~ (':alias \{ALIAS [^}]*\)\} :eref \{[^}]*\} :rtekind 0 :relid ' || c.oid || ' '))
+			OR relkind = 'p' AND EXISTS (SELECT FROM actions, regexp_matches(tree, ':colnames \("([^}]*)"\)\} :rtekind 0 :relid ' || c.oid || ' ', 'g') m, pg_attribute
+				WHERE attrelid = c.oid AND attnum > 0 AND attname = ANY (a.names) AND attname <> split_part(replace(m[1], chr(92), ''), '" "', attnum)),
+		EXISTS (SELECT FROM actions WHERE tree LIKE '%{COLLATE%'),
 		coalesce(a.nondeterministic, false), coalesce(a.names, '{}'), (`+columnTypesOf+`c.oid),
 		ARRAY(SELECT nspname || '.' || p.relname FROM pg_class p JOIN pg_namespace s ON s.oid = p.relnamespace
 			WHERE p.oid = ANY (c.oid || ARRAY(SELECT relid::oid FROM pg_partition_tree(c.oid))))
@@ -61,10 +66,10 @@ func dependencies(ctx context.Context, tx pgx.Tx, view string) ([]dependency, er
 			FROM pg_attribute a JOIN uses u ON u.id = attrelid AND u.attnum = a.attnum LEFT JOIN pg_collation l ON l.oid = attcollation
 			WHERE attrelid = c.oid) a (names, virtual, nondeterministic)
 		WHERE c.oid IN (SELECT id FROM uses WHERE class = 'pg_class'::regclass)
-		UNION ALL SELECT oid, oid::regprocedure::text, 'a function that is not immutable', '', false, false, false, false, '{}', '{}', '{}' FROM pg_proc
+		UNION ALL SELECT oid, oid::regprocedure::text, '', 'a function that is not immutable', '', false, false, false, false, false, '{}', '{}', '{}' FROM pg_proc
 		WHERE provolatile <> 'i' AND pronamespace <> 'pg_catalog'::regnamespace AND oid IN (SELECT id FROM uses WHERE class = 'pg_proc'::regclass
 			UNION SELECT oprcode::oid FROM pg_operator JOIN uses ON class = 'pg_operator'::regclass AND id = oid)
-		ORDER BY 3 DESC, 2`, []string{view}, view)
+		ORDER BY 4 DESC, 2`, []string{view}, view)
 }
 
 // columnTypes returns the type families of the columns of a table or view.
@@ -74,20 +79,21 @@ func columnTypes(ctx context.Context, tx pgx.Tx, table string) (types map[string
 }
 
 // objectsQuery describes what the views in $1 depend on. $2 tells for each whether all columns
-// matter. Its format has @ for the source's schema.
+// matter. Its format has @ for the source's schema. In a version, what binding itself changes
+// precedes a slash.
 const objectsQuery = viewDependencies + `, tree (n, id) AS (SELECT n, id FROM uses WHERE class = 'pg_class'::regclass
 		UNION SELECT n, child FROM tree, LATERAL (SELECT inhrelid FROM pg_inherits WHERE inhparent = id AND NOT inhdetachpending OFFSET 0) i (child))
-	SELECT n, c.oid::regclass::text, concat_ws(' ', c.oid, relnamespace::regnamespace, relfilenode, t.versions,
+	SELECT n, c.oid::regclass::text, concat_ws(' ', t.versions, '/', c.oid, relnamespace::regnamespace, relfilenode,
 			(SELECT xmin FROM pg_rewrite WHERE ev_class = c.oid AND ev_type = '1'),
 			CASE WHEN $2[n] THEN ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = c.oid ORDER BY attnum) END),
 		relkind <> 'v', relkind IN ('r', 'p') AND relpersistence = 'p', coalesce(t.states, '')
 	FROM tree, LATERAL (SELECT * FROM pg_class WHERE oid = id OFFSET 0) c, LATERAL (SELECT string_agg(xmin::text, ' ' ORDER BY oid), string_agg(tgenabled::text, '')
 		FROM pg_trigger WHERE tgrelid = c.oid AND starts_with(tgname, '@:')) t (versions, states)
-	UNION ALL SELECT n, '', concat_ws(' ', id, attnum, CASE WHEN class = 'pg_proc'::regclass THEN (SELECT concat(oid::regprocedure, xmin) FROM pg_proc WHERE oid = id)
+	UNION ALL SELECT n, '', concat_ws(' ', '/', id, attnum, CASE WHEN class = 'pg_proc'::regclass THEN (SELECT concat(oid::regprocedure, xmin) FROM pg_proc WHERE oid = id)
 		ELSE (SELECT concat_ws(' ', attname, attnotnull, (SELECT oid FROM pg_attrdef WHERE attgenerated <> '' AND adrelid = id AND adnum = a.attnum),
-			ARRAY(SELECT enumlabel FROM pg_enum WHERE enumtypid = (SELECT coalesce(nullif(typbasetype, 0), nullif(typelem, 0), oid) FROM pg_type WHERE oid = atttypid) ORDER BY oid))
+			ARRAY(SELECT concat(enumlabel, xmin) FROM pg_enum WHERE enumtypid = (SELECT coalesce(nullif(typbasetype, 0), nullif(typelem, 0), oid) FROM pg_type WHERE oid = atttypid) ORDER BY oid))
 			FROM pg_attribute a WHERE attrelid = id AND a.attnum = u.attnum) END), false, false, '' FROM uses u
-	UNION ALL SELECT generate_subscripts($1, 1), '', concat_ws(' ', c.xmin, s.xmin), false, false, '' FROM pg_class c JOIN pg_namespace s ON s.oid = relnamespace
+	UNION ALL SELECT generate_subscripts($1, 1), '', concat_ws(' ', c.xmin, s.xmin, '/'), false, false, '' FROM pg_class c JOIN pg_namespace s ON s.oid = relnamespace
 	WHERE c.oid = to_regclass('@.marks') ORDER BY 3`
 
 // inspection is the state of a rule's objects in the catalog.
@@ -96,7 +102,8 @@ type inspection struct {
 	// without firing a trigger: renames, TRUNCATE, changes of partitions or definitions, and
 	// triggers that were disabled for a while.
 	fingerprint string
-	problem     error // that binding cannot fix
+	definitions []string // the fingerprint's input without the source's own triggers and tables
+	problem     error    // that binding cannot fix
 	warning     string
 }
 
@@ -111,6 +118,7 @@ func (s *Source) inspect(ctx context.Context, tx pgx.Tx, rules []*rule) ([]inspe
 		if err := tx.QueryRow(ctx, "SELECT ARRAY(SELECT to_regclass(unnest($1::text[]))::oid)::text", slices.Sorted(maps.Keys(r.Names))).Scan(&versions[i]); err != nil {
 			return nil, err
 		}
+		all[i].definitions = []string{string(versions[i])}
 	}
 	objects, err := collect[struct {
 		N              int
@@ -120,6 +128,8 @@ func (s *Source) inspect(ctx context.Context, tx pgx.Tx, rules []*rule) ([]inspe
 	}](ctx, tx, s.sql("SELECT * FROM @.objects($1, $2)"), s.views(rules), allColumns)
 	for _, o := range objects {
 		versions[o.N-1] = fmt.Appendln(versions[o.N-1], o.Name, o.Version)
+		_, definition, _ := strings.Cut(o.Version, "/")
+		all[o.N-1].definitions = append(all[o.N-1].definitions, o.Name+definition)
 		switch x := &all[o.N-1]; {
 		case !o.Table:
 		case !o.Durable:
@@ -131,6 +141,7 @@ func (s *Source) inspect(ctx context.Context, tx pgx.Tx, rules []*rule) ([]inspe
 		}
 	}
 	for i := range all {
+		slices.Sort(all[i].definitions)
 		all[i].fingerprint = fmt.Sprintf("%.16x", sha256.Sum256(versions[i]))
 	}
 	return all, err

@@ -22,7 +22,7 @@ var idColumns = [2]string{"resource", "subject"}
 // proveKeys returns the watches that cover every change to a rule's tables.
 func (in *installer) proveKeys(ctx context.Context, r *rule, tables []dependency) (watches []watch, _ error) {
 	p := &plan{tables: tables}
-	exact := !slices.ContainsFunc(tables, func(d dependency) bool { return d.Nondeterministic })
+	exact := !slices.ContainsFunc(tables, func(d dependency) bool { return d.Nondeterministic || d.Collated })
 	err := in.trial(ctx, func() error {
 		var plans []struct{ Plan planNode }
 		if _, err := in.tx.Exec(ctx, provingSettings); err != nil {
@@ -51,7 +51,7 @@ func (in *installer) proveKeys(ctx context.Context, r *rule, tables []dependency
 // watchesOf returns one without keys unless every use of the table is proved.
 func (p *plan) watchesOf(t *dependency) (watches []watch) {
 	for _, s := range p.scans {
-		if s.table == t && (s.watch == nil || t.Aliased) {
+		if s.table == t && s.watch == nil {
 			watches = nil
 			break
 		} else if s.table == t && !slices.Contains(watches, *s.watch) {
@@ -101,13 +101,14 @@ func (in *installer) proveByJoin(ctx context.Context, j join) bool {
 	var matched []string
 	for _, sides := range equalities(j.condition) {
 		key, other := j.dependent.own(sides[0]), j.driver.own(sides[1])
-		if n := len(matched); n < len(w.Keys) && plainColumn.MatchString(key) && plainColumn.MatchString(other) {
+		if n := len(matched); n < len(w.Keys) && plainColumn.MatchString(key) && plainColumn.MatchString(other) && infallible(other) {
 			if family := in.typeOf(ctx, w.Table, key); slices.Contains([]string{"text", "bigint", "uuid", "bpchar"}, family) {
 				w.Keys[n], w.Types[n], matched = key, family, append(matched, other)
 			}
 		}
 	}
-	if matched == nil {
+	// Find also evaluates the driver's keys on rows that the query excludes.
+	if matched == nil || !infallible(driver.Keys[0]) || !infallible(driver.Keys[1]) {
 		return false
 	}
 	selected := []string{cmp.Or(driver.Keys[0], "NULL"), cmp.Or(driver.Keys[1], "NULL")}

@@ -23,6 +23,7 @@ type planNode struct {
 type scan struct {
 	table         *dependency
 	alias, filter string
+	grouped       bool // its rows are compared with each other
 	watch         *watch
 }
 
@@ -38,6 +39,7 @@ type plan struct {
 	tables []dependency
 	scans  []*scan
 	joins  []join
+	others []string // the aliases of subqueries and functions
 }
 
 // add returns the scans below a node whose rows affect only the output rows that carry their columns.
@@ -45,6 +47,14 @@ func (p *plan) add(n planNode) (local []*scan) {
 	first, below := len(p.scans), map[string][]*scan{}
 	for _, child := range n.Plans {
 		below[child.Role] = append(below[child.Role], p.add(child)...)
+	}
+	if slices.Contains([]string{"Aggregate", "Group", "Unique", "WindowAgg", "SetOp"}, n.Type) {
+		for _, s := range p.scans[first:] {
+			s.grouped = true
+		}
+	}
+	if n.Relation == "" {
+		p.others = append(p.others, n.Alias)
 	}
 	outer, inner := below["Outer"], below["Inner"]
 	switch n.Type {
@@ -57,7 +67,7 @@ func (p *plan) add(n planNode) (local []*scan) {
 			}
 		}
 		return append(outer, inner...)
-	case "Materialize", "Sort", "Result", "Aggregate":
+	case "Materialize", "Sort", "Result", "Aggregate", "Group":
 		if n.GroupingSets == nil {
 			return outer
 		}
@@ -96,7 +106,7 @@ func (p *plan) mergePartitions(first int) []*scan {
 
 // ambiguous reports whether a join's condition may mean another scan by this one's alias.
 func (p *plan) ambiguous(s *scan) bool {
-	return slices.ContainsFunc(p.scans, func(o *scan) bool { return o != s && o.alias == s.alias })
+	return slices.Contains(p.others, s.alias) || slices.ContainsFunc(p.scans, func(o *scan) bool { return o != s && o.alias == s.alias })
 }
 
 // rowAlias qualifies the columns in a watch.
@@ -105,13 +115,23 @@ const rowAlias = "pemba_row"
 // plainColumn matches a column with at most one cast, which is NULL whenever the column is.
 var plainColumn = regexp.MustCompile(`^\(?` + rowAlias + `\.(\w+|"[^"]+")(\)::[a-z ]+)?$`)
 
+// equatesTexts reports whether equal values of a type may have different texts. The planner moves
+// a condition on the text below a grouping, although the other rows of the group matter too.
+func (d *dependency) equatesTexts(family string) bool {
+	return family == "numeric" || strings.HasSuffix(family, ".citext") || (d.Nondeterministic || d.Collated) && (family == "text" || family == "bpchar")
+}
+
 // own returns an expression in terms of rowAlias, or "" unless it is a function of the row that
 // no setting of the application's session can change.
 func (s *scan) own(x expression) string {
 	text, columns := x.requalify(s.alias, rowAlias)
+	// A plan omits collations, and the names of aliased columns are not the table's.
+	if s.table.Aliased || s.table.Collated && !plainColumn.MatchString(text) {
+		return ""
+	}
 	if len(columns) == 0 || slices.Contains(x, "$") || slices.ContainsFunc(columns, func(c string) bool {
 		family := s.table.Types[c]
-		return !isIDType(family) && !slices.Contains([]string{"bool", "numeric", "jsonb"}, family)
+		return s.grouped && s.table.equatesTexts(family) || !isIDType(family) && !slices.Contains([]string{"bool", "numeric", "jsonb"}, family)
 	}) {
 		return ""
 	}

@@ -69,6 +69,15 @@ func (x expression) requalify(alias, with string) (text string, columns []string
 	return x.String(), columns
 }
 
+// infallibleParts matches columns, constants, and operations that accept every value.
+var infallibleParts = regexp.MustCompile(rowAlias + `\.(\w+|"")|''(::\w+)?|::(text|bpchar|character varying)\b|` +
+	`\b(lower|upper|btrim|concat|concat_ws|replace|md5|COALESCE|NULLIF)\(|\|\||->>?|\b\d+\b|[(), ]`)
+
+// infallible reports whether an expression on rowAlias has a value for every row.
+func infallible(text string) bool {
+	return infallibleParts.ReplaceAllString(withoutQuoted(text), "") == ""
+}
+
 // withoutQuoted empties the strings and quoted names, so that a search finds only code.
 func withoutQuoted(text string) string {
 	x := tokenize(text)
