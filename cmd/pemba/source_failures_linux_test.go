@@ -84,6 +84,7 @@ func (w *appWorld) triggers() {
 	w.gives("3#viewer@u3", "-- a replicated write, and a role without rights on marks")
 	w.gives("3#viewer@x", "ALTER TABLE users RENAME login TO handle; ALTER TABLE users RENAME TO people; UPDATE people SET handle = 'x'")
 
+	w.gives("3#viewer@x", "SELECT pemba_app.suspend(); ALTER TABLE people ALTER handle TYPE varchar; SELECT pemba_app.resume()")
 	const fingerprint = "SELECT rules FROM pemba_app.state"
 	before := w.answer(fingerprint)
 	w.gives("3#viewer@x", "VACUUM FREEZE shares")

@@ -8,7 +8,7 @@ import (
 )
 
 func TestSourceRulesAreIndependent(t *testing.T) {
-	appCases(t, map[string]func(*appWorld){"held": (*appWorld).held, "slow": (*appWorld).slow, "subscriber": (*appWorld).replicatedCopy})
+	appCases(t, map[string]func(*appWorld){"held": (*appWorld).held, "slow": (*appWorld).slow, "subscriber": (*appWorld).replicatedCopy, "nested": (*appWorld).nestedFunction})
 }
 
 func (w *appWorld) has(want string) {
@@ -79,4 +79,11 @@ func (w *appWorld) replicatedCopy() {
 	w.gives("1#viewer@u1 2#viewer@u2", "-- it becomes the source")
 	w.admin.exec("DELETE FROM shares")
 	w.gives("", "-- a replicated write")
+}
+
+func (w *appWorld) nestedFunction() {
+	const inner = "CREATE OR REPLACE FUNCTION valid(int) RETURNS bool IMMUTABLE LANGUAGE sql RETURN "
+	w.exec(inner + "true; CREATE FUNCTION open(int) RETURNS bool IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN valid($1); END'")
+	w.install(strings.Replace(appRules, "o.paid", "open(o.id)", 1))
+	w.gives("", inner+"false")
 }

@@ -112,11 +112,22 @@ func (w *appWorld) cloned() *appWorld {
 
 // dump needs no running follower to tell the copy from the original.
 func (w *appWorld) dump() {
+	w.serve("--in-memory", "--max-token-wait", "200ms")
+	w.dial()
+	w.define()
 	w.install(appRules)
 	staging := w.copied()
 	for _, args := range [][]string{{"follow", "app"}, {"verify", "app"}, {"setup", w.file(appRules)}} {
 		w.refused("this is a copy", staging.command(args[0], args[1])...)
 	}
+	token := staging.commit("DELETE FROM shares")
+	w.ok(w.once())
+	if _, err := w.viewAt("1", "u1", token); status.Code(err) != codes.Unavailable {
+		w.Errorf("the token of a copy gave %v", err)
+	}
+	w.run(staging.command("follow", "app", "--once", "--replace")...)
+	w.sees(false, "1", token)
+	w.run(w.command("follow", "app", "--once", "--replace")...)
 	w.prints("another database", staging.command("remove", "app")...)
 	w.prints("owns document#viewer@user", "source", "status")
 	w.gives("", "DELETE FROM shares")

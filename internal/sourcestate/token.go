@@ -3,6 +3,7 @@ package sourcestate
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,16 +19,21 @@ type Token struct {
 	Start  int64  // pg_postmaster_start_time(), in Unix microseconds
 	Time   int64  // clock_timestamp(), in Unix microseconds
 	XID    uint64 // pg_current_xact_id()
+
+	// Copy is a sixth field, which only a copy of the followed database adds. It names that copy.
+	Copy string
 }
+
+var copyPattern = regexp.MustCompile(`^\d+-\d+$`)
 
 // ParseToken parses the text of a token.
 func ParseToken(text string) (Token, error) {
-	if f := strings.SplitN(text, ".", 5); len(f) == 5 && f[0]+"." == TokenPrefix {
+	if f := strings.SplitN(text, ".", 6); (len(f) == 5 || len(f) == 6 && copyPattern.MatchString(f[5])) && f[0]+"." == TokenPrefix {
 		start, badStart := strconv.ParseUint(f[2], 10, 63)
 		at, badTime := strconv.ParseUint(f[3], 10, 63)
 		xid, badXID := strconv.ParseUint(f[4], 10, 64)
 		if cmp.Or(CheckName(f[1]), badStart, badTime, badXID) == nil {
-			return Token{f[1], int64(start), int64(at), xid}, nil
+			return Token{f[1], int64(start), int64(at), xid, strings.Join(f[5:], "")}, nil
 		}
 	}
 	return Token{}, fmt.Errorf("the token %.120q is not of the form pg.NAME.START.TIME.XID; send the result of token() unchanged", text)
@@ -35,15 +41,18 @@ func ParseToken(text string) (Token, error) {
 
 // Position is the state of PostgreSQL that a round read.
 type Position struct {
-	Snapshot Snapshot  `json:"snapshot"` // pg_current_snapshot()
-	Start    time.Time `json:"start"`    // pg_postmaster_start_time()
-	Time     time.Time `json:"time"`     // now()
+	Snapshot Snapshot  `json:"snapshot"`       // pg_current_snapshot()
+	Start    time.Time `json:"start"`          // pg_postmaster_start_time()
+	Time     time.Time `json:"time"`           // now()
+	Copy     string    `json:"copy,omitempty"` // what Token.Copy was, if the database began as a copy
 }
 
 // Reached reports whether the token's transaction had ended at the position. Across server
 // starts it compares times, because a failover reuses transaction ids.
 func (p *Position) Reached(t Token) bool {
-	if t.Start == p.Start.UnixMicro() {
+	if t.Copy != "" && t.Copy != p.Copy {
+		return false
+	} else if t.Start == p.Start.UnixMicro() {
 		_, running := slices.BinarySearch(p.Snapshot.running, t.XID)
 		return t.XID < p.Snapshot.xmax && !running
 	}

@@ -163,6 +163,9 @@ func (in *installer) store(ctx context.Context, statements ...string) error {
 func (in *installer) rebindRule(ctx context.Context, r *rule) error {
 	next := *r
 	err := pgx.BeginFunc(ctx, in.tx, func(pgx.Tx) error {
+		if r.Fallback != "" { // suspend may have dropped the view; resolve reports a missing one
+			_ = pgx.BeginFunc(ctx, in.tx, func(pgx.Tx) error { return in.exec(ctx, createViewSQL(in.view(r), r.Fallback)) })
+		}
 		replace, err := in.resolve(ctx, &next)
 		if err == nil && replace {
 			err = in.exec(ctx, "DROP VIEW IF EXISTS "+in.view(r), createViewSQL(in.view(r), next.Query))
@@ -196,11 +199,12 @@ func (in *installer) resolve(ctx context.Context, r *rule) (replace bool, err er
 		}
 		return in.tx.QueryRow(ctx, definition, in.view(&rule{})).Scan(&is)
 	})
-	if r.Renamed = err != nil; err == nil || pgwriter.Transient(err) {
+	if r.Renamed, r.Fallback = err != nil, ""; err == nil || pgwriter.Transient(err) {
 		return was != is, err
 	}
 	if was != "" && slices.Contains(undefinedNames, pgwriter.Code(err)) {
 		if reused, fault := in.nameReused(ctx, r); fault != nil || !reused {
+			r.Fallback = strings.TrimSuffix(was, ";")
 			return false, fault
 		}
 	}

@@ -78,6 +78,10 @@ func columnTypes(ctx context.Context, tx pgx.Tx, table string) (types map[string
 	return types, err
 }
 
+// calledFunctions is a version of all that a user's function may call, which the catalog does not record.
+const calledFunctions = `(SELECT sum(xmin::text::bigint) FROM pg_proc WHERE oid >= 16384 AND provolatile = 'i' AND probin IS NULL
+				AND NOT starts_with(pronamespace::regnamespace::text, 'pemba'))`
+
 // objectsQuery describes what the views in $1 depend on. $2 tells for each whether all columns
 // matter. Its format has @ for the source's schema. In a version, what binding itself changes
 // precedes a slash.
@@ -89,7 +93,8 @@ const objectsQuery = viewDependencies + `, tree (n, id) AS (SELECT n, id FROM us
 		relkind <> 'v', relkind IN ('r', 'p') AND relpersistence = 'p', coalesce(t.states, '')
 	FROM tree, LATERAL (SELECT * FROM pg_class WHERE oid = id OFFSET 0) c, LATERAL (SELECT string_agg(xmin::text, ' ' ORDER BY oid), string_agg(tgenabled::text, '')
 		FROM pg_trigger WHERE tgrelid = c.oid AND starts_with(tgname, '@:')) t (versions, states)
-	UNION ALL SELECT n, '', concat_ws(' ', '/', id, attnum, CASE WHEN class = 'pg_proc'::regclass THEN (SELECT concat(oid::regprocedure, xmin) FROM pg_proc WHERE oid = id)
+	UNION ALL SELECT n, '', concat_ws(' ', '/', id, attnum, CASE WHEN class = 'pg_proc'::regclass THEN (SELECT concat(oid::regprocedure, xmin,
+			CASE WHEN probin IS NULL THEN ` + calledFunctions + ` END) FROM pg_proc WHERE oid = id)
 		ELSE (SELECT concat_ws(' ', attname, attnotnull, (SELECT oid FROM pg_attrdef WHERE attgenerated <> '' AND adrelid = id AND adnum = a.attnum),
 			ARRAY(SELECT concat(enumlabel, xmin) FROM pg_enum WHERE enumtypid = (SELECT coalesce(nullif(typbasetype, 0), nullif(typelem, 0), oid) FROM pg_type WHERE oid = atttypid) ORDER BY oid))
 			FROM pg_attribute a WHERE attrelid = id AND a.attnum = u.attnum) END), false, false, '' FROM uses u

@@ -3,7 +3,10 @@ package pgsource
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 )
@@ -67,4 +70,23 @@ func (s *Source) loadBoth(ctx context.Context) (err error) {
 		err = cmp.Or(err, s.load(ctx))
 	}
 	return err
+}
+
+// databaseID is the form of an Identity in tokens. Its format has @ for the source's schema.
+const databaseID = "(SELECT oid FROM pg_database WHERE datname = current_database()) || '-' || '@.state'::regclass::oid"
+
+func (d Identity) id() string { return fmt.Sprintf("%d-%d", d.Database, d.Table) }
+
+// adopt records that this database is followed, so that the tokens of its copies differ. A comment
+// stays cheap to read, unlike a row that every round updates.
+func (f *Follower) adopt(ctx context.Context) error {
+	var recorded bool
+	err := f.query(ctx, f.sql("SELECT obj_description('@.state'::regclass, 'pg_class') IS NOT DISTINCT FROM '%s'", f.database.id()), &recorded)
+	if err != nil || recorded {
+		return err
+	}
+	return f.db.Write(ctx, func(tx pgx.Tx) error {
+		_, err := tx.Exec(ctx, f.sql("COMMENT ON TABLE @.state IS '%s'", f.database.id()))
+		return err
+	})
 }

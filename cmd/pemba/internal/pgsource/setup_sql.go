@@ -134,10 +134,15 @@ const definer = "LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog,
 func (s *Source) functionsSQL() []string {
 	const unknown = "(anyelement) RETURNS anyelement LANGUAGE plpgsql STABLE AS 'BEGIN RETURN $1; END'"
 	return []string{
-		s.sql(`CREATE OR REPLACE FUNCTION @.token() RETURNS text %s AS $$ BEGIN
+		s.sql(`CREATE OR REPLACE FUNCTION @.token() RETURNS text %s AS $$
+DECLARE here text; followed text;
+BEGIN
+  SELECT `+databaseID+`, description INTO here, followed FROM pg_description
+    WHERE objoid = '@.state'::regclass AND classoid = 'pg_class'::regclass AND objsubid = 0;
   INSERT INTO @.marks (entry, round) VALUES (%d, %s);
   RETURN concat_ws('.', 'pg.%s', (extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint,
-    (extract(epoch FROM clock_timestamp()) * 1000000)::bigint, pg_current_xact_id());
+    (extract(epoch FROM clock_timestamp()) * 1000000)::bigint, pg_current_xact_id(),
+    CASE WHEN followed <> here THEN here END);
 END $$`, definer, markToken, currentXID, s.Name),
 		s.sql("CREATE OR REPLACE FUNCTION @.id(text) RETURNS text LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE\nRETURN %s", namecode.EncodeSQL),
 		s.suspendSQL(), s.resumeSQL(),
@@ -181,10 +186,10 @@ END $$`, definer, lockBlock("tables", nil, scriptPatience))
 // the follower bind the rules again.
 func (s *Source) resumeSQL() string {
 	return s.sql(`CREATE OR REPLACE FUNCTION @.resume() RETURNS void %s AS $$ DECLARE r record; BEGIN
-  FOR r IN SELECT rules::json->>'search_path' AS path, x.* FROM @.state, json_to_recordset(rules::json->'rules') x (number int, gives text, query text)
+  FOR r IN SELECT rules::json->>'search_path' AS path, x.* FROM @.state, json_to_recordset(rules::json->'rules') x (number int, gives text, query text, fallback text)
       WHERE to_regclass('@.rule_' || number) IS NULL LOOP BEGIN
     PERFORM pg_catalog.set_config('search_path', r.path || ', pg_temp', true);
-    EXECUTE 'SELECT FROM (' || r.query || E'\n) q LIMIT 0';
+    EXECUTE 'SELECT FROM (' || coalesce(r.fallback, r.query) || E'\n) q LIMIT 0';
   EXCEPTION WHEN syntax_error_or_access_rule_violation OR data_exception THEN
     RAISE USING ERRCODE = SQLSTATE, MESSAGE = 'the rule for ' || r.gives || ' no longer works: ' || SQLERRM,
       HINT = 'Instead of resume(), run pemba source setup with the new rules, or the output of its --print-sql.';

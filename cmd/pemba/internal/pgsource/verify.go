@@ -46,7 +46,7 @@ func (s *Source) verify(ctx context.Context, v *Verification) error {
 	rd := &round{}
 	defer rd.rows.close()
 	err := s.connected(ctx, func() (err error) {
-		if err := cmp.Or(s.load(ctx), s.identify(ctx), s.readSchema(ctx)); err != nil {
+		if err := cmp.Or(s.loadBoth(ctx), s.identify(ctx), s.readSchema(ctx), s.checkID()); err != nil {
 			return err
 		}
 		if rd.rules, v.Blocked, err = s.boundRules(ctx); err == nil && len(rd.rules) > 0 {
