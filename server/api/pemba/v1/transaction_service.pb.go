@@ -1115,6 +1115,114 @@ func (x *DocumentUpdate) GetIfVersion() uint64 {
 	return 0
 }
 
+type DeleteObjectRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// object is required. Its type must be in the schema, and its id must not be empty or "*".
+	Object *v1.ObjectReference `protobuf:"bytes,1,opt,name=object,proto3" json:"object,omitempty"`
+	// idempotency_key makes retries safe, as in WriteTransactionRequest.
+	IdempotencyKey string `protobuf:"bytes,2,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *DeleteObjectRequest) Reset() {
+	*x = DeleteObjectRequest{}
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteObjectRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteObjectRequest) ProtoMessage() {}
+
+func (x *DeleteObjectRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteObjectRequest.ProtoReflect.Descriptor instead.
+func (*DeleteObjectRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *DeleteObjectRequest) GetObject() *v1.ObjectReference {
+	if x != nil {
+		return x.Object
+	}
+	return nil
+}
+
+func (x *DeleteObjectRequest) GetIdempotencyKey() string {
+	if x != nil {
+		return x.IdempotencyKey
+	}
+	return ""
+}
+
+type DeleteObjectResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// deleted_at is the revision of the transaction.
+	DeletedAt *v1.ZedToken `protobuf:"bytes,1,opt,name=deleted_at,json=deletedAt,proto3" json:"deleted_at,omitempty"`
+	// deleted is the number of deleted relationships.
+	Deleted       uint64 `protobuf:"varint,2,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteObjectResponse) Reset() {
+	*x = DeleteObjectResponse{}
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteObjectResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteObjectResponse) ProtoMessage() {}
+
+func (x *DeleteObjectResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteObjectResponse.ProtoReflect.Descriptor instead.
+func (*DeleteObjectResponse) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *DeleteObjectResponse) GetDeletedAt() *v1.ZedToken {
+	if x != nil {
+		return x.DeletedAt
+	}
+	return nil
+}
+
+func (x *DeleteObjectResponse) GetDeleted() uint64 {
+	if x != nil {
+		return x.Deleted
+	}
+	return 0
+}
+
 var File_pemba_v1_transaction_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_transaction_service_proto_rawDesc = "" +
@@ -1203,13 +1311,21 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\x15OPERATION_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fOPERATION_WRITE\x10\x01\x12\x14\n" +
 	"\x10OPERATION_DELETE\x10\x02B\r\n" +
-	"\v_if_version*c\n" +
+	"\v_if_version\"w\n" +
+	"\x13DeleteObjectRequest\x127\n" +
+	"\x06object\x18\x01 \x01(\v2\x1f.authzed.api.v1.ObjectReferenceR\x06object\x12'\n" +
+	"\x0fidempotency_key\x18\x02 \x01(\tR\x0eidempotencyKey\"i\n" +
+	"\x14DeleteObjectResponse\x127\n" +
+	"\n" +
+	"deleted_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\tdeletedAt\x12\x18\n" +
+	"\adeleted\x18\x02 \x01(\x04R\adeleted*c\n" +
 	"\rDocumentClass\x12\x1e\n" +
 	"\x1aDOCUMENT_CLASS_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13DOCUMENT_CLASS_OPEN\x10\x01\x12\x19\n" +
-	"\x15DOCUMENT_CLASS_SEALED\x10\x022\xf1\x03\n" +
+	"\x15DOCUMENT_CLASS_SEALED\x10\x022\xe5\x04\n" +
 	"\x12TransactionService\x12\x82\x01\n" +
-	"\x10WriteTransaction\x12!.pemba.v1.WriteTransactionRequest\x1a\".pemba.v1.WriteTransactionResponse\"'\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/pemba/v1/transactions/write\x12\x86\x01\n" +
+	"\x10WriteTransaction\x12!.pemba.v1.WriteTransactionRequest\x1a\".pemba.v1.WriteTransactionResponse\"'\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/pemba/v1/transactions/write\x12r\n" +
+	"\fDeleteObject\x12\x1d.pemba.v1.DeleteObjectRequest\x1a\x1e.pemba.v1.DeleteObjectResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/pemba/v1/objects/delete\x12\x86\x01\n" +
 	"\x11ImportTransaction\x12\".pemba.v1.ImportTransactionRequest\x1a#.pemba.v1.ImportTransactionResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/transactions/import\x12H\n" +
 	"\tWriteBulk\x12\x1a.pemba.v1.WriteBulkRequest\x1a\x1b.pemba.v1.WriteBulkResponse(\x010\x01\x12\x82\x01\n" +
 	"\rImportUpdates\x12\x1e.pemba.v1.ImportUpdatesRequest\x1a\x1f.pemba.v1.ImportUpdatesResponse\"0\x82\xd3\xe4\x93\x02*:\x01*\"%/pemba/v1/transactions/import-updatesB:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
@@ -1227,7 +1343,7 @@ func file_pemba_v1_transaction_service_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_v1_transaction_service_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_pemba_v1_transaction_service_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_pemba_v1_transaction_service_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_pemba_v1_transaction_service_proto_goTypes = []any{
 	(DocumentClass)(0),                    // 0: pemba.v1.DocumentClass
 	(PermissionGuard_Requirement)(0),      // 1: pemba.v1.PermissionGuard.Requirement
@@ -1245,58 +1361,64 @@ var file_pemba_v1_transaction_service_proto_goTypes = []any{
 	(*DocumentPrecondition)(nil),          // 13: pemba.v1.DocumentPrecondition
 	(*PermissionGuard)(nil),               // 14: pemba.v1.PermissionGuard
 	(*DocumentUpdate)(nil),                // 15: pemba.v1.DocumentUpdate
-	(*v1.RelationshipUpdate)(nil),         // 16: authzed.api.v1.RelationshipUpdate
-	(*v1.ZedToken)(nil),                   // 17: authzed.api.v1.ZedToken
-	(v1.RelationshipUpdate_Operation)(0),  // 18: authzed.api.v1.RelationshipUpdate.Operation
-	(*v1.DeleteRelationshipsRequest)(nil), // 19: authzed.api.v1.DeleteRelationshipsRequest
-	(*v1.Precondition)(nil),               // 20: authzed.api.v1.Precondition
-	(*structpb.Struct)(nil),               // 21: google.protobuf.Struct
-	(*v1.RelationshipFilter)(nil),         // 22: authzed.api.v1.RelationshipFilter
-	(*v1.ObjectReference)(nil),            // 23: authzed.api.v1.ObjectReference
-	(*v1.SubjectReference)(nil),           // 24: authzed.api.v1.SubjectReference
-	(*structpb.Value)(nil),                // 25: google.protobuf.Value
+	(*DeleteObjectRequest)(nil),           // 16: pemba.v1.DeleteObjectRequest
+	(*DeleteObjectResponse)(nil),          // 17: pemba.v1.DeleteObjectResponse
+	(*v1.RelationshipUpdate)(nil),         // 18: authzed.api.v1.RelationshipUpdate
+	(*v1.ZedToken)(nil),                   // 19: authzed.api.v1.ZedToken
+	(v1.RelationshipUpdate_Operation)(0),  // 20: authzed.api.v1.RelationshipUpdate.Operation
+	(*v1.DeleteRelationshipsRequest)(nil), // 21: authzed.api.v1.DeleteRelationshipsRequest
+	(*v1.Precondition)(nil),               // 22: authzed.api.v1.Precondition
+	(*structpb.Struct)(nil),               // 23: google.protobuf.Struct
+	(*v1.RelationshipFilter)(nil),         // 24: authzed.api.v1.RelationshipFilter
+	(*v1.ObjectReference)(nil),            // 25: authzed.api.v1.ObjectReference
+	(*v1.SubjectReference)(nil),           // 26: authzed.api.v1.SubjectReference
+	(*structpb.Value)(nil),                // 27: google.protobuf.Value
 }
 var file_pemba_v1_transaction_service_proto_depIdxs = []int32{
-	16, // 0: pemba.v1.ImportUpdatesRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	18, // 0: pemba.v1.ImportUpdatesRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
 	5,  // 1: pemba.v1.ImportUpdatesResponse.refused:type_name -> pemba.v1.RefusedItem
-	17, // 2: pemba.v1.ImportUpdatesResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	19, // 2: pemba.v1.ImportUpdatesResponse.written_at:type_name -> authzed.api.v1.ZedToken
 	7,  // 3: pemba.v1.WriteBulkRequest.options:type_name -> pemba.v1.WriteBulkOptions
-	16, // 4: pemba.v1.WriteBulkRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	18, // 5: pemba.v1.WriteBulkOptions.operation:type_name -> authzed.api.v1.RelationshipUpdate.Operation
+	18, // 4: pemba.v1.WriteBulkRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	20, // 5: pemba.v1.WriteBulkOptions.operation:type_name -> authzed.api.v1.RelationshipUpdate.Operation
 	15, // 6: pemba.v1.WriteBulkOptions.progress:type_name -> pemba.v1.DocumentUpdate
-	19, // 7: pemba.v1.WriteBulkOptions.delete:type_name -> authzed.api.v1.DeleteRelationshipsRequest
-	17, // 8: pemba.v1.WriteBulkResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	16, // 9: pemba.v1.ImportTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	21, // 7: pemba.v1.WriteBulkOptions.delete:type_name -> authzed.api.v1.DeleteRelationshipsRequest
+	19, // 8: pemba.v1.WriteBulkResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	18, // 9: pemba.v1.ImportTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
 	15, // 10: pemba.v1.ImportTransactionRequest.progress:type_name -> pemba.v1.DocumentUpdate
-	17, // 11: pemba.v1.ImportTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	20, // 12: pemba.v1.WriteTransactionRequest.preconditions:type_name -> authzed.api.v1.Precondition
+	19, // 11: pemba.v1.ImportTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	22, // 12: pemba.v1.WriteTransactionRequest.preconditions:type_name -> authzed.api.v1.Precondition
 	14, // 13: pemba.v1.WriteTransactionRequest.guards:type_name -> pemba.v1.PermissionGuard
-	16, // 14: pemba.v1.WriteTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	18, // 14: pemba.v1.WriteTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
 	15, // 15: pemba.v1.WriteTransactionRequest.document_updates:type_name -> pemba.v1.DocumentUpdate
-	21, // 16: pemba.v1.WriteTransactionRequest.optional_transaction_metadata:type_name -> google.protobuf.Struct
+	23, // 16: pemba.v1.WriteTransactionRequest.optional_transaction_metadata:type_name -> google.protobuf.Struct
 	13, // 17: pemba.v1.WriteTransactionRequest.document_preconditions:type_name -> pemba.v1.DocumentPrecondition
-	22, // 18: pemba.v1.WriteTransactionRequest.deletes:type_name -> authzed.api.v1.RelationshipFilter
-	17, // 19: pemba.v1.WriteTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	24, // 18: pemba.v1.WriteTransactionRequest.deletes:type_name -> authzed.api.v1.RelationshipFilter
+	19, // 19: pemba.v1.WriteTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
 	1,  // 20: pemba.v1.PermissionGuard.requirement:type_name -> pemba.v1.PermissionGuard.Requirement
-	23, // 21: pemba.v1.PermissionGuard.resource:type_name -> authzed.api.v1.ObjectReference
-	24, // 22: pemba.v1.PermissionGuard.subject:type_name -> authzed.api.v1.SubjectReference
-	21, // 23: pemba.v1.PermissionGuard.context:type_name -> google.protobuf.Struct
+	25, // 21: pemba.v1.PermissionGuard.resource:type_name -> authzed.api.v1.ObjectReference
+	26, // 22: pemba.v1.PermissionGuard.subject:type_name -> authzed.api.v1.SubjectReference
+	23, // 23: pemba.v1.PermissionGuard.context:type_name -> google.protobuf.Struct
 	2,  // 24: pemba.v1.DocumentUpdate.operation:type_name -> pemba.v1.DocumentUpdate.Operation
 	0,  // 25: pemba.v1.DocumentUpdate.document_class:type_name -> pemba.v1.DocumentClass
-	25, // 26: pemba.v1.DocumentUpdate.value:type_name -> google.protobuf.Value
-	11, // 27: pemba.v1.TransactionService.WriteTransaction:input_type -> pemba.v1.WriteTransactionRequest
-	9,  // 28: pemba.v1.TransactionService.ImportTransaction:input_type -> pemba.v1.ImportTransactionRequest
-	6,  // 29: pemba.v1.TransactionService.WriteBulk:input_type -> pemba.v1.WriteBulkRequest
-	3,  // 30: pemba.v1.TransactionService.ImportUpdates:input_type -> pemba.v1.ImportUpdatesRequest
-	12, // 31: pemba.v1.TransactionService.WriteTransaction:output_type -> pemba.v1.WriteTransactionResponse
-	10, // 32: pemba.v1.TransactionService.ImportTransaction:output_type -> pemba.v1.ImportTransactionResponse
-	8,  // 33: pemba.v1.TransactionService.WriteBulk:output_type -> pemba.v1.WriteBulkResponse
-	4,  // 34: pemba.v1.TransactionService.ImportUpdates:output_type -> pemba.v1.ImportUpdatesResponse
-	31, // [31:35] is the sub-list for method output_type
-	27, // [27:31] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	27, // 26: pemba.v1.DocumentUpdate.value:type_name -> google.protobuf.Value
+	25, // 27: pemba.v1.DeleteObjectRequest.object:type_name -> authzed.api.v1.ObjectReference
+	19, // 28: pemba.v1.DeleteObjectResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
+	11, // 29: pemba.v1.TransactionService.WriteTransaction:input_type -> pemba.v1.WriteTransactionRequest
+	16, // 30: pemba.v1.TransactionService.DeleteObject:input_type -> pemba.v1.DeleteObjectRequest
+	9,  // 31: pemba.v1.TransactionService.ImportTransaction:input_type -> pemba.v1.ImportTransactionRequest
+	6,  // 32: pemba.v1.TransactionService.WriteBulk:input_type -> pemba.v1.WriteBulkRequest
+	3,  // 33: pemba.v1.TransactionService.ImportUpdates:input_type -> pemba.v1.ImportUpdatesRequest
+	12, // 34: pemba.v1.TransactionService.WriteTransaction:output_type -> pemba.v1.WriteTransactionResponse
+	17, // 35: pemba.v1.TransactionService.DeleteObject:output_type -> pemba.v1.DeleteObjectResponse
+	10, // 36: pemba.v1.TransactionService.ImportTransaction:output_type -> pemba.v1.ImportTransactionResponse
+	8,  // 37: pemba.v1.TransactionService.WriteBulk:output_type -> pemba.v1.WriteBulkResponse
+	4,  // 38: pemba.v1.TransactionService.ImportUpdates:output_type -> pemba.v1.ImportUpdatesResponse
+	34, // [34:39] is the sub-list for method output_type
+	29, // [29:34] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_transaction_service_proto_init() }
@@ -1313,7 +1435,7 @@ func file_pemba_v1_transaction_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_transaction_service_proto_rawDesc), len(file_pemba_v1_transaction_service_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

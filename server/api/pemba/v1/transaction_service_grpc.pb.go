@@ -23,6 +23,7 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	TransactionService_WriteTransaction_FullMethodName  = "/pemba.v1.TransactionService/WriteTransaction"
+	TransactionService_DeleteObject_FullMethodName      = "/pemba.v1.TransactionService/DeleteObject"
 	TransactionService_ImportTransaction_FullMethodName = "/pemba.v1.TransactionService/ImportTransaction"
 	TransactionService_WriteBulk_FullMethodName         = "/pemba.v1.TransactionService/WriteBulk"
 	TransactionService_ImportUpdates_FullMethodName     = "/pemba.v1.TransactionService/ImportUpdates"
@@ -38,6 +39,10 @@ type TransactionServiceClient interface {
 	// WriteTransaction evaluates all preconditions and guards on the state before the
 	// transaction. Then it writes everything or nothing.
 	WriteTransaction(ctx context.Context, in *WriteTransactionRequest, opts ...grpc.CallOption) (*WriteTransactionResponse, error)
+	// DeleteObject deletes every relationship that has the object as its resource or as its
+	// subject, in one transaction. If there are more than 100,000, or if a constraint or the
+	// scope of the key forbids one of the deletes, it fails and deletes nothing.
+	DeleteObject(ctx context.Context, in *DeleteObjectRequest, opts ...grpc.CallOption) (*DeleteObjectResponse, error)
 	// ImportTransaction writes a schema, relationships and the progress of an import at one
 	// revision. Only its size limits the number of updates: a transaction that is too large
 	// for the log fails with OUT_OF_RANGE. It needs the role admin.
@@ -63,6 +68,16 @@ func (c *transactionServiceClient) WriteTransaction(ctx context.Context, in *Wri
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(WriteTransactionResponse)
 	err := c.cc.Invoke(ctx, TransactionService_WriteTransaction_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *transactionServiceClient) DeleteObject(ctx context.Context, in *DeleteObjectRequest, opts ...grpc.CallOption) (*DeleteObjectResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteObjectResponse)
+	err := c.cc.Invoke(ctx, TransactionService_DeleteObject_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -112,6 +127,10 @@ type TransactionServiceServer interface {
 	// WriteTransaction evaluates all preconditions and guards on the state before the
 	// transaction. Then it writes everything or nothing.
 	WriteTransaction(context.Context, *WriteTransactionRequest) (*WriteTransactionResponse, error)
+	// DeleteObject deletes every relationship that has the object as its resource or as its
+	// subject, in one transaction. If there are more than 100,000, or if a constraint or the
+	// scope of the key forbids one of the deletes, it fails and deletes nothing.
+	DeleteObject(context.Context, *DeleteObjectRequest) (*DeleteObjectResponse, error)
 	// ImportTransaction writes a schema, relationships and the progress of an import at one
 	// revision. Only its size limits the number of updates: a transaction that is too large
 	// for the log fails with OUT_OF_RANGE. It needs the role admin.
@@ -135,6 +154,9 @@ type UnimplementedTransactionServiceServer struct{}
 
 func (UnimplementedTransactionServiceServer) WriteTransaction(context.Context, *WriteTransactionRequest) (*WriteTransactionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method WriteTransaction not implemented")
+}
+func (UnimplementedTransactionServiceServer) DeleteObject(context.Context, *DeleteObjectRequest) (*DeleteObjectResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteObject not implemented")
 }
 func (UnimplementedTransactionServiceServer) ImportTransaction(context.Context, *ImportTransactionRequest) (*ImportTransactionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ImportTransaction not implemented")
@@ -180,6 +202,24 @@ func _TransactionService_WriteTransaction_Handler(srv interface{}, ctx context.C
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(TransactionServiceServer).WriteTransaction(ctx, req.(*WriteTransactionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _TransactionService_DeleteObject_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteObjectRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionServiceServer).DeleteObject(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TransactionService_DeleteObject_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionServiceServer).DeleteObject(ctx, req.(*DeleteObjectRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -237,6 +277,10 @@ var TransactionService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "WriteTransaction",
 			Handler:    _TransactionService_WriteTransaction_Handler,
+		},
+		{
+			MethodName: "DeleteObject",
+			Handler:    _TransactionService_DeleteObject_Handler,
 		},
 		{
 			MethodName: "ImportTransaction",
