@@ -1,7 +1,8 @@
 import { useState, type ReactNode } from 'react'
 import { Button, Stack, TextInput, type MantineSize } from '@mantine/core'
 import { texts } from '../lib/texts'
-import { Dialog, DialogButtons } from './Dialog'
+import { Dialog } from './Dialog'
+import { DialogButtons } from './DialogButtons'
 import { Failure } from './Failure'
 import { WriteButton } from './WriteButton'
 

@@ -1,4 +1,4 @@
-import { createContext, use, useEffect, useRef, useState, type MouseEvent, type ReactNode, type RefObject } from 'react'
+import { createContext, use, useEffect, useRef, useState, type ReactNode, type RefObject } from 'react'
 import { Button, Group, Modal, Text, type MantineSize } from '@mantine/core'
 import { texts } from '../lib/texts'
 
@@ -59,31 +59,6 @@ export function Dialog({ opened, onClose, title, size = 'md', children }: Props)
       {opened && asking && <AskToLeave onStay={() => setAsking(false)} onLeave={() => { setAsking(false); onClose?.() }} />}
     </>
   )
-}
-
-/** DialogButtons stay in view while a dialog scrolls. They must be the last child of the element that holds its content. */
-export function DialogButtons({ children }: { children: ReactNode }) {
-  const watching = useRef<MutationObserver>(undefined)
-  useEffect(() => () => watching.current?.disconnect(), [])
-  const onPress = (e: MouseEvent) => {
-    const dialog = e.currentTarget.closest('[role=dialog]')
-    watching.current?.disconnect()
-    if (dialog) watching.current = revealError(dialog)
-  }
-  return <Group justify="flex-end" className="app-dialog-buttons" onClickCapture={onPress}>{children}</Group>
-}
-
-/** revealError scrolls to the next error, which can appear far from the button that caused it. */
-function revealError(dialog: Element): MutationObserver {
-  const earlier = new Set(dialog.querySelectorAll('[role=alert]'))
-  const observer = new MutationObserver(() => {
-    const error = [...dialog.querySelectorAll('[role=alert], [aria-invalid=true]')].find((e) => !earlier.has(e))
-    if (!error) return
-    error.scrollIntoView({ block: 'nearest' })
-    observer.disconnect()
-  })
-  observer.observe(dialog, { subtree: true, childList: true, attributeFilter: ['aria-invalid'] })
-  return observer
 }
 
 /** AskToLeave asks before what was entered is lost. */

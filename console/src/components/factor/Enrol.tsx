@@ -6,7 +6,7 @@ import type { AddMyFactorResponseJson, BeginMyFactorResponseJson } from '../../a
 import { path } from '../../api/portal/lists'
 import { hasPasskeys, makePasskey } from '../../lib/passkey'
 import { texts } from '../../lib/texts'
-import { DialogButtons } from '../Dialog'
+import { DialogButtons } from '../DialogButtons'
 import { Form } from '../Form'
 
 const t = texts.factor

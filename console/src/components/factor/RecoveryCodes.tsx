@@ -1,6 +1,6 @@
 import { Button, Stack, Text } from '@mantine/core'
 import { texts } from '../../lib/texts'
-import { DialogButtons } from '../Dialog'
+import { DialogButtons } from '../DialogButtons'
 import { Secret } from '../portal/Secret'
 
 const t = texts.factor

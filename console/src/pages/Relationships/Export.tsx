@@ -1,7 +1,7 @@
 import { useEffect, useRef, useState } from 'react'
 import { Button, Stack, Text } from '@mantine/core'
 import { exportAll } from '../../api/browse'
-import { DialogButtons } from '../../components/Dialog'
+import { DialogButtons } from '../../components/DialogButtons'
 import { Failure } from '../../components/Failure'
 import { download } from '../../lib/download'
 import { filterText, type Filter } from '../../lib/filter'

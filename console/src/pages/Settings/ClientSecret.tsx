@@ -1,6 +1,7 @@
 import { Button, Stack } from '@mantine/core'
 import type { SaveClientResponseJson } from '../../api/gen/pemba/portal/v1/settings_pb'
-import { Dialog, DialogButtons } from '../../components/Dialog'
+import { Dialog } from '../../components/Dialog'
+import { DialogButtons } from '../../components/DialogButtons'
 import { Secret } from '../../components/portal/Secret'
 import { Terms } from '../../components/Terms'
 import { texts } from '../../lib/texts'
