@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/pemba-authz/pemba/internal/structvalue"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 )
 
@@ -54,7 +55,7 @@ func TestCodecKeepsAll(t *testing.T) {
 // fill sets every field, and one field of each oneof, depending on variant.
 func fill(t *testing.T, m protoreflect.Message, variant, depth int) {
 	if v, ok := m.Interface().(*structpb.Value); ok {
-		number, err := wire.NumberValue(json.Number("9007199254740993"))
+		number, err := structvalue.Number(json.Number("9007199254740993"))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -31,7 +31,7 @@ var layers = map[string]room{
 	},
 	"cmd/pemba/internal/cli": {
 		ours: []string{
-			"cmd/pemba/internal/retry", "internal/importstate", "engine", "engine/caveat", "schema", "schema/syntax", "server", "server/api/pemba/console/v1", "server/api/pemba/v1",
+			"internal/retry", "internal/importstate", "engine", "engine/caveat", "schema", "schema/syntax", "server", "server/api/pemba/console/v1", "server/api/pemba/v1",
 			"server/backup", "server/openfga", "server/permsets", "server/replica", "server/store", "server/suite", "server/textfile",
 			"internal/moment", "internal/schemapart",
 		},
@@ -47,7 +47,7 @@ var layers = map[string]room{
 	},
 	"cmd/pemba/internal/datacmd": {
 		ours: []string{
-			"cmd/pemba/internal/retry", "internal/effect", "cmd/pemba/internal/fgaexport",
+			"internal/retry", "internal/effect", "cmd/pemba/internal/fgaexport",
 			"cmd/pemba/fgafile", "cmd/pemba/internal/cli", "cmd/pemba/migrate", "cmd/pemba/migrate/openfga", "engine", "internal/importgate",
 			"internal/pagesize", "internal/plural", "schema", "schema/syntax", "server", "server/api/pemba/console/v1", "server/api/pemba/v1",
 			"server/backup", "server/lsp", "server/openfga", "server/openfga/model", "server/replica", "server/store", "server/suite",
@@ -64,14 +64,14 @@ var layers = map[string]room{
 	},
 	"cmd/pemba/internal/migratecmd": {
 		ours: []string{
-			"cmd/pemba/internal/retry", "cmd/pemba/fgafile", "cmd/pemba/internal/cli", "cmd/pemba/internal/datacmd", "cmd/pemba/migrate", "cmd/pemba/migrate/openfga",
+			"internal/retry", "cmd/pemba/fgafile", "cmd/pemba/internal/cli", "cmd/pemba/internal/datacmd", "cmd/pemba/migrate", "cmd/pemba/migrate/openfga",
 			"cmd/pemba/migrate/spicedb", "cmd/pemba/migrate/zedbackup", "internal/plural", "schema", "server/suite", "server/textfile",
 		},
 		others: []string{"github.com/authzed/authzed-go", "github.com/spf13/cobra", "google.golang.org/grpc"},
 	},
 	"cmd/pemba/internal/opscmd": {
 		ours: []string{
-			"cmd/pemba/internal/retry", "internal/moment",
+			"internal/retry", "internal/moment",
 			"cmd/pemba/internal/cli", "cmd/pemba/internal/datacmd", "cmd/pemba/migrate", "engine", "internal/archive", "internal/certwatch",
 			"internal/durable", "internal/importgate", "internal/objects", "internal/plural", "server", "server/api/pemba/console/v1",
 			"server/api/pemba/v1", "server/backup", "server/openfga", "server/portal", "server/replica", "server/store", "server/textfile",
@@ -105,7 +105,7 @@ var layers = map[string]room{
 	"internal/effect": {ours: []string{"internal/scc", "engine", "schema"}},
 	"cmd/pemba/internal/pgsource": {
 		ours: []string{
-			"cmd/pemba/internal/retry", "cmd/pemba/internal/cli", "cmd/pemba/migrate", "engine", "internal/effect", "internal/namecode", "internal/pgwriter", "internal/sourcestate", "schema",
+			"internal/retry", "cmd/pemba/internal/cli", "cmd/pemba/migrate", "engine", "internal/effect", "internal/namecode", "internal/pgwriter", "internal/sourcestate", "schema",
 			"server/api/pemba/v1", "server/suite",
 		},
 		others: []string{
@@ -119,7 +119,7 @@ var layers = map[string]room{
 	},
 	"cmd/pemba/internal/synccmd": {
 		ours: []string{
-			"internal/importstate", "cmd/pemba/internal/retry", "internal/sourcestate", "engine/caveat", "server/openfga/model",
+			"internal/importstate", "internal/retry", "internal/sourcestate", "engine/caveat", "server/openfga/model",
 			"cmd/pemba/internal/cli", "cmd/pemba/ossync", "cmd/pemba/pgsync", "cmd/pemba/setrows", "engine", "internal/pgwriter", "schema",
 			"server/api/pemba/v1", "server/permsets", "server/replica",
 		},
@@ -134,7 +134,7 @@ var layers = map[string]room{
 		ours:   []string{"server", "server/replica", "server/store", "engine"},
 		others: []string{"github.com/authzed/authzed-go", "google.golang.org/grpc"},
 	},
-	"cmd/pemba/ossync":  {ours: []string{"cmd/pemba/internal/retry", "internal/namecode", "cmd/pemba/setrows", "engine"}},
+	"cmd/pemba/ossync":  {ours: []string{"internal/retry", "internal/namecode", "cmd/pemba/setrows", "engine"}},
 	"cmd/pemba/setrows": {ours: []string{"engine"}},
 	"cmd/pemba/pgsync":  {ours: []string{"internal/sourcestate", "internal/namecode", "cmd/pemba/setrows", "engine", "internal/pgwriter"}, others: []string{"github.com/jackc/pgx/v5"}},
 	"internal/moment":   {},
@@ -144,13 +144,13 @@ var layers = map[string]room{
 		ours:   []string{"schema", "schema/syntax", "server/suite", "server/table", "server/textfile"},
 		others: []string{"github.com/openfga/api/proto", "github.com/openfga/language/pkg/go", "go.yaml.in/yaml/v3", "google.golang.org/protobuf"},
 	},
-	"cmd/pemba/migrate": {ours: []string{"cmd/pemba/internal/retry"}, others: []string{"golang.org/x/sync/errgroup", "google.golang.org/grpc"}},
+	"cmd/pemba/migrate": {ours: []string{"internal/retry"}, others: []string{"golang.org/x/sync/errgroup", "google.golang.org/grpc"}},
 	"cmd/pemba/migrate/openfga": {
-		ours:   []string{"cmd/pemba/internal/retry", "cmd/pemba/fgafile", "cmd/pemba/migrate", "server/api/pemba/v1", "server/openfga/model"},
+		ours:   []string{"internal/retry", "cmd/pemba/fgafile", "cmd/pemba/migrate", "server/api/pemba/v1", "server/openfga/model"},
 		others: []string{"github.com/oklog/ulid/v2", "github.com/openfga/api/proto", "golang.org/x/oauth2", "golang.org/x/sync/errgroup", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},
 	"cmd/pemba/migrate/spicedb": {
-		ours:   []string{"cmd/pemba/internal/retry", "cmd/pemba/migrate", "cmd/pemba/migrate/zedbackup", "internal/importstate", "server", "server/api/pemba/v1", "server/store", "engine", "engine/caveat", "schema"},
+		ours:   []string{"internal/retry", "cmd/pemba/migrate", "cmd/pemba/migrate/zedbackup", "internal/importstate", "server", "server/api/pemba/v1", "server/store", "engine", "engine/caveat", "schema"},
 		others: []string{"github.com/authzed/authzed-go", "golang.org/x/sync/errgroup", "google.golang.org/genproto/googleapis/rpc", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},
 	"cmd/pemba/migrate/zedbackup": {
@@ -357,7 +357,7 @@ var layers = map[string]room{
 	"server/internal/bulk":            {ours: []string{"server/store", "schema", "internal/graph", "internal/effect", "engine"}},
 	"server/internal/codec":           {},
 	"server/replica/internal/raftlog": {ours: []string{"server/store", "server/internal/codec", "internal/durable"}, others: []string{"go.etcd.io/bbolt", "github.com/hashicorp/raft-boltdb/v2", "github.com/hashicorp/raft"}},
-	"cmd/pemba/internal/retry":        {others: []string{"google.golang.org/grpc/status", "google.golang.org/grpc/codes", "google.golang.org/genproto/googleapis/rpc/errdetails"}},
+	"internal/retry":                  {others: []string{"google.golang.org/grpc/status", "google.golang.org/grpc/codes", "google.golang.org/genproto/googleapis/rpc/errdetails"}},
 	"server/internal/upstream":        {ours: []string{"schema"}},
 	"server/suite": {
 		ours:   []string{"engine", "schema", "schema/syntax", "server/table", "server/textfile", "server/typed"},

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
+	"github.com/pemba-authz/pemba/internal/retry"
 )
 
 // Reporter tells the user what an import is doing. It must be safe for concurrent use.

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
+	"github.com/pemba-authz/pemba/internal/retry"
 )
 
 type object = map[string]any

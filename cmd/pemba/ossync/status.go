@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
 	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
+	"github.com/pemba-authz/pemba/internal/retry"
 )
 
 // statusID is the ID of the status document in the index of subjects. No subject has this name.

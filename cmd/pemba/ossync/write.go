@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
+	"github.com/pemba-authz/pemba/internal/retry"
 )
 
 // phase is one pass over the dirty documents. While revoking, access only shrinks. Granting

@@ -8,11 +8,11 @@ import (
 	"strconv"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/structvalue"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -26,28 +26,6 @@ import (
 // double. It is refused for an integer parameter, with the advice to send the
 // number as a string.
 
-// exactNumber is the extra field of google.protobuf.Value with the text of its
-// number.
-const exactNumber protowire.Number = 52_053
-
-// largestExact is the largest integer for which no other integer has the same
-// double.
-const largestExact = 1<<53 - 1
-
-// NumberValue converts a number from JSON.
-func NumberValue(n json.Number) (*structpb.Value, error) {
-	f, err := n.Float64()
-	if err != nil {
-		return nil, err
-	}
-	v := structpb.NewNumberValue(f)
-	if math.Abs(f) > largestExact {
-		field := protowire.AppendTag(nil, exactNumber, protowire.BytesType)
-		v.ProtoReflect().SetUnknown(protowire.AppendString(field, string(n)))
-	}
-	return v, nil
-}
-
 // numberOf returns the number of a value: a json.Number if the value has its text,
 // a caveat.Rounded if the double may have been rounded, otherwise a float64.
 func numberOf(v *structpb.Value) (any, error) {
@@ -55,10 +33,10 @@ func numberOf(v *structpb.Value) (any, error) {
 	if math.IsNaN(f) || math.IsInf(f, 0) {
 		return nil, Invalid("%v is not a number that can be stored", f)
 	}
-	if text := exactText(v); text != "" {
+	if text := structvalue.ExactText(v); text != "" {
 		return exactly(text, f)
 	}
-	if math.Abs(f) > largestExact {
+	if math.Abs(f) > structvalue.MaxExact {
 		return caveat.Rounded(f), nil
 	}
 	return f, nil
@@ -67,29 +45,12 @@ func numberOf(v *structpb.Value) (any, error) {
 // stringOf returns the string s of a value, or a number if the string was made from
 // one by readable or integerValue.
 func stringOf(v *structpb.Value, s string) any {
-	if text := exactText(v); text != "" && text == s {
+	if text := structvalue.ExactText(v); text != "" && text == s {
 		if _, err := strconv.ParseFloat(text, 64); err == nil && json.Valid([]byte(text)) {
 			return json.Number(text)
 		}
 	}
 	return s
-}
-
-// exactText returns the text of the number in the extra field of a value, or "".
-func exactText(v *structpb.Value) string {
-	for rest := v.ProtoReflect().GetUnknown(); len(rest) > 0; {
-		number, kind, n := protowire.ConsumeField(rest)
-		if n < 0 {
-			break
-		}
-		if number == exactNumber && kind == protowire.BytesType {
-			_, _, tag := protowire.ConsumeTag(rest)
-			text, _ := protowire.ConsumeString(rest[tag:])
-			return text
-		}
-		rest = rest[n:]
-	}
-	return ""
 }
 
 // exactly returns the exact number, after checking that text and double are the
@@ -109,12 +70,12 @@ func exactly(text string, f float64) (json.Number, error) {
 // If its double would show another integer, the client gets the number as a string,
 // which caveats accept as the same number.
 func readable(n json.Number) (*structpb.Value, error) {
-	exact, err := NumberValue(n)
+	exact, err := structvalue.Number(n)
 	if err != nil {
 		return nil, err
 	}
 	f := exact.GetNumberValue()
-	if math.Abs(f) <= largestExact {
+	if math.Abs(f) <= structvalue.MaxExact {
 		return exact, nil
 	}
 	whole, err := strconv.ParseInt(string(n), 10, 64)
@@ -143,9 +104,9 @@ func Writable(s *schema.Schema, r engine.Relationship) (*v1.Relationship, error)
 		}
 		switch v, stored := r.Trait.Context[p.Name]; {
 		case stored && (item.Name == "int" || item.Name == "uint"):
-			fields[p.Name], err = structValue(v, integerValue)
+			fields[p.Name], err = structvalue.Convert(v, integerValue)
 		case stored && item.Name == "any":
-			fields[p.Name], err = structValue(v, NumberValue)
+			fields[p.Name], err = structvalue.Convert(v, structvalue.Number)
 		}
 		if err != nil {
 			return nil, err
@@ -156,8 +117,8 @@ func Writable(s *schema.Schema, r engine.Relationship) (*v1.Relationship, error)
 
 // integerValue converts an integer, as text if it is beyond 2^53.
 func integerValue(n json.Number) (*structpb.Value, error) {
-	v, err := NumberValue(n)
-	if math.Abs(v.GetNumberValue()) > largestExact {
+	v, err := structvalue.Number(n)
+	if math.Abs(v.GetNumberValue()) > structvalue.MaxExact {
 		v.Kind = &structpb.Value_StringValue{StringValue: string(n)}
 	}
 	return v, err
@@ -169,7 +130,7 @@ func StructOf(values map[string]any) (*structpb.Struct, error) {
 	if len(values) == 0 {
 		return nil, nil
 	}
-	v, err := structValue(values, NumberValue)
+	v, err := structvalue.Convert(values, structvalue.Number)
 	return v.GetStructValue(), err
 }
 

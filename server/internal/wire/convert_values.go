@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
 
-	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/structvalue"
 )
 
 // ToContext converts the caveat context of a request. limit is its largest size in
@@ -76,46 +76,17 @@ func FromMap(m map[string]any) (*structpb.Struct, error) {
 	if len(m) == 0 {
 		return nil, nil
 	}
-	v, err := structValue(m, readable)
+	v, err := structvalue.Convert(m, readable)
 	return v.GetStructValue(), err
 }
 
 // FromValue converts a value outside of caveat contexts. Its numbers become
 // doubles.
 func FromValue(v any) (*structpb.Value, error) {
-	return structValue(v, func(n json.Number) (*structpb.Value, error) {
+	return structvalue.Convert(v, func(n json.Number) (*structpb.Value, error) {
 		f, err := n.Float64()
 		return structpb.NewNumberValue(f), err
 	})
-}
-
-// structValue converts a value. number converts the numbers in it.
-func structValue(v any, number func(json.Number) (*structpb.Value, error)) (*structpb.Value, error) {
-	switch v := v.(type) {
-	case json.Number:
-		return number(v)
-	case caveat.Rounded:
-		return structpb.NewNumberValue(float64(v)), nil
-	case map[string]any:
-		fields := make(map[string]*structpb.Value, len(v))
-		for name, item := range v {
-			var err error
-			if fields[name], err = structValue(item, number); err != nil {
-				return nil, fmt.Errorf("%s: %w", name, err)
-			}
-		}
-		return structpb.NewStructValue(&structpb.Struct{Fields: fields}), nil
-	case []any:
-		values := make([]*structpb.Value, len(v))
-		for i, item := range v {
-			var err error
-			if values[i], err = structValue(item, number); err != nil {
-				return nil, fmt.Errorf("[%d]: %w", i, err)
-			}
-		}
-		return structpb.NewListValue(&structpb.ListValue{Values: values}), nil
-	}
-	return structpb.NewValue(v)
 }
 
 // FromMetadata converts the metadata of a transaction. It returns nil if there is

@@ -19,10 +19,10 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/fgafile"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/datacmd"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate/openfga"
 	"github.com/pemba-authz/pemba/internal/plural"
+	"github.com/pemba-authz/pemba/internal/retry"
 	"github.com/pemba-authz/pemba/server/textfile"
 )
 

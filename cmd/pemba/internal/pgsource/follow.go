@@ -12,8 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
 	"github.com/pemba-authz/pemba/internal/pgwriter"
+	"github.com/pemba-authz/pemba/internal/retry"
 	"github.com/pemba-authz/pemba/internal/sourcestate"
 )
 

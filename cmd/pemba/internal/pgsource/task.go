@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
+	"github.com/pemba-authz/pemba/internal/retry"
 )
 
 // task is work beside the rounds. The zero value has ended.

@@ -13,9 +13,9 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
 	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
 	"github.com/pemba-authz/pemba/internal/importstate"
+	"github.com/pemba-authz/pemba/internal/retry"
 )
 
 func Commands(a *cli.App) *cobra.Command {

@@ -12,7 +12,7 @@ import (
 
 	fga "github.com/openfga/api/proto/openfga/v1"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/retry"
+	"github.com/pemba-authz/pemba/internal/retry"
 )
 
 // Copy brings every store up to date, and verifies it. A store that fails does not stop the

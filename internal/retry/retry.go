@@ -1,4 +1,4 @@
-// Package retry has the retry loop of all commands, and the list of transient gRPC errors.
+// Package retry has the retry loop of the commands and the client, and the list of transient gRPC errors.
 //
 // A follower retries only transient errors until it has worked once, so that wrong settings
 // are reported. After that it retries everything except a refused key, because an exit would

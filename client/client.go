@@ -1,0 +1,170 @@
+// Package client is the Go client of Pemba. The same Client serves a cluster, package embedded
+// and package pembatest. `pemba schema generate` prints typed constructors for its arguments.
+//
+// Reads are fully consistent unless AtLeast is used. While a member is unavailable, a call is
+// retried on the next, with pauses of up to 20 s in total. A write carries an idempotency key,
+// so it is applied at most once. Errors carry a gRPC status, which status.Code returns.
+package client
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"math"
+	"net"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/internal/retry"
+)
+
+// maxRetryWait exceeds the time that a cluster needs to recover from a fault on one node.
+const maxRetryWait = 20 * time.Second
+
+// Config describes a server or a cluster.
+type Config struct {
+	Addresses []string    // HOST:PORT of the gRPC port of each member, or of a load balancer
+	Key       string      // sent as a bearer token
+	TLS       *tls.Config // nil trusts the system's certificate authorities
+	Insecure  bool        // connect without TLS
+}
+
+// Client calls Pemba. It is safe for concurrent use.
+type Client struct {
+	conns   []grpc.ClientConnInterface
+	owned   []*grpc.ClientConn
+	current *atomic.Uint64 // index into conns, modulo its length
+	token   Token
+}
+
+// New returns a client that uses conn, and does not close it.
+func New(conn grpc.ClientConnInterface) *Client {
+	return &Client{conns: []grpc.ClientConnInterface{conn}, current: new(atomic.Uint64)}
+}
+
+// Dial returns a client that connects on its first call.
+func Dial(config Config) (*Client, error) {
+	switch {
+	case len(config.Addresses) == 0:
+		return nil, invalid("Config.Addresses is empty; specify at least one HOST:PORT")
+	case config.Insecure && config.TLS != nil:
+		return nil, invalid("Config has both TLS and Insecure; specify one of them")
+	}
+	c := &Client{current: new(atomic.Uint64)}
+	for _, address := range config.Addresses {
+		if _, _, err := net.SplitHostPort(address); err != nil || strings.ContainsAny(address, "/ ") {
+			return nil, errors.Join(invalid("the address %q is not HOST:PORT", address), c.Close())
+		}
+		conn, err := grpc.NewClient("dns:///"+address, config.dialOptions()...)
+		if err != nil {
+			return nil, errors.Join(err, c.Close())
+		}
+		c.conns, c.owned = append(c.conns, conn), append(c.owned, conn)
+	}
+	return c, nil
+}
+
+func (c Config) dialOptions() []grpc.DialOption {
+	transport := credentials.NewTLS(c.TLS)
+	if c.Insecure {
+		transport = insecure.NewCredentials()
+	}
+	options := []grpc.DialOption{
+		grpc.WithTransportCredentials(transport), grpc.WithDisableServiceConfig(),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
+		// Only the client can detect a paused member, or a connection that hangs.
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 3 * time.Second}),
+		grpc.WithConnectParams(grpc.ConnectParams{
+			Backoff:           backoff.Config{BaseDelay: retry.FirstPause, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 2 * time.Second},
+			MinConnectTimeout: 5 * time.Second,
+		}),
+	}
+	if c.Key != "" {
+		options = append(options, grpc.WithPerRPCCredentials(bearer(strings.TrimSpace(c.Key))))
+	}
+	return options
+}
+
+type bearer string
+
+func (b bearer) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
+	return map[string]string{"authorization": "Bearer " + string(b)}, nil
+}
+
+func (bearer) RequireTransportSecurity() bool { return false }
+
+// Close closes the connections that Dial made.
+func (c *Client) Close() error {
+	var all error
+	for _, conn := range c.owned {
+		all = errors.Join(all, conn.Close())
+	}
+	return all
+}
+
+// Token identifies a revision. It is valid on every member, and can be stored as text.
+type Token string
+
+// AtLeast returns a client on the same connections whose reads include the revision of token.
+// They need not contact the leader, and may miss later writes. An empty token means fully consistent.
+func (c *Client) AtLeast(token Token) *Client {
+	return &Client{conns: c.conns, current: c.current, token: token}
+}
+
+func (c *Client) consistency() *v1.Consistency {
+	if c.token == "" {
+		return &v1.Consistency{Requirement: &v1.Consistency_FullyConsistent{FullyConsistent: true}}
+	}
+	return &v1.Consistency{Requirement: &v1.Consistency_AtLeastAsFresh{AtLeastAsFresh: &v1.ZedToken{Token: string(c.token)}}}
+}
+
+// call runs attempt, which must be idempotent, with retries and failover.
+func call[T any](ctx context.Context, c *Client, attempt func(grpc.ClientConnInterface) (T, error)) (result T, _ error) {
+	var last error
+	loop := retry.Loop{Retryable: retryable, MaxWait: maxRetryWait}
+	err := loop.Run(ctx, func() error {
+		member := c.current.Load()
+		result, last = attempt(c.conns[member%uint64(len(c.conns))])
+		// A deadline can be shorter than the keepalive, so the next call avoids this member too.
+		if last != nil && (retryable(last) || status.Code(last) == codes.DeadlineExceeded) {
+			c.current.CompareAndSwap(member, member+1)
+		}
+		return last
+	})
+	if err != last {
+		err = fmt.Errorf("%w while retrying: %w", err, last)
+	}
+	return result, err
+}
+
+// retryable is narrower than retry.Transient: a request that exceeds a limit would do so again.
+func retryable(err error) bool {
+	code := status.Code(err)
+	return code == codes.Unavailable || code == codes.ResourceExhausted && retry.RequestedPause(err) > 0
+}
+
+// detail returns an entry of an error's metadata, or "".
+func detail(err error, key string) string {
+	for _, d := range status.Convert(err).Details() {
+		if info, ok := d.(*errdetails.ErrorInfo); ok {
+			return info.Metadata[key]
+		}
+	}
+	return ""
+}
+
+func invalid(format string, args ...any) error {
+	return status.Errorf(codes.InvalidArgument, format, args...)
+}
