@@ -47,7 +47,7 @@ var layers = map[string]room{
 	},
 	"cmd/pemba/internal/datacmd": {
 		ours: []string{
-			"internal/retry", "internal/effect", "cmd/pemba/internal/fgaexport",
+			"internal/retry", "internal/effect", "cmd/pemba/internal/fgaexport", "cmd/pemba/internal/schemagen",
 			"cmd/pemba/fgafile", "cmd/pemba/internal/cli", "cmd/pemba/migrate", "cmd/pemba/migrate/openfga", "engine", "internal/importgate",
 			"internal/pagesize", "internal/plural", "schema", "schema/syntax", "server", "server/api/pemba/console/v1", "server/api/pemba/v1",
 			"server/backup", "server/lsp", "server/openfga", "server/openfga/model", "server/replica", "server/store", "server/suite",
@@ -58,6 +58,7 @@ var layers = map[string]room{
 			"google.golang.org/grpc", "google.golang.org/protobuf",
 		},
 	},
+	"cmd/pemba/internal/schemagen": {ours: []string{"schema"}},
 	"cmd/pemba/internal/fgaexport": {
 		ours:   []string{"engine/caveat", "server/openfga", "server/openfga/model"},
 		others: []string{"github.com/openfga/api/proto", "github.com/openfga/language/pkg/go", "go.yaml.in/yaml/v3", "google.golang.org/grpc", "google.golang.org/protobuf"},

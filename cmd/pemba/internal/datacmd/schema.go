@@ -24,6 +24,7 @@ func SchemaCommands(a *cli.App) *cobra.Command {
 		schemaFmtCommand(a),
 		schemaLintCommand(a),
 		schemaDiffCommand(a),
+		schemaGenerateCommand(a),
 		schemaHistoryCommand(a),
 	)
 }
