@@ -182,7 +182,7 @@ chaos: ## clusters of real processes under faults, CHAOSTIME=10m
 	PEMBA_CHAOS=$(CHAOSTIME) $(GO) test -v -timeout 0 -count=1 -run '^TestLong$$' ./server/chaos
 
 bench: ## benchmarks, BENCH=regexp, SCALE=times the data, ROUNDS=turns of each contender, SIZES=relationships in the stores, GROW=relationships that a node imports
-	$(MEASURE) -benchmem ./engine/...
+	$(MEASURE) -benchmem ./engine/... ./embedded
 	$(MEASURE) -benchmem ./schema ./schema/syntax -scale $(SCALE)
 	$(MEASURE) -benchmem ./server/store -scale $(SCALE) -sizes $(SIZES)
 	$(MEASURE) -benchtime $(ROUNDS)x ./server ./server/portal -scale $(SCALE)

@@ -4,8 +4,8 @@
 // Writes are durable when they return, and reads are fully consistent. Requests pass through
 // the same validation and limits as on a server, and their errors carry a gRPC status.
 //
-// Objects and relationships are given as text, as on the command line. Validate or encode
-// untrusted IDs before concatenating them: "*" and "#" are part of the syntax.
+// DB.Client returns the client that also serves a cluster. The other methods take text, as on the
+// command line: pass untrusted IDs through client.EncodeID, because "*" and "#" are syntax.
 package embedded
 
 import (
@@ -19,11 +19,11 @@ import (
 	"sync"
 	"time"
 
-	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/pemba-authz/pemba/client"
 	"github.com/pemba-authz/pemba/server"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -34,13 +34,14 @@ type Config struct {
 	CacheBytes int64         // for recent changes to the graph index; 0 means 64 MiB, a negative number disables the index
 	Retention  time.Duration // how long old revisions stay readable; 0 keeps the directory's, initially 24 h
 	Logger     *slog.Logger  // nil logs errors to standard error
+	InMemory   bool          // keep the data in memory until Close; the directory must be ""
 }
 
 // DB is an open data directory. It is safe for concurrent use.
 type DB struct {
-	conn        *grpc.ClientConn
-	permissions v1.PermissionsServiceClient
-	close       func() error
+	conn   *grpc.ClientConn
+	client *client.Client
+	close  func() error
 }
 
 // Open opens dir, creating it if necessary, and locks it until Close. The context applies
@@ -49,15 +50,18 @@ func Open(ctx context.Context, dir string) (*DB, error) { return OpenConfig(ctx,
 
 // OpenConfig is Open with settings.
 func OpenConfig(ctx context.Context, dir string, c Config) (*DB, error) {
-	if dir == "" {
-		return nil, errors.New("opening Pemba: a data directory is required")
+	switch {
+	case dir == "" && !c.InMemory:
+		return nil, errors.New("opening Pemba: a data directory is required, or Config.InMemory")
+	case dir != "" && c.InMemory:
+		return nil, fmt.Errorf("opening Pemba: Config.InMemory would store nothing in %q; specify one of them", dir)
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}))
 	}
 	r, err := replica.Open(ctx, replica.Config{
-		Dir: dir, Logger: c.Logger, Store: store.Config{CacheBytes: c.CacheBytes, Retention: c.Retention, Sync: true},
-		OwnsRetention: c.Retention != 0,
+		Dir: dir, Logger: c.Logger, Store: store.Config{CacheBytes: c.CacheBytes, Retention: c.Retention, Sync: !c.InMemory},
+		OwnsRetention: c.Retention != 0, InMemory: c.InMemory,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("opening Pemba: %w", err)
@@ -90,11 +94,11 @@ func serve(r *replica.Replica, log *slog.Logger) (*DB, error) {
 		return nil, err
 	}
 	g := grpc.NewServer(append(api.Options(), grpc.WaitForHandlers(true))...)
-	api.Register(g)
+	direct := &directChecks{ClientConn: conn, invoke: api.RegisterDirect(g, pipe.Addr())}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = g.Serve(pipe) }) // a pipe fails only after Stop
-	return &DB{conn: conn, permissions: v1.NewPermissionsServiceClient(conn), close: sync.OnceValue(func() error {
-		err := conn.Close()
+	return &DB{conn: conn, client: client.New(direct), close: sync.OnceValue(func() error {
+		err := direct.Close()
 		g.Stop()
 		serving.Wait()
 		api.Close()
@@ -102,9 +106,11 @@ func serve(r *replica.Replica, log *slog.Logger) (*DB, error) {
 	})}, nil
 }
 
-// Conn returns a connection for the generated clients of authzed.api.v1 and pemba.v1, which
-// add pagination, preconditions, watches and guarded transactions.
+// Client returns the client of db. It is valid until db is closed.
+func (db *DB) Client() *client.Client { return db.client }
+
+// Conn returns a connection for the generated clients of authzed.api.v1 and pemba.v1.
 func (db *DB) Conn() grpc.ClientConnInterface { return db.conn }
 
-// Close cancels requests in progress and unlocks the directory. It may be called repeatedly.
+// Close waits for checks, cancels other requests and unlocks the directory. It may be called repeatedly.
 func (db *DB) Close() error { return db.close() }

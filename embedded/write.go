@@ -1,14 +1,15 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 
-	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"github.com/pemba-authz/pemba/client"
 )
 
 // WriteSchema replaces the schema. It fails if stored relationships would become invalid.
 func (db *DB) WriteSchema(ctx context.Context, schema string) error {
-	_, err := v1.NewSchemaServiceClient(db.conn).WriteSchema(ctx, &v1.WriteSchemaRequest{Schema: schema})
+	_, err := db.client.WriteSchema(ctx, schema)
 	return err
 }
 
@@ -29,14 +30,11 @@ type Changes struct {
 
 // Apply writes and deletes relationships in one transaction.
 func (db *DB) Apply(ctx context.Context, c Changes) error {
-	writes, err := parseUpdates(v1.RelationshipUpdate_OPERATION_TOUCH, c.Write)
-	if err != nil {
+	writes, writeErr := parseRelationships(c.Write)
+	deletes, deleteErr := parseRelationships(c.Delete)
+	if err := cmp.Or(writeErr, deleteErr); err != nil {
 		return err
 	}
-	deletes, err := parseUpdates(v1.RelationshipUpdate_OPERATION_DELETE, c.Delete)
-	if err != nil {
-		return err
-	}
-	_, err = db.permissions.WriteRelationships(ctx, &v1.WriteRelationshipsRequest{Updates: append(writes, deletes...)})
+	_, err := db.client.Commit(ctx, client.Transaction{Touch: writes, Delete: deletes})
 	return err
 }

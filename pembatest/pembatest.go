@@ -6,7 +6,7 @@
 //
 // The server listens on loopback, keeps everything in memory and ends with the
 // test. The code under test gets Server.Address, as it gets that of a real server,
-// or Server.Client.
+// or Server.Connect.
 package pembatest
 
 import (
@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/pemba-authz/pemba/client"
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/server"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -109,7 +110,16 @@ func (s *Server) listen() net.Listener {
 	return listener
 }
 
-// Client returns a client of the server. It is closed when the test ends.
+// Connect returns the client that also serves a cluster. It is closed when the test ends.
+func (s *Server) Connect() *client.Client {
+	s.t.Helper()
+	c, err := client.Dial(client.Config{Addresses: []string{s.Address}, Insecure: true})
+	s.must(err)
+	s.t.Cleanup(func() { _ = c.Close() }) // the code under test may have closed it
+	return c
+}
+
+// Client returns a SpiceDB client of the server. It is closed when the test ends.
 func (s *Server) Client() *authzed.ClientWithExperimental { return s.client }
 
 // Load replaces the schema and writes relationships, each as text such as

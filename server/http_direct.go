@@ -49,6 +49,14 @@ func (s *Server) newDirectCalls(streams grpc.ServiceRegistrar, from net.Addr, re
 	return d
 }
 
+// RegisterDirect is Register for a client in this process, whose address is from. The returned
+// interceptor runs unary calls in the caller's goroutine. They must end before the replica is closed.
+func (s *Server) RegisterDirect(g *grpc.Server, from net.Addr) grpc.UnaryClientInterceptor {
+	d := s.newDirectCalls(g, from, false)
+	s.register(g, d)
+	return d.invoke
+}
+
 // RegisterService implements grpc.ServiceRegistrar.
 func (d *directCalls) RegisterService(desc *grpc.ServiceDesc, service any) {
 	d.streams.RegisterService(desc, service)

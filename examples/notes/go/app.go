@@ -1,43 +1,39 @@
 package main
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/json"
 	"io"
 	"log"
 	"net/http"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/client"
 )
 
-// note stands in for a row of the application's database.
-type note struct {
-	id, text string
-	writing  sync.Mutex
-	token    atomic.Pointer[v1.ZedToken] // of the last change to its relationships
-}
+const pageSize = 20
 
 type app struct {
-	pemba v1.PermissionsServiceClient
-	notes sync.Map // ID to *note
+	pemba *client.Client
+	notes sync.Map // Note to its text; stands in for the application's database
 }
 
-type noteHandler func(http.ResponseWriter, *http.Request, *note)
+type noteHandler func(http.ResponseWriter, *http.Request, Note)
 
-func newApp(pemba v1.PermissionsServiceClient) http.Handler {
+func newApp(pemba *client.Client) http.Handler {
 	a, mux := &app{pemba: pemba}, http.NewServeMux()
 	mux.HandleFunc("POST /notes", a.create)
 	mux.HandleFunc("GET /notes", a.list)
-	mux.HandleFunc("GET /notes/{id}", a.guard("view", show))
-	mux.HandleFunc("PUT /notes/{id}/viewers/{user}", a.guard("share", a.share(v1.RelationshipUpdate_OPERATION_TOUCH)))
-	mux.HandleFunc("DELETE /notes/{id}/viewers/{user}", a.guard("share", a.share(v1.RelationshipUpdate_OPERATION_DELETE)))
+	mux.HandleFunc("GET /notes/{id}", a.guard(Note.CanView, a.show))
+	mux.HandleFunc("PUT /notes/{id}/viewers/{user}", a.guard(Note.CanShare, share(pemba.Touch)))
+	mux.HandleFunc("DELETE /notes/{id}/viewers/{user}", a.guard(Note.CanShare, share(pemba.Delete)))
 	return http.TimeoutHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if currentUser(r) == "" {
+		if r.Header.Get("X-User") == "" {
 			http.Error(w, "the X-User header is required", http.StatusUnauthorized)
 			return
 		}
@@ -45,23 +41,25 @@ func newApp(pemba v1.PermissionsServiceClient) http.Handler {
 	}), 10*time.Second, "request timed out")
 }
 
-// currentUser trusts a header. Replace it with your authentication.
-func currentUser(r *http.Request) string { return r.Header.Get("X-User") }
+func user(name string) User { return User(client.EncodeID(name)) }
 
-func (a *app) guard(permission string, next noteHandler) http.HandlerFunc {
+// currentUser trusts a header. Replace it with your authentication.
+func currentUser(r *http.Request) User { return user(r.Header.Get("X-User")) }
+
+func (a *app) guard(can func(Note, NoteOwner) client.Query, next noteHandler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		n, ok := a.notes.Load(r.PathValue("id"))
-		if !ok {
+		note := Note(r.PathValue("id"))
+		if _, ok := a.notes.Load(note); !ok {
 			http.NotFound(w, r)
 			return
 		}
-		switch allowed, err := a.check(r.Context(), n.(*note), permission, currentUser(r)); {
+		switch allowed, err := a.pemba.Allowed(r.Context(), can(note, currentUser(r))); {
 		case err != nil:
 			fail(w, err)
 		case !allowed:
 			http.Error(w, "forbidden", http.StatusForbidden)
 		default:
-			next(w, r, n.(*note))
+			next(w, r, note)
 		}
 	}
 }
@@ -72,22 +70,23 @@ func (a *app) create(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	n := &note{id: rand.Text(), text: string(text)}
-	if err := a.write(r.Context(), v1.RelationshipUpdate_OPERATION_TOUCH, n, "owner", currentUser(r)); err != nil {
+	note := Note(rand.Text())
+	if _, err := a.pemba.Touch(r.Context(), note.Owner(currentUser(r))); err != nil {
 		fail(w, err)
 		return
 	}
-	a.notes.Store(n.id, n)
-	reply(w, map[string]string{"id": n.id})
+	a.notes.Store(note, string(text))
+	reply(w, map[string]any{"id": note})
 }
 
-func show(w http.ResponseWriter, _ *http.Request, n *note) {
-	reply(w, map[string]string{"text": n.text})
+func (a *app) show(w http.ResponseWriter, _ *http.Request, note Note) {
+	text, _ := a.notes.Load(note)
+	reply(w, map[string]any{"text": text})
 }
 
-func (a *app) share(op v1.RelationshipUpdate_Operation) noteHandler {
-	return func(w http.ResponseWriter, r *http.Request, n *note) {
-		if err := a.write(r.Context(), op, n, "viewer", r.PathValue("user")); err != nil {
+func share(write func(context.Context, ...client.Relationship) (client.Token, error)) noteHandler {
+	return func(w http.ResponseWriter, r *http.Request, note Note) {
+		if _, err := write(r.Context(), note.Viewer(user(r.PathValue("user")))); err != nil {
 			fail(w, err)
 			return
 		}
@@ -97,16 +96,18 @@ func (a *app) share(op v1.RelationshipUpdate_Operation) noteHandler {
 
 func (a *app) list(w http.ResponseWriter, r *http.Request) {
 	cursor := r.URL.Query().Get("cursor")
-	p, err := a.lookup(r.Context(), currentUser(r), cursor)
-	if cursor != "" && status.Code(err) == codes.FailedPrecondition { // such as another user's cursor
+	ids, next, err := client.Page(r.Context(), a.pemba, NotesWithView(currentUser(r)), pageSize, cursor)
+	switch {
+	case cursor != "" && status.Code(err) == codes.FailedPrecondition: // such as another user's cursor
 		http.Error(w, "invalid cursor", http.StatusBadRequest)
-		return
-	}
-	if err != nil {
+	case err != nil:
 		fail(w, err)
-		return
+	default:
+		reply(w, struct {
+			IDs  []Note `json:"ids"`
+			Next string `json:"next,omitempty"`
+		}{ids, next})
 	}
-	reply(w, p)
 }
 
 func reply(w http.ResponseWriter, body any) {

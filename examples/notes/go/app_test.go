@@ -18,7 +18,7 @@ func TestNotes(t *testing.T) {
 	}
 	pemba := pembatest.New(t)
 	pemba.Load(string(schema))
-	app := newApp(pemba.Client())
+	app := newApp(pemba.Connect())
 
 	type result struct {
 		ID, Next string

@@ -8,17 +8,15 @@ import (
 	"os"
 	"time"
 
-	authzed "github.com/authzed/authzed-go/v1"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
+	"github.com/pemba-authz/pemba/client"
 )
 
 func main() {
 	endpoint := cmp.Or(os.Getenv("PEMBA_ENDPOINT"), "127.0.0.1:50051")
-	client, err := authzed.NewClient(endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	pemba, err := client.Dial(client.Config{Addresses: []string{endpoint}, Key: os.Getenv("PEMBA_TOKEN"), Insecure: true})
 	if err != nil {
 		log.Fatal(err)
 	}
-	server := &http.Server{Addr: cmp.Or(os.Getenv("LISTEN"), "127.0.0.1:8081"), Handler: newApp(client), ReadTimeout: 10 * time.Second}
+	server := &http.Server{Addr: cmp.Or(os.Getenv("LISTEN"), "127.0.0.1:8081"), Handler: newApp(pemba), ReadTimeout: 10 * time.Second}
 	log.Fatal(server.ListenAndServe())
 }

@@ -1,0 +1,153 @@
+package client_test
+
+import (
+	"context"
+	"errors"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/client"
+	"github.com/pemba-authz/pemba/embedded"
+	"github.com/pemba-authz/pemba/internal/clienttest"
+	"github.com/pemba-authz/pemba/pembatest"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func open(t *testing.T, dir string) *embedded.DB {
+	db, err := embedded.OpenConfig(t.Context(), dir, embedded.Config{InMemory: dir == ""})
+	must(t, err)
+	t.Cleanup(func() { must(t, db.Close()) })
+	return db
+}
+
+// The suite also runs on a cluster, in server/chaos.
+func TestSuite(t *testing.T) {
+	for name, connect := range map[string]func(*testing.T) *client.Client{
+		"directory":      func(t *testing.T) *client.Client { return open(t, t.TempDir()).Client() },
+		"memory":         func(t *testing.T) *client.Client { return open(t, "").Client() },
+		"pembatest":      func(t *testing.T) *client.Client { return pembatest.New(t).Connect() },
+		"lost responses": func(t *testing.T) *client.Client { return client.New(&lossy{conn: open(t, "").Conn()}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			clienttest.Run(t, connect(t), func() {})
+		})
+	}
+}
+
+// lossy loses the response of every second call. It interrupts a stream after its first
+// message, and a watch within its second change.
+type lossy struct {
+	conn           grpc.ClientConnInterface
+	calls, streams int
+}
+
+var errLost = status.Error(codes.Unavailable, "connection lost")
+
+func (l *lossy) Invoke(ctx context.Context, method string, request, reply any, options ...grpc.CallOption) error {
+	err := l.conn.Invoke(ctx, method, request, reply, options...)
+	if l.calls++; l.calls%2 == 1 {
+		return errLost
+	}
+	return err
+}
+
+func (l *lossy) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, options ...grpc.CallOption) (grpc.ClientStream, error) {
+	stream, err := l.conn.NewStream(ctx, desc, method, options...)
+	if l.streams++; l.streams%2 == 0 {
+		return stream, err
+	}
+	if strings.HasSuffix(method, "/Watch") {
+		return &interrupted{stream, 3}, err
+	}
+	return &interrupted{stream, 1}, err
+}
+
+type interrupted struct {
+	grpc.ClientStream
+	remaining int
+}
+
+func (s *interrupted) RecvMsg(m any) error {
+	if s.remaining--; s.remaining < 0 || s.ClientStream.RecvMsg(m) != nil {
+		return errLost
+	}
+	return nil
+}
+
+// beforeStream changes the context of each stream.
+type beforeStream struct {
+	grpc.ClientConnInterface
+	change func(context.Context) context.Context
+}
+
+func (b beforeStream) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, options ...grpc.CallOption) (grpc.ClientStream, error) {
+	return b.ClientConnInterface.NewStream(b.change(ctx), desc, method, options...)
+}
+
+func TestPrefixWithoutHeader(t *testing.T) {
+	ctx, db := t.Context(), open(t, "")
+	must(t, errors.Join(db.WriteSchema(ctx, clienttest.Schema), db.Write(ctx, "doc:a/1#viewer@user:ana", "doc:b/1#viewer@user:ana")))
+	c := client.New(beforeStream{db.Conn(), func(ctx context.Context) context.Context { return metadata.NewOutgoingContext(ctx, nil) }})
+	lookup := client.Lookup[string]{Type: "doc", Permission: "view", Subject: client.Subject{Type: "user", ID: "ana"}, Prefix: "b/"}
+	if ids, _, err := client.Page(ctx, c, lookup, 10, ""); err != nil || !slices.Equal(ids, []string{"b/1"}) {
+		t.Errorf("got %v, %v", ids, err)
+	}
+}
+
+func TestWatchWithoutToken(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	db := open(t, "")
+	must(t, errors.Join(db.WriteSchema(ctx, clienttest.Schema), db.Write(ctx, "doc:old#viewer@user:ana")))
+	c := client.New(beforeStream{db.Conn(), func(ctx context.Context) context.Context {
+		must(t, db.Write(ctx, "doc:new#viewer@user:ana"))
+		return ctx
+	}})
+	for change, err := range c.Watch(ctx, "") {
+		if err != nil || len(change.Touched) != 1 || change.Touched[0].Resource.ID != "new" {
+			t.Errorf("got %v, %v", change, err)
+		}
+		break
+	}
+}
+
+func TestDial(t *testing.T) {
+	for _, addresses := range [][]string{nil, {"localhost"}, {"http://localhost:50051"}, {"localhost:1,localhost:2"}} {
+		if _, err := client.Dial(client.Config{Addresses: addresses}); err == nil {
+			t.Errorf("%q was accepted", addresses)
+		}
+	}
+	running, stopped := pembatest.New(t).Address, ""
+	t.Run("stopped member", func(t *testing.T) { stopped = pembatest.New(t).Address })
+	c, err := client.Dial(client.Config{Addresses: []string{stopped, running}, Insecure: true})
+	must(t, err)
+	_, err = c.WriteSchema(t.Context(), clienttest.Schema)
+	must(t, errors.Join(err, c.Close()))
+}
+
+func TestLinksNoServer(t *testing.T) {
+	packages, err := exec.CommandContext(t.Context(), "go", "list", "-deps", ".").Output()
+	must(t, err)
+	forbidden := regexp.MustCompile(`badger|raft|pemba/(console|server)`)
+	for name := range strings.Lines(string(packages)) {
+		if forbidden.MatchString(name) && !strings.Contains(name, "/server/api/") {
+			t.Errorf("the client links %s", name)
+		}
+	}
+}
