@@ -12,7 +12,7 @@ import (
 // TestDocsArchitecture checks that every path in the architecture pages exists, and that
 // the tables of packages leave none out.
 func TestDocsArchitecture(t *testing.T) {
-	paths := regexp.MustCompile("`((?:cmd|console|embedded|engine|examples|internal|pembatest|schema|server)(?:/[^` ]+)?)`")
+	paths := regexp.MustCompile("`((?:client|cmd|console|embedded|engine|examples|internal|pembatest|schema|server)(?:/[^` ]+)?)`")
 	var mapped []string
 	for _, page := range []string{"architecture.md", "design.md"} {
 		text, err := os.ReadFile("../../docs/" + page)
