@@ -10,7 +10,11 @@ export function DialogButtons({ children }: { children: ReactNode }) {
     watching.current?.disconnect()
     if (dialog) watching.current = revealError(dialog)
   }
-  return <Group justify="flex-end" className="app-dialog-buttons" onClickCapture={onPress}>{children}</Group>
+  return (
+    <Group justify="flex-end" className="app-dialog-buttons" onClickCapture={onPress}>
+      {children}
+    </Group>
+  )
 }
 
 /** revealError scrolls to the next error, which can appear far from the button that caused it. */

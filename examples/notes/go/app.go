@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"crypto/rand"
 	"encoding/json"
 	"io"
@@ -23,15 +22,13 @@ type app struct {
 	notes sync.Map // Note to its text; stands in for the application's database
 }
 
-type noteHandler func(http.ResponseWriter, *http.Request, Note)
-
 func newApp(pemba *client.Client) http.Handler {
 	a, mux := &app{pemba: pemba}, http.NewServeMux()
 	mux.HandleFunc("POST /notes", a.create)
 	mux.HandleFunc("GET /notes", a.list)
-	mux.HandleFunc("GET /notes/{id}", a.guard(Note.CanView, a.show))
-	mux.HandleFunc("PUT /notes/{id}/viewers/{user}", a.guard(Note.CanShare, share(pemba.Touch)))
-	mux.HandleFunc("DELETE /notes/{id}/viewers/{user}", a.guard(Note.CanShare, share(pemba.Delete)))
+	mux.HandleFunc("GET /notes/{id}", a.show)
+	mux.HandleFunc("PUT /notes/{id}/viewers/{user}", a.share)
+	mux.HandleFunc("DELETE /notes/{id}/viewers/{user}", a.share)
 	return http.TimeoutHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("X-User") == "" {
 			http.Error(w, "the X-User header is required", http.StatusUnauthorized)
@@ -46,22 +43,19 @@ func user(name string) User { return User(client.EncodeID(name)) }
 // currentUser trusts a header. Replace it with your authentication.
 func currentUser(r *http.Request) User { return user(r.Header.Get("X-User")) }
 
-func (a *app) guard(can func(Note, NoteOwner) client.Query, next noteHandler) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		note := Note(r.PathValue("id"))
-		if _, ok := a.notes.Load(note); !ok {
-			http.NotFound(w, r)
-			return
-		}
-		switch allowed, err := a.pemba.Allowed(r.Context(), can(note, currentUser(r))); {
-		case err != nil:
-			fail(w, err)
-		case !allowed:
-			http.Error(w, "forbidden", http.StatusForbidden)
-		default:
-			next(w, r, note)
-		}
+// guard reports whether q is allowed. Otherwise it has sent the response.
+func (a *app) guard(w http.ResponseWriter, r *http.Request, q client.Query) bool {
+	if _, ok := a.notes.Load(Note(q.Resource.ID)); !ok {
+		http.NotFound(w, r)
+		return false
 	}
+	allowed, err := a.pemba.Allowed(r.Context(), q)
+	if err != nil {
+		fail(w, err)
+	} else if !allowed {
+		http.Error(w, "forbidden", http.StatusForbidden)
+	}
+	return allowed
 }
 
 func (a *app) create(w http.ResponseWriter, r *http.Request) {
@@ -79,19 +73,26 @@ func (a *app) create(w http.ResponseWriter, r *http.Request) {
 	reply(w, map[string]any{"id": note})
 }
 
-func (a *app) show(w http.ResponseWriter, _ *http.Request, note Note) {
-	text, _ := a.notes.Load(note)
-	reply(w, map[string]any{"text": text})
+func (a *app) show(w http.ResponseWriter, r *http.Request) {
+	if note := Note(r.PathValue("id")); a.guard(w, r, note.CanView(currentUser(r))) {
+		text, _ := a.notes.Load(note)
+		reply(w, map[string]any{"text": text})
+	}
 }
 
-func share(write func(context.Context, ...client.Relationship) (client.Token, error)) noteHandler {
-	return func(w http.ResponseWriter, r *http.Request, note Note) {
-		if _, err := write(r.Context(), note.Viewer(user(r.PathValue("user")))); err != nil {
-			fail(w, err)
-			return
-		}
-		w.WriteHeader(http.StatusNoContent)
+func (a *app) share(w http.ResponseWriter, r *http.Request) {
+	note, write := Note(r.PathValue("id")), a.pemba.Touch
+	if r.Method == http.MethodDelete {
+		write = a.pemba.Delete
 	}
+	if !a.guard(w, r, note.CanShare(currentUser(r))) {
+		return
+	}
+	if _, err := write(r.Context(), note.Viewer(user(r.PathValue("user")))); err != nil {
+		fail(w, err)
+		return
+	}
+	w.WriteHeader(http.StatusNoContent)
 }
 
 func (a *app) list(w http.ResponseWriter, r *http.Request) {
