@@ -132,7 +132,7 @@ var layers = map[string]room{
 	"console":      {},
 	"console/pack": {},
 	"pembatest": { // what users' tests import
-		ours:   []string{"server", "server/replica", "server/store", "engine"},
+		ours:   []string{"client", "server", "server/replica", "server/store", "engine"},
 		others: []string{"github.com/authzed/authzed-go", "google.golang.org/grpc"},
 	},
 	"cmd/pemba/ossync":  {ours: []string{"internal/retry", "internal/namecode", "cmd/pemba/setrows", "engine"}},
@@ -158,10 +158,10 @@ var layers = map[string]room{
 		others: []string{"github.com/authzed/authzed-go", "github.com/klauspost/compress/snappy", "google.golang.org/protobuf"},
 	},
 	"embedded": {
-		ours:   []string{"internal/namecode", "engine", "server", "server/replica", "server/store"},
+		ours:   []string{"client", "internal/namecode", "engine", "server", "server/replica", "server/store"},
 		others: []string{"github.com/authzed/authzed-go", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},
-	"examples/notes/go": {others: []string{"github.com/authzed/authzed-go", "google.golang.org/grpc"}},
+	"examples/notes/go": {ours: []string{"client"}, others: []string{"github.com/authzed/authzed-go", "google.golang.org/grpc"}},
 	"examples/documents": { // for users to copy
 		others: []string{"github.com/authzed/authzed-go", "github.com/jackc/pgx/v5", "google.golang.org/grpc"},
 	},
@@ -246,7 +246,7 @@ var layers = map[string]room{
 	"server/internal/undo": {ours: []string{"server/internal/scope", "internal/accessdiff", "engine", "internal/effect", "schema", "server/store"}},
 	"server/internal/wire": {
 		ours: []string{
-			"engine", "engine/caveat", "schema", "schema/syntax", "server/api/pemba/console/v1", "server/api/pemba/v1", "server/openfga",
+			"internal/structvalue", "engine", "engine/caveat", "schema", "schema/syntax", "server/api/pemba/console/v1", "server/api/pemba/v1", "server/openfga",
 			"server/portal", "server/replica", "server/store",
 		},
 		others: []string{
@@ -360,6 +360,9 @@ var layers = map[string]room{
 	"server/replica/internal/raftlog": {ours: []string{"server/store", "server/internal/codec", "internal/durable"}, others: []string{"go.etcd.io/bbolt", "github.com/hashicorp/raft-boltdb/v2", "github.com/hashicorp/raft"}},
 	"internal/retry":                  {others: []string{"google.golang.org/grpc/status", "google.golang.org/grpc/codes", "google.golang.org/genproto/googleapis/rpc/errdetails"}},
 	"server/internal/upstream":        {ours: []string{"schema"}},
+	"client":                          {ours: []string{"server/api/pemba/v1", "internal/structvalue", "internal/retry", "internal/namecode", "engine"}, others: []string{"google.golang.org/protobuf/types/known/timestamppb", "google.golang.org/protobuf/types/known/structpb", "google.golang.org/grpc", "google.golang.org/genproto/googleapis/rpc/errdetails", "github.com/authzed/authzed-go/proto/authzed/api/v1"}},
+	"internal/clienttest":             {others: []string{"google.golang.org/grpc/status", "google.golang.org/grpc/codes"}, ours: []string{"client"}},
+	"internal/structvalue":            {others: []string{"google.golang.org/protobuf/types/known/structpb", "google.golang.org/protobuf/encoding/protowire"}, ours: []string{"engine/caveat"}},
 	"server/suite": {
 		ours:   []string{"engine", "schema", "schema/syntax", "server/table", "server/textfile", "server/typed"},
 		others: []string{"go.yaml.in/yaml/v3", "go.yaml.in/yaml/v4"},
