@@ -161,14 +161,14 @@ type Page struct {
 //
 // Deprecated: use Engine.ResourceCandidates.
 func KnownResources(r *schema.Relation, subject Subject, ids []string) *ResourceCandidates {
-	return &ResourceCandidates{lookup{query{kind: findsResources, op: operation{nil, r}, subject: subject}, certainly(ids)}}
+	return &ResourceCandidates{lookup{query{kind: findsResources, op: operation{nil, r}, subject: subject}, certainly(ids), nil}}
 }
 
 // KnownSubjects is KnownResources for the subjects of a resource. None may be a wildcard.
 //
 // Deprecated: use Engine.SubjectCandidates.
 func KnownSubjects(r *schema.Relation, resourceID, subjectType string, ids []string) *SubjectCandidates {
-	return &SubjectCandidates{lookup{query{findsSubjects, operation{nil, r}, resourceID, Subject{Object: Object{Type: subjectType}}}, certainly(ids)}}
+	return &SubjectCandidates{lookup{query{findsSubjects, operation{nil, r}, resourceID, Subject{Object: Object{Type: subjectType}}}, certainly(ids), nil}}
 }
 
 func certainly(ids []string) *candidates {

@@ -77,6 +77,7 @@ type SubjectCandidates struct{ lookup }
 type lookup struct {
 	query      query
 	candidates *candidates
+	prefixes   []string // sorted; nil for all ids
 }
 
 // Len returns the number of candidates.
@@ -98,7 +99,7 @@ func (e *Engine) ResourceCandidates(ctx context.Context, resourceType, relation 
 	if err := e.checkSubject(subject); err != nil {
 		return nil, err
 	}
-	c := &ResourceCandidates{lookup{query{kind: findsResources, op: operation{nil, r}, subject: subject}, &candidates{}}}
+	c := &ResourceCandidates{lookup{query: query{kind: findsResources, op: operation{nil, r}, subject: subject}, candidates: &candidates{}}}
 	if !r.Reaches(subject.Type, subject.Relation) {
 		e.Cost.collected(0, 0)
 	} else if c.candidates, err = e.cachedCandidates(ctx, &c.query); err != nil {
@@ -166,7 +167,7 @@ func (l *lookup) results(ctx context.Context, e *Engine, place string, yieldID f
 	defer r.checker.Release()
 	r.checker.chained = true
 	limits, count := e.Limits.withDefaults(), 0
-	for m, err := range l.candidates.each(ctx, e, &l.query, after) {
+	for m, err := range l.each(ctx, e, after) {
 		if err != nil {
 			return "", err
 		}

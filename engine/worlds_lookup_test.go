@@ -73,6 +73,24 @@ func resumes(all []result, from func(after string) ([]result, error)) error {
 	return nil
 }
 
+// seeks checks that prefixes select their part of all results, from any position.
+func seeks(all []result, from func(prefixes []string, after string) ([]result, error)) error {
+	cases := [][]string{{"o1", "o", "absent"}}
+	if n := len(all); n > 0 {
+		cases = append(cases, []string{all[n-1].id, all[n/2].id})
+	}
+	for _, prefixes := range cases {
+		want := slices.DeleteFunc(slices.Clone(all), func(r result) bool {
+			return r.id != engine.Wildcard && !slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(r.id, p) })
+		})
+		start := []result{{}} // resuming after the empty id reads the first page
+		if err := resumes(append(start, want...), func(after string) ([]result, error) { return from(prefixes, after) }); err != nil {
+			return fmt.Errorf("prefixes %q: %w", prefixes, err)
+		}
+	}
+	return nil
+}
+
 func resourcesAgree(t *trial) error {
 	type lookup struct {
 		typeName, relation string
@@ -93,7 +111,13 @@ func resourcesAgree(t *trial) error {
 			continue
 		}
 		if err == nil {
-			err = resumes(got, from)
+			err = errors.Join(resumes(got, from), seeks(got, func(prefixes []string, after string) ([]result, error) {
+				c, err := t.engine.ResourceCandidates(context.Background(), l.typeName, l.relation, l.subject)
+				if err != nil {
+					return nil, err
+				}
+				return collect(t, c.WithPrefixes(prefixes...).Results(context.Background(), t.engine, after), convertResource)
+			}))
 		} else {
 			err = nil
 		}
@@ -213,7 +237,13 @@ func subjectsAgree(t *trial) error {
 			whole := err == nil
 			err = t.subjectsAre(l.set, l.typeName, l.relation, results(""))
 			if err == nil && whole && i < few {
-				err = resumes(got, from)
+				err = errors.Join(resumes(got, from), seeks(got, func(prefixes []string, after string) ([]result, error) {
+					c, err := t.engine.SubjectCandidates(context.Background(), l.resource, l.set.relation, l.typeName, l.relation)
+					if err != nil {
+						return nil, err
+					}
+					return collect(t, c.WithPrefixes(prefixes...).Results(context.Background(), t.engine, after), convertSubject)
+				}))
 			}
 			if err == nil && i < few {
 				err = onePage(t, got, results, func(r engine.SubjectResult) string { return r.Place() }, convertSubject)
