@@ -160,6 +160,11 @@ func transactionRule(s *scope.Scope, _ place, r *pembav1.WriteTransactionRequest
 		eachInScope(s, "document precondition", r.DocumentPreconditions, documentRule), eachInScope(s, "delete", r.Deletes, deleteFilterRule))
 }
 
+// deleteObjectRule leaves the relations to admission, because they depend on the schema.
+func deleteObjectRule(s *scope.Scope, at place, r *pembav1.DeleteObjectRequest) error {
+	return typeRule(s, at, r.GetObject().GetObjectType())
+}
+
 func importUpdatesRule(s *scope.Scope, at place, r *pembav1.ImportUpdatesRequest) error {
 	return bulkRule(s, at, &pembav1.WriteBulkRequest{Updates: r.Updates})
 }

@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"google.golang.org/grpc/codes"
@@ -36,6 +37,24 @@ func TestScopeLimitsDeletes(t *testing.T) {
 			if got := s.must("hr", "/ReadRelationships", "consistency { fully_consistent: true } relationship_filter "+fmt.Sprintf(filter, relation)); len(got) != want {
 				t.Errorf("%s left %d relationships of %s, want %d", c.method, len(got), relation, want)
 			}
+		}
+	}
+}
+
+// TestScopeLimitsDeleteObject requires every relation that could hold the object.
+func TestScopeLimitsDeleteObject(t *testing.T) {
+	s := startScopeServer(t, nil, "hr writes=one/doc#viewer", "one types=user,one/* writes=one/*", "both writes=one/*,marker/*")
+	s.must("root", "/WriteRelationships", touchText("one/doc:a#viewer@user:bo")+touchText("one/doc:a#editor@user:bo")+
+		touchText("one/doc:b#viewer@user:ana")+touchText("marker/doc:a#marker_viewer@user:ana"))
+	request := func(text string) string { return fmt.Sprintf("object { %v }", object(t, text)) }
+	for _, c := range [][2]string{{"hr", "one/doc:a"}, {"hr", "user:bo"}, {"one", "user:ana"}, {"one", "user:absent"}} {
+		if _, err := s.ask(c[0], "/DeleteObject", request(c[1])); status.Code(err) != codes.PermissionDenied || strings.Contains(err.Error(), "marker") {
+			t.Errorf("%v: %v, want PermissionDenied without foreign names", c, err)
+		}
+	}
+	for key, object := range map[string]string{"one": "one/doc:a", "both": "user:ana"} {
+		if got := printResponse(t, s.must(key, "/DeleteObject", request(object))[0]); got != `{"deleted":"2"}` {
+			t.Errorf("%s: %s, want 2 deleted", object, got)
 		}
 	}
 }

@@ -198,6 +198,7 @@ var policies = byFullMethod(map[string]map[string]policy{
 	},
 	"pemba.v1.TransactionService": {
 		"WriteTransaction":  {RoleWrite, ruleFor(transactionRule), writes | clockAware},
+		"DeleteObject":      {RoleWrite, ruleFor(deleteObjectRule), writes | longRunning | clockAware},
 		"ImportTransaction": {RoleAdmin, nil, writes},
 		"ImportUpdates":     {RoleWrite, ruleFor(importUpdatesRule), writes | longRunning},
 		"WriteBulk":         {RoleWrite, ruleFor(bulkRule), writes | noTimeout | paced},

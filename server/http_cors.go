@@ -12,6 +12,7 @@ import (
 	"github.com/rs/cors"
 
 	"github.com/pemba-authz/pemba/console"
+	"github.com/pemba-authz/pemba/internal/idprefix"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/portal/idp"
@@ -41,7 +42,7 @@ func CheckOrigin(text string) error {
 
 // corsHeaders are the request headers that pages of other origins may set.
 var corsHeaders = []string{
-	"Accept", "Authorization", "Content-Type", requestIDHeader, wire.IdempotencyKey, wire.SuspendHeader, wire.AtLeastHeader, "traceparent", "tracestate",
+	"Accept", "Authorization", "Content-Type", requestIDHeader, wire.IdempotencyKey, wire.SuspendHeader, wire.AtLeastHeader, idprefix.Header, "traceparent", "tracestate",
 }
 
 // corsAge is how long browsers may cache the answer to a preflight request.

@@ -159,7 +159,14 @@ func (a *admission) checkScope(ctx context.Context) (err error) {
 		check(r.Resource.Type, r.Relation)
 	}
 	for _, d := range a.tx.Deletes {
-		check(d.Filter.ResourceType, d.Filter.Relation)
+		f := &d.Filter
+		if a.snap.ClusterVersion() < namesVersion { // a concurrent schema could widen the filter
+			check(f.ResourceType, f.Relation)
+		} else if !key.Writes(f.ResourceType, f.Relation) && slices.ContainsFunc(a.stored.Relations(), func(r *schema.Relation) bool {
+			return cmp.Or(f.ResourceType, r.Type.Name) == r.Type.Name && selects(f, r) && !key.Writes(r.Type.Name, r.Name)
+		}) {
+			return key.RefuseWrite("the filter %s reaches other relations", f)
+		}
 	}
 	for _, m := range a.tx.Moves {
 		check(m.Type, m.From)

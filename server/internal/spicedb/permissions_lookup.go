@@ -39,7 +39,11 @@ func (p *permissionsService) lookUpResources(ctx context.Context, r *v1.LookupRe
 	if err != nil {
 		return err
 	}
-	a, cursors, after, err := p.ResumeReadView(ctx, r, r.Consistency, r.OptionalCursor, r.Context)
+	prefix, err := wire.IDPrefix(ctx)
+	if err != nil {
+		return err
+	}
+	a, cursors, after, err := p.ResumeReadView(ctx, wire.PrefixedRequest{PagedRequest: r, Prefix: prefix}, r.Consistency, r.OptionalCursor, r.Context)
 	if err != nil {
 		return err
 	}
@@ -62,12 +66,15 @@ func (p *permissionsService) lookUpResources(ctx context.Context, r *v1.LookupRe
 	ctx, end := l.checking(ctx)
 	defer end()
 	at := &lookedUp{a.Token(), cursors}
-	for resource, err := range found.Results(ctx, &a.Engine, after) {
+	for resource, err := range found.WithPrefixes(prefix.Stored()...).Results(ctx, &a.Engine, after) {
 		if err != nil && r.WithDebug && p.Access.MayTrace(ctx) && core.MayReveal(ctx, a.Engine.Schema, r.ResourceObjectType, r.Permission) == nil {
 			err = p.withCycle(ctx, a, wire.CheckQuestion{Resource: engine.Object{Type: r.ResourceObjectType, ID: resource.ID}, Permission: r.Permission, Subject: subject}, err)
 		}
 		if err != nil {
 			return err
+		}
+		if !prefix.Matches(resource.ID) { // it only looks encoded
+			continue
 		}
 		if err := l.count(); err != nil {
 			return err
@@ -102,7 +109,11 @@ func (p *permissionsService) lookUpSubjects(ctx context.Context, r *v1.LookupSub
 	if err != nil {
 		return err
 	}
-	a, cursors, after, err := p.ResumeReadView(ctx, r, r.Consistency, r.OptionalCursor, r.Context)
+	prefix, err := wire.IDPrefix(ctx)
+	if err != nil {
+		return err
+	}
+	a, cursors, after, err := p.ResumeReadView(ctx, wire.PrefixedRequest{PagedRequest: r, Prefix: prefix}, r.Consistency, r.OptionalCursor, r.Context)
 	if err != nil {
 		return err
 	}
@@ -127,12 +138,12 @@ func (p *permissionsService) lookUpSubjects(ctx context.Context, r *v1.LookupSub
 	ctx, end := l.checking(ctx)
 	defer end()
 	concrete, at := uint32(0), &lookedUp{a.Token(), cursors}
-	for subject, err := range found.Results(ctx, &a.Engine, after) {
+	for subject, err := range found.WithPrefixes(prefix.Stored()...).Results(ctx, &a.Engine, after) {
 		if err != nil {
 			return err
 		}
 		wildcard := subject.ID == engine.Wildcard
-		if wildcard && r.WildcardOption == v1.LookupSubjectsRequest_WILDCARD_OPTION_EXCLUDE_WILDCARDS {
+		if wildcard && r.WildcardOption == v1.LookupSubjectsRequest_WILDCARD_OPTION_EXCLUDE_WILDCARDS || !prefix.Matches(subject.ID) {
 			continue
 		}
 		if err := l.count(); err != nil {

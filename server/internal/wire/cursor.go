@@ -10,12 +10,20 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/pemba-authz/pemba/internal/idprefix"
 )
 
 // PagedRequest is a request whose results can be read in pages.
 type PagedRequest interface {
 	proto.Message
 	GetOptionalCursor() *v1.Cursor
+}
+
+// PrefixedRequest is a lookup whose cursors are also bound to its id prefix.
+type PrefixedRequest struct {
+	PagedRequest
+	Prefix idprefix.Prefix
 }
 
 // Cursors makes the cursors for one request. A cursor holds a digest of the
@@ -58,7 +66,11 @@ func digest(r PagedRequest) [digestSize]byte {
 	if err != nil {
 		text = []byte(err.Error()) // cannot happen: the message was received over the wire
 	}
-	sum := sha256.Sum256(append([]byte(m.Descriptor().Name()+"\x00"), text...))
+	name := string(m.Descriptor().Name())
+	if p, ok := r.(PrefixedRequest); ok && p.Prefix != "" {
+		name += " " + string(p.Prefix)
+	}
+	sum := sha256.Sum256(append([]byte(name+"\x00"), text...))
 	return [digestSize]byte(sum[:digestSize])
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"google.golang.org/grpc/metadata"
+
+	"github.com/pemba-authz/pemba/internal/idprefix"
 )
 
 // AtLeastHeader holds a revision: the answer must be at least as new.
@@ -33,3 +35,15 @@ const MaxIdempotencyKey = 128
 
 // SuspendHeader lets a large change suspend permissions ("true"), or a schema write end that ("end").
 const SuspendHeader = "pemba-suspend"
+
+// IDPrefix returns the prefix to which a request restricts its lookup, or "".
+func IDPrefix(ctx context.Context) (idprefix.Prefix, error) {
+	if n := len(metadata.ValueFromIncomingContext(ctx, idprefix.Header)); n > 1 {
+		return "", Invalid("the header %s has %d values; send one", idprefix.Header, n)
+	}
+	prefix := idprefix.Prefix(Header(ctx, idprefix.Header))
+	if err := prefix.Check(); err != nil {
+		return "", Invalid("the header %s: %w", idprefix.Header, err)
+	}
+	return prefix, nil
+}

@@ -11,6 +11,8 @@ import (
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/internal/idprefix"
 )
 
 // WriteJSON answers with a value as JSON.
@@ -49,7 +51,7 @@ func PassHeader(key string) (string, bool) {
 	}
 	switch name := strings.ToLower(textproto.CanonicalMIMEHeaderKey(key)); {
 	case name == IdempotencyKey, name == SuspendHeader, name == "x-request-id", strings.HasPrefix(name, "io.spicedb."),
-		name == "traceparent", name == "tracestate", name == AtLeastHeader:
+		name == "traceparent", name == "tracestate", name == AtLeastHeader, name == idprefix.Header:
 		return name, true
 	}
 	return runtime.DefaultHeaderMatcher(key)

@@ -1,0 +1,54 @@
+package pembaapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/pemba-authz/pemba/engine"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// DeleteObject deletes an object as resource and as subject, in one transaction.
+func (t *transactionService) DeleteObject(ctx context.Context, r *pembav1.DeleteObjectRequest) (*pembav1.DeleteObjectResponse, error) {
+	o, err := wire.ToObject(r.Object, "object")
+	if err != nil {
+		return nil, err
+	}
+	result, err := t.ProposeOnce(ctx, store.Transaction{Deletes: []store.FilterDelete{
+		{Filter: store.Filter{ResourceType: o.Type, ResourceID: o.ID}, Limit: t.Limits.Delete},
+		{Filter: store.Filter{Subject: &store.SubjectFilter{Type: o.Type, ID: o.ID}}, Limit: t.Limits.Delete},
+	}}, r.IdempotencyKey)
+	if err != nil {
+		return nil, t.explainRefusal(o, err)
+	}
+	return &pembav1.DeleteObjectResponse{DeletedAt: wire.FromToken(result.Token), Deleted: uint64(result.Deleted)}, nil
+}
+
+// explainRefusal describes an error in terms of the object, because the caller sent no filters.
+func (t *transactionService) explainRefusal(o engine.Object, err error) error {
+	if e, ok := errors.AsType[*engine.UnknownTypeError](err); ok {
+		return e
+	}
+	if e, ok := errors.AsType[*store.ConstraintError](err); ok {
+		return fmt.Errorf("cannot delete %s: %w; first delete %s, or give it another %s", o, e, e.Resource, e.Relations[0])
+	}
+	if e, ok := errors.AsType[*store.DeleteLimitError](err); ok {
+		return &objectTooLargeError{o, &store.DeleteLimitError{Filter: e.Filter, Limit: min(t.Limits.Delete, store.MaxDelete)}}
+	}
+	return err
+}
+
+type objectTooLargeError struct {
+	object engine.Object
+	cause  *store.DeleteLimitError
+}
+
+func (e *objectTooLargeError) Unwrap() error { return e.cause }
+
+func (e *objectTooLargeError) Error() string {
+	return fmt.Sprintf("%[1]s has more than %[2]d relationships, the limit of a transaction, so nothing was deleted; "+
+		"use DeleteRelationships or `pemba relationship bulk-delete`, first for it as the subject (@%[1]s), then as the resource (%[1]s)", e.object, e.cause.Limit)
+}
