@@ -47,7 +47,7 @@ var layers = map[string]room{
 	},
 	"cmd/pemba/internal/datacmd": {
 		ours: []string{
-			"internal/retry", "internal/effect", "cmd/pemba/internal/fgaexport", "cmd/pemba/internal/schemagen",
+			"internal/idprefix", "internal/retry", "internal/effect", "cmd/pemba/internal/fgaexport", "cmd/pemba/internal/schemagen",
 			"cmd/pemba/fgafile", "cmd/pemba/internal/cli", "cmd/pemba/migrate", "cmd/pemba/migrate/openfga", "engine", "internal/importgate",
 			"internal/pagesize", "internal/plural", "schema", "schema/syntax", "server", "server/api/pemba/console/v1", "server/api/pemba/v1",
 			"server/backup", "server/lsp", "server/openfga", "server/openfga/model", "server/replica", "server/store", "server/suite",
@@ -175,7 +175,7 @@ var layers = map[string]room{
 	},
 	"server": {
 		ours: []string{
-			"console", "engine", "internal/certwatch", "internal/plural", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1",
+			"internal/idprefix", "console", "engine", "internal/certwatch", "internal/plural", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1",
 			"server/backup", "server/decisions", "server/internal/authzen", "server/internal/consoleapi", "server/internal/core",
 			"server/internal/metrics", "server/internal/openapi", "server/internal/pembaapi", "server/internal/spicedb", "server/internal/throttle",
 			"server/internal/wire", "server/openfga", "server/portal", "server/portal/idp", "server/portal/scim", "server/portal/session",
@@ -246,7 +246,7 @@ var layers = map[string]room{
 	"server/internal/undo": {ours: []string{"server/internal/scope", "internal/accessdiff", "engine", "internal/effect", "schema", "server/store"}},
 	"server/internal/wire": {
 		ours: []string{
-			"internal/structvalue", "engine", "engine/caveat", "schema", "schema/syntax", "server/api/pemba/console/v1", "server/api/pemba/v1", "server/openfga",
+			"internal/idprefix", "internal/structvalue", "engine", "engine/caveat", "schema", "schema/syntax", "server/api/pemba/console/v1", "server/api/pemba/v1", "server/openfga",
 			"server/portal", "server/replica", "server/store",
 		},
 		others: []string{
@@ -363,6 +363,7 @@ var layers = map[string]room{
 	"client":                          {ours: []string{"server/api/pemba/v1", "internal/structvalue", "internal/retry", "internal/namecode", "engine"}, others: []string{"google.golang.org/protobuf/types/known/timestamppb", "google.golang.org/protobuf/types/known/structpb", "google.golang.org/grpc", "google.golang.org/genproto/googleapis/rpc/errdetails", "github.com/authzed/authzed-go/proto/authzed/api/v1"}},
 	"internal/clienttest":             {others: []string{"google.golang.org/grpc/status", "google.golang.org/grpc/codes"}, ours: []string{"client"}},
 	"internal/structvalue":            {others: []string{"google.golang.org/protobuf/types/known/structpb", "google.golang.org/protobuf/encoding/protowire"}, ours: []string{"engine/caveat"}},
+	"internal/idprefix":               {ours: []string{"internal/namecode", "engine"}},
 	"server/suite": {
 		ours:   []string{"engine", "schema", "schema/syntax", "server/table", "server/textfile", "server/typed"},
 		others: []string{"go.yaml.in/yaml/v3", "go.yaml.in/yaml/v4"},

@@ -25,7 +25,7 @@ import (
 // by the same calls.
 type Client struct {
 	Conn         grpc.ClientConnInterface
-	transactions pembav1.TransactionServiceClient
+	Transactions pembav1.TransactionServiceClient
 	Permissions  v1.PermissionsServiceClient
 	Schemas      v1.SchemaServiceClient
 	Watches      v1.WatchServiceClient
@@ -49,7 +49,7 @@ type Client struct {
 func NewClient(conn grpc.ClientConnInterface) *Client {
 	return &Client{
 		Conn:         conn,
-		transactions: pembav1.NewTransactionServiceClient(conn),
+		Transactions: pembav1.NewTransactionServiceClient(conn),
 		Permissions:  v1.NewPermissionsServiceClient(conn),
 		Schemas:      v1.NewSchemaServiceClient(conn),
 		Watches:      v1.NewWatchServiceClient(conn),

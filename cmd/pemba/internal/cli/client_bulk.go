@@ -53,7 +53,7 @@ type BulkWrite struct {
 func (c *Client) StartBulk(ctx context.Context, options *pembav1.WriteBulkOptions) (w *BulkWrite, err error) {
 	err = paced(ctx, func() error {
 		call, cancel := context.WithCancel(ctx)
-		stream, err := c.transactions.WriteBulk(call)
+		stream, err := c.Transactions.WriteBulk(call)
 		if err == nil {
 			_ = stream.Send(&pembav1.WriteBulkRequest{Options: options}) // Recv has the reason
 			_, err = stream.Recv()

@@ -8,9 +8,11 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/idprefix"
 	"github.com/pemba-authz/pemba/internal/pagesize"
 	"github.com/pemba-authz/pemba/server/suite"
 )
@@ -156,10 +158,12 @@ type lookupFlags struct {
 	askFlags
 	limit  int
 	cursor string
+	prefix string
 }
 
 func (f *lookupFlags) declare(c *cobra.Command) {
 	f.askFlags.declare(c)
+	c.Flags().StringVar(&f.prefix, "prefix", "", "list only the ids that start with this text, and a wildcard")
 	c.Flags().IntVar(&f.limit, "limit", 0, "stop after this many results and print a cursor to continue (0: all)")
 	c.Flags().StringVar(&f.cursor, "cursor", "", "pagination cursor printed by --limit; the other arguments must be the same")
 }
@@ -182,6 +186,13 @@ func lookup(ctx context.Context, a *cli.App, f *lookupFlags, open func(ctx conte
 	case f.cursor != "" && f.at != "":
 		return cli.Usagef("--cursor and --at are mutually exclusive: a cursor continues at its own revision")
 	}
+	prefix := idprefix.Prefix(f.prefix)
+	if err := prefix.Check(); err != nil {
+		return cli.Usagef("--prefix: %w", err)
+	}
+	if prefix != "" {
+		ctx = metadata.AppendToOutgoingContext(ctx, idprefix.Header, f.prefix)
+	}
 	return a.WithClientAt(ctx, f.at, func(cl *cli.Client, at string) error {
 		ctx, cancel := context.WithCancel(pagesize.Expect(ctx, f.limit))
 		defer cancel() // ends a stream that the limit cuts off
@@ -195,6 +206,9 @@ func lookup(ctx context.Context, a *cli.App, f *lookupFlags, open func(ctx conte
 			r, err := next()
 			if errors.Is(err, io.EOF) {
 				return p.Close()
+			}
+			if err == nil && !prefix.Matches(r.id) { // older servers ignore the header
+				continue
 			}
 			if f.limit > 0 && p.Items == f.limit { // an error is one of the next page
 				if err := p.Close(); err != nil {

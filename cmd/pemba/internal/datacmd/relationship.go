@@ -26,6 +26,7 @@ func RelationshipCommands(a *cli.App) *cobra.Command {
 		writeCommand(a, v1.RelationshipUpdate_OPERATION_DELETE, "delete", "Delete relationships; ignore those that do not exist"),
 		readCommand(a),
 		bulkDeleteCommand(a),
+		deleteObjectCommand(a),
 		moveCommand(a),
 		importCommand(a),
 		exportCommand(a),

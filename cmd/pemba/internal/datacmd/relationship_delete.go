@@ -35,7 +35,8 @@ func bulkDeleteCommand(a *cli.App) *cobra.Command {
 confirmed: by a "y" on a terminal, by --count with their number, or by --force. Up to
 %d are deleted atomically; larger deletes use several transactions, grants before exclusions.
 
-@SUBJECT_TYPE:ID selects the relationships of a subject, on resources of all types.`, store.MaxDelete),
+@SUBJECT_TYPE:ID selects the relationships of a subject, on resources of all types. To delete an
+object both as resource and as subject, use delete-object.`, store.MaxDelete),
 		Example: "  pemba relationship bulk-delete document:plan --count 3\n  pemba relationship bulk-delete @user:bo --dry-run",
 		Args:    cli.RangeArgs(1, 3, filterArgs),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -102,16 +103,21 @@ func confirmCount(a *cli.App, c *cobra.Command, what string, n, count int64, for
 		}
 	case force || n == 0:
 	case cli.IsTerminal(a.Stdin) && cli.IsTerminal(a.Stderr):
-		a.Note("%s. Delete? [y/N]", what)
-		answer, err := bufio.NewReader(a.Stdin).ReadString('\n')
-		if err != nil && !errors.Is(err, io.EOF) {
-			return err
-		}
-		if strings.TrimSpace(strings.ToLower(answer)) != "y" {
-			return errors.New("nothing was deleted")
-		}
+		return askToDelete(a, what)
 	default:
 		return cli.Usagef("%s: confirm with --count %d or --force", what, n)
+	}
+	return nil
+}
+
+func askToDelete(a *cli.App, what string) error {
+	a.Note("%s. Delete? [y/N]", what)
+	answer, err := bufio.NewReader(a.Stdin).ReadString('\n')
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	if strings.TrimSpace(strings.ToLower(answer)) != "y" {
+		return errors.New("nothing was deleted")
 	}
 	return nil
 }
