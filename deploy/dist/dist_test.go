@@ -468,7 +468,9 @@ func TestNPM(t *testing.T) {
 	test := []byte(`
 import assert from "node:assert/strict";
 import test from "node:test";
+import { connect } from "@pemba-authz/pemba/client";
 test("answers", async () => {
+  assert.equal(await connect(pemba.http).check(["document", "plan"], "viewer", ["user", "bo"]), true);
   assert.equal(await pemba.check("document:plan", "viewer", "user:bo"), true);
   assert.equal(await pemba.check("document:plan", "viewer", "user:eve"), false);
   const other = await start({ schema: "use expiration\ncaveat same(a int, b int) { a == b }\ndefinition user {}\ndefinition doc { relation viewer: user with same and expiration }" });

@@ -24,7 +24,7 @@ type npmPackage struct {
 	Repository  string `json:"repository"`
 
 	Type         string            `json:"type,omitempty"`
-	Exports      any               `json:"exports,omitempty"`
+	Exports      json.RawMessage   `json:"exports,omitempty"`
 	Types        string            `json:"types,omitempty"`
 	Bin          map[string]string `json:"bin,omitempty"`
 	Engines      map[string]string `json:"engines,omitempty"`
@@ -34,17 +34,17 @@ type npmPackage struct {
 	PreferUnplug bool              `json:"preferUnplugged,omitempty"` // Yarn would keep the binary in a zip
 }
 
-// npmExport has the types first: a person who imports the package takes the first that fits.
-type npmExport struct {
-	Types   string `json:"types"`
-	Default string `json:"default"`
-}
-
 func (r *release) npm(context.Context) error {
+	dir := filepath.Join(r.root, "deploy", "npm")
+	manifest, err := os.ReadFile(filepath.Join(dir, "package.json"))
+	if err != nil {
+		return err
+	}
 	main := r.npmPackage("pemba", description)
-	main.Type, main.Types = "module", "index.d.ts"
-	main.Exports = map[string]any{".": npmExport{Types: "./index.d.ts", Default: "./index.js"}}
-	main.Bin, main.Engines = map[string]string{"pemba": "bin.js"}, map[string]string{"node": ">=18"}
+	if err := json.Unmarshal(manifest, main); err != nil {
+		return err
+	}
+	main.Version = r.version
 	main.Optional = map[string]string{}
 	for _, p := range r.platforms {
 		system, processor := p.npmName()
@@ -58,10 +58,9 @@ func (r *release) npm(context.Context) error {
 			return err
 		}
 	}
-	dir := filepath.Join(r.root, "deploy", "npm")
 	var files []entry
-	err := fs.WalkDir(os.DirFS(dir), ".", func(path string, d fs.DirEntry, err error) error {
-		if err == nil && !d.IsDir() {
+	err = fs.WalkDir(os.DirFS(dir), ".", func(path string, d fs.DirEntry, err error) error {
+		if err == nil && !d.IsDir() && path != "package.json" {
 			files = append(files, entry{name: path, mode: 0o644, from: filepath.Join(dir, filepath.FromSlash(path))})
 		}
 		return err

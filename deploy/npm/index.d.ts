@@ -1,3 +1,5 @@
+export * from "./client.js";
+
 /** Where the binary of Pemba lies. PEMBA_BINARY names another one. */
 export function binary(): string;
 

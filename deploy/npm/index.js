@@ -1,12 +1,15 @@
 // A server of Pemba for tests: in memory, on ports of its own, gone with the test.
 import { spawn } from "node:child_process";
+import { setMaxListeners } from "node:events";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { binary } from "./binary.js";
-import { client } from "./client.js";
+import { connect } from "./client.js";
+import { textMethods } from "./text.js";
 
+export * from "./client.js";
 export { binary };
 
 const local = "127.0.0.1:0";
@@ -49,7 +52,11 @@ async function launch(args) {
     child.kill("SIGTERM");
     await ended;
   };
-  return { grpc: at.grpc, http: at.http, ...client(at.http), stop, [Symbol.asyncDispose ?? Symbol()]: stop };
+  const running = new AbortController();
+  setMaxListeners(0, running.signal);
+  ended.then(() => running.abort(new Error("The test server has stopped.")));
+  const client = connect(at.http, undefined, { timeout: 60_000 }).withSignal(running.signal);
+  return { grpc: at.grpc, http: at.http, ...textMethods(client), stop, [Symbol.asyncDispose ?? Symbol()]: stop };
 }
 
 // firstObject waits for what the server prints when it serves. One that ends before

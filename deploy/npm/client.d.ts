@@ -1,0 +1,135 @@
+type Definition = { relations: object; permissions: object };
+/** The shape of the output of `pemba schema generate --lang ts`. */
+type Shape<S> = Record<keyof S, Definition>;
+type Untyped = Record<string, { relations: Record<string, string>; permissions: Record<string, string> }>;
+type Name<T> = keyof T & string;
+type Wildcard = `${string}:*`;
+/** Values of caveat parameters. */
+type Context = Record<string, unknown>;
+
+/** An object: ["document", id]. The ID is sent unchanged, and cannot be empty or "*". */
+export type Ref<T = string> = readonly [type: T, id: string];
+/** ["user", id], ["group#member", id], or the wildcard ["user:*"]. */
+export type Subject<T = string> = string extends T ? Ref | readonly [Wildcard] : T extends Wildcard ? readonly [T] : Ref<T>;
+
+/** [["document", id], "view", ["user", me]] */
+export type Query<S extends Shape<S> = Untyped> = {
+  [T in Name<S>]: {
+    [P in Name<S[T]["permissions"]>]: readonly [resource: Ref<T>, permission: P, subject: Subject<Grantee<S[T], P>>, context?: Context];
+  }[Name<S[T]["permissions"]>];
+}[Name<S>];
+type Grantee<D extends Definition, P extends keyof D["permissions"]> = Exclude<D["permissions"][P], Wildcard>;
+
+/** [["document", id], "viewer", ["group#member", group]] */
+export type Relationship<S extends Shape<S> = Untyped> = {
+  [T in Name<S>]: {
+    [R in Name<S[T]["relations"]>]: readonly [
+      resource: Ref<T>,
+      relation: R,
+      subject: Subject<S[T]["relations"][R]>,
+      conditions?: { caveat?: string; context?: Context; expiresAt?: Date | string },
+    ];
+  }[Name<S[T]["relations"]>];
+}[Name<S>];
+
+/** Selects relationships. A field that is present cannot be empty or undefined. */
+export type Filter<S extends Shape<S> = Untyped> = {
+  [T in Name<S>]: { type?: T; id?: string; relation?: Name<S[T]["relations"]>; subject?: Subject<S[T]["relations"][Name<S[T]["relations"]>]> };
+}[Name<S>];
+
+export interface Transaction<S extends Shape<S> = Untyped> {
+  /** Permissions that must hold at the commit. */
+  require?: readonly Query<S>[];
+  /** Permissions that must not hold at the commit. */
+  forbid?: readonly Query<S>[];
+  /** Relationships that must not exist yet. */
+  create?: readonly Relationship<S>[];
+  touch?: readonly Relationship<S>[];
+  delete?: readonly Relationship<S>[];
+  /** Makes the application's own retries safe. The default is random. */
+  idempotencyKey?: string;
+}
+
+export interface Change<S extends Shape<S> = Untyped> {
+  touched: Relationship<S>[];
+  deleted: Relationship<S>[];
+  schemaChanged: boolean;
+  /** Resumes a watch after this change. */
+  token: string;
+}
+
+/** Results at one revision, fetched on demand. */
+export interface Listing<T> extends AsyncIterable<T> {
+  all(): Promise<T[]>;
+  /** Pass `next` as the cursor, with the same size. The last page has no `next`, and may be empty. */
+  page(size: number, cursor?: string | null): Promise<{ items: T[]; next?: string }>;
+}
+
+interface LookupOptions {
+  /** Keeps the IDs that start with it, as stored or decoded. If present, it cannot be empty or undefined. */
+  prefix?: string;
+  context?: Context;
+}
+
+/** Reads are fully consistent by default. Writes are atomic, and resolve to a token. */
+export interface Client<S extends Shape<S> = Untyped> {
+  /** Returns a client that reads at the token's revision or later; without a token, fully consistently. */
+  atLeast(token: string | null | undefined): Client<S>;
+  /** Returns a client whose calls reject when the signal aborts. */
+  withSignal(signal: AbortSignal): Client<S>;
+
+  /** A conditional answer rejects with the reason MISSING_CONTEXT, here and in lookups. */
+  check<T extends Name<S>, P extends Name<S[T]["permissions"]>>(
+    resource: Ref<T>, permission: P, subject: Subject<Grantee<S[T], P>>, context?: Context,
+  ): Promise<boolean>;
+  /** Answers in order, at one revision. Rejects if any check fails. */
+  checkEach(...queries: Query<S>[]): Promise<boolean[]>;
+
+  /** Creates or replaces relationships. */
+  touch(...relationships: Relationship<S>[]): Promise<string>;
+  delete(...relationships: Relationship<S>[]): Promise<string>;
+  /** Rejects with the reason GUARD_FAILED if `require` or `forbid` prevents it. */
+  commit(transaction: Transaction<S>): Promise<string>;
+  /** Deletes every relationship that has the object as its resource or subject. */
+  deleteObject(object: Ref<Name<S>>): Promise<{ deleted: number; token: string }>;
+  writeSchema(schema: string): Promise<string>;
+
+  /** Lists the IDs of the resources on which the subject has the permission. */
+  lookupResources<T extends Name<S>, P extends Name<S[T]["permissions"]>>(
+    type: T, permission: P, subject: Subject<Grantee<S[T], P>>, options?: LookupOptions,
+  ): Listing<string>;
+  /** Lists the subjects that have the permission. A wildcard stands for all of the type except `excluded`. */
+  lookupSubjects<T extends Name<S>, P extends Name<S[T]["permissions"]>>(
+    resource: Ref<T>, permission: P, type: Grantee<S[T], P> & string, options?: LookupOptions,
+  ): Listing<{ wildcard?: undefined; id: string } | { wildcard: true; excluded: string[] }>;
+  read(filter: Filter<S>): Listing<Relationship<S>>;
+
+  /**
+   * Yields each transaction once, after the token or from the start of the iteration.
+   * It resumes after a failure, and rejects if it cannot reconnect within the timeout.
+   */
+  watch(options?: { after?: string; filters?: readonly Filter<S>[] }): AsyncGenerator<Change<S>, void>;
+}
+
+/**
+ * Returns a client for the HTTP port of a server, or of several members of one cluster.
+ * `timeout` is how long a request waits and retries, in milliseconds; the default is 10,000.
+ */
+export function connect<S extends Shape<S> = Untyped>(url: string | readonly string[], key?: string, options?: { timeout?: number }): Client<S>;
+
+export class PembaError extends Error {
+  private constructor();
+  /** The gRPC status code, such as "INVALID_ARGUMENT". */
+  readonly code: string;
+  /** The error reason, if there is one. */
+  readonly reason?: string;
+  /** The delay that the server requests before a retry, in milliseconds. */
+  readonly retryAfter?: number;
+}
+
+/** Encodes a name, such as an email address, as an ID. Throws for an unpaired surrogate. */
+export function encodeId(name: string): string;
+/** Reverses encodeId. Any other ID is returned unchanged. */
+export function decodeId(id: string): string;
+
+export {}; // keeps the helper types private

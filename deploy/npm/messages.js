@@ -1,0 +1,88 @@
+// Conversions between the client's arguments and the JSON of the API.
+/** @import { Filter, Query, Relationship } from "./client.js" */
+import { invalid, PembaError } from "./transport.js";
+
+/** An ignored option could drop a guard or an expiration. @param {object} options @param {string[]} names */
+export function only(options, ...names) {
+  if (Object.prototype.toString.call(options) !== "[object Object]") throw invalid(`Expected an object with any of: ${names.join(", ")}.`);
+  for (const name in options) if (!names.includes(name)) throw invalid(`Unknown option "${name}": expected one of ${names.join(", ")}.`);
+}
+
+/** The API reads an empty field as absent. @param {string} what @param {unknown} value */
+export function required(what, value) {
+  if (typeof value === "string" && value) return value;
+  throw invalid(`The ${what} is ${JSON.stringify(value)}: expected a non-empty string.`);
+}
+
+/** @param {readonly string[]} ref */
+export function object(ref) {
+  if (!Array.isArray(ref) || ref.length !== 2) throw invalid(`${JSON.stringify(ref)} should be a type and an ID, such as ["document", "plan"].`);
+  if (ref[1] === "*") throw invalid(`"*" is not an ID. Use encodeId() for names, or ["${ref[0]}:*"] for the wildcard subject.`);
+  return { objectType: required("type", ref[0]), objectId: required(`ID of the ${ref[0]}`, ref[1]) };
+}
+
+/** @param {string} name */
+export function subjectType(name) {
+  if (!/^[^#]+(#[^#]+)?$/.test(name)) throw invalid(`"${name}" should be a subject type, such as "user" or "group#member".`);
+  return name.split("#");
+}
+
+/** @param {readonly string[]} ref */
+export function subject(ref) {
+  if (ref?.length === 1 && ref[0].endsWith(":*")) return { object: { objectType: ref[0].slice(0, -2), objectId: "*" } };
+  const { objectId } = object(ref);
+  const [objectType, optionalRelation] = subjectType(ref[0]);
+  return { object: { objectType, objectId }, optionalRelation };
+}
+
+/** @param {Query} query */
+export const query = ([resource, permission, who, context]) => ({ resource: object(resource), permission, subject: subject(who), context });
+
+/** @param {string} operation @param {readonly Relationship[]} relationships */
+export const updates = (operation, relationships = []) =>
+  relationships.map(([resource, relation, who, conditions = {}]) => {
+    only(conditions, "caveat", "context", "expiresAt");
+    const { caveat, context, expiresAt } = conditions;
+    const optionalCaveat = caveat === undefined && !context ? undefined : { caveatName: required("caveat", caveat), context };
+    const optionalExpiresAt = expiresAt === undefined ? undefined : required("expiration", expiresAt instanceof Date ? expiresAt.toJSON() : expiresAt);
+    return {
+      operation: `OPERATION_${operation}`,
+      relationship: { resource: object(resource), relation, subject: subject(who), optionalCaveat, optionalExpiresAt },
+    };
+  });
+
+/** @param {Filter} fields */
+export function filter(fields) {
+  only(fields, "type", "id", "relation", "subject");
+  for (const [name, value] of Object.entries(fields)) if (name !== "subject") required(`filter's ${name}`, value);
+  const who = "subject" in fields ? subject(fields.subject ?? []) : undefined;
+  return {
+    resourceType: fields.type,
+    optionalResourceId: fields.id,
+    optionalRelation: fields.relation,
+    optionalSubjectFilter: who && {
+      subjectType: who.object.objectType,
+      optionalSubjectId: who.object.objectId,
+      optionalRelation: { relation: who.optionalRelation },
+    },
+  };
+}
+
+/** @type {(message: any) => Relationship} */
+export function fromRelationship({ resource, relation, subject, optionalCaveat: caveat, optionalExpiresAt: expiresAt }) {
+  const type = subject.object.objectType + (subject.optionalRelation ? `#${subject.optionalRelation}` : "");
+  const id = subject.object.objectId;
+  /** @satisfies {Relationship} */
+  const plain = [[resource.objectType, resource.objectId], relation, id === "*" ? [`${type}:*`] : [type, id]];
+  if (!caveat && !expiresAt) return plain;
+  return [...plain, { ...(caveat && { caveat: caveat.caveatName, context: caveat.context ?? {} }), ...(expiresAt && { expiresAt }) }];
+}
+
+/** Throws unless the answer is a definite yes or no. @param {any} answer */
+export function granted({ permissionship, partialCaveatInfo }) {
+  if (/_HAS_PERMISSION$/.test(permissionship)) return true;
+  if (permissionship === "PERMISSIONSHIP_NO_PERMISSION") return false;
+  if (!partialCaveatInfo) throw new PembaError("UNKNOWN", `The response has the unknown permissionship ${permissionship}.`);
+  const message = `The answer depends on ${partialCaveatInfo.missingRequiredContext.join(", ")}: give it as context.`;
+  throw new PembaError("FAILED_PRECONDITION", message, { reason: "MISSING_CONTEXT" });
+}
