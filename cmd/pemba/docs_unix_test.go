@@ -39,7 +39,7 @@ func TestDocs(t *testing.T) {
 				testenv.Long(t, "may need curl and openssl")
 			}
 			testenv.Tool(t, "bash", "bash")
-			for _, program := range []string{"curl", "openssl"} {
+			for _, program := range []string{"curl", "npm", "openssl"} {
 				if strings.Contains(script, program+" ") {
 					testenv.Tool(t, program, program)
 				}

@@ -1,58 +1,63 @@
+/** @import { Client, Ref, Relationship } from "@pemba-authz/pemba/client" */
+/** @import { Schema } from "./schema.js" */
 import { randomUUID } from "node:crypto";
 import { createServer } from "node:http";
 
-const INVALID_ARGUMENT = 3;
-const FAILED_PRECONDITION = 9;
-const OUT_OF_RANGE = 11;
+import { encodeId, PembaError } from "@pemba-authz/pemba/client";
 
-// This trusts a header. Replace it with your authentication.
-const currentUser = (request) => request.headers["x-user"];
+export const pageSize = 20;
 
+/** @type {(name: string) => Ref<"user">} */
+const user = (name) => ["user", encodeId(name)];
+
+/** @param {Client<Schema>} pemba */
 export function createApp(pemba) {
   const notes = new Map(); // stands in for the application's database
 
-  async function guard(id, permission, user, next) {
-    const note = notes.get(id);
-    if (!note) return [404, "not found"];
-    return (await pemba.check(note, permission, user)) ? next(note) : [403, "forbidden"];
-  }
-
-  async function create(request, user) {
-    const note = { id: randomUUID(), text: "" };
-    for await (const chunk of request.setEncoding("utf8")) {
-      note.text += chunk;
-      if (note.text.length > 1 << 20) return [400, "request body too large"];
-    }
-    await pemba.write("OPERATION_TOUCH", note, "owner", user);
-    notes.set(note.id, note);
-    return [200, { id: note.id }];
-  }
-
-  async function list(user, cursor) {
-    try {
-      return [200, await pemba.lookup(user, cursor)];
-    } catch (error) {
-      if (cursor && error.code === FAILED_PRECONDITION) return [400, "invalid cursor"]; // such as another user's
-      throw error;
-    }
-  }
-
+  /** @type {(request: import("node:http").IncomingMessage) => Promise<[number, unknown]>} */
   async function route(request) {
-    const user = currentUser(request);
-    if (!user) return [401, "the X-User header is required"];
-    const { method } = request;
-    const { pathname, searchParams } = new URL(request.url, "http://localhost");
-    if (pathname === "/notes" && method === "POST") return create(request, user);
-    if (pathname === "/notes" && method === "GET") return list(user, searchParams.get("cursor"));
+    const { method, headers, url = "" } = request;
+    // This trusts a header. Replace it with your authentication.
+    if (!headers["x-user"]) return [401, "the X-User header is required"];
+    const me = user(String(headers["x-user"]));
+    const { pathname, searchParams } = new URL(url, "http://localhost");
+
+    if (pathname === "/notes" && method === "POST") {
+      let text = "";
+      for await (const chunk of request.setEncoding("utf8")) {
+        text += chunk;
+        if (text.length > 1 << 20) return [400, "request body too large"];
+      }
+      const id = randomUUID();
+      await pemba.touch([["note", id], "owner", me]);
+      notes.set(id, text);
+      return [200, { id }];
+    }
+    if (pathname === "/notes" && method === "GET") {
+      const { items, next } = await pemba.lookupResources("note", "view", me).page(pageSize, searchParams.get("cursor"));
+      return [200, { ids: items, next }];
+    }
 
     const [, id, viewer] = pathname.match(/^\/notes\/([^/]+)(?:\/viewers\/([^/]+))?$/) ?? [];
-    if (!viewer && method === "GET") return guard(id, "view", user, (note) => [200, { text: note.text }]);
-    const operation = { PUT: "OPERATION_TOUCH", DELETE: "OPERATION_DELETE" }[method];
-    if (!viewer || !operation) return [404, "not found"];
-    return guard(id, "share", user, async (note) => {
-      await pemba.write(operation, note, "viewer", decodeURIComponent(viewer));
+    if (!notes.has(id)) return [404, "not found"];
+    if (!viewer && method === "GET") {
+      if (!(await pemba.check(["note", id], "view", me))) return [403, "forbidden"];
+      return [200, { text: notes.get(id) }];
+    }
+    if (!viewer && method === "DELETE") {
+      if (!(await pemba.check(["note", id], "share", me))) return [403, "forbidden"];
+      await pemba.deleteObject(["note", id]);
+      notes.delete(id);
       return [204, ""];
-    });
+    }
+    if (viewer && (method === "PUT" || method === "DELETE")) {
+      /** @type {Relationship<Schema>} */
+      const grant = [["note", id], "viewer", user(decodeURIComponent(viewer))];
+      const change = method === "PUT" ? { touch: [grant] } : { delete: [grant] };
+      await pemba.commit({ require: [[["note", id], "share", me]], ...change });
+      return [204, ""];
+    }
+    return [404, "not found"];
   }
 
   return createServer(async (request, response) => {
@@ -63,9 +68,11 @@ export function createApp(pemba) {
   });
 }
 
-// The details go to the log, because they may name other users' data.
+/** @type {(error: Error) => [number, string]} */
 function fail(error) {
-  console.error(error.message);
-  const invalid = error instanceof URIError || [INVALID_ARGUMENT, OUT_OF_RANGE].includes(error.code);
+  const { code, reason } = error instanceof PembaError ? error : {};
+  if (reason === "GUARD_FAILED") return [403, "forbidden"];
+  console.error(error.message); // only logged, because it may name other users' data
+  const invalid = error instanceof URIError || code === "INVALID_ARGUMENT" || code === "OUT_OF_RANGE" || reason === "ERROR_REASON_INVALID_CURSOR";
   return invalid ? [400, "invalid user name or cursor"] : [503, "authorization is unavailable"];
 }

@@ -3,10 +3,9 @@ import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import test from "node:test";
 
-import { start } from "@pemba-authz/pemba";
+import { connect, start } from "@pemba-authz/pemba";
 
-import { createApp } from "./app.mjs";
-import { connect, pageSize } from "./permissions.mjs";
+import { createApp, pageSize } from "./app.mjs";
 
 test("notes", async (t) => {
   const schema = await readFile(new URL("../schema.zed", import.meta.url), "utf8");
@@ -14,9 +13,11 @@ test("notes", async (t) => {
   const app = createApp(connect(pemba.http)).listen(0, "127.0.0.1");
   t.after(() => app.close().closeAllConnections());
   await once(app, "listening");
+  const { port } = /** @type {import("node:net").AddressInfo} */ (app.address());
 
+  /** @type {(status: number, user: string, method: string, path: string) => Promise<any>} */
   async function expect(status, user, method, path) {
-    const response = await fetch(`http://127.0.0.1:${app.address().port}${path}`, { method, headers: { "x-user": user } });
+    const response = await fetch(`http://127.0.0.1:${port}${path}`, { method, headers: { "x-user": user } });
     assert.equal(response.status, status, `${method} ${path} as ${user}`);
     return status === 200 ? response.json() : response.text();
   }
@@ -30,17 +31,19 @@ test("notes", async (t) => {
   await expect(401, "", "GET", `/notes/${id}`);
 
   const ids = Array.from({ length: pageSize + 2 }, (_, i) => `n${i}`).sort();
-  const bo = "user:bo";
-  await pemba.write(...[...ids, "revoked"].map((id) => `note:${id}#viewer@${bo}`));
-  await pemba.delete(`note:revoked#viewer@${bo}`);
-  assert.deepEqual(await pemba.lookupResources("note", "view", bo), ids);
+  await pemba.write(...ids.map((id) => `note:${id}#viewer@user:bo`));
   const first = await expect(200, "bo", "GET", "/notes");
   const second = await expect(200, "bo", "GET", `/notes?cursor=${encodeURIComponent(first.next)}`);
   assert.deepEqual([...first.ids, ...second.ids].sort(), ids);
   assert.equal(second.next, undefined);
   await expect(400, "eve", "GET", `/notes?cursor=${encodeURIComponent(first.next)}`);
 
+  const other = await expect(200, "cy", "POST", "/notes");
+  await expect(403, "bo", "DELETE", `/notes/${other.id}`);
+  await expect(204, "cy", "DELETE", `/notes/${other.id}`);
+  assert.deepEqual(await expect(200, "cy", "GET", "/notes"), { ids: [] });
+
   // A check that fails does not grant access.
-  await pemba.stop();
+  await connect(pemba.http).writeSchema(schema.replace("permission view", "permission read"));
   await expect(503, "ana@example.com", "GET", `/notes/${id}`);
 });

@@ -1,0 +1,215 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createServer, request } from "node:http";
+import { createInterface } from "node:readline";
+import { text } from "node:stream/consumers";
+import test from "node:test";
+
+import { start } from "@pemba-authz/pemba";
+import { connect, decodeId, encodeId } from "@pemba-authz/pemba/client";
+
+const key = "0123456789abcdef0123456789abcdef";
+const schema = readFileSync("schema.zed", "utf8");
+const server = await start({ args: ["--grpc-preshared-key", key] });
+const open = (urls) => connect(urls, key, { timeout: 120_000 });
+const pemba = open(server.http);
+await pemba.writeSchema(schema);
+
+const doc = (id) => ["document", id];
+const user = (id) => ["user", id];
+const viewer = (id, who, ...conditions) => [doc(id), "viewer", user(who), ...conditions];
+
+// A faulty proxy: handle(response, forward, request) decides what the client receives.
+async function proxy(t, handle) {
+  const front = createServer((incoming, response) => {
+    const forward = async () => {
+      const outgoing = incoming.pipe(request(server.http + incoming.url, { method: "POST", headers: incoming.headers, agent: false }));
+      t.after(() => outgoing.destroy());
+      return (await once(outgoing, "response"))[0];
+    };
+    Promise.resolve(handle(response, forward, incoming)).catch(() => response.destroy());
+  }).listen(0, "127.0.0.1");
+  t.after(() => front.close().closeAllConnections());
+  await once(front, "listening");
+  return `http://127.0.0.1:${front.address().port}`;
+}
+
+test("IDs are encoded as in Go", () => {
+  for (const [name, encoded, decoded] of JSON.parse(readFileSync("ids.json", "utf8"))) {
+    assert.deepEqual([encodeId(name), decodeId(encoded), decodeId(name)], [encoded, name, decoded]);
+  }
+  assert.equal(decodeId("=_=ff"), "=_=ff");
+  assert.throws(() => encodeId("\ud800"));
+  assert.throws(() => encodeId(undefined));
+});
+
+test("writes, checks and reads", async () => {
+  const written = [
+    [doc("a"), "viewer", ["group#member", "hr"]],
+    viewer("a", "cy", { caveat: "office", context: { hour: 9 } }),
+    viewer("a", "di", { expiresAt: "2999-01-01T00:00:00Z" }),
+  ];
+  const token = await pemba.touch(...written, [["group", "hr"], "member", user("bo")]);
+  assert.equal(await pemba.atLeast(token).check(doc("a"), "view", user("bo")), true);
+  assert.deepEqual(await pemba.checkEach(...["bo", "eve", "cy"].map((id) => [doc("a"), "view", user(id)])), [true, false, true]);
+  assert.deepEqual(await pemba.checkEach(), []);
+  assert.deepEqual(await pemba.read({ type: "document", id: "a" }).all(), written);
+  assert.deepEqual(await pemba.read({ subject: ["group#member", "hr"] }).all(), [written[0]]);
+  assert.deepEqual(await pemba.lookupSubjects(doc("a"), "view", "group#member").all(), [{ id: "hr" }]);
+  await pemba.delete(...written);
+  assert.equal(await pemba.check(doc("a"), "view", user("bo")), false);
+  await assert.rejects(pemba.checkEach([doc("a"), "veiw", user("bo")]), /veiw/);
+  await assert.rejects(connect(server.http).check(doc("a"), "view", user("bo")), { code: "UNAUTHENTICATED" });
+});
+
+test("reads are fully consistent without a token", async (t) => {
+  const sent = [];
+  const client = open(await proxy(t, async (response, _, incoming) => {
+    sent.push(JSON.parse(await text(incoming)).consistency);
+    response.end("{}");
+  }));
+  for (const c of [client, client.atLeast("t"), client.atLeast("t").atLeast("")]) {
+    await assert.rejects(c.check(doc("a"), "view", user("bo")), { code: "UNKNOWN" });
+  }
+  assert.deepEqual(sent, [{ fullyConsistent: true }, { atLeastAsFresh: { token: "t" } }, { fullyConsistent: true }]);
+});
+
+test("a mistaken argument never widens a call", async () => {
+  for (const call of [
+    ...["", "*", undefined].flatMap((id) => [() => pemba.touch(viewer("b", id)), () => pemba.deleteObject(user(id))]),
+    ...["", null, new Date(NaN)].map((expiresAt) => () => pemba.touch(viewer("b", "bo", { expiresAt }))),
+    ...[{ caveat: "" }, { context: {} }, { expires: new Date() }, new Date()].map((c) => () => pemba.touch(viewer("b", "bo", c))),
+    ...["", undefined, "a b"].map((prefix) => () => pemba.lookupResources("document", "view", user("bo"), { prefix })),
+    ...[{ id: "" }, { id: undefined }, { subject: undefined }].map((f) => () => pemba.read({ type: "document", ...f })),
+    () => pemba.commit({ requires: [], touch: [viewer("b", "bo")] }),
+    () => pemba.check(doc("b"), "view", ["group", "hr", "member"]),
+    () => pemba.read({ type: "document" }).page(0),
+    () => pemba.watch({ after: "" }).next(),
+    () => connect([]),
+    () => connect("localhost:8080"),
+  ]) await assert.rejects(async () => call(), { code: "INVALID_ARGUMENT" }, String(call));
+});
+
+test("conditional answers throw, and wildcards keep their exclusions", async (t) => {
+  t.after(async () => pemba.delete(...(await pemba.read({ type: "document", id: "c" }).all())));
+  await pemba.touch([doc("c"), "viewer", ["user:*"]], [doc("c"), "owner", user("al")], [doc("c"), "banned", user("cy"), { caveat: "office" }]);
+  const missing = { reason: "MISSING_CONTEXT", message: /hour/ };
+  await assert.rejects(pemba.check(doc("c"), "view", user("cy")), missing);
+  await assert.rejects(pemba.checkEach([doc("c"), "view", user("cy")]), missing);
+  await assert.rejects(pemba.lookupResources("document", "view", user("cy")).all(), missing);
+  await assert.rejects(pemba.lookupSubjects(doc("c"), "view", "user").all(), missing);
+  assert.equal(await pemba.check(doc("c"), "view", user("cy"), { hour: 20 }), true);
+  const subjects = pemba.lookupSubjects(doc("c"), "view", "user", { context: { hour: 9 }, prefix: "a" });
+  const { items, next } = await subjects.page(1);
+  assert.deepEqual(items, [{ wildcard: true, excluded: ["cy"] }]);
+  assert.deepEqual((await subjects.page(1, next)).items, [{ id: "al" }]);
+  assert.equal((await subjects.all()).length, 2);
+});
+
+test("guards", async () => {
+  await pemba.touch([doc("d"), "owner", user("ana")]);
+  const [ana, eve] = ["ana", "eve"].map((id) => [[doc("d"), "share", user(id)]]);
+  const create = [viewer("d", "bo")];
+  await assert.rejects(pemba.commit({ require: eve, create }), { reason: "GUARD_FAILED" });
+  await assert.rejects(pemba.commit({ forbid: ana, create }), { reason: "GUARD_FAILED" });
+  const transaction = { require: ana, forbid: eve, create, idempotencyKey: "d" };
+  assert.equal(await pemba.commit(transaction), await pemba.commit(transaction));
+  await assert.rejects(pemba.commit({ create }), { code: "ALREADY_EXISTS" });
+});
+
+test("pages by prefix, also if the header is dropped", async (t) => {
+  const ids = [encodeId("t2/a.txt"), "t2/b", "t2/c"];
+  await pemba.touch(...[...ids, "t1/a", "t1/b", "t1/c", "t3/a"].map((id) => viewer(id, "pat")));
+  const dropping = await proxy(t, async (response, forward, incoming) => {
+    delete incoming.headers["pemba-id-prefix"];
+    response.end(await text(await forward()));
+  });
+  for (const url of [server.http, dropping]) {
+    const list = open(url).lookupResources("document", "view", user("pat"), { prefix: "t2/" });
+    const { items, next } = await list.page(2);
+    assert.deepEqual([items, await list.page(2, next), await list.all()], [ids.slice(0, 2), { items: ids.slice(2) }, ids]);
+  }
+});
+
+test("a faulty member never shortens a list", async (t) => {
+  const ids = ["e1", "e2", "e3"];
+  await pemba.touch(...ids.map((id) => viewer(id, "ed")));
+  async function list(fault) {
+    const faulty = await proxy(t, async (response, forward) => fault(response, (await text(await forward())).split(/(?<=\n)/)[0]));
+    return open([faulty, server.http]).lookupResources("document", "view", user("ed")).all();
+  }
+  await Promise.all([
+    () => {},
+    (response, line) => response.write(line),
+    (response, line) => response.write(line, () => response.destroy()),
+    (response, line) => response.end(line),
+    (response, line) => response.end(line.slice(0, 20)),
+    (response, line) => response.end(line + '{"error":{"code":14,"message":"draining"}}\n'),
+    (response) => response.writeHead(502).end("Bad Gateway"),
+    (response) => response.writeHead(429).end('{"code":8,"message":"busy","details":[{"retryDelay":"0.010s"}]}'),
+  ].map(async (fault) => assert.deepEqual(await list(fault), ids, String(fault))));
+  const failing = await proxy(t, async (response, forward) => response.end((await text(await forward())) + '{"error":{"code":13,"message":"broken"}}\n'));
+  await assert.rejects(open(failing).lookupResources("document", "view", user("ed")).all(), { code: "INTERNAL" });
+});
+
+test("a write whose response is lost applies once", async (t) => {
+  const lossy = await proxy(t, async (response, forward) => {
+    await text(await forward());
+    response.destroy();
+  });
+  await open([lossy, server.http]).commit({ create: [[["group", "f"], "member", user("fay")], [doc("f"), "viewer", ["group#member", "f"]]] });
+  const { deleted, token } = await open([lossy, server.http]).deleteObject(["group", "f"]);
+  assert.equal(deleted, 2);
+  assert.equal(await pemba.atLeast(token).check(doc("f"), "view", user("fay")), false);
+  assert.equal((await pemba.deleteObject(["group", "f"])).deleted, 0);
+});
+
+test("a timeout or a signal ends a call", async (t) => {
+  const controller = new AbortController();
+  const silent = await proxy(t, () => controller.abort());
+  await assert.rejects(open(silent).withSignal(controller.signal).watch({ after: "t" }).next(), { name: "AbortError" });
+  await assert.rejects(connect(silent, key, { timeout: 50 }).touch(viewer("g", "bo")), { code: "DEADLINE_EXCEEDED" });
+});
+
+test("a watch resumes without gaps or repeats", async (t) => {
+  const relationship = viewer("w", "wu");
+  let connections = 0;
+  let touched;
+  // The first watch fails before any message, the second within a revision, the others after one.
+  const flaky = await proxy(t, async (response, forward, incoming) => {
+    if (incoming.url !== "/v1/watch") return response.end(await text(await forward()));
+    if (++connections === 1) {
+      touched = await pemba.touch(relationship, viewer("unwatched", "wu"));
+      return response.destroy();
+    }
+    const input = await forward();
+    for await (const line of createInterface({ input }).on("error", () => {})) {
+      response.write(line + "\n");
+      if (connections === 2 || JSON.parse(line).result.isCheckpoint) return response.end();
+    }
+  });
+  const watch = open(flaky).withSignal(AbortSignal.timeout(120_000)).watch({ filters: [{ type: "document", id: "w" }] });
+  assert.deepEqual((await watch.next()).value, { token: touched, touched: [relationship], deleted: [], schemaChanged: false });
+  assert.ok(connections >= 3, "a revision was reported before its checkpoint");
+  const deleted = { token: await pemba.delete(relationship), touched: [], deleted: [relationship], schemaChanged: false };
+  await pemba.writeSchema(schema + "definition team {}");
+  for (const changes of [watch, pemba.watch({ after: touched })]) {
+    assert.deepEqual((await changes.next()).value, deleted);
+    assert.equal((await changes.next()).value.schemaChanged, true);
+    await changes.return();
+  }
+  await assert.rejects(pemba.watch({ after: "nonsense" }).next(), { code: "INVALID_ARGUMENT" });
+});
+
+test("the test server takes text", async () => {
+  const other = await start({ schema });
+  await other.write("document:a#viewer@user:*", 'document:b#viewer@user:bo[office:{"hour":9}]', "document:c#viewer@group:hr#member");
+  await other.write("document:d#viewer@user:bo[expiration:2001-01-01T00:00:00Z]");
+  assert.deepEqual(await other.lookupResources("document", "view", "user:bo"), ["a", "b"]);
+  assert.equal(await other.check("document:c", "view", "group:hr#member"), true);
+  await other.delete("document:a#viewer@user:*");
+  assert.equal(await other.check("document:a", "view", "user:bo"), false);
+  await other.stop();
+  await assert.rejects(other.check("document:a", "view", "user:bo"), /has stopped/);
+});
