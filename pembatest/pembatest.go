@@ -81,7 +81,9 @@ func (s *Server) serveGRPC(api *server.Server) {
 	s.t.Cleanup(func() {
 		api.Drain() // it ends watches
 		g.Stop()
-		s.expect(<-served)
+		if err := <-served; !errors.Is(err, grpc.ErrServerStopped) { // a short test can end before Serve
+			s.expect(err)
+		}
 	})
 }
 
