@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/idprefix"
 )
 
 const (
@@ -34,11 +35,12 @@ func Page[T ~string](ctx context.Context, c *Client, l Lookup[T], limit int, cur
 	if limit < 1 || limit > math.MaxInt32 {
 		return nil, "", invalid("the limit is %d; specify a page size, such as 100, or use All", limit)
 	}
-	if l.Prefix != "" {
-		if err := engine.CheckObjectID(l.Prefix); err != nil {
+	prefix := idprefix.Prefix(l.Prefix)
+	if prefix != "" {
+		if err := prefix.Check(); err != nil {
 			return nil, "", invalid("invalid prefix: %v", err)
 		}
-		ctx = withHeader(ctx, "pemba-id-prefix", l.Prefix)
+		ctx = withHeader(ctx, idprefix.Header, l.Prefix)
 	}
 	results, err := call(ctx, c, func(conn grpc.ClientConnInterface) ([]*v1.LookupResourcesResponse, error) {
 		return receiveAll(v1.NewPermissionsServiceClient(conn).LookupResources(ctx, &v1.LookupResourcesRequest{
@@ -52,7 +54,7 @@ func Page[T ~string](ctx context.Context, c *Client, l Lookup[T], limit int, cur
 	ids = make([]T, 0, len(results))
 	for _, r := range results {
 		// An older server ignores the header, and a proxy may drop it.
-		if id := r.ResourceObjectId; !strings.HasPrefix(id, l.Prefix) && !strings.HasPrefix(DecodeID(id), l.Prefix) {
+		if !prefix.Matches(r.ResourceObjectId) {
 			continue
 		}
 		if r.Permissionship != unconditional {

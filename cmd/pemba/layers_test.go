@@ -158,7 +158,7 @@ var layers = map[string]room{
 		others: []string{"github.com/authzed/authzed-go", "github.com/klauspost/compress/snappy", "google.golang.org/protobuf"},
 	},
 	"embedded": {
-		ours:   []string{"client", "internal/namecode", "engine", "server", "server/replica", "server/store"},
+		ours:   []string{"client", "engine", "server", "server/replica", "server/store"},
 		others: []string{"github.com/authzed/authzed-go", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},
 	"examples/notes/go": {ours: []string{"client"}, others: []string{"github.com/authzed/authzed-go", "google.golang.org/grpc"}},
@@ -360,7 +360,7 @@ var layers = map[string]room{
 	"server/replica/internal/raftlog": {ours: []string{"server/store", "server/internal/codec", "internal/durable"}, others: []string{"go.etcd.io/bbolt", "github.com/hashicorp/raft-boltdb/v2", "github.com/hashicorp/raft"}},
 	"internal/retry":                  {others: []string{"google.golang.org/grpc/status", "google.golang.org/grpc/codes", "google.golang.org/genproto/googleapis/rpc/errdetails"}},
 	"server/internal/upstream":        {ours: []string{"schema"}},
-	"client":                          {ours: []string{"server/api/pemba/v1", "internal/structvalue", "internal/retry", "internal/namecode", "engine"}, others: []string{"google.golang.org/protobuf/types/known/timestamppb", "google.golang.org/protobuf/types/known/structpb", "google.golang.org/grpc", "google.golang.org/genproto/googleapis/rpc/errdetails", "github.com/authzed/authzed-go/proto/authzed/api/v1"}},
+	"client":                          {ours: []string{"server/api/pemba/v1", "internal/idprefix", "internal/structvalue", "internal/retry", "internal/namecode", "engine"}, others: []string{"google.golang.org/protobuf/types/known/timestamppb", "google.golang.org/protobuf/types/known/structpb", "google.golang.org/grpc", "google.golang.org/genproto/googleapis/rpc/errdetails", "github.com/authzed/authzed-go/proto/authzed/api/v1"}},
 	"internal/clienttest":             {others: []string{"google.golang.org/grpc/status", "google.golang.org/grpc/codes"}, ours: []string{"client"}},
 	"internal/structvalue":            {others: []string{"google.golang.org/protobuf/types/known/structpb", "google.golang.org/protobuf/encoding/protowire"}, ours: []string{"engine/caveat"}},
 	"internal/idprefix":               {ours: []string{"internal/namecode", "engine"}},
