@@ -1,10 +1,10 @@
 import { useMutation, useQueryClient } from '@tanstack/react-query'
 import { post } from './client'
 import { ApiError } from './errors'
-import type { RelationshipJson, ZedTokenJson } from './gen/authzed/api/v1/core_pb'
+import type { ObjectReferenceJson, RelationshipJson, ZedTokenJson } from './gen/authzed/api/v1/core_pb'
 import type { RelationshipUpdateJson, RelationshipUpdate_OperationJson } from './gen/authzed/api/v1/core_pb'
 import type { DeleteRelationshipsResponseJson, PreconditionJson, RelationshipFilterJson, WriteRelationshipsResponseJson } from './gen/authzed/api/v1/permission_service_pb'
-import type { ImportUpdatesResponseJson } from './gen/pemba/v1/transaction_service_pb'
+import type { DeleteObjectResponseJson, ImportUpdatesResponseJson } from './gen/pemba/v1/transaction_service_pb'
 
 export type Operation = 'create' | 'touch' | 'delete'
 const operations: Record<Operation, RelationshipUpdate_OperationJson> = { create: 'OPERATION_CREATE', touch: 'OPERATION_TOUCH', delete: 'OPERATION_DELETE' }
@@ -53,4 +53,10 @@ export function useBulkDelete() {
       }),
     onSuccess: forget,
   })
+}
+
+/** useDeleteObject deletes an object as resource and as subject, in one transaction. */
+export function useDeleteObject() {
+  const forget = useForget()
+  return useMutation({ mutationFn: (object: ObjectReferenceJson) => post<DeleteObjectResponseJson>('/pemba/v1/objects/delete', { object }), onSuccess: forget })
 }

@@ -58,6 +58,13 @@ export const relationships = {
   imported: (done: string, all: string) => `${done} of ${all} written`,
   importDone: (n: string) => `${n} written.`,
   bulk: 'Delete all that match',
+  deleteObject: {
+    title: 'Delete an object',
+    about: 'Deletes every relationship that has the object as its resource or as its subject, in one transaction.',
+    label: 'Object',
+    what: 'Deleting the object',
+    done: (object: string, n: number) => (n === 0 ? `${object} has no relationships; nothing was deleted.` : `${plural(n, 'relationship')} of ${object} deleted.`),
+  },
   bulkTitle: 'Delete all relationships that match?',
   bulkSelected: (n: string) => `Delete ${n} selected`,
   counting: (n: string) => `Counting: ${n} so far`,

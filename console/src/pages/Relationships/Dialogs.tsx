@@ -10,6 +10,7 @@ import type { Filter } from '../../lib/filter'
 import { relationshipText } from '../../lib/relationship'
 import { texts } from '../../lib/texts'
 import { BulkDelete } from './BulkDelete'
+import { DeleteObject } from './DeleteObject'
 import { EditForm } from './EditForm'
 import { Export } from './Export'
 import { Import } from './Import'
@@ -22,7 +23,7 @@ export type Open =
   | { kind: 'edit'; relationship?: RelationshipJson }
   | { kind: 'delete' | 'history'; relationship: RelationshipJson }
   | { kind: 'selected'; rows: RelationshipJson[] }
-  | { kind: 'bulk' | 'import' | 'export' }
+  | { kind: 'bulk' | 'object' | 'import' | 'export' }
 
 export function Dialogs({ open, filter, onClose, onDeleted }: { open: Open | undefined; filter: Filter; onClose: () => void; onDeleted: (d: Deletion) => void }) {
   const write = useWrite()
@@ -49,6 +50,8 @@ export function Dialogs({ open, filter, onClose, onDeleted }: { open: Open | und
     }
     case 'bulk':
       return <Dialog opened onClose={onClose} title={t.bulkTitle} size="lg"><BulkDelete filter={filter} onDeleted={onDeleted} onDone={onClose} /></Dialog>
+    case 'object':
+      return <Dialog opened onClose={onClose} title={t.deleteObject.title} size="lg"><DeleteObject onDeleted={onDeleted} onDone={onClose} /></Dialog>
     case 'import':
       return <Dialog opened onClose={onClose} title={t.importTitle} size="lg"><Import onDone={onClose} /></Dialog>
     case 'export':

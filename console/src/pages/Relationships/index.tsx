@@ -71,6 +71,7 @@ export function Relationships() {
           <Views of={['table', 'graph']} labels={graph.views} value={view ?? 'table'} onChange={(v) => (v === 'graph' ? draw(inTable) : set(filter))} />
           <Button variant="default" onClick={() => setOpen({ kind: 'export' })}>{t.export}</Button>
           {mayWrite && <WriteButton variant="default" onClick={() => setOpen({ kind: 'import' })}>{t.import}</WriteButton>}
+          {mayWrite && !view && !noSchema && <WriteButton variant="default" onClick={() => setOpen({ kind: 'object' })}>{t.deleteObject.title}</WriteButton>}
           {mayWrite && <WriteButton onClick={() => setOpen({ kind: 'edit' })} {...(noSchema ? { reason: t.noSchemaTitle } : {})}>{t.add}</WriteButton>}
         </>
       }>

@@ -1013,6 +1013,94 @@ export declare type DocumentUpdate_OperationJson = "OPERATION_UNSPECIFIED" | "OP
 export declare const DocumentUpdate_OperationSchema: GenEnum<DocumentUpdate_Operation, DocumentUpdate_OperationJson>;
 
 /**
+ * @generated from message pemba.v1.DeleteObjectRequest
+ */
+export declare type DeleteObjectRequest = Message<"pemba.v1.DeleteObjectRequest"> & {
+  /**
+   * object is required. Its type must be in the schema, and its id must not be empty or "*".
+   *
+   * @generated from field: authzed.api.v1.ObjectReference object = 1;
+   */
+  object?: ObjectReference;
+
+  /**
+   * idempotency_key makes retries safe, as in WriteTransactionRequest.
+   *
+   * @generated from field: string idempotency_key = 2;
+   */
+  idempotencyKey: string;
+};
+
+/**
+ * @generated from message pemba.v1.DeleteObjectRequest
+ */
+export declare type DeleteObjectRequestJson = {
+  /**
+   * object is required. Its type must be in the schema, and its id must not be empty or "*".
+   *
+   * @generated from field: authzed.api.v1.ObjectReference object = 1;
+   */
+  object?: ObjectReferenceJson;
+
+  /**
+   * idempotency_key makes retries safe, as in WriteTransactionRequest.
+   *
+   * @generated from field: string idempotency_key = 2;
+   */
+  idempotencyKey?: string;
+};
+
+/**
+ * Describes the message pemba.v1.DeleteObjectRequest.
+ * Use `create(DeleteObjectRequestSchema)` to create a new message.
+ */
+export declare const DeleteObjectRequestSchema: GenMessage<DeleteObjectRequest, {jsonType: DeleteObjectRequestJson}>;
+
+/**
+ * @generated from message pemba.v1.DeleteObjectResponse
+ */
+export declare type DeleteObjectResponse = Message<"pemba.v1.DeleteObjectResponse"> & {
+  /**
+   * deleted_at is the revision of the transaction.
+   *
+   * @generated from field: authzed.api.v1.ZedToken deleted_at = 1;
+   */
+  deletedAt?: ZedToken;
+
+  /**
+   * deleted is the number of deleted relationships.
+   *
+   * @generated from field: uint64 deleted = 2;
+   */
+  deleted: bigint;
+};
+
+/**
+ * @generated from message pemba.v1.DeleteObjectResponse
+ */
+export declare type DeleteObjectResponseJson = {
+  /**
+   * deleted_at is the revision of the transaction.
+   *
+   * @generated from field: authzed.api.v1.ZedToken deleted_at = 1;
+   */
+  deletedAt?: ZedTokenJson;
+
+  /**
+   * deleted is the number of deleted relationships.
+   *
+   * @generated from field: uint64 deleted = 2;
+   */
+  deleted?: string;
+};
+
+/**
+ * Describes the message pemba.v1.DeleteObjectResponse.
+ * Use `create(DeleteObjectResponseSchema)` to create a new message.
+ */
+export declare const DeleteObjectResponseSchema: GenMessage<DeleteObjectResponse, {jsonType: DeleteObjectResponseJson}>;
+
+/**
  * DocumentClass says who can see the value of a document.
  *
  * @generated from enum pemba.v1.DocumentClass
@@ -1068,6 +1156,18 @@ export declare const TransactionService: GenService<{
     methodKind: "unary";
     input: typeof WriteTransactionRequestSchema;
     output: typeof WriteTransactionResponseSchema;
+  },
+  /**
+   * DeleteObject deletes every relationship that has the object as its resource or as its
+   * subject, in one transaction. If there are more than 100,000, or if a constraint or the
+   * scope of the key forbids one of the deletes, it fails and deletes nothing.
+   *
+   * @generated from rpc pemba.v1.TransactionService.DeleteObject
+   */
+  deleteObject: {
+    methodKind: "unary";
+    input: typeof DeleteObjectRequestSchema;
+    output: typeof DeleteObjectResponseSchema;
   },
   /**
    * ImportTransaction writes a schema, relationships and the progress of an import at one
