@@ -8,7 +8,6 @@ import (
 	"iter"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -19,8 +18,8 @@ import (
 )
 
 const (
-	defaultPageSize = 1000
-	unconditional   = v1.LookupPermissionship_LOOKUP_PERMISSIONSHIP_HAS_PERMISSION
+	pageSize      = 1000 // the minimum of --max-page-size
+	unconditional = v1.LookupPermissionship_LOOKUP_PERMISSIONSHIP_HAS_PERMISSION
 )
 
 // Page returns up to limit IDs in order, and the cursor of the next page, or "" after the last.
@@ -67,22 +66,22 @@ func Page[T ~string](ctx context.Context, c *Client, l Lookup[T], limit int, cur
 
 // All iterates over the results of l in order, at one revision. An error is the last element.
 func All[T ~string](ctx context.Context, c *Client, l Lookup[T]) iter.Seq2[T, error] {
-	return paginate(func(limit int, cursor string) ([]T, string, error) { return Page(ctx, c, l, limit, cursor) })
+	return paginate(func(cursor string) ([]T, string, error) { return Page(ctx, c, l, pageSize, cursor) })
 }
 
 // Read iterates over the relationships that match f, at one revision. An error is the last element.
 func (c *Client) Read(ctx context.Context, f Filter) iter.Seq2[Relationship, error] {
-	return paginate(func(limit int, cursor string) ([]Relationship, string, error) {
+	return paginate(func(cursor string) ([]Relationship, string, error) {
 		results, err := call(ctx, c, func(conn grpc.ClientConnInterface) ([]*v1.ReadRelationshipsResponse, error) {
 			return receiveAll(v1.NewPermissionsServiceClient(conn).ReadRelationships(ctx, &v1.ReadRelationshipsRequest{
-				Consistency: c.consistency(), RelationshipFilter: f.message(), OptionalLimit: uint32(limit), OptionalCursor: cursorMessage(cursor),
+				Consistency: c.consistency(), RelationshipFilter: f.message(), OptionalLimit: pageSize, OptionalCursor: cursorMessage(cursor),
 			}))
 		})
 		page := make([]Relationship, len(results))
 		for i, r := range results {
 			page[i] = relationshipOf(r.Relationship)
 		}
-		return page, nextCursor(results, limit), err
+		return page, nextCursor(results, pageSize), err
 	})
 }
 
@@ -136,15 +135,10 @@ func (s *Subjects) add(found *v1.LookupSubjectsResponse) error {
 	return nil
 }
 
-func paginate[T any](fetch func(limit int, cursor string) ([]T, string, error)) iter.Seq2[T, error] {
+func paginate[T any](fetch func(cursor string) ([]T, string, error)) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
-		limit := defaultPageSize
-		page, cursor, err := fetch(limit, "")
-		if maximum, _ := strconv.Atoi(detail(err, "maximum_limit_allowed")); maximum > 0 { // --max-page-size
-			limit = maximum
-			page, cursor, err = fetch(limit, "")
-		}
-		for ; err == nil; page, cursor, err = fetch(limit, cursor) {
+		page, cursor, err := fetch("")
+		for ; err == nil; page, cursor, err = fetch(cursor) {
 			for _, item := range page {
 				if !yield(item, nil) {
 					return
