@@ -23,7 +23,7 @@ func (c *Client) Allowed(ctx context.Context, q Query) (bool, error) {
 	}
 	answer, err := call(ctx, c, func(conn grpc.ClientConnInterface) (*v1.CheckPermissionResponse, error) {
 		return v1.NewPermissionsServiceClient(conn).CheckPermission(ctx, &v1.CheckPermissionRequest{
-			Consistency: c.consistency(), Resource: m.Resource, Permission: m.Permission, Subject: m.Subject, Context: m.Context,
+			Consistency: c.token.consistency(), Resource: m.Resource, Permission: m.Permission, Subject: m.Subject, Context: m.Context,
 		})
 	})
 	if err != nil {
@@ -37,7 +37,7 @@ func (c *Client) AllowedEach(ctx context.Context, queries ...Query) ([]bool, err
 	if len(queries) == 0 {
 		return nil, nil
 	}
-	request := &v1.CheckBulkPermissionsRequest{Consistency: c.consistency()}
+	request := &v1.CheckBulkPermissionsRequest{Consistency: c.token.consistency()}
 	for i, q := range queries {
 		item, err := q.message()
 		if err != nil {

@@ -123,11 +123,11 @@ func (c *Client) AtLeast(token Token) *Client {
 	return &Client{conns: c.conns, current: c.current, token: token}
 }
 
-func (c *Client) consistency() *v1.Consistency {
-	if c.token == "" {
+func (t Token) consistency() *v1.Consistency {
+	if t == "" {
 		return &v1.Consistency{Requirement: &v1.Consistency_FullyConsistent{FullyConsistent: true}}
 	}
-	return &v1.Consistency{Requirement: &v1.Consistency_AtLeastAsFresh{AtLeastAsFresh: &v1.ZedToken{Token: string(c.token)}}}
+	return &v1.Consistency{Requirement: &v1.Consistency_AtLeastAsFresh{AtLeastAsFresh: &v1.ZedToken{Token: string(t)}}}
 }
 
 // call runs attempt, which must be idempotent, with retries and failover.

@@ -43,7 +43,7 @@ func Page[T ~string](ctx context.Context, c *Client, l Lookup[T], limit int, cur
 	}
 	results, err := call(ctx, c, func(conn grpc.ClientConnInterface) ([]*v1.LookupResourcesResponse, error) {
 		return receiveAll(v1.NewPermissionsServiceClient(conn).LookupResources(ctx, &v1.LookupResourcesRequest{
-			Consistency: c.consistency(), ResourceObjectType: l.Type, Permission: l.Permission, Subject: subject, Context: values,
+			Consistency: c.token.consistency(), ResourceObjectType: l.Type, Permission: l.Permission, Subject: subject, Context: values,
 			OptionalLimit: uint32(limit), OptionalCursor: cursorMessage(cursor),
 		}))
 	})
@@ -74,7 +74,7 @@ func (c *Client) Read(ctx context.Context, f Filter) iter.Seq2[Relationship, err
 	return paginate(func(cursor string) ([]Relationship, string, error) {
 		results, err := call(ctx, c, func(conn grpc.ClientConnInterface) ([]*v1.ReadRelationshipsResponse, error) {
 			return receiveAll(v1.NewPermissionsServiceClient(conn).ReadRelationships(ctx, &v1.ReadRelationshipsRequest{
-				Consistency: c.consistency(), RelationshipFilter: f.message(), OptionalLimit: pageSize, OptionalCursor: cursorMessage(cursor),
+				Consistency: c.token.consistency(), RelationshipFilter: f.message(), OptionalLimit: pageSize, OptionalCursor: cursorMessage(cursor),
 			}))
 		})
 		page := make([]Relationship, len(results))
@@ -102,7 +102,7 @@ func (c *Client) Subjects(ctx context.Context, resource Object, permission, subj
 	name, relation, _ := strings.Cut(subjectType, "#")
 	results, err := call(ctx, c, func(conn grpc.ClientConnInterface) ([]*v1.LookupSubjectsResponse, error) {
 		return receiveAll(v1.NewPermissionsServiceClient(conn).LookupSubjects(ctx, &v1.LookupSubjectsRequest{
-			Consistency: c.consistency(), Resource: object, Permission: permission,
+			Consistency: c.token.consistency(), Resource: object, Permission: permission,
 			SubjectObjectType: name, OptionalSubjectRelation: relation, Context: parameters,
 		}))
 	})

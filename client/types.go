@@ -62,7 +62,7 @@ func (q Query) With(values Values) Query {
 type Lookup[T ~string] struct {
 	Type, Permission string
 	Subject          Subject
-	Prefix           string // of the IDs, before or after EncodeID
+	Prefix           string // ID characters with which an ID or its decoded text starts
 	Context          Values
 }
 
@@ -86,7 +86,13 @@ type Filter struct {
 
 // EncodeID returns the object ID for arbitrary text, in the encoding of AuthZEN, sources and
 // sync. The result is never the wildcard, but it can exceed the maximum length of an ID.
-func EncodeID(text string) string { return namecode.ID.Encode(text) }
+// Empty text stays empty, so that a missing name is refused rather than treated as a subject.
+func EncodeID(text string) string {
+	if text == "" {
+		return ""
+	}
+	return namecode.ID.Encode(text)
+}
 
 // DecodeID reverses EncodeID. It returns an ID that is not encoded unchanged.
 func DecodeID(id string) string { return namecode.ID.Decode(id) }

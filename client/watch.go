@@ -84,11 +84,12 @@ func (w *watcher) next(ctx context.Context, conn grpc.ClientConnInterface) (Chan
 
 func (w *watcher) open(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
 	if w.position == "" { // a failure before the first checkpoint would otherwise skip changes
-		schema, err := v1.NewSchemaServiceClient(conn).ReadSchema(ctx, &v1.ReadSchemaRequest{})
+		empty := &v1.CheckBulkPermissionsRequest{Consistency: Token("").consistency()}
+		answer, err := v1.NewPermissionsServiceClient(conn).CheckBulkPermissions(ctx, empty)
 		if err != nil {
 			return err
 		}
-		w.position = Token(schema.ReadAt.GetToken())
+		w.position = Token(answer.CheckedAt.GetToken())
 	}
 	w.stream, err = v1.NewWatchServiceClient(conn).Watch(ctx, &v1.WatchRequest{
 		OptionalStartCursor: &v1.ZedToken{Token: string(w.position)}, OptionalRelationshipFilters: w.filters,

@@ -15,7 +15,7 @@ import (
 )
 
 // ErrGuard means that a query in Transaction.Require or Forbid prevented the transaction.
-var ErrGuard = errors.New("guard failed")
+var ErrGuard = errors.New("transaction refused")
 
 // Transaction is an atomic change of at most 1,000 relationships, each at most once.
 type Transaction struct {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	pembaclient "github.com/pemba-authz/pemba/client"
 	"github.com/pemba-authz/pemba/internal/namecode"
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
@@ -67,7 +68,7 @@ func idVectors(t *testing.T) []byte {
 	}
 	var vectors [][3]string
 	for _, name := range names {
-		vectors = append(vectors, [3]string{name, namecode.ID.Encode(name), namecode.ID.Decode(name)})
+		vectors = append(vectors, [3]string{name, pembaclient.EncodeID(name), pembaclient.DecodeID(name)})
 	}
 	text, err := json.Marshal(vectors)
 	if err != nil {

@@ -16,6 +16,7 @@ export function decodeBytes(id) {
 /** @param {string} name */
 export function encodeId(name) {
   if (typeof name !== "string") throw new TypeError(`encodeId() takes a string, not ${typeof name}.`);
+  if (!name) return ""; // a missing name must be refused, not treated as a subject
   // TextEncoder would give all unpaired surrogates the same ID; this throws.
   return encodeBytes(encodeURIComponent(name).replace(/%../g, unhex));
 }

@@ -116,6 +116,7 @@ func (s suite) invalidInput() {
 	_, _, deleteErr := s.c.DeleteObject(s.ctx, client.Object{Type: "user"})
 	for i, err := range []error{
 		deleteErr,
+		errorOf(s.c.Allowed(s.ctx, canView("secret", client.EncodeID("")))),
 		errorOf(s.c.Touch(s.ctx, viewer("secret", user("*")))),
 		errorOf(s.c.Touch(s.ctx, viewer("secret", client.Subject{Type: "user", ID: "ana", Wildcard: true}))),
 		errorOf(s.c.Touch(s.ctx, viewer("secret", user("eve")).With("", nil))),
