@@ -78,9 +78,11 @@ export const over = async ({ server, browser, page }) => {
   await server.api('/pemba/v1/documents/write', { key, documentClass: d.documentClass, value: { ...d.value, expires: new Date(Date.now() + 500).toISOString() } })
   await until(async () => (await fetch(server.base + '/portal/v1/me', { headers: { Authorization: 'Bearer ' + token } })).status === 401, () => 'the session goes on')
 
-  // Whatever is done next, here a key of the page, shows it.
-  await page.getByRole('searchbox').evaluate((field) => field.focus())
-  await page.keyboard.type('zzz')
+  // The next request shows it. Focus and type in one step: a background request may open the dialog, which takes the focus.
+  await page.getByRole('searchbox').evaluate((field) => {
+    field.focus()
+    field.ownerDocument.execCommand('insertText', false, 'zzz')
+  })
   const dialog = page.getByRole('dialog', { name: 'Your session has ended' })
   await dialog.waitFor()
   await dialog.getByLabel('Password').first().fill('wrong')
