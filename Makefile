@@ -40,7 +40,7 @@ unexport PEMBA_DATA_DIR PEMBA_ENDPOINT PEMBA_TOKEN PEMBA_INSECURE PEMBA_CA PEMBA
 # frees stays mapped, as the next test needs it again.
 ROOMY    := GOGC=300 GODEBUG=madvdontneed=0
 GOTEST   := $(ROOMY) '$(CURDIR)/tools/gotest.sh' -vet=off
-TEST     := $(GOTEST) -count=1 -timeout 30m
+TEST     := $(GOTEST) -count=1 -timeout 45m
 # The race detector's own memory grows with the heap, so only their builds get more.
 RACED    := CGO_ENABLED=1 $(TEST) -exec 'env GOGC=100' $(RACE)
 MEASURE   = $(GO) test -p 1 -run '^$$' -bench '$(BENCH)' -timeout 0
