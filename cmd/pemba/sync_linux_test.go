@@ -202,7 +202,7 @@ func startSynced(t testing.TB, url string) *synced {
 // serve starts the server.
 func (s *synced) serve(args ...string) *background {
 	s.Helper()
-	server := s.pemba(append([]string{"serve", "-o", "jsonl", "--grpc-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0", "--metrics-addr", "127.0.0.1:0"}, args...)...)
+	server := s.pemba(append([]string{"serve", "-o", "jsonl", "--grpc-addr", testenv.FreeAddresses(s, 1)[0], "--http-addr", "127.0.0.1:0", "--metrics-addr", "127.0.0.1:0"}, args...)...)
 	b := &background{cmd: server}
 	server.Stderr = &b.stderr
 	out, err := server.StdoutPipe()

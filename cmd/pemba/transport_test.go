@@ -14,6 +14,7 @@ import (
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/clitest"
+	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
 // TestTransport tries TLS and plain text against both, and what the errors
@@ -32,7 +33,7 @@ func TestTransport(t *testing.T) {
 	none := func(g *grpc.Server) { v1.RegisterSchemaServiceServer(g, &v1.UnimplementedSchemaServiceServer{}) }
 	secure, _ := clitest.ListenAt(t, "127.0.0.1:0", none, grpc.Creds(credentials.NewServerTLSFromCert(&web.TLS.Certificates[0])))
 	plain, _ := clitest.ListenAt(t, "127.0.0.1:0", none)
-	closed, stop := clitest.ListenAt(t, "127.0.0.1:0", none)
+	closed, stop := clitest.ListenAt(t, testenv.FreeAddresses(t, 1)[0], none)
 	stop()
 	const reached = "does not implement this method"
 	for _, c := range []struct {

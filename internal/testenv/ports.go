@@ -2,11 +2,16 @@ package testenv
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"testing"
 )
 
-// FreeAddresses returns n different loopback addresses on which nothing listens.
+// This range is below the ephemeral ports, which the system gives to any connection or listener.
+const minPort, maxPort = 22000, 32767
+
+// FreeAddresses reserves n loopback addresses until the test ends. Use them for a server that
+// starts later or restarts, and for an address that must refuse connections.
 func FreeAddresses(t testing.TB, n int) (addresses []string) {
 	for _, port := range freePorts(t, n) {
 		addresses = append(addresses, fmt.Sprint("127.0.0.1:", port))
@@ -14,14 +19,27 @@ func FreeAddresses(t testing.TB, n int) (addresses []string) {
 	return addresses
 }
 
+// freePorts holds the UDP port of the same number as a lock between test processes.
 func freePorts(t testing.TB, n int) (ports []int) {
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
+	for _, offset := range rand.Perm(maxPort - minPort + 1) {
+		if len(ports) == n {
+			return ports
 		}
-		defer func() { _ = l.Close() }() // only at the end, so that the ports differ
-		ports = append(ports, l.Addr().(*net.TCPAddr).Port)
+		address := fmt.Sprint("127.0.0.1:", minPort+offset)
+		lock, err := net.ListenPacket("udp", address)
+		if err != nil {
+			continue
+		}
+		t.Cleanup(func() { _ = lock.Close() })
+		if canListen(address) {
+			ports = append(ports, minPort+offset)
+		}
 	}
-	return ports
+	t.Fatalf("fewer than %d ports from %d to %d are free", n, minPort, maxPort)
+	return nil
+}
+
+func canListen(address string) bool {
+	l, err := net.Listen("tcp", address)
+	return err == nil && l.Close() == nil
 }

@@ -76,3 +76,11 @@ func TestMutationsRepeatAndDiffer(t *testing.T) {
 		t.Errorf("only %d of 1,000 mutations differ", n)
 	}
 }
+
+func TestFreeAddressesStayReserved(t *testing.T) {
+	addresses := append(FreeAddresses(t, 400), FreeAddresses(t, 400)...)
+	slices.Sort(addresses)
+	if n := len(slices.Compact(addresses)); n != 800 {
+		t.Errorf("only %d of 800 addresses differ", n)
+	}
+}

@@ -9,6 +9,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/health"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
+
+	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
 // member is a server of which only its health is asked. It knows a service by its own
@@ -36,15 +38,7 @@ func startMember(t *testing.T, name string, status healthv1.HealthCheckResponse_
 
 // deadAddr returns an address at which nobody listens.
 func deadAddr(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
-	return l.Addr().String()
+	return testenv.FreeAddresses(t, 1)[0]
 }
 
 func dialAll(t *testing.T, addrs ...string) Connection {

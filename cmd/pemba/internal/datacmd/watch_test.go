@@ -16,6 +16,7 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/clitest"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
 // lineWriter gives what is written to it line by line.
@@ -103,7 +104,7 @@ func TestWatchReconnects(t *testing.T) {
 		}
 	})
 	from := touch(t, n, "document:before#viewer@user:ana")
-	endpoint, stop := clitest.ListenAt(t, "127.0.0.1:0", n.Server.Register, n.Server.Options()...)
+	endpoint, stop := clitest.ListenAt(t, testenv.FreeAddresses(t, 1)[0], n.Server.Register, n.Server.Options()...)
 	lines := startWatch(t, endpoint, from)
 	for i := range 3 {
 		touch(t, n, fmt.Sprintf("document:d%d#viewer@user:ana", i))

@@ -273,13 +273,7 @@ func TestSlow(t *testing.T) {
 }
 
 func TestNoTarget(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := l.Addr().String()
-	_ = l.Close()
-	refusedFrom(t, proxy(t, addr).Addr(), "127.0.0.1")
+	refusedFrom(t, proxy(t, testenv.FreeAddresses(t, 1)[0]).Addr(), "127.0.0.1")
 }
 
 // TestClose checks that Close ends everything.
