@@ -8,7 +8,8 @@ import (
 )
 
 // This range is below the ephemeral ports, which the system gives to any connection or listener.
-const minPort, maxPort = 22000, 32767
+// TestDocs uses lower ports, and the browser tests higher ones.
+const minPort, maxPort = 21500, 23999
 
 // FreeAddresses reserves n loopback addresses until the test ends. Use them for a server that
 // starts later or restarts, and for an address that must refuse connections.

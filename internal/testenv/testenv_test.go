@@ -78,9 +78,9 @@ func TestMutationsRepeatAndDiffer(t *testing.T) {
 }
 
 func TestFreeAddressesStayReserved(t *testing.T) {
-	addresses := append(FreeAddresses(t, 400), FreeAddresses(t, 400)...)
+	addresses := append(FreeAddresses(t, 100), FreeAddresses(t, 100)...)
 	slices.Sort(addresses)
-	if n := len(slices.Compact(addresses)); n != 800 {
-		t.Errorf("only %d of 800 addresses differ", n)
+	if n := len(slices.Compact(addresses)); n != 200 {
+		t.Errorf("only %d of 200 addresses differ", n)
 	}
 }
