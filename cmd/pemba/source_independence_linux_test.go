@@ -8,7 +8,10 @@ import (
 )
 
 func TestSourceRulesAreIndependent(t *testing.T) {
-	appCases(t, map[string]func(*appWorld){"held": (*appWorld).held, "slow": (*appWorld).slow, "subscriber": (*appWorld).replicatedCopy, "nested": (*appWorld).nestedFunction})
+	appCases(t, map[string]func(*appWorld){
+		"held": (*appWorld).held, "slow": (*appWorld).slow, "subscriber": (*appWorld).replicatedCopy,
+		"nested": (*appWorld).nestedFunction, "joined": (*appWorld).naturalJoin,
+	})
 }
 
 func (w *appWorld) has(want string) {
@@ -86,4 +89,12 @@ func (w *appWorld) nestedFunction() {
 	w.exec(inner + "true; CREATE FUNCTION open(int) RETURNS bool IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN valid($1); END'")
 	w.install(strings.Replace(appRules, "o.paid", "open(o.id)", 1))
 	w.gives("", inner+"false")
+}
+
+func (w *appWorld) naturalJoin() {
+	w.exec("CREATE TABLE a AS SELECT 1 AS doc, 'x' AS team; CREATE TABLE b AS SELECT 1 AS doc, 'ana' AS login")
+	w.install("name: app\nrules:\n- gives: document#viewer@user\n  query: SELECT doc AS resource, login AS subject FROM a NATURAL JOIN b")
+	w.gives("1#viewer@ana", "-- loaded")
+	w.gives("", "ALTER TABLE b ADD team text")
+	w.gives("1#viewer@ana", "UPDATE b SET team = 'x'")
 }

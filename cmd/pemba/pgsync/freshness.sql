@@ -50,7 +50,10 @@ END $$;
 CREATE OR REPLACE FUNCTION {schema}.source_reached(token text) RETURNS bool LANGUAGE plpgsql STABLE AS $$
 DECLARE f text[] := regexp_match(token COLLATE "C", '^pg[.]([a-z][a-z0-9_]*)[.]([0-9]{1,18})[.]([0-9]{1,18})[.]([0-9]{1,18})$');
 BEGIN
-	IF f IS NULL THEN
+	IF token ~ '[.][0-9]+-[0-9]+$' THEN
+		RAISE 'the token is from a copy of the database that source % follows', split_part(token, '.', 2)
+			USING ERRCODE = 'invalid_parameter_value', HINT = 'If the copy has become the source, take a new token.';
+	ELSIF f IS NULL THEN
 		RAISE '% is not of the form pg.NAME.START.TIME.XID', quote_literal(left(token, 120))
 			USING ERRCODE = 'invalid_parameter_value', HINT = 'Pass the result of token() unchanged.';
 	END IF;

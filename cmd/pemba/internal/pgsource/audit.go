@@ -37,9 +37,11 @@ func (a *audit) startIfDue(ctx context.Context, f *Follower, rd *round) bool {
 	return true
 }
 
+func (a *audit) hasResult() bool { return a.began && a.ended() }
+
 // conclude records the result of a comparison that has ended.
 func (a *audit) conclude(f *Follower, rd *round) {
-	if a.began && a.ended() {
+	if a.hasResult() {
 		a.began = false
 		if a.err != nil || a.found.Blocked != nil {
 			a.notBefore = time.Now().Add(min(auditRetry, f.VerifyEvery))

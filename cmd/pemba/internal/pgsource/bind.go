@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -211,8 +212,17 @@ func (in *installer) resolve(ctx context.Context, r *rule) (replace bool, err er
 	return false, fmt.Errorf("%w; correct the rules file, and run pemba source setup again", err)
 }
 
-// nameReused reports whether an earlier name now denotes something that the view does not read.
+// nameReused reports whether an earlier name now denotes another object.
 func (in *installer) nameReused(ctx context.Context, r *rule) (bool, error) {
+	ids, err := objectIDs(ctx, in.tx, in.view(r))
+	if err != nil {
+		return false, err
+	}
+	for name, id := range ids {
+		if was := r.Objects[name]; was != "" && was != id {
+			return true, nil
+		}
+	}
 	reads, err := dependencies(ctx, in.tx, in.view(r))
 	for name, columns := range r.Names {
 		var oid uint32
@@ -240,7 +250,7 @@ func (in *installer) trial(ctx context.Context, f func() error) error {
 // These stay locked against changes of their definition.
 func (in *installer) analyze(ctx context.Context, r *rule) (tables []dependency, err error) {
 	if r.binding = (binding{Renamed: r.Renamed, Reads: map[string][]string{}}); !r.Renamed || r.Names == nil {
-		r.Names = map[string][]string{}
+		r.Names, r.Objects = map[string][]string{}, nil
 	}
 	if _, err := in.tx.Exec(ctx, "LOCK "+in.view(r)+" IN ACCESS SHARE MODE"); err != nil {
 		return nil, err
@@ -252,6 +262,12 @@ func (in *installer) analyze(ctx context.Context, r *rule) (tables []dependency,
 	if err := cmp.Or(err, r.checkColumns()); err != nil {
 		return nil, err
 	}
+	ids, err := objectIDs(ctx, in.tx, in.view(r))
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(ids, r.Objects)
+	r.Objects = ids
 	for _, d := range reads {
 		if d.Unfit != "" {
 			return nil, fmt.Errorf("the query uses %s, which is %s: triggers cannot observe its changes", d.Name, d.Unfit)

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -72,6 +73,18 @@ func dependencies(ctx context.Context, tx pgx.Tx, view string) ([]dependency, er
 		ORDER BY 4 DESC, 2`, []string{view}, view)
 }
 
+// objectIDs maps the names of the relations, columns, enum labels and functions that a view uses to their ids.
+func objectIDs(ctx context.Context, tx pgx.Tx, view string) (ids map[string]string, err error) {
+	err = tx.QueryRow(ctx, `SELECT coalesce(json_object_agg(name, id::text), '{}')
+		FROM pg_rewrite w JOIN pg_depend d ON classid = 'pg_rewrite'::regclass AND objid = w.oid AND refobjid <> ev_class
+		LEFT JOIN pg_attribute ON attrelid = refobjid AND attnum = refobjsubid, LATERAL (
+			SELECT identity, refobjid FROM pg_identify_object(refclassid, refobjid, 0)
+			UNION ALL SELECT attrelid || '.' || attname, attnum::oid WHERE attnum > 0
+			UNION ALL SELECT enumtypid || ':' || enumlabel, e.oid FROM pg_enum e WHERE enumtypid = coalesce(atttypid, refobjid)) o (name, id)
+		WHERE ev_class = to_regclass($1)`, view).Scan(&ids)
+	return ids, err
+}
+
 // columnTypes returns the type families of the columns of a table or view.
 func columnTypes(ctx context.Context, tx pgx.Tx, table string) (types map[string]string, err error) {
 	err = tx.QueryRow(ctx, columnTypesOf+"$1::text::regclass", table).Scan(&types)
@@ -112,11 +125,14 @@ type inspection struct {
 	warning     string
 }
 
+// implicitColumns matches a query whose meaning a new column can change.
+var implicitColumns = regexp.MustCompile(`(?i)\b(natural|table)\b|\*\s*(,|from\b)|\.\s*\*`)
+
 // inspect requires the search path of the installation.
 func (s *Source) inspect(ctx context.Context, tx pgx.Tx, rules []*rule) ([]inspection, error) {
 	all, versions, allColumns := make([]inspection, len(rules)), make([][]byte, len(rules)), make([]bool, len(rules))
 	for i, r := range rules {
-		if allColumns[i] = r.Renamed || r.WholeRows; !r.Renamed {
+		if allColumns[i] = r.Renamed || r.WholeRows || implicitColumns.MatchString(r.Query); !r.Renamed {
 			continue
 		}
 		all[i].warning = fmt.Sprintf("the rule for %s follows objects that were renamed: update the rules file, and run pemba source setup", r.Gives)

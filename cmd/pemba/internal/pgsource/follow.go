@@ -258,9 +258,9 @@ func (f *Follower) report(ctx context.Context, cause error) {
 	}
 }
 
-// awaitMarks returns when there are new marks or a heartbeat is due.
+// awaitMarks returns when there are new marks, a comparison has ended, or a heartbeat is due.
 func (f *Follower) awaitMarks(ctx context.Context, lastRound time.Time) error {
-	for polled, found := lastRound, false; !found && time.Since(lastRound) < heartbeatEvery; polled = time.Now() {
+	for polled, found := lastRound, false; !found && !f.audit.hasResult() && time.Since(lastRound) < heartbeatEvery; polled = time.Now() {
 		if err := retry.Sleep(ctx, pollEvery-time.Since(polled)); err != nil {
 			return err
 		}

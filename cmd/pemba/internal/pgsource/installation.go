@@ -37,6 +37,8 @@ type rule struct {
 	// Names has the relations that the query itself names, with the columns that it uses. After a
 	// rename, it also has the earlier ones.
 	Names map[string][]string `json:"names"`
+	// Objects has what each name denoted, likewise.
+	Objects map[string]string `json:"objects,omitempty"`
 
 	binding
 	written *writtenRule // only during setup

@@ -95,15 +95,15 @@ func (s *Source) triggerSQL(n int, t *table) (statements []string, label string)
 				name := s.sql("@.key_%d_%d", n, len(keys))
 				body, _ := tokenize(key).requalify(rowAlias, "($1)")
 				statements = append(statements, fmt.Sprintf("CREATE FUNCTION %s(%s) RETURNS text LANGUAGE sql STABLE RETURN (%s)::text", name, t.name, body))
-				keys, calls = append(keys, key), append(calls, name+"(NEW)")
+				keys, calls = append(keys, key), append(calls, name)
 			}
-			values[i] = fmt.Sprintf("new_keys[%d]", 1+slices.Index(keys, key))
+			values[i] = fmt.Sprint("new_", slices.Index(keys, key))
 		}
 		rows = append(rows, fmt.Sprintf("(%d, %s, %s, xid)", w.entry(), values[0], values[1]))
 	}
 	mark, onRows, onUpdate := s.sql("@.mark_%d()", n), s.sql(`"@:%d:rows"`, n), s.sql(`"@:%d:update"`, n)
 	statements = append(statements,
-		"CREATE OR REPLACE FUNCTION "+mark+s.markBody(t, strings.Join(calls, ", "), strings.Join(rows, ", ")),
+		"CREATE OR REPLACE FUNCTION "+mark+s.markBody(t, calls, strings.Join(rows, ", ")),
 		// Only the table's owner may attach the function, as creating a partition does.
 		"REVOKE ALL ON FUNCTION "+mark+" FROM PUBLIC",
 		fmt.Sprintf("CREATE OR REPLACE TRIGGER %s AFTER INSERT OR DELETE ON %s FOR EACH ROW EXECUTE FUNCTION %s", onRows, t.name, mark),
@@ -120,24 +120,31 @@ END $$`, mark, label, n)), label
 
 // markBody catches the errors of everything that DDL can break. That block writes nothing, so it
 // uses no subtransaction id. A subscriber that nobody follows gets no marks, as nothing would delete them.
-func (s *Source) markBody(t *table, calls, rows string) string {
+func (s *Source) markBody(t *table, keyFunctions []string, rows string) string {
+	var declare, readOld, readNew, differ string // an array of keys is measurably slower
+	for i, name := range keyFunctions {
+		declare += fmt.Sprintf(" old_%[1]d text; new_%[1]d text;", i)
+		readOld += fmt.Sprintf(" old_%d := %s(OLD);", i, name)
+		readNew += fmt.Sprintf(" new_%d := %s(NEW);", i, name)
+		differ += fmt.Sprintf(" OR TG_OP = 'UPDATE' AND old_%[1]d IS DISTINCT FROM new_%[1]d", i)
+	}
 	return s.sql(` RETURNS trigger %s AS $$
-DECLARE xid bigint := %s; old_keys text[]; new_keys text[];
+DECLARE xid bigint := %s;%s
 BEGIN
   BEGIN
     IF '@.marks'::regclass IS NULL OR current_setting('session_replication_role') = 'replica' THEN
       IF NOT EXISTS (SELECT FROM @.state WHERE %s) THEN RETURN NULL; END IF;
     END IF;
-    IF TG_OP <> 'INSERT' THEN old_keys := ARRAY[%s]::text[]; END IF;
-    IF TG_OP <> 'DELETE' THEN new_keys := nullif(ARRAY[%s]::text[], old_keys); END IF;
+    IF TG_OP <> 'INSERT' THEN%s END IF;
+    IF TG_OP <> 'DELETE' THEN%s END IF;
   EXCEPTION WHEN OTHERS THEN
     IF to_regclass('@.marks') IS NOT NULL THEN INSERT INTO @.marks (entry, round) VALUES (%d, xid); END IF;
     RETURN NULL;
   END;
-  IF old_keys IS NOT NULL THEN INSERT INTO @.marks (entry, key, subject, round) VALUES %s; END IF;
-  IF new_keys IS NOT NULL THEN INSERT INTO @.marks (entry, key, subject, round) VALUES %s; END IF;
+  IF TG_OP <> 'INSERT' THEN INSERT INTO @.marks (entry, key, subject, round) VALUES %s; END IF;
+  IF TG_OP = 'INSERT'%s THEN INSERT INTO @.marks (entry, key, subject, round) VALUES %s; END IF;
   RETURN NULL;
-END $$`, definer, currentXID, followedHere, strings.ReplaceAll(calls, "(NEW)", "(OLD)"), calls, unkeyed(t.name), strings.ReplaceAll(rows, "new_", "old_"), rows)
+END $$`, definer, currentXID, declare, followedHere, readOld, readNew, unkeyed(t.name), strings.ReplaceAll(rows, "new_", "old_"), differ, rows)
 }
 
 // followedHere tests, or sets, that the row of state was not copied from another database.
