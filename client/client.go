@@ -146,6 +146,9 @@ func call[T any](ctx context.Context, c *Client, attempt func(grpc.ClientConnInt
 	if err != last {
 		err = fmt.Errorf("%w while retrying: %w", err, last)
 	}
+	if err != nil && strings.Contains(err.Error(), "does not look like a TLS handshake") {
+		err = fmt.Errorf("%w; the server does not use TLS: set Config.Insecure", err)
+	}
 	return result, err
 }
 

@@ -2,12 +2,16 @@ package client_test
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
+	"io"
+	"net"
 	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -150,4 +154,24 @@ func TestLinksNoServer(t *testing.T) {
 			t.Errorf("the client links %s", name)
 		}
 	}
+}
+
+func TestTLSToPlaintextServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, err := client.New(plaintextPeer{}).WriteSchema(t.Context(), clienttest.Schema)
+		if status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), "Config.Insecure") {
+			t.Error(err)
+		}
+	})
+}
+
+// plaintextPeer fails as gRPC does when a server answers a TLS handshake with HTTP/2.
+type plaintextPeer struct{ grpc.ClientConnInterface }
+
+func (plaintextPeer) Invoke(ctx context.Context, _ string, _, _ any, _ ...grpc.CallOption) error {
+	near, far := net.Pipe()
+	defer func() { _ = far.Close() }()
+	go func() { _, _ = io.Copy(io.Discard, far) }()
+	go func() { _, _ = far.Write([]byte{0, 0, 0, 4, 0, 0, 0, 0, 0}) }() // an empty SETTINGS frame
+	return status.Error(codes.Unavailable, tls.Client(near, &tls.Config{ServerName: "pemba"}).HandshakeContext(ctx).Error())
 }
