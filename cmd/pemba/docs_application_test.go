@@ -1,11 +1,15 @@
 package main
 
 import (
+	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
 // TestDocsExcerpts checks that the code in the tutorials is taken from tested programs.
@@ -37,4 +41,36 @@ func TestDocsExcerpts(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestGoExampleAsModule builds the tutorial's application outside the checkout.
+func TestGoExampleAsModule(t *testing.T) {
+	testenv.Long(t, "compiles a program")
+	const module = "github.com/pemba-authz/pemba"
+	dir := t.TempDir()
+	root, err := filepath.Abs("../..")
+	if err := errors.Join(err, os.CopyFS(dir, os.DirFS("../../examples/notes/go"))); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"go.mod", "go.sum"} { // so that nothing is downloaded
+		text, err := os.ReadFile(filepath.Join(root, name))
+		if err := errors.Join(err, os.WriteFile(filepath.Join(dir, name), text, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	output := func(program string, args ...string) string {
+		c := exec.CommandContext(t.Context(), program, args...)
+		c.Dir = dir
+		out, err := c.CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", c, err, out)
+		}
+		return string(out)
+	}
+	generated := output("pemba", "schema", "generate", filepath.Join(root, "examples/notes/schema.zed"), "--lang", "go", "--package", "main")
+	if got, err := os.ReadFile(filepath.Join(dir, "authz.go")); string(got) != generated {
+		t.Errorf("examples/notes/go/authz.go is not the output of pemba schema generate (read error: %v)", err)
+	}
+	output("go", "mod", "edit", "-module=example.com/notes", "-require="+module+"@v0.0.0", "-replace="+module+"="+root)
+	output("go", "build", "-buildvcs=false", ".")
 }
