@@ -13,18 +13,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
-	"net"
 	"os"
 	"sync"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/pemba-authz/pemba/client"
-	"github.com/pemba-authz/pemba/server"
+	"github.com/pemba-authz/pemba/server/inprocess"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -39,7 +35,7 @@ type Config struct {
 
 // DB is an open data directory. It is safe for concurrent use.
 type DB struct {
-	conn   *grpc.ClientConn
+	conn   *inprocess.Conn
 	client *client.Client
 	close  func() error
 }
@@ -71,46 +67,18 @@ func OpenConfig(ctx context.Context, dir string, c Config) (*DB, error) {
 	if err := r.MoveFloor(ctx); err != nil {
 		c.Logger.Warn("could not discard old revisions", "error", err)
 	}
-	db, err := serve(r, c.Logger)
+	conn, err := inprocess.Connect(r, c.Logger)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("opening Pemba: %w", err), r.Close())
 	}
-	return db, nil
-}
-
-// serve connects to r through an in-memory pipe. On success, the DB owns r.
-func serve(r *replica.Replica, log *slog.Logger) (*DB, error) {
-	api, err := server.New(server.Config{Replica: r, Logger: log})
-	if err != nil {
-		return nil, err
-	}
-	pipe := bufconn.Listen(1 << 20)
-	conn, err := grpc.NewClient("passthrough:///embedded",
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
-		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return pipe.DialContext(ctx) }))
-	if err != nil {
-		api.Close()
-		return nil, err
-	}
-	g := grpc.NewServer(append(api.Options(), grpc.WaitForHandlers(true))...)
-	direct := &directChecks{ClientConn: conn, invoke: api.RegisterDirect(g, pipe.Addr())}
-	var serving sync.WaitGroup
-	serving.Go(func() { _ = g.Serve(pipe) }) // a pipe fails only after Stop
-	return &DB{conn: conn, client: client.New(direct), close: sync.OnceValue(func() error {
-		err := direct.Close()
-		g.Stop()
-		serving.Wait()
-		api.Close()
-		return errors.Join(err, r.Close())
-	})}, nil
+	return &DB{conn: conn, client: client.New(conn), close: sync.OnceValue(func() error { return errors.Join(conn.Close(), r.Close()) })}, nil
 }
 
 // Client returns the client of db. It is valid until db is closed.
 func (db *DB) Client() *client.Client { return db.client }
 
 // Conn returns a connection for the generated clients of authzed.api.v1 and pemba.v1.
-func (db *DB) Conn() grpc.ClientConnInterface { return db.conn }
+func (db *DB) Conn() grpc.ClientConnInterface { return db.conn.Pipe() }
 
 // Close waits for checks, cancels other requests and unlocks the directory. It may be called repeatedly.
 func (db *DB) Close() error { return db.close() }

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/rpc"
 	"github.com/pemba-authz/pemba/server/internal/throttle"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/portal/session"
@@ -221,11 +222,11 @@ func (a *Auth) admitKey(ctx context.Context, k *Key) (Identity, error) {
 	case !k.until.IsZero() && k.expired(a.now()):
 		k.shared.expired.Add(calls)
 		return Identity{}, &wire.Denial{Code: codes.PermissionDenied, Why: wire.ExpiredKey, Msg: "the key expired at " + k.until.UTC().Format(time.RFC3339), Retry: 0}
-	case k.scope != nil && policyOf(c.Method).scope == nil:
+	case k.scope != nil && rpc.PolicyOf(c.Method).Scope == nil:
 		k.shared.refused.Add(calls)
 		c.Caller = k.Name
-		return Identity{}, refuseMethod(k.scope, c.Method)
-	case k.Role < needs(c.Method) && !policyOf(c.Method).has(anonymous|anyRole):
+		return Identity{}, rpc.RefuseMethod(k.scope, c.Method)
+	case k.Role < needs(c.Method) && !rpc.PolicyOf(c.Method).Has(rpc.Anonymous|rpc.AnyRole):
 		k.shared.refused.Add(calls)
 	case !k.restricted(): // otherwise by countOutcome
 		k.shared.allowed.Add(calls)

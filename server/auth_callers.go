@@ -11,6 +11,7 @@ import (
 
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/rpc"
 	"github.com/pemba-authz/pemba/server/internal/throttle"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/portal"
@@ -18,13 +19,7 @@ import (
 	"github.com/pemba-authz/pemba/server/replica"
 )
 
-const (
-	portalPrefix   = "/pemba.portal.v1."
-	operatorPrefix = portalPrefix + "OperatorService/"
-)
-
-// isPortal reports whether a method belongs to the Customer Portal.
-func isPortal(method string) bool { return strings.HasPrefix(method, portalPrefix) }
+const operatorPrefix = rpc.PortalPrefix + "OperatorService/"
 
 // fromHTTP returns the address that a request comes from.
 func (s *Server) fromHTTP(r *http.Request) netip.Addr {
@@ -41,7 +36,7 @@ func (s *Server) fromHTTP(r *http.Request) netip.Addr {
 func (s *Server) authenticate(ctx context.Context, method string) (context.Context, error) {
 	var err error
 	switch {
-	case isPortal(method):
+	case rpc.IsPortal(method):
 		ctx, err = s.authenticatePortal(ctx, method)
 	case s.config.Auth == nil || needs(method) == RoleNone:
 		return ctx, nil
@@ -54,7 +49,7 @@ func (s *Server) authenticate(ctx context.Context, method string) (context.Conte
 	if d, ok := errors.AsType[*wire.Denial](err); ok {
 		err = httpDenial(ctx, err)
 		s.backend.Metrics.Denials.WithLabelValues(d.Why).Inc()
-	} else if outOfScope(err) {
+	} else if rpc.OutOfScope(err) {
 		s.backend.Metrics.Denials.WithLabelValues(whyScope).Inc()
 	} else if r, ok := errors.AsType[*portal.Refusal](err); ok && r.Fault == portal.NotSignedIn {
 		s.backend.Metrics.Denials.WithLabelValues("session").Inc()
@@ -160,15 +155,15 @@ func (s *Server) findSession(ctx context.Context, token string) (*portal.Caller,
 // in need no session, but one address can call them only so often.
 func (s *Server) authenticatePortal(ctx context.Context, method string) (context.Context, error) {
 	from := s.backend.From(ctx)
-	p := policyOf(method)
-	if p.has(guessable) {
+	p := rpc.PolicyOf(method)
+	if p.Has(rpc.Guessable) {
 		if err := s.visitors.Admit(from, s.config.Now()); err != nil {
 			return ctx, err
 		}
 	}
 	c, err := s.portalCaller(ctx, method)
 	switch {
-	case err != nil && !p.has(anonymous):
+	case err != nil && !p.Has(rpc.Anonymous):
 		return ctx, err
 	case err != nil:
 		c = &portal.Caller{}
@@ -219,7 +214,7 @@ func (s *Server) portalCaller(ctx context.Context, method string) (*portal.Calle
 	if err != nil {
 		return nil, err
 	}
-	if who.Role < RoleAdmin && !policyOf(method).has(anyRole) {
+	if who.Role < RoleAdmin && !rpc.PolicyOf(method).Has(rpc.AnyRole) {
 		return nil, who.allows(method)
 	}
 	return &portal.Caller{Operator: who.Name, Role: who.Role.String(), Admin: who.Role == RoleAdmin}, nil

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/rpc"
 	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/throttle"
 	"github.com/pemba-authz/pemba/server/internal/wire"
@@ -26,8 +27,8 @@ const recheckInterval = 500 * time.Millisecond
 
 // hasCredential reports whether calls of a method depend on a credential.
 func (s *Server) hasCredential(method string) bool {
-	if isPortal(method) {
-		return !policyOf(method).has(anonymous)
+	if rpc.IsPortal(method) {
+		return !rpc.PolicyOf(method).Has(rpc.Anonymous)
 	}
 	return s.config.Auth != nil && needs(method) != RoleNone
 }
@@ -69,7 +70,7 @@ func streamError(cause error, method string, req any) error {
 	if !ok || req == nil || needs(method) > RoleRead {
 		return cause
 	}
-	if err := checkScope(narrowed.now, method, req); err != nil {
+	if err := rpc.CheckScope(narrowed.now, method, req); err != nil {
 		return err
 	}
 	return errNarrowed
@@ -120,7 +121,7 @@ func (s *Server) lease(ctx context.Context) (valid context.Context, release func
 		l = &lease{}
 		l.ctx, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
 		l.timer = time.AfterFunc(recheckInterval, func() {
-			if err := s.handlers.start(func() { s.renew(l) }); err != nil {
+			if err := s.rpc.Go(func() { s.renew(l) }); err != nil {
 				l.end(err)
 			}
 		})

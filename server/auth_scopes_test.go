@@ -180,7 +180,7 @@ func TestEveryRPCHasAPolicy(t *testing.T) {
 		for _, m := range info.Methods {
 			path := "/" + service + "/" + m.Name
 			if _, ok := rows[path]; !ok {
-				t.Errorf("%s has no row in call_methods.go", path)
+				t.Errorf("%s has no row in internal/rpc/methods.go", path)
 			}
 			delete(rows, path)
 		}

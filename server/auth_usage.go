@@ -14,7 +14,7 @@ import (
 
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/internal/scope"
+	"github.com/pemba-authz/pemba/server/internal/rpc"
 	"github.com/pemba-authz/pemba/server/internal/throttle"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 )
@@ -66,12 +66,12 @@ const whyKeyRate = "key_rate"
 
 // admitMessage applies a key's scope and rate to a request.
 func (s *Server) admitMessage(ctx context.Context, c *core.Call, k *Key, req any) error {
-	if err := checkScope(k.scope, c.Method, req); err != nil {
+	if err := rpc.CheckScope(k.scope, c.Method, req); err != nil {
 		return err
 	}
 	units := max(items(req), 1)
 	c.Prepaid.Add(int64(units))
-	return s.takeUnits(ctx, k, units, policyOf(c.Method).has(paced))
+	return s.takeUnits(ctx, k, units, rpc.PolicyOf(c.Method).Has(rpc.Paced))
 }
 
 // takeUnits fails if the key's bucket lacks the units, unless it may block.
@@ -145,7 +145,7 @@ func items(req any) int {
 		return len(r.Checks)
 	case *fga.WriteRequest:
 		return len(r.Writes.GetTupleKeys()) + len(r.Deletes.GetTupleKeys())
-	case importRequest:
+	case interface{ GetRelationships() []*v1.Relationship }:
 		return len(r.GetRelationships())
 	}
 	return 0
@@ -155,7 +155,7 @@ func items(req any) int {
 func (s *Server) countOutcome(k *Key, err error) {
 	switch {
 	case !k.restricted():
-	case outOfScope(err):
+	case rpc.OutOfScope(err):
 		k.shared.refused.Add(1)
 		s.backend.Metrics.Denials.WithLabelValues(whyScope).Inc()
 	case overRate(err):
@@ -166,11 +166,6 @@ func (s *Server) countOutcome(k *Key, err error) {
 }
 
 const whyScope = "scope"
-
-func outOfScope(err error) bool {
-	_, ok := errors.AsType[*scope.Error](err)
-	return ok
-}
 
 func overRate(err error) bool {
 	d, ok := errors.AsType[*wire.Denial](err)

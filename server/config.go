@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"fmt"
 	"log/slog"
 	"net/netip"
@@ -12,6 +11,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/server/backup"
 	"github.com/pemba-authz/pemba/server/decisions"
+	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/portal"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/replica/peer"
@@ -103,43 +103,6 @@ type Limits struct {
 	Engine engine.Limits // of one check or lookup; CandidateBytes defaults to Memory/8, at most 256 MiB
 }
 
-const (
-	requestMemoryShare = 8
-	maxRequestMemory   = 256 << 20 // the engine's default, which no setting raises
-)
-
-func (l Limits) withDefaults() Limits {
-	for _, field := range []struct {
-		limit *int
-		value int
-	}{
-		{&l.Updates, 1_000}, {&l.Preconditions, 1_000}, {&l.Checks, 10_000},
-		{&l.PageLimit, 1_000}, {&l.ExportPage, 10_000}, {&l.Delete, 100_000}, {&l.Context, DefaultContext}, {&l.Metadata, 65_000},
-		{&l.Message, 4 << 20}, {&l.ConnectionStreams, 10_000}, {&l.Calls, 4_096}, {&l.Streams, 1_024}, {&l.Watches, 4_096},
-	} {
-		if *field.limit <= 0 {
-			*field.limit = field.value
-		}
-	}
-	for _, field := range []struct {
-		limit *time.Duration
-		value time.Duration
-	}{
-		{&l.Timeout, 60 * time.Second}, {&l.StreamTimeout, 15 * time.Minute}, {&l.Slow, 500 * time.Millisecond}, {&l.Sandbox, 5 * time.Second},
-		{&l.Heartbeat, time.Second}, {&l.SlowReader, 30 * time.Second},
-	} {
-		if *field.limit <= 0 {
-			*field.limit = field.value
-		}
-	}
-	l.Engine.CaveatCost, l.Engine.CaveatCostSetting = cmp.Or(l.Engine.CaveatCost, DefaultCaveatCost), "--max-caveat-cost"
-	l.Engine.DepthSetting, l.Engine.CandidatesSetting = "--max-depth", "--max-lookup-candidates"
-	if share := l.Memory / requestMemoryShare; l.Engine.CandidateBytes <= 0 && l.Memory > 0 && share < maxRequestMemory {
-		l.Engine.CandidateBytes, l.Engine.CandidateBytesSetting = max(share, 1), "--memory-limit"
-	}
-	return l
-}
-
 // AuthZENConfig says how requests of the OpenID AuthZEN Authorization API 1.0 are
 // mapped to the schema. The zero value uses names unchanged.
 type AuthZENConfig struct {
@@ -188,10 +151,10 @@ func (b Backups) status() backup.Status {
 
 // DefaultContext is the default limit for the caveat context of a request, in
 // bytes. The evaluation of caveats has its own limit.
-const DefaultContext = 64 << 10
+const DefaultContext = core.DefaultContext
 
 // DefaultCaveatCost is the default limit for one evaluation of a caveat, in CEL's units.
-const DefaultCaveatCost = 10_000_000
+const DefaultCaveatCost = core.DefaultCaveatCost
 
 // Reserved is what only the Customer Portal may write. Callers of this package's
 // services may read it, count it, and use it in preconditions and guards.

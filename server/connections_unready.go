@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/rpc"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 )
 
@@ -90,7 +91,7 @@ func (s *Server) watchReadiness() {
 			r.unready.Store(true)
 			round.reconnect()
 			s.sleep(readinessInterval) // so that watches resume on new connections
-			round.endWatches(&wire.Denial{Code: codes.Unavailable, Why: errDraining.Why, Retry: core.OverloadRetry,
+			round.endWatches(&wire.Denial{Code: codes.Unavailable, Why: rpc.ErrDraining.Why, Retry: core.OverloadRetry,
 				Msg: "the node is not ready (" + reason.Error() + "); reconnect and resume the watch from the last token received"})
 		}
 	}
@@ -121,7 +122,7 @@ func (s *Server) reconnectReason() error {
 // watchContext returns a context that ends when a stream must move to another node. Watches of
 // the health service stay, because they report the recovery.
 func (r *reconnects) watchContext(method string) context.Context {
-	if p, round := policyOf(method), r.round.Load(); round != nil && p.has(watches) && p.role != RoleNone {
+	if p, round := rpc.PolicyOf(method), r.round.Load(); round != nil && p.Has(rpc.Watches) && p.Role != rpc.RoleNone {
 		return round.watches
 	}
 	return context.Background()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/rpc"
 )
 
 // BulkPauses answers the items of a bulk check, and returns how often it offered to let other
@@ -18,7 +19,7 @@ func (s *Server) BulkPauses(ctx context.Context, items []*v1.CheckBulkPermission
 	s.backend.Engine.Pause = func(context.Context) error { pauses++; return nil }
 	defer func() { s.backend.Engine.Pause = core.Pause }()
 	all := servicesByName{}
-	s.spiceDB.Register(all)
+	s.rpc.Register(all, s.Drain)
 	permissions := all[v1.PermissionsService_ServiceDesc.ServiceName].(v1.PermissionsServiceServer)
 	_, err = permissions.CheckBulkPermissions(ctx, &v1.CheckBulkPermissionsRequest{Items: items})
 	return pauses, err
@@ -31,12 +32,12 @@ func (s servicesByName) RegisterService(d *grpc.ServiceDesc, service any) { s[d.
 // HasScopeRule reports whether a method has a rule that fits the type of its request.
 func HasScopeRule(method string, req any) bool {
 	k, err := parseKeyLine("test admin oidc:test types=user")
-	return err == nil && policyOf(method).scope != nil && !strings.Contains(fmt.Sprint(checkScope(k.scope, method, req)), "no rule")
+	return err == nil && rpc.PolicyOf(method).Scope != nil && !strings.Contains(fmt.Sprint(rpc.CheckScope(k.scope, method, req)), "no rule")
 }
 
 // IsAnonymous reports whether a method of the portal needs no credential.
 func IsAnonymous(method string) bool {
-	return policyOf(method).has(anonymous)
+	return rpc.PolicyOf(method).Has(rpc.Anonymous)
 }
 
 // Policy is a row of the table of RPCs.
@@ -45,14 +46,14 @@ type Policy struct{ Writes, Decides, ServesSets bool }
 // Policies returns the table of RPCs.
 func Policies() map[string]Policy {
 	all := map[string]Policy{}
-	for method, p := range policies {
-		all[method] = Policy{p.has(writes), p.has(decides), p.has(servesSets)}
+	for method, p := range rpc.Policies {
+		all[method] = Policy{p.Has(rpc.Writes), p.Has(rpc.Decides), p.Has(rpc.ServesSets)}
 	}
 	return all
 }
 
 // EngineLimits returns the limits of one check or lookup, with their defaults.
-func (l Limits) EngineLimits() engine.Limits { return l.withDefaults().Engine }
+func (l Limits) EngineLimits() engine.Limits { return core.Limits(l).WithDefaults().Engine }
 
 // ReconnectReason returns why clients are asked to reconnect.
 var ReconnectReason = (*Server).reconnectReason

@@ -10,6 +10,7 @@ import (
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/pembaapi"
 	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/portal"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -26,7 +27,7 @@ func StructOf(values map[string]any) (*structpb.Struct, error) {
 // WriteBackup writes a snapshot as a backup, without revoked credentials and without
 // relationships that have expired at now. It sets the format and the schema of head.
 func WriteBackup(ctx context.Context, w *backup.Writer, snap *store.Snapshot, head backup.Head, now time.Time) error {
-	return pembaapi.WriteBackup(ctx, w, snap, head, now)
+	return pembaapi.WriteBackup(ctx, w, snap, head, now, portal.Revoked)
 }
 
 // CheckJoin returns an error if address is not one at which to join: HOST:PORT, or

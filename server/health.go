@@ -1,13 +1,11 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -15,8 +13,6 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
-	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
-	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 )
 
@@ -47,21 +43,6 @@ func (s *Server) conditions() []check {
 		{"data", s.backend.Replica.Damaged()},
 		{"staleness", s.backend.Replica.Lagging(s.config.MaxStaleness)},
 	}
-}
-
-// sound refuses calls when the stored data are damaged or in conflict. It still allows
-// calls that show the state of the node or the cluster, or change the membership.
-func (s *Server) sound(method string) error {
-	err := cmp.Or(s.backend.Replica.Damaged(), s.backend.Replica.Conflict())
-	if err == nil || needs(method) == RoleNone {
-		return nil
-	}
-	for _, service := range []string{pembav1.ClusterService_ServiceDesc.ServiceName, consolev1.NodeService_ServiceDesc.ServiceName} {
-		if strings.HasPrefix(method, "/"+service+"/") {
-			return nil
-		}
-	}
-	return err
 }
 
 // applyStuck is the time after which applying a few log entries is considered

@@ -1,21 +1,18 @@
 package server
 
 import (
-	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"math"
-	"net"
 	"net/http"
 	"strings"
 	"sync"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/pemba-authz/pemba/console"
+	"github.com/pemba-authz/pemba/internal/pipe"
 	"github.com/pemba-authz/pemba/server/internal/authzen"
 	"github.com/pemba-authz/pemba/server/internal/openapi"
 	"github.com/pemba-authz/pemba/server/internal/wire"
@@ -68,12 +65,10 @@ func (c HTTPConfig) validate() error {
 // HTTP is the HTTP side of a server: every RPC as JSON, AuthZEN, the OpenAPI
 // description and health checks. It turns each request into a gRPC call, so that
 // authentication, limits, logs and metrics are the same for both. Unary calls are direct
-// (http_direct.go); streams use a connection inside the process.
+// (rpc.DirectCalls); streams use a connection inside the process.
 type HTTP struct {
 	handler http.Handler
-	inner   *grpc.Server
-	conn    *grpc.ClientConn
-	served  chan error
+	pipe    *pipe.Pipe
 }
 
 // ServeHTTP implements http.Handler.
@@ -98,25 +93,20 @@ func (s *Server) NewHTTP(c HTTPConfig) (*HTTP, error) {
 	// All HTTP streams share one connection. A limit on their number would silently
 	// block calls behind watches. The gates limit the number of calls, and refuse
 	// the rest with an error.
-	h := &HTTP{inner: grpc.NewServer(append(options, grpc.MaxConcurrentStreams(math.MaxUint32))...), served: make(chan error, 1)}
-	listener := bufconn.Listen(1 << 20)
-	direct := s.newDirectCalls(h.inner, listener.Addr(), c.ReadOnly)
-	s.register(h.inner, direct)
-	go func() { h.served <- h.inner.Serve(listener) }()
-	var err error
-	h.conn, err = grpc.NewClient("passthrough:///pemba", append(s.checkMessages(),
-		grpc.WithChainUnaryInterceptor(direct.invoke), grpc.WithChainStreamInterceptor(wire.Unbuffered),
-		grpc.WithTransportCredentials(insecure.NewCredentials()), // the connection never leaves the process
-		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return listener.DialContext(ctx) }),
+	g := grpc.NewServer(append(options, grpc.MaxConcurrentStreams(math.MaxUint32))...)
+	direct := s.rpc.NewDirectCalls(g, pipe.Addr, c.ReadOnly)
+	s.register(g, direct)
+	p, err := pipe.Serve(g, "pemba", append(s.checkMessages(),
+		grpc.WithChainUnaryInterceptor(direct.Invoke), grpc.WithChainStreamInterceptor(wire.Unbuffered),
 		// This limits how much of a stream is buffered while nobody reads it. By
 		// default gRPC would let it grow to 16 MiB.
-		grpc.WithStaticStreamWindowSize(streamWindow), grpc.WithStaticConnWindowSize(connWindow),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)))...)
-	if err == nil {
-		s.inside.conn.Store(h.conn)
-		h.handler, err = s.routes(c, h.conn)
-	}
+		grpc.WithStaticStreamWindowSize(streamWindow), grpc.WithStaticConnWindowSize(connWindow))...)
 	if err != nil {
+		return nil, fmt.Errorf("creating the HTTP handler: %w", err)
+	}
+	h := &HTTP{pipe: p}
+	s.inside.conn.Store(p.Conn)
+	if h.handler, err = s.routes(c, p.Conn); err != nil {
 		return nil, errors.Join(fmt.Errorf("creating the HTTP handler: %w", err), h.Close())
 	}
 	return h, nil
@@ -125,12 +115,7 @@ func (s *Server) NewHTTP(c HTTPConfig) (*HTTP, error) {
 // Close ends all running calls and everything that NewHTTP started. There must be
 // no more requests: shut down the http.Server first.
 func (h *HTTP) Close() error {
-	var err error
-	if h.conn != nil {
-		err = h.conn.Close()
-	}
-	h.inner.Stop()
-	return errors.Join(err, <-h.served)
+	return h.pipe.Close()
 }
 
 // routes returns the handler for all paths.

@@ -81,7 +81,7 @@ func (s *Server) newGateway(conn *grpc.ClientConn) (*runtime.ServeMux, error) {
 func (s *Server) checkMessages() []grpc.DialOption {
 	most := s.backend.Limits.Message
 	check := func(m any) error {
-		if m, ok := m.(generated); ok && m.SizeVT() < most/4 { // faster, but not exact for numbers in contexts
+		if m, ok := m.(interface{ SizeVT() int }); ok && m.SizeVT() < most/4 { // faster, but not exact for numbers in contexts
 			return nil
 		}
 		if m, ok := m.(proto.Message); ok {

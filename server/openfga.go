@@ -1,49 +1,23 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net/http"
-	"strconv"
 	"strings"
 
-	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/metadata"
 
-	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/internal/pembaapi"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
-	"github.com/pemba-authz/pemba/server/replica"
-	"github.com/pemba-authz/pemba/server/store"
 )
 
 // OpenFGAConfig configures OpenFGA's API. The zero value serves it with OpenFGA's limits.
 type OpenFGAConfig struct {
 	Off    bool
 	Limits openfga.Limits
-}
-
-// newOpenFGA returns the service for OpenFGA's API, nil if it is off.
-func (s *Server) newOpenFGA() *openfga.Service {
-	if s.config.OpenFGA.Off {
-		return nil
-	}
-	return openfga.New(openfga.Config{
-		Host: openFGAHost{s}, Replica: s.backend.Replica, Logger: s.backend.Log, Now: s.config.Now, Limits: s.config.OpenFGA.Limits,
-		Engine: s.backend.Engine, Decisions: s.config.Decisions, LocalReads: s.config.LocalReads,
-	})
-}
-
-func (s *Server) registerOpenFGA(r grpc.ServiceRegistrar) {
-	if s.openFGA != nil {
-		fga.RegisterOpenFGAServiceServer(r, s.openFGA)
-		pembav1.RegisterStoreServiceServer(r, storeService{Service: s.openFGA, server: s})
-	}
 }
 
 func (s *Server) routeOpenFGA(mux *http.ServeMux, c HTTPConfig, conn *grpc.ClientConn) error {
@@ -54,63 +28,7 @@ func (s *Server) routeOpenFGA(mux *http.ServeMux, c HTTPConfig, conn *grpc.Clien
 	return err
 }
 
-// openFGAHost implements openfga.Host.
-type openFGAHost struct{ *Server }
-
-func (h openFGAHost) Snapshot(ctx context.Context, consistent bool, atLeast string) (*replica.Snapshot, error) {
-	switch {
-	case consistent:
-		return h.backend.Snapshot(ctx, wire.FullyConsistent)
-	case atLeast != "":
-		return h.backend.Snapshot(ctx, &v1.Consistency{Requirement: &v1.Consistency_AtLeastAsFresh{AtLeastAsFresh: wire.FromToken(atLeast)}})
-	}
-	return h.backend.Snapshot(ctx, nil)
-}
-
-func (h openFGAHost) Propose(ctx context.Context, tx store.Transaction) (replica.Result, error) {
-	return h.backend.ProposeKeyed(core.WithWriter(ctx, core.ByStore), tx, "")
-}
-
-func (h openFGAHost) WriteChange(ctx context.Context, c openfga.Change) error {
-	updates := h.backend.NewSpool(c.Op)
-	defer updates.Close()
-	if err := c.List(updates.Add); err != nil {
-		return err
-	}
-	write := func(ctx context.Context, part []store.Update) error {
-		if err := h.backend.Access.Recheck(ctx); err != nil {
-			return err
-		}
-		return c.Write(ctx, part)
-	}
-	return h.backend.WriteChange(ctx, core.Change{Updates: updates, Models: c.Models, PartSize: c.PartSize, SuspendStore: c.Suspend, Write: write})
-}
-
-func (h openFGAHost) IsAdmin(ctx context.Context) bool { return h.backend.Access.IsAdmin(ctx) }
-
-func (h openFGAHost) Work(ctx context.Context, long bool) (func(), error) {
-	return h.backend.Work(ctx, long)
-}
-
-func (openFGAHost) SetHeader(ctx context.Context, md metadata.MD) {
-	c := core.CallOf(ctx)
-	md["x-request-id"] = []string{c.ID}
-	if age := c.Staleness.Load(); age != 0 && !c.Stream { // the header of a stream has it already
-		md[core.StalenessKey] = []string{strconv.FormatInt(age-1, 10)}
-	}
-	_ = grpc.SetHeader(ctx, md) // it only fails when the caller has left
-}
-
-func (openFGAHost) Call(ctx context.Context) (id, name string) {
-	return core.RequestID(ctx), core.CallerName(ctx)
-}
-
-// withOpenFGACode gives the errors of OpenFGA's API its codes. It is the last step of a call,
-// because logs and metrics know only those of gRPC.
-func (s *Server) withOpenFGACode(ctx context.Context, method string, err error) error {
-	if err == nil || !openfga.Serves(method) {
-		return err
-	}
+func (s callers) OpenFGACode(ctx context.Context, err error) fga.AuthErrorCode {
 	var denied fga.AuthErrorCode
 	switch d, ok := errors.AsType[*wire.Denial](err); {
 	case d == errMissingToken:
@@ -121,49 +39,5 @@ func (s *Server) withOpenFGACode(ctx context.Context, method string, err error) 
 	default:
 		denied = fga.AuthErrorCode_unauthenticated
 	}
-	return openfga.Status(err, denied)
+	return denied
 }
-
-// storeService is pemba.v1.StoreService.
-type storeService struct {
-	pembav1.UnsafeStoreServiceServer // the methods of the usual default would clash with those of Service
-	*openfga.Service
-	server *Server
-}
-
-// WatchStore streams the changes of a store.
-func (s storeService) WatchStore(r *pembav1.WatchStoreRequest, stream grpc.ServerStreamingServer[v1.WatchResponse]) error {
-	if r.StoreId == "" {
-		return wire.Invalid("store_id is missing")
-	}
-	return s.server.spiceDB.WatchIn(r.StoreId, cmp.Or(r.Watch, &v1.WatchRequest{}), stream)
-}
-
-// ExplainCheck answers a check in a store with its steps and, for a denial, its remedies.
-func (s storeService) ExplainCheck(ctx context.Context, r *pembav1.ExplainCheckRequest) (*pembav1.ExplainResponse, error) {
-	if r.Remedies > pembaapi.MaxRemedies {
-		return nil, wire.Invalid("remedies is %d; at most %d are allowed", r.Remedies, pembaapi.MaxRemedies)
-	}
-	x, err := s.Explain(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	resp := &pembav1.ExplainResponse{CheckedAt: wire.FromToken(x.Token), Undecided: x.Undecided}
-	if x.Undecided == "" {
-		resp.Permissionship, resp.PartialCaveatInfo = wire.FromState(x.State), wire.FromMissing(x.Missing)
-	}
-	if resp.Steps, resp.StepsLeftOut, err = pembaapi.FromSteps(x.Root); err != nil {
-		return nil, err
-	}
-	if resp.Remedies, err = pembaapi.FromRemedies(x.Remedies); err != nil {
-		return nil, err
-	}
-	snap, err := s.server.backend.Replica.AnyClock().SnapshotAt(x.Revision)
-	if err != nil {
-		return nil, err
-	}
-	defer snap.Close()
-	return resp, pembaapi.AddAuthors(ctx, snap.Snapshot, resp.Steps, x.Prefix.StoredKey)
-}
-
-var _ openfga.BulkHost = openFGAHost{}

@@ -10,6 +10,7 @@ import (
 	"github.com/rs/cors"
 
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
+	"github.com/pemba-authz/pemba/server/internal/rpc"
 	"github.com/pemba-authz/pemba/server/portal"
 	"github.com/pemba-authz/pemba/server/portal/idp"
 )
@@ -45,7 +46,7 @@ func (s *Server) browserSession(r *http.Request) (*portal.Caller, time.Time, err
 // ofService are the calls that the portal of a service may make for a person, by their
 // access token: what belongs to workspaces and diagrams, and nothing of their account.
 func ofService(method string) bool {
-	for _, prefix := range []string{portalPrefix + "WorkspaceService/", portalPrefix + "DiagramService/"} {
+	for _, prefix := range []string{rpc.PortalPrefix + "WorkspaceService/", rpc.PortalPrefix + "DiagramService/"} {
 		if strings.HasPrefix(method, prefix) {
 			return true
 		}

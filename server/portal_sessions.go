@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
+	"github.com/pemba-authz/pemba/server/internal/rpc"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/portal"
 	"github.com/pemba-authz/pemba/server/portal/session"
@@ -72,7 +73,7 @@ func (s *Server) checkKey(ctx context.Context, text string) (*Key, error) {
 	key := s.config.Auth.key(text)
 	switch {
 	case key != nil:
-		if _, err := s.config.Auth.admitKey(ctx, key); outOfScope(err) {
+		if _, err := s.config.Auth.admitKey(ctx, key); rpc.OutOfScope(err) {
 			return nil, err
 		} else if err != nil {
 			return nil, cmp.Or[error](s.backend.CheckClock(ctx), &portal.Refusal{Fault: portal.NotSignedIn, Msg: err.Error()})

@@ -3,12 +3,12 @@
 //
 // # Reading order
 //
-// This package has the configuration and what precedes a handler. The handlers are in one
+// This package has the configuration and authentication. The handlers are in one
 // package per API under server/internal, and share a core.Backend.
 //
 //   - server.go connects the APIs; portal_*.go and openfga.go connect packages portal and openfga.
-//   - call_*.go has the steps that every call passes: limits, logs, metrics, and reading
-//     messages. Start with call_interceptors.go.
+//   - internal/rpc has the steps that every call passes: limits, logs, metrics, and reading
+//     messages. Start with its interceptors.go.
 //   - auth*.go identifies callers and checks their roles, scopes and rates.
 //   - http*.go is the HTTP side. It calls the interceptors and handlers of the gRPC side.
 package server
@@ -23,8 +23,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/encoding"
-	"google.golang.org/grpc/encoding/proto"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/reflection"
 
@@ -33,12 +31,10 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/consoleapi"
 	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/internal/metrics"
-	"github.com/pemba-authz/pemba/server/internal/pembaapi"
-	"github.com/pemba-authz/pemba/server/internal/spicedb"
+	"github.com/pemba-authz/pemba/server/internal/rpc"
 	"github.com/pemba-authz/pemba/server/internal/throttle"
 	"github.com/pemba-authz/pemba/server/internal/wire"
-	"github.com/pemba-authz/pemba/server/openfga"
+	"github.com/pemba-authz/pemba/server/portal"
 	"github.com/pemba-authz/pemba/server/portal/idp"
 	"github.com/pemba-authz/pemba/server/portal/session"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -49,20 +45,16 @@ import (
 type Server struct {
 	config   Config
 	backend  *core.Backend
-	spiceDB  *spicedb.API
+	rpc      *rpc.Server
 	console  *consoleapi.API
 	provider *idp.Provider // nil without the portal
 	visitors *throttle.AnonymousLimits
 	sessions *session.Keeper
-	openFGA  *openfga.Service // nil if that API is off
-	handlers streamHandlers
 	leases   leases
 	unknown  *wire.UnknownFields
 	inside   inside
 	retired  atomic.Bool // set by Retire
 	drained  atomic.Bool // set by the command Drain
-	drain    sync.Once
-	draining chan struct{} // closed by Drain
 	closing  sync.Once
 	closed   chan struct{} // closed by Close
 
@@ -90,7 +82,7 @@ func New(c Config) (*Server, error) {
 	if c.Version == "" {
 		c.Version = "devel"
 	}
-	s := &Server{config: c, visitors: throttle.NewAnonymousLimits(), draining: make(chan struct{}), closed: make(chan struct{})}
+	s := &Server{config: c, visitors: throttle.NewAnonymousLimits(), closed: make(chan struct{})}
 	var err error
 	if s.backend, err = s.newBackend(); err != nil {
 		return nil, fmt.Errorf("creating the server: %w", err)
@@ -111,18 +103,21 @@ func New(c Config) (*Server, error) {
 	s.leases.open = map[leaseKey]*lease{}
 	s.unknown = wire.NewUnknownFields(c.Logger, s.backend.Metrics.Registry, isWrite)
 	s.registerCollectors()
-	s.openFGA, s.spiceDB, s.console = s.newOpenFGA(), spicedb.New(s.backend), s.newConsole()
-	s.backend.Stores = s.openFGA
+	calls := rpc.Config{Version: c.Version, OpenFGAOff: c.OpenFGA.Off, OpenFGALimits: c.OpenFGA.Limits}
+	if c.Tracing != nil {
+		calls.Tracing = traceCalls(c.Tracing)
+	}
+	s.rpc, s.console = rpc.New(s.backend, callers{s}, calls), s.newConsole()
 	return s, nil
 }
 
 func (s *Server) newBackend() (*core.Backend, error) {
 	c := &s.config
 	b := core.Config{
-		Replica: c.Replica, Log: c.Logger, Clock: c.Now, Limits: core.Limits(c.Limits.withDefaults()),
+		Replica: c.Replica, Log: c.Logger, Clock: c.Now, Limits: core.Limits(c.Limits), Revoked: portal.Revoked,
 		Tracer: tracerOf(c.Tracing), Decisions: c.Decisions, TrustedProxies: c.TrustedProxies, ScopedKeys: s.scopedKeys, LocalReads: c.LocalReads,
 		Access: core.Access{
-			Recheck: s.recheck, RecheckIfOld: s.recheckIfOld, MayTrace: s.mayTrace, Evaluates: evaluates, IsAdmin: s.isAdmin,
+			Recheck: s.recheck, RecheckIfOld: s.recheckIfOld, MayTrace: s.mayTrace, IsAdmin: s.isAdmin,
 			Charge: s.charge, AwaitRate: s.awaitRate,
 		},
 	}
@@ -138,7 +133,7 @@ func (s *Server) newBackend() (*core.Backend, error) {
 			return nil, err
 		}
 	}
-	return core.New(b, metrics.New(func(method string) bool { return needs(method) != RoleNone })), nil
+	return rpc.NewBackend(b), nil
 }
 
 func (s *Server) newConsole() *consoleapi.API {
@@ -156,26 +151,18 @@ func (s *Server) newConsole() *consoleapi.API {
 
 // Options returns the options for a gRPC server on which Register is called: the
 // limits and the interceptors.
-func (s *Server) Options() []grpc.ServerOption {
-	options := append(s.limitOptions(),
-		grpc.ForceServerCodecV2(envelopeCodec{encoding.GetCodecV2(proto.Name)}),
-		grpc.ChainUnaryInterceptor(s.unaryInterceptors()...),
-		grpc.ChainStreamInterceptor(s.streamInterceptors()...),
-	)
-	if s.config.Tracing != nil {
-		options = append(options, grpc.StatsHandler(traceCalls(s.config.Tracing)))
-	}
-	return options
-}
+func (s *Server) Options() []grpc.ServerOption { return s.rpc.Options() }
+
+// ReadOnlyOptions returns the options for a gRPC server that refuses all calls that
+// require more than the role read.
+func (s *Server) ReadOnlyOptions() []grpc.ServerOption { return s.rpc.ReadOnlyOptions() }
 
 // Register adds all services to a gRPC server that was made with Options.
 func (s *Server) Register(g *grpc.Server) { s.register(g, g) }
 
 // register adds the services to g by way of a registrar.
 func (s *Server) register(g *grpc.Server, through grpc.ServiceRegistrar) {
-	r := registrar{through, s}
-	s.spiceDB.Register(r)
-	pembaapi.Register(r, s.backend, func() {
+	r := s.rpc.Register(through, func() {
 		s.drained.Store(true)
 		s.Drain()
 	})
@@ -186,7 +173,6 @@ func (s *Server) register(g *grpc.Server, through grpc.ServiceRegistrar) {
 		s.config.Portal.Register(r)
 		portalv1.RegisterFactorServiceServer(r, s.config.Portal.FactorService())
 	}
-	s.registerOpenFGA(r)
 	reflection.Register(g)
 	healthv1.RegisterHealthServer(r, newHealthService(s, g))
 }

@@ -57,7 +57,7 @@ func (s *Server) surface() []*consolev1.Surface {
 		Surface{"pemba.v1", true, "Pemba's extensions"},
 		Surface{"pemba.console.v1", true, "the workbench and operations pages"},
 		Surface{"pemba.portal.v1", s.config.Portal != nil, "the Customer Portal"},
-		Surface{"openfga.v1", s.openFGA != nil, "OpenFGA's API"},
+		Surface{"openfga.v1", s.backend.Stores != nil, "OpenFGA's API"},
 		Surface{"gRPC reflection", true, "describes all of them"},
 		Surface{"AuthZEN", true, "the OpenID AuthZEN Authorization API 1.0, over HTTP"},
 		Surface{"traces", s.config.Tracing != nil, "OpenTelemetry"},

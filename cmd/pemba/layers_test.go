@@ -31,7 +31,7 @@ var layers = map[string]room{
 	},
 	"cmd/pemba/internal/cli": {
 		ours: []string{
-			"internal/retry", "internal/importstate", "engine", "engine/caveat", "schema", "schema/syntax", "server", "server/api/pemba/console/v1", "server/api/pemba/v1",
+			"internal/pipe", "internal/retry", "internal/importstate", "engine", "engine/caveat", "schema", "schema/syntax", "server", "server/api/pemba/console/v1", "server/api/pemba/v1",
 			"server/backup", "server/openfga", "server/permsets", "server/replica", "server/store", "server/suite", "server/textfile",
 			"internal/moment", "internal/schemapart",
 		},
@@ -158,7 +158,7 @@ var layers = map[string]room{
 		others: []string{"github.com/authzed/authzed-go", "github.com/klauspost/compress/snappy", "google.golang.org/protobuf"},
 	},
 	"embedded": {
-		ours:   []string{"client", "engine", "server", "server/replica", "server/store"},
+		ours:   []string{"server/inprocess", "client", "engine", "server", "server/replica", "server/store"},
 		others: []string{"github.com/authzed/authzed-go", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},
 	"examples/notes/go": {ours: []string{"client"}, others: []string{"github.com/authzed/authzed-go", "google.golang.org/grpc"}},
@@ -175,7 +175,7 @@ var layers = map[string]room{
 	},
 	"server": {
 		ours: []string{
-			"internal/idprefix", "console", "engine", "internal/certwatch", "internal/plural", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1",
+			"server/internal/rpc", "internal/pipe", "internal/idprefix", "console", "engine", "internal/certwatch", "internal/plural", "server/api/pemba/console/v1", "server/api/pemba/portal/v1", "server/api/pemba/v1",
 			"server/backup", "server/decisions", "server/internal/authzen", "server/internal/consoleapi", "server/internal/core",
 			"server/internal/metrics", "server/internal/openapi", "server/internal/pembaapi", "server/internal/spicedb", "server/internal/throttle",
 			"server/internal/wire", "server/openfga", "server/portal", "server/portal/idp", "server/portal/scim", "server/portal/session",
@@ -264,7 +264,7 @@ var layers = map[string]room{
 	"server/openfga/model": {ours: []string{"engine", "schema", "schema/syntax"}, others: []string{"github.com/openfga/api/proto", "google.golang.org/protobuf"}},
 	// It says what is written in the store's words.
 	"server/portal": {
-		ours:   []string{"internal/moment", "internal/plural", "internal/xmlfile", "server/api/pemba/portal/v1", "server/portal/factor", "server/portal/outside", "server/portal/session", "server/replica", "server/store", "server/table", "server/typed", "engine", "engine/caveat", "schema"},
+		ours:   []string{"server/internal/wire", "internal/moment", "internal/plural", "internal/xmlfile", "server/api/pemba/portal/v1", "server/portal/factor", "server/portal/outside", "server/portal/session", "server/replica", "server/store", "server/table", "server/typed", "engine", "engine/caveat", "schema"},
 		others: []string{"github.com/alexedwards/argon2id", "github.com/authzed/authzed-go", "google.golang.org/grpc", "google.golang.org/protobuf"},
 	},
 	"server/portal/mail":    {others: []string{"github.com/wneessen/go-mail", "golang.org/x/net/idna", "golang.org/x/oauth2"}},
@@ -364,6 +364,9 @@ var layers = map[string]room{
 	"internal/clienttest":             {others: []string{"google.golang.org/grpc/status", "google.golang.org/grpc/codes"}, ours: []string{"client"}},
 	"internal/structvalue":            {others: []string{"google.golang.org/protobuf/types/known/structpb", "google.golang.org/protobuf/encoding/protowire"}, ours: []string{"engine/caveat"}},
 	"internal/idprefix":               {ours: []string{"internal/namecode", "engine"}},
+	"internal/pipe":                   {others: []string{"google.golang.org/grpc"}},
+	"server/inprocess":                {ours: []string{"server/store", "server/replica", "server/internal/wire", "server/internal/rpc", "server/internal/core", "server/api/pemba/v1", "internal/pipe"}, others: []string{"google.golang.org/protobuf/proto", "google.golang.org/grpc", "github.com/openfga/api/proto/openfga/v1", "github.com/authzed/authzed-go/proto/authzed/api/v1"}},
+	"server/internal/rpc":             {ours: []string{"server/store", "server/replica", "server/openfga", "server/internal/wire", "server/internal/spicedb", "server/internal/scope", "server/internal/pembaapi", "server/internal/metrics", "server/internal/core", "server/api/pemba/v1", "server/api/pemba/console/v1"}, others: []string{"google.golang.org/protobuf/proto", "google.golang.org/grpc", "github.com/openfga/api/proto/openfga/v1", "github.com/klauspost/compress/s2", "github.com/authzed/authzed-go/proto/authzed/api/v1", "github.com/authzed/authzed-go/proto/authzed/api/materialize/v0", "github.com/authzed/authzed-go/pkg/responsemeta", "github.com/authzed/authzed-go/pkg/requestmeta"}},
 	"server/suite": {
 		ours:   []string{"engine", "schema", "schema/syntax", "server/table", "server/textfile", "server/typed"},
 		others: []string{"go.yaml.in/yaml/v3", "go.yaml.in/yaml/v4"},

@@ -5,12 +5,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
 // DocumentPrefix begins the keys of all documents of the portal. Nothing else writes
 // there.
-const DocumentPrefix = "portal/"
+const DocumentPrefix = wire.PortalDocuments
 
 // Keys of documents. Each company has its own prefix, so that a list, export or search of
 // one company never reads another's documents.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
+	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -17,7 +18,7 @@ import (
 
 // ErasedPrefix begins the key of one document for each company that has begun an erasure. If
 // there is any, audit logs may have redacted records.
-const ErasedPrefix = DocumentPrefix + "erased/"
+const ErasedPrefix = wire.ErasedDocuments
 
 // erasedDoc is written again whenever the document of a user is blanked.
 type erasedDoc struct {

@@ -167,7 +167,7 @@ func (t *backupTake) write(f io.Writer) error {
 		Revision: t.snap.Token(), Number: fmt.Sprint(t.snap.Revision()), Cluster: wire.ClusterName(st.Cluster), Epoch: st.Epoch,
 		Time: t.Clock().UTC().Format(time.RFC3339), BackupKey: t.config.Backups.Key.Public,
 	}
-	return pembaapi.WriteBackup(t.out.Context(), t.w, t.snap.Snapshot, head, t.Replica.ConfirmedTime(t.Now()))
+	return pembaapi.WriteBackup(t.out.Context(), t.w, t.snap.Snapshot, head, t.Replica.ConfirmedTime(t.Now()), t.Revoked)
 }
 
 // VerifyBackup reads a backup to its end and reports its faults.

@@ -43,9 +43,15 @@ type Config struct {
 	TrustedProxies []netip.Prefix
 	ScopedKeys     func() []ScopedKey
 
+	// Revoked is portal.Revoked.
+	Revoked RevokedFunc
+
 	// Mismatched replaces at_least_as_fresh with a token of another history; nil: that is an error.
 	Mismatched *replica.Consistency
 }
+
+// RevokedFunc reports whether a backup must omit a sealed document.
+type RevokedFunc func(context.Context, *replica.Snapshot, store.Document) (bool, error)
 
 // Access is what handlers ask about the credential and the role of a call.
 type Access struct {

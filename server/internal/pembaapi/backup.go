@@ -18,7 +18,6 @@ import (
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
-	"github.com/pemba-authz/pemba/server/portal"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -45,7 +44,7 @@ func (b *backupService) ExportDocuments(r *pembav1.ExportDocumentsRequest, out g
 		return err
 	}
 	defer snap.Close()
-	e := &documentExport{ctx: out.Context(), send: out.Send, at: wire.FromToken(snap.Token()), snap: snap}
+	e := &documentExport{ctx: out.Context(), send: out.Send, at: wire.FromToken(snap.Token()), snap: snap, revoked: b.Revoked}
 	if err := e.sealed(to); err != nil {
 		return err
 	}
@@ -69,10 +68,11 @@ const maxSealedPart = 48 << 10
 
 // documentExport sends the documents of one revision.
 type documentExport struct {
-	ctx  context.Context
-	send func(*pembav1.ExportDocumentsResponse) error
-	at   *v1.ZedToken
-	snap *replica.Snapshot
+	revoked core.RevokedFunc
+	ctx     context.Context
+	send    func(*pembav1.ExportDocumentsResponse) error
+	at      *v1.ZedToken
+	snap    *replica.Snapshot
 }
 
 // sealedDocument is a line of the encrypted file.
@@ -96,7 +96,7 @@ func (e *documentExport) sealed(to *age.X25519Recipient) error {
 		if to == nil {
 			return errNoRecipient
 		}
-		if revoked, err := portal.Revoked(e.ctx, e.snap, doc); err != nil {
+		if revoked, err := e.revoked(e.ctx, e.snap, doc); err != nil {
 			return err
 		} else if revoked {
 			continue

@@ -8,15 +8,16 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/backup"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
-	"github.com/pemba-authz/pemba/server/portal"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
 // WriteBackup writes a snapshot as a backup, without revoked credentials and without
 // relationships that have expired at now. It sets the format and the schema of head.
-func WriteBackup(ctx context.Context, w *backup.Writer, snap *store.Snapshot, head backup.Head, now time.Time) error {
+func WriteBackup(ctx context.Context, w *backup.Writer, snap *store.Snapshot, head backup.Head, now time.Time, revoked core.RevokedFunc) error {
 	stores, err := openfga.HasStores(ctx, snap)
 	if err != nil {
 		return err
@@ -29,7 +30,7 @@ func WriteBackup(ctx context.Context, w *backup.Writer, snap *store.Snapshot, he
 	} else {
 		return err
 	}
-	for _, err := range snap.Documents(ctx, portal.ErasedPrefix, "") {
+	for _, err := range snap.Documents(ctx, wire.ErasedDocuments, "") {
 		if err != nil {
 			return err
 		}
@@ -38,7 +39,7 @@ func WriteBackup(ctx context.Context, w *backup.Writer, snap *store.Snapshot, he
 	if err := w.Begin(head); err != nil {
 		return err
 	}
-	if err := writeBackupDocuments(ctx, w, snap, head.BackupKey); err != nil {
+	if err := writeBackupDocuments(ctx, w, snap, head.BackupKey, revoked); err != nil {
 		return err
 	}
 	return w.Finish(func(yield func(engine.Relationship, error) bool) {
@@ -51,12 +52,12 @@ func WriteBackup(ctx context.Context, w *backup.Writer, snap *store.Snapshot, he
 }
 
 // writeBackupDocuments writes the sealed documents, encrypted, and then the open ones.
-func writeBackupDocuments(ctx context.Context, w *backup.Writer, snap *store.Snapshot, publicKey string) error {
+func writeBackupDocuments(ctx context.Context, w *backup.Writer, snap *store.Snapshot, publicKey string, revoked core.RevokedFunc) error {
 	to, err := recipient(publicKey)
 	if err != nil {
 		return err
 	}
-	e := &documentExport{ctx: ctx, snap: &replica.Snapshot{Snapshot: snap}, send: func(page *pembav1.ExportDocumentsResponse) error {
+	e := &documentExport{ctx: ctx, revoked: revoked, snap: &replica.Snapshot{Snapshot: snap}, send: func(page *pembav1.ExportDocumentsResponse) error {
 		if err := w.Document(&backup.Line{Sealed: page.Sealed, Count: int64(page.SealedDocuments)}); err != nil {
 			return err
 		}

@@ -6,17 +6,14 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"net"
 	"os"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/pemba-authz/pemba/internal/pipe"
 	"github.com/pemba-authz/pemba/server"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -27,8 +24,7 @@ import (
 type Node struct {
 	Replica *replica.Replica
 	Server  *server.Server
-	grpc    *grpc.Server
-	serving sync.WaitGroup // while grpc serves
+	pipe    *pipe.Pipe
 	Conn    *grpc.ClientConn
 }
 
@@ -116,19 +112,14 @@ func ServeInProcess(name string, config server.Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{Replica: config.Replica, Server: s, grpc: grpc.NewServer(s.Options()...)}
-	s.Register(n.grpc)
-	listener := bufconn.Listen(1 << 20)
-	n.serving.Go(func() {
-		_ = n.grpc.Serve(listener) // it ends when stop says so
-	})
-	n.Conn, err = grpc.NewClient("passthrough:///"+name, append(callOptions(name),
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return listener.DialContext(ctx) }))...)
+	g := grpc.NewServer(s.Options()...)
+	s.Register(g)
+	p, err := pipe.Serve(g, name, callOptions(name)...)
 	if err != nil {
-		return nil, errors.Join(err, n.StopServing())
+		s.Close()
+		return nil, err
 	}
-	return n, nil
+	return &Node{Replica: config.Replica, Server: s, Conn: p.Conn, pipe: p}, nil
 }
 
 // Stop ends the node.
@@ -136,14 +127,8 @@ func (n *Node) Stop() error { return errors.Join(n.StopServing(), n.Replica.Clos
 
 // StopServing leaves the replica open.
 func (n *Node) StopServing() error {
-	var err error
-	if n.Conn != nil {
-		err = n.Conn.Close()
-	}
-	n.grpc.Stop()
-	n.serving.Wait()
-	n.Server.Close()
-	return err
+	defer n.Server.Close()
+	return n.pipe.Close()
 }
 
 // sizeUnits are what a size may end with.

@@ -1,4 +1,4 @@
-package server
+package rpc
 
 import (
 	"context"
@@ -95,7 +95,7 @@ func (r registrar) RegisterService(d *grpc.ServiceDesc, impl any) {
 					if err := r.server.receive(ctx, read, message); err != nil {
 						return err
 					}
-					return r.server.recheckIfOld(ctx) // the client decides how late the message comes
+					return r.server.backend.Access.RecheckIfOld(ctx) // the client decides how late the message comes
 				}, take)
 			})
 		}}

@@ -1,8 +1,9 @@
-package server
+package rpc
 
 import (
 	"context"
 	"net"
+	"slices"
 	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -18,9 +19,9 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// directCalls runs the unary calls of HTTP requests in the goroutine of the request, through the
+// DirectCalls runs the unary calls in the goroutine of the caller, through the
 // interceptors and handlers of gRPC, without an HTTP/2 connection in between.
-type directCalls struct {
+type DirectCalls struct {
 	server  *Server
 	streams grpc.ServiceRegistrar
 	methods map[string]directMethod
@@ -35,30 +36,20 @@ type directMethod struct {
 	service any
 }
 
-func (s *Server) newDirectCalls(streams grpc.ServiceRegistrar, from net.Addr, readOnly bool) *directCalls {
-	d := &directCalls{
-		server: s, streams: streams, methods: map[string]directMethod{}, steps: s.unaryInterceptors(),
+// NewDirectCalls returns a registrar that also registers with streams.
+func (s *Server) NewDirectCalls(streams grpc.ServiceRegistrar, from net.Addr, readOnly bool) *DirectCalls {
+	d := &DirectCalls{
+		server: s, streams: streams, methods: map[string]directMethod{}, steps: s.unaryInterceptors(), tracing: s.config.Tracing,
 		codec: envelopeCodec{encoding.GetCodecV2(grpcproto.Name)}, peer: &peer.Peer{Addr: from, LocalAddr: from},
 	}
 	if readOnly {
 		d.steps = append(d.steps, refuseWrites)
 	}
-	if s.config.Tracing != nil {
-		d.tracing = traceCalls(s.config.Tracing)
-	}
 	return d
 }
 
-// RegisterDirect is Register for a client in this process, whose address is from. The returned
-// interceptor runs unary calls in the caller's goroutine. They must end before the replica is closed.
-func (s *Server) RegisterDirect(g *grpc.Server, from net.Addr) grpc.UnaryClientInterceptor {
-	d := s.newDirectCalls(g, from, false)
-	s.register(g, d)
-	return d.invoke
-}
-
 // RegisterService implements grpc.ServiceRegistrar.
-func (d *directCalls) RegisterService(desc *grpc.ServiceDesc, service any) {
+func (d *DirectCalls) RegisterService(desc *grpc.ServiceDesc, service any) {
 	d.streams.RegisterService(desc, service)
 	for _, m := range desc.Methods {
 		// Health checks keep to the connection: they are the probe of it.
@@ -68,8 +59,8 @@ func (d *directCalls) RegisterService(desc *grpc.ServiceDesc, service any) {
 	}
 }
 
-// invoke is a grpc.UnaryClientInterceptor.
-func (d *directCalls) invoke(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, next grpc.UnaryInvoker, options ...grpc.CallOption) (err error) {
+// Invoke is a grpc.UnaryClientInterceptor.
+func (d *DirectCalls) Invoke(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, next grpc.UnaryInvoker, options ...grpc.CallOption) (err error) {
 	m, ok := d.methods[method]
 	if !ok {
 		return next(ctx, method, req, reply, conn, options...)
@@ -81,7 +72,10 @@ func (d *directCalls) invoke(ctx context.Context, method string, req, reply any,
 		return err
 	}
 	md, _ := metadata.FromOutgoingContext(ctx)
-	call := &directCall{method: method}
+	call := &directCall{method: method, ignoresTrailer: !slices.ContainsFunc(options, func(o grpc.CallOption) bool {
+		_, ok := o.(grpc.TrailerCallOption)
+		return ok
+	})}
 	// The caller's credentials must not travel on with calls to other members.
 	ctx = metadata.NewIncomingContext(metadata.NewOutgoingContext(ctx, nil), md)
 	ctx = grpc.NewContextWithServerTransportStream(peer.NewContext(ctx, d.peer), call)
@@ -112,7 +106,7 @@ func (d *directCalls) invoke(ctx context.Context, method string, req, reply any,
 	return d.codec.Unmarshal(data, reply)
 }
 
-func (d *directCalls) intercept(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+func (d *DirectCalls) intercept(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	for i := len(d.steps) - 1; i >= 0; i-- {
 		step, inner := d.steps[i], handler
 		handler = func(ctx context.Context, req any) (any, error) { return step(ctx, req, info, inner) }
@@ -122,7 +116,7 @@ func (d *directCalls) intercept(ctx context.Context, req any, info *grpc.UnarySe
 
 // passRequest sends a request through the codec, which refuses invalid UTF-8 from a path or
 // query. Those of authzed.api.v1 come from JSON alone, so they are valid.
-func (d *directCalls) passRequest(req any, into *envelope) error {
+func (d *DirectCalls) passRequest(req any, into *envelope) error {
 	if r, ok := req.(*v1.CheckPermissionRequest); ok { // the gateway does not use it again
 		to := into.message.(*v1.CheckPermissionRequest)
 		to.Resource, to.Permission, to.Subject = r.Resource, r.Permission, r.Subject
@@ -145,6 +139,7 @@ func (d *directCalls) passRequest(req any, into *envelope) error {
 type directCall struct {
 	method          string
 	header, trailer metadata.MD
+	ignoresTrailer  bool
 }
 
 func (c *directCall) Method() string                  { return c.method }

@@ -1,4 +1,4 @@
-package server
+package rpc
 
 import (
 	"context"
@@ -15,11 +15,11 @@ import (
 )
 
 // gateOf returns the gate for a stream.
-func gateOf(g *core.Gates, p policy) *core.Gate {
+func gateOf(g *core.Gates, p Policy) *core.Gate {
 	switch {
-	case p.role == RoleNone:
+	case p.Role == RoleNone:
 		return &g.Open
-	case p.has(watches):
+	case p.Has(Watches):
 		return &g.Watches
 	}
 	return &g.Streams
@@ -27,8 +27,8 @@ func gateOf(g *core.Gates, p policy) *core.Gate {
 
 // admitUnary applies the limits to a unary call, and sets its deadline.
 func (s *Server) admitUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
-	p := policyOf(info.FullMethod)
-	if p.role == RoleNone { // health is always answered
+	p := PolicyOf(info.FullMethod)
+	if p.Role == RoleNone { // health is always answered
 		return next(ctx, req)
 	}
 	who := s.backend.CallerOf(ctx)
@@ -37,7 +37,7 @@ func (s *Server) admitUnary(ctx context.Context, req any, info *grpc.UnaryServer
 	}
 	defer s.backend.Gates.Calls.LeaveFor(who)
 	limit := s.backend.Limits.Timeout
-	if p.has(longRunning) {
+	if p.Has(LongRunning) {
 		limit = max(limit, s.backend.Limits.StreamTimeout)
 	}
 	limited := withDeadline(ctx, time.Now().Add(limit))
@@ -48,7 +48,7 @@ func (s *Server) admitUnary(ctx context.Context, req any, info *grpc.UnaryServer
 // admitStream applies the limits to a stream. It ends the stream if it takes too
 // long, or if the client does not read or send when it should.
 func (s *Server) admitStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
-	p := policyOf(info.FullMethod)
+	p := PolicyOf(info.FullMethod)
 	gate := gateOf(s.backend.Gates, p)
 	if gate == &s.backend.Gates.Streams {
 		if err := s.backend.Gates.Memory.Check(true); err != nil {
@@ -65,9 +65,9 @@ func (s *Server) admitStream(srv any, ss grpc.ServerStream, info *grpc.StreamSer
 		defer s.backend.Metrics.Watchers.Dec()
 	}
 	limit := s.backend.Limits.StreamTimeout
-	if p.has(watches) {
+	if p.Has(Watches) {
 		limit = 0
-	} else if p.has(noTimeout) {
+	} else if p.Has(NoTimeout) {
 		limit = math.MaxInt64
 	}
 	return s.supervise(srv, ss, next, limit)

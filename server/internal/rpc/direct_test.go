@@ -1,4 +1,4 @@
-package server
+package rpc
 
 import (
 	"testing"
@@ -15,7 +15,7 @@ func TestPassCheckRequest(t *testing.T) {
 		Consistency: &v1.Consistency{}, Context: &structpb.Struct{}, WithTracing: true,
 	}
 	got := new(v1.CheckPermissionRequest)
-	if err := new(directCalls).passRequest(sent, &envelope{message: got}); err != nil || !proto.Equal(got, sent) {
+	if err := new(DirectCalls).passRequest(sent, &envelope{message: got}); err != nil || !proto.Equal(got, sent) {
 		t.Fatalf("got %v, want %v: %v", got, sent, err)
 	}
 	fields := got.ProtoReflect().Descriptor().Fields()

@@ -1,8 +1,10 @@
-package server
+package rpc
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"github.com/authzed/authzed-go/pkg/requestmeta"
@@ -13,10 +15,11 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
+	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
-	"github.com/pemba-authz/pemba/server/portal"
 )
 
 // interceptor is a step that every call passes. It can act before and after the
@@ -78,7 +81,7 @@ func identify(ctx context.Context, method string) (context.Context, *core.Call) 
 		id = newRequestID()
 	}
 	c := &core.CallContext{Context: ctx, Call: core.Call{ID: id[:min(len(id), maxRequestID)], Method: method, Start: time.Now()}}
-	c.Call.ClockAware = policyOf(method).has(clockAware)
+	c.Call.ClockAware = PolicyOf(method).Has(ClockAware)
 	return c, &c.Call
 }
 
@@ -108,8 +111,9 @@ func (s *Server) identifyUnary(ctx context.Context, req any, info *grpc.UnarySer
 	if err == nil && openfga.Serves(info.FullMethod) {
 		return resp, nil // its header has all that the trailer would say
 	}
-	// The error can be ignored: it only occurs outside of a call.
-	_ = grpc.SetTrailer(ctx, c.Trailer())
+	if direct, ok := grpc.ServerTransportStreamFromContext(ctx).(*directCall); !ok || !direct.ignoresTrailer {
+		_ = grpc.SetTrailer(ctx, c.Trailer()) // it fails only outside of a call
+	}
 	return resp, s.withOpenFGACode(ctx, info.FullMethod, err)
 }
 
@@ -144,7 +148,7 @@ func (s *Server) mapErrorStream(srv any, ss grpc.ServerStream, info *grpc.Stream
 }
 
 func (s *Server) authenticateUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
-	ctx, err := s.authenticate(ctx, info.FullMethod)
+	ctx, err := s.callers.Authenticate(ctx, info.FullMethod)
 	if err == nil {
 		err = s.sound(info.FullMethod)
 	}
@@ -155,7 +159,7 @@ func (s *Server) authenticateUnary(ctx context.Context, req any, info *grpc.Unar
 }
 
 func (s *Server) authenticateStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
-	ctx, err := s.authenticate(ss.Context(), info.FullMethod)
+	ctx, err := s.callers.Authenticate(ss.Context(), info.FullMethod)
 	if err == nil {
 		err = s.sound(info.FullMethod)
 	}
@@ -165,36 +169,33 @@ func (s *Server) authenticateStream(srv any, ss grpc.ServerStream, info *grpc.St
 	return next(srv, &stream{ss, ctx})
 }
 
-// takeMessage tells the portal about the request, validates it, and applies the key's scope and rate.
+// takeMessage validates the request, and applies the key's scope and rate.
 func (s *Server) takeMessage(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	if m, ok := req.(proto.Message); ok {
 		var err error
-		if ctx, err = portal.Asked(ctx, info.FullMethod, m); err != nil {
+		if ctx, err = s.callers.Received(ctx, info.FullMethod, m); err != nil {
 			return nil, err
 		}
 	}
-	k, err := s.checkMessage(ctx, req)
+	c := core.CallOf(ctx)
+	err := s.checkMessage(ctx, c, req)
 	var resp any
 	if err == nil {
 		resp, err = next(ctx, req)
 	}
-	if k != nil {
-		s.countOutcome(k, err)
-	}
+	s.callers.Count(c, err)
 	return resp, err
 }
 
-// checkMessage also returns the call's line of the key file, or nil.
-func (s *Server) checkMessage(ctx context.Context, req any) (*Key, error) {
-	c := core.CallOf(ctx)
-	k, err := keyOf(c), wire.Validate(req)
-	if k != nil && err == nil {
-		err = s.admitMessage(ctx, c, k, req)
+func (s *Server) checkMessage(ctx context.Context, c *core.Call, req any) error {
+	err := wire.Validate(req)
+	if err == nil {
+		err = s.callers.Admit(ctx, c, req)
 	}
 	if err == nil {
 		err = s.refuseStaleCopy(ctx, c, req)
 	}
-	return k, err
+	return err
 }
 
 // refuseStaleCopy keeps a request from deciding access on a stale import or source. It precedes the
@@ -207,10 +208,10 @@ func (s *Server) refuseStaleCopy(ctx context.Context, c *core.Call, req any) err
 	if r, ok := req.(interface{ GetConsistency() *v1.Consistency }); ok {
 		consistency = r.GetConsistency()
 	}
-	switch p := policyOf(c.Method); {
-	case p.has(decides):
+	switch p := PolicyOf(c.Method); {
+	case p.Has(Decides):
 		return s.backend.CheckCurrent(ctx, consistency, codes.FailedPrecondition)
-	case p.has(servesSets):
+	case p.Has(ServesSets):
 		return s.backend.CheckCurrent(ctx, consistency, codes.Unavailable)
 	}
 	return nil
@@ -219,8 +220,8 @@ func (s *Server) refuseStaleCopy(ctx context.Context, c *core.Call, req any) err
 func (s *Server) validateStream(srv any, ss grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) error {
 	stream := &validatingStream{ServerStream: ss, server: s}
 	err := next(srv, stream)
-	if stream.admitted != nil && outOfScope(err) {
-		s.countOutcome(stream.admitted, err)
+	if stream.admitted && OutOfScope(err) {
+		s.callers.Count(core.CallOf(ss.Context()), err)
 	}
 	return err
 }
@@ -229,17 +230,32 @@ func (s *Server) validateStream(srv any, ss grpc.ServerStream, _ *grpc.StreamSer
 type validatingStream struct {
 	grpc.ServerStream
 	server   *Server
-	admitted *Key // set once the first message has passed
+	admitted bool // set once the first message has passed
 }
 
 func (s *validatingStream) RecvMsg(m any) error {
 	if err := s.ServerStream.RecvMsg(m); err != nil {
 		return err
 	}
-	k, err := s.server.checkMessage(s.Context(), m)
-	if k != nil && s.admitted == nil {
-		if s.server.countOutcome(k, err); err == nil {
-			s.admitted = k
+	c := core.CallOf(s.Context())
+	err := s.server.checkMessage(s.Context(), c, m)
+	if !s.admitted {
+		s.server.callers.Count(c, err)
+		s.admitted = err == nil
+	}
+	return err
+}
+
+// sound refuses calls when the stored data are damaged or in conflict. It still allows
+// calls that show the state of the node or the cluster, or change the membership.
+func (s *Server) sound(method string) error {
+	err := cmp.Or(s.backend.Replica.Damaged(), s.backend.Replica.Conflict())
+	if err == nil || needs(method) == RoleNone {
+		return nil
+	}
+	for _, service := range []string{pembav1.ClusterService_ServiceDesc.ServiceName, consolev1.NodeService_ServiceDesc.ServiceName} {
+		if strings.HasPrefix(method, "/"+service+"/") {
+			return nil
 		}
 	}
 	return err

@@ -1,4 +1,4 @@
-package server
+package rpc
 
 import (
 	"context"
@@ -93,7 +93,7 @@ func (s *Server) supervise(srv any, ss grpc.ServerStream, next grpc.StreamHandle
 	ctx, cancel := context.WithCancel(ss.Context())
 	defer cancel()
 	stream := &supervised{ServerStream: ss, ctx: ctx, call: core.CallOf(ctx), began: time.Now()}
-	valid, release := s.lease(ctx)
+	valid, release := s.callers.Lease(ctx)
 	defer release()
 	done := make(chan error, 1)
 	if err := s.handlers.start(func() { done <- next(srv, stream) }); err != nil {
@@ -102,7 +102,7 @@ func (s *Server) supervise(srv any, ss grpc.ServerStream, next grpc.StreamHandle
 	tick := time.NewTicker(max(s.backend.Limits.SlowReader/stallChecks, time.Millisecond))
 	defer tick.Stop()
 	var end <-chan time.Time
-	draining, unready := s.draining, s.reconnects.watchContext(stream.call.Method)
+	draining, unready := s.draining, s.callers.WatchContext(stream.call.Method)
 	if limit > 0 {
 		timer := time.NewTimer(limit)
 		defer timer.Stop()
@@ -116,11 +116,11 @@ func (s *Server) supervise(srv any, ss grpc.ServerStream, next grpc.StreamHandle
 			if committed := stream.call.Committed.Load(); committed != nil {
 				return committed.Stopped(context.Cause(valid))
 			}
-			return streamError(context.Cause(valid), stream.call.Method, stream.request.Load())
+			return s.callers.StreamError(context.Cause(valid), stream.call.Method, stream.request.Load())
 		case <-end:
 			return errStreamTimeout
 		case <-draining:
-			return errDraining
+			return ErrDraining
 		case <-unready.Done():
 			return context.Cause(unready)
 		case now := <-tick.C:

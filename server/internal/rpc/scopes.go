@@ -1,6 +1,8 @@
-package server
+package rpc
 
 import (
+	"errors"
+
 	"github.com/pemba-authz/pemba/server/internal/scope"
 )
 
@@ -30,17 +32,24 @@ func storeOr(main scopeRule) scopeRule {
 	}
 }
 
-func refuseMethod(s *scope.Scope, method string) error {
+// RefuseMethod is the error for a method that scoped keys cannot call.
+func RefuseMethod(s *scope.Scope, method string) error {
 	return s.Refuse("has a scope; %s requires a key without one", method)
 }
 
-// checkScope refuses a request that is outside a scope, which may be nil.
-func checkScope(s *scope.Scope, method string, req any) error {
+// CheckScope refuses a request that is outside a scope, which may be nil.
+func CheckScope(s *scope.Scope, method string, req any) error {
 	if s == nil {
 		return nil
 	}
-	if rule := policyOf(method).scope; rule != nil {
+	if rule := PolicyOf(method).Scope; rule != nil {
 		return rule(s, req)
 	}
-	return refuseMethod(s, method)
+	return RefuseMethod(s, method)
+}
+
+// OutOfScope reports whether err refuses a request because of a scope.
+func OutOfScope(err error) bool {
+	_, ok := errors.AsType[*scope.Error](err)
+	return ok
 }

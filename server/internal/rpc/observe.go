@@ -1,4 +1,4 @@
-package server
+package rpc
 
 import (
 	"context"
@@ -13,7 +13,6 @@ import (
 
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/metrics"
-	"github.com/pemba-authz/pemba/server/internal/throttle"
 )
 
 func (s *Server) observeUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
@@ -51,9 +50,9 @@ func (s *Server) observe(ctx context.Context, m *metrics.Method, unary bool, res
 	slow := unary && took >= s.backend.Limits.Slow || c.Lookup.Load() != nil
 	level := callLevel(c.Method, code, slow)
 	switch {
-	case errors.Is(err, errDraining): // expected during a shutdown
+	case errors.Is(err, ErrDraining): // expected during a shutdown
 		level = slog.LevelInfo
-	case errors.Is(err, errTooManyFailures), errors.Is(err, throttle.ErrTooManyVisits), overRate(err): // an attacker must not be able to fill the log
+	case s.callers.Throttled(err): // an attacker must not be able to fill the log
 		level = slog.LevelDebug
 	}
 	deletions := c.Deletions.Load()
@@ -110,7 +109,7 @@ func callLevel(method string, code codes.Code, slow bool) slog.Level {
 		return slog.LevelWarn
 	case code == codes.Canceled: // the client went away
 		return slog.LevelDebug
-	case code == codes.OK && isPortal(method) && !policyOf(method).has(writes|strict):
+	case code == codes.OK && IsPortal(method) && !PolicyOf(method).Has(Writes|Strict):
 		return slog.LevelDebug
 	case code != codes.OK, needs(method) >= RoleWrite:
 		return slog.LevelInfo

@@ -1,0 +1,414 @@
+package rpc
+
+import (
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+// Policy is what the interceptors enforce for one RPC.
+type Policy struct {
+	Role   Role      // of a key; the portal's handlers authorize people themselves
+	Scope  scopeRule // nil refuses keys that have a scope
+	traits Trait
+}
+
+// Trait is a property of an RPC.
+type Trait uint16
+
+const (
+	Writes      Trait = 1 << iota // changes state, so it is logged and refuses unknown JSON fields
+	Strict                        // is treated like a write in both respects
+	Decides                       // evaluates permissions, so it fails on a stale or incomplete copy
+	ServesSets                    // feeds copies of permissions, so it is UNAVAILABLE on a stale copy
+	Watches                       // counts against Limits.Watches, and lasts until the server drains
+	LongRunning                   // is unary, but has the timeout of streams
+	NoTimeout                     // lasts as long as its input
+	Paced                         // waits for the key's rate, because a client cannot repeat one message
+	Anonymous                     // precedes a session
+	Guessable                     // could be used to guess secrets, so it is limited per address
+	AnyRole                       // accepts keys of every role
+	ClockAware                    // see core.Call.ClockAware
+)
+
+// Has reports whether the RPC has any of the traits.
+func (p Policy) Has(t Trait) bool { return p.traits&t != 0 }
+
+// PolicyOf returns the row of a method. A service that an embedding program adds requires admin.
+func PolicyOf(method string) Policy {
+	if p, ok := Policies[method]; ok {
+		return p
+	}
+	return Policy{RoleAdmin, nil, Writes}
+}
+
+func byFullMethod(services map[string]map[string]Policy) map[string]Policy {
+	all := map[string]Policy{}
+	for service, methods := range services {
+		for name, p := range methods {
+			all["/"+service+"/"+name] = p
+		}
+	}
+	return all
+}
+
+// Policies has a row for every RPC. Scope rules see only the request: handlers narrow schemas and
+// lists of stores, and call core.MayReveal before they show traces, trees or sets.
+var Policies = byFullMethod(map[string]map[string]Policy{
+	"authzed.api.v1.ExperimentalService": {
+		"BulkImportRelationships":                   {RoleWrite, ruleFor(importRule), Writes | Paced},
+		"BulkExportRelationships":                   {RoleRead, ruleFor(exportRule), ClockAware},
+		"BulkCheckPermission":                       {RoleCheck, ruleFor(bulkCheckRule[*v1.BulkCheckPermissionRequestItem]), Decides | ClockAware},
+		"ExperimentalReflectSchema":                 {RoleRead, ruleFor(schemaRule), 0},
+		"ExperimentalComputablePermissions":         {RoleRead, ruleFor(definitionRule), 0},
+		"ExperimentalDependentRelations":            {RoleRead, ruleFor(definitionRule), 0},
+		"ExperimentalDiffSchema":                    {RoleRead, ruleFor(schemaRule), 0},
+		"ExperimentalRegisterRelationshipCounter":   {RoleWrite, nil, Writes},
+		"ExperimentalCountRelationships":            {RoleRead, nil, 0},
+		"ExperimentalUnregisterRelationshipCounter": {RoleWrite, nil, Writes},
+	},
+	"authzed.api.v1.PermissionsService": {
+		"ReadRelationships":       {RoleRead, ruleFor(readRule), ClockAware},
+		"WriteRelationships":      {RoleWrite, ruleFor(writeRule), Writes | ClockAware},
+		"DeleteRelationships":     {RoleWrite, ruleFor(deleteRule), Writes | LongRunning | ClockAware},
+		"CheckPermission":         {RoleCheck, ruleFor(checkRule[*v1.CheckPermissionRequest]), Decides | ClockAware},
+		"CheckBulkPermissions":    {RoleCheck, ruleFor(bulkCheckRule[*v1.CheckBulkPermissionsRequestItem]), Decides | ClockAware},
+		"ExpandPermissionTree":    {RoleRead, ruleFor(resourceRule), Decides | ClockAware},
+		"LookupResources":         {RoleCheck, ruleFor(lookupResourcesRule), Decides | ClockAware},
+		"LookupSubjects":          {RoleCheck, ruleFor(lookupSubjectsRule), Decides | ClockAware},
+		"ImportBulkRelationships": {RoleWrite, ruleFor(importRule), Writes | Paced},
+		"ExportBulkRelationships": {RoleRead, ruleFor(exportRule), ClockAware},
+	},
+	"authzed.api.v1.SchemaService": {
+		"ReadSchema":            {RoleRead, ruleFor(schemaRule), ClockAware},
+		"WriteSchema":           {RoleAdmin, ruleFor(schemaRule), Writes | ClockAware},
+		"ReflectSchema":         {RoleRead, ruleFor(schemaRule), ClockAware},
+		"ComputablePermissions": {RoleRead, ruleFor(definitionRule), ClockAware},
+		"DependentRelations":    {RoleRead, ruleFor(definitionRule), ClockAware},
+		"DiffSchema":            {RoleRead, ruleFor(schemaRule), ClockAware},
+	},
+	"authzed.api.v1.WatchService": {
+		"Watch": {RoleRead, ruleFor(watchRule), Watches | ClockAware},
+	},
+	"authzed.api.materialize.v0.RelationshipsService": {
+		"ExperimentalCountRelationshipsByFilter": {RoleRead, ruleFor(readRule), 0},
+	},
+	"authzed.api.materialize.v0.RoaringLookupResourcesService": {
+		"ExperimentalRoaringLookupResources": {RoleCheck, ruleFor(lookupResourcesRule), Decides},
+	},
+	"authzed.api.materialize.v0.WatchPermissionsService": {
+		"WatchPermissions": {RoleRead, ruleFor(watchPermissionsRule), ServesSets | Watches},
+	},
+	"authzed.api.materialize.v0.WatchPermissionSetsService": {
+		"WatchPermissionSets":    {RoleRead, ruleFor(schemaRule), ServesSets | Watches},
+		"LookupPermissionSets":   {RoleRead, ruleFor(schemaRule), ServesSets},
+		"DownloadPermissionSets": {RoleRead, nil, 0},
+	},
+	"openfga.v1.OpenFGAService": {
+		"Read":                    {RoleRead, ruleFor(storeRule), ClockAware},
+		"Write":                   {RoleWrite, ruleFor(storeRule), Writes | ClockAware},
+		"Check":                   {RoleCheck, ruleFor(storeRule), Decides | ClockAware},
+		"BatchCheck":              {RoleCheck, ruleFor(storeRule), Decides | ClockAware},
+		"Expand":                  {RoleRead, ruleFor(storeRule), Decides | ClockAware},
+		"ReadAuthorizationModels": {RoleRead, ruleFor(storeRule), ClockAware},
+		"ReadAuthorizationModel":  {RoleRead, ruleFor(storeRule), ClockAware},
+		"WriteAuthorizationModel": {RoleAdmin, ruleFor(storeRule), Writes | ClockAware},
+		"WriteAssertions":         {RoleWrite, ruleFor(storeRule), Writes | ClockAware},
+		"ReadAssertions":          {RoleRead, ruleFor(storeRule), ClockAware},
+		"ReadChanges":             {RoleRead, ruleFor(storeRule), ClockAware},
+		"CreateStore":             {RoleAdmin, nil, Writes | ClockAware},
+		"UpdateStore":             {RoleAdmin, ruleFor(storeRule), Writes | ClockAware},
+		"DeleteStore":             {RoleAdmin, ruleFor(storeRule), Writes | ClockAware},
+		"GetStore":                {RoleRead, ruleFor(storeRule), ClockAware},
+		"ListStores":              {RoleRead, anyScope, ClockAware},
+		"StreamedListObjects":     {RoleCheck, ruleFor(storeRule), Decides | ClockAware},
+		"ListObjects":             {RoleCheck, ruleFor(storeRule), Decides | ClockAware},
+		"ListUsers":               {RoleCheck, ruleFor(storeRule), Decides | ClockAware},
+	},
+	"pemba.v1.AccessService": {
+		"CompareAccess": {RoleRead, storeOr(ruleFor(compareRule)), Decides},
+	},
+	"pemba.v1.BackupService": {
+		"ExportDocuments":  {RoleAdmin, nil, Strict | ClockAware},
+		"RestoreDocuments": {RoleAdmin, nil, Writes | ClockAware},
+	},
+	"pemba.v1.ChangeService": {
+		"ListChanges": {RoleRead, storeOr(ruleFor(filteredRule[*pembav1.ListChangesRequest])), 0},
+		"PlanUndo":    {RoleRead, storeOr(ruleFor(selectionRule)), LongRunning},
+		"Undo":        {RoleWrite, storeOr(ruleFor(selectionRule)), Writes},
+	},
+	"pemba.v1.ClusterService": {
+		"Status":         {RoleRead, nil, 0},
+		"Remove":         {RoleAdmin, nil, Writes},
+		"Promote":        {RoleAdmin, nil, Writes},
+		"Demote":         {RoleAdmin, nil, Writes},
+		"TransferLeader": {RoleAdmin, nil, Writes},
+		"Drain":          {RoleAdmin, nil, Writes},
+		"Join":           {RoleAdmin, nil, Writes},
+		"GetAutopilot":   {RoleRead, nil, 0},
+		"SetAutopilot":   {RoleAdmin, nil, Writes},
+		"StateHash":      {RoleRead, nil, 0},
+	},
+	"pemba.v1.DocumentService": {
+		"GetDocument":    {RoleRead, ruleFor(documentRule[documentRequest]), ClockAware},
+		"ListDocuments":  {RoleRead, ruleFor(listDocumentsRule), ClockAware},
+		"WriteDocument":  {RoleWrite, ruleFor(documentRule[documentRequest]), Writes | ClockAware},
+		"DeleteDocument": {RoleWrite, ruleFor(documentRule[documentRequest]), Writes | ClockAware},
+	},
+	"pemba.v1.ExplainService": {
+		"Explain": {RoleRead, ruleFor(checkRule[checkRequest]), Decides | ClockAware},
+		"Expand":  {RoleRead, ruleFor(resourceRule), Decides | ClockAware},
+	},
+	"pemba.v1.KeyService": {
+		"ListKeys": {RoleAdmin, nil, 0},
+	},
+	"pemba.v1.LookupService": {
+		"LookupResources": {RoleCheck, ruleFor(lookupResourcesRule), Decides | ClockAware},
+		"LookupSubjects":  {RoleCheck, ruleFor(lookupSubjectsRule), Decides | ClockAware},
+	},
+	"pemba.v1.MoveService": {
+		"RenameRelations":   {RoleAdmin, ruleFor(schemaRule), Writes},
+		"MoveRelationships": {RoleWrite, nil, Writes},
+	},
+	"pemba.v1.PermissionSetsService": {
+		"ReadFollowed":  {RoleRead, storeOr(ruleFor(schemaRule)), ClockAware},
+		"WriteFollowed": {RoleAdmin, storeOr(ruleFor(writeFollowedRule)), Writes | ClockAware},
+		"ListRows":      {RoleRead, storeOr(ruleFor(rowsRule)), ServesSets | ClockAware},
+		"WatchRows":     {RoleRead, storeOr(ruleFor(rowsRule)), ServesSets | Watches | ClockAware},
+	},
+	"pemba.v1.RevisionService": {
+		"ResolveRevision": {RoleCheck, anyScope, 0},
+	},
+	"pemba.v1.SchemaService": {
+		"WriteSchemaText": {RoleAdmin, ruleFor(schemaRule), Writes | ClockAware},
+		"ReadSchemaText":  {RoleRead, ruleFor(schemaRule), ClockAware},
+	},
+	"pemba.v1.StoreQueryService": {
+		"Evaluate": {RoleCheck, ruleFor(storeRule), Decides | ClockAware},
+		"Search":   {RoleCheck, ruleFor(storeRule), Decides | ClockAware},
+	},
+	"pemba.v1.StoreService": {
+		"DescribeStore": {RoleRead, ruleFor(storeRule), ClockAware},
+		"ExplainCheck":  {RoleRead, ruleFor(storeRule), Decides | ClockAware},
+		"WatchStore":    {RoleRead, ruleFor(storeRule), Watches | ClockAware},
+		"WriteTuples":   {RoleWrite, ruleFor(storeRule), Writes | NoTimeout | Paced | ClockAware},
+		"DeleteTuples":  {RoleWrite, ruleFor(storeRule), Writes | LongRunning | ClockAware},
+		"ImportStore":   {RoleAdmin, nil, Writes | ClockAware},
+		"ImportModel":   {RoleAdmin, nil, Writes | ClockAware},
+		"ImportChanges": {RoleAdmin, nil, Writes | ClockAware},
+	},
+	"pemba.v1.TransactionService": {
+		"WriteTransaction":  {RoleWrite, ruleFor(transactionRule), Writes | ClockAware},
+		"DeleteObject":      {RoleWrite, ruleFor(deleteObjectRule), Writes | LongRunning | ClockAware},
+		"ImportTransaction": {RoleAdmin, nil, Writes},
+		"ImportUpdates":     {RoleWrite, ruleFor(importUpdatesRule), Writes | LongRunning},
+		"WriteBulk":         {RoleWrite, ruleFor(bulkRule), Writes | NoTimeout | Paced},
+	},
+	"pemba.console.v1.AssertionService": {
+		"ListAssertions":   {RoleRead, nil, 0},
+		"SaveAssertions":   {RoleWrite, nil, Writes},
+		"DeleteAssertions": {RoleWrite, nil, Writes},
+		"RunAssertions":    {RoleRead, nil, Decides},
+	},
+	"pemba.console.v1.BackupService": {
+		"ListBackups":  {RoleAdmin, nil, 0},
+		"TakeBackup":   {RoleAdmin, nil, Writes},
+		"VerifyBackup": {RoleAdmin, nil, Strict},
+	},
+	"pemba.console.v1.HistoryService": {
+		"ReadHistory": {RoleRead, ruleFor(resourceRule), 0},
+	},
+	"pemba.console.v1.ModelToolsService": {
+		"DiagnoseModel":  {RoleRead, nil, 0},
+		"ParseStoreFile": {RoleRead, nil, 0},
+	},
+	"pemba.console.v1.NodeService": {
+		"ReadSeries":   {RoleRead, nil, 0},
+		"DescribeNode": {RoleAdmin, nil, Strict},
+		"ReadSettings": {RoleAdmin, nil, 0},
+		"ReadLog":      {RoleAdmin, nil, 0},
+		"Profile":      {RoleAdmin, nil, Strict},
+		"Verify":       {RoleAdmin, nil, Strict},
+		"Compact":      {RoleAdmin, nil, Writes},
+	},
+	"pemba.console.v1.SandboxService": {
+		"StartSandbox":  {RoleRead, nil, 0},
+		"RunSandbox":    {RoleRead, nil, 0},
+		"CheckSandbox":  {RoleRead, nil, 0},
+		"ImportSandbox": {RoleRead, nil, 0},
+		"ExportSandbox": {RoleRead, nil, 0},
+	},
+	"pemba.console.v1.SchemaToolsService": {
+		"DiagnoseSchema":   {RoleRead, nil, 0},
+		"ReviewSchema":     {RoleRead, ruleFor(schemaRule), 0},
+		"WriteSchema":      {RoleAdmin, nil, Writes},
+		"ListSchemas":      {RoleRead, ruleFor(schemaRule), 0},
+		"ReadSchema":       {RoleRead, nil, 0},
+		"DiffSchemas":      {RoleRead, nil, 0},
+		"DescribeRelation": {RoleRead, nil, 0},
+	},
+	"pemba.portal.v1.AuditService": {
+		"ListAuditRecords":   {RoleAdmin, nil, 0},
+		"GetAuditRecord":     {RoleAdmin, nil, 0},
+		"ExportAuditRecords": {RoleAdmin, nil, Strict},
+		"VerifyAudit":        {RoleAdmin, nil, Strict},
+		"ListAccessTo":       {RoleAdmin, nil, 0},
+		"Explain":            {RoleAdmin, nil, Strict},
+		"GetActivity":        {RoleAdmin, nil, 0},
+		"ListObjects":        {RoleAdmin, nil, 0},
+	},
+	"pemba.portal.v1.DiagramService": {
+		"ListDiagrams":          {RoleAdmin, nil, 0},
+		"CreateDiagram":         {RoleAdmin, nil, Writes},
+		"GetDiagram":            {RoleAdmin, nil, 0},
+		"CheckOut":              {RoleAdmin, nil, Writes},
+		"Save":                  {RoleAdmin, nil, Writes},
+		"CheckIn":               {RoleAdmin, nil, Writes},
+		"ForceCheckIn":          {RoleAdmin, nil, Writes},
+		"WorkOffline":           {RoleAdmin, nil, Writes},
+		"Publish":               {RoleAdmin, nil, Writes},
+		"Unpublish":             {RoleAdmin, nil, Writes},
+		"DeleteDiagram":         {RoleAdmin, nil, Writes},
+		"SetAudience":           {RoleAdmin, nil, Writes},
+		"ListComments":          {RoleAdmin, nil, 0},
+		"AddComment":            {RoleAdmin, nil, Writes},
+		"ListMyProcesses":       {RoleAdmin, nil, 0},
+		"ListPublishedDiagrams": {RoleAdmin, nil, 0},
+		"GetPermissionMatrix":   {RoleAdmin, nil, 0},
+	},
+	"pemba.portal.v1.FactorService": {
+		"CompleteSignIn":       {RoleAdmin, nil, Writes | Anonymous | Guessable},
+		"ListMyFactors":        {RoleAdmin, nil, 0},
+		"BeginMyFactor":        {RoleAdmin, nil, Writes | Anonymous | Guessable},
+		"AddMyFactor":          {RoleAdmin, nil, Writes | Anonymous | Guessable},
+		"RemoveMyFactor":       {RoleAdmin, nil, Writes},
+		"RenewMyRecoveryCodes": {RoleAdmin, nil, Writes},
+	},
+	"pemba.portal.v1.GroupService": {
+		"ListGroups":           {RoleAdmin, nil, 0},
+		"GetGroup":             {RoleAdmin, nil, 0},
+		"CreateGroup":          {RoleAdmin, nil, Writes},
+		"UpdateGroup":          {RoleAdmin, nil, Writes},
+		"DeleteGroup":          {RoleAdmin, nil, Writes},
+		"ChangeMembers":        {RoleAdmin, nil, Writes},
+		"PreviewMembers":       {RoleAdmin, nil, Strict},
+		"ListEffectiveMembers": {RoleAdmin, nil, 0},
+		"ListUses":             {RoleAdmin, nil, 0},
+		"ListJobTitles":        {RoleAdmin, nil, 0},
+	},
+	"pemba.portal.v1.MailService": {
+		"GetMail":      {RoleAdmin, nil, 0},
+		"SendTestMail": {RoleAdmin, nil, Writes},
+	},
+	"pemba.portal.v1.OperatorService": {
+		"CreateCompany":        {RoleAdmin, nil, Writes},
+		"ListCompanies":        {RoleAdmin, nil, 0},
+		"CreateSubscription":   {RoleAdmin, nil, Writes},
+		"SetLicences":          {RoleAdmin, nil, Writes},
+		"SetDomain":            {RoleAdmin, nil, Writes},
+		"SetOperator":          {RoleAdmin, nil, Writes},
+		"ListOperators":        {RoleAdmin, nil, 0},
+		"RecoverAdministrator": {RoleAdmin, nil, Writes},
+		"ReplaceSigningKeys":   {RoleAdmin, nil, Writes},
+	},
+	"pemba.portal.v1.PeopleService": {
+		"ListUsers":            {RoleAdmin, nil, 0},
+		"GetUser":              {RoleAdmin, nil, 0},
+		"CreateUser":           {RoleAdmin, nil, Writes},
+		"UpdateUser":           {RoleAdmin, nil, Writes},
+		"PreviewUpdate":        {RoleAdmin, nil, Strict},
+		"ActivateUser":         {RoleAdmin, nil, Writes},
+		"DeactivateUser":       {RoleAdmin, nil, Writes},
+		"PreviewDeactivation":  {RoleAdmin, nil, Strict},
+		"EraseUser":            {RoleAdmin, nil, Writes},
+		"ResendInvitation":     {RoleAdmin, nil, Writes},
+		"ImportUsers":          {RoleAdmin, nil, Writes},
+		"ReadUserFile":         {RoleAdmin, nil, 0},
+		"ExportUsers":          {RoleAdmin, nil, Strict},
+		"ListUsersByRole":      {RoleAdmin, nil, 0},
+		"GetUserAccess":        {RoleAdmin, nil, 0},
+		"ListUserSessions":     {RoleAdmin, nil, 0},
+		"EndUserSessions":      {RoleAdmin, nil, Writes},
+		"ListAdministrators":   {RoleAdmin, nil, 0},
+		"IncludeAdministrator": {RoleAdmin, nil, Writes},
+		"RemoveAdministrator":  {RoleAdmin, nil, Writes},
+		"ResetUserFactors":     {RoleAdmin, nil, Writes},
+	},
+	"pemba.portal.v1.ScimService": {
+		"ListScimTokens":  {RoleAdmin, nil, 0},
+		"CreateScimToken": {RoleAdmin, nil, Writes},
+		"RevokeScimToken": {RoleAdmin, nil, Writes},
+	},
+	"pemba.portal.v1.SessionService": {
+		"GetFirstRun":      {RoleAdmin, nil, Anonymous},
+		"CompleteFirstRun": {RoleAdmin, nil, Writes | Anonymous | Guessable},
+		"BeginFirstRun":    {RoleAdmin, nil, Writes | Anonymous | Guessable},
+		"BeginSignIn":      {RoleAdmin, nil, Writes | Anonymous | Guessable},
+		"SignIn":           {RoleAdmin, nil, Writes | Anonymous | Guessable},
+		"SignInWithKey":    {RoleAdmin, nil, Writes | Anonymous | Guessable},
+		"SignOut":          {RoleAdmin, nil, Writes},
+		"GetMe":            {RoleAdmin, nil, AnyRole},
+		"WatchChanges":     {RoleAdmin, nil, Watches},
+		"UpdateMe":         {RoleAdmin, nil, Writes},
+		"ChangePassword":   {RoleAdmin, nil, Writes},
+		"ListMySessions":   {RoleAdmin, nil, 0},
+		"EndMySession":     {RoleAdmin, nil, Writes},
+		"CreateMyToken":    {RoleAdmin, nil, Writes},
+		"ListMyTokens":     {RoleAdmin, nil, 0},
+		"RevokeMyToken":    {RoleAdmin, nil, Writes},
+		"RequestLink":      {RoleAdmin, nil, Writes | Anonymous | Guessable},
+		"InspectLink":      {RoleAdmin, nil, Strict | Anonymous | Guessable},
+		"RedeemLink":       {RoleAdmin, nil, Writes | Anonymous | Guessable},
+	},
+	"pemba.portal.v1.SettingsService": {
+		"GetPolicies":         {RoleAdmin, nil, 0},
+		"SetPolicies":         {RoleAdmin, nil, Writes},
+		"ListAuthenticators":  {RoleAdmin, nil, 0},
+		"SaveAuthenticator":   {RoleAdmin, nil, Writes},
+		"DeleteAuthenticator": {RoleAdmin, nil, Writes},
+		"ListDomains":         {RoleAdmin, nil, 0},
+		"ProveDomain":         {RoleAdmin, nil, Writes},
+		"ReleaseDomain":       {RoleAdmin, nil, Writes},
+		"ListClients":         {RoleAdmin, nil, 0},
+		"SaveClient":          {RoleAdmin, nil, Writes},
+		"DeleteClient":        {RoleAdmin, nil, Writes},
+	},
+	"pemba.portal.v1.SubscriptionService": {
+		"ListSubscriptions":      {RoleAdmin, nil, 0},
+		"GetSubscription":        {RoleAdmin, nil, 0},
+		"ListSubscriptionUsers":  {RoleAdmin, nil, 0},
+		"SearchPool":             {RoleAdmin, nil, 0},
+		"IncludeUsers":           {RoleAdmin, nil, Writes},
+		"CreateSubscriptionUser": {RoleAdmin, nil, Writes},
+		"SetSubscriptionRole":    {RoleAdmin, nil, Writes},
+		"RemoveSubscriptionUser": {RoleAdmin, nil, Writes},
+		"PreviewRemoval":         {RoleAdmin, nil, Strict},
+		"SetSwitches":            {RoleAdmin, nil, Writes},
+	},
+	"pemba.portal.v1.WorkspaceService": {
+		"ListWorkspaces":           {RoleAdmin, nil, 0},
+		"ListMyWorkspaces":         {RoleAdmin, nil, 0},
+		"CreateWorkspace":          {RoleAdmin, nil, Writes},
+		"GetWorkspace":             {RoleAdmin, nil, 0},
+		"UpdateWorkspace":          {RoleAdmin, nil, Writes},
+		"DeleteWorkspace":          {RoleAdmin, nil, Writes},
+		"PreviewWorkspaceDeletion": {RoleAdmin, nil, Strict},
+		"ListAccess":               {RoleAdmin, nil, 0},
+		"SearchCandidates":         {RoleAdmin, nil, 0},
+		"ChangeAccess":             {RoleAdmin, nil, Writes},
+		"PreviewAccess":            {RoleAdmin, nil, Strict},
+		"SetOwner":                 {RoleAdmin, nil, Writes},
+		"ListWorkspaceActivity":    {RoleAdmin, nil, 0},
+	},
+	"grpc.health.v1.Health": {
+		"Check": {RoleNone, nil, 0},
+		"List":  {RoleNone, nil, 0},
+		"Watch": {RoleNone, nil, Watches},
+	},
+	"grpc.reflection.v1.ServerReflection": {
+		"ServerReflectionInfo": {RoleNone, nil, 0},
+	},
+	"grpc.reflection.v1alpha.ServerReflection": {
+		"ServerReflectionInfo": {RoleNone, nil, 0},
+	},
+})
