@@ -26,7 +26,7 @@ export GORACE ?= atexit_sleep_ms=0 no_huge_pages_for_shadow=0
 # with it only those of their tests that are there for goroutines that share memory.
 # `go test -race ./...` runs everything with it.
 # The longest come first, as two packages are tested at once.
-ALONE    := ./cmd/... ./server/store ./engine/... ./internal/accessdiff ./internal/effect ./server/internal/bulk ./schema/...
+ALONE    := ./cmd/... ./server/store ./engine/... ./server/internal/accessdiff ./internal/effect ./server/internal/bulk ./schema/...
 # The settings of a release, so that the binary, the tests and the release share what is
 # compiled, and so do all checkouts on a machine. Builds that tests start inherit them.
 export GOFLAGS := $(filter-out -trimpath $(GCFLAGS),$(shell $(GO) env GOFLAGS)) -trimpath $(GCFLAGS)
@@ -174,7 +174,7 @@ fuzz: ## coverage-guided fuzzing of every target, FUZZTIME=3s each
 	done
 
 soak: ## random worlds, crashes, faults and property tests from new seeds, SOAKTIME=10m
-	PEMBA_SOAK=$(SOAKTIME) $(GO) test -v -timeout 0 -p 1 -run '^(TestWorlds|TestCrash|TestShortage|TestFaults|TestChangeSequences)$$' ./server ./engine ./internal/accessdiff ./server/store ./server/replica
+	PEMBA_SOAK=$(SOAKTIME) $(GO) test -v -timeout 0 -p 1 -run '^(TestWorlds|TestCrash|TestShortage|TestFaults|TestChangeSequences)$$' ./server ./engine ./server/internal/accessdiff ./server/store ./server/replica
 	PEMBA_SOAK=1s $(GO) test -timeout 0 -run 'TestUndoLargeDelete|TestSource' ./cmd/pemba
 	RAPID_SEED=0 PEMBA_SOAK=1s $(TEST) ./server/portal $(call packages,rapid.Check)
 

@@ -21,7 +21,7 @@ import (
 
 	"github.com/pemba-authz/pemba/client"
 	"github.com/pemba-authz/pemba/embedded"
-	"github.com/pemba-authz/pemba/internal/clienttest"
+	"github.com/pemba-authz/pemba/internal/testenv/clienttest"
 	"github.com/pemba-authz/pemba/pembatest"
 )
 

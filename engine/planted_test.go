@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pemba-authz/pemba/internal/planted"
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/internal/testenv/planted"
 )
 
 // TestPlantedBugs proves that TestWorlds and TestPermissionSets find bugs. It runs

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/shapes"
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/internal/testenv/shapes"
 	"github.com/pemba-authz/pemba/server/store"
 )
 

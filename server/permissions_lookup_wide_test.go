@@ -8,8 +8,8 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
-	"github.com/pemba-authz/pemba/internal/shapes"
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/internal/testenv/shapes"
 )
 
 // TestPagesOfWideLookups: the pages add up to the unpaginated result, whichever plan finds each.

@@ -22,7 +22,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/shapes"
+	"github.com/pemba-authz/pemba/internal/testenv/shapes"
 	"github.com/pemba-authz/pemba/server"
 )
 

@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/engine/enginetest"
-	"github.com/pemba-authz/pemba/internal/shapes"
+	"github.com/pemba-authz/pemba/internal/testenv/shapes"
 )
 
 // peerVariable has the address and key of another server with the same API, which

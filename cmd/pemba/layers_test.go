@@ -48,7 +48,7 @@ var layers = map[string]room{
 	"cmd/pemba/internal/datacmd": {
 		ours: []string{
 			"internal/idprefix", "internal/retry", "internal/effect", "cmd/pemba/internal/fgaexport", "cmd/pemba/internal/schemagen",
-			"cmd/pemba/fgafile", "cmd/pemba/internal/cli", "cmd/pemba/migrate", "cmd/pemba/migrate/openfga", "engine", "internal/importgate",
+			"cmd/pemba/fgafile", "cmd/pemba/internal/cli", "cmd/pemba/migrate", "cmd/pemba/migrate/openfga", "engine", "server/internal/importgate",
 			"internal/pagesize", "internal/plural", "schema", "schema/syntax", "server", "server/api/pemba/console/v1", "server/api/pemba/v1",
 			"server/backup", "server/lsp", "server/openfga", "server/openfga/model", "server/replica", "server/store", "server/suite",
 			"server/textfile", "internal/moment", "internal/schemapart",
@@ -73,8 +73,8 @@ var layers = map[string]room{
 	"cmd/pemba/internal/opscmd": {
 		ours: []string{
 			"internal/retry", "internal/moment",
-			"cmd/pemba/internal/cli", "cmd/pemba/internal/datacmd", "cmd/pemba/migrate", "engine", "internal/archive", "internal/certwatch",
-			"internal/durable", "internal/importgate", "internal/objects", "internal/plural", "server", "server/api/pemba/console/v1",
+			"cmd/pemba/internal/cli", "cmd/pemba/internal/datacmd", "cmd/pemba/migrate", "engine", "cmd/pemba/internal/archive", "internal/certwatch",
+			"internal/durable", "server/internal/importgate", "cmd/pemba/internal/objects", "internal/plural", "server", "server/api/pemba/console/v1",
 			"server/api/pemba/v1", "server/backup", "server/openfga", "server/portal", "server/replica", "server/store", "server/textfile",
 		},
 		others: []string{
@@ -93,7 +93,7 @@ var layers = map[string]room{
 	"cmd/pemba/internal/servecmd": {
 		ours: []string{
 			"server/api/pemba/v1", "cmd/pemba/fgafile", "cmd/pemba/internal/cli", "cmd/pemba/internal/datacmd", "cmd/pemba/internal/opscmd",
-			"cmd/pemba/internal/portalcmd", "cmd/pemba/modeler", "cmd/pemba/modeler/bpmn", "engine", "internal/archive", "internal/objects",
+			"cmd/pemba/internal/portalcmd", "cmd/pemba/modeler", "cmd/pemba/modeler/bpmn", "engine", "cmd/pemba/internal/archive", "cmd/pemba/internal/objects",
 			"schema", "schema/syntax", "server", "server/api/pemba/portal/v1", "server/backup", "server/decisions", "server/openfga",
 			"server/portal", "server/portal/mail", "server/replica", "server/replica/peer", "server/store", "server/suite", "server/textfile",
 			"server/turns",
@@ -106,7 +106,7 @@ var layers = map[string]room{
 	"internal/effect": {ours: []string{"internal/scc", "engine", "schema"}},
 	"cmd/pemba/internal/pgsource": {
 		ours: []string{
-			"internal/retry", "cmd/pemba/internal/cli", "cmd/pemba/migrate", "engine", "internal/effect", "internal/namecode", "internal/pgwriter", "internal/sourcestate", "schema",
+			"internal/retry", "cmd/pemba/internal/cli", "cmd/pemba/migrate", "engine", "internal/effect", "internal/namecode", "cmd/pemba/internal/pgwriter", "internal/sourcestate", "schema",
 			"server/api/pemba/v1", "server/suite",
 		},
 		others: []string{
@@ -121,7 +121,7 @@ var layers = map[string]room{
 	"cmd/pemba/internal/synccmd": {
 		ours: []string{
 			"internal/importstate", "internal/retry", "internal/sourcestate", "engine/caveat", "server/openfga/model",
-			"cmd/pemba/internal/cli", "cmd/pemba/ossync", "cmd/pemba/pgsync", "cmd/pemba/setrows", "engine", "internal/pgwriter", "schema",
+			"cmd/pemba/internal/cli", "cmd/pemba/ossync", "cmd/pemba/pgsync", "cmd/pemba/setrows", "engine", "cmd/pemba/internal/pgwriter", "schema",
 			"server/api/pemba/v1", "server/permsets", "server/replica",
 		},
 		others: []string{
@@ -135,12 +135,12 @@ var layers = map[string]room{
 		ours:   []string{"client", "server", "server/replica", "server/store", "engine"},
 		others: []string{"github.com/authzed/authzed-go", "google.golang.org/grpc"},
 	},
-	"cmd/pemba/ossync":  {ours: []string{"internal/retry", "internal/namecode", "cmd/pemba/setrows", "engine"}},
-	"cmd/pemba/setrows": {ours: []string{"engine"}},
-	"cmd/pemba/pgsync":  {ours: []string{"internal/sourcestate", "internal/namecode", "cmd/pemba/setrows", "engine", "internal/pgwriter"}, others: []string{"github.com/jackc/pgx/v5"}},
-	"internal/moment":   {},
-	"internal/pgwriter": {others: []string{"github.com/jackc/pgx/v5"}},
-	"cmd/pemba/fgafile": {ours: []string{"internal/fgafile"}, others: []string{"github.com/openfga/api/proto"}},
+	"cmd/pemba/ossync":            {ours: []string{"internal/retry", "internal/namecode", "cmd/pemba/setrows", "engine"}},
+	"cmd/pemba/setrows":           {ours: []string{"engine"}},
+	"cmd/pemba/pgsync":            {ours: []string{"internal/sourcestate", "internal/namecode", "cmd/pemba/setrows", "engine", "cmd/pemba/internal/pgwriter"}, others: []string{"github.com/jackc/pgx/v5"}},
+	"internal/moment":             {},
+	"cmd/pemba/internal/pgwriter": {others: []string{"github.com/jackc/pgx/v5"}},
+	"cmd/pemba/fgafile":           {ours: []string{"internal/fgafile"}, others: []string{"github.com/openfga/api/proto"}},
 	"internal/fgafile": {
 		ours:   []string{"schema", "schema/syntax", "server/suite", "server/table", "server/textfile"},
 		others: []string{"github.com/openfga/api/proto", "github.com/openfga/language/pkg/go", "go.yaml.in/yaml/v3", "google.golang.org/protobuf"},
@@ -220,7 +220,7 @@ var layers = map[string]room{
 		ours: []string{
 			"internal/effect", "internal/sourcestate",
 			"internal/pagesize",
-			"engine/caveat", "internal/accessdiff", "schema", "server/textfile",
+			"engine/caveat", "server/internal/accessdiff", "schema", "server/textfile",
 			"engine", "server/api/pemba/v1", "server/backup", "server/internal/core", "server/internal/wire", "server/openfga", "server/portal",
 			"server/replica", "server/store", "server/textfile", "server/internal/undo", "server/openfga/model", "server/internal/scope",
 		},
@@ -243,7 +243,7 @@ var layers = map[string]room{
 		ours:   []string{"server/bounded", "server/internal/wire"},
 		others: []string{"golang.org/x/time/rate", "google.golang.org/grpc"},
 	},
-	"server/internal/undo": {ours: []string{"server/internal/scope", "internal/accessdiff", "engine", "internal/effect", "schema", "server/store"}},
+	"server/internal/undo": {ours: []string{"server/internal/scope", "server/internal/accessdiff", "engine", "internal/effect", "schema", "server/store"}},
 	"server/internal/wire": {
 		ours: []string{
 			"internal/idprefix", "internal/structvalue", "engine", "engine/caveat", "schema", "schema/syntax", "server/api/pemba/console/v1", "server/api/pemba/v1", "server/openfga",
@@ -303,16 +303,16 @@ var layers = map[string]room{
 	"server/chaos":               {}, // tests alone
 	"internal/plural":            {},
 	"internal/schemapart":        {ours: []string{"schema", "schema/syntax"}},
-	"internal/accessdiff":        {ours: []string{"engine", "schema"}},
+	"server/internal/accessdiff": {ours: []string{"engine", "schema"}},
 	"internal/certwatch":         {},
-	"internal/importgate":        {ours: []string{"engine", "schema"}},
+	"server/internal/importgate": {ours: []string{"engine", "schema"}},
 	"internal/sourcestate":       {ours: []string{"engine"}},
 	"internal/namecode":          {ours: []string{"engine"}},
 	"internal/importstate":       {},
 	"internal/pagesize":          {others: []string{"google.golang.org/grpc"}},
-	"internal/planted":           {},
+	"internal/testenv/planted":   {},
 	"internal/graph":             {},
-	"internal/shapes":            {ours: []string{"engine"}},
+	"internal/testenv/shapes":    {ours: []string{"engine"}},
 	"internal/testenv":           {},
 	"server/api/pemba/peer/v1": {
 		others: []string{"google.golang.org/grpc", "google.golang.org/protobuf"},
@@ -343,7 +343,7 @@ var layers = map[string]room{
 	},
 	"server/store/internal/graphindex": {ours: []string{"internal/graph"}, others: []string{"github.com/dgraph-io/ristretto/v2"}},
 	"server/store": {
-		ours:   []string{"internal/effect", "internal/graph", "server/store/internal/graphindex", "internal/moment", "internal/importgate", "server/store/internal/badgerguard", "server/store/internal/fileio", "engine", "engine/caveat", "schema", "schema/syntax"},
+		ours:   []string{"internal/effect", "internal/graph", "server/store/internal/graphindex", "internal/moment", "server/internal/importgate", "server/store/internal/badgerguard", "server/store/internal/fileio", "engine", "engine/caveat", "schema", "schema/syntax"},
 		others: []string{"github.com/dgraph-io/badger/v4", "github.com/dgraph-io/ristretto/v2", "github.com/maypok86/otter/v2", "google.golang.org/protobuf"},
 	},
 	// Records of chains follow each other as the store says.
@@ -351,9 +351,9 @@ var layers = map[string]room{
 		ours:   []string{"internal/plural", "internal/durable", "server/store", "engine", "engine/caveat", "schema"},
 		others: []string{"filippo.io/age", "github.com/klauspost/compress/zstd", "github.com/prometheus/client_golang"},
 	},
-	"internal/archive":                {ours: []string{"internal/moment", "internal/objects", "server/backup", "server/replica", "server/store"}},
+	"cmd/pemba/internal/archive":      {ours: []string{"internal/moment", "cmd/pemba/internal/objects", "server/backup", "server/replica", "server/store"}},
 	"internal/durable":                {},
-	"internal/objects":                {ours: []string{"internal/durable"}, others: []string{"github.com/minio/minio-go/v7"}},
+	"cmd/pemba/internal/objects":      {ours: []string{"internal/durable"}, others: []string{"github.com/minio/minio-go/v7"}},
 	"internal/scc":                    {},
 	"server/internal/bulk":            {ours: []string{"server/store", "schema", "internal/graph", "internal/effect", "engine"}},
 	"server/internal/codec":           {},
@@ -361,7 +361,7 @@ var layers = map[string]room{
 	"internal/retry":                  {others: []string{"google.golang.org/grpc/status", "google.golang.org/grpc/codes", "google.golang.org/genproto/googleapis/rpc/errdetails"}},
 	"server/internal/upstream":        {ours: []string{"schema"}},
 	"client":                          {ours: []string{"server/api/pemba/v1", "internal/idprefix", "internal/structvalue", "internal/retry", "internal/namecode", "engine"}, others: []string{"google.golang.org/protobuf/types/known/timestamppb", "google.golang.org/protobuf/types/known/structpb", "google.golang.org/grpc", "google.golang.org/genproto/googleapis/rpc/errdetails", "github.com/authzed/authzed-go/proto/authzed/api/v1"}},
-	"internal/clienttest":             {others: []string{"google.golang.org/grpc/status", "google.golang.org/grpc/codes"}, ours: []string{"client"}},
+	"internal/testenv/clienttest":     {others: []string{"google.golang.org/grpc/status", "google.golang.org/grpc/codes"}, ours: []string{"client"}},
 	"internal/structvalue":            {others: []string{"google.golang.org/protobuf/types/known/structpb", "google.golang.org/protobuf/encoding/protowire"}, ours: []string{"engine/caveat"}},
 	"internal/idprefix":               {ours: []string{"internal/namecode", "engine"}},
 	"internal/pipe":                   {others: []string{"google.golang.org/grpc"}},
@@ -379,7 +379,7 @@ var layers = map[string]room{
 }
 
 // testsOnly may be imported by tests alone.
-var testsOnly = []string{"cmd/pemba/internal/clitest", "engine/enginetest", "internal/planted", "internal/shapes", "internal/testenv", "server/bubble"}
+var testsOnly = []string{"cmd/pemba/internal/clitest", "engine/enginetest", "internal/testenv/planted", "internal/testenv/shapes", "internal/testenv", "server/bubble"}
 
 // listed is what `go list` says of a package.
 type listed struct {

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/pgwriter"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/pgwriter"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 

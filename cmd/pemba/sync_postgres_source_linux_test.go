@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/pgwriter"
 	"github.com/pemba-authz/pemba/cmd/pemba/pgsync"
 	"github.com/pemba-authz/pemba/internal/namecode"
-	"github.com/pemba-authz/pemba/internal/pgwriter"
 )
 
 func TestSyncPostgresWithSource(t *testing.T) {

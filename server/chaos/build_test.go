@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/pemba-authz/pemba/internal/planted"
+	"github.com/pemba-authz/pemba/internal/testenv/planted"
 )
 
 // clockEnv names the clockLink of a process.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	pembaclient "github.com/pemba-authz/pemba/client"
-	"github.com/pemba-authz/pemba/internal/clienttest"
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/internal/testenv/clienttest"
 )
 
 // TestClientSuite starts on the leader, and kills the leader at each of the suite's faults.

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/pemba-authz/pemba/internal/planted"
+	"github.com/pemba-authz/pemba/internal/testenv/planted"
 )
 
 // node is one process of the cluster, and what is needed to start it again.

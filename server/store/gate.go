@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/importgate"
 	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/internal/importgate"
 )
 
 // gate connects the import gate to the stored data, and refuses what keeps waiting.

@@ -7,8 +7,8 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/pemba-authz/pemba/internal/planted"
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/internal/testenv/planted"
 )
 
 // TestPlantedBugs proves that the tests find bugs. It runs them with one planted bug at a

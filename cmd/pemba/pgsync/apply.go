@@ -8,9 +8,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/pgwriter"
 	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/pgwriter"
 )
 
 // Apply brings the tables to a revision, in one transaction.

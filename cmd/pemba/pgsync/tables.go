@@ -15,8 +15,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/pgwriter"
 	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
-	"github.com/pemba-authz/pemba/internal/pgwriter"
 )
 
 // format is that of the tables; one that is greater was made by a newer program.

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/pemba-authz/pemba/internal/accessdiff"
 	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/internal/accessdiff"
 	"github.com/pemba-authz/pemba/server/store"
 )
 

@@ -10,7 +10,7 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/pemba-authz/pemba/internal/pgwriter"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/pgwriter"
 	"github.com/pemba-authz/pemba/internal/retry"
 	"github.com/pemba-authz/pemba/internal/sourcestate"
 )

@@ -32,8 +32,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/pgwriter"
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
-	"github.com/pemba-authz/pemba/internal/pgwriter"
 	"github.com/pemba-authz/pemba/schema"
 )
 

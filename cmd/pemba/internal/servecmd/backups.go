@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/archive"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/objects"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/opscmd"
-	"github.com/pemba-authz/pemba/internal/archive"
-	"github.com/pemba-authz/pemba/internal/objects"
 	"github.com/pemba-authz/pemba/server"
 	"github.com/pemba-authz/pemba/server/backup"
 )

@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/archive"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/archive"
 	"github.com/pemba-authz/pemba/server"
 	decisionlog "github.com/pemba-authz/pemba/server/decisions"
 	"github.com/pemba-authz/pemba/server/portal"

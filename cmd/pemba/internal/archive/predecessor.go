@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pemba-authz/pemba/internal/objects"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/objects"
 )
 
 // Predecessor is a history whose data an empty node may have lost.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pemba-authz/pemba/internal/objects"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/objects"
 	"github.com/pemba-authz/pemba/server/store"
 )
 

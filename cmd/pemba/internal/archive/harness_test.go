@@ -12,8 +12,8 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/objects"
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/objects"
 	"github.com/pemba-authz/pemba/server/backup"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
