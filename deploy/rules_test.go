@@ -216,17 +216,17 @@ func TestAlertsAreExplained(t *testing.T) {
 		}
 	}
 	explained := map[string]bool{}
-	for _, m := range regexp.MustCompile(`(?m)^#+ (Pemba\w+)$`).FindAllStringSubmatch(read(t, "docs/runbook.md"), -1) {
+	for _, m := range regexp.MustCompile(`(?m)^#+ (Pemba\w+)$`).FindAllStringSubmatch(read(t, "docs/operate/alerts.md"), -1) {
 		explained[m[1]] = true
 	}
 	for _, name := range slices.Sorted(maps.Keys(known)) {
 		if !explained[name] {
-			t.Errorf("docs/runbook.md has no section %s", name)
+			t.Errorf("docs/operate/alerts.md has no section %s", name)
 		}
 	}
 	for name := range explained {
 		if _, ok := known[name]; !ok {
-			t.Errorf("docs/runbook.md explains %s, which is not an alert", name)
+			t.Errorf("docs/operate/alerts.md explains %s, which is not an alert", name)
 		}
 	}
 }

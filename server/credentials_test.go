@@ -13,7 +13,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
-// credential is a column of the tables in docs/credentials.md.
+// credential is a column of the tables in docs/portal/sign-in.md.
 type credential string
 
 const (
@@ -51,7 +51,7 @@ var (
 	userCreds      = slices.Concat(signInCreds, machineCreds, delegatedCreds)
 )
 
-// Why a credential stays: the numbers of the notes in docs/credentials.md.
+// Why a credential stays: the numbers of the notes in docs/portal/sign-in.md.
 const (
 	staysUnrelated = iota + 1
 	staysForScripts
@@ -203,13 +203,13 @@ func credentialTable(columns credentialSet, ends string) string {
 
 // TestCredentialsAreDocumented keeps the documentation equal to what TestCredentials checks.
 func TestCredentialsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../docs/credentials.md")
+	page, err := os.ReadFile("../docs/portal/sign-in.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, table := range []string{credentialTable(portalColumns, "ends at once"), credentialTable(apiColumns, "ends within 2 s")} {
 		if !strings.Contains(string(page), "\n\n"+table+"\n") {
-			t.Errorf("docs/credentials.md should contain this table:\n%s", table)
+			t.Errorf("docs/portal/sign-in.md should contain this table:\n%s", table)
 		}
 	}
 }

@@ -29,7 +29,7 @@ func TestDocsExcerpts(t *testing.T) {
 	}
 	all := pages(t)
 	for name, kinds := range map[string][]string{
-		"docs/first-application.md": {"go", "js", "text"}, "docs/embedding.md": {"go"},
+		"docs/start/first-application.md": {"go", "js", "text"}, "docs/build/embedding.md": {"go"},
 	} {
 		blocks := slices.DeleteFunc(blocksOf(all[name]), func(b block) bool { return !slices.Contains(kinds, b.kind) })
 		if len(blocks) == 0 {

@@ -34,7 +34,7 @@ func errorReference(t *testing.T, sources []string) string {
 	}
 	return text + "\n## Permissions API\n\n" + header + reasonRows(t, api) +
 		"\n## Customer Portal\n\n" + header + reasonRows(t, reasonStatuses(all, `\{codes\.(\w+), "([A-Z_]+)"`)) +
-		"\n## OpenFGA\n\nThe [OpenFGA API](../openfga.md) returns the name as `code` over HTTP, and the number as the gRPC status. " +
+		"\n## OpenFGA\n\nThe [OpenFGA API](../build/openfga.md) returns the name as `code` over HTTP, and the number as the gRPC status. " +
 		"A write conflict is `Aborted` (10, HTTP 409). Errors in an HTTP stream use the [standard codes](#status-codes).\n" +
 		"\n| Code | gRPC | HTTP | Description |\n|---|---|---|---|\n" + reasonRows(t, openFGAStatuses(all))
 }
@@ -96,7 +96,7 @@ var statusDescriptions = map[codes.Code]string{
 	codes.AlreadyExists:      "The item to create exists.",
 	codes.PermissionDenied:   "The caller may not make this request. A check that denies access is not an error.",
 	codes.ResourceExhausted:  "The node is overloaded, or its disk is full.",
-	codes.FailedPrecondition: "The schema or data does not permit the request, or evaluation exceeded a [limit](../limits.md).",
+	codes.FailedPrecondition: "The schema or data does not permit the request, or evaluation exceeded a [limit](limits.md).",
 	codes.Aborted:            "The request conflicted with a concurrent change.",
 	codes.OutOfRange:         "The requested revision is no longer retained.",
 	codes.Unimplemented:      "The method is not implemented.",

@@ -19,7 +19,7 @@ func TestDocsModels(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	guide := pages(t)["docs/modelling.md"]
+	guide := pages(t)["docs/model/patterns.md"]
 	words := func(s string) string { return strings.Join(strings.Fields(s), " ") }
 	for _, file := range files {
 		model, err := os.ReadFile(filepath.Join(dir, file.Name()))
@@ -30,11 +30,11 @@ func TestDocsModels(t *testing.T) {
 		section, _, _ = strings.Cut(section, "\n## ")
 		blocks := blocksOf(section)
 		if len(blocks) == 0 {
-			t.Errorf("docs/modelling.md does not show %s", file.Name())
+			t.Errorf("docs/model/patterns.md does not show %s", file.Name())
 		}
 		for _, b := range blocks {
 			if !strings.Contains(words(string(model)), words(b.text)) {
-				t.Errorf("docs/modelling.md shows text that is not in %s:\n%s", file.Name(), b.text)
+				t.Errorf("docs/model/patterns.md shows text that is not in %s:\n%s", file.Name(), b.text)
 			}
 		}
 	}

@@ -27,7 +27,7 @@ func TestDocsReference(t *testing.T) {
 	root := newRoot(&cli.App{Stdout: io.Discard, Stderr: io.Discard})
 	sources := referenceSources(t)
 	for name, want := range map[string]string{
-		"commands":      "# Command reference\n\nSubcommands inherit the global flags. See also [Command line](../cli.md).\n" + commandReference(root),
+		"commands":      "# Command reference\n\nSubcommands inherit the global flags. See also [Command line](cli.md).\n" + commandReference(root),
 		"configuration": configurationReference(t, root),
 		"metrics":       metricReference(t, sources),
 		"errors":        errorReference(t, sources),

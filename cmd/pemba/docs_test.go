@@ -42,7 +42,7 @@ var (
 func pages(t *testing.T, more ...string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
-	for _, pattern := range append([]string{"*.md", "docs/*.md", "deploy/*.md", "console/*.md"}, more...) {
+	for _, pattern := range append([]string{"*.md", "docs/*.md", "docs/[^r]*/*.md", "docs/reference/cli.md", "docs/reference/limits.md", "deploy/*.md", "console/*.md"}, more...) {
 		files, err := filepath.Glob(filepath.Join("../..", pattern))
 		if err != nil {
 			t.Fatal(err)
@@ -115,7 +115,7 @@ func anchors(page string) []string {
 
 // TestDocsAudit holds the table of audit actions against those of the portal's code.
 func TestDocsAudit(t *testing.T) {
-	_, table, _ := strings.Cut(pages(t)["docs/portal.md"], "\n| action |")
+	_, table, _ := strings.Cut(pages(t)["docs/portal/overview.md"], "\n| action |")
 	table, _, _ = strings.Cut(table, "\n\n")
 	action := regexp.MustCompile(`^[a-z]+(\.[a-z_]+)+$`)
 	stated := map[string]bool{}
@@ -149,7 +149,7 @@ func TestDocsAudit(t *testing.T) {
 			if name, err := strconv.Unquote(literal.Value); err == nil && action.MatchString(name) && !known[name] {
 				known[name] = true
 				if !stated[name] {
-					t.Errorf("docs/portal.md does not list the action %s of %s", name, filepath.Base(file))
+					t.Errorf("docs/portal/overview.md does not list the action %s of %s", name, filepath.Base(file))
 				}
 			}
 			return true
@@ -157,7 +157,7 @@ func TestDocsAudit(t *testing.T) {
 	}
 	for name := range stated {
 		if !known[name] {
-			t.Errorf("docs/portal.md lists the action %s, which the portal does not have", name)
+			t.Errorf("docs/portal/overview.md lists the action %s, which the portal does not have", name)
 		}
 	}
 }
@@ -168,11 +168,11 @@ func TestDocsDependencies(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	reasons := codeSpan.FindAllString(pages(t)["docs/dependencies.md"], -1)
+	reasons := codeSpan.FindAllString(pages(t)["docs/internals/design.md"], -1)
 	direct := regexp.MustCompile(`(?m)^\t(\S+) v\S+$`).FindAllStringSubmatch(string(text), -1)
 	for _, m := range direct {
 		if !slices.ContainsFunc(reasons, func(r string) bool { return strings.HasPrefix(m[1]+"/", strings.Trim(r, "`")+"/") }) {
-			t.Errorf("docs/dependencies.md has no reason for %s", m[1])
+			t.Errorf("docs/internals/design.md has no reason for %s", m[1])
 		}
 	}
 	if len(direct) < 30 {

@@ -111,7 +111,7 @@ func (w *pgWorld) sourceTokens() {
 }
 
 func (w *pgWorld) documentedPolicies() {
-	text, err := os.ReadFile("../../docs/postgresql.md")
+	text, err := os.ReadFile("../../docs/build/sync-to-postgresql.md")
 	w.ok(err)
 	block := func(heading string, n int) string {
 		_, section, _ := strings.Cut(string(text), "# "+heading+"\n")

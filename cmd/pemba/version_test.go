@@ -18,8 +18,8 @@ func TestVersion(t *testing.T) {
 		"deploy/kubernetes/*.yaml":           `newTag: |/version: "|pemba:`,
 		"deploy/actions/validate/action.yml": examples,
 		"deploy/gitlab/validate.yml":         examples,
-		"docs/install.md":                    examples,
-		"docs/testing.md":                    examples,
+		"docs/start/install.md":              examples,
+		"docs/model/testing.md":              examples,
 		"editors/vscode/package*.json":       `"name": "pemba",[^{]*?"version": "`,
 	} {
 		pattern := regexp.MustCompile(`(` + prefix + `)\d+\.\d+\.\d+`)

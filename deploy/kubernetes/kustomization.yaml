@@ -1,5 +1,5 @@
 # kubectl apply -k deploy/kubernetes, or a base for an overlay of your own, which
-# sets the image and what differs. deploy/README.md names the Secrets that it needs.
+# sets the image and what differs. docs/operate/kubernetes.md names the Secrets that it needs.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: pemba

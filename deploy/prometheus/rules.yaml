@@ -1,5 +1,5 @@
 # What to be woken for, and what to look at in the morning. Every alert has a
-# section in docs/runbook.md with its name. Scrape the nodes of one cluster, the metrics
+# section in docs/operate/alerts.md with its name. Scrape the nodes of one cluster, the metrics
 # port, as one job whose name begins with "pemba". Clusters are told apart by the labels
 # job and, where it exists, namespace.
 groups:

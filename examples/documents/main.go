@@ -3,7 +3,7 @@
 // the permissions in the same database, so one query does it all.
 //
 // /naive is the same page as one writes it first: ask Pemba for the ids, then query by
-// these. docs/my-documents.md says when that is enough.
+// these. docs/build/lists.md says when that is enough.
 package main
 
 import (

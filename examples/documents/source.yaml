@@ -1,4 +1,4 @@
-# Each row of shares is a relationship. See docs/postgres-source.md.
+# Each row of shares is a relationship. See docs/build/source-from-postgresql.md.
 name: app
 rules:
   - gives: document#viewer@user

@@ -1,4 +1,4 @@
-# Attributes (ABAC). See docs/modelling.md.
+# Attributes (ABAC). See docs/model/patterns.md.
 schema: |-
   definition user {}
 

@@ -1,4 +1,4 @@
-# Bans and deny lists. See docs/modelling.md.
+# Bans and deny lists. See docs/model/patterns.md.
 schema: |-
   definition user {}
 

@@ -1,4 +1,4 @@
-# Custom roles. See docs/modelling.md.
+# Custom roles. See docs/model/patterns.md.
 schema: |-
   definition user {}
 

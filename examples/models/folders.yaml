@@ -1,4 +1,4 @@
-# Folders and inheritance. See docs/modelling.md.
+# Folders and inheritance. See docs/model/patterns.md.
 schema: |-
   definition user {}
 

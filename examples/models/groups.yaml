@@ -1,4 +1,4 @@
-# Groups and teams. See docs/modelling.md.
+# Groups and teams. See docs/model/patterns.md.
 schema: |-
   definition user {}
 

@@ -1,4 +1,4 @@
-# Multi-tenancy. See docs/modelling.md.
+# Multi-tenancy. See docs/model/patterns.md.
 schema: |-
   use constraint
 

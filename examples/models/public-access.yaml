@@ -1,4 +1,4 @@
-# Public access. See docs/modelling.md.
+# Public access. See docs/model/patterns.md.
 schema: |-
   definition user {}
 

@@ -1,4 +1,4 @@
-# Roles (RBAC). See docs/modelling.md.
+# Roles (RBAC). See docs/model/patterns.md.
 schema: |-
   definition user {}
 

@@ -1,4 +1,4 @@
-# Company, subscription, model, diagram. See docs/modelling.md.
+# Company, subscription, model, diagram. See docs/model/patterns.md.
 schema: |-
   use expiration
 

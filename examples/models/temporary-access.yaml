@@ -1,4 +1,4 @@
-# Temporary access. See docs/modelling.md.
+# Temporary access. See docs/model/patterns.md.
 schema: |-
   use expiration
 

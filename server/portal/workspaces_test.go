@@ -407,7 +407,7 @@ func TestInheritedAccess(t *testing.T) {
 }
 
 func TestDocumentedRolesThatRename(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/portal.md")
+	manual, err := os.ReadFile("../../docs/portal/overview.md")
 	done(t, err)
 	o := newOffice(t)
 	w := o.workspace("ada", "acme-modeler")

@@ -1,5 +1,5 @@
 // Package ossync keeps the rows of permission sets in OpenSearch, so that searches are
-// filtered by permission. docs/opensearch.md is the manual.
+// filtered by permission. docs/build/sync-to-opensearch.md is the manual.
 //
 // Each document of the application gets a field per followed permission, with the sets and
 // subjects that have it. A separate index lists the sets of each subject, and a terms lookup

@@ -1,5 +1,5 @@
 // Package pgsync keeps the rows of permission sets in tables of a PostgreSQL database,
-// so that applications join them. docs/postgresql.md has the functions and the query.
+// so that applications join them. docs/build/sync-to-postgresql.md has the functions and the query.
 //
 // The members of sets that others link to are in one table. Each followed permission has
 // a table of its own, with what is in it: other sets, and single subjects, which count

@@ -61,7 +61,7 @@ persistence:
   # Allow growing onto volume claims that an earlier scale-down left behind.
   reuseClaims: false
 
-# Continuous backup: see docs/backups.md.
+# Continuous backup: see docs/operate/backups.md.
 backup:
   # s3://BUCKET/PREFIX, or the path at which existingClaim is mounted. Empty: no backups.
   to: ""
@@ -76,7 +76,7 @@ backup:
   retention: 168h
 
 # A Job that runs one command on the volume of a stopped pod, for a restore or a recovery.
-# Only for `helm template`: see "Restore" in deploy/README.md.
+# Only for `helm template`: see "Restore" in docs/operate/kubernetes.md.
 maintenance:
   # Arguments of pemba, without --data-dir.
   args: []
@@ -137,7 +137,7 @@ service:
   annotations: {}
   loadBalancerSourceRanges: []
 
-# For the HTTP port. docs/proxies.md says what the controller must allow.
+# For the HTTP port. docs/operate/clusters.md says what the controller must allow.
 ingress:
   enabled: false
   className: ""
@@ -180,7 +180,7 @@ networkPolicy:
           kubernetes.io/metadata.name: monitoring
 
 # Deployments of `pemba sync`, by name. Each has args, an existingSecret with its environment,
-# and optionally replicas, resources, volumes and volumeMounts. See deploy/README.md.
+# and optionally replicas, resources, volumes and volumeMounts. See docs/operate/kubernetes.md.
 sync: {}
 
 # Deployments of `pemba source follow`, by source name. As for sync, but args is optional.

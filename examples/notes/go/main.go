@@ -1,4 +1,4 @@
-// This program is the notes service of docs/first-application.md.
+// This program is the notes service of docs/start/first-application.md.
 package main
 
 import (

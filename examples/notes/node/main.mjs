@@ -1,4 +1,4 @@
-// The notes service of docs/first-application.md.
+// The notes service of docs/start/first-application.md.
 import { connect } from "@pemba-authz/pemba/client";
 
 import { createApp } from "./app.mjs";

@@ -12,7 +12,7 @@ func LSPCommand(a *cli.App) *cobra.Command {
 		Use:   "lsp",
 		Short: "Run the language server: diagnostics, completion, definitions, renaming and formatting",
 		Long: `Serves the Language Server Protocol on stdin and stdout, for schemas (*.zed) and
-validation files (*.yaml). Editors start it; see docs/editors.md.`,
+validation files (*.yaml). Editors start it; see docs/model/testing.md.`,
 		Args: cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return lsp.Serve(c.Context(), lsp.Config{Version: cli.BuildVersion().Version, NewSuite: cli.NewSuite}, a.Stdin, a.Stdout)

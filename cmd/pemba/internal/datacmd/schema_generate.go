@@ -16,7 +16,7 @@ func schemaGenerateCommand(a *cli.App) *cobra.Command {
 		Short: "Generate typed names for Go or TypeScript",
 		Long: `Prints declarations for the Go or TypeScript client, so that a misspelt permission or a wrong
 subject type is a compile error. FILE is a schema or a validation file. The command works
-offline, and its output is deterministic. See docs/typed-names.md.`,
+offline, and its output is deterministic. See docs/build/clients.md.`,
 		Example: "  pemba schema generate schema.zed --lang go > authz/authz.go\n  pemba schema generate schema.zed --lang ts > schema.ts",
 		Args:    cli.ExactArgs(1, "FILE or -"),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -180,7 +180,7 @@ func recoverWarning(dir string, found *replica.Inspection) string {
 		last += ", of " + found.LastTime.UTC().Format(time.RFC3339)
 	}
 	if found.Rival > 0 {
-		line("%s, but a newer entry does not include the writes of another history: compare exports of the directories (docs/histories.md), and repeat the missing writes and deletions.", last)
+		line("%s, but a newer entry does not include the writes of another history: compare exports of the directories (docs/operate/runbook.md), and repeat the missing writes and deletions.", last)
 	} else {
 		line("%s: compare the others, and recover the newest (by term, then by entry).", last)
 	}

@@ -44,7 +44,7 @@ and changes; write may also change relationships; admin may also change the
 schema.
 
 --types, --writes, --stores and --documents give the key a scope. A scoped key cannot
-use the console, the portal, backups or cluster commands. See docs/scoped-keys.md.`,
+use the console, the portal, backups or cluster commands. See docs/operate/keys.md.`,
 		Example: "  pemba key create portal --role write\n  pemba key create ci -o json\n  pemba key create billing --role write --types 'billing/*,user' --writes 'billing/*' --rate 2000",
 		Args:    cli.ExactArgs(1, "NAME"),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -20,7 +20,7 @@ import (
 // The commands, flags and variables of SpiceDB and OpenFGA are answered with Pemba's. Values
 // are never printed: they include keys and database passwords.
 
-const foreignGuide = "docs/migrating-settings.md"
+const foreignGuide = "docs/migrate/from-spicedb.md"
 
 // acceptSpiceDBFlags declares flags that test libraries pass and that need no action. They
 // are persistent, which keeps them out of the settings and their variables.

@@ -1,7 +1,7 @@
 package servecmd
 
 // foreignServer lists the settings of another server. TestForeignGuide compares the lists
-// with docs/migrating-settings.md.
+// with docs/migrate/from-spicedb.md.
 type foreignServer struct {
 	prefix   string           // of its variables
 	same     string           // flags that Pemba has under the same name
@@ -41,7 +41,7 @@ var spiceDBServer = foreignServer{
 		{"metrics-enabled", "metrics are always served, at --metrics-addr"},
 		{"metrics-tls-* pprof-*", "metrics and profiles are served in plain text, at --metrics-addr"},
 		{"max-lookup-resources-limit max-read-relationships-limit max-delete-relationships-limit", "use --max-page-size"},
-		{"max-relationship-context-size", "the limit is fixed, because all members must agree on it: see docs/limits.md"},
+		{"max-relationship-context-size", "the limit is fixed, because all members must agree on it: see docs/reference/limits.md"},
 		{"streaming-api-response-delay-timeout", "use --stream-idle-timeout"},
 		{"enable-memory-protection-middleware", "use --memory-limit"},
 		{"dispatch-max-depth", "use --max-depth"},

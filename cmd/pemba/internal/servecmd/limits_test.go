@@ -16,9 +16,9 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// TestStatedLimits holds the tables of docs/limits.md against the program.
+// TestStatedLimits holds the tables of docs/reference/limits.md against the program.
 func TestStatedLimits(t *testing.T) {
-	text, err := os.ReadFile("../../../../docs/limits.md")
+	text, err := os.ReadFile("../../../../docs/reference/limits.md")
 	if err != nil {
 		t.Fatal(err)
 	}

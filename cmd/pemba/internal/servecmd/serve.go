@@ -39,7 +39,7 @@ loopback address (--peer-cert, --peer-key, --peer-ca).
 Limits without a flag: 8 MiB for a body over HTTP (512 MiB for a bulk import), 10,000
 checks in a bulk check, 64,000 bytes of stored caveat context, 65,000 bytes of transaction
 metadata, 1,024 bytes for an object id, and half of the open file
-limit (ulimit -n) as connections. docs/limits.md lists them all.`,
+limit (ulimit -n) as connections. docs/reference/limits.md lists them all.`,
 		Example: "  pemba serve\n  pemba serve --in-memory\n  pemba serve --data-dir /var/lib/pemba --grpc-preshared-key \"$KEY\" --grpc-addr :50051 --tls-cert tls.crt --tls-key tls.key\n" +
 			"  pemba serve --data-dir /var/lib/pemba --key-file keys --raft-addr 10.0.0.1:7000 --bootstrap-expect 3 --join 10.0.0.2:7000,10.0.0.3:7000 --peer-cert peer.crt --peer-key peer.key --peer-ca ca.crt",
 		Args: cli.ExactArgs(0, ""),

@@ -11,7 +11,7 @@ export const operations = {
     reading: 'Reading the state of the cluster',
     notServing: (why: string) => `This node is not healthy: ${why}.`,
     noLeader: 'No leader is known.',
-    withoutLeader: 'Nothing can be written until a majority of the voters reach each other. What is below may be out of date. Start the voters that are not reachable, or their network; docs/runbook.md says what to do when they are permanently lost.',
+    withoutLeader: 'Nothing can be written until a majority of the voters reach each other. What is below may be out of date. Start the voters that are not reachable, or their network; docs/operate/runbook.md says what to do when they are permanently lost.',
     stale: 'The state could not be read again. What is below is the last that is known.',
     leader: (name: string) => `Leader ${name}.`,
     started: 'The leader started',
