@@ -15,7 +15,7 @@ func TestDocsArchitecture(t *testing.T) {
 	paths := regexp.MustCompile("`((?:client|cmd|console|embedded|engine|examples|internal|pembatest|schema|server)(?:/[^` ]+)?)`")
 	var mapped []string
 	for _, page := range []string{"architecture.md", "design.md"} {
-		text, err := os.ReadFile("../../docs/" + page)
+		text, err := os.ReadFile("../../docs/internals/" + page)
 		if err != nil {
 			t.Fatal(err)
 		}
