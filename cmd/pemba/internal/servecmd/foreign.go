@@ -20,8 +20,6 @@ import (
 // The commands, flags and variables of SpiceDB and OpenFGA are answered with Pemba's. Values
 // are never printed: they include keys and database passwords.
 
-const foreignGuide = "docs/migrate/from-spicedb.md"
-
 // acceptSpiceDBFlags declares flags that test libraries pass and that need no action. They
 // are persistent, which keeps them out of the settings and their variables.
 func acceptSpiceDBFlags(c *cobra.Command) {
@@ -65,6 +63,21 @@ func foreignAdvice(name string) string {
 	return ""
 }
 
+// foreignGuides names the guide of the server that a command and its flags belong to, or both
+// guides if that is ambiguous.
+func foreignGuides(command string, flags []string) string {
+	hasAll := func(p foreignServer) bool {
+		return !slices.ContainsFunc(flags, func(name string) bool { return p.advice(name) == "" })
+	}
+	switch s, o := hasAll(spiceDBServer), hasAll(openFGAServer); {
+	case command == "run" || o && !s:
+		return openFGAServer.guide
+	case command == "datastore" || s && !o:
+		return spiceDBServer.guide
+	}
+	return spiceDBServer.guide + " or " + openFGAServer.guide
+}
+
 // WithForeignAdvice adds Pemba's equivalents to the error for a command line of another
 // server, all at once.
 func WithForeignAdvice(err error, c *cobra.Command, args []string) error {
@@ -73,7 +86,7 @@ func WithForeignAdvice(err error, c *cobra.Command, args []string) error {
 	}
 	switch {
 	case args[0] == "migrate" || args[0] == "datastore":
-		return cli.Usagef("pemba has no command %q: pemba serve maintains its own storage, so remove this step; pemba import copies the data of SpiceDB or OpenFGA (see %s)", args[0], foreignGuide)
+		return cli.Usagef("pemba has no command %q: pemba serve maintains its own storage, so remove this step; pemba import copies the data of SpiceDB or OpenFGA (see %s)", args[0], foreignGuides(args[0], nil))
 	case args[0] == "run":
 		err = errors.New(`pemba has no command "run": OpenFGA's run is pemba serve`)
 	case c.Name() != "serve" && c.Name() != "serve-testing" || !cli.Is[*pflag.NotExistError](err):
@@ -81,17 +94,19 @@ func WithForeignAdvice(err error, c *cobra.Command, args []string) error {
 	}
 	serve, _, _ := c.Root().Find([]string{"serve"})
 	var lines strings.Builder
+	var names []string
 	for _, arg := range args {
 		flag, _, _ := strings.Cut(arg, "=")
 		name, ok := strings.CutPrefix(flag, "--")
 		if advice := foreignAdvice(name); ok && advice != "" && serve.Flag(name) == nil && c.Flag(name) == nil {
 			fmt.Fprintf(&lines, "\n  %s: %s%s", flag, advice, onlyInServe(c, advice))
+			names = append(names, name)
 		}
 	}
 	if lines.Len() == 0 {
 		return cli.Usagef("%w", err)
 	}
-	return cli.Usagef("%w%s\n%s lists all equivalents", err, lines.String(), foreignGuide)
+	return cli.Usagef("%w%s\n%s lists all equivalents", err, lines.String(), foreignGuides(args[0], names))
 }
 
 var advisedFlag = regexp.MustCompile(`--([a-z-]+)`)
@@ -128,7 +143,7 @@ func warnOfForeignSettings(log *slog.Logger, c *cobra.Command, environ []string)
 			if m := advisedFlag.FindStringSubmatch(advice); m != nil {
 				advice = strings.Replace(advice, m[0], m[0]+" ("+variable(m[1])+")", 1)
 			}
-			log.Warn(name+" is ignored: "+advice+onlyInServe(c, advice), "see", foreignGuide)
+			log.Warn(name+" is ignored: "+advice+onlyInServe(c, advice), "see", p.guide)
 		}
 	}
 }

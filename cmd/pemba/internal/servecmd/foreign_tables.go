@@ -1,8 +1,9 @@
 package servecmd
 
 // foreignServer lists the settings of another server. TestForeignGuide compares the lists
-// with docs/migrate/from-spicedb.md.
+// with its guide.
 type foreignServer struct {
+	guide    string           // the page that lists them
 	prefix   string           // of its variables
 	same     string           // flags that Pemba has under the same name
 	settings []foreignSetting // the first match counts
@@ -17,6 +18,7 @@ type foreignSetting struct {
 const unneeded = "remove it: Pemba needs no such setting"
 
 var spiceDBServer = foreignServer{
+	guide:  "docs/migrate/from-spicedb.md",
 	prefix: "SPICEDB_",
 	same: "grpc-addr http-addr metrics-addr grpc-preshared-key log-level log-format max-caveat-context-size max-bulk-export-relationships-limit " +
 		"mismatch-zed-token-behavior write-relationships-max-updates-per-call update-relationships-max-preconditions-per-call " +
@@ -58,6 +60,7 @@ var spiceDBServer = foreignServer{
 }
 
 var openFGAServer = foreignServer{
+	guide:  "docs/migrate/from-openfga.md",
 	prefix: "OPENFGA_",
 	same:   "grpc-addr http-addr metrics-addr log-level log-format request-timeout",
 	settings: []foreignSetting{
@@ -70,7 +73,7 @@ var openFGAServer = foreignServer{
 		{"authn-oidc-issuer-aliases", "use --oidc-issuer-alias"},
 		{"authn-oidc-audience", "use --oidc-audience, with --oidc-role-claim aud and --oidc-role AUDIENCE=admin"},
 		{"authn-oidc-subjects", "use --oidc-role-claim with sub in place of aud, and --oidc-role SUBJECT=admin for each"},
-		{"access-control-* authn-oidc-client-id-claims", "use the roles of --key-file or --oidc-role, which apply to all stores"},
+		{"access-control-* authn-oidc-client-id-claims", "use the roles of --key-file or --oidc-role; the option stores= limits a key to some stores"},
 		{"grpc-tls-enabled grpc-tls-cert http-tls-enabled http-tls-cert", "use --tls-cert, for both gRPC and HTTP"},
 		{"grpc-tls-key http-tls-key", "use --tls-key"},
 		{"http-enabled", "HTTP is always served, at --http-addr"},

@@ -8,21 +8,21 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 )
 
-// TestForeignGuide checks that the guide has every row of the tables, and that no row is
+// TestForeignGuide checks that each guide has every row of its table, and that no row is
 // hidden by an earlier one. TestCommandsExist then checks the flags that they advise.
 func TestForeignGuide(t *testing.T) {
-	page, err := os.ReadFile("../../../../" + foreignGuide)
-	if err != nil {
-		t.Fatal(err)
-	}
-	guide := strings.ReplaceAll(string(page), "`", "")
 	a := &cli.App{}
 	serving, mock := Command(a), TestingCommand(a)
 	a.SetRoot(cli.Group("pemba", "", "", serving, mock))
 	for _, p := range []foreignServer{spiceDBServer, openFGAServer} {
+		page, err := os.ReadFile("../../../../" + p.guide)
+		if err != nil {
+			t.Fatal(err)
+		}
+		guide := strings.ReplaceAll(string(page), "`", "")
 		for _, s := range append([]foreignSetting{{p.same, "the same flag"}}, p.settings...) {
 			if row := "| " + strings.ReplaceAll(s.names, " ", ", ") + " | " + s.advice + " |"; !strings.Contains(guide, row) {
-				t.Errorf("%s lacks %s", foreignGuide, row)
+				t.Errorf("%s lacks %s", p.guide, row)
 			}
 		}
 		for _, s := range p.settings {
@@ -36,6 +36,23 @@ func TestForeignGuide(t *testing.T) {
 			if serving.Flag(name) == nil && mock.Flag(name) == nil {
 				t.Errorf("there is no flag --%s", name)
 			}
+		}
+	}
+}
+
+func TestForeignGuideChoice(t *testing.T) {
+	spiceDB, openFGA := spiceDBServer.guide, openFGAServer.guide
+	for line, want := range map[string]string{
+		"serve datastore-engine grpc-tls-cert-path": spiceDB,
+		"serve datastore-engine authn-method":       openFGA,
+
+		"run datastore-engine": openFGA,
+		"datastore":            spiceDB,
+		"migrate":              spiceDB + " or " + openFGA,
+	} {
+		words := strings.Fields(line)
+		if got := foreignGuides(words[0], words[1:]); got != want {
+			t.Errorf("%s: %q, want %q", line, got, want)
 		}
 	}
 }
