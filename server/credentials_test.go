@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -13,7 +14,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
-// credential is a column of the tables in docs/portal/sign-in.md.
+// credential is a row of the table in docs/portal/sign-in.md.
 type credential string
 
 const (
@@ -39,8 +40,8 @@ const (
 type credentialSet = []credential
 
 var (
-	portalColumns = credentialSet{credSession, credTicket, credLink, credMachine, credCode, credAccess, credRefresh, credScim, credInvitation}
-	apiColumns    = credentialSet{credKey, credKeySession, credJWT, keyStream, jwtStream, sessionStream, machineStream}
+	portalCreds = credentialSet{credSession, credTicket, credLink, credMachine, credCode, credAccess, credRefresh, credScim, credInvitation}
+	apiCreds    = credentialSet{credKey, credKeySession, credJWT, keyStream, jwtStream, sessionStream, machineStream}
 
 	keyCreds       = credentialSet{credKey, credKeySession, keyStream}
 	serviceCreds   = credentialSet{credCode, credAccess, credRefresh}
@@ -51,103 +52,89 @@ var (
 	userCreds      = slices.Concat(signInCreds, machineCreds, delegatedCreds)
 )
 
-// Why a credential stays: the numbers of the notes in docs/portal/sign-in.md.
-const (
-	staysUnrelated = iota + 1
-	staysForScripts
-	staysWithRole
-	staysWithLess
-	staysRestricted
-	staysUnsigned
-)
-
-type stayReasons = map[int]credentialSet
-
-// credentialEvent is a row of the tables.
+// credentialEvent ends some credentials, and must leave all others valid.
 type credentialEvent struct {
 	name   string
 	ends   credentialSet
-	stays  stayReasons // all others: staysUnrelated
+	phrase string // a regular expression for the event in the manual's column "ends when"
 	happen func(w *credentialWorld)
 }
 
 const changedPassword = "quite another Phrase 12"
 
-var afterReset = stayReasons{staysForScripts: machineCreds, staysWithRole: delegatedCreds}
-
 var credentialEvents = []credentialEvent{
-	{"key removed", keyCreds, nil, func(w *credentialWorld) { w.writeKey(w.T, "") }},
-	{"key's role too low for the call", keyCreds, nil, func(w *credentialWorld) {
+	{"key removed", keyCreds, "its line is removed", func(w *credentialWorld) { w.writeKey(w.T, "") }},
+	{"key's role too low for the call", keyCreds, "role no longer suffices", func(w *credentialWorld) {
 		w.writeKey(w.T, strings.Replace(w.keyLine, " read ", " check ", 1))
 	}},
-	{"sign-out", sessionCreds, nil, func(w *credentialWorld) { w.post(w.held[credSession], "session/end") }},
-	{"user ends other sessions", signInCreds, afterReset, func(w *credentialWorld) { w.post(w.device, "me/sessions/end") }},
-	{"administrator ends all sessions", slices.Concat(signInCreds, machineCreds), stayReasons{staysWithRole: delegatedCreds}, func(w *credentialWorld) {
+	{"sign-out", sessionCreds, "signs out", func(w *credentialWorld) { w.post(w.held[credSession], "session/end") }},
+	{"user ends other sessions", signInCreds, "ends their other sessions", func(w *credentialWorld) { w.post(w.device, "me/sessions/end") }},
+	{"administrator ends all sessions", slices.Concat(signInCreds, machineCreds), "ends all sessions", func(w *credentialWorld) {
 		w.post(w.ada, "users/"+w.bob+"/sessions/end")
 	}},
-	{"machine token revoked", machineCreds, nil, func(w *credentialWorld) { w.do(w.device, http.MethodDelete, "me/tokens/"+w.tokenID, "") }},
-	{"SCIM token revoked", credentialSet{credScim}, nil, func(w *credentialWorld) { w.do(w.ada, http.MethodDelete, "scim-tokens/"+w.scimID, "") }},
-	{"access token revoked", credentialSet{credAccess}, nil, func(w *credentialWorld) {
+	{"machine token revoked", machineCreds, "machine token is revoked", func(w *credentialWorld) { w.do(w.device, http.MethodDelete, "me/tokens/"+w.tokenID, "") }},
+	{"SCIM token revoked", credentialSet{credScim}, "SCIM token is revoked", func(w *credentialWorld) { w.do(w.ada, http.MethodDelete, "scim-tokens/"+w.scimID, "") }},
+	{"access token revoked", credentialSet{credAccess}, "access token is revoked", func(w *credentialWorld) {
 		w.oauth(w.leader, "revoke", url.Values{"token": {w.held[credAccess]}})
 	}},
-	{"refresh token revoked", credentialSet{credAccess, credRefresh}, nil, func(w *credentialWorld) {
+	{"refresh token revoked", credentialSet{credAccess, credRefresh}, "refresh token is revoked", func(w *credentialWorld) {
 		w.oauth(w.leader, "revoke", url.Values{"token": {w.held[credRefresh]}})
 	}},
-	{"client deleted", serviceCreds, nil, func(w *credentialWorld) { w.do(w.ada, http.MethodDelete, "clients/"+w.client, "") }},
-	{"signing keys replaced", credentialSet{credAccess}, stayReasons{staysUnsigned: {credCode, credRefresh}}, func(w *credentialWorld) {
+	{"client deleted", serviceCreds, "client is deleted", func(w *credentialWorld) { w.do(w.ada, http.MethodDelete, "clients/"+w.client, "") }},
+	{"signing keys replaced", credentialSet{credAccess}, "signing keys are replaced", func(w *credentialWorld) {
 		w.post(operatorKey, "operator/signing-keys/replace")
 	}},
-	{"password changed", signInCreds, afterReset, func(w *credentialWorld) {
+	{"password changed", signInCreds, "password changes", func(w *credentialWorld) {
 		w.post(w.device, "me/password", "present", adasPassword, "password", changedPassword)
 		w.do(w.device, http.MethodGet, "me", "")
 	}},
-	{"password reset", signInCreds, afterReset, func(w *credentialWorld) {
+	{"password reset", signInCreds, "password changes", func(w *credentialWorld) {
 		w.post("", "links/redeem", "token", w.held[credLink], "password", changedPassword)
 	}},
-	{"password reset, revoking tokens", slices.Concat(signInCreds, machineCreds), stayReasons{staysWithRole: delegatedCreds}, func(w *credentialWorld) {
+	{"password reset, revoking tokens", slices.Concat(signInCreds, machineCreds), "password changes|--revoke-tokens", func(w *credentialWorld) {
 		w.do("", http.MethodPost, "links/redeem", fmt.Sprintf(`{"token": %q, "password": %q, "revokeTokens": true}`, w.held[credLink], changedPassword))
 	}},
-	{"second factor changed", credentialSet{credTicket}, nil, func(w *credentialWorld) { w.addFactor() }},
-	{"second factor reset", signInCreds, afterReset, func(w *credentialWorld) { w.post(w.ada, "users/"+w.bob+"/factors/reset") }},
-	{"recovery by an operator", userCreds, nil, func(w *credentialWorld) {
+	{"second factor changed", credentialSet{credTicket}, "factor is reset or changed", func(w *credentialWorld) { w.addFactor() }},
+	{"second factor reset", signInCreds, "factor is reset", func(w *credentialWorld) { w.post(w.ada, "users/"+w.bob+"/factors/reset") }},
+	{"recovery by an operator", userCreds, "recovered", func(w *credentialWorld) {
 		w.post(operatorKey, "operator/companies/"+w.company+"/recover", "email", w.email)
 	}},
-	{"address changed", credentialSet{credLink}, nil, func(w *credentialWorld) {
+	{"address changed", credentialSet{credLink}, "address changes", func(w *credentialWorld) {
 		w.do(w.ada, http.MethodPatch, "users/"+w.bob, asJSON(w.T, "email", "ro"+w.email))
 	}},
-	{"operator or observer role removed", credentialSet{sessionStream, machineStream}, stayReasons{staysWithLess: {credSession, credMachine}}, func(w *credentialWorld) {
+	{"operator or observer role removed", credentialSet{sessionStream, machineStream}, "operator or observer role", func(w *credentialWorld) {
 		w.post(operatorKey, "operator/operators", "email", w.email)
 	}},
-	{"administrator role removed, even if restored", delegatedCreds, stayReasons{staysWithLess: {credSession, credMachine, credAccess}}, func(w *credentialWorld) {
+	{"administrator role removed, even if restored", delegatedCreds, "administrator role", func(w *credentialWorld) {
 		w.do(w.ada, http.MethodDelete, "administrators/"+w.bob, "")
 		w.post(w.ada, "administrators", "userId", w.bob)
 	}},
-	{"administrator role and service access removed", slices.Concat(serviceCreds, delegatedCreds), stayReasons{staysWithLess: {credSession, credMachine}}, func(w *credentialWorld) {
+	{"administrator role and service access removed", slices.Concat(serviceCreds, delegatedCreds), "administrator role|access to the service", func(w *credentialWorld) {
 		w.do(w.ada, http.MethodDelete, "administrators/"+w.bob, "")
 		w.do(w.ada, http.MethodPost, "subscriptions/"+w.company+"-modeler/users:remove", fmt.Sprintf(`{"member": {"user": %q}}`, w.bob))
 	}},
-	{"deactivated, even if reactivated", userCreds, nil, func(w *credentialWorld) {
+	{"deactivated, even if reactivated", userCreds, "deactivated", func(w *credentialWorld) {
 		w.post(w.ada, "users/"+w.bob+"/deactivate")
 		w.post(w.ada, "users/"+w.bob+"/activate")
 	}},
-	{"deactivated by SCIM", userCreds, nil, func(w *credentialWorld) {
+	{"deactivated by SCIM", userCreds, "deactivated", func(w *credentialWorld) {
 		w.do(w.held[credScim], http.MethodPatch, "/scim/v2/Users/"+w.bob,
 			`{"schemas": ["urn:ietf:params:scim:api:messages:2.0:PatchOp"], "Operations": [{"op": "replace", "path": "active", "value": false}]}`)
 	}},
-	{"deleted by SCIM", userCreds, nil, func(w *credentialWorld) { w.do(w.held[credScim], http.MethodDelete, "/scim/v2/Users/"+w.bob, "") }},
-	{"second factor required, but not presented", serviceCreds, stayReasons{staysRestricted: {credSession, sessionStream, credMachine, machineStream}, staysWithRole: delegatedCreds}, func(w *credentialWorld) {
+	{"deleted by SCIM", userCreds, "deleted or recovered", func(w *credentialWorld) { w.do(w.held[credScim], http.MethodDelete, "/scim/v2/Users/"+w.bob, "") }},
+	{"second factor required, but not presented", serviceCreds, "required second factor", func(w *credentialWorld) {
 		w.setPolicy("secondFactor", true)
 		if w.authorize(w.held[credSession]) != "" || w.authorize(w.device) == "" {
 			w.Error("exactly the session with a second factor should enter a service")
 		}
 	}},
-	{"idle beyond a lowered timeout, even if raised again", sessionCreds, nil, func(w *credentialWorld) {
+	{"idle beyond a lowered timeout, even if raised again", sessionCreds, "idle too long", func(w *credentialWorld) {
 		w.pass(6 * time.Minute)
 		w.ada = w.session("session", "email", "ada@"+w.company+".example", "password", adasPassword)
 		w.setPolicy("idleMinutes", 5)
 		w.setPolicy("idleMinutes", 60)
 	}},
-	{"lifetime over", slices.Concat(signInCreds, apiColumns, credentialSet{credMachine, credInvitation}), stayReasons{staysWithRole: {credScim}}, func(w *credentialWorld) {
+	{"lifetime over", slices.Concat(signInCreds, apiCreds, credentialSet{credMachine, credInvitation}), "it expires", func(w *credentialWorld) {
 		w.pass(366 * 24 * time.Hour)
 	}},
 }
@@ -161,9 +148,9 @@ func TestCredentials(t *testing.T) {
 		t.Run(event.name, func(t *testing.T) {
 			w := cluster.world(t, fmt.Sprintf("company%d", i))
 			event.happen(w)
-			for _, c := range slices.Concat(portalColumns, apiColumns) {
+			for _, c := range slices.Concat(portalCreds, apiCreds) {
 				ends := slices.Contains(event.ends, c)
-				if ends && slices.Contains(apiColumns, c) {
+				if ends && slices.Contains(apiCreds, c) {
 					testenv.Eventually(t, "the "+string(c)+" ends", func() bool { return !w.works(c) })
 				} else if works := w.works(c); works == ends {
 					t.Errorf("%s: works = %t, want %t", c, works, !ends)
@@ -173,43 +160,27 @@ func TestCredentials(t *testing.T) {
 	}
 }
 
-// credentialTable renders some columns as Markdown. ends is the text for what ends.
-func credentialTable(columns credentialSet, ends string) string {
-	var b strings.Builder
-	b.WriteString("| event |")
-	for _, c := range columns {
-		b.WriteString(" " + string(c) + " |")
-	}
-	b.WriteString("\n|---|" + strings.Repeat("---|", len(columns)) + "\n")
-	for _, event := range credentialEvents {
-		b.WriteString("| " + event.name + " |")
-		for _, c := range columns {
-			why := staysUnrelated
-			for reason, all := range event.stays {
-				if slices.Contains(all, c) {
-					why = reason
-				}
-			}
-			cell := fmt.Sprintf("stays (%d)", why)
-			if slices.Contains(event.ends, c) {
-				cell = "**" + ends + "**"
-			}
-			b.WriteString(" " + cell + " |")
-		}
-		b.WriteString("\n")
-	}
-	return b.String()
-}
-
-// TestCredentialsAreDocumented keeps the documentation equal to what TestCredentials checks.
+// TestCredentialsAreDocumented requires each credential's row to name exactly the events that
+// end it in TestCredentials, directly or by a phrase such as "its session ends".
 func TestCredentialsAreDocumented(t *testing.T) {
 	page, err := os.ReadFile("../docs/portal/sign-in.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, table := range []string{credentialTable(portalColumns, "ends at once"), credentialTable(apiColumns, "ends within 2 s")} {
-		if !strings.Contains(string(page), "\n\n"+table+"\n") {
-			t.Errorf("docs/portal/sign-in.md should contain this table:\n%s", table)
+	for _, c := range slices.Concat(portalCreds, apiCreds) {
+		row := regexp.MustCompile(`(?m)^\| \*\*` + string(c) + `\*\*.*\| (.+) \|`).FindStringSubmatch(string(page))
+		if row == nil {
+			t.Errorf("docs/portal/sign-in.md has no row for the %s", c)
+			continue
+		}
+		endsWith := func(parent credential) bool {
+			return parent != c && strings.Contains(row[1], "its "+string(parent)+" ends")
+		}
+		for _, event := range credentialEvents {
+			stated := regexp.MustCompile(event.phrase).MatchString(row[1]) || slices.ContainsFunc(event.ends, endsWith)
+			if ends := slices.Contains(event.ends, c); stated != ends {
+				t.Errorf("%s, %s: ends = %t, but docs/portal/sign-in.md says %q", c, event.name, ends, row[1])
+			}
 		}
 	}
 }

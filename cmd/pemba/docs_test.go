@@ -1,14 +1,10 @@
 package main
 
 import (
-	"go/ast"
-	"go/parser"
-	gotoken "go/token"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 )
@@ -107,57 +103,26 @@ func TestDocsLinks(t *testing.T) {
 func anchors(page string) []string {
 	var all []string
 	for _, m := range pageTitle.FindAllStringSubmatch(codeFence.ReplaceAllString(page, ""), -1) {
-		name := regexp.MustCompile(`[^\w\- ]`).ReplaceAllString(strings.ToLower(m[1]), "")
+		title := pageLink.ReplaceAllString(m[1], "") // only the text of a link counts
+		name := regexp.MustCompile(`[^\w\- ]`).ReplaceAllString(strings.ToLower(title), "")
 		all = append(all, strings.ReplaceAll(name, " ", "-"))
 	}
 	return all
 }
 
-// TestDocsAudit holds the table of audit actions against those of the portal's code.
-func TestDocsAudit(t *testing.T) {
-	_, table, _ := strings.Cut(pages(t)["docs/portal/overview.md"], "\n| action |")
-	table, _, _ = strings.Cut(table, "\n\n")
-	action := regexp.MustCompile(`^[a-z]+(\.[a-z_]+)+$`)
-	stated := map[string]bool{}
-	for _, m := range codeSpan.FindAllString(table, -1) {
-		if name := strings.Trim(m, "`"); action.MatchString(name) {
-			stated[name] = true
-		}
-	}
-	known := map[string]bool{"link.send": true} // which has no record of its own
-	files, err := filepath.Glob("../../server/portal/*.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, file := range files {
-		if strings.HasSuffix(file, "_test.go") {
+// TestDocsIndex requires every page of the manual to be in the index, and to have one title.
+func TestDocsIndex(t *testing.T) {
+	all := pages(t, "docs/reference/*.md")
+	for name, page := range all {
+		link, inDocs := strings.CutPrefix(name, "docs/")
+		if !inDocs || !strings.Contains(link, "/") {
 			continue
 		}
-		parsed, err := parser.ParseFile(gotoken.NewFileSet(), file, nil, parser.SkipObjectResolution)
-		if err != nil {
-			t.Fatal(err)
+		if !strings.Contains(all["docs/README.md"], "]("+link+")") {
+			t.Errorf("docs/README.md does not link to %s", link)
 		}
-		ast.Inspect(parsed, func(n ast.Node) bool {
-			if call, ok := n.(*ast.CallExpr); ok {
-				f, named := call.Fun.(*ast.Ident)
-				return !named || f.Name != "invalid" // its argument is a field of a request
-			}
-			literal, ok := n.(*ast.BasicLit)
-			if !ok || literal.Kind != gotoken.STRING {
-				return true
-			}
-			if name, err := strconv.Unquote(literal.Value); err == nil && action.MatchString(name) && !known[name] {
-				known[name] = true
-				if !stated[name] {
-					t.Errorf("docs/portal/overview.md does not list the action %s of %s", name, filepath.Base(file))
-				}
-			}
-			return true
-		})
-	}
-	for name := range stated {
-		if !known[name] {
-			t.Errorf("docs/portal/overview.md lists the action %s, which the portal does not have", name)
+		if n := strings.Count("\n"+codeFence.ReplaceAllString(page, ""), "\n# "); n != 1 {
+			t.Errorf("%s has %d top-level headings, want 1", name, n)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func TestStatedLimits(t *testing.T) {
 	moved, held := 0, 0
 	for line := range strings.Lines(string(text)) {
 		cells := strings.Split(line, "|")
-		if len(cells) != 6 || strings.HasPrefix(line, "|---") || strings.HasPrefix(line, "| what") {
+		if len(cells) < 4 || strings.HasPrefix(line, "|---") || strings.HasPrefix(line, "| what") {
 			continue
 		}
 		what, stated := strings.TrimSpace(cells[1]), plainLimit(cells[2])
