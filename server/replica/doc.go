@@ -23,8 +23,8 @@
 //     the machine keeps in memory.
 //   - read*.go chooses the revision of a read, and token.go names revisions to clients.
 //     staleness.go knows how old the state of this member may be.
-//   - log_*.go is the log on disk, snapshots.go its snapshots, which also bring members up
-//     to date that are too far behind.
+//   - internal/raftlog is the log on disk, which log_*.go read and bound. snapshots.go has its
+//     snapshots, which also update members that are too far behind.
 //   - transport.go is between raft and the network. internal/raftfix works around defects
 //     of hashicorp/raft.
 //   - bootstrap.go founds or joins a cluster. members*.go has the members and their state,
@@ -35,7 +35,4 @@
 //   - leader_tasks.go is what the leader proposes by itself. verify.go looks for damaged
 //     data, and soundness.go keeps a damaged node from answering. disk.go watches for
 //     writes that hang.
-//
-// The constants bug... are false except in tests, which plant a bug to prove that they
-// would find it.
 package replica

@@ -1,10 +1,7 @@
 package store
 
 import (
-	"context"
 	"fmt"
-	"math/rand/v2"
-	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -132,73 +129,6 @@ definition document {
 	constraint apart = exclusive(viewer, banned)
 }
 `
-
-// TestImportInFlight makes the same import with and without judging a transaction
-// while the one before it is being written. The results must be equal.
-func TestImportInFlight(t *testing.T) {
-	whole, refused := 0, 0
-	rapid.Check(t, func(rt *rapid.T) {
-		random := rand.New(rand.NewPCG(rapid.Uint64().Draw(rt, "seed"), 1))
-		documents := rapid.IntRange(1, 300).Draw(rt, "documents")
-		var all []engine.Relationship
-		for d := range documents { // so that most writes are allowed
-			all = append(all, drawn(d, "owner", d))
-		}
-		for range rapid.IntRange(0, 600).Draw(rt, "more") {
-			relation, user := "viewer", random.IntN(40)
-			if user%2 == 1 {
-				relation = "banned"
-			}
-			all = append(all, drawn(random.IntN(documents), relation, user))
-		}
-		random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-		for range rapid.IntRange(0, 2).Draw(rt, "wrong") {
-			r := drawn(random.IntN(documents), [...]string{"viewer", "banned", "owner"}[random.IntN(3)], random.IntN(40))
-			all = slices.Insert(all, random.IntN(len(all)), r)
-		}
-		o := ImportOptions{Time: testTime, Op: rapid.SampledFrom([]Op{Create, Touch}).Draw(rt, "op"), Batch: rapid.IntRange(1, 200).Draw(rt, "batch")}
-		var stores [2]*Store
-		var done [2]Imported
-		var errs [2]error
-		for i := range stores {
-			s := open(t, Config{InMemory: true, CacheBytes: -1, memTable: smallMemTable})
-			text := flightSchema
-			apply(t, s, &Transaction{Schema: &text})
-			own := o
-			if i == 1 {
-				own.Progress = func(Imported) {
-					s.mu.Lock()
-					defer s.mu.Unlock()
-					if err := s.finishWriting(); err != nil {
-						t.Error(err)
-					}
-				}
-			}
-			done[i], errs[i] = s.Import(context.Background(), func(yield func(engine.Relationship, error) bool) {
-				for _, r := range all {
-					if !yield(r, nil) {
-						return
-					}
-				}
-			}, own)
-			stores[i] = s
-		}
-		if errs[0] == nil {
-			whole++
-		} else {
-			refused++
-		}
-		if done[0] != done[1] || fmt.Sprint(errs[0]) != fmt.Sprint(errs[1]) || stores[0].Stats().Hash != stores[1].Stats().Hash {
-			rt.Fatalf("in flight %+v, %v\none by one %+v, %v", done[0], errs[0], done[1], errs[1])
-		}
-		for _, s := range stores {
-			shut(t, s)
-		}
-	})
-	if whole == 0 || refused == 0 {
-		t.Errorf("%d imports were whole and %d refused; want some of both", whole, refused)
-	}
-}
 
 func drawn(document int, relation string, user int) engine.Relationship {
 	return engine.Relationship{

@@ -24,7 +24,7 @@ import (
 func (s *Store) Apply(rev Revision, tx *Transaction) (*Outcome, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	j, err := s.judge(rev, tx, nil)
+	j, err := s.judge(rev, tx)
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +46,7 @@ func (s *Store) Apply(rev Revision, tx *Transaction) (*Outcome, error) {
 func (s *Store) Take(rev Revision, tx *Transaction) (*Outcome, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	j, err := s.judge(rev, tx, nil)
+	j, err := s.judge(rev, tx)
 	if err != nil {
 		return nil, err
 	}
@@ -127,8 +127,8 @@ func (tx *Transaction) OnlyDeletes() bool {
 }
 
 // judge computes what a transaction changes, or why it is refused, and writes
-// nothing. ready may hold the prepared updates. The caller holds mu.
-func (s *Store) judge(rev Revision, tx *Transaction, ready *prepared) (*judge, error) {
+// nothing. The caller holds mu.
+func (s *Store) judge(rev Revision, tx *Transaction) (*judge, error) {
 	if err := s.checkApplicable(rev, tx); err != nil {
 		return nil, err
 	}
@@ -136,7 +136,7 @@ func (s *Store) judge(rev Revision, tx *Transaction, ready *prepared) (*judge, e
 		return nil, err
 	}
 	j := s.newJudge(rev, tx)
-	j.prepared, j.filter = ready, s.filterFor(j)
+	j.filter = s.filterFor(j)
 	err := j.validate(context.Background())
 	if err == nil {
 		err = runSteps(context.Background(), j.cacheMoves, j.chains, j.counters, j.recordRequests, j.finish)

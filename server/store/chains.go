@@ -272,11 +272,11 @@ func appendChains(buf []byte, chains map[string]ChainState) []byte {
 
 func (d *decoder) chains() map[string]ChainState {
 	chains := map[string]ChainState{}
-	for n := d.count(); n > 0 && !d.bad; n-- {
-		name := d.string()
-		c := ChainState{First: d.uvarint(), Next: d.uvarint()}
-		copy(c.FloorHash[:], d.take(uint64(len(c.FloorHash))))
-		copy(c.LastHash[:], d.take(uint64(len(c.LastHash))))
+	for n := d.Count(); n > 0 && d.Err == nil; n-- {
+		name := d.String()
+		c := ChainState{First: d.Uvarint(), Next: d.Uvarint()}
+		copy(c.FloorHash[:], d.Take(uint64(len(c.FloorHash))))
+		copy(c.LastHash[:], d.Take(uint64(len(c.LastHash))))
 		chains[name] = c
 	}
 	return chains

@@ -92,9 +92,9 @@ func encodeRecord(r *Record, changes []*change) ([]byte, error) {
 
 // decodeRecordTime reads only the time of a record.
 func decodeRecordTime(rev Revision, value []byte) (time.Time, error) {
-	d := decoder{rest: value}
-	f, _, _, at := d.byte(), d.byte(), d.uvarint(), d.varint()
-	if d.bad || f != recordFormat {
+	d := newDecoder(value)
+	f, _, _, at := d.Byte(), d.Byte(), d.Uvarint(), d.Varint()
+	if d.Err != nil || f != recordFormat {
 		return time.Time{}, fmt.Errorf("record of revision %d is malformed", rev)
 	}
 	return fromMillis(at), nil
@@ -102,9 +102,9 @@ func decodeRecordTime(rev Revision, value []byte) (time.Time, error) {
 
 // decodeRecordFloor reads only the floor of a record.
 func decodeRecordFloor(rev Revision, value []byte) (Revision, error) {
-	d := decoder{rest: value}
-	f, _, _, _, floor := d.byte(), d.byte(), d.uvarint(), d.varint(), d.uvarint()
-	if d.bad || f != recordFormat {
+	d := newDecoder(value)
+	f, _, _, _, floor := d.Byte(), d.Byte(), d.Uvarint(), d.Varint(), d.Uvarint()
+	if d.Err != nil || f != recordFormat {
 		return 0, fmt.Errorf("record of revision %d is malformed", rev)
 	}
 	return Revision(floor), nil
@@ -130,21 +130,21 @@ type encodedChange struct {
 }
 
 func (d *decoder) change() (c encodedChange) {
-	if c.op, c.key = Op(d.byte()), d.bytes(); c.op != Create {
-		c.before = d.bytes()
+	if c.op, c.key = Op(d.Byte()), d.Bytes(); c.op != Create {
+		c.before = d.Bytes()
 	}
 	if c.op != Delete {
-		c.after = d.bytes()
+		c.after = d.Bytes()
 	}
-	d.bad = d.bad || c.op < Create || c.op > Delete || len(c.key) == 0 || c.key[0] != tableForward
+	d.require(c.op >= Create && c.op <= Delete && len(c.key) > 0 && c.key[0] == tableForward)
 	return c
 }
 
 // document reads a DocumentChange, and leaves its key encoded.
 func (d *decoder) document() (c DocumentChange, key []byte) {
-	c.Op = Op(d.byte())
-	c.Class, c.Chained = splitMark(d.byte())
-	return c, d.bytes()
+	c.Op = Op(d.Byte())
+	c.Class, c.Chained = splitMark(d.Byte())
+	return c, d.Bytes()
 }
 
 func (e *encodedChange) decode() (Change, error) {

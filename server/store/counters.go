@@ -142,14 +142,14 @@ func (f *Filter) append(buf []byte) []byte {
 }
 
 func (d *decoder) counter() *Counter {
-	return &Counter{Name: d.string(), Filter: d.filter(), Count: d.varint()}
+	return &Counter{Name: d.String(), Filter: d.filter(), Count: d.Varint()}
 }
 
 func (d *decoder) filter() Filter {
-	filter := Filter{ResourceType: d.string(), ResourceID: d.string(), ResourceIDPrefix: d.string(), Relation: d.string()}
-	f := d.byte()
-	s := SubjectFilter{Type: d.string(), ID: d.string()}
-	relation := d.string()
+	filter := Filter{ResourceType: d.String(), ResourceID: d.String(), ResourceIDPrefix: d.String(), Relation: d.String()}
+	f := d.Byte()
+	s := SubjectFilter{Type: d.String(), ID: d.String()}
+	relation := d.String()
 	if f&2 != 0 {
 		s.Relation = &relation
 	}

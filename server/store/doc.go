@@ -45,7 +45,4 @@
 //     that way. rewrite*.go replaces it by a copy without obsolete versions.
 //   - ship*.go read and replay revisions for continuous backup.
 //   - import.go, retention.go, expired.go and verify.go build on these.
-//
-// The constants bug... are false except in tests, which plant a bug to prove that they
-// would find it.
 package store

@@ -213,9 +213,9 @@ func (g *graphStore) Recorded(at graph.Stamp) bool {
 	defer recoverRead(new(error))
 	rev := Revision(at.Revision)
 	first, _, err := g.store.db().backend.view(rev).get(chunkKey(tableChanges, rev, 0))
-	d := decoder{rest: first.value}
-	format, _, _, _, _, hash := d.byte(), d.byte(), d.uvarint(), d.varint(), d.uvarint(), d.hash()
-	return err == nil && !d.bad && format == recordFormat && hash == at.Hash
+	d := newDecoder(first.value)
+	format, _, _, _, _, hash := d.Byte(), d.Byte(), d.Uvarint(), d.Varint(), d.Uvarint(), d.hash()
+	return err == nil && d.Err == nil && format == recordFormat && hash == at.Hash
 }
 
 // CheckSpace leaves a margin, so that the graph is never the reason why a write is refused.

@@ -2,10 +2,8 @@ package store
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
-	"sync"
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -16,7 +14,6 @@ import (
 const (
 	defaultBatch   = 4_000
 	batchBytes     = 512 << 10 // of relationship keys and traits
-	batchesAhead   = 2         // prepared while one is being written
 	importSync     = 256       // batches between two barriers
 	maxImportBatch = 10_000
 )
@@ -65,7 +62,6 @@ func (e *ImportError) Unwrap() error { return e.Err }
 // If a part of the input could grant more than the whole, all of it is first read into
 // memory and reordered. What has no safe order must fit into one transaction.
 //
-// The sequence is read by another goroutine, which has ended when Import returns.
 // Errors are *ImportError; what was written before stays.
 //
 // Deprecated: Import bypasses the replicated log. Use the API's ImportBulkRelationships.
@@ -100,119 +96,23 @@ func (s *Store) importAll(ctx context.Context, sn *Snapshot, relationships iter.
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	p := &importer{
-		ctx: ctx, schema: current, options: o, batches: make(chan *batch, batchesAhead),
-		batch: newBatch(o), gate: newGate(sn, current),
-	}
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		defer close(p.batches)
-		p.err = p.readOrdered(sn, relationships)
-	})
-	defer wg.Wait()
-	defer cancel()
-	w := &batchWriter{store: s, done: done, progress: o.Progress}
-	for b := range p.batches {
-		if err := w.write(b); err != nil {
-			return w.finish(err)
-		}
-	}
-	return w.finish(p.err)
+	p := &importer{ctx: ctx, store: s, schema: current, options: o, done: done, gate: newGate(sn, current), byKey: map[string]int{}}
+	return p.readOrdered(sn, relationships)
 }
 
-// batchWriter applies batches. It judges one while the previous one is being
-// written.
-type batchWriter struct {
-	store    *Store
-	done     *Imported
-	progress func(Imported)
-
-	flying  *batch // being written
-	outcome Outcome
-}
-
-func (w *batchWriter) write(b *batch) error {
-	return w.report(func() error {
-		b.tx.Updates = b.updates
-		j, err := w.store.judge(w.store.state.head+1, &b.tx, b.prepared)
-		if err != nil {
-			return err
-		}
-		if err := w.land(); err != nil {
-			return err
-		}
-		w.store.startWriting(j)
-		w.flying, w.outcome = b, j.outcome
-		return nil
-	})
-}
-
-// finish waits for the last batch. It returns err, with the error of that batch if
-// there is one.
-func (w *batchWriter) finish(err error) error {
-	if landErr := w.report(w.land); landErr != nil {
-		return errors.Join(err, landErr)
-	}
-	return err
-}
-
-// report runs a step with mu held, and then reports the progress.
-func (w *batchWriter) report(step func() error) error {
-	before := w.done.Transactions
-	w.store.mu.Lock()
-	err := step()
-	w.store.mu.Unlock()
-	if w.progress != nil && w.done.Transactions > before {
-		w.progress(*w.done)
-	}
-	return err
-}
-
-// land waits for the batch that is being written, and counts it. The caller holds
-// mu.
-func (w *batchWriter) land() error {
-	if err := w.store.finishWriting(); err != nil || w.flying == nil {
-		return err
-	}
-	w.done.Revision = w.outcome.Revision
-	w.done.Transactions++
-	w.done.Relationships += int64(len(w.flying.updates))
-	w.done.Unchanged += int64(w.outcome.Unchanged)
-	w.flying = nil
-	if w.done.Transactions%importSync == 0 {
-		return w.store.Sync()
-	}
-	return nil
-}
-
-// batch is a transaction with its prepared updates.
-type batch struct {
-	tx       Transaction
-	updates  []Update
-	prepared *prepared
-	byKey    map[string]int // the index in updates, by forward key
-	bytes    int
-}
-
-func newBatch(o *ImportOptions) *batch {
-	return &batch{
-		tx:      Transaction{Time: o.Time, Actor: o.Actor, Metadata: o.Metadata},
-		updates: make([]Update, 0, o.Batch), byKey: make(map[string]int, o.Batch),
-		prepared: &prepared{keys: make([][]byte, 0, o.Batch), values: make([][]byte, 0, o.Batch)},
-	}
-}
-
-// importer reads relationships and makes batches.
+// importer reads relationships and applies them in batches.
 type importer struct {
 	ctx     context.Context
+	store   *Store
 	schema  *schema.Schema
 	options *ImportOptions
-	batches chan *batch
-	batch   *batch
+	done    *Imported
 	gate    *gate
-	atomic  bool  // the batch must not be cut
-	err     error // valid after batches is closed
+
+	updates []Update       // the current batch
+	byKey   map[string]int // the index in updates, by forward key
+	bytes   int
+	atomic  bool // the batch must not be cut
 }
 
 func (p *importer) read(relationships iter.Seq2[engine.Relationship, error]) error {
@@ -246,24 +146,45 @@ func (p *importer) read(relationships iter.Seq2[engine.Relationship, error]) err
 
 // cut sends the batch if it is full.
 func (p *importer) cut() error {
-	if !p.atomic && (len(p.batch.updates) >= p.options.Batch || p.batch.bytes >= batchBytes) {
+	if !p.atomic && (len(p.updates) >= p.options.Batch || p.bytes >= batchBytes) {
 		return p.send()
 	}
 	return p.ctx.Err()
 }
 
 func (p *importer) send() error {
-	if len(p.batch.updates) == 0 {
-		return p.ctx.Err()
+	if err := p.ctx.Err(); err != nil || len(p.updates) == 0 {
+		return err
 	}
-	p.batch.prepared.schema = p.schema
-	select {
-	case p.batches <- p.batch:
-		p.batch = newBatch(p.options)
-		return nil
-	case <-p.ctx.Done():
-		return p.ctx.Err()
+	o := p.options
+	outcome, err := p.store.applyNext(&Transaction{Time: o.Time, Actor: o.Actor, Metadata: o.Metadata, Updates: p.updates})
+	if err != nil {
+		return err
 	}
+	p.done.Revision = outcome.Revision
+	p.done.Transactions++
+	p.done.Relationships += int64(len(p.updates))
+	p.done.Unchanged += int64(outcome.Unchanged)
+	p.updates, p.bytes = nil, 0
+	clear(p.byKey)
+	if o.Progress != nil {
+		o.Progress(*p.done)
+	}
+	if p.done.Transactions%importSync == 0 {
+		return p.store.Sync()
+	}
+	return nil
+}
+
+// applyNext is Apply at the next free revision, without a sync.
+func (s *Store) applyNext(tx *Transaction) (*Outcome, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	j, err := s.judge(s.state.head+1, tx)
+	if err != nil {
+		return nil, err
+	}
+	return &j.outcome, s.commit(j)
 }
 
 // add adds a relationship to the batch. If the batch has one with the same key,
@@ -274,19 +195,16 @@ func (p *importer) add(r engine.Relationship) error {
 	if err != nil {
 		return &UpdateError{Update: u, Err: err}
 	}
-	b := p.batch
 	key := forwardKey(nil, &r)
-	b.bytes += len(key) + len(value)
-	if i, ok := b.byKey[string(key)]; ok {
+	p.bytes += len(key) + len(value)
+	if i, ok := p.byKey[string(key)]; ok {
 		if u.Op == Create {
 			return &DuplicateUpdateError{Relationship: r}
 		}
-		b.updates[i], b.prepared.values[i] = u, value
+		p.updates[i] = u
 		return nil
 	}
-	b.byKey[string(key)] = len(b.updates)
-	b.updates = append(b.updates, u)
-	b.prepared.keys = append(b.prepared.keys, key)
-	b.prepared.values = append(b.prepared.values, value)
+	p.byKey[string(key)] = len(p.updates)
+	p.updates = append(p.updates, u)
 	return nil
 }

@@ -25,8 +25,7 @@ type judge struct {
 	recorded  Moves      // before the transaction
 	conflicts *conflicts // nil unless a move is judged on a snapshot
 
-	prepared *prepared  // the prepared updates, if there are any
-	filter   *keyFilter // nil if there is none
+	filter *keyFilter // nil if there is none
 
 	bare    bool               // the resource that is being checked is known to have nothing stored
 	byKey   map[string]*change // relationships that are removed or moved before the updates, by forward key
@@ -205,13 +204,6 @@ func (j *judge) expired() error {
 	return nil
 }
 
-// prepared is the part of judging updates that needs only a schema: the forward key
-// and the encoded trait of each.
-type prepared struct {
-	schema       *schema.Schema
-	keys, values [][]byte
-}
-
 // updates judges every update, in the order of the keys because that is how
 // relationships are stored. If several must be refused, it reports the first in the
 // order of the transaction.
@@ -280,9 +272,6 @@ func (r *refusal) before(other refusal) {
 
 // prepare prepares the updates, up to the first one that the schema does not allow.
 func (j *judge) prepare() (keys, values [][]byte, refused refusal) {
-	if j.prepared != nil && j.prepared.schema == j.schema {
-		return j.prepared.keys, j.prepared.values, refused
-	}
 	before := j.previous
 	if before == nil {
 		before = j.schema

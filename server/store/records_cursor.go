@@ -13,7 +13,7 @@ import (
 type recordCursor struct {
 	decoder
 	reader *RecordReader
-	loaded int // the offset in the record at which rest ends
+	loaded int // the offset in the record at which Rest ends
 	buffer []byte
 }
 
@@ -23,15 +23,15 @@ func (r *RecordReader) cursor(offset int) *recordCursor {
 	return c
 }
 
-func (c *recordCursor) offset() int { return c.loaded - len(c.rest) }
+func (c *recordCursor) offset() int { return c.loaded - len(c.Rest) }
 
 func (c *recordCursor) seek(offset int) {
 	if first := c.reader.first; offset <= len(first) {
-		c.rest, c.loaded = first[offset:], len(first)
+		c.Rest, c.loaded = first[offset:], len(first)
 		return
 	}
-	c.rest, c.loaded = nil, offset-offset%maxChunk
-	c.read(func() { c.take(uint64(offset % maxChunk)) })
+	c.Rest, c.loaded = nil, offset-offset%maxChunk
+	c.read(func() { c.Take(uint64(offset % maxChunk)) })
 }
 
 // load appends the next chunk to the unread bytes, and reports whether there was one.
@@ -40,14 +40,14 @@ func (c *recordCursor) load() bool {
 	if c.loaded == 0 || c.loaded%maxChunk != 0 || !r.proceed() { // only the last chunk is not full
 		return false
 	}
-	unread := len(c.rest)
-	c.buffer = append(c.buffer[:0], c.rest...)
+	unread := len(c.Rest)
+	c.buffer = append(c.buffer[:0], c.Rest...)
 	next, ok, err := r.view.getAppend(c.buffer, chunkKey(tableChanges, r.Revision, c.loaded/maxChunk))
 	if r.fail(err); ok {
 		c.buffer = next.value
 	}
-	c.rest, c.loaded = c.buffer, c.loaded+len(c.buffer)-unread
-	return len(c.rest) > unread
+	c.Rest, c.loaded = c.buffer, c.loaded+len(c.buffer)-unread
+	return len(c.Rest) > unread
 }
 
 // read calls decode, and repeats it with another chunk if it runs out of bytes. The slices
@@ -55,7 +55,7 @@ func (c *recordCursor) load() bool {
 func (c *recordCursor) read(decode func()) bool {
 	for c.reader.err == nil {
 		start := c.decoder
-		if decode(); !c.bad {
+		if decode(); c.Err == nil {
 			return true
 		}
 		if c.decoder = start; !c.load() {
@@ -65,13 +65,13 @@ func (c *recordCursor) read(decode func()) bool {
 	return false
 }
 
-func (c *recordCursor) more() bool { return len(c.rest) > 0 || c.load() }
+func (c *recordCursor) more() bool { return len(c.Rest) > 0 || c.load() }
 
 // length reads the length of a list.
 func (c *recordCursor) length() (n int) {
 	c.read(func() {
-		n = int(c.uvarint())
-		c.bad = c.bad || n < 0
+		n = int(c.Uvarint())
+		c.require(n >= 0)
 	})
 	return n
 }

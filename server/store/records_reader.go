@@ -167,14 +167,14 @@ func (v view) firstChunks(after, to Revision) (batch []*RecordReader, more bool,
 
 func (r *RecordReader) readHead() error {
 	c := r.cursor(0)
-	if f := c.byte(); f != recordFormat {
+	if f := c.Byte(); f != recordFormat {
 		r.fail(fmt.Errorf("record of revision %d has format %d, not %d", r.Revision, f, recordFormat))
 	}
 	c.read(func() {
-		f := c.byte()
+		f := c.Byte()
 		r.Schema, r.Expiry, r.HasRequests = f&1 != 0, f&2 != 0, f&recordedRequests != 0
-		r.Previous, r.Time, r.Floor = Revision(c.uvarint()), fromMillis(c.varint()), Revision(c.uvarint())
-		r.Hash, r.Actor, r.metadata = c.hash(), c.string(), c.bytes()
+		r.Previous, r.Time, r.Floor = Revision(c.Uvarint()), fromMillis(c.Varint()), Revision(c.Uvarint())
+		r.Hash, r.Actor, r.metadata = c.hash(), c.String(), c.Bytes()
 	})
 	c.buffer = nil // r.metadata may refer to it
 	r.Len = c.length()
@@ -361,8 +361,8 @@ func (r *RecordReader) decode(s Selector) (*Record, error) {
 	}
 	out.Documents = slices.Collect(r.Documents(""))
 	deletions, c := r.requests()
-	for out.Requests = (Requests{Recorded: r.HasRequests, Deletions: deletions}); c.more(); c.rest = nil {
-		out.Requests.unchanged = append(out.Requests.unchanged, c.rest...)
+	for out.Requests = (Requests{Recorded: r.HasRequests, Deletions: deletions}); c.more(); c.Rest = nil {
+		out.Requests.unchanged = append(out.Requests.unchanged, c.Rest...)
 	}
 	if r.err != nil {
 		return nil, r.Err()

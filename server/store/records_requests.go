@@ -28,8 +28,8 @@ const recordedRequests = 4
 
 // compressedKey reads the key that follows last, and reuses its memory.
 func (d *decoder) compressedKey(last []byte) []byte {
-	shared, suffix := d.uvarint(), d.bytes()
-	if d.bad = d.bad || shared > uint64(len(last)); d.bad {
+	shared, suffix := d.Uvarint(), d.Bytes()
+	if d.require(shared <= uint64(len(last))); d.Err != nil {
 		return last
 	}
 	return append(last[:shared], suffix...)
@@ -48,8 +48,8 @@ func (r *Requests) append(buf []byte) []byte {
 
 func (d *decoder) deletion() Deletion {
 	f := d.filter()
-	f.Namespace = Namespace(d.string())
-	return Deletion{f, d.byte() != 0}
+	f.Namespace = Namespace(d.String())
+	return Deletion{f, d.Byte() != 0}
 }
 
 func (j *judge) recordRequests() error {

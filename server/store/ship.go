@@ -70,7 +70,7 @@ func (s Shipping) Point(rev Revision) (Point, error) {
 	if err != nil || !ok {
 		return Point{}, err
 	}
-	point, _, _ := (&decoder{rest: first.value}).recordStart(rev)
+	point, _, _ := newDecoder(first.value).recordStart(rev)
 	return point, nil
 }
 
@@ -254,7 +254,7 @@ func (w *deltaWriter) record(r *RecordReader, size int) {
 			r.malformed()
 			return
 		}
-		w.write(c.take(uint64(min(len(c.rest), size-c.offset()))))
+		w.write(c.Take(uint64(min(len(c.Rest), size-c.offset()))))
 	}
 }
 
@@ -288,7 +288,7 @@ func (s Shipping) writeValues(w *deltaWriter, r *RecordReader) error {
 
 // recordStart reads a shipped record up to its hash.
 func (d *decoder) recordStart(rev Revision) (p Point, previous Revision, schema bool) {
-	format, flags, before, millis, _ := d.byte(), d.byte(), d.uvarint(), d.varint(), d.uvarint()
-	d.bad = d.bad || format != recordFormat
+	format, flags, before, millis, _ := d.Byte(), d.Byte(), d.Uvarint(), d.Varint(), d.Uvarint()
+	d.require(format == recordFormat)
 	return Point{rev, millis, d.hash()}, Revision(before), flags&1 != 0
 }

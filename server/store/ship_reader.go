@@ -27,24 +27,24 @@ type delta struct {
 type deltaReader struct {
 	decoder
 	from   io.Reader
-	loaded uint64 // the offset at which rest ends
+	loaded uint64 // the offset at which Rest ends
 	buffer []byte
 	err    error
 }
 
-func (in *deltaReader) offset() uint64 { return in.loaded - uint64(len(in.rest)) }
-func (in *deltaReader) more() bool     { return len(in.rest) > 0 || in.load() }
+func (in *deltaReader) offset() uint64 { return in.loaded - uint64(len(in.Rest)) }
+func (in *deltaReader) more() bool     { return len(in.Rest) > 0 || in.load() }
 func (in *deltaReader) malformed()     { in.err = cmp.Or(in.err, errDelta) }
 
 // load appends to the unread bytes, and reports whether there was anything.
 func (in *deltaReader) load() bool {
-	unread := len(in.rest)
-	in.buffer = slices.Grow(append(in.buffer[:0], in.rest...), maxChunk)
+	unread := len(in.Rest)
+	in.buffer = slices.Grow(append(in.buffer[:0], in.Rest...), maxChunk)
 	n, err := io.ReadAtLeast(in.from, in.buffer[unread:unread+maxChunk], 1)
 	if err != io.EOF {
 		in.err = cmp.Or(in.err, err)
 	}
-	in.rest, in.loaded = in.buffer[:unread+n], in.loaded+uint64(n)
+	in.Rest, in.loaded = in.buffer[:unread+n], in.loaded+uint64(n)
 	return n > 0
 }
 
@@ -52,7 +52,7 @@ func (in *deltaReader) load() bool {
 func (in *deltaReader) read(decode func()) bool {
 	for in.err == nil {
 		start := in.decoder
-		if decode(); !in.bad {
+		if decode(); in.Err == nil {
 			return true
 		}
 		if in.decoder = start; !in.load() {
@@ -64,18 +64,18 @@ func (in *deltaReader) read(decode func()) bool {
 
 func (in *deltaReader) skipTo(offset uint64) {
 	for in.err == nil && in.offset() < offset {
-		in.read(func() { in.take(min(offset-in.offset(), maxChunk)) })
+		in.read(func() { in.Take(min(offset-in.offset(), maxChunk)) })
 	}
 }
 
 func (in *deltaReader) number() (n uint64) {
-	in.read(func() { n = in.uvarint() })
+	in.read(func() { n = in.Uvarint() })
 	return n
 }
 
 // field returns a copy, which is never nil, of a field with a length.
 func (in *deltaReader) field() (value []byte) {
-	in.read(func() { value = in.bytes() })
+	in.read(func() { value = in.Bytes() })
 	return append([]byte{}, value...)
 }
 
@@ -97,7 +97,7 @@ func (in *deltaReader) delta() (*delta, error) {
 	var schema bool
 	in.read(func() {
 		out.Point, out.previous, schema = in.recordStart(rev)
-		_, _ = in.bytes(), in.bytes() // actor and metadata
+		_, _ = in.Bytes(), in.Bytes() // actor and metadata
 	})
 	out.changes, out.changesAt = in.number(), in.offset()
 	for n := out.changes; n > 0 && in.err == nil; n-- {

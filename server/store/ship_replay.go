@@ -162,12 +162,12 @@ func (s *state) replayNames(d *delta) error {
 		return nil
 	}
 	clear(s.counters)
-	in := decoder{rest: d.counters}
-	for n := in.count(); n > 0 && !in.bad; n-- {
+	in := newDecoder(d.counters)
+	for n := in.Count(); n > 0 && in.Err == nil; n-- {
 		c := in.counter()
 		s.counters[c.Name] = c
 	}
-	if in.bad {
+	if in.Err != nil {
 		return errDelta
 	}
 	return nil

@@ -221,36 +221,36 @@ func (s *state) encode() []byte {
 }
 
 func decodeState(value []byte) (*state, error) {
-	d := decoder{rest: value}
-	format := d.byte()
+	d := newDecoder(value)
+	format := d.Byte()
 	if format < minStateFormat || format > maxStateFormat {
 		return nil, fmt.Errorf("store metadata has format %d, but this version supports formats %d to %d", format, minStateFormat, maxStateFormat)
 	}
 	s := newState()
-	s.head, s.floor, s.time = Revision(d.uvarint()), Revision(d.uvarint()), d.varint()
+	s.head, s.floor, s.time = Revision(d.Uvarint()), Revision(d.Uvarint()), d.Varint()
 	s.hash = d.hash()
-	for n := d.count(); n > 0 && !d.bad; n-- {
-		k := Kind{Type: d.string(), Relation: d.string(), SubjectType: d.string(), SubjectRelation: d.string(), Caveat: d.string()}
-		f := d.byte()
+	for n := d.Count(); n > 0 && d.Err == nil; n-- {
+		k := Kind{Type: d.String(), Relation: d.String(), SubjectType: d.String(), SubjectRelation: d.String(), Caveat: d.String()}
+		f := d.Byte()
 		k.Wildcard, k.Expires = f&1 != 0, f&2 != 0
-		s.counts[k] = d.varint()
+		s.counts[k] = d.Varint()
 	}
-	for n := d.count(); n > 0 && !d.bad; n-- {
+	for n := d.Count(); n > 0 && d.Err == nil; n-- {
 		c := d.counter()
 		s.counters[c.Name] = c
 	}
 	if format >= 3 {
 		s.chains = d.chains()
 	}
-	if d.bad || len(d.rest) > 0 {
+	if d.Err != nil || len(d.Rest) > 0 {
 		return nil, fmt.Errorf("store metadata is truncated or too long")
 	}
 	return s, nil
 }
 
 func (d *decoder) hash() Hash {
-	b := d.take(16)
-	if d.bad {
+	b := d.Take(16)
+	if d.Err != nil {
 		return Hash{}
 	}
 	return Hash{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])}

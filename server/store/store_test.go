@@ -1,9 +1,11 @@
 package store
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -128,22 +130,18 @@ func applyUnchecked(t testing.TB, s *Store, rels []engine.Relationship) {
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	current, _, err := s.db().schemas.at(s.state.head)
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := &prepared{schema: current}
-	tx := &Transaction{Time: testTime}
+	j := s.newJudge(s.state.head+1, &Transaction{Time: testTime})
 	for _, r := range rels {
 		value, err := encodeTrait(r.Trait)
 		if err != nil {
 			t.Fatal(err)
 		}
-		tx.Updates = append(tx.Updates, Update{Create, r})
-		p.keys, p.values = append(p.keys, forwardKey(nil, &r)), append(p.values, value)
+		c := &change{key: forwardKey(nil, &r), stamped: true, has: true, after: value}
+		c.Relationship = r
+		j.named = append(j.named, c)
 	}
-	j, err := s.judge(s.state.head+1, tx, p)
-	if err != nil {
+	slices.SortFunc(j.named, func(a, b *change) int { return bytes.Compare(a.key, b.key) })
+	if err := runSteps(t.Context(), j.readSchema, j.settle, j.finish); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.commit(j); err != nil {

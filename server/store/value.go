@@ -8,6 +8,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/graph"
+	"github.com/pemba-authz/pemba/server/internal/codec"
 )
 
 // Limits of stored values, in bytes.
@@ -100,60 +101,14 @@ func appendBytes(buf, b []byte) []byte {
 	return append(binary.AppendUvarint(buf, uint64(len(b))), b...)
 }
 
-// decoder reads fields from the start of rest. After a missing one, bad is set and
-// all further fields are zero.
-type decoder struct {
-	rest []byte
-	bad  bool
-}
+// decoder adds the store's own fields to those of codec.
+type decoder struct{ codec.Decoder }
 
-func (d *decoder) take(n uint64) []byte {
-	if d.bad || n > uint64(len(d.rest)) {
-		d.bad = true
-		return nil
+func newDecoder(data []byte) *decoder { return &decoder{codec.Decoder{Rest: data}} }
+
+// require fails the decoder unless a field is valid.
+func (d *decoder) require(valid bool) {
+	if !valid {
+		d.Fail("a field is invalid")
 	}
-	b := d.rest[:n]
-	d.rest = d.rest[n:]
-	return b
-}
-
-func (d *decoder) uvarint() uint64 {
-	v, n := binary.Uvarint(d.rest)
-	if d.bad || n <= 0 {
-		d.bad = true
-		return 0
-	}
-	d.rest = d.rest[n:]
-	return v
-}
-
-func (d *decoder) varint() int64 {
-	v, n := binary.Varint(d.rest)
-	if d.bad || n <= 0 {
-		d.bad = true
-		return 0
-	}
-	d.rest = d.rest[n:]
-	return v
-}
-
-func (d *decoder) byte() byte {
-	if b := d.take(1); len(b) == 1 {
-		return b[0]
-	}
-	return 0
-}
-
-func (d *decoder) bytes() []byte  { return d.take(d.uvarint()) }
-func (d *decoder) string() string { return string(d.bytes()) }
-
-// count reads the length of a list. Every element takes at least one byte, so a
-// length above the rest is an error.
-func (d *decoder) count() int {
-	n := d.uvarint()
-	if n > uint64(len(d.rest)) {
-		d.bad = true
-		return 0
-	}
-	return int(n)
 }
