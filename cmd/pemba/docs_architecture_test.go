@@ -30,7 +30,7 @@ func TestDocsArchitecture(t *testing.T) {
 			}
 		}
 	}
-	for name := range layers { // TestLayers keeps this table complete
+	for name := range packageImports(t) {
 		if !slices.ContainsFunc(mapped, func(path string) bool {
 			root, tree := strings.CutSuffix(path, "...")
 			return path == name || tree && strings.HasPrefix(name+"/", root)
