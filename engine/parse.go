@@ -60,6 +60,9 @@ func (t *textReader) object(form, stops string) (Object, error) {
 	start := t.pos
 	typ := t.until(":#@[")
 	if err := CheckTypeName(typ); err != nil {
+		if typ == t.text && form != relationshipForm && CheckObjectID(typ) == nil {
+			return Object{}, t.fail(start, "expected TYPE:ID, such as user:%.80s", typ)
+		}
 		return Object{}, t.fail(start, "%v", err)
 	}
 	if err := t.expect(':', form); err != nil {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/moment"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/scope"
 )
@@ -40,8 +41,8 @@ func ParseKeyExpiry(text string) (time.Time, error) {
 	if day, err := time.Parse(time.DateOnly, text); err == nil && day.Year() > 1 {
 		return day.AddDate(0, 0, 1), nil
 	}
-	until, err := time.Parse(time.RFC3339, text)
-	if err != nil || until.IsZero() {
+	until, err := moment.ParseTime(text)
+	if err != nil {
 		return time.Time{}, errors.New("the expiry must be a date (YYYY-MM-DD) or an RFC 3339 timestamp (YYYY-MM-DDThh:mm:ssZ)")
 	}
 	return until, nil

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/pem"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -35,6 +36,8 @@ func TestTransport(t *testing.T) {
 	plain, _ := clitest.ListenAt(t, "127.0.0.1:0", none)
 	closed, stop := clitest.ListenAt(t, testenv.FreeAddresses(t, 1)[0], none)
 	stop()
+	httpPort := httptest.NewServer(http.NotFoundHandler())
+	defer httpPort.Close()
 	const reached = "does not implement this method"
 	for _, c := range []struct {
 		name string
@@ -48,6 +51,7 @@ func TestTransport(t *testing.T) {
 		{"plain text", []string{"--endpoint", plain, "--insecure"}, cli.ExitRefused, reached},
 		{"a token in plain text", []string{"--endpoint", plain, "--insecure", "--token", "key"}, cli.ExitRefused, reached},
 		{"TLS to plain text", []string{"--endpoint", plain}, cli.ExitUnavailable, "pass --insecure"},
+		{"an HTTP port", []string{"--endpoint", httpPort.Listener.Addr().String(), "--insecure"}, cli.ExitUnavailable, "is an HTTP port"},
 		{"nobody there", []string{"--endpoint", closed, "--insecure"}, cli.ExitUnavailable, "cannot be reached: dial tcp " + closed + ": connect: connection refused"},
 		{"no certificate in the file", []string{"--endpoint", secure, "--ca", empty}, cli.ExitUsage, "has no certificate"},
 		{"no such file", []string{"--endpoint", secure, "--ca", ca + "x"}, cli.ExitFailure, "no such file"},
@@ -57,5 +61,10 @@ func TestTransport(t *testing.T) {
 		if code != c.code || !strings.Contains(stderr.String(), c.want) || stdout.Len() > 0 {
 			t.Errorf("%s: exit code %d, want %d; stdout %q, stderr %q, want %q in it", c.name, code, c.code, &stdout, &stderr, c.want)
 		}
+	}
+	var out strings.Builder
+	code := run([]string{"company", "list", "--endpoint", plain, "--insecure", "--token", "key"}, strings.NewReader(""), &out, &out)
+	if code != cli.ExitRefused || !strings.Contains(out.String(), "runs without --portal") {
+		t.Errorf("a portal command without the portal: exit code %d, %q", code, &out)
 	}
 }

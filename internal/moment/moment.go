@@ -1,7 +1,8 @@
-// Package moment parses the ways in which users name a point in history.
+// Package moment parses the durations, times and points in history that users enter.
 package moment
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"strconv"
@@ -30,14 +31,14 @@ func Parse(text string) (Moment, error) {
 		}
 		return Moment{Revision: n}, nil
 	}
-	if ago, ok := duration(text); ok {
+	if ago, err := ParseDuration(text); err == nil && ago > 0 && text[0] != '+' {
 		return Moment{Ago: ago}, nil
 	}
-	stamp := strings.Replace(strings.ToUpper(text), " ", "T", 1)
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", time.DateOnly} {
-		if at, err := time.Parse(layout, stamp); err == nil && at.After(time.Time{}) {
-			return Moment{Time: at}, nil
-		}
+	if at, err := ParseTime(text); err == nil {
+		return Moment{Time: at}, nil
+	}
+	if at, err := time.Parse(time.DateOnly, text); err == nil && at.After(time.Time{}) {
+		return Moment{Time: at}, nil
 	}
 	// The tokens of Pemba and SpiceDB are base64 of a small first byte, hence the capital.
 	if len(text) >= 12 && text[0] >= 'A' && text[0] <= 'Z' && !strings.ContainsAny(text, " :,") {
@@ -46,23 +47,35 @@ func Parse(text string) (Moment, error) {
 	return Moment{}, errors.New("expected a revision number (4711), a ZedToken, " + TimeForms)
 }
 
-// duration parses a positive duration, which may start with a number of days.
-func duration(text string) (time.Duration, bool) {
-	var days time.Duration
-	if count, rest, ok := strings.Cut(text, "d"); ok {
-		n, err := strconv.ParseUint(count, 10, 16)
-		if err != nil {
-			return 0, false
-		}
-		if days, text = time.Duration(n)*24*time.Hour, rest; rest == "" {
-			return days, days > 0
+// ParseTime parses an RFC 3339 timestamp. The seconds are optional, and a space may replace the T.
+func ParseTime(text string) (time.Time, error) {
+	stamp := strings.Replace(strings.ToUpper(text), " ", "T", 1)
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00"} {
+		if at, err := time.Parse(layout, stamp); err == nil && at.After(time.Time{}) && at.UTC().Year() <= 9999 {
+			return at, nil
 		}
 	}
-	d, err := time.ParseDuration(text)
-	if err != nil || strings.ContainsAny(text, "+-") || d > math.MaxInt64-days {
-		return 0, false
+	return time.Time{}, errors.New("expected a time with its zone, such as 2030-01-31T12:00:00Z")
+}
+
+var errDuration = errors.New("expected a duration such as 500ms, 90s, 1h30m or 30d")
+
+// ParseDuration is time.ParseDuration, but the text may start with a whole number of 24-hour days.
+func ParseDuration(text string) (time.Duration, error) {
+	if d, err := time.ParseDuration(text); err == nil {
+		return d, nil
 	}
-	return days + d, days+d > 0
+	count, rest, ok := strings.Cut(text, "d")
+	n, err := strconv.ParseUint(count, 10, 16)
+	if !ok || err != nil || strings.ContainsAny(rest, "+-") {
+		return 0, errDuration
+	}
+	days := time.Duration(n) * 24 * time.Hour
+	d, err := time.ParseDuration(cmp.Or(rest, "0"))
+	if err != nil || d > math.MaxInt64-days {
+		return 0, errDuration
+	}
+	return days + d, nil
 }
 
 // At returns the time of the moment; ok is false if it names a revision instead.

@@ -3,6 +3,7 @@ package namecode
 
 import (
 	"encoding/hex"
+	"fmt"
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -78,4 +79,13 @@ func (c Code) Decode(stored string) string {
 		return stored
 	}
 	return string(name)
+}
+
+// WithHint adds the remedy to an error that ends with engine.CheckObjectID's refusal of a
+// character. That text itself must not change, because the state machine stores refusals.
+func WithHint(err error) error {
+	if err == nil || !strings.HasSuffix(err.Error(), "/ _ | - = + are allowed") {
+		return err
+	}
+	return fmt.Errorf("%w; encode other text with the client's EncodeID (see docs/build/writing-and-deleting.md#encoded-ids)", err)
 }

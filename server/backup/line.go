@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -121,15 +120,4 @@ func (d Relationship) relationship() (engine.Relationship, error) {
 		r.Trait.Expires, err = engine.ParseTime(d.Expires)
 	}
 	return r, err
-}
-
-// compactJSON encodes a value as JSON, without escaping characters for HTML.
-func compactJSON(value any) ([]byte, error) {
-	var b bytes.Buffer
-	enc := json.NewEncoder(&b)
-	enc.SetEscapeHTML(false)
-	if err := enc.Encode(value); err != nil {
-		return nil, err
-	}
-	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), nil
 }

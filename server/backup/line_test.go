@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/textform"
 )
 
 // TestParsePlain changes a line of a backup at every place. Whatever the short cut accepts,
@@ -13,7 +14,7 @@ func TestParsePlain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	written, err := compactJSON(RelationshipData(want))
+	written, err := textform.JSON(RelationshipData(want))
 	line := string(written)
 	if got, ok := parsePlain(line); err != nil || !ok || got != want {
 		t.Fatalf("%s: %v, %t, %v", line, got, ok, err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/durable"
+	"github.com/pemba-authz/pemba/internal/textform"
 )
 
 // Writer writes the lines of a backup.
@@ -31,7 +32,7 @@ func NewWriter(f io.Writer) *Writer {
 }
 
 func (w *Writer) line(value any) error {
-	data, err := compactJSON(value)
+	data, err := textform.JSON(value)
 	if err != nil {
 		return err
 	}

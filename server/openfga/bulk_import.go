@@ -17,6 +17,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/internal/errtype"
 	"github.com/pemba-authz/pemba/internal/graph"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/store"
@@ -110,7 +111,7 @@ func (in *tupleImporter) receive(stream pembav1.StoreService_WriteTuplesServer, 
 
 func (in *tupleImporter) add(t *pembav1.Tuple, add func(...store.Update) error) error {
 	r, err := in.validate(tupleKey(t))
-	if is[*refusal](err) && in.first.SkipInvalid && len(in.resp.Refused) < maxRefused {
+	if errtype.Is[*refusal](err) && in.first.SkipInvalid && len(in.resp.Refused) < maxRefused {
 		index := in.resp.Written + uint64(len(in.resp.Refused))
 		in.resp.Refused = append(in.resp.Refused, &pembav1.RefusedItem{Index: index, Reason: err.Error()})
 		return nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/errtype"
 	"github.com/pemba-authz/pemba/server/openfga/model"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -96,19 +97,14 @@ func missingValues(about string, names []string) error {
 // unanswered converts an error of the engine.
 func (v *view) unanswered(err error) error {
 	switch {
-	case is[*engine.DepthError](err):
+	case errtype.Is[*engine.DepthError](err):
 		return refuse(fga.ErrorCode_authorization_model_resolution_too_complex, "Authorization Model resolution required too many rewrite rules to be resolved: %s", v.prefix.Reword(err.Error()))
-	case is[*engine.LimitError](err):
+	case errtype.Is[*engine.LimitError](err):
 		return refuse(fga.InternalErrorCode_resource_exhausted, "%s", v.prefix.Reword(err.Error()))
-	case is[*caveat.ParamError](err), is[*caveat.EvalError](err):
+	case errtype.Is[*caveat.ParamError](err), errtype.Is[*caveat.EvalError](err):
 		return invalid("%s", v.prefix.Reword(err.Error()))
 	}
 	return err
-}
-
-func is[E error](err error) bool {
-	_, ok := errors.AsType[E](err)
-	return ok
 }
 
 // Status gives an error of a call the code that OpenFGA's clients expect. denied is the code

@@ -8,6 +8,7 @@ import (
 	fga "github.com/openfga/api/proto/openfga/v1"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/errtype"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -18,7 +19,7 @@ func (v *view) inspect(ctx context.Context, modelID string, r *pembav1.DescribeS
 		return nil, invalid("inspect has %d tuples; at most %d are allowed", n, maxImportedChanges)
 	}
 	m, err := v.findModel(ctx, modelID)
-	if err != nil && (r.GetModelId() != "" || !is[*refusal](err)) { // a store may have no valid model yet
+	if err != nil && (r.GetModelId() != "" || !errtype.Is[*refusal](err)) { // a store may have no valid model yet
 		return nil, err
 	}
 	reports := make([]*pembav1.TupleReport, len(r.GetInspect()))

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/pemba-authz/pemba/internal/errtype"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/openfga/model"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -72,7 +73,7 @@ func (v *view) eachModel(ctx context.Context, skipID string, visit func(*model.M
 		}
 		seen[sum] = true
 		m, err := v.findModel(ctx, id)
-		if is[*refusal](err) { // an invalid model answers nothing
+		if errtype.Is[*refusal](err) { // an invalid model answers nothing
 			return nil
 		} else if err == nil {
 			visit(m)

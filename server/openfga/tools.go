@@ -9,6 +9,7 @@ import (
 	fga "github.com/openfga/api/proto/openfga/v1"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/errtype"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/decisions"
 	"github.com/pemba-authz/pemba/server/openfga/model"
@@ -119,7 +120,7 @@ func (v *view) explain(ctx context.Context, q *question, remedies int) (*Explana
 	v.decided(ctx, q, decisions.Record{Time: begun, Call: "explain", State: answer.State, Missing: answer.Missing}, err)
 	x := &Explanation{Answer: answer, Root: root, Token: v.snap.Token(), Revision: v.snap.Revision(), Prefix: v.prefix}
 	switch {
-	case root != nil && is[*refusal](err): // the steps show where it failed
+	case root != nil && errtype.Is[*refusal](err): // the steps show where it failed
 		x.Undecided, err = err.Error(), nil
 	case err == nil && answer.State == engine.No && remedies > 0:
 		x.Remedies, err = e.Remedies(ctx, q.object, q.relation, q.user, root, remedies)

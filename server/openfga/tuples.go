@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/errtype"
 	"github.com/pemba-authz/pemba/server/openfga/model"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -112,7 +113,7 @@ func (s *Service) Read(ctx context.Context, r *fga.ReadRequest) (*fga.ReadRespon
 	}
 	defer v.close(ctx)
 	filter, err := v.filter(r.GetTupleKey())
-	if is[impossibleUser](err) {
+	if errtype.Is[impossibleUser](err) {
 		return &fga.ReadResponse{}, nil
 	}
 	if err != nil {

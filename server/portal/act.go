@@ -9,6 +9,7 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/errtype"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -279,11 +280,6 @@ func asJSON(value any) (json.RawMessage, error) {
 // overtaken reports whether a transaction was refused because the state has changed since
 // it was planned.
 func overtaken(err error) bool {
-	return isError[*store.DocumentVersionError](err) || isError[*store.GuardError](err) || isError[*store.PreconditionError](err) ||
-		isError[*store.AlreadyExistsError](err) || isError[*store.ConstraintError](err)
-}
-
-func isError[E error](err error) bool {
-	_, ok := errors.AsType[E](err)
-	return ok
+	return errtype.Is[*store.DocumentVersionError](err) || errtype.Is[*store.GuardError](err) || errtype.Is[*store.PreconditionError](err) ||
+		errtype.Is[*store.AlreadyExistsError](err) || errtype.Is[*store.ConstraintError](err)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/pemba-authz/pemba/internal/textform"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
@@ -42,7 +43,7 @@ func (p *Portal) preview(ctx context.Context, plan func(v *view, a *action) erro
 
 // blocking is the effect that says why an action is refused.
 func blocking(refusal *Refusal, a *action) *portalv1.Effect {
-	e := &portalv1.Effect{Kind: "role_kept", Sentence: capital(refusal.Msg), Resource: a.on.String(), Blocks: true}
+	e := &portalv1.Effect{Kind: "role_kept", Sentence: textform.Capital(refusal.Msg), Resource: a.on.String(), Blocks: true}
 	switch {
 	case refusal.Rule == "12":
 		e.Kind = "last_owner"

@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/pemba-authz/pemba/internal/errtype"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -145,7 +146,7 @@ func TestRepeat_Names(t *testing.T) {
 	made, err := create(f.ada, "cid@acme.example", "second")
 	done(t, err)
 	_, err = create(f.ada, "dan@acme.example", "third")
-	if !isError[*replica.RetryMismatchError](err) {
+	if !errtype.Is[*replica.RetryMismatchError](err) {
 		t.Errorf("another request by the same name: %v", err)
 	}
 	other, err := create(bea, "dan@acme.example", "third")

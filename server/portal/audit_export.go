@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/pemba-authz/pemba/internal/moment"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -110,7 +111,7 @@ func (x *auditExport) page(ctx context.Context, first bool) (lines []string, err
 func exportedRecord(format string, r *portalv1.AuditRecord, d *entryDoc) (string, error) {
 	if format == "csv" {
 		return csvLine(
-			strconv.FormatUint(r.Number, 10), r.Time.AsTime().Format("2006-01-02T15:04:05.000Z"), strconv.FormatUint(r.Revision, 10),
+			strconv.FormatUint(r.Number, 10), moment.Format(r.Time.AsTime()), strconv.FormatUint(r.Revision, 10),
 			d.Actor, d.ActorName, d.ActorEmail, r.Action, r.Target, r.TargetName, d.Service, r.Result, r.Sentence, r.Reason, r.Permission,
 			r.Address, r.Agent, r.RequestId, r.Before, r.After, strconv.Itoa(d.Repeated), r.Hash, r.Previous,
 		), nil

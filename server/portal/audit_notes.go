@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/errtype"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -254,5 +255,5 @@ func (n *notes) write(ctx context.Context, part []pendingNote) error {
 
 // unwritable reports whether the log will never accept these entries.
 func unwritable(err error) bool {
-	return isError[*store.ChainError](err) || isError[*replica.TooLargeError](err)
+	return errtype.Is[*store.ChainError](err) || errtype.Is[*replica.TooLargeError](err)
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/textform"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
@@ -62,31 +63,23 @@ func (v *view) sentence(r engine.Relationship) string {
 	}
 	switch r.Relation {
 	case "company", "subscription", "model", "service":
-		return capital(on) + " belongs to " + who
+		return textform.Capital(on) + " belongs to " + who
 	case "pool_user":
-		return capital(who) + " " + is + " registered in " + on
+		return textform.Capital(who) + " " + is + " registered in " + on
 	case "deactivated":
-		return capital(who) + " " + is + " deactivated"
+		return textform.Capital(who) + " " + is + " deactivated"
 	case "participant":
-		return capital(who) + " " + is + " included in " + on
+		return textform.Capital(who) + " " + is + " included in " + on
 	case "direct_member":
-		return capital(who) + " " + is + " in " + on
+		return textform.Capital(who) + " " + is + " in " + on
 	case "holder":
-		return capital(who) + " has " + on
+		return textform.Capital(who) + " has " + on
 	case "create_open", "publish_open", "editor_share_open":
 		return "The switch “" + r.Relation + "” of " + on + " is on"
 	case "published":
-		return capital(on) + " is published"
+		return textform.Capital(on) + " is published"
 	case "checked_out_by":
-		return capital(who) + " has checked out " + on
+		return textform.Capital(who) + " has checked out " + on
 	}
-	return capital(who) + " " + is + " " + strings.ReplaceAll(r.Relation, "_", " ") + " of " + on
-}
-
-// capital capitalizes the first letter of a sentence.
-func capital(s string) string {
-	for i, r := range s {
-		return strings.ToUpper(string(r)) + s[i+len(string(r)):]
-	}
-	return s
+	return textform.Capital(who) + " " + is + " " + strings.ReplaceAll(r.Relation, "_", " ") + " of " + on
 }

@@ -8,7 +8,6 @@ import (
 	"crypto/subtle"
 	"encoding/hex"
 	"fmt"
-	"net"
 	"net/url"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/pemba-authz/pemba/internal/hostname"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/portal/session"
 	"github.com/pemba-authz/pemba/server/store"
@@ -258,15 +258,10 @@ func readURL(field, text string) (string, error) {
 	switch {
 	case err != nil || u.Host == "" || len(text) > maxURL || u.User != nil || u.Fragment != "" || strings.ContainsAny(text, " *"):
 		return "", invalid(field, "%.80q is not valid; expected a URL such as https://modeler.example.com/callback, without a fragment", text)
-	case u.Scheme != "https" && (u.Scheme != "http" || !loopbackHost(u.Hostname())):
+	case u.Scheme != "https" && (u.Scheme != "http" || !hostname.URLLoopback(u.Hostname())):
 		return "", invalid(field, "%.80q must be https; http is allowed for localhost only", text)
 	}
 	return text, nil
-}
-
-func loopbackHost(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
 // DeleteClient deletes the portal of a service. Nobody can sign in to it any more.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/textform"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
@@ -14,7 +15,7 @@ func (d *departures) effects(v *view) []*portalv1.Effect {
 	for _, s := range d.successors {
 		for _, on := range s.workspaces {
 			orphans[on] = true
-			sentence := fmt.Sprintf("%s needs a new owner", capital(v.called(on)))
+			sentence := fmt.Sprintf("%s needs a new owner", textform.Capital(v.called(on)))
 			if s.to != "" {
 				sentence = fmt.Sprintf("%s becomes owner of %s", v.person(s.to), v.called(on))
 			}
@@ -22,7 +23,7 @@ func (d *departures) effects(v *view) []*portalv1.Effect {
 		}
 	}
 	for _, l := range d.leavers {
-		who := capital(v.called(l.who.Object))
+		who := textform.Capital(v.called(l.who.Object))
 		if l.who.Type == "user" {
 			out = append(out, &portalv1.Effect{Kind: "access_lost", Resource: subscription(l.sub).String(),
 				Sentence: fmt.Sprintf("%s is no longer in %s", who, v.called(subscription(l.sub)))})

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pemba-authz/pemba/internal/errtype"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -179,7 +180,7 @@ func (f *fixture) outcome(who string, row endpointRow, err error) bool {
 	f.Helper()
 	r, refused := errors.AsType[*Refusal](err)
 	if !refused {
-		if err != nil && !isError[*replica.RetryMismatchError](err) {
+		if err != nil && !errtype.Is[*replica.RetryMismatchError](err) {
 			f.Errorf("%s as %q: %v", row.method, who, err)
 		}
 		return true

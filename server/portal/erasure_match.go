@@ -9,6 +9,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/pemba-authz/pemba/internal/textform"
 )
 
 // eraser removes one user's aliases from text. Sentences name people without their ids, so
@@ -119,7 +121,7 @@ func occurrences(text, name string) iter.Seq2[int, int] {
 			}
 			from += i
 			to := from + len(wanted)
-			if found := text[from:to]; oneWord(name) && found != name && found != capital(name) {
+			if found := text[from:to]; oneWord(name) && found != name && found != textform.Capital(name) {
 				continue
 			}
 			if standsAlone(text[:from], text[to:]) && !yield(from, to) {

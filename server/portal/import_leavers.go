@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/pemba-authz/pemba/internal/errtype"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
@@ -26,7 +27,7 @@ func (im *importing) deactivateLeavers(ctx context.Context, v *view) error {
 		case err == nil && bare.result.Result == portalv1.ImportRow_RESULT_CHANGED:
 			row.result.UserId, row.result.Changes = bare.result.UserId, bare.result.Changes
 			row.result.Error += "; only the deactivation applies"
-		case err != nil && !isError[*Refusal](err):
+		case err != nil && !errtype.Is[*Refusal](err):
 			return err
 		}
 	}

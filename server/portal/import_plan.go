@@ -8,6 +8,7 @@ import (
 	"sort"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/errtype"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -133,7 +134,7 @@ func (im *importing) judge(ctx context.Context, v *view) error {
 		return err
 	}
 	for {
-		if err := verdict(im.rows); !isError[*Refusal](err) {
+		if err := verdict(im.rows); !errtype.Is[*Refusal](err) {
 			return err
 		}
 		first = sort.Search(len(im.rows)-1, func(n int) bool { return verdict(im.rows[:n+1]) != nil })
@@ -158,7 +159,7 @@ func (im *importing) judge(ctx context.Context, v *view) error {
 			row.fail(tooMany)
 		}
 	}
-	if err := verdict(im.rows); !isError[*Refusal](err) {
+	if err := verdict(im.rows); !errtype.Is[*Refusal](err) {
 		return err
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/errtype"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -62,7 +63,7 @@ func (p *Portal) install() bool {
 func (p *Portal) Install(ctx context.Context) error {
 	for {
 		err := p.installOnce(ctx)
-		if !isError[*store.SchemaVersionError](err) { // on this error, another schema was written in between: try again
+		if !errtype.Is[*store.SchemaVersionError](err) { // on this error, another schema was written in between: try again
 			return err
 		}
 	}

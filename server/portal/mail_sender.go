@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/errtype"
 	"github.com/pemba-authz/pemba/server/replica"
 )
 
@@ -101,7 +102,7 @@ func (m *mailer) run() {
 // sendDue sends the due mails. Without a leader nothing is sent.
 func (m *mailer) sendDue(ctx context.Context) {
 	err := m.sendMails(ctx)
-	if err != nil && ctx.Err() == nil && !isError[*replica.UnavailableError](err) {
+	if err != nil && ctx.Err() == nil && !errtype.Is[*replica.UnavailableError](err) {
 		m.portal.log.Error("queued mails could not be sent", "error", err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/pemba-authz/pemba/internal/moment"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/typed"
 )
@@ -186,9 +187,6 @@ func (r *personRow) state() portalv1.UserState {
 	return portalv1.UserState_USER_STATE_ACTIVE
 }
 
-// sortTime is a time as a key that sorts like it.
-const sortTime = "2006-01-02T15:04:05.000Z"
-
 // peopleOrder returns what lists of users are sorted by.
 func peopleOrder(order string) (key func(*personRow) string, backward bool, err error) {
 	name, backward := strings.CutPrefix(order, "-")
@@ -198,9 +196,9 @@ func peopleOrder(order string) (key func(*personRow) string, backward bool, err 
 	case "email":
 		return func(r *personRow) string { return strings.ToLower(r.doc.Email) }, backward, nil
 	case "created":
-		return func(r *personRow) string { return r.doc.Created.UTC().Format(sortTime) }, backward, nil
+		return func(r *personRow) string { return moment.Format(r.doc.Created) }, backward, nil
 	case "seen":
-		return func(r *personRow) string { return r.seen.At.UTC().Format(sortTime) }, backward, nil
+		return func(r *personRow) string { return moment.Format(r.seen.At) }, backward, nil
 	}
 	return nil, false, invalid("order", "%.40q is unknown; use name, email, created or seen, prefixed with - for descending order", order)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/plural"
+	"github.com/pemba-authz/pemba/internal/textform"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -225,7 +226,7 @@ func (v *view) previewSuccession(ctx context.Context, resp *portalv1.PreviewResp
 	err := v.inherits(ctx, &action{}, l)
 	if refusal, ok := errors.AsType[*Refusal](err); ok {
 		resp.Allowed = false
-		resp.Effects = append(resp.Effects, &portalv1.Effect{Kind: "role_handed_over", Sentence: capital(refusal.Msg), Resource: user(l.user).String(), Blocks: true})
+		resp.Effects = append(resp.Effects, &portalv1.Effect{Kind: "role_handed_over", Sentence: textform.Capital(refusal.Msg), Resource: user(l.user).String(), Blocks: true})
 		return nil
 	}
 	resp.Effects = append(resp.Effects, l.effects(v)...)

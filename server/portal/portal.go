@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/hostname"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/portal/outside"
 	"github.com/pemba-authz/pemba/server/portal/session"
@@ -191,7 +192,7 @@ func (p *Portal) Tell(ctx context.Context, address string, form url.Values) erro
 // onLoopback reports whether an address can be reached only from this machine.
 func onLoopback(address string) bool {
 	u, err := url.Parse(address)
-	return err == nil && loopbackHost(u.Hostname())
+	return err == nil && hostname.URLLoopback(u.Hostname())
 }
 
 // publicURL is where browsers reach this server, without a slash at the end.

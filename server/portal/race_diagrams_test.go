@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/pemba-authz/pemba/internal/errtype"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -169,7 +170,7 @@ func TestRaceCommentOnDeleted_PlannedBefore(t *testing.T) {
 		v.close()
 		done(t, o.comment("uli", d))
 		_, err = o.replica.Propose(t.Context(), replica.Proposal{Tx: a.tx})
-		if !isError[*store.DocumentVersionError](err) {
+		if !errtype.Is[*store.DocumentVersionError](err) {
 			t.Errorf("deleted without the newest comment: %v", err)
 		}
 	}

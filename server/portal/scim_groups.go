@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/errtype"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -212,7 +213,7 @@ func (r *Roster) CreateGroup(ctx context.Context, g RosterGroup) (*RosterGroup, 
 		now.Members = g.Members
 		return nil
 	})
-	if isError[*Refusal](err) { // then the group was not created at all
+	if errtype.Is[*Refusal](err) { // then the group was not created at all
 		if undo := r.RemoveGroup(ctx, id, nil); undo != nil {
 			return nil, undo
 		}

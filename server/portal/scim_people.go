@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/errtype"
 )
 
 // Roster is the users and groups of a company as its own directory maintains them, by
@@ -231,7 +232,7 @@ func (v *view) managerAddress(u *RosterUser) (string, error) {
 		return address, nil
 	}
 	manager, err := v.findRoster(u.Manager)
-	if isError[*Refusal](err) {
+	if errtype.Is[*Refusal](err) {
 		return "", nil
 	} else if err != nil {
 		return "", err

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/pemba-authz/pemba/internal/errtype"
 )
 
 // A directory cannot act on an error: it repeats the same request. So what takes access
@@ -167,7 +169,7 @@ func (r *Roster) RemoveUser(ctx context.Context, id string, check func(*RosterUs
 		_, err = v.retires(ctx, a, id)
 		return err
 	}); err != nil {
-		if !isError[*Refusal](err) { // the transaction may have been committed
+		if !errtype.Is[*Refusal](err) { // the transaction may have been committed
 			r.portal.deletionsDue.Store(true)
 		}
 		return err

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 
+	"github.com/pemba-authz/pemba/internal/errtype"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -50,7 +51,7 @@ func (t *Vault) Delete(ctx context.Context, name string, version uint64) error {
 
 func (t *Vault) write(ctx context.Context, u store.DocumentUpdate) error {
 	_, err := t.portal.replica.Propose(ctx, replica.Proposal{Tx: store.Transaction{Documents: []store.DocumentUpdate{u}, Actor: "portal"}})
-	if isError[*store.DocumentVersionError](err) {
+	if errtype.Is[*store.DocumentVersionError](err) {
 		return ErrStale
 	}
 	return err

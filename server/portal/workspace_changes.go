@@ -6,6 +6,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/plural"
+	"github.com/pemba-authz/pemba/internal/textform"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -211,7 +212,7 @@ func (s *workspaceService) PreviewWorkspaceDeletion(ctx context.Context, r *port
 		if len(names) == 1 {
 			verb = " loses access"
 		}
-		resp.Effects = append(resp.Effects, &portalv1.Effect{Kind: "role_lost", Resource: on.String(), Sentence: capital(enumerate(few(names), "and")) + verb})
+		resp.Effects = append(resp.Effects, &portalv1.Effect{Kind: "role_lost", Resource: on.String(), Sentence: textform.Capital(enumerate(few(names), "and")) + verb})
 	}
 	return resp, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/plural"
+	"github.com/pemba-authz/pemba/internal/textform"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -57,7 +58,7 @@ func (c *accessPlan) previewRoles(ctx context.Context, resp *portalv1.PreviewAcc
 		if u.Relationship.Resource != c.on || u.Op == store.Delete && c.given[who] != "" {
 			continue
 		}
-		name, users := capital(c.called(who.Object)), map[string]bool{who.ID: true}
+		name, users := textform.Capital(c.called(who.Object)), map[string]bool{who.ID: true}
 		if who.Type == "group" {
 			var err error
 			if users, err = w.users(ctx, []string{who.ID}); err != nil {

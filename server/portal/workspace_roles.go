@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/textform"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -139,7 +140,7 @@ func (c *accessPlan) add(ctx context.Context, field string, change *portalv1.Acc
 	name := c.view.called(who.Object)
 	if was != change.PresentRole {
 		if was != "" && change.PresentRole == "" {
-			return conflict("%s is %s already; change that role instead of giving another", name, was)
+			return conflict("%s is already %s; change that role instead of giving another", name, textform.Indefinite(was))
 		}
 		return conflict("%s has a different role than expected: %s", name, orNone(was))
 	}
@@ -344,8 +345,8 @@ func (c *accessPlan) oneRole() error {
 			continue
 		}
 		name, in := c.view.called(who.Object), c.view.called(by.Object)
-		return ruleViolation("9", "%s is %s of %s already, through %s, and would not be %s; give the group another role, or take %s out of it",
-			name, highest, c.view.called(c.on), in, role, name)
+		return ruleViolation("9", "%s is already %s of %s, through %s, and would not be %s; give the group another role, or take %s out of it",
+			name, textform.Indefinite(highest), c.view.called(c.on), in, textform.Indefinite(role), name)
 	}
 	return nil
 }

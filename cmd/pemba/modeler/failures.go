@@ -9,6 +9,8 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/internal/textform"
 )
 
 var errSignedOut = status.Error(codes.Unauthenticated, "not signed in")
@@ -51,7 +53,7 @@ func (m *Modeler) explain(r *http.Request, err error) (code int, note string) {
 		}
 	}
 	if code, ok := answers[status.Code(err)]; ok {
-		return code, capital(status.Convert(err).Message()) + "."
+		return code, textform.Capital(status.Convert(err).Message()) + "."
 	}
 	m.log.Warn("a request failed", "path", r.URL.Path, "error", err)
 	return http.StatusServiceUnavailable, "Pemba is not responding. Try again."

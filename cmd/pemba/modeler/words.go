@@ -6,9 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
+	"github.com/pemba-authz/pemba/internal/textform"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
@@ -17,16 +16,8 @@ var words = template.FuncMap{
 	"name":    func(p *portalv1.Person) string { return strings.TrimSpace(p.GetGivenName() + " " + p.GetSurname()) },
 	"mayEdit": func(w *portalv1.Workspace) bool { return slices.Contains(w.Allowed, "edit") },
 	"ago":     ago,
-	"capital": capital,
+	"capital": textform.Capital,
 	"counted": counted,
-}
-
-func capital(text string) string {
-	first, size := utf8.DecodeRuneInString(text)
-	if size == 0 {
-		return ""
-	}
-	return string(unicode.ToUpper(first)) + text[size:]
 }
 
 func counted(n uint32, noun string) string {

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/relproto"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/accessdiff"
 	"github.com/pemba-authz/pemba/server/internal/core"
@@ -225,8 +226,8 @@ func (p *accessReport) explain(ctx context.Context, in *openfga.State, e *engine
 
 func fromDifference(d *accessdiff.Difference) *pembav1.AccessDifference {
 	out := &pembav1.AccessDifference{
-		Kind: pembav1.AccessDifference_Kind(d.Kind), Resource: wire.FromObject(d.Resource), Permission: d.Permission,
-		Subject: wire.FromObject(d.Subject.Object), SubjectRelation: d.Subject.Relation,
+		Kind: pembav1.AccessDifference_Kind(d.Kind), Resource: relproto.Object(d.Resource), Permission: d.Permission,
+		Subject: relproto.Object(d.Subject.Object), SubjectRelation: d.Subject.Relation,
 		Before: fromResult(d.Before), After: fromResult(d.After), Exceptions: d.Exceptions,
 	}
 	switch {

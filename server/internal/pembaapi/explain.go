@@ -8,6 +8,7 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/relproto"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
@@ -197,7 +198,7 @@ func fromStep(s *engine.Step) (*pembav1.ExplainStep, error) {
 		out.Permissionship = v1.CheckPermissionResponse_PERMISSIONSHIP_UNSPECIFIED
 	}
 	if s.Resource.Type != "" {
-		out.Resource = wire.FromObject(s.Resource)
+		out.Resource = relproto.Object(s.Resource)
 	}
 	if s.Relationship == nil {
 		return out, nil
@@ -230,7 +231,7 @@ func FromRemedies(remedies []engine.Remedy) ([]*pembav1.Remedy, error) {
 // that authzed.api.v1 cannot express.
 func fromExpansion(t *engine.Tree) (*pembav1.ExpandTree, error) {
 	out := &pembav1.ExpandTree{
-		Resource: wire.FromObject(t.Resource), Relation: t.Relation, Repeated: t.Repeated,
+		Resource: relproto.Object(t.Resource), Relation: t.Relation, Repeated: t.Repeated,
 		Operation: pembav1.ExpandTree_Operation(t.Op) + pembav1.ExpandTree_OPERATION_LEAF,
 	}
 	for _, s := range t.Subjects {

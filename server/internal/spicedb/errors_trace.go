@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/relproto"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 )
@@ -82,12 +83,12 @@ func chainText(chain []*engine.Step, most int, subject engine.Subject) string {
 	for i, s := range slices.Backward(chain) {
 		switch {
 		case i < first || i >= last:
-			add(wire.FromObject(s.Resource), s.Relation)
+			add(relproto.Object(s.Resource), s.Relation)
 		case i == first:
 			add(&v1.ObjectReference{ObjectType: "…", ObjectId: strconv.Itoa(last - first)}, "more")
 		}
 	}
-	below.Subject = wire.FromSubject(subject)
+	below.Subject = relproto.Subject(subject)
 	text, err := prototext.Marshal(&v1.DebugInformation{Check: below})
 	if err != nil {
 		return ""

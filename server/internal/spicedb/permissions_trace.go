@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/relproto"
 	"github.com/pemba-authz/pemba/internal/schemapart"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/internal/core"
@@ -103,7 +104,7 @@ func newTracer(e *engine.Engine, subject engine.Subject) *tracer {
 
 func (t *tracer) set(s *engine.Step) *v1.CheckDebugTrace {
 	out := &v1.CheckDebugTrace{
-		Resource: wire.FromObject(s.Resource), Permission: s.Relation, Subject: wire.FromSubject(t.subject),
+		Resource: relproto.Object(s.Resource), Permission: s.Relation, Subject: relproto.Subject(t.subject),
 		PermissionType: t.permissionType(s), Result: fromTraceState(s.State),
 		Duration: durationpb.New(0), Source: traceSource,
 	}

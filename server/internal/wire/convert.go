@@ -11,6 +11,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/namecode"
+	"github.com/pemba-authz/pemba/internal/relproto"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -66,7 +68,7 @@ func toObjectOrWildcard(o *v1.ObjectReference, field string) (engine.Object, err
 		return engine.Object{}, Invalid("%s: %w", field, err)
 	}
 	if o.ObjectId != engine.Wildcard {
-		if err := engine.CheckObjectID(o.ObjectId); err != nil {
+		if err := namecode.WithHint(engine.CheckObjectID(o.ObjectId)); err != nil {
 			return engine.Object{}, Invalid("%s: %w", field, err)
 		}
 	}
@@ -103,14 +105,6 @@ func CheckPermissionName(name string) error {
 		return Invalid("permission: %w", err)
 	}
 	return nil
-}
-
-func FromObject(o engine.Object) *v1.ObjectReference {
-	return &v1.ObjectReference{ObjectType: o.Type, ObjectId: o.ID}
-}
-
-func FromSubject(s engine.Subject) *v1.SubjectReference {
-	return &v1.SubjectReference{Object: FromObject(s.Object), OptionalRelation: s.Relation}
 }
 
 // ToRelationship converts a relationship to write or delete.
@@ -181,18 +175,10 @@ func checkCaveatName(name string) error {
 }
 
 func FromRelationship(r engine.Relationship) (*v1.Relationship, error) {
-	out := &v1.Relationship{Resource: FromObject(r.Resource), Relation: r.Relation, Subject: FromSubject(r.Subject)}
-	if r.Trait == nil {
-		return out, nil
+	out, err := relproto.Relationship(r, FromMap)
+	if err != nil {
+		return nil, fmt.Errorf("%s: stored context: %w", r.Key(), err)
 	}
-	if r.Trait.Caveat != "" {
-		context, err := FromMap(r.Trait.Context)
-		if err != nil {
-			return nil, fmt.Errorf("%s: stored context: %w", r.Key(), err)
-		}
-		out.OptionalCaveat = &v1.ContextualizedCaveat{CaveatName: r.Trait.Caveat, Context: context}
-	}
-	out.OptionalExpiresAt = FromTime(r.Trait.Expires)
 	return out, nil
 }
 
@@ -286,11 +272,11 @@ func FromMissing(missing []string) *v1.PartialCaveatInfo {
 
 // FromTree converts an expansion.
 func FromTree(t *engine.Tree) *v1.PermissionRelationshipTree {
-	out := &v1.PermissionRelationshipTree{ExpandedObject: FromObject(t.Resource), ExpandedRelation: t.Relation}
+	out := &v1.PermissionRelationshipTree{ExpandedObject: relproto.Object(t.Resource), ExpandedRelation: t.Relation}
 	if t.Op == engine.TreeLeaf {
 		leaf := &v1.DirectSubjectSet{}
 		for _, s := range t.Subjects {
-			leaf.Subjects = append(leaf.Subjects, FromSubject(s.Subject))
+			leaf.Subjects = append(leaf.Subjects, relproto.Subject(s.Subject))
 		}
 		out.TreeType = &v1.PermissionRelationshipTree_Leaf{Leaf: leaf}
 		return out

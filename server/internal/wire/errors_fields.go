@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/namecode"
 )
 
 // FieldError names an invalid field of a request, and says what a valid value is.
@@ -139,7 +140,7 @@ func textFault(f protoreflect.FieldDescriptor, text string) error {
 	case strings.HasSuffix(name, "_type") || strings.HasSuffix(name, "_types"):
 		return engine.CheckTypeName(text)
 	case strings.HasSuffix(name, "_id") || strings.HasSuffix(name, "_id_prefix"):
-		return engine.CheckObjectID(text)
+		return namecode.WithHint(engine.CheckObjectID(text))
 	case strings.HasSuffix(name, "relation") || name == "permission":
 		return engine.CheckRelationName(text)
 	case name == "caveat_name":

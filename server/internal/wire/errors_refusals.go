@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/pemba-authz/pemba/internal/moment"
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -35,7 +36,7 @@ func (e *SchemaConflictError) Error() string {
 func (e *SchemaConflictError) metadata() map[string]string {
 	m := map[string]string{"revision": strconv.FormatUint(uint64(e.Err.Have), 10)}
 	if v := e.Version; v.GetRecorded() {
-		m["actor"], m["reason"], m["time"] = v.Actor, v.Reason, v.Time.AsTime().Format("2006-01-02T15:04:05.000Z")
+		m["actor"], m["reason"], m["time"] = v.Actor, v.Reason, moment.Format(v.Time.AsTime())
 	}
 	return m
 }

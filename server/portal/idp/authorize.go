@@ -3,7 +3,6 @@ package idp
 import (
 	"errors"
 	"html/template"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"github.com/zitadel/oidc/v3/pkg/oidc"
 	"github.com/zitadel/oidc/v3/pkg/op"
 
+	"github.com/pemba-authz/pemba/internal/hostname"
 	"github.com/pemba-authz/pemba/server/portal"
 )
 
@@ -105,18 +105,13 @@ func registered(known []string, asked string) bool {
 		return true
 	}
 	to, err := url.Parse(asked)
-	if err != nil || to.User != nil || to.Fragment != "" || !loopback(to.Hostname()) {
+	if err != nil || to.User != nil || to.Fragment != "" || !hostname.URLLoopback(to.Hostname()) {
 		return false
 	}
 	return slices.ContainsFunc(known, func(text string) bool {
 		u, err := url.Parse(text)
 		return err == nil && u.Scheme == to.Scheme && u.Hostname() == to.Hostname() && u.Path == to.Path && u.RawQuery == to.RawQuery
 	})
-}
-
-func loopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
 // reply is what a browser takes back to a service (RFC 6749, 4.1.2).

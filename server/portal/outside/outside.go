@@ -20,6 +20,8 @@ import (
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
+
+	"github.com/pemba-authz/pemba/internal/hostname"
 )
 
 // Config configures a Client.
@@ -120,7 +122,7 @@ func (c *Client) CheckIssuer(issuer string) error {
 		return errors.New("an issuer must be a URL such as https://login.example.com, without a query")
 	case c.secure(u):
 		return nil
-	case u.Scheme == "http" && loopbackHost(u.Hostname()):
+	case u.Scheme == "http" && hostname.URLLoopback(u.Hostname()):
 		return errors.New("a loopback issuer is allowed only if the installation is reachable only from this machine")
 	}
 	return errors.New("an issuer must be https")
@@ -128,7 +130,7 @@ func (c *Client) CheckIssuer(issuer string) error {
 
 // secure reports whether requests to a URL are encrypted, or stay on this machine.
 func (c *Client) secure(u *url.URL) bool {
-	return u.Scheme == "https" || u.Scheme == "http" && c.config.Loopback && loopbackHost(u.Hostname())
+	return u.Scheme == "https" || u.Scheme == "http" && c.config.Loopback && hostname.URLLoopback(u.Hostname())
 }
 
 // Probe reads the metadata of a provider again and returns the issuer to store: the

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/pemba-authz/pemba/internal/moment"
 	"github.com/pemba-authz/pemba/server/portal"
 )
 
@@ -69,7 +70,7 @@ func groupAttributes(g *portal.RosterGroup) attributes {
 	}
 	out := attributes{
 		"id": g.ID, "displayname": g.Name, "members": members,
-		"meta": attributes{"resourcetype": "Group", "created": g.Created.UTC().Format("2006-01-02T15:04:05.000Z")},
+		"meta": attributes{"resourcetype": "Group", "created": moment.Format(g.Created)},
 	}
 	if g.ExternalID != "" {
 		out["externalid"] = g.ExternalID

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/pemba-authz/pemba/internal/moment"
 	"github.com/pemba-authz/pemba/server/portal"
 )
 
@@ -79,7 +80,7 @@ func attributesOf(u *portal.RosterUser) attributes {
 		"id": u.ID, "username": u.UserName, "active": u.Active, "displayname": strings.TrimSpace(u.GivenName + " " + u.Surname),
 		"name":   attributes{"givenname": u.GivenName, "familyname": u.Surname, "formatted": strings.TrimSpace(u.GivenName + " " + u.Surname)},
 		"emails": []any{attributes{"value": u.Email, "type": "work", "primary": true}},
-		"meta":   attributes{"resourcetype": "User", "created": u.Created.UTC().Format("2006-01-02T15:04:05.000Z")},
+		"meta":   attributes{"resourcetype": "User", "created": moment.Format(u.Created)},
 	}
 	for name, value := range map[string]string{"externalid": u.ExternalID, "title": u.JobTitle} {
 		if value != "" {

@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"net/netip"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"google.golang.org/grpc"
+
+	"github.com/pemba-authz/pemba/internal/hostname"
 )
 
 // Config is the configuration of a Network.
@@ -66,12 +67,12 @@ func (c Config) withDefaults() (Config, error) {
 	advertised, port, err := net.SplitHostPort(c.Advertise)
 	switch {
 	case c.Advertise == "":
-		if anyHost(host) && len(errs) == 0 {
+		if hostname.Unspecified(host) && len(errs) == 0 {
 			errs = append(errs, fmt.Errorf("%q listens on all addresses: specify the address to advertise to other members", c.Listen))
 		}
 	case err != nil:
 		errs = append(errs, fmt.Errorf("the advertised address %q is not host:port: %w", c.Advertise, err))
-	case anyHost(advertised) || port == "":
+	case hostname.Unspecified(advertised) || port == "":
 		errs = append(errs, fmt.Errorf("the advertised address %q must name one host and a port", c.Advertise))
 	}
 	files := 0
@@ -83,7 +84,7 @@ func (c Config) withDefaults() (Config, error) {
 	switch {
 	case files > 0 && files < 3:
 		errs = append(errs, errors.New("peer TLS requires a certificate, its private key and a CA certificate"))
-	case files == 0 && !c.Insecure && host != "" && !loopback(host):
+	case files == 0 && !c.Insecure && host != "" && !hostname.Loopback(host):
 		errs = append(errs, fmt.Errorf("%s is reachable from other machines, and anyone who connects controls the cluster: configure peer certificates, or explicitly allow insecure connections", c.Listen))
 	}
 	if c.Logger == nil {
@@ -96,17 +97,6 @@ func (c Config) withDefaults() (Config, error) {
 		c.times = defaultTimes()
 	}
 	return c, errors.Join(errs...)
-}
-
-// anyHost reports whether a host stands for all addresses of a machine.
-func anyHost(host string) bool {
-	ip, err := netip.ParseAddr(host)
-	return host == "" || err == nil && ip.IsUnspecified()
-}
-
-func loopback(host string) bool {
-	ip, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && ip.IsLoopback()
 }
 
 // Network connects this member with the others. It is safe for concurrent use.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/objects"
+	"github.com/pemba-authz/pemba/internal/moment"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -161,9 +162,6 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Reason }
 
-// Stamp formats a time so that ParseTarget reads it back.
-func Stamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
-
 func describe(p store.Point) string {
-	return fmt.Sprintf("revision %d (%s)", p.Revision, Stamp(p.Time()))
+	return fmt.Sprintf("revision %d (%s)", p.Revision, moment.Format(p.Time()))
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/objects"
+	"github.com/pemba-authz/pemba/internal/moment"
 	"github.com/pemba-authz/pemba/server/backup"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -242,7 +243,7 @@ func (r *replay) advance(ctx context.Context) error {
 	case r.Revision < c.end.Revision:
 		return &Error{errors.Join(append(r.Skipped, c.gapAfter(r.Revision))...), r.Point}
 	}
-	return &Error{fmt.Errorf("the target is after the end of the backup, which is complete up to %s", Stamp(c.end.until())), r.Point}
+	return &Error{fmt.Errorf("the target is after the end of the backup, which is complete up to %s", moment.Format(c.end.until())), r.Point}
 }
 
 // misdated reports whether the revision after the target was certainly written before its date.

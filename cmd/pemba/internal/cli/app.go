@@ -79,11 +79,7 @@ func demandCommand(c *cobra.Command) {
 		if len(args) == 0 {
 			return Needs(c, "a command")
 		}
-		hint := ""
-		if near := c.SuggestionsFor(args[0]); len(near) > 0 {
-			hint = ", did you mean " + near[0] + "?"
-		}
-		return Usagef("%s has no command %q%s (see %s --help)", Verb(c), args[0], hint, c.CommandPath())
+		return unknownCommand(c, args[0])
 	}
 }
 
@@ -91,14 +87,14 @@ func demandCommand(c *cobra.Command) {
 func (a *App) SetRoot(root *cobra.Command) {
 	root.SilenceErrors = true
 	root.SilenceUsage = true
-	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		return Usagef("%w (see %s --help)", err, c.CommandPath())
-	})
+	root.SetFlagErrorFunc(flagError)
 	root.InitDefaultCompletionCmd()
 	if completion, _, err := root.Find([]string{"completion"}); err == nil {
 		demandCommand(completion) // cobra's own only prints help
 	}
 	a.declareFlags(root)
+	a.versionFlag(root)
+	extendDurations(root)
 	Complete(root, "output", formats...)
 	completeFrom(root, "context", CompleteContexts)
 	root.PersistentPreRunE = func(c *cobra.Command, args []string) error {

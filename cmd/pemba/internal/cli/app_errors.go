@@ -8,6 +8,8 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/errtype"
+	"github.com/pemba-authz/pemba/internal/namecode"
 	"github.com/pemba-authz/pemba/schema/syntax"
 	"github.com/pemba-authz/pemba/server/backup"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -61,14 +63,11 @@ func Message(err error) string {
 	case errors.Is(err, fs.ErrPermission):
 		return err.Error() + " (check the permissions of the file or directory)"
 	}
-	return err.Error()
+	return namecode.WithHint(err).Error()
 }
 
 // Is returns whether err is, or wraps, an error of type E.
-func Is[E error](err error) bool {
-	var target E
-	return errors.As(err, &target)
-}
+func Is[E error](err error) bool { return errtype.Is[E](err) }
 
 // ExitCode is the one table from errors to exit codes.
 func ExitCode(err error) int {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/pemba-authz/pemba/internal/durable"
 	"github.com/pemba-authz/pemba/server/suite"
 	"github.com/pemba-authz/pemba/server/textfile"
 )
@@ -95,21 +97,11 @@ func (c Contexts) save() error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(dir, "config-*.yaml") // with mode 0600
-	if err != nil {
+	// Concurrent commands must not share the temporary file.
+	return durable.Write(name, name+"."+rand.Text(), func(w io.Writer) error {
+		_, err := w.Write(data)
 		return err
-	}
-	_, err = f.Write(data)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), name)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return nil
+	})
 }
 
 // Names returns the names of all contexts, sorted.

@@ -3,38 +3,16 @@ package cli
 import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/protobuf/types/known/structpb"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/relproto"
 	"github.com/pemba-authz/pemba/server"
 )
 
 // Between the messages of the API and what is read and printed here.
 
-func WireObject(o engine.Object) *v1.ObjectReference {
-	return &v1.ObjectReference{ObjectType: o.Type, ObjectId: o.ID}
-}
-
-func WireSubject(s engine.Subject) *v1.SubjectReference {
-	return &v1.SubjectReference{Object: WireObject(s.Object), OptionalRelation: s.Relation}
-}
-
 func WireRelationship(r engine.Relationship) (*v1.Relationship, error) {
-	out := &v1.Relationship{Resource: WireObject(r.Resource), Relation: r.Relation, Subject: WireSubject(r.Subject)}
-	if r.Trait == nil {
-		return out, nil
-	}
-	if r.Trait.Caveat != "" {
-		values, err := StructOf(r.Trait.Context)
-		if err != nil {
-			return nil, err
-		}
-		out.OptionalCaveat = &v1.ContextualizedCaveat{CaveatName: r.Trait.Caveat, Context: values}
-	}
-	if !r.Trait.Expires.IsZero() {
-		out.OptionalExpiresAt = timestamppb.New(r.Trait.Expires)
-	}
-	return out, nil
+	return relproto.Relationship(r, StructOf)
 }
 
 // StructOf converts what a JSON decoder gave, nil for nothing.

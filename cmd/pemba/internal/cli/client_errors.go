@@ -53,6 +53,9 @@ func (e *ServerError) Error() string {
 	switch e.Status.Code() {
 	case codes.Unavailable:
 		if detail, ok := transportFault(msg); ok {
+			if strings.Contains(detail, "looked like an HTTP/1.1 header") {
+				return fmt.Sprintf("%s is an HTTP port; use the server's gRPC port (50051 by default)", e.where)
+			}
 			return fmt.Sprintf("the server at %s cannot be reached: %s%s", e.where, detail, transportHint(detail))
 		}
 	case codes.Unauthenticated:
@@ -66,6 +69,9 @@ func (e *ServerError) Error() string {
 		}
 		return fmt.Sprintf("the server at %s rejected the token: %s", e.where, msg)
 	case codes.Unimplemented:
+		if strings.HasPrefix(msg, "unknown service pemba.portal.") {
+			return fmt.Sprintf("the server at %s runs without --portal, which this command requires", e.where)
+		}
 		return fmt.Sprintf("the server at %s does not implement this method: %s", e.where, msg)
 	case codes.DeadlineExceeded:
 		return fmt.Sprintf("the server at %s timed out: %s", e.where, msg)

@@ -14,6 +14,8 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 	"golang.org/x/term"
+
+	"github.com/pemba-authz/pemba/internal/textform"
 )
 
 var formats = []string{"auto", "table", "json", "jsonl", "yaml", "csv"}
@@ -132,7 +134,7 @@ func (p *Printer) Add(it Item) error {
 }
 
 func (p *Printer) addJSON(value any) error {
-	data, err := CompactJSON(value)
+	data, err := textform.JSON(value)
 	if err != nil {
 		return err
 	}
@@ -161,7 +163,7 @@ func (p *Printer) addYAML(value any) error {
 	if !p.single {
 		value = []any{value} // lists of one, one after the other, are a list
 	}
-	data, err := CompactJSON(value)
+	data, err := textform.JSON(value)
 	if err != nil {
 		return err
 	}
@@ -183,17 +185,6 @@ func blockStyle(n *yaml.Node) {
 	for _, c := range n.Content {
 		blockStyle(c)
 	}
-}
-
-// CompactJSON encodes without escaping what only HTML needs escaped.
-func CompactJSON(value any) ([]byte, error) {
-	var b strings.Builder
-	enc := json.NewEncoder(&b)
-	enc.SetEscapeHTML(false)
-	if err := enc.Encode(value); err != nil {
-		return nil, err
-	}
-	return []byte(strings.TrimSuffix(b.String(), "\n")), nil
 }
 
 // Close ends the answer and returns the first error of writing it.

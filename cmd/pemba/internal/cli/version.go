@@ -69,3 +69,14 @@ func BuildVersion() versionJSON {
 	}
 	return v
 }
+
+// versionFlag makes "pemba --version" an alias of "pemba version".
+func (a *App) versionFlag(root *cobra.Command) {
+	wanted, run := root.Flags().Bool("version", false, "print the version"), root.RunE
+	root.RunE = func(c *cobra.Command, args []string) error {
+		if *wanted && len(args) == 0 {
+			return VersionCommand(a).RunE(c, nil)
+		}
+		return run(c, args)
+	}
+}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/relproto"
 	"github.com/pemba-authz/pemba/server/suite"
 )
 
@@ -131,8 +132,8 @@ func answer(ctx context.Context, c *cli.Client, q Question, at string, values *s
 		return Explain(ctx, c, q, at, values)
 	}
 	r, err := c.Permissions.CheckPermission(ctx, &v1.CheckPermissionRequest{
-		Consistency: cli.ConsistencyAt(at), Resource: cli.WireObject(q.Resource), Permission: q.Permission,
-		Subject: cli.WireSubject(q.Subject), Context: values,
+		Consistency: cli.ConsistencyAt(at), Resource: relproto.Object(q.Resource), Permission: q.Permission,
+		Subject: relproto.Subject(q.Subject), Context: values,
 	})
 	if err != nil {
 		return result{}, err

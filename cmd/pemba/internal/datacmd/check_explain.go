@@ -10,6 +10,7 @@ import (
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/relproto"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/suite"
 )
@@ -17,8 +18,8 @@ import (
 // Explain asks a question and for the way to its answer.
 func Explain(ctx context.Context, c *cli.Client, q Question, at string, values *structpb.Struct) (result, error) {
 	r, err := c.Explains.Explain(ctx, &pembav1.ExplainRequest{
-		Consistency: cli.ConsistencyAt(at), Resource: cli.WireObject(q.Resource), Permission: q.Permission,
-		Subject: cli.WireSubject(q.Subject), Context: values, Remedies: nearestShown,
+		Consistency: cli.ConsistencyAt(at), Resource: relproto.Object(q.Resource), Permission: q.Permission,
+		Subject: relproto.Subject(q.Subject), Context: values, Remedies: nearestShown,
 	})
 	if err != nil {
 		return result{}, err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/relproto"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -29,7 +30,7 @@ two arguments can be in either order. Caveats are shown, but not evaluated.`,
 			}
 			return a.WithClientAt(c.Context(), at, func(cl *cli.Client, at string) error {
 				r, err := cl.Explains.Expand(c.Context(), &pembav1.ExpandRequest{
-					Consistency: cli.ConsistencyAt(at), Resource: cli.WireObject(resource), Permission: args[1], Recursive: recursive,
+					Consistency: cli.ConsistencyAt(at), Resource: relproto.Object(resource), Permission: args[1], Recursive: recursive,
 				})
 				if err != nil {
 					return err

@@ -5,6 +5,7 @@ import (
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/internal/textform"
 	"github.com/pemba-authz/pemba/server/backup"
 	"github.com/pemba-authz/pemba/server/suite"
 )
@@ -27,7 +28,7 @@ func FuzzParseLine(tf *testing.F) {
 		if err != nil {
 			return
 		}
-		data, err := cli.CompactJSON(backup.RelationshipData(r))
+		data, err := textform.JSON(backup.RelationshipData(r))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/idprefix"
 	"github.com/pemba-authz/pemba/internal/pagesize"
+	"github.com/pemba-authz/pemba/internal/relproto"
 	"github.com/pemba-authz/pemba/server/suite"
 )
 
@@ -36,7 +37,7 @@ func LookupResourcesCommand(a *cli.App) *cobra.Command {
 			return lookup(c.Context(), a, &f, func(ctx context.Context, cl *cli.Client, at string) (func() (lookupResult, error), error) {
 				stream, err := cl.Permissions.LookupResources(ctx, &v1.LookupResourcesRequest{
 					Consistency: cli.ConsistencyAt(at), ResourceObjectType: args[0], Permission: args[1],
-					Subject: cli.WireSubject(subject), Context: values, OptionalCursor: f.from(),
+					Subject: relproto.Subject(subject), Context: values, OptionalCursor: f.from(),
 				})
 				return func() (lookupResult, error) {
 					r, err := stream.Recv()
@@ -74,7 +75,7 @@ func LookupSubjectsCommand(a *cli.App) *cobra.Command {
 			kind := engine.Subject{Object: engine.Object{Type: subjectType}, Relation: relation}
 			return lookup(c.Context(), a, &f, func(ctx context.Context, cl *cli.Client, at string) (func() (lookupResult, error), error) {
 				stream, err := cl.Permissions.LookupSubjects(ctx, &v1.LookupSubjectsRequest{
-					Consistency: cli.ConsistencyAt(at), Resource: cli.WireObject(resource), Permission: args[1],
+					Consistency: cli.ConsistencyAt(at), Resource: relproto.Object(resource), Permission: args[1],
 					SubjectObjectType: subjectType, OptionalSubjectRelation: relation, Context: values, OptionalCursor: f.from(),
 				})
 				return func() (lookupResult, error) {

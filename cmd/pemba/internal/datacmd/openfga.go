@@ -111,16 +111,17 @@ func tupleDeleteCommand(a *cli.App) *cobra.Command {
 		Use:   "delete",
 		Short: "Delete all tuples of a user, a relation or an object",
 		Long: `Counts the tuples that match, and deletes them once that is confirmed: by a "y" on a
-terminal, by --count with their number, or by --force. Up to 1,000 are one transaction.
+terminal, by --count with their number, or by --yes. Up to 1,000 are one transaction.
 More are ordered so that no intermediate state grants additional access under any model.`,
-		Example: "  pemba openfga tuple delete --user user:anne --dry-run\n  pemba openfga tuple delete --object document --relation viewer --force",
+		Example: "  pemba openfga tuple delete --user user:anne --dry-run\n  pemba openfga tuple delete --object document --relation viewer --yes",
 		Args:    cli.ExactArgs(0, ""),
 	}
 	withStore, r := inStore(a, c), &pembav1.DeleteTuplesRequest{DryRun: true}
 	c.Flags().StringVar(&r.User, "user", "", "a user, or TYPE for all of a type")
 	c.Flags().StringVar(&r.Relation, "relation", "", "a relation")
 	c.Flags().StringVar(&r.Object, "object", "", "an object, or TYPE for all of a type")
-	force := c.Flags().Bool("force", false, "delete without confirmation")
+	var yes bool
+	cli.YesOrForceFlag(c, &yes)
 	count := c.Flags().Int64("count", 0, "delete only if exactly this many match")
 	var dry dryRun
 	dry.declare(c)
@@ -156,7 +157,7 @@ More are ordered so that no intermediate state grants additional access under an
 				}
 				return dry.write(c.Context(), a, cl, proposedTupleDelete(r))
 			}
-			if err := confirmCount(a, c, "the filter matches "+plural.Count(int(n), "tuple"), n, *count, *force); err != nil {
+			if err := confirmCount(a, c, "the filter matches "+plural.Count(int(n), "tuple"), n, *count, yes); err != nil {
 				return err
 			}
 			r.DryRun = false // even without a match, which still counts against a later undo

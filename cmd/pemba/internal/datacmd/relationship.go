@@ -14,6 +14,8 @@ import (
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/moment"
+	"github.com/pemba-authz/pemba/internal/textform"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/backup"
 	"github.com/pemba-authz/pemba/server/suite"
@@ -221,9 +223,10 @@ func (f *writeFlags) trait() (*engine.Trait, error) {
 		}
 	}
 	if f.expires != "" {
-		if t.Expires, err = engine.ParseTime(f.expires); err != nil {
-			return nil, cli.Usagef("--expires-at: %w", err)
+		if t.Expires, err = moment.ParseTime(f.expires); err != nil {
+			return nil, cli.Usagef("--expires-at %q: %w", f.expires, err)
 		}
+		t.Expires = t.Expires.UTC()
 	}
 	return &t, nil
 }
@@ -322,7 +325,7 @@ func relationshipItem(r engine.Relationship) cli.Item {
 	context := ""
 	if len(data.Context) > 0 {
 		// What came out of a JSON decoder goes into one.
-		text, _ := cli.CompactJSON(data.Context)
+		text, _ := textform.JSON(data.Context)
 		context = string(text)
 	}
 	return cli.Item{

@@ -23,7 +23,7 @@ import (
 )
 
 func bulkDeleteCommand(a *cli.App) *cobra.Command {
-	var force bool
+	var yes bool
 	var dry dryRun
 	var count int64
 	var subject string
@@ -32,7 +32,7 @@ func bulkDeleteCommand(a *cli.App) *cobra.Command {
 		Use:   "bulk-delete " + filterArgs,
 		Short: "Delete all relationships that match",
 		Long: fmt.Sprintf(`Counts the relationships that match and have not expired, and deletes them once that is
-confirmed: by a "y" on a terminal, by --count with their number, or by --force. Up to
+confirmed: by a "y" on a terminal, by --count with their number, or by --yes. Up to
 %d are deleted atomically; larger deletes use several transactions, grants before exclusions.
 
 @SUBJECT_TYPE:ID selects the relationships of a subject, on resources of all types. To delete an
@@ -55,7 +55,7 @@ object both as resource and as subject, use delete-object.`, store.MaxDelete),
 				if err := checkPreconditions(c.Context(), cl, conditions); err != nil {
 					return err
 				}
-				n, err := confirmDeletion(a, c, cl, f, count, force || dry.enabled)
+				n, err := confirmDeletion(a, c, cl, f, count, yes || dry.enabled)
 				if err != nil {
 					return err
 				}
@@ -68,7 +68,7 @@ object both as resource and as subject, use delete-object.`, store.MaxDelete),
 		},
 		ValidArgsFunction: a.CompleteQuestion(cli.ObjectArg, cli.RelationArg, cli.SubjectArg),
 	}
-	c.Flags().BoolVar(&force, "force", false, "delete without confirmation")
+	cli.YesOrForceFlag(c, &yes)
 	c.Flags().Int64Var(&count, "count", 0, "delete only if exactly this many match")
 	c.Flags().StringVar(&subject, "subject-filter", "", "select by subject, as SUBJECT_TYPE[:ID[#RELATION]], without naming a relation")
 	preconditionFlags(c, &mustMatch, &mustNotMatch)
@@ -78,7 +78,7 @@ object both as resource and as subject, use delete-object.`, store.MaxDelete),
 }
 
 // confirmDeletion counts what matches and makes sure that the user means it.
-func confirmDeletion(a *cli.App, c *cobra.Command, cl *cli.Client, f filter, count int64, force bool) (int64, error) {
+func confirmDeletion(a *cli.App, c *cobra.Command, cl *cli.Client, f filter, count int64, yes bool) (int64, error) {
 	var n int64
 	for _, err := range matching(c.Context(), cl, f, "") {
 		if err != nil {
@@ -91,21 +91,21 @@ func confirmDeletion(a *cli.App, c *cobra.Command, cl *cli.Client, f filter, cou
 			return 0, err
 		}
 	}
-	return n, confirmCount(a, c, fmt.Sprintf("%s match %s", plural.Count(int(n), "relationship"), f.text), n, count, force)
+	return n, confirmCount(a, c, fmt.Sprintf("%s match %s", plural.Count(int(n), "relationship"), f.text), n, count, yes)
 }
 
 // confirmCount makes sure that the user means to delete n things, which what describes.
-func confirmCount(a *cli.App, c *cobra.Command, what string, n, count int64, force bool) error {
+func confirmCount(a *cli.App, c *cobra.Command, what string, n, count int64, yes bool) error {
 	switch {
 	case c.Flags().Changed("count"):
 		if n != count {
 			return &cli.CodedError{Code: cli.ExitConflict, Err: fmt.Errorf("%s, but --count is %d: nothing was deleted", what, count)}
 		}
-	case force || n == 0:
+	case yes || n == 0:
 	case cli.IsTerminal(a.Stdin) && cli.IsTerminal(a.Stderr):
 		return askToDelete(a, what)
 	default:
-		return cli.Usagef("%s: confirm with --count %d or --force", what, n)
+		return cli.Usagef("%s: confirm with --count %d or --yes", what, n)
 	}
 	return nil
 }

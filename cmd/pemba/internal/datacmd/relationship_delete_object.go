@@ -9,6 +9,7 @@ import (
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/relproto"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -45,7 +46,7 @@ transaction. If there are more than %d, or if a constraint refuses, nothing is d
 						{OptionalSubjectFilter: &v1.SubjectFilter{SubjectType: o.Type, OptionalSubjectId: o.ID}},
 					}})
 				}
-				r, err := cl.Transactions.DeleteObject(ctx, &pembav1.DeleteObjectRequest{Object: cli.WireObject(o)})
+				r, err := cl.Transactions.DeleteObject(ctx, &pembav1.DeleteObjectRequest{Object: relproto.Object(o)})
 				if cli.IsCode(err, codes.Unimplemented) {
 					return cli.Refusedf("delete-object needs a server of 0.4.0 or later: upgrade it, or run bulk-delete for @%[1]s and then for %[1]s", o)
 				} else if err != nil {

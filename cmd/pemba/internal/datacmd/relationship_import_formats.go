@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/textform"
 )
 
 var (
@@ -49,7 +50,7 @@ func readRecords(in *bufio.Reader) iter.Seq2[cli.InputLine, error] {
 	}
 	return func(yield func(cli.InputLine, error) bool) {
 		err := read(func(line int, value any) error {
-			text, err := cli.CompactJSON(value)
+			text, err := textform.JSON(value)
 			if err == nil && !utf8.Valid(text) {
 				err = errors.New("not UTF-8 text")
 			}

@@ -3,6 +3,7 @@ package datacmd
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/durable"
 	"github.com/pemba-authz/pemba/internal/plural"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/schema/syntax"
@@ -278,13 +280,10 @@ func replaceFile(name, text string) error {
 		return err
 	}
 	next := name + ".pemba-new"
-	if err := os.WriteFile(next, []byte(text), info.Mode().Perm()); err != nil {
-		return errors.Join(err, os.Remove(next))
-	}
-	if err := os.Rename(next, name); err != nil {
-		return errors.Join(err, os.Remove(next))
-	}
-	return nil
+	return durable.Write(name, next, func(w io.Writer) error {
+		_, err := io.WriteString(w, text)
+		return errors.Join(err, os.Chmod(next, info.Mode().Perm()))
+	})
 }
 
 // schemaRefused prints what is wrong with a schema text and returns the error

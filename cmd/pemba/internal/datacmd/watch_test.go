@@ -16,6 +16,7 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/clitest"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/relproto"
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
@@ -136,7 +137,7 @@ func (s *cutWatch) Watch(r *v1.WatchRequest, out grpc.ServerStreamingServer[v1.W
 		}
 		if err := out.Send(&v1.WatchResponse{ChangesThrough: &v1.ZedToken{Token: "r2"}, IsCheckpoint: i == 2, Updates: []*v1.RelationshipUpdate{{
 			Operation:    v1.RelationshipUpdate_OPERATION_DELETE,
-			Relationship: &v1.Relationship{Resource: cli.WireObject(engine.Object{Type: "document", ID: id}), Relation: "viewer", Subject: cli.WireSubject(engine.Subject{})},
+			Relationship: &v1.Relationship{Resource: relproto.Object(engine.Object{Type: "document", ID: id}), Relation: "viewer", Subject: relproto.Subject(engine.Subject{})},
 		}}}); err != nil {
 			return err
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate/spicedb"
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate/zedbackup"
 	"github.com/pemba-authz/pemba/internal/plural"
+	"github.com/pemba-authz/pemba/internal/relproto"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/suite"
 )
@@ -138,7 +139,6 @@ func importSpiceDBServer(ctx context.Context, a *cli.App, f spiceDBFlags, report
 // withSourceFlags makes the hints in an error of a connection name the flags for the source.
 func withSourceFlags(err error) error {
 	flags := strings.NewReplacer("--token, PEMBA_TOKEN or a context", "--source-token or ZED_TOKEN",
-		"HTTP/1.1 header (if the server uses TLS, omit --insecure)", "HTTP/1.1 header (--source must be the gRPC port, not the HTTP port)",
 		"--insecure", "--source-insecure", "--ca", "--source-ca", "--cert", "--source-cert", "--key", "--source-key")
 	return &cli.CodedError{Code: cli.ExitCode(err), Err: errors.New(flags.Replace(err.Error()))}
 }
@@ -189,7 +189,7 @@ func validationSource(a *cli.App, name string, instead *schema.Schema) (*spicedb
 	}
 	source := spicedb.List(name, selfContained(s.Schema), relationships)
 	for _, c := range s.Claims {
-		check := &v1.CheckPermissionRequest{Resource: cli.WireObject(c.Resource), Permission: c.Permission, Subject: cli.WireSubject(c.Subject)}
+		check := &v1.CheckPermissionRequest{Resource: relproto.Object(c.Resource), Permission: c.Permission, Subject: relproto.Subject(c.Subject)}
 		if check.Context, err = cli.StructOf(c.Context); err != nil {
 			return nil, err
 		}

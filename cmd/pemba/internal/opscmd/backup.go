@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/objects"
@@ -105,7 +104,7 @@ required. Everything else is plain text without --encrypt.`,
 // writeBackup writes a backup of a revision, "" meaning the newest.
 func writeBackup(ctx context.Context, a *cli.App, cl *cli.Client, f io.Writer, at string, key backup.Key) (backupJSON, error) {
 	page, err := cl.Documents.ListDocuments(ctx, &pembav1.ListDocumentsRequest{Consistency: cli.ConsistencyAt(at), Prefix: openfga.StoresPrefix, OptionalLimit: 1})
-	if err != nil && !cli.IsCode(err, codes.Unimplemented) { // by a server that has no documents
+	if err != nil {
 		return backupJSON{}, err
 	}
 	at, stores := cmp.Or(at, page.GetReadAt().GetToken()), len(page.GetDocuments()) > 0
@@ -126,7 +125,7 @@ func writeBackup(ctx context.Context, a *cli.App, cl *cli.Client, f io.Writer, a
 		BackupKey: key.Public,
 	}
 	status, err := cl.Clusters.Status(ctx, &pembav1.StatusRequest{})
-	if err != nil && !cli.IsCode(err, codes.Unimplemented) { // by a server of before there were clusters
+	if err != nil {
 		return backupJSON{}, err
 	}
 	head.Cluster, head.Epoch = status.GetCluster(), status.GetEpoch()
@@ -153,7 +152,7 @@ func writeBackup(ctx context.Context, a *cli.App, cl *cli.Client, f io.Writer, a
 func backupFormat(ctx context.Context, c *cli.Client, at string, stores bool) (int, error) {
 	page, err := c.Documents.ListDocuments(ctx, &pembav1.ListDocumentsRequest{Consistency: cli.ConsistencyAt(at), Prefix: portal.ErasedPrefix, OptionalLimit: 1})
 	switch {
-	case err != nil && !cli.IsCode(err, codes.Unimplemented):
+	case err != nil:
 		return 0, err
 	case len(page.GetDocuments()) > 0:
 		return backup.FormatRedactions, nil
@@ -182,37 +181,8 @@ func documentsAt(ctx context.Context, c *cli.Client, at string, key backup.Key) 
 				}
 			}
 		}
-		switch {
-		case cli.IsCode(err, codes.Unimplemented): // by a server of before there were sealed documents
-			listedDocuments(ctx, c, at)(yield)
-		case !errors.Is(err, io.EOF):
+		if !errors.Is(err, io.EOF) {
 			yield(nil, err)
-		}
-	}
-}
-
-// listedDocuments gives all open documents of a revision.
-func listedDocuments(ctx context.Context, c *cli.Client, at string) iter.Seq2[*backup.Line, error] {
-	return func(yield func(*backup.Line, error) bool) {
-		req := &pembav1.ListDocumentsRequest{Consistency: cli.ConsistencyAt(at), OptionalLimit: 1_000}
-		for {
-			page, err := c.Documents.ListDocuments(ctx, req)
-			if cli.IsCode(err, codes.Unimplemented) { // a server that has none
-				return
-			}
-			if err != nil {
-				yield(nil, err)
-				return
-			}
-			for _, d := range page.GetDocuments() {
-				value, err := protojson.Marshal(d.GetValue())
-				if !yield(&backup.Line{Document: &backup.Document{Key: d.GetKey(), Value: value}}, err) || err != nil {
-					return
-				}
-			}
-			if req.OptionalCursor = page.GetAfterResultCursor(); req.OptionalCursor == nil {
-				return
-			}
 		}
 	}
 }

@@ -7,11 +7,11 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/moment"
 	"github.com/pemba-authz/pemba/server/backup"
 	"github.com/pemba-authz/pemba/server/replica"
 )
@@ -60,7 +60,7 @@ func restoreConfig(a *cli.App, dir string, s *swap, head backup.Head, flags rest
 	}
 	c := replica.Config{Dir: s.next, Store: config, Logger: a.QuietLog()}
 	c.InheritRetention(dir)
-	c.BackupTime, _ = time.Parse(time.RFC3339, head.Time) // zero if the backup has no time
+	c.BackupTime, _ = moment.ParseTime(head.Time) // zero if the backup has no time
 	found, err := replica.Inspect(dir)
 	if err != nil {
 		return c, err

@@ -12,6 +12,7 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/archive"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/objects"
+	"github.com/pemba-authz/pemba/internal/moment"
 	"github.com/pemba-authz/pemba/internal/plural"
 	"github.com/pemba-authz/pemba/server/backup"
 	"github.com/pemba-authz/pemba/server/store"
@@ -62,7 +63,7 @@ type restorableJSON struct {
 }
 
 func restorableItem(c *archive.Catalog, r archive.Range) cli.Item {
-	d := restorableJSON{c.History, fmt.Sprint(r.First.Revision), fmt.Sprint(r.Last.Revision), archive.Stamp(r.First.Time()), archive.Stamp(r.Until), r.FullBackups, r.Bytes, c.Members}
+	d := restorableJSON{c.History, fmt.Sprint(r.First.Revision), fmt.Sprint(r.Last.Revision), moment.Format(r.First.Time()), moment.Format(r.Until), r.FullBackups, r.Bytes, c.Members}
 	text := fmt.Sprintf("%s: revisions %s to %s, %s to %s, %s, %s", d.History, d.FirstRevision, d.LastRevision, d.From, d.Until, plural.Count(d.FullBackups, "full backup"), sizeText(uint64(d.Bytes)))
 	members := strings.Join(d.Members, " ")
 	if members != "" {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/archive"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/moment"
 	"github.com/pemba-authz/pemba/server"
 	"github.com/pemba-authz/pemba/server/backup"
 	"github.com/pemba-authz/pemba/server/store"
@@ -101,10 +102,10 @@ func replayBackup(ctx context.Context, a *cli.App, c *archive.Catalog, target ar
 		for _, fault := range r.Skipped {
 			a.Note("warning: %v; other objects were used instead", fault)
 		}
-		a.Note("replayed history %s to revision %d, the state as of %s", c.History, r.Revision, archive.Stamp(r.Until))
+		a.Note("replayed history %s to revision %d, the state as of %s", c.History, r.Revision, moment.Format(r.Until))
 		counters = scratch.RegisteredCounters()
 		// The token of the full backup only identifies the history.
-		head := backup.Head{Revision: r.Header.Token, Number: fmt.Sprint(r.Revision), Time: archive.Stamp(r.Until), Cluster: r.Header.Cluster, Epoch: max(epoch, r.Header.Epoch)}
+		head := backup.Head{Revision: r.Header.Token, Number: fmt.Sprint(r.Revision), Time: moment.Format(r.Until), Cluster: r.Header.Cluster, Epoch: max(epoch, r.Header.Epoch)}
 		return backup.Whole(name, func(f io.Writer) error {
 			return backup.Packing{Compress: true}.Pack(f, backup.Key{}, func(w io.Writer) (err error) {
 				temporary, err = exportScratch(ctx, backup.NewWriter(w), scratch, head)

@@ -63,7 +63,7 @@ func printVerified(a *cli.App, r *replica.Replica) error {
 		Hash: status.Store.Hash.String(), Bytes: status.Store.Bytes,
 	}
 	return a.One([]string{"revision", "oldest", "relationships", "hash", "bytes"}, cli.Item{
-		Text:  fmt.Sprintf("the store is whole: %s at revision %s, state hash %s", plural.Count(int(data.Relationships), "relationship"), data.Revision, data.Hash),
+		Text:  fmt.Sprintf("no corruption found: %s at revision %s, state hash %s", plural.Count(int(data.Relationships), "relationship"), data.Revision, data.Hash),
 		Cells: []string{data.Revision, data.Oldest, fmt.Sprint(data.Relationships), data.Hash, fmt.Sprint(data.Bytes)},
 		Value: data,
 	})

@@ -110,6 +110,9 @@ func (l *keyLimits) extend(c *cobra.Command, line string) (string, error) {
 		if !end.After(time.Now()) {
 			return "", cli.Usagef("--until %s is in the past", l.until)
 		}
+		if len(l.until) > len(time.DateOnly) { // a key file separates its fields by spaces
+			l.until = end.Format(time.RFC3339Nano)
+		}
 	}
 	if c.Flags().Changed("rate") && l.rate == 0 {
 		return "", cli.Usagef("--rate must be at least 1; omit it for no limit")

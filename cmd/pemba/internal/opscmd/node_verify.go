@@ -99,7 +99,7 @@ func printVerification(a *cli.App, r *consolev1.VerifyResponse, last bool) error
 	text := "node " + d.Node + " has not verified its data yet"
 	if r.GetFinished() != nil {
 		d.Finished, d.Took = r.GetFinished().AsTime().Format(time.RFC3339), r.GetTook().AsDuration().Round(time.Millisecond).String()
-		text = fmt.Sprintf("node %s is whole: %s at revision %d, state hash %s\nverified %s in %s", d.Node, plural.Count(int(d.Relationships), "relationship"), d.Revision, d.StateHash, d.Finished, d.Took)
+		text = fmt.Sprintf("no corruption found on node %s: %s at revision %d, state hash %s\nverified %s in %s", d.Node, plural.Count(int(d.Relationships), "relationship"), d.Revision, d.StateHash, d.Finished, d.Took)
 	}
 	if d.Damage != "" {
 		text = fmt.Sprintf("node %s is DAMAGED and refuses requests: replace it, and keep its data directory\n%s", d.Node, d.Damage)

@@ -81,7 +81,7 @@ func timeFlag(flag, text string) (*timestamppb.Timestamp, error) {
 	if text == "" {
 		return nil, nil
 	}
-	if ago, err := time.ParseDuration(text); err == nil { // a filter may also end now or later
+	if ago, err := moment.ParseDuration(text); err == nil { // a filter may also end now or later
 		return timestamppb.New(time.Now().Add(-ago)), nil
 	}
 	m, err := moment.Parse(text)

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/textform"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
@@ -212,7 +213,7 @@ func subscriptionRoleCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return did(p.App, w, "%s is %s now", args[1], args[2])
+			return did(p.App, w, "%s is now %s", args[1], textform.Indefinite(args[2]))
 		})
 }
 

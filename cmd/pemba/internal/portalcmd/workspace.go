@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/textform"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
@@ -155,8 +156,8 @@ func workspaceEditCommand(a *cli.App) *cobra.Command {
 }
 
 func workspaceDeleteCommand(a *cli.App) *cobra.Command {
-	var dry, force bool
-	c := onWorkspace(a, "delete", "Delete a workspace with its diagrams", "Asks you to type the name, unless you pass --force.", func(ctx context.Context, p *Client, id, word string) error {
+	var dry, yes bool
+	c := onWorkspace(a, "delete", "Delete a workspace with its diagrams", "Asks you to type the name, unless you pass --yes.", func(ctx context.Context, p *Client, id, word string) error {
 		if dry {
 			r, err := p.Workspaces.PreviewWorkspaceDeletion(ctx, &portalv1.PreviewWorkspaceDeletionRequest{Id: id})
 			if err != nil {
@@ -164,7 +165,7 @@ func workspaceDeleteCommand(a *cli.App) *cobra.Command {
 			}
 			return effects(p.App, r, r.GetEffects(), r.GetAllowed())
 		}
-		if !force {
+		if !yes {
 			r, err := p.Workspaces.GetWorkspace(ctx, &portalv1.GetWorkspaceRequest{Id: id})
 			if err != nil {
 				return err
@@ -172,7 +173,7 @@ func workspaceDeleteCommand(a *cli.App) *cobra.Command {
 			name := r.GetWorkspace().GetName()
 			answer, err := prompt(p.App, bufio.NewReader(p.Stdin), fmt.Sprintf("Enter the name of the workspace to delete it (%s): ", name))
 			if err != nil || answer != name {
-				return cli.Usagef("nothing was deleted: the name was not entered (--force skips the confirmation)")
+				return cli.Usagef("nothing was deleted: the name was not entered (--yes skips the confirmation)")
 			}
 		}
 		w, err := p.Workspaces.DeleteWorkspace(ctx, &portalv1.DeleteWorkspaceRequest{Id: id})
@@ -182,7 +183,7 @@ func workspaceDeleteCommand(a *cli.App) *cobra.Command {
 		return did(p.App, w, "deleted %s", word)
 	})
 	c.Flags().BoolVar(&dry, "dry-run", false, "show the effects without applying them")
-	c.Flags().BoolVar(&force, "force", false, "do not ask for the name")
+	cli.YesOrForceFlag(c, &yes)
 	return c
 }
 
@@ -337,7 +338,7 @@ func workspaceRoleCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return did(p.App, w, "%s is %s of %s now, and was %s", args[1], args[2], args[0], present)
+			return did(p.App, w, "%s is now %s of %s, and was %s", args[1], textform.Indefinite(args[2]), args[0], textform.Indefinite(present))
 		})
 }
 

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"net/netip"
 	"os"
 	"strings"
 	"time"
@@ -15,6 +14,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/hostname"
+	"github.com/pemba-authz/pemba/internal/moment"
 	"github.com/pemba-authz/pemba/server"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/replica/peer"
@@ -88,7 +89,7 @@ func (d *durationOrOff) Set(text string) error {
 		*d = -1
 		return nil
 	}
-	parsed, err := time.ParseDuration(text)
+	parsed, err := moment.ParseDuration(text)
 	if err != nil || parsed < 0 {
 		return errors.New("must be a duration, such as 10s, or off")
 	}
@@ -213,11 +214,7 @@ func (f *clusterFlags) addressFaults() []error {
 // machine.
 func anyHost(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
-	if err != nil {
-		return false
-	}
-	ip, err := netip.ParseAddr(host)
-	return host == "" || err == nil && ip.IsUnspecified()
+	return err == nil && hostname.Unspecified(host)
 }
 
 // settle tells the replica what the flags say.
