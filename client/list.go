@@ -72,9 +72,13 @@ func All[T ~string](ctx context.Context, c *Client, l Lookup[T]) iter.Seq2[T, er
 // Read iterates over the relationships that match f, at one revision. An error is the last element.
 func (c *Client) Read(ctx context.Context, f Filter) iter.Seq2[Relationship, error] {
 	return paginate(func(cursor string) ([]Relationship, string, error) {
+		filter, err := f.message()
+		if err != nil {
+			return nil, "", err
+		}
 		results, err := call(ctx, c, func(conn grpc.ClientConnInterface) ([]*v1.ReadRelationshipsResponse, error) {
 			return receiveAll(v1.NewPermissionsServiceClient(conn).ReadRelationships(ctx, &v1.ReadRelationshipsRequest{
-				Consistency: c.token.consistency(), RelationshipFilter: f.message(), OptionalLimit: pageSize, OptionalCursor: cursorMessage(cursor),
+				Consistency: c.token.consistency(), RelationshipFilter: filter, OptionalLimit: pageSize, OptionalCursor: cursorMessage(cursor),
 			}))
 		})
 		page := make([]Relationship, len(results))

@@ -78,12 +78,16 @@ func (r Relationship) message() (*v1.Relationship, error) {
 	return m, nil
 }
 
-func (f Filter) message() *v1.RelationshipFilter {
-	m := &v1.RelationshipFilter{ResourceType: f.ResourceType, OptionalResourceId: f.ResourceID, OptionalRelation: f.Relation}
-	if f.SubjectType != "" || f.SubjectID != "" {
-		m.OptionalSubjectFilter = &v1.SubjectFilter{SubjectType: f.SubjectType, OptionalSubjectId: f.SubjectID}
+func (f Filter) message() (*v1.RelationshipFilter, error) {
+	resource, subject := *cmp.Or(f.ResourceID, new("")), *cmp.Or(f.SubjectID, new(""))
+	if f.ResourceID != nil && resource == "" || f.SubjectID != nil && subject == "" {
+		return nil, invalid("an ID in the filter is empty; omit it to match all")
 	}
-	return m
+	m := &v1.RelationshipFilter{ResourceType: f.ResourceType, OptionalResourceId: resource, OptionalRelation: f.Relation}
+	if f.SubjectType != "" || subject != "" {
+		m.OptionalSubjectFilter = &v1.SubjectFilter{SubjectType: f.SubjectType, OptionalSubjectId: subject}
+	}
+	return m, nil
 }
 
 func relationshipOf(m *v1.Relationship) Relationship {

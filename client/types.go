@@ -78,10 +78,11 @@ func (l Lookup[T]) WithPrefix(prefix string) Lookup[T] {
 	return l
 }
 
-// Filter selects relationships. An empty field matches everything, but one must be set.
+// Filter selects relationships. An omitted field matches everything, but one must be set.
 type Filter struct {
-	ResourceType, ResourceID, Relation string
-	SubjectType, SubjectID             string
+	ResourceType, Relation, SubjectType string
+	// The IDs are pointers, as from new(id), so that an empty one is refused instead of matching all.
+	ResourceID, SubjectID *string
 }
 
 // EncodeID returns the object ID for arbitrary text, in the encoding of AuthZEN, sources and

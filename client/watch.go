@@ -28,7 +28,12 @@ func (c *Client) Watch(ctx context.Context, after Token, filters ...Filter) iter
 		defer cancel()
 		w := watcher{position: after}
 		for _, f := range filters {
-			w.filters = append(w.filters, f.message())
+			filter, err := f.message()
+			if err != nil {
+				yield(Change{}, err)
+				return
+			}
+			w.filters = append(w.filters, filter)
 		}
 		for {
 			change, err := call(ctx, c, func(conn grpc.ClientConnInterface) (Change, error) { return w.next(ctx, conn) })

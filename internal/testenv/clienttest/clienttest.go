@@ -125,6 +125,8 @@ func (s suite) invalidInput() {
 		errorOf(s.c.AtLeast("no token").Allowed(s.ctx, canView("secret", "eve"))),
 		errorOf(s.c.AllowedEach(s.ctx, client.Query{Resource: doc("secret"), Permission: "unknown", Subject: user("eve")})),
 		errorOf(collect(s.c.Read(s.ctx, client.Filter{}))),
+		errorOf(collect(s.c.Read(s.ctx, client.Filter{ResourceType: "doc", ResourceID: new("")}))),
+		errorOf(collect(s.c.Read(s.ctx, client.Filter{SubjectType: "user", SubjectID: new("")}))),
 		errorOf(collect(client.All(s.ctx, s.c, visibleTo("eve").WithPrefix("a b")))),
 	} {
 		if code := status.Code(err); code != codes.InvalidArgument && code != codes.FailedPrecondition {
@@ -138,7 +140,7 @@ func (s suite) caveats() {
 	s.written(s.c.Touch(s.ctx,
 		viewer("lab", user("cy")).With("badge", client.Values{"want": large}),
 		viewer("lab", user("di")).Until(time.Date(2200, 1, 1, 0, 0, 0, 0, time.UTC))))
-	stored, err := collect(s.c.Read(s.ctx, client.Filter{ResourceType: "doc", ResourceID: "lab"}))
+	stored, err := collect(s.c.Read(s.ctx, client.Filter{ResourceType: "doc", ResourceID: new("lab")}))
 	s.expect(2, nil)(len(stored), err)
 	s.expect(2200, nil)(stored[1].Expires.Year(), nil)
 	s.written(s.c.Touch(s.ctx, stored...))
@@ -179,7 +181,7 @@ func (s suite) pagination() {
 		}
 	}
 	s.expect(want, nil)(got, nil)
-	stored, err := collect(s.c.Read(s.ctx, client.Filter{SubjectType: "user", SubjectID: "flo"}))
+	stored, err := collect(s.c.Read(s.ctx, client.Filter{SubjectType: "user", SubjectID: new("flo")}))
 	s.expect(1200, nil)(len(stored), err)
 }
 
