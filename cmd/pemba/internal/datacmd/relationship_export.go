@@ -18,12 +18,12 @@ func exportCommand(a *cli.App) *cobra.Command {
 		Use:   "export [FILE]",
 		Short: "Print all relationships of a revision",
 		Long: `Prints every stored relationship that has not expired, in the text form, or in the format
-of -o; import reads them all. A FILE is written atomically.`,
+of -o; import reads them all. A FILE is written atomically; - is standard output.`,
 		Example: "  pemba relationship export relationships.txt\n  pemba relationship export -o jsonl",
 		Args:    cli.RangeArgs(0, 1, "at most one FILE"),
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.WithClientAt(c.Context(), at, func(cl *cli.Client, at string) error {
-				if len(args) == 0 {
+				if len(args) == 0 || args[0] == "-" {
 					return export(c.Context(), a, cl, at)
 				}
 				return backup.Whole(args[0], func(f io.Writer) error {

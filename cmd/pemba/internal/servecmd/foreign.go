@@ -86,9 +86,9 @@ func WithForeignAdvice(err error, c *cobra.Command, args []string) error {
 	}
 	switch {
 	case args[0] == "migrate" || args[0] == "datastore":
-		return cli.Usagef("pemba has no command %q: pemba serve maintains its own storage, so remove this step; pemba import copies the data of SpiceDB or OpenFGA (see %s)", args[0], foreignGuides(args[0], nil))
+		return cli.Usagef("unknown command %q: pemba serve maintains its own storage, so remove this step; pemba import copies the data of SpiceDB or OpenFGA (see %s)", args[0], foreignGuides(args[0], nil))
 	case args[0] == "run":
-		err = errors.New(`pemba has no command "run": OpenFGA's run is pemba serve`)
+		err = errors.New(`unknown command "run": OpenFGA's run is pemba serve`)
 	case c.Name() != "serve" && c.Name() != "serve-testing" || !cli.Is[*pflag.NotExistError](err):
 		return err
 	}
