@@ -19,6 +19,7 @@ func TestVersion(t *testing.T) {
 		"deploy/actions/validate/action.yml": examples,
 		"deploy/gitlab/validate.yml":         examples,
 		"docs/start/install.md":              examples,
+		"docs/build/clients.md":              examples,
 		"docs/model/testing.md":              examples,
 		"editors/vscode/package*.json":       `"name": "pemba",[^{]*?"version": "`,
 	} {

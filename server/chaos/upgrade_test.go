@@ -22,7 +22,7 @@ import (
 const releasedVersion = 6
 
 // TestUpgrade upgrades three nodes from the last release while clients work, as
-// docs/operate/clusters.md says, and rolls back wherever that is promised.
+// docs/operate/upgrading.md says, and rolls back wherever that is promised.
 func TestUpgrade(t *testing.T) {
 	testenv.Long(t, "builds the last release and restarts nodes")
 	older, newer := released(t), build(t, setting{})

@@ -137,7 +137,7 @@ service:
   annotations: {}
   loadBalancerSourceRanges: []
 
-# For the HTTP port. docs/operate/clusters.md says what the controller must allow.
+# For the HTTP port. docs/operate/kubernetes.md says what the controller must allow.
 ingress:
   enabled: false
   className: ""
