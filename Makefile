@@ -138,7 +138,7 @@ test-inputs: ## seeded mutations for every fuzz target, MUTATIONS=20000 each
 
 test-api: ## compare the exported Go API with that of the last release
 	@$(call need,git,git)
-	cd tools && $(TEST) ./apicheck
+	cd tools && $(TEST) ./apicheck ./chart
 	$(ROOMY) tools/apidiff.sh $(RELEASE)
 
 lint: ## gofmt, go vet, staticcheck, errcheck, ineffassign
@@ -155,6 +155,7 @@ fmt: ## format all Go files
 
 gen: console/node_modules/.package-lock.json ## regenerate code from server/api/**/*.proto, docs/reference, and the copies of the version
 	$(GO) run -C tools ./generate
+	$(GO) run -C tools ./chart ../docs/internals/peers.txt ../docs/internals/peers.svg
 	$(GO) test ./cmd/pemba -run 'TestDocsReference|TestVersion' -write-reference
 	cd console && npm run --silent gen
 

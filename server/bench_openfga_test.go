@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -148,9 +147,8 @@ func (d openFGADoor) users(q *v1.CheckBulkPermissionsRequestItem) (int, error) {
 	return len(r.GetUsers()), err
 }
 
-// BenchmarkOpenFGA asks the same of SpiceDB's API beside a store, of OpenFGA's, of SpiceDB's
-// without stores ("alone"), and of the OpenFGA at the gRPC address in PEMBA_BENCH_OPENFGA. Each
-// has its own node.
+// BenchmarkOpenFGA asks the same of SpiceDB's API beside a store, of OpenFGA's, and of SpiceDB's
+// without stores ("alone"). Each has its own node.
 func BenchmarkOpenFGA(b *testing.B) {
 	both, alone := startCaching(b, companies**scale), startCaching(b, companies**scale)
 	for _, n := range []*node{both, alone} {
@@ -159,9 +157,6 @@ func BenchmarkOpenFGA(b *testing.B) {
 	}
 	newOpenFGADoor(b, fga.NewOpenFGAServiceClient(both.conn))
 	doors := []door{spiceDBDoor{both.permissions}, newOpenFGADoor(b, fga.NewOpenFGAServiceClient(startCaching(b, companies**scale).conn)), spiceDBDoor{alone.permissions}}
-	if address := os.Getenv("PEMBA_BENCH_OPENFGA"); address != "" {
-		doors = append(doors, newOpenFGADoor(b, fga.NewOpenFGAServiceClient(dial(b, address))))
-	}
 	question := func(seed uint64) *v1.CheckBulkPermissionsRequestItem {
 		q, random := &v1.CheckBulkPermissionsRequestItem{}, rand.New(rand.NewPCG(seed, 3))
 		q.Resource, q.Permission, q.Subject = portalQuestion(random, random.IntN(1000))
@@ -175,7 +170,7 @@ func BenchmarkOpenFGA(b *testing.B) {
 		}
 		return d.batch(items)
 	}
-	for _, d := range doors[:3] { // Pemba's
+	for _, d := range doors {
 		for range companies * *scale * warmChecks / 50 {
 			if _, err := batch(d); err != nil {
 				b.Fatal(err)
@@ -195,7 +190,7 @@ func BenchmarkOpenFGA(b *testing.B) {
 	run := func(name string, callers int, ask func(door) (int, error)) {
 		var contenders []contender
 		for i, d := range doors {
-			contenders = append(contenders, contender{[]string{"spicedb", "openfga", "alone", "peer"}[i], func(*rand.Rand) (int, error) { return ask(d) }})
+			contenders = append(contenders, contender{[]string{"spicedb", "openfga", "alone"}[i], func(*rand.Rand) (int, error) { return ask(d) }})
 		}
 		b.Run(name, func(b *testing.B) { contest(b, callers, contenders...) })
 	}

@@ -209,7 +209,7 @@ func contest(b *testing.B, callers int, contenders ...contender) {
 	latencies := make([][]time.Duration, len(contenders))
 	for b.Loop() {
 		for i, c := range contenders {
-			rate, cost, calls := takeTurn(b, callers, c)
+			rate, cost, calls := takeTurn(b, turn, callers, c)
 			rates[i], costs[i], latencies[i] = append(rates[i], rate), append(costs[i], cost), append(latencies[i], calls...)
 		}
 	}
@@ -234,7 +234,7 @@ func contest(b *testing.B, callers int, contenders ...contender) {
 
 // takeTurn returns the operations per second of a contender, the CPU time of
 // each in microseconds, and the latency of every call.
-func takeTurn(b *testing.B, callers int, c contender) (rate, cost float64, latencies []time.Duration) {
+func takeTurn(b *testing.B, length time.Duration, callers int, c contender) (rate, cost float64, latencies []time.Duration) {
 	calls := make([][]time.Duration, callers)
 	var count atomic.Int64
 	var wg sync.WaitGroup
@@ -242,7 +242,7 @@ func takeTurn(b *testing.B, callers int, c contender) (rate, cost float64, laten
 	for i := range callers {
 		wg.Go(func() {
 			random := rand.New(rand.NewPCG(uint64(i), 1))
-			for start := time.Since(began); start < turn; {
+			for start := time.Since(began); start < length; {
 				n, err := c.do(random)
 				if err != nil {
 					b.Errorf("%s: %v", c.name, err)
@@ -326,9 +326,6 @@ func BenchmarkCheck(b *testing.B) {
 		check("empty", s.empty, full), check("full", s.permissions, full), check("minimal", s.permissions, minimal),
 		check("direct", s.permissions, direct), first, check("trailers", s.trailers, full),
 	}
-	contenders = append(contenders, peerContender(b, companies**scale, func(name string, peer v1.PermissionsServiceClient) contender {
-		return check(name, peer, full)
-	})...)
 	for _, r := range slices.Concat(full, minimal, direct) { // warm up
 		if _, err := s.permissions.CheckPermission(b.Context(), r); err != nil {
 			b.Fatal(err)
@@ -401,9 +398,6 @@ func BenchmarkBulkCheck(b *testing.B) {
 	contenders := []contender{
 		check("empty", s.empty, mixed), check("same", s.permissions, same), check("mixed", s.permissions, mixed), first,
 	}
-	contenders = append(contenders, peerContender(b, companies**scale, func(name string, peer v1.PermissionsServiceClient) contender {
-		return check(name, peer, mixed)
-	})...)
 	for _, r := range slices.Concat(same, mixed) { // warm up
 		if _, err := s.permissions.CheckBulkPermissions(b.Context(), r); err != nil {
 			b.Fatal(err)

@@ -97,10 +97,7 @@ func BenchmarkLookupResources(b *testing.B) {
 					return streamed(stream, err, func(m *pembav1.LookupResourcesResponse) int { return len(m.Resources) })
 				}},
 			}
-			peer := peerContender(b, size, func(name string, peer v1.PermissionsServiceClient) contender {
-				return lookup(name, peer, portal)
-			})
-			contest(b, 1, append(contenders, peer...)...)
+			contest(b, 1, contenders...)
 		})
 	}
 }
@@ -148,7 +145,7 @@ func BenchmarkLookupSubjects(b *testing.B) {
 					b.Fatal(err)
 				}
 			}
-			contest(b, 1, append(contenders, peerContender(b, size, lookup)...)...)
+			contest(b, 1, contenders...)
 		})
 	}
 }

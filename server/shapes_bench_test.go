@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -26,7 +25,10 @@ import (
 	"github.com/pemba-authz/pemba/server"
 )
 
-const firstPage = 100
+const (
+	firstPage       = 100
+	shapeConditions = "condition on_site(office: bool) {\n office\n}"
+)
 
 var inOffice = &structpb.Struct{Fields: map[string]*structpb.Value{"office": structpb.NewBoolValue(true)}}
 
@@ -41,8 +43,7 @@ type shapeTarget struct {
 }
 
 // BenchmarkShapes measures checks and the first page of both lookups on each shape, beside 20
-// structural writes a second. Ratios are to the shape "flat". The servers in
-// PEMBA_BENCH_SPICEDB and PEMBA_BENCH_OPENFGA take their turns too.
+// structural writes a second. Ratios are to the shape "flat".
 func BenchmarkShapes(b *testing.B) {
 	n := startCaching(b, 4*companies**scale)
 	n.writeSchema(b, shapes.Schema)
@@ -51,13 +52,8 @@ func BenchmarkShapes(b *testing.B) {
 		all = append(all, shapes.New(name, 3000**scale))
 	}
 	own := spiceDBTarget(b, "pemba", n.permissions)
-	targets := []shapeTarget{own, openFGATarget(b, "store", fga.NewOpenFGAServiceClient(n.conn))}
-	if peer := dialPeer(b); peer != nil {
-		targets = append(targets, spiceDBTarget(b, "spicedb", peer))
-	}
-	if address := os.Getenv("PEMBA_BENCH_OPENFGA"); address != "" {
-		targets = append(targets, openFGATarget(b, "openfga", fga.NewOpenFGAServiceClient(dial(b, address))))
-	}
+	stores := fga.NewOpenFGAServiceClient(n.conn)
+	targets := []shapeTarget{own, openFGATarget("store", stores, newBenchStore(b, stores, modelOf(b, shapes.Schema, shapeConditions)), "")}
 	for _, target := range targets {
 		b.Run(target.name, func(b *testing.B) {
 			for _, shape := range all {
@@ -133,10 +129,6 @@ func readFirstPage[M any](stream interface{ Recv() (M, error) }, err error) erro
 
 func spiceDBTarget(b testing.TB, name string, c v1.PermissionsServiceClient) shapeTarget {
 	full := modes["fully_consistent"]
-	subjectLimit := uint32(firstPage)
-	if name == "spicedb" { // it refuses one
-		subjectLimit = 0
-	}
 	ref := func(o engine.Object) *v1.ObjectReference {
 		return &v1.ObjectReference{ObjectType: o.Type, ObjectId: o.ID}
 	}
@@ -167,15 +159,14 @@ func spiceDBTarget(b testing.TB, name string, c v1.PermissionsServiceClient) sha
 		},
 		"subjects": func(ctx context.Context, page engine.Object, user engine.Subject) error {
 			return readFirstPage(c.LookupSubjects(ctx, &v1.LookupSubjectsRequest{
-				Consistency: full, Context: inOffice, Resource: ref(page), Permission: "view", SubjectObjectType: user.Type, OptionalConcreteLimit: subjectLimit,
+				Consistency: full, Context: inOffice, Resource: ref(page), Permission: "view", SubjectObjectType: user.Type, OptionalConcreteLimit: firstPage,
 			}))
 		},
 	}}
 }
 
-func openFGATarget(b *testing.B, name string, c fga.OpenFGAServiceClient) shapeTarget {
+func openFGATarget(name string, c fga.OpenFGAServiceClient, store, model string) shapeTarget {
 	const full = fga.ConsistencyPreference_HIGHER_CONSISTENCY
-	store := newBenchStore(b, c, modelOf(b, shapes.Schema, "condition on_site(office: bool) {\n office\n}"))
 	write := func(some []engine.Relationship, remove bool) error {
 		for part := range slices.Chunk(some, 100) {
 			writes, deletes := &fga.WriteRequestWrites{}, &fga.WriteRequestDeletes{}
@@ -187,7 +178,7 @@ func openFGATarget(b *testing.B, name string, c fga.OpenFGAServiceClient) shapeT
 				writes.TupleKeys = append(writes.TupleKeys, key)
 				deletes.TupleKeys = append(deletes.TupleKeys, &fga.TupleKeyWithoutCondition{Object: key.Object, Relation: key.Relation, User: key.User})
 			}
-			request := &fga.WriteRequest{StoreId: store, Writes: writes}
+			request := &fga.WriteRequest{StoreId: store, AuthorizationModelId: model, Writes: writes}
 			if remove {
 				request.Writes, request.Deletes = nil, deletes
 			}

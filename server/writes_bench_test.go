@@ -6,10 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"os"
-	"regexp"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -17,18 +13,9 @@ import (
 	"github.com/hashicorp/raft"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
-
-	"github.com/pemba-authz/pemba/engine/enginetest"
-	"github.com/pemba-authz/pemba/internal/testenv/shapes"
 )
 
-// peerVariable has the address and key of another server with the same API, which
-// takes part in the benchmarks: "ADDRESS KEY". It must not have other
-// data, because its schema is replaced.
-const peerVariable = "PEMBA_BENCH_SPICEDB"
-
-// writers returns a node, a server with handlers that do nothing and, if
-// configured, the other server. Each has a schema.
+// writers returns a node with a schema, and a server with handlers that do nothing.
 func writers(b *testing.B) (names []string, clients []v1.PermissionsServiceClient) {
 	b.Helper()
 	s := startNode(b)
@@ -37,43 +24,7 @@ func writers(b *testing.B) (names []string, clients []v1.PermissionsServiceClien
 	v1.RegisterPermissionsServiceServer(g, &emptyHandlers{logs: openLogs(b), token: s.replica.Token(s.replica.Head())})
 	names = []string{"empty", "pemba"}
 	clients = []v1.PermissionsServiceClient{v1.NewPermissionsServiceClient(dial(b, listenAndServe(b, g))), s.permissions}
-	if peer := dialPeer(b); peer != nil {
-		names, clients = append(names, "spicedb"), append(clients, peer)
-	}
 	return names, clients
-}
-
-// dialPeer gives the other server a schema for all benchmarks; nil if there is none.
-func dialPeer(b *testing.B) v1.PermissionsServiceClient {
-	address, key, ok := strings.Cut(os.Getenv(peerVariable), " ")
-	if !ok {
-		return nil
-	}
-	conn := dialAs(b, address, key)
-	text := regexp.MustCompile(`(?m)^(use constraint|\s*constraint .*)$`).ReplaceAllString(benchSchema(b)+shapes.Schema, "") // only Pemba has them
-	if _, err := v1.NewSchemaServiceClient(conn).WriteSchema(b.Context(), &v1.WriteSchemaRequest{Schema: text}); err != nil {
-		b.Fatalf("the server that %s names: %v", peerVariable, err)
-	}
-	return v1.NewPermissionsServiceClient(conn)
-}
-
-// peerContender returns the other server as a contender, with the relationships of some
-// companies; nothing if there is none.
-func peerContender(b *testing.B, companies int, as func(name string, client v1.PermissionsServiceClient) contender) []contender {
-	peer := dialPeer(b)
-	if peer == nil {
-		return nil
-	}
-	for part := range slices.Chunk(slices.Collect(enginetest.Companies(companies)), 1000) {
-		r := &v1.WriteRelationshipsRequest{}
-		for _, one := range part { // touched, since an earlier benchmark may have written them
-			r.Updates = append(r.Updates, &v1.RelationshipUpdate{Operation: v1.RelationshipUpdate_OPERATION_TOUCH, Relationship: fromRelationship(b, one)})
-		}
-		if _, err := peer.WriteRelationships(b.Context(), r); err != nil {
-			b.Fatalf("the server that %s names: %v", peerVariable, err)
-		}
-	}
-	return []contender{as("spicedb", peer)}
 }
 
 const flatSchema = "definition user {}\n\ndefinition document {\n\trelation viewer: user\n\tpermission view = viewer\n}\n"
@@ -108,15 +59,11 @@ func (e *emptyHandlers) ImportBulkRelationships(in grpc.ClientStreamingServer[v1
 	}
 }
 
-// benchRun distinguishes the relationships of this run from those of earlier runs
-// on the other server.
-var benchRun = rand.Uint32()
-
 // BenchmarkWrite writes new relationships, one and a thousand in each call, to stores of
 // 100,000. The empty handler appends an entry of about the same size to a log store of raft.
 func BenchmarkWrite(b *testing.B) {
 	names, clients := writers(b)
-	stored := viewerMessages(wide**scale, fmt.Sprintf("earlier_%x_%x", benchRun, rand.Uint32()))
+	stored := viewerMessages(wide**scale, fmt.Sprintf("earlier_%x", rand.Uint32()))
 	for _, client := range clients {
 		if err := importMessages(client, stored); err != nil {
 			b.Fatal(err)
@@ -131,7 +78,7 @@ func BenchmarkWrite(b *testing.B) {
 				for n := range r.Updates {
 					r.Updates[n] = &v1.RelationshipUpdate{
 						Operation:    v1.RelationshipUpdate_OPERATION_TOUCH,
-						Relationship: wireViewer(fmt.Sprintf("written_%x_%d", benchRun, next.Add(1)), "anne"),
+						Relationship: wireViewer(fmt.Sprintf("written_%d", next.Add(1)), "anne"),
 					}
 				}
 				_, err := client.WriteRelationships(context.Background(), r)
@@ -173,7 +120,7 @@ func BenchmarkImportBulk(b *testing.B) {
 	for i, client := range clients {
 		contenders = append(contenders, contender{names[i], func(*rand.Rand) (int, error) {
 			round++
-			user := fmt.Sprintf("user_%x_%d", benchRun, round)
+			user := fmt.Sprintf("user_%d", round)
 			for _, m := range messages {
 				for _, r := range m.Relationships {
 					r.Subject.Object.ObjectId = user

@@ -193,6 +193,7 @@ func TestVariablesExist(t *testing.T) {
 		"PEMBA_SECRET": true, "PEMBA_": true, // of the compose files; of all
 		"PEMBA_BENCH_SPICEDB": true, // of make bench
 		"PEMBA_BENCH_OPENFGA": true,
+		"PEMBA_BENCH_PEMBA":   true,
 		"PEMBA_BINARY":        true, // of the npm package
 	}
 	for flag := range allWords().commands["serve"].flags {
