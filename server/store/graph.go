@@ -6,7 +6,6 @@ import (
 	"errors"
 	"iter"
 	"path/filepath"
-	"runtime"
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -75,12 +74,13 @@ func (g *graphStore) pin(rev Revision) (_ view, done func(), _ error) {
 }
 
 func (g *graphStore) Scan(ctx context.Context, rev uint64) (graph.Scan, func(), error) {
+	var yielder graphindex.Yielder
 	for g.store.Head() < Revision(rev) && ctx.Err() == nil { // the graph learns of a revision while it is being written
 		time.Sleep(time.Millisecond)
 	}
 	v, done, err := g.pin(Revision(rev))
 	return v.graphScan(func(int) error {
-		runtime.Gosched()
+		yielder.Yield()
 		return ctx.Err()
 	}), done, err
 }

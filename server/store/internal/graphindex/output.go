@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"runtime"
 
 	"github.com/dgraph-io/ristretto/v2/z"
 
@@ -30,6 +29,7 @@ type output struct {
 	mapping []byte
 	size    int64
 	diskErr error
+	yielder Yielder
 }
 
 // create returns the base that write produces. If the disk fails, it tries again with the
@@ -74,7 +74,7 @@ func (o *output) fill(write func(graph.Output) error) (f *file, err error) {
 }
 
 func (o *output) Write(p []byte) (int, error) {
-	runtime.Gosched() // requests go first
+	o.yielder.Yield()
 	o.index.step("writing")
 	if err := o.ctx.Err(); err != nil {
 		return 0, err
