@@ -90,6 +90,7 @@ func (r registrar) RegisterService(d *grpc.ServiceDesc, impl any) {
 	for n, m := range d.Methods {
 		info := &grpc.UnaryServerInfo{Server: impl, FullMethod: "/" + d.ServiceName + "/" + m.MethodName}
 		own.Methods[n] = grpc.MethodDesc{MethodName: m.MethodName, Handler: func(srv any, ctx context.Context, read func(any) error, steps grpc.UnaryServerInterceptor) (any, error) {
+			growStack(0)
 			return steps(ctx, nil, info, func(ctx context.Context, _ any) (any, error) {
 				return m.Handler(srv, ctx, func(message any) error {
 					if err := r.server.receive(ctx, read, message); err != nil {
