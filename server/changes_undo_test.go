@@ -3,6 +3,7 @@ package server_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -97,6 +98,15 @@ func TestUndoIsJudgedFirst(t *testing.T) {
 	s.writeSchema(strings.Replace(ownedSchema, "at_least_one", "at_most_one", 1))
 	s.write("document:d03#owner@user:bo")
 	s.refusesUndo(selection, "also select the later changes")
+}
+
+func TestUndoNamesTheConflictBehindAConstraint(t *testing.T) {
+	s := startStepper(t, 4)
+	s.writeSchema(ownedSchema)
+	s.write(documents(1)...)
+	selection := s.listed(func() error { _, err := s.deleteAll(t.Context()); return err })
+	s.require(s.writeBulk(t.Context(), &pembav1.WriteBulkOptions{}, "-document:d00#owner@user:ana")) // no list shows it
+	s.refusesUndo(selection, fmt.Sprint("conflicts with revision ", s.replica.Head()))
 }
 
 func TestUndoFilterSeesReplacedRole(t *testing.T) {

@@ -78,18 +78,18 @@ func planUndo(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pemba
 	for u := range plan.Updates() {
 		// Constraints connect only the relationships of one resource.
 		if n := len(batch); n >= undoPartSize && batch[n-1].Relationship.Resource != u.Relationship.Resource {
-			if err := judgeUndo(ctx, b, v, schemas, batch); err != nil {
+			if err := judgeUndo(ctx, b, v, plan, schemas, batch); err != nil {
 				return nil, err
 			}
 			batch = batch[:0]
 		}
 		batch = append(batch, u)
 	}
-	return plan, judgeUndo(ctx, b, v, schemas, batch)
+	return plan, judgeUndo(ctx, b, v, plan, schemas, batch)
 }
 
 // judgeUndo returns the refusal of some updates, so that an undo does not stop halfway.
-func judgeUndo(ctx context.Context, b *core.Backend, v *core.ReadView, models []*schema.Schema, updates []store.Update) (err error) {
+func judgeUndo(ctx context.Context, b *core.Backend, v *core.ReadView, plan *undo.Plan, models []*schema.Schema, updates []store.Update) (err error) {
 	var refused engine.Relationship
 	if v.Store == nil && len(updates) > 0 {
 		tx := store.Transaction{Updates: updates, Bulk: true}
@@ -99,7 +99,10 @@ func judgeUndo(ctx context.Context, b *core.Backend, v *core.ReadView, models []
 		_, err = b.Replica.Judge(ctx, v.Snap, tx)
 		if e, ok := errors.AsType[*store.UpdateError](err); ok {
 			refused, err = e.Update.Relationship, e.Err
-		} else if errors.As(err, new(*store.ConstraintError)) {
+		} else if e, ok := errors.AsType[*store.ConstraintError](err); ok {
+			if c, found := plan.ConflictOn(e.Resource); found {
+				err = fmt.Errorf("%w, and %s is skipped because it conflicts with revision %d", err, c.Relationship, c.By.Revision)
+			}
 			return status.Errorf(codes.FailedPrecondition, "%v; also select the later changes to that resource, or correct it first", err)
 		} else if err != nil {
 			return err

@@ -329,6 +329,16 @@ func (p *Plan) Summary(limit int) (counts Counts, conflicts []Conflict) {
 	return counts, conflicts
 }
 
+// ConflictOn returns the first conflict among the relationships of a resource.
+func (p *Plan) ConflictOn(resource engine.Object) (Conflict, bool) {
+	for _, e := range p.entries {
+		if e.key.Resource == resource && e.next(p.config.Now()) == Conflicted {
+			return Conflict{e.key, e.other}, true
+		}
+	}
+	return Conflict{}, false
+}
+
 // String identifies the selection.
 func (p *Plan) String() string {
 	id := fmt.Sprint(p.revisions, " ", p.selection.Actor, " ", p.selection.Filter)
