@@ -148,6 +148,8 @@ func call[T any](ctx context.Context, c *Client, attempt func(grpc.ClientConnInt
 	}
 	if err != nil && strings.Contains(err.Error(), "does not look like a TLS handshake") {
 		err = fmt.Errorf("%w; the server does not use TLS: set Config.Insecure", err)
+	} else if err != nil && strings.Contains(err.Error(), "looked like an HTTP/1.1 header") {
+		err = fmt.Errorf("%w; this is an HTTP port: use the gRPC port", err)
 	}
 	return result, err
 }
