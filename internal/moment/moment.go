@@ -48,9 +48,10 @@ func Parse(text string) (Moment, error) {
 }
 
 // ParseTime parses an RFC 3339 timestamp. The seconds are optional, and a space may replace the T.
+// The zone may be written as in logs: " UTC" or " +0100".
 func ParseTime(text string) (time.Time, error) {
-	stamp := strings.Replace(strings.ToUpper(text), " ", "T", 1)
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00"} {
+	stamp := strings.NewReplacer(" UTC", "Z", " +", "+", " -", "-", " ", "T").Replace(strings.ToUpper(text))
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05Z0700"} {
 		if at, err := time.Parse(layout, stamp); err == nil && at.After(time.Time{}) && at.UTC().Year() <= 9999 {
 			return at, nil
 		}

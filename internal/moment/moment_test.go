@@ -8,7 +8,7 @@ import (
 
 func TestParse(t *testing.T) {
 	now := time.Date(2026, 3, 3, 0, 0, 0, 0, time.UTC)
-	for text := range strings.SplitSeq("48h,2d,1d24h, 2026-03-01 ,2026-03-01t00:00z,2026-03-01 01:00:00+01:00,2026-03-01T00:00:00.000Z", ",") {
+	for text := range strings.SplitSeq("48h,2d,1d24h, 2026-03-01 ,2026-03-01t00:00z,2026-03-01 00:00:00 UTC,2026-02-28 23:00:00 -0100,2026-03-01 01:00:00+01:00,2026-03-01T00:00:00.000Z", ",") {
 		m, err := Parse(text)
 		if at, ok := m.At(now); err != nil || !ok || Format(at) != "2026-03-01T00:00:00.000Z" {
 			t.Errorf("%q: %v, %v", text, at, err)
