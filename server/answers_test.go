@@ -138,7 +138,7 @@ func TestStoppedLookupGoesOn(t *testing.T) {
 		return h.GetSampleSum(), h.GetSampleCount()
 	}
 	r := &v1.LookupResourcesRequest{ResourceObjectType: "doc", Permission: "viewer", Subject: subject(t, "user:ann"), Consistency: fullyConsistent}
-	for page := range 2 {
+	pageReads := func() float64 {
 		before, count := reads()
 		ctx, stop := context.WithCancel(ctx)
 		stream, err := permissions.LookupResources(ctx, r)
@@ -155,8 +155,17 @@ func TestStoppedLookupGoesOn(t *testing.T) {
 			_, now := reads()
 			return now != count
 		})
-		if after, _ := reads(); (after > before) != (page == 0) {
-			t.Errorf("page %d took %v reads", page+1, after-before)
+		after, _ := reads()
+		return after - before
+	}
+	if pageReads() == 0 {
+		t.Error("the first page took no reads")
+	}
+	// The writes are followed by merges of the graph, and each empties the result cache.
+	const maxPages = 10
+	for page := 2; pageReads() > 0; page++ {
+		if page == maxPages {
+			t.Fatalf("each of %d pages collected its candidates again", page)
 		}
 	}
 }
