@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/tap"
 
 	"github.com/pemba-authz/pemba/server/internal/core"
@@ -81,6 +82,9 @@ func (s *Server) tap(ctx context.Context, info *tap.Info) (context.Context, erro
 	}
 	if err := s.backend.Gates.Memory.Check(false); err != nil {
 		return nil, s.backend.Overloaded(err).(*wire.Denial).GRPCStatus().Err()
+	}
+	if conn, ok := peer.FromContext(ctx); ok {
+		s.bursts.wait(conn)
 	}
 	return ctx, nil
 }

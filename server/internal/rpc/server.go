@@ -35,6 +35,7 @@ type Server struct {
 	spiceDB  *spicedb.API
 	openFGA  *openfga.Service // nil if that API is off
 	handlers streamHandlers
+	bursts   backpressure
 	drain    sync.Once
 	draining chan struct{} // closed by Drain
 }
@@ -48,6 +49,7 @@ func NewBackend(c core.Config) *core.Backend {
 // New returns a server, and sets b.Stores.
 func New(b *core.Backend, callers Callers, c Config) *Server {
 	s := &Server{config: c, backend: b, callers: callers, spiceDB: spicedb.New(b), draining: make(chan struct{})}
+	s.bursts.saturated = runQueueFull
 	if !c.OpenFGAOff {
 		s.openFGA = openfga.New(openfga.Config{
 			Host: openFGAHost{s}, Replica: b.Replica, Logger: b.Log, Now: b.Clock, Limits: c.OpenFGALimits,

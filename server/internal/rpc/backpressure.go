@@ -1,0 +1,63 @@
+package rpc
+
+import (
+	"runtime"
+	"runtime/metrics"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/peer"
+
+	"github.com/pemba-authz/pemba/internal/pipe"
+	"github.com/pemba-authz/pemba/server/turns"
+)
+
+const (
+	maxRunnable = 8 // goroutines for each processor
+	burstCalls  = 8 // from one connection within burstWindow
+	burstWindow = time.Millisecond
+
+	// maxBurstDelay keeps a connection from starving if other work fills the run queue.
+	maxBurstDelay = 20 * time.Millisecond
+)
+
+// backpressure delays bursts of calls while the processors are saturated. gRPC starts a goroutine
+// for each call that it reads, and a check never blocks, so thousands would otherwise wait in Go's
+// run queue, ahead of other callers and out of reach of package turns. Instead they stay in the
+// buffers of their own connection.
+type backpressure struct {
+	saturated func() bool
+
+	mu    sync.Mutex
+	since time.Time
+	calls map[*peer.Peer]int // in the current window
+}
+
+// wait runs in the goroutine that reads the connection, before each call. A pipe is never delayed,
+// because all HTTP clients share it.
+func (b *backpressure) wait(conn *peer.Peer) {
+	now := time.Now()
+	if conn.Addr == pipe.Addr || b.count(conn, now)%burstCalls != 0 || !b.saturated() {
+		return
+	}
+	runtime.Gosched() // usually enough for a single connection, and it leaves no processor idle
+	for time.Since(now) < maxBurstDelay && b.saturated() {
+		time.Sleep(burstWindow) // Go polls the network when its run queue is empty
+	}
+}
+
+func (b *backpressure) count(conn *peer.Peer, now time.Time) int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if now.Sub(b.since) >= burstWindow {
+		b.since, b.calls = now, map[*peer.Peer]int{}
+	}
+	b.calls[conn]++
+	return b.calls[conn]
+}
+
+func runQueueFull() bool {
+	sample := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64() > uint64(maxRunnable*turns.Processors())
+}
