@@ -13,9 +13,14 @@ import (
 )
 
 const (
-	maxRunnable = 8 // goroutines for each processor
 	burstCalls  = 8 // from one connection within burstWindow
 	burstWindow = time.Millisecond
+
+	// A run queue longer than overloadQueue is held at targetQueue for overloadPeriod. Both count
+	// goroutines per processor. Under a lighter load, delays would only cost throughput.
+	overloadQueue  = 64
+	targetQueue    = 8
+	overloadPeriod = 250 * time.Millisecond
 
 	// maxBurstDelay keeps a connection from starving if other work fills the run queue.
 	maxBurstDelay = 20 * time.Millisecond
@@ -26,11 +31,12 @@ const (
 // run queue, ahead of other callers and out of reach of package turns. Instead they stay in the
 // buffers of their own connection.
 type backpressure struct {
-	saturated func() bool
+	runQueue func() int
 
-	mu    sync.Mutex
-	since time.Time
-	calls map[*peer.Peer]int // in the current window
+	mu         sync.Mutex
+	overloaded time.Time
+	since      time.Time
+	calls      map[*peer.Peer]int // in the current window
 }
 
 // wait runs in the goroutine that reads the connection, before each call. A pipe is never delayed,
@@ -56,8 +62,18 @@ func (b *backpressure) count(conn *peer.Peer, now time.Time) int {
 	return b.calls[conn]
 }
 
-func runQueueFull() bool {
+func (b *backpressure) saturated() bool {
+	length, now := b.runQueue(), time.Now()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if length > overloadQueue {
+		b.overloaded = now
+	}
+	return length >= targetQueue && now.Sub(b.overloaded) < overloadPeriod
+}
+
+func runQueueLength() int {
 	sample := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
 	metrics.Read(sample)
-	return sample[0].Value.Uint64() > uint64(maxRunnable*turns.Processors())
+	return int(sample[0].Value.Uint64()) / turns.Processors()
 }

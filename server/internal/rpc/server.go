@@ -49,7 +49,7 @@ func NewBackend(c core.Config) *core.Backend {
 // New returns a server, and sets b.Stores.
 func New(b *core.Backend, callers Callers, c Config) *Server {
 	s := &Server{config: c, backend: b, callers: callers, spiceDB: spicedb.New(b), draining: make(chan struct{})}
-	s.bursts.saturated = runQueueFull
+	s.bursts.runQueue = runQueueLength
 	if !c.OpenFGAOff {
 		s.openFGA = openfga.New(openfga.Config{
 			Host: openFGAHost{s}, Replica: b.Replica, Logger: b.Log, Now: b.Clock, Limits: c.OpenFGALimits,
