@@ -214,6 +214,13 @@ func (b *Base) find(o object) Node {
 
 // after returns the first node of a span whose id is greater, or its end.
 func (b *Base) after(s Span, id string) Node {
+	for step := Node(1); step < s.End-s.First; step *= 2 { // in a merge it is near the start
+		if b.id(s.First+step) > id {
+			s.End = s.First + step
+		} else {
+			s.First += step
+		}
+	}
 	return s.First + Node(sort.Search(int(s.End-s.First), func(i int) bool { return b.id(s.First+Node(i)) > id }))
 }
 

@@ -63,18 +63,31 @@ func (v *View) apply(changes []Change, private bool) *View {
 	if next.ids.table != v.ids.table {
 		next.order = &order{parent: v}
 	}
-	slices.SortFunc(batch, func(a, b entry) int {
-		if c := next.compareEntries(&a, &b); c != 0 {
-			return c
-		}
-		return cmp.Compare(b.effect, a.effect)
-	})
-	batch = slices.CompactFunc(batch, func(a, b entry) bool { return a.row == b.row && a.to == b.to })
+	batch = slices.CompactFunc(next.sorted(batch), func(a, b entry) bool { return a.row == b.row && a.to == b.to })
 	for i := range batch {
 		batch[i].effect %= effects
 	}
 	next.delta = v.delta.update(&next, batch)
 	return &next
+}
+
+// sorted orders a batch, with the last change to an edge first. Sorting integers by node leaves
+// few entries to compare.
+func (v *View) sorted(batch []entry) []entry {
+	keys, sorted := make([]uint64, len(batch)), make([]entry, len(batch))
+	for i := range batch {
+		keys[i] = batch[i].row>>32<<32 | uint64(i)
+	}
+	slices.Sort(keys)
+	start := 0
+	for i, key := range keys {
+		if sorted[i] = batch[uint32(key)]; i+1 < len(keys) && keys[i+1]>>32 == key>>32 {
+			continue
+		}
+		slices.SortFunc(sorted[start:i+1], func(a, b entry) int { return cmp.Or(v.compareEntries(&a, &b), cmp.Compare(b.effect, a.effect)) })
+		start = i + 1
+	}
+	return sorted
 }
 
 func (v *View) entries(changes []Change) []entry {

@@ -38,6 +38,11 @@ type merger struct {
 
 	written, thinned []uint64 // bits for the nodes with edges that the delta writes, and removes
 	rowKinds         []KindID
+
+	// Added nodes are visited in random order, so each remembers a tree with all its entries:
+	// usually a leaf. narrowed is the view with only that tree.
+	subtrees []*tree
+	narrowed View
 }
 
 // shift is added, modulo 2^32, to the base nodes from one on.
@@ -49,8 +54,16 @@ func (m *merger) objects() {
 	v := m.view
 	m.added = make([]Node, v.ids.end()-v.base.Nodes)
 	m.written, m.thinned = make([]uint64, v.ids.end()/64+1), make([]uint64, v.ids.end()/64+1)
-	v.delta.each(func(e *entry) {
-		marks, n := m.written, e.row>>32
+	m.subtrees, m.narrowed = make([]*tree, len(m.added)), *v
+	v.delta.each(func(leaf *tree, e *entry) {
+		marks, n := m.written, Node(e.row>>32)
+		if n >= v.base.Nodes {
+			if t := &m.subtrees[n-v.base.Nodes]; *t == nil {
+				*t = leaf
+			} else if *t != leaf {
+				*t = v.delta
+			}
+		}
 		if e.effect == removes {
 			marks = m.thinned
 		}
@@ -116,9 +129,13 @@ func (m *merger) renumber(n Node) Node {
 
 func (m *merger) copyRows(n Node) {
 	var row Row
-	m.rowKinds = m.view.kindsOf(m.rowKinds[:0], m.direction, n)
+	v := m.view
+	if n >= v.base.Nodes {
+		v, m.narrowed.delta = &m.narrowed, m.subtrees[n-v.base.Nodes]
+	}
+	m.rowKinds = v.kindsOf(m.rowKinds[:0], m.direction, n)
 	for _, kind := range m.rowKinds {
-		row.Open(m.view, m.direction, n, kind)
+		row.Open(v, m.direction, n, kind)
 		for row.Next() {
 			for _, to := range row.Nodes {
 				m.edge(m.renumber(to), row.Trait)

@@ -2,6 +2,7 @@ package graph
 
 import (
 	"cmp"
+	"encoding/binary"
 	"iter"
 	"maps"
 	"slices"
@@ -43,7 +44,7 @@ func (v *View) Identity() any { return v.identity }
 
 // Layout is equal for two views only if Kind gives the same results in both.
 type Layout struct {
-	table *symbolTable[Kind]
+	table *symbolTable
 	end   KindID
 }
 
@@ -152,14 +153,45 @@ func (v *View) sortedAdditions() ([]placed, symbols[object]) {
 	merged, old := make([]placed, 0, v.ids.end()-v.base.Nodes), o.sorted
 	for _, typ := range slices.Sorted(maps.Keys(byType)) {
 		span := v.base.types[typ]
-		slices.SortFunc(byType[typ], v.Compare)
+		v.sortByPrefix(byType[typ])
 		for _, n := range byType[typ] {
 			i := placeAfter(old, &v.ids, v.ids.at(n))
-			merged, old = append(append(merged, old[:i]...), placed{n, v.base.after(span, v.ID(n))}), old[i:]
+			span.First = v.base.after(span, v.ID(n))
+			merged, old = append(append(merged, old[:i]...), placed{n, span.First}), old[i:]
 		}
 	}
 	o.sorted, o.ids = append(merged, old...), v.ids
 	return o.sorted, o.ids
+}
+
+// sortByPrefix sorts many nodes by id. It copies the first bytes in which ids differ, because
+// reading two ids for each comparison would miss the processor's cache.
+func (v *View) sortByPrefix(nodes []Node) {
+	common := v.ID(nodes[0])
+	for _, n := range nodes {
+		for !strings.HasPrefix(v.ID(n), common) {
+			common = common[:len(common)-1]
+		}
+	}
+	type keyed struct {
+		prefix uint64
+		node   Node
+	}
+	keys := make([]keyed, len(nodes))
+	for i, n := range nodes {
+		var prefix [8]byte
+		copy(prefix[:], v.ID(n)[len(common):])
+		keys[i] = keyed{binary.BigEndian.Uint64(prefix[:]), n}
+	}
+	slices.SortFunc(keys, func(a, b keyed) int {
+		if a.prefix != b.prefix {
+			return cmp.Compare(a.prefix, b.prefix)
+		}
+		return v.Compare(a.node, b.node)
+	})
+	for i, k := range keys {
+		nodes[i] = k.node
+	}
 }
 
 // Len returns the number of nodes.
