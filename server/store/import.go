@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -97,7 +98,7 @@ func (s *Store) importAll(ctx context.Context, sn *Snapshot, relationships iter.
 		return err
 	}
 	p := &importer{ctx: ctx, store: s, schema: current, options: o, done: done, gate: newGate(sn, current), byKey: map[string]int{}}
-	return p.readOrdered(sn, relationships)
+	return cmp.Or(p.readOrdered(sn, relationships), p.advance(nil))
 }
 
 // importer reads relationships and applies them in batches.
@@ -112,7 +113,8 @@ type importer struct {
 	updates []Update       // the current batch
 	byKey   map[string]int // the index in updates, by forward key
 	bytes   int
-	atomic  bool // the batch must not be cut
+	pending Imported // the counts once the batch in flight is written
+	atomic  bool     // the batch must not be cut
 }
 
 func (p *importer) read(relationships iter.Seq2[engine.Relationship, error]) error {
@@ -157,34 +159,51 @@ func (p *importer) send() error {
 		return err
 	}
 	o := p.options
-	outcome, err := p.store.applyNext(&Transaction{Time: o.Time, Actor: o.Actor, Metadata: o.Metadata, Updates: p.updates})
+	tx := &Transaction{Time: o.Time, Actor: o.Actor, Metadata: o.Metadata, Updates: p.updates}
+	p.updates, p.bytes = make([]Update, 0, len(p.updates)), 0
+	clear(p.byKey)
+	return p.advance(tx)
+}
+
+// advance starts a batch unless it is nil, and reports the previous one.
+func (p *importer) advance(tx *Transaction) error {
+	outcome, err := p.store.startNext(tx)
 	if err != nil {
 		return err
 	}
-	p.done.Revision = outcome.Revision
-	p.done.Transactions++
-	p.done.Relationships += int64(len(p.updates))
-	p.done.Unchanged += int64(outcome.Unchanged)
-	p.updates, p.bytes = nil, 0
-	clear(p.byKey)
-	if o.Progress != nil {
-		o.Progress(*p.done)
+	written := p.pending
+	if tx != nil {
+		p.pending.Revision = outcome.Revision
+		p.pending.Transactions++
+		p.pending.Relationships += int64(len(tx.Updates))
+		p.pending.Unchanged += int64(outcome.Unchanged)
 	}
-	if p.done.Transactions%importSync == 0 {
+	if written == *p.done {
+		return nil
+	}
+	if *p.done = written; p.options.Progress != nil {
+		p.options.Progress(written)
+	}
+	if written.Transactions%importSync == 0 {
 		return p.store.Sync()
 	}
 	return nil
 }
 
-// applyNext is Apply at the next free revision, without a sync.
-func (s *Store) applyNext(tx *Transaction) (*Outcome, error) {
+// startNext is Take at the next free revision. It waits only for earlier transactions, after it
+// has judged this one.
+func (s *Store) startNext(tx *Transaction) (*Outcome, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if tx == nil {
+		return nil, s.finishWriting()
+	}
 	j, err := s.judge(s.state.head+1, tx)
-	if err != nil {
+	if err = cmp.Or(err, s.finishWriting()); err != nil {
 		return nil, err
 	}
-	return &j.outcome, s.commit(j)
+	s.startWriting(j)
+	return &j.outcome, nil
 }
 
 // add adds a relationship to the batch. If the batch has one with the same key,

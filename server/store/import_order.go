@@ -3,7 +3,6 @@ package store
 import (
 	"cmp"
 	"iter"
-	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/effect"
@@ -33,8 +32,12 @@ func (p *importer) readOrdered(sn *Snapshot, input iter.Seq2[engine.Relationship
 }
 
 func (p *importer) readPhases(sn *Snapshot, model effect.Model, input iter.Seq2[engine.Relationship, error]) error {
-	var all []engine.Relationship
-	actions := map[effect.Kind]effect.Action{} // one class for each kind keeps duplicates in order
+	type item struct {
+		engine.Relationship
+		class *effect.Class
+	}
+	var all []*item
+	byKind := map[effect.Kind]*effect.Class{} // one class for each kind keeps duplicates in order
 	for r, err := range input {
 		if err := cmp.Or(err, p.ctx.Err()); err != nil {
 			return err
@@ -47,17 +50,26 @@ func (p *importer) readPhases(sn *Snapshot, model effect.Model, input iter.Seq2[
 				action = effect.Replacing(before, r.Trait)
 			}
 		}
-		all, actions[kind] = append(all, r), actions[kind]|action
+		class := byKind[kind]
+		if class == nil {
+			class = &effect.Class{Kind: kind}
+			byKind[kind] = class
+		}
+		all, class.Action = append(all, &item{r, class}), class.Action|action
 	}
 	var classes []effect.Class
-	for kind, action := range actions {
-		classes = append(classes, effect.Class{Kind: kind, Action: action})
+	for _, class := range byKind {
+		classes = append(classes, *class)
 	}
 	for _, phase := range model.Order(classes) {
 		p.atomic = !phase.Free
+		due := map[*effect.Class]bool{}
+		for _, class := range phase.Classes {
+			due[byKind[class.Kind]] = true
+		}
 		err := p.read(func(yield func(engine.Relationship, error) bool) {
 			for _, r := range all {
-				if kind := effect.KindOf(&r); slices.Contains(phase.Classes, effect.Class{Kind: kind, Action: actions[kind]}) && !yield(r, nil) {
+				if due[r.class] && !yield(r.Relationship, nil) {
 					return
 				}
 			}
