@@ -31,7 +31,7 @@ func (s *Store) newGraph() *graphindex.Index {
 
 // startGraph starts the graph of the current database, before its first transaction.
 func (s *Store) startGraph() {
-	s.db().graph.Start(graph.Stamp{Revision: uint64(s.state.head), Hash: s.state.hash}, s.state.relationships() == 0)
+	s.db().graph.Start(graph.Stamp{Revision: uint64(s.state.head), Hash: s.state.hash}, s.state.relationships())
 }
 
 func graphChange(r *engine.Relationship, value []byte, deleted bool) graph.Change {

@@ -301,6 +301,25 @@ func TestGraphAfterRollback(t *testing.T) {
 	}
 }
 
+func TestGraphCatchesUpAfterStart(t *testing.T) {
+	r := viewersRig(t, 100)
+	r.restart(func() { r.setup.CacheBytes = -1 })
+	r.write(Delete, "document:d0#viewer@user:anne")
+	r.writeMegabytes(2)
+	reached, proceed := make(chan struct{}), make(chan struct{})
+	pause := sync.OnceFunc(func() { close(reached); <-proceed })
+	r.onStep.Store(new(func(string) { pause() }))
+	r.restart(func() { r.setup.CacheBytes = 0 })
+	if <-reached; r.Stats().Graph.Ready {
+		t.Error("the start waited for the records")
+	}
+	r.write(Delete, "document:d1#viewer@user:anne")
+	close(proceed)
+	r.views(98)
+	r.expect(0, 0)
+	r.closeWithoutLeaks()
+}
+
 func TestGraphAheadOfAnotherLog(t *testing.T) {
 	r := viewersRig(t, 10)
 	state := r.State()

@@ -2,6 +2,7 @@ package graphindex
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -130,18 +131,18 @@ func (x *Index) removeFilesExcept(keep string) {
 	}
 }
 
-// load returns the version of the newest usable file, or nil, and removes all other files.
-func (x *Index) load() *version {
+// load returns the newest usable file, or nil, and removes all other files.
+func (x *Index) load() *file {
 	damaged := false
 	for _, path := range slices.Backward(x.files()) {
 		f, err := openFile(path)
 		if damaged = err != nil; damaged {
 			continue
 		}
-		if v := x.catchUp(f); v != nil {
+		if x.config.Store.Recorded(f.base.Stamp) {
 			x.removeFilesExcept(path)
 			x.schedule.refreshed = earliest(x.schedule.refreshed, f.info.ModTime())
-			return v
+			return f
 		}
 		f.release()
 	}
@@ -152,16 +153,13 @@ func (x *Index) load() *version {
 	return nil
 }
 
-// catchUp applies the revisions between a file and the head. The file may also be ahead, because
-// a store with a log opens at its last snapshot.
-func (x *Index) catchUp(f *file) *version {
+// catchUp applies the records between a file and a revision, or returns nil. The file may also be
+// ahead, because a store with a log opens at its last snapshot.
+func (x *Index) catchUp(ctx context.Context, f *file, to uint64, maxBytes int64) *version {
 	at := f.base.Stamp
-	if !x.config.Store.Recorded(at) {
-		return nil
-	}
-	v := &version{from: max(at.Revision, x.head.Revision), view: f.base.View(), file: f}
-	for changes, err := range x.config.Store.Changes(at.Revision, v.from, false, x.config.Budget/2) {
-		if err != nil || graph.Guard(func() { v.view = v.view.Apply(changes) }) != nil || v.view.DeltaBytes() > x.config.Budget {
+	v := &version{from: max(at.Revision, to), view: f.base.View(), file: f}
+	for changes, err := range x.config.Store.Changes(at.Revision, v.from, false, maxBytes) {
+		if cmp.Or(err, ctx.Err()) != nil || graph.Guard(func() { v.view = v.view.Apply(changes) }) != nil || v.view.DeltaBytes() > x.config.Budget {
 			return nil
 		}
 	}

@@ -57,6 +57,10 @@ const (
 	maxVersions       = 256
 	maxVersionChanges = 4096
 
+	// Start does not wait for more change records, or for a larger build.
+	maxStartBytes         = 1 << 20
+	maxStartRelationships = 100_000
+
 	changeBytes = 192 // estimates a change in the delta or the backlog
 
 	// applyBytes estimates what applying a change allocates if both its objects are new: the
@@ -120,14 +124,17 @@ func New(c Config) *Index {
 func (x *Index) Enabled() bool { return x.config.Budget > 0 }
 
 // Start loads the graph of the store's head, or begins to build it. It precedes the first Apply.
-func (x *Index) Start(head graph.Stamp, empty bool) {
+func (x *Index) Start(head graph.Stamp, relationships int64) {
 	if !x.Enabled() {
 		return
 	}
 	x.writing.Lock()
 	x.head, x.schedule.refreshed, x.schedule.written = head, time.Now(), time.Now()
-	v := x.load()
-	if v == nil && empty {
+	var v *version
+	f := x.load()
+	if f != nil {
+		v = x.catchUp(x.ctx, f, head.Revision, maxStartBytes)
+	} else if relationships == 0 {
 		v = &version{from: head.Revision, view: graph.Empty(), file: newFile(new(graph.Base))}
 	}
 	if x.drop(errNotLoaded); v != nil {
@@ -139,14 +146,16 @@ func (x *Index) Start(head graph.Stamp, empty bool) {
 	ready := make(chan struct{})
 	x.background.Go(func() {
 		if v == nil {
-			_ = x.Refresh() // Stats reports the failure, and run retries
+			_ = x.refresh(f) // Stats reports the failure, and run retries
 		}
 		close(ready)
 		x.run()
 	})
-	select {
-	case <-ready: // a small store starts with its graph
-	case <-time.After(quietPeriod):
+	if relationships <= maxStartRelationships {
+		select {
+		case <-ready: // a small store starts with its graph
+		case <-time.After(quietPeriod):
+		}
 	}
 }
 

@@ -80,6 +80,9 @@ func (o *output) Write(p []byte) (int, error) {
 		return 0, err
 	}
 	if o.size += int64(len(p)); o.size <= o.maxMemory {
+		if int(o.size) > cap(o.memory) { // append grows a large slice too slowly
+			o.memory = append(make([]byte, 0, min(2*o.size, o.maxMemory)), o.memory...)
+		}
 		o.memory = append(o.memory, p...)
 	} else if o.diskErr = o.writeFile(p); o.diskErr != nil {
 		return 0, fmt.Errorf("writing the graph file: %w", o.diskErr)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/pemba-authz/pemba/internal/graph"
@@ -137,20 +138,23 @@ func (b *backlog) abort(cause error) {
 
 // Refresh writes a new base, by merging the delta or, without a graph, from the store. Writes
 // wait only while the last of their changes are applied to it.
-func (x *Index) Refresh() error {
+func (x *Index) Refresh() error { return x.refresh(nil) }
+
+// refresh first tries to bring a stored file up to date, and takes over its reference.
+func (x *Index) refresh(stored *file) error {
 	x.refreshing.Lock()
 	defer x.refreshing.Unlock()
 	ctx, cancel := context.WithCancelCause(x.ctx)
 	defer cancel(nil)
 	began := time.Now()
-	f, err := x.writeBase(ctx, cancel)
+	v, err := x.nextBase(ctx, cancel, stored)
 	if err == nil {
 		x.step("written")
-		if err = x.install(ctx, f); err != nil {
-			f.release()
-			f.remove()
+		if err = x.install(ctx, v.file, v.view); err != nil {
+			v.file.release()
+			v.file.remove()
 		} else {
-			x.removeFilesExcept(f.path)
+			x.removeFilesExcept(v.file.path)
 		}
 	}
 
@@ -176,8 +180,13 @@ func (x *Index) step(name string) {
 	}
 }
 
-// writeBase writes the base of the head, and starts the backlog at the same revision.
-func (x *Index) writeBase(ctx context.Context, cancel context.CancelCauseFunc) (*file, error) {
+// nextBase returns a version of the head, and starts the backlog at the same revision.
+func (x *Index) nextBase(ctx context.Context, cancel context.CancelCauseFunc, stored *file) (*version, error) {
+	release := func() {}
+	if stored != nil {
+		release = sync.OnceFunc(stored.release)
+	}
+	defer release()
 	x.writing.Lock()
 	at, from := x.head, x.newest()
 	x.backlog = &backlog{cancel: cancel}
@@ -191,9 +200,16 @@ func (x *Index) writeBase(ctx context.Context, cancel context.CancelCauseFunc) (
 	}
 	x.writing.Unlock()
 
+	create := func(write func(graph.Output) error) (*version, error) {
+		f, err := x.create(ctx, at, write)
+		if err != nil {
+			return nil, err
+		}
+		return &version{file: f, view: f.base.View()}, nil
+	}
 	if from != nil {
 		x.merges.Add(1)
-		return x.create(ctx, at, func(out graph.Output) error {
+		return create(func(out graph.Output) error {
 			return x.read(from.file, func() error { return from.view.Merge(out, at) })
 		})
 	}
@@ -202,8 +218,18 @@ func (x *Index) writeBase(ctx context.Context, cancel context.CancelCauseFunc) (
 		return nil, err
 	}
 	defer done()
+	if stored != nil {
+		if v := x.catchUp(ctx, stored, at.Revision, x.config.Budget/2); v != nil {
+			stored.retain()
+			return v, nil
+		} else if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		release() // the build may need its disk space
+		stored.remove()
+	}
 	x.builds.Add(1)
-	return x.create(ctx, at, func(out graph.Output) error { return graph.Build(out, at, scan) })
+	return create(func(out graph.Output) error { return graph.Build(out, at, scan) })
 }
 
 // read runs a function that reads a base, and discards the base if it proves damaged.
@@ -218,8 +244,7 @@ func (x *Index) read(f *file, read func() error) (err error) {
 // catchUpRounds is how often the backlog is applied while writes continue.
 const catchUpRounds = 8
 
-func (x *Index) install(ctx context.Context, f *file) error {
-	view := f.base.View()
+func (x *Index) install(ctx context.Context, f *file, view *graph.View) error {
 	apply := func(revisions [][]graph.Change) error {
 		return graph.Guard(func() {
 			for _, changes := range revisions {
