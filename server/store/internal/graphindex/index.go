@@ -97,6 +97,8 @@ type Index struct {
 	versions []*version
 	failure  error // why there is no graph, or why the last refresh failed
 
+	lowPriority atomic.Bool // of the running refresh
+
 	hits, misses, merges, builds, failures atomic.Uint64
 }
 

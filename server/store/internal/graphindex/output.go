@@ -74,7 +74,11 @@ func (o *output) fill(write func(graph.Output) error) (f *file, err error) {
 }
 
 func (o *output) Write(p []byte) (int, error) {
-	o.yielder.Yield()
+	if o.index.lowPriority.Load() {
+		o.yielder.yield(sleepIfBusy, lowPriorityRatio)
+	} else {
+		o.yielder.Yield()
+	}
 	o.index.step("writing")
 	if err := o.ctx.Err(); err != nil {
 		return 0, err

@@ -52,7 +52,7 @@ func (x *Index) due() time.Time {
 	switch base, delta := v.file.base.Size(), v.view.DeltaBytes(); {
 	case v.from > x.head.Revision:
 		at = s.written.Add(replayTimeout)
-	case delta > min(x.config.Budget/4, max(4*base, 4*minBudget)):
+	case delta > min(x.config.Budget/4, max(2*base, 2*minBudget)):
 	case delta > max(base/32, minMergeBytes):
 		at = earliest(quiet, s.refreshed.Add(max(restFactor*s.took, 5*time.Second)))
 	case v.file.base.Stamp != x.head:
@@ -63,8 +63,16 @@ func (x *Index) due() time.Time {
 	return latest(at, s.retry)
 }
 
+// prioritize gives a merge low priority until the delta or the backlog is half full. The caller
+// holds writing.
+func (x *Index) prioritize() {
+	v, budget := x.newest(), x.config.Budget
+	x.lowPriority.Store(v != nil && x.backlog != nil && v.view.DeltaBytes() < budget/2 && x.backlog.bytes < budget/4)
+}
+
 // reschedule wakes run if it would sleep too long. The caller holds writing.
 func (x *Index) reschedule() {
+	x.prioritize()
 	if due := x.due(); due.Before(x.schedule.alarm) {
 		x.schedule.alarm = due
 		x.wakeUp()
@@ -198,6 +206,7 @@ func (x *Index) nextBase(ctx context.Context, cancel context.CancelCauseFunc, st
 		from.file.retain()
 		defer from.file.release()
 	}
+	x.prioritize()
 	x.writing.Unlock()
 
 	create := func(write func(graph.Output) error) (*version, error) {
