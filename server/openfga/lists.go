@@ -116,7 +116,14 @@ func userOf(kind *fga.UserTypeFilter, id string) *fga.User {
 	case id == engine.Wildcard:
 		return &fga.User{User: &fga.User_Wildcard{Wildcard: &fga.TypedWildcard{Type: kind.GetType()}}}
 	}
-	return &fga.User{User: &fga.User_Object{Object: &fga.Object{Type: kind.GetType(), Id: id}}}
+	var parts struct { // one allocation instead of three
+		user   fga.User
+		oneof  fga.User_Object
+		object fga.Object
+	}
+	parts.user.User, parts.oneof.Object = &parts.oneof, &parts.object
+	parts.object.Type, parts.object.Id = kind.GetType(), id
+	return &parts.user
 }
 
 // result is an object or a user that a lookup has found.
