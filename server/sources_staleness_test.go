@@ -9,6 +9,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+
 	"github.com/pemba-authz/pemba/internal/importstate"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -76,6 +78,12 @@ definition doc {
 	h.replies(codes.OK, "ana", "ExportBulkRelationships", "")
 	if got := list("view", importstate.VerifyHeader, "true"); got != codes.OK {
 		t.Errorf("rows for sync: %v", got)
+	}
+	r := fromRelationship(t, viewer("a", "ana"))
+	_, err := v1.NewPermissionsServiceClient(h.conn).CheckPermission(metadata.AppendToOutgoingContext(t.Context(), importstate.VerifyHeader, "true"),
+		&v1.CheckPermissionRequest{Resource: &v1.ObjectReference{ObjectType: "doc", ObjectId: "a"}, Permission: "view", Subject: r.Subject})
+	if status.Code(err) != codes.FailedPrecondition {
+		t.Errorf("a check with the header of verify: %v", err)
 	}
 
 	round(30 * time.Second)

@@ -106,12 +106,24 @@ type copyGate struct {
 	code    codes.Code
 }
 
-func (s *Backend) copyGate(code codes.Code) (copyGate, error) {
+func (s *Backend) copyGate() (copyGate, error) {
 	copies, err := s.headCopies()
 	if err != nil || len(copies.limited) == 0 {
 		return copyGate{}, err
 	}
-	return copyGate{s.Replica, copies.limited, s.Clock(), code}, nil
+	return copyGate{s.Replica, copies.limited, s.Clock(), codes.FailedPrecondition}, nil
+}
+
+// callGate returns the gate for a call that decides access or serves permission sets.
+func (s *Backend) callGate(ctx context.Context, sets bool) (copyGate, error) {
+	gate, err := s.copyGate()
+	if sets {
+		gate.code = codes.Unavailable
+	}
+	if !gate.open() && wire.Header(ctx, importstate.VerifyHeader) != "" {
+		gate.limited = slices.DeleteFunc(slices.Clone(gate.limited), func(c *upstream.Copy) bool { return sets || c.Relations == nil })
+	}
+	return gate, err
 }
 
 // open reports cheaply that the gate refuses nothing.
@@ -138,20 +150,17 @@ func (g copyGate) refuse(current *schema.Schema, r *schema.Relation) error {
 	return nil
 }
 
-// CheckCurrent fails with a code if the whole main schema is a stale copy. Otherwise the views
+// CheckCurrent fails if the whole main schema is a stale copy. Otherwise the views
 // that the call opens afterwards refuse the permissions that depend on a stale source.
-func (s *Backend) CheckCurrent(ctx context.Context, consistency *v1.Consistency, code codes.Code) error {
-	gate, err := s.copyGate(code)
+func (s *Backend) CheckCurrent(ctx context.Context, consistency *v1.Consistency, sets bool) error {
+	gate, err := s.callGate(ctx, sets)
 	if err != nil || !gate.open() {
-		if wire.Header(ctx, importstate.VerifyHeader) != "" {
-			return nil
-		}
 		snap, err := s.Snapshot(ctx, consistency) // this node may only be behind
 		if err != nil {
 			return err
 		}
 		snap.Close()
-		if gate, err = s.copyGate(code); err != nil {
+		if gate, err = s.callGate(ctx, sets); err != nil {
 			return err
 		}
 	}
@@ -163,8 +172,8 @@ func (s *Backend) CheckCurrent(ctx context.Context, consistency *v1.Consistency,
 
 // CheckSetsCurrent fails if one of the permissions depends on a stale copy.
 func (s *Backend) CheckSetsCurrent(ctx context.Context, current *schema.Schema, permissions []*schema.Relation) error {
-	gate, err := s.copyGate(codes.Unavailable)
-	if err != nil || gate.open() || wire.Header(ctx, importstate.VerifyHeader) != "" {
+	gate, err := s.callGate(ctx, true)
+	if err != nil || gate.open() {
 		return err
 	}
 	for _, r := range permissions {
@@ -191,7 +200,7 @@ func (a *admission) checkGuardsOnCopy(context.Context) error {
 	} else if a.stored.Type(SuspendedDefinition) != nil {
 		return errSuspended
 	}
-	gate, err := a.copyGate(codes.FailedPrecondition)
+	gate, err := a.copyGate()
 	if err != nil || gate.open() {
 		return err
 	}

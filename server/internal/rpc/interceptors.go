@@ -11,7 +11,6 @@ import (
 	"github.com/authzed/authzed-go/pkg/responsemeta"
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
@@ -208,11 +207,8 @@ func (s *Server) refuseStaleCopy(ctx context.Context, c *core.Call, req any) err
 	if r, ok := req.(interface{ GetConsistency() *v1.Consistency }); ok {
 		consistency = r.GetConsistency()
 	}
-	switch p := PolicyOf(c.Method); {
-	case p.Has(Decides):
-		return s.backend.CheckCurrent(ctx, consistency, codes.FailedPrecondition)
-	case p.Has(ServesSets):
-		return s.backend.CheckCurrent(ctx, consistency, codes.Unavailable)
+	if p := PolicyOf(c.Method); p.Has(Decides) || p.Has(ServesSets) {
+		return s.backend.CheckCurrent(ctx, consistency, !p.Has(Decides))
 	}
 	return nil
 }
