@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/namecode"
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
@@ -35,7 +37,7 @@ func TestRealOpenSearch(t *testing.T) {
 	plainSearchScenarios().run(t, url)
 	searchScenarios{
 		"rollover": searchRollover, "reindex": searchReindex, "routing": searchRouting, "blocked": searchBlocked, "closed": searchClosed,
-		"refused": searchRefused, "stale": searchStale, "takeover": searchTakeover, "pages": searchPages,
+		"refused": searchRefused, "stale": searchStale, "takeover": searchTakeover, "pages": searchPages, "invalid-ids": searchInvalidIDs,
 		"faults-plain": func(w *searchWorld) {
 			w.plainDocuments()
 			searchUnderFaults(w, 2, allSearchFaults()...)
@@ -70,6 +72,27 @@ func searchEncodedIDs(w *searchWorld) {
 	w.logs(log, "loaded")
 	w.write("-document:=_q3=2epdf#viewer@group:g#member", "-document:=_q4=2epdf#viewer@user:"+bo)
 	w.soonFinds("bo@example.com")
+}
+
+// searchInvalidIDs requires that a public document is hidden from exactly the users without an id.
+func searchInvalidIDs(w *searchWorld) {
+	w.write("document:a#viewer@user:*")
+	w.sync(0, "--once")
+	w.do("PUT /_cluster/settings", `{"transient":{"search.allow_expensive_queries":false}}`)
+	defer w.do("PUT /_cluster/settings", `{"transient":{"search.allow_expensive_queries":null}}`)
+	w.finds("")
+	w.finds("*")
+	w.finds(namecode.ID.Encode("*"), "a")
+	for _, unit := range []string{"x", "=", "@", "я", "語", "😀", "azAZ09/_|+-=.`{[:,"} {
+		longest := unit
+		for engine.CheckObjectID(namecode.ID.Encode(longest+unit)) == nil {
+			longest += unit
+		}
+		w.finds(longest, "a")
+		w.finds(namecode.ID.Encode(longest), "a")
+		w.finds(longest + unit)
+		w.finds(namecode.ID.Encode(longest + unit))
+	}
 }
 
 func searchLongIDs(w *searchWorld) {

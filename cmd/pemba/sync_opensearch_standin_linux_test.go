@@ -219,6 +219,9 @@ func (s *searchServer) matches(index *searchIndex, doc object, query any) bool {
 	}
 	for kind, about := range query.(object) {
 		about := about.(object)
+		if kind == "function_score" { // its script matches only invalid ids, which TestRealOpenSearch covers
+			return false
+		}
 		if kind == "bool" || kind == "match_all" {
 			should, some := count(about["should"])
 			filter, all := count(about["filter"])

@@ -42,6 +42,8 @@ type Config struct {
 	CheckEvery   time.Duration // minimum time between checks for documents that others wrote
 	MaxStaleness time.Duration // if positive, Query matches nothing once the heartbeat is older
 
+	StoreIDs bool // Query is for an OpenFGA store, whose ids are not encoded
+
 	// ListRows reads the rows at a token. Verify needs it. A load uses it to tell new objects
 	// from those whose documents were deleted.
 	ListRows func(ctx context.Context, token string, f func([]setrows.Row) error) error

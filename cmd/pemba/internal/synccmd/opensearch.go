@@ -38,6 +38,7 @@ field, and is not found until the next check (--check-every) restores it.`
 	c.Flags().DurationVar(&config.CheckEvery, "check-every", time.Second, "how often to check the documents that the application has written")
 	c.Flags().DurationVar(&config.MaxStaleness, "max-staleness", 0, "with --print-query: the filter matches nothing once the heartbeat is older (needs OpenSearch 3.2)")
 	c.PreRunE = func(*cobra.Command, []string) error {
+		config.StoreIDs = c.Flags().Changed("store")
 		switch {
 		case config.CheckEvery < 0:
 			return cli.Usagef("--check-every must not be negative")
