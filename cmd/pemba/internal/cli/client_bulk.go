@@ -19,7 +19,7 @@ import (
 
 const (
 	bulkMessageUpdates = 1_000
-	bulkMessageBytes   = 256 << 10
+	bulkMessageBytes   = 28 << 10    // above 32 KiB, gRPC takes a buffer of 1 MiB
 	bulkKeepalive      = time.Second // while the input is idle
 )
 
@@ -109,6 +109,7 @@ func (w *BulkWrite) read(updates Updates, messages chan<- *pembav1.WriteBulkRequ
 			return false
 		}
 	}
+	count := 0
 	for u, err := range updates {
 		if err != nil {
 			inputErr <- err
@@ -116,8 +117,8 @@ func (w *BulkWrite) read(updates Updates, messages chan<- *pembav1.WriteBulkRequ
 			next.Abort = true
 			break
 		}
-		next.Updates, size = append(next.Updates, u), size+u.SizeVT()
-		if (len(next.Updates) == bulkMessageUpdates || len(next.Updates) == w.batch || size >= bulkMessageBytes) && !flush() {
+		next.Updates, size, count = append(next.Updates, u), size+u.SizeVT(), count+1
+		if (count%bulkMessageUpdates == 0 || w.batch > 0 && count%w.batch == 0 || size >= bulkMessageBytes) && !flush() {
 			return
 		}
 	}
