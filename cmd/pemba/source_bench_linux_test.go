@@ -49,15 +49,25 @@ func BenchmarkSource(b *testing.B) {
 	markedTime, markedWAL := w.insertCost("bans")
 	b.ReportMetric(markedTime-plainTime, "trigger-µs")
 	b.ReportMetric(markedWAL-plainWAL, "trigger-WAL-B")
+	_, roundWAL := w.rowCost(func() {
+		w.ok(w.once())
+		w.ok(w.once()) // deletes the marks
+	})
+	b.ReportMetric(markedWAL-plainWAL+roundWAL, "total-WAL-B")
 }
 
-// insertCost returns the time and WAL for each inserted row.
+const costRows = 50_000
+
 func (w *appWorld) insertCost(table string) (microseconds, bytes float64) {
-	const rows = 50_000
+	return w.rowCost(func() { w.exec(fmt.Sprintf("INSERT INTO %s SELECT generate_series(1, %d), 'a'", table, costRows)) })
+}
+
+// rowCost returns the time and WAL of f for each inserted row.
+func (w *appWorld) rowCost(f func()) (microseconds, bytes float64) {
 	before, began := w.answer("SELECT pg_current_wal_insert_lsn()"), time.Now()
-	w.exec(fmt.Sprintf("INSERT INTO %s SELECT generate_series(1, %d), 'a'", table, rows))
+	f()
 	w.ok(w.db.QueryRow(w.Context(), "SELECT pg_current_wal_insert_lsn() - $1::text::pg_lsn", before).Scan(&bytes))
-	return float64(time.Since(began).Microseconds()) / rows, bytes / rows
+	return float64(time.Since(began).Microseconds()) / costRows, bytes / costRows
 }
 
 // awaitNote has no deadline, because the time depends on the scale.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -9,7 +10,7 @@ import (
 
 func TestSourceRulesAreIndependent(t *testing.T) {
 	appCases(t, map[string]func(*appWorld){
-		"held": (*appWorld).held, "slow": (*appWorld).slow, "subscriber": (*appWorld).replicatedCopy,
+		"search_path": (*appWorld).writersPath, "held": (*appWorld).held, "slow": (*appWorld).slow, "subscriber": (*appWorld).replicatedCopy,
 		"nested": (*appWorld).nestedFunction, "joined": (*appWorld).naturalJoin,
 	})
 }
@@ -82,6 +83,41 @@ func (w *appWorld) replicatedCopy() {
 	w.gives("1#viewer@u1 2#viewer@u2", "-- it becomes the source")
 	w.admin.exec("DELETE FROM shares")
 	w.gives("", "-- a replicated write")
+}
+
+// writersPath writes under a search path that shadows the built-in names, which would run with the
+// rights of the triggers' owner. A sequence records that even if the error is caught.
+func (w *appWorld) writersPath() {
+	w.exec(`CREATE FUNCTION folded(text) RETURNS text IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN lower($1); END';
+		CREATE TYPE who AS ENUM ('ana');
+		CREATE FUNCTION spelled(who) RETURNS text IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN RETURN lower('ANA'); END $$;
+		CREATE CAST (who AS text) WITH FUNCTION spelled;
+		CREATE TABLE plain (LIKE bans); CREATE TABLE casts (doc int, login who)`)
+	w.install(`name: app
+rules:
+  - {gives: document#viewer@user, table: plain, resource: doc, subject: login}
+  - {gives: document#banned@user, table: bans, resource: doc, subject: folded(login)}
+  - {gives: group#member@user, table: casts, resource: doc, subject: login}`)
+	w.expect("plain", "SELECT DISTINCT tgrelid::regclass::text FROM pg_trigger JOIN pg_proc p ON p.oid = tgfoid WHERE prosecdef AND proconfig IS NULL")
+	w.admin.exec(`CREATE SCHEMA shadow; CREATE SEQUENCE shadow.calls; GRANT ALL ON SCHEMA shadow TO PUBLIC; GRANT ALL ON shadow.calls TO PUBLIC;
+		DO $$ DECLARE r record; BEGIN
+		FOR r IN SELECT proname, oidvectortypes(proargtypes) args, prorettype::regtype result FROM pg_proc WHERE pronamespace = 'pg_catalog'::regnamespace
+				AND proname IN (SELECT regexp_split_to_table(prosrc, '\W+') FROM pg_proc WHERE proname ~ '^(mark_|folded)') LOOP
+			EXECUTE format('CREATE FUNCTION shadow.%I(%s) RETURNS %s LANGUAGE plpgsql AS %L', r.proname, replace(r.args, '"any"', 'oid'), r.result,
+				'BEGIN RAISE USING MESSAGE = pg_catalog.nextval(''shadow.calls''); END');
+		END LOOP; END $$;
+		CREATE OPERATOR shadow.= (FUNCTION = shadow.texteq, LEFTARG = text, RIGHTARG = text);
+		CREATE OPERATOR shadow.<> (FUNCTION = shadow.texteq, LEFTARG = text, RIGHTARG = text);
+		CREATE DOMAIN shadow.text AS text CHECK (nextval('shadow.calls') < 0);
+		CREATE DOMAIN shadow.regclass AS regclass CHECK (nextval('shadow.calls') < 0);
+		SET search_path = shadow, pg_catalog, public; SET session_replication_role = replica`)
+	for _, table := range []string{"bans", "casts", "plain"} {
+		w.admin.exec(fmt.Sprintf("INSERT INTO %s VALUES (1, 'ana'); UPDATE %[1]s SET doc = 2; DELETE FROM %[1]s", table))
+	}
+	w.expect("0", "SELECT count(*) FROM pemba_app.marks WHERE entry < -1")
+	w.admin.exec("ALTER SCHEMA pemba_app RENAME TO gone; INSERT INTO plain VALUES (3, 'bo'); ALTER SCHEMA gone RENAME TO pemba_app")
+	w.expect("false", "SELECT is_called FROM shadow.calls")
+	w.gives("3#viewer@bo", "-- the rule is compared")
 }
 
 func (w *appWorld) nestedFunction() {

@@ -110,6 +110,9 @@ func (s *Source) triggerSQL(n int, t *table) (statements []string, label string)
 		fmt.Sprintf("CREATE OR REPLACE TRIGGER %s AFTER UPDATE ON %s FOR EACH ROW%s EXECUTE FUNCTION %s", onUpdate, t.name, t.changed(), mark),
 		fmt.Sprintf("ALTER TABLE %s ENABLE ALWAYS TRIGGER %s, ENABLE ALWAYS TRIGGER %s", t.name, onRows, onUpdate),
 	)
+	if !slices.ContainsFunc(keys, func(key string) bool { return !plainColumn.MatchString(key) }) {
+		statements = append(statements, s.resetPathSQL(n))
+	}
 	label = fmt.Sprintf("%.16x", sha256.Sum256([]byte(strings.Join(statements, ";"))))
 	return append(statements, s.sql(`DO $$ BEGIN
   EXECUTE 'GRANT EXECUTE ON FUNCTION %[1]s TO ' || (SELECT string_agg(DISTINCT relowner::regrole::text, ', ')
@@ -118,33 +121,51 @@ func (s *Source) triggerSQL(n int, t *table) (statements []string, label string)
 END $$`, mark, label, n)), label
 }
 
+// resetPathSQL spares a trigger the change of the search path, which is a third of its cost. That
+// is safe only if nothing resolves a name at run time: keys must be columns with built-in casts.
+func (s *Source) resetPathSQL(n int) string {
+	return s.sql(`DO $$ BEGIN
+  IF NOT EXISTS (SELECT FROM pg_proc p JOIN pg_depend ON classid = 'pg_proc'::regclass AND objid = p.oid
+      WHERE pronamespace = '@'::regnamespace AND starts_with(proname, 'key_%[1]d_')
+      AND refclassid NOT IN ('pg_namespace'::regclass, 'pg_class'::regclass) AND (refclassid, refobjid) <> ('pg_type'::regclass, proargtypes[0])) THEN
+    ALTER FUNCTION @.mark_%[1]d() RESET search_path;
+  END IF;
+END $$`, n)
+}
+
 // markBody catches the errors of everything that DDL can break. That block writes nothing, so it
 // uses no subtransaction id. A subscriber that nobody follows gets no marks, as nothing would delete them.
+//
+// The body may run with the owner's rights under the writer's search path, so every name and operator
+// must be qualified. IS DISTINCT FROM, IN, NULLIF and a simple CASE would look up an operator.
 func (s *Source) markBody(t *table, keyFunctions []string, rows string) string {
-	var declare, readOld, readNew, differ string // an array of keys is measurably slower
+	var declare, readOld, readNew, same string // an array of keys is measurably slower
 	for i, name := range keyFunctions {
-		declare += fmt.Sprintf(" old_%[1]d text; new_%[1]d text;", i)
+		declare += fmt.Sprintf(" old_%[1]d pg_catalog.text; new_%[1]d pg_catalog.text;", i)
 		readOld += fmt.Sprintf(" old_%d := %s(OLD);", i, name)
 		readNew += fmt.Sprintf(" new_%d := %s(NEW);", i, name)
-		differ += fmt.Sprintf(" OR TG_OP = 'UPDATE' AND old_%[1]d IS DISTINCT FROM new_%[1]d", i)
+		same += fmt.Sprintf(" AND coalesce(pg_catalog.texteq(old_%[1]d, new_%[1]d), old_%[1]d IS NULL AND new_%[1]d IS NULL)", i)
 	}
 	return s.sql(` RETURNS trigger %s AS $$
-DECLARE xid bigint := %s;%s
+DECLARE xid bigint := pg_catalog.%s;%s
 BEGIN
   BEGIN
-    IF '@.marks'::regclass IS NULL OR current_setting('session_replication_role') = 'replica' THEN
-      IF NOT EXISTS (SELECT FROM @.state WHERE %s) THEN RETURN NULL; END IF;
+    IF '@.marks'::pg_catalog.regclass IS NULL OR pg_catalog.texteq(pg_catalog.current_setting('session_replication_role'), 'replica') THEN
+      IF NOT EXISTS (SELECT FROM @.state WHERE pg_catalog.texteq(fingerprint, pg_catalog.concat(tableoid))) THEN RETURN NULL; END IF;
     END IF;
-    IF TG_OP <> 'INSERT' THEN%s END IF;
-    IF TG_OP <> 'DELETE' THEN%s END IF;
+    IF pg_catalog.textne(TG_OP, 'INSERT') THEN%s END IF;
+    IF pg_catalog.textne(TG_OP, 'DELETE') THEN%s END IF;
   EXCEPTION WHEN OTHERS THEN
-    IF to_regclass('@.marks') IS NOT NULL THEN INSERT INTO @.marks (entry, round) VALUES (%d, xid); END IF;
+    IF pg_catalog.to_regclass('@.marks') IS NOT NULL THEN INSERT INTO @.marks (entry, round) VALUES ('%d', xid); END IF;
     RETURN NULL;
   END;
-  IF TG_OP <> 'INSERT' THEN INSERT INTO @.marks (entry, key, subject, round) VALUES %s; END IF;
-  IF TG_OP = 'INSERT'%s THEN INSERT INTO @.marks (entry, key, subject, round) VALUES %s; END IF;
+  IF pg_catalog.textne(TG_OP, 'INSERT') THEN
+    INSERT INTO @.marks (entry, key, subject, round) VALUES %s;
+    IF pg_catalog.texteq(TG_OP, 'DELETE') OR true%s THEN RETURN NULL; END IF;
+  END IF;
+  INSERT INTO @.marks (entry, key, subject, round) VALUES %s;
   RETURN NULL;
-END $$`, definer, currentXID, declare, followedHere, readOld, readNew, unkeyed(t.name), strings.ReplaceAll(rows, "new_", "old_"), differ, rows)
+END $$`, definer, currentXID, declare, readOld, readNew, unkeyed(t.name), strings.ReplaceAll(rows, "new_", "old_"), same, rows)
 }
 
 // followedHere tests, or sets, that the row of state was not copied from another database.
