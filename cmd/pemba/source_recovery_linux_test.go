@@ -14,10 +14,12 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/pgsource"
 	"github.com/pemba-authz/pemba/internal/testenv"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 func TestSourceRecovery(t *testing.T) {
@@ -29,7 +31,10 @@ func TestSourceRecovery(t *testing.T) {
 
 // TestSourceFailover has a PostgreSQL of its own, which keeps the base backup small.
 func TestSourceFailover(t *testing.T) {
-	appCases(t, map[string]func(*appWorld){"failover": (*appWorld).failover, "clone": (*appWorld).clone, "late_round": (*appWorld).lateRound})
+	appCases(t, map[string]func(*appWorld){
+		"failover": (*appWorld).failover, "clone": (*appWorld).clone, "late_round": (*appWorld).lateRound,
+		"idle_clone": (*appWorld).idleClone, "moved": (*appWorld).moved,
+	})
 }
 
 // at returns the same application in another database.
@@ -150,6 +155,48 @@ func (w *appWorld) clone() {
 	w.run(clone.command("follow", "app", "--once", "--replace")...)
 	w.logs(b, "another database")
 	clone.arrives("-- the clone has replaced the original")
+}
+
+// idleClone points commands at a clone, which has older rules, while no follower runs.
+func (w *appWorld) idleClone() {
+	w.install("name: app\nrules: [{gives: document#viewer@user, table: bans, resource: doc, subject: login}]")
+	clone := w.cloned()
+	clone.exec("INSERT INTO shares VALUES (7, 7)")
+	w.install(appRules)
+	w.setPositionTime(time.Now().Add(-time.Hour))
+	w.refused("this is a copy", clone.command("follow", "app", "--once")...)
+	w.refused("this is a copy", clone.command("setup", w.file(appRules))...)
+	w.gives("", "DELETE FROM shares")
+	w.run(clone.command("setup", w.file(appRules), "--replace")...)
+	w.refused("another database", w.command("follow", "app", "--once")...)
+	clone.gives("1#viewer@u1 7#viewer@u7", "-- the clone has replaced the original")
+}
+
+// moved follows a standby that lost a round, under a new URL.
+func (w *appWorld) moved() {
+	w.install(appRules)
+	standby := w.at(startPostgresFrom(w, "pg_basebackup", "-d", w.admin.url, "-R", "-N", "-c", "fast") + " dbname=moved")
+	w.exec("INSERT INTO shares VALUES (2, 2)")
+	standby.await("1 2", "SELECT doc FROM shares")
+	standby.expect("true", "SELECT pg_promote()")
+	promoted := w.at(w.url + " host=" + standby.db.Config().Host)
+	w.gives("", "DELETE FROM shares")
+	w.setPositionTime(time.Now().Add(time.Hour)) // the original has outlived the promotion
+	w.refused("this is a copy", promoted.command("follow", "app", "--once")...)
+	w.ok(w.once())
+	promoted.gives("1#viewer@u1 2#viewer@u2", "-- a failover")
+}
+
+// setPositionTime changes when the last round appears to have run.
+func (w *appWorld) setPositionTime(at time.Time) {
+	r, err := w.cl.Documents.GetDocument(w.Context(), &pembav1.GetDocumentRequest{Consistency: cli.ConsistencyAt(""), Key: "pemba-source/app"})
+	w.ok(err)
+	d := r.Document
+	d.Value.GetStructValue().Fields["position"].GetStructValue().Fields["time"] = structpb.NewStringValue(at.Format(time.RFC3339))
+	_, err = pembav1.NewTransactionServiceClient(w.cl.Conn).WriteTransaction(w.Context(), &pembav1.WriteTransactionRequest{DocumentUpdates: []*pembav1.DocumentUpdate{{
+		Operation: pembav1.DocumentUpdate_OPERATION_WRITE, DocumentClass: pembav1.DocumentClass_DOCUMENT_CLASS_OPEN, Key: d.Key, Value: d.Value, IfVersion: &d.Version,
+	}}})
+	w.ok(err)
 }
 
 // lateRound lets the former primary's last round overtake the new one's of the same number.

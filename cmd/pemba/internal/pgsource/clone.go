@@ -3,6 +3,7 @@ package pgsource
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -12,26 +13,32 @@ import (
 )
 
 const (
-	rivalSilence = 3 * heartbeatEvery // after which a copy counts as a restore or failover
-	eventShown   = 24 * time.Hour
+	rivalSilence    = 3 * heartbeatEvery // after which a copy counts as a restore or failover
+	maxFailoverLoss = time.Minute        // of a promoted standby at a new address
+	eventShown      = 24 * time.Hour
 )
 
-// checkClone refuses a database while a copy of it is being followed. The database gets a
-// new id, so that it cannot take over when the other follower restarts.
+// checkClone refuses a physical clone of the followed database. It precedes the claim, which may
+// erase the record of the last round. A rival gets a new id, so that it cannot take over when the
+// other follower restarts.
 func (f *Follower) checkClone(ctx context.Context) error {
-	if found, err := f.hasRival(ctx); err != nil || !found {
+	if _, err := f.readDocument(ctx); err != nil || !f.isFollowed() || f.hasLastRound() {
 		return err
+	}
+	if !f.Replace {
+		if found, err := f.hasRival(ctx); err != nil {
+			return err
+		} else if !found {
+			return f.checkAddress(ctx)
+		}
 	}
 	err := f.watched(ctx, "PostgreSQL", func(ctx context.Context) error {
 		return f.db.Write(ctx, func(tx pgx.Tx) error { // proves that the lease was held throughout
 			return tx.QueryRow(ctx, f.sql("UPDATE @.state SET id = DEFAULT RETURNING id")).Scan(&f.id)
 		})
 	})
-	if err != nil {
+	if err != nil || f.Replace {
 		return err
-	}
-	if f.Replace {
-		return f.claim(ctx)
 	}
 	err = f.amend(ctx, func() error {
 		doc := f.doc
@@ -44,9 +51,6 @@ func (f *Follower) checkClone(ctx context.Context) error {
 // hasRival reports whether rounds arrive although this process has the database's lease.
 // One round may be a displaced follower's last; a second must come from another database.
 func (f *Follower) hasRival(ctx context.Context) (bool, error) {
-	if f.hasLastRound() {
-		return false, nil
-	}
 	for rounds, written := 0, time.Now(); time.Since(written) < rivalSilence; {
 		version, nonce := f.version, f.doc.Nonce
 		if err := retry.Sleep(ctx, 5*pollEvery); err != nil {
@@ -64,7 +68,22 @@ func (f *Follower) hasRival(ctx context.Context) (bool, error) {
 			}
 		}
 	}
-	return false, f.claim(ctx) // the document may have been replaced meanwhile
+	return false, nil
+}
+
+// checkAddress refuses a database at a new address that is behind Pemba, unless it has just failed
+// over. Only the operator knows whether it is a clone or a restore.
+func (s *Source) checkAddress(ctx context.Context) error {
+	known := func(a string) bool { return slices.Contains(s.doc.Addresses, a) }
+	if s.stamped >= s.doc.Begun || s.doc.Addresses == nil || slices.ContainsFunc(s.addresses, known) {
+		return nil
+	}
+	var streamed *time.Time
+	err := s.query(ctx, "SELECT CASE WHEN pg_last_wal_receive_lsn() IS NOT NULL THEN coalesce(pg_last_xact_replay_timestamp(), pg_postmaster_start_time()) END", &streamed)
+	if err == nil && streamed != nil && s.doc.Position.Time.Sub(*streamed) < maxFailoverLoss || transient(err) {
+		return err
+	}
+	return errors.Join(s.errCopy(), err) // a managed service may lack these functions
 }
 
 // warning reports recent events. After a refused clone, the wrong database may have been kept.

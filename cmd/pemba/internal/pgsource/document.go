@@ -37,6 +37,7 @@ type Document struct {
 	Nonce        string    `json:"nonce,omitempty"`
 	CloneRefused time.Time `json:"clone_refused,omitzero"`
 	Database     Identity  `json:"database,omitzero"`
+	Addresses    []string  `json:"addresses,omitempty"` // digests of those at which the last round's follower connects
 
 	Ahead bool `json:"ahead,omitempty"` // some revocations after the position are applied
 }

@@ -124,7 +124,7 @@ func (f *Follower) acquire(ctx context.Context) error {
 
 func (f *Follower) session(ctx context.Context) (err error) {
 	defer f.audit.stop()
-	for _, step := range []func(context.Context) error{f.acquire, f.load, f.identify, f.claim, f.checkClone, f.adopt, f.readSchema} {
+	for _, step := range []func(context.Context) error{f.acquire, f.load, f.identify, f.checkClone, f.claim, f.adopt, f.readSchema} {
 		if err = step(ctx); errors.Is(err, errUnclaimed) && f.isFollowed() {
 			f.accepted, f.Rules = true, slices.DeleteFunc(f.Rules, func(r *rule) bool { return !slices.Contains(f.doc.Owns, r.Gives) })
 			f.report(ctx, err)

@@ -3,6 +3,7 @@ package pgsource
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 
@@ -31,9 +32,17 @@ func (s *Source) identify(ctx context.Context) error {
 		err = s.query(ctx, "SELECT system_identifier::text FROM pg_control_system()", &d.System)
 	}
 	if err == nil {
-		s.database = d
+		s.database, s.addresses = d, digests(s.db.Addresses())
 	}
 	return err
+}
+
+// digests hides host names from the readers of documents.
+func digests(addresses []string) (all []string) {
+	for _, a := range addresses {
+		all = append(all, fmt.Sprintf("%.8x", sha256.Sum256([]byte(a))))
+	}
+	return all
 }
 
 // isFollowed reports whether the document belongs to the connected database.

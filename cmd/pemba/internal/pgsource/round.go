@@ -139,7 +139,7 @@ func (f *Follower) stamp(ctx context.Context, tx pgx.Tx, rd *round) error {
 	f.stamped = max(rd.number, f.doc.Begun) + 1
 	next := &rd.next
 	next.Begun, next.Done, next.Nonce, next.Problem, next.Ahead, next.Database = f.stamped, f.stamped, rand.Text(), "", false, f.database
-	next.Position.Copy = f.database.id()
+	next.Position.Copy, next.Addresses = f.database.id(), f.addresses
 	f.audit.conclude(f, rd)
 	b := &pgx.Batch{}
 	b.Queue(indexesOnly)

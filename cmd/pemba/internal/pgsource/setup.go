@@ -31,7 +31,12 @@ type installer struct {
 // Setup installs or replaces the rules, claims their relationships, and returns its SQL.
 // A dry run rolls back and claims nothing.
 func (s *Source) Setup(ctx context.Context, rules *Rules, dryRun bool) (script string, err error) {
-	if err := s.connected(ctx, func() error { return s.checkTarget(ctx, dryRun) }); err != nil {
+	var newID bool
+	err = s.connected(ctx, func() (err error) {
+		newID, err = s.checkTarget(ctx, dryRun)
+		return err
+	})
+	if err != nil {
 		return "", err
 	}
 	s.installation = installation{Rules: rules.rules}
@@ -55,7 +60,7 @@ func (s *Source) Setup(ctx context.Context, rules *Rules, dryRun bool) (script s
 	if dryRun {
 		err = install()
 	} else {
-		err = s.withClaim(ctx, install)
+		err = s.withClaim(ctx, newID, install)
 	}
 	if err != nil {
 		return "", err
@@ -66,27 +71,30 @@ func (s *Source) Setup(ctx context.Context, rules *Rules, dryRun bool) (script s
 	return strings.Join(in.script, ";\n") + ";", nil
 }
 
-// checkTarget refuses a physical clone of a database whose rounds are arriving.
-func (s *Source) checkTarget(ctx context.Context, dryRun bool) error {
+// checkTarget refuses a physical clone. With Replace it needs a new id, which displaces the original.
+func (s *Source) checkTarget(ctx context.Context, dryRun bool) (newID bool, _ error) {
 	if err := s.identify(ctx); err != nil && pgwriter.Code(err) != notPermitted {
-		return err
+		return false, err
 	} else if err == nil && s.database.Version < 14 {
-		return fmt.Errorf("the server is PostgreSQL %d; sources need 14 or newer", s.database.Version)
+		return false, fmt.Errorf("the server is PostgreSQL %d; sources need 14 or newer", s.database.Version)
 	}
-	if !dryRun && !s.Replace && s.loadBoth(ctx) == nil && s.doc.ID == s.id && !s.hasLastRound() && s.doc.Lag(time.Now()) < time.Minute {
-		return s.errCopy()
+	diverged := !dryRun && s.loadBoth(ctx) == nil && s.doc.ID == s.id && !s.hasLastRound() // setup itself reports a failure to load
+	if !diverged || s.Replace {
+		return diverged, nil
+	} else if s.doc.Lag(time.Now()) < time.Minute {
+		return false, s.errCopy()
 	}
-	return nil // setup itself reports any other failure
+	return false, s.checkAddress(ctx)
 }
 
 // withClaim validates the rules and claims their relationships before install, so that the
 // application's tables are never locked during a call to Pemba. A failure undoes the claim.
-func (s *Source) withClaim(ctx context.Context, install func() error) error {
+func (s *Source) withClaim(ctx context.Context, newID bool, install func() error) error {
 	err := s.alter(ctx, func(tx pgx.Tx) error {
 		if err := (&installer{Source: s, tx: tx}).addViews(ctx); err != nil {
 			return err
 		}
-		return cmp.Or(tx.QueryRow(ctx, s.sql("SELECT id FROM @.state")).Scan(&s.id), errDryRun)
+		return cmp.Or(tx.QueryRow(ctx, s.sql("SELECT CASE WHEN %t THEN gen_random_uuid()::text ELSE id END FROM @.state", newID)).Scan(&s.id), errDryRun)
 	})
 	if err == nil {
 		_, err = s.readDocument(ctx)

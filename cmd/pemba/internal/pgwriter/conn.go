@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -68,6 +69,17 @@ func Connect(ctx context.Context, url, schema, name string) (*Conn, error) {
 		return nil, err
 	}
 	return &Conn{schema: schema, name: name, conn: conn}, nil
+}
+
+// Addresses returns the host and port of each server that the URL names, sorted.
+func (c *Conn) Addresses() (all []string) {
+	config := c.conn.Config()
+	for _, server := range append(config.Fallbacks, &pgconn.FallbackConfig{Host: config.Host, Port: config.Port}) {
+		_, address := pgconn.NetworkAddress(server.Host, server.Port)
+		all = append(all, address)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // Read runs f in a transaction that does not require the lease.
