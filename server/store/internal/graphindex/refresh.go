@@ -13,6 +13,7 @@ import (
 
 const (
 	minMergeBytes = 32 << 10               // a smaller delta is not worth a merge
+	bulkBacklog   = 1 << 20                // bytes of changes during a merge
 	quietPeriod   = 100 * time.Millisecond // without writes, after which a load has probably ended
 	restFactor    = 20                     // optional merges take at most this fraction of the time
 	maxBaseAge    = time.Hour              // bounds the records that a restart applies
@@ -63,11 +64,11 @@ func (x *Index) due() time.Time {
 	return latest(at, s.retry)
 }
 
-// prioritize gives a merge low priority until the delta or the backlog is half full. The caller
-// holds writing.
+// prioritize gives a merge low priority beside bulk writes, until the delta or the backlog is half
+// full. Beside reads alone, its pauses would raise their tail latency. The caller holds writing.
 func (x *Index) prioritize() {
 	v, budget := x.newest(), x.config.Budget
-	x.lowPriority.Store(v != nil && x.backlog != nil && v.view.DeltaBytes() < budget/2 && x.backlog.bytes < budget/4)
+	x.lowPriority.Store(v != nil && x.backlog != nil && x.backlog.bytes >= bulkBacklog && v.view.DeltaBytes() < budget/2 && x.backlog.bytes < budget/4)
 }
 
 // reschedule wakes run if it would sleep too long. The caller holds writing.

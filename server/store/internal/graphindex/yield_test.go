@@ -16,14 +16,16 @@ func TestOnlyMergesWithRoomHaveLowPriority(t *testing.T) {
 			t.Errorf("%s: want low priority: %t", what, want)
 		}
 	}
-	x.backlog = &backlog{}
+	x.backlog = &backlog{bytes: bulkBacklog}
 	expect("a build", false)
 	v := &version{view: graph.Empty(), file: newFile(new(graph.Base))}
 	x.publish(v)
 	expect("a merge", true)
+	x.backlog.bytes = 0
+	expect("no writes", false)
 	x.backlog.bytes = minBudget / 4
 	expect("a long backlog", false)
-	x.backlog.bytes, v.view = 0, v.view.Apply([]graph.Change{{Trait: graph.Trait(make([]byte, minBudget/2))}})
+	x.backlog.bytes, v.view = bulkBacklog, v.view.Apply([]graph.Change{{Trait: graph.Trait(make([]byte, minBudget/2))}})
 	expect("a large delta", false)
 }
 
