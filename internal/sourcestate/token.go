@@ -45,7 +45,12 @@ type Position struct {
 	Start    time.Time `json:"start"`          // pg_postmaster_start_time()
 	Time     time.Time `json:"time"`           // now()
 	Copy     string    `json:"copy,omitempty"` // what Token.Copy was, if the database began as a copy
+
+	Since time.Time `json:"since,omitzero"` // Time of the first round with this Start; zero in release 0.3
 }
+
+// Cutoff is when other server starts had ended. Their later tokens come from a second primary.
+func (p *Position) Cutoff() time.Time { return cmp.Or(p.Since, p.Time) }
 
 // Reached reports whether the token's transaction had ended at the position. Across server
 // starts it compares times, because a failover reuses transaction ids.
@@ -56,7 +61,7 @@ func (p *Position) Reached(t Token) bool {
 		_, running := slices.BinarySearch(p.Snapshot.running, t.XID)
 		return t.XID < p.Snapshot.xmax && !running
 	}
-	return t.Time < p.Time.UnixMicro()
+	return t.Time < p.Cutoff().UnixMicro()
 }
 
 // Snapshot is a value of PostgreSQL's type pg_snapshot.

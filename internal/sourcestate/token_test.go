@@ -36,6 +36,15 @@ func TestPositionReached(t *testing.T) {
 	}
 }
 
+func TestTokenOfASecondPrimary(t *testing.T) {
+	p := Position{Start: time.UnixMicro(1000), Since: time.UnixMicro(2000), Time: time.UnixMicro(5000)}
+	for at, want := range map[int64]bool{1999: true, 2000: false, 4000: false} {
+		if got := p.Reached(Token{Start: 500, Time: at}); got != want {
+			t.Errorf("a token at %d: reached %t", at, got)
+		}
+	}
+}
+
 func TestMalformedTokens(t *testing.T) {
 	for _, text := range []string{
 		"", "pg.app.1.2", "pg.app.1.2.", "pg.app.1.2.3.4", "my.app.1.2.3", "pg..1.2.3", "pg.a/b.1.2.3",

@@ -38,7 +38,7 @@ func (t *Tables) recordSources(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		b.Queue("INSERT INTO "+table+" VALUES ($1, $2, $3, $4)", name, p.Start.UnixMicro(), p.Time.UnixMicro(), string(snapshot))
+		b.Queue("INSERT INTO "+table+" VALUES ($1, $2, $3, $4)", name, p.Start.UnixMicro(), p.Cutoff().UnixMicro(), string(snapshot))
 	}
 	err := t.conn.Write(ctx, func(tx pgx.Tx) error {
 		if err := t.updateState(ctx, tx, "token = token"); err != nil {

@@ -84,6 +84,9 @@ func (s *Source) readState(ctx context.Context, tx pgx.Tx, rd *round) error {
 	if err != nil {
 		return err
 	}
+	if at.Since.IsZero() || !at.Start.Equal(s.doc.Position.Start) {
+		at.Since = at.Time
+	}
 	s.allow(min(1+backlog, longStep)) // for each 32 MB of marks
 	if id != s.id || rules != s.rulesJSON {
 		return errNewRules
