@@ -10,7 +10,8 @@ import (
 
 func TestSourceRulesAreIndependent(t *testing.T) {
 	appCases(t, map[string]func(*appWorld){
-		"search_path": (*appWorld).writersPath, "held": (*appWorld).held, "slow": (*appWorld).slow, "subscriber": (*appWorld).replicatedCopy,
+		"search_path": (*appWorld).writersPath, "moved_type": (*appWorld).movedType,
+		"held": (*appWorld).held, "slow": (*appWorld).slow, "subscriber": (*appWorld).replicatedCopy,
 		"nested": (*appWorld).nestedFunction, "joined": (*appWorld).naturalJoin,
 	})
 }
@@ -118,6 +119,14 @@ rules:
 	w.admin.exec("ALTER SCHEMA pemba_app RENAME TO gone; INSERT INTO plain VALUES (3, 'bo'); ALTER SCHEMA gone RENAME TO pemba_app")
 	w.expect("false", "SELECT is_called FROM shadow.calls")
 	w.gives("3#viewer@bo", "-- the rule is compared")
+}
+
+func (w *appWorld) movedType() {
+	w.admin.exec("CREATE EXTENSION citext; ALTER TABLE bans ALTER login TYPE citext; CREATE SCHEMA types; GRANT USAGE ON SCHEMA types TO PUBLIC")
+	w.install("name: app\nrules: [{gives: document#viewer@user, table: bans, resource: doc, subject: login}]")
+	w.gives("1#viewer@ana", "INSERT INTO bans VALUES (1, 'ana')")
+	w.admin.exec("ALTER EXTENSION citext SET SCHEMA types")
+	w.gives("", "DELETE FROM bans")
 }
 
 func (w *appWorld) nestedFunction() {

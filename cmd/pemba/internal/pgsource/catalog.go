@@ -109,6 +109,7 @@ const objectsQuery = viewDependencies + `, tree (n, id) AS (SELECT n, id FROM us
 	UNION ALL SELECT n, '', concat_ws(' ', '/', id, attnum, CASE WHEN class = 'pg_proc'::regclass THEN (SELECT concat(oid::regprocedure, xmin,
 			CASE WHEN probin IS NULL THEN ` + calledFunctions + ` END) FROM pg_proc WHERE oid = id)
 		ELSE (SELECT concat_ws(' ', attname, attnotnull, (SELECT oid FROM pg_attrdef WHERE attgenerated <> '' AND adrelid = id AND adnum = a.attnum),
+			(SELECT ` + typeFamily + ` WHERE t.oid = atttypid),
 			ARRAY(SELECT concat(enumlabel, xmin) FROM pg_enum WHERE enumtypid = (SELECT coalesce(nullif(typbasetype, 0), nullif(typelem, 0), oid) FROM pg_type WHERE oid = atttypid) ORDER BY oid))
 			FROM pg_attribute a WHERE attrelid = id AND a.attnum = u.attnum) END), false, false, '' FROM uses u
 	UNION ALL SELECT generate_subscripts($1, 1), '', concat_ws(' ', c.xmin, s.xmin, '/'), false, false, '' FROM pg_class c JOIN pg_namespace s ON s.oid = relnamespace
