@@ -33,7 +33,7 @@ func TestSourceRecovery(t *testing.T) {
 func TestSourceFailover(t *testing.T) {
 	appCases(t, map[string]func(*appWorld){
 		"failover": (*appWorld).failover, "clone": (*appWorld).clone, "late_round": (*appWorld).lateRound,
-		"idle_clone": (*appWorld).idleClone, "moved": (*appWorld).moved,
+		"idle_clone": (*appWorld).idleClone, "fresh_clone": (*appWorld).freshClone, "moved": (*appWorld).moved,
 	})
 }
 
@@ -115,6 +115,13 @@ func (w *appWorld) cloned() *appWorld {
 	return w.at(w.url + " host=" + other.db.Config().Host)
 }
 
+func (w *appWorld) promoted() *appWorld {
+	standby := w.at(startPostgresFrom(w, "pg_basebackup", "-d", w.admin.url, "-R", "-N", "-c", "fast") + " dbname=postgres")
+	standby.await("streaming", "SELECT status FROM pg_stat_wal_receiver")
+	standby.expect("true", "SELECT pg_promote()")
+	return w.at(w.url + " host=" + standby.db.Config().Host)
+}
+
 // dump needs no running follower to tell the copy from the original.
 func (w *appWorld) dump() {
 	w.serve("--in-memory", "--max-token-wait", "200ms")
@@ -174,17 +181,32 @@ func (w *appWorld) idleClone() {
 
 // moved follows a standby that lost a round, under a new URL.
 func (w *appWorld) moved() {
+	w.serve("--in-memory", "--max-token-wait", "200ms")
+	w.dial()
+	w.define()
 	w.install(appRules)
-	standby := w.at(startPostgresFrom(w, "pg_basebackup", "-d", w.admin.url, "-R", "-N", "-c", "fast") + " dbname=moved")
-	w.exec("INSERT INTO shares VALUES (2, 2)")
-	standby.await("1 2", "SELECT doc FROM shares")
-	standby.expect("true", "SELECT pg_promote()")
-	promoted := w.at(w.url + " host=" + standby.db.Config().Host)
+	promoted := w.promoted()
 	w.gives("", "DELETE FROM shares")
 	w.setPositionTime(time.Now().Add(time.Hour)) // the original has outlived the promotion
 	w.refused("this is a copy", promoted.command("follow", "app", "--once")...)
 	w.ok(w.once())
-	promoted.gives("1#viewer@u1 2#viewer@u2", "-- a failover")
+	promoted.gives("1#viewer@u1", "-- a failover")
+	token := w.commit("INSERT INTO bans VALUES (1, 'u1')")
+	w.ok(promoted.once())
+	if _, err := w.viewAt("1", "u1", token); status.Code(err) != codes.Unavailable {
+		w.Errorf("a token of the former primary gave %v", err)
+	}
+}
+
+// freshClone has the last round, because it was taken while no follower ran.
+func (w *appWorld) freshClone() {
+	w.install(appRules)
+	clone := w.cloned()
+	for _, args := range [][]string{{"follow", "app", "--once"}, {"verify", "app"}, {"setup", w.file(appRules)}} {
+		w.refused("this is a copy", clone.command(args[0], args[1:]...)...)
+	}
+	w.prints("another database", clone.command("remove", "app")...)
+	w.prints("owns document#viewer@user", "source", "status")
 }
 
 // setPositionTime changes when the last round appears to have run.
@@ -202,7 +224,7 @@ func (w *appWorld) setPositionTime(at time.Time) {
 // lateRound lets the former primary's last round overtake the new one's of the same number.
 func (w *appWorld) lateRound() {
 	w.install(appRules)
-	promoted := w.cloned()
+	promoted := w.promoted()
 	promoted.exec("DELETE FROM shares")
 	f := promoted.intercepted(func(send func() error) error {
 		if w.answer("SELECT round FROM pemba_app.state") == "1" {

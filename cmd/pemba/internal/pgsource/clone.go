@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/pgwriter"
 	"github.com/pemba-authz/pemba/internal/retry"
 )
 
@@ -22,17 +23,21 @@ const (
 // erase the record of the last round. A rival gets a new id, so that it cannot take over when the
 // other follower restarts.
 func (f *Follower) checkClone(ctx context.Context) error {
-	if _, err := f.readDocument(ctx); err != nil || !f.isFollowed() || f.hasLastRound() {
+	if _, err := f.readDocument(ctx); err != nil || !f.isFollowed() {
+		return err
+	}
+	moved, err := f.isMovedCopy(ctx)
+	if err != nil || !moved && f.hasLastRound() {
 		return err
 	}
 	if !f.Replace {
-		if found, err := f.hasRival(ctx); err != nil {
+		if found, err := f.hasRival(ctx); err != nil || !found && !moved {
 			return err
 		} else if !found {
-			return f.checkAddress(ctx)
+			return f.errCopy()
 		}
 	}
-	err := f.watched(ctx, "PostgreSQL", func(ctx context.Context) error {
+	err = f.watched(ctx, "PostgreSQL", func(ctx context.Context) error {
 		return f.db.Write(ctx, func(tx pgx.Tx) error { // proves that the lease was held throughout
 			return tx.QueryRow(ctx, f.sql("UPDATE @.state SET id = DEFAULT RETURNING id")).Scan(&f.id)
 		})
@@ -71,19 +76,25 @@ func (f *Follower) hasRival(ctx context.Context) (bool, error) {
 	return false, nil
 }
 
-// checkAddress refuses a database at a new address that is behind Pemba, unless it has just failed
-// over. Only the operator knows whether it is a clone or a restore.
-func (s *Source) checkAddress(ctx context.Context) error {
+// isMovedCopy reports whether another server, at a new address, started from a backup or is behind
+// Pemba, unless it has just failed over. Only the operator knows whether it is a clone or a restore.
+func (s *Source) isMovedCopy(ctx context.Context) (bool, error) {
 	known := func(a string) bool { return slices.Contains(s.doc.Addresses, a) }
-	if s.stamped >= s.doc.Begun || s.doc.Addresses == nil || slices.ContainsFunc(s.addresses, known) {
-		return nil
+	pembaRestored := s.stamped > s.doc.Begun && !s.hasLastRound()
+	if !s.isFollowed() || pembaRestored || s.doc.Addresses == nil || slices.ContainsFunc(s.addresses, known) {
+		return false, nil
 	}
-	var streamed *time.Time
-	err := s.query(ctx, "SELECT CASE WHEN pg_last_wal_receive_lsn() IS NOT NULL THEN coalesce(pg_last_xact_replay_timestamp(), pg_postmaster_start_time()) END", &streamed)
-	if err == nil && streamed != nil && s.doc.Position.Time.Sub(*streamed) < maxFailoverLoss || transient(err) {
-		return err
+	var start, replayed time.Time
+	var recovered, streamed bool
+	err := s.query(ctx, `SELECT t, coalesce(pg_last_xact_replay_timestamp(), t), pg_last_wal_replay_lsn() IS NOT NULL, pg_last_wal_receive_lsn() IS NOT NULL
+		FROM pg_postmaster_start_time() t`, &start, &replayed, &recovered, &streamed)
+	switch at := s.doc.Position; {
+	case err != nil && (transient(err) || pgwriter.Code(err) == ""): // a managed service may refuse these functions
+		return false, err
+	case start.Equal(at.Start), streamed && at.Time.Sub(replayed) < maxFailoverLoss:
+		return false, nil
 	}
-	return errors.Join(s.errCopy(), err) // a managed service may lack these functions
+	return recovered || s.stamped < s.doc.Begun, nil
 }
 
 // warning reports recent events. After a refused clone, the wrong database may have been kept.

@@ -49,6 +49,9 @@ func (s *Source) verify(ctx context.Context, v *Verification) error {
 		if err := cmp.Or(s.loadBoth(ctx), s.identify(ctx), s.readSchema(ctx), s.checkID()); err != nil {
 			return err
 		}
+		if moved, err := s.isMovedCopy(ctx); err != nil || moved {
+			return cmp.Or(err, s.errCopy())
+		}
 		if rd.rules, v.Blocked, err = s.boundRules(ctx); err == nil && len(rd.rules) > 0 {
 			at, err = s.readAll(ctx, rd)
 		}
