@@ -84,17 +84,25 @@ func (s *Source) isMovedCopy(ctx context.Context) (bool, error) {
 	if !s.isFollowed() || pembaRestored || s.doc.Addresses == nil || slices.ContainsFunc(s.addresses, known) {
 		return false, nil
 	}
-	var start, replayed time.Time
-	var recovered, streamed bool
+	var run serverRun
 	err := s.query(ctx, `SELECT t, coalesce(pg_last_xact_replay_timestamp(), t), pg_last_wal_replay_lsn() IS NOT NULL, pg_last_wal_receive_lsn() IS NOT NULL
-		FROM pg_postmaster_start_time() t`, &start, &replayed, &recovered, &streamed)
-	switch at := s.doc.Position; {
-	case err != nil && (transient(err) || pgwriter.Code(err) == ""): // a managed service may refuse these functions
+		FROM pg_postmaster_start_time() t`, &run.start, &run.replayed, &run.recovered, &run.streamed)
+	if err != nil && (transient(err) || pgwriter.Code(err) == "") { // a managed service may refuse these functions
 		return false, err
-	case start.Equal(at.Start), streamed && at.Time.Sub(replayed) < maxFailoverLoss:
-		return false, nil
 	}
-	return recovered || s.stamped < s.doc.Begun, nil
+	return !s.continuedBy(run), nil
+}
+
+// serverRun describes how a PostgreSQL server became a primary.
+type serverRun struct {
+	start, replayed     time.Time
+	recovered, streamed bool
+}
+
+func (s *Source) continuedBy(run serverRun) bool {
+	at := s.doc.Position
+	failedOver := run.streamed && at.Time.Sub(run.replayed) < maxFailoverLoss
+	return run.start.Equal(at.Start) || failedOver || !run.recovered && s.stamped >= s.doc.Begun
 }
 
 // warning reports recent events. After a refused clone, the wrong database may have been kept.
