@@ -284,7 +284,7 @@ func diagramAudienceCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				m, err := pickMember(word, found.GetMembers())
+				m, err := pickMember(word, inSubscription, found.GetMembers())
 				if err != nil {
 					return err
 				}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
@@ -13,9 +14,18 @@ import (
 // named is one thing that a word may mean.
 type named struct{ id, name, more string }
 
-// pick finds what a word names: by id, or by a name that no other has. what is the
-// word for the kind of thing.
+// pick is find, with an error if the word names nothing.
 func pick(what, word string, all []named) (string, error) {
+	id, err := find(what, word, all)
+	if err == nil && id == "" {
+		return "", cli.Refusedf("there is no %s %q that you may see", what, word)
+	}
+	return id, err
+}
+
+// find returns the id that a word names, by id or by a unique name, or "" if there is none.
+// what is the noun for errors.
+func find(what, word string, all []named) (string, error) {
 	var found []named
 	for _, n := range all {
 		switch {
@@ -27,7 +37,7 @@ func pick(what, word string, all []named) (string, error) {
 	}
 	switch len(found) {
 	case 0:
-		return "", cli.Refusedf("there is no %s %q that you may see", what, word)
+		return "", nil
 	case 1:
 		return found[0].id, nil
 	}
@@ -54,18 +64,29 @@ func members(all []*portalv1.Member) []named {
 	return out
 }
 
+// searched describes a list of members. A word that is missing from one often names an
+// existing user, so the error must say which condition that user does not meet.
+type searched string
+
+const (
+	inSubscription   searched = "in the subscription"
+	directlyIncluded searched = "directly included in the subscription"
+	includable       searched = "in the subscription, nor an active one that you may include"
+	withDirectRole   searched = "with a direct role on the workspace"
+)
+
 // pickMember finds the member that a word names.
-func pickMember(word string, all []*portalv1.Member) (*portalv1.Member, error) {
-	id, err := pick("person or group", word, members(all))
+func pickMember(word string, where searched, all []*portalv1.Member) (*portalv1.Member, error) {
+	names := members(all)
+	id, err := find("member", word, names)
 	if err != nil {
 		return nil, err
 	}
-	for i, n := range members(all) {
-		if n.id == id {
-			return &portalv1.Member{Member: all[i].Member}, nil
-		}
+	if id == "" {
+		return nil, cli.Refusedf("there is no user or group %q %s", word, where)
 	}
-	return nil, cli.Refusedf("there is no user %q", word)
+	i := slices.IndexFunc(names, func(n named) bool { return n.id == id })
+	return &portalv1.Member{Member: all[i].Member}, nil
 }
 
 // everyPage asks for a list page by page: a word may name what stands on the last, and
@@ -252,7 +273,7 @@ func (p *Client) ofCompany(ctx context.Context, sub, word string, groups bool) (
 	if err != nil {
 		return nil, err
 	}
-	return pickMember(word, append(found.GetMembers(), in...))
+	return pickMember(word, includable, append(found.GetMembers(), in...))
 }
 
 // allIncluded returns those who are included in a subscription and match a word.

@@ -209,7 +209,7 @@ func (p *Client) included(ctx context.Context, id, word string) (*portalv1.Membe
 	if err != nil {
 		return nil, err
 	}
-	return pickMember(word, all)
+	return pickMember(word, directlyIncluded, all)
 }
 
 func subscriptionRoleCommand(a *cli.App) *cobra.Command {
@@ -257,7 +257,7 @@ func (p *Client) removable(ctx context.Context, id, word string) (*portalv1.Memb
 	for _, u := range r.GetUsers() {
 		all = append(all, u.GetMember())
 	}
-	if m, err = pickMember(word, all); err != nil {
+	if m, err = pickMember(word, inSubscription, all); err != nil {
 		return nil, unknown
 	}
 	return m, nil

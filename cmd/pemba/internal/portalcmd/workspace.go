@@ -249,7 +249,7 @@ func (p *Client) explainNoRole(ctx context.Context, id, word string, unknown err
 	if err != nil {
 		return unknown
 	}
-	m, err := pickMember(word, append(found.GetMembers(), found.GetOutside()...))
+	m, err := pickMember(word, includable, append(found.GetMembers(), found.GetOutside()...))
 	if err != nil {
 		return unknown
 	}
@@ -278,12 +278,14 @@ server, the command prints the link to send them.`,
 					return err
 				}
 				all := found.GetMembers()
+				where := inSubscription
 				if include {
 					all = append(all, found.GetOutside()...)
+					where = includable
 				}
-				m, err := pickMember(word, all)
+				m, err := pickMember(word, where, all)
 				if err != nil {
-					if _, outside := pickMember(word, found.GetOutside()); outside == nil {
+					if _, outside := pickMember(word, includable, found.GetOutside()); outside == nil {
 						err = cli.Refusedf("%s is not in the subscription; --include includes them too", word)
 					}
 					return err
@@ -355,7 +357,7 @@ func (p *Client) holder(ctx context.Context, id, word string) (*portalv1.Member,
 	for _, e := range r.GetEntries() {
 		all = append(all, e.GetMember())
 	}
-	m, err := pickMember(word, all)
+	m, err := pickMember(word, withDirectRole, all)
 	if err != nil {
 		return nil, "", err
 	}
