@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { caller, inCompany as world, operator } from './demo.mjs'
-import { audit } from './harness.mjs'
+import { audit, go } from './harness.mjs'
 
 export { world }
 
@@ -70,4 +70,32 @@ export const leavers = async ({ d, as }) => {
   await dialog.getByText('1 user kept access').waitFor()
   const left = await call(`GET subscriptions/${sid}/users?search=quaye&indirect=true`)
   assert.deepEqual(left.users.map((u) => u.member.name), ['Ada Quaye', 'Di Quaye', 'Quaye team'])
+}
+
+/** Removals on the Administrators page and on a user's page report the access that remains. */
+export const remaining = async ({ d, as }) => {
+  const { call, sid, users: [user], group } = await team(d, 'Moreau', ['Elise'])
+  const { workspace } = await call(`POST subscriptions/${sid}/workspaces`, { name: 'Shared twice' })
+  await call(`POST workspaces/${workspace.id}/access`, { changes: [{ member: { user: user.id }, role: 'contributor' }] })
+  await call(`POST workspaces/${workspace.id}/access`, { changes: [{ member: { group: group.id }, role: 'editor' }] })
+  await call(`PATCH subscriptions/${sid}/users`, { member: { user: user.id }, role: 'viewer' })
+  await call('POST administrators', { userId: user.id })
+
+  const page = await as(d.admin, '/administrators')
+  const dialog = page.getByRole('dialog')
+  const result = page.getByRole('region', { name: 'Result' })
+  await button(page, 'Actions for Elise Moreau').click()
+  await page.getByRole('menuitem', { name: 'Remove as administrator' }).click()
+  await button(dialog, 'Remove as administrator').click()
+  await dialog.waitFor({ state: 'detached' })
+  await result.getByText('Saved, but access remains').waitFor()
+  await audit(page, 'administrators-result')
+
+  await go(page, `/people/${user.id}?tab=groups`)
+  await button(page, 'Actions for Moreau team').click()
+  await page.getByRole('menuitem', { name: 'Remove from group' }).click()
+  await button(dialog, 'Remove from group').click()
+  await dialog.waitFor({ state: 'detached' })
+  await result.getByText('Shared twice').waitFor()
+  await audit(page, 'user-result')
 }

@@ -20,7 +20,7 @@ export const workspaceNoun = (s: ServiceJson | undefined): { one: string; many: 
 const roles: Record<string, { label: string; about: string }> = {
   administrator: { label: 'Administrator', about: 'manages all users and all services' },
   owner: { label: 'Owner', about: 'manages users, roles and content' },
-  viewer: { label: 'Viewer', about: 'views all users and workspaces of the service' },
+  viewer: { label: 'Viewer', about: 'views the whole service' },
   user: { label: 'User', about: 'uses the service and can have workspace roles' },
   participant: { label: 'User', about: 'uses the service and can have workspace roles' },
   direct_member: { label: 'Member', about: 'is in the group' },
