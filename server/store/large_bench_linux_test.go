@@ -21,7 +21,8 @@ var largeDir = flag.String("keep", "", "a directory in which BenchmarkLarge keep
 
 // BenchmarkLarge measures how long a store takes to open, to check and to import at sizes
 // that would take an hour to import. So its indexes are written directly as tables, as for a
-// member that is sent all data, and it has no history.
+// member that is sent all data, and it has no history. The graph index is disabled: the store's
+// metadata does not count these relationships, so the index would start empty.
 func BenchmarkLarge(b *testing.B) {
 	for size := range strings.SplitSeq(*benchSizes, ",") {
 		n, err := strconv.Atoi(size)
@@ -31,7 +32,7 @@ func BenchmarkLarge(b *testing.B) {
 		n *= *scale
 		size = strconv.Itoa(n)
 		b.Run(size, func(b *testing.B) {
-			l := largeStore{b, Config{Dir: b.TempDir() + "/store", CacheBytes: 256 << 20}, n / 100}
+			l := largeStore{b, Config{Dir: b.TempDir() + "/store", CacheBytes: -1}, n / 100}
 			if *largeDir != "" {
 				l.config.Dir = *largeDir + "/" + size
 			}
