@@ -57,6 +57,8 @@
 // It grows on retry:
 //
 //   - The election timeout (elections.go), which also includes the latency of syncs.
+//   - The time that a large raft request may spend in buffers, which hide its progress
+//     (peer/backoff.go).
 //   - The leader's limits for probes and commits (progress.go).
 //
 // It is fixed, because the work has a constant size and needs no disk:

@@ -2,7 +2,9 @@ package peer
 
 import (
 	"context"
+	"errors"
 	"net"
+	"os"
 	"sync/atomic"
 	"time"
 )
@@ -17,7 +19,8 @@ type conn struct {
 	raw      net.Conn // without TLS
 	network  *Network
 	dialed   bool
-	door     *door // the kind of connection; nil until it is known
+	address  string // that was dialed
+	door     *door  // the kind of connection; nil until it is known
 
 	writeBy atomic.Pointer[time.Time] // deadline set by the user; nil for none
 	request *requestDeadline          // nil unless raft sends requests here
@@ -51,7 +54,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	}
 	c.door.read.Add(uint64(n))
 	if err != nil {
-		c.dead.Store(true)
+		c.fail(err)
 	}
 	return n, err
 }
@@ -62,6 +65,9 @@ func (c *conn) Write(p []byte) (int, error) {
 	written := 0
 	for first := true; first || written < len(p); first = false {
 		by := time.Now().Add(c.network.config.times.stall)
+		if c.request != nil {
+			by = by.Add(c.request.writeExtension())
+		}
 		if set := c.writeBy.Load(); set != nil && set.Before(by) {
 			by = *set
 		}
@@ -75,7 +81,7 @@ func (c *conn) Write(p []byte) (int, error) {
 			err = c.request.wrote(c, n)
 		}
 		if err != nil {
-			c.dead.Store(true)
+			c.fail(err)
 			return written, err
 		}
 	}
@@ -84,6 +90,19 @@ func (c *conn) Write(p []byte) (int, error) {
 		return written, c.Conn.SetReadDeadline(time.Time{})
 	}
 	return written, nil
+}
+
+// fail records an error of reading or writing.
+func (c *conn) fail(err error) {
+	c.dead.Store(true)
+	if c.request == nil || !errors.Is(err, os.ErrDeadlineExceeded) {
+		return
+	}
+	c.request.timedOut()
+	// Discard the unsent bytes on Close, or they would compete with the retry for the link.
+	if tcp, ok := c.raw.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0) // it fails only if the connection is already closed
+	}
 }
 
 // Close implements net.Conn. After an error it skips the TLS goodbye, which would
@@ -125,7 +144,7 @@ func (d *door) adopt(c *conn) bool {
 	c.door = d
 	c.asked = d.hello == helloLog && !c.dialed
 	if d.hello == helloLog && c.dialed {
-		c.request = &requestDeadline{}
+		c.request = &requestDeadline{backoff: d.network.backoffFor(c.address), factor: 1}
 	}
 	d.open.Add(1)
 	if c.dialed {

@@ -11,23 +11,37 @@ import (
 	"github.com/pemba-authz/pemba/server/bubble"
 )
 
-// slowExchange sends a request as raft does, through a link that buffers some of it, and returns
-// how long the response took.
-func slowExchange(size, buffered, bytesPerSecond int, responds bool) (time.Duration, error) {
+// slowLink buffers the beginning of a request, and then accepts the rest in steps, as a socket does.
+type slowLink struct {
+	buffered       int
+	bytesPerSecond int
+	step           time.Duration
+	silent         bool // the member does not respond
+	backoff        linkBackoff
+}
+
+func (l *slowLink) receive(theirs net.Conn, size int) {
+	perStep := l.bytesPerSecond * int(l.step/time.Second)
+	_, err := io.CopyN(io.Discard, theirs, int64(min(l.buffered, size)))
+	for rest := size - l.buffered; rest > 0 && err == nil; rest -= perStep {
+		time.Sleep(l.step)
+		_, err = io.CopyN(io.Discard, theirs, int64(min(rest, perStep)))
+	}
+	if err != nil || l.silent {
+		return
+	}
+	time.Sleep(time.Duration(min(l.buffered, size)/l.bytesPerSecond) * time.Second)
+	_, _ = theirs.Write([]byte{1}) // the reader reports what is missing
+}
+
+// exchange sends a request on a new connection as raft does, and returns how long the response took.
+func (l *slowLink) exchange(size int) (time.Duration, error) {
 	ours, theirs := net.Pipe()
-	c := &conn{Conn: ours, raw: ours, network: &Network{config: Config{times: defaultTimes()}}, door: &door{hello: helloLog}, request: &requestDeadline{}}
+	c := &conn{Conn: ours, raw: ours, network: &Network{config: Config{times: defaultTimes()}}, door: &door{hello: helloLog}, request: &requestDeadline{backoff: &l.backoff}}
 	received := make(chan struct{})
 	go func() {
 		defer close(received)
-		_, err := io.CopyN(io.Discard, theirs, int64(buffered))
-		for rest := size - buffered; rest > 0 && err == nil; rest -= bytesPerSecond {
-			time.Sleep(time.Second)
-			_, err = io.CopyN(io.Discard, theirs, int64(min(rest, bytesPerSecond)))
-		}
-		time.Sleep(time.Duration(buffered/bytesPerSecond) * time.Second)
-		if err == nil && responds {
-			_, _ = theirs.Write([]byte{1}) // the reader reports what is missing
-		}
+		l.receive(theirs, size)
 	}()
 	began := time.Now()
 	err := c.SetDeadline(began.Add(raftTimeout))
@@ -43,19 +57,71 @@ func slowExchange(size, buffered, bytesPerSecond int, responds bool) (time.Durat
 	return took, err
 }
 
+// expectPromptTimeout expects a request to fail as quickly as raft's own deadline would end it.
+func (l *slowLink) expectPromptTimeout(t *testing.T, what string, size int) {
+	t.Helper()
+	took, err := l.exchange(size)
+	if !errors.Is(err, os.ErrDeadlineExceeded) || took > raftTimeout+time.Second {
+		t.Errorf("%s ended after %v: %v", what, took, err)
+	}
+}
+
 func TestRequestsEndOnlyWithoutProgress(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		const link = 500_000 // 4 Mbit/s
+		const rate = 500_000 // 4 Mbit/s
 		for _, buffered := range []int{0, 8 << 20} {
-			if took, err := slowExchange(12<<20, buffered, link, true); err != nil {
+			l := &slowLink{buffered: buffered, bytesPerSecond: rate, step: time.Second}
+			if took, err := l.exchange(12 << 20); err != nil {
 				t.Errorf("with %d bytes in buffers, it failed after %v: %v", buffered, took, err)
 			}
 		}
-		if took, err := slowExchange(100, 100, link, false); !errors.Is(err, os.ErrDeadlineExceeded) || took > raftTimeout+time.Second {
-			t.Errorf("a small request without a response ended after %v: %v", took, err)
+		silent := &slowLink{buffered: 100, bytesPerSecond: rate, step: time.Second, silent: true}
+		silent.expectPromptTimeout(t, "a small request without a response", 100)
+		trickle := &slowLink{bytesPerSecond: 10, step: time.Second}
+		trickle.expectPromptTimeout(t, "a request that hardly moves", 12<<20)
+	})
+}
+
+func TestRetriesOutlastBuffersThatHideProgress(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		for name, l := range map[string]*slowLink{
+			"writes resume in large steps":  {buffered: 3 << 20, bytesPerSecond: 80_000, step: 15 * time.Second},
+			"the whole request is buffered": {buffered: 8 << 20, bytesPerSecond: 40_000, step: time.Second},
+			"both, on 80 kbit/s":            {buffered: 3 << 20, bytesPerSecond: 10_000, step: 100 * time.Second},
+		} {
+			failures := 0
+			for ; failures < 5; failures++ {
+				if _, err := l.exchange(5 << 20); err == nil {
+					break
+				}
+			}
+			if failures == 0 || failures == 5 {
+				t.Errorf("%s: %d attempts failed, want 1 to 4", name, failures)
+			}
+			if took, err := l.exchange(5 << 20); err != nil {
+				t.Errorf("%s: the next request failed after %v: %v", name, took, err)
+			}
 		}
-		if took, err := slowExchange(12<<20, 0, 10, true); !errors.Is(err, os.ErrDeadlineExceeded) || took > raftTimeout+time.Second {
-			t.Errorf("a request that hardly moves ended after %v: %v", took, err)
+	})
+}
+
+func TestBackoffSparesSmallRequestsAndExpires(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		dead := &slowLink{buffered: 1 << 20, bytesPerSecond: 1, step: time.Second, silent: true}
+		for range 3 {
+			dead.expectPromptTimeout(t, "a heartbeat", 100)
 		}
+		dead.expectPromptTimeout(t, "the first large request", 2<<20)
+		for range 8 {
+			if _, err := dead.exchange(2 << 20); err == nil {
+				t.Fatal("a dead link responded")
+			}
+		}
+		if got := dead.backoff.factor(); got != maxBackoff {
+			t.Errorf("the factor is %d, want %d", got, maxBackoff)
+		}
+		dead.expectPromptTimeout(t, "a heartbeat during the backoff", 100)
+		time.Sleep(backoffLifetime)
+		dead.expectPromptTimeout(t, "a large request after the backoff", 2<<20)
 	})
 }

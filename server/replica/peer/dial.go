@@ -27,7 +27,7 @@ func (n *Network) dial(ctx context.Context, address string, d *door) (net.Conn, 
 		n.count(dialConnect)
 		return nil, fmt.Errorf("connecting to the member at %s: %w", address, err)
 	}
-	c := &conn{Conn: raw, raw: raw, network: n, dialed: true}
+	c := &conn{Conn: raw, raw: raw, network: n, dialed: true, address: address}
 	if !n.hold(c) {
 		_ = raw.Close()
 		return nil, fmt.Errorf("connecting to the member at %s: %w", address, net.ErrClosed)

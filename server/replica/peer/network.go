@@ -121,6 +121,8 @@ type Network struct {
 	closed bool
 	conns  map[*conn]bool
 	kept   map[string]*kept // by address
+
+	backoffs map[string]*linkBackoff // by address
 }
 
 // Listen starts listening. Messages for raft are accepted at once, calls after
@@ -144,7 +146,7 @@ func listen(ctx context.Context, c Config) (*Network, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Network{config: c, greeted: make(chan struct{}, maxGreeted), conns: map[*conn]bool{}, kept: map[string]*kept{}}
+	n := &Network{config: c, greeted: make(chan struct{}, maxGreeted), conns: map[*conn]bool{}, kept: map[string]*kept{}, backoffs: map[string]*linkBackoff{}}
 	if c.Cert != "" {
 		if n.trust, err = newTrust(&c); err != nil {
 			return nil, err

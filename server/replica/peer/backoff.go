@@ -1,0 +1,55 @@
+package peer
+
+import (
+	"sync"
+	"time"
+)
+
+const (
+	// At this factor, buffers may drain more slowly than stallChunk allows an unbuffered link to be.
+	maxBackoff = 16
+
+	// A dead connection takes longer to detect during a backoff, so it must not last forever.
+	backoffLifetime = 30 * time.Minute
+)
+
+// linkBackoff extends the deadlines of large requests to one address after such a request timed out.
+// The sender cannot see the progress of bytes that are buffered in sockets and proxies, so a slow
+// link looks like a dead one. Only a longer wait can distinguish them.
+type linkBackoff struct {
+	mu      sync.Mutex
+	raised  int
+	expires time.Time
+}
+
+// factor returns how many times longer than usual the buffers may take to drain.
+func (b *linkBackoff) factor() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.current()
+}
+
+// current is factor for a caller that holds mu.
+func (b *linkBackoff) current() int {
+	if time.Now().Before(b.expires) {
+		return b.raised
+	}
+	return 1
+}
+
+// raise records a timeout of a request that had the given factor. Concurrent requests with the same
+// factor therefore count once.
+func (b *linkBackoff) raise(insufficient int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.raised = min(max(2*insufficient, b.current()), maxBackoff)
+	b.expires = time.Now().Add(backoffLifetime)
+}
+
+// backoffFor returns the backoff that all connections to an address share. The caller holds mu.
+func (n *Network) backoffFor(address string) *linkBackoff {
+	if n.backoffs[address] == nil {
+		n.backoffs[address] = &linkBackoff{}
+	}
+	return n.backoffs[address]
+}
