@@ -3,7 +3,6 @@ package replica
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -204,105 +203,4 @@ func (r *Replica) Drain(ctx context.Context) error {
 		return nil
 	}
 	return r.handOverLeadership(ctx)
-}
-
-// StateHash returns the hashes of all members at one revision; 0 means the newest
-// that all of them have. Differences are logged and counted. If no member has the
-// revision yet, the error is a *ClusterError.
-func (r *Replica) StateHash(ctx context.Context, rev store.Revision) ([]MemberHash, error) {
-	c, err := r.Cluster(ctx)
-	if err != nil {
-		return nil, err
-	}
-	oldest, newest := r.Head(), r.Head()
-	for _, m := range c.Members {
-		if m.Reachable && !m.Stopped {
-			oldest, newest = min(oldest, m.Head), max(newest, m.Head)
-		}
-	}
-	if rev > newest {
-		return nil, refuse(ClusterInvalid, "revision %d has not been written yet; the newest is %d", rev, newest)
-	}
-	rev = cmp.Or(rev, oldest)
-	all := make([]MemberHash, len(c.Members))
-	var asked sync.WaitGroup
-	for i, m := range c.Members {
-		asked.Go(func() {
-			all[i] = MemberHash{ID: m.ID, Revision: rev}
-			all[i].Hash, all[i].Err = r.hashOf(ctx, &m, rev)
-		})
-	}
-	asked.Wait()
-	r.compareHashes(c.Members, all)
-	return all, nil
-}
-
-// compareHashes logs and counts a difference between the members' hashes. Missing
-// hashes do not count.
-func (r *Replica) compareHashes(members []Member, hashes []MemberHash) {
-	var told []string
-	seen := map[store.Hash]bool{}
-	for i, h := range hashes {
-		if h.Err == nil {
-			seen[h.Hash] = true
-			told = append(told, fmt.Sprintf("%s (%s): %s", h.ID, members[i].Name, h.Hash))
-		}
-	}
-	if len(seen) > 1 {
-		r.config.Logger.Error("members hold different states at the same revision", "revision", hashes[0].Revision, "hashes", told)
-		r.mismatches.Add(1)
-	}
-}
-
-// hashTimeout is how long a member may take to reach a revision and return its
-// hash.
-const hashTimeout = 10 * time.Second
-
-// hashOf asks a member for its hash.
-func (r *Replica) hashOf(ctx context.Context, m *Member, rev store.Revision) (h store.Hash, err error) {
-	if m.Self {
-		return r.hash(ctx, rev)
-	}
-	if !m.Reachable {
-		return h, errors.New(m.Reason)
-	}
-	ctx, cancel := context.WithTimeout(ctx, hashTimeout)
-	defer cancel()
-	peer, err := r.config.Network.Peer(m.Address)
-	if err != nil {
-		return h, err
-	}
-	answer, err := peer.StateHash(ctx, &peerv1.StateHashRequest{Revision: uint64(rev)})
-	if err != nil {
-		return h, plainly(err, m.Address, hashTimeout)
-	}
-	if err := faultError(answer.GetFault()); err != nil {
-		return h, err
-	}
-	d := newDecoder(answer.GetHash())
-	h = store.Hash{d.Uint64(), d.Uint64()}
-	return h, d.Err
-}
-
-// hash returns the hash of this node's state at a revision.
-func (r *Replica) hash(ctx context.Context, rev store.Revision) (h store.Hash, err error) {
-	if err := r.usable(); err != nil {
-		return h, err
-	}
-	if err := r.await(ctx, rev); err != nil {
-		return h, err
-	}
-	sn, err := r.AnyClock().SnapshotAt(rev)
-	if err != nil {
-		return h, err
-	}
-	defer sn.Close()
-	record, err := sn.OpenRecord(ctx, sn.Revision(), nil)
-	if err != nil {
-		return h, err
-	}
-	if record == nil {
-		return h, refuse(ClusterInvalid, "revision %d changed nothing; specify a revision returned by a write", rev)
-	}
-	return record.Hash, nil
 }
