@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -32,13 +33,16 @@ func properties() []property {
 	}
 }
 
-// dearest is the number of reads that a check may use for each set and relationship
-// of its world. The walk visits cycles several times, but the cost must not
+// dearest is the number of reads that a check may use for each set, relationship and
+// operator of its world. The walk visits cycles several times, but the cost must not
 // multiply.
 const dearest = 10
 
 func checkAgrees(t *trial) error {
 	size := len(t.Relationships)
+	for _, operator := range []string{" + ", " & ", " - "} { // each operand is read, even a repeated one
+		size += strings.Count(t.Schema, operator)
+	}
 	for _, typeName := range t.ref.Types() {
 		size += (1 + len(t.ref.Objects(typeName))) * len(t.ref.Relations(typeName))
 	}
@@ -58,7 +62,7 @@ func checkAgrees(t *trial) error {
 			rounds = 8 // of the well-founded semantics
 		}
 		if a.Reads > rounds*dearest*size {
-			return fmt.Errorf("%s: %d reads among %d sets and relationships", q, a.Reads, size)
+			return fmt.Errorf("%s: %d reads among %d sets, relationships and operators", q, a.Reads, size)
 		}
 	}
 	return nil

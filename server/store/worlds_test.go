@@ -194,30 +194,40 @@ func (s *stores) live(w enginetest.World) error {
 	return s.lookBack()
 }
 
-// shallow checks that the graph does not answer what is beyond a low depth limit.
+// shallow checks that the graph does not answer what is beyond a low depth limit. The exception
+// is a correct denial: a pruned set denies at any depth, and the evaluators prune at different times.
 func (s *stores) shallow(w enginetest.World) error {
-	outcomes := map[string][]string{}
 	m := moment{world: w}
+	engines := map[string]*engine.Engine{}
 	for name, opened := range s.named {
 		snapshot, err := opened.Snapshot(0)
 		if err != nil {
 			return err
 		}
 		defer snapshot.Close()
-		e, err := m.engine(snapshot)
-		if err != nil {
+		if engines[name], err = m.engine(snapshot); err != nil {
 			return err
 		}
-		for i, q := range m.questions() {
-			e.Limits.Depth = 1 + i%4
-			a, err := e.Check(context.Background(), q.Resource, q.Relation, q.Subject)
-			outcomes[name] = append(outcomes[name], fmt.Sprintf("%s within %d hops: %s, %v", q, e.Limits.Depth, a.State, err))
-		}
 	}
-	for i, want := range outcomes["without a graph"] {
-		if got := outcomes["with a graph"][i]; got != want {
-			return fmt.Errorf("%s; without a graph: %s", got, want)
+	for i, q := range m.questions() {
+		ask := func(name string, depth int) (engine.State, error) {
+			e := *engines[name]
+			e.Limits.Depth = depth
+			a, err := e.Check(context.Background(), q.Resource, q.Relation, q.Subject)
+			return a.State, err
 		}
+		depth := 1 + i%4
+		got, gotErr := ask("with a graph", depth)
+		want, wantErr := ask("without a graph", depth)
+		if got == want && fmt.Sprint(gotErr) == fmt.Sprint(wantErr) {
+			continue
+		}
+		if _, deep := errors.AsType[*engine.DepthError](wantErr); deep && gotErr == nil && got == engine.No {
+			if unlimited, err := ask("without a graph", engine.DefaultDepth); err == nil && unlimited == engine.No {
+				continue
+			}
+		}
+		return fmt.Errorf("%s within %d hops: %s, %v; without a graph: %s, %v", q, depth, got, gotErr, want, wantErr)
 	}
 	return nil
 }

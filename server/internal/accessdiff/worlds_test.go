@@ -3,6 +3,7 @@ package accessdiff
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -250,6 +251,26 @@ func (x *trial) likeStranger(references [2]*enginetest.Reference, p pair) bool {
 	return p.subject.ID != "stranger"
 }
 
+// needsShortcut reports whether a pair has the same access on both sides, on a path that exceeds
+// the depth limit. Its check then succeeds only if another operand reaches the same sets sooner.
+// That operand may be without effect, so the comparison does not notice its removal.
+func (x *trial) needsShortcut(t *testing.T, references [2]*enginetest.Reference, p pair) bool {
+	var access [2]enginetest.Outcome
+	for side, e := range []engine.Engine{x.Before, x.After} {
+		p, defined := x.on(side, p)
+		if !defined {
+			return false
+		}
+		e.TopDown = true
+		_, err := e.Check(t.Context(), p.resource, p.permission, p.subject)
+		if _, deep := errors.AsType[*engine.DepthError](err); !deep {
+			return false
+		}
+		access[side] = references[side].Check(p.resource, p.permission, p.subject)
+	}
+	return access[before] == access[after]
+}
+
 func withID(s engine.Subject, id string) engine.Subject {
 	s.ID = id
 	return s
@@ -296,6 +317,9 @@ func (x *trial) verify(t *testing.T, found map[pair]Difference, census map[strin
 			census["wildcard"]++
 		}
 		want, kind, why := x.outcomes(t, references, p), Kind(0), "same"
+		if !listed && want[before] != want[after] && x.Before.Limits.Depth > 0 && x.needsShortcut(t, references, p) {
+			continue
+		}
 		switch {
 		case want[before] != want[after] && slices.Contains(want[:], enginetest.Cycle):
 			kind, why = Unsure, "failure"
@@ -328,6 +352,7 @@ func TestDepthLimit(t *testing.T) {
 	for _, seed := range []uint64{
 		3634,                 // the new schema lets a subject type reach an unchanged set that is too deep
 		10372368612466219172, // a set at the limit contains itself
+		13437473569558056790, // the new schema drops the shortest path, which granted nothing
 	} {
 		for depth := 1; depth <= 3; depth++ {
 			x := newTrial(seed, schema.Options{Caveats: programs{}})
