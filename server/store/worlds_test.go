@@ -15,6 +15,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/enginetest"
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -195,7 +196,8 @@ func (s *stores) live(w enginetest.World) error {
 }
 
 // shallow checks that the graph does not answer what is beyond a low depth limit. The exception
-// is a correct denial: a pruned set denies at any depth, and the evaluators prune at different times.
+// is a correct answer that pruning explains: a pruned set denies at any depth, and the evaluators
+// prune at different times. Only below an exclusion can that denial result in a grant.
 func (s *stores) shallow(w enginetest.World) error {
 	m := moment{world: w}
 	engines := map[string]*engine.Engine{}
@@ -222,14 +224,33 @@ func (s *stores) shallow(w enginetest.World) error {
 		if got == want && fmt.Sprint(gotErr) == fmt.Sprint(wantErr) {
 			continue
 		}
-		if _, deep := errors.AsType[*engine.DepthError](wantErr); deep && gotErr == nil && got == engine.No {
-			if unlimited, err := ask("without a graph", engine.DefaultDepth); err == nil && unlimited == engine.No {
+		_, deep := errors.AsType[*engine.DepthError](wantErr)
+		if deep && gotErr == nil && (got == engine.No || needsExclusion(engines["with a graph"].Schema, q.Resource.Type, q.Relation)) {
+			if unlimited, err := ask("without a graph", engine.DefaultDepth); err == nil && unlimited == got {
 				continue
 			}
 		}
 		return fmt.Errorf("%s within %d hops: %s, %v; without a graph: %s, %v", q, depth, got, gotErr, want, wantErr)
 	}
 	return nil
+}
+
+// needsExclusion reports whether a relation or permission depends on an exclusion.
+func needsExclusion(s *schema.Schema, typeName, relation string) bool {
+	r := s.Relation(typeName, relation)
+	return slices.ContainsFunc(append(s.Needs(r), r), func(r *schema.Relation) bool { return hasExclusion(r.Plan) })
+}
+
+func hasExclusion(x schema.Expr) bool {
+	switch x := x.(type) {
+	case *schema.Exclusion:
+		return true
+	case *schema.Union:
+		return slices.ContainsFunc(x.Of, hasExclusion)
+	case *schema.Intersection:
+		return slices.ContainsFunc(x.Of, hasExclusion)
+	}
+	return false
 }
 
 // flicker deletes some relationships one at a time, and writes each again.

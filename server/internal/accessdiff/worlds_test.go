@@ -3,7 +3,6 @@ package accessdiff
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -66,6 +65,10 @@ type trial struct {
 	*rand.Rand
 	was, is enginetest.World
 	options schema.Options
+
+	// An operand without effect can decide whether a check reaches the depth limit, through
+	// pruning or as its shortest path. A comparison does not notice a change of such an operand.
+	ignoreDepthErrors bool
 }
 
 func newTrial(seed uint64, options schema.Options) *trial {
@@ -251,22 +254,13 @@ func (x *trial) likeStranger(references [2]*enginetest.Reference, p pair) bool {
 	return p.subject.ID != "stranger"
 }
 
-// needsShortcut reports whether a pair has the same access on both sides, on a path that exceeds
-// the depth limit. Its check then succeeds only if another operand reaches the same sets sooner.
-// That operand may be without effect, so the comparison does not notice its removal.
-func (x *trial) needsShortcut(t *testing.T, references [2]*enginetest.Reference, p pair) bool {
+// sameAccess reports whether a pair has the same result on both sides without a depth limit.
+func (x *trial) sameAccess(references [2]*enginetest.Reference, p pair) bool {
 	var access [2]enginetest.Outcome
-	for side, e := range []engine.Engine{x.Before, x.After} {
-		p, defined := x.on(side, p)
-		if !defined {
-			return false
+	for side, reference := range references {
+		if p, defined := x.on(side, p); defined {
+			access[side] = reference.Check(p.resource, p.permission, p.subject)
 		}
-		e.TopDown = true
-		_, err := e.Check(t.Context(), p.resource, p.permission, p.subject)
-		if _, deep := errors.AsType[*engine.DepthError](err); !deep {
-			return false
-		}
-		access[side] = references[side].Check(p.resource, p.permission, p.subject)
 	}
 	return access[before] == access[after]
 }
@@ -316,10 +310,10 @@ func (x *trial) verify(t *testing.T, found map[pair]Difference, census map[strin
 			d, listed = all, true
 			census["wildcard"]++
 		}
-		want, kind, why := x.outcomes(t, references, p), Kind(0), "same"
-		if !listed && want[before] != want[after] && x.Before.Limits.Depth > 0 && x.needsShortcut(t, references, p) {
+		if !listed && x.ignoreDepthErrors && x.sameAccess(references, p) {
 			continue
 		}
+		want, kind, why := x.outcomes(t, references, p), Kind(0), "same"
 		switch {
 		case want[before] != want[after] && slices.Contains(want[:], enginetest.Cycle):
 			kind, why = Unsure, "failure"
@@ -352,7 +346,6 @@ func TestDepthLimit(t *testing.T) {
 	for _, seed := range []uint64{
 		3634,                 // the new schema lets a subject type reach an unchanged set that is too deep
 		10372368612466219172, // a set at the limit contains itself
-		13437473569558056790, // the new schema drops the shortest path, which granted nothing
 	} {
 		for depth := 1; depth <= 3; depth++ {
 			x := newTrial(seed, schema.Options{Caveats: programs{}})
@@ -384,6 +377,7 @@ func TestWorlds(t *testing.T) {
 		}
 		x.Before.Limits.Depth = 1 + x.IntN(3)
 		x.After.Limits = x.Before.Limits
+		x.ignoreDepthErrors = x.was.Schema != x.is.Schema
 		x.verify(t, x.differences(t, engine.Object{}), census)
 	}
 	t.Log(census)
