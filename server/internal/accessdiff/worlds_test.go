@@ -310,12 +310,12 @@ func (x *trial) verify(t *testing.T, found map[pair]Difference, census map[strin
 			d, listed = all, true
 			census["wildcard"]++
 		}
-		if !listed && x.ignoreDepthErrors && x.sameAccess(references, p) {
-			continue
-		}
 		want, kind, why := x.outcomes(t, references, p), Kind(0), "same"
 		switch {
 		case want[before] != want[after] && slices.Contains(want[:], enginetest.Cycle):
+			if !listed && x.ignoreDepthErrors && x.sameAccess(references, p) {
+				continue
+			}
 			kind, why = Unsure, "failure"
 		case want[before] < want[after]:
 			kind, why = Gained, "gain"
