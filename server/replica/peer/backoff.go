@@ -6,7 +6,8 @@ import (
 )
 
 const (
-	// At this factor, buffers may drain more slowly than stallChunk allows an unbuffered link to be.
+	// This factor lets buffers drain at 4 KiB/s. A larger one would not help, because a link
+	// without buffers must carry stallChunk within times.stall, which is about 6 KiB/s.
 	maxBackoff = 16
 
 	// A dead connection takes longer to detect during a backoff, so it must not last forever.

@@ -125,3 +125,27 @@ func TestBackoffSparesSmallRequestsAndExpires(t *testing.T) {
 		dead.expectPromptTimeout(t, "a large request after the backoff", 2<<20)
 	})
 }
+
+// A retry uses a new connection, so the backoff must outlive the one that timed out.
+func TestConnectionsToOneMemberShareTheBackoff(t *testing.T) {
+	sender := start(t, Config{}, nil)
+	slow := start(t, Config{}, nil)
+	other := start(t, Config{}, nil)
+	backoffTo := func(member *Network) *linkBackoff {
+		c, err := sender.dial(t.Context(), member.Address(), sender.log)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Close(); err != nil {
+			t.Fatal(err)
+		}
+		return c.(*conn).request.backoff
+	}
+	backoffTo(slow).raise(1)
+	if got := backoffTo(slow).factor(); got != 2 {
+		t.Errorf("a new connection to the slow member has the factor %d, want 2", got)
+	}
+	if got := backoffTo(other).factor(); got != 1 {
+		t.Errorf("a connection to another member has the factor %d, want 1", got)
+	}
+}
