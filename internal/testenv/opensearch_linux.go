@@ -57,7 +57,7 @@ func OpenSearch(t testing.TB) string {
 	go func() { exit = server.Wait(); close(exited) }()
 	t.Cleanup(func() { <-exited })
 	url, deadline := fmt.Sprintf("http://127.0.0.1:%d", ports[0]), time.After(5*waitTimeout)
-	for !succeeds(t, http.MethodGet, url+"/_cluster/health?wait_for_status=yellow") {
+	for !succeeds(t, http.MethodGet, url+"/_cluster/health?wait_for_status=yellow", "") {
 		select {
 		case <-exited:
 			t.Fatalf("opensearch: %v\n%s", exit, &log)

@@ -46,9 +46,13 @@ func S3(t testing.TB) string {
 			t.Logf("weed: %v\n%s", err, &log)
 		}
 	})
-	Eventually(t, "the bucket is created", func() bool { return succeeds(t, http.MethodPost, urls["filer"]+"/buckets/backups/") })
-	Eventually(t, "the bucket has a volume", func() bool { return succeeds(t, http.MethodGet, urls["master"]+"/dir/assign?collection=backups") })
-	Eventually(t, "the S3 server answers", func() bool { return succeeds(t, http.MethodGet, urls["s3"]+"/status") })
+	bucket := urls["filer"] + "/buckets/backups/"
+	Eventually(t, "the bucket is created", func() bool { return succeeds(t, http.MethodPost, bucket, "") })
+	Eventually(t, "the bucket has a volume", func() bool { return succeeds(t, http.MethodGet, urls["master"]+"/dir/assign?collection=backups", "") })
+	Eventually(t, "the S3 server answers", func() bool { return succeeds(t, http.MethodGet, urls["s3"]+"/status", "") })
+	// Uploads hang for some seconds after the server begins to answer other requests.
+	Eventually(t, "the bucket accepts an upload", func() bool { return succeeds(t, http.MethodPut, bucket+"probe", "probe") })
+	Eventually(t, "the bucket is empty again", func() bool { return succeeds(t, http.MethodDelete, bucket+"probe", "") })
 	ready = true
 	for name, value := range map[string]string{
 		"AWS_ACCESS_KEY_ID": "test-id", "AWS_SECRET_ACCESS_KEY": "test-secret", "AWS_SESSION_TOKEN": "", "AWS_REGION": "us-east-1", "AWS_ENDPOINT_URL_S3": urls["s3"],
@@ -58,10 +62,10 @@ func S3(t testing.TB) string {
 	return "s3://backups"
 }
 
-func succeeds(t testing.TB, method, url string) bool {
+func succeeds(t testing.TB, method, url, body string) bool {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, url, nil)
+	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -98,18 +98,38 @@ func (r *backupRun) awaitWrites(n int) {
 	testenv.Eventually(r.t, "writes are acknowledged", func() bool { return count() >= n })
 }
 
-// awaitRange waits until a location reaches the present without a gap, and returns its revisions.
-func (r *backupRun) awaitRange(location string) (first, last int) {
-	var got struct {
-		FirstRevision, LastRevision int `json:",string"`
-		Until                       time.Time
-	}
+// backupRange is a series of restorable revisions without a gap.
+type backupRange struct {
+	FirstRevision, LastRevision int `json:",string"`
+	Until                       time.Time
+}
+
+// awaitRange waits until a location reaches the present, and returns the range that does so and
+// any older ones.
+func (r *backupRun) awaitRange(location string) (newest backupRange, older []backupRange) {
+	var out string
+	var err error
+	defer func() {
+		if r.t.Failed() {
+			r.t.Logf("the last listing, with error %v:\n%s", err, out)
+		}
+	}()
+	var ranges []backupRange
 	now := time.Now()
-	testenv.Eventually(r.t, "the location has one range up to now", func() bool {
-		out, err := r.try("backup", "list", location, "-o", "jsonl")
-		return err == nil && json.Unmarshal([]byte(out), &got) == nil && got.Until.After(now)
+	testenv.Eventually(r.t, "the location reaches the present", func() bool {
+		out, err = r.try("backup", "list", location, "-o", "jsonl")
+		if err != nil {
+			return false
+		}
+		ranges = nil
+		for line := range strings.Lines(out) {
+			var listed backupRange
+			r.must(json.Unmarshal([]byte(line), &listed))
+			ranges = append(ranges, listed)
+		}
+		return len(ranges) > 0 && ranges[len(ranges)-1].Until.After(now)
 	})
-	return got.FirstRevision, got.LastRevision
+	return ranges[len(ranges)-1], ranges[:len(ranges)-1]
 }
 
 func (r *backupRun) killLeader() *node {
@@ -155,7 +175,8 @@ func TestBackupRandomPoints(t *testing.T) {
 	t.Setenv("PEMBA_BACKUP_KEY", key)
 	r := newBackupRun(t, "--backup-to", location, "--backup-interval", "300ms", "--backup-full-every", "5s")
 	random := rand.New(rand.NewPCG(testenv.Seed(t), 0))
-	_, first := r.awaitRange(location)
+	before, _ := r.awaitRange(location)
+	first := before.LastRevision
 	stop := r.load()
 	defer stop()
 	for range 3 {
@@ -165,10 +186,15 @@ func TestBackupRandomPoints(t *testing.T) {
 		r.must(errors.Join(killed.start(), killed.ready(t.Context())))
 	}
 	stop()
-	_, last := r.awaitRange(location)
+	// A range before first is no fault: while the first upload of the leader hangs, other
+	// members begin at a later revision.
+	after, older := r.awaitRange(location)
+	if after.FirstRevision > first {
+		t.Fatalf("the backup has a gap after revision %d: it has %+v and %+v", first, older, after)
+	}
 	recorded := map[string]string{}
 	for range 10 {
-		at := strconv.Itoa(first + random.IntN(last-first+1))
+		at := strconv.Itoa(first + random.IntN(after.LastRevision-first+1))
 		recorded[at] = r.export("--at", at, "--endpoint", r.nodes[0].grpc(), "--insecure")
 	}
 	r.loseAllDisks()
@@ -203,7 +229,9 @@ func TestBackupToSeparateDisks(t *testing.T) {
 	r.must(killed.start())
 	stop()
 	for _, n := range r.nodes {
-		r.awaitRange(n.dir + ".backups")
+		if newest, older := r.awaitRange(n.dir + ".backups"); len(older) > 0 {
+			t.Errorf("the directory of %s has a gap: it has %+v and %+v", n.name(), older, newest)
+		}
 		if lost := r.lost(r.restored(n.dir + ".backups")); len(lost) > 0 {
 			t.Errorf("the directory of %s lacks %d acknowledged writes", n.name(), len(lost))
 		}
