@@ -57,16 +57,21 @@ type partition [failed + 1]set
 func (q *question) compare(o *object) {
 	var sides [2]partition
 	unknown := nobody
+	tooDeep := false
 	for side, f := range q.target.formulas {
 		c := q.evaluate(f, o)
 		v := c.value.get()
 		if int(c.height) > cmp.Or(q.Before.Limits.Depth, engine.DefaultDepth) {
 			v.unknown = everybody
+			tooDeep = true
 		}
-		sides[side], unknown = partition{v.possible.not(), q.minus(v.possible, v.allowed), v.allowed}, q.or(unknown, v.unknown)
+		sides[side] = partition{v.possible.not(), q.minus(v.possible, v.allowed), v.allowed}
+		unknown = q.or(unknown, v.unknown)
 	}
-	if unknown = q.and(unknown, q.subjects.selected); unknown != nobody {
-		if !q.below(forChanges).changed && !q.reachDiffers(q.target) {
+	unknown = q.and(unknown, q.subjects.selected)
+	if unknown != nobody {
+		mayDiffer := q.below(forChanges).changed || q.reachDiffers(q.target) || tooDeep && q.probeDiffers()
+		if !mayDiffer {
 			return
 		}
 		for side := range sides {
@@ -82,6 +87,27 @@ func (q *question) compare(o *object) {
 			}
 		}
 	}
+}
+
+// probeDiffers reports whether the engines disagree about a subject without relationships, or
+// about the selected one. An operand or relationship that grants nothing can still decide whether
+// a walk reaches the depth limit: it can cause pruning, or be the shortest path to a set. To
+// check every member instead would take time proportional to resources times subjects.
+func (q *question) probeDiffers() bool {
+	probe := q.subjects.selected
+	if q.Subject.ID == "" {
+		probe = q.and(probe, q.setOf(stranger))
+	}
+	var sides [2]partition
+	for side := range sides {
+		q.check(side, &sides[side], probe)
+	}
+	for outcome, subjects := range sides[before] {
+		if q.minus(subjects, sides[after][outcome]) != nobody {
+			return true
+		}
+	}
+	return false
 }
 
 func (q *question) below(p purpose) summary {

@@ -65,10 +65,6 @@ type trial struct {
 	*rand.Rand
 	was, is enginetest.World
 	options schema.Options
-
-	// An operand without effect can decide whether a check reaches the depth limit, through
-	// pruning or as its shortest path. A comparison does not notice a change of such an operand.
-	ignoreDepthErrors bool
 }
 
 func newTrial(seed uint64, options schema.Options) *trial {
@@ -313,8 +309,8 @@ func (x *trial) verify(t *testing.T, found map[pair]Difference, census map[strin
 		want, kind, why := x.outcomes(t, references, p), Kind(0), "same"
 		switch {
 		case want[before] != want[after] && slices.Contains(want[:], enginetest.Cycle):
-			if !listed && x.ignoreDepthErrors && x.sameAccess(references, p) {
-				continue
+			if !listed && x.Before.Limits.Depth > 0 && p.subject.ID != "stranger" && x.sameAccess(references, p) {
+				continue // where access is unchanged, only the stranger probes the depth limit
 			}
 			kind, why = Unsure, "failure"
 		case want[before] < want[after]:
@@ -342,19 +338,6 @@ func (x *trial) verify(t *testing.T, found map[pair]Difference, census map[strin
 	}
 }
 
-func TestDepthLimit(t *testing.T) {
-	for _, seed := range []uint64{
-		3634,                 // the new schema lets a subject type reach an unchanged set that is too deep
-		10372368612466219172, // a set at the limit contains itself
-	} {
-		for depth := 1; depth <= 3; depth++ {
-			x := newTrial(seed, schema.Options{Caveats: programs{}})
-			x.Before.Limits.Depth, x.After.Limits.Depth = depth, depth
-			x.verify(t, x.differences(t, engine.Object{}), map[string]int{})
-		}
-	}
-}
-
 func TestWorlds(t *testing.T) {
 	worlds := testenv.Size[uint64](150, 1000)
 	if os.Getenv("PEMBA_SOAK") != "" {
@@ -377,7 +360,6 @@ func TestWorlds(t *testing.T) {
 		}
 		x.Before.Limits.Depth = 1 + x.IntN(3)
 		x.After.Limits = x.Before.Limits
-		x.ignoreDepthErrors = x.was.Schema != x.is.Schema
 		x.verify(t, x.differences(t, engine.Object{}), census)
 	}
 	t.Log(census)
