@@ -133,15 +133,18 @@ func (t *trial) onGraph() (*trial, *indexed) {
 	random := rand.New(rand.NewPCG(t.Seed, 1))
 	private := max(0, random.IntN(len(t.Relationships)+1)-len(t.Relationships)*3/4)
 	x := scattered(t.Relationships[private:], random)
-	return t.with(func(e *engine.Engine) {
-		if e.Reader = x; private > 0 {
+	g := t.with(func(e *engine.Engine) {
+		e.Reader = x
+		if private > 0 {
 			e.Reader = engine.Overlay(x, t.Relationships[:private])
 		}
 		e.Tune(random)
 		e.Page.Size = random.IntN(3)
 		x.rewound = random.IntN(2) == 0
 		x.cacheLimit = []int64{0, 16<<10 + 60}[random.IntN(2)] // room for a key and a few ids
-	}), x
+	})
+	g.onIndex = true
+	return g, x
 }
 
 func graphAgrees(t *trial) error {
@@ -184,8 +187,12 @@ var missingParameters = regexp.MustCompile(`conditional \[[^\]]*\]`)
 // sameAnswer ignores which parameters are missing if there may be a cycle: there the walk's list
 // depends on where it entered.
 func (t *trial) sameAnswer(a, b string) bool {
-	return a == b || slices.ContainsFunc(t.schema.Relations(), func(r *schema.Relation) bool { return r.Recursive }) &&
-		missingParameters.ReplaceAllString(a, "") == missingParameters.ReplaceAllString(b, "")
+	return a == b || t.recursive() && missingParameters.ReplaceAllString(a, "") == missingParameters.ReplaceAllString(b, "")
+}
+
+// recursive reports whether the schema allows cycles.
+func (t *trial) recursive() bool {
+	return slices.ContainsFunc(t.schema.Relations(), func(r *schema.Relation) bool { return r.Recursive })
 }
 
 // checkerAgrees asks all questions about a subject with one memo, and again just before Until.

@@ -58,8 +58,11 @@ func checkAgrees(t *trial) error {
 			return fmt.Errorf("%s: %w", q, err)
 		}
 		rounds := 1
-		if t.ref.Cyclic(q.Resource, q.Relation) {
+		switch {
+		case t.ref.Cyclic(q.Resource, q.Relation):
 			rounds = 8 // of the well-founded semantics
+		case t.onIndex && t.recursive():
+			rounds = 8 // unlike the walk, the graph repeats a cycle until its missing parameters are stable
 		}
 		if a.Reads > rounds*dearest*size {
 			return fmt.Errorf("%s: %d reads among %d sets, relationships and operators", q, a.Reads, size)

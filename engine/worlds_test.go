@@ -105,6 +105,8 @@ type trial struct {
 	engine  *engine.Engine
 	ref     *enginetest.Reference
 	caveats *cachedCaveats
+
+	onIndex bool // the engine reads the graph index
 }
 
 // open compiles a world. It returns an error if the schema is refused, or does not
