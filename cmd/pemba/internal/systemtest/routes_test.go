@@ -271,7 +271,9 @@ func (w *world) exportAndImport() {
 	w.commandOn(w.primary, "relationship", "export", file)
 	w.beginEmptyCluster()
 	w.writeSchema(w.shape)
-	w.commandOn(w.primary, "relationship", "import", file, oneOf(w.random, "--create", "--touch"), "--batch", oneOf(w.random, "50", "10000"))
+	if len(w.alive(nil, w.now())) > 0 { // import refuses an empty file
+		w.commandOn(w.primary, "relationship", "import", file, oneOf(w.random, "--create", "--touch"), "--batch", oneOf(w.random, "50", "10000"))
+	}
 	// The portal's relationships mean nothing without its documents.
 	deleted := map[string]bool{}
 	for _, r := range w.alive(nil, w.now()) {
