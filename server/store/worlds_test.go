@@ -197,7 +197,8 @@ func (s *stores) live(w enginetest.World) error {
 
 // shallow checks that the graph does not answer what is beyond a low depth limit. The exception
 // is a correct answer that pruning explains: a pruned set denies at any depth, and the evaluators
-// prune at different times. Only below an exclusion can that denial result in a grant.
+// prune at different times. That denial can leave a union conditional, but only below an exclusion
+// can it result in an unconditional grant.
 func (s *stores) shallow(w enginetest.World) error {
 	m := moment{world: w}
 	engines := map[string]*engine.Engine{}
@@ -225,7 +226,7 @@ func (s *stores) shallow(w enginetest.World) error {
 			continue
 		}
 		_, deep := errors.AsType[*engine.DepthError](wantErr)
-		if deep && gotErr == nil && (got == engine.No || needsExclusion(engines["with a graph"].Schema, q.Resource.Type, q.Relation)) {
+		if deep && gotErr == nil && (got != engine.Yes || needsExclusion(engines["with a graph"].Schema, q.Resource.Type, q.Relation)) {
 			if unlimited, err := ask("without a graph", engine.DefaultDepth); err == nil && unlimited == got {
 				continue
 			}
