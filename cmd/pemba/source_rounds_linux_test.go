@@ -14,6 +14,7 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/pgsource"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/pgwriter"
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
@@ -98,10 +99,13 @@ func (w *appWorld) checkedRounds(n int) (failed error) {
 			return ctx.Err()
 		}
 		failed = send()
-		if got, want := w.stored(), w.answer("TABLE seen"); failed == nil && got != want {
+		got := w.stored()
+		want := w.answer("TABLE seen")
+		if failed == nil && got != want && !w.revokedAhead() {
 			failed = fmt.Errorf("got %s\nwant %s", got, want)
 		}
-		if n--; n == 0 || failed != nil {
+		n--
+		if n == 0 || failed != nil {
 			cancel()
 		}
 		return failed
@@ -109,6 +113,14 @@ func (w *appWorld) checkedRounds(n int) (failed error) {
 	f.Once = false
 	w.ok(f.Run(ctx))
 	return failed
+}
+
+// revokedAhead reports whether revocations have overtaken a slow round, so that Pemba equals no
+// snapshot of the database. The next round that is not overtaken must restore the equality.
+func (w *appWorld) revokedAhead() bool {
+	sources, err := pgsource.List(w.Context(), w.cl)
+	w.ok(err)
+	return sources["app"].Ahead
 }
 
 // interrupt cuts a follower off at a step: a reply of the database, or before or after its
