@@ -13,6 +13,7 @@ func TestDepthLimit(t *testing.T) {
 	for _, seed := range []uint64{
 		3634,                 // the new schema lets a subject type reach an unchanged set that is too deep
 		10372368612466219172, // a set at the limit contains itself
+		13437473569558056790, // the new schema drops the shortest path, which granted nothing
 		101991,               // a replaced operand grants nothing, but a denial now reaches the limit
 		101691,               // changed relationships grant nothing, but a denial now reaches the limit
 	} {
