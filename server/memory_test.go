@@ -2,8 +2,11 @@ package server_test
 
 import (
 	"fmt"
+	"log/slog"
+	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc/codes"
@@ -11,32 +14,62 @@ import (
 
 	"github.com/pemba-authz/pemba/server"
 	"github.com/pemba-authz/pemba/server/internal/servertest"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
 )
 
-func TestRequestMemoryFollowsLimit(t *testing.T) {
-	for limit, want := range map[int64]int64{0: 0, 1: 1, 256 << 20: 32 << 20, 8 << 30: 0} { // 0: the engine's default
-		if got := (server.Limits{Memory: limit}).EngineLimits(); got.CandidateBytes != want || (got.CandidateBytesSetting != "") != (want > 0) {
-			t.Errorf("a limit of %d gives %+v, want %d bytes", limit, got, want)
-		}
+// limitAt returns the memory limit of which the process uses a share until the test ends.
+func limitAt(t *testing.T, share float64) int64 {
+	ballast := make([]byte, 1<<30) // it is never touched, and dwarfs what the test allocates
+	t.Cleanup(func() { runtime.KeepAlive(ballast) })
+	runtime.GC()
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return int64(float64(m.HeapAlloc) / share)
+}
+
+func openLogged(t *testing.T, log *servertest.PortLog) *replica.Replica {
+	r, err := replica.Open(t.Context(), replica.Config{InMemory: true, Store: servertest.SmallStore, Logger: slog.New(slog.NewTextHandler(log, nil))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = r.Close() })
+	return r
+}
+
+func TestChecksAreRefusedLast(t *testing.T) {
+	r := openLogged(t, &servertest.PortLog{})
+	servertest.FillDocuments(t, servertest.SecondServer(t, r, func(*server.Config) {}), 1)
+	check := &v1.CheckPermissionRequest{
+		Resource: &v1.ObjectReference{ObjectType: "document", ObjectId: "any"}, Permission: "viewer",
+		Subject: &v1.SubjectReference{Object: &v1.ObjectReference{ObjectType: "user", ObjectId: "ana"}},
+	}
+	limit := limitAt(t, 0.93)
+	conn := servertest.SecondServer(t, r, func(c *server.Config) { c.Limits.Memory = limit })
+	if _, err := v1.NewSchemaServiceClient(conn).ReadSchema(t.Context(), &v1.ReadSchemaRequest{}); status.Code(err) != codes.ResourceExhausted {
+		t.Errorf("another request near the limit: %v", err)
+	}
+	if _, err := v1.NewPermissionsServiceClient(conn).CheckPermission(t.Context(), check); err != nil {
+		t.Errorf("a check near the limit: %v", err)
+	}
+	conn = servertest.SecondServer(t, r, func(c *server.Config) { c.Limits.Memory = limit / 10 * 9 })
+	if _, err := v1.NewPermissionsServiceClient(conn).CheckPermission(t.Context(), check); status.Code(err) != codes.ResourceExhausted {
+		t.Errorf("a check above the limit: %v", err)
 	}
 }
 
-func TestRequestOverMemoryBudget(t *testing.T) {
-	// Only the budget is taken from this limit, at which the process would refuse all calls.
-	h := servertest.Start(t, func(c *server.Config) { c.Limits.Engine = server.Limits{Memory: 16 << 10}.EngineLimits() })
-	h.WriteSchema(servertest.SetsSchema)
-	all := []string{"document:narrow#viewer@group:g0#member"}
-	for i := range 490 {
-		all = append(all, fmt.Sprintf("document:wide#viewer@group:g%d#member", i), fmt.Sprintf("group:g%d#member@user:u%[1]d", i))
-	}
-	h.Write(all...)
-	r := &v1.LookupSubjectsRequest{Resource: servertest.Object(t, "document:wide"), Permission: "viewer", SubjectObjectType: "user"}
-	_, _, err := h.Call(t.Context(), "LookupSubjects", r)
-	if status.Code(err) != codes.FailedPrecondition || !strings.Contains(err.Error(), "2048 bytes") || !strings.Contains(err.Error(), "--memory-limit") {
-		t.Errorf("a lookup over the budget: %v", err)
-	}
-	r.Resource.ObjectId = "narrow"
-	if found, _, err := h.Call(t.Context(), "LookupSubjects", r); err != nil || len(found) != 1 {
-		t.Errorf("a lookup within the budget: %v, %v", found, err)
+func TestMemoryLimitThrottlesWrites(t *testing.T) {
+	log := &servertest.PortLog{}
+	r := openLogged(t, log)
+	servertest.SecondServer(t, r, func(c *server.Config) { c.Limits.Memory = 1 })
+	for i := 0; !strings.Contains(log.Text(), "large writes are throttled"); i++ {
+		if i == 1000 {
+			t.Fatalf("no write was throttled:\n%s", log.Text())
+		}
+		text := fmt.Sprintf("// %d %s\ndefinition user {}", i, strings.Repeat("-", 5000))
+		if _, err := r.Propose(t.Context(), replica.Proposal{Tx: store.Transaction{Schema: &text}}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Millisecond)
 	}
 }

@@ -245,8 +245,12 @@ func (r *Replica) proposeOnce(ctx context.Context, data []byte, class workClass)
 	return r.forward(ctx, data, class)
 }
 
-// appendAdmitted appends a command on the leader, once the log has room for its work.
+// appendAdmitted appends a command on the leader, once the members have memory for it and the log
+// has room for its work.
 func (r *Replica) appendAdmitted(ctx context.Context, data []byte, class workClass) (*applied, error) {
+	if err := r.awaitThrottle(ctx, len(data)); err != nil {
+		return nil, err
+	}
 	done, err := r.work.admit(ctx, class, len(data))
 	if err != nil {
 		return nil, err

@@ -31,6 +31,7 @@ type Replica struct {
 	freshRounds readBatches    // the same for staleness.go
 	applied     atomic.Uint64  // the last entry that is completely applied
 	work        *workQueue
+	throttle    *throttle
 	elections   elections
 	sharedStall sharedStall
 	headWaiters *headWaiters
@@ -130,6 +131,7 @@ func newReplica(c Config) *Replica {
 		origins: newOrigins(), changing: make(chan struct{}, 1), verifying: verifying{asked: make(chan struct{}, 1)}, meters: newMeters(), failed: make(chan struct{}),
 	}
 	r.work = newWorkQueue()
+	r.throttle = newThrottle()
 	r.clock = newElapsedClock()
 	r.wall = newWallClock(&c)
 	r.watchdog = newWatchdog(r.clock.now)

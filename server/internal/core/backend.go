@@ -86,6 +86,9 @@ type Backend struct {
 func New(c Config, m *metrics.Set) *Backend {
 	s := &Backend{Config: c, Metrics: m, Gates: newGates(c.Limits), turns: turns.New(turns.Config{}), seed: maphash.MakeSeed()}
 	s.Engine = engine.Engine{Limits: c.Limits.Engine, Pause: Pause}
+	if c.Limits.Memory > 0 {
+		s.Replica.WatchMemory(func() bool { return s.Gates.Memory.Check(true) != nil })
+	}
 	s.registerImportMetrics()
 	s.registerSourceMetrics()
 	s.registerSuspensionMetrics()

@@ -117,15 +117,36 @@ const (
 // Shares of the memory limit above which calls are refused. Calls that can need
 // much memory are refused earlier.
 const (
-	muchShare = 0.75
-	fullShare = 0.90
+	muchShare  = 0.75
+	fullShare  = 0.90
+	checkShare = 1.0
 )
+
+// maxReserveCalls is the number of running calls up to which checks may use the memory between
+// fullShare and checkShare. With so few, something else holds the memory, such as a compaction
+// during an import, and refusing checks would release none.
+const maxReserveCalls = 128
+
+// AdmitMemory returns a *denial if there is not enough memory to read a request.
+func (g *Gates) AdmitMemory(isCheck bool) error {
+	if isCheck && g.Calls.Inside.Load() < maxReserveCalls {
+		return g.Memory.refuseAbove(checkShare)
+	}
+	return g.Memory.Check(false)
+}
 
 var ErrMemory = refusal("memory", "the server is low on memory; try again")
 
 // Check returns a *denial if there is not enough memory for the call. much says
 // that the call can need much memory.
 func (g *MemoryGate) Check(much bool) error {
+	if much {
+		return g.refuseAbove(muchShare)
+	}
+	return g.refuseAbove(fullShare)
+}
+
+func (g *MemoryGate) refuseAbove(share float64) error {
 	if g.limit <= 0 {
 		return nil
 	}
@@ -134,10 +155,6 @@ func (g *MemoryGate) Check(much bool) error {
 		sample := []runtimemetrics.Sample{{Name: "/gc/heap/live:bytes"}}
 		runtimemetrics.Read(sample)
 		g.live.Store(int64(sample[0].Value.Uint64()))
-	}
-	share := fullShare
-	if much {
-		share = muchShare
 	}
 	if float64(g.live.Load()) > share*float64(g.limit) {
 		g.lookAgain(now)

@@ -2,6 +2,7 @@ package core
 
 import (
 	"context"
+	"math"
 	"runtime"
 	"runtime/debug"
 	"testing"
@@ -27,6 +28,22 @@ func TestMemoryGateOpens(t *testing.T) {
 			t.Fatal("memory is free, and calls are refused")
 		}
 		runtime.Gosched()
+	}
+}
+
+// Very many running calls may be the cause of a shortage, so checks then have no reserve.
+func TestMemoryReserveOfChecks(t *testing.T) {
+	g := newGates(Limits{Memory: 100})
+	g.Memory.next.Store(math.MaxInt64) // it keeps the figure below
+	g.Memory.collect.Store(math.MaxInt64)
+	g.Memory.live.Store(95)
+	g.Calls.Inside.Store(maxReserveCalls - 1)
+	if err := g.AdmitMemory(true); err != nil {
+		t.Errorf("a check beside few calls: %v", err)
+	}
+	g.Calls.Inside.Add(1)
+	if g.AdmitMemory(true) == nil {
+		t.Error("a check is admitted beside many calls")
 	}
 }
 

@@ -77,10 +77,11 @@ func (s *Server) admitStream(srv any, ss grpc.ServerStream, info *grpc.StreamSer
 // tap refuses calls when memory is short, before their message is read. Health is
 // always answered.
 func (s *Server) tap(ctx context.Context, info *tap.Info) (context.Context, error) {
-	if needs(info.FullMethodName) == RoleNone {
+	p := PolicyOf(info.FullMethodName)
+	if p.Role == RoleNone {
 		return ctx, nil
 	}
-	if err := s.backend.Gates.Memory.Check(false); err != nil {
+	if err := s.backend.Gates.AdmitMemory(p.Has(Checks)); err != nil {
 		return nil, s.backend.Overloaded(err).(*wire.Denial).GRPCStatus().Err()
 	}
 	if conn, ok := peer.FromContext(ctx); ok {

@@ -20,6 +20,7 @@ const (
 	Writes      Trait = 1 << iota // changes state, so it is logged and refuses unknown JSON fields
 	Strict                        // is treated like a write in both respects
 	Decides                       // evaluates permissions, so it fails on a stale or incomplete copy
+	Checks                        // only checks, so it usually needs little memory and is the last to be refused
 	ServesSets                    // feeds copies of permissions, so it is UNAVAILABLE on a stale copy
 	Watches                       // counts against Limits.Watches, and lasts until the server drains
 	LongRunning                   // is unary, but has the timeout of streams
@@ -65,7 +66,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 	"authzed.api.v1.ExperimentalService": {
 		"BulkImportRelationships":                   {RoleWrite, ruleFor(importRule), Writes | Paced},
 		"BulkExportRelationships":                   {RoleRead, ruleFor(exportRule), ClockAware},
-		"BulkCheckPermission":                       {RoleCheck, ruleFor(bulkCheckRule[*v1.BulkCheckPermissionRequestItem]), Decides | ClockAware},
+		"BulkCheckPermission":                       {RoleCheck, ruleFor(bulkCheckRule[*v1.BulkCheckPermissionRequestItem]), Decides | Checks | ClockAware},
 		"ExperimentalReflectSchema":                 {RoleRead, ruleFor(schemaRule), 0},
 		"ExperimentalComputablePermissions":         {RoleRead, ruleFor(definitionRule), 0},
 		"ExperimentalDependentRelations":            {RoleRead, ruleFor(definitionRule), 0},
@@ -78,8 +79,8 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"ReadRelationships":       {RoleRead, ruleFor(readRule), ClockAware},
 		"WriteRelationships":      {RoleWrite, ruleFor(writeRule), Writes | ClockAware},
 		"DeleteRelationships":     {RoleWrite, ruleFor(deleteRule), Writes | LongRunning | ClockAware | ChangesMatches},
-		"CheckPermission":         {RoleCheck, ruleFor(checkRule[*v1.CheckPermissionRequest]), Decides | ClockAware},
-		"CheckBulkPermissions":    {RoleCheck, ruleFor(bulkCheckRule[*v1.CheckBulkPermissionsRequestItem]), Decides | ClockAware},
+		"CheckPermission":         {RoleCheck, ruleFor(checkRule[*v1.CheckPermissionRequest]), Decides | Checks | ClockAware},
+		"CheckBulkPermissions":    {RoleCheck, ruleFor(bulkCheckRule[*v1.CheckBulkPermissionsRequestItem]), Decides | Checks | ClockAware},
 		"ExpandPermissionTree":    {RoleRead, ruleFor(resourceRule), Decides | ClockAware},
 		"LookupResources":         {RoleCheck, ruleFor(lookupResourcesRule), Decides | ClockAware | TakesIDPrefix},
 		"LookupSubjects":          {RoleCheck, ruleFor(lookupSubjectsRule), Decides | ClockAware | TakesIDPrefix},
@@ -114,8 +115,8 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 	"openfga.v1.OpenFGAService": {
 		"Read":                    {RoleRead, ruleFor(storeRule), ClockAware | TakesAt},
 		"Write":                   {RoleWrite, ruleFor(storeRule), Writes | ClockAware},
-		"Check":                   {RoleCheck, ruleFor(storeRule), Decides | ClockAware | TakesAt},
-		"BatchCheck":              {RoleCheck, ruleFor(storeRule), Decides | ClockAware | TakesAt},
+		"Check":                   {RoleCheck, ruleFor(storeRule), Decides | Checks | ClockAware | TakesAt},
+		"BatchCheck":              {RoleCheck, ruleFor(storeRule), Decides | Checks | ClockAware | TakesAt},
 		"Expand":                  {RoleRead, ruleFor(storeRule), Decides | ClockAware | TakesAt},
 		"ReadAuthorizationModels": {RoleRead, ruleFor(storeRule), ClockAware | TakesAt},
 		"ReadAuthorizationModel":  {RoleRead, ruleFor(storeRule), ClockAware | TakesAt},
@@ -157,8 +158,8 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"StateHash":      {RoleRead, nil, 0},
 	},
 	"pemba.v1.ContextualService": {
-		"CheckPermission":      {RoleCheck, withContextual(checkRule[checkRequest]), Decides | ClockAware},
-		"CheckBulkPermissions": {RoleCheck, withContextual(bulkCheckRule[*v1.CheckBulkPermissionsRequestItem]), Decides | ClockAware},
+		"CheckPermission":      {RoleCheck, withContextual(checkRule[checkRequest]), Decides | Checks | ClockAware},
+		"CheckBulkPermissions": {RoleCheck, withContextual(bulkCheckRule[*v1.CheckBulkPermissionsRequestItem]), Decides | Checks | ClockAware},
 		"LookupResources":      {RoleCheck, withContextual(lookupResourcesRule), Decides | ClockAware | TakesIDPrefix},
 		"LookupSubjects":       {RoleCheck, withContextual(lookupSubjectsRule), Decides | ClockAware | TakesIDPrefix},
 		"Explain":              {RoleRead, withContextual(checkRule[checkRequest]), Decides | ClockAware},
@@ -198,7 +199,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"ReadSchemaText":  {RoleRead, ruleFor(schemaRule), ClockAware},
 	},
 	"pemba.v1.StoreQueryService": {
-		"Evaluate": {RoleCheck, ruleFor(storeRule), Decides | ClockAware | TakesAt},
+		"Evaluate": {RoleCheck, ruleFor(storeRule), Decides | Checks | ClockAware | TakesAt},
 		"Search":   {RoleCheck, ruleFor(storeRule), Decides | ClockAware | TakesAt},
 	},
 	"pemba.v1.StoreService": {

@@ -75,7 +75,95 @@ func (x Fault_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Fault_Kind.Descriptor instead.
 func (Fault_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{17, 0}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{19, 0}
+}
+
+type ThrottleRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"` // for the leader's log
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ThrottleRequest) Reset() {
+	*x = ThrottleRequest{}
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ThrottleRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ThrottleRequest) ProtoMessage() {}
+
+func (x *ThrottleRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ThrottleRequest.ProtoReflect.Descriptor instead.
+func (*ThrottleRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *ThrottleRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ThrottleRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+type ThrottleResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ThrottleResponse) Reset() {
+	*x = ThrottleResponse{}
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ThrottleResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ThrottleResponse) ProtoMessage() {}
+
+func (x *ThrottleResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ThrottleResponse.ProtoReflect.Descriptor instead.
+func (*ThrottleResponse) Descriptor() ([]byte, []int) {
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{1}
 }
 
 type ProbeRequest struct {
@@ -90,7 +178,7 @@ type ProbeRequest struct {
 
 func (x *ProbeRequest) Reset() {
 	*x = ProbeRequest{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[0]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -102,7 +190,7 @@ func (x *ProbeRequest) String() string {
 func (*ProbeRequest) ProtoMessage() {}
 
 func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[0]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -115,7 +203,7 @@ func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeRequest.ProtoReflect.Descriptor instead.
 func (*ProbeRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{0}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ProbeRequest) GetId() string {
@@ -157,7 +245,7 @@ type ProbeResponse struct {
 
 func (x *ProbeResponse) Reset() {
 	*x = ProbeResponse{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[1]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -169,7 +257,7 @@ func (x *ProbeResponse) String() string {
 func (*ProbeResponse) ProtoMessage() {}
 
 func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[1]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -182,7 +270,7 @@ func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeResponse.ProtoReflect.Descriptor instead.
 func (*ProbeResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{1}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ProbeResponse) GetHasLeader() bool {
@@ -215,7 +303,7 @@ type StateRequest struct {
 
 func (x *StateRequest) Reset() {
 	*x = StateRequest{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[2]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -227,7 +315,7 @@ func (x *StateRequest) String() string {
 func (*StateRequest) ProtoMessage() {}
 
 func (x *StateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[2]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -240,7 +328,7 @@ func (x *StateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateRequest.ProtoReflect.Descriptor instead.
 func (*StateRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{2}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *StateRequest) GetBeat() *Beat {
@@ -268,7 +356,7 @@ type Beat struct {
 
 func (x *Beat) Reset() {
 	*x = Beat{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -280,7 +368,7 @@ func (x *Beat) String() string {
 func (*Beat) ProtoMessage() {}
 
 func (x *Beat) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -293,7 +381,7 @@ func (x *Beat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Beat.ProtoReflect.Descriptor instead.
 func (*Beat) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{3}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Beat) GetLeader() string {
@@ -401,7 +489,7 @@ type StateResponse struct {
 
 func (x *StateResponse) Reset() {
 	*x = StateResponse{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -413,7 +501,7 @@ func (x *StateResponse) String() string {
 func (*StateResponse) ProtoMessage() {}
 
 func (x *StateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -426,7 +514,7 @@ func (x *StateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateResponse.ProtoReflect.Descriptor instead.
 func (*StateResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{4}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *StateResponse) GetId() string {
@@ -781,7 +869,7 @@ type History struct {
 
 func (x *History) Reset() {
 	*x = History{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -793,7 +881,7 @@ func (x *History) String() string {
 func (*History) ProtoMessage() {}
 
 func (x *History) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -806,7 +894,7 @@ func (x *History) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use History.ProtoReflect.Descriptor instead.
 func (*History) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *History) GetEpoch() uint64 {
@@ -862,7 +950,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -874,7 +962,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -887,7 +975,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Standing) GetAddress() string {
@@ -958,7 +1046,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -970,7 +1058,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -983,7 +1071,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Conflict) GetHistory() *History {
@@ -1018,7 +1106,7 @@ type Server struct {
 
 func (x *Server) Reset() {
 	*x = Server{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1030,7 +1118,7 @@ func (x *Server) String() string {
 func (*Server) ProtoMessage() {}
 
 func (x *Server) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1043,7 +1131,7 @@ func (x *Server) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Server.ProtoReflect.Descriptor instead.
 func (*Server) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Server) GetId() string {
@@ -1080,7 +1168,7 @@ type Founding struct {
 
 func (x *Founding) Reset() {
 	*x = Founding{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1092,7 +1180,7 @@ func (x *Founding) String() string {
 func (*Founding) ProtoMessage() {}
 
 func (x *Founding) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1105,7 +1193,7 @@ func (x *Founding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Founding.ProtoReflect.Descriptor instead.
 func (*Founding) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Founding) GetFounder() string {
@@ -1139,7 +1227,7 @@ type PledgeRequest struct {
 
 func (x *PledgeRequest) Reset() {
 	*x = PledgeRequest{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1151,7 +1239,7 @@ func (x *PledgeRequest) String() string {
 func (*PledgeRequest) ProtoMessage() {}
 
 func (x *PledgeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1164,7 +1252,7 @@ func (x *PledgeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PledgeRequest.ProtoReflect.Descriptor instead.
 func (*PledgeRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PledgeRequest) GetFounding() *Founding {
@@ -1192,7 +1280,7 @@ type PledgeResponse struct {
 
 func (x *PledgeResponse) Reset() {
 	*x = PledgeResponse{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1204,7 +1292,7 @@ func (x *PledgeResponse) String() string {
 func (*PledgeResponse) ProtoMessage() {}
 
 func (x *PledgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1217,7 +1305,7 @@ func (x *PledgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PledgeResponse.ProtoReflect.Descriptor instead.
 func (*PledgeResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PledgeResponse) GetAgreed() bool {
@@ -1256,7 +1344,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1268,7 +1356,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1281,7 +1369,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *JoinRequest) GetServer() *Server {
@@ -1349,7 +1437,7 @@ type ChangeRequest struct {
 
 func (x *ChangeRequest) Reset() {
 	*x = ChangeRequest{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1361,7 +1449,7 @@ func (x *ChangeRequest) String() string {
 func (*ChangeRequest) ProtoMessage() {}
 
 func (x *ChangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1374,7 +1462,7 @@ func (x *ChangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRequest.ProtoReflect.Descriptor instead.
 func (*ChangeRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ChangeRequest) GetWhat() isChangeRequest_What {
@@ -1473,7 +1561,7 @@ type Remove struct {
 
 func (x *Remove) Reset() {
 	*x = Remove{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1485,7 +1573,7 @@ func (x *Remove) String() string {
 func (*Remove) ProtoMessage() {}
 
 func (x *Remove) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1498,7 +1586,7 @@ func (x *Remove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Remove.ProtoReflect.Descriptor instead.
 func (*Remove) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Remove) GetId() string {
@@ -1529,7 +1617,7 @@ type Autopilot struct {
 
 func (x *Autopilot) Reset() {
 	*x = Autopilot{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1541,7 +1629,7 @@ func (x *Autopilot) String() string {
 func (*Autopilot) ProtoMessage() {}
 
 func (x *Autopilot) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1554,7 +1642,7 @@ func (x *Autopilot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Autopilot.ProtoReflect.Descriptor instead.
 func (*Autopilot) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Autopilot) GetCleanupDeadAfter() int64 {
@@ -1601,7 +1689,7 @@ type ChangeResponse struct {
 
 func (x *ChangeResponse) Reset() {
 	*x = ChangeResponse{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1613,7 +1701,7 @@ func (x *ChangeResponse) String() string {
 func (*ChangeResponse) ProtoMessage() {}
 
 func (x *ChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[16]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1626,7 +1714,7 @@ func (x *ChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeResponse.ProtoReflect.Descriptor instead.
 func (*ChangeResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ChangeResponse) GetFault() *Fault {
@@ -1652,7 +1740,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1664,7 +1752,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[17]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1677,7 +1765,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Fault) GetKind() Fault_Kind {
@@ -1742,7 +1830,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1754,7 +1842,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[18]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1767,7 +1855,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ProposeRequest) GetCluster() uint64 {
@@ -1815,7 +1903,7 @@ type ProposeResponse struct {
 
 func (x *ProposeResponse) Reset() {
 	*x = ProposeResponse{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1827,7 +1915,7 @@ func (x *ProposeResponse) String() string {
 func (*ProposeResponse) ProtoMessage() {}
 
 func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[19]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1840,7 +1928,7 @@ func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeResponse.ProtoReflect.Descriptor instead.
 func (*ProposeResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ProposeResponse) GetApplied() []byte {
@@ -1866,7 +1954,7 @@ type ProposeBatchRequest struct {
 
 func (x *ProposeBatchRequest) Reset() {
 	*x = ProposeBatchRequest{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1878,7 +1966,7 @@ func (x *ProposeBatchRequest) String() string {
 func (*ProposeBatchRequest) ProtoMessage() {}
 
 func (x *ProposeBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[20]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1891,7 +1979,7 @@ func (x *ProposeBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeBatchRequest.ProtoReflect.Descriptor instead.
 func (*ProposeBatchRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ProposeBatchRequest) GetRequests() []*ProposeRequest {
@@ -1910,7 +1998,7 @@ type ProposeBatchResponse struct {
 
 func (x *ProposeBatchResponse) Reset() {
 	*x = ProposeBatchResponse{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[21]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1922,7 +2010,7 @@ func (x *ProposeBatchResponse) String() string {
 func (*ProposeBatchResponse) ProtoMessage() {}
 
 func (x *ProposeBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[21]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1935,7 +2023,7 @@ func (x *ProposeBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeBatchResponse.ProtoReflect.Descriptor instead.
 func (*ProposeBatchResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ProposeBatchResponse) GetResponses() []*ProposeResponse {
@@ -1959,7 +2047,7 @@ type ReadIndexRequest struct {
 
 func (x *ReadIndexRequest) Reset() {
 	*x = ReadIndexRequest{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[22]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1971,7 +2059,7 @@ func (x *ReadIndexRequest) String() string {
 func (*ReadIndexRequest) ProtoMessage() {}
 
 func (x *ReadIndexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[22]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1984,7 +2072,7 @@ func (x *ReadIndexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexRequest.ProtoReflect.Descriptor instead.
 func (*ReadIndexRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ReadIndexRequest) GetCluster() uint64 {
@@ -2025,7 +2113,7 @@ type ReadIndexResponse struct {
 
 func (x *ReadIndexResponse) Reset() {
 	*x = ReadIndexResponse{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[23]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2037,7 +2125,7 @@ func (x *ReadIndexResponse) String() string {
 func (*ReadIndexResponse) ProtoMessage() {}
 
 func (x *ReadIndexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[23]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2050,7 +2138,7 @@ func (x *ReadIndexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexResponse.ProtoReflect.Descriptor instead.
 func (*ReadIndexResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ReadIndexResponse) GetRevision() uint64 {
@@ -2076,7 +2164,7 @@ type StateHashRequest struct {
 
 func (x *StateHashRequest) Reset() {
 	*x = StateHashRequest{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[24]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2088,7 +2176,7 @@ func (x *StateHashRequest) String() string {
 func (*StateHashRequest) ProtoMessage() {}
 
 func (x *StateHashRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[24]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2101,7 +2189,7 @@ func (x *StateHashRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateHashRequest.ProtoReflect.Descriptor instead.
 func (*StateHashRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *StateHashRequest) GetRevision() uint64 {
@@ -2122,7 +2210,7 @@ type StateHashResponse struct {
 
 func (x *StateHashResponse) Reset() {
 	*x = StateHashResponse{}
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[25]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2134,7 +2222,7 @@ func (x *StateHashResponse) String() string {
 func (*StateHashResponse) ProtoMessage() {}
 
 func (x *StateHashResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_peer_v1_peer_proto_msgTypes[25]
+	mi := &file_pemba_peer_v1_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2147,7 +2235,7 @@ func (x *StateHashResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateHashResponse.ProtoReflect.Descriptor instead.
 func (*StateHashResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{25}
+	return file_pemba_peer_v1_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *StateHashResponse) GetRevision() uint64 {
@@ -2175,7 +2263,11 @@ var File_pemba_peer_v1_peer_proto protoreflect.FileDescriptor
 
 const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x18pemba/peer/v1/peer.proto\x12\rpemba.peer.v1\"s\n" +
+	"\x18pemba/peer/v1/peer.proto\x12\rpemba.peer.v1\"5\n" +
+	"\x0fThrottleRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"\x12\n" +
+	"\x10ThrottleResponse\"s\n" +
 	"\fProbeRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tconnected\x18\x02 \x01(\bR\tconnected\x12\x1b\n" +
@@ -2375,7 +2467,7 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\x11StateHashResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x12*\n" +
-	"\x05fault\x18\x03 \x01(\v2\x14.pemba.peer.v1.FaultR\x05fault2\xa9\x05\n" +
+	"\x05fault\x18\x03 \x01(\v2\x14.pemba.peer.v1.FaultR\x05fault2\xf6\x05\n" +
 	"\vPeerService\x12B\n" +
 	"\x05State\x12\x1b.pemba.peer.v1.StateRequest\x1a\x1c.pemba.peer.v1.StateResponse\x12E\n" +
 	"\x06Pledge\x12\x1c.pemba.peer.v1.PledgeRequest\x1a\x1d.pemba.peer.v1.PledgeResponse\x12A\n" +
@@ -2385,7 +2477,8 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\fProposeBatch\x12\".pemba.peer.v1.ProposeBatchRequest\x1a#.pemba.peer.v1.ProposeBatchResponse\x12N\n" +
 	"\tReadIndex\x12\x1f.pemba.peer.v1.ReadIndexRequest\x1a .pemba.peer.v1.ReadIndexResponse\x12N\n" +
 	"\tStateHash\x12\x1f.pemba.peer.v1.StateHashRequest\x1a .pemba.peer.v1.StateHashResponse\x12B\n" +
-	"\x05Probe\x12\x1b.pemba.peer.v1.ProbeRequest\x1a\x1c.pemba.peer.v1.ProbeResponseB>Z<github.com/pemba-authz/pemba/server/api/pemba/peer/v1;peerv1b\x06proto3"
+	"\x05Probe\x12\x1b.pemba.peer.v1.ProbeRequest\x1a\x1c.pemba.peer.v1.ProbeResponse\x12K\n" +
+	"\bThrottle\x12\x1e.pemba.peer.v1.ThrottleRequest\x1a\x1f.pemba.peer.v1.ThrottleResponseB>Z<github.com/pemba-authz/pemba/server/api/pemba/peer/v1;peerv1b\x06proto3"
 
 var (
 	file_pemba_peer_v1_peer_proto_rawDescOnce sync.Once
@@ -2400,87 +2493,91 @@ func file_pemba_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pemba_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_pemba_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_pemba_peer_v1_peer_proto_goTypes = []any{
 	(Fault_Kind)(0),              // 0: pemba.peer.v1.Fault.Kind
-	(*ProbeRequest)(nil),         // 1: pemba.peer.v1.ProbeRequest
-	(*ProbeResponse)(nil),        // 2: pemba.peer.v1.ProbeResponse
-	(*StateRequest)(nil),         // 3: pemba.peer.v1.StateRequest
-	(*Beat)(nil),                 // 4: pemba.peer.v1.Beat
-	(*StateResponse)(nil),        // 5: pemba.peer.v1.StateResponse
-	(*History)(nil),              // 6: pemba.peer.v1.History
-	(*Standing)(nil),             // 7: pemba.peer.v1.Standing
-	(*Conflict)(nil),             // 8: pemba.peer.v1.Conflict
-	(*Server)(nil),               // 9: pemba.peer.v1.Server
-	(*Founding)(nil),             // 10: pemba.peer.v1.Founding
-	(*PledgeRequest)(nil),        // 11: pemba.peer.v1.PledgeRequest
-	(*PledgeResponse)(nil),       // 12: pemba.peer.v1.PledgeResponse
-	(*JoinRequest)(nil),          // 13: pemba.peer.v1.JoinRequest
-	(*ChangeRequest)(nil),        // 14: pemba.peer.v1.ChangeRequest
-	(*Remove)(nil),               // 15: pemba.peer.v1.Remove
-	(*Autopilot)(nil),            // 16: pemba.peer.v1.Autopilot
-	(*ChangeResponse)(nil),       // 17: pemba.peer.v1.ChangeResponse
-	(*Fault)(nil),                // 18: pemba.peer.v1.Fault
-	(*ProposeRequest)(nil),       // 19: pemba.peer.v1.ProposeRequest
-	(*ProposeResponse)(nil),      // 20: pemba.peer.v1.ProposeResponse
-	(*ProposeBatchRequest)(nil),  // 21: pemba.peer.v1.ProposeBatchRequest
-	(*ProposeBatchResponse)(nil), // 22: pemba.peer.v1.ProposeBatchResponse
-	(*ReadIndexRequest)(nil),     // 23: pemba.peer.v1.ReadIndexRequest
-	(*ReadIndexResponse)(nil),    // 24: pemba.peer.v1.ReadIndexResponse
-	(*StateHashRequest)(nil),     // 25: pemba.peer.v1.StateHashRequest
-	(*StateHashResponse)(nil),    // 26: pemba.peer.v1.StateHashResponse
-	nil,                          // 27: pemba.peer.v1.StateResponse.RosterEntry
-	nil,                          // 28: pemba.peer.v1.StateResponse.CertificateExpiriesEntry
+	(*ThrottleRequest)(nil),      // 1: pemba.peer.v1.ThrottleRequest
+	(*ThrottleResponse)(nil),     // 2: pemba.peer.v1.ThrottleResponse
+	(*ProbeRequest)(nil),         // 3: pemba.peer.v1.ProbeRequest
+	(*ProbeResponse)(nil),        // 4: pemba.peer.v1.ProbeResponse
+	(*StateRequest)(nil),         // 5: pemba.peer.v1.StateRequest
+	(*Beat)(nil),                 // 6: pemba.peer.v1.Beat
+	(*StateResponse)(nil),        // 7: pemba.peer.v1.StateResponse
+	(*History)(nil),              // 8: pemba.peer.v1.History
+	(*Standing)(nil),             // 9: pemba.peer.v1.Standing
+	(*Conflict)(nil),             // 10: pemba.peer.v1.Conflict
+	(*Server)(nil),               // 11: pemba.peer.v1.Server
+	(*Founding)(nil),             // 12: pemba.peer.v1.Founding
+	(*PledgeRequest)(nil),        // 13: pemba.peer.v1.PledgeRequest
+	(*PledgeResponse)(nil),       // 14: pemba.peer.v1.PledgeResponse
+	(*JoinRequest)(nil),          // 15: pemba.peer.v1.JoinRequest
+	(*ChangeRequest)(nil),        // 16: pemba.peer.v1.ChangeRequest
+	(*Remove)(nil),               // 17: pemba.peer.v1.Remove
+	(*Autopilot)(nil),            // 18: pemba.peer.v1.Autopilot
+	(*ChangeResponse)(nil),       // 19: pemba.peer.v1.ChangeResponse
+	(*Fault)(nil),                // 20: pemba.peer.v1.Fault
+	(*ProposeRequest)(nil),       // 21: pemba.peer.v1.ProposeRequest
+	(*ProposeResponse)(nil),      // 22: pemba.peer.v1.ProposeResponse
+	(*ProposeBatchRequest)(nil),  // 23: pemba.peer.v1.ProposeBatchRequest
+	(*ProposeBatchResponse)(nil), // 24: pemba.peer.v1.ProposeBatchResponse
+	(*ReadIndexRequest)(nil),     // 25: pemba.peer.v1.ReadIndexRequest
+	(*ReadIndexResponse)(nil),    // 26: pemba.peer.v1.ReadIndexResponse
+	(*StateHashRequest)(nil),     // 27: pemba.peer.v1.StateHashRequest
+	(*StateHashResponse)(nil),    // 28: pemba.peer.v1.StateHashResponse
+	nil,                          // 29: pemba.peer.v1.StateResponse.RosterEntry
+	nil,                          // 30: pemba.peer.v1.StateResponse.CertificateExpiriesEntry
 }
 var file_pemba_peer_v1_peer_proto_depIdxs = []int32{
-	4,  // 0: pemba.peer.v1.StateRequest.beat:type_name -> pemba.peer.v1.Beat
-	6,  // 1: pemba.peer.v1.Beat.history:type_name -> pemba.peer.v1.History
-	7,  // 2: pemba.peer.v1.Beat.standing:type_name -> pemba.peer.v1.Standing
-	27, // 3: pemba.peer.v1.StateResponse.roster:type_name -> pemba.peer.v1.StateResponse.RosterEntry
-	9,  // 4: pemba.peer.v1.StateResponse.servers:type_name -> pemba.peer.v1.Server
-	10, // 5: pemba.peer.v1.StateResponse.pledge:type_name -> pemba.peer.v1.Founding
-	28, // 6: pemba.peer.v1.StateResponse.certificate_expiries:type_name -> pemba.peer.v1.StateResponse.CertificateExpiriesEntry
-	6,  // 7: pemba.peer.v1.StateResponse.history:type_name -> pemba.peer.v1.History
-	7,  // 8: pemba.peer.v1.StateResponse.standing:type_name -> pemba.peer.v1.Standing
-	8,  // 9: pemba.peer.v1.Standing.conflict:type_name -> pemba.peer.v1.Conflict
-	6,  // 10: pemba.peer.v1.Conflict.history:type_name -> pemba.peer.v1.History
-	7,  // 11: pemba.peer.v1.Conflict.standing:type_name -> pemba.peer.v1.Standing
-	9,  // 12: pemba.peer.v1.Founding.servers:type_name -> pemba.peer.v1.Server
-	10, // 13: pemba.peer.v1.PledgeRequest.founding:type_name -> pemba.peer.v1.Founding
-	10, // 14: pemba.peer.v1.PledgeResponse.other:type_name -> pemba.peer.v1.Founding
-	9,  // 15: pemba.peer.v1.JoinRequest.server:type_name -> pemba.peer.v1.Server
-	6,  // 16: pemba.peer.v1.JoinRequest.history:type_name -> pemba.peer.v1.History
-	15, // 17: pemba.peer.v1.ChangeRequest.remove:type_name -> pemba.peer.v1.Remove
-	16, // 18: pemba.peer.v1.ChangeRequest.autopilot:type_name -> pemba.peer.v1.Autopilot
-	18, // 19: pemba.peer.v1.ChangeResponse.fault:type_name -> pemba.peer.v1.Fault
+	6,  // 0: pemba.peer.v1.StateRequest.beat:type_name -> pemba.peer.v1.Beat
+	8,  // 1: pemba.peer.v1.Beat.history:type_name -> pemba.peer.v1.History
+	9,  // 2: pemba.peer.v1.Beat.standing:type_name -> pemba.peer.v1.Standing
+	29, // 3: pemba.peer.v1.StateResponse.roster:type_name -> pemba.peer.v1.StateResponse.RosterEntry
+	11, // 4: pemba.peer.v1.StateResponse.servers:type_name -> pemba.peer.v1.Server
+	12, // 5: pemba.peer.v1.StateResponse.pledge:type_name -> pemba.peer.v1.Founding
+	30, // 6: pemba.peer.v1.StateResponse.certificate_expiries:type_name -> pemba.peer.v1.StateResponse.CertificateExpiriesEntry
+	8,  // 7: pemba.peer.v1.StateResponse.history:type_name -> pemba.peer.v1.History
+	9,  // 8: pemba.peer.v1.StateResponse.standing:type_name -> pemba.peer.v1.Standing
+	10, // 9: pemba.peer.v1.Standing.conflict:type_name -> pemba.peer.v1.Conflict
+	8,  // 10: pemba.peer.v1.Conflict.history:type_name -> pemba.peer.v1.History
+	9,  // 11: pemba.peer.v1.Conflict.standing:type_name -> pemba.peer.v1.Standing
+	11, // 12: pemba.peer.v1.Founding.servers:type_name -> pemba.peer.v1.Server
+	12, // 13: pemba.peer.v1.PledgeRequest.founding:type_name -> pemba.peer.v1.Founding
+	12, // 14: pemba.peer.v1.PledgeResponse.other:type_name -> pemba.peer.v1.Founding
+	11, // 15: pemba.peer.v1.JoinRequest.server:type_name -> pemba.peer.v1.Server
+	8,  // 16: pemba.peer.v1.JoinRequest.history:type_name -> pemba.peer.v1.History
+	17, // 17: pemba.peer.v1.ChangeRequest.remove:type_name -> pemba.peer.v1.Remove
+	18, // 18: pemba.peer.v1.ChangeRequest.autopilot:type_name -> pemba.peer.v1.Autopilot
+	20, // 19: pemba.peer.v1.ChangeResponse.fault:type_name -> pemba.peer.v1.Fault
 	0,  // 20: pemba.peer.v1.Fault.kind:type_name -> pemba.peer.v1.Fault.Kind
-	6,  // 21: pemba.peer.v1.ProposeRequest.history:type_name -> pemba.peer.v1.History
-	18, // 22: pemba.peer.v1.ProposeResponse.fault:type_name -> pemba.peer.v1.Fault
-	19, // 23: pemba.peer.v1.ProposeBatchRequest.requests:type_name -> pemba.peer.v1.ProposeRequest
-	20, // 24: pemba.peer.v1.ProposeBatchResponse.responses:type_name -> pemba.peer.v1.ProposeResponse
-	6,  // 25: pemba.peer.v1.ReadIndexRequest.history:type_name -> pemba.peer.v1.History
-	18, // 26: pemba.peer.v1.ReadIndexResponse.fault:type_name -> pemba.peer.v1.Fault
-	18, // 27: pemba.peer.v1.StateHashResponse.fault:type_name -> pemba.peer.v1.Fault
-	3,  // 28: pemba.peer.v1.PeerService.State:input_type -> pemba.peer.v1.StateRequest
-	11, // 29: pemba.peer.v1.PeerService.Pledge:input_type -> pemba.peer.v1.PledgeRequest
-	13, // 30: pemba.peer.v1.PeerService.Join:input_type -> pemba.peer.v1.JoinRequest
-	14, // 31: pemba.peer.v1.PeerService.Change:input_type -> pemba.peer.v1.ChangeRequest
-	19, // 32: pemba.peer.v1.PeerService.Propose:input_type -> pemba.peer.v1.ProposeRequest
-	21, // 33: pemba.peer.v1.PeerService.ProposeBatch:input_type -> pemba.peer.v1.ProposeBatchRequest
-	23, // 34: pemba.peer.v1.PeerService.ReadIndex:input_type -> pemba.peer.v1.ReadIndexRequest
-	25, // 35: pemba.peer.v1.PeerService.StateHash:input_type -> pemba.peer.v1.StateHashRequest
-	1,  // 36: pemba.peer.v1.PeerService.Probe:input_type -> pemba.peer.v1.ProbeRequest
-	5,  // 37: pemba.peer.v1.PeerService.State:output_type -> pemba.peer.v1.StateResponse
-	12, // 38: pemba.peer.v1.PeerService.Pledge:output_type -> pemba.peer.v1.PledgeResponse
-	17, // 39: pemba.peer.v1.PeerService.Join:output_type -> pemba.peer.v1.ChangeResponse
-	17, // 40: pemba.peer.v1.PeerService.Change:output_type -> pemba.peer.v1.ChangeResponse
-	20, // 41: pemba.peer.v1.PeerService.Propose:output_type -> pemba.peer.v1.ProposeResponse
-	22, // 42: pemba.peer.v1.PeerService.ProposeBatch:output_type -> pemba.peer.v1.ProposeBatchResponse
-	24, // 43: pemba.peer.v1.PeerService.ReadIndex:output_type -> pemba.peer.v1.ReadIndexResponse
-	26, // 44: pemba.peer.v1.PeerService.StateHash:output_type -> pemba.peer.v1.StateHashResponse
-	2,  // 45: pemba.peer.v1.PeerService.Probe:output_type -> pemba.peer.v1.ProbeResponse
-	37, // [37:46] is the sub-list for method output_type
-	28, // [28:37] is the sub-list for method input_type
+	8,  // 21: pemba.peer.v1.ProposeRequest.history:type_name -> pemba.peer.v1.History
+	20, // 22: pemba.peer.v1.ProposeResponse.fault:type_name -> pemba.peer.v1.Fault
+	21, // 23: pemba.peer.v1.ProposeBatchRequest.requests:type_name -> pemba.peer.v1.ProposeRequest
+	22, // 24: pemba.peer.v1.ProposeBatchResponse.responses:type_name -> pemba.peer.v1.ProposeResponse
+	8,  // 25: pemba.peer.v1.ReadIndexRequest.history:type_name -> pemba.peer.v1.History
+	20, // 26: pemba.peer.v1.ReadIndexResponse.fault:type_name -> pemba.peer.v1.Fault
+	20, // 27: pemba.peer.v1.StateHashResponse.fault:type_name -> pemba.peer.v1.Fault
+	5,  // 28: pemba.peer.v1.PeerService.State:input_type -> pemba.peer.v1.StateRequest
+	13, // 29: pemba.peer.v1.PeerService.Pledge:input_type -> pemba.peer.v1.PledgeRequest
+	15, // 30: pemba.peer.v1.PeerService.Join:input_type -> pemba.peer.v1.JoinRequest
+	16, // 31: pemba.peer.v1.PeerService.Change:input_type -> pemba.peer.v1.ChangeRequest
+	21, // 32: pemba.peer.v1.PeerService.Propose:input_type -> pemba.peer.v1.ProposeRequest
+	23, // 33: pemba.peer.v1.PeerService.ProposeBatch:input_type -> pemba.peer.v1.ProposeBatchRequest
+	25, // 34: pemba.peer.v1.PeerService.ReadIndex:input_type -> pemba.peer.v1.ReadIndexRequest
+	27, // 35: pemba.peer.v1.PeerService.StateHash:input_type -> pemba.peer.v1.StateHashRequest
+	3,  // 36: pemba.peer.v1.PeerService.Probe:input_type -> pemba.peer.v1.ProbeRequest
+	1,  // 37: pemba.peer.v1.PeerService.Throttle:input_type -> pemba.peer.v1.ThrottleRequest
+	7,  // 38: pemba.peer.v1.PeerService.State:output_type -> pemba.peer.v1.StateResponse
+	14, // 39: pemba.peer.v1.PeerService.Pledge:output_type -> pemba.peer.v1.PledgeResponse
+	19, // 40: pemba.peer.v1.PeerService.Join:output_type -> pemba.peer.v1.ChangeResponse
+	19, // 41: pemba.peer.v1.PeerService.Change:output_type -> pemba.peer.v1.ChangeResponse
+	22, // 42: pemba.peer.v1.PeerService.Propose:output_type -> pemba.peer.v1.ProposeResponse
+	24, // 43: pemba.peer.v1.PeerService.ProposeBatch:output_type -> pemba.peer.v1.ProposeBatchResponse
+	26, // 44: pemba.peer.v1.PeerService.ReadIndex:output_type -> pemba.peer.v1.ReadIndexResponse
+	28, // 45: pemba.peer.v1.PeerService.StateHash:output_type -> pemba.peer.v1.StateHashResponse
+	4,  // 46: pemba.peer.v1.PeerService.Probe:output_type -> pemba.peer.v1.ProbeResponse
+	2,  // 47: pemba.peer.v1.PeerService.Throttle:output_type -> pemba.peer.v1.ThrottleResponse
+	38, // [38:48] is the sub-list for method output_type
+	28, // [28:38] is the sub-list for method input_type
 	28, // [28:28] is the sub-list for extension type_name
 	28, // [28:28] is the sub-list for extension extendee
 	0,  // [0:28] is the sub-list for field type_name
@@ -2491,8 +2588,8 @@ func file_pemba_peer_v1_peer_proto_init() {
 	if File_pemba_peer_v1_peer_proto != nil {
 		return
 	}
-	file_pemba_peer_v1_peer_proto_msgTypes[4].OneofWrappers = []any{}
-	file_pemba_peer_v1_peer_proto_msgTypes[13].OneofWrappers = []any{
+	file_pemba_peer_v1_peer_proto_msgTypes[6].OneofWrappers = []any{}
+	file_pemba_peer_v1_peer_proto_msgTypes[15].OneofWrappers = []any{
 		(*ChangeRequest_Remove)(nil),
 		(*ChangeRequest_Promote)(nil),
 		(*ChangeRequest_Demote)(nil),
@@ -2505,7 +2602,7 @@ func file_pemba_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_peer_v1_peer_proto_rawDesc), len(file_pemba_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   28,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

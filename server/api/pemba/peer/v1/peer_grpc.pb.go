@@ -30,6 +30,7 @@ const (
 	PeerService_ReadIndex_FullMethodName    = "/pemba.peer.v1.PeerService/ReadIndex"
 	PeerService_StateHash_FullMethodName    = "/pemba.peer.v1.PeerService/StateHash"
 	PeerService_Probe_FullMethodName        = "/pemba.peer.v1.PeerService/Probe"
+	PeerService_Throttle_FullMethodName     = "/pemba.peer.v1.PeerService/Throttle"
 )
 
 // PeerServiceClient is the client API for PeerService service.
@@ -65,6 +66,9 @@ type PeerServiceClient interface {
 	StateHash(ctx context.Context, in *StateHashRequest, opts ...grpc.CallOption) (*StateHashResponse, error)
 	// Probe tests that large messages pass in both directions.
 	Probe(ctx context.Context, in *ProbeRequest, opts ...grpc.CallOption) (*ProbeResponse, error)
+	// Throttle tells the leader that a member is low on memory. The leader limits the rate
+	// of large writes for one second, so the member repeats the call while that lasts.
+	Throttle(ctx context.Context, in *ThrottleRequest, opts ...grpc.CallOption) (*ThrottleResponse, error)
 }
 
 type peerServiceClient struct {
@@ -165,6 +169,16 @@ func (c *peerServiceClient) Probe(ctx context.Context, in *ProbeRequest, opts ..
 	return out, nil
 }
 
+func (c *peerServiceClient) Throttle(ctx context.Context, in *ThrottleRequest, opts ...grpc.CallOption) (*ThrottleResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ThrottleResponse)
+	err := c.cc.Invoke(ctx, PeerService_Throttle_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // PeerServiceServer is the server API for PeerService service.
 // All implementations must embed UnimplementedPeerServiceServer
 // for forward compatibility.
@@ -198,6 +212,9 @@ type PeerServiceServer interface {
 	StateHash(context.Context, *StateHashRequest) (*StateHashResponse, error)
 	// Probe tests that large messages pass in both directions.
 	Probe(context.Context, *ProbeRequest) (*ProbeResponse, error)
+	// Throttle tells the leader that a member is low on memory. The leader limits the rate
+	// of large writes for one second, so the member repeats the call while that lasts.
+	Throttle(context.Context, *ThrottleRequest) (*ThrottleResponse, error)
 	mustEmbedUnimplementedPeerServiceServer()
 }
 
@@ -234,6 +251,9 @@ func (UnimplementedPeerServiceServer) StateHash(context.Context, *StateHashReque
 }
 func (UnimplementedPeerServiceServer) Probe(context.Context, *ProbeRequest) (*ProbeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Probe not implemented")
+}
+func (UnimplementedPeerServiceServer) Throttle(context.Context, *ThrottleRequest) (*ThrottleResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Throttle not implemented")
 }
 func (UnimplementedPeerServiceServer) mustEmbedUnimplementedPeerServiceServer() {}
 func (UnimplementedPeerServiceServer) testEmbeddedByValue()                     {}
@@ -418,6 +438,24 @@ func _PeerService_Probe_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
+func _PeerService_Throttle_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ThrottleRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServiceServer).Throttle(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: PeerService_Throttle_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServiceServer).Throttle(ctx, req.(*ThrottleRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // PeerService_ServiceDesc is the grpc.ServiceDesc for PeerService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -460,6 +498,10 @@ var PeerService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Probe",
 			Handler:    _PeerService_Probe_Handler,
+		},
+		{
+			MethodName: "Throttle",
+			Handler:    _PeerService_Throttle_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
