@@ -29,6 +29,10 @@ const (
 	// Commands wait in short turns, so that one of moderate size overtakes the parts of imports.
 	maxThrottleTurn = 50 * time.Millisecond
 
+	// After a shortage, the waiting commands are released one by one, at this multiple of the rate.
+	// All at once, they would fill the memory before the next report could stop them.
+	releaseFactor = 8
+
 	memorySampleEvery = 100 * time.Millisecond
 	shortageLease     = time.Second // how long a report is valid
 
@@ -152,20 +156,23 @@ func (r *Replica) awaitThrottle(ctx context.Context, size int) error {
 	return ctx.Err()
 }
 
-// wait takes turns for a duration in total. It ends early with the shortage, or with ctx.
+// wait takes turns for a duration in total. It ends early after the shortage, or with ctx.
 func (t *throttle) wait(ctx context.Context, total time.Duration) {
 	t.waiting.Add(1)
 	defer t.waiting.Add(-1)
-	for left := total; left > 0; left -= maxThrottleTurn {
+	for left := total; left > 0; {
 		if t.turn.Acquire(ctx, 1) != nil {
 			return
 		}
+		turn := min(left, maxThrottleTurn)
 		if t.current() == nil {
-			t.turn.Release(1)
-			return
+			turn = left / releaseFactor
+			left = 0
+		} else {
+			left -= turn
 		}
 		select {
-		case <-time.After(min(left, maxThrottleTurn)):
+		case <-time.After(turn):
 		case <-ctx.Done():
 		}
 		t.turn.Release(1)

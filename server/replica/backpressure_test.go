@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -101,6 +102,28 @@ func TestThrottleIsSharedFairly(t *testing.T) {
 		running.Wait()
 		if took := time.Since(began); took < imports*cost {
 			t.Errorf("parallel writes took only %v", took)
+		}
+	})
+}
+
+func TestThrottleReleasesWritesOneByOne(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		g.found(3)
+		leader := g.leader()
+		w := throttledWrites{t: t}
+		low := lowOnMemory(t, g.follower())
+		time.AfterFunc(time.Second, func() { low.Store(false) })
+		latencies := make([]time.Duration, 4)
+		var running sync.WaitGroup
+		for i := range latencies {
+			running.Go(func() { latencies[i] = w.write(t.Context(), leader, 4*time.Second) })
+		}
+		running.Wait()
+		slices.Sort(latencies)
+		for i := 1; i < len(latencies); i++ {
+			if latencies[i]-latencies[i-1] < 2*memorySampleEvery {
+				t.Errorf("writes were released too fast for another report to stop them: %v", latencies)
+			}
 		}
 	})
 }
