@@ -19,12 +19,13 @@ import (
 // Invariants:
 //   - Throttling only delays. It refuses no command, and uses at most half of the time that a
 //     command has left.
-//   - Small commands, such as a revocation, never wait.
+//   - Small commands, such as a revocation, enter the log without waiting.
 //   - A report expires unless it is renewed, so a member that fails cannot throttle the cluster.
 //   - A member that throttling does not help stops asking for it, until it has recovered.
 const (
 	throttledBytesPerSecond = 128 << 10
 	maxUnthrottledBytes     = 4 << 10 // about 50 relationships between UUIDs
+	bytesPerDelete          = 64      // what a relationship that a filter has deleted counts as
 
 	// Commands wait in short turns, so that one of moderate size overtakes the parts of imports.
 	maxThrottleTurn = 50 * time.Millisecond
@@ -67,7 +68,7 @@ func (r *Replica) reportShortage(isLow func() bool) {
 			return
 		}
 	}
-	r.config.Logger.Warn("the node remains low on memory, and no longer throttles writes; raise --memory-limit", "after", maxShortage)
+	r.config.Logger.Warn("the node remains low on memory, and no longer throttles writes; raise --memory-limit", "after", maxShortage.String())
 	for isLow() {
 		if !r.sleep(lastingShortageSampleEvery) {
 			return
@@ -154,6 +155,14 @@ func (r *Replica) awaitThrottle(ctx context.Context, size int) error {
 	}
 	r.throttle.wait(bounded, time.Duration(size)*time.Second/throttledBytesPerSecond)
 	return ctx.Err()
+}
+
+// throttleDelete delays the result of a part of a delete by filter, and thereby the next part. The
+// command is small, so its cost is known only afterward. The last part is not delayed.
+func (r *Replica) throttleDelete(ctx context.Context, a *applied) {
+	if a.refusal == nil && a.outcome.More {
+		_ = r.awaitThrottle(ctx, a.outcome.Deleted*bytesPerDelete) // it is committed, so the caller gets its result
+	}
 }
 
 // wait takes turns for a duration in total. It ends early after the shortage, or with ctx.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
+	"github.com/pemba-authz/pemba/server/store"
 )
 
 // throttledWrites makes writes of a chosen cost. In a bubble, only waiting takes time.
@@ -123,6 +124,29 @@ func TestThrottleReleasesWritesOneByOne(t *testing.T) {
 		for i := 1; i < len(latencies); i++ {
 			if latencies[i]-latencies[i-1] < 2*memorySampleEvery {
 				t.Errorf("writes were released too fast for another report to stop them: %v", latencies)
+			}
+		}
+	})
+}
+
+func TestDeleteInPartsIsThrottled(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		g.found(3)
+		follower := g.follower()
+		lowOnMemory(t, g.leader())
+		const part = 200
+		texts := make([]string, 2*part)
+		for i := range texts {
+			texts[i] = fmt.Sprintf("document:d%d#viewer@user:anne", i)
+		}
+		propose(t, follower, Proposal{Tx: touch(t, texts...)})
+		tx := store.Transaction{Deletes: []store.FilterDelete{{Filter: store.Filter{ResourceType: "document"}, Limit: part, Partial: true}}}
+		for _, more := range []bool{true, false} {
+			began := time.Now()
+			result := propose(t, follower, Proposal{Tx: tx})
+			took := time.Since(began)
+			if result.Deleted != part || result.More != more || took >= maxThrottleTurn != more {
+				t.Errorf("deleting %d with More %v took %v", result.Deleted, result.More, took)
 			}
 		}
 	})

@@ -261,6 +261,7 @@ func (r *Replica) appendAdmitted(ctx context.Context, data []byte, class workCla
 		return nil, err
 	}
 	done(a.took)
+	r.throttleDelete(ctx, a)
 	return a, nil
 }
 

@@ -43,7 +43,7 @@ func NewReplicaCollector(status func() replica.Status, lag *ApplyLag) prometheus
 	add(g, "pemba_raft_apply_lag_seconds", "Time since the oldest unapplied log entry was committed; up to 5 s too low.", func(s replica.Status) float64 {
 		return lag.observe(&s, time.Now()).Seconds()
 	})
-	add(g, "pemba_raft_waiting_writes", "Expensive writes that the leader holds back until earlier ones are applied.", func(s replica.Status) float64 { return float64(s.WaitingWrites) })
+	add(g, "pemba_raft_waiting_writes", "Expensive writes that the leader holds back until earlier ones are applied, or because a member is low on memory.", func(s replica.Status) float64 { return float64(s.WaitingWrites) })
 	for _, field := range []struct{ key, name, help string }{
 		{"term", "pemba_raft_term", "Current Raft term."},
 		{"commit_index", "pemba_raft_commit_index", "Index of the last committed log entry."},

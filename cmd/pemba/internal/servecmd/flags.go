@@ -239,6 +239,9 @@ func (f *serveFlags) warnings() []string {
 	if f.tlsCert == "" && (!loopback(f.grpcAddr) || !loopback(f.httpAddr)) {
 		warnings = append(warnings, "without --tls-cert and --tls-key, keys and responses cross the network in plain text")
 	}
+	if limit := f.limits.Memory; limit > 0 && limit < minAdvisedMemory {
+		warnings = append(warnings, "the memory limit is below 128MiB: the node may respond very slowly or refuse requests; set --memory-limit to 256MiB or more")
+	}
 	if f.unauthenticated {
 		warnings = append(warnings, "--allow-unauthenticated: anyone who reaches --grpc-addr or --http-addr can read and change everything")
 	}

@@ -104,6 +104,10 @@ func (f *serveFlags) positive() error {
 	return errors.Join(faults...)
 }
 
+// minAdvisedMemory is about what the server and one compaction take together. Far below it, the
+// garbage collector runs continuously.
+const minAdvisedMemory = 128 << 20
+
 // memoryLimit reads --memory-limit and tells the garbage collector, unless
 // GOMEMLIMIT has told it. 0 is no limit.
 func memoryLimit(text string) (int64, error) {
