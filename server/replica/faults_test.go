@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+	"github.com/hashicorp/raft"
 
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/server/store"
@@ -18,6 +19,7 @@ import (
 
 const (
 	faultsTime    = 100 * time.Second // of the clock of the test
+	faultsKinds   = 6                 // a run lasts until at least so many kinds of fault have occurred
 	faultsClients = 6
 	faultsKeys    = 8
 )
@@ -87,13 +89,13 @@ func (f *faults) run() {
 			propose(f.t, r, Proposal{Tx: schemaOf(testSchema)})
 		}
 	}
-	ctx, cancel := context.WithTimeout(f.t.Context(), faultsTime)
+	ctx, cancel := context.WithCancel(f.t.Context())
 	defer cancel()
 	var clients sync.WaitGroup
 	for id := range faultsClients {
 		clients.Go(func() { f.client(ctx, id) })
 	}
-	for ctx.Err() == nil && !f.t.Failed() {
+	for began := time.Now(); !f.t.Failed() && (time.Since(began) < faultsTime || len(f.log) < faultsKinds); {
 		pause(ctx, time.Duration(f.random.IntN(1000))*time.Millisecond)
 		f.fault(ctx)
 	}
@@ -364,7 +366,7 @@ func (f *faults) check() {
 		}
 	}
 	f.t.Logf("%d members, %d operations, %d acknowledged writes, %d of unknown fate; %v", len(f.g.nodes), operations, len(f.acked), f.unsure, f.log)
-	if operations < 500 || len(f.acked) < 100 || len(f.log) < 6 {
+	if operations < 500 || len(f.acked) < 100 {
 		f.t.Errorf("seed %d: too little happened", f.seed)
 	}
 }
@@ -440,10 +442,20 @@ func (f *faults) fault(ctx context.Context) {
 	}
 }
 
-// whole reports whether all members run and vote.
+// whole reports whether all members run and vote, in the view of each. Counting voters would not
+// do: until an emptied member has rejoined under its new id, its old one still counts.
 func (f *faults) whole() bool {
-	r := f.pick(f.random)
-	return r.Serving() == nil && r.node.voters() == f.members && len(r.node.servers()) == f.members
+	for _, r := range f.g.nodes {
+		if r.Serving() != nil || len(r.node.servers()) != f.members {
+			return false
+		}
+		for _, other := range f.g.nodes {
+			if s, ok := r.node.server(other.id); !ok || s.Suffrage != raft.Voter {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // promote makes a member a voter again, as soon as that is possible.
