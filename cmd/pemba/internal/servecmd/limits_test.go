@@ -92,3 +92,13 @@ func TestCacheWithin(t *testing.T) {
 		}
 	}
 }
+
+func TestSmallMemoryLimitIsReported(t *testing.T) {
+	for limit, want := range map[int64]bool{0: false, 24 << 20: true, 256 << 20: false} {
+		var f serveFlags
+		f.limits.Memory = limit
+		if warnings := strings.Join(f.warnings(), "\n"); strings.Contains(warnings, "--memory-limit") != want {
+			t.Errorf("the warnings for a limit of %d bytes:\n%s", limit, warnings)
+		}
+	}
+}
