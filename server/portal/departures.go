@@ -352,11 +352,16 @@ func (v *view) unlock(a *action, id string, holder engine.Subject) error {
 	a.relation(store.Delete, diagram(id), "checked_out_by", holder)
 	var d diagramDoc
 	version, err := v.document(diagramKey(v.caller.Company, id), &d)
-	if err == nil && d.Offline {
+	if err != nil {
+		return err
+	}
+	if d.Offline {
 		d.Offline = false
 		a.document(at(version, put(diagramKey(v.caller.Company, id), d)))
+	} else if !a.contended { // a holder who keeps saving must not be able to delay their own removal
+		a.requireVersion(diagramKey(v.caller.Company, id), version) // so that it conflicts with WorkOffline
 	}
-	return err
+	return nil
 }
 
 // handOver plans that a workspace gets an owner. This replaces any other role they have

@@ -72,6 +72,7 @@ func (v *view) lock(ctx context.Context, a *action, on engine.Object, d *diagram
 		v.relyOnNoLock(a, on)
 		a.relation(store.Create, on, "checked_out_by", subject(user(v.caller.User), ""))
 	case v.caller.User:
+		a.requireRelationship(on, "checked_out_by", subject(user(holder), ""), true) // a removal may release it meanwhile
 		a.unchanged = d.Offline == offline
 	default:
 		return ruleViolation("15", "%s is checked out by %s; an owner can force a check-in", v.called(on), v.person(holder))

@@ -2,8 +2,10 @@ package portal
 
 import (
 	"errors"
+	"sync"
 	"testing"
 
+	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/errtype"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -255,4 +257,44 @@ func TestRaceAudience(t *testing.T) {
 	}
 	_, err := s.SetAudience(o.as("uli"), &portalv1.SetAudienceRequest{Id: d, IfVersion: 1})
 	refuses(t, err, Conflict, "")
+}
+
+// TestRaceOfflineAgainstRelease takes a checked-out diagram offline while a deactivation releases
+// the lock. The diagram must not remain offline without a holder, because it could not be published.
+func TestRaceOfflineAgainstRelease(t *testing.T) {
+	o := newOffice(t)
+	s := &diagramService{Portal: o.Portal}
+	w := o.workspace("uli", "acme-modeler")
+	done(t, o.give("uli", w, "eli", roleEditor, ""))
+	d := o.diagram("uli", w)
+	defer o.everyRound()()
+	release := func(v *view, a *action) error {
+		a.name = "diagram.check_in"
+		a.sentence = "released a lock"
+		a.on = diagram(d)
+		a.permission = "force_check_in"
+		return v.releasesCheckOuts(a, o.id["eli"])
+	}
+
+	done(t, o.checkOut("eli", d))
+	var overtake sync.Once
+	_, err := o.act(o.as("uli"), func(v *view, a *action) error {
+		overtake.Do(func() {
+			_, err := s.WorkOffline(o.as("eli"), &portalv1.WorkOfflineRequest{Id: d})
+			done(t, err)
+		})
+		return release(v, a)
+	})
+	done(t, err)
+
+	done(t, o.checkOut("eli", d))
+	overtake = sync.Once{}
+	_, err = s.step(o.as("eli"), d, "diagram.work_offline", "work_offline", "checked out", func(v *view, a *action, on engine.Object, doc *diagramDoc) error {
+		overtake.Do(func() {
+			_, err := o.act(o.as("uli"), release)
+			done(t, err)
+		})
+		return v.lock(t.Context(), a, on, doc, true)
+	})
+	done(t, err)
 }
