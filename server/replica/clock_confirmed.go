@@ -116,12 +116,14 @@ func (r *Replica) saveClock(f *files) {
 	}
 }
 
-// keepClockSaved saves at intervals, and when the replica is closed.
+// keepClockSaved saves at intervals, and once after the replica was stopped, even if that
+// happened before this function started or during a save.
 func (r *Replica) keepClockSaved() {
-	for !isClosed(r.stop) {
+	for stopped := false; !stopped; {
 		select {
 		case <-time.After(clockSaveEvery):
 		case <-r.stop:
+			stopped = true
 		}
 		if r.failure.Load() == nil && r.disk.fault() == nil {
 			r.saveClock(r.node.files)

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"encoding/json"
 	"errors"
 	"strings"
 	"testing"
@@ -74,6 +75,28 @@ func TestLongDowntime(t *testing.T) {
 			t.Errorf("the floor is %d, but revision %d is older than the retention", floor, wrote.Revision)
 		}
 	})
+}
+
+// A short-lived process can stop before the task that saves the clock has started.
+func TestClockIsSavedAfterStop(t *testing.T) {
+	c := newClock()
+	r := open(t, Config{Dir: t.TempDir(), Now: c.now, MaxClockSkew: -1, unsynced: true})
+	r.cancel()
+	r.running.Wait()
+	c.pass(week)
+	r.keepClockSaved()
+
+	data, err := r.node.files.stable.Get([]byte(clockKey))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var saved savedClock
+	if err := json.Unmarshal(data, &saved); err != nil {
+		t.Fatal(err)
+	}
+	if !saved.Confirmed.Equal(c.now()) {
+		t.Errorf("the saved time is %v, want %v", saved.Confirmed, c.now())
+	}
 }
 
 func TestRestoreWithClockAhead(t *testing.T) {
