@@ -355,11 +355,11 @@ func (v *view) unlock(a *action, id string, holder engine.Subject) error {
 	if err != nil {
 		return err
 	}
-	if d.Offline {
+	// The flag has no effect without a holder, except in releases before 0.5.0. Under contention
+	// it stays, so that a holder who keeps saving cannot delay their own removal.
+	if d.Offline && !a.contended {
 		d.Offline = false
 		a.document(at(version, put(diagramKey(v.caller.Company, id), d)))
-	} else if !a.contended { // a holder who keeps saving must not be able to delay their own removal
-		a.requireVersion(diagramKey(v.caller.Company, id), version) // so that it conflicts with WorkOffline
 	}
 	return nil
 }

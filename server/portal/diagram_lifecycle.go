@@ -146,7 +146,15 @@ func (s *diagramService) Publish(ctx context.Context, r *portalv1.PublishRequest
 			return err
 		}
 		if d.Offline {
-			return ruleViolation("15", "%s is being worked on offline; check it in first", v.called(on))
+			holder, err := v.single(on, "checked_out_by", "user")
+			if err != nil {
+				return err
+			}
+			if holder != "" {
+				return ruleViolation("15", "%s is being worked on offline; check it in first", v.called(on))
+			}
+			v.relyOnNoLock(a, on)
+			d.Offline = false
 		}
 		return v.turn(a, on, true)
 	})

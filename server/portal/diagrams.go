@@ -197,7 +197,7 @@ func (v *view) diagramMessage(ctx context.Context, row *diagramRow, modeler *cli
 	on := diagram(row.id)
 	d := &row.doc
 	out := &portalv1.Diagram{
-		Id: row.id, WorkspaceId: d.Workspace, Name: d.Name, Published: row.published, Version: uint64(row.version), Offline: d.Offline,
+		Id: row.id, WorkspaceId: d.Workspace, Name: d.Name, Published: row.published, Version: uint64(row.version),
 		CreatedAt: timestamppb.New(d.Created), ChangedAt: timestamppb.New(d.Changed),
 	}
 	var err error
@@ -209,6 +209,7 @@ func (v *view) diagramMessage(ctx context.Context, row *diagramRow, modeler *cli
 		return nil, err
 	}
 	if holder != "" {
+		out.Offline = d.Offline
 		out.CheckedOutAt = timestamppb.New(d.CheckedOut)
 		if out.CheckedOutBy, err = v.someone(holder); err != nil {
 			return nil, err

@@ -113,7 +113,7 @@ type diagramDoc struct {
 	Changed    time.Time `json:"changed"`
 	ChangedBy  string    `json:"changed_by"`
 	CheckedOut time.Time `json:"checked_out,omitzero"`
-	Offline    bool      `json:"offline,omitempty"`
+	Offline    bool      `json:"offline,omitempty"` // applies only while the diagram is checked out
 }
 
 type groupDoc struct {

@@ -58,8 +58,6 @@ func (w *world) diagram(doc store.Document, of, id string) {
 	switch {
 	case len(holders) > 1:
 		w.fault("%s is checked out by %v", on, holders)
-	case d.Offline && len(holders) == 0:
-		w.fault("%s is worked on offline by nobody", on)
 	case d.Offline && published:
 		w.fault("%s is published, and worked on offline", on)
 	}

@@ -259,42 +259,88 @@ func TestRaceAudience(t *testing.T) {
 	refuses(t, err, Conflict, "")
 }
 
-// TestRaceOfflineAgainstRelease takes a checked-out diagram offline while a deactivation releases
-// the lock. The diagram must not remain offline without a holder, because it could not be published.
-func TestRaceOfflineAgainstRelease(t *testing.T) {
+// offlineRace is a diagram that eli may edit, and a plan that releases eli's locks as a
+// deactivation does.
+type offlineRace struct {
+	*office
+	diagrams *diagramService
+	id       string
+}
+
+func newOfflineRace(t *testing.T) *offlineRace {
 	o := newOffice(t)
-	s := &diagramService{Portal: o.Portal}
 	w := o.workspace("uli", "acme-modeler")
 	done(t, o.give("uli", w, "eli", roleEditor, ""))
-	d := o.diagram("uli", w)
-	defer o.everyRound()()
-	release := func(v *view, a *action) error {
-		a.name = "diagram.check_in"
-		a.sentence = "released a lock"
-		a.on = diagram(d)
-		a.permission = "force_check_in"
-		return v.releasesCheckOuts(a, o.id["eli"])
-	}
+	r := &offlineRace{office: o, diagrams: &diagramService{Portal: o.Portal}, id: o.diagram("uli", w)}
+	done(t, o.checkOut("eli", r.id))
+	return r
+}
 
-	done(t, o.checkOut("eli", d))
+func (r *offlineRace) release(v *view, a *action) error {
+	a.name = "diagram.check_in"
+	a.sentence = "released a lock"
+	a.on = diagram(r.id)
+	a.permission = "force_check_in"
+	return v.releasesCheckOuts(a, r.office.id["eli"])
+}
+
+func (r *offlineRace) workOffline(t *testing.T) {
+	t.Helper()
+	_, err := r.diagrams.WorkOffline(r.as("eli"), &portalv1.WorkOfflineRequest{Id: r.id})
+	done(t, err)
+}
+
+func (r *offlineRace) expect(t *testing.T, held, offline bool) {
+	t.Helper()
+	got, err := r.diagrams.GetDiagram(r.as("uli"), &portalv1.GetDiagramRequest{Id: r.id})
+	done(t, err)
+	if d := got.Diagram; (d.CheckedOutBy != nil) != held || d.Offline != offline {
+		t.Fatalf("checked out by %v, offline %v; want a holder: %v, offline %v", d.CheckedOutBy, d.Offline, held, offline)
+	}
+}
+
+// TestRaceOfflineAgainstRelease takes a checked-out diagram offline just before a deactivation
+// releases the lock. Without a holder it is not offline, and can be published.
+func TestRaceOfflineAgainstRelease(t *testing.T) {
+	r := newOfflineRace(t)
+	defer r.everyRound()()
 	var overtake sync.Once
-	_, err := o.act(o.as("uli"), func(v *view, a *action) error {
-		overtake.Do(func() {
-			_, err := s.WorkOffline(o.as("eli"), &portalv1.WorkOfflineRequest{Id: d})
-			done(t, err)
-		})
-		return release(v, a)
+	_, err := r.act(r.as("uli"), func(v *view, a *action) error {
+		overtake.Do(func() { r.workOffline(t) })
+		return r.release(v, a)
 	})
 	done(t, err)
+	r.expect(t, false, false)
+	_, err = r.diagrams.Publish(r.as("uli"), &portalv1.PublishRequest{Id: r.id})
+	done(t, err)
+}
 
-	done(t, o.checkOut("eli", d))
-	overtake = sync.Once{}
-	_, err = s.step(o.as("eli"), d, "diagram.work_offline", "work_offline", "checked out", func(v *view, a *action, on engine.Object, doc *diagramDoc) error {
+// TestRaceReleaseAgainstOffline is the opposite order: a call that succeeds leaves a lock.
+func TestRaceReleaseAgainstOffline(t *testing.T) {
+	r := newOfflineRace(t)
+	defer r.everyRound()()
+	var overtake sync.Once
+	_, err := r.diagrams.step(r.as("eli"), r.id, "diagram.work_offline", "work_offline", "checked out", func(v *view, a *action, on engine.Object, doc *diagramDoc) error {
 		overtake.Do(func() {
-			_, err := o.act(o.as("uli"), release)
+			_, err := r.act(r.as("uli"), r.release)
 			done(t, err)
 		})
 		return v.lock(t.Context(), a, on, doc, true)
 	})
 	done(t, err)
+	r.expect(t, true, true)
+}
+
+// TestOfflineHolderCannotDelayRelease changes an offline diagram before every attempt to release it.
+func TestOfflineHolderCannotDelayRelease(t *testing.T) {
+	r := newOfflineRace(t)
+	defer r.everyRound()()
+	r.workOffline(t)
+	_, err := r.act(r.as("uli"), func(v *view, a *action) error {
+		done(t, r.checkOut("eli", r.id))
+		r.workOffline(t)
+		return r.release(v, a)
+	})
+	done(t, err)
+	r.expect(t, false, false)
 }
