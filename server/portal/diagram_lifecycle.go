@@ -153,8 +153,7 @@ func (s *diagramService) Publish(ctx context.Context, r *portalv1.PublishRequest
 			if holder != "" {
 				return ruleViolation("15", "%s is being worked on offline; check it in first", v.called(on))
 			}
-			v.relyOnNoLock(a, on)
-			d.Offline = false
+			d.Offline = false // a concurrent check-out changes the document too, so the two conflict
 		}
 		return v.turn(a, on, true)
 	})
