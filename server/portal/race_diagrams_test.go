@@ -344,3 +344,31 @@ func TestOfflineHolderCannotDelayRelease(t *testing.T) {
 	done(t, err)
 	r.expect(t, false, false)
 }
+
+// Releases before 0.5.0 read the stored flag even without a holder, so a rollback needs it cleared.
+func TestReleaseClearsOfflineFlag(t *testing.T) {
+	for name, release := range map[string]func(r *offlineRace) (*portalv1.Written, error){
+		"removal": func(r *offlineRace) (*portalv1.Written, error) {
+			return r.act(r.as("uli"), r.release)
+		},
+		"check-in": func(r *offlineRace) (*portalv1.Written, error) {
+			return r.diagrams.CheckIn(r.as("eli"), &portalv1.CheckInRequest{Id: r.id})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newOfflineRace(t)
+			r.workOffline(t)
+			_, err := release(r)
+			done(t, err)
+
+			v, err := r.read(r.as("uli"))
+			done(t, err)
+			defer v.close()
+			_, stored, _, err := v.findDiagram(r.id)
+			done(t, err)
+			if stored.Offline {
+				t.Error("the stored diagram is still offline")
+			}
+		})
+	}
+}
