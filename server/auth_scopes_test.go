@@ -50,16 +50,15 @@ const refusedWithScope = `/pemba.portal.v1. .BackupService/ .ClusterService/ .No
 	/ImportTransaction /CreateStore /ImportStore /ImportModel /ImportChanges /EndSuspension`
 
 func TestEveryRPCHasAPolicy(t *testing.T) {
-	var p *portal.Portal
 	s := servertest.StartScopeServer(t, func(c *server.Config) {
-		var err error
-		if p, err = portal.Open(portal.Config{Replica: c.Replica, Logger: c.Logger, Now: c.Now, Resolver: servertest.NoRecords{}}); err != nil {
+		p, err := portal.Open(portal.Config{Replica: c.Replica, Logger: c.Logger, Now: c.Now, Resolver: servertest.NoRecords{}})
+		if err != nil {
 			t.Fatal(err)
 		}
 		c.Portal = p
 	}, "one types=one/*,user")
-	t.Cleanup(p.Close)
-	g, rows := grpc.NewServer(), servertest.Policies()
+	rows := servertest.Policies()
+	g := grpc.NewServer()
 	defer g.Stop()
 	s.Server.Register(g)
 	for service, info := range g.GetServiceInfo() {

@@ -50,7 +50,6 @@ func TestEveryRPCRefusesOtherSelectors(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(p.Close)
 		c.Portal = p
 	})
 	before := s.Replica.Head()

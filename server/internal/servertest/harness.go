@@ -59,7 +59,8 @@ func Start(t testing.TB, change func(*server.Config), options ...grpc.ServerOpti
 // SmallStore opens faster than the default.
 var SmallStore = store.Config{CacheBytes: 16 << 20}
 
-// Serve starts the server for a replica, which it closes at the end.
+// Serve starts the server for a replica. At the end it closes the server, the portal if change
+// set one, and the replica, in that order.
 func (h *Harness) Serve(r *replica.Replica, change func(*server.Config), options ...grpc.ServerOption) {
 	t := h.TB
 	t.Helper()
@@ -88,6 +89,9 @@ func (h *Harness) Serve(r *replica.Replica, change func(*server.Config), options
 		g.Stop()
 		serving.Wait()
 		s.Close()
+		if config.Portal != nil { // its background work fails on a closed replica
+			config.Portal.Close()
+		}
 		if err := r.Close(); err != nil {
 			t.Error(err)
 		}

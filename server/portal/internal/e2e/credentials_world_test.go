@@ -54,7 +54,7 @@ func startCredentialCluster(t *testing.T) *credentialCluster {
 	})
 	c.leader, c.follower = members[0], members[1]
 	for i, h := range members {
-		t.Cleanup(portals[i].Close)
+		t.Cleanup(portals[i].Close) // before any member stops: writing the last audit records needs a quorum
 		side, err := h.Server.NewHTTP(server.HTTPConfig{})
 		if err != nil {
 			t.Fatal(err)

@@ -27,7 +27,6 @@ func startPortal(t *testing.T) *servertest.Harness {
 		}
 		c.Portal, c.Reserved = p, &server.Reserved{Schema: portal.Schema, Documents: []string{portal.DocumentPrefix}}
 	})
-	t.Cleanup(p.Close)
 	if err := p.Install(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -338,21 +338,19 @@ func TestReviewReserved(t *testing.T) {
 // cannot be installed.
 func TestNothingReservedInConflict(t *testing.T) {
 	const own = "definition user {}\ndefinition group { relation member: user }"
-	var p *portal.Portal
 	conflicts := make(chan error, 1)
 	h := servertest.Start(t, func(c *server.Config) {
 		_, err := server.BootstrapSchema(t.Context(), server.Config{Replica: c.Replica}, own)
 		if err != nil {
 			t.Fatal(err)
 		}
-		p, err = portal.Open(portal.Config{Replica: c.Replica, Now: c.Now, Conflict: func(err error) { conflicts <- err }})
+		p, err := portal.Open(portal.Config{Replica: c.Replica, Now: c.Now, Conflict: func(err error) { conflicts <- err }})
 		if err != nil {
 			t.Fatal(err)
 		}
 		c.Portal = p
 		c.Reserved = &server.Reserved{Schema: portal.Schema}
 	})
-	t.Cleanup(p.Close)
 	if err := <-conflicts; !strings.Contains(err.Error(), `definition "group"`) {
 		t.Error(err)
 	}
