@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"google.golang.org/genproto/googleapis/api/annotations"
@@ -14,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/server"
 	"github.com/pemba-authz/pemba/server/internal/servertest"
 	"github.com/pemba-authz/pemba/server/portal"
@@ -45,13 +47,19 @@ func httpRoute(m protoreflect.MethodDescriptor) (verb, path string, hasBody bool
 }
 
 func TestEveryRPCRefusesOtherSelectors(t *testing.T) {
+	var started atomic.Bool
 	s := servertest.StartScopeServer(t, func(c *server.Config) {
-		p, err := portal.Open(portal.Config{Replica: c.Replica, Logger: c.Logger, Now: c.Now, Resolver: servertest.NoRecords{}})
+		p, err := portal.Open(portal.Config{
+			Replica: c.Replica, Logger: c.Logger, Now: c.Now, Resolver: servertest.NoRecords{},
+			FirstRun: func(string) { started.Store(true) },
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		c.Portal = p
 	})
+	// The portal writes its schema and then its one-time code in the background.
+	testenv.Eventually(t, "the portal has finished its initial writes", started.Load)
 	before := s.Replica.Head()
 	routes := 0
 	for path, m := range s.Methods {
