@@ -1,29 +1,69 @@
 package effect
 
-// Contextual returns the kinds that checks may be supplying as contextual relationships: the
-// direct subjects of each type that has no relationships before or after a change. Groups from a
-// sign-in token are such a type. A change must be ordered as if these kinds were stored, or it
-// could write a grant to one of those groups before the ban of another.
-func (m Model) Contextual(change []Class) (kinds []Kind) {
-	if m.Stored == nil {
-		return nil
-	}
-	populated := map[string]bool{}
-	for k := range m.Stored {
-		populated[k.Type] = true
-	}
-	for _, c := range change {
-		populated[c.Type] = true
-	}
+import (
+	"slices"
+
+	"github.com/pemba-authz/pemba/schema"
+)
+
+// Contextual returns the kinds that checks may supply as contextual relationships, such as the groups
+// and the tenant in a sign-in token: all that are not links. A change must be ordered as if they were
+// stored, or it could write a grant to one of those groups before the ban of another. Stored data
+// says nothing about what requests supply, so the result depends only on the schemas.
+func (m Model) Contextual() (kinds []Kind) {
 	links := m.Links()
 	for _, s := range m.Schemas {
 		for _, r := range s.Relations() {
 			for _, a := range r.Allowed {
-				if k := AllowedKind(r, a); !populated[k.Type] && links.Bit(k) == 0 {
+				if k := AllowedKind(r, a); links.Bit(k) == 0 {
 					kinds = append(kinds, k)
 				}
 			}
 		}
 	}
 	return kinds
+}
+
+// WithoutHierarchyRoles removes from kinds the direct roles on hierarchies whose links the phases
+// cannot order, such as the readers of folders that inherit both readers and bans. Such links are
+// free only while no object grants anything, which is never certain if requests may supply a role.
+// Memberships always remain.
+func (m Model) WithoutHierarchyRoles(kinds []Kind, phases []Phase) []Kind {
+	links := m.Links()
+	hierarchies := map[string]bool{}
+	for _, p := range phases {
+		for _, c := range p.Classes {
+			if !p.Free && c.SubjectRelation == "" && links.Bit(c.Kind) != 0 {
+				hierarchies[c.Type] = true
+			}
+		}
+	}
+	memberships := m.memberships()
+	return slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool { return hierarchies[k.Type] && memberships[k] == 0 })
+}
+
+// memberships returns the kinds that make up a userset, as in group#member, or a relation that an
+// arrow names, as in tenant->member.
+func (m Model) memberships() map[Kind]use {
+	var sets []*schema.Relation
+	addTargets := func(x schema.Expr) {
+		arrow, ok := x.(*schema.ArrowExpr)
+		if !ok {
+			return
+		}
+		for _, target := range arrow.Targets {
+			if target != nil && !target.IsPermission() {
+				sets = append(sets, target)
+			}
+		}
+	}
+	for _, s := range m.Schemas {
+		for _, r := range s.Relations() {
+			eachLeaf(r.Expr, addTargets)
+			for _, a := range r.Allowed {
+				sets = append(sets, a.Relation)
+			}
+		}
+	}
+	return Model{}.analyze(sets...).kinds
 }

@@ -63,7 +63,7 @@ func (p *importer) readPhases(sn *Snapshot, model effect.Model, input iter.Seq2[
 	for _, class := range byKind {
 		classes = append(classes, *class)
 	}
-	for _, k := range model.Contextual(classes) {
+	for _, k := range model.Contextual() {
 		model.Stored[k] = true
 	}
 	for _, phase := range model.Order(classes) {

@@ -96,7 +96,8 @@ type Plan struct {
 	sorted  map[int]*sorter // for phases that are split by subject or resource
 	units   *unitOrder      // replaces phases unless it is nil
 
-	contextual []effect.Kind // count as stored for every object of their type
+	stored     map[effect.Kind]bool // Stored without the contextual kinds
+	contextual []effect.Kind        // count as stored for every object of their type
 
 	next             func() ([]store.Update, error, bool)
 	stop             func()
@@ -134,6 +135,7 @@ func KindsWithTraits(schemas ...*schema.Schema) map[effect.Kind]bool {
 // last counts, unless they are creates.
 func NewPlan(ctx context.Context, input *Spool, c Config) (*Plan, error) {
 	p := newPlan(c, input.Scratch)
+	p.stored = c.Stored
 	// Only updates that can contradict an earlier one pay for sorting.
 	variable := KindsWithTraits(c.Schemas...)
 	byKey := p.newSorter(record.key)
@@ -161,16 +163,7 @@ func NewPlan(ctx context.Context, input *Spool, c Config) (*Plan, error) {
 		return nil, err
 	}
 	p.Remaining = p.updates.Len()
-	p.assumeContextual()
 	return p, nil
-}
-
-func (p *Plan) assumeContextual() {
-	p.contextual = p.Contextual(p.classes)
-	p.Stored = maps.Clone(p.Stored)
-	for _, k := range p.contextual {
-		p.Stored[k] = true
-	}
 }
 
 func (p *Plan) newSorter(key func(record) []byte) *sorter {
@@ -221,6 +214,29 @@ func (p *Plan) classify(u *store.Update) (c effect.Class, err error) {
 // Order divides the change. After an *IndivisibleError, it may be called again with more
 // permissions in Suspended.
 func (p *Plan) Order(ctx context.Context) error {
+	if p.stored == nil { // all kinds count as stored
+		return p.orderAssuming(ctx, nil)
+	}
+	all := p.Contextual()
+	err := p.orderAssuming(ctx, all)
+	if !isIndivisible(err) {
+		return err
+	}
+	// The guarantee covers memberships. Other contextual relationships are no reason to refuse a change.
+	required := p.WithoutHierarchyRoles(all, p.phases)
+	if len(required) == len(all) {
+		return err
+	}
+	return p.orderAssuming(ctx, required)
+}
+
+// orderAssuming finds an order that is also safe for checks that supply the contextual kinds.
+func (p *Plan) orderAssuming(ctx context.Context, contextual []effect.Kind) error {
+	p.contextual = contextual
+	p.Stored = maps.Clone(p.stored)
+	for _, k := range contextual {
+		p.Stored[k] = true
+	}
 	p.closeUnits()
 	err := p.orderByKind(p.preferredAtomic())
 	if byKind, ok := errors.AsType[*IndivisibleError](err); ok {

@@ -99,10 +99,11 @@ type guarantee struct {
 	schema        *schema.Schema
 	before, after []enginetest.Outcome
 	constrained   bool
+	contextual    []engine.Relationship // supplied by every check
 }
 
-func newGuarantee(t *testing.T, w enginetest.World, s *schema.Schema, start, end state) *guarantee {
-	g := &guarantee{t: t, world: w, schema: s}
+func newGuarantee(t *testing.T, w enginetest.World, s *schema.Schema, start, end state, contextual ...engine.Relationship) *guarantee {
+	g := &guarantee{t: t, world: w, schema: s, contextual: contextual}
 	g.before = g.answers(start)
 	g.after = g.answers(end)
 	g.constrained = g.isValid(start) && g.isValid(end)
@@ -110,6 +111,10 @@ func newGuarantee(t *testing.T, w enginetest.World, s *schema.Schema, start, end
 }
 
 func (g *guarantee) answers(at state) (all []enginetest.Outcome) {
+	at = maps.Clone(at)
+	for _, r := range g.contextual { // they have no traits, so they hold whatever is stored
+		at[r] = r
+	}
 	g.world.Relationships = at.list()
 	reference, err := g.world.Reference()
 	must(g.t, err)
@@ -138,8 +143,20 @@ func (g *guarantee) violation(at state) error {
 	return nil
 }
 
-// verify checks every intermediate state. In odd worlds, the order of objects is used wherever that of
-// kinds needs a larger part.
+// drawContextual returns relationships of a world that checks supply, whether they are stored or not.
+func drawContextual(w enginetest.World, s *schema.Schema) (contextual []engine.Relationship) {
+	random := rand.New(rand.NewPCG(w.Seed, 4))
+	links := effect.Model{Schemas: []*schema.Schema{s}}.Links()
+	for _, r := range w.Relationships {
+		if r.Trait == nil && links.Bit(effect.KindOf(&r)) == 0 && random.IntN(3) == 0 {
+			contextual = append(contextual, r)
+		}
+	}
+	return contextual
+}
+
+// verify checks every intermediate state, with and without contextual relationships. In odd worlds,
+// the order of objects is used wherever that of kinds needs a larger part.
 func verify(t *testing.T, w enginetest.World, start state, updates []store.Update) {
 	t.Helper()
 	s := compile(t, w.Schema)
@@ -147,11 +164,12 @@ func verify(t *testing.T, w enginetest.World, start state, updates []store.Updat
 	must(t, err)
 	end := start.apply(updates)
 	g := newGuarantee(t, w, s, start, end)
+	supplied := newGuarantee(t, w, s, start, end, drawContextual(w, s)...)
 	at := start
 	for n, part := range parts {
 		at = at.apply(part)
-		if err := g.violation(at); err != nil {
-			t.Fatalf("world %d: %v\n%s\nstart: %v\nparts: %v", w.Seed, err, w.Schema, start.list(), parts[:n+1])
+		if err := errors.Join(g.violation(at), supplied.violation(at)); err != nil {
+			t.Fatalf("world %d: %v\n%s\nstart: %v\ncontextual: %v\nparts: %v", w.Seed, err, w.Schema, start.list(), supplied.contextual, parts[:n+1])
 		}
 	}
 	if got, want := fmt.Sprint(at.list()), fmt.Sprint(end.list()); got != want {
@@ -237,7 +255,7 @@ func TestDenseWorlds(t *testing.T) {
 	for seed := range testenv.Size[uint64](1000, 12_000) {
 		start, updates := randomChange(rand.New(rand.NewPCG(seed, 1)), all)
 		text := fmt.Sprintf(documents, "permission view = "+rules[seed%uint64(len(rules))])
-		verify(t, enginetest.World{Seed: seed, Schema: text, Now: time.Unix(2e9, 0), Questions: questions}, start, updates)
+		verify(t, enginetest.World{Seed: seed, Schema: text, Now: time.Unix(2e9, 0), Questions: questions, Relationships: all}, start, updates)
 	}
 }
 
@@ -291,5 +309,28 @@ definition doc {
 	must(t, err)
 	if len(parts) != 2 || parts[0][0].Relationship.Relation != "banned" {
 		t.Errorf("the parts are %v, want the ban first", parts)
+	}
+}
+
+// The folders form cycles, so no order is safe for contextual readers. Memberships must still be.
+func TestHierarchyKeepsContextualMemberships(t *testing.T) {
+	for _, members := range []string{"folder#member\npermission read = reader - banned", "folder\npermission read = reader->member - banned->member"} {
+		subject, _, _ := strings.Cut(members, "\n")
+		text := strings.Replace(folders, "relation child:", "relation member: user\nrelation child:", 1) +
+			"\ndefinition doc {\nrelation reader: " + subject + "\nrelation banned: " + members + "\n}"
+		suffix := strings.TrimPrefix(subject, "folder")
+		updates := parse(t, "doc:a#reader@folder:f1"+suffix+" doc:a#banned@folder:f2"+suffix+" folder:f0#reader@user:ana folder:f1#banned@user:ana "+
+			repeated("folder:fN#parent@folder:fP folder:fP#child@folder:fN"))
+		token := state{}.apply(parse(t, "folder:f1#member@user:bo folder:f2#member@user:bo")).list()
+		s := compile(t, text)
+		parts, err := split(t, s, state{}, updates, Config{MaxAtomic: 4})
+		must(t, err)
+		question := enginetest.Question{Resource: updates[0].Relationship.Resource, Relation: "read", Subject: token[0].Subject}
+		at := state{}
+		g := newGuarantee(t, enginetest.World{Schema: text, Questions: []enginetest.Question{question}}, s, at, at.apply(updates), token...)
+		for _, part := range parts {
+			at = at.apply(part)
+			must(t, g.violation(at))
+		}
 	}
 }
