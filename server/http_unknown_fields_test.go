@@ -21,6 +21,10 @@ func TestMistakenRequests(t *testing.T) {
 		return fmt.Sprintf(`{"updates":[{"operation":"OPERATION_DELETE","relationship":{"resource":{"objectType":"document","objectId":"b"},`+
 			`"relation":"viewer","subject":{"object":{"objectType":%q,"objectId":%q}%s}}}]}`, subjectType, id, more)
 	}
+	contextual := func(more string) string {
+		const ends = `"resource":{"objectType":"document","objectId":"b"},"subject":{"object":{"objectType":"user","objectId":"ana"}}`
+		return `{` + ends + `,"permission":"viewer","contextualRelationships":[{` + ends + `,"relation":"viewer",` + more + `}]}`
+	}
 	for _, c := range []struct{ route, body, refusal string }{
 		{remove, filter(`"resourceId":"b"`), `"relationshipFilter.resourceId": did you mean "optionalResourceId"`},
 		{remove, filter(`"resource_ids":["b"]`), `mean "optionalResourceId"`},
@@ -38,6 +42,11 @@ func TestMistakenRequests(t *testing.T) {
 		{"POST /v1/relationships/read", filter(`"resourceId":"b"`), ""},
 		{"POST /v1/permissions/check", `{"contextualRelationships":[{}]}`, "only the requests of /pemba/v1/contextual/"},
 		{"POST /pemba/v1/contextual/check", `{"contextualTuples":[{}]}`, `mean "contextualRelationships"`},
+		{"POST /pemba/v1/contextual/check", contextual(`"expiresAt":"2001-01-01T00:00:00Z"`), `"contextualRelationships[0].expiresAt": did you mean "optionalExpiresAt"`},
+		{"POST /pemba/v1/contextual/check", contextual(`"caveat":{"caveatName":"open"}`), `mean "optionalCaveat"`},
+		{"POST /pemba/v1/contextual/check", contextual(`"optionalCaveat":{"caveatName":"open","contexts":{}}`), `mean "context"`},
+		{"POST /pemba/v1/contextual/check", contextual(`"note":"mine"`), ""},
+		{"POST /stores/01ARZ3NDEKTSV4RRFFQ69G5FAV/check", `{"contextual_tuples":{"tuple_keys":[{"conditions":{}}]}}`, `mean "condition"`},
 
 		{write, deletion("team", "hr", ""), "INVALID_SUBJECT_TYPE"},
 		{transact, deletion("user", "*", ""), "INVALID_SUBJECT_TYPE"},

@@ -118,13 +118,14 @@ func (j *requestJSON) message(from *json.Decoder, m proto.Message) error {
 	if err := json.Unmarshal(text, &value); err != nil {
 		return err
 	}
-	return jsonNames{j, d.FullName()}.message(d, value, "")
+	return jsonNames{json: j, request: d.FullName()}.message(d, value, "")
 }
 
 // jsonNames looks for unknown names in the JSON of a request.
 type jsonNames struct {
-	json    *requestJSON
-	request protoreflect.FullName
+	json       *requestJSON
+	request    protoreflect.FullName
+	contextual bool // the names are within contextual relationships
 }
 
 // message checks the JSON of a message. at is the path to the message, ending in a dot.
@@ -151,11 +152,17 @@ func (n jsonNames) unknownField(m protoreflect.MessageDescriptor, at, name strin
 	if err := cmp.Or(refuseStoreField(m, at, name, value), refuseContextualField(m, at, name, value)); err != nil {
 		return err
 	}
+	if n.contextual {
+		if meant := nearestField(m, name); meant != "" {
+			return fmt.Errorf("unknown field %q: did you mean %q?", at+name, meant)
+		}
+	}
 	return n.json.unknown.found(n.request, m, at, name)
 }
 
 // field checks the JSON of one field.
 func (n jsonNames) field(f protoreflect.FieldDescriptor, value any, at string) error {
+	n.contextual = n.contextual || slices.Contains(contextualFields(), f.Name())
 	switch value := value.(type) {
 	case []any:
 		for i, each := range value {

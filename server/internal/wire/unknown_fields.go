@@ -22,6 +22,7 @@ import (
 // UnknownFields decides about fields of HTTP requests that their message does not have.
 // They are ignored, so that clients of later versions work. But a write refuses a near miss
 // of a known field: without its filter, guard or expiration, it would do more than was meant.
+// So does a contextual relationship, which would otherwise hold unconditionally.
 // No request ignores a field that names a store (see NamesStore) or has contextual relationships.
 type UnknownFields struct {
 	log     *slog.Logger
@@ -56,6 +57,11 @@ func (u *UnknownFields) found(request protoreflect.FullName, m protoreflect.Mess
 	return nil
 }
 
+// contextualFields returns the names of the fields that have contextual relationships.
+func contextualFields() []protoreflect.Name {
+	return []protoreflect.Name{"contextual_relationships", "contextual_tuples"}
+}
+
 // refuseContextualField returns the error for an unknown field of m that has contextual
 // relationships, or nil. The answer without them could miss a ban.
 func refuseContextualField(m protoreflect.MessageDescriptor, at, name string, value any) error {
@@ -65,7 +71,7 @@ func refuseContextualField(m protoreflect.MessageDescriptor, at, name string, va
 	if list, isList := value.([]any); value == nil || isList && len(list) == 0 {
 		return nil
 	}
-	for _, known := range []protoreflect.Name{"contextual_relationships", "contextual_tuples"} {
+	for _, known := range contextualFields() {
 		if f := m.Fields().ByName(known); f != nil {
 			return fmt.Errorf("unknown field %q: did you mean %q?", at+name, f.JSONName())
 		}
