@@ -200,8 +200,11 @@ const local = "local"
 func (s *Server) portalCaller(ctx context.Context, method string) (*portal.Caller, error) {
 	authorization := wire.Header(ctx, "authorization")
 	token := bearer(authorization)
+	// Browsers share cookies between the ports of a host, so a server on which nobody can sign in
+	// may receive the session of another.
+	hasSessions := s.config.Auth != nil || s.config.Portal != nil
 	switch {
-	case session.IsToken(token):
+	case hasSessions && session.IsToken(token):
 		return s.signedIn(ctx, token)
 	case s.provider != nil && s.provider.Issued(token):
 		return s.serviceCaller(ctx, method, token)
