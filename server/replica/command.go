@@ -17,7 +17,7 @@ import (
 // no command is proposed that is newer than the version of the cluster.
 const (
 	minFormat = 1
-	maxFormat = 8
+	maxFormat = 9
 )
 
 // What each format added.
@@ -36,6 +36,7 @@ const (
 	formatRetries     = 8 // no write is refused for the number of retry keys
 	formatVoteJournal = 8 // no earlier release opens the directory, so votes may be in raftlog's journal
 	formatSecret      = 8 // the cluster has a secret
+	formatAging       = 9 // replicated state does not grow with the age of the cluster
 )
 
 // maxCommand is the largest encoded command, in bytes.

@@ -214,9 +214,9 @@ func TestUnknownCommands(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for at, want := range []string{"format 9", "kind 9"} {
+	for at, want := range []string{"format 99", "kind 99"} {
 		other := bytes.Clone(data)
-		other[at] = 9
+		other[at] = 99
 		if _, err := decodeCommand(other); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error about %s", err, want)
 		}

@@ -38,6 +38,8 @@ func newState() *state {
 // format returns the oldest format that can express the state.
 func (s *state) format() byte {
 	switch {
+	case s.version >= formatAging: // an older program would keep state that the others free
+		return formatAging
 	case s.version >= formatRetries: // an older program would refuse writes that the others apply
 		return formatRetries
 	case s.version >= formatExtended: // an older program would apply other rules
