@@ -208,7 +208,8 @@ func TestProblems(t *testing.T) {
 		{"syntax.zed", "definition user {}\ndefinition {", []string{"1:11–1:12 1 "}},
 		{"wide.zed", "definition user {}\n/* 😀 */ definition doc { relation one: usr }", []string{"1:40–1:43 1 "}},
 		{"name.yaml", strings.Replace(yaml, "= viewer", "= viwer", 1), []string{"5:22–5:27 1 "}},
-		{"fails.yaml", strings.Replace(yaml, "assertFalse", "assertTrue2", 1), []string{"13:2–13:13 2 "}},
+		{"fails.yaml", strings.Replace(yaml, "assertFalse", "assertTrue2", 1), []string{"13:2–13:13 1 unknown key"}},
+		{"note.yaml", "note: draft\n" + yaml, []string{"0:0–0:4 2 "}},
 		{"claim.yaml", strings.Replace(yaml, "user:eve", "user:bo", 1), []string{"14:6–14:32 1 expected deny, got allow"}},
 		{"broken.yaml", "schema: [", []string{"0:0–0:6 1 not YAML"}},
 	} {

@@ -32,7 +32,7 @@ const (
 func (s *Suite) ReadParts(p Parts) {
 	s.Compile(PartSchema, p.Schema, func(line, column int) Place { return Place{PartSchema, line, column} })
 	number := 0
-	for line := range strings.Lines(strings.TrimPrefix(p.Relationships, textfile.Mark)) {
+	for line := range strings.Lines(normalizeNewlines(strings.TrimPrefix(p.Relationships, textfile.Mark))) {
 		number++
 		if line = strings.TrimSpace(line); NoRelationship(line) {
 			continue
@@ -80,23 +80,26 @@ func blank(text string) bool {
 }
 
 // Split splits a validation file into its parts. It does not check the content of
-// the parts. The problems say why the file is not a validation file.
+// the parts. The problems say why the file is not a validation file, or what the
+// parts would lose.
 func Split(file string, data []byte) (Parts, []Problem) {
 	s := &Suite{File: file}
 	v, ok := s.OpenValidation(data)
 	if !ok {
 		return Parts{}, s.Errors
 	}
+	v.refuseUnread(map[string]*yaml.Node{"assertions": v.keys["assertions"]}) // that part is kept whole
 	var p Parts
 	for _, part := range []struct {
 		key, file string
 		to        *string
-	}{{"schema", "schemaFile", &p.Schema}, {"relationships", "relationshipsFile", &p.Relationships}} {
+		read      func(*yaml.Node) (string, bool)
+	}{{"schema", "schemaFile", &p.Schema, v.schemaText}, {"relationships", "relationshipsFile", &p.Relationships, v.relationshipsText}} {
 		if n := v.keys[part.file]; !empty(n) {
 			v.Fail(v.at(n), "%s: other files are not allowed here: put the text under %s", part.file, part.key)
 		}
 		if n := v.keys[part.key]; !empty(n) {
-			*part.to, _ = v.text(n, part.key)
+			*part.to, _ = part.read(n)
 		}
 	}
 	for _, part := range []struct {

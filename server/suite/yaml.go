@@ -5,14 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/schema/syntax"
 	"github.com/pemba-authz/pemba/server/textfile"
 )
 
@@ -23,8 +21,9 @@ var Keys = []string{"schema", "schemaFile", "relationships", "relationshipsFile"
 // message can name the line and column.
 type Validation struct {
 	*Suite
-	lines []string // of the YAML file
-	keys  map[string]*yaml.Node
+	lines   []string // of the YAML file
+	keys    map[string]*yaml.Node
+	unknown []unknownKey
 }
 
 // ReadValidation reads a validation file into s.
@@ -34,7 +33,7 @@ func (s *Suite) ReadValidation(data []byte) {
 		return
 	}
 	v.ReadSchema()
-	v.ReadRelationships()
+	v.readRelationships()
 	v.readAssertions(v.keys["assertions"])
 	v.readSets(v.keys["validation"])
 }
@@ -120,7 +119,8 @@ func empty(n *yaml.Node) bool {
 	return n == nil || n.Kind == yaml.ScalarNode && n.Tag == "!!null" || n.Kind == yaml.MappingNode && len(n.Content) == 0
 }
 
-// entries calls f for each key of a mapping. A repeated key is an error.
+// entries calls f for each key of a mapping. The value may be an alias. A repeated key
+// is an error.
 func (v *Validation) entries(n *yaml.Node, what string, f func(key, value *yaml.Node)) {
 	n = deref(n)
 	if empty(n) {
@@ -138,31 +138,8 @@ func (v *Validation) entries(n *yaml.Node, what string, f func(key, value *yaml.
 			continue
 		}
 		seen[key.Value] = true
-		f(key, deref(n.Content[i+1]))
+		f(key, n.Content[i+1])
 	}
-}
-
-// mapping returns the values of the known keys, and warns about others. In a file, a
-// misspelt key with a list or mapping is an error: a pipeline would pass without its
-// expectations, and nobody reads the warnings there.
-func (v *Validation) mapping(n *yaml.Node, known ...string) map[string]*yaml.Node {
-	values := map[string]*yaml.Node{}
-	v.entries(n, "this", func(key, value *yaml.Node) {
-		if slices.Contains(known, key.Value) {
-			values[key.Value] = value
-			return
-		}
-		hint := ""
-		if near := syntax.Nearest(key.Value, known); near != "" {
-			hint = fmt.Sprintf(", did you mean %q?", near)
-		}
-		if hint != "" && v.Files != nil && len(value.Content) > 0 {
-			v.Fail(v.at(key), "unknown key %q%s", key.Value, hint)
-			return
-		}
-		v.Warn(v.at(key), "unknown key %q is ignored%s", key.Value, hint)
-	})
-	return values
 }
 
 // text returns the text of a scalar node.
@@ -215,7 +192,7 @@ func (v *Validation) ReadSchema() {
 			v.Compile(path, string(data), func(line, column int) Place { return Place{path, line, column} })
 		}
 	case !empty(inline):
-		if text, ok := v.text(inline, "schema"); ok {
+		if text, ok := v.schemaText(inline); ok {
 			v.Compile(v.File, text, v.block(inline, text).place)
 		}
 	default:
@@ -265,6 +242,12 @@ func (b *block) place(line, column int) Place {
 
 // ReadRelationships adds the relationships.
 func (v *Validation) ReadRelationships() {
+	v.refuseUnreadRelationships()
+	v.refuseNestedRelationships()
+	v.readRelationships()
+}
+
+func (v *Validation) readRelationships() {
 	inline, file := v.keys["relationships"], v.keys["relationshipsFile"]
 	if !empty(inline) && !empty(file) {
 		v.Fail(v.at(file), "the file has both relationships and relationshipsFile: keep one")
@@ -279,11 +262,11 @@ func (v *Validation) ReadRelationships() {
 	if empty(inline) {
 		return
 	}
-	text, ok := v.text(inline, "relationships")
+	text, ok := v.relationshipsText(inline)
 	if !ok {
 		return
 	}
-	b := v.block(inline, text)
+	b := v.block(inline, normalizeNewlines(text))
 	for i, line := range b.lines {
 		line = strings.TrimSpace(line)
 		if NoRelationship(line) {
@@ -301,14 +284,18 @@ func (v *Validation) ReadRelationships() {
 
 // foldedHint returns a hint for relationships that YAML joined to one line.
 func foldedHint(n *yaml.Node, line string) string {
-	if n.Style&yaml.FoldedStyle == 0 || !strings.Contains(line, " ") {
+	if n.Style&yaml.LiteralStyle != 0 || !strings.Contains(line, " ") {
 		return ""
+	}
+	if n.Style&yaml.FoldedStyle == 0 {
+		return ` (YAML joins the lines of a plain or quoted text: use "|")`
 	}
 	return ` (in a folded block ">", lines without an empty line between them are joined: use "|")`
 }
 
 func (v *Validation) readAssertions(n *yaml.Node) {
-	keys := v.mapping(n, "assertTrue", "assertFalse", "assertCaveated")
+	keys := v.mapping(n, assertionKeys...)
+	v.refuseUnread(keys)
 	v.readClaims(keys["assertTrue"], "assertTrue", engine.Yes)
 	v.readClaims(keys["assertFalse"], "assertFalse", engine.No)
 	v.readClaims(keys["assertCaveated"], "assertCaveated", engine.Conditional)
@@ -362,7 +349,7 @@ func (v *Validation) readSets(n *yaml.Node) {
 			return
 		}
 		c := SetClaim{At: v.at(key), Resource: set.Object, Permission: set.Relation}
-		v.texts(value, key.Value, func(item *yaml.Node) {
+		v.texts(deref(value), key.Value, func(item *yaml.Node) {
 			if strings.TrimSpace(item.Value) == "[]" {
 				return // an empty set
 			}
