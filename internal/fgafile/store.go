@@ -114,6 +114,9 @@ func ReadStore(path string) (*Store, error) {
 	if err := decodeYAML(path, data, &file); err != nil {
 		return nil, err
 	}
+	if err := file.checkUnread(path, data); err != nil {
+		return nil, err
+	}
 	s := &Store{Name: cmp.Or(file.Name, filepath.Base(path)), Unnamed: file.Name == ""}
 	switch inline := file.Model.Tag == "!!str" && file.Model.Value != ""; {
 	case inline == (file.ModelFile != ""):

@@ -69,6 +69,9 @@ func uploadedStore(name string, data []byte) (Upload, error) {
 	case file.Model.Tag != "!!str" || file.Model.Value == "":
 		return Upload{}, fmt.Errorf("%s needs the key model, with the text of the model", name)
 	}
+	if err := file.checkUnread(name, data); err != nil {
+		return Upload{}, err
+	}
 	tuples, err := tupleKeys(name, file.Sources.Tuples)
 	return Upload{Model: file.Model.Value, Tuples: tuples, Tests: len(file.Tests)}, err
 }
