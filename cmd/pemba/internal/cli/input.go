@@ -107,6 +107,24 @@ func CompileSchema(name, text string) (*schema.Schema, error) {
 	return schema.Compile(text, schemaOptions(name))
 }
 
+// CompileWithImports is CompileSchema that also returns the paths of the files that the
+// schema imports, directly or indirectly, even if it is invalid.
+func CompileWithImports(name, text string) (*schema.Schema, []string, error) {
+	var imports []string
+	options := schemaOptions(name)
+	read := options.Import
+	options.Import = func(path string) (string, error) {
+		imports = append(imports, importPath(name, path))
+		return read(path)
+	}
+	compiled, err := schema.Compile(text, options)
+	return compiled, imports, err
+}
+
+func importPath(from, path string) string {
+	return filepath.Join(filepath.Dir(from), filepath.FromSlash(path))
+}
+
 // CompilePart is CompileSchema with placeholders for missing names; see schemapart.Complete.
 func CompilePart(name, text string) (*schema.Schema, schemapart.Names, error) {
 	return schemapart.Complete(text, schemaOptions(name))
@@ -116,7 +134,7 @@ func schemaOptions(name string) schema.Options {
 	return schema.Options{
 		Caveats: caveat.New(),
 		Import: func(path string) (string, error) {
-			data, err := textfile.ReadFile(filepath.Join(filepath.Dir(name), filepath.FromSlash(path)))
+			data, err := textfile.ReadFile(importPath(name, path))
 			return string(data), err
 		},
 	}

@@ -174,8 +174,8 @@ decision table (.csv). The schema and the relationships in the file are ignored.
 
 // setOf reads a set from a file.
 func setOf(a *cli.App, name, description, file string) (*consolev1.AssertionSet, error) {
-	s, err := readSuite(file, validateFlags{})
-	if err != nil {
+	s := cli.NewSuite(file)
+	if err := readSuite(s, validateFlags{}); err != nil {
 		return nil, err
 	}
 	for _, p := range s.Errors {
@@ -195,6 +195,7 @@ func setOf(a *cli.App, name, description, file string) (*consolev1.AssertionSet,
 				to.Expected = answer
 			}
 		}
+		var err error
 		if to.Context, err = cli.StructOf(claim.Context); err != nil {
 			return nil, fmt.Errorf("%s: %w", claim.At, err)
 		}

@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -37,9 +35,10 @@ func ValidateCommand(a *cli.App) *cobra.Command {
   *.csv           decision tables: resource,permission,subject,expected (allow, deny or
                   conditional); the schema and the relationships are beside them, in
                   schema.zed and relationships.txt, or are named by flags
-  *.zed           schemas: must compile
+  *.zed           schemas: must compile, alone or as part of a schema that imports them
   *.txt           relationships: must be valid for the schema in the same directory
-  a directory     all such files in it
+  a directory     all such files in it and in its subdirectories; unrelated files in
+                  subdirectories are skipped, and listed on standard error
 
 Prints every expectation that fails, with an explanation. The exit code is 3 if any fails.`,
 		Example:     "  pemba validate testdata/portal\n  pemba validate access.yaml -o junit",
@@ -55,24 +54,28 @@ Prints every expectation that fails, with an explanation. The exit code is 3 if 
 }
 
 func validate(ctx context.Context, a *cli.App, args []string, f validateFlags) error {
-	files, err := expandFiles(args)
+	search, err := findFiles(ctx, args, f)
 	if err != nil {
 		return err
 	}
-	var reports []report
-	for _, file := range withoutTupleFiles(files) {
-		r, err := cli.UntilDone(ctx, func() (report, error) {
-			if fgafile.IsStore(file) {
-				return reportOnStore(ctx, file)
-			}
-			s, err := readSuite(file, f)
-			if err != nil {
-				return report{}, err
-			}
-			return reportOn(ctx, s)
-		})
+	files := withoutTupleFiles(search.files)
+	all := make([]report, len(files))
+	for i, file := range files {
+		all[i], err = cli.UntilDone(ctx, func() (report, error) { return reportOnFile(ctx, file) })
 		if err != nil {
 			return err
+		}
+	}
+	included := includedFiles(all)
+	for _, skipped := range search.skipped {
+		if !included[realPath(skipped.path)] {
+			a.Note("skipped %s: %v", skipped.path, skipped.reason)
+		}
+	}
+	var reports []report
+	for i, r := range all {
+		if r.tally().errors > 0 && included[realPath(r.file)] && !files[i].mustStandAlone() {
+			continue // a fragment: the file that includes it reports its real errors
 		}
 		for _, w := range r.warnings {
 			a.Note("warning: %s", w)
@@ -90,51 +93,28 @@ func validate(ctx context.Context, a *cli.App, args []string, f validateFlags) e
 	return nil
 }
 
-var suiteExtensions = []string{".yaml", ".yml", ".csv", ".zed", ".txt"}
-
-// extension returns how a file's name ends, whatever its case.
-func extension(name string) string { return strings.ToLower(filepath.Ext(name)) }
-
-// expandFiles replaces directories by what can be validated in them.
-func expandFiles(args []string) ([]string, error) {
-	var files []string
-	for _, arg := range cli.Matched(args) {
-		info, err := os.Stat(arg)
-		if err != nil {
-			return nil, err
-		}
-		if !info.IsDir() {
-			if ext := extension(arg); !slices.Contains(suiteExtensions, ext) {
-				return nil, cli.Usagef("%s: the file extension must be %s", arg, strings.Join(suiteExtensions, ", "))
-			}
-			files = append(files, arg)
-			continue
-		}
-		entries, err := os.ReadDir(arg)
-		if err != nil {
-			return nil, err
-		}
-		before := len(files)
-		for _, e := range entries {
-			if !e.IsDir() && slices.Contains(suiteExtensions, extension(e.Name())) {
-				files = append(files, filepath.Join(arg, e.Name()))
-			}
-		}
-		if len(files) == before {
-			return nil, cli.Usagef("%s: the directory contains no files to validate (%s)", arg, strings.Join(suiteExtensions, ", "))
-		}
+func reportOnFile(ctx context.Context, file inputFile) (report, error) {
+	if fgafile.IsStore(file.path) {
+		return reportOnStore(ctx, file.path)
 	}
-	return files, nil
+	s := cli.NewSuite(file.path)
+	includes := recordIncludes(s)
+	if err := readSuite(s, file.flags); err != nil {
+		return report{}, err
+	}
+	r, err := reportOn(ctx, s)
+	r.includes = includes.paths
+	return r, err
 }
 
-// readSuite reads a file and what it refers to. The error is for a file that
+// readSuite reads s.File and what it refers to. The error is for a file that
 // cannot be read; what is wrong inside it is in the suite.
-func readSuite(file string, f validateFlags) (*suite.Suite, error) {
+func readSuite(s *suite.Suite, f validateFlags) error {
+	file := s.File
 	data, err := textfile.ReadFile(file)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	s := cli.NewSuite(file)
 	switch extension(file) {
 	case ".yaml", ".yml":
 		s.ReadValidation(data)
@@ -155,7 +135,7 @@ func readSuite(file string, f validateFlags) (*suite.Suite, error) {
 		s.ReadDecisions(data)
 	}
 	s.JudgeConstraints()
-	return s, nil
+	return nil
 }
 
 // beside returns the file that a flag names, else the one beside file.
@@ -178,6 +158,7 @@ func readSchemaFile(s *suite.Suite, name string) {
 // report is what became of one file.
 type report struct {
 	file     string
+	includes []string // files that were validated as part of it
 	warnings []suite.Problem
 	outcomes []outcome
 	took     time.Duration

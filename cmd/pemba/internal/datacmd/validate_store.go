@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -24,10 +23,12 @@ import (
 
 // reportOnStore runs the tests of an OpenFGA store file in memory.
 func reportOnStore(ctx context.Context, name string) (report, error) {
-	r, start := report{file: name}, time.Now()
+	r := report{file: name}
+	start := time.Now()
 	var expectations []openfga.Expectation
 	file, err := fgafile.ReadStore(name)
 	if err == nil {
+		r.includes = file.TupleFiles
 		err = WithScratchNode(ctx, func(n *cli.Node) (err error) {
 			expectations, err = StoreImport(n).Test(ctx, file)
 			return err
@@ -55,19 +56,19 @@ func reportOnStore(ctx context.Context, name string) (report, error) {
 }
 
 // withoutTupleFiles leaves out the files that are validated as part of a store file.
-func withoutTupleFiles(files []string) []string {
+func withoutTupleFiles(files []inputFile) []inputFile {
 	included := map[string]bool{}
-	for _, name := range files {
-		if !fgafile.IsStore(name) {
+	for _, f := range files {
+		if !fgafile.IsStore(f.path) {
 			continue
 		}
-		if file, err := fgafile.ReadStore(name); err == nil { // reportOnStore reports the error
+		if file, err := fgafile.ReadStore(f.path); err == nil { // reportOnStore reports the error
 			for _, tuples := range file.TupleFiles {
-				included[filepath.Clean(tuples)] = true
+				included[realPath(tuples)] = true
 			}
 		}
 	}
-	return slices.DeleteFunc(files, func(name string) bool { return included[filepath.Clean(name)] })
+	return slices.DeleteFunc(files, func(f inputFile) bool { return included[realPath(f.path)] })
 }
 
 // WithScratchNode calls use with an empty node in memory.
