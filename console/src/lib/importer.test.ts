@@ -12,3 +12,7 @@ test('refusals name their items', () => {
   const got = imported(['a', 'b', 'c'], { written: '1', refused: [{ reason: 'x' }, { index: '2', reason: 'y' }] })
   expect(got).toEqual({ done: 1, failed: [{ item: 'a', reason: 'x' }, { item: 'c', reason: 'y' }] })
 })
+
+test('a lone carriage return ends a comment', () => {
+  expect(readLines('// left\rmodel:a#banned@user:x').lines.map((l) => l.number)).toEqual([2])
+})

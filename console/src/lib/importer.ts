@@ -9,7 +9,7 @@ export type Fault = { item: string; reason: string }
 export function readLines(text: string): { lines: Line[]; faults: Fault[] } {
   const lines: Line[] = []
   const faults: Fault[] = []
-  text.split(/\r?\n/).forEach((raw, i) => {
+  text.split(/\r\n?|\n/).forEach((raw, i) => {
     const line = raw.trim()
     if (line === '' || line.startsWith('//') || line.startsWith('#')) return
     try {
