@@ -77,10 +77,17 @@ func validate(ctx context.Context, a *cli.App, args []string, f validateFlags) e
 		if r.tally().errors > 0 && included[realPath(r.file)] && !files[i].mustStandAlone() {
 			continue // a fragment: the file that includes it reports its real errors
 		}
+		if r.tally().errors > 0 && files[i].isSchemaPart() {
+			a.Note("warning: %s was checked only as a schema part, because it uses definitions that it does not import; name it as an argument to list them", r.file)
+			continue
+		}
 		for _, w := range r.warnings {
 			a.Note("warning: %s", w)
 		}
 		reports = append(reports, r)
+	}
+	if len(reports) == 0 { // only parts were found, so nothing was validated completely
+		reports = all
 	}
 	if err := printReports(a, reports); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/suite"
+	"github.com/pemba-authz/pemba/server/textfile"
 )
 
 // includeRecorder records the imported schemas and the relationship files of a suite.
@@ -63,4 +64,18 @@ func (f inputFile) mustStandAlone() bool {
 	}
 	_, err := os.Stat(beside(f.path, "", "schema.zed"))
 	return err == nil || f.flags.schema != ""
+}
+
+// isSchemaPart reports whether a schema in a subdirectory is valid apart from missing definitions.
+// A team's part may refer to types that only the server has, such as the portal's.
+func (f inputFile) isSchemaPart() bool {
+	if !f.nested || extension(f.path) != ".zed" {
+		return false
+	}
+	text, err := textfile.ReadFile(f.path)
+	if err != nil {
+		return false
+	}
+	_, _, err = cli.CompilePart(f.path, string(text))
+	return err == nil
 }
