@@ -219,6 +219,11 @@ func (s *side) send(ctx context.Context, path string, body []byte) (io.ReadClose
 		return nil, err
 	}
 	request.Header.Set("Content-Type", "application/json")
+	return s.do(request)
+}
+
+// do returns the body of a successful response, which the caller must close.
+func (s *side) do(request *http.Request) (io.ReadCloser, error) {
 	response, err := s.http.Do(request)
 	if err != nil {
 		return nil, err

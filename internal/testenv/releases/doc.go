@@ -5,5 +5,6 @@
 // BenchmarkRelease (`make bench-release`) compares the CPU time of each operation.
 //
 // The work has no expected answers, because the release is the reference. Start reading at
-// scenarios_test.go, which lists the work, then run_test.go, which performs a step.
+// scenarios_test.go, which lists the work, then run_test.go, which performs a step. The
+// portal's work is compared by the resulting access instead: see portal_test.go.
 package releases

@@ -59,7 +59,7 @@ func (c *comparison) perform(r *run, st step) (old, new []outcome) {
 	for _, o := range slices.Concat(old, new) {
 		if o.err == nil {
 			c.accepted[st.operation] = true
-		} else if r.scenario.family != "sizes" { // both may refuse a size, but not its operation
+		} else if !st.refusable && r.scenario.family != "sizes" { // both may refuse a size, but not its operation
 			c.refusals[st.operation] = o.err
 		}
 	}

@@ -29,6 +29,7 @@ type step struct {
 	operation string
 	actions   []action
 	changes   bool // whether it writes, and may leave background work
+	refusable bool // whether a refusal by both sides is a valid outcome
 }
 
 func (st step) perform(s *side) []outcome {

@@ -36,6 +36,11 @@ func scenarios(t testing.TB) []scenario {
 		scenario{family: "sizes", variant: "held", held: true, unmeasured: true, work: commonSizes},
 		scenario{family: "sizes", variant: "hundred-thousand", work: largeSize},
 		scenario{family: "sizes", variant: "largest", unmeasured: true, work: largestSizes},
+		portalScenario("imports", importWork),
+		portalScenario("scim", scimWork),
+		portalScenario("sharing", sharingWork),
+		portalScenario("removals", removalWork),
+		portalScenario("random", randomPortalWork),
 	)
 }
 

@@ -36,8 +36,9 @@ type side struct {
 	exitedCPU   time.Duration // of the processes that have ended
 
 	// Names that each side chooses for itself.
-	mark  *v1.ZedToken // of an earlier revision
-	store string       // the id of the OpenFGA store
+	mark    *v1.ZedToken // of an earlier revision
+	store   string       // the id of the OpenFGA store
+	company *company     // of the current case in the portal
 }
 
 // process is a running program that reads and writes JSON.
