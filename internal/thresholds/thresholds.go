@@ -22,6 +22,9 @@ type Set struct {
 	LoaderEntries int   // from which Badger's loader is faster than its transactions
 	MemTableBytes int64 // 0 derives it from the memory limit
 
+	KeyHistoryBytes int64 // of one key's versions, above which each further one gets a key of its own
+	EmptyRangeKeys  int   // adjacent keys that are not stored, from which later scans seek past them
+
 	// The graph index.
 	GraphFileBytes int64 // a smaller base stays in memory
 	GraphVersions  int   // views of recent revisions; others are derived on demand
@@ -62,6 +65,8 @@ func Default() *Set {
 		GapsChanges:       64,
 		FilterUpdates:     2000,
 		LoaderEntries:     1000,
+		KeyHistoryBytes:   256 << 10,
+		EmptyRangeKeys:    32,
 		GraphFileBytes:    1 << 20,
 		GraphVersions:     256,
 		MergeBytes:        32 << 10,
@@ -91,6 +96,8 @@ func Draw(random *rand.Rand) *Set {
 		TrailingEntries:   oneOf[uint64](random, 1, 8, 0),
 		SnapshotInterval:  oneOf(random, 20*time.Millisecond, d.SnapshotInterval),
 		FillRelationships: oneOf(random, 0, d.FillRelationships),
+		KeyHistoryBytes:   oneOf(random, 1, 100, d.KeyHistoryBytes),
+		EmptyRangeKeys:    oneOf(random, 1, 3, d.EmptyRangeKeys),
 	}
 }
 

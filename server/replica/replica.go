@@ -232,6 +232,7 @@ func (r *Replica) boot(ctx context.Context) (*files, error) {
 	}
 	m.moved = func() {
 		r.remember(f)
+		m.state.allowFormat(m.store)
 		r.applied.Store(m.index.Load())
 		r.headWaiters.tell()
 	}
@@ -246,6 +247,7 @@ func (r *Replica) openStore(ctx context.Context, m *machine) error {
 	c := r.config.Store
 	c.Failed = r.fail
 	c.Logger = r.config.Logger
+	c.KeepFormat = r.config.holdsBelow(formatAging)
 	s, err := store.OpenAt(c, func() (stored []byte, err error) {
 		if at, err = openBase(&r.config); err != nil || at.rest != nil {
 			return nil, err
@@ -253,6 +255,7 @@ func (r *Replica) openStore(ctx context.Context, m *machine) error {
 		return at.stored, nil
 	})
 	if err == nil && at.rest != nil {
+		at.state.allowFormat(s)
 		if err = s.Load(ctx, at.stored, at.rest); err != nil {
 			err = errors.Join(err, s.Close())
 		} else {

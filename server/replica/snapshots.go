@@ -422,6 +422,7 @@ func (m *machine) restore(ctx context.Context, r io.Reader) error {
 		return errors.New("the snapshot has metadata but no data")
 	}
 	m.publishSecret(s)
+	s.allowFormat(m.store)
 	if err := m.store.Load(ctx, stored, r); err != nil {
 		return err
 	}

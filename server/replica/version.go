@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/pemba-authz/pemba/internal/durable"
+	"github.com/pemba-authz/pemba/server/store"
 )
 
 // The version limit is a setting of each member and not an entry of the log: it must be in
@@ -44,16 +45,38 @@ func (c *Config) loadVersionLimit() error {
 	case c.MaxVersion < 0:
 		err = os.Remove(name)
 	default:
-		var text []byte
-		if text, err = os.ReadFile(name); err == nil {
-			c.MaxVersion, err = strconv.Atoi(strings.TrimSpace(string(text)))
-		}
+		c.MaxVersion, err = c.recordedVersionLimit()
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("the cluster version limit in %s: %w", name, err)
 	}
 	c.foundVersion = min(c.foundVersion, c.versionLimit())
 	return nil
+}
+
+func (c *Config) recordedVersionLimit() (int, error) {
+	text, err := os.ReadFile(filepath.Join(c.Dir, raftDir, versionLimitFile))
+	if err != nil {
+		return 0, err
+	}
+	return strconv.Atoi(strings.TrimSpace(string(text)))
+}
+
+// holdsBelow reports whether the limit excludes a version. Unlike loadVersionLimit, it may be called
+// before the directory is locked.
+func (c *Config) holdsBelow(version int) bool {
+	if c.MaxVersion != 0 || c.InMemory {
+		return c.versionLimit() < version
+	}
+	limit, err := c.recordedVersionLimit()
+	return !errors.Is(err, fs.ErrNotExist) && limit < version
+}
+
+// allowFormat lets a store use its newest format once the cluster version rules out a rollback.
+func (s *state) allowFormat(of *store.Store) {
+	if s.version >= formatAging {
+		of.AllowNewFormat()
+	}
 }
 
 // commonFormat returns the newest format that every member supports and allows; 0 unless

@@ -8,8 +8,8 @@ import "bytes"
 // saves too little.
 type gaps struct {
 	rev  Revision
-	all  view  // of all versions, including those after rev
-	walk *scan // over them
+	all  view         // of all versions, including those after rev
+	walk *versionScan // over them
 
 	known bool
 	from  []byte // nothing is stored from this key

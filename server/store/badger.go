@@ -3,6 +3,8 @@ package store
 import (
 	"errors"
 	"os"
+	"slices"
+	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
@@ -22,7 +24,10 @@ type backend struct {
 
 	config *Config // of the store
 
-	records recordIndexes
+	records   recordIndexes
+	overflows overflows
+	empty     emptyRanges
+	steps     atomic.Int64 // versions that scans have stepped over
 }
 
 // entry is one key to write.
@@ -31,6 +36,8 @@ type entry struct {
 	mark       byte // Badger's user byte
 	remove     bool
 }
+
+func (e *entry) size() int64 { return int64(len(e.key) + len(e.value) + entryOverhead) }
 
 // Badger counts for each entry its key, its value, two bytes, and ten for the
 // version. A transaction also has an entry that ends it.
@@ -58,6 +65,8 @@ func openBackend(dir string, c *Config) (*backend, error) {
 
 func openWith(o badger.Options, c *Config) (*backend, error) {
 	b := &backend{dir: o.Dir, config: c}
+	b.overflows.since = map[string]Revision{}
+	b.empty.minKeys = max(c.Thresholds.EmptyRangeKeys, 1)
 	if o.InMemory {
 		var err error
 		b.db, err = badger.OpenManaged(o)
@@ -90,7 +99,7 @@ func openWith(o badger.Options, c *Config) (*backend, error) {
 		b.watch.Fail(err)
 		return nil, err
 	}
-	return b, nil
+	return b, b.loadOverflows()
 }
 
 // fault returns why the database can no longer be used, nil if it can.
@@ -148,7 +157,7 @@ func (b *backend) close() error {
 func (b *backend) fits(entries []entry) error {
 	size := int64(commitOverhead)
 	for i := range entries {
-		size += int64(len(entries[i].key) + len(entries[i].value) + entryOverhead)
+		size += entries[i].size()
 	}
 	maxEntries, maxSize := int(b.db.MaxBatchCount())-commitEntries, b.db.MaxBatchSize()
 	if len(entries) >= maxEntries || size >= maxSize {
@@ -184,10 +193,32 @@ func (b *backend) await(ended <-chan error) error {
 // start starts a write and sends its result. The entries must not change before
 // that.
 func (b *backend) start(rev Revision, entries []entry) <-chan error {
+	entries, err := b.prepare(rev, entries)
+	if err != nil {
+		return failedWrite(err)
+	}
+	return b.commit(rev, entries)
+}
+
+// prepare precedes every write, and returns its entries as they are stored.
+func (b *backend) prepare(rev Revision, entries []entry) ([]entry, error) {
+	b.empty.beginWrite(rev, entries)
+	if err := b.overflowLongHistories(rev, entries); err != nil {
+		return nil, err
+	}
+	return b.overflows.route(rev, entries), nil
+}
+
+func failedWrite(err error) <-chan error {
 	ended := make(chan error, 1)
+	ended <- err
+	return ended
+}
+
+// commit starts an atomic write of prepared entries.
+func (b *backend) commit(rev Revision, entries []entry) <-chan error {
 	if err := b.requireSpace(); err != nil {
-		ended <- err
-		return ended
+		return failedWrite(err)
 	}
 	txn := b.db.NewTransactionAt(uint64(rev), true)
 	defer txn.Discard()
@@ -198,14 +229,14 @@ func (b *backend) start(rev Revision, entries []entry) <-chan error {
 		if e.remove {
 			err = txn.Delete(e.key)
 		} else {
-			all[i].Key, all[i].Value = e.key, e.value
+			all[i] = badger.Entry{Key: e.key, Value: e.value}
 			err = txn.SetEntry(all[i].WithMeta(e.mark))
 		}
 		if err != nil {
-			ended <- err
-			return ended
+			return failedWrite(err)
 		}
 	}
+	ended := make(chan error, 1)
 	if err := txn.CommitAt(uint64(rev), func(err error) { ended <- err }); err != nil {
 		ended <- err
 	}
@@ -216,8 +247,12 @@ func (b *backend) start(rev Revision, entries []entry) <-chan error {
 // a crash, only the first of them may be written. Many entries go through a loader: a transaction
 // keeps its writes in a map, and in random order they cost a memory table several times as much.
 func (b *backend) startParts(rev Revision, entries []entry) <-chan error {
+	entries, err := b.prepare(rev, entries)
+	if err != nil {
+		return failedWrite(err)
+	}
 	if len(entries) < b.config.Thresholds.LoaderEntries && b.fits(entries) == nil {
-		return b.start(rev, entries)
+		return b.commit(rev, entries)
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- b.load(rev, entries) }()
@@ -229,56 +264,31 @@ const partsAhead = 2
 
 func (b *backend) load(rev Revision, entries []entry) error {
 	loader := b.db.NewKVLoader(partsAhead)
-	kv := pb.KV{Version: uint64(rev)}
-	for i := range entries {
-		if i%b.config.Thresholds.LoaderEntries == 0 {
-			if err := b.requireSpace(); err != nil {
-				return err
-			}
+	for part := range slices.Chunk(entries, b.config.Thresholds.LoaderEntries) {
+		if err := b.requireSpace(); err != nil {
+			return err
 		}
-		e := &entries[i]
-		kv.Key, kv.Value, kv.Meta, kv.UserMeta = e.key, e.value, nil, nil
-		if e.remove {
-			kv.Value, kv.Meta = nil, []byte{badgerDeleted}
-		}
-		if e.mark != 0 {
-			kv.UserMeta = []byte{e.mark}
-		}
-		if err := loader.Set(&kv); err != nil {
+		if err := loadEntries(loader, rev, part); err != nil {
 			return err
 		}
 	}
 	return loader.Finish()
 }
 
-// copySince writes the versions after a revision that a view of another database has, and
-// returns their number. An error of step, which is told the size of each, ends it.
-func (b *backend) copySince(from view, since Revision, step func(int) error) (int, error) {
-	s, err := from.newScan(badger.IteratorOptions{AllVersions: true, SinceTs: uint64(since)})
-	if err != nil {
-		return 0, err
-	}
-	n, ended := 0, make(chan error, 1)
-	go func() {
-		loader := b.db.NewKVLoader(partsAhead)
-		var err error
-		for s.seek(nil); s.valid() && err == nil; s.next() {
-			kv := pb.KV{Key: s.key(), Version: uint64(s.version()), UserMeta: []byte{s.mark()}}
-			if s.removed() {
-				kv.Meta = []byte{badgerDeleted}
-			}
-			if kv.Value, err = s.it.Item().ValueCopy(nil); err == nil {
-				err = errors.Join(loader.Set(&kv), step(int(s.size())))
-			}
-			n++
+// loadEntries copies the keys, but the loader keeps the values.
+func loadEntries(loader *badger.KVLoader, rev Revision, entries []entry) error {
+	for i := range entries {
+		e := &entries[i]
+		kv := pb.KV{Key: e.key, Value: e.value, UserMeta: []byte{e.mark}, Version: uint64(rev)}
+		if e.remove {
+			kv.Value = nil
+			kv.Meta = []byte{badgerDeleted}
 		}
-		s.close()
-		ended <- errors.Join(err, loader.Finish(), from.fault())
-	}()
-	if err := b.await(ended); err != nil {
-		return 0, err
+		if err := loader.Set(&kv); err != nil {
+			return err
+		}
 	}
-	return n, nil
+	return nil
 }
 
 // setFloor allows Badger to drop versions that no reader at rev or later can see.

@@ -1,7 +1,7 @@
 package store
 
 import (
-	"bytes"
+	"cmp"
 	"errors"
 
 	"github.com/dgraph-io/badger/v4"
@@ -48,14 +48,19 @@ func (v view) getAppend(buf, key []byte) (stored, bool, error) {
 	if err != nil {
 		return stored{}, false, &StorageError{Op: "reading", Err: err}
 	}
-	err = item.Value(func(value []byte) error {
-		buf = append(buf, value...)
-		return nil
-	})
-	if err != nil {
-		return stored{}, false, &StorageError{Op: "reading", Err: err}
+	if item.UserMeta() == overflowMark {
+		it, err := v.overflowed(key)
+		if err != nil {
+			return stored{}, false, err
+		}
+		defer it.Close()
+		item = it.Item()
 	}
-	return stored{value: buf, mark: item.UserMeta(), version: Revision(item.Version())}, true, nil
+	found, present, err := readItem(item)
+	if present {
+		found.value = append(buf, found.value...)
+	}
+	return found, present, cmp.Or(v.fault(), err)
 }
 
 func (v view) item(key []byte) (_ *badger.Item, err error) {
@@ -72,147 +77,36 @@ func (v view) recoverStopped(err *error) {
 	}
 }
 
-// scan reads the keys with one prefix in order. It must not be used concurrently.
-type scan struct {
-	it     *badger.Iterator
-	prefix []byte
-
-	// With current, the scan itself skips old versions and removed keys. Badger would step
-	// through every version, so that reads would pay for the history.
-	current bool
-	skipped []byte // buffer for the key that it leaves
-	steps   int    // versions that it has stepped over
-}
-
-// keysBeforeSeek is the number of keys or versions that a scan steps over before it seeks, which
-// costs about as much.
-const keysBeforeSeek = 8
-
-// scan returns a scan without a position: call seek first.
-func (v view) scan(prefix []byte) (*scan, error) {
-	s, err := v.scanVersions(prefix)
-	if err == nil {
-		s.current = true
-	}
-	return s, err
-}
-
-// scanBack returns a scan in descending order.
-func (v view) scanBack(prefix []byte) (*scan, error) {
-	return v.newScan(badger.IteratorOptions{Prefix: prefix, Reverse: true})
-}
-
-// scanVersions returns a scan of all versions up to the view's revision, removals
-// included, the newest of each key first.
-func (v view) scanVersions(prefix []byte) (*scan, error) {
-	return v.newScan(badger.IteratorOptions{Prefix: prefix, AllVersions: true})
-}
-
-// newScan needs no prefetching, because values are stored beside their keys.
-func (v view) newScan(o badger.IteratorOptions) (_ *scan, err error) {
+// iterator returns an iterator over all versions up to the view's revision, as they are stored. It
+// needs no prefetching, because values are stored beside their keys.
+func (v view) iterator(o badger.IteratorOptions) (_ *badger.Iterator, err error) {
 	defer v.recoverStopped(&err)
-	return &scan{it: v.txn.NewIterator(o), prefix: o.Prefix}, nil
+	o.AllVersions = true
+	return v.txn.NewIterator(o), nil
 }
 
-// present seeks in a scan of versions, and returns the first key from there on that
-// is stored at a revision; nil if there is none. After most versions of other keys,
-// it returns the key that it has reached.
-func (s *scan) present(from []byte, rev Revision, most int) []byte {
-	s.seek(from)
-	var removed []byte
-	for ; s.valid() && most > 0; s.next() {
-		if s.version() <= rev && !bytes.Equal(s.key(), removed) {
-			if !s.removed() {
-				break
-			}
-			removed = append(removed[:0], s.key()...)
-		}
-		most--
+// readItem returns a version, unless it is a removal. The value is valid as long as the item.
+func readItem(item *badger.Item) (found stored, present bool, _ error) {
+	if isRemoval(item) {
+		return stored{}, false, nil
 	}
-	if !s.valid() {
-		return nil
-	}
-	return bytes.Clone(s.key())
-}
-
-// seek goes to the first key at or after key; nil means the first key of the
-// prefix.
-func (s *scan) seek(key []byte) {
-	if key == nil {
-		key = s.prefix
-	}
-	s.it.Seek(key)
-	s.skipRemoved()
-}
-
-func (s *scan) next() {
-	if !s.current {
-		s.it.Next()
-		return
-	}
-	s.skipKey()
-	s.skipRemoved()
-}
-
-func (s *scan) skipRemoved() {
-	for s.current && s.it.Valid() && s.removed() {
-		s.skipKey()
-	}
-}
-
-// skipKey goes to the newest version of the next key.
-func (s *scan) skipKey() {
-	s.skipped = append(s.skipped[:0], s.key()...)
-	for range keysBeforeSeek {
-		s.steps++
-		if s.it.Next(); !s.it.Valid() || !bytes.Equal(s.key(), s.skipped) {
-			return
-		}
-	}
-	s.it.Seek(afterKey(s.skipped))
-}
-
-// advance goes to the first key at or after a later one, without a seek if it is near.
-func (s *scan) advance(key []byte) {
-	for range keysBeforeSeek {
-		if s.skipKey(); !s.valid() || bytes.Compare(s.key(), key) >= 0 {
-			return
-		}
-	}
-	s.seek(key)
-}
-
-func (s *scan) valid() bool { return s.it.ValidForPrefix(s.prefix) }
-func (s *scan) close()      { s.it.Close() }
-
-// key returns the current key. It is valid until the scan moves.
-func (s *scan) key() []byte { return s.it.Item().Key() }
-
-// version returns the revision that wrote the current entry.
-func (s *scan) version() Revision { return Revision(s.it.Item().Version()) }
-
-// removed reports whether the current version removes its key.
-func (s *scan) removed() bool { return s.it.Item().IsDeletedOrExpired() }
-
-// size returns roughly the stored size of the current entry in bytes.
-func (s *scan) size() int64 { return s.it.Item().EstimatedSize() + entryOverhead }
-
-// mark returns the user byte of the current entry.
-func (s *scan) mark() byte { return s.it.Item().UserMeta() }
-
-// value returns the current value. It is valid until the scan moves.
-func (s *scan) value() ([]byte, error) {
-	item := s.it.Item()
+	found = stored{mark: item.UserMeta(), version: Revision(item.Version())}
 	if item.ValueSize() == 0 {
-		return nil, nil
+		return found, true, nil
 	}
-	var value []byte
-	err := item.Value(func(v []byte) error {
-		value = v
+	err := item.Value(func(value []byte) error {
+		found.value = value
 		return nil
 	})
 	if err != nil {
-		return nil, &StorageError{Op: "reading", Err: err}
+		return stored{}, false, &StorageError{Op: "reading", Err: err}
 	}
-	return value, nil
+	return found, true, nil
 }
+
+func isRemoval(item *badger.Item) bool {
+	return item.IsDeletedOrExpired() || item.UserMeta() == removalMark
+}
+
+// itemSize returns roughly the stored size of a version in bytes.
+func itemSize(item *badger.Item) int64 { return item.KeySize() + item.ValueSize() + entryOverhead }

@@ -72,7 +72,8 @@ func TestScanSkipsOldVersions(t *testing.T) {
 			must(t, err)
 			got = append(got, string(all.key())+string(value))
 		}
-		if all.close(); !slices.Equal(got, want[rev]) || all.steps != len(keys)*min(rev, keysBeforeSeek) {
+		all.close()
+		if !slices.Equal(got, want[rev]) || all.steps > len(keys)*2*keysBeforeSeek { // later and earlier versions
 			t.Errorf("revision %d: %q in %d steps, want %q", rev, got, all.steps, want[rev])
 		}
 	}

@@ -62,6 +62,9 @@ type bulk struct {
 	other   *z.Buffer  // being written meanwhile
 	writing background // writes other
 	kv      []byte
+
+	mayOverflow bool
+	history     keyHistory
 }
 
 const bulkBuffer = 1 << 20
@@ -79,8 +82,9 @@ func newBulk(dir string, c *Config) (*bulk, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &bulk{backend: b, stream: b.db.NewStreamWriter()}
-	w.buffer, w.other = z.NewBuffer(bulkBuffer, "bulk"), z.NewBuffer(bulkBuffer, "bulk")
+	w := &bulk{backend: b, stream: b.db.NewStreamWriter(), mayOverflow: c.upgrade.isAllowed()}
+	w.buffer = z.NewBuffer(bulkBuffer, "bulk")
+	w.other = z.NewBuffer(bulkBuffer, "bulk")
 	if err := w.stream.Prepare(); err != nil {
 		return nil, w.cancel(err)
 	}
@@ -90,6 +94,81 @@ func newBulk(dir string, c *Config) (*bulk, error) {
 // add writes the next version. They must be in order, because otherwise Badger ends
 // the process.
 func (w *bulk) add(v *version) error {
+	if !w.mayOverflow {
+		return w.write(v)
+	}
+	h := &w.history
+	if !bytes.Equal(v.key, h.key) {
+		if err := w.endKey(); err != nil {
+			return err
+		}
+		h.key = append(h.key[:0], v.key...)
+		h.size = 0
+	}
+	if !isRewritable(v.key) {
+		return w.write(v)
+	}
+	h.add(v)
+	if !w.overflows() {
+		return nil
+	}
+	return w.writeHistory()
+}
+
+// keyHistory holds back the versions of a key until it is known whether they overflow.
+type keyHistory struct {
+	key     []byte
+	size    int64 // of all versions so far
+	oldest  Revision
+	pending []version
+	values  []byte // of pending
+}
+
+func (h *keyHistory) add(v *version) {
+	h.size += v.size()
+	h.oldest = v.rev
+	h.values = append(h.values, v.value...)
+	held := *v
+	held.key = h.key
+	held.value = h.values[len(h.values)-len(v.value):]
+	h.pending = append(h.pending, held)
+}
+
+func (w *bulk) overflows() bool { return w.history.size > w.backend.config.Thresholds.KeyHistoryBytes }
+
+func (w *bulk) writeHistory() error {
+	h := &w.history
+	for i := range h.pending {
+		v := &h.pending[i]
+		if w.overflows() {
+			v.entry = overflowEntry(v.entry, v.rev)
+		}
+		if err := w.write(v); err != nil {
+			return err
+		}
+	}
+	h.pending = h.pending[:0]
+	h.values = h.values[:0]
+	return nil
+}
+
+// endKey follows the last version of a key.
+func (w *bulk) endKey() error {
+	if !w.overflows() {
+		return w.writeHistory()
+	}
+	h := &w.history
+	for _, e := range markerEntries(h.key) {
+		if err := w.write(&version{entry: e, rev: h.oldest}); err != nil {
+			return err
+		}
+	}
+	w.backend.overflows.add(h.key, h.oldest)
+	return w.backend.config.upgrade.record()
+}
+
+// write writes a version as it is stored.
+func (w *bulk) write(v *version) error {
 	w.kv = appendKV(w.kv[:0], v)
 	w.buffer.WriteSlice(w.kv)
 	if w.buffer.LenNoPadding() < bulkBuffer {
@@ -101,7 +180,7 @@ func (w *bulk) add(v *version) error {
 // appendKV encodes a version as Badger's message pb.KV. badger.KVToBuffer, which does the
 // same, took a third of the time of a load.
 func appendKV(buf []byte, v *version) []byte {
-	const key, value, userMeta, revision, meta = 1, 2, 3, 4, 6
+	const key, value, userMeta, revision, meta, stream = 1, 2, 3, 4, 6, 10
 	field := func(number protowire.Number, data ...byte) {
 		buf = protowire.AppendBytes(protowire.AppendTag(buf, number, protowire.BytesType), data)
 	}
@@ -114,6 +193,9 @@ func appendKV(buf []byte, v *version) []byte {
 	}
 	if v.remove {
 		field(meta, badgerDeleted)
+	}
+	if table := v.key[0]; table >= tableOverflowed { // only the keys of one stream must be in order
+		buf = protowire.AppendVarint(protowire.AppendTag(buf, stream, protowire.VarintType), uint64(table))
 	}
 	return protowire.AppendVarint(protowire.AppendTag(buf, revision, protowire.VarintType), uint64(v.rev))
 }
@@ -133,7 +215,7 @@ func (w *bulk) release() error { return errors.Join(w.buffer.Release(), w.other.
 
 // finish makes the database durable and returns it.
 func (w *bulk) finish() (*backend, error) {
-	err := cmp.Or(w.send(), w.writing.wait())
+	err := cmp.Or(w.endKey(), w.send(), w.writing.wait())
 	if err == nil {
 		err = w.stream.Flush()
 	}

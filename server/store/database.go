@@ -66,6 +66,7 @@ func (s *Store) newDatabase(o origin, b *backend) *database {
 // start makes the database readable up to a state.
 func (d *database) start(at *state) {
 	d.head.Store(uint64(at.head))
+	d.backend.empty.beginWrite(at.head, nil)
 	d.readers.floor = max(at.floor, d.origin.floor)
 	d.readers.kept = ^Revision(0)
 	if d.store.logged {

@@ -17,15 +17,9 @@ import (
 // The contents of a data directory besides Badger's own directory. checkpoint.go
 // and current.go have more.
 const (
-	formatFile   = "FORMAT"
-	lockFile     = "LOCK"
-	databaseDir  = "db"
-	formatPrefix = "pemba store "
-	formatNumber = 1 // of a store that saves its small state itself
-	formatLogged = 2 // of a store that belongs to a log
-
-	// formatJournaled is formatLogged while the newest entries of that log are in a journal.
-	formatJournaled = 3
+	formatFile  = "FORMAT"
+	lockFile    = "LOCK"
+	databaseDir = "db"
 )
 
 // directory is a data directory that this process has locked.
@@ -102,7 +96,7 @@ func (d *directory) checkFormat() error {
 		return &FormatError{Dir: d.path, Msg: fmt.Sprintf("has a %s file with unexpected contents: %.80q", formatFile, text)}
 	}
 	switch {
-	case number == formatJournaled && d.format == formatLogged:
+	case (number == formatJournaled || number == formatOverflow) && d.format == formatLogged:
 	case number > d.format:
 		return &FormatError{Dir: d.path, Msg: fmt.Sprintf("has format %d, from a newer version of pemba; this version reads format %d: use the newer version", number, d.format)}
 	case number < d.format:
@@ -149,27 +143,4 @@ func (d *directory) begin() error {
 		return describe(d.path, err)
 	}
 	return nil
-}
-
-func formatText(format int) string { return fmt.Sprintf("%s%d\n", formatPrefix, format) }
-
-// Journaled reports whether the format of a data directory says that its log has a journal.
-func Journaled(dir string) (bool, error) {
-	text, err := os.ReadFile(filepath.Join(dir, formatFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	return string(text) == formatText(formatJournaled), err
-}
-
-// SetJournaled changes the format of a data directory, which this process must have locked.
-func SetJournaled(dir string, journaled bool) error {
-	if now, err := Journaled(dir); err != nil || now == journaled {
-		return err
-	}
-	format := formatLogged
-	if journaled {
-		format = formatJournaled
-	}
-	return fileio.Write(filepath.Join(dir, formatFile), formatText(format))
 }

@@ -21,11 +21,12 @@
 //	d key                                                                a document; Badger's user byte has its class, and whether it is in a chain
 //	c revision chunk                                                     the record of what a revision changed
 //	t revision chunk                                                     the small state at a revision
+//	u key                                                                a key of f, r or d whose history has overflowed
+//	v key 0 ^revision                                                    a version of such a key (overflow.go)
 //
-// No key is written by every revision, because all versions of a key are stored together,
-// and every scan would have to pass them. So the small state (counters, state hash, time of
-// the last entry, floor, ends of chains) is kept in memory. Open loads the newest stored
-// copy, and applies the records after it.
+// Every revision changes the small state (counters, state hash, time of the last entry, floor,
+// ends of chains), so it is kept in memory. Open loads the newest stored copy, and applies the
+// records after it.
 //
 // # Reading order
 //
@@ -36,7 +37,8 @@
 //   - tuples*.go keep the relationships of namespaces, which the schema does not apply to.
 //   - snapshot.go reads. Checks and lookups use the graph index instead of Badger (graph*.go).
 //   - badger*.go and bulk.go read and write through Badger. internal/badgerguard makes sure
-//     that its compactions lose nothing and that its tables are complete.
+//     that its compactions lose nothing and that its tables are complete. overflow*.go and
+//     empty_ranges.go keep the size of tables and the cost of scans independent of the history.
 //   - directory.go, current.go and checkpoint.go manage the other files of the directory.
 //     open_at.go opens a store that a log of transactions feeds. That log then keeps the
 //     small state.

@@ -68,11 +68,12 @@ func (w *walker) run(ctx context.Context, from []byte, visit visitor) error {
 	if err := w.filter.validate(); err != nil {
 		return err
 	}
-	s, err := w.view.scanVersions(w.plan.prefix)
+	s, err := w.view.scan(w.plan.prefix)
 	if err != nil {
 		return err
 	}
 	defer s.close()
+	s.stopsAtAbsent = true
 	defer func() { w.db.filterKeys.Add(int64(w.keys)) }()
 	gapKeys := w.db.store.config.Thresholds.GapKeys
 	s.seek(laterKey(from, w.plan.prefix))
@@ -84,7 +85,7 @@ func (w *walker) run(ctx context.Context, from []byte, visit visitor) error {
 			break
 		}
 		missed++
-		if !s.removed() {
+		if s.present {
 			r, err := w.plan.split(s.key())
 			if err != nil {
 				return err
@@ -97,7 +98,7 @@ func (w *walker) run(ctx context.Context, from []byte, visit visitor) error {
 			}
 		}
 		if missed < gapKeys+len(w.cursors)/gapKeys {
-			s.skipKey()
+			s.next()
 			continue
 		}
 		next := w.bound(ctx, s.key())

@@ -121,7 +121,7 @@ type keptVersion struct {
 
 // add adds the version at the scan's position. It stops after the first one at or
 // below the floor.
-func (o *versions) add(s *scan, floor Revision) error {
+func (o *versions) add(s *versionScan, floor Revision) error {
 	if o.skip {
 		return nil
 	}

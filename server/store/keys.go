@@ -3,6 +3,7 @@ package store
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -16,6 +17,10 @@ const (
 	tableReverse   byte = 'r'
 	tableSchemas   byte = 's'
 	tableStates    byte = 't'
+
+	// These belong to the backend (overflow.go), and sort after all others.
+	tableOverflowed byte = 'u'
+	tableOverflow   byte = 'v'
 )
 
 // separator ends every part of a relationship key except the last. No name or id
@@ -184,4 +189,29 @@ func splitChunk(key []byte) (table byte, rev Revision, chunk int, err error) {
 func sectionEnd(sectionPrefix []byte) []byte {
 	sectionPrefix[len(sectionPrefix)-1]++
 	return sectionPrefix
+}
+
+// isRewritable reports whether a key can have any number of versions. All others contain their
+// revision, so they are written once and removed once.
+func isRewritable(key []byte) bool {
+	return key[0] == tableDocuments || key[0] == tableForward || key[0] == tableReverse
+}
+
+func overflowedKey(key []byte) []byte { return append([]byte{tableOverflowed}, key...) }
+
+// overflowPrefix returns the prefix of a key's versions. No valid key continues another with a
+// separator, so these sort like their keys.
+func overflowPrefix(key []byte) []byte {
+	return slices.Concat([]byte{tableOverflow}, key, []byte{separator})
+}
+
+// overflowKey returns the key of a version. Newer ones sort first.
+func overflowKey(key []byte, rev Revision) []byte {
+	return binary.BigEndian.AppendUint64(overflowPrefix(key), ^uint64(rev))
+}
+
+// splitOverflow returns the key that overflowKey was given.
+func splitOverflow(key []byte) []byte {
+	const suffix = 1 + 8
+	return key[1 : len(key)-suffix]
 }

@@ -168,6 +168,9 @@ func (l *loader) version(v *version) error {
 	if len(v.key) == 0 || !strings.Contains(dumped, string(rune(v.key[0]))) {
 		return &DumpError{fmt.Sprintf("contains a key of an unknown table: %.40q", v.key)}
 	}
+	if v.mark&(overflowMark|removalMark) != 0 {
+		return &DumpError{fmt.Sprintf("is damaged: %.40q has the mark %#x", v.key, v.mark)}
+	}
 	if string(v.key) != string(l.last) {
 		l.last = append(l.last[:0], v.key...)
 		if err := l.see(v); err != nil {

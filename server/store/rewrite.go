@@ -207,15 +207,21 @@ func (w *rewrite) install() error {
 // on revisions. The caller holds the store's mu.
 func (d *database) successor(o origin, b *backend) *database {
 	next := d.store.newDatabase(o, b)
-	next.graph, next.documents, next.filter, next.unfiltered, next.loads = d.graph, d.documents, d.filter, d.unfiltered, d.loads
+	next.graph = d.graph
+	next.documents = d.documents
+	next.filter = d.filter
+	next.unfiltered = d.unfiltered
+	next.loads = d.loads
 	next.head.Store(d.head.Load())
+	b.empty.beginWrite(d.newest(), nil)
 
 	d.schemas.mu.Lock()
 	next.schemas = &schemas{backend: b, caveats: d.schemas.caveats, revisions: slices.Clone(d.schemas.revisions), compiled: slices.Clone(d.schemas.compiled)}
 	d.schemas.mu.Unlock()
 
 	d.readers.mu.Lock()
-	next.readers.floor, next.readers.kept = d.readers.floor, d.readers.kept
+	next.readers.floor = d.readers.floor
+	next.readers.kept = d.readers.kept
 	d.readers.mu.Unlock()
 	next.readers.forget(b)
 	return next

@@ -86,7 +86,7 @@ func recordBefore(key, first []byte) bool {
 }
 
 // HistoryBytes estimates how much the revisions in [from, to] changed, by the size of their
-// records. It is 0 if the store cannot be read.
+// records and of the versions that only Compact removes. It is 0 if the store cannot be read.
 func (s *Store) HistoryBytes(from, to Revision) (n int64) {
 	sn, err := s.Snapshot(0)
 	if err != nil {
@@ -102,7 +102,7 @@ func (s *Store) HistoryBytes(from, to Revision) (n int64) {
 	for all.seek(revisionPrefix(tableChanges, from)); all.valid() && recordBefore(all.key(), end); all.next() {
 		n += all.size()
 	}
-	return n
+	return n + sn.db.backend.view(min(to, sn.rev)).overflowBytes(from)
 }
 
 // DiskBytes returns the disk space of the database, including its write-ahead logs. For a store

@@ -192,7 +192,7 @@ func (s Shipping) writeDeltas(w io.Writer, after Point, to Revision, limit int64
 
 // nextRecord finds the record after a revision, or nil, in a scan of versions, which includes
 // pruned ones. The reader's view is at the record's revision, which precedes the pruning.
-func (s *scan) nextRecord(b *backend, after Revision) (*RecordReader, error) {
+func (s *versionScan) nextRecord(b *backend, after Revision) (*RecordReader, error) {
 	for ; s.valid(); s.next() {
 		_, rev, chunk, err := splitChunk(s.key())
 		if err != nil {

@@ -14,7 +14,12 @@ import (
 // snapshots of its head, and cannot be opened again. Replay maintains all state that those reads
 // use. It keeps no records of changes, and only the names and filters of registered counters.
 func OpenScratch(dir string) (*Store, error) {
-	return OpenAt(Config{Dir: dir, CacheBytes: -1}, func() ([]byte, error) { return nil, nil })
+	s, err := OpenAt(Config{Dir: dir, CacheBytes: -1}, func() ([]byte, error) { return nil, nil })
+	if err != nil {
+		return nil, err
+	}
+	s.AllowNewFormat()
+	return s, nil
 }
 
 // LoadImage is Load for what Image.Write wrote.

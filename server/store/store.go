@@ -57,6 +57,11 @@ type Config struct {
 	Retention          time.Duration // revisions younger than this are kept; 0 means 24 h
 	RetentionRevisions uint64        // of those, only this many of the newest; 0 means 5,000,000
 
+	// KeepFormat keeps OpenAt from raising the format of the directory by itself, which it does if
+	// a table is too large to compact. See also Store.AllowNewFormat.
+	KeepFormat bool
+	upgrade    *formatUpgrade
+
 	// Thresholds is for Pemba's own tests. Other programs leave it nil.
 	Thresholds *thresholds.Set
 
@@ -167,6 +172,7 @@ func openStore(s *Store) (*Store, error) {
 	if err := s.config.validate(s.logged); err != nil {
 		return nil, fmt.Errorf("opening the store: %w", err)
 	}
+	s.config.upgrade = &formatUpgrade{dir: s.config.Dir}
 	if err := s.open(); err != nil {
 		if d := s.db(); d != nil {
 			err = errors.Join(err, d.backend.close())
@@ -185,27 +191,13 @@ func (s *Store) open() error {
 	var durable Revision
 	if !s.config.InMemory {
 		var err error
-		if s.dir, err = openDirectory(s.config.Dir, s.format()); err != nil {
+		durable, err = s.prepareDirectory()
+		if err != nil {
 			return err
 		}
-		if err := s.checkSpace(s.config.MinFree / 4); err != nil {
-			return fmt.Errorf("free disk space first: %w", err)
-		}
-		from = s.dir.origin
-		if durable, err = s.dir.durable(); err != nil {
-			return err
-		}
-		if err := badgerguard.UndoCompactions(s.dir.database(from)); err != nil {
-			return s.corrupt("the manifest cannot be repaired", err)
-		}
-		if err := Resync(s.dir.database(from), walPattern, valueLogPattern); err != nil { // tables were checked when they were written
-			return fmt.Errorf("rewriting files after a failed disk write: %w", err)
-		}
-		if name, err := badgerguard.CheckTables(s.dir.database(from)); err != nil {
-			return openError(s.dir.path, fmt.Sprintf("table %s is damaged", name), err)
-		}
-		if err := s.dir.setAside(); err != nil {
-			return err
+		from, err = s.splitOversizedTables()
+		if err != nil {
+			return s.corrupt("the database cannot be opened", err)
 		}
 	}
 	d, err := s.openDatabase(from)
@@ -213,9 +205,11 @@ func (s *Store) open() error {
 		return s.corrupt("the database cannot be opened", err)
 	}
 	s.current.Store(d)
-	load, newest := s.load, func() (Revision, error) { return s.state.head, nil }
+	load := s.load
+	newest := func() (Revision, error) { return s.state.head, nil }
 	if s.logged {
-		load, newest = s.loadBase, s.Written
+		load = s.loadBase
+		newest = s.Written
 	}
 	if err := load(); err != nil {
 		return err
@@ -226,13 +220,53 @@ func (s *Store) open() error {
 	case found < durable:
 		return s.corrupt(fmt.Sprintf("revision %d was written, and the newest found is %d; the original tables are in %s", durable, found, asideDir), nil)
 	}
-	if d.start(s.state); s.dir == nil {
+	d.start(s.state)
+	if s.dir == nil {
 		return nil
+	}
+	if from != s.dir.origin {
+		if err := s.switchTo(from, durable); err != nil {
+			return err
+		}
 	}
 	if err := s.dir.dropAside(); err != nil {
 		return err
 	}
 	return s.dir.dropOthers()
+}
+
+// prepareDirectory locks the directory and repairs what a crash has left. It returns a revision that
+// the database must have.
+func (s *Store) prepareDirectory() (durable Revision, err error) {
+	s.dir, err = openDirectory(s.config.Dir, s.format())
+	if err != nil {
+		return 0, err
+	}
+	if err := s.checkSpace(s.config.MinFree / 4); err != nil {
+		return 0, fmt.Errorf("free disk space first: %w", err)
+	}
+	format, err := readFeatures(s.dir.path)
+	if err != nil {
+		return 0, describe(s.dir.path, err)
+	}
+	if format.overflow {
+		s.AllowNewFormat()
+	}
+	durable, err = s.dir.durable()
+	if err != nil {
+		return 0, err
+	}
+	path := s.dir.database(s.dir.origin)
+	if err := badgerguard.UndoCompactions(path); err != nil {
+		return 0, s.corrupt("the manifest cannot be repaired", err)
+	}
+	if err := Resync(path, walPattern, valueLogPattern); err != nil { // tables were checked when they were written
+		return 0, fmt.Errorf("rewriting files after a failed disk write: %w", err)
+	}
+	if name, err := badgerguard.CheckTables(path); err != nil {
+		return 0, openError(s.dir.path, fmt.Sprintf("table %s is damaged", name), err)
+	}
+	return durable, s.dir.setAside()
 }
 
 // load reads the newest stored copy of the small state and applies the records
