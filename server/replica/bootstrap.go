@@ -43,6 +43,9 @@ const (
 // maintainMembership looks for a cluster until this node is in one. Later it checks
 // at intervals that the node still belongs to it.
 func (r *Replica) maintainMembership() {
+	if r.config.Expect > 1 && r.node.only() {
+		r.config.Logger.Warn("the node keeps its data and serves as a cluster of one, despite --bootstrap-expect: start the other nodes without data, and they join it; to join their cluster instead, stop this node and move its data directory aside")
+	}
 	tick := time.NewTicker(findEvery)
 	defer tick.Stop()
 	var told, strange, former waits
@@ -54,7 +57,7 @@ func (r *Replica) maintainMembership() {
 		}
 		if r.doubted.Swap(false) || step%strangersEvery == 0 {
 			if found := r.strangers(r.ctx); strange.news(found, time.Now()) {
-				r.config.Logger.Warn("a node named by --join belongs to another cluster: one of the two runs with the wrong data directory", "found", found)
+				r.config.Logger.Warn("a node named by --join belongs to another cluster, so they share no data: choose the cluster to keep, then stop the nodes of the other, move their data directories aside, and start them with --join", "found", found)
 			}
 			if found := r.leftBehind(); former.news(found, time.Now()) {
 				r.config.Logger.Warn("a node has another history of this cluster, and may hold the only copy of its writes; see `pemba cluster status`", "found", found)
@@ -122,7 +125,11 @@ func (r *Replica) findCluster(ctx context.Context) string {
 	}
 	addresses, unknown := r.addresses(ctx)
 	others, silent := r.ask(ctx, addresses)
+	missing := slices.Concat(unknown, silent)
 	if o := memberToAsk(others); o != nil {
+		if reason := r.joinHold(o, others, missing); reason != "" {
+			return reason
+		}
 		return r.requestMembership(ctx, o)
 	}
 	if slices.ContainsFunc(others, func(o *peerv1.StateResponse) bool { return o.GetCluster() != 0 }) {
@@ -132,7 +139,7 @@ func (r *Replica) findCluster(ctx context.Context) string {
 	if r.config.Expect > 0 {
 		reason = r.foundWithOthers(ctx, others)
 	}
-	if missing := append(unknown, silent...); reason != "" && len(missing) > 0 {
+	if reason != "" && len(missing) > 0 {
 		reason += " (" + strings.Join(missing, "; ") + ")"
 	}
 	return reason

@@ -39,7 +39,9 @@ func TestStrangers(t *testing.T) {
 		first := g.open(g.config("n1", 0))
 		member := g.open(g.config("n2", 0, "n1:1"))
 		g.until("it is a member", func() bool { return member.Serving() == nil })
-		g.shut(g.open(g.config("n3", 0)))
+		alone := g.open(g.config("n3", 0))
+		propose(t, alone, Proposal{Tx: schemaOf(testSchema)})
+		g.shut(alone)
 		foreign := g.open(g.config("n3", 0, "n1:1", "n2:1"))
 		for _, r := range []*Replica{first, member} {
 			if found := r.strangers(t.Context()); found != "" {

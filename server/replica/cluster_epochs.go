@@ -67,11 +67,15 @@ func (r *Replica) checkEpochSoon() { r.doubted.Store(true) }
 
 // noteBeat checks the history of a node that asked for the state of this one.
 func (r *Replica) noteBeat(b *peerv1.Beat) {
-	theirs, ours := historyOf(b), *r.history.Load()
+	theirs := historyOf(b)
+	ours := *r.history.Load()
 	standing := cmp.Or(b.GetStanding(), &peerv1.Standing{Serving: b.GetTerm() > 0}) // before 0.3.0
 	r.meet(b.GetLeader(), side{theirs, standing}, false)
 	if theirs.cluster == ours.cluster && !standing.GetStopped() && (theirs != ours || !standing.GetServing()) {
 		r.checkEpochSoon() // to show a stranger, or to compare logs with a member that has started
+	}
+	if theirs.cluster != ours.cluster && !standing.GetStopped() && !standing.GetServing() {
+		r.checkEpochSoon() // to show a split as soon as the other node starts
 	}
 }
 

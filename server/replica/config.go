@@ -77,6 +77,10 @@ type Config struct {
 	// node can join a cluster but not bootstrap one, and Serving has the error. It may be nil.
 	MayBootstrap func(context.Context) error
 
+	// BuiltinSchema is the schema that the portal installs in an empty store. Open does not count
+	// it as data when it decides whether a single node may start empty, to join the nodes of Join.
+	BuiltinSchema string
+
 	snapshotInterval time.Duration // time between two checks of SnapshotEvery; 0 means 10 s
 	commitTimeout    time.Duration // after which raft repeats the commit index; 0 derives it from ElectionTimeout
 	unsynced         bool          // the log may be lost if the machine crashes; for tests

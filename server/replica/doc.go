@@ -29,7 +29,7 @@
 //     snapshots, which also update members that are too far behind.
 //   - transport.go is between raft and the network. internal/raftfix works around defects
 //     of hashicorp/raft.
-//   - bootstrap.go founds or joins a cluster. members*.go has the members and their state,
+//   - bootstrap*.go founds or joins a cluster. members*.go has the members and their state,
 //     autopilot.go changes the membership automatically, and recover.go is for a cluster
 //     that has lost its majority. history*.go identifies histories and stops rivals,
 //     cluster_epochs.go stops members of one that was superseded.

@@ -142,6 +142,13 @@ func (e *ether) way(from, to string) (peerv1.PeerServiceServer, time.Duration) {
 	return m.server, e.delay
 }
 
+// answers reports whether an answer arrives. The caller need not serve calls itself yet.
+func (e *ether) answers(from, to string) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.nodes[to] != nil && !e.cuts[[2]string{from, to}] && !e.mute[[2]string{from, to}]
+}
+
 func (m *memory) Address() string           { return m.address }
 func (m *memory) Transport() raft.Transport { return delayed{m.transport, m.ether} }
 
@@ -272,7 +279,7 @@ func (c *memoryConn) Invoke(ctx context.Context, method string, args, reply any,
 			proto.Merge(to.(proto.Message), args.(proto.Message))
 			return nil
 		}, nil)
-		if back, _ := c.from.ether.way(c.to, c.from.address); back == nil {
+		if !c.from.ether.answers(c.to, c.from.address) {
 			return lost(ctx)
 		}
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) { // the caller has not waited for the answer

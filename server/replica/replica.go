@@ -119,7 +119,12 @@ func Open(ctx context.Context, c Config) (*Replica, error) {
 		return nil, errors.Join(fmt.Errorf("opening the node: %w", err), c.Network.Close())
 	}
 	r := newReplica(c)
-	if err := r.open(ctx); err != nil {
+	err = r.open(ctx)
+	if errors.Is(err, errReset) {
+		r = newReplica(c)
+		err = r.open(ctx)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("opening the node: %w", err)
 	}
 	return r, nil
@@ -154,12 +159,16 @@ func newReplica(c Config) *Replica {
 }
 
 func (r *Replica) open(ctx context.Context) error {
-	f, err := r.boot(ctx)
+	f, err := r.bootOrReset(ctx)
 	if err != nil {
 		r.cancel()
+		if errors.Is(err, errReset) {
+			return err // the next attempt needs the network
+		}
 		return errors.Join(err, r.config.Network.Close())
 	}
-	if err = errors.Join(f.current(&r.config), r.loadFormer(), r.loadRivalry(f)); err == nil && f.fresh {
+	err = errors.Join(f.current(&r.config), r.loadFormer(), r.loadRivalry(f))
+	if err == nil && f.fresh {
 		err = errors.Join(r.config.checkFounding()...)
 	}
 	if err == nil {

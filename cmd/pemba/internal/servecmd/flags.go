@@ -170,6 +170,7 @@ func (f *serveFlags) settings(ctx context.Context, log *slog.Logger) (*settings,
 		faults = append(faults, err)
 	}
 	s.replica.MayBootstrap = f.bootstrapGuard(s.archive)
+	s.replica.BuiltinSchema = portal.Schema
 	if s.server.Auth, err = f.auth(log); err != nil {
 		faults = append(faults, err)
 	}
