@@ -345,7 +345,7 @@ func strangerText(s *pembav1.StatusResponse, x *pembav1.Stranger) string {
 	}
 	switch {
 	case x.GetCluster() != s.GetCluster():
-		return fmt.Sprintf("%s belongs to another cluster, %s: one of the two nodes is using the wrong data directory", who, x.GetCluster())
+		return fmt.Sprintf("%s belongs to another cluster, %s, and shares no data with this one: choose the cluster to keep, then stop the nodes of the other, move their data directories aside, and start them with --join; a node that was never written to needs only the restart", who, x.GetCluster())
 	case !x.GetSuperseded() && x.GetHistory()+s.GetHistory() != "":
 		return fmt.Sprintf("%s has another history of this cluster (epoch %d), and %s: keep its data directory, which may hold the only copy of some writes", who, x.GetEpoch(), does)
 	case x.GetEpoch() < s.GetEpoch():
@@ -412,7 +412,7 @@ and stores.`,
 			})
 		},
 	}
-	c.Flags().BoolVar(&exitStatus, "exit-status", false, "exit with 3 unless there is a leader, every member is healthy, no continuous backup is failing and nothing is suspended")
+	c.Flags().BoolVar(&exitStatus, "exit-status", false, "exit with 3 unless there is a leader, every member is healthy, no known node serves another cluster or history, no continuous backup is failing and nothing is suspended")
 	return c
 }
 
@@ -422,6 +422,9 @@ func printStatus(a *cli.App, s *pembav1.StatusResponse) error {
 	}
 	for _, text := range suspensionLines(s) { // the columns describe only members
 		a.Note("%s", text)
+	}
+	for _, x := range s.GetStrangers() {
+		a.Note("warning  %s", strangerText(s, x))
 	}
 	out := a.List(statusColumns...)
 	for _, m := range sortedMembers(s.GetMembers()) {
@@ -436,6 +439,11 @@ func printStatus(a *cli.App, s *pembav1.StatusResponse) error {
 func wellStatus(s *pembav1.StatusResponse) bool {
 	if s.GetLeader() == "" || s.GetNotServing() != "" || len(s.GetSuspensions()) > 0 {
 		return false
+	}
+	for _, x := range s.GetStrangers() {
+		if !x.GetStopped() { // its clients see other data
+			return false
+		}
 	}
 	for _, m := range s.GetMembers() {
 		if !m.GetHealthy() || m.GetNearlyFull() || certificateExpired(m) || m.GetBackupWarning() != "" {

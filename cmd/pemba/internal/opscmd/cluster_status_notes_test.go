@@ -36,3 +36,16 @@ func TestStatusWithoutGraph(t *testing.T) {
 		t.Error("--exit-status fails for a missing graph")
 	}
 }
+
+func TestStatusOfSplit(t *testing.T) {
+	for _, other := range []*pembav1.Stranger{
+		{Cluster: "d"},
+		{Cluster: "c", History: "h"},
+		{Cluster: "c", Superseded: true, Stopped: true},
+	} {
+		s := &pembav1.StatusResponse{Cluster: "c", Leader: "a", Strangers: []*pembav1.Stranger{other}}
+		if well := wellStatus(s); well != other.GetStopped() {
+			t.Errorf("beside %v, --exit-status passes: %v", other, well)
+		}
+	}
+}
