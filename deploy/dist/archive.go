@@ -123,15 +123,39 @@ func writeFile(path string, write func(io.Writer) error) error {
 	return errors.Join(write(f), f.Close())
 }
 
-// archives makes an archive for each platform: the binary, and what to read first.
+// projectFile is a file of the checkout, at the same path below dir.
+func (r *release) projectFile(dir, path string, mode int64) entry {
+	return entry{name: dir + "/" + path, mode: mode, from: filepath.Join(r.root, filepath.FromSlash(path))}
+}
+
+// guideFiles are the files that the manual's installation steps use, except for the systemd units.
+func (r *release) guideFiles(dir string) []entry {
+	return []entry{
+		r.projectFile(dir, "deploy/compose/peer-certs.sh", 0o755),
+		r.projectFile(dir, "deploy/nginx/pemba.conf", 0o644),
+		r.projectFile(dir, "deploy/systemd/pemba.env", 0o644),
+		r.projectFile(dir, "deploy/systemd/source.env", 0o644),
+		r.projectFile(dir, "deploy/systemd/sync.env", 0o644),
+	}
+}
+
+// archives makes an archive for each platform: the binary, what to read first, and deployment files.
 func (r *release) archives(context.Context) error {
 	for _, p := range r.platforms {
 		name := fmt.Sprintf("pemba_%s_%s_%s", r.version, p.os, p.arch)
 		entries := []entry{{name: name + "/" + p.program(), mode: 0o755, from: r.binary(p)}}
 		for _, file := range []string{"LICENSE", "README.md", "CHANGELOG.md"} {
-			entries = append(entries, entry{name: name + "/" + file, mode: 0o644, from: filepath.Join(r.root, file)})
+			entries = append(entries, r.projectFile(name, file, 0o644))
 		}
 		entries = append(entries, entry{name: name + "/" + noticesFile, mode: 0o644, text: r.notices})
+		if p.os != "windows" {
+			entries = append(entries, r.guideFiles(name)...)
+		}
+		if p.os == "linux" {
+			for _, unit := range systemdUnits() {
+				entries = append(entries, r.projectFile(name, "deploy/systemd/"+unit, 0o644))
+			}
+		}
 		write, ending := r.tarGz, ".tar.gz"
 		if p.os == "windows" {
 			write, ending = r.zip, ".zip"

@@ -170,6 +170,23 @@ func TestArchive(t *testing.T) {
 	}
 }
 
+// TestClusterGuideFiles requires the archive to have every file of deploy/ that the guide names.
+func TestClusterGuideFiles(t *testing.T) {
+	guide, err := os.ReadFile("../../docs/operate/clusters.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	name := fmt.Sprintf("pemba_%s_linux_%s", version, runtime.GOARCH)
+	shipped := unpack(t, filepath.Join(made, name+".tar.gz"), dir)
+	for _, file := range regexp.MustCompile(`deploy/[\w/-]+\.\w+`).FindAllString(string(guide), -1) {
+		if !slices.Contains(shipped, name+"/"+file) {
+			t.Errorf("the archive lacks %s", file)
+		}
+	}
+	output(t, filepath.Join(dir, name, "deploy/compose/peer-certs.sh"), filepath.Join(dir, "certs"), "node-1.example.com")
+}
+
 // TestWindows makes a release for Windows alone. Nothing runs here: there is no Windows.
 func TestWindows(t *testing.T) {
 	t.Parallel()
@@ -402,7 +419,7 @@ func TestRPM(t *testing.T) {
 			t.Errorf("%s has the flags %b", file.Name(), file.Flags())
 		}
 	}
-	for _, name := range []string{"/usr/bin/pemba", "/usr/lib/systemd/system/pemba.service", "/usr/lib/systemd/system/pemba-sync@.service", "/usr/lib/systemd/system/pemba-source@.service", "/etc/pemba/pemba.env", "/usr/share/zsh/site-functions/_pemba"} {
+	for _, name := range []string{"/usr/bin/pemba", "/usr/lib/systemd/system/pemba.service", "/usr/lib/systemd/system/pemba-sync@.service", "/usr/lib/systemd/system/pemba-source@.service", "/etc/pemba/pemba.env", "/usr/share/pemba/deploy/compose/peer-certs.sh", "/usr/share/zsh/site-functions/_pemba"} {
 		if !found[name] {
 			t.Errorf("%s is missing", name)
 		}

@@ -71,6 +71,10 @@ func packaged(from, to string, mode os.FileMode) *files.Content {
 	return &files.Content{Source: from, Destination: to, FileInfo: &files.ContentFileInfo{Mode: mode}}
 }
 
+func systemdUnits() []string {
+	return []string{"pemba.service", "pemba-sync@.service", "pemba-source@.service"}
+}
+
 // debianZsh is where zsh looks for completions on Debian only.
 const debianZsh = "/usr/share/zsh/vendor-completions/_pemba"
 
@@ -79,7 +83,7 @@ func (r *release) packageFiles(ctx context.Context) (files.Contents, error) {
 	const byHand = "/usr/local/bin/pemba"
 	docs := "/usr/share/doc/pemba/"
 	made := map[string]string{docs + noticesFile: string(r.notices)}
-	for _, name := range []string{"pemba.service", "pemba-sync@.service", "pemba-source@.service"} {
+	for _, name := range systemdUnits() {
 		unit, err := os.ReadFile(filepath.Join(r.root, "deploy", "systemd", name))
 		if err != nil {
 			return nil, err
@@ -113,6 +117,9 @@ func (r *release) packageFiles(ctx context.Context) (files.Contents, error) {
 			all = append(all, other)
 		}
 		all = append(all, file)
+	}
+	for _, e := range r.guideFiles("/usr/share/pemba") { // minimal systems omit /usr/share/doc
+		all = append(all, packaged(e.from, e.name, os.FileMode(e.mode)))
 	}
 	project := func(path ...string) string { return filepath.Join(append([]string{r.root}, path...)...) }
 	settings := packaged(project("deploy", "package", "pemba.env"), "/etc/pemba/pemba.env", 0o640)

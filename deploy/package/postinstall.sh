@@ -68,5 +68,8 @@ The first key has the role admin. As root:
   pemba context set local 127.0.0.1:50051 - --insecure < /etc/pemba/admin.key
   pemba cluster status
 Settings are in /etc/pemba/pemba.env, data is in /var/lib/pemba.
+For a cluster, write to at most one node until all have joined. The files are in
+/usr/share/pemba/deploy, and the steps at
+  https://github.com/pemba-authz/pemba/blob/main/docs/operate/clusters.md#install
 END
 fi

@@ -42,6 +42,8 @@ say install
 dpkg -i /packages/old.deb
 [ "$(stat -c '%a %U %G' /etc/pemba/admin.key)" = "600 root root" ] || fail "others can read the first key"
 [ "$(stat -c '%a %U %G' /etc/pemba/keys)" = "640 root pemba" ] || fail "the server cannot read its keys"
+/usr/share/pemba/deploy/compose/peer-certs.sh /packages/certs node-1.example.com
+[ -s /usr/share/pemba/deploy/systemd/pemba.env ] || fail "the settings for a cluster are missing"
 
 say start
 begin
