@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/server"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/servertest"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -55,6 +56,18 @@ func TestChecksAreRefusedLast(t *testing.T) {
 	conn = servertest.SecondServer(t, r, func(c *server.Config) { c.Limits.Memory = limit / 10 * 9 })
 	if _, err := v1.NewPermissionsServiceClient(conn).CheckPermission(t.Context(), check); status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("a check above the limit: %v", err)
+	}
+}
+
+func TestStatusReportsLowMemory(t *testing.T) {
+	runtime.GC() // the live heap is unknown before the first collection
+	for limit, want := range map[int64]bool{1: true, 1 << 50: false} {
+		r := openLogged(t, &servertest.PortLog{})
+		conn := servertest.SecondServer(t, r, func(c *server.Config) { c.Limits.Memory = limit })
+		s, err := pembav1.NewClusterServiceClient(conn).Status(t.Context(), &pembav1.StatusRequest{})
+		if err != nil || s.Members[0].LowOnMemory != want {
+			t.Errorf("with a limit of %d bytes: %v, %v", limit, s, err)
+		}
 	}
 }
 

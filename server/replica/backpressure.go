@@ -44,8 +44,9 @@ const (
 )
 
 // WatchMemory makes the cluster throttle large writes while isLow reports that this member is low
-// on memory. isLow must not block.
+// on memory, and shows that as Member.LowOnMemory. isLow must not block.
 func (r *Replica) WatchMemory(isLow func() bool) {
+	r.meters.memory.watch(isLow)
 	r.running.Go(func() {
 		for r.sleep(memorySampleEvery) {
 			head := r.Head()

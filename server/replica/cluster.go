@@ -63,6 +63,8 @@ type Member struct {
 	BackupWarning string // why its continuous backup is failing
 	clockFault    string // why its clock is rejected
 
+	LowOnMemory bool // it refuses some requests for lack of memory
+
 	CheckP50, CheckP99 time.Duration // response times of its recent checks; 0 if there were none
 
 	FreeBytes, TotalBytes uint64 // of its disk; 0 if it has none

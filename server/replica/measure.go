@@ -75,6 +75,8 @@ type meters struct {
 	ran       func() time.Duration // how long the process has been running
 
 	checkP50, checkP99 atomic.Int64 // in microseconds; see ReportChecks
+
+	memory memoryHealth
 }
 
 func newMeters() *meters {

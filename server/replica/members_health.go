@@ -171,6 +171,7 @@ func (m *Member) fillFrom(s *peerv1.StateResponse) {
 	m.clockFault, m.ClockWarning = s.GetClockFault(), s.GetClockWarning()
 	m.GraphWarning, m.unready = s.GetGraphWarning(), s.GetUnready()
 	m.BackupWarning = s.GetBackupWarning()
+	m.LowOnMemory = s.GetLowOnMemory()
 	m.Draining, m.nonVoter = s.GetDraining(), s.GetNonVoter()
 	m.Stopped, m.stoppedBy = s.GetStopped() != "", s.GetStopped()
 	m.hears, m.Term = s.GetLeader(), s.GetTerm()

@@ -167,6 +167,7 @@ func (r *Replica) self() *peerv1.StateResponse {
 		s.Expect = 0 // no other node proposes it as a founder
 	}
 	r.describeClock(s)
+	s.LowOnMemory = r.meters.memory.isLow()
 	space := r.space()
 	s.FreeBytes, s.TotalBytes = space.free, space.total
 	s.NearlyFull, s.VeryFull = space.below(c.minFree()), space.below(c.minFree()/deletingNeeds)

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/tap"
 
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 )
@@ -75,10 +76,10 @@ func (s *Server) admitStream(srv any, ss grpc.ServerStream, info *grpc.StreamSer
 }
 
 // tap refuses calls when memory is short, before their message is read. Health is
-// always answered.
+// always answered, and so is the status of the cluster, which reports the shortage.
 func (s *Server) tap(ctx context.Context, info *tap.Info) (context.Context, error) {
 	p := PolicyOf(info.FullMethodName)
-	if p.Role == RoleNone {
+	if p.Role == RoleNone || info.FullMethodName == pembav1.ClusterService_Status_FullMethodName {
 		return ctx, nil
 	}
 	if err := s.backend.Gates.AdmitMemory(p.Has(Checks)); err != nil {

@@ -106,6 +106,8 @@ type memberJSON struct {
 	TotalBytes uint64 `json:"totalBytes,omitempty"`
 	NearlyFull bool   `json:"nearlyFull,omitempty"`
 
+	LowOnMemory bool `json:"lowOnMemory,omitempty"`
+
 	Build      string `json:"build,omitempty"`
 	MinVersion uint32 `json:"minVersion,omitempty"`
 	MaxVersion uint32 `json:"maxVersion,omitempty"`
@@ -148,6 +150,8 @@ func memberHealth(m *pembav1.Member) string {
 		return "disk nearly full"
 	case m.GetBackupWarning() != "":
 		return "backup failing"
+	case m.GetLowOnMemory():
+		return "low on memory"
 	}
 	return "ok"
 }
@@ -157,7 +161,7 @@ func memberData(s *pembav1.StatusResponse, m *pembav1.Member) memberJSON {
 		ID: m.GetId(), Name: m.GetName(), Role: memberRole(s, m), Health: memberHealth(m), Healthy: m.GetHealthy(),
 		Raft: m.GetAddress(), Serves: m.GetServes(), Term: m.GetTerm(), Behind: m.GetLag(), ClockWarning: m.GetClockWarning(), GraphWarning: m.GetGraphWarning(),
 		Oldest: m.GetFloor(), Newest: m.GetHead(), Applied: m.GetApplied(), LastIndex: m.GetLastIndex(), Snapshot: m.GetSnapshot(),
-		FreeBytes: m.GetFreeBytes(), TotalBytes: m.GetTotalBytes(), NearlyFull: m.GetNearlyFull(),
+		FreeBytes: m.GetFreeBytes(), TotalBytes: m.GetTotalBytes(), NearlyFull: m.GetNearlyFull(), LowOnMemory: m.GetLowOnMemory(),
 		Build: m.GetBuild(), MinVersion: m.GetMinVersion(), MaxVersion: m.GetMaxVersion(),
 		VersionLimit: m.GetVersionLimit(), CertificateExpiries: certificateExpiries(m), BackupWarning: m.GetBackupWarning(),
 	}
@@ -300,6 +304,9 @@ func statusText(s *pembav1.StatusResponse) string {
 		}
 		if w := m.GetBackupWarning(); w != "" {
 			line("warning  continuous backup is failing on %s: %s", memberName(m), w)
+		}
+		if m.GetLowOnMemory() {
+			line("warning  %s refuses requests for lack of memory; if that lasts, raise its --memory-limit", memberName(m))
 		}
 		if w := m.GetClockWarning(); w != "" {
 			line("warning  %s: %s", memberName(m), w)
@@ -446,7 +453,7 @@ func wellStatus(s *pembav1.StatusResponse) bool {
 		}
 	}
 	for _, m := range s.GetMembers() {
-		if !m.GetHealthy() || m.GetNearlyFull() || certificateExpired(m) || m.GetBackupWarning() != "" {
+		if !m.GetHealthy() || m.GetNearlyFull() || m.GetLowOnMemory() || certificateExpired(m) || m.GetBackupWarning() != "" {
 			return false
 		}
 	}

@@ -24,6 +24,14 @@ func TestStatusWarnings(t *testing.T) {
 	}
 }
 
+func TestStatusLowOnMemory(t *testing.T) {
+	m := &pembav1.Member{Id: "a", Reachable: true, Healthy: true, LowOnMemory: true}
+	s := &pembav1.StatusResponse{Cluster: "c", Leader: "a", Members: []*pembav1.Member{m}}
+	if memberHealth(m) != "low on memory" || wellStatus(s) {
+		t.Errorf("--exit-status passes: %t\n%s", wellStatus(s), statusText(s))
+	}
+}
+
 func TestStatusWithoutGraph(t *testing.T) {
 	s := &pembav1.StatusResponse{Node: "a", Cluster: "c", Leader: "a", Quorum: 1, Members: []*pembav1.Member{
 		{Id: "a", Voter: true, Reachable: true, Healthy: true},

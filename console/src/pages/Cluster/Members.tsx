@@ -18,6 +18,7 @@ function state(m: MemberJson): string {
   if (!m.reachable) return t.states.unreachable
   if (m.stopped) return t.states.stopped
   if (m.draining) return t.states.draining
+  if (m.healthy && m.lowOnMemory) return t.states.lowOnMemory
   return m.healthy ? t.states.healthy : t.states.unhealthy
 }
 
@@ -60,13 +61,13 @@ type Of = { m: MemberJson; status: StatusResponseJson }
 const nothing = <Text span size="sm" c="dimmed">{t.noData}</Text>
 
 function Identity({ m, status }: Of) {
-  const slow = m.healthy && !m.draining && slowness(m, status).length > 0
+  const slow = m.healthy && !m.draining && !m.lowOnMemory && slowness(m, status).length > 0
   return (
     <>
       <Table.Th scope="row"><TextLink to="/ops/nodes/$id" params={{ id: m.id ?? '' }} size="sm" className="app-quiet" underline="hover">{nameOf(m)}</TextLink><Text size="xs" c="dimmed">{m.address}</Text></Table.Th>
       <Table.Td><Badge variant={m.leader ? 'filled' : 'default'}>{m.leader ? t.roles.leader : m.voter ? t.roles.voter : t.roles.replica}</Badge></Table.Td>
       <Table.Td maw={220}>
-        <Badge variant="light" color={slow ? 'yellow' : m.healthy ? 'green' : 'red'}>{slow ? t.states.slow : state(m)}</Badge>
+        <Badge variant="light" color={slow ? 'yellow' : m.healthy && !m.lowOnMemory ? 'green' : 'red'}>{slow ? t.states.slow : state(m)}</Badge>
         {m.reason && (m.reachable ? <Text size="xs">{m.reason}</Text> : <details><summary>{texts.common.details}</summary><Text size="xs" className="app-wrap">{m.reason}</Text></details>)}
       </Table.Td>
     </>

@@ -8,6 +8,7 @@ test('one sentence', () => {
   const members = [member('n1'), member('n2'), member('n3')]
   expect(judge({ leader: 'n1', failureTolerance: 1, members })).toEqual({ level: 'good', since: '2026-01-01T09:00:00Z', sentence: 'Healthy. Leader n1. Can lose 1 of 3 voters.' })
   expect(judge({ leader: 'n1', failureTolerance: 0, members: [member('n1'), member('n2'), member('n3', { healthy: false })] })).toMatchObject({ level: 'warning', sentence: 'Unhealthy: n3. Leader n1. Can lose 0 of 3 voters.' })
+  expect(judge({ leader: 'n1', failureTolerance: 1, members: [member('n1'), member('n2'), member('n3', { lowOnMemory: true })] })).toMatchObject({ level: 'warning', sentence: 'Refusing requests for lack of memory: n3. Leader n1. Can lose 1 of 3 voters.' })
   expect(judge({ members })).toMatchObject({ level: 'bad', sentence: 'No leader is known.' })
   expect(judge({ notServing: 'the cluster has no leader at the moment', members }).advice).toContain('Restart the unreachable voters')
   expect(judge({ notServing: 'it was removed', leader: 'n1', members }).sentence).toContain('it was removed')

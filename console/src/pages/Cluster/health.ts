@@ -26,7 +26,11 @@ export function judge(s: StatusResponseJson): Verdict {
   const voters = members.filter((m) => m.voter).length
   const sick = members.filter((m) => !m.healthy).map((m) => nameOf(m, members))
   const rest = `${t.leader(nameOf(leader, members) || s.leader)} ${t.canLose(s.failureTolerance ?? 0, voters)}`
-  return sick.length > 0 ? { level: 'warning', sentence: `${t.sick(sick)} ${rest}`, ...since } : { level: 'good', sentence: `${t.healthy} ${rest}`, ...since }
+  const lowOnMemory = members.filter((m) => m.lowOnMemory).map((m) => nameOf(m, members))
+  const problems: string[] = []
+  if (sick.length > 0) problems.push(t.sick(sick))
+  if (lowOnMemory.length > 0) problems.push(t.lowOnMemory(lowOnMemory))
+  return problems.length > 0 ? { level: 'warning', sentence: `${problems.join(' ')} ${rest}`, ...since } : { level: 'good', sentence: `${t.healthy} ${rest}`, ...since }
 }
 
 /** warnings are what is not wrong yet: slow members, different builds, clocks that differ. */

@@ -483,6 +483,7 @@ type StateResponse struct {
 	GraphWarning        string                 `protobuf:"bytes,90,opt,name=graph_warning,json=graphWarning,proto3" json:"graph_warning,omitempty"`                      // why it serves without its graph index; empty if it has one
 	Unready             string                 `protobuf:"bytes,91,opt,name=unready,proto3" json:"unready,omitempty"`                                                    // why it is stale or cannot use the leader
 	BackupWarning       string                 `protobuf:"bytes,92,opt,name=backup_warning,json=backupWarning,proto3" json:"backup_warning,omitempty"`                   // why its continuous backup is failing; empty if it is not
+	LowOnMemory         bool                   `protobuf:"varint,93,opt,name=low_on_memory,json=lowOnMemory,proto3" json:"low_on_memory,omitempty"`                      // it refuses some requests for lack of memory
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -851,6 +852,13 @@ func (x *StateResponse) GetBackupWarning() string {
 		return x.BackupWarning
 	}
 	return ""
+}
+
+func (x *StateResponse) GetLowOnMemory() bool {
+	if x != nil {
+		return x.LowOnMemory
+	}
+	return false
 }
 
 // History identifies the history that a restore or recovery began. It is missing if there
@@ -2288,7 +2296,7 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x16\n" +
 	"\x06commit\x18\x05 \x01(\x04R\x06commit\x120\n" +
 	"\ahistory\x18< \x01(\v2\x16.pemba.peer.v1.HistoryR\ahistory\x123\n" +
-	"\bstanding\x18= \x01(\v2\x17.pemba.peer.v1.StandingR\bstanding\"\xa2\x0e\n" +
+	"\bstanding\x18= \x01(\v2\x17.pemba.peer.v1.StandingR\bstanding\"\xc6\x0e\n" +
 	"\rStateResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -2349,7 +2357,8 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\x13retention_revisions\x18Q \x01(\x04R\x12retentionRevisions\x12#\n" +
 	"\rgraph_warning\x18Z \x01(\tR\fgraphWarning\x12\x18\n" +
 	"\aunready\x18[ \x01(\tR\aunready\x12%\n" +
-	"\x0ebackup_warning\x18\\ \x01(\tR\rbackupWarning\x1a9\n" +
+	"\x0ebackup_warning\x18\\ \x01(\tR\rbackupWarning\x12\"\n" +
+	"\rlow_on_memory\x18] \x01(\bR\vlowOnMemory\x1a9\n" +
 	"\vRosterEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aF\n" +

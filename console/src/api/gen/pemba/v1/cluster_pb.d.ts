@@ -635,6 +635,14 @@ export declare type Member = Message<"pemba.v1.Member"> & {
    * @generated from field: string backup_warning = 91;
    */
   backupWarning: string;
+
+  /**
+   * low_on_memory is set while the member refuses some requests for lack of memory. It still
+   * replicates and votes, so this does not affect healthy. Releases up to 0.5.0 never set it.
+   *
+   * @generated from field: bool low_on_memory = 92;
+   */
+  lowOnMemory: boolean;
 };
 
 /**
@@ -888,6 +896,14 @@ export declare type MemberJson = {
    * @generated from field: string backup_warning = 91;
    */
   backupWarning?: string;
+
+  /**
+   * low_on_memory is set while the member refuses some requests for lack of memory. It still
+   * replicates and votes, so this does not affect healthy. Releases up to 0.5.0 never set it.
+   *
+   * @generated from field: bool low_on_memory = 92;
+   */
+  lowOnMemory?: boolean;
 };
 
 /**
