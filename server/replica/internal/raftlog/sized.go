@@ -114,8 +114,9 @@ func (l *Sized) StoreLogs(entries []*raft.Log) error {
 	before := l.sizes.bytes()
 	for _, e := range entries {
 		l.sizes.add(e.Index, len(e.Data)+entryOverhead)
+		// On the leader, e points into raft's future, and would keep the command's result alive.
+		l.cached = append(l.cached, new(*e))
 	}
-	l.cached = append(l.cached, entries...)
 	l.trimCache()
 	if l.sizes.bytes()/l.Step > before/l.Step {
 		select {
