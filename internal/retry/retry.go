@@ -28,6 +28,10 @@ const (
 	AutomaticKeyWindow = time.Minute
 )
 
+// ErrNoDetails matches the refusal of a retried write of which the server remembers only the type.
+// The fields of the wrapped error are then empty. Members recognize it by its text.
+var ErrNoDetails = errors.New("an earlier attempt of this write was refused; for the details, send it with a new idempotency key")
+
 // Loop repeats an operation. The zero Loop retries transient errors without a limit.
 // It is not safe for concurrent use.
 type Loop struct {

@@ -70,9 +70,7 @@ func (r *Replica) resetLogTime(ctx context.Context) error {
 // resetTime sets the log's time, and limits the times by which remembered state ages.
 func (s *state) resetTime(ms int64) {
 	s.time = ms
-	for _, m := range s.retries.queue {
-		m.time = min(m.time, ms)
-	}
+	s.retries.clampTimes(ms, s.version)
 	for _, known := range s.sessions {
 		known.time = min(known.time, ms)
 	}

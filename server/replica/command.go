@@ -61,6 +61,7 @@ const (
 	kindRedacting                   // the encoding of a kindTransaction that redacts records
 	kindTime                        // sets the log's time back to that of the command
 	kindMoving                      // the encoding of a kindTransaction with moves
+	kindExpire                      // frees expired idempotency keys
 )
 
 // command is an entry of the log. Its encoding has the format, the kind, the time,
@@ -82,6 +83,8 @@ type command struct {
 	key retryKey          // transaction, import; zero for none
 
 	automaticKey bool // transaction: a client made the key for its own retries
+
+	confirmed int64 // expire: the leader's ConfirmedTime, in milliseconds since 1970
 
 	stage     uint64                // stage, import: id of the import
 	part      int                   // stage: number of the part, from 0; import: number of parts
@@ -105,6 +108,8 @@ func stamp(data []byte, now time.Time) {
 // format returns the oldest format that can express the command.
 func (c *command) format() byte {
 	switch {
+	case c.kind == kindExpire:
+		return formatAging
 	case c.options()&^optionExtension != 0:
 		return formatOptions
 	case c.isExtended():
@@ -227,6 +232,8 @@ func (c *command) encode() ([]byte, error) {
 		e.Uvarint(c.epoch)
 	case kindSettings:
 		e.settings(&c.settings)
+	case kindExpire:
+		e.Varint(c.confirmed)
 	case kindTime:
 	default:
 		return nil, fmt.Errorf("command kind %d is unknown", c.kind)
@@ -257,7 +264,7 @@ func decodeCommand(data []byte) (*command, error) {
 		judged: store.Revision(binary.BigEndian.Uint64(data[10:])),
 	}
 	d := newDecoder(data[commandHeader:])
-	if last := newestKind(format); c.kind > last && c.kind <= kindMoving {
+	if last := newestKind(format); c.kind > last && c.kind <= newestKind(maxFormat) {
 		return nil, fmt.Errorf("a command has kind %d, which its format %d does not have", c.kind, format)
 	}
 	if format >= formatOrigins {
@@ -322,6 +329,8 @@ func decodeCommand(data []byte) (*command, error) {
 		c.epoch = d.Uvarint()
 	case kindSettings:
 		c.settings = d.settings()
+	case kindExpire:
+		c.confirmed = d.Varint()
 	case kindTime:
 	default:
 		return nil, fmt.Errorf("a command has kind %d, which this version does not support: run the newer version", data[1])
@@ -348,6 +357,8 @@ func decodeCommand(data []byte) (*command, error) {
 // newestKind returns the last kind of command in a format.
 func newestKind(format byte) kind {
 	switch {
+	case format >= formatAging:
+		return kindExpire
 	case format >= formatMoves:
 		return kindMoving
 	case format >= formatTuples:

@@ -28,6 +28,8 @@ func (c *command) needsOptions() bool {
 		return c.automaticKey && c.secret == secret{}
 	case kindFound, kindVersion:
 		return !c.automaticKey && c.secret != secret{}
+	case kindExpire: // its format has the byte, but no option applies
+		return !c.automaticKey && c.secret == secret{}
 	}
 	return false
 }

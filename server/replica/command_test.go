@@ -235,7 +235,7 @@ func TestUnknownCommands(t *testing.T) {
 			t.Errorf("an import with %+v was encoded", tx)
 		}
 	}
-	for kind, format := range map[kind]byte{kindTuples: formatRules, kindSeen: formatOrigins, kindChaining: formatOrigins, kindRelying: minFormat} {
+	for kind, format := range map[kind]byte{kindExpire: formatOptions, kindTuples: formatRules, kindSeen: formatOrigins, kindChaining: formatOrigins, kindRelying: minFormat} {
 		if _, err := decodeCommand(append([]byte{format, byte(kind)}, make([]byte, 100)...)); err == nil || !strings.Contains(err.Error(), "does not have") {
 			t.Errorf("kind %d in format %d: %v", kind, format, err)
 		}

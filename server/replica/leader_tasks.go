@@ -59,7 +59,7 @@ func (r *Replica) runLeaderTasks() {
 // doLeaderTasks does the tasks that are due.
 func (r *Replica) doLeaderTasks(ctx context.Context, done *leaderTasks) error {
 	now := r.config.Now()
-	return errors.Join(r.moveFloor(ctx, now, done), r.removeExpired(ctx, now, done), r.dropStages(ctx, now), r.compare(ctx, now, done))
+	return errors.Join(expireKeys(ctx, r, now), r.moveFloor(ctx, now, done), r.removeExpired(ctx, now, done), r.dropStages(ctx, now), r.compare(ctx, now, done))
 }
 
 // compare compares the hashes of all members. Each reads its own from the record of
@@ -117,6 +117,17 @@ func (r *Replica) removeExpired(ctx context.Context, now time.Time, done *leader
 	}
 	done.expiry = now
 	return r.sweep(ctx, r.ConfirmedTime(now).Add(-expiryGrace), nil)
+}
+
+// expireKeys frees expired idempotency keys. Without it, an idle cluster would keep them, and so
+// would one that refuses writes because they fill its memory. The entry takes no revision.
+func expireKeys(ctx context.Context, r *Replica, now time.Time) error {
+	confirmed := r.ConfirmedTime(now)
+	if r.ClockFault() != nil || !r.machine.hasExpiredKeys(now, confirmed) {
+		return nil
+	}
+	_, err := r.propose(ctx, &command{kind: kindExpire, confirmed: confirmed.UnixMilli()})
+	return err
 }
 
 // dropStages drops abandoned imports.

@@ -113,6 +113,9 @@ func (e *Entry) command(c *command) {
 	case kindTime:
 		e.Kind = "time"
 		e.say("reset the log's time")
+	case kindExpire:
+		e.Kind = "expire"
+		e.say("free expired idempotency keys")
 	case kindSettings:
 		e.Kind = "settings"
 		e.say("autopilot %+v, without a vote %v, removed %v", c.settings.autopilot, c.settings.held, c.settings.removed)

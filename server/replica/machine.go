@@ -127,6 +127,9 @@ func (m *machine) halt(err error) {
 // applied, it returns the first result. After an error the machine cannot continue.
 func (m *machine) applyNew(rev store.Revision, c *command, data []byte) (*applied, error) {
 	m.state.time = max(m.state.time, c.time)
+	if m.state.version >= formatAging {
+		m.state.retries.expire(m.state.time)
+	}
 	if c.origin.session == 0 {
 		return m.applyCommand(rev, c, data)
 	}
@@ -135,11 +138,11 @@ func (m *machine) applyNew(rev store.Revision, c *command, data []byte) (*applie
 		return &applied{refusal: errSettled}, nil
 	}
 	if old := s.outcomes[c.origin.sequence]; old != nil {
-		return &applied{outcome: old.outcome, refusal: old.refusal, repeated: old.repeated}, nil
+		return old.result.replay(old.repeated), nil
 	}
 	a, err := m.applyCommand(rev, c, data)
 	if err == nil {
-		s.outcomes[c.origin.sequence] = &remembered{outcome: a.outcome, refusal: a.refusal, repeated: a.repeated}
+		s.add(c.origin.sequence, &sessionResult{result: storeResult(a.outcome, a.refusal), repeated: a.repeated})
 	}
 	return a, err
 }
@@ -154,6 +157,7 @@ func (m *machine) applyCommand(rev store.Revision, c *command, data []byte) (*ap
 			return nil, fmt.Errorf("the cluster is upgrading to version %d, but this version supports formats %d to %d: run the newer version", c.version, minFormat, maxFormat)
 		}
 		m.state.version = max(m.state.version, c.version)
+		m.state.retries.clampTimes(m.state.time, m.state.version) // for a clock that was corrected before formatAging
 		m.state.secret.adopt(rev, c)
 		m.publishSecret(m.state)
 		return &applied{}, nil
@@ -163,6 +167,9 @@ func (m *machine) applyCommand(rev store.Revision, c *command, data []byte) (*ap
 	case kindTime:
 		m.state.resetTime(c.time)
 		return m.writeToStore(rev, &store.Transaction{ResetTime: true})
+	case kindExpire:
+		m.state.retries.expireOwn(min(c.confirmed, m.state.time))
+		return &applied{}, nil
 	case kindSettings:
 		m.state.settings = c.settings
 		return &applied{}, nil
@@ -188,19 +195,20 @@ func (m *machine) applyKeyed(rev store.Revision, c *command, data []byte) (*appl
 	if old := m.state.retries.find(c.key); old != nil {
 		m.state.stages.drop([]uint64{c.stage})
 		if old.digest == sum || c.stage != 0 && old.stage == c.stage {
-			return &applied{outcome: old.outcome, refusal: old.refusal, repeated: true}, nil
+			return old.result.replay(true), nil
 		}
 		return &applied{refusal: errRetryMismatch}, nil
 	}
-	m.state.retries.expire(m.state.time)
+	if m.state.version < formatAging {
+		m.state.retries.expireExcess(m.state.time)
+	}
 	if m.state.version < formatRetries && m.state.retries.full() {
 		return &applied{refusal: &UnavailableError{Msg: retriesFull, RetryAfter: time.Minute}}, nil
 	}
 	a, err := m.applyTransaction(rev, c)
 	if err == nil && !schemaMoved(a) && !schemaReplaced(a) { // the client will retry these
-		m.state.retries.add(&remembered{
-			key: c.key, digest: sum, stage: c.stage, time: m.state.time, outcome: a.outcome, refusal: a.refusal, automatic: c.automaticKey,
-		})
+		entry := &remembered{key: c.key, digest: sum, stage: c.stage, time: m.state.time, result: storeResult(a.outcome, a.refusal)}
+		m.state.retries.add(entry, c.automaticKey)
 	}
 	return a, err
 }
@@ -278,10 +286,17 @@ func (m *machine) outcomeOf(k retryKey) (store.Outcome, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	old := m.state.retries.find(k)
-	if old == nil || old.refusal != nil {
+	if old == nil || old.result.refused() {
 		return store.Outcome{}, false
 	}
-	return old.outcome, true
+	return old.result.outcome(), true
+}
+
+// hasExpiredKeys reports whether a kindExpire entry would free idempotency keys.
+func (m *machine) hasExpiredKeys(now, confirmed time.Time) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.state.version >= formatAging && m.state.retries.hasExpired(now.UnixMilli(), confirmed.UnixMilli())
 }
 
 // abandoned returns the imports that have had no new part since a time.

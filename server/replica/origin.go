@@ -76,7 +76,28 @@ type session struct {
 	id       uint64
 	time     int64 // of its last entry, in milliseconds
 	settled  uint64
-	outcomes map[uint64]*remembered // results by sequence, for those above settled
+	outcomes map[uint64]*sessionResult // by sequence, for those above settled
+	peak     int                       // the largest size of outcomes since it was allocated
+}
+
+// sessionResult is the result of a proposal that its proposer may still wait for.
+type sessionResult struct {
+	result   storedResult
+	repeated bool // it came from an earlier command with the same retry key
+}
+
+func (s *session) add(sequence uint64, r *sessionResult) {
+	s.outcomes[sequence] = r
+	s.peak = max(s.peak, len(s.outcomes))
+}
+
+// shrink releases the memory of the results that accumulated behind a slow proposal.
+func (s *session) shrink() {
+	const negligible = 1024 // results
+	if s.peak > negligible && len(s.outcomes) < s.peak/2 {
+		s.outcomes = reallocated(s.outcomes)
+		s.peak = len(s.outcomes)
+	}
 }
 
 // sessions are the remembered sessions by id.
@@ -89,7 +110,7 @@ func (s sessions) use(o origin, now int64) *session {
 		if len(s) >= fewSessions {
 			s.forget(now - sessionAge.Milliseconds())
 		}
-		known = &session{id: o.session, outcomes: map[uint64]*remembered{}}
+		known = &session{id: o.session, outcomes: map[uint64]*sessionResult{}}
 		s[o.session] = known
 	}
 	known.time = now
@@ -100,6 +121,7 @@ func (s sessions) use(o origin, now int64) *session {
 		}
 		delete(known.outcomes, known.settled+1)
 	}
+	known.shrink()
 	return known
 }
 

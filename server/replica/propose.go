@@ -20,7 +20,9 @@ type Proposal struct {
 
 	// RetryKey, if not empty, makes the proposal safe to repeat: a second one with
 	// the same key, Identity and transaction gets the result of the first. Keys are
-	// remembered for ten minutes; the automatic keys of Pemba's clients for at least two.
+	// remembered for at least ten minutes; the automatic keys of Pemba's clients for at least
+	// two. A repeated refusal keeps its type but may lack its fields, and a repeated outcome
+	// has only the first eight Records.
 	RetryKey string
 	Identity string // the owner of the key
 

@@ -8,13 +8,13 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/retry"
 	"github.com/pemba-authz/pemba/schema/syntax"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// A refusal that is remembered under a retry key must survive a restart as the same
-// error. It is stored as JSON: the name of its type, its fields, and the error that
-// it wraps.
+// A refusal that is forwarded, or remembered under a retry key, must remain the same error. It is
+// encoded as JSON: the name of its type, its fields, and the error that it wraps.
 //
 // Refusals are not part of the state hash, and members never compare their snapshots, so
 // messages may be reworded between versions. Kinds, field names and values that code
@@ -203,3 +203,8 @@ type wrappedRefusal struct {
 
 func (e *wrappedRefusal) Error() string { return e.text }
 func (e *wrappedRefusal) Unwrap() error { return e.err }
+
+// Is recognizes the result of refusalFromSummary, also after it has passed through another member.
+func (e *wrappedRefusal) Is(target error) bool {
+	return target == retry.ErrNoDetails && e.text == target.Error()
+}

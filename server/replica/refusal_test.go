@@ -26,7 +26,7 @@ func TestRefusalWordingIsNotHashed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	older.m.state.retries.find(key).refusal = old
+	older.m.state.retries.find(key).result = storeResult(store.Outcome{}, old)
 
 	for b, want := range map[*bench]string{
 		older: `chain "audit" gets a record that is not valid JSON`,

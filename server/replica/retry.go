@@ -3,24 +3,36 @@ package replica
 import (
 	"crypto/sha256"
 	"errors"
+	"maps"
+	"slices"
 	"time"
-
-	"github.com/pemba-authz/pemba/server/store"
 )
 
-// Proposals with a retry key are remembered while they are among the last retryEntries of their
-// queue, or younger than retryAge by the log's time. The state machine depends on these values.
+// The idempotency table is replicated state: all members must forget a key at the same entry. So
+// a change to these values needs a cluster version.
 //
-// Pemba's clients send a key with every write, and retry for less than a minute. So above
-// maxRetries, those automatic keys are forgotten after automaticRetryAge already. No key is
-// forgotten earlier, and no write is refused: the table grows with the write rate instead.
+//   - Every key is kept for retryAge by the log's time. No write is refused: the table grows with
+//     the write rate instead.
+//   - Pemba's clients send an automatic key with every write, and retry for less than a minute. So
+//     above maxRetries, those keys are forgotten after automaticRetryAge already.
+//   - The newest retryEntries of the callers' own keys are kept for ownRetryAge. An import may be
+//     repeated days later, and must not restore a grant that was revoked since. That age counts by
+//     the confirmed time of a kindExpire entry, so that a wrong clock cannot discard these keys.
+//
+// Before formatAging, only a new key causes expiry, and the newest retryEntries of both queues are
+// kept at any age.
 const (
-	retryEntries = 200_000
-	retryAge     = 10 * time.Minute
+	retryAge = 10 * time.Minute
 
 	maxRetries        = 1_000_000
 	automaticRetryAge = 2 * time.Minute
+
+	retryEntries = 200_000
+	ownRetryAge  = 7 * 24 * time.Hour
 )
+
+// maxQueueDetails bounds the details of all refusals in a queue, in bytes. The oldest go first.
+const maxQueueDetails = 2 << 20
 
 // retriesFull is the message with which versions before formatRetries refuse keys above maxRetries.
 const retriesFull = "too many writes with idempotency keys within ten minutes"
@@ -47,24 +59,67 @@ func newRetryKey(identity, key string) (k retryKey) {
 	return k
 }
 
-// remembered is the result of a proposal.
+// remembered is an entry of the idempotency table.
 type remembered struct {
-	key     retryKey
-	digest  [16]byte // of the command
-	stage   uint64   // id of the import; 0 for other commands
-	time    int64    // of its entry, in milliseconds
-	outcome store.Outcome
-	refusal error // nil if it was applied
-
-	automatic bool // the key is one that a client made for its own retries
-	repeated  bool // in a session: the result came from an earlier command with the same retry key
+	key    retryKey
+	digest [16]byte // of the command
+	stage  uint64   // id of the import; 0 for other commands
+	time   int64    // of its entry, in milliseconds
+	result storedResult
 }
 
-// retries remembers proposals with a retry key. Both queues have the oldest first.
+// retryQueue has entries in the order of the log. From formatAging on, their times never decrease.
+type retryQueue struct {
+	entries     []*remembered
+	summarized  int // entries before this index have no details
+	detailBytes int
+}
+
+func (q *retryQueue) push(m *remembered) {
+	q.entries = append(q.entries, m)
+	q.detailBytes += m.result.detailBytes()
+	for q.detailBytes > maxQueueDetails {
+		oldest := &q.entries[q.summarized].result
+		q.detailBytes -= oldest.detailBytes()
+		oldest.dropDetails()
+		q.summarized++
+	}
+}
+
+func (q *retryQueue) pop() *remembered {
+	m := q.entries[0]
+	q.entries[0] = nil
+	q.entries = q.entries[1:]
+	q.summarized = max(q.summarized-1, 0)
+	q.detailBytes -= m.result.detailBytes()
+	return m
+}
+
+// hasExpired reports whether the first entry has reached an age.
+func (q *retryQueue) hasExpired(now int64, age time.Duration) bool {
+	return len(q.entries) > 0 && q.entries[0].time <= now-age.Milliseconds()
+}
+
+// hasExcess reports whether the first entry has reached an age, in a queue of at least retryEntries.
+func (q *retryQueue) hasExcess(now int64, age time.Duration) bool {
+	return len(q.entries) >= retryEntries && q.hasExpired(now, age)
+}
+
+// clampTimes limits the time of each entry to now, and to the time of the next entry.
+func (q *retryQueue) clampTimes(now int64) {
+	limit := now
+	for _, m := range slices.Backward(q.entries) {
+		m.time = min(m.time, limit)
+		limit = m.time
+	}
+}
+
+// retries is the idempotency table.
 type retries struct {
 	byKey     map[retryKey]*remembered
-	queue     []*remembered // with the callers' own keys
-	automatic []*remembered
+	peak      int        // the largest size of byKey since it was allocated
+	own       retryQueue // with the callers' own keys
+	automatic retryQueue // with the keys that clients made for their own retries
 }
 
 func newRetries() *retries { return &retries{byKey: map[retryKey]*remembered{}} }
@@ -72,33 +127,83 @@ func newRetries() *retries { return &retries{byKey: map[retryKey]*remembered{}} 
 func (r *retries) find(k retryKey) *remembered { return r.byKey[k] }
 
 // add remembers a proposal.
-func (r *retries) add(m *remembered) {
+func (r *retries) add(m *remembered, automatic bool) {
 	r.byKey[m.key] = m
-	if m.automatic {
-		r.automatic = append(r.automatic, m)
+	r.peak = max(r.peak, len(r.byKey))
+	if automatic {
+		r.automatic.push(m)
 	} else {
-		r.queue = append(r.queue, m)
+		r.own.push(m)
 	}
 }
 
 func (r *retries) full() bool { return len(r.byKey) >= maxRetries }
 
-// expire forgets old proposals, before another one is added.
+// expire forgets the keys that have expired by the log's time.
 func (r *retries) expire(now int64) {
-	for _, queue := range []*[]*remembered{&r.queue, &r.automatic} {
-		for len(*queue) >= retryEntries && (*queue)[0].time <= now-retryAge.Milliseconds() {
-			r.forgetOldest(queue)
-		}
-	}
-	for r.full() && len(r.automatic) >= retryEntries && r.automatic[0].time <= now-automaticRetryAge.Milliseconds() {
+	for r.automatic.hasExpired(now, retryAge) {
 		r.forgetOldest(&r.automatic)
 	}
+	r.expireExcess(now)
 }
 
-func (r *retries) forgetOldest(queue *[]*remembered) {
-	delete(r.byKey, (*queue)[0].key)
-	(*queue)[0] = nil
-	*queue = (*queue)[1:]
+// expireExcess is the part of expire that also applies before formatAging.
+func (r *retries) expireExcess(now int64) {
+	for _, q := range []*retryQueue{&r.own, &r.automatic} {
+		for q.hasExcess(now, retryAge) {
+			r.forgetOldest(q)
+		}
+	}
+	for r.full() && r.automatic.hasExcess(now, automaticRetryAge) {
+		r.forgetOldest(&r.automatic)
+	}
+	r.shrink()
+}
+
+// expireOwn forgets the callers' own keys that have expired by a confirmed time.
+func (r *retries) expireOwn(confirmed int64) {
+	for r.own.hasExpired(confirmed, ownRetryAge) {
+		r.forgetOldest(&r.own)
+	}
+	r.shrink()
+}
+
+// hasExpired reports whether expire or expireOwn would forget a key.
+func (r *retries) hasExpired(now, confirmed int64) bool {
+	return r.automatic.hasExpired(now, retryAge) ||
+		r.full() && r.automatic.hasExcess(now, automaticRetryAge) ||
+		r.own.hasExcess(now, retryAge) ||
+		r.own.hasExpired(confirmed, ownRetryAge)
+}
+
+func (r *retries) forgetOldest(q *retryQueue) { delete(r.byKey, q.pop().key) }
+
+// shrink releases the memory of forgotten keys once they are the majority, so that copying takes
+// constant time for each.
+func (r *retries) shrink() {
+	if len(r.byKey) >= r.peak/2 {
+		return
+	}
+	r.byKey = reallocated(r.byKey)
+	r.peak = len(r.byKey)
+	r.own.entries = slices.Clone(r.own.entries)
+	r.automatic.entries = slices.Clone(r.automatic.entries)
+}
+
+// reallocated returns a copy without unused capacity. Both delete and maps.Clone keep it.
+func reallocated[K comparable, V any](m map[K]V) map[K]V {
+	smaller := make(map[K]V, len(m))
+	maps.Copy(smaller, m)
+	return smaller
+}
+
+// clampTimes corrects entries that were dated by a clock that was ahead. Each would otherwise keep
+// all later keys of its queue until its date.
+func (r *retries) clampTimes(now int64, version int) {
+	r.own.clampTimes(now)
+	if version >= formatAging { // members of version 8 leave these times unchanged
+		r.automatic.clampTimes(now)
+	}
 }
 
 // refusedForCapacity reports whether a version before formatRetries refused a command for its key.

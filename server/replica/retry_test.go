@@ -58,8 +58,9 @@ func TestRetryKeys(t *testing.T) {
 
 // fillRetries adds n keys, numbered from first, to a table.
 func fillRetries(r *retries, first, n int, millis int64, automatic bool) {
+	result := storeResult(store.Outcome{}, nil)
 	for i := first; i < first+n; i++ {
-		r.add(&remembered{key: numberedKey(i), time: millis, automatic: automatic})
+		r.add(&remembered{key: numberedKey(i), time: millis, result: result}, automatic)
 	}
 }
 
@@ -71,7 +72,7 @@ func numberedKey(i int) (k retryKey) {
 func TestRetriesAreForgotten(t *testing.T) {
 	r := newRetries()
 	known := func(millis int64, i int) bool {
-		r.expire(millis)
+		r.expireExcess(millis)
 		return r.find(numberedKey(i)) != nil
 	}
 	age := retryAge.Milliseconds()
@@ -92,8 +93,8 @@ func TestRetriesAreForgotten(t *testing.T) {
 	if !known(age-1, 0) {
 		t.Error("a full table has forgotten a caller's own key")
 	}
-	if known(age, 1) || !known(age, 2) || len(r.queue) != retryEntries-1 || len(r.byKey) != len(r.queue)+len(r.automatic) {
-		t.Errorf("%d keys are remembered, in queues of %d and %d", len(r.byKey), len(r.queue), len(r.automatic))
+	if known(age, 1) || !known(age, 2) || len(r.own.entries) != retryEntries-1 || len(r.byKey) != len(r.own.entries)+len(r.automatic.entries) {
+		t.Errorf("%d keys are remembered, in queues of %d and %d", len(r.byKey), len(r.own.entries), len(r.automatic.entries))
 	}
 }
 
@@ -119,7 +120,7 @@ func TestFullRetryTable(t *testing.T) {
 		}
 	}
 	restarted, _, err := decodeState(b.snapshot())
-	if err != nil || len(restarted.retries.automatic) != 1 || restarted.secret != b.m.state.secret {
+	if err != nil || len(restarted.retries.automatic.entries) != 1 || restarted.secret != b.m.state.secret {
 		t.Fatalf("the state does not survive a snapshot: %v", err)
 	}
 	b.m.state = restarted

@@ -67,7 +67,7 @@ func (s *state) encode(stored []byte) ([]byte, error) {
 	e.history(s.history)
 	e.Varint(s.time)
 	e.Bytes(stored)
-	e.queue(s.retries.queue)
+	e.queue(&s.retries.own, format)
 	e.Count(len(s.stages.byID))
 	byID := func(a, b *stage) int { return cmp.Compare(a.id, b.id) }
 	for _, st := range slices.SortedFunc(maps.Values(s.stages.byID), byID) {
@@ -76,10 +76,10 @@ func (s *state) encode(stored []byte) ([]byte, error) {
 	if format >= formatOrigins {
 		e.Count(s.version)
 		e.settings(&s.settings)
-		e.sessions(s.sessions)
+		e.sessions(s.sessions, format)
 	}
 	if format >= formatRetries {
-		e.queue(s.retries.automatic)
+		e.queue(&s.retries.automatic, format)
 		e.Buf = append(e.Buf, s.secret.key[:]...)
 		e.Uvarint(uint64(s.secret.since))
 	}
@@ -96,10 +96,8 @@ func decodeState(data []byte) (s *state, stored []byte, err error) {
 	s = newState()
 	s.history = d.history(format)
 	s.time = d.Varint()
-	stored = d.Bytes()
-	for _, m := range list(d, d.remembered) {
-		s.retries.add(m)
-	}
+	stored = slices.Clone(d.Bytes()) // so that it does not keep the whole snapshot alive
+	d.queue(s.retries, false, format)
 	for _, st := range list(d, d.stage) {
 		s.stages.byID[st.id] = st
 		s.stages.total += st.size()
@@ -107,13 +105,10 @@ func decodeState(data []byte) (s *state, stored []byte, err error) {
 	if format >= formatOrigins {
 		s.version = d.number()
 		s.settings = d.settings()
-		s.sessions = d.sessions()
+		s.sessions = d.sessions(format)
 	}
 	if format >= formatRetries {
-		for _, m := range list(d, d.remembered) {
-			m.automatic = true
-			s.retries.add(m)
-		}
+		d.queue(s.retries, true, format)
 		copy(s.secret.key[:], d.Take(uint64(len(s.secret.key))))
 		s.secret.since = store.Revision(d.Uvarint())
 	}
@@ -126,18 +121,15 @@ func decodeState(data []byte) (s *state, stored []byte, err error) {
 	return s, stored, nil
 }
 
-func (e *encoder) queue(all []*remembered) {
-	e.Count(len(all))
-	for _, m := range all {
-		e.remembered(m)
+func (e *encoder) queue(q *retryQueue, format byte) {
+	e.Count(len(q.entries))
+	for _, m := range q.entries {
+		e.Buf = append(e.Buf, m.key[:]...)
+		e.Buf = append(e.Buf, m.digest[:]...)
+		e.Uvarint(m.stage)
+		e.Varint(m.time)
+		e.storedResult(&m.result, format)
 	}
-}
-
-func (e *encoder) remembered(m *remembered) {
-	e.Buf = append(append(e.Buf, m.key[:]...), m.digest[:]...)
-	e.Uvarint(m.stage)
-	e.Varint(m.time)
-	e.result(&m.outcome, m.refusal)
 }
 
 // result encodes the result of a command: an outcome or a refusal.
@@ -151,6 +143,10 @@ func (e *encoder) result(o *store.Outcome, refusal error) {
 		e.Bytes(text)
 		return
 	}
+	e.outcome(o)
+}
+
+func (e *encoder) outcome(o *store.Outcome) {
 	e.Uvarint(uint64(o.Revision))
 	e.Moment(o.Time)
 	for _, n := range []int{o.Created, o.Touched, o.Deleted, o.Unchanged} {
@@ -179,14 +175,18 @@ const (
 	outcomeRecords                  // the numbers of records follow
 )
 
-func (d *decoder) remembered() *remembered {
-	m := &remembered{}
-	copy(m.key[:], d.Take(uint64(len(m.key))))
-	copy(m.digest[:], d.Take(uint64(len(m.digest))))
-	m.stage = d.Uvarint()
-	m.time = d.Varint()
-	m.outcome, m.refusal = d.result()
-	return m
+// queue adds each entry before it reads the next, so that the large refusals of an earlier
+// release are never all decoded at once.
+func (d *decoder) queue(table *retries, automatic bool, format byte) {
+	for n := d.Count(); n > 0 && d.Err == nil; n-- {
+		m := &remembered{}
+		copy(m.key[:], d.Take(uint64(len(m.key))))
+		copy(m.digest[:], d.Take(uint64(len(m.digest))))
+		m.stage = d.Uvarint()
+		m.time = d.Varint()
+		m.result = d.storedResult(format)
+		table.add(m, automatic)
+	}
 }
 
 func (d *decoder) result() (outcome store.Outcome, refusal error) {
@@ -194,10 +194,15 @@ func (d *decoder) result() (outcome store.Outcome, refusal error) {
 		refusal, err := decodeRefusal(d.Bytes())
 		if err != nil {
 			d.Fail("a refusal is malformed: %w", err)
+			return outcome, nil
 		}
 		return outcome, refusal
 	}
-	outcome = store.Outcome{
+	return d.outcome(), nil
+}
+
+func (d *decoder) outcome() store.Outcome {
+	outcome := store.Outcome{
 		Revision: store.Revision(d.Uvarint()), Time: d.Moment(),
 		Created: d.number(), Touched: d.number(), Deleted: d.number(), Unchanged: d.number(),
 	}
@@ -209,10 +214,10 @@ func (d *decoder) result() (outcome store.Outcome, refusal error) {
 	if more&outcomeRecords != 0 {
 		outcome.Records = list(d, d.Uvarint)
 	}
-	return outcome, nil
+	return outcome
 }
 
-func (e *encoder) sessions(s sessions) {
+func (e *encoder) sessions(s sessions, format byte) {
 	e.Count(len(s))
 	for _, id := range slices.Sorted(maps.Keys(s)) {
 		known := s[id]
@@ -224,19 +229,18 @@ func (e *encoder) sessions(s sessions) {
 			m := known.outcomes[sequence]
 			e.Uvarint(sequence)
 			e.Bool(m.repeated)
-			e.result(&m.outcome, m.refusal)
+			e.storedResult(&m.result, format)
 		}
 	}
 }
 
-func (d *decoder) sessions() sessions {
+func (d *decoder) sessions(format byte) sessions {
 	all := sessions{}
 	for n := d.Count(); n > 0 && d.Err == nil; n-- {
-		s := &session{id: d.Uvarint(), time: d.Varint(), settled: d.Uvarint(), outcomes: map[uint64]*remembered{}}
+		s := &session{id: d.Uvarint(), time: d.Varint(), settled: d.Uvarint(), outcomes: map[uint64]*sessionResult{}}
 		for k := d.Count(); k > 0 && d.Err == nil; k-- {
-			sequence, m := d.Uvarint(), &remembered{repeated: d.Bool()}
-			m.outcome, m.refusal = d.result()
-			s.outcomes[sequence] = m
+			sequence := d.Uvarint()
+			s.add(sequence, &sessionResult{repeated: d.Bool(), result: d.storedResult(format)})
 		}
 		all[s.id] = s
 	}

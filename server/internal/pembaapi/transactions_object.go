@@ -8,6 +8,7 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/retry"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
@@ -46,6 +47,9 @@ func (s *accessService) previewObjectDelete(ctx context.Context, v *core.ReadVie
 
 // explainObjectRefusal describes an error in terms of the object, because the caller sent no filters.
 func explainObjectRefusal(b *core.Backend, o engine.Object, err error) error {
+	if errors.Is(err, retry.ErrNoDetails) {
+		return err
+	}
 	if e, ok := errors.AsType[*engine.UnknownTypeError](err); ok {
 		return e
 	}

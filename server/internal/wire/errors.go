@@ -18,6 +18,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/retry"
 	"github.com/pemba-authz/pemba/server/internal/reason"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -127,6 +128,9 @@ func Classify(err error) (v Verdict, ok bool) {
 	for _, r := range rules {
 		if v, ok = r(err); ok {
 			v.addUpdate(err)
+			if len(v.metadata) > 0 && errors.Is(err, retry.ErrNoDetails) { // the values would be wrong
+				v.metadata = map[string]string{"details_omitted": "true"}
+			}
 			v.addDetails(err)
 			return v, true
 		}
