@@ -73,6 +73,17 @@ func Named(name string) string {
 	return ""
 }
 
+// Documented reports whether a name is that of a status column in the files of Pemba, Entra ID
+// or Google Workspace, whose meaning is defined. Every other name that Named knows is a guess.
+func Documented(name string) bool {
+	name = strings.ToLower(strings.Join(strings.Fields(name), " "))
+	switch name {
+	case Active, Inactive, "accountenabled", "status [read only]", "new status [upload only]":
+		return true
+	}
+	return strings.Contains(name, "[accountenabled]")
+}
+
 // Guessed reports whether a column that Named does not know holds statuses, judging by its
 // cells.
 func Guessed(name string, cells []string) bool {

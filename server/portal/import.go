@@ -6,7 +6,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
@@ -38,11 +37,11 @@ func (s *peopleService) ImportUsers(ctx context.Context, r *portalv1.ImportUsers
 	if r.Reinvite && !r.Update {
 		return nil, invalid("reinvite", "it concerns existing users, whose rows are errors without update; set update too")
 	}
-	read, warnings, err := readUsers(field, file, r.Columns)
+	read, err := readUsers(field, file, r.Columns, r.GuessedColumns)
 	if err != nil {
 		return nil, err
 	}
-	im := &importing{people: s, request: r, resp: &portalv1.ImportUsersResponse{Warnings: warnings}, excesses: map[string]string{}}
+	im := &importing{people: s, request: r, resp: &portalv1.ImportUsersResponse{Warnings: read.warnings}, excesses: map[string]string{}}
 	v, err := s.read(ctx)
 	if err != nil {
 		return nil, err
@@ -54,9 +53,8 @@ func (s *peopleService) ImportUsers(ctx context.Context, r *portalv1.ImportUsers
 		}
 	}
 	im.resp.WrittenAt = v.token()
-	im.batch = min(max(importBatch, len(read)/importBatch), largestImportBatch)
-	im.take(read)
-	if err := im.match(v); err != nil {
+	im.batch = min(max(importBatch, len(read.rows)/importBatch), largestImportBatch)
+	if err := im.prepare(v, read); err != nil {
 		return nil, err
 	}
 	im.chooseSuccessors()
@@ -111,20 +109,24 @@ type importRow struct {
 	doc    userDoc  // as the row describes the user
 	has    []string // columns that the file has
 
-	givenID  string // in the id column
-	user     string // the existing user that the row describes; "": none
-	previous string // the user's address, if the row changes it
+	givenID    string   // in the id column
+	identities []string // the keys of the users and addresses that the row refers to
+	user       string   // the existing user that the row describes; "": none
+	previous   string   // the user's address, if the row changes it
 
 	leave *portalv1.DeactivateUserRequest // set by a plan that deactivates the user
 
-	alone     bool // the row needs its own transaction
-	done      bool // the row has its final result
-	duplicate bool // the row conflicts with another row or user
-	repeated  bool // an earlier call of the same name wrote it
+	alone    bool // the row needs its own transaction
+	done     bool // the row has its final result
+	withheld bool // the user stays deactivated, although a guessed column says active
+	repeated bool // an earlier call of the same name wrote it
 }
 
 // leaves reports whether the row says that its user has left.
 func (row *importRow) leaves() bool { return row.active != nil && !*row.active }
+
+// staysOut reports whether the row's groups and services are ignored because of its status.
+func (row *importRow) staysOut() bool { return row.leaves() || row.withheld }
 
 // needs returns the permissions that the import requires.
 func (im *importing) needs() []string {
@@ -134,29 +136,25 @@ func (im *importing) needs() []string {
 	return []string{"create_user"}
 }
 
-// take reads the rows. If an address occurs twice, only its first row is imported, and not
-// even that if only the second says that the user has left.
-func (im *importing) take(read []userRow) {
-	firsts := map[string]*importRow{}
-	for i := range read {
-		row := &importRow{userRow: read[i], id: newID(), result: &portalv1.ImportRow{Line: uint32(read[i].line), Email: read[i].cells["email"]}}
+// prepare validates the rows, and finds their users and their conflicts. It looks at the whole
+// file before anything is written, so that the result does not depend on the order of the rows
+// or on the chosen lines, and a dry run has the same one.
+func (im *importing) prepare(v *view, read *userTable) error {
+	for _, from := range read.rows {
+		row := &importRow{userRow: from, id: newID(), result: &portalv1.ImportRow{Line: uint32(from.line), Email: from.cells["email"]}}
 		im.rows = append(im.rows, row)
 		if err := row.take(); err != nil {
 			row.fail(err)
 		}
-		key := strings.ToLower(row.doc.Email)
-		first := firsts[key]
-		switch {
-		case key == "", row.done && !row.leaves():
-		case first == nil:
-			firsts[key] = row
-		default:
-			if row.leaves() && !first.leaves() {
-				first.repeats(invalid("active", "line %d says that this user has left; delete one of the two rows", row.line))
-			}
-			row.repeats(invalid("email", "duplicate of line %d", first.line))
+		if err := im.match(v, row); err != nil {
+			return err
 		}
 	}
+	im.failConflicts()
+	if err := im.noteWithheld(v, read.statuses); err != nil {
+		return err
+	}
+	return im.failNameConflicts(v)
 }
 
 // choose keeps only the rows that begin in the given lines of the file; none given: all.
@@ -231,12 +229,20 @@ func (im *importing) report() *portalv1.ImportUsersResponse {
 	im.resp.Warnings = append(im.resp.Warnings, slices.Sorted(maps.Values(im.excesses))...)
 	for _, row := range im.rows {
 		row.result.Deactivated = row.leaves() && slices.Contains(row.result.Changes, "active")
+		row.result.ReactivationWithheld = row.withheld
 		im.resp.Rows = append(im.resp.Rows, row.result)
 		switch row.result.Result {
 		case portalv1.ImportRow_RESULT_CREATED:
 			im.resp.Created++
 		case portalv1.ImportRow_RESULT_CHANGED:
 			im.resp.Changed++
+			if !row.leaves() && slices.Contains(row.result.Changes, "active") {
+				row.result.Reactivated = true
+				im.resp.Reactivated++
+			}
+			if slices.Contains(row.result.Changes, "email") {
+				im.resp.AddressesChanged++
+			}
 		case portalv1.ImportRow_RESULT_UNCHANGED:
 			im.resp.Unchanged++
 		case portalv1.ImportRow_RESULT_ERROR:

@@ -86,37 +86,23 @@ func cellsOf(t *table.Table, column int) []string {
 var importedID = regexp.MustCompile(`^(?i)[a-z2-7]{26}$`)
 
 // recognize returns what each column of a file holds, judging by its name and its cells;
-// "": nothing that is imported. columns is the request's mapping.
-func recognize(t *table.Table, columns map[string]string) []string {
+// "": nothing that is imported.
+func recognize(t *table.Table, statuses statusColumns) []string {
 	holds := make([]string, len(t.Head))
-	statuses := make([]bool, len(t.Head)) // the column has a status that is understood
-	hasStatus := false
-	hasFlag := false // such a column is not called status, but for example active
 	for i, name := range t.Head {
-		holds[i] = recognizeColumn(name, cellsOf(t, i))
-		kind, mapped := mappedTo(columns, name)
-		if !mapped {
-			kind = holds[i]
-		}
-		if !isStatus(kind) {
-			continue
-		}
-		statuses[i] = slices.ContainsFunc(cellsOf(t, i), func(cell string) bool {
-			_, ok := userstatus.Read(kind, name, cell, typed.Truth)
-			return ok
-		})
-		hasStatus = hasStatus || statuses[i]
-		hasFlag = hasFlag || statuses[i] && !strings.HasSuffix(columnKey(name), "status")
-	}
-	for i, name := range t.Head {
-		switch {
-		case holds[i] == "" && userColumn(name) == "" && !hasStatus && userstatus.Guessed(name, cellsOf(t, i)):
-			holds[i] = userstatus.Active
-		case hasFlag && !statuses[i] && strings.HasSuffix(columnKey(name), "status"):
-			holds[i] = "" // beside the account's status, this is another, such as "Contractor"
+		switch statuses[i].authority {
+		case statusNone:
+			holds[i] = recognizeColumn(name, cellsOf(t, i))
+		case statusGuessed, statusCertain:
+			holds[i] = statuses[i].kind
 		}
 	}
 	return holds
+}
+
+// hasColumn reports whether the header row has a name that a request gives.
+func hasColumn(t *table.Table, name string) bool {
+	return slices.ContainsFunc(t.Head, func(cell string) bool { return typed.Fold(cell) == typed.Fold(typed.Line(name)) })
 }
 
 // recognizeColumn returns what one column holds. Some names are also common for other

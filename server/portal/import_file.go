@@ -10,7 +10,6 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/pemba-authz/pemba/internal/userstatus"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/table"
 	"github.com/pemba-authz/pemba/server/typed"
@@ -31,7 +30,9 @@ type userRow struct {
 	cells map[string]string // by column, for the columns that the file has once
 	err   error             // why the row cannot be imported
 
-	active      *bool  // nil: the row does not say
+	active        *bool // the status that the row sets; nil: none
+	guessedActive bool  // only a guessed column says that the user is active, so active is nil
+
 	login       string // the directory's login name, if the address is taken from another column
 	displayName string
 
@@ -74,32 +75,30 @@ func mappedTo(columns map[string]string, name string) (column string, ok bool) {
 
 // readUsers reads a file of users. An error is about the whole file; errors in a row are
 // in its err.
-func readUsers(field string, file []byte, columns map[string]string) (rows []userRow, warnings []string, err error) {
+func readUsers(field string, file []byte, columns, guesses map[string]string) (*userTable, error) {
 	t, err := userFile(field, file, columns)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
+	if err := checkGuesses(t, guesses); err != nil {
+		return nil, err
+	}
+	var warnings []string
 	if line := dropExample(t); line != 0 {
 		warnings = append(warnings, fmt.Sprintf("line %d is the template's example, and is skipped", line))
 	}
-	holds := recognize(t, columns)
-	names, err := readHead(field, t, holds, columns)
+	statuses := findStatusColumns(t, columns, guesses)
+	warnings = append(warnings, statuses.warnings(t)...)
+	names, err := readHead(field, t, statuses, columns)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	h := &userHead{labels: t.Head, names: names}
+	h := &userHead{names: names, statuses: statuses}
 	h.lossy = t.Legacy() || !strings.ContainsFunc(t.Text, func(r rune) bool { return r > unicode.MaxASCII })
-	for i, label := range t.Head {
+	for _, label := range t.Head {
 		h.keys = append(h.keys, columnKey(label))
-		named := userstatus.Named(label) != ""
-		switch {
-		case !named && isStatus(holds[i]) && isStatus(names[i]):
-			warnings = append(warnings, fmt.Sprintf("the column %.60q is read as the users' status, because of its values", label))
-		case (named || isStatus(holds[i])) && names[i] == "" && cmp.Or(cellsOf(t, i)...) != "":
-			warnings = append(warnings, fmt.Sprintf("the status column %.60q is skipped, so users who have left may be imported as active", label))
-		}
 	}
-	rows = make([]userRow, len(t.Rows))
+	rows := make([]userRow, len(t.Rows))
 	for i, from := range t.Rows {
 		row := &rows[i]
 		row.line = from.Line
@@ -110,20 +109,28 @@ func readUsers(field string, file []byte, columns map[string]string) (rows []use
 		}
 		row.err = row.read(h, from.Cells)
 	}
-	return rows, warnings, nil
+	return &userTable{rows: rows, statuses: statuses, warnings: warnings}, nil
+}
+
+// userTable is a file of users that has been read.
+type userTable struct {
+	rows     []userRow
+	statuses statusColumns
+	warnings []string
 }
 
 // userHead describes the columns of a file.
 type userHead struct {
-	labels []string // as in the header row
-	keys   []string // the labels in the form of columnKey
-	names  []string // what each column holds; "": nothing that is imported
-	lossy  bool     // the encoding may have lost letters
+	keys     []string // the header row in the form of columnKey
+	names    []string // what each column holds; "": a status, or nothing that is imported
+	statuses statusColumns
+	lossy    bool // the encoding may have lost letters
 }
 
-// readHead returns which user column each column of the file holds; "": none. holds is what
-// was recognized, and columns maps names that the file uses to those of importColumns.
-func readHead(field string, t *table.Table, holds []string, columns map[string]string) ([]string, error) {
+// readHead returns which user column each column of the file holds; "": none, or a status.
+// columns maps names that the file uses to those of importColumns.
+func readHead(field string, t *table.Table, statuses statusColumns, columns map[string]string) ([]string, error) {
+	holds := recognize(t, statuses)
 	known := "use one of " + strings.Join(importColumns, ", ")
 	directory := isDirectoryExport(t.Head)
 	names := make([]string, len(t.Head))
@@ -133,15 +140,15 @@ func readHead(field string, t *table.Table, holds []string, columns map[string]s
 	}
 	var unknown []string
 	for i, cell := range t.Head {
+		if statuses[i].authority != statusNone {
+			continue
+		}
 		name, mapped := mappedTo(columns, cell)
 		if !mapped {
 			name = holds[i]
 		}
 		if name == "" && !mapped && !directory && userColumn(cell) == "manager_email" {
 			name = "manager_email" // each row then says that a name is not an address
-		}
-		if name == userstatus.Active && userstatus.Named(cell) == userstatus.Inactive {
-			name = userstatus.Inactive // "Blocked: yes" never means active
 		}
 		twice := !repeatable(name) && slices.Contains(names[:i], name)
 		switch {
@@ -162,7 +169,7 @@ func readHead(field string, t *table.Table, holds []string, columns map[string]s
 		names[i] = name
 	}
 	for from := range columns {
-		if !slices.ContainsFunc(t.Head, func(cell string) bool { return typed.Fold(cell) == typed.Fold(typed.Line(from)) }) && from != "" {
+		if !hasColumn(t, from) && from != "" {
 			return nil, invalid("columns", "the header row has no column %.60q", from)
 		}
 	}
@@ -182,15 +189,12 @@ var lostLetter = regexp.MustCompile(`\?\pL`)
 // read fills in a row, and returns its first error. It reads the other cells too, because a
 // row with an error still deactivates its user.
 func (row *userRow) read(h *userHead, cells []string) error {
-	var first, wrongStatus error
+	var first error
 	var otherAddress string
 	for i, cell := range cells {
 		name := h.names[i]
 		text, ok := textOfCell(cell)
 		switch {
-		case isStatus(name):
-			wrongStatus = cmp.Or(wrongStatus, row.readStatus(name, h.labels[i], text))
-			continue
 		case name != "":
 			first = cmp.Or(first, row.readCell(h, i, text, ok))
 		case !ok || h.lossy && lostLetter.MatchString(text):
@@ -206,7 +210,7 @@ func (row *userRow) read(h *userHead, cells []string) error {
 		row.login = own
 		row.cells["email"] = address(otherAddress)
 	}
-	return cmp.Or(first, wrongStatus)
+	return cmp.Or(first, row.readStatus(h.statuses, cells))
 }
 
 // tenantLogin reports whether an address is in the default domain of an Entra ID tenant.
@@ -242,25 +246,6 @@ func (row *userRow) readCell(h *userHead, column int, text string, plain bool) e
 	return nil
 }
 
-// readStatus reads the cell of a status column. If any such cell says that the user has
-// left, the others do not count.
-func (row *userRow) readStatus(kind, label, text string) error {
-	row.cells["active"] = text
-	if text == "" {
-		return nil
-	}
-	active, ok := userstatus.Read(kind, label, text, typed.Truth)
-	switch {
-	case !ok && (kind == userstatus.Inactive || columnKey(label) == "active"):
-		return invalid("active", "%.40q is neither true nor false", text)
-	case !ok:
-		return invalid("active", "the status %.40q in the column %.60q is not understood; use active or inactive", text, label)
-	case row.active == nil || !active:
-		row.active = &active
-	}
-	return nil
-}
-
 // address returns the e-mail address in a cell that was copied from a mail program or a
 // link.
 func address(cell string) string {
@@ -292,8 +277,10 @@ func (s *peopleService) ReadUserFile(ctx context.Context, r *portalv1.ReadUserFi
 		Encoding: t.Encoding, Separator: string(t.Separator), HeadLine: uint32(t.Line), Rows: uint32(len(t.Rows)), Text: t.Text, DetectsStatus: true,
 	}
 	taken := map[string]bool{}
-	for i, holds := range recognize(t, nil) {
+	statuses := findStatusColumns(t, nil, nil)
+	for i, holds := range recognize(t, statuses) {
 		column := &portalv1.UserFileColumn{Name: t.Head[i]}
+		column.GuessedStatus = statuses[i].isRead() && statuses[i].authority != statusCertain
 		column.Sample, _ = textOfCell(cmp.Or(cellsOf(t, i)...))
 		if !taken[holds] || repeatable(holds) {
 			taken[holds] = true

@@ -1,78 +1,63 @@
 package portal
 
-import "strings"
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
 
-// match finds the existing users that the rows describe, by id and otherwise by address. It
-// looks at the whole file before anything is written, so that the result does not depend on
-// the order of the rows, and a dry run has the same one.
-func (im *importing) match(v *view) error {
-	lines := map[string]int{} // by user
-	for _, byID := range []bool{true, false} {
-		for _, row := range im.rows {
-			if row.duplicate || row.user != "" || byID && row.givenID == "" {
-				continue
-			}
-			find := im.matchAddress
-			if byID {
-				find = im.matchID
-			}
-			id, err := find(v, row)
-			if err != nil {
-				return err
-			}
-			if id == "" {
-				continue
-			}
-			if first := lines[id]; first != 0 {
-				row.repeats(invalid("email", "line %d already describes %s; to give their address to another user, import that change first", first, v.person(id)))
-				continue
-			}
-			lines[id] = int(row.result.Line)
-			row.user = id
+// match finds the existing user that a row describes, by id and otherwise by address, and
+// records the row's identities for failConflicts.
+func (im *importing) match(v *view, row *importRow) error {
+	byID, d, err := v.userWithID(row.givenID)
+	if err != nil {
+		return err
+	}
+	byLogin, err := v.userAt(row.login)
+	if err != nil {
+		return err
+	}
+	byAddress, err := v.userAt(row.doc.Email)
+	if err != nil {
+		return err
+	}
+	row.user = cmp.Or(byID, byLogin, byAddress)
+	for _, id := range slices.Compact([]string{row.user, byAddress}) {
+		if id != "" {
+			row.identities = append(row.identities, userKey(v.caller.Company, id))
 		}
+	}
+	for _, address := range []string{row.login, row.doc.Email} {
+		if address != "" {
+			row.identities = append(row.identities, emailKey(address))
+		}
+	}
+	switch {
+	case byID != "" && byAddress != "" && byID != byAddress: // either cell may be wrong
+		row.fail(invalid("email", "%s belongs to %s, but the id to %s; correct one of them, or change that user's address first", row.doc.Email, v.person(byAddress), d.name()))
+		row.detach()
+	case row.done:
+	case byID != "" && emailKey(d.Email) != emailKey(row.doc.Email):
+		row.previous = d.Email
+	case row.user == "" && row.givenID != "" && im.request.Update:
+		// Without update, the file is the export of another company, whose users are copied.
+		row.fail(invalid("id", "no user has the id %.40q or the address %s; correct the id, or clear it to create a user", row.givenID, row.doc.Email))
 	}
 	return nil
 }
 
-// matchID returns the user with the row's id; "": none.
-func (im *importing) matchID(v *view, row *importRow) (string, error) {
-	if !importedID.MatchString(row.givenID) {
-		return "", nil
+// userWithID returns the user of the caller's company whose id is in a cell; "": none.
+func (v *view) userWithID(cell string) (string, *userDoc, error) {
+	if !importedID.MatchString(cell) {
+		return "", nil, nil
 	}
-	id := strings.ToLower(row.givenID)
+	id := strings.ToLower(cell)
 	var d userDoc
 	version, err := v.document(userKey(v.caller.Company, id), &d)
 	if err != nil || version == 0 || d.Removed {
-		return "", err
+		return "", nil, err
 	}
-	if row.done || emailKey(d.Email) == emailKey(row.doc.Email) {
-		return id, nil
-	}
-	holder, err := v.userAt(row.doc.Email)
-	if err != nil {
-		return "", err
-	}
-	if holder != "" {
-		// Either cell may be wrong, so the row must not even deactivate somebody.
-		row.repeats(invalid("email", "%s belongs to %s, but the id to %s; correct one of them, or change that user's address first", row.doc.Email, v.person(holder), d.name()))
-		return "", nil
-	}
-	row.previous = d.Email
-	return id, nil
-}
-
-// matchAddress returns the user with the row's address; "": none.
-func (im *importing) matchAddress(v *view, row *importRow) (string, error) {
-	for _, address := range []string{row.login, row.doc.Email} {
-		if id, err := v.userAt(address); err != nil || id != "" {
-			return id, err
-		}
-	}
-	// Without update, the file is the export of another company, whose users are copied.
-	if row.givenID != "" && im.request.Update && !row.done {
-		row.fail(invalid("id", "no user has the id %.40q or the address %s; correct the id, or clear it to create a user", row.givenID, row.doc.Email))
-	}
-	return "", nil
+	return id, &d, nil
 }
 
 // userAt returns the user of the caller's company who has an address; "": none.
@@ -85,11 +70,4 @@ func (v *view) userAt(address string) (string, error) {
 		return "", err
 	}
 	return who.User, nil
-}
-
-// repeats fails a row that conflicts with another row or user. It then describes nobody.
-func (row *importRow) repeats(err error) {
-	row.duplicate = true
-	row.active = nil
-	row.fail(err)
 }

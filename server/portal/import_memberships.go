@@ -49,7 +49,7 @@ func (p *importPlan) memberships(ctx context.Context, row *importRow, id string)
 		return nil, &Refusal{Fault: Taken, Field: "job_title", Rule: "10", Msg: "job_title: there is a group of that name; a job title and a group cannot share a name"}
 	}
 	m := &memberships{}
-	if row.leaves() {
+	if row.staysOut() {
 		return m, nil
 	}
 	who := subject(user(id), "")

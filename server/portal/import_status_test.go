@@ -26,6 +26,12 @@ func (f *firm) previewsAndImports(r *portalv1.ImportUsersRequest) (string, *port
 			if row.Deactivated {
 				words = append(words, "deactivated")
 			}
+			if row.Reactivated {
+				words = append(words, "reactivated")
+			}
+			if row.ReactivationWithheld {
+				words = append(words, "withheld")
+			}
 			if row.Invited {
 				words = append(words, "invited")
 			}
@@ -44,6 +50,7 @@ func (f *firm) previewsAndImports(r *portalv1.ImportUsersRequest) (string, *port
 	resp, err := f.people.ImportUsers(as(f.t, f.id, f.ada), r)
 	done(f.t, err)
 	same(f.t, "the dry run", describe(preview), describe(resp))
+	same(f.t, "its counts", fmt.Sprint(preview.Reactivated, preview.AddressesChanged), fmt.Sprint(resp.Reactivated, resp.AddressesChanged))
 	for _, row := range resp.Rows {
 		if (row.Link != "") != row.Invited {
 			f.t.Errorf("line %d: the link is %q", row.Line, row.Link)
@@ -89,8 +96,8 @@ func TestImportUsers_StatusColumns(t *testing.T) {
 		{"userAccountControl", "514", "created deactivated"},
 		{"State", "Disabled", "created deactivated"},
 		{"Remark", "Resigned", "created deactivated"},
-		{"active,Status", "true,Archived", "created deactivated"},
-		{"Status,active", "Archived,true", "created deactivated"},
+		{"active,Status", "true,Archived", "error active"},
+		{"Status,active", "Archived,true", "error active"},
 		{"Status,New Status", "Active,Suspnded", "error active"},
 		{"active,Status", "true,Contractor", "created invited"},
 	} {
@@ -117,13 +124,82 @@ func TestImportUsers_StatusColumns(t *testing.T) {
 	}
 }
 
+// TestImportUsers_StatusAuthority imports the same status for a deactivated and an active user.
+func TestImportUsers_StatusAuthority(t *testing.T) {
+	type mapping = map[string]string
+	const (
+		reactivated = "changed reactivated"
+		withheld    = "unchanged withheld"
+		deactivated = "changed deactivated"
+		failed      = "error active"
+		unchanged   = "unchanged"
+	)
+	f := found(t)
+	for _, c := range []struct {
+		head, cells      string
+		columns, guesses mapping
+		former, current  string
+	}{
+		{"Active", "true", nil, nil, reactivated, unchanged},
+		{"inactive", "no", nil, nil, reactivated, unchanged},
+		{"accountEnabled", "True", nil, nil, reactivated, unchanged},
+		{"Block sign in (Yes/No) [accountEnabled] Required", "No", nil, nil, reactivated, unchanged},
+		{"Email Address [Required],Org Unit Path [Required],Status [READ ONLY]", ",/Former,Active", nil, nil, reactivated, unchanged},
+		{"Status [READ ONLY],New Status [UPLOAD ONLY]", "Active,Suspended", nil, nil, unchanged, deactivated},
+		{"active,Employment Status", "false,Full-Time", nil, nil, unchanged, deactivated},
+
+		{"Status", "Active", nil, nil, withheld, unchanged},
+		{"Active (2019)", "yes", nil, nil, withheld, unchanged},
+		{"Employment Status,Suspended", "Full-Time,no", nil, nil, withheld, unchanged},
+		{"Stage", "Active", nil, nil, withheld, unchanged},
+		{"active,Status", ",Active", nil, nil, withheld, unchanged},
+		{"Gone", "no", nil, mapping{"Gone": "inactive"}, withheld, unchanged},
+		{"Gone", "yes", nil, mapping{"Gone": "inactive"}, unchanged, deactivated},
+		{"Status,Benefits", "Active,Inactive", mapping{"Benefits": ""}, nil, withheld, unchanged},
+
+		{"Employment Status,Position Status", "Full-Time,Terminated", nil, nil, failed, failed},
+		{"Position Status,active", "Terminated,true", nil, nil, failed, failed},
+		{"Status,Employment Status", "Active,Contractor", nil, nil, failed, failed},
+		{"Status,Employment Status", "Terminated,Full-Time", nil, nil, failed, failed + " deactivated"},
+
+		{"Status,Employment Status", "Active,Contractor", mapping{"Status": "active"}, nil, reactivated, unchanged},
+		{"Status,active,Stage", "Active,false,Retired", mapping{"status": "active"}, nil, reactivated, unchanged},
+		{"Status,active", ",true", mapping{"Status": "active"}, nil, unchanged, unchanged},
+		{"Status,Gone", "Active,yes", mapping{"Status": "active", "Gone": "inactive"}, nil, unchanged, deactivated},
+	} {
+		f.imports(&portalv1.ImportUsersRequest{Csv: "email,given_name,active\nf@acme.example,F,false\nc@acme.example,C,true", Update: true})
+		file := fmt.Sprintf("email,%s\nf@acme.example,%s\nc@acme.example,%[2]s\n", c.head, c.cells)
+		r := &portalv1.ImportUsersRequest{Csv: file, Columns: c.columns, GuessedColumns: c.guesses, Update: true}
+		got, preview := f.previewsAndImports(r)
+		same(t, file, got, "f@acme.example "+c.former+"\nc@acme.example "+c.current)
+		active := strings.Contains(f.exports(&portalv1.ExportUsersRequest{}), "f@acme.example,F,,,,true")
+		if active != (c.former == reactivated) || active != (preview.Reactivated == 1) {
+			t.Errorf("%sthe former user is active: %t; %d are counted", file, active, preview.Reactivated)
+		}
+		if c.former == withheld {
+			r.Columns = preview.ReactivatingColumns
+			got, _ = f.previewsAndImports(r)
+			same(t, file+"with the suggested mapping", got, "f@acme.example changed reactivated\nc@acme.example unchanged")
+		}
+	}
+}
+
+func TestImportUsers_WithheldUserGetsNothing(t *testing.T) {
+	f := found(t)
+	f.buys(portalv1.Service_SERVICE_MODELER, 3, "admin")
+	f.imports(&portalv1.ImportUsersRequest{Csv: "email,given_name,active\nf@acme.example,F,false"})
+	got, _ := f.previewsAndImports(&portalv1.ImportUsersRequest{Csv: "email,Status,groups,services\nf@acme.example,Active,Claims,Modeler", Update: true, Reinvite: true})
+	same(t, "import", got, "f@acme.example unchanged withheld")
+}
+
 func TestImportUsers_ByID(t *testing.T) {
 	f := found(t)
 	bea := f.hire("Bea", "")
 	cid := f.hire("Cid", "")
 	export := f.exports(&portalv1.ExportUsersRequest{Search: "bea"})
-	got, _ := f.previewsAndImports(&portalv1.ImportUsersRequest{Csv: strings.Replace(export, "bea@", "berg@", 1), Update: true})
+	got, preview := f.previewsAndImports(&portalv1.ImportUsersRequest{Csv: strings.Replace(export, "bea@", "berg@", 1), Update: true})
 	same(t, "changed", got, "berg@acme.example changed bea@acme.example")
+	same(t, "counts", fmt.Sprint(preview.Changed, preview.AddressesChanged, preview.Reactivated), "1 1 0")
 	same(t, "users", f.names(&portalv1.ListUsersRequest{}), "admin berg cid")
 
 	file := fmt.Sprintf("email,given_name,active,id\ncid@acme.example,Bea,false,%s\nnew@acme.example,New,,%s\nnext@acme.example,Next,,\n", bea, newID())
@@ -132,7 +208,7 @@ func TestImportUsers_ByID(t *testing.T) {
 
 	file = fmt.Sprintf("email,given_name,id\ncid@acme.example,Other,\ncole@acme.example,Cid,%s\n", cid)
 	got, _ = f.previewsAndImports(&portalv1.ImportUsersRequest{Csv: file, Update: true})
-	same(t, "address reused", got, "cid@acme.example error email\ncole@acme.example changed cid@acme.example")
+	same(t, "address reused", got, "cid@acme.example error email\ncole@acme.example error email")
 
 	other := f.other("globex")
 	got, _ = other.previewsAndImports(&portalv1.ImportUsersRequest{Csv: "email,given_name,id\nbea@globex.example,Bea," + bea, Update: true})
@@ -153,7 +229,8 @@ b@acme.example,B,,Active,"claims;Sales, Europe",Modeler; Automation
 c@acme.example,C,,Active,Unused,Modeler
 d@acme.example,D,,Active,,Automation
 e@acme.example,E,,Active,Analyst,
-f@acme.example,F,Legal,Active,,
+f@acme.example,F,Audit,Active,,
+h@acme.example,H,,Active,audit,
 g@acme.example,G,,Active,,Modeller
 `}
 	got, preview := f.previewsAndImports(r)
@@ -165,6 +242,7 @@ c@acme.example error
 d@acme.example created Automation
 e@acme.example error groups
 f@acme.example error job_title
+h@acme.example error groups
 g@acme.example error services`)
 	if len(preview.Effects) != 2 {
 		t.Errorf("effects: %v", preview.Effects)

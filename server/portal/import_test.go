@@ -83,7 +83,7 @@ func TestImportUsers(t *testing.T) {
 bea@acme.example;Bea;Berg;Analyst;true;38
 "cid@acme.example";"Cid ""the"" Kid";;analyst;no;39
 
-BEA@acme.example;Bea;;;;
+BEA@acme.example;Bea;Berg;Analyst;yes;
 ;;;;;
 nobody;No;Body;;;
 dan@acme.example;;Dahl;;;
@@ -166,6 +166,8 @@ func TestImportUsers_RefusesWholeFiles(t *testing.T) {
 		"no address":           {&portalv1.ImportUsersRequest{Csv: "given_name\nBea\n"}, "csv"},
 		"an unknown target":    {&portalv1.ImportUsersRequest{Csv: "Mail\n", Columns: map[string]string{"Mail": "mail"}}, "columns"},
 		"a column that is not": {&portalv1.ImportUsersRequest{Csv: "email\n", Columns: map[string]string{"Mail": "email"}}, "columns"},
+		"a guessed address":    {&portalv1.ImportUsersRequest{Csv: "Mail\n", GuessedColumns: map[string]string{"Mail": "email"}}, "guessed_columns"},
+		"a missing guess":      {&portalv1.ImportUsersRequest{Csv: "email\n", GuessedColumns: map[string]string{"Gone": "inactive"}}, "guessed_columns"},
 		"too long":             {&portalv1.ImportUsersRequest{Csv: "email\n" + strings.Repeat("x", MaxImport)}, "csv"},
 		"too many rows":        {&portalv1.ImportUsersRequest{Csv: "email\n" + strings.Repeat("x\n", MaxImportRows+1)}, "csv"},
 	} {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -26,16 +27,17 @@ import (
 
 func userImportCommand(a *cli.App) *cobra.Command {
 	var r portalv1.ImportUsersRequest
-	var maps, successors []string
+	var pairs, successors []string
 	var columns bool
 	c := ask(a, "import FILE", "Create and change users from a CSV file", `Reads a table with a header row, as spreadsheets save it, in any usual encoding and with any
 usual separator, including the exports of Entra ID and Google Workspace; - is stdin. The columns
 are email, given_name, surname, job_title, manager_email, active, inactive, id, groups and
 services, or the names that directories give them. Map others with --map; --columns shows how
 each column is read. Unknown columns are ignored, and listed. A user whose status says that
-they have left is imported as deactivated, and is not invited. Each row is imported on its own:
-rows that fail are printed, and the exit code is then 3. A file can have up to 10,000 rows and
-2 MiB.`, cli.ExactArgs(1, "FILE"),
+they have left is imported as deactivated, and is not invited. A guessed status column
+reactivates nobody: map it, as in --map Status=active, which makes it the only status. Rows that
+contradict each other all fail. Rows that fail are printed and do not stop the others; the exit
+code is then 3. A file can have up to 10,000 rows and 2 MiB.`, cli.ExactArgs(1, "FILE"),
 		func(ctx context.Context, p *Client, args []string) error {
 			file, err := readBytes(a, args[0])
 			if err != nil {
@@ -54,12 +56,12 @@ rows that fail are printed, and the exit code is then 3. A file can have up to 1
 				r.File = file
 			}
 			r.Columns = map[string]string{}
-			for _, pair := range maps {
-				from, to, ok := strings.Cut(pair, "=")
-				if !ok {
+			for _, pair := range pairs {
+				at := strings.LastIndexByte(pair, '=') // a column may be called "Active (1=yes)"
+				if at < 0 {
 					return cli.Usagef("--map %q: must be COLUMN=FIELD, such as NAME=email", pair)
 				}
-				r.Columns[from] = to
+				r.Columns[pair[:at]] = pair[at+1:]
 			}
 			if err := p.leaveOut(ctx, file, &r); err != nil {
 				return err
@@ -83,7 +85,7 @@ rows that fail are printed, and the exit code is then 3. A file can have up to 1
 	c.Flags().BoolVar(&r.Reinvite, "reinvite", false, "with --update, send new links to existing users who have never signed in")
 	c.Flags().BoolVar(&r.WithoutOwner, "without-owner", false, "deactivate users even if workspaces are left without an active owner")
 	c.Flags().StringSliceVar(&successors, "successor", nil, "new owner of workspaces that nobody else owns, when rows deactivate users or change their job titles")
-	c.Flags().StringArrayVar(&maps, "map", nil, "column mapping as COLUMN=FIELD, such as Mail=email or Department=groups; may be repeated")
+	c.Flags().StringArrayVar(&pairs, "map", nil, "column mapping as COLUMN=FIELD, such as Mail=email or Department=groups; may be repeated")
 	c.Flags().BoolVar(&columns, "columns", false, "only show the columns of the file and how each is read")
 	return c
 }
@@ -118,7 +120,7 @@ func (p *Client) leaveOut(ctx context.Context, file []byte, r *portalv1.ImportUs
 		switch {
 		case mapped[strings.ToLower(c.GetName())]:
 			found++
-		case read.GetDetectsStatus() && slices.Contains([]string{"active", "inactive", "groups", "services"}, c.GetHolds()):
+		case c.GetGuessedStatus(), read.GetDetectsStatus() && slices.Contains([]string{"active", "inactive", "groups", "services"}, c.GetHolds()):
 			// The server combines several such columns.
 			holds[c.GetHolds()] = true
 			imported[strings.ToLower(c.GetName())] = true
@@ -159,13 +161,20 @@ func (p *Client) printColumns(ctx context.Context, file []byte) error {
 		return err
 	}
 	var all []row
+	var guessed []string
 	for _, c := range read.GetColumns() {
 		all = append(all, row{c, []string{c.GetName(), c.GetHolds(), c.GetSample()}})
+		if c.GetGuessedStatus() {
+			guessed = append(guessed, strconv.Quote(c.GetName()))
+		}
 	}
 	if err := printRows(p.App, []string{"column", "holds", "such as"}, all); err != nil {
 		return err
 	}
 	p.Note("%s in %s, separated by %q, with the header in line %d", plural.Count(int(read.GetRows()), "row"), read.GetEncoding(), read.GetSeparator(), read.GetHeadLine())
+	if len(guessed) > 0 {
+		p.Note("guessed status columns, which reactivate nobody without --map: %s", strings.Join(guessed, ", "))
+	}
 	return nil
 }
 
@@ -188,8 +197,10 @@ func readFile(a *cli.App, name string) ([]byte, error) {
 func (p *Client) printImport(report *portalv1.ImportUsersResponse, dry bool) error {
 	var all []row
 	needsSuccessor := false
+	needsMapping := false
 	for _, r := range report.GetRows() {
 		needsSuccessor = needsSuccessor || r.GetNeedsSuccessor() || strings.Contains(r.GetError(), "name a successor") || strings.Contains(r.GetError(), " as successor")
+		needsMapping = needsMapping || r.GetColumn() == "active" && strings.Contains(r.GetError(), " map the ")
 		result := strings.ToLower(strings.TrimPrefix(r.GetResult().String(), "RESULT_"))
 		all = append(all, row{r, []string{fmt.Sprint(r.GetLine()), result, r.GetEmail(), importChanges(r), r.GetError() + r.GetLink()}})
 	}
@@ -201,11 +212,20 @@ func (p *Client) printImport(report *portalv1.ImportUsersResponse, dry bool) err
 		would = "would be "
 	}
 	p.Note("%s%d created, %d changed, %d unchanged, %d failed", would, report.GetCreated(), report.GetChanged(), report.GetUnchanged(), report.GetFailed())
+	if report.GetReactivated() > 0 || report.GetAddressesChanged() > 0 {
+		p.Note("of the changed users: %d reactivated, %d with a changed address", report.GetReactivated(), report.GetAddressesChanged())
+	}
 	for _, e := range report.GetEffects() {
 		p.Note("%s", e.GetSentence())
 	}
 	for _, warning := range report.GetWarnings() {
 		p.Note("%s", warning)
+	}
+	if columns := report.GetReactivatingColumns(); len(columns) > 0 {
+		p.Note("to reactivate the users who stay deactivated, repeat the import with %s", mapFlags(columns))
+	}
+	if needsMapping {
+		p.Note("to choose the status column, repeat the import with --map COLUMN=active; to skip one, with --map COLUMN=")
 	}
 	if needsSuccessor {
 		p.Note("to name a successor, repeat the import with --successor EMAIL")
@@ -216,11 +236,27 @@ func (p *Client) printImport(report *portalv1.ImportUsersResponse, dry bool) err
 	return nil
 }
 
+// mapFlags returns the flags for a mapping. The names come from a file, so they are quoted for
+// the shell that they are pasted into.
+func mapFlags(columns map[string]string) string {
+	var flags []string
+	for _, name := range slices.Sorted(maps.Keys(columns)) {
+		flags = append(flags, fmt.Sprintf("--map '%s=%s'", strings.ReplaceAll(name, "'", `'\''`), columns[name]))
+	}
+	return strings.Join(flags, " ")
+}
+
 // importChanges lists the columns that a row changes, and what that means for its user.
 func importChanges(r *portalv1.ImportRow) string {
 	var details []string
 	if r.GetDeactivated() {
 		details = append(details, "deactivated")
+	}
+	if r.GetReactivated() {
+		details = append(details, "reactivated")
+	}
+	if r.GetReactivationWithheld() {
+		details = append(details, "stays deactivated")
 	}
 	if r.GetInvited() {
 		details = append(details, "invited")

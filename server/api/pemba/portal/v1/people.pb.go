@@ -1285,10 +1285,13 @@ type ImportUsersRequest struct {
 	// email, given_name, surname, job_title, manager_email and active. The names that
 	// directories and spreadsheets commonly use for them are recognized too. Further
 	// columns are id, which identifies a user whose address changes; inactive, the opposite
-	// of active; and groups and services, which list names separated by semicolons. A user
-	// is active only if no status column says otherwise.
+	// of active; and groups and services, which list names separated by semicolons. Rows
+	// that refer to the same user or address and differ all fail.
 	Csv string `protobuf:"bytes,1,opt,name=csv,proto3" json:"csv,omitempty"`
-	// columns maps other names in the header row to the columns above.
+	// columns maps other names in the header row to the columns above. If it maps columns to
+	// active or inactive, only those hold the status. Otherwise the status columns are
+	// detected, and only those of Pemba's, Entra ID's and Google Workspace's files reactivate
+	// users. Map a status only if the user chose it.
 	Columns map[string]string `protobuf:"bytes,2,rep,name=columns,proto3" json:"columns,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// dry_run checks the rows but writes nothing.
 	DryRun bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
@@ -1310,9 +1313,13 @@ type ImportUsersRequest struct {
 	WithoutOwner bool `protobuf:"varint,9,opt,name=without_owner,json=withoutOwner,proto3" json:"without_owner,omitempty"`
 	// reinvite sends a new link to the existing active users of the file who have never
 	// signed in, and invalidates their previous one. It requires update.
-	Reinvite      bool `protobuf:"varint,10,opt,name=reinvite,proto3" json:"reinvite,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Reinvite bool `protobuf:"varint,10,opt,name=reinvite,proto3" json:"reinvite,omitempty"`
+	// guessed_columns maps names in the header row to active or inactive without the user's
+	// confirmation, for example as in an earlier import. They are read like the status columns
+	// that the server guesses, and reactivate nobody.
+	GuessedColumns map[string]string `protobuf:"bytes,11,rep,name=guessed_columns,json=guessedColumns,proto3" json:"guessed_columns,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ImportUsersRequest) Reset() {
@@ -1413,6 +1420,13 @@ func (x *ImportUsersRequest) GetReinvite() bool {
 		return x.Reinvite
 	}
 	return false
+}
+
+func (x *ImportUsersRequest) GetGuessedColumns() map[string]string {
+	if x != nil {
+		return x.GuessedColumns
+	}
+	return nil
 }
 
 type ReadUserFileRequest struct {
@@ -1553,10 +1567,14 @@ func (x *ReadUserFileResponse) GetDetectsStatus() bool {
 }
 
 type UserFileColumn struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`     // as in the header row
-	Holds         string                 `protobuf:"bytes,2,opt,name=holds,proto3" json:"holds,omitempty"`   // the column of ImportUsers that it is recognized as; may be empty
-	Sample        string                 `protobuf:"bytes,3,opt,name=sample,proto3" json:"sample,omitempty"` // the first text in the column
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`     // as in the header row
+	Holds  string                 `protobuf:"bytes,2,opt,name=holds,proto3" json:"holds,omitempty"`   // the column of ImportUsers that it is recognized as; may be empty
+	Sample string                 `protobuf:"bytes,3,opt,name=sample,proto3" json:"sample,omitempty"` // the first text in the column
+	// guessed_status is set if the name or the values only suggest a status. Leave such a column
+	// out of ImportUsersRequest.columns unless the user decides on it. If holds is empty, the
+	// column is only compared with the other status columns.
+	GuessedStatus bool `protobuf:"varint,4,opt,name=guessed_status,json=guessedStatus,proto3" json:"guessed_status,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1612,6 +1630,13 @@ func (x *UserFileColumn) GetSample() string {
 	return ""
 }
 
+func (x *UserFileColumn) GetGuessedStatus() bool {
+	if x != nil {
+		return x.GuessedStatus
+	}
+	return false
+}
+
 type ImportUsersResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Rows      []*ImportRow           `protobuf:"bytes,1,rep,name=rows,proto3" json:"rows,omitempty"`
@@ -1624,9 +1649,14 @@ type ImportUsersResponse struct {
 	// because their job title changes, what successors get, and which groups are created.
 	Effects []*Effect `protobuf:"bytes,7,rep,name=effects,proto3" json:"effects,omitempty"`
 	// warnings are sentences about the whole import, such as that a status column is skipped.
-	Warnings      []string `protobuf:"bytes,8,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Warnings         []string `protobuf:"bytes,8,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Reactivated      uint32   `protobuf:"varint,9,opt,name=reactivated,proto3" json:"reactivated,omitempty"`                                    // how many of the changed users are reactivated
+	AddressesChanged uint32   `protobuf:"varint,10,opt,name=addresses_changed,json=addressesChanged,proto3" json:"addresses_changed,omitempty"` // how many of the changed users get another address
+	// reactivating_columns are the entries to add to the request's columns in order to
+	// reactivate the users of the rows with reactivation_withheld.
+	ReactivatingColumns map[string]string `protobuf:"bytes,11,rep,name=reactivating_columns,json=reactivatingColumns,proto3" json:"reactivating_columns,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *ImportUsersResponse) Reset() {
@@ -1715,6 +1745,27 @@ func (x *ImportUsersResponse) GetWarnings() []string {
 	return nil
 }
 
+func (x *ImportUsersResponse) GetReactivated() uint32 {
+	if x != nil {
+		return x.Reactivated
+	}
+	return 0
+}
+
+func (x *ImportUsersResponse) GetAddressesChanged() uint32 {
+	if x != nil {
+		return x.AddressesChanged
+	}
+	return 0
+}
+
+func (x *ImportUsersResponse) GetReactivatingColumns() map[string]string {
+	if x != nil {
+		return x.ReactivatingColumns
+	}
+	return nil
+}
+
 type ImportRow struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Line    uint32                 `protobuf:"varint,1,opt,name=line,proto3" json:"line,omitempty"` // in the file; the header row is line 1
@@ -1733,8 +1784,12 @@ type ImportRow struct {
 	Groups         []string `protobuf:"bytes,12,rep,name=groups,proto3" json:"groups,omitempty"`                                        // names of the groups that the user is added to
 	Services       []string `protobuf:"bytes,13,rep,name=services,proto3" json:"services,omitempty"`                                    // names of the services that the user is included in
 	NeedsSuccessor bool     `protobuf:"varint,14,opt,name=needs_successor,json=needsSuccessor,proto3" json:"needs_successor,omitempty"` // the row failed for lack of a suitable successor
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	Reactivated    bool     `protobuf:"varint,15,opt,name=reactivated,proto3" json:"reactivated,omitempty"`                             // the row reactivates a user, who regains all roles
+	// reactivation_withheld is set if the user stays deactivated, because only a guessed column
+	// says that they are active. They are not added to the row's groups and services.
+	ReactivationWithheld bool `protobuf:"varint,16,opt,name=reactivation_withheld,json=reactivationWithheld,proto3" json:"reactivation_withheld,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *ImportRow) Reset() {
@@ -1861,6 +1916,20 @@ func (x *ImportRow) GetServices() []string {
 func (x *ImportRow) GetNeedsSuccessor() bool {
 	if x != nil {
 		return x.NeedsSuccessor
+	}
+	return false
+}
+
+func (x *ImportRow) GetReactivated() bool {
+	if x != nil {
+		return x.Reactivated
+	}
+	return false
+}
+
+func (x *ImportRow) GetReactivationWithheld() bool {
+	if x != nil {
+		return x.ReactivationWithheld
 	}
 	return false
 }
@@ -2796,7 +2865,7 @@ const file_pemba_portal_v1_people_proto_rawDesc = "" +
 	"\aread_at\x18\x03 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\x12=\n" +
 	"\vsuccessions\x18\x04 \x03(\v2\x1b.pemba.portal.v1.SuccessionR\vsuccessions\")\n" +
 	"\x17ResendInvitationRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"\x82\x03\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"\xa7\x04\n" +
 	"\x12ImportUsersRequest\x12\x10\n" +
 	"\x03csv\x18\x01 \x01(\tR\x03csv\x12J\n" +
 	"\acolumns\x18\x02 \x03(\v20.pemba.portal.v1.ImportUsersRequest.ColumnsEntryR\acolumns\x12\x17\n" +
@@ -2810,8 +2879,12 @@ const file_pemba_portal_v1_people_proto_rawDesc = "" +
 	"successors\x12#\n" +
 	"\rwithout_owner\x18\t \x01(\bR\fwithoutOwner\x12\x1a\n" +
 	"\breinvite\x18\n" +
-	" \x01(\bR\breinvite\x1a:\n" +
+	" \x01(\bR\breinvite\x12`\n" +
+	"\x0fguessed_columns\x18\v \x03(\v27.pemba.portal.v1.ImportUsersRequest.GuessedColumnsEntryR\x0eguessedColumns\x1a:\n" +
 	"\fColumnsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
+	"\x13GuessedColumnsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\")\n" +
 	"\x13ReadUserFileRequest\x12\x12\n" +
@@ -2823,11 +2896,12 @@ const file_pemba_portal_v1_people_proto_rawDesc = "" +
 	"\acolumns\x18\x04 \x03(\v2\x1f.pemba.portal.v1.UserFileColumnR\acolumns\x12\x12\n" +
 	"\x04rows\x18\x05 \x01(\rR\x04rows\x12\x12\n" +
 	"\x04text\x18\x06 \x01(\tR\x04text\x12%\n" +
-	"\x0edetects_status\x18\a \x01(\bR\rdetectsStatus\"R\n" +
+	"\x0edetects_status\x18\a \x01(\bR\rdetectsStatus\"y\n" +
 	"\x0eUserFileColumn\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05holds\x18\x02 \x01(\tR\x05holds\x12\x16\n" +
-	"\x06sample\x18\x03 \x01(\tR\x06sample\"\xb7\x02\n" +
+	"\x06sample\x18\x03 \x01(\tR\x06sample\x12%\n" +
+	"\x0eguessed_status\x18\x04 \x01(\bR\rguessedStatus\"\xc0\x04\n" +
 	"\x13ImportUsersResponse\x12.\n" +
 	"\x04rows\x18\x01 \x03(\v2\x1a.pemba.portal.v1.ImportRowR\x04rows\x12\x18\n" +
 	"\acreated\x18\x02 \x01(\rR\acreated\x12\x18\n" +
@@ -2837,7 +2911,14 @@ const file_pemba_portal_v1_people_proto_rawDesc = "" +
 	"\n" +
 	"written_at\x18\x06 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x121\n" +
 	"\aeffects\x18\a \x03(\v2\x17.pemba.portal.v1.EffectR\aeffects\x12\x1a\n" +
-	"\bwarnings\x18\b \x03(\tR\bwarnings\"\x97\x04\n" +
+	"\bwarnings\x18\b \x03(\tR\bwarnings\x12 \n" +
+	"\vreactivated\x18\t \x01(\rR\vreactivated\x12+\n" +
+	"\x11addresses_changed\x18\n" +
+	" \x01(\rR\x10addressesChanged\x12p\n" +
+	"\x14reactivating_columns\x18\v \x03(\v2=.pemba.portal.v1.ImportUsersResponse.ReactivatingColumnsEntryR\x13reactivatingColumns\x1aF\n" +
+	"\x18ReactivatingColumnsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xee\x04\n" +
 	"\tImportRow\x12\x12\n" +
 	"\x04line\x18\x01 \x01(\rR\x04line\x129\n" +
 	"\x06result\x18\x02 \x01(\x0e2!.pemba.portal.v1.ImportRow.ResultR\x06result\x12\x14\n" +
@@ -2853,7 +2934,9 @@ const file_pemba_portal_v1_people_proto_rawDesc = "" +
 	"\x0eprevious_email\x18\v \x01(\tR\rpreviousEmail\x12\x16\n" +
 	"\x06groups\x18\f \x03(\tR\x06groups\x12\x1a\n" +
 	"\bservices\x18\r \x03(\tR\bservices\x12'\n" +
-	"\x0fneeds_successor\x18\x0e \x01(\bR\x0eneedsSuccessor\"p\n" +
+	"\x0fneeds_successor\x18\x0e \x01(\bR\x0eneedsSuccessor\x12 \n" +
+	"\vreactivated\x18\x0f \x01(\bR\vreactivated\x123\n" +
+	"\x15reactivation_withheld\x18\x10 \x01(\bR\x14reactivationWithheld\"p\n" +
 	"\x06Result\x12\x16\n" +
 	"\x12RESULT_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eRESULT_CREATED\x10\x01\x12\x12\n" +
@@ -2963,7 +3046,7 @@ func file_pemba_portal_v1_people_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_portal_v1_people_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_pemba_portal_v1_people_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_pemba_portal_v1_people_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_pemba_portal_v1_people_proto_goTypes = []any{
 	(UserState)(0),                      // 0: pemba.portal.v1.UserState
 	(ImportRow_Result)(0),               // 1: pemba.portal.v1.ImportRow.Result
@@ -3004,107 +3087,111 @@ var file_pemba_portal_v1_people_proto_goTypes = []any{
 	(*IncludeAdministratorRequest)(nil), // 36: pemba.portal.v1.IncludeAdministratorRequest
 	(*RemoveAdministratorRequest)(nil),  // 37: pemba.portal.v1.RemoveAdministratorRequest
 	nil,                                 // 38: pemba.portal.v1.ImportUsersRequest.ColumnsEntry
-	(*timestamppb.Timestamp)(nil),       // 39: google.protobuf.Timestamp
-	(Service)(0),                        // 40: pemba.portal.v1.Service
-	(*Person)(nil),                      // 41: pemba.portal.v1.Person
-	(*Paging)(nil),                      // 42: pemba.portal.v1.Paging
-	(*Page)(nil),                        // 43: pemba.portal.v1.Page
-	(*v1.ZedToken)(nil),                 // 44: authzed.api.v1.ZedToken
-	(*Effect)(nil),                      // 45: pemba.portal.v1.Effect
-	(*Succession)(nil),                  // 46: pemba.portal.v1.Succession
-	(*Member)(nil),                      // 47: pemba.portal.v1.Member
-	(*Step)(nil),                        // 48: pemba.portal.v1.Step
-	(*Written)(nil),                     // 49: pemba.portal.v1.Written
-	(*ListSessionsResponse)(nil),        // 50: pemba.portal.v1.ListSessionsResponse
+	nil,                                 // 39: pemba.portal.v1.ImportUsersRequest.GuessedColumnsEntry
+	nil,                                 // 40: pemba.portal.v1.ImportUsersResponse.ReactivatingColumnsEntry
+	(*timestamppb.Timestamp)(nil),       // 41: google.protobuf.Timestamp
+	(Service)(0),                        // 42: pemba.portal.v1.Service
+	(*Person)(nil),                      // 43: pemba.portal.v1.Person
+	(*Paging)(nil),                      // 44: pemba.portal.v1.Paging
+	(*Page)(nil),                        // 45: pemba.portal.v1.Page
+	(*v1.ZedToken)(nil),                 // 46: authzed.api.v1.ZedToken
+	(*Effect)(nil),                      // 47: pemba.portal.v1.Effect
+	(*Succession)(nil),                  // 48: pemba.portal.v1.Succession
+	(*Member)(nil),                      // 49: pemba.portal.v1.Member
+	(*Step)(nil),                        // 50: pemba.portal.v1.Step
+	(*Written)(nil),                     // 51: pemba.portal.v1.Written
+	(*ListSessionsResponse)(nil),        // 52: pemba.portal.v1.ListSessionsResponse
 }
 var file_pemba_portal_v1_people_proto_depIdxs = []int32{
 	0,  // 0: pemba.portal.v1.User.state:type_name -> pemba.portal.v1.UserState
-	39, // 1: pemba.portal.v1.User.created_at:type_name -> google.protobuf.Timestamp
-	39, // 2: pemba.portal.v1.User.seen_at:type_name -> google.protobuf.Timestamp
-	40, // 3: pemba.portal.v1.User.services:type_name -> pemba.portal.v1.Service
-	41, // 4: pemba.portal.v1.User.manager:type_name -> pemba.portal.v1.Person
-	42, // 5: pemba.portal.v1.ListUsersRequest.paging:type_name -> pemba.portal.v1.Paging
+	41, // 1: pemba.portal.v1.User.created_at:type_name -> google.protobuf.Timestamp
+	41, // 2: pemba.portal.v1.User.seen_at:type_name -> google.protobuf.Timestamp
+	42, // 3: pemba.portal.v1.User.services:type_name -> pemba.portal.v1.Service
+	43, // 4: pemba.portal.v1.User.manager:type_name -> pemba.portal.v1.Person
+	44, // 5: pemba.portal.v1.ListUsersRequest.paging:type_name -> pemba.portal.v1.Paging
 	0,  // 6: pemba.portal.v1.ListUsersRequest.state:type_name -> pemba.portal.v1.UserState
-	40, // 7: pemba.portal.v1.ListUsersRequest.service:type_name -> pemba.portal.v1.Service
+	42, // 7: pemba.portal.v1.ListUsersRequest.service:type_name -> pemba.portal.v1.Service
 	4,  // 8: pemba.portal.v1.ListUsersResponse.users:type_name -> pemba.portal.v1.User
-	43, // 9: pemba.portal.v1.ListUsersResponse.page:type_name -> pemba.portal.v1.Page
+	45, // 9: pemba.portal.v1.ListUsersResponse.page:type_name -> pemba.portal.v1.Page
 	4,  // 10: pemba.portal.v1.GetUserResponse.user:type_name -> pemba.portal.v1.User
-	44, // 11: pemba.portal.v1.GetUserResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	46, // 11: pemba.portal.v1.GetUserResponse.read_at:type_name -> authzed.api.v1.ZedToken
 	4,  // 12: pemba.portal.v1.CreateUserResponse.user:type_name -> pemba.portal.v1.User
-	44, // 13: pemba.portal.v1.CreateUserResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	45, // 14: pemba.portal.v1.PreviewResponse.effects:type_name -> pemba.portal.v1.Effect
-	44, // 15: pemba.portal.v1.PreviewResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	46, // 16: pemba.portal.v1.PreviewResponse.successions:type_name -> pemba.portal.v1.Succession
+	46, // 13: pemba.portal.v1.CreateUserResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	47, // 14: pemba.portal.v1.PreviewResponse.effects:type_name -> pemba.portal.v1.Effect
+	46, // 15: pemba.portal.v1.PreviewResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	48, // 16: pemba.portal.v1.PreviewResponse.successions:type_name -> pemba.portal.v1.Succession
 	38, // 17: pemba.portal.v1.ImportUsersRequest.columns:type_name -> pemba.portal.v1.ImportUsersRequest.ColumnsEntry
-	21, // 18: pemba.portal.v1.ReadUserFileResponse.columns:type_name -> pemba.portal.v1.UserFileColumn
-	23, // 19: pemba.portal.v1.ImportUsersResponse.rows:type_name -> pemba.portal.v1.ImportRow
-	44, // 20: pemba.portal.v1.ImportUsersResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	45, // 21: pemba.portal.v1.ImportUsersResponse.effects:type_name -> pemba.portal.v1.Effect
-	1,  // 22: pemba.portal.v1.ImportRow.result:type_name -> pemba.portal.v1.ImportRow.Result
-	0,  // 23: pemba.portal.v1.ExportUsersRequest.state:type_name -> pemba.portal.v1.UserState
-	40, // 24: pemba.portal.v1.ExportUsersRequest.service:type_name -> pemba.portal.v1.Service
-	42, // 25: pemba.portal.v1.ListUsersByRoleRequest.paging:type_name -> pemba.portal.v1.Paging
-	40, // 26: pemba.portal.v1.ListUsersByRoleRequest.service:type_name -> pemba.portal.v1.Service
-	41, // 27: pemba.portal.v1.RoleHolder.person:type_name -> pemba.portal.v1.Person
-	47, // 28: pemba.portal.v1.RoleHolder.through:type_name -> pemba.portal.v1.Member
-	27, // 29: pemba.portal.v1.ListUsersByRoleResponse.holders:type_name -> pemba.portal.v1.RoleHolder
-	43, // 30: pemba.portal.v1.ListUsersByRoleResponse.page:type_name -> pemba.portal.v1.Page
-	40, // 31: pemba.portal.v1.AccessLine.service:type_name -> pemba.portal.v1.Service
-	47, // 32: pemba.portal.v1.AccessLine.through:type_name -> pemba.portal.v1.Member
-	48, // 33: pemba.portal.v1.AccessLine.why:type_name -> pemba.portal.v1.Step
-	30, // 34: pemba.portal.v1.GetUserAccessResponse.lines:type_name -> pemba.portal.v1.AccessLine
-	44, // 35: pemba.portal.v1.GetUserAccessResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	4,  // 36: pemba.portal.v1.ListAdministratorsResponse.administrators:type_name -> pemba.portal.v1.User
-	44, // 37: pemba.portal.v1.ListAdministratorsResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	5,  // 38: pemba.portal.v1.PeopleService.ListUsers:input_type -> pemba.portal.v1.ListUsersRequest
-	7,  // 39: pemba.portal.v1.PeopleService.GetUser:input_type -> pemba.portal.v1.GetUserRequest
-	9,  // 40: pemba.portal.v1.PeopleService.CreateUser:input_type -> pemba.portal.v1.CreateUserRequest
-	11, // 41: pemba.portal.v1.PeopleService.UpdateUser:input_type -> pemba.portal.v1.UpdateUserRequest
-	11, // 42: pemba.portal.v1.PeopleService.PreviewUpdate:input_type -> pemba.portal.v1.UpdateUserRequest
-	12, // 43: pemba.portal.v1.PeopleService.ActivateUser:input_type -> pemba.portal.v1.ActivateUserRequest
-	13, // 44: pemba.portal.v1.PeopleService.DeactivateUser:input_type -> pemba.portal.v1.DeactivateUserRequest
-	15, // 45: pemba.portal.v1.PeopleService.PreviewDeactivation:input_type -> pemba.portal.v1.PreviewDeactivationRequest
-	14, // 46: pemba.portal.v1.PeopleService.EraseUser:input_type -> pemba.portal.v1.EraseUserRequest
-	17, // 47: pemba.portal.v1.PeopleService.ResendInvitation:input_type -> pemba.portal.v1.ResendInvitationRequest
-	18, // 48: pemba.portal.v1.PeopleService.ImportUsers:input_type -> pemba.portal.v1.ImportUsersRequest
-	19, // 49: pemba.portal.v1.PeopleService.ReadUserFile:input_type -> pemba.portal.v1.ReadUserFileRequest
-	24, // 50: pemba.portal.v1.PeopleService.ExportUsers:input_type -> pemba.portal.v1.ExportUsersRequest
-	26, // 51: pemba.portal.v1.PeopleService.ListUsersByRole:input_type -> pemba.portal.v1.ListUsersByRoleRequest
-	29, // 52: pemba.portal.v1.PeopleService.GetUserAccess:input_type -> pemba.portal.v1.GetUserAccessRequest
-	32, // 53: pemba.portal.v1.PeopleService.ListUserSessions:input_type -> pemba.portal.v1.ListUserSessionsRequest
-	33, // 54: pemba.portal.v1.PeopleService.EndUserSessions:input_type -> pemba.portal.v1.EndUserSessionsRequest
-	34, // 55: pemba.portal.v1.PeopleService.ListAdministrators:input_type -> pemba.portal.v1.ListAdministratorsRequest
-	36, // 56: pemba.portal.v1.PeopleService.IncludeAdministrator:input_type -> pemba.portal.v1.IncludeAdministratorRequest
-	37, // 57: pemba.portal.v1.PeopleService.RemoveAdministrator:input_type -> pemba.portal.v1.RemoveAdministratorRequest
-	3,  // 58: pemba.portal.v1.PeopleService.ResetUserFactors:input_type -> pemba.portal.v1.ResetUserFactorsRequest
-	2,  // 59: pemba.portal.v1.PeopleService.UnlinkUser:input_type -> pemba.portal.v1.UnlinkUserRequest
-	6,  // 60: pemba.portal.v1.PeopleService.ListUsers:output_type -> pemba.portal.v1.ListUsersResponse
-	8,  // 61: pemba.portal.v1.PeopleService.GetUser:output_type -> pemba.portal.v1.GetUserResponse
-	10, // 62: pemba.portal.v1.PeopleService.CreateUser:output_type -> pemba.portal.v1.CreateUserResponse
-	49, // 63: pemba.portal.v1.PeopleService.UpdateUser:output_type -> pemba.portal.v1.Written
-	16, // 64: pemba.portal.v1.PeopleService.PreviewUpdate:output_type -> pemba.portal.v1.PreviewResponse
-	49, // 65: pemba.portal.v1.PeopleService.ActivateUser:output_type -> pemba.portal.v1.Written
-	49, // 66: pemba.portal.v1.PeopleService.DeactivateUser:output_type -> pemba.portal.v1.Written
-	16, // 67: pemba.portal.v1.PeopleService.PreviewDeactivation:output_type -> pemba.portal.v1.PreviewResponse
-	49, // 68: pemba.portal.v1.PeopleService.EraseUser:output_type -> pemba.portal.v1.Written
-	49, // 69: pemba.portal.v1.PeopleService.ResendInvitation:output_type -> pemba.portal.v1.Written
-	22, // 70: pemba.portal.v1.PeopleService.ImportUsers:output_type -> pemba.portal.v1.ImportUsersResponse
-	20, // 71: pemba.portal.v1.PeopleService.ReadUserFile:output_type -> pemba.portal.v1.ReadUserFileResponse
-	25, // 72: pemba.portal.v1.PeopleService.ExportUsers:output_type -> pemba.portal.v1.ExportUsersResponse
-	28, // 73: pemba.portal.v1.PeopleService.ListUsersByRole:output_type -> pemba.portal.v1.ListUsersByRoleResponse
-	31, // 74: pemba.portal.v1.PeopleService.GetUserAccess:output_type -> pemba.portal.v1.GetUserAccessResponse
-	50, // 75: pemba.portal.v1.PeopleService.ListUserSessions:output_type -> pemba.portal.v1.ListSessionsResponse
-	49, // 76: pemba.portal.v1.PeopleService.EndUserSessions:output_type -> pemba.portal.v1.Written
-	35, // 77: pemba.portal.v1.PeopleService.ListAdministrators:output_type -> pemba.portal.v1.ListAdministratorsResponse
-	49, // 78: pemba.portal.v1.PeopleService.IncludeAdministrator:output_type -> pemba.portal.v1.Written
-	49, // 79: pemba.portal.v1.PeopleService.RemoveAdministrator:output_type -> pemba.portal.v1.Written
-	49, // 80: pemba.portal.v1.PeopleService.ResetUserFactors:output_type -> pemba.portal.v1.Written
-	49, // 81: pemba.portal.v1.PeopleService.UnlinkUser:output_type -> pemba.portal.v1.Written
-	60, // [60:82] is the sub-list for method output_type
-	38, // [38:60] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	39, // 18: pemba.portal.v1.ImportUsersRequest.guessed_columns:type_name -> pemba.portal.v1.ImportUsersRequest.GuessedColumnsEntry
+	21, // 19: pemba.portal.v1.ReadUserFileResponse.columns:type_name -> pemba.portal.v1.UserFileColumn
+	23, // 20: pemba.portal.v1.ImportUsersResponse.rows:type_name -> pemba.portal.v1.ImportRow
+	46, // 21: pemba.portal.v1.ImportUsersResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	47, // 22: pemba.portal.v1.ImportUsersResponse.effects:type_name -> pemba.portal.v1.Effect
+	40, // 23: pemba.portal.v1.ImportUsersResponse.reactivating_columns:type_name -> pemba.portal.v1.ImportUsersResponse.ReactivatingColumnsEntry
+	1,  // 24: pemba.portal.v1.ImportRow.result:type_name -> pemba.portal.v1.ImportRow.Result
+	0,  // 25: pemba.portal.v1.ExportUsersRequest.state:type_name -> pemba.portal.v1.UserState
+	42, // 26: pemba.portal.v1.ExportUsersRequest.service:type_name -> pemba.portal.v1.Service
+	44, // 27: pemba.portal.v1.ListUsersByRoleRequest.paging:type_name -> pemba.portal.v1.Paging
+	42, // 28: pemba.portal.v1.ListUsersByRoleRequest.service:type_name -> pemba.portal.v1.Service
+	43, // 29: pemba.portal.v1.RoleHolder.person:type_name -> pemba.portal.v1.Person
+	49, // 30: pemba.portal.v1.RoleHolder.through:type_name -> pemba.portal.v1.Member
+	27, // 31: pemba.portal.v1.ListUsersByRoleResponse.holders:type_name -> pemba.portal.v1.RoleHolder
+	45, // 32: pemba.portal.v1.ListUsersByRoleResponse.page:type_name -> pemba.portal.v1.Page
+	42, // 33: pemba.portal.v1.AccessLine.service:type_name -> pemba.portal.v1.Service
+	49, // 34: pemba.portal.v1.AccessLine.through:type_name -> pemba.portal.v1.Member
+	50, // 35: pemba.portal.v1.AccessLine.why:type_name -> pemba.portal.v1.Step
+	30, // 36: pemba.portal.v1.GetUserAccessResponse.lines:type_name -> pemba.portal.v1.AccessLine
+	46, // 37: pemba.portal.v1.GetUserAccessResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	4,  // 38: pemba.portal.v1.ListAdministratorsResponse.administrators:type_name -> pemba.portal.v1.User
+	46, // 39: pemba.portal.v1.ListAdministratorsResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	5,  // 40: pemba.portal.v1.PeopleService.ListUsers:input_type -> pemba.portal.v1.ListUsersRequest
+	7,  // 41: pemba.portal.v1.PeopleService.GetUser:input_type -> pemba.portal.v1.GetUserRequest
+	9,  // 42: pemba.portal.v1.PeopleService.CreateUser:input_type -> pemba.portal.v1.CreateUserRequest
+	11, // 43: pemba.portal.v1.PeopleService.UpdateUser:input_type -> pemba.portal.v1.UpdateUserRequest
+	11, // 44: pemba.portal.v1.PeopleService.PreviewUpdate:input_type -> pemba.portal.v1.UpdateUserRequest
+	12, // 45: pemba.portal.v1.PeopleService.ActivateUser:input_type -> pemba.portal.v1.ActivateUserRequest
+	13, // 46: pemba.portal.v1.PeopleService.DeactivateUser:input_type -> pemba.portal.v1.DeactivateUserRequest
+	15, // 47: pemba.portal.v1.PeopleService.PreviewDeactivation:input_type -> pemba.portal.v1.PreviewDeactivationRequest
+	14, // 48: pemba.portal.v1.PeopleService.EraseUser:input_type -> pemba.portal.v1.EraseUserRequest
+	17, // 49: pemba.portal.v1.PeopleService.ResendInvitation:input_type -> pemba.portal.v1.ResendInvitationRequest
+	18, // 50: pemba.portal.v1.PeopleService.ImportUsers:input_type -> pemba.portal.v1.ImportUsersRequest
+	19, // 51: pemba.portal.v1.PeopleService.ReadUserFile:input_type -> pemba.portal.v1.ReadUserFileRequest
+	24, // 52: pemba.portal.v1.PeopleService.ExportUsers:input_type -> pemba.portal.v1.ExportUsersRequest
+	26, // 53: pemba.portal.v1.PeopleService.ListUsersByRole:input_type -> pemba.portal.v1.ListUsersByRoleRequest
+	29, // 54: pemba.portal.v1.PeopleService.GetUserAccess:input_type -> pemba.portal.v1.GetUserAccessRequest
+	32, // 55: pemba.portal.v1.PeopleService.ListUserSessions:input_type -> pemba.portal.v1.ListUserSessionsRequest
+	33, // 56: pemba.portal.v1.PeopleService.EndUserSessions:input_type -> pemba.portal.v1.EndUserSessionsRequest
+	34, // 57: pemba.portal.v1.PeopleService.ListAdministrators:input_type -> pemba.portal.v1.ListAdministratorsRequest
+	36, // 58: pemba.portal.v1.PeopleService.IncludeAdministrator:input_type -> pemba.portal.v1.IncludeAdministratorRequest
+	37, // 59: pemba.portal.v1.PeopleService.RemoveAdministrator:input_type -> pemba.portal.v1.RemoveAdministratorRequest
+	3,  // 60: pemba.portal.v1.PeopleService.ResetUserFactors:input_type -> pemba.portal.v1.ResetUserFactorsRequest
+	2,  // 61: pemba.portal.v1.PeopleService.UnlinkUser:input_type -> pemba.portal.v1.UnlinkUserRequest
+	6,  // 62: pemba.portal.v1.PeopleService.ListUsers:output_type -> pemba.portal.v1.ListUsersResponse
+	8,  // 63: pemba.portal.v1.PeopleService.GetUser:output_type -> pemba.portal.v1.GetUserResponse
+	10, // 64: pemba.portal.v1.PeopleService.CreateUser:output_type -> pemba.portal.v1.CreateUserResponse
+	51, // 65: pemba.portal.v1.PeopleService.UpdateUser:output_type -> pemba.portal.v1.Written
+	16, // 66: pemba.portal.v1.PeopleService.PreviewUpdate:output_type -> pemba.portal.v1.PreviewResponse
+	51, // 67: pemba.portal.v1.PeopleService.ActivateUser:output_type -> pemba.portal.v1.Written
+	51, // 68: pemba.portal.v1.PeopleService.DeactivateUser:output_type -> pemba.portal.v1.Written
+	16, // 69: pemba.portal.v1.PeopleService.PreviewDeactivation:output_type -> pemba.portal.v1.PreviewResponse
+	51, // 70: pemba.portal.v1.PeopleService.EraseUser:output_type -> pemba.portal.v1.Written
+	51, // 71: pemba.portal.v1.PeopleService.ResendInvitation:output_type -> pemba.portal.v1.Written
+	22, // 72: pemba.portal.v1.PeopleService.ImportUsers:output_type -> pemba.portal.v1.ImportUsersResponse
+	20, // 73: pemba.portal.v1.PeopleService.ReadUserFile:output_type -> pemba.portal.v1.ReadUserFileResponse
+	25, // 74: pemba.portal.v1.PeopleService.ExportUsers:output_type -> pemba.portal.v1.ExportUsersResponse
+	28, // 75: pemba.portal.v1.PeopleService.ListUsersByRole:output_type -> pemba.portal.v1.ListUsersByRoleResponse
+	31, // 76: pemba.portal.v1.PeopleService.GetUserAccess:output_type -> pemba.portal.v1.GetUserAccessResponse
+	52, // 77: pemba.portal.v1.PeopleService.ListUserSessions:output_type -> pemba.portal.v1.ListSessionsResponse
+	51, // 78: pemba.portal.v1.PeopleService.EndUserSessions:output_type -> pemba.portal.v1.Written
+	35, // 79: pemba.portal.v1.PeopleService.ListAdministrators:output_type -> pemba.portal.v1.ListAdministratorsResponse
+	51, // 80: pemba.portal.v1.PeopleService.IncludeAdministrator:output_type -> pemba.portal.v1.Written
+	51, // 81: pemba.portal.v1.PeopleService.RemoveAdministrator:output_type -> pemba.portal.v1.Written
+	51, // 82: pemba.portal.v1.PeopleService.ResetUserFactors:output_type -> pemba.portal.v1.Written
+	51, // 83: pemba.portal.v1.PeopleService.UnlinkUser:output_type -> pemba.portal.v1.Written
+	62, // [62:84] is the sub-list for method output_type
+	40, // [40:62] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_pemba_portal_v1_people_proto_init() }
@@ -3121,7 +3208,7 @@ func file_pemba_portal_v1_people_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_portal_v1_people_proto_rawDesc), len(file_pemba_portal_v1_people_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   37,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

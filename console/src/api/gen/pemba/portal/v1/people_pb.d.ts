@@ -1073,15 +1073,18 @@ export declare type ImportUsersRequest = Message<"pemba.portal.v1.ImportUsersReq
    * email, given_name, surname, job_title, manager_email and active. The names that
    * directories and spreadsheets commonly use for them are recognized too. Further
    * columns are id, which identifies a user whose address changes; inactive, the opposite
-   * of active; and groups and services, which list names separated by semicolons. A user
-   * is active only if no status column says otherwise.
+   * of active; and groups and services, which list names separated by semicolons. Rows
+   * that refer to the same user or address and differ all fail.
    *
    * @generated from field: string csv = 1;
    */
   csv: string;
 
   /**
-   * columns maps other names in the header row to the columns above.
+   * columns maps other names in the header row to the columns above. If it maps columns to
+   * active or inactive, only those hold the status. Otherwise the status columns are
+   * detected, and only those of Pemba's, Entra ID's and Google Workspace's files reactivate
+   * users. Map a status only if the user chose it.
    *
    * @generated from field: map<string, string> columns = 2;
    */
@@ -1147,6 +1150,15 @@ export declare type ImportUsersRequest = Message<"pemba.portal.v1.ImportUsersReq
    * @generated from field: bool reinvite = 10;
    */
   reinvite: boolean;
+
+  /**
+   * guessed_columns maps names in the header row to active or inactive without the user's
+   * confirmation, for example as in an earlier import. They are read like the status columns
+   * that the server guesses, and reactivate nobody.
+   *
+   * @generated from field: map<string, string> guessed_columns = 11;
+   */
+  guessedColumns: { [key: string]: string };
 };
 
 /**
@@ -1158,15 +1170,18 @@ export declare type ImportUsersRequestJson = {
    * email, given_name, surname, job_title, manager_email and active. The names that
    * directories and spreadsheets commonly use for them are recognized too. Further
    * columns are id, which identifies a user whose address changes; inactive, the opposite
-   * of active; and groups and services, which list names separated by semicolons. A user
-   * is active only if no status column says otherwise.
+   * of active; and groups and services, which list names separated by semicolons. Rows
+   * that refer to the same user or address and differ all fail.
    *
    * @generated from field: string csv = 1;
    */
   csv?: string;
 
   /**
-   * columns maps other names in the header row to the columns above.
+   * columns maps other names in the header row to the columns above. If it maps columns to
+   * active or inactive, only those hold the status. Otherwise the status columns are
+   * detected, and only those of Pemba's, Entra ID's and Google Workspace's files reactivate
+   * users. Map a status only if the user chose it.
    *
    * @generated from field: map<string, string> columns = 2;
    */
@@ -1232,6 +1247,15 @@ export declare type ImportUsersRequestJson = {
    * @generated from field: bool reinvite = 10;
    */
   reinvite?: boolean;
+
+  /**
+   * guessed_columns maps names in the header row to active or inactive without the user's
+   * confirmation, for example as in an earlier import. They are read like the status columns
+   * that the server guesses, and reactivate nobody.
+   *
+   * @generated from field: map<string, string> guessed_columns = 11;
+   */
+  guessedColumns?: { [key: string]: string };
 };
 
 /**
@@ -1404,6 +1428,15 @@ export declare type UserFileColumn = Message<"pemba.portal.v1.UserFileColumn"> &
    * @generated from field: string sample = 3;
    */
   sample: string;
+
+  /**
+   * guessed_status is set if the name or the values only suggest a status. Leave such a column
+   * out of ImportUsersRequest.columns unless the user decides on it. If holds is empty, the
+   * column is only compared with the other status columns.
+   *
+   * @generated from field: bool guessed_status = 4;
+   */
+  guessedStatus: boolean;
 };
 
 /**
@@ -1430,6 +1463,15 @@ export declare type UserFileColumnJson = {
    * @generated from field: string sample = 3;
    */
   sample?: string;
+
+  /**
+   * guessed_status is set if the name or the values only suggest a status. Leave such a column
+   * out of ImportUsersRequest.columns unless the user decides on it. If holds is empty, the
+   * column is only compared with the other status columns.
+   *
+   * @generated from field: bool guessed_status = 4;
+   */
+  guessedStatus?: boolean;
 };
 
 /**
@@ -1486,6 +1528,28 @@ export declare type ImportUsersResponse = Message<"pemba.portal.v1.ImportUsersRe
    * @generated from field: repeated string warnings = 8;
    */
   warnings: string[];
+
+  /**
+   * how many of the changed users are reactivated
+   *
+   * @generated from field: uint32 reactivated = 9;
+   */
+  reactivated: number;
+
+  /**
+   * how many of the changed users get another address
+   *
+   * @generated from field: uint32 addresses_changed = 10;
+   */
+  addressesChanged: number;
+
+  /**
+   * reactivating_columns are the entries to add to the request's columns in order to
+   * reactivate the users of the rows with reactivation_withheld.
+   *
+   * @generated from field: map<string, string> reactivating_columns = 11;
+   */
+  reactivatingColumns: { [key: string]: string };
 };
 
 /**
@@ -1536,6 +1600,28 @@ export declare type ImportUsersResponseJson = {
    * @generated from field: repeated string warnings = 8;
    */
   warnings?: string[];
+
+  /**
+   * how many of the changed users are reactivated
+   *
+   * @generated from field: uint32 reactivated = 9;
+   */
+  reactivated?: number;
+
+  /**
+   * how many of the changed users get another address
+   *
+   * @generated from field: uint32 addresses_changed = 10;
+   */
+  addressesChanged?: number;
+
+  /**
+   * reactivating_columns are the entries to add to the request's columns in order to
+   * reactivate the users of the rows with reactivation_withheld.
+   *
+   * @generated from field: map<string, string> reactivating_columns = 11;
+   */
+  reactivatingColumns?: { [key: string]: string };
 };
 
 /**
@@ -1640,6 +1726,21 @@ export declare type ImportRow = Message<"pemba.portal.v1.ImportRow"> & {
    * @generated from field: bool needs_successor = 14;
    */
   needsSuccessor: boolean;
+
+  /**
+   * the row reactivates a user, who regains all roles
+   *
+   * @generated from field: bool reactivated = 15;
+   */
+  reactivated: boolean;
+
+  /**
+   * reactivation_withheld is set if the user stays deactivated, because only a guessed column
+   * says that they are active. They are not added to the row's groups and services.
+   *
+   * @generated from field: bool reactivation_withheld = 16;
+   */
+  reactivationWithheld: boolean;
 };
 
 /**
@@ -1738,6 +1839,21 @@ export declare type ImportRowJson = {
    * @generated from field: bool needs_successor = 14;
    */
   needsSuccessor?: boolean;
+
+  /**
+   * the row reactivates a user, who regains all roles
+   *
+   * @generated from field: bool reactivated = 15;
+   */
+  reactivated?: boolean;
+
+  /**
+   * reactivation_withheld is set if the user stays deactivated, because only a guessed column
+   * says that they are active. They are not added to the row's groups and services.
+   *
+   * @generated from field: bool reactivation_withheld = 16;
+   */
+  reactivationWithheld?: boolean;
 };
 
 /**
