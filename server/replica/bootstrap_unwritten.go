@@ -47,7 +47,7 @@ func (r *Replica) housekeepingEntry(entry *raft.Log) bool {
 
 func housekeepingCommand(c *command, builtinSchema string) bool {
 	switch c.kind {
-	case kindFound, kindVersion, kindTime:
+	case kindFound, kindVersion, kindTime, kindExpire:
 		return true
 	case kindTransaction:
 		return housekeepingTransaction(c.tx, builtinSchema)
