@@ -52,6 +52,20 @@ const (
 	valueLogPattern = "*.vlog"
 )
 
+// tableInOneBuffer is the size of a table that Badger can build in its first buffer, of 4 MiB, even
+// from large values, which take up to 3.5 times their size there. Each further buffer is twice as
+// large as the last, and Badger keeps the buffers of eight tables for reuse.
+const tableInOneBuffer = 1088 << 10
+
+// memTableWithin returns the size of a memory table under a memory limit.
+func memTableWithin(limit int64) int64 {
+	size := min(max(limit/memTableShare, minMemTable), memTableSize)
+	if size < 7*tableInOneBuffer { // a third buffer would take most of such a limit
+		return min(size, 3*tableInOneBuffer)
+	}
+	return size
+}
+
 // openBackend opens the database of a directory, or one in memory for "".
 func openBackend(dir string, c *Config) (*backend, error) {
 	o := backendOptions(dir, c.memTable)
@@ -59,6 +73,9 @@ func openBackend(dir string, c *Config) (*backend, error) {
 		// Compactions hold over a dozen buffers of twice the size of a table, which otherwise
 		// doubles with each level.
 		o.TableSizeMultiplier = 1
+	}
+	if c.MemoryLimit > 0 && c.memTable <= 3*tableInOneBuffer {
+		o.BaseTableSize = tableInOneBuffer
 	}
 	return openWith(o, c)
 }

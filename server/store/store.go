@@ -117,7 +117,7 @@ func (c *Config) validate(logged bool) error {
 	if c.memTable == 0 {
 		c.memTable = memTableSize
 		if logged && c.MemoryLimit > 0 {
-			c.memTable = min(max(c.MemoryLimit/memTableShare, minMemTable), memTableSize)
+			c.memTable = memTableWithin(c.MemoryLimit)
 		}
 		if c.InMemory && logged && c.CacheBytes > 0 && c.CacheBytes <= smallCache {
 			c.memTable = min(c.memTable, smallCache/2)
