@@ -19,7 +19,7 @@ import (
 )
 
 // releasedVersion is the cluster version of the last release.
-const releasedVersion = 7
+const releasedVersion = 8
 
 // TestUpgrade upgrades three nodes from the last release while clients work, as
 // docs/operate/upgrading.md says, and rolls back wherever that is promised.
