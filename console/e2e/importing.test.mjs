@@ -44,3 +44,61 @@ export const hrFile = async ({ d, as }) => {
   assert.equal(await state(d.editor.email), 'USER_STATE_DEACTIVATED')
   assert.equal(await state('una@harbour.example'), undefined)
 }
+
+/** reactivation: only a status that the user maps in this import reactivates, not a preselected or remembered one. */
+export const reactivation = async ({ d, as }) => {
+  const call = await caller(d, d.admin)
+  const load = (rows) => call('POST users:import', { csv: ['email,given_name,active', ...rows].join('\n'), update: true })
+  const { rows } = await load(['vera@harbour.example,Vera,false', 'wim@harbour.example,Wim,false', 'xena@harbour.example,Xena,true'])
+  const deactivated = async (name) => (await call(`GET users?search=${name}@harbour.example`)).users[0].state === 'USER_STATE_DEACTIVATED'
+  const page = await as(d.admin, '/people/import')
+  const press = (name) => page.getByRole('button', { name, exact: true }).click()
+  const column = (name) => page.getByRole('combobox', { name })
+  const paste = async () => {
+    await page.locator('main textarea').fill([
+      'Work email,Employment Status,Position Status,id',
+      'vera@harbour.example,Full-Time,Active,',
+      'wim@harbour.example,Full-Time,Terminated,',
+      `xena.berg@harbour.example,Full-Time,Active,${rows[2].userId}`,
+    ].join('\n'))
+    await press('Next')
+    await page.getByRole('checkbox', { name: 'Update existing users' }).check()
+    assert.equal(await column('Position Status').inputValue(), 'Status (guessed)')
+  }
+  const withheld = page.getByRole('row', { name: /vera@.*Stays deactivated/ })
+
+  await paste()
+  await audit(page, 'import-guessed-status')
+  await press('See what would happen')
+  await withheld.waitFor()
+  await page.getByRole('row', { name: /wim@.*disagree/ }).waitFor()
+  await page.getByText('1 email address will change.').waitFor()
+  await audit(page, 'import-withheld')
+  await press('Import 1')
+  await page.getByText('1 email address changed.').waitFor()
+  await page.getByText('a guessed status column reactivates nobody').waitFor()
+  await withheld.waitFor()
+  assert.deepEqual([await deactivated('vera'), await deactivated('wim')], [true, true])
+
+  await press('Import another file')
+  await paste()
+  await press('See what would happen')
+  await withheld.waitFor()
+  await press('Back') // keeps "Update existing users"
+  await column('Position Status').click()
+  await page.getByRole('option', { name: 'Active', exact: true }).click()
+  await audit(page, 'import-chosen-status')
+  assert.match(await column('Employment Status').inputValue(), /^Ignored/)
+  await press('See what would happen')
+  await page.getByText('1 user will be reactivated').waitFor()
+  await press('Import 1')
+  await page.getByText('1 user was reactivated').waitFor()
+  await audit(page, 'import-reactivated')
+  assert.deepEqual([await deactivated('vera'), await deactivated('wim')], [false, true])
+
+  await load(['vera@harbour.example,Vera,false'])
+  await press('Import another file')
+  await paste()
+  await press('See what would happen')
+  await withheld.waitFor()
+}

@@ -25,7 +25,7 @@ export const imports = async ({ d, as }) => {
     'rosa.lind@harbour.example;Rosa;Lind;Actuary',
     `${d.editor.email};Lena;Vogt;Senior Analyst`,
     'not an address;Nobody;;',
-    'rosa.lind@harbour.example;Rosa;Again;',
+    'rosa.lind@harbour.example;Rosa;Lind;Actuary',
     '',
   ].join('\n'))
   await page.getByRole('button', { name: 'Next' }).click()

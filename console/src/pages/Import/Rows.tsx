@@ -4,7 +4,7 @@ import type { ImportRowJson } from '../../api/gen/pemba/portal/v1/people_pb'
 import { DataTable, type Column } from '../../components/DataTable'
 import { count, list } from '../../lib/format'
 import { texts } from '../../lib/texts'
-import { tally } from './run'
+import { accountChanges } from './run'
 
 const t = texts.company.import
 
@@ -20,7 +20,8 @@ function details(r: ImportRowJson): string {
   const fields = changed.filter((c) => c !== 'active' && c in t.targets).map((c) => t.targets[c as keyof typeof t.targets])
   return [
     r.deactivated && t.outcome.deactivated,
-    !r.deactivated && changed.includes('active') && t.outcome.reactivated,
+    r.reactivated && t.outcome.reactivated,
+    r.reactivationWithheld && t.outcome.withheld,
     fields.length > 0 && t.changes(list(fields)),
     r.previousEmail && t.outcome.previous(r.previousEmail),
     r.groups?.length && t.outcome.groups(r.groups.join(', ')),
@@ -38,16 +39,18 @@ const columns = (words: Record<Kind, string>): Column<ImportRowJson>[] => [
 
 /** Rows is what becomes, or became, of each row of the file. */
 export function Rows({ rows, done }: { rows: readonly ImportRowJson[]; done: boolean }) {
-  const [only, setOnly] = useState<Kind | 'all'>('all')
-  const counts = tally(rows)
+  const [only, setOnly] = useState('all')
   const words = done ? t.done : t.will
-  const shown = rows.filter((r) => only === 'all' || kindOf(r) === only)
-  const choices = (['created', 'changed', 'unchanged', 'failed'] as const).filter((k) => counts[k] > 0)
+  const filters = [
+    ...(['created', 'changed', 'unchanged', 'failed'] as const).map((k) => ({ value: k, label: words[k], rows: rows.filter((r) => kindOf(r) === k) })),
+    ...(['reactivated', 'readdressed', 'withheld'] as const).map((k) => ({ value: k, label: t.filters[k], rows: rows.filter(accountChanges[k]) })),
+  ].filter((f) => f.rows.length > 0)
+  const shown = filters.find((f) => f.value === only)?.rows ?? [...rows]
   return (
     <Stack gap="xs">
-      {choices.length > 1 && (
-        <SegmentedControl aria-label={t.show} value={only} onChange={(v) => setOnly(v as Kind | 'all')} style={{ alignSelf: 'flex-start', flexWrap: 'wrap' }}
-          data={[{ value: 'all', label: `${t.all} (${count(rows.length)})` }, ...choices.map((k) => ({ value: k, label: `${words[k]} (${count(counts[k])})` }))]} />
+      {filters.length > 1 && (
+        <SegmentedControl aria-label={t.show} value={only} onChange={setOnly} style={{ alignSelf: 'flex-start', flexWrap: 'wrap' }}
+          data={[{ value: 'all', label: `${t.all} (${count(rows.length)})` }, ...filters.map((f) => ({ value: f.value, label: `${f.label} (${count(f.rows.length)})` }))]} />
       )}
       <DataTable label={t.rows} columns={columns(words)} rows={shown} rowKey={(r) => String(r.line)} rowName={(r) => r.email || `${t.line} ${r.line}`} />
     </Stack>

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { guess, mapped } from './columns'
+import { guess, guessed, mapped } from './columns'
 
 describe('guess', () => {
   test('columns are what the server takes them for', () => {
@@ -17,7 +17,11 @@ test('the server is told of every column, also of those that are left out', () =
   expect(mapped([{ name: 'mail' }, { name: 'shoe' }, {}], { mail: 'email' })).toEqual({ mail: 'email', shoe: '', '': '' })
 })
 
-test('every status column is imported as the server recognizes it', () => {
-  const columns = [{ name: 'Status', holds: 'active' }, { name: 'New Status', holds: 'active' }, { name: 'Blocked', holds: 'inactive' }]
-  expect(guess(columns, { Status: 'job_title', Blocked: 'active' })).toEqual({ Status: 'active', 'New Status': 'active', Blocked: 'inactive' })
+test('a preselected status is never sent as a mapping', () => {
+  const columns = [{ name: 'Status', holds: 'active' }, { name: 'Stage', guessedStatus: true }, { name: 'Blocked', holds: 'inactive' }, { name: 'Gone' }]
+  const remembered = { Status: 'job_title', Gone: 'inactive', Absent: 'active' } as const
+  const mapping = guess(columns, remembered)
+  expect(mapped(columns, mapping)).toEqual({})
+  expect(guessed(mapping, remembered)).toEqual({ Gone: 'inactive' })
+  expect(mapped(columns, { ...mapping, Status: 'active' })).toEqual({ Status: 'active' })
 })

@@ -8,23 +8,35 @@ export type Target = (typeof targets)[number]
 /** repeatable tells whether several columns may hold a target. The server combines them. */
 export const repeatable = (target: string | null): boolean => ['active', 'inactive', 'groups', 'services'].includes(target ?? '')
 
-/** Mapping is which column of the file is which of a person; what is not in it is left out. */
-export type Mapping = Readonly<Record<string, Target>>
+export const isStatus = (target: string | undefined): target is 'active' | 'inactive' => target === 'active' || target === 'inactive'
 
-/** guess maps the columns of a file, each target once unless it is repeatable. What the server takes for a status is never overridden. */
+/**
+ * Mapping is which column of the file is which of a person; what is not in it is left out.
+ * 'detected' is a status column that the user has not chosen. The server takes a mapped status
+ * as permission to reactivate users, so the page never preselects 'active' or 'inactive'.
+ */
+export type Mapping = Readonly<Record<string, Target | 'detected'>>
+
+/** guess preselects the columns of a file, each target once unless it is repeatable. What the server takes for a status is never overridden. */
 export function guess(columns: readonly UserFileColumnJson[], remembered: Mapping): Mapping {
-  const taken = new Set<Target>()
-  const found: Record<string, Target> = {}
-  for (const { name, holds } of columns) {
-    const recognized = targets.find((t) => t === holds)
-    const target = recognized === 'active' || recognized === 'inactive' ? recognized : remembered[name ?? ''] ?? recognized
-    if (!target || (taken.has(target) && !repeatable(target))) continue
-    taken.add(target)
-    found[name ?? ''] = target
+  const taken = new Set<string>()
+  const found: Record<string, Mapping[string]> = {}
+  for (const { name = '', holds, guessedStatus } of columns) {
+    const target = remembered[name] ?? targets.find((t) => t === holds)
+    if (isStatus(holds) || isStatus(target) || (guessedStatus && !target)) {
+      found[name] = 'detected'
+    } else if (target && (!taken.has(target) || repeatable(target))) {
+      taken.add(target)
+      found[name] = target
+    }
   }
   return found
 }
 
-/** mapped is what the server is told: each column of the file, "" for those that are left out. */
+/** mapped is what the server is told: each column of the file but the detected ones, "" for those that are left out. */
 export const mapped = (columns: readonly UserFileColumnJson[], mapping: Mapping): Record<string, string> =>
-  Object.fromEntries(columns.map(({ name = '' }) => [name, mapping[name] ?? '']))
+  Object.fromEntries(columns.filter(({ name = '' }) => mapping[name] !== 'detected').map(({ name = '' }) => [name, mapping[name] ?? '']))
+
+/** guessed returns the detected columns that were the status of an earlier import. The server may not recognize them itself. */
+export const guessed = (mapping: Mapping, remembered: Mapping): Record<string, string> =>
+  Object.fromEntries(Object.entries(remembered).filter(([name, target]) => mapping[name] === 'detected' && isStatus(target)))

@@ -19,13 +19,13 @@ import { count } from '../../lib/format'
 import { sentence } from '../../lib/sentence'
 import { texts } from '../../lib/texts'
 import { Choose } from './Choose'
-import { guess, mapped } from './columns'
+import { guess, guessed, mapped } from './columns'
 import type { UserFile } from './file'
 import { Links } from './Links'
-import { MapColumns } from './MapColumns'
+import { MapColumns, type Choice } from './MapColumns'
 import { remember, remembered } from './remember'
 import { Rows } from './Rows'
-import { atOnce, sendAll, tally, worth, wrong, type Options, type State } from './run'
+import { accountChanges, atOnce, sendAll, tally, unsent, worth, wrong, type Options, type State } from './run'
 
 const t = texts.company.import
 
@@ -38,6 +38,7 @@ export function Import() {
   const me = useMe()
   const client = useQueryClient()
   const [file, setFile] = useState<UserFile>()
+  const [choice, setChoice] = useState<Choice>()
   const [options, setOptions] = useState<Options>()
   const [state, setState] = useState<State>()
   const stop = useRef<AbortController>(undefined)
@@ -71,6 +72,7 @@ export function Import() {
     setAsking(false)
     setSavedLinks(0)
     setFile(undefined)
+    setChoice(undefined)
     setState(undefined)
     back()
     run.reset()
@@ -85,14 +87,14 @@ export function Import() {
             <Title order={2} size="h4">{t.step(step, t.steps[step - 1] ?? '')}</Title>
             {step === 1 && <Choose onRead={setFile} />}
             {step === 2 && file && (
-              <Mapped file={file} busy={judge.isPending} onBack={restart} onNext={check} />
+              <Mapped file={file} previous={choice} busy={judge.isPending} onBack={restart} onChoice={setChoice} onNext={check} />
             )}
             {judge.isError && step <= 3 && <Failure error={judge.error} what={t.judge} />}
             {step === 3 && options && review && (
               <Judged answer={review} current={judge.data === review} onBack={back} onRun={() => run.mutate(options)}
                 onHeir={({ successor, withoutOwner }) => check({ ...options, successors: successor ? [successor] : [], withoutOwner })} />
             )}
-            {step >= 4 && state && <Running state={state} wrong={wrong(review?.rows ?? [])} onStop={() => stop.current?.abort()} error={run.error} onSaved={() => setSavedLinks(links)} />}
+            {step >= 4 && state && <Running state={state} judged={unsent(review?.rows ?? [])} onStop={() => stop.current?.abort()} error={run.error} onSaved={() => setSavedLinks(links)} />}
             <Leaving dirty={savedLinks < links} />
             {asking && <AskToLeave onStay={() => setAsking(false)} onLeave={restart} />}
             {step === 5 && <Group><Button variant="default" onClick={savedLinks < links ? () => setAsking(true) : restart}>{t.another}</Button><ButtonLink to="/people">{t.toPeople}</ButtonLink></Group>}
@@ -102,15 +104,27 @@ export function Import() {
   )
 }
 
-function Mapped({ file, busy, onBack, onNext }: { file: UserFile; busy: boolean; onBack: () => void; onNext: (o: Options) => void }) {
+type MappedProps = { file: UserFile; previous: Choice | undefined; busy: boolean; onBack: () => void; onChoice: (c: Choice) => void; onNext: (o: Options) => void }
+
+function Mapped({ file, previous, busy, onBack, onChoice, onNext }: MappedProps) {
   const columns = file.read.columns ?? []
   return (
-    <MapColumns file={file.read} first={guess(columns, remembered())} busy={busy} onBack={onBack}
-      onNext={({ mapping, ...choices }) => {
+    <MapColumns file={file.read} first={guess(columns, remembered())} previous={previous} busy={busy} onBack={onBack}
+      onNext={(choice) => {
+        const { mapping, ...flags } = choice
+        onChoice(choice)
+        onNext({ columns: mapped(columns, mapping), guessedColumns: guessed(mapping, remembered()), ...flags })
         remember(mapping, columns.map(({ name = '' }) => name).filter((name) => !mapping[name]))
-        onNext({ columns: mapped(columns, mapping), ...choices })
       }} />
   )
+}
+
+/** AccountChanges counts the reactivations and the changed addresses. */
+function AccountChanges({ rows, done }: { rows: readonly ImportRowJson[]; done: boolean }) {
+  return (['reactivated', 'readdressed'] as const).map((kind) => {
+    const n = rows.filter(accountChanges[kind]).length
+    return n > 0 && <Text key={kind} size="sm" fw={600}>{t[kind](n, done)}</Text>
+  })
 }
 
 const Warnings = ({ of }: { of: readonly string[] | undefined }) =>
@@ -133,6 +147,7 @@ function Judged({ answer, current, onHeir, onBack, onRun }: JudgedProps) {
   return (
     <Stack>
       <Text role="status">{t.judged(count(n.created), count(n.changed), count(n.unchanged), count(n.failed))}</Text>
+      <AccountChanges rows={rows} done={false} />
       {leavers > 0 && <Text size="sm">{t.leavers(leavers)}</Text>}
       <Warnings of={answer.warnings} />
       {(stuck > 0 || heir !== noHeir) && (
@@ -151,7 +166,7 @@ function Judged({ answer, current, onHeir, onBack, onRun }: JudgedProps) {
   )
 }
 
-function Running({ state, wrong: judged, onStop, onSaved, error }: { state: State; wrong: readonly ImportRowJson[]; onStop: () => void; onSaved: () => void; error: unknown }) {
+function Running({ state, judged, onStop, onSaved, error }: { state: State; judged: readonly ImportRowJson[]; onStop: () => void; onSaved: () => void; error: unknown }) {
   const sent = new Set(state.rows.map((r) => r.line))
   const rows = [...judged.filter((r) => !sent.has(r.line)), ...state.rows].sort((a, b) => (a.line ?? 0) - (b.line ?? 0))
   const failed = wrong(rows).map((r) => ({ item: [r.line, r.email].join('\t'), reason: r.error ?? '' }))
@@ -161,6 +176,7 @@ function Running({ state, wrong: judged, onStop, onSaved, error }: { state: Stat
     <Stack>
       <Progress value={state.total ? (100 * state.sent) / state.total : 100} aria-label={t.progress(count(state.sent), count(state.total))} />
       <Text size="sm">{over ? t.finished(count(n.created), count(n.changed)) : t.progress(count(state.sent), count(state.total))}</Text>
+      <AccountChanges rows={state.rows} done />
       {!over && <Group><Button variant="default" onClick={onStop}>{texts.common.stop}</Button></Group>}
       {state.stopped && <Alert color="yellow" variant="light">{t.stopped(count(state.total - state.sent))}</Alert>}
       {error !== null && <Failure error={error} what={texts.company.pages.import} />}

@@ -16,8 +16,9 @@ export function remembered(): Mapping {
 /** remember keeps a mapping, and forgets the columns that were skipped this time. */
 export function remember(mapping: Mapping, skipped: readonly string[]): void {
   try {
+    const chosen = Object.fromEntries(Object.entries(mapping).filter(([, target]) => target !== 'detected'))
     // In the next file, a column called "id" may be that of another system.
-    const kept = Object.entries({ ...remembered(), ...mapping }).filter(([column, target]) => target !== 'id' && column !== '' && !skipped.includes(column))
+    const kept = Object.entries({ ...remembered(), ...chosen }).filter(([column, target]) => target !== 'id' && column !== '' && !skipped.includes(column))
     localStorage.setItem(key, JSON.stringify(Object.fromEntries(kept)))
   } catch {
     // storage is off: they are guessed again

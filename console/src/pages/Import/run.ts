@@ -1,7 +1,7 @@
 import type { ImportRowJson, ImportUsersResponseJson } from '../../api/gen/pemba/portal/v1/people_pb'
 
 /** Options are what the file means, and what may be done. */
-export type Options = { columns: Record<string, string>; update: boolean; invite: boolean; reinvite: boolean; successors?: string[]; withoutOwner?: boolean }
+export type Options = { columns: Record<string, string>; guessedColumns: Record<string, string>; update: boolean; invite: boolean; reinvite: boolean; successors?: string[]; withoutOwner?: boolean }
 
 /** State is how far an import is. */
 export type State = { rows: ImportRowJson[]; warnings: string[]; sent: number; total: number; finished: boolean; stopped: boolean }
@@ -41,6 +41,17 @@ export async function sendAll(lines: readonly number[], size: number, send: (lin
   tell(state)
   return state
 }
+
+/** accountChanges selects the rows that decide who can use an existing account. They are counted and listed separately. */
+export const accountChanges = {
+  reactivated: (row: ImportRowJson): boolean => !!row.reactivated,
+  readdressed: (row: ImportRowJson): boolean => row.result === 'RESULT_CHANGED' && !!row.changes?.includes('email'),
+  withheld: (row: ImportRowJson): boolean => !!row.reactivationWithheld,
+}
+
+/** unsent leaves the rows of a dry run that the result must list even if they are not sent. */
+export const unsent = (judged: readonly ImportRowJson[]): ImportRowJson[] =>
+  judged.filter((r) => r.result === 'RESULT_ERROR' || (r.reactivationWithheld && !works(r)))
 
 export type Counts = Record<'created' | 'changed' | 'unchanged' | 'failed', number>
 
