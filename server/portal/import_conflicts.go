@@ -118,7 +118,11 @@ func (im *importing) failNameConflicts(v *view) error {
 		}
 		title := strings.ToLower(row.doc.JobTitle)
 		if slices.ContainsFunc(groups, func(name string) bool { return strings.EqualFold(name, title) }) {
-			continue // the row fails by itself
+			// A row that contradicts itself says nothing about the others.
+			if err := v.failNameConflict([]*importRow{row}, []*importRow{row}); err != nil {
+				return err
+			}
+			continue
 		}
 		asTitle[title] = append(asTitle[title], row)
 		for _, name := range groups {
@@ -130,25 +134,26 @@ func (im *importing) failNameConflicts(v *view) error {
 		if len(asTitle[name]) == 0 {
 			continue
 		}
-		version, err := v.document(groupNameKey(v.caller.Company, name), &groupNameDoc{})
-		if err != nil {
+		if err := v.failNameConflict(asTitle[name], asGroup[name]); err != nil {
 			return err
-		}
-		if version == 0 {
-			failNameConflict(asTitle[name], asGroup[name])
 		}
 	}
 	return nil
 }
 
-// failNameConflict fails the rows that use a name as a job title, and those that use it as a group.
-func failNameConflict(asTitle, asGroup []*importRow) {
+// failNameConflict fails the rows that use a name as a job title and as a group, if it is new.
+func (v *view) failNameConflict(asTitle, asGroup []*importRow) error {
 	const rule = "a job title and a group cannot share a name, so rename one of them"
 	name := asTitle[0].doc.JobTitle
+	version, err := v.document(groupNameKey(v.caller.Company, name), &groupNameDoc{})
+	if err != nil || version != 0 {
+		return err
+	}
 	for _, row := range asTitle {
 		row.fail(invalid("job_title", "“%s” is a group in line %d; %s", name, asGroup[0].line, rule))
 	}
 	for _, row := range asGroup {
 		row.fail(invalid("groups", "“%s” is a job title in line %d; %s", name, asTitle[0].line, rule))
 	}
+	return nil
 }

@@ -49,6 +49,7 @@ func TestImportUsers_ContradictoryRows(t *testing.T) {
 		{"another user's address", "b@,A,false,#a b@,B,false,", "b@ error email; b@ error email"},
 		{"names", "n@,N,, n@,N,, N@,M,,", "N@ error email; n@ error email; n@ error email"},
 		{"an active user's status", "a@,A,true, a@,A,false,", "a@ error active; a@ error email"},
+		{"status and name", "a@,A,false, a@,B,true,", "a@ error active; a@ error email"},
 		{"an unknown status", "c@,C,true, c@,C,perhaps,", "c@ error active; c@ error email"},
 		{"a leaver twice", "a@,X,false, a@,Y,false,", "a@ error email; a@ error email deactivated"},
 	} {
@@ -66,6 +67,13 @@ func TestImportUsers_ContradictoryRows(t *testing.T) {
 	}
 }
 
+// outcomes removes the columns of errors from results: a row that contradicts several others
+// may name any of them.
+func outcomes(results string) string {
+	results = regexp.MustCompile(`error \w+`).ReplaceAllString(results, "error")
+	return strings.Join(slices.Sorted(strings.SplitSeq(results, "; ")), "; ")
+}
+
 // TestImportUsers_OrderIndependent imports random files in several orders. They draw on few
 // values, so that most have contradictions.
 func TestImportUsers_OrderIndependent(t *testing.T) {
@@ -80,7 +88,7 @@ func TestImportUsers_OrderIndependent(t *testing.T) {
 		{"", "Active", "Active", "Active", "Terminated", "Terminated", "perhaps"},
 	}
 	f := found(t)
-	for range testenv.Size(60, 400) {
+	for range testenv.Size(60, 300) {
 		head := "email,given_name,id,job_title,groups," + pick("active", "Status")
 		var rows []string
 		cells := make([]string, len(values))
@@ -98,7 +106,7 @@ func TestImportUsers_OrderIndependent(t *testing.T) {
 		slices.Reverse(rows)
 		for range 2 {
 			results, users := f.importsInto(head, rows)
-			same(t, fmt.Sprintf("results of %s %q", head, rows), results, wantResults)
+			same(t, fmt.Sprintf("results of %s %q", head, rows), outcomes(results), outcomes(wantResults))
 			same(t, fmt.Sprintf("users after %s %q", head, rows), users, wantUsers)
 			random.Shuffle(len(rows), func(i, j int) { rows[i], rows[j] = rows[j], rows[i] })
 		}

@@ -47,7 +47,10 @@ type statusColumns []statusColumn
 // and guesses are the status columns that the client has preselected.
 func findStatusColumns(t *table.Table, columns, guesses map[string]string) statusColumns {
 	found := make(statusColumns, len(t.Head))
-	explicit := slices.ContainsFunc(slices.Collect(maps.Values(columns)), isStatus)
+	explicit := slices.ContainsFunc(t.Head, func(label string) bool {
+		to, _ := mappedTo(columns, label)
+		return isStatus(to)
+	})
 	understood := make([]bool, len(t.Head))
 	hasFlag := false // an understood column is not called status, but for example enabled
 	for i, label := range t.Head {
