@@ -45,6 +45,7 @@ func BenchmarkSlowness(b *testing.B) {
 		{"imports", parallelImport{size: 125_000, run: (*cluster).importWithCommand}.measure},
 		{"import-streams", parallelImport{size: 250_000, run: (*cluster).importAtomically}.measure},
 		{"guards", measureGuards},
+		{"revocations", measureRevocations},
 		{"slow-replica", measureSlowReplica},
 		{"paused-disks", measurePausedDisks},
 	} {

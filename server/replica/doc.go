@@ -20,7 +20,7 @@
 //   - propose.go accepts writes, import.go large ones. forward.go sends them to the
 //     leader, where service.go receives them. origin.go makes sure that a proposal which
 //     is retried is applied once, retry.go does the same for requests of clients.
-//     work_queue.go makes expensive writes wait outside the log.
+//     admission*.go and internal/writegate make writes queue outside the log.
 //   - command.go is the format of the log, machine.go applies it, and state.go is what
 //     the machine keeps in memory.
 //   - read*.go chooses the revision of a read, and token.go names revisions to clients.
@@ -78,7 +78,7 @@
 //   - enqueueTimeout and changeTimeout: the wait to enter raft's queue, not to commit. A full
 //     queue pushes back on writers.
 //   - successorWait and hashTimeout: the successor or the hash is reported as unknown.
-//   - shortageLease and maxShortage (backpressure.go): throttling ends, and writes continue.
+//   - shortageLease and maxShortage (admission_memory.go): throttling ends, and writes continue.
 //   - freshWait: a node that far behind is unready anyway, and asks again every second.
 //   - The lock of the log's file: another process has it open.
 package replica

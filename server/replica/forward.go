@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
+	"github.com/pemba-authz/pemba/server/replica/internal/writegate"
 )
 
 // leader returns the member that leads, as far as this node knows.
@@ -57,10 +58,10 @@ const forwardTimeout = retryFor / 2
 
 // forward lets the leader propose a command, and waits until this node has applied
 // it too.
-func (r *Replica) forward(ctx context.Context, data []byte, class workClass) (*applied, error) {
+func (r *Replica) forward(ctx context.Context, data []byte, w writegate.Write) (*applied, error) {
 	h := r.history.Load()
 	request := &peerv1.ProposeRequest{Cluster: h.cluster, Epoch: h.legacyEpoch(), History: h.message(), Command: data, RequestId: requestIDOf(ctx)}
-	answer, err := r.sendToLeader(ctx, request, r.batchable(data, class))
+	answer, err := r.sendToLeader(ctx, request, batchable(w, r.version()))
 	if err == nil {
 		err = faultError(answer.GetFault())
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
+	"github.com/pemba-authz/pemba/server/replica/internal/writegate"
 )
 
 // A call to the leader costs more than a small write does. So while a follower has calls in
@@ -14,13 +15,13 @@ import (
 //
 // Invariants:
 //   - Each command keeps its own entry, result and retries. A batch is not atomic.
-//   - Only small, unconditional writes are batched, so none waits for an expensive one in its batch.
+//   - Only writes with little work are batched, so none waits for an expensive one in its batch.
 //   - A command waits for its batch at most maxBatchDelay, however slow the calls in progress are.
 const (
 	maxForwardCalls = 2 // in progress, above which commands are collected
 	maxBatchDelay   = 10 * time.Millisecond
 	maxBatchLength  = 256
-	maxBatchedBytes = 1<<10 - 1 // of one command; one unit of the work queue
+	maxBatchedBytes = 1<<10 - 1 // of one command
 )
 
 // forwardBatches decides when the small commands of a follower are sent.
@@ -124,8 +125,8 @@ func (b *forwardBatch) await(ctx context.Context, index int) (*peerv1.ProposeRes
 	return b.responses[index], nil
 }
 
-func (r *Replica) batchable(data []byte, class workClass) bool {
-	return class == bySize && len(data) <= maxBatchedBytes && r.version() >= formatRetries
+func batchable(w writegate.Write, version int) bool {
+	return (w.Lane == writegate.Small || w.Lane == writegate.NamedRevocation) && w.Bytes <= maxBatchedBytes && version >= formatRetries
 }
 
 // forwardBatch makes one call to the leader.
@@ -154,12 +155,12 @@ func (s service) ProposeBatch(ctx context.Context, batch *peerv1.ProposeBatchReq
 	responses := make([]*peerv1.ProposeResponse, len(batch.GetRequests()))
 	var running sync.WaitGroup
 	for i, request := range batch.GetRequests() {
-		class, err := s.accept(ctx, request)
+		w, err := s.accept(ctx, request)
 		if err != nil {
 			responses[i] = s.response(nil, err)
 			continue
 		}
-		running.Go(func() { responses[i] = s.response(s.r.appendAdmitted(ctx, request.GetCommand(), class)) })
+		running.Go(func() { responses[i] = s.response(s.r.appendAdmitted(ctx, request.GetCommand(), w)) })
 	}
 	running.Wait()
 	return &peerv1.ProposeBatchResponse{Responses: responses}, nil

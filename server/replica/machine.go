@@ -20,7 +20,7 @@ type applied struct {
 	repeated bool
 	broken   error // the machine has stopped
 
-	took time.Duration // to apply it on this member, for workQueue; 0 if unknown
+	took time.Duration // to apply it on this member, for the gate; 0 if unknown
 }
 
 // machine applies the log to the store. Raft calls its methods one at a time, in

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/pemba-authz/pemba/server/replica/internal/writegate"
 )
 
 // Distribution is a histogram.
@@ -75,8 +77,6 @@ type meters struct {
 	ran       func() time.Duration // how long the process has been running
 
 	checkP50, checkP99 atomic.Int64 // in microseconds; see ReportChecks
-
-	memory memoryHealth
 }
 
 func newMeters() *meters {
@@ -154,6 +154,7 @@ func (l *measuredLog) StoreLogs(entries []*raft.Log) error {
 type measuredMachine struct {
 	*machine
 	meters    *meters
+	gate      *writegate.Gate
 	committed func() // called before each batch
 }
 
@@ -163,6 +164,8 @@ const publishEvery = 100 * time.Millisecond
 // ApplyBatch implements raft.BatchingFSM. A batch can be minutes of work, so it is applied in pieces.
 func (m *measuredMachine) ApplyBatch(logs []*raft.Log) []any {
 	m.committed()
+	m.gate.Applying(true)
+	defer m.gate.Applying(false)
 	start := time.Now()
 	results := m.applyPiece(logs)
 	for len(results) < len(logs) {

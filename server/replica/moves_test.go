@@ -13,6 +13,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/server/replica/internal/writegate"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -197,7 +198,7 @@ func TestMoves_KeepRulesOfVersion6(t *testing.T) {
 	}
 	data, err := (&command{kind: kindTransaction, tx: movingOld(1)}).encode() // as release 0.3 proposes it
 	if err == nil {
-		_, err = r.retryUntilKnown(t.Context(), data, byData, false)
+		_, err = r.retryUntilKnown(t.Context(), data, writegate.Write{Lane: writegate.Reading}, false)
 	}
 	if err != nil {
 		t.Fatal(err)

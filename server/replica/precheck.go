@@ -72,6 +72,12 @@ func (r *Replica) precheck(ctx context.Context, c *command) error {
 	if c.kind != kindTransaction || c.tx.Bulk || c.key != (retryKey{}) {
 		return nil
 	}
+	if hasOpenConditions(&c.tx) {
+		if !r.admission.prechecks.TryAcquire(1) {
+			return nil
+		}
+		defer r.admission.prechecks.Release(1)
+	}
 	tx := r.asApplied(c.tx)
 	refusal, _ := r.refused(ctx, func() error { return r.store.Precheck(&tx) })
 	return refusal

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pemba-authz/pemba/internal/retry"
+	"github.com/pemba-authz/pemba/server/replica/internal/writegate"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -36,13 +37,8 @@ type Result struct {
 	Repeated bool   // the result is that of an earlier proposal
 }
 
-const (
-	// enqueueTimeout is how long a proposal may wait to be accepted by the log.
-	enqueueTimeout = 5 * time.Second
-	// maxProposed is the largest size of all commands being appended, in bytes,
-	// because the log writes together what arrives together.
-	maxProposed = 64 << 20
-)
+// enqueueTimeout is how long an admitted proposal may wait to be accepted by the log.
+const enqueueTimeout = 5 * time.Second
 
 // Propose has a transaction judged and applied, and returns when this node can read
 // the result. The transaction must not be changed meanwhile.
@@ -173,16 +169,16 @@ func (r *Replica) propose(ctx context.Context, c *command) (*applied, error) {
 	if format, version := c.format(), r.version(); int(format) > max(version, minFormat) && c.kind != kindVersion {
 		return nil, needsVersion(int(format), version)
 	}
-	return r.retryUntilKnown(ctx, data, c.workClass(), c.origin.session != 0)
+	return r.retryUntilKnown(ctx, data, c.asWrite(len(data)), c.origin.session != 0)
 }
 
 // retryUntilKnown proposes a command until its result is known.
-func (r *Replica) retryUntilKnown(ctx context.Context, data []byte, class workClass, again bool) (*applied, error) {
+func (r *Replica) retryUntilKnown(ctx context.Context, data []byte, w writegate.Write, again bool) (*applied, error) {
 	began := time.Now()
 	patience := r.leaderPatience()
 	doubt := false // an earlier try may have been applied
 	for pause := 5 * time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
-		a, err := r.proposeOnce(ctx, data, class)
+		a, err := r.proposeOnce(ctx, data, w)
 		if err == nil {
 			return a, nil
 		}
@@ -239,32 +235,12 @@ func inDoubt(err error) error {
 }
 
 // proposeOnce proposes a command once, to the leader.
-func (r *Replica) proposeOnce(ctx context.Context, data []byte, class workClass) (*applied, error) {
+func (r *Replica) proposeOnce(ctx context.Context, data []byte, w writegate.Write) (*applied, error) {
 	if r.node.established.Load() {
 		data = bytes.Clone(data) // the log may still hold the data of an earlier try
-		return r.appendAdmitted(ctx, data, class)
+		return r.appendAdmitted(ctx, data, w)
 	}
-	return r.forward(ctx, data, class)
-}
-
-// appendAdmitted appends a command on the leader, once the members have memory for it and the log
-// has room for its work.
-func (r *Replica) appendAdmitted(ctx context.Context, data []byte, class workClass) (*applied, error) {
-	if err := r.awaitThrottle(ctx, len(data)); err != nil {
-		return nil, err
-	}
-	done, err := r.work.admit(ctx, class, len(data))
-	if err != nil {
-		return nil, err
-	}
-	a, err := r.appendStamped(ctx, data)
-	if err != nil {
-		done(0)
-		return nil, err
-	}
-	done(a.took)
-	r.throttleDelete(ctx, a)
-	return a, nil
+	return r.forward(ctx, data, w)
 }
 
 // appendToLog appends a command to the log of this node, which leads, and waits
@@ -278,10 +254,9 @@ func (r *Replica) appendToLog(ctx context.Context, data []byte) (*applied, error
 	if deadline, ok := ctx.Deadline(); ok {
 		wait = max(min(wait, time.Until(deadline)), time.Millisecond)
 	}
-	if err := r.awaitRoom(ctx, int64(len(data)), wait); err != nil {
+	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	defer r.proposed.Release(int64(len(data)))
 	f := r.node.raft.Apply(data, wait)
 	if err := r.node.answerSoon(context.Background(), f); err != nil {
 		return nil, refusedByLog(err)
@@ -291,19 +266,6 @@ func (r *Replica) appendToLog(ctx context.Context, data []byte) (*applied, error
 		return nil, &UnavailableError{Msg: "the node stopped", MayApply: true, Err: a.broken}
 	}
 	return a, nil
-}
-
-// awaitRoom waits until a command fits beside those that are being appended, and takes its room.
-func (r *Replica) awaitRoom(ctx context.Context, size int64, wait time.Duration) error {
-	if ctx.Err() == nil && r.proposed.TryAcquire(size) { // saves a timer
-		return nil
-	}
-	bounded, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	if r.proposed.Acquire(bounded, size) == nil {
-		return nil
-	}
-	return cmp.Or(ctx.Err(), refusedByLog(raft.ErrEnqueueTimeout))
 }
 
 // refusedByLog converts an error of raft for the proposer.

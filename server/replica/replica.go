@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"golang.org/x/sync/semaphore"
 
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
 	"github.com/pemba-authz/pemba/server/store"
@@ -30,12 +29,10 @@ type Replica struct {
 	rounds      readBatches    // on a follower: asks the leader, for consistent reads
 	freshRounds readBatches    // the same for staleness.go
 	applied     atomic.Uint64  // the last entry that is completely applied
-	work        *workQueue
-	throttle    *throttle
+	admission   *admission
 	elections   elections
 	sharedStall sharedStall
 	headWaiters *headWaiters
-	proposed    *semaphore.Weighted // size of the commands that are being appended, in bytes
 	origins     *origins
 	meters      *meters
 	history     atomic.Pointer[clusterEpoch]
@@ -132,11 +129,10 @@ func Open(ctx context.Context, c Config) (*Replica, error) {
 
 func newReplica(c Config) *Replica {
 	r := &Replica{
-		config: c, since: c.Now(), headWaiters: newHeadWaiters(), proposed: semaphore.NewWeighted(maxProposed),
+		config: c, since: c.Now(), headWaiters: newHeadWaiters(),
 		origins: newOrigins(), changing: make(chan struct{}, 1), verifying: verifying{asked: make(chan struct{}, 1)}, meters: newMeters(), failed: make(chan struct{}),
 	}
-	r.work = newWorkQueue()
-	r.throttle = newThrottle()
+	r.admission = newAdmission()
 	r.clock = newElapsedClock()
 	r.wall = newWallClock(&c)
 	r.watchdog = newWatchdog(r.clock.now)

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
+	"github.com/pemba-authz/pemba/server/replica/internal/writegate"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -36,11 +37,11 @@ func otherHistory(theirs, ours clusterEpoch) error {
 
 // Propose implements peerv1.PeerServiceServer.
 func (s service) Propose(ctx context.Context, req *peerv1.ProposeRequest) (*peerv1.ProposeResponse, error) {
-	class, err := s.accept(ctx, req)
+	w, err := s.accept(ctx, req)
 	if err != nil {
 		return s.response(nil, err), nil
 	}
-	return s.response(s.r.appendAdmitted(ctx, req.GetCommand(), class)), nil
+	return s.response(s.r.appendAdmitted(ctx, req.GetCommand(), w)), nil
 }
 
 func (s service) response(a *applied, err error) *peerv1.ProposeResponse {
@@ -56,29 +57,29 @@ func (s service) response(a *applied, err error) *peerv1.ProposeResponse {
 
 // accept validates a command from another member. It must be one that every member
 // can apply, because a command that they do not know would stop them all.
-func (s service) accept(ctx context.Context, req *peerv1.ProposeRequest) (workClass, error) {
+func (s service) accept(ctx context.Context, req *peerv1.ProposeRequest) (w writegate.Write, _ error) {
 	if err := s.ours(req); err != nil {
-		return 0, err
+		return w, err
 	}
 	if !s.r.node.established.Load() {
-		return 0, refusedByLog(raft.ErrNotLeader)
+		return w, refusedByLog(raft.ErrNotLeader)
 	}
 	data := req.GetCommand()
 	if len(data) > maxCommand {
-		return 0, &TooLargeError{Size: len(data), Limit: maxCommand}
+		return w, &TooLargeError{Size: len(data), Limit: maxCommand}
 	}
 	c, err := decodeCommand(data)
 	if err != nil {
-		return 0, &ClusterError{Fault: ClusterInvalid, Msg: err.Error()}
+		return w, &ClusterError{Fault: ClusterInvalid, Msg: err.Error()}
 	}
 	if format := int(data[0]); format > s.r.version() {
-		return 0, &ClusterError{Fault: ClusterState, Msg: fmt.Sprintf("the command has format %d, and the cluster has version %d", format, s.r.version())}
+		return w, &ClusterError{Fault: ClusterState, Msg: fmt.Sprintf("the command has format %d, and the cluster has version %d", format, s.r.version())}
 	}
 	if err := s.r.checkSpace(c); err != nil {
-		return 0, err
+		return w, err
 	}
 	s.r.config.Logger.DebugContext(ctx, "received a forwarded write", "request_id", req.GetRequestId())
-	return c.workClass(), nil
+	return c.asWrite(len(data)), nil
 }
 
 // ReadIndex implements peerv1.PeerServiceServer.
@@ -167,7 +168,7 @@ func (r *Replica) self() *peerv1.StateResponse {
 		s.Expect = 0 // no other node proposes it as a founder
 	}
 	r.describeClock(s)
-	s.LowOnMemory = r.meters.memory.isLow()
+	s.LowOnMemory = r.admission.memory.isLow()
 	space := r.space()
 	s.FreeBytes, s.TotalBytes = space.free, space.total
 	s.NearlyFull, s.VeryFull = space.below(c.minFree()), space.below(c.minFree()/deletingNeeds)

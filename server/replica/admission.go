@@ -1,0 +1,108 @@
+package replica
+
+import (
+	"context"
+	"runtime"
+	"slices"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/pemba-authz/pemba/server/replica/internal/writegate"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+const (
+	maxSmallBytes  = 4 << 10 // about 50 relationships between UUIDs
+	bytesPerDelete = 64      // what a relationship that a filter has deleted counts as
+)
+
+// admission keeps writes from overloading the members. Package writegate has the rule.
+type admission struct {
+	gate   *writegate.Gate // used only on the leader
+	memory memoryHealth
+
+	// prechecks limits the guards and filters that are evaluated before the gate. A queue of writes
+	// would otherwise evaluate all of its own at once, and take the processors from raft.
+	prechecks *semaphore.Weighted
+}
+
+func newAdmission() *admission {
+	return &admission{gate: writegate.New(), prechecks: semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0)))}
+}
+
+// asWrite describes a command to the gate. size is that of its encoding.
+func (c *command) asWrite(size int) writegate.Write {
+	tx := &c.tx
+	w := writegate.Write{Caller: tx.Actor, Bytes: size}
+	revokes := size <= maxSmallBytes && onlyRevokes(tx)
+	scans := slices.ContainsFunc(tx.Deletes, func(d store.FilterDelete) bool { return !namesOne(d.Filter) })
+	switch {
+	case c.kind == kindImport || len(c.stagedOps) > 0:
+		w.Lane = writegate.Bulk
+		w.Bytes += c.part * maxCommand // it applies the parts that were staged
+	case size >= writegate.Unit || scans && slices.ContainsFunc(tx.Deletes, isBulkPart):
+		w.Lane = writegate.Bulk
+	case revokes && hasOpenConditions(tx):
+		w.Lane = writegate.GuardedRevocation
+	case revokes && scans:
+		w.Lane = writegate.FilterRevocation
+	case revokes:
+		w.Lane = writegate.NamedRevocation
+	case scans || hasOpenConditions(tx) || tx.Schema != nil || len(tx.Moves)+len(tx.Counters) > 0:
+		w.Lane = writegate.Reading
+	case size > maxSmallBytes:
+		w.Lane = writegate.Medium
+	}
+	return w
+}
+
+// onlyRevokes reports whether a transaction deletes relationships and adds none. It may have
+// documents and records, as a removal in the portal does.
+func onlyRevokes(tx *store.Transaction) bool {
+	relationships := store.Transaction{Schema: tx.Schema, Moves: tx.Moves, Updates: tx.Updates, Tuples: tx.Tuples}
+	return len(tx.Updates)+len(tx.Tuples)+len(tx.Deletes) > 0 && len(tx.Counters) == 0 && relationships.OnlyDeletes()
+}
+
+// hasOpenConditions reports whether the conditions of a transaction may read any amount of data.
+func hasOpenConditions(tx *store.Transaction) bool {
+	return len(tx.Guards) > 0 || slices.ContainsFunc(tx.Preconditions, func(p store.Precondition) bool { return !namesOne(p.Filter) })
+}
+
+// namesOne reports whether a filter names both of its objects, so that the schema limits its matches.
+func namesOne(f store.Filter) bool {
+	return f.ResourceType != "" && f.ResourceID != "" && f.Subject != nil && f.Subject.Type != "" && f.Subject.ID != ""
+}
+
+func isBulkPart(d store.FilterDelete) bool { return d.Partial && d.Limit >= maxUnstaged }
+
+// retainedBytes returns the bytes of an applied write that count while a voter is low on memory.
+// Deletes count only as parts of a large change.
+func retainedBytes(lane writegate.Lane, size int, a *applied) int {
+	o := &a.outcome
+	switch {
+	case a.refusal != nil || a.repeated:
+		return 0
+	case lane == writegate.Bulk && o.More:
+		return size + o.Deleted*bytesPerDelete
+	case lane == writegate.Bulk && size > maxSmallBytes:
+		return size
+	case lane == writegate.Medium && (o.Deleted == 0 || o.Created+o.Touched > 0):
+		return size
+	}
+	return 0
+}
+
+// appendAdmitted appends a command on the leader, once the gate admits it.
+func (r *Replica) appendAdmitted(ctx context.Context, data []byte, w writegate.Write) (*applied, error) {
+	ticket, err := r.admission.gate.Admit(ctx, w)
+	if err != nil {
+		return nil, err
+	}
+	a, err := r.appendStamped(ctx, data)
+	if err != nil {
+		ticket.Done(0, 0)
+		return nil, err
+	}
+	ticket.Done(a.took, retainedBytes(w.Lane, len(data), a))
+	return a, nil
+}

@@ -1,0 +1,132 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pemba-authz/pemba/server/replica/internal/writegate"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+func TestLanes(t *testing.T) {
+	grant := touch(t, "document:a#viewer@user:anne").Updates
+	revocation := []store.Update{{Op: store.Delete, Relationship: grant[0].Relationship}}
+	guards := []store.Guard{{}}
+	object := store.Filter{ResourceType: "document", ResourceID: "a"}
+	one := object
+	one.Subject = &store.SubjectFilter{Type: "user", ID: "anne"}
+	for name, c := range map[string]struct {
+		tx   store.Transaction
+		size int
+		want writegate.Lane
+	}{
+		"a grant":                {store.Transaction{Updates: grant}, 100, writegate.Small},
+		"a compare-and-swap":     {store.Transaction{Updates: grant, Preconditions: []store.Precondition{{Filter: one}}}, 100, writegate.Small},
+		"a broad precondition":   {store.Transaction{Updates: grant, Preconditions: []store.Precondition{{Filter: object}}}, 100, writegate.Reading},
+		"a guarded grant":        {store.Transaction{Updates: grant, Guards: guards}, 100, writegate.Reading},
+		"a schema":               {schemaOf(testSchema), 100, writegate.Reading},
+		"a named delete":         {store.Transaction{Updates: revocation}, 100, writegate.NamedRevocation},
+		"a deleted tuple":        {store.Transaction{Tuples: []store.TupleUpdate{{Op: store.Delete}}}, 100, writegate.NamedRevocation},
+		"a filter for one":       {store.Transaction{Deletes: []store.FilterDelete{{Filter: one}}}, 100, writegate.NamedRevocation},
+		"a deleted object":       {store.Transaction{Deletes: []store.FilterDelete{{Filter: object}}}, 100, writegate.FilterRevocation},
+		"a guarded delete":       {store.Transaction{Updates: revocation, Guards: guards}, 100, writegate.GuardedRevocation},
+		"many named deletes":     {store.Transaction{Updates: revocation}, 50_000, writegate.Medium},
+		"part of an import":      {store.Transaction{Updates: grant}, 500_000, writegate.Bulk},
+		"part of a large delete": {store.Transaction{Deletes: []store.FilterDelete{{Filter: object, Limit: 10_000, Partial: true}}}, 100, writegate.Bulk},
+	} {
+		if got := (&command{kind: kindTransaction, tx: c.tx}).asWrite(c.size).Lane; got != c.want {
+			t.Errorf("%s is in lane %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestRevocationOvertakesQueuedWrites(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		const queued = 60
+		g.found(3)
+		leader := g.leader()
+		members := []*Replica{leader, g.follower()}
+		propose(t, leader, Proposal{Tx: schemaOf(testSchema)})
+		synctest.Wait()
+		moved := leader.machine.moved
+		leader.machine.moved = func() {
+			time.Sleep(2 * writegate.MaxLag)
+			moved()
+		}
+		var writers sync.WaitGroup
+		defer writers.Wait()
+		for i := range queued {
+			tx := touch(t, fmt.Sprintf("document:d%d#viewer@user:anne", i))
+			tx.Preconditions = []store.Precondition{{Filter: store.Filter{ResourceType: "document", ResourceID: "lock"}}}
+			writers.Go(func() {
+				if _, err := members[i%2].Propose(t.Context(), Proposal{Tx: tx}); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		for _, r := range members {
+			time.Sleep(2 * time.Second)
+			propose(t, r, Proposal{Tx: store.Transaction{Deletes: []store.FilterDelete{{Filter: store.Filter{ResourceType: "document"}}}}})
+			if waiting := leader.Status().WaitingWrites; waiting < queued/2 {
+				t.Errorf("after a revocation on %s, only %d of %d writes still wait", r.config.Name, waiting, queued)
+			}
+		}
+	})
+}
+
+// A leader that is slow to apply has acknowledged nothing that the others lack.
+func TestQueuedWritesLeaveChecksAlone(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		g.found(3)
+		leader, follower := g.leader(), g.follower()
+		propose(t, leader, Proposal{Tx: schemaOf(testSchema)})
+		proceed := make(chan struct{})
+		synctest.Wait()
+		moved := leader.machine.moved
+		leader.machine.moved = func() {
+			moved()
+			<-proceed
+		}
+		forwarded := follower.forwarded.Load()
+		written := make(chan error)
+		writers := []*Replica{leader, leader, follower}
+		for i, r := range writers {
+			text := fmt.Sprintf("document:d%d#viewer@user:anne", i)
+			go func() {
+				_, err := r.Propose(t.Context(), Proposal{Tx: touch(t, text)})
+				written <- err
+			}()
+			time.Sleep(writegate.MaxLag * 3 / 4) // the second enters the log, and the third waits at the gate
+		}
+
+		time.Sleep(2 * DefaultMaxStaleness)
+		for name, r := range g.nodes {
+			if err := r.Lagging(DefaultMaxStaleness); err != nil {
+				t.Errorf("%s is not ready: %v", name, err)
+			}
+		}
+		if s := leader.Status(); s.Applied >= s.LastIndex {
+			t.Errorf("the leader reports entry %d of %d as applied", s.Applied, s.LastIndex)
+		}
+		for _, r := range []*Replica{leader, follower} {
+			err := r.newest(t.Context())
+			if e, ok := errors.AsType[*UnavailableError](err); !ok || !e.Queued || !strings.Contains(e.Msg, "still applying") {
+				t.Errorf("a consistent read on %s: %v", r.config.Name, err)
+			}
+		}
+		close(proceed)
+		for range writers {
+			if err := <-written; err != nil {
+				t.Error(err)
+			}
+		}
+		if tries := follower.forwarded.Load() - forwarded; tries != 1 {
+			t.Errorf("the follower forwarded its write %d times", tries)
+		}
+	})
+}
