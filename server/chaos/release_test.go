@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// releaseCommit is 0.4.0, the last release with an earlier cluster version.
-const releaseCommit = "2cbf1009"
+// releaseCommit is 0.5.0, the last release with an earlier cluster version.
+const releaseCommit = "e8b8be89"
 
 // released returns the program of the last release: PEMBA_CHAOS_RELEASED, or a build of its commit.
 func released(t testing.TB) string {
