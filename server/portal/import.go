@@ -151,6 +151,9 @@ func (im *importing) prepare(v *view, read *userTable) error {
 		}
 	}
 	im.failConflicts()
+	if err := im.failDoubtfulGrants(v); err != nil {
+		return err
+	}
 	if err := im.noteWithheld(v, read.statuses); err != nil {
 		return err
 	}

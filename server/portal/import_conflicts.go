@@ -23,8 +23,8 @@ func (im *importing) failConflicts() {
 	}
 	rows := slices.Clone(im.rows)
 	slices.SortStableFunc(rows, func(a, b *importRow) int {
-		// Of two spellings of an address, the one in lower case comes first.
-		return cmp.Or(cmp.Compare(contents[a], contents[b]), cmp.Compare(b.doc.Email, a.doc.Email))
+		// A row with its user's current address comes first, and of two spellings the one in lower case.
+		return cmp.Or(cmp.Compare(a.previous, b.previous), cmp.Compare(contents[a], contents[b]), cmp.Compare(b.doc.Email, a.doc.Email))
 	})
 	byIdentity := map[string][]*importRow{}
 	for _, row := range rows {
@@ -63,6 +63,36 @@ func (im *importing) failConflicts() {
 	}
 }
 
+// failDoubtfulGrants fails the rows that would reactivate a user or change an address, although
+// something that is not understood may contradict them: another status, or an unreadable row. Other
+// rows pass, because an unreadable row may only name their user as its manager.
+func (im *importing) failDoubtfulGrants(v *view) error {
+	mentions := map[string]int{} // lines, by word
+	for _, row := range im.rows {
+		for word := range strings.FieldsFuncSeq(strings.ToLower(row.unreadable), func(r rune) bool { return strings.ContainsRune(",;|\t\r\n \"<>:", r) }) {
+			mentions[word] = row.line
+		}
+	}
+	for _, row := range im.rows {
+		line := cmp.Or(mentions[row.user], mentions[strings.ToLower(row.previous)], mentions[strings.ToLower(row.doc.Email)])
+		if row.done || row.user == "" || line == 0 && row.doubt == nil {
+			continue
+		}
+		active, err := v.active(row.user)
+		if err != nil {
+			return err
+		}
+		reactivates := !active && row.active != nil && *row.active
+		switch {
+		case line != 0 && (reactivates || row.previous != ""):
+			row.fail(invalid("email", "line %d cannot be read, and names the same user; correct that line", line))
+		case reactivates:
+			row.fail(row.doubt)
+		}
+	}
+	return nil
+}
+
 // content returns a text that is equal for rows that have the same effect.
 func (row *importRow) content() string {
 	cells := maps.Clone(row.cells)
@@ -71,8 +101,8 @@ func (row *importRow) content() string {
 	if cells["given_name"] == "" {
 		cells["display_name"] = row.displayName
 	}
-	return fmt.Sprintf("%q %q %q %q %q %t %t %t %t", row.user, cells, row.groups, row.groupLists, row.services,
-		row.active == nil, row.leaves(), row.guessedActive, row.done)
+	return fmt.Sprintf("%q %q %q %q %q %t %t %t %t %t", row.user, cells, row.groups, row.groupLists, row.services,
+		row.active == nil, row.leaves(), row.guessedActive, row.doubt == nil, row.done)
 }
 
 // contradiction returns the error for a row that differs from another of the same identity.

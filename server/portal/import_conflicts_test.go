@@ -32,7 +32,8 @@ func (f *firm) importsInto(head string, rows []string) (results, users string) {
 	normalize := func(text string) string {
 		text = strings.NewReplacer(pairs...).Replace(text)
 		text = regexp.MustCompile(`\w{26}`).ReplaceAllString(text, "new")
-		return strings.Join(slices.Sorted(strings.SplitSeq(strings.TrimSpace(text), "\n")), "; ")
+		text = strings.ReplaceAll(strings.TrimSpace(text), "\n ", "\n") // an unreadable row has no address
+		return strings.Join(slices.Sorted(strings.SplitSeq(text, "\n")), "; ")
 	}
 	return normalize(results), normalize(users)
 }
@@ -51,6 +52,8 @@ func TestImportUsers_ContradictoryRows(t *testing.T) {
 		{"an active user's status", "a@,A,true, a@,A,false,", "a@ error active; a@ error email"},
 		{"status and name", "a@,A,false, a@,B,true,", "a@ error active; a@ error email"},
 		{"an unknown status", "c@,C,true, c@,C,perhaps,", "c@ error active; c@ error email"},
+		{"an unreadable original", "n@,N,,#a a@,A,B,,#a", "error csv; n@ error email"},
+		{"an unreadable status", "c@,C,true, c@,C,D,false,#c", "c@ error email; error csv"},
 		{"a leaver twice", "a@,X,false, a@,Y,false,", "a@ error email; a@ error email deactivated"},
 	} {
 		after := before
@@ -65,6 +68,11 @@ func TestImportUsers_ContradictoryRows(t *testing.T) {
 			slices.Reverse(rows)
 		}
 	}
+}
+
+func TestImportUsers_DoubtfulStatusReactivatesNobody(t *testing.T) {
+	_, users := found(t).importsInto("email,given_name,active,Status", []string{"a@,A,true,Active", "b@,X,true,Contractor", "c@,C,true,On leave"})
+	same(t, "users", users, "a@,A,,,,true,#a; b@,X,,,,true,#b; c@,C,,,,false,#c")
 }
 
 // outcomes removes the columns of errors from results: a row that contradicts several others

@@ -32,6 +32,9 @@ type userRow struct {
 
 	active        *bool // the status that the row sets; nil: none
 	guessedActive bool  // only a guessed column says that the user is active, so active is nil
+	doubt         error // why another column leaves the status in doubt
+
+	unreadable string // the text of a row that cannot be divided into cells
 
 	login       string // the directory's login name, if the address is taken from another column
 	displayName string
@@ -99,12 +102,18 @@ func readUsers(field string, file []byte, columns, guesses map[string]string) (*
 		h.keys = append(h.keys, columnKey(label))
 	}
 	rows := make([]userRow, len(t.Rows))
+	lines := strings.Split(t.Text, "\n")
 	for i, from := range t.Rows {
 		row := &rows[i]
 		row.line = from.Line
 		row.cells = map[string]string{}
 		if from.Err != nil {
 			row.err = invalid("csv", "%v", from.Err)
+			end := len(lines)
+			if i+1 < len(rows) {
+				end = min(t.Rows[i+1].Line-1, end)
+			}
+			row.unreadable = strings.Join(lines[min(from.Line-1, end):end], "\n")
 			continue
 		}
 		row.err = row.read(h, from.Cells)

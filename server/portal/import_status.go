@@ -183,6 +183,9 @@ func (row *userRow) readStatus(columns statusColumns, cells []string) error {
 	case active.isRead():
 		row.guessedActive = true
 	}
+	if unknown.authority >= statusGuessed {
+		row.doubt = unknown.notUnderstood()
+	}
 	switch {
 	case unknown.authority >= max(statusGuessed, active.authority, left.authority):
 		return unknown.notUnderstood()
