@@ -45,6 +45,8 @@ func TestMistakenRequests(t *testing.T) {
 		{"POST /pemba/v1/contextual/check", contextual(`"expiresAt":"2001-01-01T00:00:00Z"`), `"contextualRelationships[0].expiresAt": did you mean "optionalExpiresAt"`},
 		{"POST /pemba/v1/contextual/check", contextual(`"caveat":{"caveatName":"open"}`), `mean "optionalCaveat"`},
 		{"POST /pemba/v1/contextual/check", contextual(`"optionalCaveat":{"caveatName":"open","contexts":{}}`), `mean "context"`},
+		{"POST /pemba/v1/contextual/check", contextual(`"expiration":"2001-01-01T00:00:00Z"`), `mean "optionalExpiresAt"`},
+		{"POST /v1/relationships/importbulk", `{"relationships":[{"condition":{}}]}`, `mean "optionalCaveat"`},
 		{"POST /pemba/v1/contextual/check", contextual(`"note":"mine"`), ""},
 		{"POST /stores/01ARZ3NDEKTSV4RRFFQ69G5FAV/check", `{"contextual_tuples":{"tuple_keys":[{"conditions":{}}]}}`, `mean "condition"`},
 

@@ -113,10 +113,12 @@ func fieldByName(m protoreflect.MessageDescriptor, name string) protoreflect.Fie
 }
 
 // nearestField returns the JSON name of the field that differs from name only in case,
-// separators, the prefix "optional", number and one typo; "" if there is none.
+// separators, the prefix "optional", number and one typo, or that is the same restriction of a
+// relationship; "" if there is none.
 func nearestField(m protoreflect.MessageDescriptor, name string) string {
 	const shortestWithTypo = 3 // one edit turns any shorter name into an unrelated one
-	given, nearest := fieldSpellings(name), ""
+	given := fieldSpellings(name)
+	nearest := restrictionField(m, given[1])
 	for i := range m.Fields().Len() {
 		known := m.Fields().Get(i).JSONName()
 		for form, spelling := range fieldSpellings(known) {
@@ -129,6 +131,25 @@ func nearestField(m protoreflect.MessageDescriptor, name string) string {
 		}
 	}
 	return nearest
+}
+
+// restrictionField maps the terms of the schema languages for an expiration and a caveat to the fields
+// of a relationship or tuple, which have other names.
+func restrictionField(m protoreflect.MessageDescriptor, spelling string) string {
+	var candidates []protoreflect.Name
+	switch {
+	case m.Fields().ByName("relation") == nil:
+	case strings.HasPrefix(spelling, "expir"):
+		candidates = []protoreflect.Name{"optional_expires_at"}
+	case strings.HasPrefix(spelling, "caveat"), strings.HasPrefix(spelling, "condition"):
+		candidates = []protoreflect.Name{"optional_caveat", "condition"}
+	}
+	for _, name := range candidates {
+		if f := m.Fields().ByName(name); f != nil {
+			return f.JSONName()
+		}
+	}
+	return ""
 }
 
 var fieldSeparators = strings.NewReplacer("_", "", "-", "", " ", "")
