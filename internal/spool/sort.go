@@ -78,7 +78,7 @@ func (s *Sorter) writeRun(b *batch) {
 			break
 		}
 	}
-	s.ends = append(s.ends, s.runs.size())
+	s.ends = append(s.ends, s.runs.Size())
 	b.data = b.data[:0]
 	b.ends = b.ends[:0]
 }
@@ -129,7 +129,7 @@ func (s *Sorter) openRuns() (runHeap, error) {
 	open := make(runHeap, len(s.ends))
 	var start int64
 	for i, end := range s.ends {
-		open[i] = &run{reader: s.runs.section(start, end), number: i}
+		open[i] = &run{reader: s.runs.section(start, end, readBuffer), number: i}
 		if err := s.advance(open[i]); err != nil {
 			return nil, err
 		}

@@ -1,4 +1,4 @@
-// Package spool holds and sorts more byte records than fit into memory.
+// Package spool holds, sorts and indexes more byte records than fit into memory.
 //
 // # Invariants
 //
@@ -86,8 +86,8 @@ func (s *Spool) flush() error {
 // InMemory reports whether the records have stayed within Config.Memory, or have no directory.
 func (s *Spool) InMemory() bool { return s.file == nil && s.err == nil }
 
-// size returns the offset of the next record.
-func (s *Spool) size() int64 { return s.flushed + int64(len(s.tail)) }
+// Size returns the offset of the next record.
+func (s *Spool) Size() int64 { return s.flushed + int64(len(s.tail)) }
 
 // Each visits the records in the order of Add, until visit returns an error. It passes a copy
 // that visit may modify, and that is valid until visit returns.
@@ -95,7 +95,7 @@ func (s *Spool) Each(visit func(record []byte) error) error {
 	if s.err != nil {
 		return s.err
 	}
-	r := s.section(0, s.size())
+	r := s.section(0, s.Size(), readBuffer)
 	for r.more() {
 		if err := r.next(); err != nil {
 			return err
@@ -106,6 +106,41 @@ func (s *Spool) Each(visit func(record []byte) error) error {
 	}
 	return nil
 }
+
+// At returns a copy of the record at an offset, and the offset of the next one.
+func (s *Spool) At(offset int64) (record []byte, next int64, _ error) {
+	if s.err != nil {
+		return nil, 0, s.err
+	}
+	r := s.section(offset, s.Size(), binary.MaxVarintLen64)
+	if err := r.next(); err != nil {
+		return nil, 0, err
+	}
+	return r.record, s.Size() - r.remaining, nil
+}
+
+// overwrite replaces a record by one of the same length. A failure remains in s.err.
+func (s *Spool) overwrite(offset int64, record []byte) {
+	var header [binary.MaxVarintLen64]byte
+	start := offset + int64(binary.PutUvarint(header[:], uint64(len(record))))
+	if offset >= s.flushed { // a flush never splits a record
+		copy(s.tail[start-s.flushed:], record)
+	} else if s.err == nil {
+		_, s.err = s.file.WriteAt(record, start)
+	}
+}
+
+// Shrink releases the buffer of a spool that has a file.
+func (s *Spool) Shrink() error {
+	if s.file != nil && s.err == nil {
+		s.err = s.flush()
+		s.tail = nil
+	}
+	return s.err
+}
+
+// Buffered returns the bytes of memory that the records take.
+func (s *Spool) Buffered() int { return cap(s.tail) }
 
 // Close discards the records and any failure. The spool can then be used again.
 func (s *Spool) Close() error {
@@ -128,12 +163,12 @@ type reader struct {
 }
 
 // section returns a reader for the records between two offsets.
-func (s *Spool) section(start, end int64) *reader {
+func (s *Spool) section(start, end, buffer int64) *reader {
 	var in io.Reader = bytes.NewReader(s.tail[max(start-s.flushed, 0):max(end-s.flushed, 0)])
 	if start < s.flushed {
 		in = io.MultiReader(&fileSection{file: s.file, next: start, end: min(end, s.flushed)}, in)
 	}
-	return &reader{in: bufio.NewReaderSize(in, int(min(end-start, readBuffer))), remaining: end - start}
+	return &reader{in: bufio.NewReaderSize(in, int(min(end-start, buffer))), remaining: end - start}
 }
 
 // fileSection is like io.SectionReader, but fails if the file ends early. Otherwise the tail
