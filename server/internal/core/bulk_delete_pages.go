@@ -1,59 +1,13 @@
 package core
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"reflect"
-	"slices"
-	"sync"
-	"time"
 
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
-
-// Plans are kept between the pages of a delete, because planning reads every match.
-const (
-	maxPagedDeletes = 8
-	pagedDeleteAge  = 30 * time.Second
-)
-
-type pagedDelete struct {
-	*changePlan
-	request []store.FilterDelete
-	listed  store.Revision // no match up to here is missing
-	expiry  *time.Timer
-}
-
-type pagedDeletes struct {
-	mu   sync.Mutex
-	idle []*pagedDelete
-}
-
-// take removes and returns the plan of a request, or nil.
-func (all *pagedDeletes) take(request []store.FilterDelete) *pagedDelete {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	for i, p := range all.idle {
-		if reflect.DeepEqual(p.request, request) && p.expiry.Stop() {
-			all.idle = slices.Delete(all.idle, i, i+1)
-			return p
-		}
-	}
-	return nil
-}
-
-func (all *pagedDeletes) put(p *pagedDelete) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	p.expiry = time.AfterFunc(pagedDeleteAge, p.Close)
-	if all.idle = append(all.idle, p); len(all.idle) > maxPagedDeletes {
-		all.idle[0].expiry.Reset(0)
-		all.idle = slices.Delete(all.idle, 0, 1)
-	}
-}
 
 // DeletePage deletes the next matches of a partial delete, in a safe order. The caller has asked
 // for all of them, so a page exceeds the limit if its matches must be deleted together.
@@ -103,11 +57,11 @@ func (d *deleter) addEarlierResult(ctx context.Context, key string) bool {
 func (d *deleter) deleteNextPage(ctx context.Context, limit int) (more bool, _ error) {
 	var part []store.Update
 	var err error
-	p := d.pages.take(filterDeletes(d.filters, limit, true))
+	p := d.pages.take(pageRequest(d.filters, limit))
 	if p != nil {
 		part, err = d.resume(ctx, p)
 		if err != nil || len(part) == 0 {
-			p.Close()
+			d.pages.discard(p)
 			p = nil
 		}
 	}
@@ -125,10 +79,8 @@ func (d *deleter) deleteNextPage(ctx context.Context, limit int) (more bool, _ e
 	if err == nil {
 		err = d.deletePart(ctx, part)
 	}
-	if err == nil && p.Remaining > limit {
-		d.pages.put(p)
-	} else {
-		p.Close()
+	if err != nil || p.Remaining <= limit || !d.pages.put(p, d.Limits.pagedBudget()) {
+		d.pages.discard(p)
 	}
 	return true, err
 }
@@ -144,7 +96,20 @@ func (d *deleter) planPages(ctx context.Context, limit int) (*pagedDelete, error
 		return nil, err
 	}
 	plan, err := d.planChange(ctx, &c)
-	return &pagedDelete{changePlan: plan, request: filterDeletes(d.filters, limit, true), listed: c.At}, err
+	if err != nil {
+		return nil, err
+	}
+	p := &pagedDelete{changePlan: plan, request: pageRequest(d.filters, limit), listed: c.At}
+	if plan.refusal != nil {
+		return p, nil
+	}
+	memory, spooled, err := plan.Park()
+	if err != nil {
+		plan.Close()
+		return nil, err
+	}
+	p.bytes = pagedDeleteBytes + memory + spooled/pagedDiskFactor
+	return p, nil
 }
 
 // deleteAtOnce deletes by the filters, whose limit can exceed that of listed updates, as it does
@@ -168,30 +133,64 @@ func (d *deleter) resume(ctx context.Context, p *pagedDelete) (part []store.Upda
 	}
 	defer snap.Close()
 	valid, err := d.stillValid(ctx, p.changePlan)
-	if !valid || d.hasNewMatch(ctx, snap, p.listed) {
+	if !valid || !d.collectLate(ctx, snap, p) {
 		return nil, err
 	}
-	p.listed = snap.Revision()
-	for len(part) == 0 && p.Remaining > 0 && err == nil {
+	for len(part) == 0 && p.Remaining > 0 {
 		part, err = p.Next()
-		part = slices.DeleteFunc(part, func(u store.Update) bool { // another member may have served this page
-			_, stored, findErr := snap.Find(u.Relationship.Resource, u.Relationship.Relation, u.Relationship.Subject)
-			err = cmp.Or(err, findErr)
-			return !stored
-		})
+		if err == nil {
+			part, err = stillStored(snap, part)
+		}
+		if err != nil {
+			return nil, err
+		}
 	}
-	return part, err
+	if p.late != nil && !p.late.permit(p.Schemas[0], part) {
+		return nil, nil
+	}
+	return part, nil
 }
 
-func (d *deleter) hasNewMatch(ctx context.Context, snap *replica.Snapshot, after store.Revision) bool {
-	selector := store.Select(d.filters...)
-	for r, err := range snap.Records(ctx, after, Pause) {
+// stillStored returns the relationships of a page as they are now. Another member may have served
+// the page, or a write may have renewed an expiration.
+func stillStored(snap *replica.Snapshot, page []store.Update) ([]store.Update, error) {
+	rest := page[:0]
+	for _, u := range page {
+		trait, stored, err := snap.Find(u.Relationship.Resource, u.Relationship.Relation, u.Relationship.Subject)
 		if err != nil {
-			return true
+			return nil, err
 		}
-		if counts := r.Count(selector); counts[store.Create]+counts[store.Touch] > 0 {
-			return true
+		if stored {
+			u.Relationship.Trait = trait
+			rest = append(rest, u)
 		}
 	}
-	return false
+	return rest, nil
+}
+
+// collectLate notes the matches that were written since the last page. It returns false if they are
+// unknown, or so many that they pay for a new plan.
+func (d *deleter) collectLate(ctx context.Context, snap *replica.Snapshot, p *pagedDelete) bool {
+	selector := store.Select(d.filters...)
+	for r, err := range snap.Records(ctx, p.listed, Pause) {
+		if err != nil {
+			return false
+		}
+		if counts := r.Count(selector); counts[store.Create]+counts[store.Touch] == 0 {
+			continue
+		}
+		if p.late == nil {
+			p.late = newLateMatches(p.Schemas[0])
+		}
+		for c := range r.Changes(selector) {
+			if c.Op != store.Delete {
+				p.late.add(&c.Relationship)
+			}
+		}
+		if p.late.objects() > p.Remaining {
+			return false
+		}
+	}
+	p.listed = snap.Revision()
+	return true
 }

@@ -1,0 +1,168 @@
+package core
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/server/bubble"
+	"github.com/pemba-authz/pemba/server/internal/bulk"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+const pagedSchema = `use constraint
+definition user {}
+definition team { relation member: user }
+definition doc {
+	relation viewer: user | user:* | team#member
+	relation banned: user | team#member
+	permission view = viewer - banned
+}
+definition file {
+	relation owner: user
+	relation viewer: user
+	constraint owned = at_least_one(owner)
+}`
+
+type pagedTest struct{ *admissionTest }
+
+func newPagedTest(t *testing.T) pagedTest {
+	return pagedTest{newAdmissionTestWith(t, replica.Config{}, pagedSchema)}
+}
+
+func (s pagedTest) touch(texts ...string) {
+	var tx store.Transaction
+	for _, text := range texts {
+		r, err := engine.ParseRelationship(text)
+		s.must(err)
+		tx.Updates = append(tx.Updates, store.Update{Op: store.Touch, Relationship: r})
+	}
+	s.write(byClient, tx)
+}
+
+func (s pagedTest) deletePage(f store.Filter, limit int) (more bool) {
+	_, more, err := s.DeletePage(s.t.Context(), store.Transaction{Deletes: filterDeletes([]store.Filter{f}, limit, true)})
+	s.must(err)
+	return more
+}
+
+func TestPagedDeletesKeepTheirPlans(t *testing.T) {
+	const workers, limit = 20, 2
+	s := newPagedTest(t)
+	for team := range workers {
+		texts := []string{fmt.Sprintf("doc:a#viewer@team:%d#member", team), fmt.Sprintf("doc:b#banned@team:%d#member", team)}
+		for user := range 20 {
+			texts = append(texts, fmt.Sprintf("team:%d#member@user:%d", team, user))
+		}
+		s.touch(texts...)
+	}
+	filter := func(team int) store.Filter { return store.Filter{ResourceType: "team", ResourceID: fmt.Sprint(team)} }
+	plans := map[*pagedDelete]bool{}
+	for round := range 4 {
+		for team := range workers {
+			s.deletePage(filter(team), limit)
+			p := s.pages.take(pageRequest([]store.Filter{filter(team)}, limit))
+			if p == nil || !s.pages.put(p, s.Limits.pagedBudget()) {
+				t.Fatalf("worker %d has no plan", team)
+			}
+			plans[p] = true
+			s.touch(fmt.Sprintf("team:%d#member@user:new%d", team, round))
+		}
+	}
+	for team := range workers {
+		for s.deletePage(filter(team), limit) {
+		}
+	}
+	if left := s.Replica.StoreStats().Relationships; len(plans) != workers || left != 2*workers || s.pages.bytes != 0 {
+		t.Errorf("%d workers made %d plans, and left %d relationships and %d bytes", workers, len(plans), left, s.pages.bytes)
+	}
+}
+
+// viewers returns the allowed checks, now and without the matches of a filter.
+func (s pagedTest) viewers(f store.Filter) (now, end map[string]bool) {
+	snap, err := s.snapshotAt(s.t.Context(), 0)
+	s.must(err)
+	defer snap.Close()
+	compiled, err := snap.Schema()
+	s.must(err)
+	allowed := func(reader engine.Reader) map[string]bool {
+		all := map[string]bool{}
+		e := engine.Engine{Schema: compiled, Reader: reader, Now: time.Now()}
+		for i := range 9 {
+			doc := engine.Object{Type: "doc", ID: fmt.Sprint(i / 3)}
+			user := engine.Subject{Object: engine.Object{Type: "user", ID: fmt.Sprint(i % 3)}}
+			answer, err := e.Check(s.t.Context(), doc, "view", user)
+			s.must(err)
+			all[fmt.Sprint(doc, user)] = answer.State == engine.Yes
+		}
+		return all
+	}
+	return allowed(snap), allowed(engine.Without(snap, func(r engine.Relationship) bool { return f.Matches(&r) }))
+}
+
+// No page may grant what neither the state after the last write nor the end of the delete grants.
+func TestPagesAreSafeBesideLateMatches(t *testing.T) {
+	s := newPagedTest(t)
+	random := rand.New(rand.NewPCG(testenv.Seed(t), 0))
+	formats := []string{
+		"team:%d#member@user:%d", "team:%d#member@user:%d", "doc:%d#viewer@user:%d", "doc:%d#viewer@team:%d#member",
+		"doc:%d#banned@user:%d", "doc:%d#banned@team:%d#member", "doc:%[1]d#viewer@user:*",
+	}
+	write := func() { s.touch(fmt.Sprintf(formats[random.IntN(len(formats))], random.IntN(3), random.IntN(3))) }
+	filters := []store.Filter{{ResourceType: "doc"}, {ResourceType: "team"}, {Subject: &store.SubjectFilter{Type: "user"}}}
+	for round := range testenv.Size(90, 600) {
+		for range 16 {
+			write()
+		}
+		f := filters[random.IntN(len(filters))]
+		start, end := s.viewers(f)
+		for s.deletePage(f, 1) {
+			now, _ := s.viewers(f)
+			for check, allowed := range now {
+				if allowed && !start[check] && !end[check] {
+					t.Fatalf("round %d: a page of %s has granted %s", round, f, check)
+				}
+			}
+			if random.IntN(2) == 0 {
+				write()
+				start, end = s.viewers(f)
+			}
+		}
+	}
+}
+
+func TestLateMatchPrecedesItsOwner(t *testing.T) {
+	s := newPagedTest(t)
+	s.touch("file:a#owner@user:ana", "file:b#owner@user:ana", "file:c#owner@user:ana", "file:d#owner@user:ana")
+	files := store.Filter{ResourceType: "file"}
+	s.deletePage(files, 1)
+	s.touch("file:b#viewer@user:bo")
+	for s.deletePage(files, 1) {
+	}
+}
+
+func TestKeptPlansAreBounded(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const budget = 1000
+		var all pagedDeletes
+		put := func(request string) bool {
+			return all.put(&pagedDelete{changePlan: &changePlan{Plan: &bulk.Plan{}}, request: request, bytes: 600}, budget)
+		}
+		if !put("a") || !put("b") || put("c") {
+			t.Fatal("want room for exactly two plans")
+		}
+		if used := all.take("a"); put("c") || !all.put(used, budget) {
+			t.Error("a plan in use has lost its place")
+		}
+		time.Sleep(pagedDeleteAge + time.Second)
+		synctest.Wait()
+		if len(all.idle) != 0 || all.bytes != 0 {
+			t.Errorf("abandoned plans remain: %v, %d bytes", all.idle, all.bytes)
+		}
+	})
+}
