@@ -14,6 +14,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 
 	"github.com/pemba-authz/pemba/engine"
 )
@@ -22,15 +23,18 @@ import (
 type Comparison struct {
 	Before, After engine.Engine
 
-	// Indexes list the objects of both states, except those that only Changed or Unindexed name.
-	Indexes   []engine.Enumerator
-	Unindexed []engine.Relationship
+	// Indexes list the objects of both states, except those that only Changed names.
+	Indexes []engine.Enumerator
 
 	// Changed are the relationships that were written, deleted or expired, apart from
 	// Renamings. With Unlisted, others may differ too.
 	Changed   []engine.Relationship
 	Unlisted  bool
 	Renamings []engine.Renaming // already applied to After.Reader
+
+	// Streamed, if not nil, continues Changed with more than may fit in memory. It is read several
+	// times, and must repeat any error.
+	Streamed iter.Seq2[engine.Relationship, error]
 
 	Permissions       []Name        // empty: every permission
 	Resource, Subject engine.Object // empty fields match everything
@@ -50,7 +54,8 @@ type Comparison struct {
 	// Started, if not nil, gets a function that counts the resources that Run will visit.
 	Started func(total func() (uint64, error))
 
-	maxToggled int // replaces defaultMaxToggled, so that tests can use small worlds
+	maxShortcutBytes int64 // for Streamed; replaces half of the request's memory in tests
+	maxToggled       int   // replaces defaultMaxToggled, so that tests can use small worlds
 }
 
 // Name is a relation or permission of a type.
@@ -112,7 +117,8 @@ type run struct {
 
 	affected       map[Name]bool
 	changedCaveats map[string]bool
-	edits          map[engine.SetRef][]engine.Object // changed direct subjects; nil unless Changed is the whole change
+	listed         bool                              // AllChanged is the whole change
+	edits          map[engine.SetRef][]engine.Object // changed direct subjects; nil unless they are listed and fit in memory
 	reached        map[engine.Object]bool            // the objects above Changed; nil if unknown
 	kinds          []*subjectKind
 
@@ -146,8 +152,8 @@ func (c *Comparison) Run(ctx context.Context, resume engine.Object, visit func(e
 	r := c.newRun(ctx)
 	r.findKinds()
 	targets := r.targets()
-	if err := r.climb(); err != nil {
-		return err
+	if err := r.climb(); err != nil || r.err != nil {
+		return cmp.Or(r.err, err)
 	}
 	if c.Started != nil {
 		c.Started(func() (total uint64, _ error) {

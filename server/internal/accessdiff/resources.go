@@ -42,17 +42,26 @@ func (r *run) upwardLinks() map[string][]upward {
 // climb finds the objects above the changed relationships. One side suffices, because the path
 // from a set down to its nearest change exists on both.
 func (r *run) climb() error {
-	if r.edits == nil || r.Resource.ID != "" {
+	if !r.listed || r.Resource.ID != "" {
 		return nil
 	}
-	links, reached := r.upwardLinks(), map[engine.Object]bool{}
+	links := r.upwardLinks()
+	reached := map[engine.Object]bool{}
 	var todo []engine.Object
 	add := func(o engine.Object) {
 		if !reached[o] {
-			reached[o], todo = true, append(todo, o)
+			reached[o] = true
+			todo = append(todo, o)
 		}
 	}
-	for _, c := range r.Changed {
+	bytes := 0
+	for c := range r.changed {
+		if !reached[c.Resource] {
+			bytes += reachedBytes + len(c.Resource.ID) + len(c.Subject.ID)
+		}
+		if r.outgrown(bytes) {
+			return nil
+		}
 		add(c.Resource)
 	}
 	for ; len(todo) > 0; todo = todo[1:] {
@@ -60,7 +69,8 @@ func (r *run) climb() error {
 			err := r.eachEntry(func(from string) ([]engine.Entry, bool, error) {
 				return r.Before.Reader.Resources(engine.Subject{Object: todo[0], Relation: u.subject}, u.via.Type, u.via.Relation, from)
 			}, func(e engine.Entry) error {
-				if add(engine.Object{Type: u.via.Type, ID: e.ID}); len(reached) > maxReached {
+				add(engine.Object{Type: u.via.Type, ID: e.ID})
+				if len(reached) > maxReached {
 					return errTooWide
 				}
 				return nil
@@ -92,7 +102,7 @@ func (r *run) resourceSources(typeName string) (ids []string, indexes []engine.E
 		}
 	default:
 		indexes = r.Indexes
-		for _, c := range slices.Concat(r.Changed, r.Unindexed) {
+		for _, c := range r.Changed {
 			add(c.Resource)
 			add(c.Subject.Object)
 		}

@@ -115,7 +115,9 @@ type Coverage struct {
 
 // Coverage returns what Run compares, and what it leaves out.
 func (c *Comparison) Coverage() (v Coverage) {
-	r, selected, successors := c.newRun(context.Background()), c.selection(), map[Name]bool{}
+	r := c.newRun(context.Background())
+	selected := c.selection()
+	successors := map[Name]bool{}
 	for _, q := range c.Before.Schema.Relations() {
 		successors[c.Successor(nameOf(q))] = true
 	}
@@ -133,7 +135,12 @@ func (c *Comparison) Coverage() (v Coverage) {
 			v.Omitted = append(v.Omitted, n)
 		}
 	}
-	v.Expirations = slices.ContainsFunc(c.Changed, r.reschedules)
+	for changed := range r.changed {
+		if r.reschedules(changed) {
+			v.Expirations = true
+			break
+		}
+	}
 	return v
 }
 
@@ -155,13 +162,19 @@ func (r *run) findAffected() {
 	for _, m := range r.Renamings {
 		changed[Name{m.Type, m.From}], changed[Name{m.Type, m.To}] = true, true
 	}
-	if len(changed) == 0 && !r.Unlisted {
+	r.listed = len(changed) == 0 && !r.Unlisted
+	if r.listed {
 		r.edits = map[engine.SetRef][]engine.Object{}
 	}
-	for _, c := range r.Changed {
+	bytes := 0
+	for c := range r.changed {
 		changed[Name{c.Resource.Type, c.Relation}] = true
 		if set := (engine.SetRef{Object: c.Resource, Relation: c.Relation}); r.edits != nil && c.Subject.Relation == "" {
 			r.edits[set] = append(r.edits[set], c.Subject.Object)
+			bytes += editBytes + len(c.Resource.ID) + len(c.Subject.ID)
+		}
+		if r.outgrown(bytes) {
+			r.edits = nil
 		}
 	}
 	r.affected = map[Name]bool{}
@@ -172,7 +185,8 @@ func (r *run) findAffected() {
 				r.affected[nameOf(q)] = true
 			} else if changed[nameOf(q)] && !done[q] {
 				for _, user := range append(e.Schema.NeededBy(q), q) {
-					done[user], r.affected[nameOf(user)] = true, true
+					done[user] = true
+					r.affected[nameOf(user)] = true
 				}
 			}
 		}

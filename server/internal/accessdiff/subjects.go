@@ -98,13 +98,15 @@ func (r *run) findKinds() {
 			continue
 		}
 		k := &subjectKind{Name: name, relations: [2]string{name.Relation, r.Successor(name).Relation}, numbers: map[string]uint32{}, selected: everybody}
-		if k.number(engine.Wildcard); r.Subject.ID != "" {
+		k.number(engine.Wildcard)
+		if r.Subject.ID != "" {
 			ids = []string{r.Subject.ID}
 		}
 		if ids != nil {
 			numbers := make([]uint32, len(ids))
-			for i, id := range ids {
-				numbers[i], _ = k.number(id)
+			for i := 0; i < len(ids) && r.err == nil; i++ {
+				numbers[i], _ = k.number(ids[i])
+				r.fail(r.step())
 			}
 			k.selected = r.setOf(numbers...)
 		}
@@ -115,7 +117,7 @@ func (r *run) findKinds() {
 // editedSubjects returns the subjects of the changed relationships if no others can be affected,
 // and otherwise nil.
 func (r *run) editedSubjects() map[Name][]string {
-	if r.edits == nil {
+	if !r.listed {
 		return nil
 	}
 	followed := map[Name]bool{}
@@ -123,11 +125,19 @@ func (r *run) editedSubjects() map[Name][]string {
 		eachArrow(q.Expr, func(x *schema.ArrowExpr) { followed[nameOf(x.Left)] = true })
 	}
 	ids := map[Name][]string{}
-	for _, c := range r.Changed {
+	for c := range r.changed {
 		if c.Subject.Relation != "" || c.Subject.IsWildcard() || followed[Name{c.Resource.Type, c.Relation}] {
 			return nil
 		}
+		r.fail(r.step())
+		if r.err != nil {
+			return nil
+		}
 		name := Name{Type: c.Subject.Type}
+		if list := ids[name]; len(list) == cap(list) { // memory follows the subjects, not their relationships
+			list = sortedSet(list)
+			ids[name] = slices.Grow(list, len(list))
+		}
 		ids[name] = append(ids[name], c.Subject.ID)
 	}
 	return ids

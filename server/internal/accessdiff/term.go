@@ -2,6 +2,7 @@ package accessdiff
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"iter"
 	"slices"
 	"strconv"
@@ -242,6 +243,10 @@ func (b *termReader) addRelationship(t *term, q *schema.Relation, s engine.Subje
 			return &CaveatError{engine.Relationship{Resource: b.object, Relation: q.Name, Subject: s, Trait: trait}}
 		}
 		a.condition = engine.Relationship{Trait: &engine.Trait{Caveat: trait.Caveat, Context: trait.Context}}.String()
+		if len(a.condition) >= sha256.Size { // a term must not hold every context of its object
+			sum := sha256.Sum256([]byte(a.condition))
+			a.condition = string(sum[:])
+		}
 		if b.changedCaveats[trait.Caveat] {
 			a.condition += strconv.Itoa(b.side)
 		}

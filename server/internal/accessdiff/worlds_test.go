@@ -272,7 +272,7 @@ func (x *trial) pairs(references [2]*enginetest.Reference) (all []pair) {
 		ids[name] = sortedSet(slices.Concat(references[before].Objects(name), references[after].Objects(name)))
 	}
 	r := x.newRun(context.Background())
-	r.edits = nil // also the subjects that the change does not name
+	r.listed = false // also the subjects that the change does not name
 	r.findKinds()
 	for _, n := range x.Permissions {
 		for _, k := range r.kinds {

@@ -29,8 +29,11 @@ func (s *accessService) related(ctx context.Context, c *accessdiff.Comparison, r
 		return s.relatedStores(ctx, r, snaps)
 	}
 	kinds := map[effect.Kind]bool{}
-	for i := range c.Changed {
-		kinds[effect.KindOf(&c.Changed[i])] = true
+	for changed, err := range c.AllChanged {
+		if err != nil {
+			return nil, err
+		}
+		kinds[effect.KindOf(&changed)] = true
 	}
 	return relatedModels(ctx, r, snaps, [2]*openfga.State{older.Store, newer.Store}, func(m *schema.Schema) bool {
 		for k := range kinds {

@@ -54,9 +54,11 @@ type sentExamples struct{ objects, usersets, wildcards int }
 // run returns the summary without its cursor. It is incomplete at the deadline and at any limit.
 func (p *accessReport) run(ctx context.Context, deadline time.Time) (*pembav1.AccessSummary, error) {
 	c := p.comparison
-	p.examples, p.reported = map[*accessdiff.Count]*sentExamples{}, time.Now()
+	p.examples = map[*accessdiff.Count]*sentExamples{}
+	p.reported = time.Now()
 	c.Started = func(total func() (uint64, error)) { p.total = sync.OnceValues(total) }
-	c.Before.Pause = func(limited context.Context) error { return cmp.Or(p.progress(), core.Pause(ctx), limited.Err()) }
+	pause := c.Before.Pause
+	c.Before.Pause = func(limited context.Context) error { return cmp.Or(p.progress(), pause(ctx), limited.Err()) }
 	c.After.Pause = c.Before.Pause
 	limited, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()

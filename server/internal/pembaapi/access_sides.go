@@ -56,8 +56,7 @@ func (s *accessService) sides(ctx context.Context, c *accessdiff.Comparison, r *
 		}
 		return err
 	case *pembav1.CompareAccessRequest_Undo:
-		updates, err := undoUpdates(ctx, s.Backend, v.before, after.Undo)
-		proposeUpdates(c, updates)
+		v.undo, err = proposeUndo(ctx, s.Backend, v.before, after.Undo, c)
 		return err
 	}
 	err = cmp.Or(proposeDeletes(ctx, c, v.before, write.Deletes), proposeMoves(c, r.GetWrite().GetMoves(), false))

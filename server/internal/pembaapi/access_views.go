@@ -14,6 +14,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/undo"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -23,10 +24,14 @@ import (
 type accessViews struct {
 	before, after *core.ReadView
 	proposed      *openfga.State // the store with a proposed model
+	undo          *undo.Plan     // a proposed undo, which the comparison reads
 	resume        engine.Object
 }
 
 func (v *accessViews) close() {
+	if v.undo != nil {
+		v.undo.Close()
+	}
 	v.before.Close()
 	v.after.Close()
 }

@@ -16,6 +16,8 @@ import (
 	"github.com/pemba-authz/pemba/internal/relproto"
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/accessdiff"
+	"github.com/pemba-authz/pemba/server/internal/bulk"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/undo"
@@ -28,6 +30,11 @@ import (
 const (
 	undoExamples = 10
 	undoPartSize = 1_000
+
+	undoBatchBytes = 1 << 20 // of a dry run
+	undoBuffers    = 16      // share the request's memory, with room for a part and its order
+	minUndoBuffer  = 256 << 10
+	maxUndoBuffer  = 4 << 20
 )
 
 func toUndoSelection(ctx context.Context, in *openfga.State, s *pembav1.UndoSelection) (undo.Selection, error) {
@@ -75,6 +82,16 @@ func toExcluded(in *openfga.State, texts []string) (excluded []engine.Object, _ 
 	return excluded, nil
 }
 
+// undoScratch configures the files of a plan. Like a delete, a plan may use the disk's reserve.
+func undoScratch(b *core.Backend) bulk.Scratch {
+	scratch := b.NewSpool(store.Delete).Scratch
+	if memory := b.Limits.Engine.CandidateBytes; memory > 0 {
+		scratch.Memory = int(min(max(memory/undoBuffers, minUndoBuffer), maxUndoBuffer))
+	}
+	return scratch
+}
+
+// planUndo returns a validated plan, which the caller must close.
 func planUndo(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pembav1.UndoSelection) (*undo.Plan, error) {
 	selection, err := toUndoSelection(ctx, v.Store, sel)
 	if err != nil {
@@ -88,7 +105,8 @@ func planUndo(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pemba
 	if err != nil {
 		return nil, err
 	} else if v.Store == nil {
-		schemas, key = []*schema.Schema{b.Unsuspended(v.Engine.Schema)}, scope.Of(ctx)
+		schemas = []*schema.Schema{b.Unsuspended(v.Engine.Schema)}
+		key = scope.Of(ctx)
 	}
 	moves, err := v.Snap.RecordedMoves()
 	if err != nil {
@@ -96,7 +114,7 @@ func planUndo(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pemba
 	}
 	plan, err := undo.New(ctx, undoSource{v.Snap.Snapshot, b, v.Store}, selection, undo.Config{
 		Schemas: schemas, Engine: v.Engine, Now: b.Now, Pause: core.Pause, Legacy: !b.Replica.KeepsRevocations(),
-		Namespace: v.Store.Filter().Namespace, Moves: moves, Scope: key, Caller: core.CallerName(ctx),
+		Namespace: v.Store.Filter().Namespace, Moves: moves, Scope: key, Caller: core.CallerName(ctx), Scratch: undoScratch(b),
 	})
 	if _, refused := errors.AsType[*undo.RefusedError](err); refused {
 		return nil, undoRefusal(v.Store, err)
@@ -104,25 +122,22 @@ func planUndo(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pemba
 		return nil, err
 	}
 	first := slices.MinFunc(selection.Ranges, func(a, b undo.Range) int { return cmp.Compare(a.First, b.First) }).First
-	if err := checkNotRenamed(b, v, first, plan); err != nil {
+	err = checkNotRenamed(b, v, first, plan)
+	if err == nil {
+		err = plan.Validate(v.Snap, undoBatchBytes, func(batch []store.Update) error { return judgeUndo(ctx, b, v, schemas, batch) })
+	}
+	if e, ok := errors.AsType[*store.ConstraintError](err); ok {
+		err = constraintRefusal(plan, e.Resource, err)
+	}
+	if err != nil {
+		plan.Close()
 		return nil, err
 	}
-	var batch []store.Update
-	for u := range plan.Updates() {
-		// Constraints connect only the relationships of one resource.
-		if n := len(batch); n >= undoPartSize && batch[n-1].Relationship.Resource != u.Relationship.Resource {
-			if err := judgeUndo(ctx, b, v, plan, schemas, batch); err != nil {
-				return nil, err
-			}
-			batch = batch[:0]
-		}
-		batch = append(batch, u)
-	}
-	return plan, judgeUndo(ctx, b, v, plan, schemas, batch)
+	return plan, nil
 }
 
 // judgeUndo returns the refusal of some updates, so that an undo does not stop halfway.
-func judgeUndo(ctx context.Context, b *core.Backend, v *core.ReadView, plan *undo.Plan, models []*schema.Schema, updates []store.Update) (err error) {
+func judgeUndo(ctx context.Context, b *core.Backend, v *core.ReadView, models []*schema.Schema, updates []store.Update) (err error) {
 	var refused engine.Relationship
 	if v.Store == nil && len(updates) > 0 {
 		tx := store.Transaction{Updates: updates, Bulk: true}
@@ -133,8 +148,6 @@ func judgeUndo(ctx context.Context, b *core.Backend, v *core.ReadView, plan *und
 		if e, ok := errors.AsType[*store.UpdateError](err); ok {
 			refused = e.Update.Relationship
 			err = e.Err
-		} else if e, ok := errors.AsType[*store.ConstraintError](err); ok {
-			return constraintRefusal(plan, e.Resource, err)
 		} else if err != nil {
 			return err
 		}
@@ -185,16 +198,26 @@ func (s *changeService) undoChange(ctx context.Context, in *openfga.State, plan 
 			return c, err
 		}
 	}
+	if err := plan.Err(); err != nil {
+		c.Updates.Close()
+		return c, err
+	}
 	return c, nil
 }
 
-// undoUpdates returns the updates that an undo would write at the revision of v.
-func undoUpdates(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pembav1.UndoSelection) ([]store.Update, error) {
+// proposeUndo applies an undo to the second state of a comparison. The caller must close the plan
+// after the comparison.
+func proposeUndo(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pembav1.UndoSelection, c *accessdiff.Comparison) (*undo.Plan, error) {
 	plan, err := planUndo(ctx, b, v, sel)
 	if err != nil {
 		return nil, err
 	}
-	return slices.Collect(plan.Updates()), nil
+	plan.Propose(c)
+	// A comparison holds the id of each subject. It must stop before checks would be refused.
+	c.Before.Pause = func(ctx context.Context) error {
+		return cmp.Or(core.Pause(ctx), b.Overloaded(b.Gates.Memory.Check(false)))
+	}
+	return plan, nil
 }
 
 // PlanUndo implements pemba.v1.
@@ -205,6 +228,7 @@ func (s *changeService) PlanUndo(ctx context.Context, req *pembav1.PlanUndoReque
 		if err != nil {
 			return err
 		}
+		defer plan.Close()
 		c, err := s.undoChange(ctx, v.Store, plan)
 		if err == nil {
 			err = s.CheckChange(ctx, c)
@@ -276,7 +300,7 @@ func undoSummary(in *openfga.State, plan *undo.Plan) (*pembav1.UndoSummary, erro
 		})
 		size += proto.Size(out.PossibleLeavers[len(out.PossibleLeavers)-1])
 	}
-	return out, nil
+	return out, plan.Err()
 }
 
 // Undo implements pemba.v1.
@@ -288,6 +312,9 @@ func (s *changeService) Undo(req *pembav1.UndoRequest, stream pembav1.ChangeServ
 		t.plan, err = planUndo(ctx, s.Backend, v, req.Selection)
 		return err
 	})
+	if t.plan != nil {
+		defer t.plan.Close()
+	}
 	if err != nil {
 		return err
 	}
@@ -295,7 +322,8 @@ func (s *changeService) Undo(req *pembav1.UndoRequest, stream pembav1.ChangeServ
 	if err != nil {
 		return err
 	}
-	c.Write, t.remaining = t.writePart, c.Updates.Len()
+	c.Write = t.writePart
+	t.remaining = c.Updates.Len()
 	if err := s.WriteChange(ctx, c); err != nil {
 		return t.done.Stopped(err)
 	}

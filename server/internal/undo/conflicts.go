@@ -10,56 +10,26 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/internal/spool"
 	"github.com/pemba-authz/pemba/server/internal/accessdiff"
-	"github.com/pemba-authz/pemba/server/store"
 )
 
-// deletion identifies a delete by filter across its transactions.
-type deletion struct {
-	actor, filter string
-	anyRelation   bool // Filter.String omits this
-}
-
-func deletionOf(r *Record, f *store.Filter) deletion {
-	return deletion{r.Actor, f.String(), f.Subject == nil || f.Subject.Relation == nil}
-}
-
-// trackDeletions treats the filters of a revision as conflicts, unless they belong to the
-// selected change. The last transaction of a large delete may have changed nothing, so users
-// cannot be expected to select it.
-func (p *Plan) trackDeletions(r *Record, head *store.RecordHead) {
-	for _, d := range r.Deletions() {
-		f := &d.Filter
-		id := deletionOf(r, f)
-		if unfinished, repeated := p.deletions[id]; unfinished || p.selection.selectsRequests(r, repeated) {
-			p.deletions[id] = d.More
-			continue
-		}
-		for _, f := range append(p.config.Moves.FilterAliases(*f), *f) {
-			for _, key := range p.index.Candidates(&f) {
-				if f.Matches(key) {
-					p.request(p.byKey[*key], state{}, head)
-				}
-			}
-		}
-	}
-}
-
 // trackUnchanged treats the ineffective updates of a revision as conflicts.
-func (p *Plan) trackUnchanged(r *Record, head *store.RecordHead) {
+func (p *Plan) trackUnchanged(r *Record, by cause) {
 	if p.selection.selectsRequests(r, p.actors[r.Actor]) {
 		return
 	}
 	for key := range r.Unchanged(p.tracked) {
-		p.keepState(r, head, append(p.config.Moves.Aliases(key), key)...)
+		p.keepState(r, by, append(p.config.Moves.Aliases(key), key)...)
 	}
 }
 
 // keepState records that a revision named relationships without changing them.
-func (p *Plan) keepState(r *Record, head *store.RecordHead, keys ...engine.Relationship) {
+func (p *Plan) keepState(r *Record, by cause, keys ...engine.Relationship) {
 	for _, key := range keys {
-		if e := p.byKey[key]; e != nil && (e.have.stored || !p.isUndo(r)) {
-			p.request(e, e.have, head)
+		if e := p.findAt(key, r.Revision); e != nil && (e.have.stored || !p.isUndo(r)) {
+			p.request(e, e.have, by)
+			p.save(e)
 		}
 	}
 }
@@ -67,29 +37,22 @@ func (p *Plan) keepState(r *Record, head *store.RecordHead, keys ...engine.Relat
 // isUndo reports whether a revision was written by any run of this undo.
 func (p *Plan) isUndo(r *Record) bool { return r.Metadata[metadataKey] == p.revisions }
 
-// request records that an unselected revision asked for a state.
-func (p *Plan) request(e *entry, to state, by *store.RecordHead) {
+// request records that an unselected revision asked for a state. The caller saves e.
+func (p *Plan) request(e *entry, to state, by cause) {
 	if !to.equal(e.want) && !e.moved {
-		p.unsettled = p.unsettled || e.other == nil || !to.equal(e.have)
-		e.other = by
+		p.unsettled = p.unsettled || !e.other.exists() || !to.equal(e.have)
+		e.other = later(e.other, by)
 	}
 	// If the mistake replaced one role by another, revoking the new one also revokes the old.
-	if !e.want.stored && p.grants(&e.key, effect.Add) && (!to.stored || e.have.action(to, by.Time)&effect.Remove != 0) {
-		p.revoked[ends(e.key)], p.unsettled = by, true
+	if !e.want.stored && p.grants(&e.key, effect.Add) && (!to.stored || e.have.action(to, time.UnixMilli(by.millis))&effect.Remove != 0) {
+		p.unsettled = true
+		for replaced := range p.between(e.key.Resource, e.key.Subject.Object) {
+			if replaced.want.stored {
+				replaced.revoked = later(replaced.revoked, by)
+				p.save(replaced)
+			}
+		}
 	}
-}
-
-// action returns what replacing the state does.
-func (s state) action(to state, now time.Time) effect.Action {
-	switch was, is := s.alive(now), to.alive(now); {
-	case was && is:
-		return effect.Replacing(s.trait, to.trait)
-	case was:
-		return effect.Remove
-	case is:
-		return effect.Add
-	}
-	return 0
 }
 
 // grants reports whether an action on a relationship can grant access.
@@ -109,60 +72,86 @@ func (p *Plan) settle(ctx context.Context, src Source) error {
 	}
 	p.unsettled = false
 	now := p.config.Now()
-	var grants []*entry
-	var cause *store.RecordHead // of a skipped revocation
-	for _, e := range p.entries {
-		if p.willGrant(e, now) {
-			if by := p.revoked[ends(e.key)]; by != nil && e.want.stored {
-				e.other = by
-			} else {
-				grants = append(grants, e)
-			}
+	pending := false // a grant remains
+	var by cause     // of a skipped revocation
+	for e := range p.selected {
+		if e.revoked.exists() && p.willGrant(e, now) {
+			e.other = e.revoked
+			p.save(e)
 		}
+		pending = pending || p.willGrant(e, now)
 		if e.next(now).skips() && p.grants(&e.key, e.want.action(e.have, now)) {
-			cause = cmp.Or(e.other, cause, &store.RecordHead{}) // an exclusion has no revision
+			by = cmp.Or(e.other, by, p.exclusion())
 		}
 	}
-	for distance := 0; cause != nil && len(grants) > 0; distance++ {
-		wrong, err := p.wrongGrants(ctx, src, grants, now)
-		if err != nil || len(wrong.resources) == 0 {
+	for distance := 0; by.exists() && pending; distance++ {
+		var err error
+		pending, err = p.skipWrongGrants(ctx, src, distance, by, now)
+		if err != nil {
 			return err
 		}
-		grants = slices.DeleteFunc(grants, func(e *entry) bool {
-			if wrong.distance(e.key) <= distance {
-				e.other = cause
-			}
-			return e.other != nil
-		})
 	}
-	return nil
+	return p.Err()
 }
 
-// gains summarizes the checks that would wrongly be allowed.
+// skipWrongGrants skips the grants within a distance of wrong gains, and reports whether the
+// remaining ones must be compared again.
+func (p *Plan) skipWrongGrants(ctx context.Context, src Source, distance int, by cause, now time.Time) (again bool, _ error) {
+	p.comparisons++
+	g := &gains{plan: p, objects: spool.NewTable(p.scratch), subjectTypes: map[string]bool{}}
+	defer func() { _ = g.objects.Close() }() // its content is no longer needed
+	if err := p.findGains(ctx, src, g, now); err != nil || len(g.subjectTypes) == 0 {
+		return false, err
+	}
+	g.objects.Seal(p.pause)
+	for e := range p.selected {
+		if !p.willGrant(e, now) {
+			continue
+		}
+		if g.distance(e.key) > distance {
+			again = true
+			continue
+		}
+		e.other = by
+		p.save(e)
+	}
+	p.fail(g.objects.Err())
+	return again, p.Err()
+}
+
+// gains summarizes the checks that would wrongly be allowed. Their subjects are marked in the
+// plan, by subjectState.gainedIn.
 type gains struct {
-	resources, subjects map[engine.Object]bool    // subjects also has their types, without an id
-	pairs               map[[2]engine.Object]bool // has a key for each pending grant
+	plan         *Plan
+	objects      *spool.Table // the resources, and their pairs with subjects if an entry connects them
+	subjectTypes map[string]bool
+	lastResource engine.Object
+}
+
+func pairKey(resource, subject engine.Object) []byte {
+	return join(resource.Type, resource.ID, subject.Type, subject.ID)
 }
 
 // distance ranks a relationship as a cause of the gains, from 0 for the most likely.
 func (g *gains) distance(r engine.Relationship) int {
-	indirect := r.Subject.IsWildcard() || r.Subject.Relation != "" || !g.subjects[engine.Object{Type: r.Subject.Type}]
-	return slices.Index([]bool{g.pairs[ends(r)], indirect && g.resources[r.Resource], g.subjects[ends(r)[1]], indirect, true}, true)
+	indirect := r.Subject.IsWildcard() || r.Subject.Relation != "" || !g.subjectTypes[r.Subject.Type]
+	_, pair := g.objects.Get(pairKey(r.Resource, r.Subject.Object))
+	_, resource := g.objects.Get(objectKey(r.Resource))
+	subject, _ := g.plan.findSubject(r.Subject.Object)
+	return slices.Index([]bool{pair, indirect && resource, subject.gainedIn == g.plan.comparisons, indirect, true}, true)
 }
 
-// wrongGrants finds what the plan grants, but neither the current state nor a complete undo.
-func (p *Plan) wrongGrants(ctx context.Context, src Source, grants []*entry, now time.Time) (*gains, error) {
-	g := &gains{map[engine.Object]bool{}, map[engine.Object]bool{}, map[[2]engine.Object]bool{}}
-	for _, e := range grants {
-		g.pairs[ends(e.key)] = false
-	}
+// findGains finds what the plan grants, but neither the current state nor a complete undo.
+func (p *Plan) findGains(ctx context.Context, src Source, g *gains, now time.Time) error {
 	current := p.config.Engine
 	current.Reader = engine.Overlay(src, nil)
 	current.Now = now
 	current.Refuse = nil
-	c := accessdiff.Comparison{Before: current, After: current, Indexes: []engine.Enumerator{src}}
-	c.After.Reader, c.Unindexed = p.overlay(src, now, Outcome.writes)
-	c.Before.Reader, c.Changed = p.overlay(c.After.Reader, now, Outcome.skips)
+	planned := p.newView(src, now, Outcome.writes)
+	complete := p.newView(planned, now, Outcome.skips)
+	c := accessdiff.Comparison{Before: current, After: current, Indexes: []engine.Enumerator{src, planned}, Streamed: complete.changed}
+	c.Before.Reader = complete
+	c.After.Reader = planned
 	for i, s := range p.config.Schemas {
 		current.Schema = s
 		c.Before.Schema = s
@@ -183,10 +172,10 @@ func (p *Plan) wrongGrants(ctx context.Context, src Source, grants []*entry, now
 			for !p.config.Scope.AllTypes() && errors.Unwrap(err) != nil { // the resource may be another team's
 				err = errors.Unwrap(err)
 			}
-			return nil, fmt.Errorf("checking the effect of skipped relationships (a filter narrows the undo): %w", err)
+			return fmt.Errorf("checking the effect of skipped relationships (a filter narrows the undo): %w", err)
 		}
 	}
-	return g, nil
+	return nil
 }
 
 // add records a difference that allows more than the current state.
@@ -197,24 +186,18 @@ func (g *gains) add(ctx context.Context, current *engine.Engine, d accessdiff.Di
 	if a, err := current.Check(ctx, d.Resource, d.Permission, accessdiff.CheckedAs(d.Subject)); err == nil && (a.State == engine.Yes || a.State == d.After.State) {
 		return
 	}
-	g.resources[d.Resource], g.subjects[d.Subject.Object], g.subjects[engine.Object{Type: d.Subject.Type}] = true, true, true
-	pair := [2]engine.Object{d.Resource, d.Subject.Object}
-	if _, pending := g.pairs[pair]; pending {
-		g.pairs[pair] = true
+	g.subjectTypes[d.Subject.Type] = true
+	if d.Resource != g.lastResource {
+		g.lastResource = d.Resource
+		g.objects.Add(objectKey(d.Resource), nil)
 	}
-}
-
-// overlay gives the entries with some outcomes their earlier state, and lists them.
-func (p *Plan) overlay(base engine.Reader, now time.Time, selects func(Outcome) bool) (engine.Reader, []engine.Relationship) {
-	var written, deleted []engine.Relationship
-	for _, e := range p.entries {
-		switch {
-		case !selects(e.next(now)):
-		case e.want.alive(now):
-			written = append(written, e.update(Restored).Relationship)
-		default:
-			deleted = append(deleted, e.key)
-		}
+	subject, found := g.plan.findSubject(d.Subject.Object)
+	if !found {
+		return
 	}
-	return engine.Overlay(engine.WithoutKeys(base, deleted), written), slices.Concat(written, deleted)
+	subject.gainedIn = g.plan.comparisons
+	g.plan.saveSubject(d.Subject.Object, subject)
+	for range g.plan.between(d.Resource, d.Subject.Object) {
+		g.objects.Add(pairKey(d.Resource, d.Subject.Object), nil)
+	}
 }

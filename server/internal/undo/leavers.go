@@ -2,7 +2,7 @@ package undo
 
 import (
 	"cmp"
-	"maps"
+	"iter"
 	"slices"
 	"time"
 
@@ -38,37 +38,33 @@ func (p *Plan) benefits(e *entry, now time.Time) bool {
 	return p.willGrant(e, now)
 }
 
-// watchSubject makes trackLosses follow the subject of a selected change.
-func (p *Plan) watchSubject(s engine.Subject) {
-	if _, known := p.losses[s.Object]; !known && !s.IsWildcard() && p.config.Scope.Type(s.Type) {
-		p.losses[s.Object] = nil
-	}
-}
-
 // mayRevoke reports whether the deletes of a revision were decided apart from the selected change.
 // It must be called before trackDeletions.
 func (p *Plan) mayRevoke(r *Record) bool {
 	renames := r.Schema && p.config.Namespace == "" || r.Metadata[moveKey] != nil
-	if len(p.losses) == 0 || r.Expiry || renames || p.isUndo(r) || p.selection.selects(r) {
+	if p.Revisions == 0 || r.Expiry || renames || p.isUndo(r) || p.selection.selects(r) {
 		return false
 	}
-	return !slices.ContainsFunc(r.Deletions(), func(d store.Deletion) bool { return p.deletions[deletionOf(r, &d.Filter)] })
+	return !slices.ContainsFunc(r.Deletions(), func(d store.Deletion) bool { return p.progress(r, d.Filter) == unfinished })
 }
 
 // trackLosses records the grants that a revision deleted, unless they have been written again or
 // the caller's key cannot see them.
-func (p *Plan) trackLosses(src Source, r *Record, head *store.RecordHead) error {
+func (p *Plan) trackLosses(src Source, r *Record, by cause) error {
 	all := store.Select(store.Filter{Namespace: p.config.Namespace})
 	if !p.mayRevoke(r) || r.Count(all)[store.Delete] == 0 { // counting is much cheaper than decoding
 		return nil
 	}
 	for c := range r.Changes(all) {
 		lost := c.Relationship.Key()
-		_, watched := p.losses[lost.Subject.Object]
-		if !watched || c.Op != store.Delete || !c.Before.Alive(r.Time) {
+		if lost.Subject.IsWildcard() || c.Op != store.Delete || !c.Before.Alive(r.Time) {
 			continue
 		}
-		if !p.grants(&lost, effect.Add) || !p.config.Scope.Type(lost.Resource.Type) {
+		if !p.grants(&lost, effect.Add) || !p.config.Scope.Type(lost.Resource.Type) || !p.config.Scope.Type(lost.Subject.Type) {
+			continue
+		}
+		subject, found := p.findSubject(lost.Subject.Object)
+		if !found {
 			continue
 		}
 		_, stored, err := src.Find(lost.Resource, lost.Relation, lost.Subject)
@@ -76,26 +72,53 @@ func (p *Plan) trackLosses(src Source, r *Record, head *store.RecordHead) error 
 			return err
 		}
 		if !stored {
-			p.losses[lost.Subject.Object] = &Loss{lost, head}
+			subject.lostBy = by
+			subject.lostAt = p.addDetail(entryKey(lost))
+			p.saveSubject(lost.Subject.Object, subject)
 		}
 	}
 	return nil
 }
 
 // Leavers counts the leavers of the updates, planned or written, and returns the first in order.
+// The caller checks Err.
 func (p *Plan) Leavers(limit int) (count int, first []Leaver) {
-	now := p.config.Now()
-	updates := map[engine.Object]uint64{}
-	for _, e := range p.entries {
-		if subject := e.key.Subject.Object; p.losses[subject] != nil && (e.benefited || p.benefits(e, now)) {
-			updates[subject]++
+	if p.subjects == nil { // nothing was lost
+		return 0, nil
+	}
+	for key, value := range p.rows(p.subjects, nil, "") {
+		s := decodeSubject(value)
+		if !s.lostBy.exists() {
+			continue
+		}
+		var subject engine.Object
+		split(key, &subject.Type, &subject.ID)
+		updates, since := p.benefitsOf(subject)
+		if updates == 0 || s.lostBy.revision <= since {
+			continue
+		}
+		count++
+		if len(first) < limit {
+			first = append(first, Leaver{subject, updates, Loss{splitEntryKey(p.detail(s.lostAt)), p.head(s.lostBy)}})
 		}
 	}
-	subjects := slices.SortedFunc(maps.Keys(updates), compareObjects)
-	for _, subject := range subjects[:min(len(subjects), limit)] {
-		first = append(first, Leaver{subject, updates[subject], *p.losses[subject]})
+	return count, first
+}
+
+// benefitsOf counts the updates that benefit a subject, and returns its first selected change.
+func (p *Plan) benefitsOf(subject engine.Object) (updates uint64, since store.Revision) {
+	now := p.config.Now()
+	since = p.seen
+	for e := range p.matching(store.Filter{Namespace: p.config.Namespace, Subject: &store.SubjectFilter{Type: subject.Type, ID: subject.ID}}) {
+		if !e.matches {
+			continue
+		}
+		since = min(since, e.since)
+		if e.benefited || p.benefits(e, now) {
+			updates++
+		}
 	}
-	return len(subjects), first
+	return updates, since
 }
 
 func compareObjects(a, b engine.Object) int {
@@ -115,17 +138,22 @@ func (p *Plan) checkExcluded() error {
 // exclude skips the updates that would benefit an excluded subject. The others remain, such as
 // its bans. An addition that can also restrict, such as a membership of a group that may be banned,
 // is a conflict: only the caller knows whether skipping it leaves a ban lifted.
-func (p *Plan) exclude() {
+func (p *Plan) exclude(entries iter.Seq[*entry]) {
+	if !p.Excludes() {
+		return
+	}
 	now := p.config.Now()
-	for _, e := range p.excludable {
-		if !p.benefits(e, now) {
+	for e := range entries {
+		if !p.selection.excludes(e.key.Subject.Object) || !p.benefits(e, now) {
 			continue
 		}
 		e.excluded = true
+		p.affected[e.key.Subject.Object] = true
 		p.unsettled = true
 		if e.have.action(e.want, now)&effect.Add != 0 && p.excluding[effect.KindOf(&e.key)] {
-			e.other = &store.RecordHead{}
+			e.other = p.exclusion()
 		}
+		p.save(e)
 	}
 }
 
@@ -134,11 +162,5 @@ func (p *Plan) Excludes() bool { return len(p.selection.Excluded) > 0 }
 
 // Unaffected returns the excluded subjects that the undo would not have benefited.
 func (p *Plan) Unaffected() []engine.Object {
-	affected := map[engine.Object]bool{}
-	for _, e := range p.excludable {
-		if e.excluded {
-			affected[e.key.Subject.Object] = true
-		}
-	}
-	return slices.DeleteFunc(slices.Clone(p.selection.Excluded), func(o engine.Object) bool { return affected[o] })
+	return slices.DeleteFunc(slices.Clone(p.selection.Excluded), func(o engine.Object) bool { return p.affected[o] })
 }

@@ -3,8 +3,9 @@ package undo
 import (
 	"context"
 	"errors"
-	"slices"
+	"iter"
 
+	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -29,12 +30,12 @@ type Target interface {
 func (p *Plan) Write(ctx context.Context, t Target, part []store.Update) (Counts, error) {
 	attempts := map[int]int{} // by the number of updates, which each conflict reduces
 	for {
-		if err := t.Read(ctx, func(src Source) error { return p.follow(ctx, src) }); err != nil {
+		if err := t.Read(ctx, func(src Source) error { return p.refresh(ctx, src, part) }); err != nil {
 			return p.written, err
 		}
 		tx, outcomes := p.transaction(part)
-		if len(outcomes) == 0 {
-			return p.written, nil
+		if err := p.Err(); err != nil || len(outcomes) == 0 {
+			return p.written, err
 		}
 		err := t.Write(ctx, tx)
 		attempts[len(outcomes)]++
@@ -43,13 +44,44 @@ func (p *Plan) Write(ctx context.Context, t Target, part []store.Update) (Counts
 		} else if err != nil {
 			return p.written, err
 		}
-		now := p.config.Now()
-		for e, o := range outcomes {
-			e.benefited = p.benefits(e, now)
-			e.written = o
-			p.written[o]++
+		p.markWritten(outcomes)
+		return p.written, p.Err()
+	}
+}
+
+// refresh brings the outcomes of a part up to date.
+func (p *Plan) refresh(ctx context.Context, src Source, part []store.Update) error {
+	if err := p.follow(ctx, src); err != nil {
+		return err
+	}
+	p.exclude(p.entriesOf(part)) // an expiration may have turned an update into a grant
+	return p.settle(ctx, src)
+}
+
+func (p *Plan) entriesOf(part []store.Update) iter.Seq[*entry] {
+	return func(yield func(*entry) bool) {
+		for _, u := range part {
+			if e := p.find(u.Relationship); e != nil && !yield(e) {
+				return
+			}
 		}
-		return p.written, nil
+	}
+}
+
+type keyOutcome struct {
+	key     engine.Relationship
+	outcome Outcome
+}
+
+func (p *Plan) markWritten(outcomes []keyOutcome) {
+	now := p.config.Now()
+	for _, o := range outcomes {
+		p.written[o.outcome]++
+		if e := p.find(o.key); e != nil {
+			e.benefited = p.benefits(e, now)
+			e.written = o.outcome
+			p.save(e)
+		}
 	}
 }
 
@@ -57,17 +89,24 @@ func overtaken(err error) bool {
 	return errors.As(err, new(*store.OvertakenError)) || errors.As(err, new(*store.AlreadyExistsError))
 }
 
-func (p *Plan) transaction(part []store.Update) (store.Transaction, map[*entry]Outcome) {
-	tx := store.Transaction{Metadata: map[string]any{metadataKey: p.revisions}, Bulk: true}
-	now, outcomes := p.config.Now(), map[*entry]Outcome{}
+// transaction also returns the outcomes of the updates that are not guards.
+func (p *Plan) transaction(part []store.Update) (tx store.Transaction, outcomes []keyOutcome) {
+	tx = store.Transaction{Metadata: map[string]any{metadataKey: p.revisions}, Bulk: true}
+	now := p.config.Now()
 	for _, u := range part {
-		e := p.byKey[u.Relationship.Key()]
-		if o := e.next(now); o.writes() {
-			if u = e.update(o); o == Restored && (!e.have.stored || p.config.Legacy) {
-				u.Op = store.Create
-			}
-			outcomes[e], tx.Updates = o, append(tx.Updates, u)
+		e := p.find(u.Relationship)
+		if e == nil || !e.next(now).writes() {
+			continue
 		}
+		o := e.next(now)
+		if o == Deleted || u.Op == store.Delete { // otherwise u already has the earlier trait
+			u, _ = p.update(e, o)
+		}
+		if o == Restored && (!e.have.stored || p.config.Legacy) {
+			u.Op = store.Create
+		}
+		tx.Updates = append(tx.Updates, u)
+		outcomes = append(outcomes, keyOutcome{e.key, o})
 	}
 	if !p.config.Legacy {
 		tx.UnnamedSince = p.seen
@@ -82,15 +121,15 @@ func (p *Plan) guardReplacements(tx *store.Transaction) {
 	if p.written[Deleted] == 0 {
 		return
 	}
-	added := map[*entry]bool{}
-	for _, u := range slices.DeleteFunc(slices.Clone(tx.Updates), func(u store.Update) bool { return u.Op == store.Delete }) {
-		r := u.Relationship
-		for _, key := range p.index.Candidates(&store.Filter{ResourceID: r.Resource.ID, Subject: &store.SubjectFilter{ID: r.Subject.ID}}) {
-			if ends(*key) != ends(r) {
-				continue
-			}
-			if e := p.byKey[*key]; e.written == Deleted && !e.have.stored && !added[e] && len(tx.Updates) < maxGuarded {
-				added[e], tx.Updates = true, append(tx.Updates, e.update(Deleted))
+	added := map[engine.Relationship]bool{}
+	for _, u := range tx.Updates {
+		if u.Op == store.Delete {
+			continue
+		}
+		for e := range p.between(u.Relationship.Resource, u.Relationship.Subject.Object) {
+			if e.written == Deleted && !e.have.stored && !added[e.key] && len(tx.Updates) < maxGuarded {
+				added[e.key] = true
+				tx.Updates = append(tx.Updates, store.Update{Op: store.Delete, Relationship: e.key})
 			}
 		}
 	}

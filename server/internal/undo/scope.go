@@ -26,7 +26,8 @@ func (p *Plan) confine(r *Record) error {
 	rest := cmp.Or(p.remainders[r.Actor], &remainder{grants: map[accessdiff.Name]store.Revision{}})
 	p.remainders[r.Actor] = rest
 	own := r.Actor == p.config.Caller
-	seen, exceeds := own || key.AllTypes(), false
+	seen := own || key.AllTypes()
+	exceeds := false
 	for c := range r.Changes(store.Select(store.Filter{})) {
 		x := &c.Relationship
 		seen = seen || key.Type(x.Resource.Type)
@@ -34,11 +35,13 @@ func (p *Plan) confine(r *Record) error {
 		if key.Writes(x.Resource.Type, x.Relation) && (key.Type(x.Subject.Type) || c.Op == store.Create || own) {
 			continue
 		}
-		if exceeds = exceeds || p.selection.matches(c); p.grants(x, before(c).action(after(c), r.Time)) {
+		exceeds = exceeds || p.selection.matches(c)
+		if p.grants(x, p.before(c).action(p.after(c), r.Time)) {
 			rest.grants[accessdiff.Name{Type: x.Resource.Type, Relation: x.Relation}] = r.Revision
 		}
 	}
-	if r.hidden = !seen; seen && exceeds {
+	r.hidden = !seen
+	if seen && exceeds {
 		return p.exceeded(r.Revision)
 	} else if r.hidden && len(p.selection.Filters) == 0 && !p.selection.single[rest.hidden] {
 		rest.hidden = r.Revision
@@ -74,8 +77,10 @@ func (p *Plan) checkRemainders() error {
 
 // granted returns the relations and permissions that the plan may grant.
 func (p *Plan) granted() map[*schema.Relation]bool {
-	all, done, now := map[*schema.Relation]bool{}, map[accessdiff.Name]bool{}, p.config.Now()
-	for _, e := range p.entries {
+	all := map[*schema.Relation]bool{}
+	done := map[accessdiff.Name]bool{}
+	now := p.config.Now()
+	for e := range p.selected {
 		if name := (accessdiff.Name{Type: e.key.Resource.Type, Relation: e.key.Relation}); !done[name] && p.willGrant(e, now) {
 			done[name] = true
 			for _, r := range p.dependents(name) {

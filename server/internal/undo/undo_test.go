@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/spool"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/internal/undo"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
 const testSchema = `use expiration
-caveat level(n int) { n > 1 }
+caveat level(n int, note string) { n > 1 || n < 0 && note == "" }
 definition user {}
 definition group { relation member: user }
 definition doc {
@@ -32,11 +33,13 @@ type world struct {
 	now           time.Time
 	racing        []string // written between planning each part and committing it
 	legacy, force bool
+	scratch       spool.Config
 }
 
 func newWorld(t *testing.T) *world {
 	s, err := store.Open(store.Config{InMemory: true, CacheBytes: -1})
 	w := &world{T: t, store: s, now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)}
+	w.scratch = spool.Config{Dir: t.TempDir(), Memory: 1} // every plan uses its files
 	w.must(err)
 	t.Cleanup(func() { w.must(s.Close()) })
 	w.apply(store.Transaction{Schema: new(testSchema)})
@@ -127,9 +130,14 @@ func (w *world) plan(selection undo.Selection) (*undo.Plan, error) {
 	defer snap.Close()
 	s, err := snap.Schema()
 	w.must(err)
-	return undo.New(w.Context(), snap, selection, undo.Config{
+	plan, err := undo.New(w.Context(), snap, selection, undo.Config{
 		Schemas: []*schema.Schema{s}, Now: func() time.Time { return w.now }, Pause: context.Context.Err, Legacy: w.legacy,
+		Scratch: w.scratch,
 	})
+	if err == nil {
+		w.Cleanup(plan.Close)
+	}
+	return plan, err
 }
 
 func (w *world) run(plan *undo.Plan) undo.Counts {
