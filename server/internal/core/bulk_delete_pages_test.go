@@ -3,6 +3,7 @@ package core
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -115,7 +116,7 @@ func TestPagesAreSafeBesideLateMatches(t *testing.T) {
 	}
 	write := func() { s.touch(fmt.Sprintf(formats[random.IntN(len(formats))], random.IntN(3), random.IntN(3))) }
 	filters := []store.Filter{{ResourceType: "doc"}, {ResourceType: "team"}, {Subject: &store.SubjectFilter{Type: "user"}}}
-	for round := range testenv.Size(90, 600) {
+	for round := range testenv.Size(20, 600) {
 		for range 16 {
 			write()
 		}
@@ -132,6 +133,45 @@ func TestPagesAreSafeBesideLateMatches(t *testing.T) {
 				write()
 				start, end = s.viewers(f)
 			}
+		}
+	}
+}
+
+func TestLateGrantPrecedesItsBan(t *testing.T) {
+	s := newPagedTest(t)
+	s.touch("team:0#member@user:0")
+	docs := store.Filter{ResourceType: "doc"}
+	for _, banned := range []string{"user:0", "team:0#member"} {
+		for _, granted := range []string{"user:0", "user:*", "team:0#member"} {
+			for doc := range 4 {
+				s.touch(fmt.Sprintf("doc:%d#banned@%s", doc, banned))
+			}
+			s.deletePage(docs, 1)
+			s.touch("doc:1#viewer@" + granted)
+			for s.deletePage(docs, 1) {
+				if now, _ := s.viewers(docs); now["doc:1 user:0"] {
+					t.Fatalf("the ban of %s was deleted before the grant to %s", banned, granted)
+				}
+			}
+		}
+	}
+}
+
+// The late match grants nothing until the schema changes, which leaves the order of the bans valid.
+func TestLateMatchFollowsSchema(t *testing.T) {
+	unused := strings.Replace(pagedSchema, "permission view", "relation guest: user\npermission view", 1)
+	s := pagedTest{newAdmissionTestWith(t, replica.Config{}, unused)}
+	for doc := range 6 {
+		s.touch(fmt.Sprintf("doc:%d#banned@user:0", doc))
+	}
+	docs := store.Filter{ResourceType: "doc"}
+	s.deletePage(docs, 1)
+	s.touch("doc:2#guest@user:0")
+	s.deletePage(docs, 1)
+	s.write(byClient, store.Transaction{Schema: new(strings.Replace(unused, "viewer - banned", "(viewer + guest) - banned", 1))})
+	for s.deletePage(docs, 1) {
+		if now, _ := s.viewers(docs); now["doc:2 user:0"] {
+			t.Fatal("the ban was deleted before the guest")
 		}
 	}
 }

@@ -126,3 +126,19 @@ func TestExcludedTypeMustExist(t *testing.T) {
 		t.Errorf("got %v, want a refusal", err)
 	}
 }
+
+// The mistake extended a grant. Its removal after the plan turns the revert into a restore.
+func TestExclusionFollowsRemoval(t *testing.T) {
+	w := newWorld(t)
+	w.write("XE")
+	mistake := w.write("X[expiration:3000-03-03T00:00:00Z]")
+	plan, err := w.plan(undo.Selection{Ranges: []undo.Range{mistake}, Excluded: []engine.Object{ana}})
+	w.must(err)
+	correct := w.now
+	w.now = w.now.AddDate(1000, 0, 0) // the leader's clock is wrong
+	w.write("~X")
+	w.now = correct
+	if counts := w.run(plan); counts[undo.Excluded] != 1 {
+		t.Errorf("got %v and %v, want the grant to be excluded", counts, w.export())
+	}
+}

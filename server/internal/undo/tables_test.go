@@ -203,3 +203,17 @@ func TestValidateDividesResources(t *testing.T) {
 		}
 	}
 }
+
+// A request between two selected ranges is no conflict for what only the second one changed.
+func TestRequestsBeforeTheChange(t *testing.T) {
+	for _, between := range []string{"X", "leaver; X"} {
+		w := newWorld(t)
+		first := w.write("Y")
+		w.write(between)
+		plan, err := w.plan(undo.Selection{Ranges: []undo.Range{first, w.write("-X")}})
+		w.must(err)
+		if counts := w.run(plan); counts[undo.Restored] != 1 {
+			t.Errorf("%s: got %v, want one restored", between, counts)
+		}
+	}
+}
