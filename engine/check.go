@@ -1,11 +1,11 @@
 package engine
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"sync"
 
+	"github.com/pemba-authz/pemba/internal/thresholds"
 	"github.com/pemba-authz/pemba/schema"
 )
 
@@ -84,7 +84,7 @@ type walk struct {
 	negations *negations // nil until a cycle through an exclusion is met
 
 	side       subjectSide
-	pacing     *pacing
+	pacing     *thresholds.Walk
 	pruneAfter int        // reads before the walk prunes
 	pruned     int        // lists that were pruned
 	distances  *distances // nil while hops are counted along the path
@@ -100,8 +100,11 @@ const mostKept = 4096
 
 func (e *Engine) walk(ctx context.Context, subject Subject) *walk {
 	w := walks.Get().(*walk)
-	w.engine, w.ctx, w.subject, w.limits = e, ctx, subject, e.Limits.withDefaults()
-	w.pacing = cmp.Or(e.pacing, &defaultPacing)
+	w.engine = e
+	w.ctx = ctx
+	w.subject = subject
+	w.limits = e.Limits.withDefaults()
+	w.pacing = e.pacing()
 	if subject.Relation == "" {
 		w.plain = e.Schema.Type(subject.Type)
 	}

@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/pemba-authz/pemba/internal/thresholds"
 	"github.com/pemba-authz/pemba/schema"
 )
 
@@ -14,16 +15,15 @@ import (
 //
 // These numbers decide how many reads a guard takes, so a change needs a new cluster version.
 
-// pacing divides the work between the two sides. A unit of credit pays for one candidate.
-type pacing struct {
-	fanOut   int // branches to one relation from which a question searches for its candidates
-	initial  int // credit at that point
-	perVisit int // credit for each set that the walk visits from then on
-	probes   int // point lookups that cost as much as a page of a list
-	maxFound int // candidates at which the search stops, to bound its memory
-}
+var guardPacing = thresholds.Default().Evaluator.Walk
 
-var defaultPacing = pacing{fanOut: 32, initial: 256, perVisit: 4, probes: 16, maxFound: 1 << 18}
+// pacing returns the thresholds of a walk. Those of a guard are the same on every member.
+func (e *Engine) pacing() *thresholds.Walk {
+	if e.RejectCycles {
+		return &guardPacing
+	}
+	return &e.thresholds().Walk
+}
 
 const upwardReadCost = 8
 
@@ -57,10 +57,10 @@ func (w *walk) fannedOut(from *source, c *candidateSets, n int) {
 	} else {
 		c.branches += n - 1
 	}
-	if c.branches >= w.pacing.fanOut || c.lists/2 > w.limits.Depth {
+	if c.branches >= w.pacing.FanOut || c.lists/2 > w.limits.Depth {
 		c.wanted = true
 		if !c.complete {
-			w.side.credit += w.pacing.initial
+			w.side.credit += w.pacing.Credit
 		}
 	}
 }
@@ -71,7 +71,7 @@ func (w *walk) canPrune(c *candidateSets) (bool, error) {
 		return false, nil
 	}
 	if !c.complete {
-		w.side.credit += w.pacing.perVisit
+		w.side.credit += w.pacing.PerVisit
 		if err := w.search(c); !c.complete {
 			return false, err
 		}
@@ -107,7 +107,7 @@ func (w *walk) eachCandidate(s *source, subject Subject, page []Entry, more bool
 			return nil
 		}
 		// The length of the list is unknown, so it is read until point lookups are cheaper.
-		if len(ids) <= pages*w.pacing.probes {
+		if len(ids) <= pages*w.pacing.Probes {
 			return w.probe(s, subject, ids, f)
 		}
 		if len(page) > 0 {

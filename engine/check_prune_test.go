@@ -206,3 +206,31 @@ func TestLongDenialKeepsItsCause(t *testing.T) {
 		t.Errorf("%v (%v), want a denial that shows %s", a.State, err, ban)
 	}
 }
+
+// Members may have different thresholds, but must agree on whether a guard exceeds its limit of reads.
+func TestGuardsIgnoreThresholds(t *testing.T) {
+	s := compile(t, `definition user {}
+		definition group { relation member: user }
+		definition doc { relation viewer: group#member }`)
+	doc := engine.Object{Type: "doc", ID: "a"}
+	var stored []engine.Relationship
+	for i := range 20 {
+		members := engine.Subject{Object: engine.Object{Type: "group", ID: fmt.Sprint(i)}, Relation: "member"}
+		stored = append(stored, engine.Relationship{Resource: doc, Relation: "viewer", Subject: members})
+	}
+	for _, guard := range []bool{false, true} {
+		e := &engine.Engine{Schema: s, Reader: engine.NewMemory(stored...), RejectCycles: guard}
+		reads := func() int {
+			answer, err := e.Check(t.Context(), doc, "viewer", engine.Subject{Object: engine.Object{Type: "user", ID: "ana"}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return answer.Reads
+		}
+		usual := reads()
+		e.PruneEarly(0)
+		if lowered := reads(); (lowered == usual) != guard {
+			t.Errorf("guard %t: %d reads by default, and %d with low thresholds", guard, usual, lowered)
+		}
+	}
+}

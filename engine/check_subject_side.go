@@ -182,7 +182,7 @@ func (w *walk) drain(e *upwardEdge, to *candidateSets) (bool, error) {
 			s.credit -= len(e.page)
 			e.page, e.after = nil, e.page[len(e.page)-1].ID
 		case e.more:
-			if s.credit < upwardReadCost || len(s.found) > w.pacing.maxFound {
+			if s.credit < upwardReadCost || len(s.found) > w.pacing.MaxFound {
 				return false, nil
 			}
 			if err := w.readHolders(e); err != nil {

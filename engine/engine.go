@@ -65,8 +65,7 @@ type Engine struct {
 	// Deprecated: checks leave no work for later.
 	Postpone func(ctx context.Context, from Reader, work func(context.Context, Reader)) bool
 
-	pacing *pacing               // replaces defaultPacing, so that tests can use small worlds
-	tuning *thresholds.Evaluator // replaces those of the graph's source, for the same reason
+	tuning *thresholds.Evaluator // replaces those of the graph's source, so that tests can use small worlds
 }
 
 // pause lets other requests go first, and returns an error if the question has to

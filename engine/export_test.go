@@ -6,22 +6,24 @@ import (
 	"github.com/pemba-authz/pemba/internal/thresholds"
 )
 
-// KeepAtMost lowers the size from which the resolved sets of a kind are given up.
-func (r *Resolved) KeepAtMost(size int) { r.most = size }
-
-// Hurry makes a plan treat every set as large, so that small worlds test that path.
-func (p *SetPlan) Hurry() { p.mostOneByOne = 0 }
+// OwnThresholds gives the engine a copy of its thresholds, which the caller may change.
+func (e *Engine) OwnThresholds() *thresholds.Evaluator {
+	e.tuning = new(*e.thresholds())
+	return e.tuning
+}
 
 // PruneEarly makes checks search from the subject at the first list. With little credit,
 // the search ends in the middle of a walk.
 func (e *Engine) PruneEarly(variant uint64) {
-	e.pacing = &[]pacing{{initial: 1 << 20, probes: 16}, {perVisit: 12}, {initial: 24, perVisit: 4, probes: 1}, {initial: 1 << 20}}[variant%4]
-	if e.pacing.maxFound = defaultPacing.maxFound; variant%7 == 6 {
-		e.pacing.maxFound = 3
+	walk := []thresholds.Walk{{Credit: 1 << 20, Probes: 16}, {PerVisit: 12}, {Credit: 24, PerVisit: 4, Probes: 1}, {Credit: 1 << 20}}[variant%4]
+	walk.MaxFound = thresholds.Default().Evaluator.Walk.MaxFound
+	if variant%7 == 6 {
+		walk.MaxFound = 3
 	}
+	e.OwnThresholds().Walk = walk
 }
 
-// Tune draws the thresholds of the graph evaluator, so that small worlds reach all of its paths.
+// Tune draws the thresholds of the evaluators, so that small worlds reach all of their paths.
 func (e *Engine) Tune(random *rand.Rand) {
 	e.tuning = new(thresholds.DrawEvaluator(random))
 }

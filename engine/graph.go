@@ -53,10 +53,13 @@ type request struct {
 	verifier                   *evaluator   // checks sets on the way of a lookup
 }
 
-// tuningFor returns the thresholds of the graph evaluator.
+// tuningFor returns the thresholds for a source, which may be nil.
 func (e *Engine) tuningFor(source graph.Source) *thresholds.Evaluator {
-	return cmp.Or(e.tuning, source.Thresholds())
+	return cmp.Or(e.tuning, graph.ThresholdsOf(source))
 }
+
+// thresholds is tuningFor the Reader's source.
+func (e *Engine) thresholds() *thresholds.Evaluator { return e.tuningFor(e.graphSource()) }
 
 const (
 	nodesPerRead   = 8 // processing so many nodes of a row counts as a read

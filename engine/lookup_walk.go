@@ -22,7 +22,7 @@ func (e *Engine) walkCandidates(ctx context.Context, q *query, earlier pageHisto
 	var scan *orderedScan
 	if ids := e.newWalkScanner(ctx, q); ids != nil {
 		defer ids.release()
-		scan = e.newScan(ids, e.tuningFor(e.graphSource()), databaseReadCost, earlier)
+		scan = e.newScan(ids, e.thresholds(), databaseReadCost, earlier)
 	}
 	race := e.newWalkRace(ctx, q)
 	collecting, meter := e.metered()

@@ -43,10 +43,6 @@ const (
 	MostChangedRows = 5_000_000
 )
 
-// mostOneByOne is how many members of a set are compared one by one without a try to list it,
-// which is cheaper unless it has many more.
-const mostOneByOne = 100
-
 // differ finds what was changed between two revisions. It marks the sets that may have
 // changed, with the subjects that a change can concern, and then compares what both
 // revisions say of these.
@@ -110,18 +106,15 @@ func DiffSets(ctx context.Context, before, after *SetReader, changed []Relations
 }
 
 // Searching objectsForBlame objects takes about as long as one set that a membership goes up
-// to. The search waits for leastBlamed of them, so that it does not start again for each.
-const (
-	objectsForBlame = 8
-	leastBlamed     = 100
-)
+// to. The search waits for MinBlamed of them, so that it does not start again for each.
+const objectsForBlame = 8
 
 // search continues the search for resolved sets for about as long as it was missed. Until it is
 // complete, a membership goes up to everything that its group can see, so many of them would
 // cost far more than the rest of the search.
 func (d *differ) search() error {
 	r := d.after
-	if r.Search == nil || r.Resolved == nil || r.Resolved.complete || d.blamed < leastBlamed {
+	if r.Search == nil || r.Resolved == nil || r.Resolved.complete || d.blamed < r.Engine.thresholds().MinBlamed {
 		return nil
 	}
 	objects := objectsForBlame * d.blamed
@@ -336,7 +329,7 @@ func (d *differ) values(n node, o Object) (before, after State, err error) {
 // compareLists compares all members of a set, unless it is cheaper to ask for those who may have
 // come or gone. It reports whether it did.
 func (d *differ) compareLists(n node, who *subjects) (bool, error) {
-	if !who.all && len(who.some) <= d.plan.mostOneByOne {
+	if !who.all && len(who.some) <= d.after.Engine.thresholds().MaxOneByOne {
 		return false, nil
 	}
 	var lists [2]map[Object]State

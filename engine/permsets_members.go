@@ -21,7 +21,7 @@ func (r *SetReader) makeup(n node) (s shape, there bool, err error) {
 		s, err = r.shape(n)
 	}
 	if err == nil && r.Resolved != nil {
-		r.Resolved.note(n, len(s.resolved) > 0)
+		r.Resolved.note(n, len(s.resolved) > 0, r.Engine.thresholds().MaxResolved)
 	}
 	return s, there, err
 }

@@ -32,9 +32,6 @@ type SetPlan struct {
 	subjects []*schema.Type
 	kinds    []setKind // by Relation.Index
 	above    [][]user  // by Relation.Index: which sets are made of it
-
-	// The package's value of this name, unless a test lowers it.
-	mostOneByOne int
 }
 
 // setKind is what the plan says of one relation or permission.
@@ -69,7 +66,6 @@ type user struct {
 // types.
 func NewSetPlan(s *schema.Schema, follow []*schema.Relation, subjects []*schema.Type) *SetPlan {
 	p := &SetPlan{schema: s, subjects: subjects, kinds: make([]setKind, len(s.Relations())), above: make([][]user, len(s.Relations()))}
-	p.mostOneByOne = mostOneByOne
 	p.classify(follow)
 	for _, r := range s.Relations() {
 		p.notePartsOf(r)

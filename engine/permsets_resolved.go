@@ -15,7 +15,6 @@ import (
 // was found true.
 type Resolved struct {
 	kinds    map[*schema.Relation]*resolvedKind
-	most     int // size of a kind
 	complete bool
 }
 
@@ -28,19 +27,16 @@ type resolvedKind struct {
 	many    bool                        // there were too many, so none are kept
 }
 
-// mostResolved bounds the size of one kind, and so its memory to some tens of megabytes.
-const mostResolved = 100_000
-
 // NewResolved returns one that knows of no set.
 func NewResolved() *Resolved {
-	return &Resolved{kinds: map[*schema.Relation]*resolvedKind{}, most: mostResolved}
+	return &Resolved{kinds: map[*schema.Relation]*resolvedKind{}}
 }
 
 // Complete says that every object was looked at.
 func (r *Resolved) Complete() { r.complete = true }
 
-// note records whether a set is resolved.
-func (r *Resolved) note(n node, resolved bool) {
+// note records whether a set is resolved. A kind that exceeds maxSize is no longer tracked.
+func (r *Resolved) note(n node, resolved bool, maxSize int) {
 	k := r.kinds[n.relation]
 	if k == nil && resolved {
 		k = &resolvedKind{holds: map[string][]holding{}, holders: map[holding]map[string]bool{}, unread: map[string]bool{}}
@@ -51,9 +47,10 @@ func (r *Resolved) note(n node, resolved bool) {
 	}
 	switch _, known := k.holds[n.id]; {
 	case resolved && !known:
-		k.holds[n.id], k.unread[n.id] = nil, true
+		k.holds[n.id] = nil
+		k.unread[n.id] = true
 		k.size++
-		k.bound(r.most)
+		k.bound(maxSize)
 	case !resolved && known:
 		k.replace(n.id, nil)
 		delete(k.holds, n.id)
@@ -114,7 +111,8 @@ func (r *SetReader) knowsHolders(kinds []reader) (bool, error) {
 				return false, err
 			}
 			k.replace(id, holds)
-			if k.bound(r.Resolved.most); k.many {
+			k.bound(r.Engine.thresholds().MaxResolved)
+			if k.many {
 				break
 			}
 		}
@@ -128,6 +126,7 @@ func (r *SetReader) knowsHolders(kinds []reader) (bool, error) {
 // holdings reads the usersets and the targets of arrows that an object names. It stops
 // when these are too many to be kept.
 func (r *SetReader) holdings(t *schema.Type, id string) (all []holding, err error) {
+	maxSize := r.Engine.thresholds().MaxResolved
 	for _, q := range t.Members {
 		for i, a := range q.Allowed {
 			if a.Wildcard || a.Relation == nil && !r.Plan.kinds[q.Index].leads || !firstOfKind(q.Allowed, i) {
@@ -137,7 +136,7 @@ func (r *SetReader) holdings(t *schema.Type, id string) (all []holding, err erro
 			if a.Relation != nil {
 				subject.Relation = a.Relation.Name
 			}
-			for more := true; more && len(all) <= r.Resolved.most; {
+			for more := true; more && len(all) <= maxSize; {
 				var page []Entry
 				if page, more, err = r.Engine.Reader.Subjects(Object{t.Name, id}, q.Name, subject.Type, subject.Relation, subject.ID); err != nil {
 					return nil, err

@@ -116,7 +116,7 @@ func TestResolvedSetsFollowChanges(t *testing.T) {
 	for world := range uint64(40) {
 		random, b := rand.New(rand.NewPCG(*seed, world)), newBanning(t, nil)
 		if world%4 == 0 {
-			b.resolved.KeepAtMost(int(world / 4))
+			b.maxResolved = new(int(world / 4))
 		}
 		if world%3 == 0 {
 			b.hurry(world / 3)

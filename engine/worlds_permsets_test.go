@@ -79,11 +79,12 @@ type following struct {
 	found    engine.Relationship // up to whose resource resolved sets were looked for
 	all      bool                // … and everywhere
 	pacing   *uint64             // for PruneEarly; nil: the default
+
+	maxResolved *int // nil: the default
 }
 
 // hurry takes the paths for large data.
 func (f *following) hurry(variant uint64) {
-	f.plan.Hurry()
 	f.pacing = &variant
 }
 
@@ -133,6 +134,10 @@ func (f *following) reader(m moment) *engine.SetReader {
 	}
 	if f.pacing != nil {
 		r.Engine.PruneEarly(*f.pacing)
+		r.Engine.OwnThresholds().MaxOneByOne = 0
+	}
+	if f.maxResolved != nil {
+		r.Engine.OwnThresholds().MaxResolved = *f.maxResolved
 	}
 	return r
 }

@@ -93,7 +93,7 @@ type Source interface {
 	// Discard reports that reading the view failed. View then returns nil. Other sources keep
 	// their views unless the graph is damaged.
 	Discard(cause error)
-	// Thresholds returns those of the evaluator.
+	// Thresholds returns those of the evaluators.
 	Thresholds() *thresholds.Evaluator
 	// Seen records a key, and reports whether it was probably recorded before at this revision.
 	Seen(key uint64) bool
@@ -116,6 +116,16 @@ func SourceOf(reader any) Source {
 		return p.GraphSource(reader)
 	}
 	return nil
+}
+
+var defaultThresholds = &thresholds.Default().Evaluator
+
+// ThresholdsOf returns the thresholds of a Source, or the defaults if it is nil.
+func ThresholdsOf(source Source) *thresholds.Evaluator {
+	if source == nil {
+		return defaultThresholds
+	}
+	return source.Thresholds()
 }
 
 // IsMemoryFault reports whether an error of Guard means that memory could not be read. Any other

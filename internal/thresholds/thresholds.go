@@ -39,8 +39,9 @@ type Set struct {
 	FillRelationships int64 // above which a restore writes sorted tables instead of transactions
 }
 
-// Evaluator has the thresholds of the graph evaluator.
+// Evaluator has the thresholds of the evaluators, which obtain them from their Reader's graph source.
 type Evaluator struct {
+	// The graph evaluator.
 	PauseEvery   int // reads
 	Expensive    int // reads from which a result is cached, and a page may be scanned for
 	FanOut       int // branches from which a check also searches from the subject
@@ -52,6 +53,29 @@ type Evaluator struct {
 	OperandReads int // that a split may spend on a further operand
 	ScanShare    int // to sample, a scan gets one read in this many
 	DenseWords   int // a bitmap replaces a hash table if it is at most this many times as large
+
+	Walk Walk
+
+	// Permission sets.
+	MaxOneByOne int // changed members that are checked individually, without an attempt to list their set
+	MaxResolved int // sets and holdings that are tracked for one relation; the default takes tens of megabytes
+	MinBlamed   int // sets that memberships reach before the search for resolved sets continues
+
+	// Access comparison.
+	MaxToggled int // more members are moved into a bitmap, unless that would be much larger
+}
+
+// Walk divides the work of the general walk between the resource's side and the subject's. A unit
+// of credit pays for one candidate.
+//
+// Guards always use the defaults, because all members must agree on whether a guard exceeds its
+// limit of reads. Changing a default therefore needs a new cluster version.
+type Walk struct {
+	FanOut   int // branches to one relation from which a check searches for its candidates
+	Credit   int // at that point
+	PerVisit int // credit for each set that the walk visits from then on
+	Probes   int // point lookups that cost as much as a page of a list
+	MaxFound int // candidates at which the search stops, to bound its memory
 }
 
 // Default returns the thresholds of production.
@@ -59,6 +83,11 @@ func Default() *Set {
 	return &Set{
 		Evaluator: Evaluator{
 			PauseEvery: 512, Expensive: 1024, FanOut: 4, Credit: 32, ProbeCost: 8, FirstTurn: 16, RaceShare: 4, Splits: 24, OperandReads: 1 << 21, ScanShare: 12, DenseWords: 4,
+			Walk:        Walk{FanOut: 32, Credit: 256, PerVisit: 4, Probes: 16, MaxFound: 1 << 18},
+			MaxOneByOne: 100,
+			MaxResolved: 100_000,
+			MinBlamed:   100,
+			MaxToggled:  1024,
 		},
 		GapKeys:           16,
 		MaxListed:         50_000,
@@ -101,8 +130,9 @@ func Draw(random *rand.Rand) *Set {
 	}
 }
 
-// DrawEvaluator is Draw for the evaluator alone.
+// DrawEvaluator is Draw for the evaluators alone.
 func DrawEvaluator(random *rand.Rand) Evaluator {
+	d := Default().Evaluator
 	return Evaluator{
 		PauseEvery:   oneOf(random, 1, 3),
 		Expensive:    oneOf(random, 0, 3, 1024),
@@ -115,6 +145,17 @@ func DrawEvaluator(random *rand.Rand) Evaluator {
 		ScanShare:    oneOf(random, 0, 1),
 		DenseWords:   oneOf(random, 0, 4),
 		RaceShare:    oneOf(random, 0, 0, 4),
+		Walk: Walk{
+			FanOut:   oneOf(random, 0, 0, d.Walk.FanOut),
+			Credit:   oneOf(random, 0, 24, d.Walk.Credit),
+			PerVisit: oneOf(random, 1, d.Walk.PerVisit),
+			Probes:   oneOf(random, 0, 1, d.Walk.Probes),
+			MaxFound: oneOf(random, 3, d.Walk.MaxFound, d.Walk.MaxFound),
+		},
+		MaxOneByOne: oneOf(random, 0, d.MaxOneByOne),
+		MaxResolved: oneOf(random, 4, d.MaxResolved),
+		MinBlamed:   oneOf(random, 1, d.MinBlamed),
+		MaxToggled:  oneOf(random, 1, d.MaxToggled),
 	}
 }
 

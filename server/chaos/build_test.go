@@ -27,12 +27,17 @@ var patches = []planted.Patch{
 	{Dir: "server/replica", Old: "c.DiskStall = cmp.Or(c.DiskStall, DefaultDiskStall)", New: hangingDisk},
 	{Dir: "server/store", Old: "memTableSize    = 32 << 20", New: "memTableSize = 512 << 10"},
 	{Dir: "server/store", Old: "WithNumCompactors(badgerguard.Compactors)", New: "WithNumCompactors(badgerguard.Compactors).WithNumLevelZeroTables(1)"},
-	{Dir: "server/replica", Old: "c.SnapshotEvery = 16_384", New: fmt.Sprintf("c.SnapshotEvery, c.snapshotInterval, c.trailingLogs = %d, time.Second, %[1]d", logKept)},
+	{Dir: "server/replica", Old: "c.SnapshotEvery = 16_384", New: fmt.Sprintf(shortLog, logKept)},
 }
 
 // logKept is how many entries are kept at least, and when there are as many more
 // they are cut.
 const logKept = 200
+
+const shortLog = `c.SnapshotEvery = %d
+		c.Store.Thresholds = new(*cmp.Or(c.Store.Thresholds, thresholds.Default()))
+		c.Store.Thresholds.SnapshotInterval = time.Second
+		c.Store.Thresholds.TrailingEntries = c.SnapshotEvery`
 
 const skewedClock = `c.Now = func() time.Time {
 		offset, _ := os.Readlink(os.Getenv("` + clockEnv + `"))

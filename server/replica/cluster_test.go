@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pemba-authz/pemba/internal/thresholds"
 	"github.com/pemba-authz/pemba/server/bubble"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -61,9 +62,17 @@ func (g *group) config(name string, expect int, join ...string) Config {
 	}
 	return Config{
 		Dir: filepath.Join(g.dir, name), Network: network, Name: name, Join: join, Expect: expect,
-		Logger: g.log.With("node", name), SnapshotEvery: g.every, trailingLogs: g.keep, VerifyEvery: g.verify, commitTimeout: g.commit, unsynced: true, snapshotInterval: time.Second,
-		Store: store.Config{MinFree: 1, CacheBytes: 1 << 20},
+		Logger: g.log.With("node", name), SnapshotEvery: g.every, VerifyEvery: g.verify, commitTimeout: g.commit, unsynced: true,
+		Store: store.Config{MinFree: 1, CacheBytes: 1 << 20, Thresholds: logThresholds(time.Second, g.keep)},
 	}
+}
+
+// logThresholds returns the default thresholds, except for those of the log.
+func logThresholds(snapshotInterval time.Duration, trailingEntries uint64) *thresholds.Set {
+	set := thresholds.Default()
+	set.SnapshotInterval = snapshotInterval
+	set.TrailingEntries = trailingEntries
+	return set
 }
 
 // open opens a member.

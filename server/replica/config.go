@@ -81,12 +81,10 @@ type Config struct {
 	// it as data when it decides whether a single node may start empty, to join the nodes of Join.
 	BuiltinSchema string
 
-	snapshotInterval time.Duration // time between two checks of SnapshotEvery; 0 means 10 s
-	commitTimeout    time.Duration // after which raft repeats the commit index; 0 derives it from ElectionTimeout
-	unsynced         bool          // the log may be lost if the machine crashes; for tests
-	hold             func()        // called before each write to the disk, for tests; may be nil
-	trailingLogs     uint64        // entries kept after a snapshot; 0 means that it depends on the number of members
-	foundVersion     int           // for a cluster that is founded; 0 means the newest
+	commitTimeout time.Duration // after which raft repeats the commit index; 0 derives it from ElectionTimeout
+	unsynced      bool          // the log may be lost if the machine crashes; for tests
+	hold          func()        // called before each write to the disk, for tests; may be nil
+	foundVersion  int           // for a cluster that is founded; 0 means the newest
 }
 
 // The defaults of Config. A slow disk that works, with pauses of some seconds, does
@@ -144,8 +142,6 @@ func (c Config) withDefaults() (Config, error) {
 		c.SnapshotEvery = 16_384
 	}
 	c.Store.Thresholds = cmp.Or(c.Store.Thresholds, thresholds.Default())
-	c.snapshotInterval = cmp.Or(c.snapshotInterval, c.Store.Thresholds.SnapshotInterval)
-	c.trailingLogs = cmp.Or(c.trailingLogs, c.Store.Thresholds.TrailingEntries)
 	if c.ElectionTimeout == 0 {
 		c.ElectionTimeout = 750 * time.Millisecond
 	}

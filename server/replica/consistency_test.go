@@ -15,7 +15,7 @@ import (
 // the log are made.
 func TestReadYourWrites(t *testing.T) {
 	const clients, writes = 8, 40
-	r := open(t, Config{Dir: t.TempDir(), Store: store.Config{MinFree: 1}, SnapshotEvery: 20, snapshotInterval: 5 * time.Millisecond})
+	r := open(t, Config{Dir: t.TempDir(), Store: store.Config{MinFree: 1, Thresholds: logThresholds(5*time.Millisecond, 0)}, SnapshotEvery: 20})
 	propose(t, r, Proposal{Tx: schemaOf(testSchema)})
 	var wg sync.WaitGroup
 	for client := range clients {

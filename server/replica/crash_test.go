@@ -23,7 +23,7 @@ const (
 // crashConfig makes very frequent snapshots of the log, so that some are
 // interrupted by a kill.
 func crashConfig(dir string) Config {
-	return Config{Dir: dir, SnapshotEvery: 50, snapshotInterval: 5 * time.Millisecond, Store: store.Config{MinFree: 1}}
+	return Config{Dir: dir, SnapshotEvery: 50, Store: store.Config{MinFree: 1, Thresholds: logThresholds(5*time.Millisecond, 0)}}
 }
 
 // crashName is the name in the n-th write of a writer.

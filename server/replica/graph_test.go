@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pemba-authz/pemba/internal/thresholds"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -61,7 +60,7 @@ func TestStartingNodeIsReadyWithItsGraph(t *testing.T) {
 				t.Fatal(err)
 			}
 			g.shut(r)
-			r.config.Store.Thresholds = thresholds.Default()
+			r.config.Store.Thresholds = new(*r.config.Store.Thresholds)
 			r.config.Store.Thresholds.GraphFileBytes = 1 // a build then asks for disk space
 			r.config.Store.Disk = func(string) (free, total uint64, _ error) {
 				if bytes.Contains(debug.Stack(), []byte("graphindex")) {

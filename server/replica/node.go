@@ -64,7 +64,7 @@ func raftConfig(c *Config, id raft.ServerID) *raft.Config {
 	config.NoSnapshotRestoreOnStart = true // boot has loaded it, and the store has the rest
 	config.ShutdownOnRemove = false        // the node continues, to report that it was removed
 	config.SnapshotThreshold = c.SnapshotEvery
-	config.SnapshotInterval = c.snapshotInterval
+	config.SnapshotInterval = c.Store.Thresholds.SnapshotInterval
 	return config
 }
 
@@ -72,8 +72,8 @@ func raftConfig(c *Config, id raft.ServerID) *raft.Config {
 // size.
 func (c *Config) trailing(members int) uint64 {
 	switch {
-	case c.trailingLogs > 0:
-		return c.trailingLogs
+	case c.Store.Thresholds.TrailingEntries > 0:
+		return c.Store.Thresholds.TrailingEntries
 	case members > 1:
 		return trailingCluster
 	}

@@ -17,6 +17,8 @@ import (
 	"iter"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/graph"
+	"github.com/pemba-authz/pemba/internal/thresholds"
 )
 
 // Comparison describes two states and the part of them to compare.
@@ -54,8 +56,8 @@ type Comparison struct {
 	// Started, if not nil, gets a function that counts the resources that Run will visit.
 	Started func(total func() (uint64, error))
 
-	maxShortcutBytes int64 // for Streamed; replaces half of the request's memory in tests
-	maxToggled       int   // replaces defaultMaxToggled, so that tests can use small worlds
+	maxShortcutBytes int64                 // for Streamed; replaces half of the request's memory in tests
+	tuning           *thresholds.Evaluator // replaces those of Before.Reader, so that tests can use small worlds
 }
 
 // Name is a relation or permission of a type.
@@ -131,8 +133,9 @@ type run struct {
 }
 
 func (c *Comparison) newRun(ctx context.Context) *run {
+	tuning := cmp.Or(c.tuning, graph.ThresholdsOf(graph.SourceOf(c.Before.Reader)))
 	r := &run{
-		Comparison: c, algebra: newAlgebra(cmp.Or(c.maxToggled, defaultMaxToggled)), ctx: ctx, sides: [2]*engine.Engine{&c.Before, &c.After},
+		Comparison: c, algebra: newAlgebra(tuning.MaxToggled), ctx: ctx, sides: [2]*engine.Engine{&c.Before, &c.After},
 		slots: map[string]int{}, objects: map[engine.Object]*object{}, vertices: map[vertexKey]*vertex{},
 	}
 	r.findAffected()

@@ -6,10 +6,9 @@ import (
 )
 
 const (
-	defaultMaxToggled = 1024     // more are moved into a bitmap, unless that would be much larger
-	minMemoized       = 16       // toggled numbers in the operands
-	maxMemoBytes      = 16 << 20 // of an algebra
-	entryBytes        = 64       // the estimate for a small allocation or a map entry
+	minMemoized  = 16       // toggled numbers in the operands
+	maxMemoBytes = 16 << 20 // of an algebra
+	entryBytes   = 64       // the estimate for a small allocation or a map entry
 )
 
 // bitOperator is a truth table, indexed by two bits.

@@ -17,6 +17,7 @@ import (
 	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/engine/enginetest"
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/internal/thresholds"
 	"github.com/pemba-authz/pemba/schema"
 )
 
@@ -89,7 +90,11 @@ func newTrial(seed uint64, options schema.Options) *trial {
 	default:
 		x.changeRelationships()
 	}
-	x.Indexes, x.maxToggled, x.Usersets = []engine.Enumerator{index(x.was.Relationships)}, x.IntN(2), true
+	x.Indexes = []engine.Enumerator{index(x.was.Relationships)}
+	x.Usersets = true
+	if x.IntN(2) == 1 {
+		x.tuning = &thresholds.Evaluator{MaxToggled: 1}
+	}
 	for _, q := range x.Before.Schema.Relations() {
 		if q.IsPermission() || x.IntN(4) == 0 || len(x.Permissions) == 0 {
 			x.Permissions = append(x.Permissions, nameOf(q))
