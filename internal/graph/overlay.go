@@ -1,6 +1,10 @@
 package graph
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/pemba-authz/pemba/internal/thresholds"
+)
 
 // Overlay returns a Source in which private changes are applied; nil if under is nil. Of several
 // changes to one relationship, the last counts. It caches nothing.
@@ -8,11 +12,13 @@ func Overlay(under Source, changes []Change) Source {
 	if under == nil {
 		return nil
 	}
-	return &overlay{Source: under, changes: changes}
+	return &overlay{shared: under, changes: changes}
 }
 
+// overlay does not embed the shared Source: a promoted method could pass results that depend on
+// the private changes to other requests.
 type overlay struct {
-	Source
+	shared  Source
 	changes []Change
 
 	mu          sync.Mutex
@@ -20,7 +26,7 @@ type overlay struct {
 }
 
 func (o *overlay) View() *View {
-	under := o.Source.View()
+	under := o.shared.View()
 	if under == nil {
 		return nil
 	}
@@ -34,6 +40,15 @@ func (o *overlay) View() *View {
 		o.under = under
 	}
 	return o.view
+}
+
+func (o *overlay) Count(reads int)                   { o.shared.Count(reads) }
+func (o *overlay) Discard(cause error)               { o.shared.Discard(cause) }
+func (o *overlay) Thresholds() *thresholds.Evaluator { return o.shared.Thresholds() }
+func (o *overlay) Rewound() bool                     { return o.shared.Rewound() }
+
+func (o *overlay) Rewind(pause func() error, maxBytes int64) error {
+	return o.shared.Rewind(pause, maxBytes)
 }
 
 func (*overlay) Seen(uint64) bool         { return false }
