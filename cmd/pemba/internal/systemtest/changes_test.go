@@ -10,6 +10,7 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
@@ -36,7 +37,19 @@ var changes = []action{
 	{"document", 2, (*world).changeDocument},
 	{"store", 3, (*world).changeStore},
 	{"portal", 1, (*world).createCompany},
+	{"write and compare access", 1, (*world).compareAccess},
+	{"write and watch access", 1, (*world).watchAccess},
 }
+
+// beforeRoute leaves a client's work unfinished. Each precedes a route with a chance of its weight
+// in four.
+var beforeRoute = []action{
+	{"open cursors", 3, (*world).openListings},
+	{"begin a delete", 2, (*world).beginDelete},
+	{"refused write", 2, (*world).refusedWrite},
+}
+
+var afterRoute = action{name: "finish the delete", do: (*world).finishDelete}
 
 // The numbers of objects. They are small, so that writes often meet.
 const (
@@ -146,17 +159,17 @@ type undoable struct {
 func (w *world) update(touch, remove []engine.Relationship) {
 	before := maps.Clone(w.relationships)
 	aliveBefore := texts(w.alive(nil, w.now()))
-	request := &v1.WriteRelationshipsRequest{}
+	var updates []*v1.RelationshipUpdate
 	for _, r := range touch {
-		request.Updates = append(request.Updates, &v1.RelationshipUpdate{Operation: v1.RelationshipUpdate_OPERATION_TOUCH, Relationship: must(cli.WireRelationship(r))})
+		updates = append(updates, updateOf(v1.RelationshipUpdate_OPERATION_TOUCH, r))
 		w.put(r)
 	}
 	for _, r := range remove {
-		request.Updates = append(request.Updates, &v1.RelationshipUpdate{Operation: v1.RelationshipUpdate_OPERATION_DELETE, Relationship: must(cli.WireRelationship(r.Key()))})
+		updates = append(updates, updateOf(v1.RelationshipUpdate_OPERATION_DELETE, r.Key()))
 		w.remove(r)
 	}
 	w.note("touch %s, delete %s", abbreviate(texts(touch)), abbreviate(texts(remove)))
-	written := must(w.primary.Permissions.WriteRelationships(w.ctx, request))
+	written := must(w.sendKeyed(w.primary, writeCall(updates...))).(*v1.WriteRelationshipsResponse)
 	w.undoable = nil
 	if !slices.Equal(aliveBefore, texts(w.alive(nil, w.now()))) {
 		w.undoable = &undoable{must(w.primary.replica.ParseToken(written.WrittenAt.Token)), before}
@@ -191,36 +204,24 @@ func (w *world) importMany() {
 	w.undoable = nil
 }
 
-// deleteMatching deletes at once, or in pages between which another client may write.
-func (w *world) deleteMatching(f *v1.RelationshipFilter) {
-	request := &v1.DeleteRelationshipsRequest{RelationshipFilter: f}
-	// A page is refused if it cannot be separated from a later one without granting access.
-	if f.ResourceType == "file" && f.OptionalRelation == w.shape.reader || f.ResourceType == "folder" {
-		request.OptionalLimit = oneOf[uint32](w.random, 0, 3, 10)
-		request.OptionalAllowPartialDeletions = request.OptionalLimit > 0
-	}
-	w.note("%v", request)
-	matching := w.alive(f, w.now())
-	for page := 1; ; page++ {
-		deleted := must(w.primary.Permissions.DeleteRelationships(w.ctx, request))
-		if deleted.DeletionProgress == v1.DeleteRelationshipsResponse_DELETION_PROGRESS_COMPLETE {
-			break
-		}
-		if page == 2 {
-			check(w.primary.replica.Verify(w.ctx, nil)) // while the store remembers the progress
-			w.update(matching[:1], nil)
-		}
-	}
-	w.removeAll(func(r engine.Relationship) bool { return matches(f, r) })
-	w.undoable = nil
-}
-
 func (w *world) deleteObject() {
 	typeName := oneOf(w.random, "person", "team", "folder", "file")
 	o := engine.Object{Type: typeName, ID: w.drawID(typeName)}
 	w.note("%s", o)
-	must(w.primary.Transactions.DeleteObject(w.ctx, &pembav1.DeleteObjectRequest{Object: &v1.ObjectReference{ObjectType: o.Type, ObjectId: o.ID}}))
-	w.removeAll(func(r engine.Relationship) bool { return r.Resource == o || r.Subject.Object == o })
+	_, err := w.primary.Transactions.DeleteObject(w.ctx, &pembav1.DeleteObjectRequest{Object: &v1.ObjectReference{ObjectType: o.Type, ObjectId: o.ID}})
+	names := func(r engine.Relationship) bool { return r.Resource == o || r.Subject.Object == o }
+	count := 0
+	for _, r := range w.relationships {
+		if names(r) {
+			count++
+		}
+	}
+	if count > w.primary.deleteLimit && cli.IsCode(err, codes.InvalidArgument) {
+		w.note("too large") // the call is atomic, so it has deleted nothing
+		return
+	}
+	check(err)
+	w.removeAll(names)
 	w.undoable = nil
 }
 

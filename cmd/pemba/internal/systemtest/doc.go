@@ -5,6 +5,10 @@
 // crash or a restore, and the history continues on that one. After every route, each kind of read
 // (reads_test.go) must agree with the model, and the store must pass its verification.
 //
-// Every node draws its own thresholds and cache size, so the copies of one history also take
+// A client carries its state across the routes (client_*_test.go): it retries writes with their
+// idempotency keys, continues listings at their cursors, and finishes paginated deletes. That tests
+// the replicated state that is not in the store.
+//
+// Every node draws its own thresholds, limits and cache size, so the copies of one history take
 // different shortcuts. To cover a new kind of write, copy or read, add it to the table of its file.
 package systemtest

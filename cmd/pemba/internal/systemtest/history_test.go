@@ -80,7 +80,12 @@ func drawHistory(seed uint64) history {
 		for range 3 + random.IntN(8) {
 			h.steps = append(h.steps, step{pick(random, weighted), random.Uint64(), random.IntN(8) == 0})
 		}
-		h.steps = append(h.steps, step{route, random.Uint64(), true})
+		for i := range beforeRoute {
+			if random.IntN(4) < beforeRoute[i].weight {
+				h.steps = append(h.steps, step{&beforeRoute[i], random.Uint64(), false})
+			}
+		}
+		h.steps = append(h.steps, step{route, random.Uint64(), true}, step{&afterRoute, random.Uint64(), false})
 	}
 	// The last store must accept changes too.
 	for i := range 4 {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/archive"
@@ -29,6 +30,7 @@ type settings struct {
 	join             []string
 	portal           bool
 	snapshotEvery    uint64
+	deleteLimit      int
 	store            store.Config
 }
 
@@ -41,6 +43,7 @@ func (w *world) settings(dir string) settings {
 func (w *world) redraw(s settings) settings {
 	s.portal = w.portal
 	s.snapshotEvery = oneOf[uint64](w.random, 4, 0)
+	s.deleteLimit = oneOf(w.random, 5, store.MaxDelete)
 	s.store = store.Config{
 		CacheBytes:         oneOf[int64](w.random, -1, 1<<20, 1<<20, 64<<20),
 		Retention:          10_000 * time.Hour,
@@ -82,7 +85,7 @@ func (w *world) open(s settings) *node {
 	n.stopBackup = sync.OnceFunc(shipper.Close)
 	n.onClose(n.stopBackup)
 
-	config := server.Config{Replica: n.replica, Logger: log, Now: w.now, Limits: server.Limits{Heartbeat: 10 * time.Millisecond}}
+	config := server.Config{Replica: n.replica, Logger: log, Now: w.now, Limits: server.Limits{Heartbeat: 10 * time.Millisecond, Delete: s.deleteLimit}}
 	if s.portal {
 		config.Portal = must(portal.Open(portal.Config{Replica: n.replica, Logger: log, Now: w.now, AwaitServer: true}))
 		config.Reserved = &server.Reserved{Schema: portal.Schema, Documents: []string{portal.DocumentPrefix}}
@@ -108,6 +111,11 @@ func (n *node) serve(api *server.Server) {
 	conn := must(grpc.NewClient(n.endpoint, grpc.WithTransportCredentials(insecure.NewCredentials())))
 	n.closers = append(n.closers, conn.Close)
 	n.Client = cli.NewClient(conn)
+}
+
+// hasDropped reports whether a read failed because its revision is no longer retained.
+func (n *node) hasDropped(revision store.Revision, err error) bool {
+	return revision < n.replica.Status().Floor && cli.IsCode(err, codes.OutOfRange)
 }
 
 func (n *node) onClose(f func()) {

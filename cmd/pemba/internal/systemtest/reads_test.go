@@ -39,6 +39,7 @@ var reads = []struct {
 	}},
 	{"filters", true, (*reader).filters},
 	{"counts", false, (*reader).counts},
+	{"contextual checks", true, (*reader).contextualChecks},
 	{"checks", true, (*reader).checks},
 	{"resource lookups", true, (*reader).lookupResources},
 	{"subject lookups", true, (*reader).lookupSubjects},
@@ -47,8 +48,11 @@ var reads = []struct {
 	{"companies", false, (*reader).listCompanies},
 }
 
-// compare runs every read on the newest revision and on a past one, watches from there, and verifies the store.
+// compare uses the client's keys and cursors, runs every read on the newest revision and on a past
+// one, watches from there, and verifies the store.
 func (w *world) compare(n *node) {
+	w.retryWrites(n)
+	w.finishListings(n)
 	w.readAll(&reader{world: w, node: n, want: w.model})
 	floor := n.replica.Status().Floor
 	retained := slices.DeleteFunc(slices.Clone(w.past), func(p point) bool { return p.revision < floor })
@@ -58,7 +62,7 @@ func (w *world) compare(n *node) {
 			w.readAll(&reader{world: w, node: n, want: p.model, at: n.replica.Token(p.revision)})
 			w.watch(n, p)
 		})
-		if passed := p.revision < n.replica.Status().Floor; err != nil && !(passed && cli.IsCode(err, codes.OutOfRange)) {
+		if err != nil && !n.hasDropped(p.revision, err) {
 			failf("from revision %d: %w", p.revision, err)
 		}
 	}
@@ -133,17 +137,7 @@ func (r *reader) drawFilter() *v1.RelationshipFilter {
 
 func (r *reader) filters() {
 	for range 6 {
-		request := &v1.ReadRelationshipsRequest{Consistency: r.consistency(), RelationshipFilter: r.drawFilter(), OptionalLimit: r.pageSize()}
-		var got []string
-		for more := true; more; {
-			page := receiveAll(must(r.node.Permissions.ReadRelationships(r.ctx, request)))
-			for _, m := range page {
-				got = append(got, cli.RelationshipFrom(m.Relationship).String())
-				request.OptionalCursor = m.AfterResultCursor
-			}
-			more = len(page) > 0 && len(page) == int(request.OptionalLimit)
-		}
-		equalSets(fmt.Sprint(request.RelationshipFilter), got, texts(r.want.alive(request.RelationshipFilter, r.now())))
+		r.listRelationships(r.drawFilter(), r.pageSize()).finish(r.node)
 	}
 }
 
@@ -194,8 +188,51 @@ func (r *reader) checks() {
 			})).Permissionship
 		}
 		want := r.outcome(item.Resource.ObjectId, item.Subject.Object.ObjectId)
-		if pair.GetError() != nil || must(enginetest.Answered(cli.StateOf(got), nil)) != want {
+		if pair.GetError() != nil || checkOutcome(got) != want {
 			failf("%v: %v %v instead of %v", item, got, pair.GetError(), want)
+		}
+	}
+}
+
+func checkOutcome(p v1.CheckPermissionResponse_Permissionship) enginetest.Outcome {
+	return must(enginetest.Answered(cli.StateOf(p), nil))
+}
+
+// contextualChecks supplies relationships that reverse the results of some checks. Each alternates
+// with the plain check, because neither may get the cached result of the other.
+func (r *reader) contextualChecks() {
+	extended := r.want.clone()
+	var supplied []*v1.Relationship
+	supply := func(text string) {
+		relationship := must(engine.ParseRelationship(text))
+		extended.put(relationship)
+		supplied = append(supplied, must(cli.WireRelationship(relationship)))
+	}
+	person := r.drawID("person")
+	asked := []string{r.drawID("file"), r.drawID("file")}
+	supply("team:contextual#member@person:" + person)
+	supply("tenant:contextual#member@team:contextual#member")
+	for _, file := range asked {
+		if r.outcome(file, person) == enginetest.Yes {
+			supply(fmt.Sprintf("file:%s#banned@person:%s", file, person))
+		} else {
+			supply(fmt.Sprintf("file:%s#%s@team:contextual#member", file, r.want.shape.reader))
+			supply(fmt.Sprintf("file:%s#tenant@tenant:contextual", file))
+		}
+	}
+	with := &reader{reference: extended.reference(r.now())}
+	for _, file := range slices.Repeat(asked, 2) {
+		contextual := must(pembav1.NewContextualServiceClient(r.node.Conn).CheckPermission(r.ctx, &pembav1.ContextualCheckRequest{
+			Consistency: r.consistency(), Resource: fileReference(file), Permission: "view", Subject: personReference(person), ContextualRelationships: supplied,
+		}))
+		if want := with.outcome(file, person); checkOutcome(contextual.Permissionship) != want {
+			failf("%s on %s with %v: %v instead of %v", person, file, supplied, contextual.Permissionship, want)
+		}
+		plain := must(r.node.Permissions.CheckPermission(r.ctx, &v1.CheckPermissionRequest{
+			Consistency: r.consistency(), Resource: fileReference(file), Permission: "view", Subject: personReference(person),
+		}))
+		if want := r.outcome(file, person); checkOutcome(plain.Permissionship) != want {
+			failf("%s on %s after a contextual check: %v instead of %v", person, file, plain.Permissionship, want)
 		}
 	}
 }
@@ -209,25 +246,7 @@ func lookupOutcome(p v1.LookupPermissionship) enginetest.Outcome {
 
 func (r *reader) lookupResources() {
 	for range 3 {
-		person := r.drawID("person")
-		request := &v1.LookupResourcesRequest{
-			Consistency: r.consistency(), ResourceObjectType: "file", Permission: "view", Subject: personReference(person), OptionalLimit: r.pageSize(),
-		}
-		var got, want []string
-		for more := true; more; {
-			page := receiveAll(must(r.node.Permissions.LookupResources(r.ctx, request)))
-			for _, m := range page {
-				got = append(got, fmt.Sprint(m.ResourceObjectId, " ", lookupOutcome(m.Permissionship)))
-				request.OptionalCursor = m.AfterResultCursor
-			}
-			more = len(page) > 0 && len(page) == int(request.OptionalLimit)
-		}
-		for i := range files {
-			if o := r.outcome(fileID(i), person); o != enginetest.No {
-				want = append(want, fmt.Sprint(fileID(i), " ", o))
-			}
-		}
-		equalSets("the files of "+person, got, want)
+		r.listFiles(r.drawID("person"), r.pageSize()).finish(r.node)
 	}
 }
 

@@ -93,6 +93,8 @@ func (w *world) awaitCatchUp(follower *node) {
 func (w *world) moveToFollower() {
 	follower := w.join()
 	w.writeSome()
+	w.writeConcurrently(follower)
+	w.continueDelete(follower)
 	w.record()
 	w.compare(follower)
 	w.handOver(follower)
@@ -135,6 +137,7 @@ func (w *world) installSnapshot() {
 	follower.close()
 
 	missed := w.primary.replica.Status().LastIndex
+	w.continueDelete(w.primary)
 	w.writeAndDeleteRun()
 	w.eventually("the log has dropped the missed entries", func() bool {
 		w.changeDocument()
@@ -289,6 +292,7 @@ func (w *world) exportAndImport() {
 	}
 	w.model = kept
 	if w.portal {
+		w.keyed = nil // a node with the portal does not authorize those deletes
 		w.restart(w.redraw(w.primary.settings))
 	}
 }

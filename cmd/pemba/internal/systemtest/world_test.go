@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"filippo.io/age"
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/datacmd"
@@ -46,6 +47,11 @@ type world struct {
 	model
 	past     []point // of the primary's cluster, oldest first
 	undoable *undoable
+
+	// What a client carries across routes. Only the delete continues in another cluster.
+	keyed    []*keyedWrite
+	listings []*listing
+	deleting *v1.DeleteRelationshipsRequest
 }
 
 // point is the state at a revision.
@@ -76,10 +82,12 @@ func (w *world) beginCluster(s settings) {
 		w.primary.close()
 	}
 	w.past = nil
+	w.keyed = nil
 	w.undoable = nil
 	w.location = w.path("location")
 	w.primary = w.open(s)
 	w.eventually("the first full backup exists", func() bool { return len(w.restorable()) > 0 })
+	w.abandonListings()
 }
 
 func (w *world) close() {
