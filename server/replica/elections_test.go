@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pemba-authz/pemba/server/bubble"
+	"github.com/pemba-authz/pemba/server/replica/internal/raftfix"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -212,4 +213,21 @@ func TestSnapshotThatWaitsForTheStoreIsNoDiskStall(t *testing.T) {
 	if err := k.Close(); err != nil || now == 0 {
 		t.Errorf("closed after %v: %v", now, err)
 	}
+}
+
+// A member that joins learns the term without voting, so only its first append stores it.
+func TestTermIsStoredWithItsEntries(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		c := g.config("n1", 0)
+		c.MaxVersion = formatVoteJournal - 1 // the stable store is then current without a restart
+		leader := g.open(c)
+		written := propose(t, leader, Proposal{Tx: schemaOf(testSchema)})
+		joined := g.open(g.config("n2", 0, "n1:1"))
+		g.until("the new member has the entries", func() bool { return joined.Head() >= written.Revision })
+
+		stored, err := raftfix.ReadVote(joined.node.files.stable)
+		if want := leader.node.raft.CurrentTerm(); err != nil || stored.Term != want {
+			t.Errorf("the stored term is %d, want %d: %v", stored.Term, want, err)
+		}
+	})
 }

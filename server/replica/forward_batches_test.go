@@ -106,3 +106,25 @@ func TestAbandonedBatchedWriteIsInDoubt(t *testing.T) {
 		}
 	})
 }
+
+// The leader applies the batch, but its responses are lost.
+func TestUnansweredBatchIsInDoubt(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		g.found(3)
+		leader := g.leader()
+		follower := g.follower()
+		before := propose(t, follower, Proposal{Tx: schemaOf(testSchema)}).Revision
+		follower.forwarding.mu.Lock()
+		follower.forwarding.calls += maxForwardCalls // so that every attempt is batched
+		follower.forwarding.mu.Unlock()
+		g.ether.cutCalls(leader.config.Network.Address(), follower.config.Network.Address(), true)
+
+		_, err := follower.Propose(t.Context(), Proposal{Tx: touch(t, "document:a#viewer@user:anne")})
+		if leader.Head() == before {
+			t.Fatalf("the write was not applied: %v", err)
+		}
+		if e, ok := errors.AsType[*UnavailableError](err); !ok || !e.MayApply {
+			t.Errorf("got %v, want an unknown result", err)
+		}
+	})
+}

@@ -315,6 +315,31 @@ func TestLoadInstead(t *testing.T) {
 	}
 }
 
+// A snapshot may have matches before the position that a paginated delete had reached.
+func TestLoadRestartsPaginatedDeletes(t *testing.T) {
+	page := func(s *Store, limit int) *Outcome {
+		return apply(t, s, &Transaction{Deletes: []FilterDelete{{Filter: Filter{ResourceType: "document"}, Limit: limit, Partial: true}}})
+	}
+	var all []string
+	for i := range 100 {
+		all = append(all, fmt.Sprintf("document:d%03d#viewer@user:anne", i))
+	}
+	member := func() *Store {
+		s := withSchema(t, openAt(t, Config{InMemory: true, CacheBytes: -1, memTable: smallMemTable}, nil))
+		apply(t, s, &Transaction{Updates: updates(t, Create, all...)})
+		page(s, len(all)-1)
+		return s
+	}
+	leader := member()
+	lagging := member()
+	apply(t, leader, &Transaction{Updates: updates(t, Create, all[len(all)/2])})
+	state, dump := dumpOf(t, leader)
+	must(t, lagging.Load(t.Context(), state, bytes.NewReader(dump)))
+	if last := page(lagging, len(all)); last.Deleted != 2 {
+		t.Errorf("the last page deleted %d relationships, want 2", last.Deleted)
+	}
+}
+
 // TestDumpEmpty dumps and loads the state before the first transaction.
 func TestDumpEmpty(t *testing.T) {
 	for _, logged := range []bool{false, true} {

@@ -203,4 +203,74 @@ var bugs = []Patch{
 		"client", `|| status.Code(err) == codes.DeadlineExceeded`,
 		`|| status.Code(err) == codes.DeadlineExceeded && plantedBug != "deadline_stays"`,
 	},
+	{ // a restore does not read its directory back
+		"cmd/pemba/internal/opscmd", `return compareDirectory(`,
+		`if plantedBug == "restore_unverified" {
+		return nil
+	}
+	return compareDirectory(`,
+	},
+	{ // a member that installs a snapshot keeps its old idempotency table
+		"server/replica", `if err := m.store.Load(`,
+		`if plantedBug == "install_old_keys" {
+		s.retries = m.state.retries
+	}
+	if err := m.store.Load(`,
+	},
+	{ // a member that installs a snapshot does not sign or verify cursors
+		"server/replica", `m.publishSecret(s)`,
+		`if plantedBug != "install_unsigned" {
+		m.publishSecret(s)
+	}`,
+	},
+	{ // a restarted member does not sign or verify cursors
+		"server/replica", `m.index.Store(at.index)`,
+		`m.index.Store(at.index)
+	if plantedBug == "restart_unsigned" {
+		m.secret.Store(nil)
+	}`,
+	},
+	{ // paginated deletes resume at their positions in the database that a snapshot replaced
+		"server/store", `d.loads = old.loads + 1`,
+		`d.loads = old.loads + 1
+	if plantedBug == "install_old_sweeps" {
+		kept := s.sweeps
+		defer func() { s.sweeps = kept }()
+	}`,
+	},
+	{ // results that depend on contextual relationships reach other requests
+		"internal/graph", `func (*overlay) Cache(uint64, any, int64) {}`,
+		`func (o *overlay) Cache(key uint64, value any, bytes int64) {
+	if plantedBug == "overlay_cached" {
+		o.shared.Cache(key, value, bytes)
+	}
+}`,
+	},
+	{ // the writes of a batch without a response are reported as not applied
+		"server/replica", `unreachable(r.ctx, err, true)`,
+		`unreachable(r.ctx, err, plantedBug != "batch_not_applied")`,
+	},
+	{ // the vote on the journal's second page is lost
+		"server/replica/internal/raftlog", `if compareVotes(newest, stored) <= 0 {`,
+		`if plantedBug == "vote_page_ignored" {
+		newest = decodeVote(journal[:journalPage])
+	}
+	if compareVotes(newest, stored) <= 0 {`,
+	},
+	{ // entries are stored before their term
+		"server/replica", `votes.Log(`,
+		`func(logs raft.LogStore) raft.LogStore {
+			if plantedBug == "term_unsaved" {
+				return logs
+			}
+			return votes.Log(logs)
+		}(`,
+	},
+	{ // a removal from a group ignores the roles of the enclosing groups
+		"server/portal", `above, err := r.routesAbove(subject(on, "member"))`,
+		`above, err := r.routesAbove(subject(on, "member"))
+	if err == nil && plantedBug == "enclosing_groups" {
+		above = above[:1]
+	}`,
+	},
 }

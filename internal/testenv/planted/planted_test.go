@@ -27,12 +27,22 @@ func TestBugsApply(t *testing.T) {
 // TestShortTestsFindBugs proves that `make test` guards each of these safety conditions in the
 // package that implements it.
 func TestShortTestsFindBugs(t *testing.T) {
-	testenv.Long(t, "builds three packages again")
+	testenv.Long(t, "builds each of these packages again")
 	for dir, finders := range map[string]map[string]string{
 		"server/replica": {
-			"read_non_voters": "TestReadIgnoresEarlierResponses",
-			"read_unapplied":  "TestReadWaitsForCommitIndex",
+			"read_non_voters":   "TestReadIgnoresEarlierResponses",
+			"read_unapplied":    "TestReadWaitsForCommitIndex",
+			"install_old_keys":  "TestSnapshotsCarryClientState",
+			"install_unsigned":  "TestSnapshotsCarryClientState",
+			"restart_unsigned":  "TestSnapshotsCarryClientState",
+			"batch_not_applied": "TestUnansweredBatchIsInDoubt",
+			"term_unsaved":      "TestTermIsStoredWithItsEntries",
 		},
+		"server/replica/internal/raftlog": {"vote_page_ignored": "TestVoteJournal"},
+		"server/store":                    {"install_old_sweeps": "TestLoadRestartsPaginatedDeletes"},
+		"internal/graph":                  {"overlay_cached": "TestOverlaySharesNoResults"},
+		"server/portal":                   {"enclosing_groups": "TestRemaining_AgreesWithEngine"},
+		"cmd/pemba/internal/opscmd":       {"restore_unverified": "TestRestoreComparesItsDirectory"},
 		"server/internal/core": {
 			"streamed_traits":  "TestImportOrdersChangedTraits",
 			"ended_suspension": "TestChangeStopsWithItsSuspension",

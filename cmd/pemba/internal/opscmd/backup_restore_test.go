@@ -158,6 +158,19 @@ func TestVerifiedRestoreIsUnused(t *testing.T) {
 	}
 }
 
+// Every write of this restore succeeds, so only reading the directory back shows the difference.
+func TestRestoreComparesItsDirectory(t *testing.T) {
+	a := quietApp()
+	n, dir := clitest.StartNode(t, a, clitest.SmallSchema)
+	write(t, cli.NewClient(n.Conn), v1.RelationshipUpdate_OPERATION_TOUCH, "document:c#viewer@user:extra")
+	must(t, n.Stop())
+	config := replica.Config{Dir: dir, Logger: a.QuietLog()}
+	config.Store.Thresholds = thresholds.Default()
+	if err := restoreNode(t.Context(), a, config, savedBackup(t)); !cli.Is[*mismatchError](err) {
+		t.Errorf("got %v, want a mismatch", err)
+	}
+}
+
 func TestCompareDirectory(t *testing.T) {
 	a := quietApp()
 	want := newContents()

@@ -68,6 +68,10 @@ func TestVoteJournal(t *testing.T) {
 	save(l, true, vote(7))
 	l = reopen(l, nothing)
 	inBolt(l, vote(7))
+
+	save(l, false, vote(8), vote(9)) // the second page has the newer vote
+	l = reopen(l, nothing)
+	inBolt(l, vote(9))
 	if err := l.Close(); err != nil {
 		t.Error(err)
 	}
