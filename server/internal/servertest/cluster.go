@@ -34,7 +34,7 @@ func StartCluster(t testing.TB, members int, change func(*server.Config), config
 		h.Clock.Set(StartOfTime)
 		c := replica.Config{
 			InMemory: true, MaxClockSkew: -1, Name: fmt.Sprint(i), Network: n, Join: join, Expect: members, Now: h.Clock.Now,
-			Logger: slog.New(slog.DiscardHandler), Store: store.Config{MinFree: 1, CacheBytes: 1 << 20}, Roster: map[string]string{},
+			Logger: slog.New(slog.DiscardHandler), Store: withDrawnThresholds(t, store.Config{MinFree: 1, CacheBytes: 1 << 20}), Roster: map[string]string{},
 		}
 		for _, f := range configure {
 			f(&c)

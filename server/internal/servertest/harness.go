@@ -41,13 +41,25 @@ type Harness struct {
 }
 
 // Start starts a server. change can set the configuration, except for the replica,
-// clock and log. options are added to those of the gRPC server.
+// clock and log. options are added to those of the gRPC server. In a short test, the
+// store has random thresholds.
 func Start(t testing.TB, change func(*server.Config), options ...grpc.ServerOption) *Harness {
+	t.Helper()
+	return start(t, withDrawnThresholds(t, SmallStore), change, options...)
+}
+
+// StartWithDefaultThresholds is Start for a test that depends on the cost of a request.
+func StartWithDefaultThresholds(t testing.TB, change func(*server.Config), options ...grpc.ServerOption) *Harness {
+	t.Helper()
+	return start(t, SmallStore, change, options...)
+}
+
+func start(t testing.TB, c store.Config, change func(*server.Config), options ...grpc.ServerOption) *Harness {
 	t.Helper()
 	h := &Harness{TB: t}
 	h.Clock.Set(StartOfTime)
 	r, err := replica.Open(context.Background(), replica.Config{
-		InMemory: true, MaxClockSkew: -1, Store: SmallStore, Logger: slog.New(slog.DiscardHandler), Now: h.Clock.Now,
+		InMemory: true, MaxClockSkew: -1, Store: c, Logger: slog.New(slog.DiscardHandler), Now: h.Clock.Now,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -192,7 +204,7 @@ func StartSmall(t *testing.T, most int, change func(*server.Config)) *Harness {
 	h := &Harness{TB: t}
 	h.Clock.Set(StartOfTime)
 	r, err := replica.Open(context.Background(), replica.Config{
-		InMemory: true, Store: SmallStore, Logger: slog.New(slog.DiscardHandler), Now: h.Clock.Now, MaxImport: most,
+		InMemory: true, Store: withDrawnThresholds(t, SmallStore), Logger: slog.New(slog.DiscardHandler), Now: h.Clock.Now, MaxImport: most,
 	})
 	if err != nil {
 		t.Fatal(err)

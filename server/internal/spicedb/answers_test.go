@@ -72,7 +72,7 @@ func TestRoundedNumbers(t *testing.T) {
 // TestLookupLimit checks that the limit of a lookup applies to its results: a page
 // must not be refused because of the number of candidates or of all results.
 func TestLookupLimit(t *testing.T) {
-	h := servertest.Start(t, func(c *server.Config) { c.Limits.Engine.Candidates = 20 })
+	h := servertest.StartWithDefaultThresholds(t, func(c *server.Config) { c.Limits.Engine.Candidates = 20 })
 	h.WriteSchema(`definition user {}
 		definition doc {
 			relation owner: user

@@ -58,7 +58,7 @@ func chainOf(t *testing.T, text string) []string {
 // too deep, using a client with the smallest usual limit for headers.
 func TestTraceOfDepth(t *testing.T) {
 	for _, long := range []string{"", strings.Repeat("long", 50)} {
-		h := servertest.Start(t, nil)
+		h := servertest.StartWithDefaultThresholds(t, nil)
 		h.WriteSchema(groupsSchema)
 		var chain []string
 		for i := range 70 {
@@ -101,7 +101,7 @@ func TestTraceOfDepth(t *testing.T) {
 // TestCycleOfLookup checks that the error of a lookup lists the groups of a cycle,
 // in the form that clients expect. Only candidates that need a check meet the depth limit.
 func TestCycleOfLookup(t *testing.T) {
-	h := servertest.Start(t, nil)
+	h := servertest.StartWithDefaultThresholds(t, nil)
 	h.WriteSchema(groupsSchema)
 	const ring = 70
 	var all []string

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/thresholds"
 	"github.com/pemba-authz/pemba/server"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/servertest"
@@ -158,6 +159,27 @@ func TestContextualReachesNoOtherRequest(t *testing.T) {
 	}
 }
 
+// An expensive check is cached at once, without being repeated.
+func TestExpensiveContextualCheckReachesNoOtherRequest(t *testing.T) {
+	h := servertest.StartWithDefaultThresholds(t, nil)
+	h.WriteSchema(`definition user {}
+		definition group { relation member: user }
+		definition folder { relation viewer: group#member }
+		definition doc {
+			relation parent: folder
+			permission view = parent.all(viewer)
+		}`)
+	var stored []string
+	for i := range 2 * thresholds.Default().Evaluator.Expensive {
+		stored = append(stored, fmt.Sprintf("doc:a#parent@folder:%d", i), fmt.Sprintf("folder:%d#viewer@group:eng#member", i))
+	}
+	h.Write(stored...)
+	for range 3 {
+		h.Replies(codes.OK, "HAS_PERMISSION", "ContextualService.CheckPermission", anaViews+supplied("group:eng#member@user:ana"))
+		h.Replies(codes.OK, "NO_PERMISSION", "CheckPermission", anaViews)
+	}
+}
+
 // Which of two caveats decides depends on the context, which differs between the items.
 func TestContextualBanInBulk(t *testing.T) {
 	h := servertest.Start(t, nil)
@@ -192,7 +214,7 @@ func TestContextualLimit(t *testing.T) {
 }
 
 func TestCostTrailers(t *testing.T) {
-	h := servertest.Start(t, nil)
+	h := servertest.StartWithDefaultThresholds(t, nil)
 	h.WriteSchema(contextualSchema)
 	h.Write("doc:a#viewer@user:ana")
 	for _, c := range []struct {

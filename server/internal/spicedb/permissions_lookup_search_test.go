@@ -71,7 +71,7 @@ func TestSlowLookups(t *testing.T) {
 		{"LookupResources", certain, []string{"lookup.candidates=3", "lookup.checks=0", "lookup.check_reads=0", "lookup.results=3"}, "lookup.trace"},
 	} {
 		t.Run(fmt.Sprintf("%s of %v", c.name, c.not == ""), func(t *testing.T) {
-			h := servertest.Start(t, func(c *server.Config) { c.Limits.Slow = 1 })
+			h := servertest.StartWithDefaultThresholds(t, func(c *server.Config) { c.Limits.Slow = 1 })
 			searchWorld(h)
 			if _, _, err := h.Call(t.Context(), c.name, c.request); err != nil {
 				t.Fatal(err)
@@ -93,7 +93,7 @@ func TestSlowLookups(t *testing.T) {
 // first page may collect candidates, and all pages together must equal a single
 // answer.
 func TestLookupSubjectsByPage(t *testing.T) {
-	h := servertest.Start(t, func(c *server.Config) { c.Limits.Slow = 1 })
+	h := servertest.StartWithDefaultThresholds(t, func(c *server.Config) { c.Limits.Slow = 1 })
 	searchWorld(h)
 	r := &v1.LookupSubjectsRequest{Resource: servertest.Object(t, "document:a"), Permission: "view", SubjectObjectType: "user"}
 	pages, err := subjectsByPage(t.Context(), h.Permissions, r, 1)
@@ -144,7 +144,7 @@ func subjectsByPage(ctx context.Context, client v1.PermissionsServiceClient, r *
 func TestSpansOfRooms(t *testing.T) {
 	recorder := tracetest.NewSpanRecorder()
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(recorder))
-	h := servertest.Start(t, func(c *server.Config) { c.Tracing = provider })
+	h := servertest.StartWithDefaultThresholds(t, func(c *server.Config) { c.Tracing = provider })
 	searchWorld(h)
 	for _, c := range []struct {
 		method, room string
@@ -176,7 +176,7 @@ func TestSpansOfRooms(t *testing.T) {
 func TestLookupSpans(t *testing.T) {
 	recorder := tracetest.NewSpanRecorder()
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(recorder))
-	h := servertest.Start(t, func(c *server.Config) { c.Tracing = provider })
+	h := servertest.StartWithDefaultThresholds(t, func(c *server.Config) { c.Tracing = provider })
 	searchWorld(h)
 	if _, _, err := h.Call(t.Context(), "LookupSubjects", &v1.LookupSubjectsRequest{
 		Resource: servertest.Object(t, "document:a"), Permission: "read_parts", SubjectObjectType: "user",

@@ -21,7 +21,7 @@ import (
 //	  trailer=k     prints that trailer too
 func TestRPC(t *testing.T) {
 	datadriven.Walk(t, "testdata/rpc", func(t *testing.T, path string) {
-		c := &servertest.Conversation{Harness: servertest.Start(t, func(c *server.Config) { c.Limits.Delete = 5 }), Saved: map[string]string{}}
+		c := &servertest.Conversation{Harness: servertest.StartWithDefaultThresholds(t, func(c *server.Config) { c.Limits.Delete = 5 }), Saved: map[string]string{}}
 		datadriven.RunTest(t, path, c.Run)
 	})
 }

@@ -16,7 +16,7 @@ func TestWatchCostIsIndependentOfRevisionSize(t *testing.T) {
 	var allocations [2]float64
 	var held [2]int64
 	for i, size := range []string{"5000", "20000"} {
-		h := servertest.Start(t, func(c *server.Config) { c.Limits.Updates = 20_000 })
+		h := servertest.StartWithDefaultThresholds(t, func(c *server.Config) { c.Limits.Updates = 20_000 })
 		h.WriteSchema(servertest.WatchSchema)
 		h.Write(numbered(size, "document:a-long-name-that-fills-the-window-of-a-stream-%d#viewer@user:anne")...)
 		from := h.Head()
