@@ -16,8 +16,7 @@ import (
 )
 
 const (
-	maxAppendEntries = 256
-	closingEntries   = 32 // entries since the last snapshot that make one worthwhile at the end, because the next start has to apply them again
+	closingEntries = 32 // entries since the last snapshot that make one worthwhile at the end, because the next start has to apply them again
 
 	// Entries that are kept after a snapshot. A member that is further behind needs
 	// a copy of all data. Alone, no member needs them. log_bound.go limits their bytes.
@@ -55,7 +54,7 @@ func raftConfig(c *Config, id raft.ServerID) *raft.Config {
 	config.LogOutput = raftfix.NewLogWriter(c.Logger)
 	config.LogLevel = "WARN"
 	config.BatchApplyCh = true
-	config.MaxAppendEntries = maxAppendEntries
+	config.MaxAppendEntries = raftfix.MaxAppendEntries
 	config.TrailingLogs = c.trailing(1)
 	config.CommitTimeout = c.commitTimeout
 	config.HeartbeatTimeout = c.ElectionTimeout
@@ -107,7 +106,7 @@ func (r *Replica) startNode(f *files) error {
 	}
 	if err == nil {
 		f.snapshots.flushTerm = votes.Flush
-		machine := l.loop.Machine(&measuredMachine{machine: r.machine, meters: r.meters, gate: r.admission.gate, committed: l.announceCommit})
+		machine := l.loop.Machine(&measuredMachine{machine: r.machine, meters: r.meters, gate: r.admission.gate, committed: l.pipelines.Committed})
 		logs := l.loop.Log(votes.Log(&measuredLog{&watchedLog{f.logs, r.disk}, r.meters}))
 		n.raft, err = raft.NewRaft(config, machine, logs, votes, f.snapshots, n.transfers)
 		l.loop.Started(n.raft)
@@ -116,6 +115,7 @@ func (r *Replica) startNode(f *files) error {
 		l.close()
 		return fmt.Errorf("starting raft: %w", err)
 	}
+	l.pipelines.Started(n.raft, f.logs)
 	r.node = n
 	n.running.Go(func() { n.watchdog.run(n.stop, r.watchProgress) })
 	n.running.Go(func() { n.follow(r.establish) })
@@ -197,7 +197,7 @@ func (r *Replica) establish() error {
 	if err := n.answer(n.raft.Barrier(0)); err != nil {
 		return err
 	}
-	n.link.announceCommit() // the machine does not see a barrier
+	n.link.pipelines.Committed() // the machine does not see a barrier
 	n.term.Store(term)
 	r.fresh.reached(began)
 	if r.store.Head() > 0 {

@@ -1,10 +1,12 @@
 package replica
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -22,7 +24,49 @@ func (s streamed) Transport() raft.Transport { return s.log }
 func (s streamed) Close() error { return errors.Join(s.log.Close(), s.memory.Close()) }
 
 // pipes connects the streamed networks of a group.
-type pipes struct{ listeners sync.Map }
+type pipes struct {
+	listeners sync.Map
+	latency   time.Duration // in each direction
+	sent      atomic.Int64  // bytes; counted only with a latency
+}
+
+// connect returns the two ends of a new connection.
+func (p *pipes) connect() (net.Conn, net.Conn) {
+	ours, near := net.Pipe()
+	if p.latency == 0 {
+		return ours, near
+	}
+	far, theirs := net.Pipe()
+	go p.relay(near, far)
+	go p.relay(far, near)
+	return ours, theirs
+}
+
+// relay delays one direction of a connection, without limiting its bandwidth.
+func (p *pipes) relay(from, to net.Conn) {
+	type packet struct {
+		data []byte
+		due  time.Time
+	}
+	packets := make(chan packet, 1024)
+	defer close(packets)
+	go func() {
+		for next := range packets {
+			time.Sleep(time.Until(next.due))
+			_, _ = to.Write(next.data) // the opposite relay notices a closed connection
+		}
+		_ = to.Close() // closing a pipe never fails
+	}()
+	buffer := make([]byte, 64<<10)
+	for {
+		n, err := from.Read(buffer)
+		if err != nil {
+			return
+		}
+		p.sent.Add(int64(n))
+		packets <- packet{bytes.Clone(buffer[:n]), time.Now().Add(p.latency)}
+	}
+}
 
 func (p *pipes) wrap(m *memory) streamed {
 	l := &pipeListener{all: p, address: m.address, accepted: make(chan net.Conn), closed: make(chan struct{})}
@@ -63,7 +107,7 @@ func (l *pipeListener) Dial(address raft.ServerAddress, _ time.Duration) (net.Co
 		return nil, net.ErrClosed
 	}
 	other := found.(*pipeListener)
-	ours, theirs := net.Pipe()
+	ours, theirs := l.all.connect()
 	go func() {
 		select {
 		case <-l.closed:

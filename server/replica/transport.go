@@ -38,7 +38,7 @@ type raftTransport struct {
 	responded func(raft.ServerID) // called after each successful AppendEntries; may be nil
 	saving    func() uint64       // the term of the vote that this member is writing, or 0; may be nil
 	loop      *raftfix.Loop       // of raft
-	announcer raftfix.Announcer
+	pipelines raftfix.Pipelines
 	stop      chan struct{}
 	running   sync.WaitGroup
 }
@@ -135,13 +135,6 @@ func (l *raftTransport) admit(call raft.RPC) bool {
 		}
 	}
 	return true
-}
-
-// announceCommit tells the followers of this member's commit index, if it leads.
-func (l *raftTransport) announceCommit() {
-	if running := l.loop.Raft(); running != nil {
-		l.announcer.Committed(running)
-	}
 }
 
 // noteCommitted records that an entry is committed.
@@ -279,7 +272,7 @@ func (l *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 		l.responded(id)
 	}
 	if err == nil && resp.Success {
-		l.announcer.Accepted(id, args)
+		l.pipelines.Accepted(id, args)
 	}
 	return l.answered(err)
 }
@@ -322,5 +315,5 @@ func (l *raftTransport) AppendEntriesPipeline(id raft.ServerID, target raft.Serv
 	if err != nil {
 		return nil, err
 	}
-	return raftfix.NewPipeline(p, id, func(h raft.RPCHeader) raft.RPCHeader { return l.wrap(h, id) }, &l.announcer), nil
+	return l.pipelines.Open(p, id, func(h raft.RPCHeader) raft.RPCHeader { return l.wrap(h, id) }), nil
 }

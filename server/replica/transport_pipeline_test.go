@@ -2,10 +2,13 @@ package replica
 
 import (
 	"io"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/pemba-authz/pemba/server/replica/internal/raftfix"
 )
 
 // TestPipelineWithoutReader sends entries to a member that refuses them, and does
@@ -73,4 +76,48 @@ func TestPipelineWithoutReader(t *testing.T) {
 	if err := p.Close(); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// TestBacklogDrains pauses a follower's disk during a burst of writes. It must then catch up from
+// the idle leader at two requests per round trip of the fake clock, and receive no entry twice.
+func TestBacklogDrains(t *testing.T) {
+	const (
+		requests  = 10
+		roundTrip = 20 * time.Millisecond
+	)
+	grouped(t, func(t *testing.T, g *group) {
+		g.pipes = &pipes{latency: roundTrip / 2}
+		brakes := braked(g)
+		leader := g.leader()
+		follower := g.follower()
+		propose(t, leader, Proposal{Tx: schemaOf(testSchema)})
+		traffic := func() int64 {
+			before := g.pipes.sent.Load()
+			time.Sleep(3 * time.Second)
+			return g.pipes.sent.Load() - before
+		}
+		idle := traffic()
+
+		release := brakes[follower.config.Name].hang()
+		defer release()
+		var writers sync.WaitGroup
+		for range raftfix.MaxAppendEntries {
+			writers.Go(func() {
+				for range requests {
+					propose(t, leader, Proposal{Tx: touch(t, "document:a#viewer@user:anne")})
+				}
+			})
+		}
+		writers.Wait()
+		head := leader.Head()
+		release()
+		time.Sleep((requests/2 + 2) * roundTrip)
+		if follower.Head() < head {
+			t.Errorf("the follower has revision %d of %d", follower.Head(), head)
+		}
+		if after := traffic(); after > 2*idle {
+			t.Errorf("the idle cluster sent %d bytes, and %d before the writes", after, idle)
+		}
+		g.same()
+	})
 }

@@ -4,7 +4,7 @@
 //   - heartbeat.go keeps a heartbeat from changing the term while the main loop appends.
 //   - commit.go keeps a follower from committing entries that the leader does not have.
 //   - pipeline.go keeps replication going after a refusal.
-//   - announce.go tells followers of a commit at once.
+//   - push.go sends commits and backlogs without waiting for raft's timer.
 //   - future.go ends waits that raft would never answer.
 //   - snapshot.go retries a snapshot that a change of the membership has overtaken.
 //   - votes.go stores a term and a vote with one write.

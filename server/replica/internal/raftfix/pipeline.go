@@ -2,6 +2,7 @@ package raftfix
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
@@ -21,8 +22,9 @@ type pipeline struct {
 	end     sync.Once
 	running sync.WaitGroup
 
-	announcer *Announcer
+	all       *Pipelines
 	committed chan struct{}
+	refused   atomic.Bool // a request has failed, so all later ones will
 
 	// sending admits one sender, as raft's pipeline requires. It is held while the network
 	// blocks, and waiting for a mutex would stop the fake clock of testing/synctest.
@@ -30,14 +32,14 @@ type pipeline struct {
 	following raft.AppendEntriesRequest // continues the last request; zero if that is unknown
 }
 
-// NewPipeline returns a pipeline that always reads the answers of p, and announces commits. wrap
+// Open returns a pipeline that always reads the answers of p, and pushes commits and backlogs. wrap
 // rewrites the header of each request.
-func NewPipeline(p raft.AppendPipeline, to raft.ServerID, wrap func(raft.RPCHeader) raft.RPCHeader, announcer *Announcer) raft.AppendPipeline {
+func (ps *Pipelines) Open(p raft.AppendPipeline, to raft.ServerID, wrap func(raft.RPCHeader) raft.RPCHeader) raft.AppendPipeline {
 	out := &pipeline{
 		AppendPipeline: p, wrap: wrap, answers: make(chan raft.AppendFuture), stop: make(chan struct{}),
-		announcer: announcer, committed: make(chan struct{}, 1), sending: make(chan struct{}, 1),
+		all: ps, committed: make(chan struct{}, 1), sending: make(chan struct{}, 1),
 	}
-	announcer.add(out, to)
+	ps.add(out, to)
 	out.running.Go(out.collect)
 	out.running.Go(out.announce)
 	return out
@@ -52,10 +54,14 @@ func (p *pipeline) collect() {
 		var out chan raft.AppendFuture
 		var first raft.AppendFuture
 		if len(waiting) > 0 {
-			out, first = p.answers, waiting[0]
+			out = p.answers
+			first = waiting[0]
 		}
 		select {
 		case answer := <-in:
+			if !answer.Response().Success {
+				p.refused.Store(true)
+			}
 			waiting = append(waiting, answer)
 		case out <- first:
 			waiting = waiting[1:]
@@ -69,6 +75,9 @@ func (p *pipeline) collect() {
 func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	p.sending <- struct{}{}
 	defer func() { <-p.sending }()
+	if s := p.all.source.Load(); s != nil && len(args.Entries) == MaxAppendEntries {
+		return p.pushBacklog(s, args, resp)
+	}
 	return p.send(args, resp)
 }
 
@@ -85,7 +94,7 @@ func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.answers }
 
 // Close implements raft.AppendPipeline.
 func (p *pipeline) Close() error {
-	p.announcer.remove(p)
+	p.all.remove(p)
 	err := p.AppendPipeline.Close()
 	p.end.Do(func() { close(p.stop) })
 	p.running.Wait()
