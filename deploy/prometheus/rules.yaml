@@ -263,7 +263,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: a disk write had not completed after {{ $value | humanizeDuration }}"
-          description: Disk I/O is stalled. The node gives up leadership, becomes unready and eventually exits, unless the other voters are stalled too. Then writes fail, and checks continue.
+          description: Disk I/O is stalled. The node gives up leadership, becomes unready and eventually exits, unless the other voters cannot work without it. Then writes fail, and checks continue.
       - alert: PembaStoreStalls
         expr: pemba_badger_stalled == 1
         for: 1m

@@ -561,7 +561,7 @@ tests:
         severity: critical
       exp_annotations:
         summary: 'n1:9090: a disk write had not completed after 27s'
-        description: Disk I/O is stalled. The node gives up leadership, becomes unready and eventually exits, unless the other voters are stalled too. Then writes fail, and checks continue.
+        description: Disk I/O is stalled. The node gives up leadership, becomes unready and eventually exits, unless the other voters cannot work without it. Then writes fail, and checks continue.
   - eval_time: 10m
     alertname: PembaDiskStalled
     exp_alerts: []
@@ -1590,21 +1590,21 @@ tests:
         severity: critical
       exp_annotations:
         summary: 'n1:9090: a disk write had not completed after 10m 0s'
-        description: Disk I/O is stalled. The node gives up leadership, becomes unready and eventually exits, unless the other voters are stalled too. Then writes fail, and checks continue.
+        description: Disk I/O is stalled. The node gives up leadership, becomes unready and eventually exits, unless the other voters cannot work without it. Then writes fail, and checks continue.
     - exp_labels:
         job: pemba
         instance: n2:9090
         severity: critical
       exp_annotations:
         summary: 'n2:9090: a disk write had not completed after 10m 0s'
-        description: Disk I/O is stalled. The node gives up leadership, becomes unready and eventually exits, unless the other voters are stalled too. Then writes fail, and checks continue.
+        description: Disk I/O is stalled. The node gives up leadership, becomes unready and eventually exits, unless the other voters cannot work without it. Then writes fail, and checks continue.
     - exp_labels:
         job: pemba
         instance: n3:9090
         severity: critical
       exp_annotations:
         summary: 'n3:9090: a disk write had not completed after 10m 0s'
-        description: Disk I/O is stalled. The node gives up leadership, becomes unready and eventually exits, unless the other voters are stalled too. Then writes fail, and checks continue.
+        description: Disk I/O is stalled. The node gives up leadership, becomes unready and eventually exits, unless the other voters cannot work without it. Then writes fail, and checks continue.
   - eval_time: 12m
     alertname: PembaQuorumLost
     exp_alerts: []

@@ -31,7 +31,7 @@ type Config struct {
 	MaxTokenWait  time.Duration // how long to wait for a revision that is not here yet; 0 means 5 s
 	MaxStaleness  time.Duration // how old the state may be for a reader who names no revision; 0 means 10 s, a negative number any age
 	DiskStall     time.Duration // how long a write to the disk may take before the node gives up leadership; 0 means 8 s
-	DiskStallExit time.Duration // how long it may take before the node ends, if there are other voters; 0 means 30 s, a negative number never
+	DiskStallExit time.Duration // how long it may take before the node ends, if the cluster works without it; 0 means 30 s, a negative number never
 	MaxImport     int           // relationships in one import; 0 means 250,000
 	SnapshotEvery uint64        // entries of the log; 0 means 16,384
 	MaxLogBytes   int64         // size of the entries in the log; 0 means 128 MiB

@@ -14,9 +14,8 @@ import (
 // follow a leader that can commit nothing. That is why every write to the disk is
 // watched from outside.
 //
-// After Config.DiskStall, this node is neither eligible to lead (progress.go) nor ready. After
-// Config.DiskStallExit the node ends, because such a write cannot be cancelled. Neither happens
-// while other members share the stall (disk_shared.go).
+// A write that takes longer than Config.DiskStall is a stall. It cannot be cancelled, so the node
+// can only wait or withdraw; stallGuard decides which.
 
 // diskWatch knows the unfinished writes to this node's disk. Its times come from
 // watchdog.ran, because no write can end while the process is paused.
@@ -71,9 +70,14 @@ func (d *diskWatch) pending() (what string, took time.Duration) {
 	return what, took
 }
 
-// look returns the stall if a write has taken longer than limit. changed is whether
-// a stall has begun or ended since the last call.
-func (d *diskWatch) look(limit time.Duration) (stall *DiskStallError, changed bool) {
+// slowerThan reports whether a write has been pending for longer than limit.
+func (d *diskWatch) slowerThan(limit time.Duration) bool {
+	_, took := d.pending()
+	return took > limit
+}
+
+// look records a stall if a write has taken longer than limit, and otherwise ends the stall.
+func (d *diskWatch) look(limit time.Duration) {
 	what, took := d.pending()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -89,7 +93,6 @@ func (d *diskWatch) look(limit time.Duration) (stall *DiskStallError, changed bo
 	case d.stall == nil && before:
 		d.stalled = make(chan struct{})
 	}
-	return d.stall, before != (d.stall != nil)
 }
 
 // fault returns the current stall, nil if the disk works.
@@ -138,9 +141,18 @@ func (e *DiskStallError) Error() string {
 // to hang.
 var errDiskHangs = errors.New("this node's disk is stalled")
 
-// DiskHangs returns an error if a write to the disk has taken too long, and other members could
-// serve better. It never blocks.
-func (r *Replica) DiskHangs() error { return stallError(r.ownStall()) }
+// DiskStalled returns an error if a write to the disk has taken too long. Close would wait for that
+// write. It never blocks.
+func (r *Replica) DiskStalled() error { return stallError(r.disk.fault()) }
+
+// DiskHangs is DiskStalled for readiness: it returns nil while the other voters cannot work without
+// this node. It never blocks.
+func (r *Replica) DiskHangs() error {
+	if stall := r.DiskStalled(); stall == nil || r.node.alone() {
+		return stall
+	}
+	return r.node.stalls.withdrawn()
+}
 
 func stallError(stall *DiskStallError) error {
 	if stall == nil {
@@ -155,34 +167,7 @@ func (r *Replica) stuck() error {
 	if !r.node.established.Load() {
 		return nil
 	}
-	return stallError(r.disk.fault())
-}
-
-// watchDisk reacts to a write that does not end. It must not wait for anything that
-// may wait for the disk, such as the program's log.
-func (r *Replica) watchDisk() {
-	n := r.node
-	r.reviewSharedStall()
-	stall, changed := r.disk.look(r.config.DiskStall)
-	if changed {
-		n.running.Go(func() { r.tellStall(stall) })
-	}
-	unshared := r.watchdog.ran() - time.Duration(r.sharedStall.last.Load())
-	if stall != nil && r.config.DiskStallExit > 0 && min(stall.Took, unshared) > r.config.DiskStallExit && !n.alone() {
-		r.fail(stall)
-	}
-}
-
-func (r *Replica) tellStall(stall *DiskStallError) {
-	if stall == nil {
-		r.config.Logger.Info("the disk has recovered: the stalled write completed")
-		return
-	}
-	if r.sharedStall.current.Load() {
-		r.config.Logger.Error("a disk write is stalled, as on other members: writes fail, and checks continue", "write", stall.What, "took", stall.Took.String())
-		return
-	}
-	r.config.Logger.Error("a disk write is stalled: this node is not ready, and gives up leadership if there is another voter", "write", stall.What, "took", stall.Took.String())
+	return r.DiskStalled()
 }
 
 // watchedLog watches the appends to the log. Removing entries may take long if

@@ -36,7 +36,7 @@
 //     fill.go completes a node that is restored from a backup.
 //   - leader_tasks.go is what the leader proposes by itself. verify.go looks for damaged
 //     data, and soundness.go keeps a damaged node from answering. disk.go watches for
-//     writes that hang, and disk_shared.go tells a slow node from slow shared storage.
+//     writes that hang, and disk_stall.go decides whether the node then withdraws.
 //
 // # Deadlines
 //
@@ -49,7 +49,8 @@
 //     limit also grows with its size.
 //   - Connections for calls (peer/network.go): the other end is silent for 6 s.
 //   - Config.DiskStall and DiskStallExit: one write is pending. Large appends, batches and
-//     snapshots are written in pieces, each of which counts by itself.
+//     snapshots are written in pieces, each of which counts by itself. A voter has as long for
+//     the test write that a stalled member asks for.
 //   - receiverIdle and stageAge: no entries are on their way, or no part of an import arrives.
 //   - The heartbeat timeout and the leader's lease: no heartbeat arrives. Heartbeats are small,
 //     have their own connection, and bypass a main loop that waits for the disk.

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,15 +27,17 @@ const (
 
 // node is all that the package uses of raft.
 type node struct {
-	raft      *raft.Raft
-	id        raft.ServerID
-	link      *raftTransport
-	transfers *transfers
-	files     *files
-	termCheck termCheck
-	head      func() store.Revision
-	watchdog  *watchdog
-	disk      *diskWatch
+	raft       *raft.Raft
+	id         raft.ServerID
+	link       *raftTransport
+	transfers  *transfers
+	files      *files
+	termCheck  termCheck
+	head       func() store.Revision
+	watchdog   *watchdog
+	disk       *diskWatch
+	diskTester *diskTester
+	stalls     *stallGuard
 
 	// established is whether this node is the leader and has applied everything
 	// that was in the log when it became the leader.
@@ -83,7 +86,14 @@ func (c *Config) trailing(members int) uint64 {
 func (r *Replica) startNode(f *files) error {
 	c := &r.config
 	config := raftConfig(c, r.id)
-	l := newRaftTransport(raftfix.Quiet(c.Network.Transport(), r.ineligible), r.id, func() clusterEpoch { return *r.history.Load() })
+	n := &node{
+		id: r.id, files: f, head: r.store.Head,
+		watchdog: r.watchdog, disk: r.disk, diskTester: newDiskTester(r.disk, f.stable),
+		first: make(chan struct{}), stop: make(chan struct{}),
+	}
+	n.stalls = newStallGuard(c, r.disk, stallVoters{self: r.id, servers: n.servers, test: r.testVoter}, r.fail)
+	ineligible := func() error { return cmp.Or(n.disqualifyingStall(), r.ineligible()) }
+	l := newRaftTransport(raftfix.Quiet(c.Network.Transport(), ineligible), r.id, func() clusterEpoch { return *r.history.Load() })
 	l.heed.Store(new(func(h clusterEpoch) { r.stopIfOlder(h) }))
 	l.refused.Store(new(r.checkEpochSoon))
 	l.responded = r.noteResponse
@@ -91,11 +101,8 @@ func (r *Replica) startNode(f *files) error {
 	l.saving = r.elections.saving.Load
 	f.snapshots.loop = l.loop
 	f.snapshots.disk = r.disk
-	n := &node{
-		id: r.id, link: l, transfers: newTransfers(l), files: f, head: r.store.Head,
-		watchdog: r.watchdog, disk: r.disk,
-		first: make(chan struct{}), stop: make(chan struct{}),
-	}
+	n.link = l
+	n.transfers = newTransfers(l)
 	err := f.clearTerm()
 	if err == nil && f.fresh && c.Expect == 1 && len(c.Join) == 0 && r.pledged.Load() == nil && r.bootstrapHold() == "" {
 		err = raft.BootstrapCluster(config, f.logs, f.stable, f.snapshots, l, only(r.id, c.Network.Address()))
@@ -120,6 +127,7 @@ func (r *Replica) startNode(f *files) error {
 	n.running.Go(func() { n.watchdog.run(n.stop, r.watchProgress) })
 	n.running.Go(func() { n.follow(r.establish) })
 	n.running.Go(n.nudge)
+	n.running.Go(func() { n.diskTester.run(n.stop) })
 	return nil
 }
 

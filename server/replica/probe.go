@@ -67,7 +67,7 @@ func (p *prober) probe() error {
 		p.suspect = nil
 	}
 	if answer.GetSlowLeader() {
-		p.noteSlowLeader()
+		p.node.diskTester.start() // later probes tell the leader whether this node could replace it
 	}
 	current, _ := p.leader()
 	switch {
@@ -110,7 +110,7 @@ func (p *prober) send(address string, connected bool) (*peerv1.ProbeResponse, er
 	}
 	ctx, cancel := context.WithTimeout(p.ctx, p.config.progressTimeout()/2)
 	defer cancel()
-	return peer.Probe(ctx, &peerv1.ProbeRequest{Id: string(p.id), Connected: connected, SlowDisk: p.diskIsSlow(), Padding: probePadding})
+	return peer.Probe(ctx, &peerv1.ProbeRequest{Id: string(p.id), Connected: connected, SlowDisk: p.disk.slowerThan(p.config.slowDisk()), Padding: probePadding})
 }
 
 // Probe implements peerv1.PeerServiceServer.
@@ -129,7 +129,7 @@ func (s service) Probe(_ context.Context, req *peerv1.ProbeRequest) (*peerv1.Pro
 	leader, _ := s.r.leader()
 	return &peerv1.ProbeResponse{
 		HasLeader:  member && leader != "" && leader != req.GetId(),
-		SlowLeader: leader == string(s.r.id) && s.r.diskIsSlow(),
+		SlowLeader: leader == string(s.r.id) && s.r.disk.slowerThan(s.r.config.slowDisk()),
 		Padding:    probePadding,
 	}, nil
 }

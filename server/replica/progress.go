@@ -17,14 +17,17 @@ import (
 //
 // Invariants:
 //   - Only availability depends on this rule.
-//   - Unless its disk is stalled, a leader steps down only if the other voters that respond are
-//     a majority, and is eligible again soon if they elect nobody.
+//   - A leader steps down only if the other voters that respond are a majority. Unless its disk
+//     is stalled (disk_stall.go), it is eligible again soon if they elect nobody.
 //   - Timeouts double while stepping down does not help.
 
 // minProgressTimeout tolerates garbage collection and CPU saturation.
 const minProgressTimeout = 3 * time.Second
 
 func (c *Config) progressTimeout() time.Duration { return max(4*c.ElectionTimeout, minProgressTimeout) }
+
+// slowDisk is the age of a pending write at which probes report a slow disk.
+func (c *Config) slowDisk() time.Duration { return c.progressTimeout() / 2 }
 
 // progress has times of watchdog.ran, so that a paused node does not blame others.
 type progress struct {
@@ -62,11 +65,24 @@ func (r *Replica) noteResponse(id raft.ServerID) {
 	r.noteVoter(id, func(v *voterProgress, now time.Duration) { v.responded = now })
 }
 
-// ineligible returns why this node must not lead, or nil.
-func (r *Replica) ineligible() error {
-	if stall := r.ownStall(); stall != nil {
-		return stall
+// reportedSlowDisk returns whether a voter has reported a slow disk after a time.
+func (p *progress) reportedSlowDisk(id raft.ServerID, after time.Duration) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.voters[id].slowDisk > max(after, 0)
+}
+
+// disqualifyingStall returns the stall that keeps this node from leading, or nil. A stalled node never
+// campaigns, but a leader stays until it is dispensable.
+func (n *node) disqualifyingStall() error {
+	if running := n.link.loop.Raft(); running != nil && running.State() == raft.Leader {
+		return n.stalls.withdrawn()
 	}
+	return stallError(n.disk.fault())
+}
+
+// ineligible returns why this node must not lead although its disk works, or nil.
+func (r *Replica) ineligible() error {
 	if r.wall.outvoted.Load() {
 		return errors.New("a majority of the voters rejects this node's clock")
 	}
@@ -81,7 +97,7 @@ func (r *Replica) ineligible() error {
 
 // watchProgress must not wait for raft's main loop or the disk.
 func (r *Replica) watchProgress() {
-	r.watchDisk()
+	r.disk.look(r.config.DiskStall)
 	r.paceElections()
 	p := &r.progress
 	n := r.node

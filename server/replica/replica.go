@@ -31,7 +31,6 @@ type Replica struct {
 	applied     atomic.Uint64  // the last entry that is completely applied
 	admission   *admission
 	elections   elections
-	sharedStall sharedStall
 	headWaiters *headWaiters
 	origins     *origins
 	meters      *meters
@@ -187,6 +186,7 @@ func (r *Replica) open(ctx context.Context) error {
 	r.running.Go(r.runLeaderTasks)
 	r.running.Go(r.keepFresh)
 	r.running.Go(r.keepProbing)
+	r.running.Go(func() { r.node.stalls.run(r.ctx) })
 	r.running.Go(r.watchClock)
 	r.running.Go(r.keepClockSaved)
 	r.running.Go(r.runAutopilot)

@@ -96,9 +96,16 @@ func (s service) ReadIndex(ctx context.Context, req *peerv1.ReadIndexRequest) (*
 }
 
 // State implements peerv1.PeerServiceServer.
-func (s service) State(_ context.Context, req *peerv1.StateRequest) (*peerv1.StateResponse, error) {
+func (s service) State(ctx context.Context, req *peerv1.StateRequest) (*peerv1.StateResponse, error) {
 	s.r.noteBeat(req.GetBeat())
-	return s.r.self(), nil
+	if req.GetTestDisk() {
+		if err := s.r.node.diskTester.test(ctx); err != nil {
+			return nil, fmt.Errorf("testing the disk: %w", err)
+		}
+	}
+	state := s.r.self()
+	state.DiskTested = req.GetTestDisk()
+	return state, nil
 }
 
 // Pledge implements peerv1.PeerServiceServer.

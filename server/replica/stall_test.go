@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -43,14 +44,24 @@ func (b *brake) hang() (release func()) {
 }
 
 // braked opens three members, and returns their brakes by name.
-func braked(g *group) map[string]*brake {
+func braked(g *group) map[string]*brake { return brakedMembers(g, 3, 0) }
+
+// brakedMembers is braked for any number of voters and read replicas.
+func brakedMembers(g *group, voters, replicas int) map[string]*brake {
 	brakes := map[string]*brake{}
-	join := []string{"n1:1", "n2:1", "n3:1"}
-	for _, name := range []string{"n1", "n2", "n3"} {
+	var join []string
+	for i := range voters {
+		join = append(join, fmt.Sprintf("n%d:1", i+1))
+	}
+	for i := range voters + replicas {
+		c := g.config(fmt.Sprintf("n%d", i+1), voters, join...)
+		if i >= voters {
+			c.Expect = 0
+			c.NonVoter = true
+		}
 		b := &brake{}
-		c := g.config(name, 3, join...)
 		c.hold = b.hold
-		brakes[name] = b
+		brakes[c.Name] = b
 		g.open(c)
 	}
 	g.until("the cluster serves", func() bool {

@@ -66,7 +66,7 @@ func (f *clusterFlags) declare(flags *pflag.FlagSet) {
 	flags.Var((*durationOrOff)(&f.maxClockSkew), "max-clock-skew", "maximum clock skew from the majority, above which the node refuses requests that depend on time; off: trust the clock, also for deleting expired data")
 	flags.Var((*durationOrOff)(&f.maxStaleness), "max-staleness", "maximum staleness of reads that name no exact revision; a node that lags further waits briefly, then refuses them and is not ready; off: no limit")
 	flags.DurationVar(&f.diskStall, "disk-stall-timeout", replica.DefaultDiskStall, "transfer leadership and become not ready when a write to disk takes longer than this")
-	flags.Var((*durationOrOff)(&f.diskStallExit), "disk-stall-exit", "exit when a write to disk takes longer than this, unless the node is the only voter; off: never")
+	flags.Var((*durationOrOff)(&f.diskStallExit), "disk-stall-exit", "exit when a write to disk takes longer than this, if the cluster works without this node; off: never")
 	flags.DurationVar(&f.verifyEvery, "verify-every", 24*time.Hour, "interval of online data verification, at least 1m; 0: only on request (pemba node verify)")
 	flags.StringVar(&f.verifyRate, "verify-rate", "16MiB", "read rate limit of online verification, in bytes per second; it uses at most 25% of one CPU; 0: no limit")
 	flags.DurationVar(&f.drain, "drain", 0, "at shutdown, how long the node reports not ready before it transfers leadership and finishes in-flight requests")

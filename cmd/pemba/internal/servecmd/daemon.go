@@ -251,7 +251,7 @@ func (n *daemon) leave() error {
 // then what they use. When the disk hangs, all of that would wait for it.
 func (n *daemon) stop() error {
 	if n.replica != nil {
-		if err := n.replica.DiskHangs(); err != nil {
+		if err := n.replica.DiskStalled(); err != nil {
 			n.hangUp()
 			select {
 			case <-n.replica.Failed(): // for which run has the reason

@@ -295,8 +295,10 @@ func (x *ProbeResponse) GetSlowLeader() bool {
 }
 
 type StateRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Beat          *Beat                  `protobuf:"bytes,1,opt,name=beat,proto3" json:"beat,omitempty"` // position or epoch of the node that asks; may be missing
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Beat  *Beat                  `protobuf:"bytes,1,opt,name=beat,proto3" json:"beat,omitempty"` // position or epoch of the node that asks; may be missing
+	// Answer only after a durable test write. Releases up to 0.5.0 ignore this.
+	TestDisk      bool `protobuf:"varint,2,opt,name=test_disk,json=testDisk,proto3" json:"test_disk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -336,6 +338,13 @@ func (x *StateRequest) GetBeat() *Beat {
 		return x.Beat
 	}
 	return nil
+}
+
+func (x *StateRequest) GetTestDisk() bool {
+	if x != nil {
+		return x.TestDisk
+	}
+	return false
 }
 
 // Beat is the position of the leader when it asked. A member that has applied everything
@@ -484,6 +493,7 @@ type StateResponse struct {
 	Unready             string                 `protobuf:"bytes,91,opt,name=unready,proto3" json:"unready,omitempty"`                                                    // why it is stale or cannot use the leader
 	BackupWarning       string                 `protobuf:"bytes,92,opt,name=backup_warning,json=backupWarning,proto3" json:"backup_warning,omitempty"`                   // why its continuous backup is failing; empty if it is not
 	LowOnMemory         bool                   `protobuf:"varint,93,opt,name=low_on_memory,json=lowOnMemory,proto3" json:"low_on_memory,omitempty"`                      // it refuses some requests for lack of memory
+	DiskTested          bool                   `protobuf:"varint,94,opt,name=disk_tested,json=diskTested,proto3" json:"disk_tested,omitempty"`                           // it has completed the write that test_disk asked for
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -857,6 +867,13 @@ func (x *StateResponse) GetBackupWarning() string {
 func (x *StateResponse) GetLowOnMemory() bool {
 	if x != nil {
 		return x.LowOnMemory
+	}
+	return false
+}
+
+func (x *StateResponse) GetDiskTested() bool {
+	if x != nil {
+		return x.DiskTested
 	}
 	return false
 }
@@ -2286,9 +2303,10 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"has_leader\x18\x01 \x01(\bR\thasLeader\x12\x18\n" +
 	"\apadding\x18\x02 \x01(\fR\apadding\x12\x1f\n" +
 	"\vslow_leader\x18\x03 \x01(\bR\n" +
-	"slowLeader\"7\n" +
+	"slowLeader\"T\n" +
 	"\fStateRequest\x12'\n" +
-	"\x04beat\x18\x01 \x01(\v2\x13.pemba.peer.v1.BeatR\x04beat\"\xe1\x01\n" +
+	"\x04beat\x18\x01 \x01(\v2\x13.pemba.peer.v1.BeatR\x04beat\x12\x1b\n" +
+	"\ttest_disk\x18\x02 \x01(\bR\btestDisk\"\xe1\x01\n" +
 	"\x04Beat\x12\x16\n" +
 	"\x06leader\x18\x01 \x01(\tR\x06leader\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\x04R\acluster\x12\x14\n" +
@@ -2296,7 +2314,7 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x16\n" +
 	"\x06commit\x18\x05 \x01(\x04R\x06commit\x120\n" +
 	"\ahistory\x18< \x01(\v2\x16.pemba.peer.v1.HistoryR\ahistory\x123\n" +
-	"\bstanding\x18= \x01(\v2\x17.pemba.peer.v1.StandingR\bstanding\"\xc6\x0e\n" +
+	"\bstanding\x18= \x01(\v2\x17.pemba.peer.v1.StandingR\bstanding\"\xe7\x0e\n" +
 	"\rStateResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -2358,7 +2376,9 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\rgraph_warning\x18Z \x01(\tR\fgraphWarning\x12\x18\n" +
 	"\aunready\x18[ \x01(\tR\aunready\x12%\n" +
 	"\x0ebackup_warning\x18\\ \x01(\tR\rbackupWarning\x12\"\n" +
-	"\rlow_on_memory\x18] \x01(\bR\vlowOnMemory\x1a9\n" +
+	"\rlow_on_memory\x18] \x01(\bR\vlowOnMemory\x12\x1f\n" +
+	"\vdisk_tested\x18^ \x01(\bR\n" +
+	"diskTested\x1a9\n" +
 	"\vRosterEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aF\n" +

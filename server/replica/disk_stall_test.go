@@ -1,0 +1,186 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/pemba-authz/pemba/internal/testenv"
+	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
+	"github.com/pemba-authz/pemba/server/bubble"
+)
+
+// stallCase has a letter for each member: w if its disk works, s if it stalls, and d if the member
+// is dead. The first voter leads.
+type stallCase struct {
+	voters, replicas string
+	previous         bool // members ignore requests for a test write, as release 0.5.0 does
+}
+
+// stallSubsets returns every choice of stalled disks among n members.
+func stallSubsets(n int) []string {
+	if n == 0 {
+		return []string{""}
+	}
+	var all []string
+	for _, rest := range stallSubsets(n - 1) {
+		all = append(all, rest+"w", rest+"s")
+	}
+	return all
+}
+
+func allStallCases() []stallCase {
+	var all []stallCase
+	for _, n := range []int{3, 5} {
+		arrangements := stallSubsets(n)
+		for _, living := range stallSubsets(n - 1) {
+			arrangements = append(arrangements, living+"d")
+		}
+		for _, voters := range arrangements {
+			all = append(all, stallCase{voters: voters}, stallCase{voters: voters, replicas: "w"}, stallCase{voters: voters, replicas: "s"})
+			if n == 3 {
+				all = append(all, stallCase{voters: voters, previous: true})
+			}
+		}
+	}
+	return slices.DeleteFunc(all, func(c stallCase) bool { return !strings.Contains(c.voters+c.replicas, "s") })
+}
+
+// TestStalledSubsets requires that stalled members exit if the others are a majority, and that
+// every remaining member answers checks in either case.
+func TestStalledSubsets(t *testing.T) {
+	short := []stallCase{
+		{voters: "wss", replicas: "w"}, {voters: "swd"}, {voters: "wsw", replicas: "s"},
+		{voters: "sswww"}, {voters: "ssw", previous: true},
+	}
+	for _, c := range testenv.Size(short, allStallCases()) {
+		t.Run(fmt.Sprintf("%s_%s_previous=%t", c.voters, c.replicas, c.previous), func(t *testing.T) { grouped(t, c.run) })
+	}
+}
+
+// start returns the members in the order of their letters, and a function that ends the stalls.
+func (c stallCase) start(t *testing.T, g *group) (members []*Replica, release func()) {
+	g.pipes = &pipes{}
+	g.dropping(func(_, _ string, message any) bool {
+		if request, ok := message.(*peerv1.StateRequest); ok && c.previous {
+			request.TestDisk = false
+		}
+		return false
+	})
+	brakes := brakedMembers(g, len(c.voters), len(c.replicas))
+	members = []*Replica{g.leader()}
+	for _, name := range g.names() {
+		if g.nodes[name] != members[0] {
+			members = append(members, g.nodes[name])
+		}
+	}
+	propose(t, members[0], Proposal{Tx: schemaOf(testSchema)})
+	time.Sleep(time.Second) // a member that lacks an acknowledged write does become stale
+	var releases []func()
+	for i, state := range c.voters + c.replicas {
+		switch state {
+		case 'd':
+			g.kill(members[i])
+		case 's':
+			releases = append(releases, brakes[members[i].config.Name].hang())
+		}
+	}
+	members[0].node.raft.Barrier(0)
+	return members, func() {
+		for _, release := range releases {
+			release()
+			time.Sleep(3 * time.Second) // disks recover one after another
+		}
+		releases = nil
+	}
+}
+
+func (c stallCase) run(t *testing.T, g *group) {
+	members, release := c.start(t, g)
+	defer release()
+	states := c.voters + c.replicas
+	works := strings.Count(c.voters, "w") > len(c.voters)/2
+	// A member may first write, and so stall, only after a failover.
+	for second := range (DefaultDiskStallExit + 2*DefaultDiskStall) / time.Second {
+		time.Sleep(time.Second)
+		for i, r := range members {
+			if states[i] == 'd' || works && states[i] == 's' {
+				continue
+			}
+			if err := r.Lagging(DefaultMaxStaleness); err != nil {
+				t.Fatalf("member %d, in second %d: %v", i, second, err)
+			}
+		}
+	}
+	if !works {
+		if !members[0].Leading() {
+			t.Error("the leader has stepped down")
+		}
+		release()
+		time.Sleep(time.Second)
+	}
+	for i, r := range members {
+		exited := isClosed(r.Failed())
+		if exited != (works && states[i] == 's') {
+			t.Fatalf("member %d has exited: %t", i, exited)
+		}
+		if !exited && states[i] != 'd' {
+			propose(t, r, Proposal{Tx: touch(t, "document:a#viewer@user:anne")})
+		}
+	}
+}
+
+// TestStallGuard stalls voter a for good. The disks of b and c work, except during an interruption.
+func TestStallGuard(t *testing.T) {
+	type leaders = map[raft.ServerID]raft.ServerID
+	elected := leaders{"b": "b", "c": "b"}
+	for name, c := range map[string]struct {
+		leaders     leaders
+		exitOff     bool
+		interrupted bool // from second 20 to 40
+		exitsAt     int  // second; 0 for never
+	}{
+		"the others have a leader": {leaders: elected, exitsAt: 30},
+		"exiting is off":           {leaders: elected, exitOff: true},
+		"the others pause too":     {leaders: elected, interrupted: true, exitsAt: 62},
+		"the others elect nobody":  {},
+		"the stalled member leads": {leaders: leaders{"b": "a", "c": "a"}},
+		"the leader is a minority": {leaders: leaders{"b": "b"}},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			began := time.Now()
+			second := func() int { return int(time.Since(began).Seconds()) }
+			config := &Config{DiskStall: DefaultDiskStall, DiskStallExit: DefaultDiskStallExit, Logger: slog.New(slog.DiscardHandler)}
+			if c.exitOff {
+				config.DiskStallExit = -1
+			}
+			voters := stallVoters{
+				self:    "a",
+				servers: func() []raft.Server { return []raft.Server{{ID: "a"}, {ID: "b"}, {ID: "c"}} },
+				test: func(_ context.Context, s raft.Server) (raft.ServerID, bool) {
+					return c.leaders[s.ID], !c.interrupted || second() < 20 || second() >= 40
+				},
+			}
+			disk := newDiskWatch(func() time.Duration { return time.Since(began) }, nil)
+			disk.begin(logWrites)
+			time.Sleep(DefaultDiskStall + stampEvery)
+			disk.look(DefaultDiskStall)
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+			defer cancel()
+			exitedAt := 0
+			newStallGuard(config, disk, voters, func(error) {
+				exitedAt = second()
+				cancel()
+			}).run(ctx)
+			if exitedAt != c.exitsAt {
+				t.Errorf("%s: it exited in second %d, want %d", name, exitedAt, c.exitsAt)
+			}
+		})
+	}
+}
