@@ -29,6 +29,12 @@ func (s callers) Admit(ctx context.Context, c *core.Call, req any) error {
 	return nil
 }
 
+func (s callers) Settle(c *core.Call, err error) {
+	if k := keyOf(c); k != nil {
+		s.settle(c, k, err)
+	}
+}
+
 func (s callers) Count(c *core.Call, err error) {
 	if k := keyOf(c); k != nil {
 		s.countOutcome(k, err)

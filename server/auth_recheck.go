@@ -136,6 +136,8 @@ func (s *Server) renew(l *lease) {
 	defer cancel()
 	if err := s.recheck(ctx); err != nil {
 		l.end(err)
+	} else if k := keyOf(core.CallOf(ctx)); k != nil {
+		k.own.last.Store(time.Now().Unix()) // or the key would seem safe to remove
 	}
 	s.leases.mu.Lock()
 	defer s.leases.mu.Unlock()

@@ -12,11 +12,15 @@ import (
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc/codes"
 
+	"github.com/pemba-authz/pemba/internal/errtype"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/oversize"
 	"github.com/pemba-authz/pemba/server/internal/rpc"
 	"github.com/pemba-authz/pemba/server/internal/throttle"
 	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
 )
 
 // keyUsage carries the state of keys over reloads of the key file, which never overlap.
@@ -32,7 +36,7 @@ type nameUsage struct {
 }
 
 type lineUsage struct {
-	last atomic.Int64 // Unix time of the last request
+	last atomic.Int64 // Unix time of the last request, or recheck of an open stream
 	rate atomic.Int64 // in effect, also for open imports; 0: no limit
 }
 
@@ -69,9 +73,69 @@ func (s *Server) admitMessage(ctx context.Context, c *core.Call, k *Key, req any
 	if err := rpc.CheckScope(k.scope, c.Method, req); err != nil {
 		return err
 	}
+	if throttle.IsExempt(ctx) {
+		return nil
+	}
 	units := max(items(req), 1)
 	c.Prepaid.Add(int64(units))
-	return s.takeUnits(ctx, k, units, rpc.PolicyOf(c.Method).Has(rpc.Paced))
+	if !s.tooManyItems(req) {
+		return s.takeUnits(ctx, k, units, rpc.PolicyOf(c.Method).Has(rpc.Paced))
+	}
+	// Until a refund, the debt would refuse the key's other calls. The request is not refused
+	// here, because each API has its own error, and its handler may allow an exception.
+	if err := s.takeUnits(ctx, k, 0, false); err != nil {
+		return err
+	}
+	c.Deferred.Add(int64(units))
+	return nil
+}
+
+// settle ends the accounting of a call. It pays in full, unless it was refused for its size.
+func (s *Server) settle(c *core.Call, k *Key, err error) {
+	rate := int(k.own.rate.Load())
+	if rate == 0 {
+		return
+	}
+	owed := int(c.Deferred.Load())
+	if err != nil {
+		owed -= max(refundable(err, int(c.Prepaid.Load())), 0)
+	}
+	switch {
+	case owed > 0:
+		k.shared.bucket.Charge(s.config.Auth.now(), owed, rate)
+	case owed < 0:
+		k.shared.bucket.Refund(-owed)
+	}
+}
+
+// refundable returns how many of its unspent units a failed call gets back. Errors of the replica
+// and the store are named by type, because a mark would not survive forwarding from the leader.
+func refundable(err error, unspent int) int {
+	switch {
+	case oversize.Is(err), errtype.Is[*replica.TooLargeError](err), errtype.Is[*replica.ImportTooLargeError](err):
+		return unspent
+	case errtype.Is[*store.TransactionTooBigError](err), errtype.Is[*store.ContextTooLargeError](err), errtype.Is[*store.DocumentTooLargeError](err):
+		return unspent - 1 // it may have taken a log entry, and the rate must bound those
+	}
+	return 0
+}
+
+// tooManyItems reports whether a bulk check or a write exceeds the usual limit of its method.
+func (s *Server) tooManyItems(req any) bool {
+	limits := &s.backend.Limits
+	switch r := req.(type) {
+	case *v1.CheckBulkPermissionsRequest, *v1.BulkCheckPermissionRequest, *pembav1.ContextualCheckBulkRequest, *pembav1.EvaluateRequest:
+		return items(r) > limits.Checks
+	case *v1.WriteRelationshipsRequest:
+		return items(r) > limits.Updates
+	case *pembav1.WriteTransactionRequest:
+		return max(len(r.Updates), len(r.Deletes), len(r.DocumentUpdates)) > limits.Updates || len(r.Guards) > store.MaxGuards
+	case *fga.BatchCheckRequest:
+		return items(r) > s.config.OpenFGA.Limits.WithDefaults().ChecksPerBatch
+	case *fga.WriteRequest:
+		return items(r) > s.config.OpenFGA.Limits.WithDefaults().TuplesPerWrite
+	}
+	return false
 }
 
 // takeUnits fails if the key's bucket lacks the units, unless it may block.

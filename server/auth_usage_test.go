@@ -3,6 +3,7 @@ package server_test
 import (
 	"crypto/sha256"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -231,4 +232,91 @@ func TestKeyRatePacesParts(t *testing.T) {
 	if err := <-done; err != nil || left() > 0 {
 		t.Errorf("%d relationships are left: %v", left(), err)
 	}
+}
+
+func TestOversizedRequestCostsNoRate(t *testing.T) {
+	s := servertest.StartScopeServer(t, func(c *server.Config) {
+		c.Limits = server.Limits{Checks: 5, Updates: 5, Import: 5, Preconditions: 1, Contextual: 1}
+		c.OpenFGA.Limits.ChecksPerBatch = 5
+		c.OpenFGA.Limits.TuplesPerWrite = 5
+	}, "team rate=1")
+	id := s.AddTenant("marker", "marker_viewer")
+	in := "store_id: '" + id + "' "
+	six := func(text string) (all string) {
+		for i := range 6 {
+			all += strings.ReplaceAll(text, "$", fmt.Sprint(i)) + " "
+		}
+		return all
+	}
+	expectFullBucket := func(after string) {
+		t.Helper()
+		if _, err := s.Ask("team", "/CheckPermission", ownCheck); err != nil {
+			t.Errorf("after %s: %v", after, err)
+		}
+		if _, err := s.Ask("team", "/CheckPermission", ownCheck); err == nil {
+			t.Errorf("after %s, the key has more than its rate", after)
+		}
+		s.KeyTime.Move(time.Hour)
+	}
+	const tuple = "{ object: 'doc:$' relation: 'viewer' user: 'user:bo' }"
+	item := "items {" + ownCheck + "} "
+	large := "{ fields { key: 'num' value { string_value: '" + strings.Repeat("1", 100_000) + "' } } }"
+	for _, c := range [][2]string{
+		{"/CheckBulkPermissions", six(item)},
+		{"/BulkCheckPermission", six(item)},
+		{"ContextualService/CheckBulkPermissions", six(item)},
+		{"ContextualService/CheckBulkPermissions", item + six("contextual_relationships `one/doc:$#viewer@user:ana`")},
+		{"/CheckPermission", ownCheck + " context " + large},
+		{"/WriteRelationships", servertest.TouchMany("d", 6)},
+		{"/WriteRelationships", servertest.TouchMany("d", 5) + "optional_transaction_metadata " + large},
+		{"/WriteRelationships", servertest.TouchMany("d", 5) + six("optional_preconditions { operation: OPERATION_MUST_MATCH filter { resource_type: 'one/doc' } }")},
+		{"/WriteTransaction", servertest.TouchMany("d", 6)},
+		{"/WriteTransaction", six("deletes { resource_type: 'one/doc' }")},
+		{"/WriteTransaction", servertest.TouchMany("d", 1) + strings.Repeat("guards { requirement: REQUIREMENT_MUST_HOLD "+ownCheck+"} ", 1001)},
+		{"/ImportBulkRelationships", six("relationships `one/doc:$#viewer@user:bo`")},
+		{"/BatchCheck", in + six("checks { correlation_id: '$' tuple_key "+tuple+" }")},
+		{"/Write", in + "writes {" + six("tuple_keys "+tuple) + "}"},
+	} {
+		if _, err := s.Ask("team", c[0], c[1]); err == nil {
+			t.Errorf("%s accepted %.100s", c[0], c[1])
+		} else {
+			expectFullBucket(fmt.Sprint(c[0], " ", err))
+		}
+	}
+	for prefix, resource := range map[string]string{"": "one/doc", "/stores/" + id: "doc"} {
+		body := `{"subject": {"type": "user", "id": "ana"}, "action": {"name": "viewer"}, "resource": {"type": "` + resource + `", "id": "1"}, "evaluations": [{}, {}, {}, {}, {}, {}]}`
+		_, text := s.Do(t, http.MethodPost, prefix+"/access/v1/evaluations", body, http.Header{"Authorization": {"Bearer team"}, "Content-Type": {"application/json"}})
+		if !strings.Contains(text, "at most 5") {
+			t.Errorf("AuthZEN at %q: %s", prefix, text)
+		}
+		expectFullBucket(text)
+	}
+
+	// The store's refusal costs one unit, which empties the bucket.
+	caveated := servertest.TouchText(`marker/doc:a#marker_viewer@user:ana[marker/above:{"num":"` + strings.Repeat("0", 100_000) + `"}]`)
+	_, refusal := s.Ask("team", "/WriteRelationships", servertest.TouchMany("d", 4)+caveated)
+	if _, err := s.Ask("team", "/CheckPermission", ownCheck); servertest.RetryDelay(err).Round(time.Second) != time.Second {
+		t.Errorf("after %.300v: %v, want a delay of 1 s", refusal, err)
+	}
+	// Too many items need no units, not even until a refund.
+	if _, err := s.Ask("team", "/CheckBulkPermissions", six(item)); status.Code(err) != codes.InvalidArgument {
+		t.Errorf("with an empty bucket: %v", err)
+	}
+	s.KeyTime.Move(time.Hour)
+
+	// Any other refusal is charged, also if the request has too many items.
+	_, refusal = s.Ask("team", "/Write", in+"writes {"+strings.Repeat("tuple_keys "+tuple, 6)+"}")
+	if _, err := s.Ask("team", "/CheckPermission", ownCheck); servertest.RetryDelay(err).Round(time.Second) != 6*time.Second {
+		t.Errorf("after %v: %v, want a debt of 6 s", refusal, err)
+	}
+}
+
+func TestOpenStreamCountsAsUseOfItsKey(t *testing.T) {
+	s := servertest.StartScopeServer(t, nil, "app")
+	watch := openStream(s, s.Conn, "app", "/Watch", "")
+	if md, _ := watch.Header(); md == nil {
+		t.Fatal(endOfStream(watch))
+	}
+	opened := firstKey(s).LastUsed.AsTime()
+	testenv.Eventually(t, "the last use advances", func() bool { return firstKey(s).LastUsed.AsTime().After(opened) })
 }

@@ -6,6 +6,7 @@ import (
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/pemba-authz/pemba/server/internal/oversize"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -27,7 +28,7 @@ func (s *Service) WriteAssertions(ctx context.Context, r *fga.WriteAssertionsReq
 		size += proto.Size(a)
 	}
 	if size > maxAssertionBytes {
-		return nil, refuse(fga.ErrorCode_exceeded_entity_limit, "the assertions have %d bytes; at most %d are allowed", size, maxAssertionBytes)
+		return nil, oversize.Mark(refuse(fga.ErrorCode_exceeded_entity_limit, "the assertions have %d bytes; at most %d are allowed", size, maxAssertionBytes))
 	}
 	for i, a := range r.GetAssertions() {
 		if _, err := v.checkQuestion(a.GetTupleKey(), a.GetContextualTuples(), nil); err != nil {

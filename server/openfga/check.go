@@ -9,6 +9,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/server/decisions"
+	"github.com/pemba-authz/pemba/server/internal/oversize"
 	"github.com/pemba-authz/pemba/server/openfga/model"
 )
 
@@ -114,7 +115,7 @@ func (s *Service) BatchCheck(ctx context.Context, r *fga.BatchCheckRequest) (*fg
 	}
 	defer v.close(ctx)
 	if n := len(r.GetChecks()); n > s.limits.ChecksPerBatch {
-		return nil, invalid("the batch has %d checks; at most %d are allowed (--openfga-max-checks-per-batch-check)", n, s.limits.ChecksPerBatch)
+		return nil, oversize.Mark(invalid("the batch has %d checks; at most %d are allowed (--openfga-max-checks-per-batch-check)", n, s.limits.ChecksPerBatch))
 	}
 	results := make([]fga.BatchCheckSingleResult, len(r.GetChecks()))
 	resp := &fga.BatchCheckResponse{Result: make(map[string]*fga.BatchCheckSingleResult, len(results))}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/oversize"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -98,10 +99,10 @@ func (v *view) hasModel(ctx context.Context, m *fga.AuthorizationModel) (bool, e
 // ImportChanges applies changes and notes the progress of the import, in one transaction.
 func (s *Service) ImportChanges(ctx context.Context, r *pembav1.ImportChangesRequest) (*pembav1.ImportChangesResponse, error) {
 	if n := len(r.GetChanges()); n > maxImportedChanges {
-		return nil, invalid("the request has %d changes; at most %d are allowed", n, maxImportedChanges)
+		return nil, oversize.Mark(invalid("the request has %d changes; at most %d are allowed", n, maxImportedChanges))
 	}
 	if n := len(r.GetProgress()); n > maxProgress {
-		return nil, invalid("progress has %d bytes; at most %d are allowed", n, maxProgress)
+		return nil, oversize.Mark(invalid("progress has %d bytes; at most %d are allowed", n, maxProgress))
 	}
 	return &pembav1.ImportChangesResponse{}, s.update(ctx, r.GetStoreId(), func(v *view) error {
 		var progress string

@@ -10,13 +10,14 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/errtype"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/oversize"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
 // inspect reports how the store and one of its models would treat some tuples.
 func (v *view) inspect(ctx context.Context, modelID string, r *pembav1.DescribeStoreRequest) ([]*pembav1.TupleReport, error) {
 	if n := len(r.GetInspect()); n > maxImportedChanges {
-		return nil, invalid("inspect has %d tuples; at most %d are allowed", n, maxImportedChanges)
+		return nil, oversize.Mark(invalid("inspect has %d tuples; at most %d are allowed", n, maxImportedChanges))
 	}
 	m, err := v.findModel(ctx, modelID)
 	if err != nil && (r.GetModelId() != "" || !errtype.Is[*refusal](err)) { // a store may have no valid model yet

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/pemba-authz/pemba/server/internal/oversize"
 	"github.com/pemba-authz/pemba/server/openfga/model"
 )
 
@@ -56,10 +57,10 @@ func (s *Service) parseModel(text, id string, prefix model.Prefix) (*fga.Authori
 
 func (s *Service) checkModelSize(m *fga.AuthorizationModel) error {
 	if n := len(m.TypeDefinitions); n > s.limits.TypesPerModel {
-		return refuse(fga.ErrorCode_exceeded_entity_limit, "the model has %d types; at most %d are allowed (--openfga-max-types-per-model)", n, s.limits.TypesPerModel)
+		return oversize.Mark(refuse(fga.ErrorCode_exceeded_entity_limit, "the model has %d types; at most %d are allowed (--openfga-max-types-per-model)", n, s.limits.TypesPerModel))
 	}
 	if n := proto.Size(m); n > s.limits.ModelBytes {
-		return refuse(fga.ErrorCode_exceeded_entity_limit, "the model has %d bytes; at most %d are allowed (--openfga-max-model-bytes)", n, s.limits.ModelBytes)
+		return oversize.Mark(refuse(fga.ErrorCode_exceeded_entity_limit, "the model has %d bytes; at most %d are allowed (--openfga-max-model-bytes)", n, s.limits.ModelBytes))
 	}
 	return nil
 }

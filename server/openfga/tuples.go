@@ -11,6 +11,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/errtype"
+	"github.com/pemba-authz/pemba/server/internal/oversize"
 	"github.com/pemba-authz/pemba/server/openfga/model"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -44,7 +45,7 @@ func (s *Service) Write(ctx context.Context, r *fga.WriteRequest) (*fga.WriteRes
 	case n == 0:
 		return nil, refuse(fga.ErrorCode_invalid_write_input, "Invalid input. Make sure you provide at least one write, or at least one delete")
 	case n > s.limits.TuplesPerWrite:
-		return nil, refuse(fga.ErrorCode_exceeded_entity_limit, "The number of write operations exceeds the allowed limit of %d: the request has %d tuples (--openfga-max-tuples-per-write)", s.limits.TuplesPerWrite, n)
+		return nil, oversize.Mark(refuse(fga.ErrorCode_exceeded_entity_limit, "The number of write operations exceeds the allowed limit of %d: the request has %d tuples (--openfga-max-tuples-per-write)", s.limits.TuplesPerWrite, n))
 	}
 	if err := v.checkLenientDeletes(ctx, deletes); err != nil {
 		return nil, err
@@ -72,7 +73,7 @@ func (v *view) writes(w *fga.WriteRequestWrites) (updates []store.TupleUpdate, e
 			return nil, invalid("%v", err)
 		}
 		if n := proto.Size(key.GetCondition().GetContext()); n > maxContext {
-			return nil, invalid("Invalid tuple '%s'. Reason: its context has %d bytes; at most %d are allowed", model.KeyText(key), n, maxContext)
+			return nil, oversize.Mark(invalid("Invalid tuple '%s'. Reason: its context has %d bytes; at most %d are allowed", model.KeyText(key), n, maxContext))
 		}
 		updates = append(updates, store.TupleUpdate{Op: store.Create, Relationship: r, Lenient: lenient})
 	}

@@ -6,6 +6,8 @@ import (
 
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc/codes"
+
+	"github.com/pemba-authz/pemba/server/internal/oversize"
 )
 
 // Validate checks the rules in the definition of a request. Their regular expressions cost
@@ -72,7 +74,7 @@ func contextualLists(request any) (lists []*[]*fga.TupleKey) {
 
 func (s *Service) checkContextualCount(tuples []*fga.TupleKey) error {
 	if limit := s.config.MaxContextualTuples; len(tuples) > limit {
-		return refuse(codes.InvalidArgument, "the query has %d contextual tuples; at most %d are allowed (--max-contextual-relationships)", len(tuples), limit)
+		return oversize.Mark(refuse(codes.InvalidArgument, "the query has %d contextual tuples; at most %d are allowed (--max-contextual-relationships)", len(tuples), limit))
 	}
 	return nil
 }

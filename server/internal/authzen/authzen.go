@@ -23,6 +23,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/namecode"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/throttle"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 )
 
@@ -137,7 +138,7 @@ func (z *API) handle(answer func(*API, context.Context, *authZENRequest) (any, e
 			resp, err = answer(z, ctx, request)
 		}
 		if status.Code(err) == codes.InvalidArgument {
-			err = z.refuse(ctx, err)
+			err = z.refuse(throttle.Exempt(ctx), err)
 		}
 		if err != nil {
 			st := status.Convert(err)

@@ -58,9 +58,9 @@ func (s *API) toSet(set *consolev1.AssertionSet) ([]byte, error) {
 	}
 	switch {
 	case len(set.Description) > maxSetDescription:
-		return nil, wire.Invalid("the description has %d bytes; at most %d are allowed", len(set.Description), maxSetDescription)
+		return nil, wire.Oversized("the description has %d bytes; at most %d are allowed", len(set.Description), maxSetDescription)
 	case len(set.Assertions) > maxAssertions:
-		return nil, wire.Invalid("the set has %d assertions; at most %d are allowed: split the set", len(set.Assertions), maxAssertions)
+		return nil, wire.Oversized("the set has %d assertions; at most %d are allowed: split the set", len(set.Assertions), maxAssertions)
 	}
 	stored := storedSet{Description: set.Description, Assertions: make([]storedAssertion, len(set.Assertions))}
 	for i, one := range set.Assertions {
@@ -75,7 +75,7 @@ func (s *API) toSet(set *consolev1.AssertionSet) ([]byte, error) {
 		return nil, wire.Invalid("the set: %w", err)
 	}
 	if len(value) > store.MaxDocument {
-		return nil, wire.Invalid("the set has %d bytes as JSON; at most %d are allowed: split the set", len(value), store.MaxDocument)
+		return nil, wire.Oversized("the set has %d bytes as JSON; at most %d are allowed: split the set", len(value), store.MaxDocument)
 	}
 	return value, nil
 }
@@ -91,7 +91,7 @@ func (s *API) toAssertion(one *consolev1.Assertion) (storedAssertion, error) {
 		return storedAssertion{}, wire.Invalid("expected: %d is not one of ANSWER_NO, ANSWER_CONDITIONAL, ANSWER_YES", one.Expected)
 	}
 	if len(one.Note) > maxNote {
-		return storedAssertion{}, wire.Invalid("the note has %d bytes; at most %d are allowed", len(one.Note), maxNote)
+		return storedAssertion{}, wire.Oversized("the note has %d bytes; at most %d are allowed", len(one.Note), maxNote)
 	}
 	values, err := wire.ToContext(one.Context, s.Limits.Context)
 	if err != nil {
@@ -129,7 +129,7 @@ func toAnswer(a consolev1.Answer) engine.State {
 // parseAssertion parses a text such as "document:readme#view@user:anne".
 func parseAssertion(text string) (wire.CheckQuestion, error) {
 	if len(text) > maxAssertionText {
-		return wire.CheckQuestion{}, wire.Invalid("the text has %d bytes; at most %d are allowed", len(text), maxAssertionText)
+		return wire.CheckQuestion{}, wire.Oversized("the text has %d bytes; at most %d are allowed", len(text), maxAssertionText)
 	}
 	r, err := engine.ParseRelationship(strings.TrimSpace(text))
 	switch {

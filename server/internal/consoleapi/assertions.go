@@ -92,7 +92,7 @@ func (s *assertionService) DeleteAssertions(ctx context.Context, r *consolev1.De
 // RunAssertions runs all assertions of some sets at one revision.
 func (s *assertionService) RunAssertions(ctx context.Context, r *consolev1.RunAssertionsRequest) (*consolev1.RunAssertionsResponse, error) {
 	if len(r.Names) > s.Limits.Checks {
-		return nil, wire.Invalid("the request has %d names; at most %d are allowed", len(r.Names), s.Limits.Checks)
+		return nil, wire.Oversized("the request has %d names; at most %d are allowed", len(r.Names), s.Limits.Checks)
 	}
 	seen := map[string]bool{}
 	for i, name := range r.Names {

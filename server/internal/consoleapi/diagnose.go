@@ -35,7 +35,7 @@ const (
 func (t *schemaTools) DiagnoseSchema(_ context.Context, r *consolev1.DiagnoseSchemaRequest) (*consolev1.DiagnoseSchemaResponse, error) {
 	resp := &consolev1.DiagnoseSchemaResponse{}
 	if len(r.SchemaText) > syntax.MaxText {
-		return nil, wire.Invalid("the schema text has %d bytes; at most %d are allowed", len(r.SchemaText), syntax.MaxText)
+		return nil, wire.Oversized("the schema text has %d bytes; at most %d are allowed", len(r.SchemaText), syntax.MaxText)
 	}
 	r.SchemaText = unmarked(r.SchemaText)
 	in := newRanges(r.SchemaText)

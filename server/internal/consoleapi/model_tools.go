@@ -33,7 +33,7 @@ const (
 // DiagnoseModel returns the declarations of a model, and its first error or its JSON.
 func (t *modelTools) DiagnoseModel(ctx context.Context, r *consolev1.DiagnoseModelRequest) (*consolev1.DiagnoseModelResponse, error) {
 	if len(r.ModelText) > maxModelText {
-		return nil, wire.Invalid("the model text has %d bytes; at most %d are allowed", len(r.ModelText), maxModelText)
+		return nil, wire.Oversized("the model text has %d bytes; at most %d are allowed", len(r.ModelText), maxModelText)
 	}
 	done, err := t.Work(ctx, true)
 	if err != nil {
@@ -135,7 +135,7 @@ func (t *modelTools) ParseStoreFile(ctx context.Context, r *consolev1.ParseStore
 		return nil, wire.Invalid("name must have 1 to %d bytes, such as store.fga.yaml", maxFileName)
 	}
 	if len(r.Content) > maxStoreFile {
-		return nil, wire.Invalid("the file has %d bytes; at most %d are allowed: use pemba import openfga", len(r.Content), maxStoreFile)
+		return nil, wire.Oversized("the file has %d bytes; at most %d are allowed: use pemba import openfga", len(r.Content), maxStoreFile)
 	}
 	done, err := t.Work(ctx, true)
 	if err != nil {

@@ -49,6 +49,7 @@ type Call struct {
 	Committed atomic.Pointer[Written] // what an import has written so far
 	Deletions atomic.Pointer[Deletions]
 	Prepaid   atomic.Int64 // units of rate that its messages cost, less the relationships that it changed
+	Deferred  atomic.Int64 // units of that cost that are only due when the call ends
 
 	reads, recalls atomic.Int64 // see AddCost
 }

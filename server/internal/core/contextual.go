@@ -25,7 +25,7 @@ func (s *Backend) ToContextual(messages []*v1.Relationship) (*Contextual, error)
 		return nil, nil
 	}
 	if len(messages) > s.Limits.Contextual {
-		return nil, wire.Invalid("the request has %d contextual relationships; at most %d are allowed (--max-contextual-relationships)", len(messages), s.Limits.Contextual)
+		return nil, wire.Oversized("the request has %d contextual relationships; at most %d are allowed (--max-contextual-relationships)", len(messages), s.Limits.Contextual)
 	}
 	c := &Contextual{Relationships: make([]engine.Relationship, len(messages))}
 	for i, m := range messages {

@@ -194,7 +194,7 @@ func (s *Backend) ProposeOnce(ctx context.Context, tx store.Transaction, key str
 		return replica.Result{}, wire.Invalid("the request has the idempotency key %.80q in a field and %.80q in its header; specify one of them", key, named)
 	}
 	if len(key) > wire.MaxIdempotencyKey {
-		return replica.Result{}, wire.Invalid("the idempotency key has %d bytes; at most %d are allowed", len(key), wire.MaxIdempotencyKey)
+		return replica.Result{}, wire.Oversized("the idempotency key has %d bytes; at most %d are allowed", len(key), wire.MaxIdempotencyKey)
 	}
 	return s.ProposeKeyed(ctx, tx, key)
 }

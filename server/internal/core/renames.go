@@ -27,7 +27,7 @@ const (
 // toRenames parses the renames of a request.
 func toRenames(texts []string) ([]store.Move, error) {
 	if len(texts) > maxRenames {
-		return nil, wire.Invalid("the request has %d renames; at most %d are allowed", len(texts), maxRenames)
+		return nil, wire.Oversized("the request has %d renames; at most %d are allowed", len(texts), maxRenames)
 	}
 	var renames []store.Move
 	for i, text := range texts {

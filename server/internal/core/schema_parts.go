@@ -37,7 +37,7 @@ const maxParts = 100
 // patterns, if any, select.
 func joinPart(sc *scope.Scope, stored *schema.Schema, text string, parts scope.Patterns, renames []store.Move) (string, error) {
 	if len(parts) > maxParts {
-		return "", wire.Invalid("the request has %d parts; at most %d are allowed", len(parts), maxParts)
+		return "", wire.Oversized("the request has %d parts; at most %d are allowed", len(parts), maxParts)
 	}
 	selected := func(name string) bool { return len(parts) == 0 || parts.Match(name, "") }
 	owns := func(name string) bool { return selected(name) && sc.Writes(name, "") }

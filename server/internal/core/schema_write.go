@@ -86,7 +86,7 @@ func (w *SchemaWrite) IsPart(ctx context.Context) bool {
 // PlanSchema returns the transaction that WriteSchema would propose if snap were the newest state.
 func (s *Backend) PlanSchema(ctx context.Context, snap *replica.Snapshot, w SchemaWrite) (p SchemaPlan, err error) {
 	if len(w.Reason) > MaxReason {
-		return p, wire.Invalid("reason has %d bytes; at most %d are allowed", len(w.Reason), MaxReason)
+		return p, wire.Oversized("reason has %d bytes; at most %d are allowed", len(w.Reason), MaxReason)
 	}
 	if p.Tx.Moves, err = toRenames(w.Renames); err != nil {
 		return p, err

@@ -51,7 +51,7 @@ func (s *accessService) previewWrite(ctx context.Context, v *core.ReadView, w *p
 
 func toDeletes(ctx context.Context, in *openfga.State, w *pembav1.ProposedWrite) (deletes []store.FilterDelete, err error) {
 	if n := len(w.GetDeletes()); n > maxProposed {
-		return nil, wire.Invalid("the request has %d filters; at most %d are allowed", n, maxProposed)
+		return nil, wire.Oversized("the request has %d filters; at most %d are allowed", n, maxProposed)
 	}
 	for i, d := range w.GetDeletes() {
 		f, err := wire.ToFilter(d)
@@ -74,7 +74,7 @@ func toDeletes(ctx context.Context, in *openfga.State, w *pembav1.ProposedWrite)
 
 func checkMoveCount(moves []*pembav1.ProposedMove) error {
 	if len(moves) > maxProposed {
-		return wire.Invalid("the request has %d moves or renames; at most %d are allowed", len(moves), maxProposed)
+		return wire.Oversized("the request has %d moves or renames; at most %d are allowed", len(moves), maxProposed)
 	}
 	return nil
 }

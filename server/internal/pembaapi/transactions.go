@@ -13,6 +13,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/sourcestate"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/oversize"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -89,7 +90,7 @@ func (t *transactionService) guarded(ctx context.Context, r *pembav1.WriteTransa
 // toFilterDeletes converts filters whose matches are all deleted, or else the transaction fails.
 func toFilterDeletes(ctx context.Context, filters []*v1.RelationshipFilter, most int) (out []store.FilterDelete, _ error) {
 	if len(filters) > most {
-		return nil, wire.Invalid("the request has %d deletes; at most %d are allowed", len(filters), most)
+		return nil, wire.Oversized("the request has %d deletes; at most %d are allowed", len(filters), most)
 	}
 	for i, f := range filters {
 		filter, err := wire.ToFilter(f)
@@ -112,6 +113,9 @@ func toFilterDeletes(ctx context.Context, filters []*v1.RelationshipFilter, most
 
 // toGuards converts permissions that must or must not hold.
 func (t *transactionService) toGuards(guards []*pembav1.PermissionGuard) ([]store.Guard, error) {
+	if len(guards) > store.MaxGuards { // the store would refuse them only after replication
+		return nil, oversize.Mark(&store.TooManyGuardsError{Count: len(guards), Limit: store.MaxGuards})
+	}
 	out := make([]store.Guard, len(guards))
 	for i, g := range guards {
 		var err error

@@ -11,6 +11,7 @@ import (
 
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/oversize"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -34,7 +35,7 @@ func (t *transactionService) ImportTransaction(ctx context.Context, r *pembav1.I
 	result, err := t.ProposeOnce(core.WithWriter(ctx, core.ByImport), tx, r.IdempotencyKey)
 	_, forLog := errors.AsType[*replica.TooLargeError](err)
 	if _, forStore := errors.AsType[*store.TransactionTooBigError](err); forLog || forStore {
-		return nil, status.Error(codes.OutOfRange, err.Error())
+		return nil, oversize.Mark(status.Error(codes.OutOfRange, err.Error()))
 	} else if err != nil {
 		return nil, err
 	}

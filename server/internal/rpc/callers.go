@@ -17,6 +17,8 @@ type Callers interface {
 	Received(ctx context.Context, method string, req proto.Message) (context.Context, error)
 	// Admit applies the key's scope and rate to a valid message.
 	Admit(ctx context.Context, c *core.Call, req any) error
+	// Settle corrects what Admit has charged, once the result of the call is known.
+	Settle(c *core.Call, err error)
 	// Count records the outcome of a call for its key.
 	Count(c *core.Call, err error)
 	// Throttled reports whether err refuses a caller who sent too many requests.

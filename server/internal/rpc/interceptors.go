@@ -182,6 +182,7 @@ func (s *Server) takeMessage(ctx context.Context, req any, info *grpc.UnaryServe
 	if err == nil {
 		resp, err = next(ctx, req)
 	}
+	s.callers.Settle(c, err)
 	s.callers.Count(c, err)
 	return resp, err
 }
@@ -219,6 +220,7 @@ func (s *Server) refuseStaleCopy(ctx context.Context, c *core.Call, req any) err
 func (s *Server) validateStream(srv any, ss grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) error {
 	stream := &validatingStream{ServerStream: ss, server: s}
 	err := next(srv, stream)
+	s.callers.Settle(core.CallOf(ss.Context()), err)
 	if stream.admitted && OutOfScope(err) {
 		s.callers.Count(core.CallOf(ss.Context()), err)
 	}

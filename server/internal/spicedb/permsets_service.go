@@ -139,7 +139,7 @@ func (s *permissionSetsService) WriteFollowed(ctx context.Context, r *pembav1.Wr
 // toFollowed converts permissions of a request; nil for none.
 func toFollowed(all []*pembav1.FollowedPermission) (permsets.List, error) {
 	if len(all) > maxFollowed {
-		return nil, wire.Invalid("the request names %d permissions; at most %d are allowed", len(all), maxFollowed)
+		return nil, wire.Oversized("the request names %d permissions; at most %d are allowed", len(all), maxFollowed)
 	}
 	var list permsets.List
 	for i, f := range all {

@@ -34,6 +34,13 @@ func (b *Bucket) Charge(now time.Time, units, perSecond int) {
 	b.used += float64(units)
 }
 
+// Refund returns units that were taken for work that was not done, until the bucket is full.
+func (b *Bucket) Refund(units int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.used = max(b.used-float64(units), 0)
+}
+
 func (b *Bucket) refill(now time.Time, rate float64) {
 	if now.After(b.at) {
 		b.used, b.at = max(b.used-now.Sub(b.at).Seconds()*rate, 0), now

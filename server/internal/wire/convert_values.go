@@ -17,7 +17,7 @@ func ToContext(s *structpb.Struct, limit int) (map[string]any, error) {
 		return nil, nil
 	}
 	if size := proto.Size(s); size > limit {
-		return nil, Invalid("the request's caveat context has %d bytes; at most %d are allowed (--max-caveat-context-size of the server)", size, limit)
+		return nil, Oversized("the request's caveat context has %d bytes; at most %d are allowed (--max-caveat-context-size of the server)", size, limit)
 	}
 	m, err := ToMap(s)
 	if err != nil {
