@@ -1,10 +1,10 @@
 // Package client is the Go client of Pemba. The same Client serves a cluster, package embedded
 // and package pembatest. `pemba schema generate` prints typed constructors for its arguments.
 //
-// Reads are fully consistent unless AtLeast is used. Calls take turns among the members. While
-// one is unavailable, a call is retried on another, with pauses of up to 20 s in total. A write
-// carries an idempotency key, so it is applied at most once. Errors carry a gRPC status, which
-// status.Code returns.
+// Reads are fully consistent unless AtLeast is used. Calls take turns among the members. If one
+// is unavailable, overloaded or hung, the call moves to the next. When all have failed, it is
+// retried with pauses of up to 20 s in total. A write carries an idempotency key, so it is applied
+// at most once. Errors carry a gRPC status, which status.Code returns.
 package client
 
 import (
@@ -175,19 +175,32 @@ func (t Token) revision(ctx context.Context, conn grpc.ClientConnInterface) (Tok
 func call[T any](ctx context.Context, c *Client, attempt func(grpc.ClientConnInterface) (T, error)) (result T, _ error) {
 	var last error
 	began := time.Now()
-	loop := retry.Loop{MaxWait: maxRetryWait, Retryable: func(err error) bool {
+	mayRepeat := func(err error) bool {
 		// A later retry could be applied a second time.
 		keyMayExpire := time.Since(began) > retry.AutomaticKeyWindow && strings.HasPrefix(idempotencyKey(ctx), retry.AutomaticKeyPrefix)
 		return retryable(err) && !keyMayExpire
-	}}
+	}
+	var f failover
+	loop := retry.Loop{MaxWait: maxRetryWait, Retryable: func(error) bool { return mayRepeat(last) }}
 	err := loop.Run(ctx, func() error {
-		m := c.affinity.choose(ctx, c.members)
-		result, last = attempt(m.conn)
-		if m.observe(last) {
-			c.affinity.release()
+		for {
+			m := c.affinity.choose(ctx, c.members, &f)
+			if m == nil {
+				return f.endRound(c.members.all, last)
+			}
+			result, last = attempt(c.members.supervised(m, &f))
+			if m.observe(last) {
+				c.affinity.release()
+			}
+			if last == nil || !mayRepeat(last) || ctx.Err() != nil {
+				return last
+			}
+			f.failed(m, last)
 		}
-		return last
 	})
+	if _, ok := errors.AsType[roundError](err); ok {
+		err = last
+	}
 	if err != last {
 		err = fmt.Errorf("%w while retrying: %w", err, last)
 	} else if code := status.Code(err); ctx.Err() != nil && (code == codes.Canceled || code == codes.DeadlineExceeded) {

@@ -2,35 +2,50 @@ package client
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/internal/retry"
 )
 
 // members spreads calls over a cluster.
 //
-// A member that fails gets no calls until it has answered a probe, or all others have failed too.
-// The probe runs in the background, so that no call has to wait for a member that still hangs.
+// A member that fails gets no calls until the delay that it requested has passed and it has
+// answered a probe, or all others have failed too. The probe runs in the background, so that no
+// call has to wait for a member that still hangs.
 type members struct {
 	all  []*member
 	turn atomic.Uint64
 }
 
 type member struct {
-	conn      grpc.ClientConnInterface
-	failed    atomic.Bool
-	nextProbe atomic.Int64 // Unix nanoseconds
+	conn grpc.ClientConnInterface
+
+	mu        sync.Mutex
+	state     condition // never delayed, which follows from retryAt
+	retryAt   time.Time // the end of the last delay that it requested
+	nextProbe time.Time // the earliest time for one after a failure
+	lastProbe *probe
 }
 
-// probeInterval is the time between the probes of a failed member, and their timeout.
-const probeInterval = time.Second
+// condition orders members by preference.
+type condition int
+
+const (
+	healthy condition = iota
+	failed
+	delayed // has requested a delay that has not passed
+	silent  // has not answered, so that asking it may take the whole deadline
+)
 
 func newMembers(conns ...grpc.ClientConnInterface) *members {
 	ms := &members{}
@@ -41,56 +56,70 @@ func newMembers(conns ...grpc.ClientConnInterface) *members {
 	return ms
 }
 
-// choose returns the next member that has not failed, if there is one.
-func (ms *members) choose(ctx context.Context) *member {
-	if len(ms.all) == 1 {
-		return ms.all[0]
-	}
-	healthy := make([]*member, 0, 8)
+// choose returns the next of the members in the best condition that f allows, or nil.
+func (ms *members) choose(ctx context.Context, f *failover) *member {
+	best := silent
+	candidates := make([]*member, 0, 8)
 	for _, m := range ms.all {
-		if m.failed.Load() {
+		c := m.condition()
+		if len(ms.all) > 1 && (c == failed || c == silent) {
 			m.probeIfDue(ctx)
-		} else {
-			healthy = append(healthy, m)
 		}
+		if c > best || !f.allows(m) {
+			continue
+		}
+		if c < best {
+			best = c
+			candidates = candidates[:0]
+		}
+		candidates = append(candidates, m)
 	}
-	if len(healthy) == 0 {
-		healthy = ms.all
+	if len(candidates) == 0 {
+		return nil
 	}
-	return healthy[ms.turn.Add(1)%uint64(len(healthy))]
+	return candidates[ms.turn.Add(1)%uint64(len(candidates))]
+}
+
+func (m *member) condition() condition {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if time.Now().Before(m.retryAt) {
+		return max(m.state, delayed)
+	}
+	return m.state
 }
 
 // observe records the result of a call, and reports whether the member has failed.
-func (m *member) observe(err error) (failed bool) {
-	// A deadline can be shorter than the keepalive, so it may be the only sign of a hung member.
-	failed = err != nil && (retryable(err) || status.Code(err) == codes.DeadlineExceeded)
-	if failed && !m.failed.Swap(true) {
-		m.nextProbe.Store(time.Now().Add(probeInterval).UnixNano())
-	} else if err == nil && m.failed.Load() {
-		m.failed.Store(false)
+func (m *member) observe(err error) bool {
+	var state condition
+	switch {
+	case err == nil:
+		state = healthy
+	case errors.Is(err, errHung), status.Code(err) == codes.DeadlineExceeded:
+		state = silent
+	case retryable(err):
+		state = failed
+	default:
+		return false
 	}
-	return failed
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if state == failed {
+		m.retryAt = time.Now().Add(retry.RequestedPause(err))
+	}
+	if state != healthy && m.state == healthy {
+		m.nextProbe = time.Now().Add(probeInterval)
+	}
+	m.state = state
+	return state != healthy
 }
 
-// probeIfDue asks for a fully consistent read, which a member that is cut off from the leader
-// cannot serve although it is still ready.
-func (m *member) probeIfDue(ctx context.Context) {
-	now := time.Now()
-	due := m.nextProbe.Load()
-	if now.UnixNano() < due || !m.nextProbe.CompareAndSwap(due, now.Add(probeInterval).UnixNano()) {
-		return
-	}
-	// The caller's context may hold its credentials, but its other headers are for its own call.
-	headers, _ := metadata.FromOutgoingContext(ctx)
-	ctx = metadata.NewOutgoingContext(context.WithoutCancel(ctx), metadata.MD{"authorization": headers["authorization"]})
-	go func() {
-		ctx, cancel := context.WithTimeout(ctx, probeInterval)
-		defer cancel()
-		_, err := Token("").revision(ctx, m.conn)
-		if code := status.Code(err); code != codes.Unavailable && code != codes.DeadlineExceeded {
-			m.failed.Store(false)
-		}
-	}()
+// suspect records that a caller gave up before any response. That may be the only sign of a hung
+// member, but is usually harmless, so the probe is not postponed.
+func (m *member) suspect() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.state = silent
 }
 
 // Invoke implements grpc.ClientConnInterface.
@@ -98,8 +127,10 @@ func (ms *members) Invoke(ctx context.Context, method string, request, reply any
 	if len(ms.all) == 1 {
 		return ms.all[0].conn.Invoke(ctx, method, request, reply, options...)
 	}
+	var f failover
 	for range ms.all {
-		m := ms.choose(ctx)
+		m := ms.choose(ctx, &f)
+		f.asked = append(f.asked, m)
 		var reached peer.Peer
 		err = m.conn.Invoke(ctx, method, request, reply, append(slices.Clip(options), grpc.Peer(&reached))...)
 		m.observe(err)
@@ -112,8 +143,10 @@ func (ms *members) Invoke(ctx context.Context, method string, request, reply any
 
 // NewStream implements grpc.ClientConnInterface. A stream that was not opened has sent no request.
 func (ms *members) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, options ...grpc.CallOption) (_ grpc.ClientStream, err error) {
+	var f failover
 	for range ms.all {
-		m := ms.choose(ctx)
+		m := ms.choose(ctx, &f)
+		f.asked = append(f.asked, m)
 		var stream grpc.ClientStream
 		stream, err = m.conn.NewStream(ctx, desc, method, options...)
 		if err == nil {
@@ -152,12 +185,12 @@ func (c *Client) pinned() *Client {
 	return derived
 }
 
-func (a *affinity) choose(ctx context.Context, from *members) *member {
+func (a *affinity) choose(ctx context.Context, from *members, f *failover) *member {
 	if a == nil {
-		return from.choose(ctx)
+		return from.choose(ctx, f)
 	}
 	if a.member == nil {
-		a.member = from.choose(ctx)
+		a.member = from.choose(ctx, f)
 	}
 	return a.member
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -15,6 +16,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/pemba-authz/pemba/internal/retry"
 )
 
 // fakeConn answers every call with the result of a function.
@@ -38,8 +41,8 @@ func TestRetryAndFailover(t *testing.T) {
 		returned codes.Code // by the first call
 		attempts []string   // the member, and the time of the fake clock
 	}{
-		"unavailable": {status.Error(codes.Unavailable, "no leader"), codes.OK, []string{"a at 0s", "b at 100ms", "b at 100ms", "b at 100ms"}},
-		"rate limit":  {limited.Err(), codes.OK, []string{"a at 0s", "b at 3s", "b at 3s", "b at 3s"}},
+		"unavailable": {status.Error(codes.Unavailable, "no leader"), codes.OK, []string{"a at 0s", "b at 0s", "b at 0s", "b at 0s"}},
+		"rate limit":  {limited.Err(), codes.OK, []string{"a at 0s", "b at 0s", "b at 0s", "b at 0s"}},
 		"size limit":  {status.Error(codes.ResourceExhausted, "too large"), codes.ResourceExhausted, []string{"a at 0s", "b at 0s", "a at 0s"}},
 		"deadline":    {status.Error(codes.DeadlineExceeded, "too late"), codes.DeadlineExceeded, []string{"a at 0s", "b at 0s", "b at 0s"}},
 		"refusal":     {status.Error(codes.PermissionDenied, "no"), codes.PermissionDenied, []string{"a at 0s", "b at 0s", "a at 0s"}},
@@ -115,6 +118,96 @@ func TestCallsSpreadAndAvoidAFailedMember(t *testing.T) {
 		down.Store(false)
 		if got := send(); got[0] < 9 {
 			t.Errorf("after its recovery, they got %v calls", got)
+		}
+	})
+}
+
+// scriptedMember answers after a latency. It refuses its first request if it has a delay.
+type scriptedMember struct {
+	grpc.ClientConnInterface
+	latency, probeLatency, delay time.Duration
+	blocking                     bool // a probe waits for the request
+	state                        condition
+
+	busy  atomic.Bool
+	calls int
+	asked func()
+}
+
+func (m *scriptedMember) Invoke(ctx context.Context, method string, _, _ any, _ ...grpc.CallOption) error {
+	sleep := func(d time.Duration) error { return status.FromContextError(retry.Sleep(ctx, d)).Err() }
+	if isProbe(method) {
+		if m.blocking && m.busy.Load() {
+			return sleep(m.latency)
+		}
+		return sleep(m.probeLatency)
+	}
+	m.asked()
+	m.calls++
+	if m.delay > 0 && m.calls == 1 {
+		limited, err := status.New(codes.ResourceExhausted, "slow down").WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(m.delay)})
+		return cmp.Or(err, limited.Err())
+	}
+	m.busy.Store(true)
+	defer m.busy.Store(false)
+	return sleep(m.latency)
+}
+
+func TestDelayAndSilence(t *testing.T) {
+	const slow = 5 * time.Second
+	const never = time.Hour
+	for name, c := range map[string]struct {
+		members  []*scriptedMember
+		deadline time.Duration
+		want     string
+	}{
+		"shortest delay first":  {[]*scriptedMember{{delay: 2 * time.Second}, {delay: never}}, never, "a 0s, b 0s, a 2s"},
+		"shortest delay last":   {[]*scriptedMember{{delay: never}, {delay: 2 * time.Second}}, never, "a 0s, b 0s, b 2s"},
+		"short delay or silent": {[]*scriptedMember{{delay: time.Second / 2}, {state: silent, probeLatency: never}}, never, "a 0s, a 500ms"},
+		"long delay or silent":  {[]*scriptedMember{{delay: never}, {state: silent, probeLatency: never}}, never, "a 0s, b 0s"},
+		"hung":                  {[]*scriptedMember{{latency: never, probeLatency: never}, {}}, never, "a 0s, b 2s"},
+		"hung, short deadline":  {[]*scriptedMember{{latency: never, probeLatency: never}, {}}, 800 * time.Millisecond, "a 0s, b 400ms"},
+		"slow request":          {[]*scriptedMember{{latency: slow}, {}}, never, "a 0s"},
+		"slow cluster":          {[]*scriptedMember{{latency: slow, probeLatency: slow}, {probeLatency: slow}}, never, "a 0s"},
+		"request blocks probes": {[]*scriptedMember{{latency: slow, blocking: true}, {latency: slow, blocking: true}}, never, "a 0s, b 2s"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				began := time.Now()
+				var attempts []string
+				ms := &members{}
+				ms.turn.Store(1) // a is next
+				for i, m := range c.members {
+					m.asked = func() { attempts = append(attempts, fmt.Sprintf("%c %v", 'a'+i, time.Since(began))) }
+					ms.all = append(ms.all, &member{conn: m, state: m.state})
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), c.deadline)
+				defer cancel()
+				_, err := (&Client{members: ms}).WriteSchema(ctx, "definition user {}")
+				if got := strings.Join(attempts, ", "); err != nil || got != c.want {
+					t.Errorf("attempts %q, error %v; want %q", got, err, c.want)
+				}
+				time.Sleep(slow) // for the last probes
+			})
+		})
+	}
+}
+
+func TestCancellationMarksAHungMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hung := &scriptedMember{latency: time.Hour, probeLatency: time.Hour, asked: func() {}}
+		c := &Client{members: newMembers(hung, &scriptedMember{asked: func() {}})}
+		failures := 0
+		for range 10 {
+			ctx, cancel := context.WithCancel(t.Context())
+			time.AfterFunc(time.Second/2, cancel)
+			if _, err := c.WriteSchema(ctx, "definition user {}"); err != nil {
+				failures++
+			}
+			time.Sleep(2 * time.Second)
+		}
+		if failures != 1 {
+			t.Errorf("%d calls failed, want 1", failures)
 		}
 	})
 }

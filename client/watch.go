@@ -12,6 +12,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/internal/retry"
 )
 
 // Change is what one transaction changed. Expirations are not changes.
@@ -32,24 +34,49 @@ const maxUnreported = time.Minute
 //
 // While other relationships change, Watch yields a Change with only a Token every minute, or four
 // times per retention if that is shorter. The caller's last token therefore stays valid.
+//
+// If the credential of an established watch is refused, it reconnects once, with the current result
+// of Config.KeyFunc. If no member answers and the caller has no token yet, a Change with only a
+// Token precedes the error.
 func (c *Client) Watch(ctx context.Context, after Token, filters ...Filter) iter.Seq2[Change, error] {
+	return c.watch(ctx, after, filters, false)
+}
+
+// WatchWithStart is Watch, but first yields a Change with only the Token after which it starts.
+// A caller that has no token can thus resume even if it stops before anything has changed.
+func (c *Client) WatchWithStart(ctx context.Context, after Token, filters ...Filter) iter.Seq2[Change, error] {
+	return c.watch(ctx, after, filters, true)
+}
+
+func (c *Client) watch(ctx context.Context, after Token, filters []Filter, reportStart bool) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		c := c.pinned()
-		w := watcher{position: after, reported: after}
-		for _, f := range filters {
-			filter, err := f.message()
-			if err != nil {
-				yield(Change{}, err)
+		w, err := newWatcher(ctx, c, after, filters)
+		if err != nil {
+			yield(Change{}, err)
+			return
+		}
+		if reportStart {
+			w.reported = w.position
+			if !yield(Change{Token: w.position}, nil) {
 				return
 			}
-			w.filters = append(w.filters, filter)
 		}
 		for {
 			change, err := call(ctx, c, func(conn grpc.ClientConnInterface) (Change, error) { return w.next(ctx, conn) })
+			if retry.RefusedKey(err) && w.established && !w.refused {
+				w.refused = true
+				continue
+			}
 			if errors.Is(err, errStalled) || err == nil && !w.report(change) {
 				continue
+			}
+			// Without a token, the caller's next watch would skip the changes during the outage.
+			needsToken := w.reported == "" && retryable(err) && ctx.Err() == nil
+			if needsToken && !yield(Change{Token: w.position}, nil) {
+				return
 			}
 			if !yield(change, err) || err != nil {
 				return
@@ -68,9 +95,27 @@ type watcher struct {
 	stream   grpc.ServerStreamingClient[v1.WatchResponse] // nil after a failure
 	advanced bool                                         // the stream has delivered a checkpoint
 
+	established bool // a server has accepted the watch
+	refused     bool // its credential was refused since the last checkpoint
+
 	reported        Token         // the last that the caller has
 	unreportedSince time.Time     // when the position moved on from it; zero if it has not
 	interval        time.Duration // after which the caller gets the position
+}
+
+func newWatcher(ctx context.Context, c *Client, after Token, filters []Filter) (w *watcher, err error) {
+	w = &watcher{position: after, reported: after}
+	for _, f := range filters {
+		filter, err := f.message()
+		if err != nil {
+			return nil, err
+		}
+		w.filters = append(w.filters, filter)
+	}
+	if after == "" { // a failure before the first checkpoint would otherwise skip changes
+		w.position, err = call(ctx, c, func(conn grpc.ClientConnInterface) (Token, error) { return after.revision(ctx, conn) })
+	}
+	return w, err
 }
 
 // report decides whether the caller gets a change.
@@ -122,6 +167,8 @@ func (w *watcher) next(ctx context.Context, conn grpc.ClientConnInterface) (Chan
 		if r.IsCheckpoint {
 			w.position = Token(r.ChangesThrough.GetToken())
 			w.advanced = true
+			w.established = true
+			w.refused = false
 			change.Token = w.position
 			return change, nil
 		}
@@ -129,12 +176,6 @@ func (w *watcher) next(ctx context.Context, conn grpc.ClientConnInterface) (Chan
 }
 
 func (w *watcher) open(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
-	if w.position == "" { // a failure before the first checkpoint would otherwise skip changes
-		w.position, err = Token("").revision(ctx, conn)
-		if err != nil {
-			return err
-		}
-	}
 	w.advanced = false
 	w.stream, err = v1.NewWatchServiceClient(conn).Watch(ctx, &v1.WatchRequest{
 		OptionalStartCursor: &v1.ZedToken{Token: string(w.position)}, OptionalRelationshipFilters: w.filters,
@@ -147,6 +188,7 @@ func (w *watcher) open(ctx context.Context, conn grpc.ClientConnInterface) (err 
 	}
 	w.interval = maxUnreported
 	header, _ := w.stream.Header() // Recv reports the error
+	w.established = w.established || len(header) > 0
 	for _, text := range header.Get("pemba-retention") {
 		if seconds, err := strconv.ParseFloat(text, 64); err == nil && seconds/4 < maxUnreported.Seconds() {
 			w.interval = time.Duration(seconds / 4 * float64(time.Second))

@@ -135,8 +135,13 @@ export interface Client<S extends Shape<S> = Untyped> {
    * It resumes after a failure or a long pause of the caller, and rejects if it cannot reconnect
    * within the timeout. While other relationships change, it yields a change with only a token every
    * minute, or four times per retention if that is shorter, so that the last token stays valid.
+   * If the credential of an established watch is refused, it reconnects once, with the current key.
+   *
+   * With `withStart`, it first yields a change with only the token after which it starts, so that it
+   * can be resumed before anything has changed. A caller that has no token yet also gets such a change
+   * before the watch rejects because no member answers.
    */
-  watch(options?: { after?: string; filters?: readonly Filter<S>[] }): AsyncGenerator<Change<S>, void>;
+  watch(options?: { after?: string; filters?: readonly Filter<S>[]; withStart?: boolean }): AsyncGenerator<Change<S>, void>;
 }
 
 /**

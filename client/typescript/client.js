@@ -4,7 +4,7 @@
 import { decodeBytes } from "./ids.js";
 import { filter, fromRelationship, granted, object, only, query, required, subject, subjectType, toRelationship, updates } from "./messages.js";
 import { collect, first, invalid, PembaError, statusError, transport } from "./transport.js";
-import { follow } from "./watch.js";
+import { follow, position } from "./watch.js";
 
 export { decodeId, encodeId } from "./ids.js";
 export { PembaError };
@@ -219,11 +219,12 @@ function client(settings) {
     },
 
     async *watch(options = {}) {
-      only(options, "after", "filters");
+      only(options, "after", "filters", "withStart");
       const filters = options.filters?.map(filter);
       // Fix the start first, or a reconnection before the first checkpoint would skip changes.
       const token = options.after ?? (await revision(fullyConsistent));
-      yield* follow(send, { token, reported: options.after, filters, signal });
+      if (options.withStart) yield position(required("token", token));
+      yield* follow(send, { token, reported: options.withStart ? token : options.after, filters, signal });
     },
   };
 }

@@ -131,11 +131,10 @@ export function transport(urls, key, { timeout, fetch }) {
 
   /**
    * Yields the JSON lines of one response. For a watch, the deadline applies to the first.
-   * @param {Call} call @param {number} deadline @returns {AsyncGenerator<any, void>}
+   * @param {Call} call @param {Member} member @param {number} deadline @returns {AsyncGenerator<any, void>}
    */
-  async function* attempt({ path, body, headers, signal, affinity = {}, watching }, deadline) {
+  async function* attempt({ path, body, headers, signal, watching }, member, deadline) {
     signal?.throwIfAborted();
-    const member = (affinity.member ??= members.choose());
     const url = member.url + path;
     const limits = { deadline, silence: patience, signal };
     if (watching) {
@@ -151,10 +150,11 @@ export function transport(urls, key, { timeout, fetch }) {
     const controller = new AbortController();
     const abort = () => controller.abort();
     signal?.addEventListener("abort", abort); // also while the caller does not read
+    let answered = false;
     try {
       const response = await supervise(fetch(url, { ...request, redirect: "manual", signal: controller.signal }), member, limits);
       if (!response.ok || !response.body) throw await supervise(responseError(response), member, limits);
-      member.failed = false;
+      members.succeed(member);
       watching?.(response.headers);
       const reader = response.body.getReader();
       const decoder = new TextDecoder();
@@ -165,6 +165,7 @@ export function transport(urls, key, { timeout, fetch }) {
         for (const line of lines.filter(Boolean)) {
           const message = JSON.parse(line);
           if (message.error) throw statusError(message.error); // a stream can fail after status 200
+          answered = true;
           yield message.result ?? message;
           signal?.throwIfAborted();
         }
@@ -172,12 +173,11 @@ export function transport(urls, key, { timeout, fetch }) {
         if (watching) limits.deadline = performance.now() + Math.max(timeout, minWatchSilence);
       }
     } catch (cause) {
+      if (signal?.aborted && !answered) members.suspect(member);
       signal?.throwIfAborted();
-      if (cause instanceof PembaError && !transient(cause)) throw cause;
-      members.fail(member);
-      delete affinity.member;
-      if (cause instanceof PembaError) throw cause;
-      throw new PembaError("UNAVAILABLE", `${url} failed: ${Object(cause).cause ?? cause}`, { cause });
+      const error = cause instanceof PembaError ? cause : new PembaError("UNAVAILABLE", `${url} failed: ${Object(cause).cause ?? cause}`, { cause });
+      if (transient(error)) members.fail(member, error);
+      throw error;
     } finally {
       signal?.removeEventListener("abort", abort);
       abort();
@@ -187,15 +187,28 @@ export function transport(urls, key, { timeout, fetch }) {
   /** Repeats a call, which must be idempotent, within one deadline. @type {<T>(call: Call, read: (lines: AsyncGenerator<any, void>) => Promise<T>) => Promise<T>} */
   return async function send(call, read) {
     const deadline = performance.now() + timeout;
-    for (let tries = 1; ; tries++) {
-      try {
-        return await read(attempt(call, deadline));
-      } catch (error) {
-        if (!transient(error)) throw error;
-        const backoff = tries % members.size ? 0 : Math.min(25 * 2 ** tries, 1000) * (0.5 + Math.random() / 2);
-        const pause = Math.max(backoff, error.retryAfter ?? 0);
-        if (performance.now() + pause + minAttempt >= deadline) throw error;
-        await sleep(pause, call.signal);
+    const { affinity = {} } = call;
+    const failover = members.failover();
+    let last;
+    for (let round = 1; ; round++) {
+      for (let member = affinity.member ?? failover.next(); member; member = failover.next()) {
+        try {
+          const result = await read(attempt(call, member, deadline));
+          affinity.member = member;
+          return result;
+        } catch (error) {
+          delete affinity.member;
+          if (!transient(error) || performance.now() + minAttempt >= deadline) throw error;
+          failover.failed(member, error.retryAfter);
+          last = error;
+        }
+      }
+      const backoff = Math.min(25 * 2 ** round, 1000) * (0.5 + Math.random() / 2);
+      const resumeAt = performance.now() + Math.max(backoff, failover.endRound());
+      if (resumeAt + minAttempt >= deadline) throw last;
+      while (performance.now() < resumeAt) { // a timer may fire early
+        call.signal?.throwIfAborted();
+        await sleep(resumeAt - performance.now(), call.signal);
       }
     }
   };

@@ -8,6 +8,9 @@ import { first, PembaError, sleep, transient } from "./transport.js";
 // which acts on every change rarely acts in vain.
 const maxUnreported = 60_000;
 
+/** A change that only has a token. @param {string} token @returns {Change} */
+export const position = (token) => ({ touched: [], deleted: [], schemaChanged: false, token });
+
 /** A revision can span several messages. @param {any} message @param {AsyncGenerator<any, void>} lines */
 async function untilCheckpoint(message, lines) {
   /** @type {Omit<Change, "token">} */
@@ -31,9 +34,12 @@ export async function* follow(send, { token, reported, filters, signal }) {
   let interval = maxUnreported;
   /** @type {number | undefined} */
   let unreportedSince;
+  let established = false; // a server has accepted the watch
+  let refused = false; // its credential was refused since the last checkpoint
 
   /** @type {Call["watching"]} */
   const watching = (headers) => {
+    established = true;
     const retention = Number(headers.get("pemba-retention")) * 1000;
     interval = Math.min(maxUnreported, retention / 4 || Infinity);
   };
@@ -52,21 +58,33 @@ export async function* follow(send, { token, reported, filters, signal }) {
 
   for (; ; await sleep(100, signal)) {
     const call = { path: "/v1/watch", body: { ...body, optionalStartCursor: { token: required("token", token) } }, signal, watching };
-    const { lines, head } = await send(call, async (lines) => ({ lines, head: await first(lines) }));
+    /** @type {{ lines: AsyncGenerator<any, void>, head: any } | undefined} */
+    let stream;
     let advanced = false;
     try {
+      stream = await send(call, async (lines) => ({ lines, head: await first(lines) }));
+      const { lines, head } = stream;
       for (let message = head; ; message = await first(lines)) {
         const change = await untilCheckpoint(message, lines);
         token = change.token;
         advanced = true;
+        refused = false;
         if (report(change)) yield change;
       }
     } catch (error) {
+      const code = error instanceof PembaError ? error.code : "";
+      if (["UNAUTHENTICATED", "PERMISSION_DENIED"].includes(code) && established && !refused) {
+        refused = true; // the key function may have a newer credential
+        continue;
+      }
       // The server ends a stream that the caller did not read for too long. On a new stream, the same error is a limit.
-      const stalled = advanced && error instanceof PembaError && error.code === "RESOURCE_EXHAUSTED";
-      if (!stalled && !transient(error)) throw error;
+      const stalled = advanced && code === "RESOURCE_EXHAUSTED";
+      if (stalled || (stream && transient(error))) continue;
+      // Without a token, the caller's next watch would skip the changes during the outage.
+      if (!reported && transient(error)) yield position(token);
+      throw error;
     } finally {
-      await lines.return();
+      await stream?.lines.return();
     }
   }
 }

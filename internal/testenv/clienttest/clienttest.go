@@ -1,4 +1,5 @@
 // Package clienttest is the test suite that package client passes on every kind of deployment.
+// Its drivers run one scenario with both the Go and the TypeScript client.
 package clienttest
 
 import (
