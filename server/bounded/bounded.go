@@ -6,6 +6,7 @@ package bounded
 
 import (
 	"context"
+	"iter"
 
 	"github.com/maypok86/otter/v2"
 )
@@ -18,6 +19,8 @@ type untyped interface {
 	GetIfPresent(key any) (any, bool)
 	Set(key, value any) (any, bool)
 	SetIfAbsent(key, value any) (any, bool)
+	Invalidate(key any) (any, bool)
+	All() iter.Seq2[any, any]
 	load(ctx context.Context, key any, find func() (any, error)) (any, error)
 }
 
@@ -40,6 +43,16 @@ func (c Cache[K, V]) Get(key K) (V, bool) {
 
 // Set keeps a value.
 func (c Cache[K, V]) Set(key K, value V) { c.held.Set(key, value) }
+
+// DeleteFunc removes the entries for which del returns true. It may also remove a value that has
+// replaced one of them meanwhile.
+func (c Cache[K, V]) DeleteFunc(del func(K, V) bool) {
+	for key, value := range c.held.All() {
+		if del(key.(K), value.(V)) {
+			c.held.Invalidate(key)
+		}
+	}
+}
 
 // Load returns the value of a key, and calls find if the cache does not have it. Callers that
 // miss together share one call. An error is not kept.

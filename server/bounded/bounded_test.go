@@ -47,3 +47,16 @@ func TestErrorsAreNotKept(t *testing.T) {
 		t.Errorf("the second call: %d, %v", got, err)
 	}
 }
+
+func TestDeleteFunc(t *testing.T) {
+	c := New[int, bool](100)
+	for i := range 10 {
+		c.Set(i, i%2 == 0)
+	}
+	c.DeleteFunc(func(_ int, even bool) bool { return even })
+	for i := range 10 {
+		if _, kept := c.Get(i); kept != (i%2 == 1) {
+			t.Errorf("%d is kept: %t", i, kept)
+		}
+	}
+}

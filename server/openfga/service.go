@@ -22,7 +22,6 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
-	"github.com/pemba-authz/pemba/server/bounded"
 	"github.com/pemba-authz/pemba/server/decisions"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -66,7 +65,8 @@ func (l Limits) WithDefaults() Limits {
 	}
 }
 
-// Config configures a Service. Only Limits, Decisions, LocalReads and MaxContextualTuples may be zero.
+// Config configures a Service. Only Limits, Decisions, LocalReads, MaxContextualTuples and
+// MemoryLimit may be zero.
 type Config struct {
 	Host      Host
 	Replica   *replica.Replica // for work that no caller waits for
@@ -79,6 +79,8 @@ type Config struct {
 	LocalReads bool // the default consistency is MINIMIZE_LATENCY
 
 	MaxContextualTuples int // of one query; 0 means OpenFGA's 100
+
+	MemoryLimit int64 // of the process, in bytes, which bounds the caches; 0 means none
 }
 
 // Service is openfga.v1.OpenFGAService. Its methods expect requests that have passed
@@ -90,23 +92,13 @@ type Service struct {
 	limits     Limits
 	conditions caveat.Compiler
 
-	stores bounded.Cache[string, *knownStore]
-	models bounded.Cache[modelKey, compiledModel]
-	quiet  bounded.Cache[changesQuery, position] // how far the changes after a position are all of other types
-
+	caches
 	suspended suspendedStores
 
 	deleted chan struct{} // wakes the purge
 	stop    context.CancelFunc
 	stopped chan struct{}
 }
-
-// The sizes of the caches.
-const (
-	cachedStores     = 100_000
-	cachedModelBytes = 256 << 20
-	cachedPolls      = 10_000
-)
 
 // New returns a service, which the caller must Close.
 func New(c Config) *Service {
@@ -115,9 +107,7 @@ func New(c Config) *Service {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Service{
 		config: c, host: c.Host, limits: limits, conditions: caveat.NewOpenFGA(uint64(limits.ConditionCost)),
-		stores:  bounded.New[string, *knownStore](cachedStores),
-		models:  bounded.Weighted[modelKey](cachedModelBytes, func(m compiledModel) uint32 { return m.bytes }),
-		quiet:   bounded.New[changesQuery, position](cachedPolls),
+		caches:  newCaches(c.MemoryLimit),
 		deleted: make(chan struct{}, 1), stop: stop, stopped: make(chan struct{}),
 	}
 	go s.keepPurging(ctx)

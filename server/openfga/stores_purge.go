@@ -10,7 +10,8 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// purgeEvery is how often the leader looks for a purge that a restart or a failure interrupted.
+// purgeEvery is how often the leader looks for a purge that a restart or a failure interrupted,
+// and every node for deleted stores in its caches.
 const purgeEvery = time.Minute
 
 // keepPurging removes the data of deleted stores. Nodes that do so at the same time only
@@ -19,12 +20,14 @@ func (s *Service) keepPurging(ctx context.Context) {
 	defer close(s.stopped)
 	tick := time.NewTicker(purgeEvery)
 	defer tick.Stop()
+	var evicted store.Revision
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.deleted:
 		case <-tick.C:
+			evicted = s.evictSince(evicted)
 			if !s.config.Replica.Status().Leader {
 				continue
 			}
@@ -33,6 +36,22 @@ func (s *Service) keepPurging(ctx context.Context) {
 			s.config.Logger.Warn("the data of a deleted store could not be removed; retrying in a minute", "error", err)
 		}
 	}
+}
+
+// evictSince evicts deleted stores from the caches, unless nothing was written since the revision
+// that the last call returned.
+func (s *Service) evictSince(last store.Revision) store.Revision {
+	head := s.config.Replica.Head()
+	if head == last {
+		return last
+	}
+	snap, err := s.config.Replica.AnyClock().SnapshotAt(head)
+	if err != nil {
+		return last // the node has no state to read, which its health reports
+	}
+	defer snap.Close()
+	s.evictDeleted(snap.Snapshot)
+	return head
 }
 
 func (s *Service) purgeAll(ctx context.Context) error {
