@@ -160,7 +160,7 @@ func (n *notes) take() []pendingNote {
 	now := n.portal.now()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if now.Sub(n.minute) >= time.Minute {
+	if now.Sub(n.minute).Abs() >= time.Minute { // a clock that is set back must not prolong the minute
 		n.closeMinute()
 		n.minute = now
 	}

@@ -71,6 +71,21 @@ func TestNotes_TenAMinuteAreRecorded(t *testing.T) {
 	}
 }
 
+func TestNotes_ContinueAfterTheClockIsSetBack(t *testing.T) {
+	f, c := noted(t)
+	c.move(24 * time.Hour)
+	f.notes.flush(t.Context())
+	c.move(-24 * time.Hour)
+	for range 2 * notesMinute {
+		c.move(time.Minute)
+		f.notes.refused(as(t, "acme", f.ada), &action{name: "user.edit", on: company("acme")}, ruleViolation("5", "no"))
+		f.notes.flush(t.Context())
+	}
+	if got := f.log("user.edit"); len(got) != 2*notesMinute {
+		t.Errorf("%d refusals are recorded, want %d", len(got), 2*notesMinute)
+	}
+}
+
 // TestNotes_NamesMakeNoDifference refuses by one rule with other names each time.
 func TestNotes_NamesMakeNoDifference(t *testing.T) {
 	f, c := noted(t)
