@@ -36,7 +36,7 @@ const movePlanAge = 30 * time.Second
 // Mover writes moves, one batch per call.
 type Mover struct {
 	*Backend
-	plans sync.Map // by store.Move
+	plans sync.Map // of movePlan, by store.Move
 }
 
 func moveOperation(m store.Move) Operation {
@@ -83,16 +83,28 @@ func (s *Mover) Move(ctx context.Context, m store.Move, limit int, seen *store.R
 	if err != nil {
 		return replica.Result{}, err
 	}
-	if tx.SchemaSeen = &p.seen; !p.atomic {
+	tx.SchemaSeen = &p.seen
+	if !p.atomic {
 		tx.MoveLimit = limit
 	}
 	result, err := s.Propose(ctx, tx)
-	if p.used = s.Now(); err == nil && result.More {
-		s.plans.Store(m, p)
+	p.used = s.Now()
+	if err == nil && result.More {
+		s.keepPlan(m, *p)
 	} else if err == nil && !result.Repeated {
 		err = s.EndSuspension(ctx, moveOperation(m))
 	}
 	return result, err
+}
+
+// keepPlan keeps a plan for the next batch, and frees those of abandoned moves.
+func (s *Mover) keepPlan(m store.Move, p movePlan) {
+	for move, other := range s.plans.Range {
+		if p.used.Sub(other.(movePlan).used) >= movePlanAge {
+			s.plans.Delete(move)
+		}
+	}
+	s.plans.Store(m, p)
 }
 
 func (s *Mover) plan(ctx context.Context, tx store.Transaction, seen *store.Revision) (*movePlan, error) {
@@ -112,8 +124,8 @@ func (s *Mover) plan(ctx context.Context, tx store.Transaction, seen *store.Revi
 		return nil, &store.SchemaVersionError{Have: written, Seen: *seen}
 	}
 	kept, _ := s.plans.LoadAndDelete(tx.Moves[0])
-	if p, ok := kept.(*movePlan); ok && p.unordered == unordered(ctx) && written <= p.seen && s.Now().Sub(p.used) < movePlanAge {
-		return p, nil
+	if p, ok := kept.(movePlan); ok && p.unordered == unordered(ctx) && written <= p.seen && s.Now().Sub(p.used) < movePlanAge {
+		return &p, nil
 	}
 	return s.planMove(ctx, snap, tx)
 }
