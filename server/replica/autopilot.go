@@ -35,6 +35,7 @@ func (r *Replica) runAutopilot() {
 		case <-r.stop:
 			return
 		}
+		r.forgetFormerMembers()
 		if r.Damaged() != nil { // a damaged node may have been elected
 			r.yield()
 			clear(seen)

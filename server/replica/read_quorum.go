@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -37,6 +38,7 @@ var errUnconfirmed = errors.New("no majority of the voters has confirmed the lea
 // confirmTerm returns nil if this node was the only leader at some time during the call.
 func (n *node) confirmTerm(ctx context.Context, term uint64) error {
 	servers := n.servers()
+	n.termCheck.keepSenders(servers)
 	answers := make(chan bool, len(servers))
 	voters := 0
 	for _, s := range servers {
@@ -90,6 +92,16 @@ func (n *node) senderTo(s raft.Server, term uint64) chan chan<- bool {
 		c.running.Go(func() { n.sendHeartbeats(s, term, rounds) })
 	}
 	return c.senders[s]
+}
+
+// keepSenders ends the senders to members that were removed, or have another address or role.
+func (c *termCheck) keepSenders(to []raft.Server) {
+	for s, rounds := range c.senders {
+		if !slices.Contains(to, s) {
+			close(rounds)
+			delete(c.senders, s)
+		}
+	}
 }
 
 func (c *termCheck) reset(term uint64) {

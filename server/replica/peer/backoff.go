@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"maps"
 	"sync"
 	"time"
 )
@@ -50,7 +51,20 @@ func (b *linkBackoff) raise(insufficient int) {
 // backoffFor returns the backoff that all connections to an address share. The caller holds mu.
 func (n *Network) backoffFor(address string) *linkBackoff {
 	if n.backoffs[address] == nil {
+		n.forgetBackoffs()
 		n.backoffs[address] = &linkBackoff{}
 	}
 	return n.backoffs[address]
+}
+
+// forgetBackoffs frees those that have no effect and no connection, because members may get a new
+// address at each start. The caller holds mu.
+func (n *Network) forgetBackoffs() {
+	inUse := map[*linkBackoff]bool{}
+	for c := range n.conns {
+		if c.request != nil {
+			inUse[c.request.backoff] = true
+		}
+	}
+	maps.DeleteFunc(n.backoffs, func(_ string, b *linkBackoff) bool { return !inUse[b] && b.factor() == 1 })
 }

@@ -149,3 +149,14 @@ func TestConnectionsToOneMemberShareTheBackoff(t *testing.T) {
 		t.Errorf("a connection to another member has the factor %d, want 1", got)
 	}
 }
+
+func TestUnusedBackoffsAreFreed(t *testing.T) {
+	n := &Network{conns: map[*conn]bool{}, backoffs: map[string]*linkBackoff{}}
+	n.conns[&conn{request: &requestDeadline{backoff: n.backoffFor("connected")}}] = true
+	n.backoffFor("slow").raise(1)
+	n.backoffFor("former")
+	n.backoffFor("new")
+	if len(n.backoffs) != 3 || n.backoffs["former"] != nil {
+		t.Errorf("the backoffs are %v, want all but that of the former address", n.backoffs)
+	}
+}
