@@ -17,7 +17,11 @@ import (
 type expiries struct {
 	queue     queue
 	relations map[string]bool // those that can expire, as "document#viewer"
+	scanned   int             // relationships that the last fill read
 }
+
+// minRefill keeps a short queue from being filled again at every step.
+const minRefill = 16
 
 type expiry struct {
 	at           time.Time
@@ -44,7 +48,7 @@ func (q *queue) Pop() any {
 
 // fill reads the relationships that expire after the time of a view.
 func (e *expiries) fill(ctx context.Context, v *View) error {
-	e.queue, e.relations = e.queue[:0], map[string]bool{}
+	*e = expiries{relations: map[string]bool{}}
 	for _, p := range v.List {
 		r, _, err := p.relation(v.Schema)
 		if err != nil {
@@ -59,6 +63,7 @@ func (e *expiries) fill(ctx context.Context, v *View) error {
 				if err != nil {
 					return err
 				}
+				e.scanned++
 				if r.Trait.Alive(v.Time) {
 					e.add(&r)
 				}
@@ -66,6 +71,15 @@ func (e *expiries) fill(ctx context.Context, v *View) error {
 		}
 	}
 	return nil
+}
+
+// trim frees the entries of renewed and deleted relationships, which would otherwise stay until
+// their old expiration. It waits until the queue has grown enough to pay for the scan.
+func (e *expiries) trim(ctx context.Context, v *View) error {
+	if len(e.queue) <= 2*e.scanned+minRefill {
+		return nil
+	}
+	return e.fill(ctx, v)
 }
 
 func (e *expiries) add(r *engine.Relationship) {

@@ -267,6 +267,9 @@ func (f *Follower) changed(ctx context.Context) ([]engine.Relationship, error) {
 		}
 	}
 	f.expiries.pass(f.view.Time, func(r engine.Relationship) { changed = append(changed, r) })
+	if err := f.expiries.trim(ctx, f.view); err != nil {
+		return nil, err
+	}
 	slices.SortFunc(changed, engine.Relationship.Compare)
 	return slices.Compact(changed), nil
 }
