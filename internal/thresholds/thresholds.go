@@ -32,6 +32,8 @@ type Set struct {
 	FirstRewind    int64 // reads of the database after which an old revision may get a view
 	StartBytes     int64 // of change records that a start applies before it serves
 
+	ResultAge time.Duration // after which an unused result may be evicted from a cache that is not full
+
 	// The log.
 	TrailingEntries  uint64        // kept after a snapshot; 0 derives it from the number of members
 	SnapshotInterval time.Duration // between two checks whether a snapshot is due
@@ -101,6 +103,7 @@ func Default() *Set {
 		MergeBytes:        32 << 10,
 		FirstRewind:       64,
 		StartBytes:        1 << 20,
+		ResultAge:         5 * time.Minute,
 		SnapshotInterval:  10 * time.Second,
 		FillRelationships: 10_000,
 	}
@@ -125,6 +128,7 @@ func Draw(random *rand.Rand) *Set {
 		TrailingEntries:   oneOf[uint64](random, 1, 8, 0),
 		SnapshotInterval:  oneOf(random, 20*time.Millisecond, d.SnapshotInterval),
 		FillRelationships: oneOf(random, 0, d.FillRelationships),
+		ResultAge:         d.ResultAge, // a lower one would only hide the cache from tests
 		KeyHistoryBytes:   oneOf(random, 1, 100, d.KeyHistoryBytes),
 		EmptyRangeKeys:    oneOf(random, 1, 3, d.EmptyRangeKeys),
 	}

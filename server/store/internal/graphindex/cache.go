@@ -3,6 +3,7 @@ package graphindex
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 const (
@@ -14,8 +15,12 @@ const (
 // resultCache holds expensive and repeated results by revision, so no write has to invalidate it. Entries of
 // old revisions are never used again however popular they were, so it evicts by recency alone:
 // when the young generation is half of the cache, it replaces the old one.
+//
+// An entry also keeps its compiled schema or model alive, which its size does not include. So while
+// there are writes, the young generation replaces the old one after maxAge too.
 type resultCache struct {
 	maxBytes int64
+	maxAge   time.Duration
 	recent   [1 << 16]atomic.Uint32 // tags of keys, so that a first request takes no lock
 
 	mu         sync.Mutex
@@ -24,8 +29,10 @@ type resultCache struct {
 }
 
 type generation struct {
-	entries map[cacheKey]cacheEntry
-	bytes   int64
+	entries  map[cacheKey]cacheEntry
+	bytes    int64
+	began    time.Time
+	revision uint64 // of its first entry
 }
 
 type cacheKey struct{ revision, key uint64 }
@@ -85,9 +92,11 @@ func (c *resultCache) put(key cacheKey, value any, bytes int64) {
 func (c *resultCache) insert(key cacheKey, e cacheEntry) {
 	c.young.remove(key)
 	c.old.remove(key)
-	if c.young.entries == nil || c.young.bytes+e.bytes > c.maxBytes/2 {
+	aged := key.revision != c.young.revision && time.Since(c.young.began) >= c.maxAge
+	if c.young.entries == nil || aged || c.young.bytes+e.bytes > c.maxBytes/2 {
 		c.counts.Evictions += uint64(len(c.old.entries))
-		c.young, c.old = generation{entries: map[cacheKey]cacheEntry{}}, c.young
+		c.old = c.young
+		c.young = generation{entries: map[cacheKey]cacheEntry{}, began: time.Now(), revision: key.revision}
 	}
 	c.young.entries[key] = e
 	c.young.bytes += e.bytes

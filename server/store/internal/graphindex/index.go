@@ -125,6 +125,7 @@ func New(c Config) *Index {
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	x := &Index{config: c, wake: make(chan struct{}, 1)}
 	x.cache.maxBytes = min(max(c.Budget/4, minCacheBytes), maxCacheBytes)
+	x.cache.maxAge = c.Thresholds.ResultAge
 	x.views.maxBytes = x.cache.maxBytes / 2
 	x.ctx, x.cancel = context.WithCancel(context.Background())
 	return x
