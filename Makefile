@@ -26,7 +26,7 @@ export GORACE ?= atexit_sleep_ms=0 no_huge_pages_for_shadow=0
 # with it only those of their tests that are there for goroutines that share memory.
 # `go test -race ./...` runs everything with it.
 # The longest come first, as two packages are tested at once.
-ALONE    := ./cmd/... ./server/store ./engine/... ./server/internal/accessdiff ./internal/effect ./server/internal/bulk ./schema/...
+ALONE    := ./cmd/... ./server/store ./engine/... ./server/internal/agingtest ./server/internal/accessdiff ./internal/effect ./server/internal/bulk ./schema/...
 # The longest of the packages that test a running server.
 APIS     := ./server ./server/internal/spicedb ./server/internal/pembaapi ./server/portal/internal/e2e
 # The settings of a release, so that the binary, the tests and the release share what is
@@ -94,7 +94,7 @@ demo: build ## serve example data with the console, and print a check to paste; 
 # The longest packages come first. Tests often wait, so more of them run than there are cores.
 test: ## every package in short form; needs only Go
 	@echo 'Compiling and testing; this takes a few minutes. Each package is listed when it ends.'
-	$(GOTEST) -short -timeout 45m -p 4 ./cmd/pemba ./server/store ./server/replica ./server/portal $(APIS) ./...
+	$(GOTEST) -short -timeout 45m -p 4 ./cmd/pemba ./server/store ./server/replica ./server/internal/agingtest ./server/portal $(APIS) ./...
 
 PARTS := test-browser test-race test-alone test-opensearch test-chaos test-release test-requests test-deploy test-node test-race-chosen test-inputs lint test-api
 PARTS += test-gen
@@ -194,7 +194,7 @@ fuzz: ## coverage-guided fuzzing of every target, FUZZTIME=3s each
 	done
 
 soak: ## random worlds, crashes, faults and property tests from new seeds, SOAKTIME=10m
-	PEMBA_SOAK=$(SOAKTIME) $(GO) test -v -timeout 0 -count=1 -p 1 -run '^(TestWorlds|TestCrash|TestShortage|TestFaults|TestChangeSequences|TestEveryCopyEqualsTheModel)$$' ./cmd/pemba/internal/systemtest ./server/internal/spicedb ./server/internal/pembaapi ./engine ./server/internal/accessdiff ./server/store ./server/replica
+	PEMBA_SOAK=$(SOAKTIME) $(GO) test -v -timeout 0 -count=1 -p 1 -run '^(TestWorlds|TestCrash|TestShortage|TestFaults|TestChangeSequences|TestEveryCopyEqualsTheModel|TestAging)$$' ./server/internal/agingtest ./cmd/pemba/internal/systemtest ./server/internal/spicedb ./server/internal/pembaapi ./engine ./server/internal/accessdiff ./server/store ./server/replica
 	PEMBA_SOAK=1s $(GO) test -timeout 0 -count=1 -run 'TestUndoLargeDelete|TestSource' ./cmd/pemba
 	RAPID_SEED=0 PEMBA_SOAK=1s $(TEST) ./server/portal $(call packages,rapid.Check)
 
