@@ -46,7 +46,8 @@ func (k *keyedWrite) send(ctx context.Context, n *node) (proto.Message, error) {
 // newKeyed registers a write, which the caller must then send.
 func (w *world) newKeyed(call func(context.Context, *node) (proto.Message, error)) *keyedWrite {
 	prefix := oneOf(w.random, "own", retry.AutomaticKeyPrefix)
-	k := &keyedWrite{key: fmt.Sprint(prefix, len(w.keyed)), sent: w.now(), call: call}
+	w.keysIssued++
+	k := &keyedWrite{key: fmt.Sprint(prefix, w.keysIssued), sent: w.now(), call: call}
 	w.keyed = append(w.keyed, k)
 	return k
 }

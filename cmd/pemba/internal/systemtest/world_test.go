@@ -52,6 +52,8 @@ type world struct {
 	keyed    []*keyedWrite
 	listings []*listing
 	deleting *v1.DeleteRelationshipsRequest
+
+	keysIssued int
 }
 
 // point is the state at a revision.
