@@ -200,8 +200,8 @@ var bugs = []Patch{
 		`retry.RequestedPause(err) > 0 && plantedBug != "rate_limit_final"`,
 	},
 	{ // the client stays with a member that has exceeded a deadline
-		"client", `|| status.Code(err) == codes.DeadlineExceeded`,
-		`|| status.Code(err) == codes.DeadlineExceeded && plantedBug != "deadline_stays"`,
+		"client", `status.Code(err) == codes.DeadlineExceeded`,
+		`status.Code(err) == codes.DeadlineExceeded && plantedBug != "deadline_stays"`,
 	},
 	{ // a restore does not read its directory back
 		"cmd/pemba/internal/opscmd", `return compareDirectory(`,
