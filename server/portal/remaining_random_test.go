@@ -19,7 +19,11 @@ func TestRemaining_AgreesWithEngine(t *testing.T) {
 	w := newRemovalWorld(t)
 	random := rand.New(rand.NewPCG(testenv.Seed(t), 0))
 	remained := map[string]int{}
-	for step := range testenv.Size(400, 2000) {
+	covered := func() bool { return remained["group"] > 0 && remained["subscription"] > 0 && remained["model"] > 0 }
+	for step := 0; step < testenv.Size(400, 2000) || !covered(); step++ {
+		if step == 20_000 {
+			t.Fatalf("only these kinds of removal left any access: %v", remained)
+		}
 		g := w.grants[random.IntN(len(w.grants))]
 		call := g.add
 		if g.held {
@@ -39,11 +43,6 @@ func TestRemaining_AgreesWithEngine(t *testing.T) {
 			if !slices.ContainsFunc(effects, kept.explainedBy) {
 				t.Fatalf("step %d: after a removal from %s, %s keeps %s on %s, but the effects are %v", step, g.on, g.user, kept.permission, kept.on, effects)
 			}
-		}
-	}
-	for _, kind := range []string{"group", "subscription", "model"} {
-		if remained[kind] == 0 {
-			t.Errorf("no removal from a %s left any access", kind)
 		}
 	}
 }
