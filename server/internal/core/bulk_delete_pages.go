@@ -49,7 +49,8 @@ func (d *deleter) addEarlierResult(ctx context.Context, key string) bool {
 	}
 	result, ok := d.Replica.ResultOf(CallerName(ctx), key)
 	if ok {
-		d.done.Add(result, result.Deleted)
+		// The first response did not count expired relationships either.
+		d.done.Add(result, result.Deleted-d.expiredIn(ctx, result.Revision, result.Time, 0))
 	}
 	return ok
 }
