@@ -57,7 +57,7 @@ func allStallCases() []stallCase {
 func TestStalledSubsets(t *testing.T) {
 	short := []stallCase{
 		{voters: "wss", replicas: "w"}, {voters: "swd"}, {voters: "wsw", replicas: "s"},
-		{voters: "sswww"}, {voters: "ssw", previous: true},
+		{voters: "sswww"}, {voters: "ssw", previous: true}, {voters: "wss", previous: true},
 	}
 	for _, c := range testenv.Size(short, allStallCases()) {
 		t.Run(fmt.Sprintf("%s_%s_previous=%t", c.voters, c.replicas, c.previous), func(t *testing.T) { grouped(t, c.run) })
