@@ -34,7 +34,7 @@ func newAdmission() *admission {
 func (c *command) asWrite(size int) writegate.Write {
 	tx := &c.tx
 	w := writegate.Write{Caller: tx.Actor, Bytes: size}
-	revokes := size <= maxSmallBytes && onlyRevokes(tx)
+	revokes := size <= maxSmallBytes && mayRevoke(tx)
 	scans := slices.ContainsFunc(tx.Deletes, func(d store.FilterDelete) bool { return !namesOne(d.Filter) })
 	switch {
 	case c.kind == kindImport || len(c.stagedOps) > 0:
@@ -42,13 +42,15 @@ func (c *command) asWrite(size int) writegate.Write {
 		w.Bytes += c.part * maxCommand // it applies the parts that were staged
 	case size >= writegate.Unit || scans && slices.ContainsFunc(tx.Deletes, isBulkPart):
 		w.Lane = writegate.Bulk
+	case tx.Schema != nil || len(tx.Moves)+len(tx.Counters) > 0:
+		w.Lane = writegate.Reading
 	case revokes && hasOpenConditions(tx):
 		w.Lane = writegate.GuardedRevocation
 	case revokes && scans:
 		w.Lane = writegate.FilterRevocation
 	case revokes:
 		w.Lane = writegate.NamedRevocation
-	case scans || hasOpenConditions(tx) || tx.Schema != nil || len(tx.Moves)+len(tx.Counters) > 0:
+	case scans || hasOpenConditions(tx):
 		w.Lane = writegate.Reading
 	case size > maxSmallBytes:
 		w.Lane = writegate.Medium
@@ -56,11 +58,12 @@ func (c *command) asWrite(size int) writegate.Write {
 	return w
 }
 
-// onlyRevokes reports whether a transaction deletes relationships and adds none. It may have
-// documents and records, as a removal in the portal does.
-func onlyRevokes(tx *store.Transaction) bool {
-	relationships := store.Transaction{Schema: tx.Schema, Moves: tx.Moves, Updates: tx.Updates, Tuples: tx.Tuples}
-	return len(tx.Updates)+len(tx.Tuples)+len(tx.Deletes) > 0 && len(tx.Counters) == 0 && relationships.OnlyDeletes()
+// mayRevoke reports whether a transaction deletes relationships. It may also add some, as the
+// replacement of an owner does.
+func mayRevoke(tx *store.Transaction) bool {
+	return len(tx.Deletes) > 0 ||
+		slices.ContainsFunc(tx.Updates, func(u store.Update) bool { return u.Op == store.Delete }) ||
+		slices.ContainsFunc(tx.Tuples, func(u store.TupleUpdate) bool { return u.Op == store.Delete })
 }
 
 // hasOpenConditions reports whether the conditions of a transaction may read any amount of data.

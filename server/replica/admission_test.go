@@ -34,6 +34,7 @@ func TestLanes(t *testing.T) {
 		"a deleted tuple":        {store.Transaction{Tuples: []store.TupleUpdate{{Op: store.Delete}}}, 100, writegate.NamedRevocation},
 		"a filter for one":       {store.Transaction{Deletes: []store.FilterDelete{{Filter: one}}}, 100, writegate.NamedRevocation},
 		"a deleted object":       {store.Transaction{Deletes: []store.FilterDelete{{Filter: object}}}, 100, writegate.FilterRevocation},
+		"a replaced owner":       {store.Transaction{Updates: grant, Deletes: []store.FilterDelete{{Filter: object}}}, 100, writegate.FilterRevocation},
 		"a guarded delete":       {store.Transaction{Updates: revocation, Guards: guards}, 100, writegate.GuardedRevocation},
 		"many named deletes":     {store.Transaction{Updates: revocation}, 50_000, writegate.Medium},
 		"part of an import":      {store.Transaction{Updates: grant}, 500_000, writegate.Bulk},

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Lane groups writes by what limits their work, and by whether they only revoke.
+// Lane groups writes by what limits their work, and by whether they revoke.
 type Lane int
 
 const (
