@@ -16,17 +16,20 @@ const (
 	backlogEntries = 30_000
 	backlogWriters = 200
 	backlogSync    = 2 * time.Second // a complete pause would end the pipeline on a slow machine
-	maxBacklogTime = 1.5             // relative to the release
+	maxBacklogTime = 1.5             // relative to backlogCommit
+	backlogCommit  = "2cbf1009"      // 0.4.0
 )
 
 // BenchmarkBacklog measures catching up 30,000 entries from an idle leader, alternating between this
-// tree and releaseCommit, whose short commit timer drained a backlog quickly. It compares the medians.
+// tree and backlogCommit, whose short commit timer drained a backlog quickly. It compares the medians.
 func BenchmarkBacklog(b *testing.B) {
+	reference, err := buildCommit(backlogCommit)
+	must(b, err)
 	var tree, release []float64
 	for b.Loop() {
-		release = append(release, measureBacklog(b, setting{former: true}).Seconds())
+		release = append(release, measureBacklog(b, setting{program: reference}).Seconds())
 		tree = append(tree, measureBacklog(b, setting{plain: true}).Seconds())
-		b.Logf("seconds: %.2f; %s: %.2f", tree, releaseCommit, release)
+		b.Logf("seconds: %.2f; %s: %.2f", tree, backlogCommit, release)
 	}
 	slices.Sort(tree)
 	slices.Sort(release)
@@ -35,7 +38,7 @@ func BenchmarkBacklog(b *testing.B) {
 	b.ReportMetric(tree[middle], "s/catch-up")
 	b.ReportMetric(ratio, "tree/release")
 	if ratio > maxBacklogTime {
-		b.Errorf("catching up took %.2f times as long as with %s; the limit is %v", ratio, releaseCommit, maxBacklogTime)
+		b.Errorf("catching up took %.2f times as long as with %s; the limit is %v", ratio, backlogCommit, maxBacklogTime)
 	}
 }
 

@@ -85,10 +85,14 @@ func TestMain(m *testing.M) {
 // tests, with bugs that can be planted, or plain as it is.
 func build(t testing.TB, s setting) string {
 	t.Helper()
-	name, patched := "pemba", patches
+	name := "pemba"
+	patched := patches
 	switch {
 	case s.plain:
-		name, patched = name+"-plain", nil
+		name += "-plain"
+		patched = nil
+	case s.program != "":
+		return s.program
 	case s.former:
 		return released(t)
 	}

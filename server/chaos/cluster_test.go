@@ -42,6 +42,7 @@ type setting struct {
 	bug     string        // that is planted; empty: none
 	plain   bool          // the program without patches
 	former  bool          // the program of the last release
+	program string        // the path of another program
 	args    []string      // of serve
 	skewed  bool          // the clocks of all nodes but the first are wrong, within --max-clock-skew
 	disks   bool          // each node has a disk of its own, where the machine allows it

@@ -30,11 +30,13 @@ func released(t testing.TB) string {
 	return path
 }
 
-var buildRelease = sync.OnceValues(func() (string, error) {
-	const script = `git -C ../.. archive --prefix=release/ "$0" | tar -x -C "$1"
-		go build -C "$1/release" -buildvcs=false -ldflags=-w -o ../pemba-released ./cmd/pemba`
-	if out, err := exec.Command("sh", "-ec", script, releaseCommit, pemba.dir).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("building %s: %w\n%s", releaseCommit, err, out)
+var buildRelease = sync.OnceValues(func() (string, error) { return buildCommit(releaseCommit) })
+
+func buildCommit(commit string) (string, error) {
+	const script = `git -C ../.. archive --prefix="$0/" "$0" | tar -x -C "$1"
+		go build -C "$1/$0" -buildvcs=false -ldflags=-w -o "../pemba-$0" ./cmd/pemba`
+	if out, err := exec.Command("sh", "-ec", script, commit, pemba.dir).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("building %s: %w\n%s", commit, err, out)
 	}
-	return filepath.Join(pemba.dir, "pemba-released"), nil
-})
+	return filepath.Join(pemba.dir, "pemba-"+commit), nil
+}
