@@ -34,7 +34,7 @@ var confined = map[string][]string{
 	"github.com/spf13":                     {"cmd"},
 	module + "/cmd/pemba/internal/clitest": nil,
 	module + "/engine/enginetest":          {"server/internal/servertest"},
-	module + "/internal/testenv":           {"server/internal/servertest"},
+	module + "/internal/testenv":           {"server/internal/servertest", "internal/testenv"},
 	module + "/server/bubble":              nil,
 	module + "/server/internal/servertest": nil,
 }
