@@ -24,11 +24,10 @@ func (m Model) Contextual() (kinds []Kind) {
 	return kinds
 }
 
-// WithoutHierarchyRoles removes from kinds the direct roles on hierarchies whose links the phases
-// cannot order, such as the readers of folders that inherit both readers and bans. Such links are
-// free only while no object grants anything, which is never certain if requests may supply a role.
-// Memberships always remain.
-func (m Model) WithoutHierarchyRoles(kinds []Kind, phases []Phase) []Kind {
+// WithoutRoles removes from kinds the direct roles that can keep phases from being ordered, so that
+// memberships remain. These are the roles that no link leads to, and those on a hierarchy whose links
+// are not free, such as the readers of folders that inherit both readers and bans.
+func (m Model) WithoutRoles(kinds []Kind, phases []Phase) []Kind {
 	links := m.Links()
 	hierarchies := map[string]bool{}
 	for _, p := range phases {
@@ -39,7 +38,10 @@ func (m Model) WithoutHierarchyRoles(kinds []Kind, phases []Phase) []Kind {
 		}
 	}
 	memberships := m.memberships()
-	return slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool { return hierarchies[k.Type] && memberships[k] == 0 })
+	uses := Model{}.analyze(m.Roots()...).kinds
+	return slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool {
+		return memberships[k] == 0 && (hierarchies[k.Type] || uses[k]&remote == 0)
+	})
 }
 
 // memberships returns the kinds that make up a userset, as in group#member, or a relation that an

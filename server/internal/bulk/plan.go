@@ -223,7 +223,7 @@ func (p *Plan) Order(ctx context.Context) error {
 		return err
 	}
 	// The guarantee covers memberships. Other contextual relationships are no reason to refuse a change.
-	required := p.WithoutHierarchyRoles(all, p.phases)
+	required := p.WithoutRoles(all, p.phases)
 	if len(required) == len(all) {
 		return err
 	}

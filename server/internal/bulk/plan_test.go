@@ -334,3 +334,11 @@ func TestHierarchyKeepsContextualMemberships(t *testing.T) {
 		}
 	}
 }
+
+// With a contextual owner, every new viewer would both grant and revoke.
+func TestUnusedRoleRefusesNoChange(t *testing.T) {
+	s := compile(t, fmt.Sprintf(documents, "permission view = viewer - banned\npermission request = owner - view"))
+	updates := parse(t, repeated("doc:a#viewer@group:gN#member doc:a#banned@group:hN#member"))
+	_, err := split(t, s, state{}, updates, Config{MaxAtomic: 4})
+	must(t, err)
+}

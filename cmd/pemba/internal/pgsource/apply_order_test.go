@@ -86,9 +86,7 @@ func TestSplitRoundRevokesFirst(t *testing.T) {
 		definition document {
 			relation viewer: user | user with flag
 			relation banned: user | user with flag
-			relation member: user
 			permission view = viewer - banned
-			permission request = member - view
 		}`, stored...)
 
 	f, revisions := &Follower{Source: &Source{Name: "app", id: "test", Reporter: silent{}}}, 0
