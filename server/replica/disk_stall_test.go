@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -59,7 +60,12 @@ func TestStalledSubsets(t *testing.T) {
 		{voters: "wss", replicas: "w"}, {voters: "swd"}, {voters: "wsw", replicas: "s"},
 		{voters: "sswww"}, {voters: "ssw", previous: true}, {voters: "wss", previous: true},
 	}
-	for _, c := range testenv.Size(short, allStallCases()) {
+	long := allStallCases()
+	if os.Getenv("PEMBA_SOAK") == "" { // with the race detector, each case takes seconds
+		combined := func(c stallCase) bool { return c.replicas != "" || c.previous || strings.Contains(c.voters, "d") }
+		long = append(slices.DeleteFunc(long, combined), short...)
+	}
+	for _, c := range testenv.Size(short, long) {
 		t.Run(fmt.Sprintf("%s_%s_previous=%t", c.voters, c.replicas, c.previous), func(t *testing.T) { grouped(t, c.run) })
 	}
 }
