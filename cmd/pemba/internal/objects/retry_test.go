@@ -57,9 +57,11 @@ func reply(status int, body string) http.HandlerFunc {
 	}
 }
 
-func hang(_ http.ResponseWriter, r *http.Request) {
+// hang never responds. Returning would send a 200, which a client may read while it closes the connection.
+func hang(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.Copy(io.Discard, r.Body)
 	<-r.Context().Done()
+	cut(w, r)
 }
 
 func cut(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
