@@ -18,6 +18,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/graph"
+	"github.com/pemba-authz/pemba/internal/spool"
 	"github.com/pemba-authz/pemba/internal/thresholds"
 )
 
@@ -37,6 +38,11 @@ type Comparison struct {
 	// Streamed, if not nil, continues Changed with more than may fit in memory. It is read several
 	// times, and must repeat any error.
 	Streamed iter.Seq2[engine.Relationship, error]
+
+	// Scratch takes the ids of subjects that exceed the request's memory. If it has a directory,
+	// the caller must call Close.
+	Scratch      spool.Config
+	dictionaries []*spool.Dictionary
 
 	Permissions       []Name        // empty: every permission
 	Resource, Subject engine.Object // empty fields match everything
@@ -169,7 +175,10 @@ func (c *Comparison) Run(ctx context.Context, resume engine.Object, visit func(e
 		if found, err = r.compareResource(found[:0], o, ofType); err != nil {
 			return fmt.Errorf("comparing %s: %w", o, err)
 		}
-		return visit(o, found)
+		if err := c.Err(); err != nil {
+			return err
+		}
+		return cmp.Or(visit(o, found), c.Err())
 	})
 }
 

@@ -36,20 +36,41 @@ func (c *Change) All() iter.Seq[Difference] { return c.Differences(true, math.Ma
 // Differences yields that of the wildcard if it is requested, and then up to limit others, by id.
 func (c *Change) Differences(wildcard bool, limit int) iter.Seq[Difference] {
 	return func(yield func(Difference) bool) {
-		var ids []string
 		for _, x := range c.classes {
-			if !x.subjects.complement && limit > 0 {
-				ids = append(ids, c.subjects.sorted(x.subjects.listed.all, limit)...)
-			} else if x.subjects.complement && wildcard {
+			if x.subjects.complement && wildcard {
 				d := c.difference(stranger)
-				if d.Exceptions = c.subjects.sorted(x.subjects.listed.all, math.MaxInt); !yield(d) {
+				d.Exceptions = c.subjects.sorted(x.subjects.listed.all, "", math.MaxInt)
+				if c.subjects.ids.Err() != nil || !yield(d) {
 					return
 				}
 			}
 		}
-		slices.Sort(ids)
-		for _, id := range ids[:min(len(ids), limit)] {
-			if !yield(c.difference(c.subjects.numbers[id])) {
+		// Ids that do not all fit in memory are sorted in several passes.
+		for from, left := "", limit; left > 0; {
+			size := min(left, c.subjects.ids.Resident())
+			ids := c.subjects.sorted(c.named, from, size)
+			for _, from = range ids {
+				n, _ := c.subjects.ids.Find(from)
+				if c.subjects.ids.Err() != nil || !yield(c.difference(n)) {
+					return
+				}
+			}
+			if len(ids) < size {
+				return
+			}
+			left -= size
+		}
+	}
+}
+
+// named yields the subjects that differ, apart from those of the wildcard.
+func (c *Change) named(yield func(uint32) bool) {
+	for _, x := range c.classes {
+		if x.subjects.complement {
+			continue
+		}
+		for n := range x.subjects.listed.all {
+			if !yield(n) {
 				return
 			}
 		}
@@ -60,12 +81,13 @@ func (c *Change) difference(n uint32) Difference {
 	x := c.classes[slices.IndexFunc(c.classes, func(x class) bool { return x.subjects.has(n) })]
 	var results [2]Result
 	for side, outcome := range x.outcomes {
-		if results[side].State = outcome; outcome == failed {
+		results[side].State = outcome
+		if outcome == failed {
 			results[side] = Result{Err: cmp.Or(c.errors[side][n], c.errors[side][stranger])}
 		}
 	}
 	return Difference{
-		Kind: x.kind, Resource: c.Resource, Permission: c.Permission, Subject: c.subjects.subject(c.subjects.ids[n]),
+		Kind: x.kind, Resource: c.Resource, Permission: c.Permission, Subject: c.subjects.subject(c.subjects.ids.At(n)),
 		Before: results[before], After: results[after],
 	}
 }

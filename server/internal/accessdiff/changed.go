@@ -7,10 +7,11 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 )
 
-// The memory for an object in run.edits and in run.reached, besides its id.
+// The memory for an object in run.edits, in run.reached and in editedSubjects, besides its id.
 const (
 	editBytes    = 192
 	reachedBytes = 128
+	subjectBytes = 160
 )
 
 // AllChanged yields the relationships of Changed and Streamed. An error ends the sequence.

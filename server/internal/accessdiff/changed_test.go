@@ -14,6 +14,7 @@ import (
 func TestStreamedEqualsListed(t *testing.T) {
 	options := schema.Options{Caveats: caveat.New()}
 	differences := func(c Comparison) (all []string, _ error) {
+		defer c.Close()
 		err := c.Run(t.Context(), engine.Object{}, func(_ engine.Object, found []Change) error {
 			for _, change := range found {
 				for d := range change.All() {
@@ -32,6 +33,7 @@ func TestStreamedEqualsListed(t *testing.T) {
 		c.Changed = nil
 		c.Streamed = x.AllChanged
 		c.Indexes = append(c.Indexes, index(x.Changed))
+		c.Scratch.Dir = t.TempDir()
 		c.maxShortcutBytes = int64(seed % 2)
 		if got := must(differences(c)); !slices.Equal(got, want) {
 			t.Fatalf("world %d: got %v, want %v", seed, got, want)

@@ -154,7 +154,8 @@ func (r *run) named(f *formula, o *object) (v *value) {
 		}
 	}
 	err := r.eachSubject(f, o, k.Name, func(s engine.Subject, t *engine.Trait) error {
-		if read++; k.selected != everybody && read > entriesPerFind*len(k.ids) {
+		read++
+		if k.selected != everybody && read > entriesPerFind*k.ids.Len() {
 			return errLongRow
 		}
 		add(s, t)
@@ -163,10 +164,11 @@ func (r *run) named(f *formula, o *object) (v *value) {
 	if !errors.Is(err, errLongRow) {
 		r.fail(err)
 	}
-	for i := 0; err != nil && r.err == nil && i < len(k.ids); i++ {
-		s := k.subject(k.ids[i])
+	for i := 0; err != nil && r.err == nil && i < k.ids.Len(); i++ {
+		s := k.subject(k.ids.At(uint32(i)))
 		t, stored, fault := r.sides[f.side].Reader.Find(o.Object, f.relation.Name, s)
-		if r.fail(cmp.Or(fault, r.step())); stored {
+		r.fail(cmp.Or(fault, r.step()))
+		if stored {
 			add(s, t)
 		}
 	}

@@ -130,14 +130,16 @@ func (q *question) check(side int, p *partition, subjects set) {
 	var numbers [len(p)][]uint32
 	q.errors[side] = map[uint32]error{}
 	for n := range named.listed.all {
-		answer, err := e.Check(q.ctx, q.Change.Resource, q.target.names[side], CheckedAs(Name{k.Type, k.relations[side]}.subject(k.ids[n])))
+		answer, err := e.Check(q.ctx, q.Change.Resource, q.target.names[side], CheckedAs(Name{k.Type, k.relations[side]}.subject(k.ids.At(n))))
 		if err != nil && engine.Unanswerable(err) {
 			answer.State, q.errors[side][n], err = failed, err, nil
 		}
-		if q.fail(cmp.Or(err, q.step())); q.err != nil {
+		q.fail(cmp.Or(err, q.step()))
+		if q.err != nil {
 			return
 		}
-		if numbers[answer.State] = append(numbers[answer.State], n); n == stranger {
+		numbers[answer.State] = append(numbers[answer.State], n)
+		if n == stranger {
 			p[answer.State] = q.or(p[answer.State], q.minus(subjects, named))
 		}
 	}

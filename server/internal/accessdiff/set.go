@@ -114,15 +114,15 @@ func (m *members) all(yield func(uint32) bool) {
 
 var hashSeed = maphash.MakeSeed()
 
-func hashOf(numbers iter.Seq[uint32], hashes []uint64) (hash uint64) {
+func hashOf(numbers iter.Seq[uint32], hashes func(uint32) uint64) (hash uint64) {
 	for n := range numbers {
-		hash ^= hashes[n]
+		hash ^= hashes(n)
 	}
 	return hash
 }
 
 // fingerprint does not depend on the representation or the numbering, which differ between runs.
-func (m *members) fingerprint(hashes []uint64) uint64 {
+func (m *members) fingerprint(hashes func(uint32) uint64) uint64 {
 	if m == nil {
 		return 0
 	}

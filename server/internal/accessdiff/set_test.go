@@ -39,7 +39,8 @@ func TestAlgebraAgreesWithArrays(t *testing.T) {
 				listed = append(listed, uint32(n))
 			}
 		}
-		if m := c.listed; !slices.Equal(slices.Collect(m.all), listed) || m.len() != len(listed) || m.fingerprint(hashes) != hashOf(slices.Values(listed), hashes) {
+		hash := func(n uint32) uint64 { return hashes[n] }
+		if m := c.listed; !slices.Equal(slices.Collect(m.all), listed) || m.len() != len(listed) || m.fingerprint(hash) != hashOf(slices.Values(listed), hash) {
 			t.Fatalf("operation %d: got %+v, want %v", op, m, listed)
 		}
 		var union subjectUnion

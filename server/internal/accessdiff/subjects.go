@@ -1,11 +1,12 @@
 package accessdiff
 
 import (
-	"hash/maphash"
+	"cmp"
 	"iter"
 	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/spool"
 	"github.com/pemba-authz/pemba/schema"
 )
 
@@ -15,9 +16,7 @@ type subjectKind struct {
 	relations [2]string // on each side
 	formulas  [2][]*formula
 
-	ids     []string
-	hashes  []uint64 // of the ids
-	numbers map[string]uint32
+	ids *spool.Dictionary
 
 	// Only the selected subjects are read and compared. Unless that is everybody, ids is fixed.
 	selected set
@@ -27,28 +26,52 @@ type subjectKind struct {
 const stranger = 0
 
 func (k *subjectKind) number(id string) (n uint32, selected bool) {
-	n, known := k.numbers[id]
-	if !known && k.selected == everybody {
-		n, known = uint32(len(k.ids)), true
-		k.ids, k.hashes, k.numbers[id] = append(k.ids, id), append(k.hashes, maphash.String(hashSeed, id)), n
+	if k.selected == everybody {
+		return k.ids.Add(id), true
 	}
-	return n, known
+	return k.ids.Find(id)
 }
 
-// sorted returns up to limit of the first ids of some subjects.
-func (k *subjectKind) sorted(numbers iter.Seq[uint32], limit int) (ids []string) {
+// sorted returns up to limit of the first ids of some subjects, after an id.
+func (k *subjectKind) sorted(numbers iter.Seq[uint32], from string, limit int) (ids []string) {
 	bound := ""
 	for n := range numbers {
-		if bound == "" || k.ids[n] < bound {
-			ids = append(ids, k.ids[n])
+		if id := k.ids.At(n); id > from && (bound == "" || id < bound) {
+			ids = append(ids, id)
 		}
 		if len(ids)/2 > limit {
 			slices.Sort(ids)
-			ids, bound = ids[:limit], ids[limit]
+			bound = ids[limit]
+			ids = ids[:limit]
 		}
 	}
 	slices.Sort(ids)
 	return ids[:min(len(ids), limit)]
+}
+
+// newDictionary returns an empty one, which Close releases.
+func (r *run) newDictionary() *spool.Dictionary {
+	d := &spool.Dictionary{Config: r.Scratch}
+	d.Memory = int(cmp.Or(r.maxShortcutBytes, r.maxBytes()/4))
+	r.dictionaries = append(r.dictionaries, d)
+	return d
+}
+
+// Err returns a failure of the files in Scratch. It invalidates the ids that were read from a
+// Change or a Tally.
+func (c *Comparison) Err() (err error) {
+	for _, d := range c.dictionaries {
+		err = cmp.Or(err, d.Err())
+	}
+	return err
+}
+
+// Close removes the files in Scratch.
+func (c *Comparison) Close() {
+	for _, d := range c.dictionaries {
+		_ = d.Close() // its content is no longer needed
+	}
+	c.dictionaries = nil
 }
 
 // subjectNames returns the types and, with Usersets, the allowed usersets of both schemas. A
@@ -97,7 +120,7 @@ func (r *run) findKinds() {
 		if !r.visible(name.Type) || r.Subject.Type != "" && r.Subject.Type != name.Type || edited != nil && ids == nil {
 			continue
 		}
-		k := &subjectKind{Name: name, relations: [2]string{name.Relation, r.Successor(name).Relation}, numbers: map[string]uint32{}, selected: everybody}
+		k := &subjectKind{Name: name, relations: [2]string{name.Relation, r.Successor(name).Relation}, ids: r.newDictionary(), selected: everybody}
 		k.number(engine.Wildcard)
 		if r.Subject.ID != "" {
 			ids = []string{r.Subject.ID}
@@ -114,8 +137,8 @@ func (r *run) findKinds() {
 	}
 }
 
-// editedSubjects returns the subjects of the changed relationships if no others can be affected,
-// and otherwise nil.
+// editedSubjects returns the subjects of the changed relationships if no others can be affected
+// and they fit in memory, and otherwise nil.
 func (r *run) editedSubjects() map[Name][]string {
 	if !r.listed {
 		return nil
@@ -136,6 +159,9 @@ func (r *run) editedSubjects() map[Name][]string {
 		name := Name{Type: c.Subject.Type}
 		if list := ids[name]; len(list) == cap(list) { // memory follows the subjects, not their relationships
 			list = sortedSet(list)
+			if r.outgrown(len(list) * (subjectBytes + 2*len(c.Subject.ID))) {
+				return nil
+			}
 			ids[name] = slices.Grow(list, len(list))
 		}
 		ids[name] = append(ids[name], c.Subject.ID)

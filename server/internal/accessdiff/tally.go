@@ -138,7 +138,7 @@ func (n *Count) add(c *Change, x class) {
 		listed     uint64
 		outcomes   [2]engine.State
 		complement bool
-	}{c.Resource, c.subjects.Name, x.subjects.listed.fingerprint(c.subjects.hashes), x.outcomes, x.subjects.complement})
+	}{c.Resource, c.subjects.Name, x.subjects.listed.fingerprint(c.subjects.ids.Hash), x.outcomes, x.subjects.complement})
 	n.Fingerprint ^= maphash.Comparable(hashSeed, hash) // hashed once, the fields of several changes can cancel out
 }
 
@@ -156,7 +156,7 @@ func (t *Tally) Totals() []*Total {
 
 // Subjects returns the number of distinct subjects without the wildcard, and the first ids.
 func (t *Total) Subjects(limit int) (uint64, []string) {
-	return uint64(t.named.size), t.kind.sorted((&members{base: &t.named}).all, limit)
+	return uint64(t.named.size), t.kind.sorted((&members{base: &t.named}).all, "", limit)
 }
 
 // Permissions returns the permissions that contribute to the total, in order.

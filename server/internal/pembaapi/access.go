@@ -13,6 +13,7 @@ import (
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/store"
 )
 
 // accessService is pemba.v1.AccessService.
@@ -34,6 +35,8 @@ func (s *accessService) CompareAccess(r *pembav1.CompareAccessRequest, stream pe
 	if err != nil {
 		return err
 	}
+	c.Scratch = s.NewSpool(store.Delete).Scratch // like a delete, a preview may use the disk's reserve
+	defer c.Close()
 	leave, err := s.EnterComparison(ctx)
 	if err != nil {
 		return err

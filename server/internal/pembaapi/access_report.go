@@ -71,6 +71,7 @@ func (p *accessReport) run(ctx context.Context, deadline time.Time) (*pembav1.Ac
 		return nil
 	})
 	summary := p.summary()
+	err = cmp.Or(c.Err(), err)
 	_, atLimit := errors.AsType[*engine.LimitError](err)
 	caveat, undefined := errors.AsType[*accessdiff.CaveatError](err)
 	switch {

@@ -213,10 +213,6 @@ func proposeUndo(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pe
 		return nil, err
 	}
 	plan.Propose(c)
-	// A comparison holds the id of each subject. It must stop before checks would be refused.
-	c.Before.Pause = func(ctx context.Context) error {
-		return cmp.Or(core.Pause(ctx), b.Overloaded(b.Gates.Memory.Check(false)))
-	}
 	return plan, nil
 }
 

@@ -150,6 +150,7 @@ func (p *Plan) findGains(ctx context.Context, src Source, g *gains, now time.Tim
 	planned := p.newView(src, now, Outcome.writes)
 	complete := p.newView(planned, now, Outcome.skips)
 	c := accessdiff.Comparison{Before: current, After: current, Indexes: []engine.Enumerator{src, planned}, Streamed: complete.changed}
+	c.Scratch = p.scratch
 	c.Before.Reader = complete
 	c.After.Reader = planned
 	for i, s := range p.config.Schemas {
@@ -168,6 +169,7 @@ func (p *Plan) findGains(ctx context.Context, src Source, g *gains, now time.Tim
 			}
 			return cmp.Or(ctx.Err(), p.config.Pause(ctx))
 		})
+		c.Close()
 		if err != nil {
 			for !p.config.Scope.AllTypes() && errors.Unwrap(err) != nil { // the resource may be another team's
 				err = errors.Unwrap(err)
