@@ -14,6 +14,8 @@ import (
 const (
 	maxSmallBytes  = 4 << 10 // about 50 relationships between UUIDs
 	bytesPerDelete = 64      // what a relationship that a filter has deleted counts as
+
+	maxStagingBytes = 16 << 20
 )
 
 // admission keeps writes from overloading the members. Package writegate has the rule.
@@ -24,10 +26,18 @@ type admission struct {
 	// prechecks limits the guards and filters that are evaluated before the gate. A queue of writes
 	// would otherwise evaluate all of its own at once, and take the processors from raft.
 	prechecks *semaphore.Weighted
+
+	// staging limits the bytes that this node stages at once, because every member holds them in
+	// memory until their commit. A larger transaction is staged alone.
+	staging *semaphore.Weighted
 }
 
 func newAdmission() *admission {
-	return &admission{gate: writegate.New(), prechecks: semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0)))}
+	return &admission{
+		gate:      writegate.New(),
+		prechecks: semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
+		staging:   semaphore.NewWeighted(maxStagingBytes),
+	}
 }
 
 // asWrite describes a command to the gate. size is that of its encoding.

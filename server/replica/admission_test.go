@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -130,4 +131,18 @@ func TestQueuedWritesLeaveChecksAlone(t *testing.T) {
 			t.Errorf("the follower forwarded its write %d times", tries)
 		}
 	})
+}
+
+func TestStagingWaitsForItsBytes(t *testing.T) {
+	r := &Replica{admission: newAdmission()}
+	if !r.admission.staging.TryAcquire(maxStagingBytes) {
+		t.Fatal("an idle node cannot stage")
+	}
+	c := &command{key: newRetryKey("app", "import"), tx: touch(t, "document:a#viewer@user:anne")}
+	c.tx.Updates[0].Op = store.Create
+	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+	defer cancel()
+	if _, err := r.proposeBulk(ctx, c); err != context.DeadlineExceeded {
+		t.Errorf("got %v, want to wait for the transaction that is being staged", err)
+	}
 }

@@ -48,9 +48,8 @@ func (r *Replica) ResultOf(identity, key string) (Result, bool) {
 // stagedLenient marks the operation of a staged tuple.
 const stagedLenient = 0x80
 
-// needsStaging reports whether a transaction is too large for one command. Creates with a retry
-// key are always staged, so that members of all versions recognize a repeated import.
-func (c *command) needsStaging() bool {
+// relationshipBytes returns roughly the size of a transaction's updates.
+func (c *command) relationshipBytes() int {
 	size := 0
 	for i := range c.tx.Updates {
 		size += relationshipSize(&c.tx.Updates[i].Relationship)
@@ -58,14 +57,22 @@ func (c *command) needsStaging() bool {
 	for i := range c.tx.Tuples {
 		size += relationshipSize(&c.tx.Tuples[i].Relationship)
 	}
-	return size > maxCommand*3/4 || c.key != (retryKey{}) && c.tx.OnlyCreates()
+	return size
 }
 
 // proposeBulk sends the relationships of a large transaction ahead of it, as for an import.
 func (r *Replica) proposeBulk(ctx context.Context, c *command) (a *applied, err error) {
-	if !c.needsStaging() {
+	size := c.relationshipBytes()
+	// Creates with a retry key are always staged, so that members of all versions recognize a repeated import.
+	keyedImport := c.key != (retryKey{}) && c.tx.OnlyCreates()
+	if size <= maxCommand*3/4 && !keyedImport {
 		return r.propose(ctx, c)
 	}
+	share := int64(min(size, maxStagingBytes))
+	if err := r.admission.staging.Acquire(ctx, share); err != nil {
+		return nil, err
+	}
+	defer r.admission.staging.Release(share)
 	in := r.Import()
 	in.deletes = c.tx.OnlyDeletes()
 	defer func() { _ = in.Abort(context.WithoutCancel(ctx)) }() // otherwise the leader drops it later
@@ -75,7 +82,8 @@ func (r *Replica) proposeBulk(ctx context.Context, c *command) (a *applied, err 
 		err = r.requireVersion(ctx, formatExtended)
 	}
 	stage := func(relationship engine.Relationship, op byte) {
-		if err = in.Add(ctx, relationship); c.kind != kindImport {
+		err = in.Add(ctx, relationship)
+		if c.kind != kindImport {
 			c.stagedOps = append(c.stagedOps, op)
 		}
 	}

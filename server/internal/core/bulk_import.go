@@ -26,6 +26,7 @@ type Import struct {
 	Op            store.Op // of all updates; 0 if they may differ
 	PartSize      int
 	Atomic        int                   // if not 0, a stream up to this length is one transaction
+	AtomicBytes   int64                 // if not 0, a transaction of such a stream has at most this size
 	Contiguous    bool                  // the updates of a resource follow each other
 	SkipIdentical bool                  // a create is skipped if it is stored with the same trait
 	Document      *store.DocumentUpdate // written by every transaction, on the version of the one before
@@ -75,6 +76,7 @@ func (w *importer) receive(ctx context.Context) error {
 }
 
 func (w *importer) add(ctx context.Context, one []store.Update) error {
+	w.spooling = w.spooling || w.isOversized()
 	if resource := one[0].Relationship.Resource; !w.spooling && w.isFull(resource) {
 		if err := w.flush(ctx); err != nil {
 			return err
@@ -82,6 +84,11 @@ func (w *importer) add(ctx context.Context, one []store.Update) error {
 	}
 	w.last = one[0].Relationship.Resource
 	return w.pending.Add(one...)
+}
+
+// isOversized reports whether the pending updates must be split to fit in memory.
+func (w *importer) isOversized() bool {
+	return w.AtomicBytes > 0 && w.pending.Bytes() > w.AtomicBytes
 }
 
 // isFull ends a nearly full transaction between resources, because constraints may connect
@@ -136,14 +143,15 @@ func (w *importer) finish(ctx context.Context) error {
 		c.Operation = Operation{Name: "import for " + w.Document.Key}
 	}
 	w.done.Total = w.done.Count + w.done.Unchanged + uint64(w.pending.Len())
-	if w.spooling && w.pending.Len() > w.Atomic {
+	if w.isOversized() || w.spooling && w.pending.Len() > w.Atomic {
 		if err := w.anchor(ctx, &c); err != nil {
 			return err
 		}
 		return w.WriteChange(ctx, c)
 	}
 	part, err := w.pending.Updates()
-	if w.pending.Close(); err == nil {
+	w.pending.Close()
+	if err == nil {
 		err = w.write(ctx, part, true)
 	}
 	if err != nil {

@@ -34,11 +34,16 @@ const importPart = 50_000
 // importAll imports the relationships that receive returns, until it returns
 // io.EOF. It returns their number. An error says how many were written before it.
 func (s *API) importAll(ctx context.Context, receive func() ([]*v1.Relationship, error)) (uint64, error) {
-	again, received := &repeatable{}, 0
+	again := &repeatable{}
+	received := 0
 	in := core.Import{Op: store.Create, Atomic: s.Replica.MaxImport(), PartSize: min(s.Replica.MaxImport(), importPart), Contiguous: s.Limits.Import == 0}
+	if s.Limits.Import == 0 { // otherwise the operator has asked that every stream be atomic
+		in.AtomicBytes = s.Limits.Memory / 2 // this node holds a transaction twice: to send it, and staged
+	}
 	in.Receive = func() ([]store.Update, error) {
 		message, err := receive()
-		if again.received(message); err != nil {
+		again.received(message)
+		if err != nil {
 			return nil, err
 		}
 		if limit := s.Limits.Import; limit > 0 && received+len(message) > limit {
