@@ -56,7 +56,27 @@ type SetReader struct {
 
 	ctx      context.Context
 	checkers map[Subject]*Checker
-	steps    map[node]*steps
+	setCache
+}
+
+// setCache has what a SetReader needs repeatedly, because documents share folders and groups.
+type setCache struct {
+	shapes      map[node]*shape
+	steps       map[node]*steps
+	derivations map[node]derivation
+	derived     map[node]map[rowSet]bool
+	entries     int
+}
+
+// maxCachedEntries take about 25 MB.
+const maxCachedEntries = 1 << 17
+
+// keep makes room for more entries.
+func (c *setCache) keep(entries int) {
+	if c.steps == nil || c.entries >= maxCachedEntries {
+		*c = setCache{shapes: map[node]*shape{}, steps: map[node]*steps{}, derivations: map[node]derivation{}, derived: map[node]map[rowSet]bool{}}
+	}
+	c.entries += entries
 }
 
 // Rows adds the rows of all sets of one object.
@@ -67,14 +87,11 @@ func (r *SetReader) Rows(ctx context.Context, o Object, to SetRows) error {
 	}
 	r.ctx = ctx
 	for _, q := range t.Members {
-		kind, n := &r.Plan.kinds[q.Index], node{q, o.ID}
+		kind := &r.Plan.kinds[q.Index]
+		n := node{q, o.ID}
 		if kind.listed() {
-			members, err := r.members(n)
-			if err != nil {
+			if err := r.addMemberRows(rowSet{node: n}, to); err != nil {
 				return err
-			}
-			for m, s := range members {
-				to.Members[MemberRow{n.ref(), m}] = s
 			}
 		}
 		if kind.root {
@@ -90,14 +107,33 @@ func (r *SetReader) Rows(ctx context.Context, o Object, to SetRows) error {
 	return nil
 }
 
+// addMemberRows adds those of a set, and of the sets that are derived from it.
+func (r *SetReader) addMemberRows(s rowSet, to SetRows) error {
+	members, err := r.members(s)
+	ref := s.ref()
+	for m, state := range members {
+		to.Members[MemberRow{ref, m}] = state
+	}
+	if len(members) == 0 || s.guard != "" || !r.Plan.Linked(s.relation) {
+		return err
+	}
+	all, err := r.derivedFrom(s.node)
+	for derived := range all {
+		if err == nil && derived.node == s.node {
+			err = r.addMemberRows(derived, to)
+		}
+	}
+	return err
+}
+
 // Members returns the members of one set, as Rows does.
 func (r *SetReader) Members(ctx context.Context, set SetRef) (map[Object]State, error) {
-	q := r.Plan.schema.Relation(set.Object.Type, set.Relation)
-	if q == nil || !r.Plan.kinds[q.Index].listed() {
-		return nil, nil
-	}
 	r.ctx = ctx
-	return r.members(node{q, set.Object.ID})
+	s, err := r.find(set)
+	if s.relation == nil || !r.Plan.kinds[s.relation.Index].listed() {
+		return nil, err
+	}
+	return r.members(s)
 }
 
 func (n node) ref() SetRef { return SetRef{n.object(), n.relation.Name} }

@@ -22,7 +22,7 @@ func (d *differ) linksAbove(todo []node) error {
 			}
 			err := eachUser(n, &u, d.after.eachHolder, func(id string) error {
 				for _, k := range readers {
-					if d.plan.kinds[k.Index].root {
+					if kind := &d.plan.kinds[k.Index]; kind.root || kind.guarded {
 						d.mark(node{k.Relation, id}).links = true
 					}
 					todo = append(todo, node{k.Relation, id})
@@ -146,6 +146,14 @@ func (c *ascent) visit(n node) error {
 	}
 	c.seen[n] = true
 	c.todo = append(c.todo, n)
+	if k.guarding && n.relation.Unstratified {
+		c.noteInput(n, everySubject)
+	} else if k.guarding {
+		if err := c.find(); err != nil {
+			return err
+		}
+		c.noteInput(n, c.who)
+	}
 	if k.whole {
 		return c.blame(n)
 	}
@@ -154,6 +162,9 @@ func (c *ascent) visit(n node) error {
 
 // blame marks a set for the subjects that the change can concern.
 func (c *ascent) blame(n node) error {
+	if c.plan.kinds[n.relation.Index].guarded && !n.relation.Unstratified && c.after.Resolved.lacks(n) {
+		return nil // if it becomes resolved or ceases to be, compareGuards marks it
+	}
 	if err := c.find(); err != nil {
 		return err
 	}

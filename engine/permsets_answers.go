@@ -59,7 +59,7 @@ func DiffAnswers(ctx context.Context, before, after *SetReader, c *SetChanges) (
 			if err := holding.rootsAbove(row, t.sets); err != nil {
 				return nil, err
 			}
-		case after.Plan.Linked(q):
+		case q == nil || after.Plan.Linked(q): // a derived set has no relation
 			t.subjects[row.Member] = true
 		default:
 			t.pairs[row] = true
@@ -92,8 +92,11 @@ func (r *SetReader) node(s SetRef) node {
 // rootsAbove adds the roots that get a wildcard from its row. They are among those that
 // hold a subject who is named nowhere.
 func (r *SetReader) rootsAbove(wildcard MemberRow, to map[SetRef]bool) error {
-	set := r.node(wildcard.Set)
-	if r.Plan.kinds[set.relation.Index].root {
+	set, err := r.find(wildcard.Set)
+	if set.relation == nil {
+		return err
+	}
+	if set.guard == "" && r.Plan.kinds[set.relation.Index].root {
 		to[wildcard.Set] = true
 	}
 	if !r.Plan.Linked(set.relation) {
@@ -131,7 +134,8 @@ func (r *SetReader) eachRoot(subject Object, f func(node, State) error) error {
 
 // answers returns those that were touched.
 func (r *SetReader) answers(t *touched) (answers, error) {
-	out, members := answers{}, map[node]map[Object]State{}
+	out := answers{}
+	members := map[rowSet]map[Object]State{}
 	for set := range t.sets {
 		if err := r.join(r.node(set), members, out); err != nil {
 			return nil, err
@@ -163,14 +167,15 @@ func (r *SetReader) answers(t *touched) (answers, error) {
 
 // join adds all answers of a root, by joining its rows. members keeps those of the sets
 // that were read, since roots share them.
-func (r *SetReader) join(root node, members map[node]map[Object]State, to answers) error {
+func (r *SetReader) join(root node, members map[rowSet]map[Object]State, to answers) error {
 	links, err := r.links(root)
 	if err != nil {
 		return err
 	}
-	ways, best := map[node]State{}, map[Object]State{}
+	ways := map[rowSet]State{}
+	best := map[Object]State{}
 	maps.Copy(ways, links)
-	ways[root] = Yes
+	ways[rowSet{node: root}] = Yes
 	for set, link := range ways {
 		if _, read := members[set]; !read {
 			if members[set], err = r.members(set); err != nil {

@@ -49,7 +49,9 @@ const (
 type differ struct {
 	plan          *SetPlan
 	before, after *SetReader
-	marks         map[node]*mark
+	marks         map[rowSet]*mark
+	inputs        map[node]*subjects // of derived sets, with who may have come or gone
+	uses          map[rowSet]use
 	blamed        int // sets that changes went up to since the last search for resolved sets
 	changes       SetChanges
 }
@@ -82,13 +84,17 @@ func (s *subjects) add(more *subjects) {
 
 var everySubject = &subjects{all: true}
 
+func oneSubject(o Object) *subjects {
+	return &subjects{all: o.ID == Wildcard, some: map[Object]bool{o: true}}
+}
+
 // DiffSets returns the rows that differ between two revisions, given every
 // relationship that was written, deleted, or expired between them. Errors: *LimitError,
 // the Reader's, and ctx's.
 func DiffSets(ctx context.Context, before, after *SetReader, changed []Relationship) (SetChanges, error) {
 	before.ctx, after.ctx = ctx, ctx
 	d := &differ{
-		plan: after.Plan, before: before, after: after, marks: map[node]*mark{},
+		plan: after.Plan, before: before, after: after, marks: map[rowSet]*mark{}, inputs: map[node]*subjects{}, uses: map[rowSet]use{},
 		changes: SetChanges{Members: map[MemberRow]RowChange{}, Links: map[LinkRow]RowChange{}},
 	}
 	for i := range changed {
@@ -99,8 +105,14 @@ func DiffSets(ctx context.Context, before, after *SetReader, changed []Relations
 			return SetChanges{}, err
 		}
 	}
-	if err := d.compare(); err != nil {
-		return SetChanges{}, err
+	phases := []func() error{d.compare}
+	if d.plan.HasDerivedSets() {
+		phases = []func() error{d.markGuardedMembers, d.compare, d.compareDerived}
+	}
+	for _, phase := range phases {
+		if err := phase(); err != nil {
+			return SetChanges{}, err
+		}
 	}
 	return d.changes, nil
 }
@@ -122,7 +134,9 @@ func (d *differ) search() error {
 	return r.Search(r.ctx, objects)
 }
 
-func (d *differ) mark(n node) *mark {
+func (d *differ) mark(n node) *mark { return d.markSet(rowSet{node: n}) }
+
+func (d *differ) markSet(n rowSet) *mark {
 	m := d.marks[n]
 	if m == nil {
 		m = &mark{}
@@ -134,7 +148,7 @@ func (d *differ) mark(n node) *mark {
 // within returns an error when there is more to look into than is worth it, or when the
 // caller has given up. Most walks of a comparison are too short to notice that.
 func (d *differ) within() error {
-	if len(d.marks) > MostMarkedSets {
+	if len(d.marks)+len(d.uses) > MostMarkedSets {
 		return &LimitError{What: "permission sets potentially affected by one change", Limit: MostMarkedSets}
 	}
 	if d.changes.Len() > MostChangedRows {
@@ -164,8 +178,16 @@ func (d *differ) change(c *Relationship) error {
 	var todo []node
 	for _, k := range d.plan.kinds[rel.Index].readers {
 		n := node{k.Relation, c.Resource.ID}
+		kind := &d.plan.kinds[k.Index]
+		reshapes := k.narrows || kind.expands && d.plan.kinds[rel.Index].inExpansion || kind.guarded && c.Subject.IsWildcard()
+		if reshapes && d.plan.HasDerivedSets() && !k.Unstratified {
+			var err error
+			if reshapes, err = d.reshapes(rel, c); err != nil {
+				return err
+			}
+		}
 		switch {
-		case k.narrows:
+		case reshapes:
 			m := d.mark(n)
 			m.links = true
 			m.members.add(everySubject)
@@ -173,13 +195,13 @@ func (d *differ) change(c *Relationship) error {
 			d.mark(n).links = true
 			// A set can be resolved before its object has relationships, as by "self". The search
 			// for resolved sets does not see such an object, so this notes it.
-			if d.plan.kinds[k.Index].resolves {
+			if kind.resolves {
 				if _, _, err := d.after.makeup(n); err != nil {
 					return err
 				}
 			}
 		case d.follows(c.Subject.Type):
-			d.mark(n).members.add(&subjects{all: c.Subject.IsWildcard(), some: map[Object]bool{c.Subject.Object: true}})
+			d.mark(n).members.add(oneSubject(c.Subject.Object))
 			continue
 		default:
 			continue
@@ -232,12 +254,17 @@ func (d *differ) mentioned(o Object) error {
 // compare asks at both revisions for what is marked. Single members come last, ordered
 // by subject, so that what is found for one serves all its sets.
 func (d *differ) compare() error {
-	single := map[Object][]node{}
+	single := map[Object][]rowSet{}
 	unnamed := map[MemberRow]State{} // what those without a row of their own are
 	for n, m := range d.marks {
 		k := &d.plan.kinds[n.relation.Index]
 		if m.links && k.root {
-			if err := d.compareLinks(n); err != nil {
+			if err := d.compareLinks(n.node); err != nil {
+				return err
+			}
+		}
+		if m.links && k.guarded {
+			if err := d.compareGuards(n.node, m); err != nil {
 				return err
 			}
 		}
@@ -254,6 +281,7 @@ func (d *differ) compare() error {
 				single[o] = append(single[o], n)
 			}
 		}
+		m.members = subjects{} // many sets may have a copy of the same subjects
 		if err := d.within(); err != nil {
 			return err
 		}
@@ -280,7 +308,7 @@ func (d *differ) compare() error {
 // settle decides which members of a marked set have to be compared: those that a
 // change above it concerns only where it is resolved, and all where its wildcard came,
 // went or changed.
-func (d *differ) settle(n node, m *mark, unnamed map[MemberRow]State) error {
+func (d *differ) settle(n rowSet, m *mark, unnamed map[MemberRow]State) error {
 	if len(m.through) > 0 && !m.members.all {
 		resolved, err := d.resolved(n)
 		if err != nil {
@@ -310,16 +338,19 @@ func (d *differ) settle(n node, m *mark, unnamed map[MemberRow]State) error {
 	return nil
 }
 
-func (d *differ) resolved(n node) (bool, error) {
+func (d *differ) resolved(n rowSet) (bool, error) {
+	if n.guard != "" {
+		return true, nil
+	}
 	for _, r := range []*SetReader{d.before, d.after} {
-		if s, err := r.shape(n); err != nil || len(s.resolved) > 0 {
+		if s, err := r.shape(n.node); err != nil || s.isResolved() {
 			return true, err
 		}
 	}
 	return false, nil
 }
 
-func (d *differ) values(n node, o Object) (before, after State, err error) {
+func (d *differ) values(n rowSet, o Object) (before, after State, err error) {
 	if before, err = d.before.value(n, o); err == nil {
 		after, err = d.after.value(n, o)
 	}
@@ -328,7 +359,7 @@ func (d *differ) values(n node, o Object) (before, after State, err error) {
 
 // compareLists compares all members of a set, unless it is cheaper to ask for those who may have
 // come or gone. It reports whether it did.
-func (d *differ) compareLists(n node, who *subjects) (bool, error) {
+func (d *differ) compareLists(n rowSet, who *subjects) (bool, error) {
 	if !who.all && len(who.some) <= d.after.Engine.thresholds().MaxOneByOne {
 		return false, nil
 	}
@@ -341,8 +372,13 @@ func (d *differ) compareLists(n node, who *subjects) (bool, error) {
 			return false, err
 		}
 	}
-	eachChange(lists[0], lists[1], func(o Object, c RowChange) { d.changes.Members[MemberRow{n.ref(), o}] = c })
+	d.addChanges(n, lists[0], lists[1])
 	return true, nil
+}
+
+func (d *differ) addChanges(s rowSet, before, after map[Object]State) {
+	ref := s.ref()
+	eachChange(before, after, func(o Object, c RowChange) { d.changes.Members[MemberRow{ref, o}] = c })
 }
 
 func (d *differ) compareLinks(n node) error {
@@ -354,7 +390,7 @@ func (d *differ) compareLinks(n node) error {
 	if err != nil {
 		return err
 	}
-	eachChange(before, after, func(child node, c RowChange) { d.changes.Links[LinkRow{n.ref(), child.ref()}] = c })
+	eachChange(before, after, func(child rowSet, c RowChange) { d.changes.Links[LinkRow{n.ref(), child.ref()}] = c })
 	return nil
 }
 

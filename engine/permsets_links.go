@@ -1,24 +1,32 @@
 package engine
 
-import "github.com/pemba-authz/pemba/schema"
+import (
+	"cmp"
+	"slices"
+
+	"github.com/pemba-authz/pemba/schema"
+)
 
 // step leads from a set to another one that is in it.
 type step struct {
-	node
+	rowSet
 	state State
+}
+
+// then returns the path of two steps.
+func (s step) then(next step) step {
+	return step{rowSet{next.node, s.guard.and(next.guard)}, min(s.state, next.state)}
 }
 
 // steps are what a set names on its own object.
 type steps struct {
 	links []step // sets that have all their members as rows of their own
 	parts []step // sets that lead on
+	owns  bool   // it may have member rows
 }
 
-// mostKeptSteps bounds the parts whose steps are kept: documents share folders.
-const mostKeptSteps = 1 << 16
-
 // links returns the sets that a root links to, each by its best way.
-func (r *SetReader) links(root node) (map[node]State, error) {
+func (r *SetReader) links(root node) (map[rowSet]State, error) {
 	k := &r.Plan.kinds[root.relation.Index]
 	if k.whole { // its members are all who are in it
 		return nil, nil
@@ -28,26 +36,31 @@ func (r *SetReader) links(root node) (map[node]State, error) {
 			return nil, err
 		}
 	}
-	out, seen, todo := map[node]State{}, map[node]State{root: Yes}, []step{{root, Yes}}
-	for len(todo) > 0 {
-		at := todo[len(todo)-1]
-		todo = todo[:len(todo)-1]
-		next, err := r.stepsFrom(at.node)
-		if err != nil {
+	out := map[rowSet]State{}
+	seen := map[node]State{root: Yes}
+	for todo := []step{{rowSet{node: root}, Yes}}; len(todo) > 0; todo = todo[1:] {
+		at := todo[0]
+		next, errSteps := r.stepsFrom(at.node)
+		derived, err := r.derivedLinks(at.node)
+		if err := cmp.Or(errSteps, err); err != nil {
 			return nil, err
 		}
+		if at.node != root && (next.owns || derived.overflow) {
+			out[at.rowSet] = max(out[at.rowSet], at.state)
+		}
+		for s, state := range derived.links {
+			out[s] = max(out[s], min(at.state, state))
+		}
 		for _, l := range next.links {
-			out[l.node] = max(out[l.node], min(at.state, l.state))
+			if l.guard == "" {
+				out[l.rowSet] = max(out[l.rowSet], min(at.state, l.state))
+			}
 		}
 		for _, p := range next.parts {
-			if p.state = min(at.state, p.state); seen[p.node] >= p.state {
-				continue
+			if p.guard == "" && seen[p.node] < min(at.state, p.state) {
+				seen[p.node] = min(at.state, p.state)
+				todo = append(todo, at.then(p))
 			}
-			seen[p.node] = p.state
-			if r.Plan.kinds[p.relation.Index].owns {
-				out[p.node] = max(out[p.node], p.state)
-			}
-			todo = append(todo, p)
 		}
 	}
 	return out, nil
@@ -57,18 +70,40 @@ func (r *SetReader) stepsFrom(n node) (*steps, error) {
 	if known := r.steps[n]; known != nil {
 		return known, nil
 	}
-	s, err := r.shape(n)
+	s, err := r.ownShape(n)
 	if err != nil {
 		return nil, err
 	}
-	out := &steps{}
+	k := &r.Plan.kinds[n.relation.Index]
+	out := &steps{owns: k.owns && (!k.guarded || r.Plan.hasMembers(&s))}
+	if err := r.addSteps(out, &s, n.id, ""); err != nil {
+		return nil, err
+	}
+	if k.part || k.guarded {
+		r.keep(1 + len(out.links) + len(out.parts))
+		r.steps[n] = out
+	}
+	return out, nil
+}
+
+// hasMembers reports whether a set with a shape may have member rows.
+func (p *SetPlan) hasMembers(s *shape) bool {
+	for _, q := range s.relations {
+		if slices.ContainsFunc(q.Allowed, func(a *schema.Allowed) bool { return a.Relation == nil && slices.Contains(p.subjects, a.Type) }) {
+			return true
+		}
+	}
+	return s.self || len(s.resolved) > 0 || slices.ContainsFunc(s.guarded, func(g guardedShape) bool { return p.hasMembers(&g.shape) })
+}
+
+func (r *SetReader) addSteps(out *steps, s *shape, id string, under guard) error {
 	for _, q := range s.wholes {
-		out.links = append(out.links, step{node{q, n.id}, Yes})
+		out.links = append(out.links, step{rowSet{node{q, id}, under}, Yes})
 	}
 	for _, q := range s.relations {
 		for i, a := range q.Allowed {
-			if err := r.follow(q, i, n.id, a.Relation, &out.links); err != nil {
-				return nil, err
+			if err := r.follow(q, i, id, a.Relation, under, &out.links); err != nil {
+				return err
 			}
 		}
 	}
@@ -78,22 +113,21 @@ func (r *SetReader) stepsFrom(n node) (*steps, error) {
 			if t != nil && r.Plan.kinds[t.Index].whole {
 				to = &out.links
 			}
-			if err := r.follow(x.Left, i, n.id, t, to); err != nil {
-				return nil, err
+			if err := r.follow(x.Left, i, id, t, under, to); err != nil {
+				return err
 			}
 		}
 	}
-	if r.Plan.kinds[n.relation.Index].part {
-		if r.steps == nil || len(r.steps) >= mostKeptSteps {
-			r.steps = map[node]*steps{}
+	for _, g := range s.guarded {
+		if err := r.addSteps(out, &g.shape, id, g.guard.and(under)); err != nil {
+			return err
 		}
-		r.steps[n] = out
 	}
-	return out, nil
+	return nil
 }
 
 // follow adds the target of every subject of one kind in a relation.
-func (r *SetReader) follow(q *schema.Relation, kind int, id string, target *schema.Relation, to *[]step) error {
+func (r *SetReader) follow(q *schema.Relation, kind int, id string, target *schema.Relation, under guard, to *[]step) error {
 	if target == nil || !firstOfKind(q.Allowed, kind) || !r.Plan.reachable(target) {
 		return nil
 	}
@@ -104,7 +138,7 @@ func (r *SetReader) follow(q *schema.Relation, kind int, id string, target *sche
 			return true, err
 		}
 		if a.State != No {
-			*to = append(*to, step{node{target, subject}, a.State})
+			*to = append(*to, step{rowSet{node{target, subject}, under}, a.State})
 		}
 		return false, nil
 	})

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/pemba-authz/pemba/schema"
@@ -21,13 +22,22 @@ func (r *SetReader) makeup(n node) (s shape, there bool, err error) {
 		s, err = r.shape(n)
 	}
 	if err == nil && r.Resolved != nil {
-		r.Resolved.note(n, len(s.resolved) > 0, r.Engine.thresholds().MaxResolved)
+		r.Resolved.note(n, s.isResolved(), r.Engine.thresholds().MaxResolved)
+	}
+	return s, there, err
+}
+
+// makeupOf is makeup for a set that may be derived.
+func (r *SetReader) makeupOf(n rowSet) (s shape, there bool, err error) {
+	s, there, err = r.makeup(n.node)
+	if n.guard != "" {
+		s = shape{guarded: []guardedShape{{shape: s, guard: n.guard}}}
 	}
 	return s, there, err
 }
 
 // members returns the members of a set, and the exceptions to its wildcards.
-func (r *SetReader) members(n node) (map[Object]State, error) { return r.membersInstead(n, 0) }
+func (r *SetReader) members(n rowSet) (map[Object]State, error) { return r.membersInstead(n, 0) }
 
 // idsPerCheck is the number of members that can be listed in the time of one check.
 const idsPerCheck = 20
@@ -37,16 +47,16 @@ var errChecksCheaper = errors.New("checks are cheaper than a list")
 
 // membersInstead is members for a caller who could check some subjects instead, unless their
 // number is 0. Then it may return errChecksCheaper.
-func (r *SetReader) membersInstead(n node, subjects int) (map[Object]State, error) {
-	s, there, err := r.makeup(n)
+func (r *SetReader) membersInstead(n rowSet, subjects int) (map[Object]State, error) {
+	s, there, err := r.makeupOf(n)
 	if !there || err != nil {
 		return nil, err
 	}
 	out := map[Object]State{}
 	for _, t := range r.Plan.subjects {
-		named, err := r.named(n, &s, t, idsPerCheck*subjects)
+		named, err := r.named(n.node, &s, t, idsPerCheck*subjects)
 		if err == nil {
-			err = r.addMembers(out, n, &s, t, named)
+			err = r.addMembers(out, n.node, &s, t, named)
 		}
 		if err != nil {
 			return nil, err
@@ -86,7 +96,8 @@ func (r *SetReader) addMembers(to map[Object]State, n node, s *shape, t *schema.
 func (r *SetReader) named(n node, s *shape, t *schema.Type, limit int) (map[string]certainty, error) {
 	named := map[string]certainty{}
 	add := func(id string, level certainty) error {
-		if named[id] = max(named[id], level); limit > 0 && len(named) > limit {
+		named[id] = max(named[id], level)
+		if limit > 0 && len(named) > limit {
 			return errChecksCheaper
 		}
 		return nil
@@ -109,7 +120,30 @@ func (r *SetReader) named(n node, s *shape, t *schema.Type, limit int) (map[stri
 			return nil, err
 		}
 	}
+	for _, g := range s.guarded {
+		if err := r.eachGuarded(n, &g, t, limit, func(id string, _ certainty) error { return add(id, candidate) }); err != nil {
+			return nil, err
+		}
+	}
 	return named, nil
+}
+
+// eachGuarded calls f for the named subjects of a guarded shape. If that has the wildcard, the
+// guard names them too.
+func (r *SetReader) eachGuarded(n node, g *guardedShape, t *schema.Type, limit int, f func(string, certainty) error) error {
+	granted, err := r.named(n, &g.shape, t, limit)
+	for id, level := range granted {
+		err = cmp.Or(err, f(id, level))
+	}
+	if err != nil || granted[Wildcard] == absent {
+		return err
+	}
+	for _, set := range g.guard.sets(r.Plan.schema) {
+		if err := r.eachCandidate(operation{nil, set.relation}, set.id, t, f); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // eachCandidate calls f for everybody who may be in what an operation holds, or may be an
@@ -142,19 +176,20 @@ func (r *SetReader) eachCandidate(op operation, id string, t *schema.Type, f fun
 
 // value answers whether a subject is a member of a set; "*" stands for one that is
 // named nowhere.
-func (r *SetReader) value(n node, member Object) (State, error) {
-	s, there, err := r.makeup(n)
+func (r *SetReader) value(n rowSet, member Object) (State, error) {
+	s, there, err := r.makeupOf(n)
 	if !there || err != nil {
 		return No, err
 	}
-	return r.valueOf(n, &s, member)
+	return r.valueOf(n.node, &s, member)
 }
 
 func (r *SetReader) valueOf(n node, s *shape, member Object) (State, error) {
 	if s.self && member == n.object() {
 		return Yes, nil
 	}
-	best, subject := No, Subject{Object: member}
+	best := No
+	subject := Subject{Object: member}
 	for _, q := range s.relations {
 		w := r.walk(subject)
 		v, err := w.named(&source{relation: q, id: n.id})
@@ -165,15 +200,28 @@ func (r *SetReader) valueOf(n node, s *shape, member Object) (State, error) {
 		if err != nil && !r.noAnswer(err) {
 			return No, err
 		}
-		if best = max(best, a.State); best == Yes {
+		best = max(best, a.State)
+		if best == Yes {
 			return Yes, nil
 		}
 	}
 	for _, op := range s.resolved {
 		v, err := r.check(op, n.id, subject)
-		if best = max(best, v); best == Yes || err != nil {
+		best = max(best, v)
+		if best == Yes || err != nil {
 			return best, err
 		}
+	}
+	for _, g := range s.guarded {
+		granted, err := r.valueOf(n, &g.shape, member)
+		passes := No
+		if err == nil && granted > best {
+			passes, err = r.passes(g.guard, subject)
+		}
+		if err != nil {
+			return No, err
+		}
+		best = max(best, min(granted, passes))
 	}
 	return best, nil
 }

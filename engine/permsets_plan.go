@@ -24,6 +24,8 @@ import (
 // Operators that take something away cannot be written as links. Where one stands, the
 // members are listed one by one, but only on objects whose data make it matter:
 // "viewer - banned" is "viewer" where nobody is banned. Such a set is called resolved.
+// If many objects share what the operator requires or excludes, they link to derived sets instead
+// (permsets_derived.go).
 
 // SetPlan says which sets of a schema have rows, and how one set follows from another.
 // It is immutable.
@@ -32,11 +34,16 @@ type SetPlan struct {
 	subjects []*schema.Type
 	kinds    []setKind // by Relation.Index
 	above    [][]user  // by Relation.Index: which sets are made of it
+
+	// operands has those of each operator that may have guards, which are all but the first.
+	operands map[schema.Expr][]schema.Expr
+	granted  map[dependence]bool // through which links pass under a guard
 }
 
 // setKind is what the plan says of one relation or permission.
 type setKind struct {
 	root, whole, part bool
+	guardKind
 
 	owns     bool     // a part that may have members of its own
 	wild     bool     // it may hold a wildcard

@@ -16,6 +16,7 @@ import (
 type Resolved struct {
 	kinds    map[*schema.Relation]*resolvedKind
 	complete bool
+	derived  derivedIndex
 }
 
 // resolvedKind has the resolved sets of one relation or permission.
@@ -56,6 +57,19 @@ func (r *Resolved) note(n node, resolved bool, maxSize int) {
 		delete(k.holds, n.id)
 		k.size--
 	}
+}
+
+// lacks reports whether a set is known not to be resolved. r may be nil.
+func (r *Resolved) lacks(n node) bool {
+	if r == nil || !r.complete {
+		return false
+	}
+	k := r.kinds[n.relation]
+	if k == nil {
+		return true
+	}
+	_, resolved := k.holds[n.id]
+	return !resolved && !k.many
 }
 
 // outdate records that an object may name other usersets or targets of arrows than before.
@@ -196,7 +210,7 @@ func (r *SetReader) ResolvedSets(ctx context.Context, o Object) (sets []SetRef, 
 		if err != nil {
 			return nil, err
 		}
-		if len(s.resolved) > 0 {
+		if s.isResolved() {
 			sets = append(sets, SetRef{o, q.Name})
 		}
 	}

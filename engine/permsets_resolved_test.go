@@ -53,9 +53,12 @@ func newBanning(t *testing.T, relationships []string) *banning {
 	t.Helper()
 	s := compile(t, bansSchema)
 	follow := []*schema.Relation{s.Relation("document", "view"), s.Relation("document", "browse"), s.Relation("user", "invite"), s.Relation("note", "view")}
-	b := &banning{t: t, following: &following{
-		trial: &trial{schema: s}, plan: engine.NewSetPlan(s, follow, []*schema.Type{s.Type("user")}), resolved: engine.NewResolved(),
-	}}
+	return followPlan(t, engine.NewSetPlan(s, follow, []*schema.Type{s.Type("user")}), relationships)
+}
+
+func followPlan(t *testing.T, plan *engine.SetPlan, relationships []string) *banning {
+	t.Helper()
+	b := &banning{t: t, following: &following{trial: &trial{schema: plan.Schema()}, plan: plan, resolved: engine.NewResolved()}}
 	b.at, _ = b.toggled(relationships)
 	reader := b.reader(b.at)
 	reader.Resolved = b.resolved

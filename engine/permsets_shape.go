@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/pemba-authz/pemba/schema"
@@ -14,6 +15,24 @@ type shape struct {
 	arrows    []*schema.ArrowExpr
 	resolved  []operation // whose members have to be listed one by one
 	self      bool        // the object itself is in it
+	guarded   []guardedShape
+}
+
+// guardedShape is the operand that grants, in an operation whose other operands are a guard.
+type guardedShape struct {
+	shape
+	guard     guard
+	operation operation
+}
+
+func (s *shape) isResolved() bool {
+	return len(s.resolved) > 0 || slices.ContainsFunc(s.guarded, func(g guardedShape) bool { return g.isResolved() })
+}
+
+// hasSameMembers reports whether two shapes have the same member rows, given the same memberships.
+func (s *shape) hasSameMembers(other *shape) bool {
+	return s.self == other.self && slices.Equal(s.relations, other.relations) && slices.Equal(s.resolved, other.resolved) &&
+		slices.EqualFunc(s.guarded, other.guarded, func(a, b guardedShape) bool { return a.guard == b.guard && a.hasSameMembers(&b.shape) })
 }
 
 // operation is an expression of a permission, or all of it where x is nil.
@@ -28,12 +47,96 @@ type shapes struct {
 	shape
 	id   string
 	seen map[*schema.Relation]bool
+
+	spareGuards int
 }
 
+// maxGuards bounds the guards of one shape. Permissions that include each other under several
+// guards could have exponentially many.
+const maxGuards = 256
+
+// shape is ownShape, except that it resolves the guards of a set that cannot have derived links.
 func (r *SetReader) shape(n node) (shape, error) {
-	s := shapes{SetReader: r, id: n.id, seen: map[*schema.Relation]bool{n.relation: true}}
+	s, err := r.ownShape(n)
+	if err != nil || len(s.guarded) == 0 {
+		return s, err
+	}
+	d, err := r.derivedLinks(n)
+	if d.overflow {
+		s.resolved = slices.Clone(s.resolved)
+		for _, g := range s.guarded {
+			s.resolved = append(s.resolved, g.operation)
+		}
+		s.guarded = nil
+	}
+	return s, err
+}
+
+func (r *SetReader) ownShape(n node) (shape, error) {
+	if known := r.shapes[n]; known != nil {
+		return *known, nil
+	}
+	s := shapes{SetReader: r, id: n.id, seen: map[*schema.Relation]bool{n.relation: true}, spareGuards: maxGuards}
 	err := s.relation(n.relation)
+	if err == nil && r.Plan.kinds[n.relation.Index].guarded {
+		r.keep(1 + len(s.guarded))
+		r.shapes[n] = new(s.shape)
+	}
 	return s.shape, err
+}
+
+// narrow adds an operator that is not idle: its first operand under a guard if the others are
+// one, and otherwise as resolved.
+func (s *shapes) narrow(op operation, operands []schema.Expr) error {
+	guarded, err := s.addGuarded(op, operands)
+	if !guarded {
+		s.resolved = append(s.resolved, op)
+	}
+	return err
+}
+
+func (s *shapes) addGuarded(op operation, operands []schema.Expr) (bool, error) {
+	if s.spareGuards == 0 || s.Plan.operands[op.x] == nil {
+		return false, nil
+	}
+	b := guardBuilder{SetReader: s.SetReader, id: s.id, seen: map[*schema.Relation]bool{}}
+	for _, y := range operands[1:] {
+		if _, negated := op.x.(*schema.Exclusion); negated {
+			b.exclude(y, op.of)
+		} else {
+			b.require(y, op.of)
+		}
+	}
+	if b.failed {
+		return false, b.err
+	}
+	if len(b.clauses) == 0 {
+		return true, s.expr(operands[0], op.of)
+	}
+	granted := shapes{SetReader: s.SetReader, id: s.id, seen: maps.Clone(s.seen), spareGuards: s.spareGuards - 1}
+	err := granted.expr(operands[0], op.of)
+	s.spareGuards = granted.spareGuards
+	if err != nil {
+		return false, err
+	}
+	// When a guard changes for a subject, its rows are found through the relationships that name it.
+	if unnamed, err := granted.grantsUnnamed(); unnamed || err != nil {
+		return false, err
+	}
+	s.guarded = append(s.guarded, guardedShape{granted.shape, allOf(b.clauses...), op})
+	return true, nil
+}
+
+// grantsUnnamed reports whether the shape has members through a wildcard or "self".
+func (s *shapes) grantsUnnamed() (bool, error) {
+	for _, q := range s.relations {
+		for _, t := range s.Plan.subjects {
+			if v, err := s.wildcardIn(q, s.id, t); v.most != no || err != nil {
+				return true, err
+			}
+		}
+	}
+	return s.self, nil
 }
 
 func (s *shapes) relation(r *schema.Relation) error {
@@ -74,7 +177,7 @@ func (s *shapes) expr(x schema.Expr, of *schema.Relation) error {
 		if idle && (!s.Engine.OpenFGA || !of.Unstratified) { // in a model, a cyclic right side denies even if it is empty
 			return s.expr(x.Base, of)
 		}
-		s.resolved = append(s.resolved, operation{x, of})
+		return s.narrow(operation{x, of}, []schema.Expr{x.Base, x.Minus})
 	case *schema.Intersection:
 		return s.intersection(x, of)
 	}
@@ -99,8 +202,12 @@ func (s *shapes) arrow(x *schema.ArrowExpr, of *schema.Relation) error {
 
 // intersection adds a & b. That is a where b holds everybody.
 func (s *shapes) intersection(x *schema.Intersection, of *schema.Relation) error {
+	operands := s.Plan.operands[x]
+	if operands == nil {
+		operands = x.Of
+	}
 	var rest []schema.Expr
-	for _, y := range x.Of {
+	for _, y := range operands {
 		idle, err := s.holdsEverybody(y, s.id, nil)
 		if err != nil {
 			return err
@@ -115,8 +222,7 @@ func (s *shapes) intersection(x *schema.Intersection, of *schema.Relation) error
 	case 1:
 		return s.expr(rest[0], of)
 	}
-	s.resolved = append(s.resolved, operation{x, of})
-	return nil
+	return s.narrow(operation{x, of}, rest)
 }
 
 // count counts the subjects of a relation, up to so many. A caveat that is false takes
@@ -190,7 +296,7 @@ func (r *SetReader) holdsEverybody(x schema.Expr, id string, above []*schema.Rel
 			return r.holdsEverybody(x.Relation.Plan, id, append(above, x.Relation))
 		}
 		for _, t := range r.Plan.subjects {
-			if all, err := r.holdsAll(x.Relation, id, t); !all || err != nil {
+			if v, err := r.wildcardIn(x.Relation, id, t); v.truth != yes || err != nil {
 				return false, err
 			}
 		}
@@ -205,11 +311,10 @@ func (r *SetReader) holdsEverybody(x schema.Expr, id string, above []*schema.Rel
 	return false, nil
 }
 
-func (r *SetReader) holdsAll(q *schema.Relation, id string, t *schema.Type) (bool, error) {
-	if !slices.ContainsFunc(q.Allowed, func(a *schema.Allowed) bool { return a.Wildcard && a.Type == t }) {
-		return false, nil
+func (r *SetReader) wildcardIn(q *schema.Relation, id string, t *schema.Type) (value, error) {
+	if !allowsWildcard(q, t) {
+		return valueNo, nil
 	}
 	everyone := Subject{Object: Object{t.Name, Wildcard}}
-	v, err := r.walk(everyone).find(&source{relation: q, id: id}, &everyone)
-	return v.truth == yes, err
+	return r.walk(everyone).find(&source{relation: q, id: id}, &everyone)
 }

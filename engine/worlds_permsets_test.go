@@ -105,6 +105,9 @@ func newFollowing(t *trial, random *rand.Rand) *following {
 		return nil
 	}
 	f.plan = engine.NewSetPlan(t.schema, f.follow, f.subjects)
+	if t.Seed%5 != 0 {
+		f.plan = f.plan.WithDerivedSets()
+	}
 	if t.Seed%2 == 0 {
 		f.hurry(t.Seed / 2)
 		f.page = int(t.Seed / 6 % 2)

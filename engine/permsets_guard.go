@@ -1,0 +1,192 @@
+package engine
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/pemba-authz/pemba/schema"
+)
+
+// guard is a condition on a subject that names only sets of other objects, so that many objects
+// share it. It is a conjunction of clauses, in a canonical encoding. The empty guard always holds.
+//
+// A clause is a sign and a union of sets: "+tenant#member#acme". No name or id has a zero byte.
+type guard string
+
+const (
+	setSeparator    = "\x00"
+	clauseSeparator = "\x00\x00"
+
+	requires = "+"
+	excludes = "-"
+)
+
+func newClause(sign string, sets ...node) guard {
+	names := make([]string, len(sets))
+	for i, n := range sets {
+		names[i] = n.relation.Type.Name + "#" + n.relation.Name + "#" + n.id
+	}
+	slices.Sort(names)
+	return guard(sign + strings.Join(slices.Compact(names), setSeparator))
+}
+
+// allOf returns the conjunction of guards.
+func allOf(guards ...guard) guard {
+	var clauses []string
+	for _, g := range guards {
+		if g != "" {
+			clauses = append(clauses, strings.Split(string(g), clauseSeparator)...)
+		}
+	}
+	slices.Sort(clauses)
+	return guard(strings.Join(slices.Compact(clauses), clauseSeparator))
+}
+
+func (g guard) and(other guard) guard {
+	if g == other || other == "" {
+		return g
+	}
+	return allOf(g, other)
+}
+
+// sets returns the sets that a guard or clause names.
+func (g guard) sets(s *schema.Schema) (all []node) {
+	for clause := range strings.SplitSeq(string(g), clauseSeparator) {
+		if len(clause) <= len(requires) {
+			continue
+		}
+		for name := range strings.SplitSeq(clause[len(requires):], setSeparator) {
+			typeName, rest, _ := strings.Cut(name, "#")
+			relation, id, _ := strings.Cut(rest, "#")
+			all = append(all, node{s.Relation(typeName, relation), id})
+		}
+	}
+	return all
+}
+
+// passes evaluates a guard. A set without an answer counts against the subject.
+func (r *SetReader) passes(g guard, subject Subject) (State, error) {
+	result := Yes
+	for clause := range strings.SplitSeq(string(g), clauseSeparator) {
+		negated := strings.HasPrefix(clause, excludes)
+		state := No
+		for _, n := range guard(clause).sets(r.Plan.schema) {
+			unanswered := r.Unanswered
+			in, err := r.check(operation{nil, n.relation}, n.id, subject)
+			if err != nil || negated && r.Unanswered > unanswered {
+				return No, err
+			}
+			state = max(state, in)
+		}
+		if negated {
+			state = Yes - state
+		}
+		result = min(result, state)
+	}
+	return result, nil
+}
+
+// guardBuilder turns the operands of an operator on one object into a guard.
+type guardBuilder struct {
+	*SetReader
+	id      string
+	clauses []guard
+	seen    map[*schema.Relation]bool
+	failed  bool // an operand is no guard on this object
+	err     error
+}
+
+// ok records an error, and reports whether to continue.
+func (b *guardBuilder) ok(err error) bool {
+	if err != nil {
+		b.err = err
+		b.failed = true
+	}
+	return !b.failed
+}
+
+func (b *guardBuilder) require(x schema.Expr, of *schema.Relation) {
+	switch x := x.(type) {
+	case *schema.Intersection:
+		for _, y := range x.Of {
+			b.require(y, of)
+		}
+		return
+	case *schema.Exclusion:
+		b.require(x.Base, of)
+		b.exclude(x.Minus, of)
+		return
+	case *schema.Ref:
+		if q := x.Relation; q.IsPermission() && !q.Recursive {
+			if !b.seen[q] {
+				b.seen[q] = true
+				b.require(q.Plan, q)
+			}
+			return
+		}
+	}
+	b.clauses = append(b.clauses, newClause(requires, b.union(x, of)...))
+}
+
+func (b *guardBuilder) exclude(x schema.Expr, of *schema.Relation) {
+	for _, n := range b.union(x, of) {
+		b.clauses = append(b.clauses, newClause(excludes, n))
+	}
+}
+
+// union returns the sets of other objects whose union is an operand.
+func (b *guardBuilder) union(x schema.Expr, of *schema.Relation) (sets []node) {
+	own := shapes{SetReader: b.SetReader, id: b.id, seen: map[*schema.Relation]bool{}}
+	if b.failed || !b.ok(own.expr(x, of)) {
+		return nil
+	}
+	if own.self || len(own.resolved) > 0 || len(b.occupied(&own.shape, b.id)) > 0 {
+		b.failed = true
+		return nil
+	}
+	seen := map[node]bool{}
+	for todo := b.targets(&own.shape, b.id); len(todo) > 0 && !b.failed; todo = todo[1:] {
+		n := todo[0]
+		if seen[n] {
+			continue
+		}
+		seen[n] = true
+		if !b.Plan.kinds[n.relation.Index].expands {
+			sets = append(sets, n)
+		} else if s, err := b.ownShape(n); b.ok(err) {
+			sets = append(sets, b.occupied(&s, n.id)...)
+			todo = append(todo, b.targets(&s, n.id)...)
+		}
+	}
+	return sets
+}
+
+// occupied returns the wholes of a shape, and its relations that are not empty.
+func (b *guardBuilder) occupied(s *shape, id string) (sets []node) {
+	for _, q := range s.wholes {
+		sets = append(sets, node{q, id})
+	}
+	for _, q := range s.relations {
+		if n, err := b.count(q, id, 1); b.ok(err) && n > 0 {
+			sets = append(sets, node{q, id})
+		}
+	}
+	return sets
+}
+
+// targets returns the sets to which the arrows of a shape lead. A guard cannot express a caveat.
+func (b *guardBuilder) targets(s *shape, id string) (sets []node) {
+	for _, x := range s.arrows {
+		for i, t := range x.Targets {
+			if t == nil || !firstOfKind(x.Left.Allowed, i) || !b.Plan.reachable(t) {
+				continue
+			}
+			b.ok(b.anyone().each(x.Left, id, x.Left.Allowed[i], func(held value, target string) (bool, error) {
+				b.failed = b.failed || held.truth != yes
+				sets = append(sets, node{t, target})
+				return b.failed, nil
+			}))
+		}
+	}
+	return sets
+}

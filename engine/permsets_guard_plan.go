@@ -1,0 +1,203 @@
+package engine
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/pemba-authz/pemba/schema"
+)
+
+// guardKind is what a plan with derived sets says about a relation or permission.
+type guardKind struct {
+	guarded     bool // a root or part that may have a guard on its own object
+	guarding    bool // a guard may name its sets
+	expands     bool // a guard names the sets in this union instead
+	inExpansion bool // a relation of such a union, which a guard omits while it is empty
+}
+
+// WithDerivedSets returns a plan whose rows give the same answers, but whose number does not
+// grow with the product of subjects and resources under a guard, such as "& tenant->member". Its
+// rows also name derived sets, whose relations are not in the schema.
+func (p *SetPlan) WithDerivedSets() *SetPlan {
+	next := *p
+	next.kinds = slices.Clone(p.kinds)
+	next.operands = map[schema.Expr][]schema.Expr{}
+	next.granted = map[dependence]bool{}
+	for _, r := range p.schema.Relations() {
+		mayNegateItself := r.Unstratified && r.Recursive
+		if len(p.kinds[r.Index].readers) > 0 && !mayNegateItself {
+			next.planGuards(r.Plan, r)
+		}
+	}
+	return &next
+}
+
+// HasDerivedSets reports whether the rows may differ from those of NewSetPlan.
+func (p *SetPlan) HasDerivedSets() bool { return len(p.operands) > 0 }
+
+func (p *SetPlan) planGuards(x schema.Expr, of *schema.Relation) {
+	var operands []schema.Expr
+	switch x := x.(type) {
+	case *schema.Union:
+		operands = x.Of
+	case *schema.Exclusion:
+		operands = []schema.Expr{x.Base, x.Minus}
+		p.planOperator(x, operands, of)
+	case *schema.Intersection:
+		operands = slices.SortedStableFunc(slices.Values(x.Of), compareAsGuards)
+		p.planOperator(x, operands, of)
+	}
+	for _, y := range operands {
+		p.planGuards(y, of)
+	}
+}
+
+// planOperator records that all operands but the first may be guards.
+func (p *SetPlan) planOperator(x schema.Expr, operands []schema.Expr, of *schema.Relation) {
+	arrows := leavesOnObject(operands[1:]...).arrows
+	if len(arrows) == 0 {
+		return
+	}
+	p.operands[x] = operands
+	for _, k := range p.kinds[of.Index].readers {
+		p.kinds[k.Index].guarded = true
+	}
+	p.planTargets(arrows)
+	p.planFirstGranted(operands[:len(operands)-1], of)
+}
+
+// dependence says that one relation or permission is made of another.
+type dependence struct{ of, on *schema.Relation }
+
+// planFirstGranted is planGranted for the first operand that no wildcard makes idle.
+func (p *SetPlan) planFirstGranted(operands []schema.Expr, of *schema.Relation) {
+	for _, x := range operands {
+		p.planGranted(x, of)
+		if !slices.ContainsFunc(leavesOnObject(x).sets, func(q *schema.Relation) bool { return allowsWildcard(q, p.subjects[0]) }) {
+			return
+		}
+	}
+}
+
+// planGranted records the dependences through which an expression under a guard gets its links.
+func (p *SetPlan) planGranted(x schema.Expr, of *schema.Relation) {
+	switch x := x.(type) {
+	case *schema.Ref:
+		p.planDependence(of, x.Relation)
+	case *schema.ArrowExpr:
+		for _, t := range x.Targets {
+			p.planDependence(of, t)
+		}
+	case *schema.Union:
+		for _, y := range x.Of {
+			p.planGranted(y, of)
+		}
+	case *schema.Exclusion:
+		p.planGranted(x.Base, of)
+	case *schema.Intersection:
+		p.planFirstGranted(slices.SortedStableFunc(slices.Values(x.Of), compareAsGuards), of)
+	}
+}
+
+func (p *SetPlan) planDependence(of, on *schema.Relation) {
+	if on == nil || p.granted[dependence{of, on}] {
+		return
+	}
+	p.granted[dependence{of, on}] = true
+	if p.kinds[on.Index].whole {
+		return
+	}
+	p.planGranted(on.Plan, on)
+	for _, a := range on.Allowed {
+		p.planDependence(on, a.Relation)
+	}
+}
+
+// planTargets expands the unions that inherit from other objects, so that all folders below a ban
+// have the same guard. A set without arrows is the top of its hierarchy. Guards name it even while
+// it is empty, because a tenant's first suspension would otherwise replace all of its links.
+func (p *SetPlan) planTargets(arrows []*schema.ArrowExpr) {
+	for _, x := range arrows {
+		for _, t := range x.Targets {
+			if t == nil || p.kinds[t.Index].expands {
+				continue
+			}
+			k := &p.kinds[t.Index]
+			leaves := leavesOnObject(t.Plan)
+			if !k.part || k.whole || k.resolves || len(leaves.arrows) == 0 || holdsSelf(t, map[*schema.Relation]bool{}) {
+				k.guarding = true
+				continue
+			}
+			k.expands = true
+			for _, q := range leaves.sets {
+				if inner := &p.kinds[q.Index]; inner.whole || !q.IsPermission() {
+					inner.guarding = true
+					inner.inExpansion = true
+				}
+			}
+			p.planTargets(leaves.arrows)
+		}
+	}
+}
+
+// objectLeaves is what some expressions read without leaving their object.
+type objectLeaves struct {
+	sets   []*schema.Relation
+	arrows []*schema.ArrowExpr
+}
+
+func leavesOnObject(expressions ...schema.Expr) (found objectLeaves) {
+	var visit func(x schema.Expr, _ place)
+	visit = func(x schema.Expr, _ place) {
+		switch x := x.(type) {
+		case *schema.ArrowExpr:
+			found.arrows = append(found.arrows, x)
+		case *schema.Ref:
+			if !slices.Contains(found.sets, x.Relation) {
+				found.sets = append(found.sets, x.Relation)
+				eachLeaf(x.Relation.Plan, 0, visit)
+			}
+		}
+	}
+	for _, x := range expressions {
+		eachLeaf(x, 0, visit)
+	}
+	return found
+}
+
+// compareAsGuards sorts the operand that grants before those that guard. Any order gives correct
+// rows, but it must follow from the schema alone, or one write could replace all links.
+func compareAsGuards(x, y schema.Expr) int {
+	a := leavesOnObject(x)
+	b := leavesOnObject(y)
+	if len(a.arrows) == 0 || len(b.arrows) == 0 { // only arrows can guard
+		return cmp.Compare(len(a.arrows), len(b.arrows))
+	}
+	return cmp.Or(cmp.Compare(b.ownKinds(), a.ownKinds()), cmp.Compare(b.size(), a.size()))
+}
+
+// ownKinds counts the kinds of subjects that the object itself can name. An operand is no guard
+// where it has any of them.
+func (l objectLeaves) ownKinds() (n int) {
+	for _, q := range l.sets {
+		n += len(q.Allowed)
+	}
+	return n
+}
+
+// size counts the sets that the arrows depend on. A folder's permission usually includes its
+// tenant's, but not the reverse.
+func (l objectLeaves) size() int {
+	sets := map[*schema.Relation]bool{}
+	for _, x := range l.arrows {
+		for _, t := range x.Targets {
+			if t == nil {
+				continue
+			}
+			for _, below := range MadeOf(t) {
+				sets[below] = true
+			}
+		}
+	}
+	return len(sets)
+}
