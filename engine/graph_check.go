@@ -50,6 +50,15 @@ func (e *evaluator) check(t *term, n graph.Node) (v value, err error) {
 	return v, err
 }
 
+// checkWithin is check with a lower limit of reads.
+func (e *evaluator) checkWithin(reads int, t *term, n graph.Node) (value, error) {
+	limit := e.limits.Reads
+	e.limits.Reads = min(limit, reads)
+	v, err := e.check(t, n)
+	e.limits.Reads = limit
+	return v, err
+}
+
 // solve returns the final value of a term.
 func (e *evaluator) solve(t *term, n graph.Node, hops int) value {
 	outer, mark := e.pass, len(e.memo.provisional)

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"math"
 	"slices"
 	"strings"
 
@@ -10,29 +11,34 @@ import (
 // collector finds the subjects that a term may hold; it is descent on the graph. Unions and
 // arrows add to one set, and each set is visited once, so memory follows what is read.
 //
-// Intersections and exclusions are split (graph_split.go), or else contribute candidates, which are
-// checked if their results are read.
+// It gathers the objects at which it meets an intersection or exclusion, and then leaves each such
+// operator to a race (graph_race_down.go).
 type collector struct {
-	*evaluator
 	*collection
 	found     nodeSet
 	mentioned nodeSet   // on the right of an exclusion whose base may hold the wildcard
 	seen      []nodeSet // for each set: those visited for found, and for mentioned
 	queue     []pendingSet
-	deadline  int // reads after which it gives up
-	gaveUp    bool
 
-	root *term // nil once it has been read
-	at   pendingSet
+	roots []pendingSet // that remain to be entered
+	enter func(*collector, pendingSet)
+
+	within    *contender  // for which it collects; may be nil
+	met       []*downRace // not started yet
+	running   *downRace
+	wildTerms []*term // operators whose races had no result
+
+	cost     int // its reads, and those of the winners of its races
+	deadline int // reads after which it gives up
+	gaveUp   bool
 }
 
 // collection is shared by the collectors of one lookup.
 type collection struct {
-	splits            int // that may still be nested or expensive
-	savings           int // checks that splits have saved, less their overhead
-	races             map[*term]*raceState
-	shared            map[pendingSet]*sharedOperand
-	sharedReads       int
+	*evaluator
+	exhaustive        bool // the wildcard is a result, so the others are exactly those that the walk names
+	races             map[raceKey]*downRace
+	operands          map[operandKey]*operand
 	deepest, reusedAt int // their sum bounds the hops to any set
 }
 
@@ -45,35 +51,79 @@ type pendingSet struct {
 
 const pendingSetBytes = 32 // with spare capacity
 
-// collect leaves found and mentioned charged to the evaluator. It does not enter the skipped sets.
-func (e *evaluator) collect(all *collection, t *term, n graph.Node, hops uint16, deadline int, skipped ...pendingSet) *collector {
-	c := e.newCollector(all, t, n, hops)
-	for _, s := range skipped {
-		c.visit(s.set, []graph.Node{s.node}, hops, certain)
+func (c *collection) newCollector(within *contender, roots []pendingSet, enter func(*collector, pendingSet)) *collector {
+	empty := c.newSet(c.plan.subjectType)
+	return &collector{collection: c, found: empty, mentioned: empty, roots: roots, enter: enter, within: within}
+}
+
+// resume reports whether the collector is complete before its cost exceeds a budget.
+func (c *collector) resume(budget int) bool {
+	for {
+		start := c.reads
+		c.deadline = start + min(budget-c.cost, math.MaxInt-start)
+		c.gaveUp = false
+		c.descend()
+		c.cost += c.reads - start
+		if c.gaveUp {
+			return false
+		}
+		if c.running == nil && len(c.met) == 0 {
+			c.freeSearch()
+			return true
+		}
+		if !c.continueRace(budget) {
+			return false
+		}
 	}
-	e.charge(-len(c.queue) * pendingSetBytes)
-	c.queue = c.queue[:0]
-	c.resume(deadline)
-	c.finish()
-	return c
 }
 
-func (e *evaluator) newCollector(all *collection, t *term, n graph.Node, hops uint16) *collector {
-	c := &collector{evaluator: e, collection: all, found: e.newSet(e.plan.subjectType), root: t, at: pendingSet{node: n, hops: hops, level: certain}}
-	c.mentioned = c.found
-	return c
+// continueRace reports whether the next race has ended.
+func (c *collector) continueRace(budget int) bool {
+	if c.running == nil {
+		c.running = c.met[0].start(c)
+		c.met = c.met[1:]
+	}
+	r := c.running
+	cost, ended := r.run(budget - c.cost)
+	if !ended {
+		return false
+	}
+	c.running = nil
+	c.cost += cost
+	c.addSet(&r.found)
+	if r.parent != nil {
+		c.bytes -= int64(r.found.bytes())
+	}
+	if r.wild {
+		c.wildTerms = append(c.wildTerms, r.term)
+		c.roots = r.roots
+		c.enter = func(c *collector, at pendingSet) { c.addCandidates(r.term, at) }
+	}
+	return true
 }
 
-// resume continues breadth first, and repeats the set at which it gave up.
-func (c *collector) resume(deadline int) {
-	c.deadline = deadline
-	c.gaveUp = false
-	if c.root != nil {
-		c.add(c.root, c.at)
+func (c *collector) addSet(s *nodeSet) {
+	if c.found.len == 0 && s.len > 0 {
+		c.charge(s.bytes() - c.found.bytes())
+		c.found = *s
+		c.found.words = slices.Clone(s.words)
+		return
+	}
+	c.count(s.len / nodesPerRead)
+	c.cost += s.len / nodesPerRead
+	c.reserve(&c.found, s.len)
+	for n, level := range s.all {
+		c.found.raise(n, level)
+	}
+}
+
+// descend continues breadth first, and repeats the set at which it gave up.
+func (c *collector) descend() {
+	for ; len(c.roots) > 0; c.roots = c.roots[1:] {
+		c.enter(c, c.roots[0])
 		if c.gaveUp {
 			return
 		}
-		c.root = nil
 	}
 	var level []pendingSet
 	for len(c.queue) > 0 {
@@ -95,8 +145,8 @@ func (c *collector) resume(deadline int) {
 	}
 }
 
-// finish frees what only resume needs.
-func (c *collector) finish() {
+// freeSearch frees what only resume needs.
+func (c *collector) freeSearch() {
 	c.charge(-len(c.queue) * pendingSetBytes)
 	for i := range c.seen {
 		c.charge(-c.seen[i].bytes())
@@ -105,19 +155,28 @@ func (c *collector) finish() {
 	c.queue = nil
 }
 
-func (c *collector) free() { c.bytes -= int64(c.found.bytes() + c.mentioned.bytes()) }
+func (c *collector) free() {
+	c.freeSearch()
+	c.bytes -= int64(c.found.bytes() + c.mentioned.bytes())
+	if c.running != nil && c.running.parent != nil {
+		c.running.end(nil)
+	}
+}
 
-// openRow counts the whole row in advance, while a scan can still save the work.
+// openRow counts the whole row in advance, while a scan can still save the work. The budget must
+// cover a read for each node, because each has to be followed or checked.
 func (c *collector) openRow(row *graph.Row, n graph.Node, l *link, perRead int) bool {
 	row.Open(c.view, graph.Down, n, l.kind)
-	reads := 1 + row.MaxLen()/perRead
-	if c.gaveUp = c.gaveUp || c.reads+reads > c.deadline; !c.gaveUp {
-		c.count(reads)
+	length := row.MaxLen()
+	c.gaveUp = c.gaveUp || c.reads+length >= c.deadline
+	if !c.gaveUp {
+		c.count(1 + length/perRead)
 	}
 	return !c.gaveUp
 }
 
 func (c *collector) add(t *term, at pendingSet) {
+	c.gaveUp = c.gaveUp || c.reads > c.deadline
 	if c.gaveUp {
 		return
 	}
@@ -144,42 +203,61 @@ func (c *collector) add(t *term, at pendingSet) {
 			c.add(operand, at)
 		}
 	case termAll:
-		if !c.addSmallestTarget(t, at) {
-			c.addCandidates(t, at)
-		}
+		c.enterOperator(t, at)
 	case termIntersection:
-		if c.hasRequired(t, at.node) && !c.split(t, at) {
-			c.addCandidates(t, at)
-		}
+		c.addIntersection(t, at)
 	case termExclusion:
 		c.addExclusion(t, at)
 	}
 }
 
+// addIntersection needs no race if wildcards decide all operands but one.
+func (c *collector) addIntersection(t *term, at pendingSet) {
+	var undecided *term
+	count := 0
+	for i := 0; i < len(t.of) && !c.exhaustive && at.level != mentioned; i++ {
+		on, known := c.switchOf(t.of[i], at)
+		if known && !on {
+			return
+		}
+		if !known {
+			undecided = t.of[i]
+			count++
+		}
+	}
+	if count == 1 {
+		c.add(undecided, at)
+	} else if c.hasRequired(t, at.node) {
+		c.enterOperator(t, at)
+	}
+}
+
+func (c *collector) addExclusion(t *term, at pendingSet) {
+	switch {
+	case at.level != mentioned && c.leadsBack(t, at.node):
+		c.addCandidates(t, at)
+	case c.isEmpty(t.of[1], at.node, 0):
+		c.add(t.of[0], at)
+	default:
+		c.enterOperator(t, at)
+	}
+}
+
+// addCandidates names the subjects of an operator that may hold the wildcard, as the walk does.
 func (c *collector) addCandidates(t *term, at pendingSet) {
 	at.level = min(at.level, candidate)
 	for _, operand := range t.entries {
 		c.add(operand, at)
 	}
-}
-
-func (c *collector) addExclusion(t *term, at pendingSet) {
-	cyclic := at.level != mentioned && c.leadsBack(t, at.node)
-	if !cyclic && c.isEmpty(t.of[1], at.node, 0) {
-		c.add(t.of[0], at)
+	if !t.wildBase {
 		return
 	}
-	if !cyclic && c.split(t, at) {
-		return
+	if at.level == mentioned {
+		at.level = candidate // what is excluded from an exclusion may be granted
+	} else {
+		at.level = mentioned
 	}
-	if c.addCandidates(t, at); t.wildBase {
-		if at.level == mentioned {
-			at.level = candidate // what is excluded from an exclusion may be granted
-		} else {
-			at.level = mentioned
-		}
-		c.add(t.of[1], at)
-	}
+	c.add(t.of[1], at)
 }
 
 func (c *collector) visit(s *setPlan, nodes []graph.Node, hops uint16, level certainty) {
@@ -214,44 +292,6 @@ func (c *collector) addSubjects(nodes []graph.Node, level certainty, except grap
 	}
 	c.reserve(to, len(nodes))
 	to.raiseAll(nodes, level, except)
-}
-
-// hasRequired reports whether every relation of an intersection has a relationship.
-func (c *collector) hasRequired(t *term, n graph.Node) bool {
-	var row graph.Row
-	for _, s := range t.required {
-		some := s.own
-		for _, l := range c.linksOf(s) {
-			if l != nil && !some {
-				for c.open(&row, graph.Down, n, l); !some && row.Next(); {
-					some = !c.expired(row.Trait)
-				}
-			}
-		}
-		if !some {
-			return false
-		}
-	}
-	return true
-}
-
-// isEmpty reports whether it is obvious that a term leads to no subject.
-func (c *collector) isEmpty(t *term, n graph.Node, depth int) bool {
-	const maxDepth = 3
-	switch {
-	case t.link != nil:
-		var row graph.Row
-		c.open(&row, graph.Down, n, t.link)
-		return !row.Next()
-	case t.kind == termSet:
-		return !t.set.own && depth < maxDepth && c.isEmpty(c.termOf(t.set), n, depth+1)
-	}
-	for _, operand := range t.of {
-		if !c.isEmpty(operand, n, depth) {
-			return false
-		}
-	}
-	return t.kind != termSelf
 }
 
 // nameExceptions adds the subjects that a wildcard may exclude, and returns their sorted ids. The

@@ -73,7 +73,7 @@ func (e *evaluator) subjectCandidates(to *candidates, op operation, resource gra
 	if resource == graph.None {
 		abort(errNeedsWalk)
 	}
-	all := &collection{splits: e.tuning.Splits, savings: initialSplits * checksPerSplit}
+	all := &collection{evaluator: e}
 	wildcard := absent
 	if e.wildcard != graph.None && e.plan.wildcardsBelow(op.of)[op.of] {
 		wildcard = candidate
@@ -83,10 +83,11 @@ func (e *evaluator) subjectCandidates(to *candidates, op operation, resource gra
 	}
 	if wildcard != absent {
 		// Nearly every subject passes a check, so the results are exactly those that descent names.
-		all.splits = 0
+		all.exhaustive = true
 		e.observer = nil
 	}
-	c := e.collect(all, e.rootOf(op), resource, 0, math.MaxInt)
+	c := all.newCollector(nil, []pendingSet{{node: resource, level: certain}}, func(c *collector, at pendingSet) { c.add(e.rootOf(op), at) })
+	c.resume(math.MaxInt)
 	if wildcard != absent {
 		to.exceptions = c.nameExceptions(wildcard)
 	}
@@ -127,10 +128,7 @@ func (s *graphScanner) checkNext(maxReads int) (listed, int, error) {
 		resource = s.resource
 	}
 	before := e.reads
-	limit := e.limits.Reads
-	e.limits.Reads = min(limit, maxReads)
-	v, err := e.check(e.rootOf(s.query.op), resource)
-	e.limits.Reads = limit
+	v, err := e.checkWithin(maxReads, e.rootOf(s.query.op), resource)
 	reads := e.reads - before + scanOverhead
 	if err != nil || v.most == no {
 		return listed{}, reads, err

@@ -69,10 +69,11 @@ type term struct {
 	set  *setPlan
 	link *link
 
-	// Of intersections and exclusions.
+	// Of intersections, exclusions and "all" arrows.
 	expr, minus schema.Expr
 	owner       *schema.Relation
 	entries     []*term    // operands that together name all its subjects
+	ranked      []int      // the operands by which a descent can enter, with guards last
 	required    []*setPlan // other operands that are relations
 	wildBase    bool       // the base may hold the wildcard
 	mayLeadBack bool       // OpenFGA's rule for cycles applies
@@ -245,17 +246,19 @@ func (e *evaluator) compile(x schema.Expr, owner *schema.Relation) *term {
 			return &term{kind: termSelf}
 		}
 	case *schema.ArrowExpr:
-		return e.compileArrow(x)
+		return e.compileArrow(x, owner)
 	case *schema.Union:
 		return unionOf(e.compileAll(owner, x.Of...))
 	case *schema.Intersection:
 		return e.compileIntersection(x, owner)
 	case *schema.Exclusion:
-		t := &term{kind: termExclusion, of: e.compileAll(owner, x.Base, x.Minus), expr: x, minus: x.Minus, owner: owner}
-		if t.mayLeadBack = e.plan.openFGA && owner.Unstratified && owner.Recursive; t.of[1].isNil() && !t.mayLeadBack {
+		t := &term{kind: termExclusion, of: e.compileAll(owner, x.Base, x.Minus), expr: x, minus: x.Minus, owner: owner, ranked: []int{0}}
+		t.mayLeadBack = e.plan.openFGA && owner.Unstratified && owner.Recursive
+		if t.of[1].isNil() && !t.mayLeadBack {
 			return t.of[0]
 		}
-		t.entries, t.wildBase = t.of[:1], e.plan.wildcardsBelow(owner).holdsWildcard(x.Base)
+		t.entries = t.of[:1]
+		t.wildBase = e.plan.wildcardsBelow(owner).holdsWildcard(x.Base)
 		return t
 	}
 	return &term{}
@@ -269,7 +272,7 @@ func (e *evaluator) compileAll(owner *schema.Relation, of ...schema.Expr) []*ter
 	return terms
 }
 
-func (e *evaluator) compileArrow(x *schema.ArrowExpr) *term {
+func (e *evaluator) compileArrow(x *schema.ArrowExpr, owner *schema.Relation) *term {
 	var of []*term
 	for i, l := range e.linksOf(e.plan.setOf(x.Left)) {
 		if target := e.plan.target(x.Targets[i]); l != nil && (target != nil || x.All) {
@@ -277,7 +280,7 @@ func (e *evaluator) compileArrow(x *schema.ArrowExpr) *term {
 		}
 	}
 	if x.All {
-		return &term{kind: termAll, of: of, entries: slices.DeleteFunc(slices.Clone(of), func(t *term) bool { return t.set == nil })}
+		return &term{kind: termAll, of: of, expr: x, owner: owner, entries: slices.DeleteFunc(slices.Clone(of), func(t *term) bool { return t.set == nil })}
 	}
 	return unionOf(of)
 }
@@ -292,6 +295,18 @@ func (e *evaluator) compileIntersection(x *schema.Intersection, owner *schema.Re
 		}
 	}
 	return t
+}
+
+// rankOperands is not part of the compilation, because checks do not need it.
+func (t *term) rankOperands() {
+	x, ok := t.expr.(*schema.Intersection)
+	if !ok || t.ranked != nil {
+		return
+	}
+	for i := range x.Of {
+		t.ranked = append(t.ranked, i)
+	}
+	slices.SortStableFunc(t.ranked, func(a, b int) int { return compareAsGuards(x.Of[a], x.Of[b]) })
 }
 
 // isPlain reports whether an expression is a relation without usersets.

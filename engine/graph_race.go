@@ -3,14 +3,14 @@ package engine
 import (
 	"math"
 	"slices"
-
-	"github.com/pemba-authz/pemba/internal/graph"
 )
 
 // Any one operand of an intersection names all its results, and only the data tells which is the
 // smallest. So the operands race: they are searched in turn, each continuing where it stopped, under
 // a budget that doubles after every round, and the first that finishes is used. With k operands,
-// that costs at most about 2k times the smallest.
+// that costs at most about 2k times the smallest. No operand finishes with more unchecked
+// candidates than its budget. This file has the race of an ascent, and graph_race_down.go that of a
+// descent.
 //
 // If an operand leads back to its own intersection, the search enters it there by the same operand.
 // So races nest no deeper than the schema's intersections, however deep the data is.
@@ -80,128 +80,3 @@ func (e *evaluator) raceUp(c *choice, owner *setPlan, reads int) bool {
 		}
 	}
 }
-
-// contender is an operand in a descent.
-type contender struct {
-	term      *term
-	node      graph.Node
-	collector *collector // nil before its first turn
-	wild      bool       // it holds the wildcard, and so does not name all results
-}
-
-// raceState is what a descent remembers of an intersection, across all objects.
-type raceState struct {
-	favorite int  // the operand that won last, or whose turn it is
-	running  bool // a race is in progress further up
-}
-
-func (c *collection) raceOf(t *term) *raceState {
-	if c.races == nil {
-		c.races = map[*term]*raceState{}
-	}
-	if c.races[t] == nil {
-		c.races[t] = &raceState{favorite: max(0, slices.Index(t.of, t.entries[0]))}
-	}
-	return c.races[t]
-}
-
-// raceDown returns the subjects of the smallest contender, and its index. It returns nil if all
-// hold the wildcard, or if c has given up.
-func (c *collector) raceDown(state *raceState, contenders []contender, hops uint16) (winner *collector, index int) {
-	// An "all" arrow can have thousands of operands. Decreasing shares keep the overhead logarithmic.
-	const equalShares = 4
-	first := state.favorite % len(contenders)
-	state.running = true
-	defer func() {
-		state.running = false
-		for _, other := range contenders {
-			if other.collector != nil && other.collector != winner {
-				other.collector.finish()
-				other.collector.free()
-			}
-		}
-	}()
-	for round := 0; slices.ContainsFunc(contenders, func(o contender) bool { return !o.wild }); round++ {
-		for i := range contenders {
-			state.favorite = (first + i) % len(contenders)
-			next := &contenders[state.favorite]
-			budget := c.turnReads(round) / (1 + i/equalShares)
-			if budget == 0 {
-				break
-			}
-			if next.wild {
-				continue
-			}
-			if next.collector == nil {
-				next.collector = c.newCollector(c.collection, next.term, next.node, hops)
-			}
-			start := c.reads
-			left := c.deadline - start
-			next.collector.resume(start + min(budget, left))
-			next.wild = next.collector.found.get(c.wildcard) != absent
-			switch {
-			case !next.wild && !next.collector.gaveUp:
-				next.collector.finish()
-				return next.collector, state.favorite
-			case next.collector.gaveUp && budget >= left:
-				state.favorite = first
-				c.gaveUp = true
-				return nil, 0
-			case i > 0:
-				c.exempt(start)
-			}
-		}
-	}
-	return nil, 0
-}
-
-// smallestOperand collects one operand of an intersection, as raceDown does.
-func (c *collector) smallestOperand(t *term, at pendingSet) (*collector, int) {
-	state := c.raceOf(t)
-	if state.running {
-		index := state.favorite
-		return c.firstOperand(t.of[index], at), index
-	}
-	contenders := make([]contender, len(t.of))
-	for i, operand := range t.of {
-		contenders[i] = contender{term: operand, node: at.node}
-	}
-	return c.raceDown(state, contenders, at.hops)
-}
-
-// addSmallestTarget adds the candidates of an "all" arrow from the smallest set that it leads to,
-// and reports whether it could.
-func (c *collector) addSmallestTarget(t *term, at pendingSet) bool {
-	if !c.maySplit(at) || len(t.entries) == 0 || c.raceOf(t).running {
-		return false
-	}
-	var contenders []contender
-	var row graph.Row
-	for _, arrow := range t.entries {
-		target := termOfSet(arrow.set)
-		for ok := c.openRow(&row, at.node, arrow.link, nodesPerRead); ok && row.Next(); {
-			if c.expired(row.Trait) {
-				continue
-			}
-			for _, n := range row.Nodes[:min(len(row.Nodes), maxContenders-len(contenders))] {
-				contenders = append(contenders, contender{term: target, node: n})
-			}
-		}
-	}
-	if c.gaveUp || len(contenders) < 2 {
-		return false
-	}
-	before := c.beginSplit()
-	winner, _ := c.raceDown(c.raceOf(t), contenders, at.hops+1)
-	if winner == nil {
-		c.abandonSplit()
-		return false
-	}
-	defer winner.free()
-	c.endSplit(before, winner.found.len)
-	c.addSet(&winner.found, min(at.level, candidate))
-	return true
-}
-
-// maxContenders bounds the memory of a race.
-const maxContenders = 4096

@@ -95,6 +95,22 @@ func (s *nodeSet) lower(n graph.Node, level certainty) {
 	}
 }
 
+func (s *nodeSet) lowerAll(level certainty) {
+	for n := range s.all {
+		s.lower(n, level)
+	}
+}
+
+// count returns the number of nodes with a certainty.
+func (s *nodeSet) count(level certainty) (n int) {
+	for _, has := range s.all {
+		if has == level {
+			n++
+		}
+	}
+	return n
+}
+
 // all yields the nodes in no particular order. Their certainty may be changed meanwhile.
 func (s *nodeSet) all(yield func(graph.Node, certainty) bool) {
 	for i, w := range s.words {

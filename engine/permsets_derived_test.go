@@ -59,8 +59,8 @@ var guardedViews = []string{
 	"(viewer + parent->view) & inside & tenant->member",
 }
 
-// TestDerivedSetsInRandomWorlds is TestPermissionSets for worlds in which most sets have guards.
-func TestDerivedSetsInRandomWorlds(t *testing.T) {
+// guardedWorld draws a world in which most sets have guards.
+func guardedWorld(t *testing.T, seed uint64) enginetest.World {
 	forms := strings.Fields(`group:N#member@user:N group:N#member@user:N group:N#member@group:N#member
 		tenant:N#member@user:N tenant:N#member@user:N tenant:N#member@group:N#member tenant:N#suspended@user:N
 		folder:N#tenant@tenant:N folder:N#tenant@tenant:N folder:N#parent@folder:N folder:N#viewer@user:N
@@ -70,22 +70,26 @@ func TestDerivedSetsInRandomWorlds(t *testing.T) {
 		tenant:N#member@user:N[on_site] tenant:N#suspended@user:N[on_site] tenant:N#suspended@group:N#member
 		folder:N#tenant@tenant:N[on_site] folder:N#parent@folder:N[on_site] folder:N#banned@group:N#member`)
 	views := append([]string{unguardedView}, guardedViews...)
+	random := rand.New(rand.NewPCG(seed, 0))
+	draw := func(from []string) string { return from[random.IntN(len(from))] }
+	var all []engine.Relationship
+	for i := range 36 {
+		text := draw(forms)
+		if i < 3 {
+			text = draw(rare)
+		}
+		for range 2 {
+			text = strings.Replace(text, "N", fmt.Sprint(random.IntN(3)), 1)
+		}
+		all = append(all, relationship(t, "%s", text))
+	}
+	return enginetest.World{Seed: seed, Schema: fmt.Sprintf(guardedSchema, draw(views), draw(views)), Relationships: engine.NewMemory(all...).All()}
+}
+
+func TestDerivedSetsInRandomWorlds(t *testing.T) {
 	caveats := &cachedCaveats{compiler: caveat.New()}
 	for n := range uint64(testenv.Size(*setWorlds/4, *setWorlds)) {
-		random := rand.New(rand.NewPCG(*seed+n, 0))
-		draw := func(from []string) string { return from[random.IntN(len(from))] }
-		var all []engine.Relationship
-		for i := range 36 {
-			text := draw(forms)
-			if i < 3 {
-				text = draw(rare)
-			}
-			for range 2 {
-				text = strings.Replace(text, "N", fmt.Sprint(random.IntN(3)), 1)
-			}
-			all = append(all, relationship(t, "%s", text))
-		}
-		w := enginetest.World{Seed: *seed + n, Schema: fmt.Sprintf(guardedSchema, draw(views), draw(views)), Relationships: engine.NewMemory(all...).All()}
+		w := guardedWorld(t, *seed+n)
 		if _, err := open(w, caveats); err != nil {
 			t.Fatal(err)
 		}

@@ -23,7 +23,7 @@ const (
 	checksOne queryKind = iota
 	findsResources
 	findsSubjects
-	findsOperand // the subjects of a sharedOperand
+	findsOperand // the subjects of a cachedOperand
 )
 
 func (q *query) resultType() string {

@@ -50,9 +50,8 @@ type Evaluator struct {
 	Credit       int // reads that this search starts with
 	ProbeCost    int // nodes of a row that cost as much as finding one
 	FirstTurn    int // reads that each operand of an intersection gets in the first round of a race
-	RaceShare    int // without the graph, other operands get one read in this many; 0 for any number
-	Splits       int // expensive intersections and exclusions that a lookup evaluates as sets
-	OperandReads int // that a split may spend on a further operand
+	RaceShare    int // other operands than the first get one read in this many; 0 for any number
+	OperandReads int // for each subject, that collecting a further operand gets before checks race it
 	ScanShare    int // to sample, a scan gets one read in this many
 	DenseWords   int // a bitmap replaces a hash table if it is at most this many times as large
 
@@ -84,7 +83,7 @@ type Walk struct {
 func Default() *Set {
 	return &Set{
 		Evaluator: Evaluator{
-			PauseEvery: 512, Expensive: 1024, FanOut: 4, Credit: 32, ProbeCost: 8, FirstTurn: 16, RaceShare: 4, Splits: 24, OperandReads: 1 << 21, ScanShare: 12, DenseWords: 4,
+			PauseEvery: 512, Expensive: 1024, FanOut: 4, Credit: 32, ProbeCost: 8, FirstTurn: 16, RaceShare: 4, OperandReads: 8, ScanShare: 12, DenseWords: 4,
 			Walk:        Walk{FanOut: 32, Credit: 256, PerVisit: 4, Probes: 16, MaxFound: 1 << 18},
 			MaxOneByOne: 100,
 			MaxResolved: 100_000,
@@ -144,8 +143,7 @@ func DrawEvaluator(random *rand.Rand) Evaluator {
 		Credit:       oneOf(random, 0, 4, 1000),
 		ProbeCost:    oneOf(random, 0, 8),
 		FirstTurn:    oneOf(random, 1, 1, 16),
-		Splits:       oneOf(random, 0, 1, 8, 8),
-		OperandReads: oneOf(random, 1, 4, 1000, 1000),
+		OperandReads: oneOf(random, 0, 1, 8, 1000),
 		ScanShare:    oneOf(random, 0, 1),
 		DenseWords:   oneOf(random, 0, 4),
 		RaceShare:    oneOf(random, 0, 0, 4),
