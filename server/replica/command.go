@@ -37,6 +37,7 @@ const (
 	formatVoteJournal = 8 // no earlier release opens the directory, so votes may be in raftlog's journal
 	formatSecret      = 8 // the cluster has a secret
 	formatAging       = 9 // replicated state does not grow with the age of the cluster
+	formatDerivedSets = 9 // permission sets may link to derived sets
 )
 
 // maxCommand is the largest encoded command, in bytes.

@@ -33,7 +33,8 @@ type machine struct {
 	install func(io.Reader) error // replaces the state by that of another member
 	broken  error
 
-	secret atomic.Pointer[clusterSecret] // that of the state, for readers; nil if there is none
+	secret           atomic.Pointer[clusterSecret] // that of the state, for readers; nil if there is none
+	derivedSetsSince atomic.Uint64                 // that of the state, for readers
 
 	mu    sync.Mutex    // held while entries are applied
 	index atomic.Uint64 // of the newest entry that was applied
@@ -108,6 +109,14 @@ func (m *machine) apply(l *raft.Log) any {
 	return a
 }
 
+// publish must be called before readers can see a revision of the state.
+func (m *machine) publish(s *state) {
+	if s.secret.since != 0 {
+		m.secret.Store(new(s.secret))
+	}
+	m.derivedSetsSince.Store(uint64(s.derivedSetsSince))
+}
+
 // fail stops the machine. The caller holds mu.
 func (m *machine) fail(err error) {
 	if m.broken == nil {
@@ -156,10 +165,10 @@ func (m *machine) applyCommand(rev store.Revision, c *command, data []byte) (*ap
 		if c.version > maxFormat {
 			return nil, fmt.Errorf("the cluster is upgrading to version %d, but this version supports formats %d to %d: run the newer version", c.version, minFormat, maxFormat)
 		}
-		m.state.version = max(m.state.version, c.version)
+		m.state.raiseVersion(rev, c.version)
 		m.state.retries.clampTimes(m.state.time, m.state.version) // for a clock that was corrected before formatAging
 		m.state.secret.adopt(rev, c)
-		m.publishSecret(m.state)
+		m.publish(m.state)
 		return &applied{}, nil
 	case kindEpoch:
 		m.state.beginEpoch(c)
@@ -234,9 +243,9 @@ func (m *machine) nameCluster(rev store.Revision, c *command) (*applied, error) 
 		return &applied{}, nil
 	}
 	m.state.history = c.founded()
-	m.state.version = max(m.state.version, c.version)
+	m.state.raiseVersion(rev, c.version)
 	m.state.secret.adopt(rev, c)
-	m.publishSecret(m.state)
+	m.publish(m.state)
 	return m.writeToStore(rev, &store.Transaction{})
 }
 

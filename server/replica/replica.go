@@ -275,7 +275,7 @@ func (r *Replica) openStore(ctx context.Context, m *machine) error {
 	}
 	m.state = at.state
 	m.store = s
-	m.publishSecret(m.state)
+	m.publish(m.state)
 	m.index.Store(at.index)
 	r.store = s
 	r.machine = m

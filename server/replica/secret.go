@@ -32,13 +32,6 @@ func (s *clusterSecret) adopt(rev store.Revision, c *command) {
 	}
 }
 
-// publishSecret must be called before readers can see a revision of the state.
-func (m *machine) publishSecret(s *state) {
-	if s.secret.since != 0 {
-		m.secret.Store(new(s.secret))
-	}
-}
-
 // Sign returns a message authentication code for data about the snapshot, which every member
 // computes alike. It returns nil if the revision precedes cluster version 8.
 func (s *Snapshot) Sign(data []byte) []byte {

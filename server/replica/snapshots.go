@@ -421,7 +421,7 @@ func (m *machine) restore(ctx context.Context, r io.Reader) error {
 	if !f.whole {
 		return errors.New("the snapshot has metadata but no data")
 	}
-	m.publishSecret(s)
+	m.publish(s)
 	s.allowFormat(m.store)
 	if err := m.store.Load(ctx, stored, r); err != nil {
 		return err

@@ -29,6 +29,8 @@ type state struct {
 	settings settings
 	sessions sessions
 	secret   clusterSecret
+
+	derivedSetsSince store.Revision // the entry that reached formatDerivedSets; 0 if none has
 }
 
 func newState() *state {
@@ -83,6 +85,9 @@ func (s *state) encode(stored []byte) ([]byte, error) {
 		e.Buf = append(e.Buf, s.secret.key[:]...)
 		e.Uvarint(uint64(s.secret.since))
 	}
+	if format >= formatDerivedSets {
+		e.Uvarint(uint64(s.derivedSetsSince))
+	}
 	return e.Buf, e.Err
 }
 
@@ -111,6 +116,9 @@ func decodeState(data []byte) (s *state, stored []byte, err error) {
 		d.queue(s.retries, true, format)
 		copy(s.secret.key[:], d.Take(uint64(len(s.secret.key))))
 		s.secret.since = store.Revision(d.Uvarint())
+	}
+	if format >= formatDerivedSets {
+		s.derivedSetsSince = store.Revision(d.Uvarint())
 	}
 	if d.Err == nil && len(d.Rest) > 0 {
 		d.Fail("%d trailing bytes", len(d.Rest))

@@ -79,6 +79,21 @@ func (s *state) allowFormat(of *store.Store) {
 	}
 }
 
+// raiseVersion applies the cluster version of the entry at rev.
+func (s *state) raiseVersion(rev store.Revision, version int) {
+	if s.version < formatDerivedSets && version >= formatDerivedSets {
+		s.derivedSetsSince = rev
+	}
+	s.version = max(s.version, version)
+}
+
+// AllowsDerivedSets reports whether every member that can serve the revision supports derived
+// permission sets. The answer for a revision never changes, and is the same on all members.
+func (s *Snapshot) AllowsDerivedSets() bool {
+	since := store.Revision(s.replica.machine.derivedSetsSince.Load())
+	return since != 0 && s.Revision() >= since
+}
+
 // commonFormat returns the newest format that every member supports and allows; 0 unless
 // all members answer.
 func commonFormat(c *Cluster) int {

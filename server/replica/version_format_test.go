@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/internal/thresholds"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -56,7 +57,7 @@ func TestDirectoryFormatFollowsTheVersion(t *testing.T) {
 }
 
 // installInto gives the state of an idle member to an empty directory.
-func installInto(t *testing.T, dir string, from *Replica) {
+func installInto(t *testing.T, dir string, from *Replica) *machine {
 	t.Helper()
 	from.machine.mu.Lock()
 	taken, err := from.machine.Snapshot()
@@ -77,5 +78,32 @@ func installInto(t *testing.T, dir string, from *Replica) {
 	m := &machine{store: s, moved: func() {}}
 	if err := errors.Join(m.restore(t.Context(), data), s.Close()); err != nil {
 		t.Fatal(err)
+	}
+	return m
+}
+
+func TestDerivedSetsFollowTheRevision(t *testing.T) {
+	dir := t.TempDir()
+	want := map[store.Revision]bool{}
+	for _, limit := range []int{formatDerivedSets - 1, formatDerivedSets - 1, -1, -1} {
+		r := open(t, Config{Dir: dir, MaxVersion: limit, Store: store.Config{MinFree: 1}})
+		if limit < 0 {
+			testenv.Eventually(t, "the version rises", func() bool { return r.RequireVersion(t.Context(), formatDerivedSets) == nil })
+		}
+		propose(t, r, Proposal{})
+		want[r.Head()] = limit < 0
+		joined := &Replica{machine: installInto(t, t.TempDir(), r)}
+		for rev, allowed := range want {
+			snap, err := r.SnapshotAt(rev)
+			if err != nil {
+				t.Fatal(err)
+			}
+			copied := &Snapshot{Snapshot: snap.Snapshot, replica: joined}
+			if snap.AllowsDerivedSets() != allowed || copied.AllowsDerivedSets() != allowed {
+				t.Errorf("revision %d of %d: %t, and %t on a new member; want %t", rev, r.Head(), snap.AllowsDerivedSets(), copied.AllowsDerivedSets(), allowed)
+			}
+			snap.Close()
+		}
+		shut(t, r)
 	}
 }
