@@ -65,7 +65,7 @@ func (n *node) listRows(ctx context.Context, storeID string) (rows setRows, last
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	for rows = (setRows{}); !last.GetComplete(); rows.apply(last.Rows) {
-		stream, err := n.sets().ListRows(ctx, &pembav1.ListRowsRequest{StoreId: storeID, OptionalCursor: last.GetAfterResultCursor()})
+		stream, err := n.sets().ListRows(ctx, &pembav1.ListRowsRequest{StoreId: storeID, OptionalCursor: last.GetAfterResultCursor(), DerivedSets: true})
 		if err == nil {
 			last, err = stream.Recv()
 		}
@@ -90,7 +90,7 @@ func TestSetsInWorlds(t *testing.T) {
 		}
 		watched, at, err := s.listRows(ctx, s.store)
 		must(t, err)
-		watch, err := s.sets().WatchRows(ctx, &pembav1.WatchRowsRequest{StoreId: s.store, After: at.ReadAt})
+		watch, err := s.sets().WatchRows(ctx, &pembav1.WatchRowsRequest{StoreId: s.store, After: at.ReadAt, DerivedSets: true})
 		must(t, err)
 		for _, count := range []int{1, 25, 3, 3, 0, 6} {
 			var changes []string

@@ -25,6 +25,8 @@ const (
 	ListChanged   Reason = "the list of what is followed changed"
 	TokenTooOld   Reason = "the changes after the token are no longer kept"
 	TooMuch       Reason = "one change touches more rows than are compared"
+
+	layoutChanged Reason = "the cluster was upgraded and now uses derived sets"
 )
 
 // Step is the difference between two revisions.
@@ -192,11 +194,16 @@ func (f *Follower) compare(ctx context.Context) (*Step, error) {
 	defer done()
 	step := &Step{Before: f.before, After: f.view}
 	if !slices.Equal(f.before.List, f.view.List) {
-		step.Rebuild, step.Affected = ListChanged, differing(f.before.List, f.view.List)
+		step.Rebuild = ListChanged
+		step.Affected = differing(f.before.List, f.view.List)
 	} else if f.before.Schema != f.view.Schema {
-		if step.Affected = affected(f.view.List, f.before.Schema, f.view.Schema); len(step.Affected) > 0 {
+		step.Affected = affected(f.view.List, f.before.Schema, f.view.Schema)
+		if len(step.Affected) > 0 {
 			step.Rebuild = SchemaChanged
 		}
+	}
+	if step.Rebuild == "" && f.before.hasDerivedSets() != f.view.hasDerivedSets() {
+		step.Rebuild = layoutChanged
 	}
 	if step.Rebuild == "" && f.view.reader != nil {
 		step.Changes, err = f.diff(ctx)
@@ -219,7 +226,7 @@ func (f *Follower) diff(ctx context.Context) (engine.SetChanges, error) {
 		return engine.SetChanges{}, err
 	}
 	before := f.before.reader
-	if before.Plan != f.view.reader.Plan { // the schema changed, but not for the followed permissions
+	if before.Plan != f.view.reader.Plan { // the schema or the layout changed, but not for the followed permissions
 		before = f.source.reader(f.before, f.view.reader.Plan)
 	}
 	if f.view.reader.Plan == f.finder.plan {

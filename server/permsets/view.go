@@ -36,6 +36,10 @@ type Source struct {
 	// Select, unless nil, narrows or refuses the list of each view.
 	Select func(*schema.Schema, List) (List, error)
 
+	// DerivedSets, unless nil, reports whether the rows of a revision may link to derived sets.
+	// Consumers resume on any member, so the answer must depend only on the revision.
+	DerivedSets func(*replica.Snapshot) bool
+
 	// Pace is the least pause between two steps of a follower. Comparing many changes
 	// together costs little more than comparing one, so without it frequent writes would
 	// keep a processor busy.
@@ -63,6 +67,8 @@ type View struct {
 	source *Source
 	snap   *snapshot
 	reader *engine.SetReader
+
+	allowsDerived bool // see Source.DerivedSets
 }
 
 // View returns the view of a snapshot. If that fails, it closes the snapshot. A nil list
@@ -71,8 +77,8 @@ func (s *Source) View(snap *replica.Snapshot, list List) (*View, error) {
 	return s.viewAfter(nil, snap, list)
 }
 
-// viewAfter is View, but reuses the plan of the view before if the schema and the list
-// are the same.
+// viewAfter is View, but reuses the plan of the view before if the schema, the list and
+// the layout are the same.
 func (s *Source) viewAfter(before *View, snap *replica.Snapshot, list List) (*View, error) {
 	v, err := s.newView(snap, list)
 	if err == nil && s.Select != nil {
@@ -86,7 +92,8 @@ func (s *Source) viewAfter(before *View, snap *replica.Snapshot, list List) (*Vi
 		return nil, err
 	}
 	v.source = s
-	if before != nil && before.Schema == v.Schema && slices.Equal(before.List, v.List) && before.reader != nil {
+	v.allowsDerived = s.DerivedSets != nil && s.DerivedSets(snap)
+	if before != nil && before.reader != nil && before.Schema == v.Schema && slices.Equal(before.List, v.List) && before.allowsDerived == v.allowsDerived {
 		v.reader = s.reader(v, before.reader.Plan)
 	} else {
 		v.reader = s.reader(v, v.plan())
@@ -147,7 +154,16 @@ func (v *View) plan() *engine.SetPlan {
 	if len(follow) == 0 {
 		return nil
 	}
-	return engine.NewSetPlan(v.Schema, follow, subjects)
+	plan := engine.NewSetPlan(v.Schema, follow, subjects)
+	if v.allowsDerived {
+		return plan.WithDerivedSets()
+	}
+	return plan
+}
+
+// hasDerivedSets reports whether the rows can differ from those without derived sets.
+func (v *View) hasDerivedSets() bool {
+	return v.allowsDerived && v.reader != nil && v.reader.Plan.HasDerivedSets()
 }
 
 // reader returns a reader of the view's snapshot. The plan can be that of a later schema

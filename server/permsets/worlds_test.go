@@ -90,7 +90,8 @@ func followWorld(t *testing.T, w enginetest.World) (f *Follower, write func(stor
 	write(store.Transaction{Updates: updates(store.Touch, w.Relationships[:len(w.Relationships)/2])})
 	s := &Source{
 		Replica: r, Now: func() time.Time { return time.Time{} },
-		Work: func(context.Context) (func(), error) { return func() {}, nil },
+		DerivedSets: (*replica.Snapshot).AllowsDerivedSets,
+		Work:        func(context.Context) (func(), error) { return func() {}, nil },
 	}
 	f, err = s.Follow(t.Context(), everything(t, r), "")
 	if err != nil {

@@ -50,7 +50,10 @@ definition group {
 definition folder {
 	relation parent: folder
 	relation viewer: user | user:* | group#member | user with expiration
+	relation banned: user | group#member
+	relation member: user | group#member
 	permission view = viewer + parent->view
+	permission blocked = banned + parent->blocked
 }
 
 definition document {
@@ -59,6 +62,8 @@ definition document {
 	relation banned: user
 	permission view = (viewer + folder->view) - banned
 	permission read = viewer - banned
+	permission guarded = (viewer & folder->member) - folder->blocked
+	permission unblocked = (viewer + folder->view) - folder->blocked
 }
 
 caveat limit(level int) {

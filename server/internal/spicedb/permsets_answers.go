@@ -17,6 +17,7 @@ import (
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/permsets"
+	"github.com/pemba-authz/pemba/server/replica"
 )
 
 // answersService is WatchPermissionsService of authzed.api.materialize.v0, which is
@@ -35,7 +36,10 @@ func (s *answersService) WatchPermissions(r *materialize.WatchPermissionsRequest
 		return err
 	}
 	owner := &setsOwner{API: s.API}
-	f, err := owner.source(ctx).Follow(ctx, list, r.OptionalStartingAfter.GetToken())
+	source := owner.source(ctx)
+	// Answers do not depend on the layout of the rows, and a change of layout would end the watch.
+	source.DerivedSets = func(*replica.Snapshot) bool { return true }
+	f, err := source.Follow(ctx, list, r.OptionalStartingAfter.GetToken())
 	if err != nil {
 		return s.notReached(r.OptionalStartingAfter, err)
 	}

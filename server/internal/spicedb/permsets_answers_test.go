@@ -24,11 +24,20 @@ import (
 // TestWatchPermissions keeps the answers of a random world by the changes that are sent:
 // they are those of checks.
 func TestWatchPermissions(t *testing.T) {
-	h, w := startSets(t, servertest.FollowRead)
+	for _, permission := range []string{"read", "guarded"} {
+		t.Run(permission, func(t *testing.T) { watchPermission(t, permission) })
+	}
+}
+
+func watchPermission(t *testing.T, permission string) {
+	h, w := startSets(t, &pembav1.FollowedPermission{ResourceType: "document", Permission: permission, SubjectType: "user"})
+	for range 25 {
+		h.Write(w.guard())
+	}
 	type question struct{ document, user string }
 	checked := func(token string) map[question]v1.CheckPermissionResponse_Permissionship {
 		all := map[question]v1.CheckPermissionResponse_Permissionship{}
-		checkedPairs(h, token, "read", func(document, user string, state v1.CheckPermissionResponse_Permissionship) {
+		checkedPairs(h, token, permission, func(document, user string, state v1.CheckPermissionResponse_Permissionship) {
 			if state != v1.CheckPermissionResponse_PERMISSIONSHIP_NO_PERMISSION {
 				all[question{document, user}] = state
 			}
@@ -41,7 +50,7 @@ func TestWatchPermissions(t *testing.T) {
 	defer cancel()
 	//lint:ignore SA1019 its clients have not all moved on
 	watch, err := materialize.NewWatchPermissionsServiceClient(h.Conn).WatchPermissions(ctx, &materialize.WatchPermissionsRequest{
-		Permissions: []*materialize.WatchedPermission{{ResourceType: "document", Permission: "read", SubjectType: "user"}}, OptionalStartingAfter: &v1.ZedToken{Token: began},
+		Permissions: []*materialize.WatchedPermission{{ResourceType: "document", Permission: permission, SubjectType: "user"}}, OptionalStartingAfter: &v1.ZedToken{Token: began},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -79,7 +88,7 @@ func TestWatchPermissions(t *testing.T) {
 	if changes == 0 {
 		t.Error("nothing has changed")
 	}
-	h.WriteSchema(strings.Replace(servertest.SetsSchema, "permission read = viewer - banned", "permission read = viewer", 1))
+	h.WriteSchema(strings.Replace(servertest.SetsSchema, "permission "+permission+" = ", "permission "+permission+" = banned + ", 1))
 	for err == nil {
 		_, err = watch.Recv()
 	}

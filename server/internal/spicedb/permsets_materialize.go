@@ -29,6 +29,11 @@ type materializeService struct {
 	*API
 }
 
+// owner always allows derived sets: clients of this API join sets by name, whatever the name is.
+func (s *materializeService) owner() *setsOwner {
+	return &setsOwner{API: s.API, derivedSets: true}
+}
+
 // permissionSets returns where the rows of permission sets come from.
 func (s *API) permissionSets() *permsets.Source {
 	return &permsets.Source{
@@ -102,7 +107,7 @@ func (s *materializeService) listedAt(ctx context.Context, r *materialize.Lookup
 	if err != nil {
 		return nil, err
 	}
-	view, err := s.callerSets(ctx).View(snap, nil)
+	view, err := s.owner().source(ctx).View(snap, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -259,7 +264,7 @@ func namesOf(c *materialize.PermissionSetChange) []string {
 // listed again.
 func (s *materializeService) WatchPermissionSets(r *materialize.WatchPermissionSetsRequest, out grpc.ServerStreamingServer[materialize.WatchPermissionSetsResponse]) error {
 	ctx := out.Context()
-	owner := &setsOwner{API: s.API}
+	owner := s.owner()
 	f, err := owner.source(ctx).Follow(ctx, nil, r.OptionalStartingAfter.GetToken())
 	if err != nil {
 		return s.notReached(r.OptionalStartingAfter, err)

@@ -180,7 +180,7 @@ func (s *permissionSetsService) ListRows(r *pembav1.ListRowsRequest, out grpc.Se
 	if err != nil {
 		return err
 	}
-	owner := &setsOwner{API: s.API, storeID: r.StoreId}
+	owner := &setsOwner{API: s.API, storeID: r.StoreId, derivedSets: r.DerivedSets}
 	view, err := owner.source(ctx).View(a.Snap, own)
 	if err != nil {
 		return err
@@ -243,7 +243,7 @@ func (s *permissionSetsService) WatchRows(r *pembav1.WatchRowsRequest, out grpc.
 	if err != nil {
 		return err
 	}
-	owner := &setsOwner{API: s.API, storeID: r.StoreId}
+	owner := &setsOwner{API: s.API, storeID: r.StoreId, derivedSets: r.DerivedSets}
 	f, err := owner.source(ctx).Follow(ctx, own, r.After.GetToken())
 	if err != nil {
 		return err

@@ -26,6 +26,8 @@ type setsOwner struct {
 	*API
 	storeID string         // "" for the main schema
 	state   *openfga.State // as last read; nil for the main schema
+
+	derivedSets bool // the caller accepts them
 }
 
 func (o *setsOwner) readStore(ctx context.Context, snap *replica.Snapshot) (*permsets.Store, error) {
@@ -46,11 +48,16 @@ func (o *setsOwner) at(ctx context.Context, a *core.ReadView) (*permsets.Store, 
 }
 
 func (o *setsOwner) source(ctx context.Context) *permsets.Source {
+	var source *permsets.Source
 	if o.storeID == "" {
-		return o.callerSets(ctx)
+		source = o.callerSets(ctx)
+	} else {
+		source = o.permissionSets()
+		source.Store = func(snap *replica.Snapshot) (*permsets.Store, error) { return o.readStore(ctx, snap) }
 	}
-	source := o.permissionSets()
-	source.Store = func(snap *replica.Snapshot) (*permsets.Store, error) { return o.readStore(ctx, snap) }
+	if o.derivedSets {
+		source.DerivedSets = (*replica.Snapshot).AllowsDerivedSets
+	}
 	return source
 }
 

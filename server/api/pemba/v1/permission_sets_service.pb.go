@@ -620,7 +620,11 @@ type ListRowsRequest struct {
 	// the same revision.
 	OptionalCursor *v1.Cursor `protobuf:"bytes,3,opt,name=optional_cursor,json=optionalCursor,proto3" json:"optional_cursor,omitempty"`
 	// store_id selects an OpenFGA store instead of the main schema.
-	StoreId       string `protobuf:"bytes,4,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	StoreId string `protobuf:"bytes,4,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	// derived_sets allows sets whose relation is not in the schema, such as the members of a
+	// group who also belong to a tenant. They are joined like other sets, and replace a row for
+	// each subject and object. Revisions before cluster version 9 have none.
+	DerivedSets   bool `protobuf:"varint,5,opt,name=derived_sets,json=derivedSets,proto3" json:"derived_sets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -681,6 +685,13 @@ func (x *ListRowsRequest) GetStoreId() string {
 		return x.StoreId
 	}
 	return ""
+}
+
+func (x *ListRowsRequest) GetDerivedSets() bool {
+	if x != nil {
+		return x.DerivedSets
+	}
+	return false
 }
 
 type ListRowsResponse struct {
@@ -799,7 +810,10 @@ type WatchRowsRequest struct {
 	// newest revision.
 	After *v1.ZedToken `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
 	// store_id selects an OpenFGA store instead of the main schema.
-	StoreId       string `protobuf:"bytes,3,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	StoreId string `protobuf:"bytes,3,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	// derived_sets must have the value with which the rows were listed. To change it, list
+	// all rows again.
+	DerivedSets   bool `protobuf:"varint,4,opt,name=derived_sets,json=derivedSets,proto3" json:"derived_sets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -853,6 +867,13 @@ func (x *WatchRowsRequest) GetStoreId() string {
 		return x.StoreId
 	}
 	return ""
+}
+
+func (x *WatchRowsRequest) GetDerivedSets() bool {
+	if x != nil {
+		return x.DerivedSets
+	}
+	return false
 }
 
 // WatchRowsResponse has changed rows of one revision, or says that all rows must be
@@ -998,12 +1019,13 @@ const file_pemba_v1_permission_sets_service_proto_rawDesc = "" +
 	"\x10PermissionSetRow\x122\n" +
 	"\x03set\x18\x01 \x01(\v2 .authzed.api.v1.SubjectReferenceR\x03set\x12:\n" +
 	"\asubject\x18\x02 \x01(\v2 .authzed.api.v1.SubjectReferenceR\asubject\x12(\n" +
-	"\x05state\x18\x03 \x01(\x0e2\x12.pemba.v1.RowStateR\x05state\"\xe2\x01\n" +
+	"\x05state\x18\x03 \x01(\x0e2\x12.pemba.v1.RowStateR\x05state\"\x85\x02\n" +
 	"\x0fListRowsRequest\x12=\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x124\n" +
 	"\x06follow\x18\x02 \x03(\v2\x1c.pemba.v1.FollowedPermissionR\x06follow\x12?\n" +
 	"\x0foptional_cursor\x18\x03 \x01(\v2\x16.authzed.api.v1.CursorR\x0eoptionalCursor\x12\x19\n" +
-	"\bstore_id\x18\x04 \x01(\tR\astoreId\"\xfe\x02\n" +
+	"\bstore_id\x18\x04 \x01(\tR\astoreId\x12!\n" +
+	"\fderived_sets\x18\x05 \x01(\bR\vderivedSets\"\xfe\x02\n" +
 	"\x10ListRowsResponse\x121\n" +
 	"\aread_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12.\n" +
@@ -1012,11 +1034,12 @@ const file_pemba_v1_permission_sets_service_proto_rawDesc = "" +
 	"\x13after_result_cursor\x18\x05 \x01(\v2\x16.authzed.api.v1.CursorR\x11afterResultCursor\x12\x1a\n" +
 	"\bcomplete\x18\x06 \x01(\bR\bcomplete\x12<\n" +
 	"\bresolved\x18\a \x03(\v2 .authzed.api.v1.SubjectReferenceR\bresolved\x12\x19\n" +
-	"\bstore_id\x18\b \x01(\tR\astoreId\"\x93\x01\n" +
+	"\bstore_id\x18\b \x01(\tR\astoreId\"\xb6\x01\n" +
 	"\x10WatchRowsRequest\x124\n" +
 	"\x06follow\x18\x01 \x03(\v2\x1c.pemba.v1.FollowedPermissionR\x06follow\x12.\n" +
 	"\x05after\x18\x02 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x05after\x12\x19\n" +
-	"\bstore_id\x18\x03 \x01(\tR\astoreId\"\xa3\x02\n" +
+	"\bstore_id\x18\x03 \x01(\tR\astoreId\x12!\n" +
+	"\fderived_sets\x18\x04 \x01(\bR\vderivedSets\"\xa3\x02\n" +
 	"\x11WatchRowsResponse\x12A\n" +
 	"\x0fchanges_through\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x0echangesThrough\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12.\n" +

@@ -534,6 +534,15 @@ export declare type ListRowsRequest = Message<"pemba.v1.ListRowsRequest"> & {
    * @generated from field: string store_id = 4;
    */
   storeId: string;
+
+  /**
+   * derived_sets allows sets whose relation is not in the schema, such as the members of a
+   * group who also belong to a tenant. They are joined like other sets, and replace a row for
+   * each subject and object. Revisions before cluster version 9 have none.
+   *
+   * @generated from field: bool derived_sets = 5;
+   */
+  derivedSets: boolean;
 };
 
 /**
@@ -567,6 +576,15 @@ export declare type ListRowsRequestJson = {
    * @generated from field: string store_id = 4;
    */
   storeId?: string;
+
+  /**
+   * derived_sets allows sets whose relation is not in the schema, such as the members of a
+   * group who also belong to a tenant. They are joined like other sets, and replace a row for
+   * each subject and object. Revisions before cluster version 9 have none.
+   *
+   * @generated from field: bool derived_sets = 5;
+   */
+  derivedSets?: boolean;
 };
 
 /**
@@ -721,6 +739,14 @@ export declare type WatchRowsRequest = Message<"pemba.v1.WatchRowsRequest"> & {
    * @generated from field: string store_id = 3;
    */
   storeId: string;
+
+  /**
+   * derived_sets must have the value with which the rows were listed. To change it, list
+   * all rows again.
+   *
+   * @generated from field: bool derived_sets = 4;
+   */
+  derivedSets: boolean;
 };
 
 /**
@@ -749,6 +775,14 @@ export declare type WatchRowsRequestJson = {
    * @generated from field: string store_id = 3;
    */
   storeId?: string;
+
+  /**
+   * derived_sets must have the value with which the rows were listed. To change it, list
+   * all rows again.
+   *
+   * @generated from field: bool derived_sets = 4;
+   */
+  derivedSets?: boolean;
 };
 
 /**
