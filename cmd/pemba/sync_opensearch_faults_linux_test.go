@@ -289,10 +289,15 @@ func searchUnderFaults(w *searchWorld, stride int, faults ...searchFault) {
 		searchWorld: w, revisions: pembav1.NewRevisionServiceClient(conn), present: map[string]bool{}, truth: map[uint64]map[string]bool{},
 		source: rand.New(rand.NewPCG(seed, uint64(faults[0][0]))), rand: rand.New(rand.NewPCG(seed, 0)),
 	}
+	g.pemba.Load(searchSchema("((viewer - folder->banned) + folder->view) - banned"))
 	g.toggle(g.pick())
-	stop, round := g.launch(), 0
+	stop := g.launch()
+	round := 0
 	g.wait("the rows are loaded", func() bool { return g.stored == g.head })
-	views := []string{"viewer + folder->view", "viewer & folder->view", "folder->view + (viewer - banned)", "(viewer + folder->view) - banned"}
+	views := []string{
+		"viewer + folder->view", "viewer & folder->view", "folder->view + (viewer - banned)", "(viewer + folder->view) - banned",
+		"viewer - folder->banned", "viewer - folder->view",
+	}
 	for _, rebuild := range []bool{false, true} {
 		for step, unreached := 0, 0; unreached < 3 && !w.Failed(); step, round = step+stride, round+1 {
 			fault, picked := faults[round%len(faults)], g.pick()

@@ -59,6 +59,7 @@ func newPGFaults(w *pgWorld, stream uint64) *pgFaults {
 }
 
 func (f *pgFaults) sweep(rebuild bool) {
+	f.defineGuarded("(viewer - banned) - folder->blocked")
 	for range 20 {
 		f.mutate()
 	}
@@ -68,8 +69,8 @@ func (f *pgFaults) sweep(rebuild bool) {
 	step := 1
 	for ; !f.Failed(); step++ {
 		if rebuild {
-			views := []string{"viewer - banned", "viewer", "viewer & banned", "banned - viewer", "viewer + banned"}
-			f.acknowledge(f.define("viewer - banned", views[f.rand.IntN(len(views))]))
+			views := []string{"viewer - banned", "viewer", "viewer & banned", "banned - viewer", "viewer + banned", "viewer & folder->member", "viewer - folder->blocked"}
+			f.acknowledge(f.defineGuarded(views[f.rand.IntN(len(views))]))
 		}
 		f.report.exec("BEGIN ISOLATION LEVEL REPEATABLE READ")
 		before, _ := f.observe(f.report)
@@ -147,6 +148,8 @@ func (f *pgFaults) mutate() {
 		fmt.Sprintf("group:g%d#member@user:u%d", n(4), n(3)), fmt.Sprintf("group:g%d#member@group:g%d#member", n(2), 2+n(2)),
 		fmt.Sprintf("document:d%d#viewer@group:g%d#member", n(6), n(4)), fmt.Sprintf("document:d%d#banned@user:u%d", n(6), n(3)),
 		fmt.Sprintf("document:d%d#viewer@user:%s", n(6), []string{"*", "u0", "u1"}[n(3)]),
+		fmt.Sprintf("document:d%d#folder@folder:f%d", n(6), n(2)), fmt.Sprintf("folder:f%d#parent@folder:f2", n(2)),
+		fmt.Sprintf("folder:f%d#banned@user:u%d", n(3), n(3)), fmt.Sprintf("folder:f%d#member@group:g%d#member", n(2), n(4)),
 	}
 	for i := range lines {
 		if n(3) > 0 {

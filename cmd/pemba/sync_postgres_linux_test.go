@@ -23,6 +23,7 @@ func TestSyncPostgresSetups(t *testing.T) {
 		"strict": (*pgWorld).strictDatabase, "pooled": (*pgWorld).pooled, "lists": (*pgWorld).otherLists,
 		"policies": (*pgWorld).policies, "keys": (*pgWorld).typedKeys, "upgrade": (*pgWorld).upgrade,
 		"renamed": (*pgWorld).renamed, "quorum": (*pgWorld).lostQuorum, "restored": (*pgWorld).restored, "expired": (*pgWorld).expired,
+		"layouts": (*pgWorld).layouts,
 	})
 }
 
@@ -265,4 +266,22 @@ func (w *pgWorld) expired() {
 	w.await("true", "SELECT now() > $1", end)
 	w.run(w.sync("--once")...)
 	w.expect("", pgIDs, "ana")
+}
+
+// layouts takes over tables that a process without derived sets wrote at a revision that allows them.
+func (w *pgWorld) layouts() {
+	w.defineGuarded("viewer & folder->member")
+	w.change("document:d1#folder@folder:f", "document:d1#viewer@group:g#member", "group:g#member@user:ana", "folder:f#member@user:ana")
+	w.run(w.sync("--once")...)
+	w.expect("d1", pgIDs, "ana")
+	w.expect("false", "SELECT follow = 'document#view@user' FROM pemba.sync") // so release 0.5.0 reloads
+
+	w.exec(`UPDATE pemba.sync SET follow = 'document#view@user';
+		DELETE FROM pemba.members USING pemba.sets s WHERE s.id = set_id AND relation ~ '__';
+		UPDATE pemba.sets SET type = 'user', object_id = 'ana', relation = '' WHERE relation ~ '__'`)
+	w.run(w.sync("--verify")...)
+	w.change("-folder:f#member@user:ana")
+	w.run(w.sync("--once")...)
+	w.expect("", pgIDs, "ana")
+	w.run(w.sync("--verify")...)
 }

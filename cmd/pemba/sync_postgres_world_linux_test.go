@@ -141,6 +141,19 @@ func (w *pgWorld) define(pairs ...string) string {
 	return r.GetWrittenAt().GetToken()
 }
 
+// defineGuarded adds folders with members and inherited bans to syncedSchema, and redefines view.
+func (w *pgWorld) defineGuarded(view string) string {
+	w.Helper()
+	return w.define("viewer - banned", view, "definition document {", `definition folder {
+		relation parent: folder
+		relation member: user | group#member
+		relation banned: user
+		permission blocked = banned + parent->blocked
+	}
+	definition document {
+		relation folder: folder`)
+}
+
 const (
 	pgIDs  = "SELECT pemba.document_view_ids('user', $1)"
 	pgWait = "SELECT pemba.wait_for($1, '1 minute')"

@@ -25,6 +25,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/derivedset"
 	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/namecode"
@@ -138,10 +139,15 @@ func (x *Indexes) places(k *setrows.Key, f func(index, id string, e entry)) {
 				f(x.indexOf(k.Set.Object.Type), id, entry{field: FieldOf(set), name: subject})
 			}
 		}
-		if k.Subject.Relation == "" && x.Linked[set] {
+		if k.Subject.Relation == "" && x.linked(k.Set.Object.Type, k.Set.Relation) {
 			f(x.subjects(), subject, entry{field: setsField, name: k.Set.String()})
 		}
 	}
+}
+
+// linked reports whether documents may name sets of a type and relation.
+func (x *Indexes) linked(objectType, relation string) bool {
+	return x.Linked[objectType+"#"+relation] || derivedset.Is(relation)
 }
 
 // spellings returns an ID and, if it is encoded, the application's text, unless that text is
@@ -158,7 +164,8 @@ func (x *Indexes) spellings(id string) []string {
 func (x *Indexes) namesOf(s engine.SetRef) []string {
 	names := []string{setrows.NameOf(s)}
 	for _, text := range x.spellings(s.Object.ID)[1:] {
-		if _, relation, _ := strings.Cut(text, "#"); s.Relation == "" && text != "*" && !x.Linked[s.Object.Type+"#"+relation] {
+		_, relation, _ := strings.Cut(text, "#")
+		if s.Relation == "" && text != "*" && !x.linked(s.Object.Type, relation) {
 			names = append(names, s.Object.Type+":"+text)
 		}
 	}

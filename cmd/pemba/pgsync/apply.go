@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/derivedset"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/pgwriter"
 	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
 	"github.com/pemba-authz/pemba/engine"
@@ -124,7 +125,7 @@ func (t *Tables) place(r *setrows.Row, f func(table, object, subjectType string,
 	if k.table != "" {
 		f(k.table, r.Set.Object.ID, "", r.Subject)
 	}
-	if r.Subject.Relation == "" && k.linked {
+	if r.Subject.Relation == "" && (k.linked || derivedset.Is(r.Set.Relation)) {
 		f("members", r.Subject.Object.ID, r.Subject.Object.Type, r.Set)
 	}
 }

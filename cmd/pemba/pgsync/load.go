@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/derivedset"
 	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
 	"github.com/pemba-authz/pemba/engine"
 )
@@ -274,5 +275,6 @@ func (t *Tables) readRows(ctx context.Context, tx pgx.Tx) (map[setrows.Key]engin
 // Has reports whether the tables have rows of a set at all.
 func (t *Tables) Has(r *setrows.Row) bool {
 	set := setrows.TypeOf(r.Set)
-	return r.Subject.Relation == "" && t.Linked[set] || slices.ContainsFunc(t.Roots, func(root setrows.Root) bool { return root.Set == set })
+	linked := t.Linked[set] || derivedset.Is(r.Set.Relation)
+	return r.Subject.Relation == "" && linked || slices.ContainsFunc(t.Roots, func(root setrows.Root) bool { return root.Set == set })
 }

@@ -25,7 +25,7 @@ type rowsPart struct {
 func (s *syncer) rows(ctx context.Context, at string, f func([]setrows.Row) error) (setrows.Position, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stream, err := s.cl.Sets.ListRows(ctx, &pembav1.ListRowsRequest{Consistency: cli.ConsistencyAt(at), Follow: s.follow, StoreId: s.cl.store})
+	stream, err := s.cl.Sets.ListRows(ctx, &pembav1.ListRowsRequest{Consistency: cli.ConsistencyAt(at), Follow: s.follow, StoreId: s.cl.store, DerivedSets: s.derivedSets()})
 	if err != nil {
 		return setrows.Position{}, err
 	}

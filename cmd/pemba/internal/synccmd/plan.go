@@ -29,6 +29,24 @@ type syncPlan struct {
 	followed setrows.Followed
 }
 
+// derivedMark precedes the stored list of permissions if the rows were requested with derived
+// sets. Changes of one layout would leave revoked rows of the other in place, so a process that
+// finds the other must reload. The mark is a space because release 0.5.0 must do so too: it
+// reloads if the text differs, but refuses to start if the words differ.
+const derivedMark = " "
+
+// derivedSets reports whether rows are requested with derived sets.
+func (p *syncPlan) derivedSets() bool { return strings.HasPrefix(p.followed.Follow, derivedMark) }
+
+// toggleDerivedSets selects the other layout.
+func (p *syncPlan) toggleDerivedSets() {
+	follow, marked := strings.CutPrefix(p.followed.Follow, derivedMark)
+	if !marked {
+		follow = derivedMark + follow
+	}
+	p.followed.Follow = follow
+}
+
 // plan finds out what is followed, and which tables that takes.
 func (s *syncer) plan(ctx context.Context) error {
 	wanted, err := toFollowed(s.flags.follow)
@@ -103,18 +121,25 @@ func (s *syncer) planAt(ctx context.Context, token string) (syncPlan, error) {
 	for _, f := range p.wanted {
 		f.Wildcards = true // the queries know them
 		root := p.root(f.GetResourceType() + "#" + f.GetPermission())
-		names, root.Subjects = append(names, cli.FollowedName(f)), append(root.Subjects, f.GetSubjectType())
+		names = append(names, cli.FollowedName(f))
+		root.Subjects = append(root.Subjects, f.GetSubjectType())
 		r, t, err := cli.ResolveFollowed(compiled, f)
 		if err != nil {
-			p.fault, p.followed.Missing = cmp.Or(p.fault, err), append(p.followed.Missing, cli.FollowedName(f))
+			p.fault = cmp.Or(p.fault, err)
+			p.followed.Missing = append(p.followed.Missing, cli.FollowedName(f))
 			continue
 		}
-		p.follow, roots, subjects = append(p.follow, f), append(roots, r), append(subjects, t)
+		p.follow = append(p.follow, f)
+		roots = append(roots, r)
+		subjects = append(subjects, t)
 		root.Wild = root.Wild || engine.WildcardSource(r, t) != nil
 	}
 	slices.Sort(names)
 	p.followed.Follow = setrows.InStore(strings.Join(names, " "), s.cl.store)
-	sets := engine.NewSetPlan(compiled, roots, subjects)
+	sets := engine.NewSetPlan(compiled, roots, subjects).WithDerivedSets()
+	if sets.HasDerivedSets() {
+		p.followed.Follow = derivedMark + p.followed.Follow
+	}
 	for _, r := range compiled.Relations() {
 		if sets.Linked(r) {
 			p.followed.Linked[r.String()] = true

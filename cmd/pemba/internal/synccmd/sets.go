@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/derivedset"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/permsets"
 )
@@ -40,8 +41,8 @@ func setsListCommand(a *cli.App) *cobra.Command {
 		Use:   "list",
 		Short: "List materialized permissions",
 		Long: `Lists the permissions that the cluster follows. "resolved" names the permissions involved
-that combine sets with &, - or all(). Where such an operator affects an object, each subject
-with the permission on that object has a row of its own.`,
+that combine sets with &, - or all(). Such an operator can require a row for each subject with
+the permission on an object; "pemba sets status" counts the objects on which it does.`,
 		Args: cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return withSets(a, c, func(cl setsClient) error {
@@ -149,7 +150,10 @@ func setsStatusCommand(a *cli.App) *cobra.Command {
 		Short: "Count the rows of materialized permissions",
 		Long: `Reads all rows at the newest revision and counts them for each permission and relation:
 objects that have rows, subjects that are listed one by one, links to other sets, and
-objects on which &, - or all() makes it necessary to list every subject ("resolved").`,
+objects on which &, - or all() makes it necessary to list every subject ("resolved").
+The sets derived from group#member are counted together, as group#member__*.
+
+Only permissions selected with "pemba sets follow" are counted, not those of "pemba sync --follow".`,
 		Args: cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return withSets(a, c, func(cl setsClient) error {
@@ -172,12 +176,13 @@ objects on which &, - or all() makes it necessary to list every subject ("resolv
 
 // countRows counts by set, in the order in which the sets come.
 func countRows(ctx context.Context, cl setsClient) ([]*setsJSON, error) {
-	stream, err := cl.Sets.ListRows(ctx, &pembav1.ListRowsRequest{Consistency: cli.ConsistencyAt(""), StoreId: cl.store})
+	stream, err := cl.Sets.ListRows(ctx, &pembav1.ListRowsRequest{Consistency: cli.ConsistencyAt(""), StoreId: cl.store, DerivedSets: true})
 	if err != nil {
 		return nil, err
 	}
 	var order []*setsJSON
-	counts, last := map[string]*setsJSON{}, map[string]string{}
+	counts := map[string]*setsJSON{}
+	last := map[string]string{}
 	for {
 		m, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
@@ -188,11 +193,12 @@ func countRows(ctx context.Context, cl setsClient) ([]*setsJSON, error) {
 		}
 		for _, row := range m.GetRows() {
 			o := row.GetSet().GetObject()
-			name := o.GetObjectType() + "#" + row.GetSet().GetOptionalRelation()
+			name := o.GetObjectType() + "#" + derivedset.Pattern(row.GetSet().GetOptionalRelation())
 			d := counts[name]
 			if d == nil {
 				d = &setsJSON{Set: name}
-				counts[name], order = d, append(order, d)
+				counts[name] = d
+				order = append(order, d)
 			}
 			if id := o.GetObjectId(); last[name] != id {
 				last[name] = id

@@ -205,11 +205,16 @@ func (s *syncer) write(ctx context.Context) error {
 	}
 	s.target.Keep(s.followed)
 	at, ok, err := s.target.Position(ctx)
+	if err == nil && !ok && s.flags.verify { // rows are verified in the layout that they have
+		s.toggleDerivedSets()
+		s.target.Keep(s.followed)
+		at, ok, err = s.target.Position(ctx)
+	}
 	switch {
 	case err != nil:
 		return err
 	case s.flags.verify && !ok:
-		return fmt.Errorf("there are no rows of %s", s.followed.Follow)
+		return fmt.Errorf("there are no rows of %s", strings.TrimPrefix(s.followed.Follow, derivedMark))
 	case s.flags.verify:
 		return s.verify(ctx, at)
 	case s.fault != nil && !ok && at.Token == "" && !s.started: // probably a typing error

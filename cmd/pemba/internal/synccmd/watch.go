@@ -82,7 +82,10 @@ func (s *syncer) events(ctx context.Context, after string) (<-chan syncEvent, er
 		loop := retry.Loop{MaxAttempts: headAttempts, Retryable: func(error) bool { return true }}
 		for retry.Sleep(ctx, headEvery) == nil {
 			var e syncEvent
-			e.err = loop.Run(ctx, func() (err error) { e.head, err = readHead(ctx, s.cl, follow...); return err })
+			e.err = loop.Run(ctx, func() (err error) {
+				e.head, err = readHead(ctx, s.cl, follow...)
+				return err
+			})
 			if !send(e) {
 				return
 			}
@@ -91,13 +94,14 @@ func (s *syncer) events(ctx context.Context, after string) (<-chan syncEvent, er
 	if len(s.follow) == 0 {
 		return events, nil
 	}
-	stream, err := s.cl.Sets.WatchRows(ctx, &pembav1.WatchRowsRequest{Follow: s.follow, After: &v1.ZedToken{Token: after}, StoreId: s.cl.store})
+	stream, err := s.cl.Sets.WatchRows(ctx, &pembav1.WatchRowsRequest{Follow: s.follow, After: &v1.ZedToken{Token: after}, StoreId: s.cl.store, DerivedSets: s.derivedSets()})
 	if err != nil {
 		return nil, err
 	}
 	go func() {
 		for {
-			if m, err := stream.Recv(); !send(syncEvent{err: s.cl.confirm(m, err), message: m, arrived: time.Now()}) {
+			m, err := stream.Recv()
+			if !send(syncEvent{err: s.cl.confirm(m, err), message: m, arrived: time.Now()}) {
 				return
 			}
 		}
