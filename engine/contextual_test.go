@@ -46,7 +46,7 @@ func contextualAgrees(t *trial) error {
 		e.Reader = reader
 		_, err = e.AddContextual(contextual)
 	})
-	return errors.Join(err, checkerAgrees(with.with(func(e *engine.Engine) { e.Tune(random) })), resourcesAgree(with))
+	return errors.Join(err, checkerAgrees(with.with(func(e *engine.Engine) { e.Tune(random) })), resourcesAgree(with), filtersAgree(with))
 }
 
 // TestContextualOnlyAdds gives one key every combination of a stored and two contextual traits.

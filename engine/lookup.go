@@ -155,6 +155,7 @@ func (c *SubjectCandidates) Results(ctx context.Context, e *Engine, after string
 type resultReader struct {
 	*lookup
 	checker *Checker
+	filter  *Checker // nil without a filter
 	passed  passed
 	checked map[string]SubjectResult // checked early, because the wildcard needed them
 }
@@ -166,7 +167,12 @@ func (l *lookup) results(ctx context.Context, e *Engine, place string, yieldID f
 	r := resultReader{lookup: l, checker: e.Checker(ctx, l.query.subject), passed: passed}
 	defer r.checker.Release()
 	r.checker.chained = true
-	limits, count := e.Limits.withDefaults(), 0
+	if l.query.kind == findsFiltered {
+		r.filter = e.filterChecker(ctx, &l.query)
+		defer r.filter.Release()
+	}
+	limits := e.Limits.withDefaults()
+	count := 0
 	for m, err := range l.each(ctx, e, after) {
 		if err != nil {
 			return "", err
@@ -175,7 +181,8 @@ func (l *lookup) results(ctx context.Context, e *Engine, place string, yieldID f
 			continue
 		}
 		if m.level == certain && m.id != Wildcard && count < limits.Candidates {
-			if count++; !yieldID(m.id, r.passed.id) {
+			count++
+			if !yieldID(m.id, r.passed.id) {
 				return "", nil
 			}
 			continue
@@ -187,10 +194,12 @@ func (l *lookup) results(ctx context.Context, e *Engine, place string, yieldID f
 		if err != nil || result.State == No {
 			continue
 		}
-		if count++; count > limits.Candidates {
+		count++
+		if count > limits.Candidates {
 			return "", tooManyResults(&limits)
 		}
-		if result.passed = r.passed.id; !yield(result) {
+		result.passed = r.passed.id
+		if !yield(result) {
 			return "", nil
 		}
 	}
@@ -249,6 +258,9 @@ func (r *resultReader) excluded(unnamed State) (out []SubjectResult, _ error) {
 func (r *resultReader) check(m listed) (SubjectResult, error) {
 	if m.level == certain {
 		return SubjectResult{ID: m.id, State: Yes}, nil
+	}
+	if r.filter != nil {
+		return r.checkFiltered(m.id)
 	}
 	resource := m.id
 	if r.query.kind == findsSubjects {

@@ -176,6 +176,9 @@ func (e *Engine) copyIDs(ctx context.Context, q *query, all *candidates, after s
 
 // collect uses the graph if it can, and otherwise the walk.
 func (e *Engine) collect(ctx context.Context, q *query, earlier pageHistory) (*candidates, error) {
+	if q.kind == findsFiltered {
+		return e.collectFiltered(ctx, e.sidesOf(q), earlier)
+	}
 	source := e.graphSource()
 	if e.rejectsCycles(q.op.of) {
 		source = nil

@@ -23,7 +23,8 @@ const (
 	checksOne queryKind = iota
 	findsResources
 	findsSubjects
-	findsOperand // the subjects of a cachedOperand
+	findsOperand  // the subjects of a cachedOperand
+	findsFiltered // resources; in place of a resource, the query has the key of a ResourceFilter
 )
 
 func (q *query) resultType() string {

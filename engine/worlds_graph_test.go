@@ -149,7 +149,7 @@ func (t *trial) onGraph() (*trial, *indexed) {
 
 func graphAgrees(t *trial) error {
 	g, x := t.onGraph()
-	for _, holds := range []func(*trial) error{checkAgrees, untilHolds, limitsHold, resourcesAgree, subjectsAgree, cyclesRejected, checkerAgrees} {
+	for _, holds := range []func(*trial) error{checkAgrees, untilHolds, limitsHold, resourcesAgree, filtersAgree, subjectsAgree, cyclesRejected, checkerAgrees} {
 		if err := holds(g); err != nil {
 			return err
 		}
@@ -176,7 +176,7 @@ func graphAgrees(t *trial) error {
 	if t.Seed%2 == 0 {
 		clear(x.results)
 	}
-	if err := errors.Join(resourcesAgree(g), subjectsAgree(g)); err != nil {
+	if err := errors.Join(resourcesAgree(g), filtersAgree(g), subjectsAgree(g)); err != nil {
 		return fmt.Errorf("without the graph: %w", err)
 	}
 	return nil

@@ -22,6 +22,7 @@ func properties() []property {
 		{"Expand shows the sets", expandAgrees},
 		{"Found lists the subjects", foundAgrees},
 		{"LookupResources lists what Check grants", resourcesAgree},
+		{"a filter keeps the resources that match it", filtersAgree},
 		{"the graph answers like the reference and the walk", graphAgrees},
 		{"contextual relationships answer like stored ones", contextualAgrees},
 		{"guards reject every cycle through an exclusion", cyclesRejected},
