@@ -94,6 +94,7 @@ func TestScopeRequests(t *testing.T) {
 		link    = "resource `one/link:a` permission: 'view' "
 		linked  = link + "subject `user:ana` "
 		follow  = "follow { resource_type: 'one/link' permission: 'view' subject_type: 'user' }"
+		links   = "resource_object_type: 'one/link' permission: 'view' subject `user:ana` "
 		own     = "relationship_filter { resource_type: 'one/doc' }"
 		foreign = "preconditions { operation: OPERATION_MUST_MATCH filter { resource_type: 'marker/doc' } }"
 	)
@@ -123,6 +124,9 @@ func TestScopeRequests(t *testing.T) {
 		{"one", "/CompareAccess", "write {" + servertest.TouchText("one/link:a#target@marker/doc:a") + "}", "update 0 names"},
 		{"one", "/CompareAccess", "write { moves { resource_type: 'one/doc' from: 'viewer' to: 'editor' subjects: true } }", "move 0"},
 		{"store", "/CompareAccess", "write {}", "only its stores"},
+		{"one", "/LookupResourcesWhere", links + "where { relation: 'view' subject `user:bo` }", ""},
+		{"one", "/LookupResourcesWhere", links + "where { relation: 'target' subject `marker/doc:a` }", "the filter names"},
+		{"one", "/LookupResourcesWhere", links + "where { relation: 'view' subject `user:bo` } contextual_relationships `one/link:a#target@marker/doc:a`", "contextual relationship 0"},
 		{"one", "/CheckPermission", linked, ""},
 		{"one", "/CheckPermission", linked + "with_tracing: true", "other types"},
 		{"one", "/CheckBulkPermissions", "with_tracing: true items {" + linked + "}", "other types"},

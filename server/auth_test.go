@@ -20,7 +20,7 @@ import (
 
 // wantedRoles is the contract: the lowest role for each method.
 var wantedRoles = map[string]string{
-	"check": `CheckPermission CheckBulkPermissions LookupResources LookupSubjects BulkCheckPermission ResolveRevision Evaluate Search`,
+	"check": `CheckPermission CheckBulkPermissions LookupResources LookupResourcesWhere LookupSubjects BulkCheckPermission ResolveRevision Evaluate Search`,
 	"read": `ExpandPermissionTree ReadRelationships ExportBulkRelationships BulkExportRelationships Watch
 		CompareAccess ReadSchema ReflectSchema ComputablePermissions DependentRelations DiffSchema ReadSchemaText
 		ExperimentalReflectSchema ExperimentalComputablePermissions ExperimentalDependentRelations ExperimentalDiffSchema

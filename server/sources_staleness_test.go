@@ -54,6 +54,7 @@ definition doc {
 		h.Replies(code, text, "ExpandPermissionTree", set)
 		h.Replies(code, text, "LookupSubjects", set+"subject_object_type: 'user'")
 		h.Replies(code, text, "LookupResources", "resource_object_type: 'doc' permission: '"+permission+"' subject `user:ana`")
+		h.Replies(code, text, "LookupResourcesWhere", "resource_object_type: 'doc' permission: 'editor' subject `user:ana` where { relation: '"+permission+"' subject `user:ana` }")
 		h.Replies(code, text, "WriteTransaction", "guards { requirement: REQUIREMENT_MUST_HOLD "+check+"} "+updateText(t, "TOUCH", "doc:b#editor@user:bo"))
 		if got := list(permission); got != setsCode {
 			t.Errorf("rows of %s: got %v, want %v", permission, got, setsCode)

@@ -33,6 +33,8 @@ type Record struct {
 	Fault   string   // error code if there is no answer, else ""; it never has names from the request
 	Results int      // number of results of a lookup, which has no State
 
+	Where *engine.ResourceFilter // of a lookup of resources; usually nil
+
 	// ContextualCount is the number of relationships that came with the request. Contextual lists
 	// them, unless an earlier record of the request does. They must not be modified afterwards.
 	ContextualCount int

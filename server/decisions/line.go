@@ -30,6 +30,7 @@ type line struct {
 	Results    *int      `json:"results,omitempty"` // only for a lookup
 	MS         float64   `json:"ms"`
 	Path       []string  `json:"path,omitempty"`
+	Where      string    `json:"where,omitempty"`
 
 	ContextualCount int      `json:"contextual_count,omitempty"`
 	Contextual      []string `json:"contextual,omitempty"` // without caveat values, which may be private
@@ -57,6 +58,9 @@ func (l *Log) line(r *Record, paths bool) line {
 		for _, step := range r.Path() {
 			out.Path = append(out.Path, l.hider.relationship(step))
 		}
+	}
+	if r.Where != nil {
+		out.Where = r.Where.Relation + "@" + l.hider.subject(r.Where.Subject)
 	}
 	out.ContextualCount = r.ContextualCount
 	for _, contextual := range r.Contextual {

@@ -122,6 +122,9 @@ func (l *line) record() log.Record {
 	if len(l.Path) > 0 {
 		r.AddAttributes(attribute.StringSlice("pemba.path", l.Path))
 	}
+	if l.Where != "" {
+		r.AddAttributes(attribute.String("pemba.where", l.Where))
+	}
 	if l.ContextualCount > 0 {
 		r.AddAttributes(attribute.Int("pemba.contextual_count", l.ContextualCount))
 	}

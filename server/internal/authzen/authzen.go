@@ -179,7 +179,7 @@ func (z *API) read(w http.ResponseWriter, r *http.Request) (*authZENRequest, err
 	if err := unmarshal("the request", body, request); err != nil {
 		return nil, err
 	}
-	return request, checkStore(r, body)
+	return request, checkSelectors(r, body)
 }
 
 // unmarshal parses JSON, and explains errors with the field names of the API.

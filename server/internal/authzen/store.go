@@ -42,36 +42,41 @@ func (z *API) addressed(r *http.Request) *API {
 	return &own
 }
 
-// checkStore refuses a request whose query or body names another store than its path.
-func checkStore(r *http.Request, body []byte) error {
+// checkSelectors refuses a request whose query or body has a filter, or names another store than
+// its path.
+func checkSelectors(r *http.Request, body []byte) error {
 	id := r.PathValue("store")
-	if err := wire.CheckStoreInQuery(r.URL.RawQuery, id); err != nil {
+	if err := wire.CheckSelectorsInQuery(r.URL.RawQuery, id); err != nil {
 		return errors.New(status.Convert(err).Message())
 	}
-	if !bytes.Contains(bytes.ToLower(body), []byte("store")) { // most bodies need no second pass
+	lower := bytes.ToLower(body)
+	if !bytes.Contains(lower, []byte("store")) && !bytes.Contains(lower, []byte("where")) { // most bodies need no second pass
 		return nil
 	}
 	var request any
 	if err := unmarshal("the request", body, &request); err != nil {
 		return err
 	}
-	if namesOtherStore(request, id) {
+	if hasField(request, wire.NamesFilter) {
+		return errors.New(wire.WhereUse)
+	}
+	if hasField(request, func(name string, value any) bool { return wire.NamesStore(name, value) && value != id }) {
 		return errors.New("the field store_id cannot select a store: use the endpoints under /stores/ID")
 	}
 	return nil
 }
 
-// namesOtherStore searches JSON, except contexts and properties, whose names are the application's.
-func namesOtherStore(value any, id string) bool {
+// hasField searches JSON, except contexts and properties, whose names are the application's.
+func hasField(value any, matches func(name string, value any) bool) bool {
 	switch value := value.(type) {
 	case []any:
-		return slices.ContainsFunc(value, func(item any) bool { return namesOtherStore(item, id) })
+		return slices.ContainsFunc(value, func(item any) bool { return hasField(item, matches) })
 	case map[string]any:
 		for name, field := range value {
 			if name == "context" || name == "properties" {
 				continue
 			}
-			if wire.NamesStore(name, field) && field != id || namesOtherStore(field, id) {
+			if matches(name, field) || hasField(field, matches) {
 				return true
 			}
 		}

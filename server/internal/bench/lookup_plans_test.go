@@ -14,6 +14,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/internal/thresholds"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/servertest"
 	"github.com/pemba-authz/pemba/server/replica"
 )
@@ -158,6 +159,49 @@ func BenchmarkGuardedLookup(b *testing.B) {
 		}})
 	}
 	contest(b, 1, contenders...)
+}
+
+// BenchmarkFilteredLookup measures lookups of ten documents: without a filter for a user who has only
+// these, by parent for users who have 200,000 directly or by inheritance, and within an organization
+// of 200,000 for a user who has ten.
+func BenchmarkFilteredLookup(b *testing.B) {
+	const visible = 10
+	documents := 200_000 * *scale
+	parents := documents / visible
+	p := startPlans(b)
+	for i := range documents {
+		p.add("doc:%d#org@org:acme", i)
+		p.add("doc:%d#parent@doc:folder%d", i, i%parents)
+		p.add("doc:%d#viewer@user:%d", i, i%parents)
+		p.add("doc:%d#viewer@user:direct", i)
+	}
+	for i := range parents {
+		p.add("doc:folder%d#parent@doc:root", i)
+	}
+	p.add("doc:root#viewer@user:heir")
+	p.settle()
+	asked := 0
+	next := func(prefix string) string {
+		asked++
+		return fmt.Sprint(prefix, asked%parents)
+	}
+	lookups := pembav1.NewLookupServiceClient(p.Conn)
+	where := func(user, relation, object string) (int, error) {
+		n, _, err := countResults(lookups.LookupResourcesWhere(context.Background(), &pembav1.LookupResourcesWhereRequest{
+			ResourceObjectType: "doc", Permission: "shared", Subject: servertest.Subject(b, user),
+			Where: &pembav1.ResourceFilter{Relation: relation, Subject: servertest.Subject(b, object)},
+		}))
+		return exactly(visible, n, err)
+	}
+	contest(b, 1,
+		contender{"unfiltered", func(*rand.Rand) (int, error) {
+			n, _, err := p.resources("doc", "shared", next(""), 0, nil)
+			return exactly(visible, n, err)
+		}},
+		contender{"direct", func(*rand.Rand) (int, error) { return where("user:direct", "parent", next("doc:folder")) }},
+		contender{"inherited", func(*rand.Rand) (int, error) { return where("user:heir", "parent", next("doc:folder")) }},
+		contender{"large-parent", func(*rand.Rand) (int, error) { return where(next("user:"), "org", "org:acme") }},
+	)
 }
 
 // BenchmarkListing measures a listing of 450,000 items with six inherited roles, at once and by

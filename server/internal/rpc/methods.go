@@ -178,8 +178,9 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"ListKeys": {RoleAdmin, nil, 0},
 	},
 	"pemba.v1.LookupService": {
-		"LookupResources": {RoleCheck, ruleFor(lookupResourcesRule), Decides | ClockAware | TakesIDPrefix},
-		"LookupSubjects":  {RoleCheck, ruleFor(lookupSubjectsRule), Decides | ClockAware | TakesIDPrefix},
+		"LookupResourcesWhere": {RoleCheck, withContextual(lookupWhereRule), Decides | ClockAware | TakesIDPrefix},
+		"LookupResources":      {RoleCheck, ruleFor(lookupResourcesRule), Decides | ClockAware | TakesIDPrefix},
+		"LookupSubjects":       {RoleCheck, ruleFor(lookupSubjectsRule), Decides | ClockAware | TakesIDPrefix},
 	},
 	"pemba.v1.MoveService": {
 		"RenameRelations":   {RoleAdmin, ruleFor(schemaRule), Writes},

@@ -95,6 +95,11 @@ func lookupResourcesRule(s *scope.Scope, at place, r lookupRequest) error {
 	return cmp.Or(typeRule(s, at, r.GetResourceObjectType()), subjectRule(s, at, r.GetSubject()))
 }
 
+// lookupWhereRule treats the filter as a second lookup, because it reveals as much.
+func lookupWhereRule(s *scope.Scope, at place, r *pembav1.LookupResourcesWhereRequest) error {
+	return cmp.Or(lookupResourcesRule(s, at, r), subjectRule(s, place{"the filter", -1}, r.GetWhere().GetSubject()))
+}
+
 func lookupSubjectsRule(s *scope.Scope, at place, r subjectsRequest) error {
 	return cmp.Or(resourceRule(s, at, r), typeRule(s, at, r.GetSubjectObjectType()))
 }

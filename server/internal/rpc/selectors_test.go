@@ -24,7 +24,7 @@ import (
 // acceptsSelector is the list in the manual. It does not use the table of RPCs, so that a wrong row fails.
 var acceptsSelector = map[string]func(path string) bool{
 	"pemba-at":        regexp.MustCompile(`^/openfga.*/(Check|BatchCheck|Expand|(Streamed)?ListObjects|ListUsers|Read|ReadAuthorizationModels?|ReadAssertions)$|/ExplainCheck$|StoreQueryService`).MatchString,
-	"pemba-id-prefix": regexp.MustCompile(`Lookup(Resources|Subjects)$|/ResolveRevision$`).MatchString,
+	"pemba-id-prefix": regexp.MustCompile(`Lookup(Resources|ResourcesWhere|Subjects)$|/ResolveRevision$`).MatchString,
 	"pemba-limit": func(path string) bool {
 		return !regexp.MustCompile(`/(Delete(Relationships|Tuples|Object)|WriteTransaction|WriteBulk|MoveRelationships|Undo)$`).MatchString(path)
 	},
@@ -163,10 +163,13 @@ func TestSelectorsOverHTTP(t *testing.T) {
 	s.Must("root", "/Write", "store_id: '"+s.StoreID+"' deletes { tuple_keys { object: 'doc:1' relation: 'viewer' user: 'user:ana' } }")
 	s.Must("root", "/WriteAuthorizationModel", "store_id: '"+s.StoreID+"' schema_version: '1.1' type_definitions { type: 'user' } type_definitions { type: 'doc' }")
 	const (
-		inStore = `{"subject":{"type":"user","id":"ana"},"action":{"name":"viewer"},"resource":{"type":"doc","id":"1"}`
-		inMain  = `{"subject":{"type":"user","id":"cy"},"action":{"name":"view"},"resource":{"type":"one/doc","id":"1"}`
-		unknown = `{"subject":{"type":"user","id":"cy"},"action":{"name":"view"},"resource":{"type":"No Type","id":"1"}`
-		check   = `{"resource":{"objectType":"one/doc","objectId":"1"},"permission":"view","subject":{"object":{"objectType":"user","objectId":"cy"}}`
+		inStore   = `{"subject":{"type":"user","id":"ana"},"action":{"name":"viewer"},"resource":{"type":"doc","id":"1"}`
+		inMain    = `{"subject":{"type":"user","id":"cy"},"action":{"name":"view"},"resource":{"type":"one/doc","id":"1"}`
+		unknown   = `{"subject":{"type":"user","id":"cy"},"action":{"name":"view"},"resource":{"type":"No Type","id":"1"}`
+		check     = `{"resource":{"objectType":"one/doc","objectId":"1"},"permission":"view","subject":{"object":{"objectType":"user","objectId":"cy"}}`
+		lookup    = `{"resourceObjectType":"one/doc","permission":"view","subject":{"object":{"objectType":"user","objectId":"cy"}}`
+		where     = `,"where":{"relation":"view","subject":{"object":{"objectType":"user","objectId":"cy"}}}`
+		misplaced = "only LookupResourcesWhere"
 	)
 	at, prefix := "Pemba-At: "+then, "Pemba-Id-Prefix: c"
 	for _, c := range []struct {
@@ -200,6 +203,19 @@ func TestSelectorsOverHTTP(t *testing.T) {
 		{"/v1/permissions/check", check + `,"consistency":{"store_id":"other"}`, "", 400, "consistency.store_id"},
 		{"/v1/permissions/check", check, "Pemba-At-Least: garbage", 400, "token"},
 		{"/pemba/v1/changes/list", `{"storeID":"other"`, "", 400, "did you mean"},
+
+		{"/pemba/v1/permissions/resources/where", lookup + where, "", 200, `"resourceObjectId":"1"`},
+		{"/pemba/v1/permissions/resources/where", lookup + `,"where":{"negate":true}`, "", 400, "only relation and subject"},
+		{"/pemba/v1/permissions/resources/where", lookup + `,"where":{"subject":{"relation":"member"}}`, "", 400, "did you mean"},
+		{"/pemba/v1/permissions/resources", lookup + where, "", 400, misplaced},
+		{"/pemba/v1/contextual/resources", lookup + where, "", 400, misplaced},
+		{"/v1/permissions/resources", lookup + where, "", 400, misplaced},
+		{"/v1/permissions/resources?where=view@user:cy", lookup, "", 400, misplaced},
+		{"/v1/permissions/resources", lookup + `,"where":null,"context":{"where":"office"}`, "", 200, "HAS_PERMISSION"},
+		{"/access/v1/search/resource", inMain + where, "", 400, misplaced},
+		{"/access/v1/search/resource", inMain + `,"context":{"where":"office"}`, "", 200, `"id":"1"`},
+		{store + "/list-objects", `{"type":"doc","relation":"viewer","user":"user:ana"` + where, "", 400, misplaced},
+		{store + "/streamed-list-objects", `{"type":"doc","relation":"viewer","user":"user:ana"` + where, "", 400, misplaced},
 	} {
 		headers := http.Header{"Authorization": {"Bearer root"}, "Content-Type": {"application/json"}}
 		if name, value, ok := strings.Cut(c.header, ": "); ok {

@@ -65,7 +65,7 @@ var Services = []protoreflect.FullName{
 	"pemba.v1.MoveService", "pemba.v1.AccessService",
 	"pemba.console.v1.SchemaToolsService", "pemba.console.v1.AssertionService", "pemba.console.v1.HistoryService",
 	"pemba.console.v1.SandboxService", "pemba.console.v1.ModelToolsService", "pemba.console.v1.NodeService",
-	"pemba.console.v1.BackupService", "pemba.v1.ChangeService", "pemba.v1.ContextualService",
+	"pemba.console.v1.BackupService", "pemba.v1.ChangeService", "pemba.v1.ContextualService", "pemba.v1.LookupService",
 }
 
 // FindMethod finds a method by its name, or by "SERVICE.NAME" if several services

@@ -55,7 +55,7 @@ func (p RPCProbe) At(token string) []RPCProbe {
 
 // These do not use the table of RPCs, so that a wrong row fails.
 var (
-	QueriesPermission = regexp.MustCompile(`Check(Permission|BulkPermissions)?$|Lookup(Resources|Subjects)$|/Expand|/Explain|ListObjects|ListUsers|StoreQuery|CompareAccess|RunAssertions|WriteTransaction`).MatchString
+	QueriesPermission = regexp.MustCompile(`Check(Permission|BulkPermissions)?$|Lookup(Resources|ResourcesWhere|Subjects)$|/Expand|/Explain|ListObjects|ListUsers|StoreQuery|CompareAccess|RunAssertions|WriteTransaction`).MatchString
 	ServesSets        = regexp.MustCompile(`Rows$|(Lookup|Watch)PermissionSets$|/WatchPermissions$`).MatchString
 )
 

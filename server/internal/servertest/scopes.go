@@ -175,6 +175,7 @@ const IsolationFields = `"resource": $R
 "updates": [{"operation": "OPERATION_TOUCH", "relationship": {"resource": $R, "relation": "VIEWER", "subject": $S}}]
 "relationships": [{"resource": $R, "relation": "VIEWER", "subject": $S}]
 "contextualRelationships": [{"resource": $R, "relation": "VIEWER", "subject": $S}]
+"where": {"relation": "VIEWER", "subject": $S}
 "follow": [$P]
 "permissions": [$P]
 "optionalStartCursor": {"token": "START"}

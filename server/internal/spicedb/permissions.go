@@ -16,7 +16,8 @@ import (
 type permissionsService struct {
 	v1.UnimplementedPermissionsServiceServer
 	*API
-	contextual *core.Contextual // of the one request that this value serves; usually nil
+	contextual *core.Contextual       // of the one request that this value serves; usually nil
+	where      *engine.ResourceFilter // of LookupResourcesWhere; otherwise nil
 }
 
 // CheckPermission answers one check.

@@ -18,12 +18,12 @@ type contextualService struct {
 }
 
 // handler validates the ordinary part of a request, and returns the service that answers it.
-func (s *contextualService) handler(ordinary any, relationships []*v1.Relationship) (*permissionsService, error) {
+func (s *API) handler(ordinary any, relationships []*v1.Relationship) (*permissionsService, error) {
 	if err := wire.Validate(ordinary); err != nil {
 		return nil, err
 	}
 	contextual, err := s.ToContextual(relationships)
-	return &permissionsService{API: s.API, contextual: contextual}, err
+	return &permissionsService{API: s, contextual: contextual}, err
 }
 
 // CheckPermission answers one check.

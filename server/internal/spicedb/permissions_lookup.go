@@ -43,7 +43,7 @@ func (p *permissionsService) lookUpResources(ctx context.Context, r *v1.LookupRe
 	if err != nil {
 		return err
 	}
-	a, cursors, after, err := p.ResumeReadView(ctx, wire.PrefixedRequest{PagedRequest: r, Prefix: prefix}, r.Consistency, r.OptionalCursor, r.Context)
+	a, cursors, after, err := p.ResumeReadView(ctx, wire.PrefixedRequest{PagedRequest: r, Prefix: prefix, Where: p.where}, r.Consistency, r.OptionalCursor, r.Context)
 	if err != nil {
 		return err
 	}
@@ -59,8 +59,12 @@ func (p *permissionsService) lookUpResources(ctx context.Context, r *v1.LookupRe
 	l := p.newSearch(a, r.OptionalLimit, func(slowest string) wire.CheckQuestion {
 		return wire.CheckQuestion{Resource: engine.Object{Type: r.ResourceObjectType, ID: slowest}, Permission: r.Permission, Subject: subject}
 	})
+	l.where = p.where
 	defer l.end(ctx)
 	found, err := findIn(ctx, l, after, func(ctx context.Context) (*engine.ResourceCandidates, error) {
+		if p.where != nil {
+			return a.Engine.ResourceCandidatesWhere(ctx, r.ResourceObjectType, r.Permission, subject, *p.where)
+		}
 		return a.Engine.ResourceCandidates(ctx, r.ResourceObjectType, r.Permission, subject)
 	})
 	if err != nil {

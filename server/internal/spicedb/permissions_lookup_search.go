@@ -22,6 +22,7 @@ type search struct {
 	asked    *core.ReadView
 	limit    uint32
 	question func(id string) wire.CheckQuestion // returns the check of a candidate
+	where    *engine.ResourceFilter             // may be nil
 
 	begun   time.Time
 	cost    engine.LookupCost
@@ -134,6 +135,7 @@ func (l *search) noteLookup(c *core.Call) {
 	r := &decisions.Record{
 		Time: l.begun, Call: "lookup_subjects", Request: c.ID, Caller: c.Caller,
 		Resource: q.Resource, Permission: q.Permission, Subject: q.Subject, Revision: uint64(l.asked.Snap.Revision()), Results: l.sent,
+		Where: l.where,
 	}
 	if q.Resource.ID == "" {
 		r.Call = "lookup_resources"

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/idprefix"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -23,10 +24,11 @@ type PagedRequest interface {
 	GetOptionalCursor() *v1.Cursor
 }
 
-// PrefixedRequest is a lookup whose cursors are also bound to its id prefix.
+// PrefixedRequest is a lookup whose cursors are also bound to its id prefix and its filter.
 type PrefixedRequest struct {
 	PagedRequest
 	Prefix idprefix.Prefix
+	Where  *engine.ResourceFilter // may be nil
 }
 
 // EncodedRequest is a read whose filter includes encoded ids. Its cursors do not continue a
@@ -143,6 +145,9 @@ func digest(r PagedRequest, format byte) [digestSize]byte {
 	name := string(m.Descriptor().Name())
 	if p, ok := r.(PrefixedRequest); ok && p.Prefix != "" {
 		name += " " + string(p.Prefix)
+	}
+	if p, ok := r.(PrefixedRequest); ok && p.Where != nil {
+		name += " where " + p.Where.String()
 	}
 	if _, ok := r.(EncodedRequest); ok {
 		name += " with encoded ids"

@@ -70,13 +70,13 @@ func TestSignedCursorsAllowAnotherContext(t *testing.T) {
 		sum := sha256.Sum256(data)
 		return sum[:]
 	}
-	first := NewCursors(PrefixedRequest{lookup(), "acme/"}, time.Unix(0, 0), "token")
+	first := NewCursors(PrefixedRequest{lookup(), "acme/", nil}, time.Unix(0, 0), "token")
 	first.Sign(sign)
 	given := first.At("place").Token
 
 	later := lookup()
 	later.Context.Fields["a"] = structpb.NewNumberValue(2)
-	c, place, err := ParseCursor(PrefixedRequest{later, "acme/"}, given)
+	c, place, err := ParseCursor(PrefixedRequest{later, "acme/", nil}, given)
 	if err != nil || place != "place" {
 		t.Fatalf("%q, %v", place, err)
 	}
@@ -84,7 +84,7 @@ func TestSignedCursorsAllowAnotherContext(t *testing.T) {
 		t.Errorf("authentic: %v, %v", authentic, err)
 	}
 	later.Permission = "edit"
-	if _, _, err := ParseCursor(PrefixedRequest{later, "acme/"}, given); !errors.Is(err, ErrOtherCursor) {
+	if _, _, err := ParseCursor(PrefixedRequest{later, "acme/", nil}, given); !errors.Is(err, ErrOtherCursor) {
 		t.Errorf("another permission: %v", err)
 	}
 }

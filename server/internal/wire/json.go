@@ -123,9 +123,9 @@ func (j *requestJSON) message(from *json.Decoder, m proto.Message) error {
 
 // jsonNames looks for unknown names in the JSON of a request.
 type jsonNames struct {
-	json       *requestJSON
-	request    protoreflect.FullName
-	contextual bool // the names are within contextual relationships
+	json    *requestJSON
+	request protoreflect.FullName
+	exact   bool // near misses are refused: the names are within contextual relationships or a filter
 }
 
 // message checks the JSON of a message. at is the path to the message, ending in a dot.
@@ -149,10 +149,10 @@ func (n jsonNames) message(m protoreflect.MessageDescriptor, value any, at strin
 }
 
 func (n jsonNames) unknownField(m protoreflect.MessageDescriptor, at, name string, value any) error {
-	if err := cmp.Or(refuseStoreField(m, at, name, value), refuseContextualField(m, at, name, value)); err != nil {
+	if err := cmp.Or(refuseStoreField(m, at, name, value), refuseContextualField(m, at, name, value), refuseFilterField(m, at, name, value)); err != nil {
 		return err
 	}
-	if n.contextual {
+	if n.exact {
 		if meant := nearestField(m, name); meant != "" {
 			return fmt.Errorf("unknown field %q: did you mean %q?", at+name, meant)
 		}
@@ -162,7 +162,7 @@ func (n jsonNames) unknownField(m protoreflect.MessageDescriptor, at, name strin
 
 // field checks the JSON of one field.
 func (n jsonNames) field(f protoreflect.FieldDescriptor, value any, at string) error {
-	n.contextual = n.contextual || slices.Contains(contextualFields(), f.Name())
+	n.exact = n.exact || f.Name() == whereField || slices.Contains(contextualFields(), f.Name())
 	switch value := value.(type) {
 	case []any:
 		for i, each := range value {

@@ -34,13 +34,17 @@ func refuseStoreField(m protoreflect.MessageDescriptor, at, name string, value a
 	}
 }
 
-// CheckStoreInQuery refuses a query string that names another store than the one on which its
-// request acts; "" is the main schema. Routes that have a body do not read their query.
-func CheckStoreInQuery(rawQuery, storeID string) error {
+// CheckSelectorsInQuery refuses a query string that has a filter, or names another store than the
+// one on which its request acts; "" is the main schema. Routes that have a body do not read their query.
+func CheckSelectorsInQuery(rawQuery, storeID string) error {
 	query, _ := url.ParseQuery(rawQuery) // the well-formed parameters count even if others are malformed
 	for _, path := range slices.Sorted(maps.Keys(query)) {
 		name := path[strings.LastIndex(path, ".")+1:]
+		outermost, _, _ := strings.Cut(path, ".")
 		for _, value := range query[path] {
+			if NamesFilter(outermost, value) {
+				return status.Errorf(codes.InvalidArgument, "the query parameter %.80q is not supported: %s", path, WhereUse)
+			}
 			if NamesStore(name, value) && value != storeID {
 				return status.Errorf(codes.InvalidArgument, "the query parameter %.80q cannot select a store: name the store in the path or body of a call that supports stores", path)
 			}
@@ -49,7 +53,7 @@ func CheckStoreInQuery(rawQuery, storeID string) error {
 	return nil
 }
 
-// CheckStoreOfRequest is CheckStoreInQuery for a request that a gateway has decoded.
+// CheckStoreOfRequest is CheckSelectorsInQuery for a request that a gateway has decoded.
 func CheckStoreOfRequest(ctx context.Context, request any) error {
 	rawQuery, _ := ctx.Value(queryKey{}).(string)
 	if rawQuery == "" {
@@ -59,5 +63,5 @@ func CheckStoreOfRequest(ctx context.Context, request any) error {
 	if r, ok := request.(interface{ GetStoreId() string }); ok {
 		storeID = r.GetStoreId()
 	}
-	return CheckStoreInQuery(rawQuery, storeID)
+	return CheckSelectorsInQuery(rawQuery, storeID)
 }

@@ -29,6 +29,9 @@ func Validate(m any) error {
 		*v1.ImportBulkRelationshipsRequest, *v1.BulkImportRelationshipsRequest:
 		return nil
 	}
+	if err := refuseEncodedFilter(m); err != nil {
+		return err
+	}
 	if v, ok := m.(interface {
 		proto.Message
 		Validate() error

@@ -82,6 +82,29 @@ func request_LookupService_LookupSubjects_0(ctx context.Context, marshaler runti
 	return stream, metadata, nil
 }
 
+func request_LookupService_LookupResourcesWhere_0(ctx context.Context, marshaler runtime.Marshaler, client LookupServiceClient, req *http.Request, pathParams map[string]string) (LookupService_LookupResourcesWhereClient, runtime.ServerMetadata, error) {
+	var (
+		protoReq LookupResourcesWhereRequest
+		metadata runtime.ServerMetadata
+	)
+	if err := marshaler.NewDecoder(req.Body).Decode(&protoReq); err != nil && !errors.Is(err, io.EOF) {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "%v", err)
+	}
+	if req.Body != nil {
+		_, _ = io.Copy(io.Discard, req.Body)
+	}
+	stream, err := client.LookupResourcesWhere(ctx, &protoReq)
+	if err != nil {
+		return nil, metadata, err
+	}
+	header, err := stream.Header()
+	if err != nil {
+		return nil, metadata, err
+	}
+	metadata.HeaderMD = header
+	return stream, metadata, nil
+}
+
 // RegisterLookupServiceHandlerServer registers the http handlers for service LookupService to "mux".
 // UnaryRPC     :call LookupServiceServer directly.
 // StreamingRPC :currently unsupported pending https://github.com/grpc/grpc-go/issues/906.
@@ -96,6 +119,13 @@ func RegisterLookupServiceHandlerServer(ctx context.Context, mux *runtime.ServeM
 	})
 
 	mux.Handle(http.MethodPost, pattern_LookupService_LookupSubjects_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
+		err := status.Error(codes.Unimplemented, "streaming calls are not yet supported in the in-process transport")
+		_, outboundMarshaler := runtime.MarshalerForRequest(mux, req)
+		runtime.HTTPError(ctx, mux, outboundMarshaler, w, req, err)
+		return
+	})
+
+	mux.Handle(http.MethodPost, pattern_LookupService_LookupResourcesWhere_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
 		err := status.Error(codes.Unimplemented, "streaming calls are not yet supported in the in-process transport")
 		_, outboundMarshaler := runtime.MarshalerForRequest(mux, req)
 		runtime.HTTPError(ctx, mux, outboundMarshaler, w, req, err)
@@ -175,15 +205,34 @@ func RegisterLookupServiceHandlerClient(ctx context.Context, mux *runtime.ServeM
 		}
 		forward_LookupService_LookupSubjects_0(annotatedContext, mux, outboundMarshaler, w, req, func() (proto.Message, error) { return resp.Recv() }, mux.GetForwardResponseOptions()...)
 	})
+	mux.Handle(http.MethodPost, pattern_LookupService_LookupResourcesWhere_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
+		ctx, cancel := context.WithCancel(req.Context())
+		defer cancel()
+		inboundMarshaler, outboundMarshaler := runtime.MarshalerForRequest(mux, req)
+		annotatedContext, err := runtime.AnnotateContext(ctx, mux, req, "/pemba.v1.LookupService/LookupResourcesWhere", runtime.WithHTTPPathPattern("/pemba/v1/permissions/resources/where"))
+		if err != nil {
+			runtime.HTTPError(ctx, mux, outboundMarshaler, w, req, err)
+			return
+		}
+		resp, md, err := request_LookupService_LookupResourcesWhere_0(annotatedContext, inboundMarshaler, client, req, pathParams)
+		annotatedContext = runtime.NewServerMetadataContext(annotatedContext, md)
+		if err != nil {
+			runtime.HTTPError(annotatedContext, mux, outboundMarshaler, w, req, err)
+			return
+		}
+		forward_LookupService_LookupResourcesWhere_0(annotatedContext, mux, outboundMarshaler, w, req, func() (proto.Message, error) { return resp.Recv() }, mux.GetForwardResponseOptions()...)
+	})
 	return nil
 }
 
 var (
-	pattern_LookupService_LookupResources_0 = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"pemba", "v1", "permissions", "resources"}, ""))
-	pattern_LookupService_LookupSubjects_0  = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"pemba", "v1", "permissions", "subjects"}, ""))
+	pattern_LookupService_LookupResources_0      = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"pemba", "v1", "permissions", "resources"}, ""))
+	pattern_LookupService_LookupSubjects_0       = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"pemba", "v1", "permissions", "subjects"}, ""))
+	pattern_LookupService_LookupResourcesWhere_0 = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3, 2, 4}, []string{"pemba", "v1", "permissions", "resources", "where"}, ""))
 )
 
 var (
-	forward_LookupService_LookupResources_0 = runtime.ForwardResponseStream
-	forward_LookupService_LookupSubjects_0  = runtime.ForwardResponseStream
+	forward_LookupService_LookupResources_0      = runtime.ForwardResponseStream
+	forward_LookupService_LookupSubjects_0       = runtime.ForwardResponseStream
+	forward_LookupService_LookupResourcesWhere_0 = runtime.ForwardResponseStream
 )
