@@ -236,6 +236,33 @@ func TestContextualNeedsANewServer(t *testing.T) {
 	must(t, plain.Close())
 }
 
+func TestWhereIsNeverIgnored(t *testing.T) {
+	address := serve(t, func(ctx context.Context) error {
+		if method, _ := grpc.Method(ctx); !strings.HasSuffix(method, "/LookupResourcesWhere") {
+			t.Errorf("an older server would have answered %s", method)
+		}
+		return status.Error(codes.Unimplemented, "unknown method")
+	})
+	c, err := client.Dial(client.Config{Addresses: []string{address}, Insecure: true})
+	must(t, err)
+	lookup := client.Lookup[string]{Type: "doc", Permission: "view", Subject: client.Subject{Type: "user", ID: "ana"}}
+	filter := client.Lookup[string]{Permission: "parent", Subject: client.Subject{Type: "folder", ID: "plans"}}
+	for want, l := range map[string]client.Lookup[string]{
+		"0.6.0":            lookup.Where(filter),
+		"several filters":  lookup.Where(filter).Where(filter),
+		"a prefix":         lookup.Where(filter.WithPrefix("a")),
+		"a context":        lookup.Where(filter.With(client.Values{"hour": 9})),
+		"selects the type": lookup.Where(client.Lookup[string]{Type: "folder"}),
+		"the filter: ":     lookup.Where(client.Lookup[string]{}),
+	} {
+		_, _, err := client.Page(t.Context(), c, l, 10, "")
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	must(t, c.Close())
+}
+
 func TestLoadReadsOneRevision(t *testing.T) {
 	ctx := t.Context()
 	db := open(t, "")

@@ -46,6 +46,13 @@ func (x *contextual) fault() error {
 	return x.err
 }
 
+func (x *contextual) relationships() []*v1.Relationship {
+	if x == nil {
+		return nil
+	}
+	return x.messages
+}
+
 // explain adds the likely cause to the error of a server that lacks the contextual calls.
 func (x *contextual) explain(err error) error {
 	if x != nil && status.Code(err) == codes.Unimplemented {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"iter"
 	"math"
@@ -12,9 +13,12 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/idprefix"
+	"github.com/pemba-authz/pemba/internal/lookupcall"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -29,7 +33,8 @@ const (
 func Page[T ~string](ctx context.Context, c *Client, l Lookup[T], limit int, cursor string) (ids []T, next string, err error) {
 	subject, subjectErr := l.Subject.message()
 	values, valuesErr := l.Context.message()
-	if err := cmp.Or(subjectErr, valuesErr, c.contextual.fault()); err != nil {
+	where, whereErr := l.filterMessage()
+	if err := cmp.Or(subjectErr, valuesErr, whereErr, c.contextual.fault()); err != nil {
 		return nil, "", err
 	}
 	if limit < 1 || limit > math.MaxInt32 {
@@ -42,18 +47,16 @@ func Page[T ~string](ctx context.Context, c *Client, l Lookup[T], limit int, cur
 		}
 		ctx = withHeader(ctx, idprefix.Header, l.Prefix)
 	}
+	request := &v1.LookupResourcesRequest{
+		Consistency: c.token.consistency(), ResourceObjectType: l.Type, Permission: l.Permission, Subject: subject, Context: values,
+		OptionalLimit: uint32(limit), OptionalCursor: cursorMessage(cursor),
+	}
 	results, err := call(ctx, c, func(conn grpc.ClientConnInterface) ([]*v1.LookupResourcesResponse, error) {
-		if c.contextual != nil {
-			return receiveAll(pembav1.NewContextualServiceClient(conn).LookupResources(ctx, &pembav1.ContextualLookupResourcesRequest{
-				Consistency: c.token.consistency(), ResourceObjectType: l.Type, Permission: l.Permission, Subject: subject, Context: values,
-				OptionalLimit: uint32(limit), OptionalCursor: cursorMessage(cursor), ContextualRelationships: c.contextual.messages,
-			}))
-		}
-		return receiveAll(v1.NewPermissionsServiceClient(conn).LookupResources(ctx, &v1.LookupResourcesRequest{
-			Consistency: c.token.consistency(), ResourceObjectType: l.Type, Permission: l.Permission, Subject: subject, Context: values,
-			OptionalLimit: uint32(limit), OptionalCursor: cursorMessage(cursor),
-		}))
+		return receiveAll(lookupcall.Resources(ctx, conn, request, where, c.contextual.relationships()))
 	})
+	if where != nil && status.Code(err) == codes.Unimplemented {
+		return nil, "", fmt.Errorf("%w; a lookup with Where requires Pemba 0.6.0 on all members", err)
+	}
 	if err != nil {
 		return nil, "", c.contextual.explain(err)
 	}

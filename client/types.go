@@ -64,6 +64,7 @@ type Lookup[T ~string] struct {
 	Subject          Subject
 	Prefix           string // ID characters with which an ID or its decoded text starts
 	Context          Values
+	Filter           *Lookup[T] // see Where
 }
 
 // With returns l with caveat parameters.

@@ -87,6 +87,8 @@ func TestCaveatsAndWildcards(t *testing.T) {
 	expect(t, "false", nil)(db.Check(ctx, "doc:a", "view", "user:bo", nil))
 	expect(t, "[a public]", nil)(db.LookupResources(ctx, "doc", "view", "user:ana", right))
 	expect(t, "[]", missing)(db.LookupResources(ctx, "doc", "view", "user:ana", nil))
+	expect(t, "[public]", nil)(db.LookupResourcesWhere(ctx, "doc", "view", "user:ana", "banned@user:eve", right))
+	expect(t, "[]", missing)(db.LookupResourcesWhere(ctx, "doc", "view", "user:ana", "banned@user:eve", nil))
 	expect(t, "{[ana] false []}", nil)(db.LookupSubjects(ctx, "doc:a", "view", "user", right))
 	expect(t, "{[] true [eve]}", nil)(db.LookupSubjects(ctx, "doc:public", "view", "user", right))
 	expect(t, "{[] false []}", missing)(db.LookupSubjects(ctx, "doc:a", "view", "user", nil))

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/pemba-authz/pemba/client"
+	"github.com/pemba-authz/pemba/engine"
 )
 
 // Values is the caveat context of a request; it may be nil. Values are converted as by
@@ -29,12 +30,27 @@ func (db *DB) Check(ctx context.Context, resource, permission, subject string, v
 // LookupResources returns the sorted IDs of all resources of a type on which subject has
 // permission. It never returns a partial result.
 func (db *DB) LookupResources(ctx context.Context, resourceType, permission, subject string, values Values) ([]string, error) {
+	return db.lookupResources(ctx, resourceType, permission, subject, nil, values)
+}
+
+// LookupResourcesWhere is LookupResources for the resources that also match a filter. For example,
+// "parent@folder:plans" selects those on which folder:plans has the relation or permission parent.
+func (db *DB) LookupResourcesWhere(ctx context.Context, resourceType, permission, subject, where string, values Values) ([]string, error) {
+	f, err := engine.ParseResourceFilter(where)
+	if err != nil {
+		return nil, invalid("filter", where, err)
+	}
+	filter := &client.Lookup[string]{Permission: f.Relation, Subject: subjectOf(f.Subject)}
+	return db.lookupResources(ctx, resourceType, permission, subject, filter, values)
+}
+
+func (db *DB) lookupResources(ctx context.Context, resourceType, permission, subject string, filter *client.Lookup[string], values Values) ([]string, error) {
 	s, err := parseSubject(subject)
 	if err != nil {
 		return nil, err
 	}
 	var ids []string
-	lookup := client.Lookup[string]{Type: resourceType, Permission: permission, Subject: s, Context: client.Values(values)}
+	lookup := client.Lookup[string]{Type: resourceType, Permission: permission, Subject: s, Context: client.Values(values), Filter: filter}
 	for id, err := range client.All(ctx, db.client, lookup) {
 		if err != nil {
 			return nil, err

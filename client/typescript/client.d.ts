@@ -84,6 +84,14 @@ interface LookupOptions {
   context?: Context;
 }
 
+interface ResourceOptions<D extends Definition> extends LookupOptions {
+  /**
+   * Keeps the resources on which a subject has a relation or permission: ["parent", ["folder", id]].
+   * If present, it cannot be undefined.
+   */
+  where?: { [R in Checkable<D>]: readonly [relation: R, subject: Subject<Grantee<D, R>>] }[Checkable<D>];
+}
+
 /** Reads are fully consistent by default. Writes are atomic, and resolve to a token. */
 export interface Client<S extends Shape<S> = Untyped> {
   /** Returns a client that reads at the token's revision or later; without a token, fully consistently. */
@@ -120,7 +128,7 @@ export interface Client<S extends Shape<S> = Untyped> {
 
   /** Lists the IDs of the resources on which the subject has the permission. */
   lookupResources<T extends Name<S>, P extends Checkable<S[T]>>(
-    type: T, permission: P, subject: Subject<Grantee<S[T], P>>, options?: LookupOptions,
+    type: T, permission: P, subject: Subject<Grantee<S[T], P>>, options?: ResourceOptions<S[T]>,
   ): Listing<string>;
   /** Lists the subjects that have the permission. A wildcard stands for all of the type except `excluded`. */
   lookupSubjects<T extends Name<S>, P extends Checkable<S[T]>>(

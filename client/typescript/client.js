@@ -2,7 +2,7 @@
 /** @import { Client, Listing, Query, Relationship, Subject } from "./client.js" */
 /** @import { Call } from "./transport.js" */
 import { decodeBytes } from "./ids.js";
-import { filter, fromRelationship, granted, object, only, query, required, subject, subjectType, toRelationship, updates } from "./messages.js";
+import { filter, fromRelationship, granted, object, only, query, required, resourceFilter, subject, subjectType, toRelationship, updates } from "./messages.js";
 import { collect, first, invalid, PembaError, statusError, transport } from "./transport.js";
 import { follow, position } from "./watch.js";
 
@@ -69,6 +69,17 @@ function client(settings) {
     } catch (cause) {
       if (!(cause instanceof PembaError) || cause.code !== "NOT_FOUND") throw cause;
       throw new PembaError("UNIMPLEMENTED", "Contextual relationships require Pemba 0.5.0 on all members.", { cause });
+    }
+  }
+
+  /** Sends a lookup with a filter, which also has its own route. @param {Omit<Call, "path">} call */
+  async function askWhere(call) {
+    const body = { ...call.body, consistency, contextualRelationships: contextual };
+    try {
+      return await send({ ...call, path: "/pemba/v1/permissions/resources/where", body, signal }, collect);
+    } catch (cause) {
+      if (!(cause instanceof PembaError) || cause.code !== "NOT_FOUND") throw cause;
+      throw new PembaError("UNIMPLEMENTED", "The option where requires Pemba 0.6.0 on all members.", { cause });
     }
   }
 
@@ -172,11 +183,15 @@ function client(settings) {
     },
 
     lookupResources(resourceObjectType, permission, who, options = {}) {
-      only(options, "prefix", "context");
+      only(options, "prefix", "context", "where");
       const { context } = options;
-      const body = { resourceObjectType, permission, subject: subject(who), context };
+      const where = "where" in options ? resourceFilter(options.where) : undefined;
+      const body = { resourceObjectType, permission, subject: subject(who), context, where };
       return listing(
-        (optionalLimit, optionalCursor, call) => ask({ ...call, path: "resources", body: { ...body, optionalLimit, optionalCursor } }, collect),
+        (optionalLimit, optionalCursor, call) => {
+          const page = { ...call, body: { ...body, optionalLimit, optionalCursor } };
+          return where ? askWhere(page) : ask({ ...page, path: "resources" }, collect);
+        },
         options,
         (found) => {
           const id = found.resourceObjectId;

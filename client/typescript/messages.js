@@ -35,6 +35,14 @@ export function subject(ref) {
   return { object: { objectType, objectId }, optionalRelation };
 }
 
+/** An undefined filter is refused, because it would list all resources. @param {unknown} where */
+export function resourceFilter(where) {
+  if (!Array.isArray(where) || where.length !== 2) {
+    throw invalid(`The option where is ${JSON.stringify(where)}: expected a relation and a subject, such as ["parent", ["folder", "plans"]].`);
+  }
+  return { relation: required("relation of where", where[0]), subject: subject(where[1]) };
+}
+
 /** @param {Query} query */
 export const query = ([resource, permission, who, context]) => ({ resource: object(resource), permission, subject: subject(who), context });
 

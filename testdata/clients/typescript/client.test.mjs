@@ -155,6 +155,19 @@ test("pages by prefix, also if the header is dropped", async (t) => {
   }
 });
 
+test("lists with a filter, which is never ignored", async (t) => {
+  const owned = (id) => [doc(id), "owner", user("wes")];
+  await pemba.touch(...["w1", "w2", "w3"].map((id) => viewer(id, "wim")), ...["w1", "w3", "w4"].map(owned));
+  const where = ["owner", user("wes")];
+  const list = (client, options = { where }) => client.lookupResources("document", "view", user("wim"), options);
+  const { items, next } = await list(pemba).page(1);
+  assert.deepEqual([items, (await list(pemba).page(1, next)).items], [["w1"], ["w3"]]);
+  assert.deepEqual(await list(pemba.withContextual(owned("w2"))).all(), ["w1", "w2", "w3"]);
+  assert.throws(() => list(pemba, { where: undefined }), { code: "INVALID_ARGUMENT" });
+  const older = await proxy(t, (response) => response.writeHead(404).end('{"code":5,"message":"Not Found"}'));
+  await assert.rejects(list(open(older)).all(), { code: "UNIMPLEMENTED", message: /0\.6\.0/ });
+});
+
 test("a faulty member never shortens a list", async (t) => {
   const ids = ["e1", "e2", "e3"];
   await pemba.touch(...ids.map((id) => viewer(id, "ed")));

@@ -17,6 +17,7 @@ for await (const id of pemba.lookupResources("document", "view", bo)) id satisfi
 for await (const found of pemba.lookupSubjects(doc, "view", "user")) if (!found.wildcard) found.id satisfies string;
 connect("http://127.0.0.1:8080").touch([["any", "a"], "name", ["other:*"]], [doc, "name", bo]);
 pemba.lookupResources("group", "member", bo);
+pemba.lookupResources("document", "view", bo, { where: ["viewer", ["group#member", "hr"]] });
 pemba.checkEach([["group", "hr"], "member", bo], [["project", "x"], "team", bo], [["project", "x"], "team", ["group#member", "hr"]]);
 pemba.lookupSubjects(["project", "x"], "team", "user");
 pemba.withContextual([["group", "hr"], "member", bo]).denyConditional().check(doc, "view", bo);
@@ -49,6 +50,10 @@ pemba.check(doc, "view", ["user:*"]);
 pemba.check(bo, "view", bo);
 // @ts-expect-error a lookup for a group
 pemba.lookupResources("document", "view", ["group", "hr"]);
+// @ts-expect-error: a relation of another type
+pemba.lookupResources("document", "view", bo, { where: ["member", bo] });
+// @ts-expect-error: a subject of another relation
+pemba.lookupResources("document", "view", bo, { where: ["owner", ["group#member", "hr"]] });
 // @ts-expect-error a lookup of groups
 pemba.lookupSubjects(doc, "view", "group");
 // @ts-expect-error the relation of another type

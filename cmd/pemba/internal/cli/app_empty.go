@@ -13,7 +13,7 @@ import (
 // and its subcommands.
 var nonEmptyFlags = []string{
 	// They narrow a delete, an undo, or the listing that precedes one.
-	"exclude-subject", "filter", "object", "relation", "subject-filter", "type", "openfga --user", "relationship --actor",
+	"exclude-subject", "filter", "object", "relation", "subject-filter", "type", "where", "openfga --user", "relationship --actor",
 	// They limit a grant or a key, or require authentication.
 	"caveat", "expiration-time", "expires-at", "documents", "stores", "types", "writes",
 	"grpc-preshared-key", "key-file", "tls-client-ca", "trust-addresses",

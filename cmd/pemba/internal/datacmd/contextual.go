@@ -10,8 +10,8 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// withContextual returns a client whose checks, lookups and explanations send relationships that
-// hold for the request.
+// withContextual returns a client whose checks, lookups of subjects and explanations send
+// relationships that hold for the request. For lookups of resources, see package lookupcall.
 func withContextual(cl *cli.Client, relationships []*v1.Relationship) *cli.Client {
 	if len(relationships) == 0 {
 		return cl
@@ -42,13 +42,6 @@ func (c contextualCalls) Explain(ctx context.Context, r *pembav1.ExplainRequest,
 	return c.service.Explain(ctx, &pembav1.ContextualExplainRequest{
 		Consistency: r.Consistency, Resource: r.Resource, Permission: r.Permission, Subject: r.Subject, Context: r.Context,
 		Remedies: r.Remedies, ContextualRelationships: c.relationships,
-	}, options...)
-}
-
-func (c contextualCalls) LookupResources(ctx context.Context, r *v1.LookupResourcesRequest, options ...grpc.CallOption) (grpc.ServerStreamingClient[v1.LookupResourcesResponse], error) {
-	return c.service.LookupResources(ctx, &pembav1.ContextualLookupResourcesRequest{
-		Consistency: r.Consistency, ResourceObjectType: r.ResourceObjectType, Permission: r.Permission, Subject: r.Subject, Context: r.Context,
-		OptionalCursor: r.OptionalCursor, ContextualRelationships: c.relationships,
 	}, options...)
 }
 

@@ -13,17 +13,20 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/idprefix"
+	"github.com/pemba-authz/pemba/internal/lookupcall"
 	"github.com/pemba-authz/pemba/internal/pagesize"
 	"github.com/pemba-authz/pemba/internal/relproto"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/suite"
 )
 
 func LookupResourcesCommand(a *cli.App) *cobra.Command {
 	var f lookupFlags
+	var filters []string
 	c := &cobra.Command{
 		Use:     "lookup-resources TYPE PERMISSION SUBJECT",
 		Short:   "List the resources on which a subject has a permission",
-		Example: "  pemba lookup-resources document view user:ana --limit 10",
+		Example: "  pemba lookup-resources document view user:ana --limit 10\n  pemba lookup-resources document view user:ana --where parent@folder:plans",
 		Args:    cli.ExactArgs(3, "TYPE PERMISSION SUBJECT"),
 		RunE: func(c *cobra.Command, args []string) error {
 			subject, err := engine.ParseSubject(args[2])
@@ -34,11 +37,15 @@ func LookupResourcesCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return lookup(c.Context(), a, &f, func(ctx context.Context, cl *cli.Client, at string) (func() (lookupResult, error), error) {
-				stream, err := cl.Permissions.LookupResources(ctx, &v1.LookupResourcesRequest{
+			where, err := whereFlag(filters)
+			if err != nil {
+				return err
+			}
+			return lookup(c.Context(), a, &f, func(ctx context.Context, cl *cli.Client, at string, contextual []*v1.Relationship) (func() (lookupResult, error), error) {
+				stream, err := lookupcall.Resources(ctx, cl.Conn, &v1.LookupResourcesRequest{
 					Consistency: cli.ConsistencyAt(at), ResourceObjectType: args[0], Permission: args[1],
 					Subject: relproto.Subject(subject), Context: values, OptionalCursor: f.from(),
-				})
+				}, where, contextual)
 				return func() (lookupResult, error) {
 					r, err := stream.Recv()
 					return lookupResult{
@@ -52,7 +59,23 @@ func LookupResourcesCommand(a *cli.App) *cobra.Command {
 		ValidArgsFunction: a.CompleteQuestion(cli.TypeArg, cli.PermissionArg, cli.SubjectArg),
 	}
 	f.declare(c)
+	c.Flags().StringArrayVar(&filters, "where", nil, "list only the resources on which an object has a relation or permission, such as parent@folder:plans; at most once")
 	return c
+}
+
+// whereFlag returns nil without a filter. The flag is a list so that a second value cannot replace the first.
+func whereFlag(values []string) (*pembav1.ResourceFilter, error) {
+	if len(values) == 0 {
+		return nil, nil
+	}
+	if len(values) > 1 {
+		return nil, cli.Usagef("--where is specified %d times, but a lookup takes one filter", len(values))
+	}
+	f, err := engine.ParseResourceFilter(strings.TrimSpace(values[0]))
+	if err != nil {
+		return nil, cli.Usagef("--where %.200q: %w", values[0], err)
+	}
+	return &pembav1.ResourceFilter{Relation: f.Relation, Subject: relproto.Subject(f.Subject)}, nil
 }
 
 func LookupSubjectsCommand(a *cli.App) *cobra.Command {
@@ -73,8 +96,8 @@ func LookupSubjectsCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			kind := engine.Subject{Object: engine.Object{Type: subjectType}, Relation: relation}
-			return lookup(c.Context(), a, &f, func(ctx context.Context, cl *cli.Client, at string) (func() (lookupResult, error), error) {
-				stream, err := cl.Permissions.LookupSubjects(ctx, &v1.LookupSubjectsRequest{
+			return lookup(c.Context(), a, &f, func(ctx context.Context, cl *cli.Client, at string, contextual []*v1.Relationship) (func() (lookupResult, error), error) {
+				stream, err := withContextual(cl, contextual).Permissions.LookupSubjects(ctx, &v1.LookupSubjectsRequest{
 					Consistency: cli.ConsistencyAt(at), Resource: relproto.Object(resource), Permission: args[1],
 					SubjectObjectType: subjectType, OptionalSubjectRelation: relation, Context: values, OptionalCursor: f.from(),
 				})
@@ -180,7 +203,7 @@ func (f *lookupFlags) from() *v1.Cursor {
 // lookup prints what a lookup finds, up to the limit. The server is asked
 // without one: a cursor goes on with the request that it came from, so the limit
 // may differ from page to page.
-func lookup(ctx context.Context, a *cli.App, f *lookupFlags, open func(ctx context.Context, cl *cli.Client, at string) (func() (lookupResult, error), error)) error {
+func lookup(ctx context.Context, a *cli.App, f *lookupFlags, open func(ctx context.Context, cl *cli.Client, at string, contextual []*v1.Relationship) (func() (lookupResult, error), error)) error {
 	switch {
 	case f.limit < 0:
 		return cli.Usagef("--limit %d: must not be negative", f.limit)
@@ -201,7 +224,7 @@ func lookup(ctx context.Context, a *cli.App, f *lookupFlags, open func(ctx conte
 	return a.WithClientAt(ctx, f.at, func(cl *cli.Client, at string) error {
 		ctx, cancel := context.WithCancel(pagesize.Expect(ctx, f.limit))
 		defer cancel() // ends a stream that the limit cuts off
-		next, err := open(ctx, withContextual(cl, contextual), at)
+		next, err := open(ctx, cl, at, contextual)
 		if err != nil {
 			return err
 		}
