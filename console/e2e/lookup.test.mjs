@@ -35,6 +35,23 @@ export const whatCompared = () => scenario(fixture, async ({ page }) => {
   assert.equal(await page.getByRole('table', { name: 'Results' }).count(), 0)
 })
 
+export const whatWhere = () => scenario(fixture, async ({ page }) => {
+  await go(page, '/workbench/what?' + new URLSearchParams({ subject: 'user:company_admin', resource: 'diagram', permission: 'view' }), 'Lookup resources')
+  const results = page.getByRole('table', { name: 'Results' })
+  const filter = async (text) => {
+    await page.getByRole('combobox', { name: 'Where' }).fill(text)
+    await page.getByRole('button', { name: 'Look up' }).click()
+  }
+  await results.waitFor()
+  await filter('model:unknown')
+  await page.getByText('expected a relation and an object').waitFor()
+  await filter('model@model:unknown')
+  await page.getByText('any resource that matches model@model:unknown').waitFor()
+  await filter('model@model:sales')
+  await results.waitFor()
+  await audit(page, 'what-where')
+})
+
 export const watch = () => scenario(fixture, async ({ page, server }) => {
   await go(page, '/workbench/watch?filter=model', 'Watch')
   await page.getByText('Waiting for changes').waitFor()

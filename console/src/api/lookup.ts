@@ -2,10 +2,10 @@ import { useEffect, useReducer, useRef } from 'react'
 import { stream } from './client'
 import type { ConsistencyJson, LookupResourcesResponseJson, LookupSubjectsResponseJson, ResolvedSubjectJson } from './gen/authzed/api/v1/permission_service_pb'
 import { at } from './revisions'
-import { parseContext, parseObject, parseSubject } from '../lib/relationship'
+import { parseContext, parseObject, parseSubject, parseWhere } from '../lib/relationship'
 
 /** Lookup is who can (resource is an object, subject a type), or what can (the other way round). */
-export type Lookup = { kind: 'who' | 'what'; resource: string; permission: string; subject: string; context?: string; at?: string; full?: boolean }
+export type Lookup = { kind: 'who' | 'what'; resource: string; permission: string; subject: string; where?: string; context?: string; at?: string; full?: boolean }
 
 export type Found = { id: string; conditional: string[] | undefined; excluded: string[] }
 export type State = { rows: readonly Found[]; running: boolean; stopped: boolean; error: unknown; token: string; time: number }
@@ -32,8 +32,9 @@ async function* who(l: Lookup, consistency: ConsistencyJson, signal: AbortSignal
 }
 
 async function* what(l: Lookup, consistency: ConsistencyJson, signal: AbortSignal): AsyncGenerator<{ found: Found; token: string }> {
-  const messages = stream<LookupResourcesResponseJson>('POST', '/v1/permissions/resources', {
+  const messages = stream<LookupResourcesResponseJson>('POST', l.where ? '/pemba/v1/permissions/resources/where' : '/v1/permissions/resources', {
     consistency, resourceObjectType: l.resource, permission: l.permission, subject: parseSubject(l.subject),
+    ...(l.where ? { where: parseWhere(l.where) } : {}),
     ...(l.context ? { context: parseContext(l.context) } : {}),
   }, { signal })
   for await (const m of messages) yield { found: { id: `${l.resource}:${m.resourceObjectId ?? ''}`, conditional: conditionOf(m), excluded: [] }, token: m.lookedUpAt?.token ?? '' }

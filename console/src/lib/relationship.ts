@@ -47,6 +47,15 @@ export function parseSubject(text: string): SubjectReferenceJson {
   return { object: parseObject(object), ...(relation && relation !== '...' ? { optionalRelation: relation } : {}) }
 }
 
+/** parseWhere reads the filter of a lookup, such as parent@folder:plans. */
+export function parseWhere(text: string): { relation: string; subject: SubjectReferenceJson } {
+  const at = text.indexOf('@')
+  if (at < 0) fault('expected a relation and an object, such as parent@folder:plans')
+  const relation = text.slice(0, at).trim()
+  if (!relationName.test(relation)) fault(`“${relation}” is not a valid relation name`)
+  return { relation, subject: parseSubject(text.slice(at + 1).trim()) }
+}
+
 /** parseRelationship reads the whole of one; it throws a TextFault. */
 export function parseRelationship(text: string): RelationshipJson {
   const hash = text.indexOf('#')

@@ -10,6 +10,7 @@ const lookup = (s: Search) => optional({
   resource: text(s, 'resource'), permission: text(s, 'permission'), subject: text(s, 'subject'),
   context: text(s, 'context'), at: text(s, 'at'), vs: text(s, 'vs'), vsAt: text(s, 'vsAt'),
 })
+const filteredLookup = (s: Search) => ({ ...lookup(s), ...optional({ where: text(s, 'where') }) })
 
 const changes = (s: Search) => ({
   from: text(s, 'from'), to: text(s, 'to'),
@@ -51,7 +52,7 @@ export const workbenchRoutes = [
     component: forReaders(t.pages.sandbox, lazyRouteComponent(() => import('../pages/Sandbox'), 'Sandbox')),
   }),
   createRoute({ getParentRoute: () => shell, path: 'workbench/who', validateSearch: lookup, component: forReaders(t.pages.who, lazyRouteComponent(() => import('../pages/Who'), 'Who')) }),
-  createRoute({ getParentRoute: () => shell, path: 'workbench/what', validateSearch: lookup, component: forReaders(t.pages.what, lazyRouteComponent(() => import('../pages/What'), 'What')) }),
+  createRoute({ getParentRoute: () => shell, path: 'workbench/what', validateSearch: filteredLookup, component: forReaders(t.pages.what, lazyRouteComponent(() => import('../pages/What'), 'What')) }),
   createRoute({
     getParentRoute: () => shell,
     path: 'workbench/changes',

@@ -12,7 +12,7 @@ const t = texts.lookup
 const c = texts.workbench.check
 
 /** Asked is a look-up as it stands in an address. */
-export type Asked = { resource?: string; permission?: string; subject?: string; context?: string; at?: string; vs?: string; vsAt?: string }
+export type Asked = { resource?: string; permission?: string; subject?: string; where?: string; context?: string; at?: string; vs?: string; vsAt?: string }
 type Faults = Partial<Record<keyof Asked, string>>
 
 /** kinds of subjects that a schema knows: types, and the sets that relations take. */
@@ -21,10 +21,16 @@ function kindsOf(o: Outline | undefined): string[] {
   return [...new Set([...(o?.definitions.map((d) => d.name) ?? []), ...sets])]
 }
 
+/** filtersOf suggests the start of a filter for each relation of a type that holds objects. */
+function filtersOf(o: Outline | undefined, type: string): string[] {
+  const starts = definitionOf(o, type)?.relations.flatMap((r) => r.subjects.filter((s) => !s.relation || s.relation === '...').map((s) => `${r.name}@${s.type}:`))
+  return [...new Set(starts)]
+}
+
 export function LookupForm({ kind, initial, busy, onAsk }: { kind: 'who' | 'what'; initial: Asked; busy: boolean; onAsk: (a: Asked) => void }) {
   const outline = useOutline().data
   const words = t[kind]
-  const [a, setA] = useFollowing(JSON.stringify(initial), { resource: initial.resource ?? '', permission: initial.permission ?? '', at: initial.at ?? '', vs: initial.vs ?? '', vsAt: initial.vsAt ?? '', context: initial.context ?? '', subject: initial.subject ?? (kind === 'who' ? 'user' : '') })
+  const [a, setA] = useFollowing(JSON.stringify(initial), { resource: initial.resource ?? '', permission: initial.permission ?? '', at: initial.at ?? '', vs: initial.vs ?? '', vsAt: initial.vsAt ?? '', where: initial.where ?? '', context: initial.context ?? '', subject: initial.subject ?? (kind === 'who' ? 'user' : '') })
   const [faults, setFaults] = useFollowing<Faults>(JSON.stringify(initial), faultsOfLookup(kind, initial))
   const given = !!(initial.vs || initial.vsAt || initial.at)
   const [more, setMore] = useFollowing(String(given), given)
@@ -55,6 +61,12 @@ export function LookupForm({ kind, initial, busy, onAsk }: { kind: 'who' | 'what
         <Grid.Col span={{ base: 12, sm: 3 }}>{choice('permission', c.permission, membersOf(outline, type))}</Grid.Col>
         <Grid.Col span={{ base: 12, sm: 3 }}>{kind === 'who' ? choice('subject', words.type, kindsOf(outline), words.typeHint) : choice('resource', words.type, outline?.definitions.map((d) => d.name) ?? [], words.typeHint)}</Grid.Col>
         <Grid.Col span={{ base: 12, sm: 2 }} className="app-beside-label"><Button type="submit" fullWidth loading={busy}>{t.run}</Button></Grid.Col>
+        {kind === 'what' && (
+          <Grid.Col span={{ base: 12, sm: 7 }}>
+            <Autocomplete label={t.where} description={t.whereHint} data={filtersOf(outline, type)} value={a.where} onChange={(where) => set({ where })}
+              autoComplete="off" spellCheck={false} classNames={{ input: 'app-mono' }} {...error('where')} />
+          </Grid.Col>
+        )}
       </Grid>
       <Button variant="subtle" size="compact-sm" mt="xs" aria-expanded={more} onClick={() => { if (more) set({ vs: '', vsAt: '', at: '' }); setMore(!more) }}>{more ? t.compareLess : t.compare}</Button>
       {more && (

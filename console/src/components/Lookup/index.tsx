@@ -25,8 +25,9 @@ export function LookupPage({ kind, asked, onAsk }: { kind: 'who' | 'what'; asked
   const [full, setFull] = useState(false)
   const [round, setRound] = useState(0)
   const [only, setOnly] = useState('all')
+  const where = kind === 'what' ? asked.where : undefined
   const complete = !!(asked.resource && asked.permission && asked.subject) && Object.keys(faultsOfLookup(kind, asked)).length === 0 // the form says what is wrong
-  const first: Lookup | undefined = complete ? { kind, resource: asked.resource ?? '', permission: asked.permission ?? '', subject: asked.subject ?? '', full, ...(asked.context ? { context: asked.context } : {}), ...(asked.at ? { at: asked.at } : {}) } : undefined
+  const first: Lookup | undefined = complete ? { kind, resource: asked.resource ?? '', permission: asked.permission ?? '', subject: asked.subject ?? '', full, ...(where ? { where } : {}), ...(asked.context ? { context: asked.context } : {}), ...(asked.at ? { at: asked.at } : {}) } : undefined
   const second = first && (asked.vs || asked.vsAt) ? other(first, asked) : undefined
   const one = useLookup(first, round)
   const two = useLookup(second, round)
@@ -61,7 +62,7 @@ export function LookupPage({ kind, asked, onAsk }: { kind: 'who' | 'what'; asked
             </Group>
           </Group>
         )}
-        {complete && !running && error === undefined && one.rows.length + two.rows.length === 0 && <Empty kind="noMatch" title={words.none}>{words.noneHint}</Empty>}
+        {complete && !running && error === undefined && one.rows.length + two.rows.length === 0 && <Empty kind="noMatch" title={words.none}>{where ? t.noneWhere(where) : words.noneHint}</Empty>}
         {rows.length > 0 && (
           <DataTable<Row> label={t.results} counted rows={rows} rowKey={(r) => r.id} rowName={(r) => r.id} columns={columns(words.column, { how: hows.done || hows.busy, compared: !!both })}
             onOpen={(r) => void navigate({ to: '/workbench/check', search: questionOf(kind, asked, r.id) })}
