@@ -60,3 +60,13 @@ func TestScopeLimitsDeleteObject(t *testing.T) {
 		}
 	}
 }
+
+// The plan of a cascade counts and names objects, so even a dry run needs every relation that it could reach.
+func TestScopeLimitsDeleteCascade(t *testing.T) {
+	s := servertest.StartScopeServer(t, nil, "one types=user,one/* writes=one/*", "both writes=one/*,marker/*")
+	const request = "dry_run: true cascade { object { object_type: 'user' object_id: 'ana' } relations: 'one/doc#viewer' }"
+	if _, err := s.Ask("one", "/DeleteCascade", request); status.Code(err) != codes.PermissionDenied || strings.Contains(err.Error(), "marker") {
+		t.Errorf("%v, want PermissionDenied without foreign names", err)
+	}
+	s.Must("both", "/DeleteCascade", request)
+}

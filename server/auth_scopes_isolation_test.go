@@ -27,9 +27,11 @@ import (
 
 // isolationVariants are further requests of methods whose fields exclude each other.
 var isolationVariants = map[protoreflect.Name][]string{
-	"PlanUndo": {`"selection": {"revisions": [{"first": FIRST, "last": LAST}]}`},
-	"Undo":     {`"selection": {"revisions": [{"first": FIRST, "last": LAST}]}`},
+	"PlanUndo":      {`"selection": {"revisions": [{"first": FIRST, "last": LAST}]}`},
+	"Undo":          {`"selection": {"revisions": [{"first": FIRST, "last": LAST}]}`},
+	"DeleteCascade": {`"cascade": {"object": $R, "relations": ["TYPE#VIEWER"]}`},
 	"CompareAccess": {
+		`"cascade": {"object": $R, "relations": ["TYPE#VIEWER"]}`,
 		`$C, "storeId": "STORE"`, `$C, "resource": "TYPE:1"`, `$C, "subject": "TYPE"`, `$C, "permissions": ["TYPE#VIEW"]`,
 		`"undo": {"revisions": [{"first": FIRST, "last": LAST}], "filter": $F}`,
 		`"schema": {"text": "definition TYPE {}"}, "explain": true`,

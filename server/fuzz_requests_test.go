@@ -163,6 +163,7 @@ var fieldWords = map[protoreflect.FullName][]string{
 	"pemba.v1.UndoSelection.excluded_subjects":        {"user:a"},
 	"pemba.v1.CompareAccessRequest.subject":           {"user", "user:a"},
 	"pemba.v1.ProposedMove.resource_type":             {"doc"},
+	"pemba.v1.Cascade.relations":                      {"doc#parent", "doc#viewer", "doc#banned"},
 	"pemba.v1.ProposedMove.from":                      {"banned", "teams", "edit"},
 	"pemba.v1.ProposedMove.to":                        {"viewer"},
 	"pemba.v1.RenameRelationsRequest.renames":         {"doc#edit=view", "doc#edit=viewer", "folder#view=viewer", "doc#banned=viewer"},

@@ -124,6 +124,14 @@ export interface Client<S extends Shape<S> = Untyped> {
   commit(transaction: Transaction<S>): Promise<string>;
   /** Deletes every relationship that has the object as its resource or subject. */
   deleteObject(object: Ref<Name<S>>): Promise<{ deleted: number; token: string }>;
+  /**
+   * Also deletes, recursively, the objects that belong only to deleted ones through the relations, such as "document#tenant".
+   * A large cascade takes several transactions and may outlast the timeout. If it fails, the same call finishes it.
+   * `objects` and `kept` count objects by type, and undoing `revisions` restores the relationships.
+   */
+  deleteCascade(
+    object: Ref<Name<S>>, ...relations: { [T in Name<S>]: `${T}#${Name<S[T]["relations"]>}` }[Name<S>][]
+  ): Promise<{ deleted: number; objects: Record<string, number>; kept: Record<string, number>; revisions: number[]; token: string }>;
   writeSchema(schema: string): Promise<string>;
 
   /** Lists the IDs of the resources on which the subject has the permission. */

@@ -177,6 +177,27 @@ function client(settings) {
       }
       return writtenAt.token;
     },
+    async deleteCascade(ref, ...relations) {
+      const body = { cascade: { object: object(ref), relations } };
+      const counts = (byType = {}) => Object.fromEntries(Object.entries(byType).map(([type, count]) => [type, Number(count)]));
+      /** @type {number[]} */
+      const revisions = [];
+      /** @type {{ objects?: object, kept?: object } | undefined} */
+      let plan;
+      let deleted = 0;
+      return send({ path: "/pemba/v1/objects/delete-cascade", body, signal, lengthy: true }, async (lines) => {
+        const earlier = deleted;
+        let token;
+        for await (const line of lines) {
+          plan ??= line.plan;
+          deleted = earlier + Number(line.deleted ?? 0);
+          if (Number(line.revision)) revisions.push(Number(line.revision));
+          token = line.deletedAt?.token;
+        }
+        if (!token) throw new PembaError("UNAVAILABLE", "The response ended early.");
+        return { deleted, objects: counts(plan?.objects), kept: counts(plan?.kept), revisions, token };
+      });
+    },
     async deleteObject(ref) {
       const { deleted = 0, deletedAt } = await write("/pemba/v1/objects/delete", { object: object(ref) });
       return { deleted: Number(deleted), token: deletedAt.token };

@@ -8,6 +8,7 @@ import { cluster } from "./members.js";
  * @property {object} body
  * @property {Record<string, string>} [headers]
  * @property {AbortSignal} [signal]
+ * @property {boolean} [lengthy] lets an attempt outlast the timeout, because its duration follows the data
  * @property {{ member?: Member }} [affinity] keeps the requests of one listing on a member, which has cached its candidates
  * @property {(headers: Headers) => void} [watching] marks a watch, and receives the headers of its response
  */
@@ -76,6 +77,7 @@ export async function first(lines) {
 }
 
 const minAttempt = 5; // milliseconds; a timer may fire just before the deadline, which must not start another attempt
+const maxLengthy = 3_600_000; // milliseconds
 const minWatchSilence = 2000; // milliseconds; an idle watch has one checkpoint per second
 
 /** @param {string | (() => string | Promise<string>) | undefined} key @returns {Promise<Record<string, string>>} */
@@ -133,10 +135,11 @@ export function transport(urls, key, { timeout, fetch }) {
    * Yields the JSON lines of one response. For a watch, the deadline applies to the first.
    * @param {Call} call @param {Member} member @param {number} deadline @returns {AsyncGenerator<any, void>}
    */
-  async function* attempt({ path, body, headers, signal, watching }, member, deadline) {
+  async function* attempt({ path, body, headers, signal, watching, lengthy }, member, deadline) {
     signal?.throwIfAborted();
     const url = member.url + path;
     const limits = { deadline, silence: patience, signal };
+    if (lengthy) limits.deadline += maxLengthy;
     if (watching) {
       limits.deadline = Math.max(deadline, performance.now() + minWatchSilence);
       limits.silence = minWatchSilence;

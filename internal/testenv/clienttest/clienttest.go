@@ -117,6 +117,11 @@ func (s suite) transactions() {
 	deleted, _, err := s.c.DeleteObject(s.ctx, group)
 	s.expect(2, nil)(deleted, err)
 	s.expect("[false true false]", nil)(s.c.AllowedEach(s.ctx, ana[0], bo[0], ana[0]))
+
+	own := viewer("own", user("leaver"))
+	s.written(s.c.Touch(s.ctx, own))
+	cascade, err := s.c.DeleteCascade(s.ctx, client.Object{Type: "user", ID: "leaver"}, own.Resource.Type+"#"+own.Relation)
+	s.expect([]any{1, 2, 1}, nil)([]any{cascade.Deleted, len(cascade.Objects), len(cascade.Revisions)}, err)
 }
 
 func (s suite) invalidInput() {

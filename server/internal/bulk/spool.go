@@ -131,3 +131,22 @@ func (s *Spool) Close() {
 	_ = s.records.Close() // its content is no longer needed
 	*s = Spool{Scratch: s.Scratch}
 }
+
+// EachResource calls visit with the updates of each resource.
+func (s *Spool) EachResource(visit func([]store.Update) error) error {
+	sorted := newSorter(s.Scratch, record.resource)
+	defer sorted.close()
+	if err := s.each(sorted.add); err != nil {
+		return err
+	}
+	var group []store.Update
+	return sorted.each(func(r record, last bool) error {
+		group = append(group, store.Update{})
+		if err := r.decode(&group[len(group)-1]); err != nil || !last {
+			return err
+		}
+		complete := group
+		group = nil
+		return visit(complete)
+	})
+}

@@ -28,6 +28,7 @@ const (
 	ByStore                         // confined to its namespace by package openfga
 	bySuspension                    // empties or restores permissions, and changes nothing else
 	byMove                          // ends the record of a move
+	byCascade                       // changes the journal of a cascade
 
 	byRequest = byClient | ByImport | ByRestore
 )
@@ -56,6 +57,7 @@ var admissionRules = []struct {
 	{byClient, (*admission).deleteAliases}, // before the owners, which must see what it adds
 	{byClient, (*admission).checkNumbers},  // a copy keeps what its origin has stored
 	{byClient | ByImport, (*admission).checkStoreDocuments},
+	{byClient | ByImport, (*admission).checkJournals},
 	{ByImport, (*admission).checkSoleWriter},
 	{byRequest, func(a *admission, ctx context.Context) error { return a.checkMoves(ctx, a.tx) }},
 	{byRequest, (*admission).checkReserved},

@@ -71,6 +71,9 @@ func ruleCases() []ruleCase {
 		{"documents of stores", []Writer{byClient, ByImport}, "reserved for OpenFGA stores", func(*admissionTest, *Call) store.Transaction {
 			return store.Transaction{Documents: []store.DocumentUpdate{{Key: "fga/spaces/AAAAAAAAAA"}}}
 		}},
+		{"journals", []Writer{byClient, ByImport}, "reserved for cascading deletes", func(*admissionTest, *Call) store.Transaction {
+			return store.Transaction{Documents: []store.DocumentUpdate{{Key: "pemba/cascades/a", Class: store.ClassOpen, Value: []byte(`[]`)}}}
+		}},
 		{"sole writer", []Writer{ByImport}, importstate.Diverged, func(s *admissionTest, _ *Call) store.Transaction {
 			progress := store.DocumentUpdate{Key: importstate.Key, Class: store.ClassOpen, Value: []byte(`{}`)}
 			began := s.write(ByImport, store.Transaction{Documents: []store.DocumentUpdate{progress}})

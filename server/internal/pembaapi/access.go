@@ -101,6 +101,9 @@ func (s *accessService) sendComparison(stream pembav1.AccessService_CompareAcces
 			addComparedAuthors(ctx, views.after, c.After.Reader, d.ExplanationAfter.GetSteps()))
 	}
 	summary, err := report.run(ctx, deadline)
+	if views.cascade != nil {
+		err = cmp.Or(err, views.cascade.Err())
+	}
 	if err != nil {
 		return err
 	}

@@ -55,6 +55,12 @@ func (s *accessService) sides(ctx context.Context, c *accessdiff.Comparison, r *
 			c.After.Schema = v.proposed.Schema()
 		}
 		return err
+	case *pembav1.CompareAccessRequest_Cascade:
+		if v.before.Store != nil {
+			return wire.Invalid("a cascade applies only to the main schema, not to a store")
+		}
+		v.cascade, err = s.proposeCascade(ctx, v.before.Snap, after.Cascade, c)
+		return err
 	case *pembav1.CompareAccessRequest_Undo:
 		v.undo, err = proposeUndo(ctx, s.Backend, v.before, after.Undo, c)
 		return err

@@ -26,11 +26,16 @@ type accessViews struct {
 	proposed      *openfga.State // the store with a proposed model
 	undo          *undo.Plan     // a proposed undo, which the comparison reads
 	resume        engine.Object
+
+	cascade *core.CascadePlan // a proposed cascade
 }
 
 func (v *accessViews) close() {
 	if v.undo != nil {
 		v.undo.Close()
+	}
+	if v.cascade != nil {
+		v.cascade.Close()
 	}
 	v.before.Close()
 	v.after.Close()

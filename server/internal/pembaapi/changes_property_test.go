@@ -112,7 +112,7 @@ func TestChangeSequences(t *testing.T) {
 			s.WriteSchema(s.schema())
 			s.create() // as a restore does
 			for range 14 {
-				[]func(){s.create, s.touch, s.replace, s.deleteMatching, s.deleteMatching, s.undo, s.undo, s.undo, s.rename, s.move}[s.IntN(10)]()
+				[]func(){s.create, s.touch, s.replace, s.deleteMatching, s.deleteMatching, s.undo, s.undo, s.undo, s.rename, s.move, s.cascade}[s.IntN(11)]()
 				s.revoke(nil)
 				s.Clock.Set(s.Clock.Now().Add(time.Duration(s.IntN(2)) * time.Second))
 			}
@@ -274,7 +274,7 @@ func (s *sequence) move() {
 func (s *sequence) revoke(except []string) {
 	for range 3 {
 		line, _, _ := strings.Cut(s.randomLine(), "[")
-		if hasKey(except, line) {
+		if hasKey(except, line) || hasKey(except, "-"+line) {
 			continue
 		}
 		_, err := s.Permissions.WriteRelationships(s.Context(), &v1.WriteRelationshipsRequest{Updates: parseUpdates(s.Stepper, "-"+line)})

@@ -184,6 +184,11 @@ func deleteObjectRule(s *scope.Scope, at place, r *pembav1.DeleteObjectRequest) 
 	return typeRule(s, at, r.GetObject().GetObjectType())
 }
 
+func deleteCascadeRule(s *scope.Scope, at place, r *pembav1.DeleteCascadeRequest) error {
+	c := r.GetCascade()
+	return cmp.Or(typeRule(s, at, c.GetObject().GetObjectType()), eachInScope(s, "relation", c.GetRelations(), restrictionRule))
+}
+
 func importUpdatesRule(s *scope.Scope, at place, r *pembav1.ImportUpdatesRequest) error {
 	return bulkRule(s, at, &pembav1.WriteBulkRequest{Updates: r.Updates})
 }
@@ -217,7 +222,11 @@ func optionalFilterRule(s *scope.Scope, at place, f *v1.RelationshipFilter) erro
 
 // compareRule has the rules of the proposed write. The handler joins a schema, and narrows the result.
 func compareRule(s *scope.Scope, at place, r *pembav1.CompareAccessRequest) error {
-	return cmp.Or(undoRule(s, at, r.GetUndo()),
+	var cascade error
+	if c := r.GetCascade(); c != nil {
+		cascade = deleteCascadeRule(s, at, &pembav1.DeleteCascadeRequest{Cascade: c})
+	}
+	return cmp.Or(cascade, undoRule(s, at, r.GetUndo()),
 		restrictionRule(s, at, r.Resource), restrictionRule(s, at, r.Subject), eachInScope(s, "permission", r.Permissions, restrictionRule),
 		proposedWriteRule(s, at, r.GetWrite()))
 }

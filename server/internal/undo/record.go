@@ -1,6 +1,11 @@
 package undo
 
-import "github.com/pemba-authz/pemba/server/store"
+import (
+	"strings"
+
+	"github.com/pemba-authz/pemba/server/internal/cascade"
+	"github.com/pemba-authz/pemba/server/store"
+)
 
 // Record is a revision as the main schema or one store sees it.
 type Record struct {
@@ -22,7 +27,8 @@ func NewRecord(r *store.RecordReader, in store.Namespace) *Record {
 	if in == "" {
 		out.tuples = r.Has(store.AllTuples)
 		for d := range r.Documents("") {
-			if out.documents = true; d.Class == store.ClassOpen {
+			out.documents = true
+			if d.Class == store.ClassOpen && !strings.HasPrefix(d.Key, cascade.JournalPrefix) {
 				out.Documents++
 			}
 		}

@@ -201,6 +201,15 @@ test("a write whose response is lost applies once", async (t) => {
   assert.equal((await pemba.deleteObject(["group", "f"])).deleted, 0);
 });
 
+test("a cascade keeps what has another parent", async () => {
+  await pemba.touch(viewer("own", "leaver"), viewer("joint", "leaver"), viewer("joint", "stayer"));
+  const { deleted, objects, kept, revisions, token } = await pemba.deleteCascade(user("leaver"), "document#viewer");
+  assert.deepEqual([deleted, objects, kept, revisions.length], [2, { document: 1, user: 1 }, { document: 1 }, 1]);
+  assert.equal(await pemba.atLeast(token).check(doc("joint"), "view", user("stayer")), true);
+  assert.equal((await pemba.deleteObject(user("stayer"))).deleted, 1);
+  await assert.rejects(pemba.deleteCascade(user("leaver")), { code: "INVALID_ARGUMENT" });
+});
+
 test("a timeout or a signal ends a call", async (t) => {
   const controller = new AbortController();
   const silent = await proxy(t, () => controller.abort());

@@ -13,6 +13,9 @@ pemba.checkEach([doc, "view", bo], [doc, "share", bo]);
 pemba.touch([doc, "viewer", ["group#member", "hr"]], [doc, "viewer", ["user:*"]], [doc, "viewer", bo, { expiresAt: new Date() }]);
 pemba.commit({ require: [[doc, "share", bo]], delete: await pemba.read({ type: "document", relation: "viewer", subject: bo }).all() });
 pemba.deleteObject(bo);
+pemba.deleteCascade(bo, "document#viewer");
+// @ts-expect-error a permission names no parent
+pemba.deleteCascade(bo, "document#view");
 for await (const id of pemba.lookupResources("document", "view", bo)) id satisfies string;
 for await (const found of pemba.lookupSubjects(doc, "view", "user")) if (!found.wildcard) found.id satisfies string;
 connect("http://127.0.0.1:8080").touch([["any", "a"], "name", ["other:*"]], [doc, "name", bo]);

@@ -17,18 +17,31 @@ import (
 func deleteObjectCommand(a *cli.App) *cobra.Command {
 	var yes bool
 	var dry dryRun
+	var relations []string
 	c := &cobra.Command{
 		Use:   "delete-object TYPE:ID",
 		Short: "Delete an object as resource and as subject",
 		Long: fmt.Sprintf(`Deletes every relationship that has the object as its resource or as its subject, in one
 transaction. If there are more than %d, or if a constraint refuses, nothing is deleted.
-For a user of the Customer Portal, it deletes the relationships outside the portal's types.`, store.MaxDelete),
-		Example: "  pemba relationship delete-object user:bo --dry-run\n  pemba relationship delete-object group:staff --yes",
-		Args:    cli.ExactArgs(1, "TYPE:ID"),
+For a user of the Customer Portal, it deletes the relationships outside the portal's types.
+
+--cascade also deletes the objects that belong to it through a relation, recursively and at any
+size. An object that has a surviving parent is kept. A large cascade takes several transactions
+in a safe order; repeat the command to finish an interrupted one.`, store.MaxDelete),
+		Example: "  pemba relationship delete-object user:bo --dry-run\n  pemba relationship delete-object group:staff --yes\n" +
+			"  pemba relationship delete-object tenant:acme --cascade folder#tenant --cascade document#folder",
+		Args: cli.ExactArgs(1, "TYPE:ID"),
 		RunE: func(c *cobra.Command, args []string) error {
 			o, err := engine.ParseObject(args[0])
 			if err != nil {
 				return cli.Usagef("%w", err)
+			}
+			ctx := c.Context()
+			if c.Flags().Changed("cascade") {
+				return a.WithClient(ctx, func(cl *cli.Client) error {
+					command := cascadeCommand{a, cl, o, &pembav1.Cascade{Object: relproto.Object(o), Relations: relations}}
+					return command.run(ctx, &dry, yes)
+				})
 			}
 			if !yes && !dry.enabled {
 				what := fmt.Sprintf("%s will lose all its relationships, as resource and as subject", o)
@@ -39,7 +52,6 @@ For a user of the Customer Portal, it deletes the relationships outside the port
 					return err
 				}
 			}
-			ctx := c.Context()
 			return a.WithClient(ctx, func(cl *cli.Client) error {
 				if dry.enabled {
 					return dry.write(ctx, a, cl, &pembav1.ProposedWrite{Atomic: true, Deletes: []*v1.RelationshipFilter{
@@ -54,7 +66,7 @@ For a user of the Customer Portal, it deletes the relationships outside the port
 					return err
 				}
 				if r.KeptInPortal {
-					a.Note("%s keeps its roles in the Customer Portal; `pemba user deactivate` ends them", o)
+					noteKeptInPortal(a, o)
 				}
 				return printDeleted(a, deletedJSON{cl.Number(ctx, r.GetDeletedAt().GetToken()), int64(r.Deleted)})
 			})
@@ -62,6 +74,12 @@ For a user of the Customer Portal, it deletes the relationships outside the port
 		ValidArgsFunction: a.CompleteQuestion(cli.ObjectArg),
 	}
 	c.Flags().BoolVar(&yes, "yes", false, "delete without confirmation")
+	c.Flags().StringSliceVar(&relations, "cascade", nil, "also delete the objects that belong to it through `TYPE#RELATION`; repeatable")
 	dry.declare(c)
+	cli.SuspendFlag(c)
 	return c
+}
+
+func noteKeptInPortal(a *cli.App, o engine.Object) {
+	a.Note("%s keeps its roles in the Customer Portal; `pemba user deactivate` ends them", o)
 }

@@ -29,6 +29,7 @@ var changes = []action{
 	{"delete by filter", 2, func(w *world) { w.deleteMatching(w.drawFilter()) }},
 	{"empty a type", 1, func(w *world) { w.deleteMatching(&v1.RelationshipFilter{ResourceType: w.drawType()}) }},
 	{"delete an object", 1, (*world).deleteObject},
+	{"delete a cascade", 1, (*world).deleteCascade},
 	{"an hour passes", 2, (*world).passTime},
 	{"change the schema", 2, (*world).changeSchema},
 	{"rename", 1, (*world).rename},

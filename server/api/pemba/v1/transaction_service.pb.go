@@ -1237,7 +1237,7 @@ var File_pemba_v1_transaction_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\n" +
-	"\"pemba/v1/transaction_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\"T\n" +
+	"\"pemba/v1/transaction_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x16pemba/v1/cascade.proto\"T\n" +
 	"\x14ImportUpdatesRequest\x12<\n" +
 	"\aupdates\x18\x01 \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\"\x9b\x01\n" +
 	"\x15ImportUpdatesResponse\x12\x18\n" +
@@ -1333,10 +1333,11 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\rDocumentClass\x12\x1e\n" +
 	"\x1aDOCUMENT_CLASS_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13DOCUMENT_CLASS_OPEN\x10\x01\x12\x19\n" +
-	"\x15DOCUMENT_CLASS_SEALED\x10\x022\xe5\x04\n" +
+	"\x15DOCUMENT_CLASS_SEALED\x10\x022\xe6\x05\n" +
 	"\x12TransactionService\x12\x82\x01\n" +
 	"\x10WriteTransaction\x12!.pemba.v1.WriteTransactionRequest\x1a\".pemba.v1.WriteTransactionResponse\"'\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/pemba/v1/transactions/write\x12r\n" +
-	"\fDeleteObject\x12\x1d.pemba.v1.DeleteObjectRequest\x1a\x1e.pemba.v1.DeleteObjectResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/pemba/v1/objects/delete\x12\x86\x01\n" +
+	"\fDeleteObject\x12\x1d.pemba.v1.DeleteObjectRequest\x1a\x1e.pemba.v1.DeleteObjectResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/pemba/v1/objects/delete\x12\x7f\n" +
+	"\rDeleteCascade\x12\x1e.pemba.v1.DeleteCascadeRequest\x1a\x1f.pemba.v1.DeleteCascadeResponse\"+\x82\xd3\xe4\x93\x02%:\x01*\" /pemba/v1/objects/delete-cascade0\x01\x12\x86\x01\n" +
 	"\x11ImportTransaction\x12\".pemba.v1.ImportTransactionRequest\x1a#.pemba.v1.ImportTransactionResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/transactions/import\x12H\n" +
 	"\tWriteBulk\x12\x1a.pemba.v1.WriteBulkRequest\x1a\x1b.pemba.v1.WriteBulkResponse(\x010\x01\x12\x82\x01\n" +
 	"\rImportUpdates\x12\x1e.pemba.v1.ImportUpdatesRequest\x1a\x1f.pemba.v1.ImportUpdatesResponse\"0\x82\xd3\xe4\x93\x02*:\x01*\"%/pemba/v1/transactions/import-updatesB:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
@@ -1384,6 +1385,8 @@ var file_pemba_v1_transaction_service_proto_goTypes = []any{
 	(*v1.ObjectReference)(nil),            // 25: authzed.api.v1.ObjectReference
 	(*v1.SubjectReference)(nil),           // 26: authzed.api.v1.SubjectReference
 	(*structpb.Value)(nil),                // 27: google.protobuf.Value
+	(*DeleteCascadeRequest)(nil),          // 28: pemba.v1.DeleteCascadeRequest
+	(*DeleteCascadeResponse)(nil),         // 29: pemba.v1.DeleteCascadeResponse
 }
 var file_pemba_v1_transaction_service_proto_depIdxs = []int32{
 	18, // 0: pemba.v1.ImportUpdatesRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
@@ -1417,16 +1420,18 @@ var file_pemba_v1_transaction_service_proto_depIdxs = []int32{
 	19, // 28: pemba.v1.DeleteObjectResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
 	11, // 29: pemba.v1.TransactionService.WriteTransaction:input_type -> pemba.v1.WriteTransactionRequest
 	16, // 30: pemba.v1.TransactionService.DeleteObject:input_type -> pemba.v1.DeleteObjectRequest
-	9,  // 31: pemba.v1.TransactionService.ImportTransaction:input_type -> pemba.v1.ImportTransactionRequest
-	6,  // 32: pemba.v1.TransactionService.WriteBulk:input_type -> pemba.v1.WriteBulkRequest
-	3,  // 33: pemba.v1.TransactionService.ImportUpdates:input_type -> pemba.v1.ImportUpdatesRequest
-	12, // 34: pemba.v1.TransactionService.WriteTransaction:output_type -> pemba.v1.WriteTransactionResponse
-	17, // 35: pemba.v1.TransactionService.DeleteObject:output_type -> pemba.v1.DeleteObjectResponse
-	10, // 36: pemba.v1.TransactionService.ImportTransaction:output_type -> pemba.v1.ImportTransactionResponse
-	8,  // 37: pemba.v1.TransactionService.WriteBulk:output_type -> pemba.v1.WriteBulkResponse
-	4,  // 38: pemba.v1.TransactionService.ImportUpdates:output_type -> pemba.v1.ImportUpdatesResponse
-	34, // [34:39] is the sub-list for method output_type
-	29, // [29:34] is the sub-list for method input_type
+	28, // 31: pemba.v1.TransactionService.DeleteCascade:input_type -> pemba.v1.DeleteCascadeRequest
+	9,  // 32: pemba.v1.TransactionService.ImportTransaction:input_type -> pemba.v1.ImportTransactionRequest
+	6,  // 33: pemba.v1.TransactionService.WriteBulk:input_type -> pemba.v1.WriteBulkRequest
+	3,  // 34: pemba.v1.TransactionService.ImportUpdates:input_type -> pemba.v1.ImportUpdatesRequest
+	12, // 35: pemba.v1.TransactionService.WriteTransaction:output_type -> pemba.v1.WriteTransactionResponse
+	17, // 36: pemba.v1.TransactionService.DeleteObject:output_type -> pemba.v1.DeleteObjectResponse
+	29, // 37: pemba.v1.TransactionService.DeleteCascade:output_type -> pemba.v1.DeleteCascadeResponse
+	10, // 38: pemba.v1.TransactionService.ImportTransaction:output_type -> pemba.v1.ImportTransactionResponse
+	8,  // 39: pemba.v1.TransactionService.WriteBulk:output_type -> pemba.v1.WriteBulkResponse
+	4,  // 40: pemba.v1.TransactionService.ImportUpdates:output_type -> pemba.v1.ImportUpdatesResponse
+	35, // [35:41] is the sub-list for method output_type
+	29, // [29:35] is the sub-list for method input_type
 	29, // [29:29] is the sub-list for extension type_name
 	29, // [29:29] is the sub-list for extension extendee
 	0,  // [0:29] is the sub-list for field type_name
@@ -1437,6 +1442,7 @@ func file_pemba_v1_transaction_service_proto_init() {
 	if File_pemba_v1_transaction_service_proto != nil {
 		return
 	}
+	file_pemba_v1_cascade_proto_init()
 	file_pemba_v1_transaction_service_proto_msgTypes[6].OneofWrappers = []any{}
 	file_pemba_v1_transaction_service_proto_msgTypes[10].OneofWrappers = []any{}
 	file_pemba_v1_transaction_service_proto_msgTypes[12].OneofWrappers = []any{}

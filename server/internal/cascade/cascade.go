@@ -1,0 +1,243 @@
+// Package cascade finds the objects that belong to an object, and their relationships.
+//
+// An object is reached if a parent relation leads from it to the root, or to another reached
+// object. It is kept if it also has a parent that is not reached, or is kept. The root and all other
+// reached objects are deleted, so objects that only belong to each other in a cycle are too.
+// An expired relationship names no parent.
+package cascade
+
+import (
+	"cmp"
+	"errors"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/internal/spool"
+	"github.com/pemba-authz/pemba/schema"
+)
+
+const maxExamples = 100
+
+// Config describes a cascade at one revision.
+type Config struct {
+	Schema  *schema.Schema
+	Reader  engine.Reader
+	Now     time.Time
+	Root    engine.Object
+	Parents []*schema.Relation
+
+	// Spares reports whether a relationship of the root belongs to another owner, and stays.
+	Spares func(*engine.Relationship) bool
+
+	Scratch spool.Config
+	Pause   func() error
+}
+
+// Set has the objects of a cascade. It takes a few bytes of memory for each, besides Scratch.
+// After a failure its results are arbitrary, so the caller must check Err before it acts on one.
+type Set struct {
+	Config
+	Kept   map[string]uint64     // by type
+	KeptBy []engine.Relationship // the parents of the first kept objects
+
+	reached   spool.Dictionary // the root, those of the journal, and then the others
+	journaled int
+	kept      []bool // by number
+
+	all, parents kinds
+	err          error
+}
+
+// kinds lists the kinds of relationships by the type at either end.
+type kinds struct{ byResource, bySubject map[string][]effect.Kind }
+
+func kindsOf(relations []*schema.Relation) kinds {
+	all := kinds{map[string][]effect.Kind{}, map[string][]effect.Kind{}}
+	for _, r := range relations {
+		for _, a := range r.Allowed {
+			k := effect.AllowedKind(r, a)
+			k.Wildcard = false // a Reader lists it with the other subjects
+			if !slices.Contains(all.byResource[k.Type], k) {
+				all.byResource[k.Type] = append(all.byResource[k.Type], k)
+				all.bySubject[k.SubjectType] = append(all.bySubject[k.SubjectType], k)
+			}
+		}
+	}
+	return all
+}
+
+// New returns a set with only the root. Call Resume for each page of the journal, then Find, and Close.
+func New(c Config) *Set {
+	s := &Set{Config: c, Kept: map[string]uint64{}, all: kindsOf(c.Schema.Relations()), parents: kindsOf(c.Parents)}
+	s.reached.Config = c.Scratch
+	s.reached.Add(c.Root.String())
+	return s
+}
+
+// Err returns the first failure.
+func (s *Set) Err() error { return cmp.Or(s.err, s.reached.Err()) }
+
+// Close removes the temporary files.
+func (s *Set) Close() {
+	_ = s.reached.Close() // its content is no longer needed
+}
+
+func (s *Set) object(n int) (o engine.Object) {
+	o.Type, o.ID, _ = strings.Cut(s.reached.At(uint32(n)), ":")
+	return o
+}
+
+// Find reaches all objects, and decides which are kept.
+func (s *Set) Find() error {
+	s.journaled = s.reached.Len()
+	for n := 0; n < s.reached.Len() && s.Err() == nil; n++ {
+		for link := range s.toObject(s.parents, s.object(n)) {
+			if link.Trait.Alive(s.Now) {
+				s.reached.Add(link.Resource.String())
+			}
+		}
+	}
+	s.kept = make([]bool, s.reached.Len())
+	for n := 1; n < len(s.kept) && s.Err() == nil; n++ {
+		for link := range s.fromObject(s.parents, s.object(n)) {
+			if s.Rescues(&link) {
+				s.keep(link)
+			}
+		}
+	}
+	return s.Err()
+}
+
+// keep keeps the resource of a link, and everything that belongs to it.
+func (s *Set) keep(first engine.Relationship) {
+	var todo []uint32
+	add := func(link engine.Relationship) {
+		n, _ := s.reached.Find(link.Resource.String())
+		s.kept[n] = true
+		s.Kept[link.Resource.Type]++
+		if len(s.KeptBy) < maxExamples {
+			s.KeptBy = append(s.KeptBy, link.Key())
+		}
+		todo = append(todo, n)
+	}
+	add(first)
+	for ; len(todo) > 0; todo = todo[1:] {
+		for link := range s.toObject(s.parents, s.object(int(todo[0]))) {
+			if s.Rescues(&link) {
+				add(link)
+			}
+		}
+	}
+}
+
+// Rescues reports whether a relationship gives a surviving parent to an object that would be deleted.
+func (s *Set) Rescues(r *engine.Relationship) bool {
+	isParent := slices.ContainsFunc(s.parents.byResource[r.Resource.Type], func(k effect.Kind) bool { return k.Relation == r.Relation })
+	return isParent && r.Trait.Alive(s.Now) && r.Resource != s.Root && !s.Has(r.Subject.Object) && s.Has(r.Resource)
+}
+
+// Has reports whether an object is deleted.
+func (s *Set) Has(o engine.Object) bool {
+	if s.parents.byResource[o.Type] == nil {
+		return o == s.Root
+	}
+	n, reached := s.reached.Find(o.String())
+	return reached && !s.kept[n]
+}
+
+// Deletes reports whether a relationship is deleted.
+func (s *Set) Deletes(r engine.Relationship) bool {
+	return (s.Has(r.Resource) || s.Has(r.Subject.Object)) && !s.spares(&r)
+}
+
+func (s *Set) spares(r *engine.Relationship) bool {
+	return (r.Resource == s.Root || r.Subject.Object == s.Root) && s.Spares(r)
+}
+
+// Each calls visit once for every deleted relationship, and counts by type the deleted objects
+// that have any. own is false if the relationship's resource survives.
+func (s *Set) Each(visit func(r engine.Relationship, own bool) error) (map[string]uint64, error) {
+	objects := map[string]uint64{}
+	for n, kept := range s.kept {
+		if kept {
+			continue
+		}
+		o := s.object(n)
+		exists := false
+		for side, relationships := range []iter.Seq[engine.Relationship]{s.fromObject(s.all, o), s.toObject(s.all, o)} {
+			own := side == 0
+			for r := range relationships {
+				if s.spares(&r) {
+					continue
+				}
+				exists = true
+				if !own && s.Has(r.Resource) {
+					continue
+				}
+				if err := visit(r.Key(), own); err != nil {
+					return nil, err
+				}
+			}
+		}
+		if exists {
+			objects[o.Type]++
+		}
+	}
+	return objects, s.Err()
+}
+
+var errStopped = errors.New("the caller has stopped the iteration")
+
+// Relationships yields those of Each. An error ends the sequence.
+func (s *Set) Relationships(yield func(engine.Relationship, error) bool) {
+	_, err := s.Each(func(r engine.Relationship, _ bool) error {
+		if !yield(r, nil) {
+			return errStopped
+		}
+		return nil
+	})
+	if err != nil && err != errStopped {
+		yield(engine.Relationship{}, err)
+	}
+}
+
+func (s *Set) fromObject(of kinds, o engine.Object) iter.Seq[engine.Relationship] {
+	return s.read(of.byResource[o.Type], o.ID, "")
+}
+
+func (s *Set) toObject(of kinds, o engine.Object) iter.Seq[engine.Relationship] {
+	return s.read(of.bySubject[o.Type], "", o.ID)
+}
+
+// read yields the relationships of some kinds, given the id at one of their ends.
+func (s *Set) read(of []effect.Kind, resource, subject string) iter.Seq[engine.Relationship] {
+	return func(yield func(engine.Relationship) bool) {
+		s.err = cmp.Or(s.err, s.Pause())
+		for _, k := range of {
+			r := engine.Relationship{
+				Resource: engine.Object{Type: k.Type, ID: resource}, Relation: k.Relation,
+				Subject: engine.Subject{Object: engine.Object{Type: k.SubjectType, ID: subject}, Relation: k.SubjectRelation},
+			}
+			for more := true; more && s.Err() == nil; {
+				var page []engine.Entry
+				if subject == "" {
+					page, more, s.err = s.Reader.Subjects(r.Resource, k.Relation, k.SubjectType, k.SubjectRelation, r.Subject.ID)
+				} else {
+					page, more, s.err = s.Reader.Resources(r.Subject, k.Type, k.Relation, r.Resource.ID)
+				}
+				for _, e := range page {
+					r.Resource.ID = cmp.Or(resource, e.ID)
+					r.Subject.ID = cmp.Or(subject, e.ID)
+					r.Trait = e.Trait
+					if !yield(r) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
