@@ -153,9 +153,6 @@ func (s *graphSide) checkScanned(id string, maxReads int) (certainty, int, error
 func (s *graphSide) check(n graph.Node, maxReads int) (certainty, int, error) {
 	e := s.checks
 	before := e.reads
-	limit := e.limits.Reads
-	e.limits.Reads = min(limit, maxReads)
-	v, err := e.check(e.rootOf(s.query.op), n)
-	e.limits.Reads = limit
+	v, err := e.checkWithin(maxReads, e.rootOf(s.query.op), n)
 	return certaintyOf(v), e.reads - before + scanOverhead, err
 }

@@ -160,7 +160,7 @@ func (s *Server) routes(c HTTPConfig, conn *grpc.ClientConn) (http.Handler, erro
 // withoutSelectors refuses selectors for SCIM, which reads and changes data without a gRPC call.
 func withoutSelectors(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := cmp.Or(rpc.CheckSelectors(rpc.Policy{}, r.Header.Values), wire.CheckSelectorsInQuery(r.URL.RawQuery, "")); err != nil {
+		if err := cmp.Or(rpc.CheckSelectors(rpc.Policy{}, r.Header.Values), wire.CheckStoreInQuery(r.URL.RawQuery, "")); err != nil {
 			wire.WriteJSON(w, http.StatusBadRequest, map[string]any{
 				"schemas": []string{"urn:ietf:params:scim:api:messages:2.0:Error"}, "status": "400", "detail": status.Convert(err).Message(),
 			})

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
@@ -46,8 +47,14 @@ func (z *API) addressed(r *http.Request) *API {
 // its path.
 func checkSelectors(r *http.Request, body []byte) error {
 	id := r.PathValue("store")
-	if err := wire.CheckSelectorsInQuery(r.URL.RawQuery, id); err != nil {
+	if err := wire.CheckStoreInQuery(r.URL.RawQuery, id); err != nil {
 		return errors.New(status.Convert(err).Message())
+	}
+	listsResources := strings.HasSuffix(r.URL.Path, pathSearchResource)
+	if listsResources {
+		if err := wire.CheckFilterInQuery(r.URL.RawQuery); err != nil {
+			return err
+		}
 	}
 	lower := bytes.ToLower(body)
 	if !bytes.Contains(lower, []byte("store")) && !bytes.Contains(lower, []byte("where")) { // most bodies need no second pass
@@ -57,7 +64,7 @@ func checkSelectors(r *http.Request, body []byte) error {
 	if err := unmarshal("the request", body, &request); err != nil {
 		return err
 	}
-	if hasField(request, wire.NamesFilter) {
+	if listsResources && hasField(request, wire.NamesFilter) {
 		return errors.New(wire.WhereUse)
 	}
 	if hasField(request, func(name string, value any) bool { return wire.NamesStore(name, value) && value != id }) {

@@ -209,6 +209,7 @@ func TestSelectorsOverHTTP(t *testing.T) {
 		{"/pemba/v1/permissions/resources/where", lookup + `,"where":{"subject":{"relation":"member"}}`, "", 400, "did you mean"},
 		{"/pemba/v1/permissions/resources", lookup + where, "", 400, misplaced},
 		{"/pemba/v1/contextual/resources", lookup + where, "", 400, misplaced},
+		{"/v1/permissions/check?where=x", check + where, "", 200, "HAS_PERMISSION"},
 		{"/v1/permissions/resources", lookup + where, "", 400, misplaced},
 		{"/v1/permissions/resources?where=view@user:cy", lookup, "", 400, misplaced},
 		{"/v1/permissions/resources", lookup + `,"where":null,"context":{"where":"office"}`, "", 200, "HAS_PERMISSION"},

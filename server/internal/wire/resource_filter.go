@@ -2,8 +2,12 @@ package wire
 
 import (
 	"fmt"
+	"net/url"
+	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -45,12 +49,30 @@ func NamesFilter(name string, value any) bool {
 	return value != nil && value != "" && fieldSpellings(name)[1] == whereField
 }
 
+// listsResources reports whether a request is one that a filter may be meant for. Others ignore it
+// like any unknown field.
+func listsResources(m protoreflect.MessageDescriptor) bool {
+	return strings.Contains(string(m.Name()), "LookupResources") || strings.HasSuffix(string(m.Name()), "ListObjectsRequest")
+}
+
+// CheckFilterInQuery refuses a filter in the query string of a lookup, which reads only its body.
+func CheckFilterInQuery(rawQuery string) error {
+	query, _ := url.ParseQuery(rawQuery) // the well-formed parameters count even if others are malformed
+	for path := range query {
+		outermost, _, _ := strings.Cut(path, ".")
+		if NamesFilter(outermost, query.Get(path)) {
+			return status.Errorf(codes.InvalidArgument, "the query parameter where is not supported: %s", WhereUse)
+		}
+	}
+	return nil
+}
+
 // refuseFilterField returns the error for an unknown field of m that is a filter or a part of one, or nil.
 func refuseFilterField(m protoreflect.MessageDescriptor, at, name string, value any) error {
 	switch {
 	case m.FullName() == "pemba.v1.ResourceFilter":
 		return fmt.Errorf("unknown field %q: a filter has only relation and subject", at+name)
-	case NamesFilter(name, value):
+	case listsResources(m) && NamesFilter(name, value):
 		return fmt.Errorf("unknown field %q: %s", at+name, WhereUse)
 	}
 	return nil

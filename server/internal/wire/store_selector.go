@@ -34,17 +34,13 @@ func refuseStoreField(m protoreflect.MessageDescriptor, at, name string, value a
 	}
 }
 
-// CheckSelectorsInQuery refuses a query string that has a filter, or names another store than the
-// one on which its request acts; "" is the main schema. Routes that have a body do not read their query.
-func CheckSelectorsInQuery(rawQuery, storeID string) error {
+// CheckStoreInQuery refuses a query string that names another store than the one on which its
+// request acts; "" is the main schema. Routes that have a body do not read their query.
+func CheckStoreInQuery(rawQuery, storeID string) error {
 	query, _ := url.ParseQuery(rawQuery) // the well-formed parameters count even if others are malformed
 	for _, path := range slices.Sorted(maps.Keys(query)) {
 		name := path[strings.LastIndex(path, ".")+1:]
-		outermost, _, _ := strings.Cut(path, ".")
 		for _, value := range query[path] {
-			if NamesFilter(outermost, value) {
-				return status.Errorf(codes.InvalidArgument, "the query parameter %.80q is not supported: %s", path, WhereUse)
-			}
 			if NamesStore(name, value) && value != storeID {
 				return status.Errorf(codes.InvalidArgument, "the query parameter %.80q cannot select a store: name the store in the path or body of a call that supports stores", path)
 			}
@@ -53,15 +49,21 @@ func CheckSelectorsInQuery(rawQuery, storeID string) error {
 	return nil
 }
 
-// CheckStoreOfRequest is CheckSelectorsInQuery for a request that a gateway has decoded.
+// CheckStoreOfRequest is CheckStoreInQuery for a request that a gateway has decoded. For a lookup,
+// it is also CheckFilterInQuery.
 func CheckStoreOfRequest(ctx context.Context, request any) error {
 	rawQuery, _ := ctx.Value(queryKey{}).(string)
 	if rawQuery == "" {
 		return nil
 	}
+	if m, ok := request.(protoreflect.ProtoMessage); ok && listsResources(m.ProtoReflect().Descriptor()) {
+		if err := CheckFilterInQuery(rawQuery); err != nil {
+			return err
+		}
+	}
 	var storeID string
 	if r, ok := request.(interface{ GetStoreId() string }); ok {
 		storeID = r.GetStoreId()
 	}
-	return CheckSelectorsInQuery(rawQuery, storeID)
+	return CheckStoreInQuery(rawQuery, storeID)
 }

@@ -23,8 +23,8 @@ import (
 // They are ignored, so that clients of later versions work. But a write refuses a near miss
 // of a known field: without its filter, guard or expiration, it would do more than was meant.
 // So does a contextual relationship, which would otherwise hold unconditionally.
-// No request ignores a field that names a store (see NamesStore), is a filter (see NamesFilter)
-// or has contextual relationships.
+// No request ignores a field that names a store (see NamesStore) or has contextual relationships.
+// No lookup of resources ignores a filter (see NamesFilter).
 type UnknownFields struct {
 	log     *slog.Logger
 	lines   *rate.Limiter
