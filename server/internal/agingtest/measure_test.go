@@ -66,6 +66,10 @@ func (s series) requireNoGrowth(t *testing.T) {
 		if limit.quantity == restartWork { // a single restart can cost twice as much by chance
 			late = slices.Min(values[len(values)/2:])
 		}
+		if limit.quantity == heapBytes { // it rises and falls for months at a time, but a leak raises its minimum
+			early = slices.Min(values[:len(values)/2])
+			late = slices.Min(values[len(values)/2:])
+		}
 		if late > limit.above(early) {
 			t.Errorf("%s: grew from %d to %d; at most %d are allowed", limit.quantity, early, late, limit.above(early))
 		}
