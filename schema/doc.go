@@ -96,7 +96,8 @@
 // [Schema.Warnings] names what is allowed but probably a mistake: an arrow whose
 // right side some types on its left lack, permissions of one object in a cycle,
 // recursion through the right side of an exclusion, mixed operators without
-// parentheses, sets that no subject can be in, and unused caveats.
+// parentheses, sets that no subject can be in, exclusions that exclude nobody, and
+// unused caveats.
 //
 // # Where to read
 //

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/pemba-authz/pemba/schema/syntax"
 )
@@ -10,6 +11,7 @@ import (
 // the whole schema. The other warnings come from the checks.
 func (c *compiler) lint(g *graph) {
 	c.warnMinus(g)
+	c.warnIneffectiveExclusions()
 	c.warnEmpty()
 	c.warnUnusedCaveats()
 }
@@ -77,6 +79,79 @@ func (c *compiler) warnMinus(g *graph) {
 			warned[e.owner] = true
 		}
 	}
+}
+
+// warnIneffectiveExclusions warns of an excluded operand that has no subject type in common
+// with the base, as when a ban allows team instead of team#member.
+func (c *compiler) warnIneffectiveExclusions() {
+	f := flow{of: make([]bits, len(c.s.relations)), self: true}
+	for i, r := range c.s.relations {
+		f.of[i] = r.reach.types
+	}
+	bases := map[Expr]bits{} // a chain of exclusions shares its base
+	for _, e := range c.exclusions {
+		base, known := bases[e.x.Base]
+		if !known {
+			base = f.expr(e.owner.Type, e.x.Base)
+		}
+		bases[e.x] = base
+		if base.empty() {
+			continue
+		}
+		if x := f.disjointOperand(e.owner.Type, e.x.Minus, base); x != nil {
+			c.warn(e.at, "ineffective-exclusion", "%s excludes nobody from permission %s: it has no subject type in common with the left side%s",
+				operandName(x), syntax.Quote(e.owner.Name), usersetHint(x, base))
+		}
+	}
+}
+
+// disjointOperand returns x, or an operand of the union x, that holds none of the types in base.
+// It ignores empty operands, which are deliberate or have their own warning.
+func (f flow) disjointOperand(t *Type, x Expr, base bits) Expr {
+	if union, ok := x.(*Union); ok {
+		for _, operand := range union.Of {
+			if found := f.disjointOperand(t, operand, base); found != nil {
+				return found
+			}
+		}
+		return nil
+	}
+	types := f.expr(t, x)
+	if types.empty() || !types.intersect(base).empty() {
+		return nil
+	}
+	return x
+}
+
+func operandName(x Expr) string {
+	switch x := x.(type) {
+	case *Ref:
+		return syntax.Quote(x.Relation.Name)
+	case *ArrowExpr:
+		return syntax.Quote(x.Left.Name + "->" + x.Right)
+	}
+	return "an operand"
+}
+
+// usersetHint suggests the usersets of a relation's first type that hold a type in base.
+func usersetHint(x Expr, base bits) string {
+	ref, ok := x.(*Ref)
+	if !ok || len(ref.Relation.Allowed) == 0 {
+		return ""
+	}
+	var usersets []string
+	for _, r := range ref.Relation.Allowed[0].Type.Members {
+		if len(usersets) == maxListed {
+			break
+		}
+		if !r.reach.types.intersect(base).empty() {
+			usersets = append(usersets, r.String())
+		}
+	}
+	if len(usersets) == 0 {
+		return ""
+	}
+	return "; did you mean the subject type " + strings.Join(usersets, " or ") + "?"
 }
 
 // warnEmpty warns of relations and permissions that no subject can be in, unless
