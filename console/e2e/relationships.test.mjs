@@ -140,3 +140,49 @@ export const indivisibleBulkDelete = () => scenario([], async ({ page, server, b
   await bulk.waitFor({ state: 'detached' })
   await page.getByText('No matching relationships').waitFor()
 })
+
+export const replaceSoleOwner = () => scenario([], async ({ page, server, browser }) => {
+  browser.expect(/409|400/)
+  await server.api('/v1/schema/write', { schema: `use constraint
+    definition user {}
+    definition report {
+      relation owner: user
+      relation viewer: user
+      constraint has_owner = at_least_one(owner)
+      constraint single_owner = at_most_one(owner)
+    }` })
+  const write = (operation, relation, objectId) => server.api('/v1/relationships/write', {
+    updates: [{ operation, relationship: { resource: { objectType: 'report', objectId: 'plan' }, relation, subject: { object: { objectType: 'user', objectId } } } }],
+  })
+  await write('OPERATION_CREATE', 'owner', 'ana')
+  await write('OPERATION_CREATE', 'viewer', 'cy')
+  await write('OPERATION_CREATE', 'viewer', 'di')
+  await go(page, '/workbench/relationships?filter=report', 'Relationships')
+  const dialog = page.getByRole('dialog', { name: 'Edit the relationship' })
+  const edit = async (subject) => {
+    await page.getByRole('row').filter({ hasText: subject }).getByRole('button', { name: /^Actions/ }).click()
+    await page.getByRole('menuitem', { name: 'Edit' }).click()
+    await dialog.waitFor()
+  }
+  const save = async (subject) => {
+    await dialog.getByRole('combobox', { name: 'Subject' }).fill(subject)
+    await dialog.getByRole('button', { name: 'Save' }).press('Enter')
+  }
+
+  await edit('user:ana')
+  await save('user:bo')
+  await dialog.waitFor({ state: 'detached' })
+  assert.ok(await has(server, 'report:plan', 'owner', 'user:bo'))
+  assert.ok(!(await has(server, 'report:plan', 'owner', 'user:ana')))
+
+  await edit('user:cy')
+  await save('user:di')
+  await dialog.getByText('The new subject already has this relationship').waitFor()
+  assert.ok(await has(server, 'report:plan', 'viewer', 'user:cy'))
+  await audit(page, 'relationships-edit')
+
+  await write('OPERATION_DELETE', 'viewer', 'cy')
+  await save('user:eve')
+  await dialog.getByText('This relationship has been deleted or has expired').waitFor()
+  assert.ok(!(await has(server, 'report:plan', 'viewer', 'user:eve')))
+})

@@ -17,7 +17,7 @@ import { Conflict } from '../../components/Outcome'
 import { Said } from '../../components/Said'
 import { exactly, type Filter } from '../../lib/filter'
 import { localTime } from '../../lib/moment'
-import { objectText, parseContext, parseObject, parseSubject, subjectText } from '../../lib/relationship'
+import { keyText, objectText, parseContext, parseObject, parseSubject, subjectText } from '../../lib/relationship'
 import { texts } from '../../lib/texts'
 import { useFollowing } from '../../lib/useFollowing'
 
@@ -27,7 +27,14 @@ type Faults = Partial<Record<keyof typeof labels, string>>
 
 const toMinute = (at: string | undefined): string => localTime(at).slice(0, 16)
 
-/** EditForm makes a relationship, or changes what one depends on. */
+/** explained replaces the two refusals of an edit that the server states in terms of its transaction. */
+function explained(error: unknown): unknown {
+  if (!isApiError(error)) return error
+  if (error.code === 'ALREADY_EXISTS') return t.subjectExists
+  return error.reason.endsWith('WRITE_OR_DELETE_PRECONDITION_FAILURE') ? t.editedGone : error
+}
+
+/** EditForm creates a relationship, or changes its subject, caveat or expiration. */
 export function EditForm({ relationship, filter, onDone }: { relationship?: RelationshipJson; filter: Filter; onDone: () => void }) {
   const outline = useOutline().data
   const { reserved } = useMe()
@@ -72,14 +79,20 @@ export function EditForm({ relationship, filter, onDone }: { relationship?: Rela
       ...(f.expires ? { optionalExpiresAt: f.expires === toMinute(before) && before ? before : new Date(f.expires).toISOString() } : {}),
     }
   }
+  // A new subject makes a new relationship. One transaction replaces the old one, so constraints see only the result.
+  const updates = (operation: Operation, r: RelationshipJson) =>
+    relationship && keyText(r) !== keyText(relationship) ? [update('delete', relationship), update('create', r)] : [update(operation, r)]
   const submit = (operation: Operation) => {
     const r = read()
+    if (!r) return
     const there = relationship ? { preconditions: [{ operation: 'OPERATION_MUST_MATCH' as const, filter: exactly(relationship) }] } : {} // else it would be made again
-    if (r) write.mutate({ updates: [update(operation, r)], ...there }, { onSuccess: () => { saved(t.added); onDone() } })
+    const onSuccess = () => {
+      saved(t.added)
+      onDone()
+    }
+    write.mutate({ updates: updates(operation, r), ...there }, { onSuccess })
   }
   const dirty = (Object.keys(f) as (keyof typeof f)[]).some((k) => f[k] !== first[k])
-  const later = relationship ? { 'data-autofocus': true } : {} // the first that can be changed gets the focus
-  const key = { ...(relationship ? { readOnly: true } : {}) }
   return (
     <DialogForm onSubmit={() => submit(relationship ? 'touch' : 'create')} onCancel={onDone} action={relationship ? texts.common.save : t.add} dirty={dirty} busy={write.isPending}
       aside={<Button variant="subtle" onClick={() => preview(read())}>{texts.comparison.preview}</Button>}>
@@ -88,18 +101,18 @@ export function EditForm({ relationship, filter, onDone }: { relationship?: Rela
         : (
           <>
             <ObjectInput kind="resource" first label={labels.resource} data-path="resource" value={f.resource} onChange={(resource) => set({ resource })} {...(faults.resource ? { error: faults.resource } : {})} />
-            <Select label={labels.relation} data-path="relation" data={relations.map((r) => r.name)} value={f.relation || null} onChange={(relation) => set({ relation: relation ?? '' })} searchable {...key} {...(faults.relation ? { error: faults.relation } : {})} />
-            <ObjectInput kind="subject" label={labels.subject} data-path="subject" value={f.subject} onChange={(subject) => set({ subject })} {...(faults.subject ? { error: faults.subject } : {})} />
+            <Select label={labels.relation} data-path="relation" data={relations.map((r) => r.name)} value={f.relation || null} onChange={(relation) => set({ relation: relation ?? '' })} searchable {...(faults.relation ? { error: faults.relation } : {})} />
           </>
         )}
-      {(outline?.caveats.length ?? 0) > 0 && <Select label={t.caveat} data={outline?.caveats.map((c) => c.name) ?? []} value={f.caveat || null} onChange={(caveat) => set({ caveat: caveat ?? '' })} placeholder={t.noCaveat} clearable {...later} />}
+      <ObjectInput kind="subject" label={labels.subject} data-path="subject" value={f.subject} {...(relationship ? { first: true, description: t.subjectHint } : {})} onChange={(subject) => set({ subject })} {...(faults.subject ? { error: faults.subject } : {})} />
+      {(outline?.caveats.length ?? 0) > 0 && <Select label={t.caveat} data={outline?.caveats.map((c) => c.name) ?? []} value={f.caveat || null} onChange={(caveat) => set({ caveat: caveat ?? '' })} placeholder={t.noCaveat} clearable />}
       {f.caveat && <Textarea label={labels.values} data-path="values" value={f.values} onChange={(e) => set({ values: e.currentTarget.value })} autosize minRows={2} classNames={{ input: 'app-mono' }} spellCheck={false} {...(faults.values ? { error: faults.values } : {})} />}
-      <DateInput ref={expiry} type="datetime-local" label={t.expires} description={t.expiresHint} value={f.expires} onChange={(expires) => set({ expires })} {...later} />
-      {previewed && <Comparison request={{ write: { updates: [update('touch', previewed)] } }} />}
+      <DateInput ref={expiry} type="datetime-local" label={t.expires} description={t.expiresHint} value={f.expires} onChange={(expires) => set({ expires })} />
+      {previewed && <Comparison request={{ write: { updates: updates('touch', previewed) } }} />}
       <FormFailure error={undefined} what={t.add} errors={faults} labels={labels} />
-      {isApiError(write.error, 'ALREADY_EXISTS')
+      {!relationship && isApiError(write.error, 'ALREADY_EXISTS')
         ? <Conflict onReload={onDone} onApply={() => submit('touch')}>{t.exists}</Conflict>
-        : write.isError && <Failure error={write.error} what={relationship ? t.edit : t.add} />}
+        : write.isError && <Failure error={explained(write.error)} what={relationship ? t.edit : t.add} />}
     </DialogForm>
   )
 }
