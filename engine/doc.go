@@ -14,6 +14,6 @@
 //     check_prune.go skips what the subject cannot be in, and check_distance.go applies the depth
 //     limit. lookup_resources.go and lookup_subjects.go find the candidates of lookups.
 //   - lookup_filter*.go restrict a lookup of resources to those that match a filter.
-//   - trace.go, reasons.go and remedies.go explain an answer. expand.go shows the parts of
+//   - trace.go, reasons.go and remedies*.go explain an answer. expand.go shows the parts of
 //     a permission.
 package engine

@@ -22,25 +22,40 @@ const (
 	mostTried   = 500_000
 )
 
-// Remedies returns, for a denied question, the smallest changes that would grant
-// it: all single changes, or else pairs, or else triples. Those nearest to the
-// question come first, and there are at most most.
+// Remedies returns, for a denied question, up to most sets of one to three changes that
+// would grant it. No remedy contains another. Those that give the subject the fewest new
+// permissions, counted over all resources, come first; among equals, those with the fewest changes.
 //
 // The changes are taken from the steps of the denial, and each remedy is checked.
 // Only relationships of the subject itself, without a caveat, are considered. The
-// search is limited, so an empty result does not prove that there is no remedy. The
-// errors are those of Check.
+// search is limited, so an empty result does not prove that there is no remedy. So is the
+// count, which makes the order of far-reaching remedies approximate. The errors are those of Check.
 func (e *Engine) Remedies(ctx context.Context, resource Object, relation string, subject Subject, refusal *Step, most int) ([]Remedy, error) {
-	s := &remedySearch{ctx: ctx, engine: e, resource: resource, relation: relation, subject: subject, most: most}
+	if most == 0 {
+		return nil, nil
+	}
+	s := &remedySearch{ctx: ctx, engine: e, resource: resource, relation: relation, subject: subject}
 	level := []attempt{{refusal: refusal}}
 	for range mostChanges {
 		next, err := s.deeper(level)
-		if err != nil || len(s.found) > 0 {
-			return s.found, err
+		// A failed search for better remedies does not invalidate those that were found.
+		if err != nil && (len(s.found) == 0 || ctx.Err() != nil) {
+			return nil, err
 		}
 		level = next
 	}
-	return nil, nil
+	if err := e.rankRemedies(ctx, subject, s.found); err != nil {
+		return nil, err
+	}
+	if most > 0 && len(s.found) > most {
+		return s.found[:most], nil
+	}
+	return s.found, nil
+}
+
+// contains reports whether r has all changes of other.
+func (r Remedy) contains(other Remedy) bool {
+	return !slices.ContainsFunc(other, func(c Change) bool { return !slices.Contains(r, c) })
 }
 
 type remedySearch struct {
@@ -49,7 +64,6 @@ type remedySearch struct {
 	resource Object
 	relation string
 	subject  Subject
-	most     int
 	walks    int
 	reads    int
 	found    []Remedy
@@ -67,18 +81,20 @@ func (s *remedySearch) deeper(level []attempt) ([]attempt, error) {
 	var next []attempt
 	for _, a := range level {
 		for _, c := range s.engine.changes(a.refusal, s.subject) {
+			if slices.ContainsFunc(a.changes, func(made Change) bool { return made.Relationship == c.Relationship }) {
+				continue // it would undo an earlier change
+			}
 			changes := append(slices.Clone(a.changes), c)
 			slices.SortFunc(changes, func(a, b Change) int { return a.Relationship.Compare(b.Relationship) })
-			if slices.ContainsFunc(s.tried, func(r Remedy) bool { return slices.Equal(r, changes) }) {
+			if slices.ContainsFunc(s.found, changes.contains) || slices.ContainsFunc(s.tried, func(r Remedy) bool { return slices.Equal(r, changes) }) {
 				continue
 			}
 			s.tried = append(s.tried, changes)
-			if s.walks++; s.walks > mostWalks || s.reads > mostTried || len(s.found) == s.most {
+			s.walks++
+			if s.walks > mostWalks || s.reads > mostTried {
 				return nil, nil
 			}
-			changed := *s.engine
-			changed.Reader = &remedied{Reader: s.engine.Reader, changes: changes}
-			answer, steps, err := changed.Explain(s.ctx, s.resource, s.relation, s.subject)
+			answer, steps, err := s.engine.withRemedy(changes).Explain(s.ctx, s.resource, s.relation, s.subject)
 			s.reads += answer.Reads
 			switch {
 			case err != nil && new(passed).over("", err): // without an answer it is not a remedy
@@ -121,28 +137,20 @@ func (e *Engine) changes(root *Step, subject Subject) []Change {
 	return out
 }
 
-// remedied is a Reader with changes applied to it.
-type remedied struct {
-	Reader
-	changes Remedy
-}
-
-// Find implements Reader.
-func (o *remedied) Find(resource Object, relation string, subject Subject) (*Trait, bool, error) {
-	for _, c := range o.changes {
-		if r := &c.Relationship; r.Resource == resource && r.Relation == relation && r.Subject == subject {
-			return nil, !c.Remove, nil
+// withRemedy returns an engine that reads the relationships as a remedy would leave them.
+func (e *Engine) withRemedy(remedy Remedy) *Engine {
+	var written, removed []Relationship
+	for _, c := range remedy {
+		if c.Remove {
+			removed = append(removed, c.Relationship)
+		} else {
+			written = append(written, c.Relationship)
 		}
 	}
-	return o.Reader.Find(resource, relation, subject)
-}
-
-// Resources implements Reader. It keeps removed relationships, since a check takes only
-// candidates from it.
-func (o *remedied) Resources(subject Subject, resourceType, relation, after string) ([]Entry, bool, error) {
-	written := make([]Relationship, len(o.changes))
-	for i, c := range o.changes {
-		written[i] = c.Relationship
+	changed := *e
+	if len(removed) > 0 {
+		changed.Reader = WithoutKeys(changed.Reader, removed)
 	}
-	return Overlay(o.Reader, written).Resources(subject, resourceType, relation, after)
+	changed.Reader = Overlay(changed.Reader, written)
+	return &changed
 }

@@ -303,10 +303,13 @@ func (v *view) remedies(ctx context.Context, resp *portalv1.ExplainResponse, on 
 		return err
 	}
 	for _, remedy := range found {
-		for _, change := range remedy {
+		for i, change := range remedy {
 			step := v.step(change.Relationship)
 			if change.Remove {
 				step.Sentence = "Remove: " + step.Sentence
+			}
+			if i > 0 { // the list is flat, and this change is not an alternative
+				step.Sentence = "Together with the previous change: " + step.Sentence
 			}
 			resp.Remedies = append(resp.Remedies, step)
 		}

@@ -83,7 +83,7 @@ func CheckCommand(a *cli.App) *cobra.Command {
 		Short: "Check whether a subject has a permission on a resource",
 		Long: `Answers allow, deny or conditional (the answer depends on caveat values that were not
 given). With --explain it shows every step with its relationship, who wrote that and when,
-and for a denial the smallest changes to relationships that would allow it.`,
+and for a denial the changes to relationships that would allow it, least access first.`,
 		Example: "  pemba check document:plan view user:ana --explain\n  pemba check document:plan view user:ana --at 20m\n  pemba check document:plan view user:ana --contextual group:eng#member@user:ana",
 		Args:    cli.ExactArgs(3, "RESOURCE PERMISSION SUBJECT"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -190,7 +190,7 @@ func (r result) text(color cli.Palette) string {
 	if len(r.nearest) == 0 {
 		return text + "\nNo small change to the subject's own relationships would allow it."
 	}
-	return text + "\nAny of these would allow it:\n" + cli.Indent(strings.Join(changeLines(r.nearest), "\n"), "  ")
+	return text + "\nAny of these would allow it (least access first):\n" + cli.Indent(strings.Join(changeLines(r.nearest), "\n"), "  ")
 }
 
 // changeLines says each remedy on a line.

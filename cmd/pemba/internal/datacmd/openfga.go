@@ -182,7 +182,7 @@ func storeExplainCommand(a *cli.App) *cobra.Command {
 		Use:   "explain USER RELATION OBJECT",
 		Short: "Check a relation in a store, and show why",
 		Long: `Answers a check, with the arguments of "fga query check". It shows every step with its
-tuple, and for a denial the smallest changes that would allow it.`,
+tuple, and for a denial the changes that would allow it, least access first.`,
 		Example: "  pemba openfga explain user:anne viewer document:plan --store docs",
 		Args:    cli.ExactArgs(3, "USER RELATION OBJECT"),
 	}

@@ -72,7 +72,8 @@ export const explanation = {
   },
   detail: 'Step details',
   nearest: 'Changes that would grant access',
-  nearestHint: 'Any one of these would change the answer; each was checked.',
+  andChange: 'and ',
+  nearestHint: 'Any one of these would change the answer; each was checked. Those that grant the least access come first.',
   addIt: 'Add',
   byPortal: 'This can be changed only in the Customer Portal.',
   mend: {

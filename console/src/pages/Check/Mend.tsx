@@ -21,7 +21,7 @@ const Included = lazy(() => import('./Included'))
 const Join = lazy(() => import('./Join'))
 const isWorkspace = (g: Grant): boolean => ['model', 'project'].includes(g.type)
 
-/** Mend offers the roles that would turn a refusal, the nearest first; each button opens the change as it would be made. */
+/** Mend offers the roles that would turn a refusal, the least access first; each button opens the change as it would be made. */
 export function Mend({ grants, subject }: { grants: Grant[]; subject: string }) {
   const client = useQueryClient()
   const names = useNames([subject, ...grants.map((g) => `${g.type}:${g.id}`)])

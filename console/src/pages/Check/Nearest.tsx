@@ -54,14 +54,14 @@ export function Nearest({ remedies: all, past, subject }: { remedies: RemedyJson
     <Paper withBorder p="md" component="section" aria-labelledby="nearest">
       <Title order={2} size="h5" id="nearest">{t.nearest}</Title>
       <Text size="sm" c="dimmed" mb="xs">{t.nearestHint}</Text>
-      <List listStyleType="none" spacing={6} data-nearest>
+      <List listStyleType="none" data-nearest>
         {remedies.map((r, i) => {
           const changes = (r.changes ?? []).map(say)
           const reserved = reservedBy(me, r)
           return (
-            <List.Item key={i} classNames={{ itemWrapper: 'app-wide', itemLabel: 'app-wide' }}>
+            <List.Item key={i} className="app-line" classNames={{ itemWrapper: 'app-wide', itemLabel: 'app-wide' }}>
               <Group justify="space-between" wrap="nowrap">
-                <span className="app-grow">{changes.map((c) => <span key={c} className="app-mono app-wide"><ShortId of={c} /></span>)}</span>
+                <span className="app-grow">{changes.map((c, k) => <span key={c} className="app-mono app-wide">{k > 0 && t.andChange}<ShortId of={c} /></span>)}</span>
                 {mayWrite && reserved && <InPortal resource={reserved.relationship?.resource} />}
                 {mayWrite && !reserved && <WriteButton className="app-no-shrink" size="compact-sm" variant="default" onClick={() => setChosen(r)} aria-label={`${t.addIt}: ${changes.join(', ')}`}>{t.addIt}</WriteButton>}
               </Group>
