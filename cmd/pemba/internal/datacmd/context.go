@@ -4,6 +4,9 @@ import (
 	"bufio"
 	"errors"
 	"io"
+	"os"
+	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -31,7 +34,7 @@ func contextSetCommand(a *cli.App) *cobra.Command {
 		Short: "Create or replace a context, and make it the current one",
 		Long: `Creates or replaces a context and makes it the current one. If the token is "-" it is read
 from stdin, which keeps it out of the shell history. --insecure, --ca, --cert and --key are saved
-too.`,
+too, the files as absolute paths.`,
 		Example: "  pemba context set dev localhost:50051 - --insecure < key",
 		Args:    cli.RangeArgs(2, 3, "NAME ENDPOINT [TOKEN|-]"),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -43,7 +46,9 @@ too.`,
 				return err
 			}
 			return a.ChangeContexts(func(c *cli.Contexts) error {
-				c.Contexts[args[0]], c.Current = server, args[0]
+				c.Contexts[args[0]] = server
+				c.Current = args[0]
+				warnOfOverrides(a, server)
 				return printContext(a, *c, args[0])
 			})
 		},
@@ -70,11 +75,42 @@ func newAccess(a *cli.App, args []string) (cli.Access, error) {
 		if err != nil && !errors.Is(err, io.EOF) {
 			return cli.Access{}, err
 		}
-		if server.Token = strings.TrimSpace(line); server.Token == "" {
+		server.Token = strings.TrimSpace(line)
+		if server.Token == "" {
 			return cli.Access{}, cli.Usagef("no token on stdin")
 		}
 	}
+	// A context is used from any directory.
+	for _, file := range []*string{&server.CA, &server.Cert, &server.Key} {
+		if *file == "" {
+			continue
+		}
+		if *file, err = filepath.Abs(*file); err != nil {
+			return cli.Access{}, err
+		}
+	}
 	return server, server.Check()
+}
+
+// warnOfOverrides names the variables that take precedence over the current context.
+// It omits their values, because one is a secret.
+func warnOfOverrides(a *cli.App, server cli.Access) {
+	for _, variable := range []string{"PEMBA_DATA_DIR", "PEMBA_ENDPOINT"} {
+		if os.Getenv(variable) != "" {
+			a.Note("warning: %s is set, so commands ignore the current context; unset it, or pass --context", variable)
+		}
+	}
+	for _, setting := range []struct{ variable, saved string }{
+		{"PEMBA_TOKEN", server.Token},
+		{"PEMBA_CA", server.CA},
+		{"PEMBA_CERT", server.Cert},
+		{"PEMBA_KEY", server.Key},
+		{"PEMBA_INSECURE", strconv.FormatBool(server.Insecure)},
+	} {
+		if value := os.Getenv(setting.variable); value != "" && value != setting.saved {
+			a.Note("warning: %s is set, and overrides that setting of the context; unset it to use the context as saved", setting.variable)
+		}
+	}
 }
 
 func checkContextName(name string) error {
@@ -96,11 +132,12 @@ func contextUseCommand(a *cli.App) *cobra.Command {
 		Args:  cli.ExactArgs(1, "NAME"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			return a.ChangeContexts(func(c *cli.Contexts) error {
-				name, _, err := c.Find(args[0])
+				name, server, err := c.Find(args[0])
 				if err != nil {
 					return err
 				}
 				c.Current = name
+				warnOfOverrides(a, server)
 				return printContext(a, *c, name)
 			})
 		},
