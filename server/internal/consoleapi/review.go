@@ -61,7 +61,7 @@ func (t *schemaTools) ReviewSchema(ctx context.Context, r *consolev1.ReviewSchem
 	if err := v.decide(ctx, t.API, plan, resp); err != nil {
 		return nil, err
 	}
-	v.describeRenames(ctx, t.API, resp)
+	v.describeRenames(ctx, t.API, plan.Renames, resp)
 	if r.RunAssertions {
 		err = v.assertions(ctx, t.API, resp)
 	}

@@ -14,16 +14,20 @@ import (
 )
 
 // describeRenames counts what the renames rewrite, and warns of the readers and keys that they affect.
-func (v *review) describeRenames(ctx context.Context, s *API, resp *consolev1.ReviewSchemaResponse) {
+func (v *review) describeRenames(ctx context.Context, s *API, requested []store.Move, resp *consolev1.ReviewSchemaResponse) {
 	note := func(format string, args ...any) {
 		if text := fmt.Sprintf(format, args...); !slices.Contains(resp.Notes, text) {
 			resp.Notes = append(resp.Notes, text)
 		}
 	}
 	keys := s.ScopedKeys()
-	for _, m := range v.renames {
+	for _, m := range requested {
 		r := &consolev1.ReviewedRename{Rename: m.String(), Relationships: v.rewrittenBy(m)}
 		resp.Renames = append(resp.Renames, r)
+		if !slices.Contains(v.renames, m) {
+			note("the rename %s is already done, and has no effect", m)
+			continue
+		}
 		for k, count := range v.counts {
 			if k.SubjectType == m.Type && k.SubjectRelation == m.From {
 				r.Usersets += uint64(count)
@@ -31,7 +35,8 @@ func (v *review) describeRenames(ctx context.Context, s *API, resp *consolev1.Re
 		}
 		if r.Usersets > 0 {
 			result := "fail"
-			if r.ChangesUsersets = v.text.Relation(m.Type, m.From) != nil; r.ChangesUsersets {
+			r.ChangesUsersets = v.text.Relation(m.Type, m.From) != nil
+			if r.ChangesUsersets {
 				result = "no longer match"
 			}
 			note("the subject %s:ID#%s becomes %[1]s:ID#%[3]s in %s; checks and lookups with the old subject will %s",

@@ -36,6 +36,7 @@ type SchemaWrite struct {
 // SchemaPlan is a schema write, resolved against one revision.
 type SchemaPlan struct {
 	Tx        store.Transaction // has the whole schema
+	Renames   []store.Move      // as requested; Tx lacks those that are already done
 	Overrides []string          // the changes to parts of other keys
 
 	refusal              error // of Overrides, unless the caller selected them
@@ -72,6 +73,10 @@ func (s *Backend) writeSchemaOnce(ctx context.Context, w SchemaWrite) (replica.R
 		return inForce, nil
 	}
 	result, err := s.ProposeOnce(ctx, p.Tx, w.IdempotencyKey)
+	if _, reused := errors.AsType[*replica.RetryMismatchError](err); reused && len(p.Tx.Moves) < len(p.Renames) {
+		p.Tx.Moves = p.Renames // the key may belong to the write that made the renames
+		result, err = s.ProposeOnce(ctx, p.Tx, w.IdempotencyKey)
+	}
 	if _, reused := errors.AsType[*replica.RetryMismatchError](err); reused && p.unchanged && w.IsPart(ctx) {
 		return inForce, nil // a retry joins to a different text after another team's write
 	}
@@ -132,6 +137,9 @@ func (s *Backend) PlanSchema(ctx context.Context, snap *replica.Snapshot, w Sche
 		p.refusal = failedPrecondition("the schema may be out of date, because it changes a team's part; select what to replace "+
 			"with `pemba schema write --part PATTERN`, or --part '*' for everything: %.1000s", strings.Join(p.Overrides, "; "))
 	}
+	if err := p.omitRepeatedRenames(ctx, snap, stored, text); err != nil {
+		return p, partError(sc, err)
+	}
 	p.Tx.Schema = &text
 	p.Tx.SchemaSeen = w.IfVersion
 	p.unchanged = text == stored.Source()
@@ -139,6 +147,19 @@ func (s *Backend) PlanSchema(ctx context.Context, snap *replica.Snapshot, w Sche
 		p.Tx.SchemaSeen = new(snap.Revision())
 	}
 	return p, nil
+}
+
+func (p *SchemaPlan) omitRepeatedRenames(ctx context.Context, snap *replica.Snapshot, stored *schema.Schema, text string) error {
+	p.Renames = p.Tx.Moves
+	if !slices.ContainsFunc(p.Renames, func(m store.Move) bool { return hasOnlyNewName(stored, m) }) {
+		return nil
+	}
+	next, err := compileSchema(text)
+	if err != nil {
+		return err
+	}
+	p.Tx.Moves, err = PendingRenames(ctx, snap, stored, next, p.Renames)
+	return err
 }
 
 // PreviewSchema is PlanSchema for a caller that need not have the role to write the schema.

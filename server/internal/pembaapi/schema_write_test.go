@@ -184,3 +184,23 @@ func TestWatchEndsAtRemovedName(t *testing.T) {
 		}
 	}
 }
+
+// TestRetriedRenameKeepsItsResult: a retry must match its first attempt, although the rename is done by then.
+func TestRetriedRenameKeepsItsResult(t *testing.T) {
+	h := servertest.Start(t, nil)
+	h.WriteSchema(sharedPart + billingPart)
+	h.Write("billing/invoice:a#payer@user:ana")
+	for _, attempt := range []struct {
+		key   string
+		moved uint64
+	}{{"first", 1}, {"first", 1}, {"second", 0}, {"second", 0}, {"", 0}} {
+		r, err := pembav1.NewSchemaServiceClient(h.Conn).WriteSchemaText(t.Context(), &pembav1.WriteSchemaTextRequest{
+			SchemaText:     sharedPart + strings.ReplaceAll(billingPart, "payer", "debtor"),
+			Renames:        []string{payerRename},
+			IdempotencyKey: attempt.key,
+		})
+		if err != nil || r.Moved != attempt.moved {
+			t.Errorf("%+v: got %v, %v", attempt, r, err)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package datacmd
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
@@ -36,12 +37,33 @@ func renameLines(review *consolev1.ReviewSchemaResponse) (lines []string) {
 	for _, refusal := range review.GetRenameRefusals() {
 		lines = append(lines, "refused: "+refusal)
 	}
-	if suggested := review.GetSuggestedRenames(); len(suggested) > 0 {
-		lines = append(lines, renameHint(suggested))
-	}
-	return lines
+	return append(lines, renameHints(review)...)
 }
 
-func renameHint(suggested []string) string {
-	return "hint: if this is a rename, keep the relationships with --rename " + strings.Join(suggested, " --rename ")
+// renameHints mentions --rename for each relation in use that is removed from a type that gains one.
+func renameHints(review *consolev1.ReviewSchemaResponse) (hints []string) {
+	const hint = "hint: if this is a rename, keep the relationships with --rename "
+	renames := slices.Clone(review.GetSuggestedRenames())
+	if len(renames) > 0 {
+		hints = append(hints, hint+strings.Join(renames, " --rename "))
+	}
+	for _, r := range review.GetRenames() {
+		renames = append(renames, r.GetRename())
+	}
+	added := map[string][]string{} // by type
+	for _, c := range review.GetChanges() {
+		if c.Kind == consolev1.SchemaChange_KIND_RELATION_ADDED {
+			added[c.Definition] = append(added[c.Definition], c.Name)
+		}
+	}
+	for _, c := range review.GetChanges() {
+		if c.Kind != consolev1.SchemaChange_KIND_RELATION_REMOVED || len(c.Obstacles) == 0 || len(added[c.Definition]) == 0 {
+			continue
+		}
+		old := c.Definition + "#" + c.Name + "="
+		if !slices.ContainsFunc(renames, func(r string) bool { return strings.HasPrefix(r, old) }) {
+			hints = append(hints, hint+old+"NEW, where NEW is "+strings.Join(added[c.Definition], " or "))
+		}
+	}
+	return hints
 }

@@ -38,8 +38,8 @@ func (s *schemaChange) write(ctx context.Context, a *cli.App, cl *cli.Client, te
 	r, err := sendSchema(ctx, cl, req)
 	if cli.IsCode(err, codes.InvalidArgument) || cli.IsCode(err, codes.FailedPrecondition) {
 		review, _ := cl.Tools.ReviewSchema(ctx, &consolev1.ReviewSchemaRequest{SchemaText: text, Parts: s.parts, Renames: s.renames}) // other servers lack the call
-		if suggested := review.GetSuggestedRenames(); len(suggested) > 0 {
-			a.Note("%s", renameHint(suggested))
+		for _, hint := range renameHints(review) {
+			a.Note("%s", hint)
 		}
 	}
 	if err != nil {
