@@ -3,6 +3,7 @@
 // scope.go, subjects.go and resources.go select what the change can reach. evaluate.go computes
 // each permission for all subjects at once, as sets (set.go). A set that several resources use,
 // or that the change cannot reach, is evaluated once. results.go compares the sets of both sides.
+// For one subject or one resource, restricted.go uses the lookups of the engine instead.
 //
 // Sets cannot decide two cases. If a check may fail, on a caveat, the depth limit or a cycle
 // through an exclusion, the engine is asked. If a subject is conditional on both sides, its
@@ -15,11 +16,13 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"time"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/graph"
 	"github.com/pemba-authz/pemba/internal/spool"
 	"github.com/pemba-authz/pemba/internal/thresholds"
+	"github.com/pemba-authz/pemba/schema"
 )
 
 // Comparison describes two states and the part of them to compare.
@@ -64,6 +67,12 @@ type Comparison struct {
 
 	maxShortcutBytes int64                 // for Streamed; replaces half of the request's memory in tests
 	tuning           *thresholds.Evaluator // replaces those of Before.Reader, so that tests can use small worlds
+}
+
+// NoAccess returns a state that denies every check, so that a comparison with it lists all access.
+// It has no schema, because "self" and usersets grant access without any relationship.
+func NoAccess(now time.Time) engine.Engine {
+	return engine.Engine{Schema: &schema.Schema{}, Reader: engine.NewMemory(), Now: now}
 }
 
 // Name is a relation or permission of a type.
@@ -119,6 +128,7 @@ type run struct {
 	*Comparison
 	algebra
 	ctx              context.Context
+	lookups          context.Context // see lookupContext
 	sides            [2]*engine.Engine
 	err              error // the first failure of an evaluation
 	steps, evaluated int
@@ -128,6 +138,7 @@ type run struct {
 	listed         bool                              // AllChanged is the whole change
 	edits          map[engine.SetRef][]engine.Object // changed direct subjects; nil unless they are listed and fit in memory
 	reached        map[engine.Object]bool            // the objects above Changed; nil if unknown
+	accessible     map[string][]string               // sorted ids to which the one subject has access on either side, for the types where that is known
 	kinds          []*subjectKind
 
 	slots    map[string]int // the number of formulas of each type
@@ -164,9 +175,19 @@ func (c *Comparison) Run(ctx context.Context, resume engine.Object, visit func(e
 	if err := r.climb(); err != nil || r.err != nil {
 		return cmp.Or(r.err, err)
 	}
+	lookups, cancel := lookupContext(ctx)
+	defer cancel()
+	r.lookups = lookups
+	r.findAccessible(targets, resume)
+	if r.err != nil {
+		return r.err
+	}
 	if c.Started != nil {
 		c.Started(func() (total uint64, _ error) {
-			err := r.eachResource(targets, resume, func(engine.Object, []target) error { total++; return nil })
+			err := r.eachResource(targets, resume, func(engine.Object, []target) error {
+				total++
+				return nil
+			})
 			return total, err
 		})
 	}

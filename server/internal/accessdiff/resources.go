@@ -88,6 +88,9 @@ func (r *run) climb() error {
 
 // resourceSources returns the sorted ids of a type that are known, and the indexes for the rest.
 func (r *run) resourceSources(typeName string) (ids []string, indexes []engine.Enumerator) {
+	if accessible, known := r.accessible[typeName]; known {
+		return accessible, nil
+	}
 	add := func(o engine.Object) {
 		if o.Type == typeName {
 			ids = append(ids, o.ID)

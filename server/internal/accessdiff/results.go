@@ -23,9 +23,11 @@ func (r *run) compareResource(found []Change, resource engine.Object, targets []
 			o = r.object(resource)
 		}
 		q := question{run: r, target: &targets[i], Change: Change{Resource: resource, Permission: targets[i].Relation, subjects: targets[i].kind}}
-		if q.compare(o); r.err != nil {
+		q.compare(o)
+		if r.err != nil {
 			return nil, r.err
-		} else if len(q.classes) > 0 {
+		}
+		if len(q.classes) > 0 {
 			found = append(found, q.Change)
 		}
 	}
@@ -33,7 +35,9 @@ func (r *run) compareResource(found []Change, resource engine.Object, targets []
 		r.bytes -= o.bytes
 		delete(r.objects, resource)
 	}
-	if len(found) > 0 && !o.stored && r.Resource.ID == "" {
+	_, narrowed := r.accessible[resource.Type]
+	stored := o.stored || narrowed && resource != r.Subject // access to another object takes a relationship
+	if len(found) > 0 && !stored && r.Resource.ID == "" {
 		if ok, err := r.exists(resource); !ok {
 			return nil, err
 		}
@@ -55,7 +59,24 @@ const failed = engine.Yes + 1
 type partition [failed + 1]set
 
 func (q *question) compare(o *object) {
-	var sides [2]partition
+	sides, ok := q.askEngine()
+	if !ok {
+		sides, ok = q.evaluateSets(o)
+	}
+	if !ok || sides[before] == sides[after] && sides[before][engine.Conditional] == nobody && sides[before][failed] == nobody {
+		return
+	}
+	for was := range failed + 1 {
+		for is := range failed + 1 {
+			if was != is || was == engine.Conditional || was == failed {
+				q.classify(was, is, q.and(q.and(sides[before][was], sides[after][is]), q.subjects.selected))
+			}
+		}
+	}
+}
+
+// evaluateSets returns the outcomes on both sides, or false if it finds that they cannot differ.
+func (q *question) evaluateSets(o *object) (sides [2]partition, ok bool) {
 	unknown := nobody
 	tooDeep := false
 	for side, f := range q.target.formulas {
@@ -72,21 +93,13 @@ func (q *question) compare(o *object) {
 	if unknown != nobody {
 		mayDiffer := q.below(forChanges).changed || q.reachDiffers(q.target) || tooDeep && q.probeDiffers()
 		if !mayDiffer {
-			return
+			return sides, false
 		}
 		for side := range sides {
 			q.check(side, &sides[side], unknown)
 		}
-	} else if sides[before] == sides[after] && sides[before][engine.Conditional] == nobody {
-		return
 	}
-	for was := range failed + 1 {
-		for is := range failed + 1 {
-			if was != is || was == engine.Conditional || was == failed {
-				q.classify(was, is, q.and(q.and(sides[before][was], sides[after][is]), q.subjects.selected))
-			}
-		}
-	}
+	return sides, true
 }
 
 // probeDiffers reports whether the engines disagree about a subject without relationships, or
@@ -116,8 +129,7 @@ func (q *question) below(p purpose) summary {
 
 // check replaces the outcomes of some subjects by those that the engine finds.
 func (q *question) check(side int, p *partition, subjects set) {
-	e, k := q.sides[side], q.subjects
-	if q.target.formulas[side] == nil || e.Schema.Type(k.Type) == nil || k.Relation != "" && e.Schema.Relation(k.Type, k.relations[side]) == nil {
+	if !q.defines(side, q.target) {
 		return
 	}
 	named := subjects
@@ -130,9 +142,11 @@ func (q *question) check(side int, p *partition, subjects set) {
 	var numbers [len(p)][]uint32
 	q.errors[side] = map[uint32]error{}
 	for n := range named.listed.all {
-		answer, err := e.Check(q.ctx, q.Change.Resource, q.target.names[side], CheckedAs(Name{k.Type, k.relations[side]}.subject(k.ids.At(n))))
+		answer, err := q.sides[side].Check(q.ctx, q.Change.Resource, q.target.names[side], CheckedAs(q.subjects.subjectOn(side, q.subjects.ids.At(n))))
 		if err != nil && engine.Unanswerable(err) {
-			answer.State, q.errors[side][n], err = failed, err, nil
+			answer.State = failed
+			q.errors[side][n] = err
+			err = nil
 		}
 		q.fail(cmp.Or(err, q.step()))
 		if q.err != nil {
