@@ -32,6 +32,7 @@ var isolationVariants = map[protoreflect.Name][]string{
 	"DeleteCascade": {`"cascade": {"object": $R, "relations": ["TYPE#VIEWER"]}`},
 	"CompareAccess": {
 		`"cascade": {"object": $R, "relations": ["TYPE#VIEWER"]}`,
+		`"noAccess": {}`, `"noAccess": {}, "resource": "TYPE:1"`, `"noAccess": {}, "subject": "TYPE:1"`,
 		`$C, "storeId": "STORE"`, `$C, "resource": "TYPE:1"`, `$C, "subject": "TYPE"`, `$C, "permissions": ["TYPE#VIEW"]`,
 		`"undo": {"revisions": [{"first": FIRST, "last": LAST}], "filter": $F}`,
 		`"schema": {"text": "definition TYPE {}"}, "explain": true`,

@@ -34,10 +34,14 @@ func (p *twoParts) CompareAccess(r *pembav1.CompareAccessRequest, stream pembav1
 }
 
 func dryRunOn(ctx context.Context, t *testing.T, p pembav1.AccessServiceServer, format string, flags ...string) (code int, output string) {
+	return compareOn(ctx, t, p, "relationship touch document:a viewer user:ana --dry-run -o "+format, flags...)
+}
+
+func compareOn(ctx context.Context, t *testing.T, p pembav1.AccessServiceServer, command string, flags ...string) (code int, output string) {
 	endpoint, stop := clitest.ListenAt(t, "127.0.0.1:0", func(g *grpc.Server) { pembav1.RegisterAccessServiceServer(g, p) })
 	defer stop()
 	var out strings.Builder
-	args := strings.Fields("relationship touch document:a viewer user:ana --dry-run --insecure --token key -o " + format + " --endpoint " + endpoint)
+	args := strings.Fields(command + " --insecure --token key --endpoint " + endpoint)
 	a := &cli.App{Stdout: &out, Stderr: &out}
 	root := newRoot(a)
 	root.SetArgs(append(args, flags...))
@@ -159,6 +163,32 @@ func TestBoundedComparison(t *testing.T) {
 	for _, want := range []string{"resources\ndocument#p680 ", "likewise p681, ", "and 600 more permissions", "older than 0.4.0"} {
 		if !strings.Contains(out, want) || len(out) > 2000 {
 			t.Fatalf("expected a short output with %q, but got\n%s", want, out)
+		}
+	}
+}
+
+// withoutLists answers as 0.5.0 does, to which no_access is an unknown field.
+type withoutLists struct {
+	pembav1.UnimplementedAccessServiceServer
+}
+
+func (withoutLists) CompareAccess(*pembav1.CompareAccessRequest, pembav1.AccessService_CompareAccessServer) error {
+	return status.Error(codes.InvalidArgument, "nothing to compare with: specify revision, schema, model, write or undo")
+}
+
+func TestIncompleteAccessList(t *testing.T) {
+	ending := func(s *pembav1.AccessSummary, err error) *twoParts {
+		return &twoParts{rest: func(context.Context) (*pembav1.AccessSummary, error) { return s, err }}
+	}
+	for want, server := range map[string]pembav1.AccessServiceServer{
+		"incomplete after 0 rows: too many": ending(&pembav1.AccessSummary{Cursor: "half", Limit: "too many"}, nil),
+		"ended without a summary":           ending(nil, nil),
+		"has expired":                       ending(nil, status.Error(codes.OutOfRange, "the revision has expired")),
+		"requires a server of 0.6.0":        withoutLists{},
+	} {
+		code, out := compareOn(t.Context(), t, server, "access list --subject user:ana -o csv")
+		if code != cli.ExitRefused || !strings.Contains(out, want) {
+			t.Errorf("exit code %d with %q, want a refusal with %q", code, out, want)
 		}
 	}
 }

@@ -116,7 +116,7 @@ func (s *accessService) sendComparison(stream pembav1.AccessService_CompareAcces
 // toComparison converts the restrictions of a request.
 func toComparison(r *pembav1.CompareAccessRequest) (c *accessdiff.Comparison, err error) {
 	if r.After == nil {
-		return nil, wire.Invalid("nothing to compare with: specify revision, schema, model, write or undo")
+		return nil, wire.Invalid("nothing to compare with: specify revision, schema, model, write, undo or no_access")
 	}
 	if r.Examples > maxExamples {
 		return nil, wire.Invalid("examples is %d; at most %d are allowed", r.Examples, maxExamples)

@@ -121,15 +121,20 @@ func (p *accessReport) flush() error {
 func (p *accessReport) addResource(ctx context.Context, changes []accessdiff.Change) error {
 	fingerprints := map[uint64]bool{}
 	for len(changes) > 0 {
-		n, count := 1, p.tally.Add(&changes[0])
+		count := p.tally.Add(&changes[0])
+		n := 1
 		for ; n < len(changes) && changes[n].Permission == count.Relation; n++ {
 			p.tally.Add(&changes[n])
 		}
-		limit := int(cmp.Or(p.request.Examples, defaultExamples))
-		if fingerprints[count.Fingerprint] {
-			limit = 1
+		limit := int(p.request.Examples)
+		if limit == 0 && !p.listsAccess() {
+			limit = defaultExamples
 		}
-		if fingerprints[count.Fingerprint] = p.request.FoldExamples; p.examples[count] == nil {
+		if fingerprints[count.Fingerprint] {
+			limit = min(limit, 1)
+		}
+		fingerprints[count.Fingerprint] = p.request.FoldExamples
+		if p.examples[count] == nil {
 			p.examples[count] = &sentExamples{}
 		}
 		for i := range n {
@@ -148,7 +153,7 @@ func (p *accessReport) addChange(ctx context.Context, c *accessdiff.Change, sent
 		named = &sent.usersets
 	}
 	differences := c.Differences(sent.wildcards < limit, max(limit-*named, 0))
-	if p.request.AllDifferences {
+	if p.request.AllDifferences || p.listsAccess() {
 		differences = c.All()
 	}
 	for d := range differences {
@@ -165,16 +170,25 @@ func (p *accessReport) addChange(ctx context.Context, c *accessdiff.Change, sent
 }
 
 func (p *accessReport) add(ctx context.Context, d *accessdiff.Difference, example bool) error {
-	name, c := accessdiff.Name{Type: d.Resource.Type, Relation: d.Permission}, p.comparison
+	name := accessdiff.Name{Type: d.Resource.Type, Relation: d.Permission}
+	c := p.comparison
 	withheld := (example || d.Kind == accessdiff.Unsure) && c.Visible != nil && cmp.Or(
 		core.MayReveal(ctx, c.Before.Schema, name.Type, name.Relation),
 		core.MayReveal(ctx, c.After.Schema, name.Type, c.Successor(name).Relation)) != nil
 	out := fromDifference(d)
-	out.Resource.ObjectType, out.Subject.ObjectType = p.before.PlainType(d.Resource.Type), p.before.PlainType(d.Subject.Type)
-	if out.Reason = p.before.Reword(out.Reason); withheld {
+	if p.listsAccess() {
+		if err := p.describeAccess(ctx, d, out); err != nil {
+			return err
+		}
+	}
+	out.Resource.ObjectType = p.before.PlainType(d.Resource.Type)
+	out.Subject.ObjectType = p.before.PlainType(d.Subject.Type)
+	out.Reason = p.before.Reword(out.Reason)
+	if withheld {
 		out.Reason, _, _ = strings.Cut(out.Reason, ":")
 	}
-	if out.Example = example; example && !withheld {
+	out.Example = example
+	if example && !withheld {
 		var errBefore, errAfter error
 		renamed := *d
 		renamed.Subject.Relation = c.Successor(accessdiff.Name{Type: d.Subject.Type, Relation: d.Subject.Relation}).Relation
@@ -185,10 +199,30 @@ func (p *accessReport) add(ctx context.Context, d *accessdiff.Difference, exampl
 		}
 	}
 	p.batch = append(p.batch, out)
-	if p.batchBytes += proto.Size(out); p.batchBytes < differenceBytes {
+	p.batchBytes += proto.Size(out)
+	if p.batchBytes < differenceBytes {
 		return nil
 	}
 	return cmp.Or(p.flush(), core.Pause(ctx))
+}
+
+func (p *accessReport) listsAccess() bool { return p.request.GetNoAccess() != nil }
+
+// describeAccess says why a row of an access list is not simply allowed.
+func (p *accessReport) describeAccess(ctx context.Context, d *accessdiff.Difference, out *pembav1.AccessDifference) error {
+	if d.Before.Err != nil {
+		out.Reason = "no result: " + wire.Shorten(d.Before.Err.Error())
+	}
+	if d.Before.State != engine.Conditional {
+		return nil
+	}
+	answer, err := p.comparison.Before.Check(ctx, d.Resource, d.Permission, accessdiff.CheckedAs(d.Subject))
+	if limited(err) || engine.Unanswerable(err) { // the row itself is still correct
+		out.Reason = "the missing context is unknown"
+		return nil
+	}
+	out.MissingContext = answer.Missing
+	return err
 }
 
 // explain returns the explanation of one side, if it was requested. For the side that grants,

@@ -61,6 +61,9 @@ func (s *accessService) sides(ctx context.Context, c *accessdiff.Comparison, r *
 		}
 		v.cascade, err = s.proposeCascade(ctx, v.before.Snap, after.Cascade, c)
 		return err
+	case *pembav1.CompareAccessRequest_NoAccess:
+		c.After = accessdiff.NoAccess(c.Before.Now)
+		return nil
 	case *pembav1.CompareAccessRequest_Undo:
 		v.undo, err = proposeUndo(ctx, s.Backend, v.before, after.Undo, c)
 		return err

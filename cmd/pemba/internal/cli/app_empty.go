@@ -14,6 +14,8 @@ import (
 var nonEmptyFlags = []string{
 	// They narrow a delete, an undo, or the listing that precedes one.
 	"exclude-subject", "filter", "object", "relation", "subject-filter", "type", "where", "openfga --user", "relationship --actor",
+	// They keep the access of others out of a review.
+	"access list --resource", "access list --subject",
 	// They limit a grant or a key, or require authentication.
 	"caveat", "expiration-time", "expires-at", "documents", "stores", "types", "writes",
 	"grpc-preshared-key", "key-file", "tls-client-ca", "trust-addresses",

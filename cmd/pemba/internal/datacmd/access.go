@@ -9,7 +9,7 @@ import (
 
 // AccessCommands returns "pemba access".
 func AccessCommands(a *cli.App) *cobra.Command {
-	return cli.Group("access", "Compare access between revisions", "", accessDiffCommand(a))
+	return cli.Group("access", "List access, or compare it between revisions", "", accessListCommand(a), accessDiffCommand(a))
 }
 
 func accessDiffCommand(a *cli.App) *cobra.Command {

@@ -140,14 +140,16 @@ func (o *accessRun) row(cells ...string) []string {
 }
 
 func (o *accessRun) startList() {
+	o.item = o.differenceItem
 	o.list = o.app.List(o.row("change", "resource", "permission", "subject", "before", "after", "exceptions", "reason", "store", "model_id")...)
 }
 
-func (o *accessRun) listDifference(r *accessResult, d *pembav1.AccessDifference) error {
+func (o *accessRun) differenceItem(r *accessResult, d *pembav1.AccessDifference) cli.Item {
 	j := differenceData(d)
-	j.Store, j.Model = r.target.StoreId, r.target.ModelId
+	j.Store = r.target.StoreId
+	j.Model = r.target.ModelId
 	cells := o.row(j.Change, j.Resource, j.Permission, j.Subject, j.Before, j.After, strings.Join(j.Exceptions, " "), j.Reason, j.Store, j.Model)
-	return o.list.Add(cli.Item{Value: j, Cells: cells})
+	return cli.Item{Value: j, Cells: cells}
 }
 
 func (r *accessResult) data() comparisonJSON {

@@ -29,8 +29,9 @@ type accessRun struct {
 	app     *cli.App
 	client  *cli.Client
 	request *pembav1.CompareAccessRequest
-	decides func(*pembav1.AccessSummary) bool // nil to compare everything
-	list    *cli.Printer                      // for the formats that list every difference
+	decides func(*pembav1.AccessSummary) bool                       // nil to compare everything
+	list    *cli.Printer                                            // for the formats that list every difference
+	item    func(*accessResult, *pembav1.AccessDifference) cli.Item // a row of list
 	leavers leaversJSON
 
 	results          []*accessResult // the requested comparison comes first
@@ -149,11 +150,12 @@ func (o *accessRun) receive(ctx context.Context, r *accessResult, request *pemba
 		if err := confirmedStore(request.StoreId, m); err != nil {
 			return nil, err
 		}
-		o.started, summary = true, m.Summary
+		o.started = true
+		summary = m.Summary
 		for _, d := range m.Differences {
 			if !request.AllDifferences {
 				r.addExample(d)
-			} else if err := o.listDifference(r, d); err != nil {
+			} else if err := o.list.Add(o.item(r, d)); err != nil {
 				return nil, err
 			}
 		}
@@ -169,7 +171,8 @@ func (o *accessRun) receive(ctx context.Context, r *accessResult, request *pemba
 		return summary, nil
 	}
 	if errors.Is(err, io.EOF) {
-		o.started, err = true, errors.New("the response ended without a summary")
+		o.started = true
+		err = errors.New("the response ended without a summary")
 	}
 	return last.GetPartial(), err
 }

@@ -65,6 +65,32 @@ func (w *world) compareAccess() {
 		}
 	}
 	table.mustEqual(w.access())
+	w.listAccess(table, "file", "person:"+personID(0))
+	w.listAccess(table, "file:"+fileID(0), "person")
+}
+
+// listAccess compares the list for one person or one file with that part of a table.
+func (w *world) listAccess(want accessTable, resource, subject string) {
+	table := accessTable{}
+	for file := range want {
+		table[file] = map[string]enginetest.Outcome{}
+		for person, o := range want[file] {
+			if resource == "file:"+file || subject == "person:"+person {
+				o = enginetest.No
+			}
+			table[file][person] = o
+		}
+	}
+	request := &pembav1.CompareAccessRequest{
+		After:       &pembav1.CompareAccessRequest_NoAccess{NoAccess: &pembav1.NoAccess{}},
+		Permissions: []string{"file#view"}, Resource: resource, Subject: subject,
+	}
+	for _, m := range receiveAll(must(pembav1.NewAccessServiceClient(w.primary.Conn).CompareAccess(w.ctx, request))) {
+		for _, d := range m.Differences {
+			table.set(d.Resource.ObjectId, d.Subject.ObjectId, d.Exceptions, checkOutcome(d.Before))
+		}
+	}
+	table.mustEqual(want)
 }
 
 var watchedOutcomes = map[materialize.PermissionChange_Permissionship]enginetest.Outcome{

@@ -76,7 +76,7 @@ func (x AccessDifference_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AccessDifference_Kind.Descriptor instead.
 func (AccessDifference_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{6, 0}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{7, 0}
 }
 
 type CompareAccessRequest struct {
@@ -90,9 +90,9 @@ type CompareAccessRequest struct {
 	//	*CompareAccessRequest_Revision
 	//	*CompareAccessRequest_Schema
 	//	*CompareAccessRequest_Write
-	//	*CompareAccessRequest_Cascade
 	//	*CompareAccessRequest_Undo
 	//	*CompareAccessRequest_Model
+	//	*CompareAccessRequest_NoAccess
 	After isCompareAccessRequest_After `protobuf_oneof:"after"`
 	// permissions restricts the comparison to these permissions or relations, as TYPE#NAME.
 	// The default is every permission, every relation that no permission uses, and every relation
@@ -200,15 +200,6 @@ func (x *CompareAccessRequest) GetWrite() *ProposedWrite {
 	return nil
 }
 
-func (x *CompareAccessRequest) GetCascade() *Cascade {
-	if x != nil {
-		if x, ok := x.After.(*CompareAccessRequest_Cascade); ok {
-			return x.Cascade
-		}
-	}
-	return nil
-}
-
 func (x *CompareAccessRequest) GetUndo() *UndoSelection {
 	if x != nil {
 		if x, ok := x.After.(*CompareAccessRequest_Undo); ok {
@@ -225,6 +216,15 @@ func (x *CompareAccessRequest) GetModel() string {
 		}
 	}
 	return ""
+}
+
+func (x *CompareAccessRequest) GetNoAccess() *NoAccess {
+	if x != nil {
+		if x, ok := x.After.(*CompareAccessRequest_NoAccess); ok {
+			return x.NoAccess
+		}
+	}
+	return nil
 }
 
 func (x *CompareAccessRequest) GetPermissions() []string {
@@ -334,10 +334,6 @@ type CompareAccessRequest_Write struct {
 	Write *ProposedWrite `protobuf:"bytes,4,opt,name=write,proto3,oneof"`
 }
 
-type CompareAccessRequest_Cascade struct {
-	Cascade *Cascade `protobuf:"bytes,25,opt,name=cascade,proto3,oneof"`
-}
-
 type CompareAccessRequest_Undo struct {
 	Undo *UndoSelection `protobuf:"bytes,13,opt,name=undo,proto3,oneof"`
 }
@@ -347,17 +343,60 @@ type CompareAccessRequest_Model struct {
 	Model string `protobuf:"bytes,15,opt,name=model,proto3,oneof"`
 }
 
+type CompareAccessRequest_NoAccess struct {
+	NoAccess *NoAccess `protobuf:"bytes,20,opt,name=no_access,json=noAccess,proto3,oneof"`
+}
+
 func (*CompareAccessRequest_Revision) isCompareAccessRequest_After() {}
 
 func (*CompareAccessRequest_Schema) isCompareAccessRequest_After() {}
 
 func (*CompareAccessRequest_Write) isCompareAccessRequest_After() {}
 
-func (*CompareAccessRequest_Cascade) isCompareAccessRequest_After() {}
-
 func (*CompareAccessRequest_Undo) isCompareAccessRequest_After() {}
 
 func (*CompareAccessRequest_Model) isCompareAccessRequest_After() {}
+
+func (*CompareAccessRequest_NoAccess) isCompareAccessRequest_After() {}
+
+// NoAccess is a state in which every check is denied, so the differences list all access: before
+// is the result of each check, and reason says why it has none. All differences are sent, and by
+// default none is an example. It cannot be combined with store_id. Servers before 0.6.0 refuse it.
+type NoAccess struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NoAccess) Reset() {
+	*x = NoAccess{}
+	mi := &file_pemba_v1_access_service_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NoAccess) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NoAccess) ProtoMessage() {}
+
+func (x *NoAccess) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_access_service_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NoAccess.ProtoReflect.Descriptor instead.
+func (*NoAccess) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{1}
+}
 
 // ProposedSchema is a schema write.
 type ProposedSchema struct {
@@ -372,7 +411,7 @@ type ProposedSchema struct {
 
 func (x *ProposedSchema) Reset() {
 	*x = ProposedSchema{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[1]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -384,7 +423,7 @@ func (x *ProposedSchema) String() string {
 func (*ProposedSchema) ProtoMessage() {}
 
 func (x *ProposedSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[1]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -397,7 +436,7 @@ func (x *ProposedSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedSchema.ProtoReflect.Descriptor instead.
 func (*ProposedSchema) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{1}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ProposedSchema) GetText() string {
@@ -442,7 +481,7 @@ type ProposedWrite struct {
 
 func (x *ProposedWrite) Reset() {
 	*x = ProposedWrite{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[2]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -454,7 +493,7 @@ func (x *ProposedWrite) String() string {
 func (*ProposedWrite) ProtoMessage() {}
 
 func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[2]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -467,7 +506,7 @@ func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedWrite.ProtoReflect.Descriptor instead.
 func (*ProposedWrite) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{2}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ProposedWrite) GetUpdates() []*v1.RelationshipUpdate {
@@ -523,7 +562,7 @@ type ProposedImport struct {
 
 func (x *ProposedImport) Reset() {
 	*x = ProposedImport{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[3]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -535,7 +574,7 @@ func (x *ProposedImport) String() string {
 func (*ProposedImport) ProtoMessage() {}
 
 func (x *ProposedImport) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[3]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -548,7 +587,7 @@ func (x *ProposedImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedImport.ProtoReflect.Descriptor instead.
 func (*ProposedImport) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{3}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ProposedImport) GetBatchSize() uint32 {
@@ -579,7 +618,7 @@ type ProposedMove struct {
 
 func (x *ProposedMove) Reset() {
 	*x = ProposedMove{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[4]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -591,7 +630,7 @@ func (x *ProposedMove) String() string {
 func (*ProposedMove) ProtoMessage() {}
 
 func (x *ProposedMove) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[4]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -604,7 +643,7 @@ func (x *ProposedMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedMove.ProtoReflect.Descriptor instead.
 func (*ProposedMove) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{4}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ProposedMove) GetResourceType() string {
@@ -648,7 +687,7 @@ type CompareAccessResponse struct {
 
 func (x *CompareAccessResponse) Reset() {
 	*x = CompareAccessResponse{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[5]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -660,7 +699,7 @@ func (x *CompareAccessResponse) String() string {
 func (*CompareAccessResponse) ProtoMessage() {}
 
 func (x *CompareAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[5]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -673,7 +712,7 @@ func (x *CompareAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareAccessResponse.ProtoReflect.Descriptor instead.
 func (*CompareAccessResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{5}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CompareAccessResponse) GetDifferences() []*AccessDifference {
@@ -730,13 +769,16 @@ type AccessDifference struct {
 	ExplanationAfter  *ExplainResponse `protobuf:"bytes,12,opt,name=explanation_after,json=explanationAfter,proto3" json:"explanation_after,omitempty"`
 	// subject_relation is set if the subject is a userset.
 	SubjectRelation string `protobuf:"bytes,13,opt,name=subject_relation,json=subjectRelation,proto3" json:"subject_relation,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// missing_context names the caveat parameters on which conditional access depends. It is set
+	// only with no_access.
+	MissingContext []string `protobuf:"bytes,14,rep,name=missing_context,json=missingContext,proto3" json:"missing_context,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *AccessDifference) Reset() {
 	*x = AccessDifference{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -748,7 +790,7 @@ func (x *AccessDifference) String() string {
 func (*AccessDifference) ProtoMessage() {}
 
 func (x *AccessDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -761,7 +803,7 @@ func (x *AccessDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessDifference.ProtoReflect.Descriptor instead.
 func (*AccessDifference) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{6}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AccessDifference) GetKind() AccessDifference_Kind {
@@ -855,6 +897,13 @@ func (x *AccessDifference) GetSubjectRelation() string {
 	return ""
 }
 
+func (x *AccessDifference) GetMissingContext() []string {
+	if x != nil {
+		return x.MissingContext
+	}
+	return nil
+}
+
 type AccessProgress struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Resources    uint64                 `protobuf:"varint,1,opt,name=resources,proto3" json:"resources,omitempty"`                          // examined so far
@@ -870,7 +919,7 @@ type AccessProgress struct {
 
 func (x *AccessProgress) Reset() {
 	*x = AccessProgress{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[7]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -882,7 +931,7 @@ func (x *AccessProgress) String() string {
 func (*AccessProgress) ProtoMessage() {}
 
 func (x *AccessProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[7]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -895,7 +944,7 @@ func (x *AccessProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessProgress.ProtoReflect.Descriptor instead.
 func (*AccessProgress) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{7}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AccessProgress) GetResources() uint64 {
@@ -967,7 +1016,7 @@ type AccessSummary struct {
 
 func (x *AccessSummary) Reset() {
 	*x = AccessSummary{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[8]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -979,7 +1028,7 @@ func (x *AccessSummary) String() string {
 func (*AccessSummary) ProtoMessage() {}
 
 func (x *AccessSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[8]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -992,7 +1041,7 @@ func (x *AccessSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessSummary.ProtoReflect.Descriptor instead.
 func (*AccessSummary) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{8}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AccessSummary) GetComplete() bool {
@@ -1103,7 +1152,7 @@ type AccessTotal struct {
 
 func (x *AccessTotal) Reset() {
 	*x = AccessTotal{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[9]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1115,7 +1164,7 @@ func (x *AccessTotal) String() string {
 func (*AccessTotal) ProtoMessage() {}
 
 func (x *AccessTotal) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[9]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1128,7 +1177,7 @@ func (x *AccessTotal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessTotal.ProtoReflect.Descriptor instead.
 func (*AccessTotal) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{9}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AccessTotal) GetKind() AccessDifference_Kind {
@@ -1218,7 +1267,7 @@ type AccessCoverage struct {
 
 func (x *AccessCoverage) Reset() {
 	*x = AccessCoverage{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[10]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1230,7 +1279,7 @@ func (x *AccessCoverage) String() string {
 func (*AccessCoverage) ProtoMessage() {}
 
 func (x *AccessCoverage) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[10]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1243,7 +1292,7 @@ func (x *AccessCoverage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessCoverage.ProtoReflect.Descriptor instead.
 func (*AccessCoverage) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{10}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AccessCoverage) GetPermissions() uint32 {
@@ -1341,7 +1390,7 @@ type RelatedComparison struct {
 
 func (x *RelatedComparison) Reset() {
 	*x = RelatedComparison{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[11]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1353,7 +1402,7 @@ func (x *RelatedComparison) String() string {
 func (*RelatedComparison) ProtoMessage() {}
 
 func (x *RelatedComparison) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[11]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1366,7 +1415,7 @@ func (x *RelatedComparison) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelatedComparison.ProtoReflect.Descriptor instead.
 func (*RelatedComparison) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{11}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RelatedComparison) GetStoreId() string {
@@ -1407,7 +1456,7 @@ type ModelPlan struct {
 
 func (x *ModelPlan) Reset() {
 	*x = ModelPlan{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[12]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1419,7 +1468,7 @@ func (x *ModelPlan) String() string {
 func (*ModelPlan) ProtoMessage() {}
 
 func (x *ModelPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[12]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1432,7 +1481,7 @@ func (x *ModelPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelPlan.ProtoReflect.Descriptor instead.
 func (*ModelPlan) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{12}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ModelPlan) GetModelId() string {
@@ -1498,7 +1547,7 @@ type AccessCount struct {
 
 func (x *AccessCount) Reset() {
 	*x = AccessCount{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[13]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1510,7 +1559,7 @@ func (x *AccessCount) String() string {
 func (*AccessCount) ProtoMessage() {}
 
 func (x *AccessCount) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[13]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1523,7 +1572,7 @@ func (x *AccessCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessCount.ProtoReflect.Descriptor instead.
 func (*AccessCount) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{13}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AccessCount) GetResourceType() string {
@@ -1593,15 +1642,15 @@ var File_pemba_v1_access_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpemba/v1/access_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pemba/v1/cascade.proto\x1a\x1dpemba/v1/change_service.proto\x1a\x1epemba/v1/explain_service.proto\"\x92\x06\n" +
+	"\x1dpemba/v1/access_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1dpemba/v1/change_service.proto\x1a\x1epemba/v1/explain_service.proto\"\x96\x06\n" +
 	"\x14CompareAccessRequest\x12=\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x129\n" +
 	"\brevision\x18\x02 \x01(\v2\x1b.authzed.api.v1.ConsistencyH\x00R\brevision\x122\n" +
 	"\x06schema\x18\x03 \x01(\v2\x18.pemba.v1.ProposedSchemaH\x00R\x06schema\x12/\n" +
 	"\x05write\x18\x04 \x01(\v2\x17.pemba.v1.ProposedWriteH\x00R\x05write\x12-\n" +
-	"\acascade\x18\x19 \x01(\v2\x11.pemba.v1.CascadeH\x00R\acascade\x12-\n" +
 	"\x04undo\x18\r \x01(\v2\x17.pemba.v1.UndoSelectionH\x00R\x04undo\x12\x16\n" +
-	"\x05model\x18\x0f \x01(\tH\x00R\x05model\x12 \n" +
+	"\x05model\x18\x0f \x01(\tH\x00R\x05model\x121\n" +
+	"\tno_access\x18\x14 \x01(\v2\x12.pemba.v1.NoAccessH\x00R\bnoAccess\x12 \n" +
 	"\vpermissions\x18\x05 \x03(\tR\vpermissions\x12\x1a\n" +
 	"\bresource\x18\x06 \x01(\tR\bresource\x12\x18\n" +
 	"\asubject\x18\a \x01(\tR\asubject\x121\n" +
@@ -1616,7 +1665,9 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\busersets\x18\x11 \x01(\bR\busersets\x12#\n" +
 	"\rall_relations\x18\x12 \x01(\bR\fallRelations\x12#\n" +
 	"\rfold_examples\x18\x13 \x01(\bR\ffoldExamplesB\a\n" +
-	"\x05after\"l\n" +
+	"\x05after\"\n" +
+	"\n" +
+	"\bNoAccess\"l\n" +
 	"\x0eProposedSchema\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x120\n" +
 	"\arenames\x18\x02 \x03(\v2\x16.pemba.v1.ProposedMoveR\arenames\x12\x14\n" +
@@ -1641,7 +1692,7 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\vdifferences\x18\x01 \x03(\v2\x1a.pemba.v1.AccessDifferenceR\vdifferences\x124\n" +
 	"\bprogress\x18\x02 \x01(\v2\x18.pemba.v1.AccessProgressR\bprogress\x121\n" +
 	"\asummary\x18\x03 \x01(\v2\x17.pemba.v1.AccessSummaryR\asummary\x12\x19\n" +
-	"\bstore_id\x18\x04 \x01(\tR\astoreId\"\x98\x06\n" +
+	"\bstore_id\x18\x04 \x01(\tR\astoreId\"\xc1\x06\n" +
 	"\x10AccessDifference\x123\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1f.pemba.v1.AccessDifference.KindR\x04kind\x12;\n" +
 	"\bresource\x18\x02 \x01(\v2\x1f.authzed.api.v1.ObjectReferenceR\bresource\x12\x1e\n" +
@@ -1661,7 +1712,8 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	" \x03(\v2\x1c.authzed.api.v1.RelationshipR\tgrantedBy\x12H\n" +
 	"\x12explanation_before\x18\v \x01(\v2\x19.pemba.v1.ExplainResponseR\x11explanationBefore\x12F\n" +
 	"\x11explanation_after\x18\f \x01(\v2\x19.pemba.v1.ExplainResponseR\x10explanationAfter\x12)\n" +
-	"\x10subject_relation\x18\r \x01(\tR\x0fsubjectRelation\"M\n" +
+	"\x10subject_relation\x18\r \x01(\tR\x0fsubjectRelation\x12'\n" +
+	"\x0fmissing_context\x18\x0e \x03(\tR\x0emissingContext\"M\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vKIND_GAINED\x10\x01\x12\r\n" +
@@ -1761,27 +1813,27 @@ func file_pemba_v1_access_service_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_v1_access_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pemba_v1_access_service_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_pemba_v1_access_service_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_pemba_v1_access_service_proto_goTypes = []any{
 	(AccessDifference_Kind)(0),                     // 0: pemba.v1.AccessDifference.Kind
 	(*CompareAccessRequest)(nil),                   // 1: pemba.v1.CompareAccessRequest
-	(*ProposedSchema)(nil),                         // 2: pemba.v1.ProposedSchema
-	(*ProposedWrite)(nil),                          // 3: pemba.v1.ProposedWrite
-	(*ProposedImport)(nil),                         // 4: pemba.v1.ProposedImport
-	(*ProposedMove)(nil),                           // 5: pemba.v1.ProposedMove
-	(*CompareAccessResponse)(nil),                  // 6: pemba.v1.CompareAccessResponse
-	(*AccessDifference)(nil),                       // 7: pemba.v1.AccessDifference
-	(*AccessProgress)(nil),                         // 8: pemba.v1.AccessProgress
-	(*AccessSummary)(nil),                          // 9: pemba.v1.AccessSummary
-	(*AccessTotal)(nil),                            // 10: pemba.v1.AccessTotal
-	(*AccessCoverage)(nil),                         // 11: pemba.v1.AccessCoverage
-	(*RelatedComparison)(nil),                      // 12: pemba.v1.RelatedComparison
-	(*ModelPlan)(nil),                              // 13: pemba.v1.ModelPlan
-	(*AccessCount)(nil),                            // 14: pemba.v1.AccessCount
-	nil,                                            // 15: pemba.v1.ModelPlan.IgnoredTuplesEntry
-	nil,                                            // 16: pemba.v1.ModelPlan.RevivedTuplesEntry
-	(*v1.Consistency)(nil),                         // 17: authzed.api.v1.Consistency
-	(*Cascade)(nil),                                // 18: pemba.v1.Cascade
+	(*NoAccess)(nil),                               // 2: pemba.v1.NoAccess
+	(*ProposedSchema)(nil),                         // 3: pemba.v1.ProposedSchema
+	(*ProposedWrite)(nil),                          // 4: pemba.v1.ProposedWrite
+	(*ProposedImport)(nil),                         // 5: pemba.v1.ProposedImport
+	(*ProposedMove)(nil),                           // 6: pemba.v1.ProposedMove
+	(*CompareAccessResponse)(nil),                  // 7: pemba.v1.CompareAccessResponse
+	(*AccessDifference)(nil),                       // 8: pemba.v1.AccessDifference
+	(*AccessProgress)(nil),                         // 9: pemba.v1.AccessProgress
+	(*AccessSummary)(nil),                          // 10: pemba.v1.AccessSummary
+	(*AccessTotal)(nil),                            // 11: pemba.v1.AccessTotal
+	(*AccessCoverage)(nil),                         // 12: pemba.v1.AccessCoverage
+	(*RelatedComparison)(nil),                      // 13: pemba.v1.RelatedComparison
+	(*ModelPlan)(nil),                              // 14: pemba.v1.ModelPlan
+	(*AccessCount)(nil),                            // 15: pemba.v1.AccessCount
+	nil,                                            // 16: pemba.v1.ModelPlan.IgnoredTuplesEntry
+	nil,                                            // 17: pemba.v1.ModelPlan.RevivedTuplesEntry
+	(*v1.Consistency)(nil),                         // 18: authzed.api.v1.Consistency
 	(*UndoSelection)(nil),                          // 19: pemba.v1.UndoSelection
 	(*structpb.Struct)(nil),                        // 20: google.protobuf.Struct
 	(*v1.RelationshipUpdate)(nil),                  // 21: authzed.api.v1.RelationshipUpdate
@@ -1795,22 +1847,22 @@ var file_pemba_v1_access_service_proto_goTypes = []any{
 	(*timestamppb.Timestamp)(nil),                  // 29: google.protobuf.Timestamp
 }
 var file_pemba_v1_access_service_proto_depIdxs = []int32{
-	17, // 0: pemba.v1.CompareAccessRequest.consistency:type_name -> authzed.api.v1.Consistency
-	17, // 1: pemba.v1.CompareAccessRequest.revision:type_name -> authzed.api.v1.Consistency
-	2,  // 2: pemba.v1.CompareAccessRequest.schema:type_name -> pemba.v1.ProposedSchema
-	3,  // 3: pemba.v1.CompareAccessRequest.write:type_name -> pemba.v1.ProposedWrite
-	18, // 4: pemba.v1.CompareAccessRequest.cascade:type_name -> pemba.v1.Cascade
-	19, // 5: pemba.v1.CompareAccessRequest.undo:type_name -> pemba.v1.UndoSelection
+	18, // 0: pemba.v1.CompareAccessRequest.consistency:type_name -> authzed.api.v1.Consistency
+	18, // 1: pemba.v1.CompareAccessRequest.revision:type_name -> authzed.api.v1.Consistency
+	3,  // 2: pemba.v1.CompareAccessRequest.schema:type_name -> pemba.v1.ProposedSchema
+	4,  // 3: pemba.v1.CompareAccessRequest.write:type_name -> pemba.v1.ProposedWrite
+	19, // 4: pemba.v1.CompareAccessRequest.undo:type_name -> pemba.v1.UndoSelection
+	2,  // 5: pemba.v1.CompareAccessRequest.no_access:type_name -> pemba.v1.NoAccess
 	20, // 6: pemba.v1.CompareAccessRequest.context:type_name -> google.protobuf.Struct
-	5,  // 7: pemba.v1.ProposedSchema.renames:type_name -> pemba.v1.ProposedMove
+	6,  // 7: pemba.v1.ProposedSchema.renames:type_name -> pemba.v1.ProposedMove
 	21, // 8: pemba.v1.ProposedWrite.updates:type_name -> authzed.api.v1.RelationshipUpdate
 	22, // 9: pemba.v1.ProposedWrite.deletes:type_name -> authzed.api.v1.RelationshipFilter
-	5,  // 10: pemba.v1.ProposedWrite.moves:type_name -> pemba.v1.ProposedMove
+	6,  // 10: pemba.v1.ProposedWrite.moves:type_name -> pemba.v1.ProposedMove
 	23, // 11: pemba.v1.ProposedWrite.preconditions:type_name -> authzed.api.v1.Precondition
-	4,  // 12: pemba.v1.ProposedWrite.import:type_name -> pemba.v1.ProposedImport
-	7,  // 13: pemba.v1.CompareAccessResponse.differences:type_name -> pemba.v1.AccessDifference
-	8,  // 14: pemba.v1.CompareAccessResponse.progress:type_name -> pemba.v1.AccessProgress
-	9,  // 15: pemba.v1.CompareAccessResponse.summary:type_name -> pemba.v1.AccessSummary
+	5,  // 12: pemba.v1.ProposedWrite.import:type_name -> pemba.v1.ProposedImport
+	8,  // 13: pemba.v1.CompareAccessResponse.differences:type_name -> pemba.v1.AccessDifference
+	9,  // 14: pemba.v1.CompareAccessResponse.progress:type_name -> pemba.v1.AccessProgress
+	10, // 15: pemba.v1.CompareAccessResponse.summary:type_name -> pemba.v1.AccessSummary
 	0,  // 16: pemba.v1.AccessDifference.kind:type_name -> pemba.v1.AccessDifference.Kind
 	24, // 17: pemba.v1.AccessDifference.resource:type_name -> authzed.api.v1.ObjectReference
 	24, // 18: pemba.v1.AccessDifference.subject:type_name -> authzed.api.v1.ObjectReference
@@ -1819,21 +1871,21 @@ var file_pemba_v1_access_service_proto_depIdxs = []int32{
 	26, // 21: pemba.v1.AccessDifference.granted_by:type_name -> authzed.api.v1.Relationship
 	27, // 22: pemba.v1.AccessDifference.explanation_before:type_name -> pemba.v1.ExplainResponse
 	27, // 23: pemba.v1.AccessDifference.explanation_after:type_name -> pemba.v1.ExplainResponse
-	9,  // 24: pemba.v1.AccessProgress.partial:type_name -> pemba.v1.AccessSummary
+	10, // 24: pemba.v1.AccessProgress.partial:type_name -> pemba.v1.AccessSummary
 	28, // 25: pemba.v1.AccessSummary.before_at:type_name -> authzed.api.v1.ZedToken
 	28, // 26: pemba.v1.AccessSummary.after_at:type_name -> authzed.api.v1.ZedToken
-	14, // 27: pemba.v1.AccessSummary.permissions:type_name -> pemba.v1.AccessCount
-	13, // 28: pemba.v1.AccessSummary.model_plan:type_name -> pemba.v1.ModelPlan
-	10, // 29: pemba.v1.AccessSummary.totals:type_name -> pemba.v1.AccessTotal
-	11, // 30: pemba.v1.AccessSummary.coverage:type_name -> pemba.v1.AccessCoverage
+	15, // 27: pemba.v1.AccessSummary.permissions:type_name -> pemba.v1.AccessCount
+	14, // 28: pemba.v1.AccessSummary.model_plan:type_name -> pemba.v1.ModelPlan
+	11, // 29: pemba.v1.AccessSummary.totals:type_name -> pemba.v1.AccessTotal
+	12, // 30: pemba.v1.AccessSummary.coverage:type_name -> pemba.v1.AccessCoverage
 	0,  // 31: pemba.v1.AccessTotal.kind:type_name -> pemba.v1.AccessDifference.Kind
 	29, // 32: pemba.v1.AccessCoverage.before_time:type_name -> google.protobuf.Timestamp
 	29, // 33: pemba.v1.AccessCoverage.after_time:type_name -> google.protobuf.Timestamp
-	12, // 34: pemba.v1.AccessCoverage.related:type_name -> pemba.v1.RelatedComparison
-	15, // 35: pemba.v1.ModelPlan.ignored_tuples:type_name -> pemba.v1.ModelPlan.IgnoredTuplesEntry
-	16, // 36: pemba.v1.ModelPlan.revived_tuples:type_name -> pemba.v1.ModelPlan.RevivedTuplesEntry
+	13, // 34: pemba.v1.AccessCoverage.related:type_name -> pemba.v1.RelatedComparison
+	16, // 35: pemba.v1.ModelPlan.ignored_tuples:type_name -> pemba.v1.ModelPlan.IgnoredTuplesEntry
+	17, // 36: pemba.v1.ModelPlan.revived_tuples:type_name -> pemba.v1.ModelPlan.RevivedTuplesEntry
 	1,  // 37: pemba.v1.AccessService.CompareAccess:input_type -> pemba.v1.CompareAccessRequest
-	6,  // 38: pemba.v1.AccessService.CompareAccess:output_type -> pemba.v1.CompareAccessResponse
+	7,  // 38: pemba.v1.AccessService.CompareAccess:output_type -> pemba.v1.CompareAccessResponse
 	38, // [38:39] is the sub-list for method output_type
 	37, // [37:38] is the sub-list for method input_type
 	37, // [37:37] is the sub-list for extension type_name
@@ -1846,16 +1898,15 @@ func file_pemba_v1_access_service_proto_init() {
 	if File_pemba_v1_access_service_proto != nil {
 		return
 	}
-	file_pemba_v1_cascade_proto_init()
 	file_pemba_v1_change_service_proto_init()
 	file_pemba_v1_explain_service_proto_init()
 	file_pemba_v1_access_service_proto_msgTypes[0].OneofWrappers = []any{
 		(*CompareAccessRequest_Revision)(nil),
 		(*CompareAccessRequest_Schema)(nil),
 		(*CompareAccessRequest_Write)(nil),
-		(*CompareAccessRequest_Cascade)(nil),
 		(*CompareAccessRequest_Undo)(nil),
 		(*CompareAccessRequest_Model)(nil),
+		(*CompareAccessRequest_NoAccess)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1863,7 +1914,7 @@ func file_pemba_v1_access_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_access_service_proto_rawDesc), len(file_pemba_v1_access_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

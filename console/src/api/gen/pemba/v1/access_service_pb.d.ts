@@ -65,6 +65,12 @@ export declare type CompareAccessRequest = Message<"pemba.v1.CompareAccessReques
      */
     value: string;
     case: "model";
+  } | {
+    /**
+     * @generated from field: pemba.v1.NoAccess no_access = 20;
+     */
+    value: NoAccess;
+    case: "noAccess";
   } | { case: undefined; value?: undefined };
 
   /**
@@ -202,6 +208,11 @@ export declare type CompareAccessRequestJson = {
   model?: string;
 
   /**
+   * @generated from field: pemba.v1.NoAccess no_access = 20;
+   */
+  noAccess?: NoAccessJson;
+
+  /**
    * permissions restricts the comparison to these permissions or relations, as TYPE#NAME.
    * The default is every permission, every relation that no permission uses, and every relation
    * that a stored assertion checks.
@@ -302,6 +313,32 @@ export declare type CompareAccessRequestJson = {
  * Use `create(CompareAccessRequestSchema)` to create a new message.
  */
 export declare const CompareAccessRequestSchema: GenMessage<CompareAccessRequest, {jsonType: CompareAccessRequestJson}>;
+
+/**
+ * NoAccess is a state in which every check is denied, so the differences list all access: before
+ * is the result of each check, and reason says why it has none. All differences are sent, and by
+ * default none is an example. It cannot be combined with store_id. Servers before 0.6.0 refuse it.
+ *
+ * @generated from message pemba.v1.NoAccess
+ */
+export declare type NoAccess = Message<"pemba.v1.NoAccess"> & {
+};
+
+/**
+ * NoAccess is a state in which every check is denied, so the differences list all access: before
+ * is the result of each check, and reason says why it has none. All differences are sent, and by
+ * default none is an example. It cannot be combined with store_id. Servers before 0.6.0 refuse it.
+ *
+ * @generated from message pemba.v1.NoAccess
+ */
+export declare type NoAccessJson = {
+};
+
+/**
+ * Describes the message pemba.v1.NoAccess.
+ * Use `create(NoAccessSchema)` to create a new message.
+ */
+export declare const NoAccessSchema: GenMessage<NoAccess, {jsonType: NoAccessJson}>;
 
 /**
  * ProposedSchema is a schema write.
@@ -709,6 +746,14 @@ export declare type AccessDifference = Message<"pemba.v1.AccessDifference"> & {
    * @generated from field: string subject_relation = 13;
    */
   subjectRelation: string;
+
+  /**
+   * missing_context names the caveat parameters on which conditional access depends. It is set
+   * only with no_access.
+   *
+   * @generated from field: repeated string missing_context = 14;
+   */
+  missingContext: string[];
 };
 
 /**
@@ -799,6 +844,14 @@ export declare type AccessDifferenceJson = {
    * @generated from field: string subject_relation = 13;
    */
   subjectRelation?: string;
+
+  /**
+   * missing_context names the caveat parameters on which conditional access depends. It is set
+   * only with no_access.
+   *
+   * @generated from field: repeated string missing_context = 14;
+   */
+  missingContext?: string[];
 };
 
 /**
