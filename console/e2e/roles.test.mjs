@@ -57,6 +57,7 @@ x.......  rail: Relationships
 x.......  rail: Check
 x.......  rail: Lookup subjects
 x.......  rail: Lookup resources
+x.......  rail: Access review
 x.......  rail: Sandbox
 x.......  rail: Changes
 x.......  rail: Watch

@@ -55,6 +55,15 @@ export const workbenchRoutes = [
   createRoute({ getParentRoute: () => shell, path: 'workbench/what', validateSearch: filteredLookup, component: forReaders(t.pages.what, lazyRouteComponent(() => import('../pages/What'), 'What')) }),
   createRoute({
     getParentRoute: () => shell,
+    path: 'workbench/access',
+    validateSearch: (s: Search) => optional({
+      subject: text(s, 'subject'), resource: text(s, 'resource'), permission: text(s, 'permission'),
+      at: text(s, 'at'), context: text(s, 'context'), relations: flag(s, 'relations'),
+    }),
+    component: forReaders(t.pages.access, lazyRouteComponent(() => import('../pages/AccessReview'), 'AccessReview')),
+  }),
+  createRoute({
+    getParentRoute: () => shell,
     path: 'workbench/changes',
     validateSearch: (s: Search) => optional({ view: oneOf(s, 'view', ['access']), ...changes(s) }),
     component: forReaders(t.pages.changes, lazyRouteComponent(() => import('../pages/Changes'), 'Changes')),

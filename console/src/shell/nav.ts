@@ -45,6 +45,7 @@ const groups: NavGroup[] = [
       { to: '/workbench/check', label: w.check, icon: 'check', show: bench },
       { to: '/workbench/who', label: w.who, icon: 'who', keys: 'g w', show: bench },
       { to: '/workbench/what', label: w.what, icon: 'what', show: bench },
+      { to: '/workbench/access', label: w.access, icon: 'shield', show: bench },
       { to: '/workbench/sandbox', label: w.sandbox, icon: 'sandbox', show: bench },
       { to: '/workbench/changes', label: w.changes, icon: 'history', show: bench },
       { to: '/workbench/watch', label: w.watch, icon: 'watch', show: bench },

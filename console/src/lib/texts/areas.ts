@@ -1,3 +1,4 @@
+export { accessReview } from './accessReview'
 export { changes } from './changes'
 export { common } from './common'
 export { companies } from './companies'

@@ -2,7 +2,7 @@ export const workbench = {
   permission: 'observe on the installation, or an API key with the role read',
   grantor: 'The operator of this installation',
   wildcard: 'Enter a specific subject, not a wildcard.',
-  pages: { relationships: 'Relationships', check: 'Check', who: 'Lookup subjects', what: 'Lookup resources', schema: 'Schema', sandbox: 'Sandbox', changes: 'Changes', watch: 'Watch', stores: 'Stores' },
+  pages: { relationships: 'Relationships', check: 'Check', who: 'Lookup subjects', what: 'Lookup resources', access: 'Access review', schema: 'Schema', sandbox: 'Sandbox', changes: 'Changes', watch: 'Watch', stores: 'Stores' },
   check: {
     about: 'Check whether a subject has a permission, and see why.',
     nothing: 'Run a check',

@@ -1,0 +1,49 @@
+import { Alert, Button, Group, Text } from '@mantine/core'
+import { useNavigate } from '@tanstack/react-router'
+import { useAccessList, type AccessQuery, type AccessRow } from '../../api/accessList'
+import { AsOf } from '../../components/AsOf'
+import { Coded } from '../../components/Coded'
+import { DataTable } from '../../components/DataTable'
+import { Empty } from '../../components/Empty'
+import { Failure } from '../../components/Failure'
+import { download } from '../../lib/download'
+import { sentence } from '../../lib/sentence'
+import { texts } from '../../lib/texts'
+import { columns, isEveryone, toCSV } from './columns'
+
+const t = texts.accessReview
+const nameOf = (r: AccessRow) => `${r.resource} ${r.permission} ${r.subject}`
+
+/** Results exports only a list that has reached its end, because a file would not show that rows are missing. */
+export function Results({ query, round, onRepeat }: { query: AccessQuery; round: number; onRepeat: () => void }) {
+  const navigate = useNavigate()
+  const { rows, summary, time, running, error, stop } = useAccessList(query, round)
+  if (error) return <Failure error={error} what={texts.workbench.pages.access} retry={onRepeat} />
+  const complete = !!summary?.complete
+  const unanswered = rows.filter((r) => r.access === 'error').length
+  const explain = ({ resource, permission, subject }: AccessRow) =>
+    void navigate({ to: '/workbench/check', search: { resource, permission, subject, at: query.at, context: query.context } })
+  return (
+    <>
+      <Group justify="space-between">
+        <Group gap="sm">
+          <Text fw={600} role="status">{complete ? t.found(rows.length) : t.running(rows.length)}</Text>
+          {running && <Button size="compact-sm" color="red" variant="light" onClick={stop}>{texts.common.stop}</Button>}
+          {summary && <AsOf token={summary.beforeAt?.token} time={time} busy={false} onRefresh={onRepeat} />}
+        </Group>
+        {complete && <Button variant="default" size="compact-sm" onClick={() => download('access.csv', toCSV(rows), 'text/csv')}>{t.export}</Button>}
+      </Group>
+      {!running && (!complete || unanswered > 0) && (
+        <Alert color="yellow" variant="light" role="alert" title={t.incomplete} flex="none">
+          {complete ? t.unanswered(unanswered) : <Coded>{summary?.limit ? sentence(summary.limit) : t.stopped}</Coded>}
+        </Alert>
+      )}
+      {summary?.coverage?.scoped && <Text size="sm">{t.scoped}</Text>}
+      {complete && rows.length === 0 && <Empty kind="noMatch" title={t.none}>{t.noneHint}</Empty>}
+      {rows.length > 0 && (
+        <DataTable<AccessRow> label={t.access} counted rows={rows} rowKey={nameOf} rowName={nameOf} columns={columns}
+          actions={(r) => [{ label: t.why, onClick: () => explain(r), reason: isEveryone(r) ? texts.workbench.wildcard : undefined }]} />
+      )}
+    </>
+  )
+}
