@@ -258,6 +258,17 @@ func TestRestrictedBeyondDepthLimit(t *testing.T) {
 	}
 }
 
+// A lookup of subjects finds no candidate here, and so no error.
+func TestResourceWithOnlyFailures(t *testing.T) {
+	c, _ := tenantListing(0, 0, "team:a#member@team:b#member", "team:b#member@team:c#member", "team:c#member@team:d#member")
+	c.Before.Limits.Depth = 1
+	c.Resource = engine.Object{Type: "team", ID: "a"}
+	found := collect(t.Context(), t, c)
+	if len(found) != 1 || !found[0].Subject.IsWildcard() || found[0].Before.Err == nil {
+		t.Errorf("got %v, want no result for the wildcard", found)
+	}
+}
+
 func TestSlowLookupLeavesTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
