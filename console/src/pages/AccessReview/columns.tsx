@@ -9,6 +9,7 @@ const t = texts.accessReview
 const c = texts.workbench.check
 const shownExceptions = 10
 const colors = { allowed: 'sea', conditional: 'violet', error: 'red' }
+const wrapped = { overflowWrap: 'anywhere' } as const // ids can be wider than a column
 
 export const isEveryone = (r: AccessRow): boolean => r.subject.endsWith(':*')
 
@@ -25,7 +26,7 @@ function Subject({ row }: { row: AccessRow }) {
   return (
     <>
       <span className="app-mono">{row.subject}</span>
-      <Text size="sm" fw={600}>{shown.length > 0 ? t.except(shown, row.exceptions.length - shown.length) : t.everyone}</Text>
+      <Text size="sm" fw={600} style={wrapped}>{shown.length > 0 ? t.except(shown, row.exceptions.length - shown.length) : t.everyone}</Text>
     </>
   )
 }
@@ -35,7 +36,7 @@ function Access({ row }: { row: AccessRow }) {
   return (
     <>
       <Badge variant="light" color={colors[row.access]}>{t.states[row.access]}</Badge>
-      {detail && <Text size="sm">{detail}</Text>}
+      {detail && <Text size="sm" style={wrapped}>{detail}</Text>}
     </>
   )
 }
