@@ -38,6 +38,7 @@ const (
 	formatSecret      = 8 // the cluster has a secret
 	formatAging       = 9 // replicated state does not grow with the age of the cluster
 	formatDerivedSets = 9 // permission sets may link to derived sets
+	formatMatches     = 9 // UnchangedMatches
 )
 
 // maxCommand is the largest encoded command, in bytes.
@@ -111,6 +112,8 @@ func (c *command) format() byte {
 	switch {
 	case c.kind == kindExpire:
 		return formatAging
+	case len(c.tx.UnchangedMatches) > 0:
+		return formatMatches
 	case c.options()&^optionExtension != 0:
 		return formatOptions
 	case c.isExtended():
@@ -163,6 +166,9 @@ func (c *command) encode() ([]byte, error) {
 	}
 	if len(c.tx.Moves) > 0 && (c.kind != kindTransaction || len(c.tx.Tuples) > 0 || redacts(&c.tx)) {
 		return nil, errors.New("moves cannot be combined with an import, tuples or redactions")
+	}
+	if len(c.tx.UnchangedMatches) > 0 && c.tx.UnnamedSince == 0 {
+		return nil, errors.New("unchanged matches require the revision since which they are unchanged")
 	}
 	const usualRelationship = 64 // bytes
 	e := newEncoder(make([]byte, 0, 256+usualRelationship*(len(c.updates)+len(c.tx.Updates))))
@@ -278,7 +284,10 @@ func decodeCommand(data []byte) (*command, error) {
 	if extended {
 		d.extension(c)
 	}
-	since, partOf := c.tx.UnnamedSince, c.tx.PartOf
+	if len(c.tx.UnchangedMatches) > 0 && (format < formatMatches || c.tx.UnnamedSince == 0) {
+		d.Fail("its unchanged matches require format %d and a revision", formatMatches)
+	}
+	early := c.tx // the fields of the options and the extension
 	switch c.kind {
 	case kindFound:
 		c.cluster = d.Uvarint()
@@ -336,7 +345,9 @@ func decodeCommand(data []byte) (*command, error) {
 	default:
 		return nil, fmt.Errorf("a command has kind %d, which this version does not support: run the newer version", data[1])
 	}
-	c.tx.UnnamedSince, c.tx.PartOf = since, partOf
+	c.tx.UnnamedSince = early.UnnamedSince
+	c.tx.UnchangedMatches = early.UnchangedMatches
+	c.tx.PartOf = early.PartOf
 	if format >= formatLineage && (c.kind == kindFound || c.kind == kindEpoch) && len(d.Rest) > 0 {
 		c.epoch, c.lineage = d.lineage()
 	}

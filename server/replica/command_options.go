@@ -5,6 +5,7 @@ const (
 	optionExtension    byte = 1 << iota // the extension of formatExtended follows
 	optionAutomaticKey                  // command.automaticKey
 	optionSecret                        // the secret follows, before the extension
+	optionMatches                       // the filters of UnchangedMatches follow, before the extension
 )
 
 func (c *command) options() (options byte) {
@@ -17,6 +18,9 @@ func (c *command) options() (options byte) {
 	if c.secret != (secret{}) {
 		options |= optionSecret
 	}
+	if len(c.tx.UnchangedMatches) > 0 {
+		options |= optionMatches
+	}
 	return options
 }
 
@@ -25,7 +29,7 @@ func (c *command) options() (options byte) {
 func (c *command) needsOptions() bool {
 	switch c.kind {
 	case kindTransaction:
-		return c.automaticKey && c.secret == secret{}
+		return (c.automaticKey || len(c.tx.UnchangedMatches) > 0) && c.secret == secret{}
 	case kindFound, kindVersion:
 		return !c.automaticKey && c.secret != secret{}
 	case kindExpire: // its format has the byte, but no option applies
@@ -40,6 +44,12 @@ func (e *encoder) options(c *command) {
 	if options&optionSecret != 0 {
 		e.Buf = append(e.Buf, c.secret[:]...)
 	}
+	if options&optionMatches != 0 {
+		e.Count(len(c.tx.UnchangedMatches))
+		for i := range c.tx.UnchangedMatches {
+			e.filter(&c.tx.UnchangedMatches[i])
+		}
+	}
 }
 
 func (d *decoder) options(c *command) byte {
@@ -48,7 +58,13 @@ func (d *decoder) options(c *command) byte {
 	if options&optionSecret != 0 {
 		copy(c.secret[:], d.Take(uint64(len(c.secret))))
 	}
-	if options >= optionSecret<<1 || options&optionSecret != 0 && c.secret == (secret{}) {
+	if options&optionMatches != 0 {
+		c.tx.UnchangedMatches = list(d, d.filter)
+		if len(c.tx.UnchangedMatches) == 0 {
+			d.Fail("its options %#x are invalid without filters", options)
+		}
+	}
+	if options >= optionMatches<<1 || options&optionSecret != 0 && c.secret == (secret{}) {
 		d.Fail("its options %#x are invalid", options)
 	}
 	return options

@@ -175,6 +175,11 @@ func drawCommand(rt *rapid.T) *command {
 	case kindDrop:
 		c.drops = several(rt, func(rt *rapid.T) uint64 { return rapid.Uint64().Draw(rt, "id") })
 	}
+	if c.kind == kindTransaction && rapid.Bool().Draw(rt, "extended") {
+		c.stagedOps = []byte{byte(store.Touch)}
+		c.tx.UnnamedSince = store.Revision(rapid.Uint64Min(1).Draw(rt, "since"))
+		c.tx.UnchangedMatches = several(rt, drawFilter)
+	}
 	if rapid.Bool().Draw(rt, "options") {
 		c.automaticKey = c.kind == kindTransaction
 		if c.kind == kindFound || c.kind == kindVersion {

@@ -16,6 +16,9 @@ func (r *Replica) checkRules(ctx context.Context, c *command) error {
 	if len(c.tx.PartOf) > 0 && !r.KeepsRevocations() {
 		c.tx.PartOf = nil // older versions record no requests
 	}
+	if len(c.tx.UnchangedMatches) > 0 {
+		return r.requireVersion(ctx, formatMatches)
+	}
 	if c.isExtended() {
 		return r.requireVersion(ctx, formatExtended)
 	}
@@ -25,6 +28,8 @@ func (r *Replica) checkRules(ctx context.Context, c *command) error {
 // versionFor returns the version of the cluster, or the higher one that a transaction requires.
 func versionFor(tx *store.Transaction, version int) int {
 	switch {
+	case version < formatMatches && len(tx.UnchangedMatches) > 0:
+		return formatMatches
 	case version < formatExtended && len(tx.Moves) > 0 && tx.Schema == nil: // a delete by the old name would revoke nothing
 		return formatExtended
 	case version < formatRedactions && tx.UsesRedaction():

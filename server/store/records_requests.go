@@ -129,14 +129,15 @@ func (j *judge) unnamed() error {
 
 // nameSearch looks for the relationships of a transaction in records.
 type nameSearch struct {
-	keys  map[string]bool
-	index FilterIndex
-	work  int
-	found bool
+	keys    map[string]bool
+	index   FilterIndex
+	matches Selector // of Transaction.UnchangedMatches
+	work    int
+	found   bool
 }
 
 func newNameSearch(tx *Transaction) *nameSearch {
-	s := &nameSearch{keys: make(map[string]bool, len(tx.Updates)+len(tx.Tuples))}
+	s := &nameSearch{keys: make(map[string]bool, len(tx.Updates)+len(tx.Tuples)), matches: Select(tx.UnchangedMatches...)}
 	for i := range tx.Updates {
 		s.index.Add(&tx.Updates[i].Relationship)
 	}
@@ -154,10 +155,14 @@ func newNameSearch(tx *Transaction) *nameSearch {
 func (s *nameSearch) ended() bool { return s.found || s.work > maxUnnamedWork }
 
 func (s *nameSearch) read(record *RecordReader) {
-	visit := func(key []byte) { s.work, s.found = s.work+1, s.found || s.keys[string(key)] }
+	visit := func(key []byte) {
+		s.work++
+		s.found = s.found || s.keys[string(key)]
+	}
 	s.work += workPerRecord
 	for c := range record.encoded(allChanges) {
 		visit(c.key)
+		s.found = s.found || !record.Expiry && s.matches.matches(c.key)
 	}
 	for range record.Documents("") {
 		s.work++
@@ -167,11 +172,13 @@ func (s *nameSearch) read(record *RecordReader) {
 		visit(key)
 	}
 	for _, d := range deletions {
-		if s.work++; s.ended() {
+		s.work++
+		if s.ended() {
 			return
 		}
 		for _, r := range s.index.Candidates(&d.Filter) {
-			s.work, s.found = s.work+1, s.found || d.Filter.Matches(r)
+			s.work++
+			s.found = s.found || d.Filter.Matches(r)
 		}
 	}
 }

@@ -289,6 +289,10 @@ type Transaction struct {
 	// too much has been written since, the result is an *OvertakenError.
 	UnnamedSince Revision
 
+	// UnchangedMatches extends UnnamedSince: no later revision has changed a relationship that matches
+	// one of these filters, except by removing it after its expiration.
+	UnchangedMatches []Filter
+
 	// PartOf are the deletes by filter that Updates or Tuples carry out. They delete nothing themselves.
 	PartOf []Deletion
 
