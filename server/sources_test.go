@@ -87,6 +87,8 @@ func TestSourceOwnership(t *testing.T) {
 		{"RenameRelations", fmt.Sprintf(`schema_text: %q renames: "doc#viewer=reader"`, strings.Replace(servertest.SourceSchema, "viewer", "reader", 1))},
 		{"WriteSchema", fmt.Sprintf("schema: %q", without)},
 		{"WriteSchema", fmt.Sprintf("schema: %q", constrainedSchema("viewer"))},
+		{"ReplaceRelationships", `options { filters { resource_type: "doc" } }`},
+		{"PlanReplacement", `options { filters { resource_type: "doc" } }`},
 		{"PlanUndo", undo},
 		{"Undo", undo},
 	} {

@@ -38,7 +38,11 @@ func TestWrongInputs(t *testing.T) {
 		datadriven.RunTest(t, path, w.run)
 	})
 	for _, m := range servertest.Methods() {
-		if m.Parent().Name() != "ClusterService" && m.Name() != "WriteBulk" && m.Name() != "WriteTuples" && m.Name() != "ImportUpdates" && given[m.FullName()] < wrongInputs { // these have their own tests
+		switch m.Name() {
+		case "WriteBulk", "WriteTuples", "ImportUpdates", "ReplaceRelationships", "PlanReplacement":
+			continue // these have their own tests, as ClusterService does
+		}
+		if m.Parent().Name() != "ClusterService" && given[m.FullName()] < wrongInputs {
 			t.Errorf("%s is given %d wrong inputs, want %d", m.FullName(), given[m.FullName()], wrongInputs)
 		}
 	}

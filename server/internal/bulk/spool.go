@@ -68,25 +68,35 @@ func (r record) decode(u *store.Update) error {
 	return err
 }
 
+// encode reuses the memory of buffer.
+func encode(buffer record, op store.Op, relationship *engine.Relationship) (record, error) {
+	r := append(buffer[:0], make([]byte, headerSize)...)
+	for _, field := range fieldsOf(relationship) {
+		if strings.IndexByte(*field, 0) >= 0 {
+			return nil, fmt.Errorf("%q contains a zero byte, which is not allowed in names or ids", *field)
+		}
+		r = append(append(r, *field...), 0)
+	}
+	trait, _, err := (*graph.TraitFields)(relationship.Trait).Encode()
+	if err != nil {
+		return nil, err
+	}
+	r = append(r, trait...)
+	binary.BigEndian.PutUint32(r, uint32(len(r)))
+	r[opOffset] = byte(op)
+	return r, nil
+}
+
 // Add appends updates.
 func (s *Spool) Add(updates ...store.Update) error {
 	for i := range updates {
 		u := &updates[i]
 		s.mixed = s.mixed || len(s.buffer) > 0 && s.buffer[opOffset] != byte(u.Op)
-		r := append(s.buffer[:0], make([]byte, headerSize)...)
-		for _, field := range fieldsOf(&u.Relationship) {
-			if strings.IndexByte(*field, 0) >= 0 {
-				return fmt.Errorf("%q contains a zero byte, which is not allowed in names or ids", *field)
-			}
-			r = append(append(r, *field...), 0)
-		}
-		trait, _, err := (*graph.TraitFields)(u.Relationship.Trait).Encode()
+		r, err := encode(s.buffer, u.Op, &u.Relationship)
 		if err != nil {
 			return err
 		}
-		r = append(r, trait...)
-		binary.BigEndian.PutUint32(r, uint32(len(r)))
-		r[opOffset], s.buffer = byte(u.Op), r
+		s.buffer = r
 		if err := s.add(r); err != nil {
 			return err
 		}

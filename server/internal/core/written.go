@@ -15,6 +15,7 @@ type Written struct {
 	Next         string // how the caller can continue after an error
 	Count        uint64 // relationships
 	Unchanged    uint64 // relationships that were skipped
+	Deleted      uint64 // stored relationships that were deleted
 	Total        uint64 // of the whole call; 0 if unknown
 	Transactions int
 	Revision     store.Revision // of the last transaction
@@ -24,7 +25,9 @@ type Written struct {
 func (w *Written) Add(r replica.Result, count int) {
 	w.Count += uint64(count)
 	w.Transactions++
-	w.Revision, w.Token = r.Revision, r.Token
+	w.Deleted += uint64(r.Deleted)
+	w.Revision = r.Revision
+	w.Token = r.Token
 }
 
 // Stopped adds the progress so far to the error of a call.

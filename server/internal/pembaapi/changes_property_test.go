@@ -112,7 +112,7 @@ func TestChangeSequences(t *testing.T) {
 			s.WriteSchema(s.schema())
 			s.create() // as a restore does
 			for range 14 {
-				[]func(){s.create, s.touch, s.replace, s.deleteMatching, s.deleteMatching, s.undo, s.undo, s.undo, s.rename, s.move, s.cascade}[s.IntN(11)]()
+				[]func(){s.create, s.touch, s.replace, s.deleteMatching, s.deleteMatching, s.undo, s.undo, s.undo, s.rename, s.move, s.replaceMatching, s.replaceMatching, s.cascade}[s.IntN(13)]()
 				s.revoke(nil)
 				s.Clock.Set(s.Clock.Now().Add(time.Duration(s.IntN(2)) * time.Second))
 			}

@@ -40,7 +40,7 @@ func (t *transactionService) WriteBulk(stream pembav1.TransactionService_WriteBu
 }
 
 func bulkResponse(w core.Written) *pembav1.WriteBulkResponse {
-	return &pembav1.WriteBulkResponse{Revision: uint64(w.Revision), Transactions: uint64(w.Transactions), Written: w.Count, Unchanged: w.Unchanged, Total: w.Total}
+	return &pembav1.WriteBulkResponse{Revision: uint64(w.Revision), Transactions: uint64(w.Transactions), Written: w.Count, Unchanged: w.Unchanged, Total: w.Total, Deleted: &w.Deleted}
 }
 
 func (t *transactionService) deleteBulk(stream pembav1.TransactionService_WriteBulkServer, o *pembav1.WriteBulkOptions, progress func(core.Written) error) (core.Written, error) {

@@ -224,6 +224,9 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"ImportTransaction": {RoleAdmin, nil, Writes},
 		"ImportUpdates":     {RoleWrite, ruleFor(importUpdatesRule), Writes | LongRunning},
 		"WriteBulk":         {RoleWrite, ruleFor(bulkRule), Writes | NoTimeout | Paced | ChangesMatches},
+
+		"ReplaceRelationships": {RoleWrite, ruleFor(replaceRule), Writes | NoTimeout | Paced | ChangesMatches},
+		"PlanReplacement":      {RoleRead, ruleFor(replaceRule), NoTimeout | Paced},
 	},
 	"pemba.console.v1.AssertionService": {
 		"ListAssertions":   {RoleRead, nil, 0},

@@ -204,6 +204,10 @@ func bulkRule(s *scope.Scope, at place, r *pembav1.WriteBulkRequest) error {
 	return err
 }
 
+func replaceRule(s *scope.Scope, at place, r *pembav1.ReplaceRequest) error {
+	return cmp.Or(schemaRule(s, at, r), eachInScope(s, "filter", r.Options.GetFilters(), deleteFilterRule), importRule(s, at, r))
+}
+
 // selectionRule treats an undo as a read. Its plan confines what the revisions changed.
 func selectionRule(s *scope.Scope, at place, r interface{ GetSelection() *pembav1.UndoSelection }) error {
 	return undoRule(s, at, r.GetSelection())

@@ -26,7 +26,7 @@ var acceptsSelector = map[string]func(path string) bool{
 	"pemba-at":        regexp.MustCompile(`^/openfga.*/(Check|BatchCheck|Expand|(Streamed)?ListObjects|ListUsers|Read|ReadAuthorizationModels?|ReadAssertions)$|/ExplainCheck$|StoreQueryService`).MatchString,
 	"pemba-id-prefix": regexp.MustCompile(`Lookup(Resources|ResourcesWhere|Subjects)$|/ResolveRevision$`).MatchString,
 	"pemba-limit": func(path string) bool {
-		return !regexp.MustCompile(`/(Delete(Relationships|Tuples|Object|Cascade)|WriteTransaction|WriteBulk|MoveRelationships|Undo)$`).MatchString(path)
+		return !regexp.MustCompile(`/(Delete(Relationships|Tuples|Object|Cascade)|WriteTransaction|WriteBulk|ReplaceRelationships|MoveRelationships|Undo)$`).MatchString(path)
 	},
 }
 

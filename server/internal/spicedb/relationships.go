@@ -107,5 +107,6 @@ func (p *permissionsService) WriteRelationships(ctx context.Context, r *v1.Write
 	if err != nil {
 		return nil, err
 	}
+	wire.ReportDeleted(ctx, result.Deleted)
 	return &v1.WriteRelationshipsResponse{WrittenAt: wire.FromToken(result.Token)}, nil
 }

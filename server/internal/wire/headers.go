@@ -2,11 +2,13 @@ package wire
 
 import (
 	"context"
+	"strconv"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/internal/idprefix"
+	"github.com/pemba-authz/pemba/internal/relproto"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -83,4 +85,11 @@ func Spellings(ctx context.Context, f store.Filter) ([]store.Filter, error) {
 		filters = append(filters, f)
 	}
 	return filters, nil
+}
+
+// ReportDeleted answers relproto.DeletedHeader.
+func ReportDeleted(ctx context.Context, count int) {
+	if Header(ctx, relproto.DeletedHeader) == "true" {
+		_ = grpc.SetHeader(ctx, metadata.Pairs(relproto.DeletedHeader, strconv.Itoa(count))) // it fails if the caller has left
+	}
 }

@@ -126,7 +126,7 @@ func (x PermissionGuard_Requirement) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PermissionGuard_Requirement.Descriptor instead.
 func (PermissionGuard_Requirement) EnumDescriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{11, 0}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{15, 0}
 }
 
 type DocumentUpdate_Operation int32
@@ -175,7 +175,7 @@ func (x DocumentUpdate_Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DocumentUpdate_Operation.Descriptor instead.
 func (DocumentUpdate_Operation) EnumDescriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{12, 0}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{16, 0}
 }
 
 type ImportUpdatesRequest struct {
@@ -496,7 +496,10 @@ type WriteBulkResponse struct {
 	// unchanged is the number of creates that skip_identical has skipped.
 	Unchanged uint64 `protobuf:"varint,6,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
 	// total is the number of updates in the stream, or 0 until its end.
-	Total         uint64 `protobuf:"varint,7,opt,name=total,proto3" json:"total,omitempty"`
+	Total uint64 `protobuf:"varint,7,opt,name=total,proto3" json:"total,omitempty"`
+	// deleted is the number of stored relationships that were deleted so far. Servers before 0.6.0
+	// omit it.
+	Deleted       *uint64 `protobuf:"varint,8,opt,name=deleted,proto3,oneof" json:"deleted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -580,6 +583,364 @@ func (x *WriteBulkResponse) GetTotal() uint64 {
 	return 0
 }
 
+func (x *WriteBulkResponse) GetDeleted() uint64 {
+	if x != nil && x.Deleted != nil {
+		return *x.Deleted
+	}
+	return 0
+}
+
+type ReplaceRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// options is the only field of the first message, and is not allowed in others.
+	Options *ReplaceOptions `protobuf:"bytes,1,opt,name=options,proto3" json:"options,omitempty"`
+	// relationships must each match a filter. Of duplicates the last counts, and one that has
+	// expired counts as absent. An empty message keeps an idle stream open.
+	Relationships []*v1.Relationship `protobuf:"bytes,2,rep,name=relationships,proto3" json:"relationships,omitempty"`
+	// end marks the last message, after which the client closes its side. A stream without it
+	// writes nothing.
+	End           bool `protobuf:"varint,3,opt,name=end,proto3" json:"end,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceRequest) Reset() {
+	*x = ReplaceRequest{}
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceRequest) ProtoMessage() {}
+
+func (x *ReplaceRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceRequest.ProtoReflect.Descriptor instead.
+func (*ReplaceRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ReplaceRequest) GetOptions() *ReplaceOptions {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
+func (x *ReplaceRequest) GetRelationships() []*v1.Relationship {
+	if x != nil {
+		return x.Relationships
+	}
+	return nil
+}
+
+func (x *ReplaceRequest) GetEnd() bool {
+	if x != nil {
+		return x.End
+	}
+	return false
+}
+
+type ReplaceOptions struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// filters select what is replaced; 1 to 100. They may overlap.
+	Filters []*v1.RelationshipFilter `protobuf:"bytes,1,rep,name=filters,proto3" json:"filters,omitempty"`
+	// allow_empty accepts an input without relationships, which deletes all matches.
+	AllowEmpty bool `protobuf:"varint,2,opt,name=allow_empty,json=allowEmpty,proto3" json:"allow_empty,omitempty"`
+	// allow_deletes confirms any difference. Without it or expected_digest, a difference that
+	// deletes is not written, and the last response has needs_confirmation.
+	AllowDeletes bool `protobuf:"varint,3,opt,name=allow_deletes,json=allowDeletes,proto3" json:"allow_deletes,omitempty"`
+	// expected_digest confirms the difference of an earlier call. Any other difference, except
+	// none at all, fails with ABORTED.
+	ExpectedDigest string `protobuf:"bytes,4,opt,name=expected_digest,json=expectedDigest,proto3" json:"expected_digest,omitempty"`
+	// batch_size is that of WriteBulkOptions.
+	BatchSize uint32 `protobuf:"varint,5,opt,name=batch_size,json=batchSize,proto3" json:"batch_size,omitempty"`
+	// list_limit is the most updates to list of a difference that is not written.
+	ListLimit     uint32 `protobuf:"varint,6,opt,name=list_limit,json=listLimit,proto3" json:"list_limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceOptions) Reset() {
+	*x = ReplaceOptions{}
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceOptions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceOptions) ProtoMessage() {}
+
+func (x *ReplaceOptions) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceOptions.ProtoReflect.Descriptor instead.
+func (*ReplaceOptions) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ReplaceOptions) GetFilters() []*v1.RelationshipFilter {
+	if x != nil {
+		return x.Filters
+	}
+	return nil
+}
+
+func (x *ReplaceOptions) GetAllowEmpty() bool {
+	if x != nil {
+		return x.AllowEmpty
+	}
+	return false
+}
+
+func (x *ReplaceOptions) GetAllowDeletes() bool {
+	if x != nil {
+		return x.AllowDeletes
+	}
+	return false
+}
+
+func (x *ReplaceOptions) GetExpectedDigest() string {
+	if x != nil {
+		return x.ExpectedDigest
+	}
+	return ""
+}
+
+func (x *ReplaceOptions) GetBatchSize() uint32 {
+	if x != nil {
+		return x.BatchSize
+	}
+	return 0
+}
+
+func (x *ReplaceOptions) GetListLimit() uint32 {
+	if x != nil {
+		return x.ListLimit
+	}
+	return 0
+}
+
+type ReplaceResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// complete is set in the last response, unless that has needs_confirmation.
+	Complete          bool `protobuf:"varint,1,opt,name=complete,proto3" json:"complete,omitempty"`
+	NeedsConfirmation bool `protobuf:"varint,2,opt,name=needs_confirmation,json=needsConfirmation,proto3" json:"needs_confirmation,omitempty"`
+	// compared is the progress of the comparison: the stored matches that it has read.
+	Compared uint64 `protobuf:"varint,3,opt,name=compared,proto3" json:"compared,omitempty"`
+	// difference is the result of the latest comparison, and digest identifies it. unchanged is
+	// the number of matches that already equal the input.
+	Difference *ReplaceCounts `protobuf:"bytes,4,opt,name=difference,proto3" json:"difference,omitempty"`
+	Digest     string         `protobuf:"bytes,5,opt,name=digest,proto3" json:"digest,omitempty"`
+	Unchanged  uint64         `protobuf:"varint,6,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
+	// written counts the updates of all transactions so far.
+	Written      *ReplaceCounts `protobuf:"bytes,7,opt,name=written,proto3" json:"written,omitempty"`
+	Transactions uint64         `protobuf:"varint,8,opt,name=transactions,proto3" json:"transactions,omitempty"`
+	// revision is that of the latest transaction, or 0.
+	Revision uint64 `protobuf:"varint,9,opt,name=revision,proto3" json:"revision,omitempty"`
+	// token is set in the last response. It includes the whole change; for a difference that is
+	// not written, it is the revision of the comparison.
+	Token *v1.ZedToken `protobuf:"bytes,10,opt,name=token,proto3" json:"token,omitempty"`
+	// updates continue the list of list_limit: a create for an added relationship, a touch for a
+	// changed one, and a delete. The list includes deletes of expired matches, which no count does.
+	Updates       []*v1.RelationshipUpdate `protobuf:"bytes,11,rep,name=updates,proto3" json:"updates,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceResponse) Reset() {
+	*x = ReplaceResponse{}
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceResponse) ProtoMessage() {}
+
+func (x *ReplaceResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceResponse.ProtoReflect.Descriptor instead.
+func (*ReplaceResponse) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ReplaceResponse) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
+func (x *ReplaceResponse) GetNeedsConfirmation() bool {
+	if x != nil {
+		return x.NeedsConfirmation
+	}
+	return false
+}
+
+func (x *ReplaceResponse) GetCompared() uint64 {
+	if x != nil {
+		return x.Compared
+	}
+	return 0
+}
+
+func (x *ReplaceResponse) GetDifference() *ReplaceCounts {
+	if x != nil {
+		return x.Difference
+	}
+	return nil
+}
+
+func (x *ReplaceResponse) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *ReplaceResponse) GetUnchanged() uint64 {
+	if x != nil {
+		return x.Unchanged
+	}
+	return 0
+}
+
+func (x *ReplaceResponse) GetWritten() *ReplaceCounts {
+	if x != nil {
+		return x.Written
+	}
+	return nil
+}
+
+func (x *ReplaceResponse) GetTransactions() uint64 {
+	if x != nil {
+		return x.Transactions
+	}
+	return 0
+}
+
+func (x *ReplaceResponse) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *ReplaceResponse) GetToken() *v1.ZedToken {
+	if x != nil {
+		return x.Token
+	}
+	return nil
+}
+
+func (x *ReplaceResponse) GetUpdates() []*v1.RelationshipUpdate {
+	if x != nil {
+		return x.Updates
+	}
+	return nil
+}
+
+type ReplaceCounts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Added         uint64                 `protobuf:"varint,1,opt,name=added,proto3" json:"added,omitempty"`
+	Changed       uint64                 `protobuf:"varint,2,opt,name=changed,proto3" json:"changed,omitempty"` // in caveat, context or expiration
+	Deleted       uint64                 `protobuf:"varint,3,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceCounts) Reset() {
+	*x = ReplaceCounts{}
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceCounts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceCounts) ProtoMessage() {}
+
+func (x *ReplaceCounts) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceCounts.ProtoReflect.Descriptor instead.
+func (*ReplaceCounts) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ReplaceCounts) GetAdded() uint64 {
+	if x != nil {
+		return x.Added
+	}
+	return 0
+}
+
+func (x *ReplaceCounts) GetChanged() uint64 {
+	if x != nil {
+		return x.Changed
+	}
+	return 0
+}
+
+func (x *ReplaceCounts) GetDeleted() uint64 {
+	if x != nil {
+		return x.Deleted
+	}
+	return 0
+}
+
 type ImportTransactionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// schema, if set, replaces the schema. Deletes must fit the old schema, and all
@@ -597,7 +958,7 @@ type ImportTransactionRequest struct {
 
 func (x *ImportTransactionRequest) Reset() {
 	*x = ImportTransactionRequest{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -609,7 +970,7 @@ func (x *ImportTransactionRequest) String() string {
 func (*ImportTransactionRequest) ProtoMessage() {}
 
 func (x *ImportTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -622,7 +983,7 @@ func (x *ImportTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportTransactionRequest.ProtoReflect.Descriptor instead.
 func (*ImportTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{6}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ImportTransactionRequest) GetSchema() string {
@@ -665,7 +1026,7 @@ type ImportTransactionResponse struct {
 
 func (x *ImportTransactionResponse) Reset() {
 	*x = ImportTransactionResponse{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[7]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -677,7 +1038,7 @@ func (x *ImportTransactionResponse) String() string {
 func (*ImportTransactionResponse) ProtoMessage() {}
 
 func (x *ImportTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[7]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -690,7 +1051,7 @@ func (x *ImportTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportTransactionResponse.ProtoReflect.Descriptor instead.
 func (*ImportTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{7}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ImportTransactionResponse) GetWrittenAt() *v1.ZedToken {
@@ -740,7 +1101,7 @@ type WriteTransactionRequest struct {
 
 func (x *WriteTransactionRequest) Reset() {
 	*x = WriteTransactionRequest{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[8]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -752,7 +1113,7 @@ func (x *WriteTransactionRequest) String() string {
 func (*WriteTransactionRequest) ProtoMessage() {}
 
 func (x *WriteTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[8]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -765,7 +1126,7 @@ func (x *WriteTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteTransactionRequest.ProtoReflect.Descriptor instead.
 func (*WriteTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{8}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WriteTransactionRequest) GetPreconditions() []*v1.Precondition {
@@ -843,7 +1204,7 @@ type WriteTransactionResponse struct {
 
 func (x *WriteTransactionResponse) Reset() {
 	*x = WriteTransactionResponse{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[9]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -855,7 +1216,7 @@ func (x *WriteTransactionResponse) String() string {
 func (*WriteTransactionResponse) ProtoMessage() {}
 
 func (x *WriteTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[9]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -868,7 +1229,7 @@ func (x *WriteTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteTransactionResponse.ProtoReflect.Descriptor instead.
 func (*WriteTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{9}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *WriteTransactionResponse) GetWrittenAt() *v1.ZedToken {
@@ -912,7 +1273,7 @@ type DocumentPrecondition struct {
 
 func (x *DocumentPrecondition) Reset() {
 	*x = DocumentPrecondition{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[10]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -924,7 +1285,7 @@ func (x *DocumentPrecondition) String() string {
 func (*DocumentPrecondition) ProtoMessage() {}
 
 func (x *DocumentPrecondition) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[10]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -937,7 +1298,7 @@ func (x *DocumentPrecondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentPrecondition.ProtoReflect.Descriptor instead.
 func (*DocumentPrecondition) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{10}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DocumentPrecondition) GetKey() string {
@@ -970,7 +1331,7 @@ type PermissionGuard struct {
 
 func (x *PermissionGuard) Reset() {
 	*x = PermissionGuard{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[11]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -982,7 +1343,7 @@ func (x *PermissionGuard) String() string {
 func (*PermissionGuard) ProtoMessage() {}
 
 func (x *PermissionGuard) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[11]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -995,7 +1356,7 @@ func (x *PermissionGuard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PermissionGuard.ProtoReflect.Descriptor instead.
 func (*PermissionGuard) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{11}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PermissionGuard) GetRequirement() PermissionGuard_Requirement {
@@ -1052,7 +1413,7 @@ type DocumentUpdate struct {
 
 func (x *DocumentUpdate) Reset() {
 	*x = DocumentUpdate{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[12]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1064,7 +1425,7 @@ func (x *DocumentUpdate) String() string {
 func (*DocumentUpdate) ProtoMessage() {}
 
 func (x *DocumentUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[12]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1077,7 +1438,7 @@ func (x *DocumentUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentUpdate.ProtoReflect.Descriptor instead.
 func (*DocumentUpdate) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{12}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DocumentUpdate) GetOperation() DocumentUpdate_Operation {
@@ -1127,7 +1488,7 @@ type DeleteObjectRequest struct {
 
 func (x *DeleteObjectRequest) Reset() {
 	*x = DeleteObjectRequest{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[13]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1139,7 +1500,7 @@ func (x *DeleteObjectRequest) String() string {
 func (*DeleteObjectRequest) ProtoMessage() {}
 
 func (x *DeleteObjectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[13]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1152,7 +1513,7 @@ func (x *DeleteObjectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObjectRequest.ProtoReflect.Descriptor instead.
 func (*DeleteObjectRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{13}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DeleteObjectRequest) GetObject() *v1.ObjectReference {
@@ -1184,7 +1545,7 @@ type DeleteObjectResponse struct {
 
 func (x *DeleteObjectResponse) Reset() {
 	*x = DeleteObjectResponse{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[14]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1196,7 +1557,7 @@ func (x *DeleteObjectResponse) String() string {
 func (*DeleteObjectResponse) ProtoMessage() {}
 
 func (x *DeleteObjectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[14]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1209,7 +1570,7 @@ func (x *DeleteObjectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObjectResponse.ProtoReflect.Descriptor instead.
 func (*DeleteObjectResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{14}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DeleteObjectResponse) GetDeletedAt() *v1.ZedToken {
@@ -1237,7 +1598,7 @@ var File_pemba_v1_transaction_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\n" +
-	"\"pemba/v1/transaction_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x16pemba/v1/cascade.proto\"T\n" +
+	"\"pemba/v1/transaction_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\"T\n" +
 	"\x14ImportUpdatesRequest\x12<\n" +
 	"\aupdates\x18\x01 \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\"\x9b\x01\n" +
 	"\x15ImportUpdatesResponse\x12\x18\n" +
@@ -1258,7 +1619,7 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"batch_size\x18\x02 \x01(\rR\tbatchSize\x12%\n" +
 	"\x0eskip_identical\x18\x03 \x01(\bR\rskipIdentical\x124\n" +
 	"\bprogress\x18\x04 \x01(\v2\x18.pemba.v1.DocumentUpdateR\bprogress\x12B\n" +
-	"\x06delete\x18\x05 \x01(\v2*.authzed.api.v1.DeleteRelationshipsRequestR\x06delete\"\xf6\x01\n" +
+	"\x06delete\x18\x05 \x01(\v2*.authzed.api.v1.DeleteRelationshipsRequestR\x06delete\"\xa1\x02\n" +
 	"\x11WriteBulkResponse\x12\x1a\n" +
 	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x127\n" +
 	"\n" +
@@ -1267,7 +1628,43 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\ftransactions\x18\x04 \x01(\x04R\ftransactions\x12\x18\n" +
 	"\awritten\x18\x05 \x01(\x04R\awritten\x12\x1c\n" +
 	"\tunchanged\x18\x06 \x01(\x04R\tunchanged\x12\x14\n" +
-	"\x05total\x18\a \x01(\x04R\x05total\"\xdf\x01\n" +
+	"\x05total\x18\a \x01(\x04R\x05total\x12\x1d\n" +
+	"\adeleted\x18\b \x01(\x04H\x00R\adeleted\x88\x01\x01B\n" +
+	"\n" +
+	"\b_deleted\"\x9a\x01\n" +
+	"\x0eReplaceRequest\x122\n" +
+	"\aoptions\x18\x01 \x01(\v2\x18.pemba.v1.ReplaceOptionsR\aoptions\x12B\n" +
+	"\rrelationships\x18\x02 \x03(\v2\x1c.authzed.api.v1.RelationshipR\rrelationships\x12\x10\n" +
+	"\x03end\x18\x03 \x01(\bR\x03end\"\xfb\x01\n" +
+	"\x0eReplaceOptions\x12<\n" +
+	"\afilters\x18\x01 \x03(\v2\".authzed.api.v1.RelationshipFilterR\afilters\x12\x1f\n" +
+	"\vallow_empty\x18\x02 \x01(\bR\n" +
+	"allowEmpty\x12#\n" +
+	"\rallow_deletes\x18\x03 \x01(\bR\fallowDeletes\x12'\n" +
+	"\x0fexpected_digest\x18\x04 \x01(\tR\x0eexpectedDigest\x12\x1d\n" +
+	"\n" +
+	"batch_size\x18\x05 \x01(\rR\tbatchSize\x12\x1d\n" +
+	"\n" +
+	"list_limit\x18\x06 \x01(\rR\tlistLimit\"\xc8\x03\n" +
+	"\x0fReplaceResponse\x12\x1a\n" +
+	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x12-\n" +
+	"\x12needs_confirmation\x18\x02 \x01(\bR\x11needsConfirmation\x12\x1a\n" +
+	"\bcompared\x18\x03 \x01(\x04R\bcompared\x127\n" +
+	"\n" +
+	"difference\x18\x04 \x01(\v2\x17.pemba.v1.ReplaceCountsR\n" +
+	"difference\x12\x16\n" +
+	"\x06digest\x18\x05 \x01(\tR\x06digest\x12\x1c\n" +
+	"\tunchanged\x18\x06 \x01(\x04R\tunchanged\x121\n" +
+	"\awritten\x18\a \x01(\v2\x17.pemba.v1.ReplaceCountsR\awritten\x12\"\n" +
+	"\ftransactions\x18\b \x01(\x04R\ftransactions\x12\x1a\n" +
+	"\brevision\x18\t \x01(\x04R\brevision\x12.\n" +
+	"\x05token\x18\n" +
+	" \x01(\v2\x18.authzed.api.v1.ZedTokenR\x05token\x12<\n" +
+	"\aupdates\x18\v \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\"Y\n" +
+	"\rReplaceCounts\x12\x14\n" +
+	"\x05added\x18\x01 \x01(\x04R\x05added\x12\x18\n" +
+	"\achanged\x18\x02 \x01(\x04R\achanged\x12\x18\n" +
+	"\adeleted\x18\x03 \x01(\x04R\adeleted\"\xdf\x01\n" +
 	"\x18ImportTransactionRequest\x12\x1b\n" +
 	"\x06schema\x18\x01 \x01(\tH\x00R\x06schema\x88\x01\x01\x12<\n" +
 	"\aupdates\x18\x02 \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\x124\n" +
@@ -1333,13 +1730,14 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\rDocumentClass\x12\x1e\n" +
 	"\x1aDOCUMENT_CLASS_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13DOCUMENT_CLASS_OPEN\x10\x01\x12\x19\n" +
-	"\x15DOCUMENT_CLASS_SEALED\x10\x022\xe6\x05\n" +
+	"\x15DOCUMENT_CLASS_SEALED\x10\x022\x82\x06\n" +
 	"\x12TransactionService\x12\x82\x01\n" +
 	"\x10WriteTransaction\x12!.pemba.v1.WriteTransactionRequest\x1a\".pemba.v1.WriteTransactionResponse\"'\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/pemba/v1/transactions/write\x12r\n" +
-	"\fDeleteObject\x12\x1d.pemba.v1.DeleteObjectRequest\x1a\x1e.pemba.v1.DeleteObjectResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/pemba/v1/objects/delete\x12\x7f\n" +
-	"\rDeleteCascade\x12\x1e.pemba.v1.DeleteCascadeRequest\x1a\x1f.pemba.v1.DeleteCascadeResponse\"+\x82\xd3\xe4\x93\x02%:\x01*\" /pemba/v1/objects/delete-cascade0\x01\x12\x86\x01\n" +
+	"\fDeleteObject\x12\x1d.pemba.v1.DeleteObjectRequest\x1a\x1e.pemba.v1.DeleteObjectResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/pemba/v1/objects/delete\x12\x86\x01\n" +
 	"\x11ImportTransaction\x12\".pemba.v1.ImportTransactionRequest\x1a#.pemba.v1.ImportTransactionResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/transactions/import\x12H\n" +
-	"\tWriteBulk\x12\x1a.pemba.v1.WriteBulkRequest\x1a\x1b.pemba.v1.WriteBulkResponse(\x010\x01\x12\x82\x01\n" +
+	"\tWriteBulk\x12\x1a.pemba.v1.WriteBulkRequest\x1a\x1b.pemba.v1.WriteBulkResponse(\x010\x01\x12O\n" +
+	"\x14ReplaceRelationships\x12\x18.pemba.v1.ReplaceRequest\x1a\x19.pemba.v1.ReplaceResponse(\x010\x01\x12J\n" +
+	"\x0fPlanReplacement\x12\x18.pemba.v1.ReplaceRequest\x1a\x19.pemba.v1.ReplaceResponse(\x010\x01\x12\x82\x01\n" +
 	"\rImportUpdates\x12\x1e.pemba.v1.ImportUpdatesRequest\x1a\x1f.pemba.v1.ImportUpdatesResponse\"0\x82\xd3\xe4\x93\x02*:\x01*\"%/pemba/v1/transactions/import-updatesB:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
 
 var (
@@ -1355,7 +1753,7 @@ func file_pemba_v1_transaction_service_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_v1_transaction_service_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_pemba_v1_transaction_service_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_pemba_v1_transaction_service_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_pemba_v1_transaction_service_proto_goTypes = []any{
 	(DocumentClass)(0),                    // 0: pemba.v1.DocumentClass
 	(PermissionGuard_Requirement)(0),      // 1: pemba.v1.PermissionGuard.Requirement
@@ -1366,75 +1764,87 @@ var file_pemba_v1_transaction_service_proto_goTypes = []any{
 	(*WriteBulkRequest)(nil),              // 6: pemba.v1.WriteBulkRequest
 	(*WriteBulkOptions)(nil),              // 7: pemba.v1.WriteBulkOptions
 	(*WriteBulkResponse)(nil),             // 8: pemba.v1.WriteBulkResponse
-	(*ImportTransactionRequest)(nil),      // 9: pemba.v1.ImportTransactionRequest
-	(*ImportTransactionResponse)(nil),     // 10: pemba.v1.ImportTransactionResponse
-	(*WriteTransactionRequest)(nil),       // 11: pemba.v1.WriteTransactionRequest
-	(*WriteTransactionResponse)(nil),      // 12: pemba.v1.WriteTransactionResponse
-	(*DocumentPrecondition)(nil),          // 13: pemba.v1.DocumentPrecondition
-	(*PermissionGuard)(nil),               // 14: pemba.v1.PermissionGuard
-	(*DocumentUpdate)(nil),                // 15: pemba.v1.DocumentUpdate
-	(*DeleteObjectRequest)(nil),           // 16: pemba.v1.DeleteObjectRequest
-	(*DeleteObjectResponse)(nil),          // 17: pemba.v1.DeleteObjectResponse
-	(*v1.RelationshipUpdate)(nil),         // 18: authzed.api.v1.RelationshipUpdate
-	(*v1.ZedToken)(nil),                   // 19: authzed.api.v1.ZedToken
-	(v1.RelationshipUpdate_Operation)(0),  // 20: authzed.api.v1.RelationshipUpdate.Operation
-	(*v1.DeleteRelationshipsRequest)(nil), // 21: authzed.api.v1.DeleteRelationshipsRequest
-	(*v1.Precondition)(nil),               // 22: authzed.api.v1.Precondition
-	(*structpb.Struct)(nil),               // 23: google.protobuf.Struct
-	(*v1.RelationshipFilter)(nil),         // 24: authzed.api.v1.RelationshipFilter
-	(*v1.ObjectReference)(nil),            // 25: authzed.api.v1.ObjectReference
-	(*v1.SubjectReference)(nil),           // 26: authzed.api.v1.SubjectReference
-	(*structpb.Value)(nil),                // 27: google.protobuf.Value
-	(*DeleteCascadeRequest)(nil),          // 28: pemba.v1.DeleteCascadeRequest
-	(*DeleteCascadeResponse)(nil),         // 29: pemba.v1.DeleteCascadeResponse
+	(*ReplaceRequest)(nil),                // 9: pemba.v1.ReplaceRequest
+	(*ReplaceOptions)(nil),                // 10: pemba.v1.ReplaceOptions
+	(*ReplaceResponse)(nil),               // 11: pemba.v1.ReplaceResponse
+	(*ReplaceCounts)(nil),                 // 12: pemba.v1.ReplaceCounts
+	(*ImportTransactionRequest)(nil),      // 13: pemba.v1.ImportTransactionRequest
+	(*ImportTransactionResponse)(nil),     // 14: pemba.v1.ImportTransactionResponse
+	(*WriteTransactionRequest)(nil),       // 15: pemba.v1.WriteTransactionRequest
+	(*WriteTransactionResponse)(nil),      // 16: pemba.v1.WriteTransactionResponse
+	(*DocumentPrecondition)(nil),          // 17: pemba.v1.DocumentPrecondition
+	(*PermissionGuard)(nil),               // 18: pemba.v1.PermissionGuard
+	(*DocumentUpdate)(nil),                // 19: pemba.v1.DocumentUpdate
+	(*DeleteObjectRequest)(nil),           // 20: pemba.v1.DeleteObjectRequest
+	(*DeleteObjectResponse)(nil),          // 21: pemba.v1.DeleteObjectResponse
+	(*v1.RelationshipUpdate)(nil),         // 22: authzed.api.v1.RelationshipUpdate
+	(*v1.ZedToken)(nil),                   // 23: authzed.api.v1.ZedToken
+	(v1.RelationshipUpdate_Operation)(0),  // 24: authzed.api.v1.RelationshipUpdate.Operation
+	(*v1.DeleteRelationshipsRequest)(nil), // 25: authzed.api.v1.DeleteRelationshipsRequest
+	(*v1.Relationship)(nil),               // 26: authzed.api.v1.Relationship
+	(*v1.RelationshipFilter)(nil),         // 27: authzed.api.v1.RelationshipFilter
+	(*v1.Precondition)(nil),               // 28: authzed.api.v1.Precondition
+	(*structpb.Struct)(nil),               // 29: google.protobuf.Struct
+	(*v1.ObjectReference)(nil),            // 30: authzed.api.v1.ObjectReference
+	(*v1.SubjectReference)(nil),           // 31: authzed.api.v1.SubjectReference
+	(*structpb.Value)(nil),                // 32: google.protobuf.Value
 }
 var file_pemba_v1_transaction_service_proto_depIdxs = []int32{
-	18, // 0: pemba.v1.ImportUpdatesRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	22, // 0: pemba.v1.ImportUpdatesRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
 	5,  // 1: pemba.v1.ImportUpdatesResponse.refused:type_name -> pemba.v1.RefusedItem
-	19, // 2: pemba.v1.ImportUpdatesResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	23, // 2: pemba.v1.ImportUpdatesResponse.written_at:type_name -> authzed.api.v1.ZedToken
 	7,  // 3: pemba.v1.WriteBulkRequest.options:type_name -> pemba.v1.WriteBulkOptions
-	18, // 4: pemba.v1.WriteBulkRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	20, // 5: pemba.v1.WriteBulkOptions.operation:type_name -> authzed.api.v1.RelationshipUpdate.Operation
-	15, // 6: pemba.v1.WriteBulkOptions.progress:type_name -> pemba.v1.DocumentUpdate
-	21, // 7: pemba.v1.WriteBulkOptions.delete:type_name -> authzed.api.v1.DeleteRelationshipsRequest
-	19, // 8: pemba.v1.WriteBulkResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	18, // 9: pemba.v1.ImportTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	15, // 10: pemba.v1.ImportTransactionRequest.progress:type_name -> pemba.v1.DocumentUpdate
-	19, // 11: pemba.v1.ImportTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	22, // 12: pemba.v1.WriteTransactionRequest.preconditions:type_name -> authzed.api.v1.Precondition
-	14, // 13: pemba.v1.WriteTransactionRequest.guards:type_name -> pemba.v1.PermissionGuard
-	18, // 14: pemba.v1.WriteTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	15, // 15: pemba.v1.WriteTransactionRequest.document_updates:type_name -> pemba.v1.DocumentUpdate
-	23, // 16: pemba.v1.WriteTransactionRequest.optional_transaction_metadata:type_name -> google.protobuf.Struct
-	13, // 17: pemba.v1.WriteTransactionRequest.document_preconditions:type_name -> pemba.v1.DocumentPrecondition
-	24, // 18: pemba.v1.WriteTransactionRequest.deletes:type_name -> authzed.api.v1.RelationshipFilter
-	19, // 19: pemba.v1.WriteTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	1,  // 20: pemba.v1.PermissionGuard.requirement:type_name -> pemba.v1.PermissionGuard.Requirement
-	25, // 21: pemba.v1.PermissionGuard.resource:type_name -> authzed.api.v1.ObjectReference
-	26, // 22: pemba.v1.PermissionGuard.subject:type_name -> authzed.api.v1.SubjectReference
-	23, // 23: pemba.v1.PermissionGuard.context:type_name -> google.protobuf.Struct
-	2,  // 24: pemba.v1.DocumentUpdate.operation:type_name -> pemba.v1.DocumentUpdate.Operation
-	0,  // 25: pemba.v1.DocumentUpdate.document_class:type_name -> pemba.v1.DocumentClass
-	27, // 26: pemba.v1.DocumentUpdate.value:type_name -> google.protobuf.Value
-	25, // 27: pemba.v1.DeleteObjectRequest.object:type_name -> authzed.api.v1.ObjectReference
-	19, // 28: pemba.v1.DeleteObjectResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
-	11, // 29: pemba.v1.TransactionService.WriteTransaction:input_type -> pemba.v1.WriteTransactionRequest
-	16, // 30: pemba.v1.TransactionService.DeleteObject:input_type -> pemba.v1.DeleteObjectRequest
-	28, // 31: pemba.v1.TransactionService.DeleteCascade:input_type -> pemba.v1.DeleteCascadeRequest
-	9,  // 32: pemba.v1.TransactionService.ImportTransaction:input_type -> pemba.v1.ImportTransactionRequest
-	6,  // 33: pemba.v1.TransactionService.WriteBulk:input_type -> pemba.v1.WriteBulkRequest
-	3,  // 34: pemba.v1.TransactionService.ImportUpdates:input_type -> pemba.v1.ImportUpdatesRequest
-	12, // 35: pemba.v1.TransactionService.WriteTransaction:output_type -> pemba.v1.WriteTransactionResponse
-	17, // 36: pemba.v1.TransactionService.DeleteObject:output_type -> pemba.v1.DeleteObjectResponse
-	29, // 37: pemba.v1.TransactionService.DeleteCascade:output_type -> pemba.v1.DeleteCascadeResponse
-	10, // 38: pemba.v1.TransactionService.ImportTransaction:output_type -> pemba.v1.ImportTransactionResponse
-	8,  // 39: pemba.v1.TransactionService.WriteBulk:output_type -> pemba.v1.WriteBulkResponse
-	4,  // 40: pemba.v1.TransactionService.ImportUpdates:output_type -> pemba.v1.ImportUpdatesResponse
-	35, // [35:41] is the sub-list for method output_type
-	29, // [29:35] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	22, // 4: pemba.v1.WriteBulkRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	24, // 5: pemba.v1.WriteBulkOptions.operation:type_name -> authzed.api.v1.RelationshipUpdate.Operation
+	19, // 6: pemba.v1.WriteBulkOptions.progress:type_name -> pemba.v1.DocumentUpdate
+	25, // 7: pemba.v1.WriteBulkOptions.delete:type_name -> authzed.api.v1.DeleteRelationshipsRequest
+	23, // 8: pemba.v1.WriteBulkResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	10, // 9: pemba.v1.ReplaceRequest.options:type_name -> pemba.v1.ReplaceOptions
+	26, // 10: pemba.v1.ReplaceRequest.relationships:type_name -> authzed.api.v1.Relationship
+	27, // 11: pemba.v1.ReplaceOptions.filters:type_name -> authzed.api.v1.RelationshipFilter
+	12, // 12: pemba.v1.ReplaceResponse.difference:type_name -> pemba.v1.ReplaceCounts
+	12, // 13: pemba.v1.ReplaceResponse.written:type_name -> pemba.v1.ReplaceCounts
+	23, // 14: pemba.v1.ReplaceResponse.token:type_name -> authzed.api.v1.ZedToken
+	22, // 15: pemba.v1.ReplaceResponse.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	22, // 16: pemba.v1.ImportTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	19, // 17: pemba.v1.ImportTransactionRequest.progress:type_name -> pemba.v1.DocumentUpdate
+	23, // 18: pemba.v1.ImportTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	28, // 19: pemba.v1.WriteTransactionRequest.preconditions:type_name -> authzed.api.v1.Precondition
+	18, // 20: pemba.v1.WriteTransactionRequest.guards:type_name -> pemba.v1.PermissionGuard
+	22, // 21: pemba.v1.WriteTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	19, // 22: pemba.v1.WriteTransactionRequest.document_updates:type_name -> pemba.v1.DocumentUpdate
+	29, // 23: pemba.v1.WriteTransactionRequest.optional_transaction_metadata:type_name -> google.protobuf.Struct
+	17, // 24: pemba.v1.WriteTransactionRequest.document_preconditions:type_name -> pemba.v1.DocumentPrecondition
+	27, // 25: pemba.v1.WriteTransactionRequest.deletes:type_name -> authzed.api.v1.RelationshipFilter
+	23, // 26: pemba.v1.WriteTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	1,  // 27: pemba.v1.PermissionGuard.requirement:type_name -> pemba.v1.PermissionGuard.Requirement
+	30, // 28: pemba.v1.PermissionGuard.resource:type_name -> authzed.api.v1.ObjectReference
+	31, // 29: pemba.v1.PermissionGuard.subject:type_name -> authzed.api.v1.SubjectReference
+	29, // 30: pemba.v1.PermissionGuard.context:type_name -> google.protobuf.Struct
+	2,  // 31: pemba.v1.DocumentUpdate.operation:type_name -> pemba.v1.DocumentUpdate.Operation
+	0,  // 32: pemba.v1.DocumentUpdate.document_class:type_name -> pemba.v1.DocumentClass
+	32, // 33: pemba.v1.DocumentUpdate.value:type_name -> google.protobuf.Value
+	30, // 34: pemba.v1.DeleteObjectRequest.object:type_name -> authzed.api.v1.ObjectReference
+	23, // 35: pemba.v1.DeleteObjectResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
+	15, // 36: pemba.v1.TransactionService.WriteTransaction:input_type -> pemba.v1.WriteTransactionRequest
+	20, // 37: pemba.v1.TransactionService.DeleteObject:input_type -> pemba.v1.DeleteObjectRequest
+	13, // 38: pemba.v1.TransactionService.ImportTransaction:input_type -> pemba.v1.ImportTransactionRequest
+	6,  // 39: pemba.v1.TransactionService.WriteBulk:input_type -> pemba.v1.WriteBulkRequest
+	9,  // 40: pemba.v1.TransactionService.ReplaceRelationships:input_type -> pemba.v1.ReplaceRequest
+	9,  // 41: pemba.v1.TransactionService.PlanReplacement:input_type -> pemba.v1.ReplaceRequest
+	3,  // 42: pemba.v1.TransactionService.ImportUpdates:input_type -> pemba.v1.ImportUpdatesRequest
+	16, // 43: pemba.v1.TransactionService.WriteTransaction:output_type -> pemba.v1.WriteTransactionResponse
+	21, // 44: pemba.v1.TransactionService.DeleteObject:output_type -> pemba.v1.DeleteObjectResponse
+	14, // 45: pemba.v1.TransactionService.ImportTransaction:output_type -> pemba.v1.ImportTransactionResponse
+	8,  // 46: pemba.v1.TransactionService.WriteBulk:output_type -> pemba.v1.WriteBulkResponse
+	11, // 47: pemba.v1.TransactionService.ReplaceRelationships:output_type -> pemba.v1.ReplaceResponse
+	11, // 48: pemba.v1.TransactionService.PlanReplacement:output_type -> pemba.v1.ReplaceResponse
+	4,  // 49: pemba.v1.TransactionService.ImportUpdates:output_type -> pemba.v1.ImportUpdatesResponse
+	43, // [43:50] is the sub-list for method output_type
+	36, // [36:43] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_transaction_service_proto_init() }
@@ -1442,17 +1852,17 @@ func file_pemba_v1_transaction_service_proto_init() {
 	if File_pemba_v1_transaction_service_proto != nil {
 		return
 	}
-	file_pemba_v1_cascade_proto_init()
-	file_pemba_v1_transaction_service_proto_msgTypes[6].OneofWrappers = []any{}
+	file_pemba_v1_transaction_service_proto_msgTypes[5].OneofWrappers = []any{}
 	file_pemba_v1_transaction_service_proto_msgTypes[10].OneofWrappers = []any{}
-	file_pemba_v1_transaction_service_proto_msgTypes[12].OneofWrappers = []any{}
+	file_pemba_v1_transaction_service_proto_msgTypes[14].OneofWrappers = []any{}
+	file_pemba_v1_transaction_service_proto_msgTypes[16].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_transaction_service_proto_rawDesc), len(file_pemba_v1_transaction_service_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   15,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -22,12 +22,13 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	TransactionService_WriteTransaction_FullMethodName  = "/pemba.v1.TransactionService/WriteTransaction"
-	TransactionService_DeleteObject_FullMethodName      = "/pemba.v1.TransactionService/DeleteObject"
-	TransactionService_DeleteCascade_FullMethodName     = "/pemba.v1.TransactionService/DeleteCascade"
-	TransactionService_ImportTransaction_FullMethodName = "/pemba.v1.TransactionService/ImportTransaction"
-	TransactionService_WriteBulk_FullMethodName         = "/pemba.v1.TransactionService/WriteBulk"
-	TransactionService_ImportUpdates_FullMethodName     = "/pemba.v1.TransactionService/ImportUpdates"
+	TransactionService_WriteTransaction_FullMethodName     = "/pemba.v1.TransactionService/WriteTransaction"
+	TransactionService_DeleteObject_FullMethodName         = "/pemba.v1.TransactionService/DeleteObject"
+	TransactionService_ImportTransaction_FullMethodName    = "/pemba.v1.TransactionService/ImportTransaction"
+	TransactionService_WriteBulk_FullMethodName            = "/pemba.v1.TransactionService/WriteBulk"
+	TransactionService_ReplaceRelationships_FullMethodName = "/pemba.v1.TransactionService/ReplaceRelationships"
+	TransactionService_PlanReplacement_FullMethodName      = "/pemba.v1.TransactionService/PlanReplacement"
+	TransactionService_ImportUpdates_FullMethodName        = "/pemba.v1.TransactionService/ImportUpdates"
 )
 
 // TransactionServiceClient is the client API for TransactionService service.
@@ -45,10 +46,6 @@ type TransactionServiceClient interface {
 	// scope of the key forbids one of the deletes, it fails and deletes nothing. For a user of
 	// the Customer Portal, it deletes the relationships outside the portal's types.
 	DeleteObject(ctx context.Context, in *DeleteObjectRequest, opts ...grpc.CallOption) (*DeleteObjectResponse, error)
-	// DeleteCascade is DeleteObject for an object and those that belong to it, at any size. A large
-	// cascade takes several transactions, ordered as in WriteBulk. Repeating the call finishes an
-	// interrupted one, and needs no idempotency key. It is unfinished unless a response has complete.
-	DeleteCascade(ctx context.Context, in *DeleteCascadeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DeleteCascadeResponse], error)
 	// ImportTransaction writes a schema, relationships and the progress of an import at one
 	// revision. Only its size limits the number of updates: a transaction that is too large
 	// for the log fails with OUT_OF_RANGE. It needs the role admin.
@@ -57,6 +54,16 @@ type TransactionServiceClient interface {
 	// No intermediate revision grants what neither the start nor the end grants. The server
 	// responds to the first message, after each transaction, and at the end. It has no HTTP route.
 	WriteBulk(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WriteBulkRequest, WriteBulkResponse], error)
+	// ReplaceRelationships makes the relationships of the main schema that match any filter equal
+	// to the input. It writes only the difference: atomically if that fits one transaction, and
+	// otherwise as WriteBulk does. A transaction commits only if nobody else has changed a match
+	// since the comparison. Otherwise the server compares again, and eventually fails with ABORTED.
+	// The server responds to the first message, and then only after the last. It requires cluster
+	// version 9, takes no idempotency key, and has no HTTP route.
+	ReplaceRelationships(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ReplaceRequest, ReplaceResponse], error)
+	// PlanReplacement reports the difference that ReplaceRelationships would write, or its
+	// refusal. It writes nothing, and needs only the role read.
+	PlanReplacement(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ReplaceRequest, ReplaceResponse], error)
 	// ImportUpdates is WriteBulk in one request, for browsers. It skips and reports updates that
 	// the schema does not allow, and creates of existing relationships.
 	ImportUpdates(ctx context.Context, in *ImportUpdatesRequest, opts ...grpc.CallOption) (*ImportUpdatesResponse, error)
@@ -90,25 +97,6 @@ func (c *transactionServiceClient) DeleteObject(ctx context.Context, in *DeleteO
 	return out, nil
 }
 
-func (c *transactionServiceClient) DeleteCascade(ctx context.Context, in *DeleteCascadeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DeleteCascadeResponse], error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &TransactionService_ServiceDesc.Streams[0], TransactionService_DeleteCascade_FullMethodName, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	x := &grpc.GenericClientStream[DeleteCascadeRequest, DeleteCascadeResponse]{ClientStream: stream}
-	if err := x.ClientStream.SendMsg(in); err != nil {
-		return nil, err
-	}
-	if err := x.ClientStream.CloseSend(); err != nil {
-		return nil, err
-	}
-	return x, nil
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type TransactionService_DeleteCascadeClient = grpc.ServerStreamingClient[DeleteCascadeResponse]
-
 func (c *transactionServiceClient) ImportTransaction(ctx context.Context, in *ImportTransactionRequest, opts ...grpc.CallOption) (*ImportTransactionResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ImportTransactionResponse)
@@ -121,7 +109,7 @@ func (c *transactionServiceClient) ImportTransaction(ctx context.Context, in *Im
 
 func (c *transactionServiceClient) WriteBulk(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WriteBulkRequest, WriteBulkResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &TransactionService_ServiceDesc.Streams[1], TransactionService_WriteBulk_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &TransactionService_ServiceDesc.Streams[0], TransactionService_WriteBulk_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -131,6 +119,32 @@ func (c *transactionServiceClient) WriteBulk(ctx context.Context, opts ...grpc.C
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type TransactionService_WriteBulkClient = grpc.BidiStreamingClient[WriteBulkRequest, WriteBulkResponse]
+
+func (c *transactionServiceClient) ReplaceRelationships(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ReplaceRequest, ReplaceResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &TransactionService_ServiceDesc.Streams[1], TransactionService_ReplaceRelationships_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ReplaceRequest, ReplaceResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type TransactionService_ReplaceRelationshipsClient = grpc.BidiStreamingClient[ReplaceRequest, ReplaceResponse]
+
+func (c *transactionServiceClient) PlanReplacement(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ReplaceRequest, ReplaceResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &TransactionService_ServiceDesc.Streams[2], TransactionService_PlanReplacement_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ReplaceRequest, ReplaceResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type TransactionService_PlanReplacementClient = grpc.BidiStreamingClient[ReplaceRequest, ReplaceResponse]
 
 func (c *transactionServiceClient) ImportUpdates(ctx context.Context, in *ImportUpdatesRequest, opts ...grpc.CallOption) (*ImportUpdatesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
@@ -157,10 +171,6 @@ type TransactionServiceServer interface {
 	// scope of the key forbids one of the deletes, it fails and deletes nothing. For a user of
 	// the Customer Portal, it deletes the relationships outside the portal's types.
 	DeleteObject(context.Context, *DeleteObjectRequest) (*DeleteObjectResponse, error)
-	// DeleteCascade is DeleteObject for an object and those that belong to it, at any size. A large
-	// cascade takes several transactions, ordered as in WriteBulk. Repeating the call finishes an
-	// interrupted one, and needs no idempotency key. It is unfinished unless a response has complete.
-	DeleteCascade(*DeleteCascadeRequest, grpc.ServerStreamingServer[DeleteCascadeResponse]) error
 	// ImportTransaction writes a schema, relationships and the progress of an import at one
 	// revision. Only its size limits the number of updates: a transaction that is too large
 	// for the log fails with OUT_OF_RANGE. It needs the role admin.
@@ -169,6 +179,16 @@ type TransactionServiceServer interface {
 	// No intermediate revision grants what neither the start nor the end grants. The server
 	// responds to the first message, after each transaction, and at the end. It has no HTTP route.
 	WriteBulk(grpc.BidiStreamingServer[WriteBulkRequest, WriteBulkResponse]) error
+	// ReplaceRelationships makes the relationships of the main schema that match any filter equal
+	// to the input. It writes only the difference: atomically if that fits one transaction, and
+	// otherwise as WriteBulk does. A transaction commits only if nobody else has changed a match
+	// since the comparison. Otherwise the server compares again, and eventually fails with ABORTED.
+	// The server responds to the first message, and then only after the last. It requires cluster
+	// version 9, takes no idempotency key, and has no HTTP route.
+	ReplaceRelationships(grpc.BidiStreamingServer[ReplaceRequest, ReplaceResponse]) error
+	// PlanReplacement reports the difference that ReplaceRelationships would write, or its
+	// refusal. It writes nothing, and needs only the role read.
+	PlanReplacement(grpc.BidiStreamingServer[ReplaceRequest, ReplaceResponse]) error
 	// ImportUpdates is WriteBulk in one request, for browsers. It skips and reports updates that
 	// the schema does not allow, and creates of existing relationships.
 	ImportUpdates(context.Context, *ImportUpdatesRequest) (*ImportUpdatesResponse, error)
@@ -188,14 +208,17 @@ func (UnimplementedTransactionServiceServer) WriteTransaction(context.Context, *
 func (UnimplementedTransactionServiceServer) DeleteObject(context.Context, *DeleteObjectRequest) (*DeleteObjectResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeleteObject not implemented")
 }
-func (UnimplementedTransactionServiceServer) DeleteCascade(*DeleteCascadeRequest, grpc.ServerStreamingServer[DeleteCascadeResponse]) error {
-	return status.Error(codes.Unimplemented, "method DeleteCascade not implemented")
-}
 func (UnimplementedTransactionServiceServer) ImportTransaction(context.Context, *ImportTransactionRequest) (*ImportTransactionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ImportTransaction not implemented")
 }
 func (UnimplementedTransactionServiceServer) WriteBulk(grpc.BidiStreamingServer[WriteBulkRequest, WriteBulkResponse]) error {
 	return status.Error(codes.Unimplemented, "method WriteBulk not implemented")
+}
+func (UnimplementedTransactionServiceServer) ReplaceRelationships(grpc.BidiStreamingServer[ReplaceRequest, ReplaceResponse]) error {
+	return status.Error(codes.Unimplemented, "method ReplaceRelationships not implemented")
+}
+func (UnimplementedTransactionServiceServer) PlanReplacement(grpc.BidiStreamingServer[ReplaceRequest, ReplaceResponse]) error {
+	return status.Error(codes.Unimplemented, "method PlanReplacement not implemented")
 }
 func (UnimplementedTransactionServiceServer) ImportUpdates(context.Context, *ImportUpdatesRequest) (*ImportUpdatesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ImportUpdates not implemented")
@@ -257,17 +280,6 @@ func _TransactionService_DeleteObject_Handler(srv interface{}, ctx context.Conte
 	return interceptor(ctx, in, info, handler)
 }
 
-func _TransactionService_DeleteCascade_Handler(srv interface{}, stream grpc.ServerStream) error {
-	m := new(DeleteCascadeRequest)
-	if err := stream.RecvMsg(m); err != nil {
-		return err
-	}
-	return srv.(TransactionServiceServer).DeleteCascade(m, &grpc.GenericServerStream[DeleteCascadeRequest, DeleteCascadeResponse]{ServerStream: stream})
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type TransactionService_DeleteCascadeServer = grpc.ServerStreamingServer[DeleteCascadeResponse]
-
 func _TransactionService_ImportTransaction_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ImportTransactionRequest)
 	if err := dec(in); err != nil {
@@ -292,6 +304,20 @@ func _TransactionService_WriteBulk_Handler(srv interface{}, stream grpc.ServerSt
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type TransactionService_WriteBulkServer = grpc.BidiStreamingServer[WriteBulkRequest, WriteBulkResponse]
+
+func _TransactionService_ReplaceRelationships_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(TransactionServiceServer).ReplaceRelationships(&grpc.GenericServerStream[ReplaceRequest, ReplaceResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type TransactionService_ReplaceRelationshipsServer = grpc.BidiStreamingServer[ReplaceRequest, ReplaceResponse]
+
+func _TransactionService_PlanReplacement_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(TransactionServiceServer).PlanReplacement(&grpc.GenericServerStream[ReplaceRequest, ReplaceResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type TransactionService_PlanReplacementServer = grpc.BidiStreamingServer[ReplaceRequest, ReplaceResponse]
 
 func _TransactionService_ImportUpdates_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ImportUpdatesRequest)
@@ -337,13 +363,20 @@ var TransactionService_ServiceDesc = grpc.ServiceDesc{
 	},
 	Streams: []grpc.StreamDesc{
 		{
-			StreamName:    "DeleteCascade",
-			Handler:       _TransactionService_DeleteCascade_Handler,
-			ServerStreams: true,
-		},
-		{
 			StreamName:    "WriteBulk",
 			Handler:       _TransactionService_WriteBulk_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
+		{
+			StreamName:    "ReplaceRelationships",
+			Handler:       _TransactionService_ReplaceRelationships_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
+		{
+			StreamName:    "PlanReplacement",
+			Handler:       _TransactionService_PlanReplacement_Handler,
 			ServerStreams: true,
 			ClientStreams: true,
 		},

@@ -7,7 +7,7 @@
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { JsonObject, Message } from "@bufbuild/protobuf";
-import type { ObjectReference, ObjectReferenceJson, RelationshipUpdate, RelationshipUpdate_Operation, RelationshipUpdate_OperationJson, RelationshipUpdateJson, SubjectReference, SubjectReferenceJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
+import type { ObjectReference, ObjectReferenceJson, Relationship, RelationshipJson, RelationshipUpdate, RelationshipUpdate_Operation, RelationshipUpdate_OperationJson, RelationshipUpdateJson, SubjectReference, SubjectReferenceJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
 import type { DeleteRelationshipsRequest, DeleteRelationshipsRequestJson, Precondition, PreconditionJson, RelationshipFilter, RelationshipFilterJson } from "../../authzed/api/v1/permission_service_pb";
 import type { StructJson, Value, ValueJson } from "@bufbuild/protobuf/wkt";
 
@@ -336,6 +336,14 @@ export declare type WriteBulkResponse = Message<"pemba.v1.WriteBulkResponse"> & 
    * @generated from field: uint64 total = 7;
    */
   total: bigint;
+
+  /**
+   * deleted is the number of stored relationships that were deleted so far. Servers before 0.6.0
+   * omit it.
+   *
+   * @generated from field: optional uint64 deleted = 8;
+   */
+  deleted?: bigint;
 };
 
 /**
@@ -390,6 +398,14 @@ export declare type WriteBulkResponseJson = {
    * @generated from field: uint64 total = 7;
    */
   total?: string;
+
+  /**
+   * deleted is the number of stored relationships that were deleted so far. Servers before 0.6.0
+   * omit it.
+   *
+   * @generated from field: optional uint64 deleted = 8;
+   */
+  deleted?: string;
 };
 
 /**
@@ -397,6 +413,382 @@ export declare type WriteBulkResponseJson = {
  * Use `create(WriteBulkResponseSchema)` to create a new message.
  */
 export declare const WriteBulkResponseSchema: GenMessage<WriteBulkResponse, {jsonType: WriteBulkResponseJson}>;
+
+/**
+ * @generated from message pemba.v1.ReplaceRequest
+ */
+export declare type ReplaceRequest = Message<"pemba.v1.ReplaceRequest"> & {
+  /**
+   * options is the only field of the first message, and is not allowed in others.
+   *
+   * @generated from field: pemba.v1.ReplaceOptions options = 1;
+   */
+  options?: ReplaceOptions;
+
+  /**
+   * relationships must each match a filter. Of duplicates the last counts, and one that has
+   * expired counts as absent. An empty message keeps an idle stream open.
+   *
+   * @generated from field: repeated authzed.api.v1.Relationship relationships = 2;
+   */
+  relationships: Relationship[];
+
+  /**
+   * end marks the last message, after which the client closes its side. A stream without it
+   * writes nothing.
+   *
+   * @generated from field: bool end = 3;
+   */
+  end: boolean;
+};
+
+/**
+ * @generated from message pemba.v1.ReplaceRequest
+ */
+export declare type ReplaceRequestJson = {
+  /**
+   * options is the only field of the first message, and is not allowed in others.
+   *
+   * @generated from field: pemba.v1.ReplaceOptions options = 1;
+   */
+  options?: ReplaceOptionsJson;
+
+  /**
+   * relationships must each match a filter. Of duplicates the last counts, and one that has
+   * expired counts as absent. An empty message keeps an idle stream open.
+   *
+   * @generated from field: repeated authzed.api.v1.Relationship relationships = 2;
+   */
+  relationships?: RelationshipJson[];
+
+  /**
+   * end marks the last message, after which the client closes its side. A stream without it
+   * writes nothing.
+   *
+   * @generated from field: bool end = 3;
+   */
+  end?: boolean;
+};
+
+/**
+ * Describes the message pemba.v1.ReplaceRequest.
+ * Use `create(ReplaceRequestSchema)` to create a new message.
+ */
+export declare const ReplaceRequestSchema: GenMessage<ReplaceRequest, {jsonType: ReplaceRequestJson}>;
+
+/**
+ * @generated from message pemba.v1.ReplaceOptions
+ */
+export declare type ReplaceOptions = Message<"pemba.v1.ReplaceOptions"> & {
+  /**
+   * filters select what is replaced; 1 to 100. They may overlap.
+   *
+   * @generated from field: repeated authzed.api.v1.RelationshipFilter filters = 1;
+   */
+  filters: RelationshipFilter[];
+
+  /**
+   * allow_empty accepts an input without relationships, which deletes all matches.
+   *
+   * @generated from field: bool allow_empty = 2;
+   */
+  allowEmpty: boolean;
+
+  /**
+   * allow_deletes confirms any difference. Without it or expected_digest, a difference that
+   * deletes is not written, and the last response has needs_confirmation.
+   *
+   * @generated from field: bool allow_deletes = 3;
+   */
+  allowDeletes: boolean;
+
+  /**
+   * expected_digest confirms the difference of an earlier call. Any other difference, except
+   * none at all, fails with ABORTED.
+   *
+   * @generated from field: string expected_digest = 4;
+   */
+  expectedDigest: string;
+
+  /**
+   * batch_size is that of WriteBulkOptions.
+   *
+   * @generated from field: uint32 batch_size = 5;
+   */
+  batchSize: number;
+
+  /**
+   * list_limit is the most updates to list of a difference that is not written.
+   *
+   * @generated from field: uint32 list_limit = 6;
+   */
+  listLimit: number;
+};
+
+/**
+ * @generated from message pemba.v1.ReplaceOptions
+ */
+export declare type ReplaceOptionsJson = {
+  /**
+   * filters select what is replaced; 1 to 100. They may overlap.
+   *
+   * @generated from field: repeated authzed.api.v1.RelationshipFilter filters = 1;
+   */
+  filters?: RelationshipFilterJson[];
+
+  /**
+   * allow_empty accepts an input without relationships, which deletes all matches.
+   *
+   * @generated from field: bool allow_empty = 2;
+   */
+  allowEmpty?: boolean;
+
+  /**
+   * allow_deletes confirms any difference. Without it or expected_digest, a difference that
+   * deletes is not written, and the last response has needs_confirmation.
+   *
+   * @generated from field: bool allow_deletes = 3;
+   */
+  allowDeletes?: boolean;
+
+  /**
+   * expected_digest confirms the difference of an earlier call. Any other difference, except
+   * none at all, fails with ABORTED.
+   *
+   * @generated from field: string expected_digest = 4;
+   */
+  expectedDigest?: string;
+
+  /**
+   * batch_size is that of WriteBulkOptions.
+   *
+   * @generated from field: uint32 batch_size = 5;
+   */
+  batchSize?: number;
+
+  /**
+   * list_limit is the most updates to list of a difference that is not written.
+   *
+   * @generated from field: uint32 list_limit = 6;
+   */
+  listLimit?: number;
+};
+
+/**
+ * Describes the message pemba.v1.ReplaceOptions.
+ * Use `create(ReplaceOptionsSchema)` to create a new message.
+ */
+export declare const ReplaceOptionsSchema: GenMessage<ReplaceOptions, {jsonType: ReplaceOptionsJson}>;
+
+/**
+ * @generated from message pemba.v1.ReplaceResponse
+ */
+export declare type ReplaceResponse = Message<"pemba.v1.ReplaceResponse"> & {
+  /**
+   * complete is set in the last response, unless that has needs_confirmation.
+   *
+   * @generated from field: bool complete = 1;
+   */
+  complete: boolean;
+
+  /**
+   * @generated from field: bool needs_confirmation = 2;
+   */
+  needsConfirmation: boolean;
+
+  /**
+   * compared is the progress of the comparison: the stored matches that it has read.
+   *
+   * @generated from field: uint64 compared = 3;
+   */
+  compared: bigint;
+
+  /**
+   * difference is the result of the latest comparison, and digest identifies it. unchanged is
+   * the number of matches that already equal the input.
+   *
+   * @generated from field: pemba.v1.ReplaceCounts difference = 4;
+   */
+  difference?: ReplaceCounts;
+
+  /**
+   * @generated from field: string digest = 5;
+   */
+  digest: string;
+
+  /**
+   * @generated from field: uint64 unchanged = 6;
+   */
+  unchanged: bigint;
+
+  /**
+   * written counts the updates of all transactions so far.
+   *
+   * @generated from field: pemba.v1.ReplaceCounts written = 7;
+   */
+  written?: ReplaceCounts;
+
+  /**
+   * @generated from field: uint64 transactions = 8;
+   */
+  transactions: bigint;
+
+  /**
+   * revision is that of the latest transaction, or 0.
+   *
+   * @generated from field: uint64 revision = 9;
+   */
+  revision: bigint;
+
+  /**
+   * token is set in the last response. It includes the whole change; for a difference that is
+   * not written, it is the revision of the comparison.
+   *
+   * @generated from field: authzed.api.v1.ZedToken token = 10;
+   */
+  token?: ZedToken;
+
+  /**
+   * updates continue the list of list_limit: a create for an added relationship, a touch for a
+   * changed one, and a delete. The list includes deletes of expired matches, which no count does.
+   *
+   * @generated from field: repeated authzed.api.v1.RelationshipUpdate updates = 11;
+   */
+  updates: RelationshipUpdate[];
+};
+
+/**
+ * @generated from message pemba.v1.ReplaceResponse
+ */
+export declare type ReplaceResponseJson = {
+  /**
+   * complete is set in the last response, unless that has needs_confirmation.
+   *
+   * @generated from field: bool complete = 1;
+   */
+  complete?: boolean;
+
+  /**
+   * @generated from field: bool needs_confirmation = 2;
+   */
+  needsConfirmation?: boolean;
+
+  /**
+   * compared is the progress of the comparison: the stored matches that it has read.
+   *
+   * @generated from field: uint64 compared = 3;
+   */
+  compared?: string;
+
+  /**
+   * difference is the result of the latest comparison, and digest identifies it. unchanged is
+   * the number of matches that already equal the input.
+   *
+   * @generated from field: pemba.v1.ReplaceCounts difference = 4;
+   */
+  difference?: ReplaceCountsJson;
+
+  /**
+   * @generated from field: string digest = 5;
+   */
+  digest?: string;
+
+  /**
+   * @generated from field: uint64 unchanged = 6;
+   */
+  unchanged?: string;
+
+  /**
+   * written counts the updates of all transactions so far.
+   *
+   * @generated from field: pemba.v1.ReplaceCounts written = 7;
+   */
+  written?: ReplaceCountsJson;
+
+  /**
+   * @generated from field: uint64 transactions = 8;
+   */
+  transactions?: string;
+
+  /**
+   * revision is that of the latest transaction, or 0.
+   *
+   * @generated from field: uint64 revision = 9;
+   */
+  revision?: string;
+
+  /**
+   * token is set in the last response. It includes the whole change; for a difference that is
+   * not written, it is the revision of the comparison.
+   *
+   * @generated from field: authzed.api.v1.ZedToken token = 10;
+   */
+  token?: ZedTokenJson;
+
+  /**
+   * updates continue the list of list_limit: a create for an added relationship, a touch for a
+   * changed one, and a delete. The list includes deletes of expired matches, which no count does.
+   *
+   * @generated from field: repeated authzed.api.v1.RelationshipUpdate updates = 11;
+   */
+  updates?: RelationshipUpdateJson[];
+};
+
+/**
+ * Describes the message pemba.v1.ReplaceResponse.
+ * Use `create(ReplaceResponseSchema)` to create a new message.
+ */
+export declare const ReplaceResponseSchema: GenMessage<ReplaceResponse, {jsonType: ReplaceResponseJson}>;
+
+/**
+ * @generated from message pemba.v1.ReplaceCounts
+ */
+export declare type ReplaceCounts = Message<"pemba.v1.ReplaceCounts"> & {
+  /**
+   * @generated from field: uint64 added = 1;
+   */
+  added: bigint;
+
+  /**
+   * in caveat, context or expiration
+   *
+   * @generated from field: uint64 changed = 2;
+   */
+  changed: bigint;
+
+  /**
+   * @generated from field: uint64 deleted = 3;
+   */
+  deleted: bigint;
+};
+
+/**
+ * @generated from message pemba.v1.ReplaceCounts
+ */
+export declare type ReplaceCountsJson = {
+  /**
+   * @generated from field: uint64 added = 1;
+   */
+  added?: string;
+
+  /**
+   * in caveat, context or expiration
+   *
+   * @generated from field: uint64 changed = 2;
+   */
+  changed?: string;
+
+  /**
+   * @generated from field: uint64 deleted = 3;
+   */
+  deleted?: string;
+};
+
+/**
+ * Describes the message pemba.v1.ReplaceCounts.
+ * Use `create(ReplaceCountsSchema)` to create a new message.
+ */
+export declare const ReplaceCountsSchema: GenMessage<ReplaceCounts, {jsonType: ReplaceCountsJson}>;
 
 /**
  * @generated from message pemba.v1.ImportTransactionRequest
@@ -1209,6 +1601,32 @@ export declare const TransactionService: GenService<{
     methodKind: "bidi_streaming";
     input: typeof WriteBulkRequestSchema;
     output: typeof WriteBulkResponseSchema;
+  },
+  /**
+   * ReplaceRelationships makes the relationships of the main schema that match any filter equal
+   * to the input. It writes only the difference: atomically if that fits one transaction, and
+   * otherwise as WriteBulk does. A transaction commits only if nobody else has changed a match
+   * since the comparison. Otherwise the server compares again, and eventually fails with ABORTED.
+   * The server responds to the first message, and then only after the last. It requires cluster
+   * version 9, takes no idempotency key, and has no HTTP route.
+   *
+   * @generated from rpc pemba.v1.TransactionService.ReplaceRelationships
+   */
+  replaceRelationships: {
+    methodKind: "bidi_streaming";
+    input: typeof ReplaceRequestSchema;
+    output: typeof ReplaceResponseSchema;
+  },
+  /**
+   * PlanReplacement reports the difference that ReplaceRelationships would write, or its
+   * refusal. It writes nothing, and needs only the role read.
+   *
+   * @generated from rpc pemba.v1.TransactionService.PlanReplacement
+   */
+  planReplacement: {
+    methodKind: "bidi_streaming";
+    input: typeof ReplaceRequestSchema;
+    output: typeof ReplaceResponseSchema;
   },
   /**
    * ImportUpdates is WriteBulk in one request, for browsers. It skips and reports updates that

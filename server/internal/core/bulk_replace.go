@@ -1,0 +1,348 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/internal/bulk"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// Replacement makes the matches of filters equal to a stream of relationships.
+//
+// A difference is right only for the state that it was computed from. If it deletes a ban while
+// another client adds the banned user's grant, the result allows what neither of them wanted. The
+// store therefore refuses each transaction if anyone else has changed a match.
+type Replacement struct {
+	Filters  []store.Filter
+	PartSize int
+
+	DryRun       bool
+	AllowEmpty   bool
+	AllowDeletes bool
+	Digest       string // unless empty, the only difference that may be written
+
+	Receive  func() ([]store.Update, error) // touches; returns io.EOF only after a complete input
+	Progress func(Replaced) error
+	List     func([]store.Update) error // receives the parts of a difference that is not written
+}
+
+// Replaced is the state of a replacement.
+type Replaced struct {
+	// Of the latest comparison.
+	Compared, Unchanged uint64
+	Difference          bulk.Counts
+	Digest              string
+	NeedsConfirmation   bool
+
+	Written      bulk.Counts
+	Transactions int
+	Revision     store.Revision // of the latest transaction
+	At           store.Revision // that the result describes
+}
+
+// comparedPerReport is the number of stored matches between two reports of progress.
+const comparedPerReport = 50_000
+
+var errMatchesChanged = status.Error(codes.Aborted, "other clients keep changing relationships that match the filters; stop them or narrow the filters, and repeat the replacement")
+
+type replacer struct {
+	sequence
+	Replacement
+	wanted *bulk.Set
+	state  Replaced
+	now    time.Time      // of the comparison
+	seen   store.Revision // up to here, only this call has changed matches since the comparison
+}
+
+// Replace writes nothing until it has received the whole input and admitted the whole difference.
+func (s *Backend) Replace(ctx context.Context, in Replacement) (Replaced, error) {
+	w := &replacer{
+		sequence:    sequence{Backend: s, done: Written{What: "changed", Next: "repeat the replacement to finish it"}},
+		Replacement: in,
+		wanted:      bulk.NewSet(s.NewSpool(store.Delete).Scratch), // it may only revoke, so it may use the disk's reserve
+	}
+	defer w.wanted.Close()
+	if w.hasKeys(ctx) && !w.DryRun {
+		return w.state, wire.Invalid("a replacement takes no idempotency key, because each call compares again; omit it, and use expected_digest to limit what a retry writes")
+	}
+	if err := w.admitFilters(ctx); err != nil {
+		return w.state, err
+	}
+	if err := w.Progress(w.state); err != nil {
+		return w.state, err
+	}
+	if err := w.receive(ctx); err != nil {
+		return w.state, err
+	}
+	for range maxIdlePlans {
+		err := w.attempt(ctx)
+		if !errors.Is(err, errMatchesChanged) {
+			return w.state, err
+		}
+	}
+	return w.state, errMatchesChanged
+}
+
+// admitFilters requires that the caller may delete all that the filters can match.
+func (w *replacer) admitFilters(ctx context.Context) error {
+	for _, f := range w.Filters {
+		if err := w.CheckWrite(ctx, &store.Transaction{Deletes: []store.FilterDelete{{Filter: f}}, Bulk: true}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *replacer) matches(r *engine.Relationship) bool {
+	return slices.ContainsFunc(w.Filters, func(f store.Filter) bool { return f.Matches(r) })
+}
+
+func (w *replacer) receive(ctx context.Context) error {
+	state, err := w.newestSuspension(ctx)
+	if err != nil {
+		return err
+	}
+	received := 0
+	for {
+		updates, err := w.Receive()
+		if errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return err
+		}
+		for i := range updates {
+			r := &updates[i].Relationship
+			if !w.matches(r) {
+				return wire.Invalid("relationship %d, %s, matches no filter: remove it, or add a filter for it", received+i, r.Key())
+			}
+			if err := engine.Validate(state.original, *r); err != nil {
+				return fmt.Errorf("relationship %d: %w", received+i, err)
+			}
+			if err := w.wanted.Add(r); err != nil {
+				return err
+			}
+		}
+		// A spooled context no longer shows that one of its numbers was rounded.
+		if err := w.CheckWrite(ctx, &store.Transaction{Updates: updates, Bulk: true}); err != nil {
+			return err
+		}
+		received += len(updates)
+	}
+	if received == 0 && !w.AllowEmpty {
+		return wire.Invalid("the input is empty, which would delete every match; set allow_empty if that is intended")
+	}
+	return nil
+}
+
+// attempt returns errMatchesChanged if its comparison has become outdated.
+func (w *replacer) attempt(ctx context.Context) error {
+	d, err := w.admittedDifference(ctx)
+	if err != nil {
+		return err
+	}
+	defer d.Updates.Close()
+	w.state.Difference = d.Counts
+	w.state.Unchanged = d.Unchanged
+	w.state.Digest = d.Digest()
+	w.state.At = w.seen
+	if w.Digest != "" && w.Digest != d.Digest() && d.Updates.Len() > 0 {
+		return status.Errorf(codes.Aborted, "the difference is not the one that was confirmed, because the input or the stored relationships have changed: "+
+			"it now adds %d, changes %d and deletes %d; review it again", d.Added, d.Changed, d.Deleted)
+	}
+	// The operation is named after the input, because a repeated call has a smaller difference.
+	op := Operation{Name: "replacement", Input: fmt.Sprintf("%08x-%08x", d.Checksum, filtersChecksum(w.Filters))}
+	c := Change{Operation: op, Updates: &d.Updates, PartSize: w.PartSize, Write: w.write}
+	w.state.NeedsConfirmation = !w.DryRun && d.Deleted > 0 && !w.AllowDeletes && w.Digest == ""
+	if w.DryRun || w.state.NeedsConfirmation {
+		if err := d.EachPart(func(part []store.Update, _ bool) error { return w.List(part) }); err != nil {
+			return err
+		}
+		return w.CheckChange(ctx, c)
+	}
+	if err := w.Progress(w.state); err != nil {
+		return err
+	}
+	err = w.WriteChange(ctx, c)
+	w.state.At = w.Replica.Head() // it includes the end of a suspension
+	return err
+}
+
+// filtersChecksum does not depend on the order of the filters.
+func filtersChecksum(filters []store.Filter) (sum uint32) {
+	for _, f := range filters {
+		sum += crc32.ChecksumIEEE([]byte(f.String()))
+	}
+	return sum
+}
+
+// admittedDifference also checks constraints, so that a violation does not stop the change halfway.
+func (w *replacer) admittedDifference(ctx context.Context) (*bulk.Difference, error) {
+	snap, err := w.snapshotAt(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	w.seen = snap.Revision()
+	w.now = w.Now()
+	// After a rename or a move, a filter would miss relationships.
+	if err := cmp.Or(w.admitFilters(ctx), w.checkAliases(ctx, snap)); err != nil {
+		return nil, err
+	}
+	d, err := w.compare(ctx, snap)
+	if err != nil {
+		return nil, err
+	}
+	err = d.EachPart(func(part []store.Update, whole bool) error {
+		tx := w.transaction(part)
+		if whole {
+			return w.PreviewAtomic(ctx, snap, &tx)
+		}
+		return w.CheckWrite(ctx, &tx)
+	})
+	if err != nil {
+		d.Updates.Close()
+		return nil, err
+	}
+	return d, nil
+}
+
+// checkAliases refuses filters that leave relationships under the other name of a move.
+func (w *replacer) checkAliases(ctx context.Context, snap *replica.Snapshot) error {
+	recorded, err := snap.RecordedMoves()
+	if err != nil {
+		return err
+	}
+	for _, m := range recorded {
+		for _, f := range w.Filters {
+			for _, alias := range (store.Moves{m}).FilterAliases(f) {
+				for r, err := range snap.Relationships(ctx, alias, nil) {
+					if err != nil {
+						return err
+					}
+					if r.Trait.Alive(w.now) && !w.matches(&r) {
+						return &store.AliasError{Move: m, Named: "the filter " + f.String(), Alias: r.Key().String()}
+					}
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// compare sorts the stored matches too, because filters may overlap and use different indexes.
+func (w *replacer) compare(ctx context.Context, snap *replica.Snapshot) (*bulk.Difference, error) {
+	defer Rest(ctx)
+	if err := w.Resume(ctx, LongWork); err != nil {
+		return nil, err
+	}
+	stored := bulk.NewSet(w.NewSpool(store.Delete).Scratch)
+	defer stored.Close()
+	w.state.Compared = 0
+	for _, f := range w.Filters {
+		for r, err := range snap.Relationships(ctx, f, nil) {
+			if err := cmp.Or(err, Pause(ctx)); err != nil {
+				return nil, err
+			}
+			w.state.Compared++
+			err = stored.Add(&r)
+			if err == nil && w.state.Compared%comparedPerReport == 0 {
+				err = w.Progress(w.state)
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	return bulk.Compare(ctx, stored, w.wanted, w.now, Pause)
+}
+
+// transaction turns creates into touches, because the leader's clock may not yet agree that a
+// stored version has expired.
+func (w *replacer) transaction(part []store.Update) store.Transaction {
+	tx := store.Transaction{Updates: slices.Clone(part), Bulk: true, UnnamedSince: w.seen, UnchangedMatches: w.Filters}
+	for i := range tx.Updates {
+		if u := &tx.Updates[i]; u.Op == store.Delete {
+			u.Relationship.Trait = nil
+		} else {
+			u.Op = store.Touch
+		}
+	}
+	return tx
+}
+
+func (w *replacer) write(ctx context.Context, part []store.Update) error {
+	if w.proposed > 0 && len(part) <= DefaultPartSize { // a larger part may itself be what fills the memory
+		if err := w.awaitMemory(ctx); err != nil {
+			return err
+		}
+	}
+	result, err := w.proposeIfUnchanged(ctx, part)
+	if err != nil {
+		return err
+	}
+	w.seen = result.Revision
+	w.state.Revision = result.Revision
+	w.state.Transactions++
+	for i := range part {
+		if part[i].Relationship.Trait.Alive(w.now) {
+			w.state.Written.Count(part[i].Op)
+		}
+	}
+	return cmp.Or(w.committed(ctx, result, len(part)), w.Progress(w.state))
+}
+
+// proposeIfUnchanged repeats a refusal that had another cause than a changed match, such as a
+// write without effect.
+func (w *replacer) proposeIfUnchanged(ctx context.Context, part []store.Update) (replica.Result, error) {
+	for range maxAttempts {
+		if err := w.catchUp(ctx); err != nil {
+			return replica.Result{}, err
+		}
+		result, err := w.propose(ctx, w.transaction(part))
+		if _, overtaken := errors.AsType[*store.OvertakenError](err); !overtaken {
+			return result, err
+		}
+	}
+	return replica.Result{}, errMatchesChanged
+}
+
+// catchUp advances seen, so that the store has few revisions to examine while other writes wait.
+func (w *replacer) catchUp(ctx context.Context) error {
+	snap, err := w.snapshotAt(ctx, 0)
+	if err != nil {
+		return err
+	}
+	defer snap.Close()
+	selector := store.Select(w.Filters...)
+	for record, err := range snap.Records(ctx, w.seen, Pause) {
+		if _, expired := errors.AsType[*store.ExpiredRevisionError](err); expired {
+			return errMatchesChanged
+		} else if err != nil {
+			return err
+		}
+		if record.Expiry { // it removes only what has no effect
+			continue
+		}
+		for range record.Changes(selector) {
+			return errMatchesChanged
+		}
+		if err := record.Err(); err != nil {
+			return err
+		}
+	}
+	w.seen = snap.Revision()
+	return nil
+}
