@@ -202,6 +202,12 @@ func TooLarge(err error) bool {
 	return e.tooLargeForProxy() || e.Status.Code() == codes.ResourceExhausted && !e.Retryable()
 }
 
+// TooManyUpdates reports whether a write had more updates than a server takes at once.
+func TooManyUpdates(err error) bool {
+	e, ok := errors.AsType[*ServerError](err)
+	return ok && e.reason() == v1.ErrorReason_ERROR_REASON_TOO_MANY_UPDATES_IN_REQUEST.String()
+}
+
 // IsCode reports whether a server answered with a code.
 func IsCode(err error, code codes.Code) bool {
 	return err != nil && status.Code(err) == code

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
@@ -46,6 +47,12 @@ type writeFlags struct {
 	mustMatch, mustNotMatch []string
 }
 
+const deleteHelp = `.
+
+Specify one relationship as three arguments, or several in the text form, or "-" to read any
+number from stdin, in any format of import. They are deleted atomically if they fit one
+transaction, and otherwise in a safe order. The number that existed is printed to stderr.`
+
 func writeCommand(a *cli.App, op v1.RelationshipUpdate_Operation, name, short string) *cobra.Command {
 	var f writeFlags
 	var dry dryRun
@@ -60,6 +67,9 @@ them from stdin (one per line, text or NDJSON). They are applied in one atomic t
 			"  pemba relationship " + name + " 'document:plan#viewer@user:ana' 'document:plan#viewer@group:staff#member'",
 		Args: cli.MinArgs(1, "RESOURCE RELATION SUBJECT, or relationships, or -"),
 		RunE: func(c *cobra.Command, args []string) error {
+			if op == v1.RelationshipUpdate_OPERATION_DELETE && slices.Equal(args, []string{cli.StdinName}) {
+				return deleteFromStdin(c.Context(), a, &f, &dry)
+			}
 			relationships, err := relationshipArgs(a, args)
 			if err != nil {
 				return err
@@ -69,34 +79,45 @@ them from stdin (one per line, text or NDJSON). They are applied in one atomic t
 				return err
 			}
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {
-				if err := checkPreconditions(c.Context(), cl, request.OptionalPreconditions); err != nil {
-					return err
-				}
-				request.OptionalPreconditions, err = spellPreconditions(c.Context(), cl, request.OptionalPreconditions)
-				if err != nil {
-					return err
-				}
-				if dry.enabled {
-					return dry.write(c.Context(), a, cl, &pembav1.ProposedWrite{Updates: request.Updates, Preconditions: request.OptionalPreconditions, Atomic: true})
-				}
-				r, err := cl.Permissions.WriteRelationships(c.Context(), request)
-				if err != nil {
-					return err
-				}
-				return printRevision(c.Context(), a, cl, r.GetWrittenAt())
+				return sendWrite(c.Context(), a, cl, op, request, &dry)
 			})
 		},
 		ValidArgsFunction: a.CompleteQuestion(cli.ObjectArg, cli.RelationArg, cli.SubjectArg),
 	}
-	if op != v1.RelationshipUpdate_OPERATION_DELETE {
+	if op == v1.RelationshipUpdate_OPERATION_DELETE {
+		c.Long = short + deleteHelp
+		cli.SuspendFlag(c)
+	} else {
 		c.Flags().StringVar(&f.caveat, "caveat", "", `caveat of the relationships, as name or name:{"key":value}`)
-		c.Flags().StringVar(&f.expires, "expires-at", "", "when the relationships expire, such as 2030-01-31T12:00:00Z")
+		c.Flags().StringVar(&f.expires, "expires-at", "", "when the relationships expire, as a time (2030-01-31T12:00:00Z) or a duration from now (7d)")
 		c.Flags().StringVar(&f.expires, "expiration-time", "", "alias of --expires-at")
 		c.MarkFlagsMutuallyExclusive("expires-at", "expiration-time")
 	}
 	preconditionFlags(c, &f.mustMatch, &f.mustNotMatch)
 	dry.declare(c)
 	return c
+}
+
+// sendWrite writes or previews one transaction.
+func sendWrite(ctx context.Context, a *cli.App, cl *cli.Client, op v1.RelationshipUpdate_Operation, request *v1.WriteRelationshipsRequest, dry *dryRun) (err error) {
+	if err := checkPreconditions(ctx, cl, request.OptionalPreconditions); err != nil {
+		return err
+	}
+	request.OptionalPreconditions, err = spellPreconditions(ctx, cl, request.OptionalPreconditions)
+	if err != nil {
+		return err
+	}
+	if dry.enabled {
+		return dry.write(ctx, a, cl, &pembav1.ProposedWrite{Updates: request.Updates, Preconditions: request.OptionalPreconditions, Atomic: true})
+	}
+	if op == v1.RelationshipUpdate_OPERATION_DELETE {
+		return deleteAtomically(ctx, a, cl, request)
+	}
+	r, err := cl.Permissions.WriteRelationships(ctx, request)
+	if err != nil {
+		return err
+	}
+	return printRevision(ctx, a, cl, r.GetWrittenAt())
 }
 
 func preconditionFlags(c *cobra.Command, mustMatch, mustNotMatch *[]string) {
@@ -218,7 +239,8 @@ func (f *writeFlags) trait() (*engine.Trait, error) {
 	var t engine.Trait
 	var err error
 	name, values, hasValues := strings.Cut(f.caveat, ":")
-	if t.Caveat = name; name == "" && hasValues {
+	t.Caveat = name
+	if name == "" && hasValues {
 		return nil, cli.Usagef("--caveat %s: the name is missing before the colon", f.caveat)
 	}
 	if hasValues {
@@ -227,12 +249,24 @@ func (f *writeFlags) trait() (*engine.Trait, error) {
 		}
 	}
 	if f.expires != "" {
-		if t.Expires, err = moment.ParseTime(f.expires); err != nil {
+		if t.Expires, err = parseExpiration(f.expires, time.Now()); err != nil {
 			return nil, cli.Usagef("--expires-at %q: %w", f.expires, err)
 		}
 		t.Expires = t.Expires.UTC()
 	}
 	return &t, nil
+}
+
+// parseExpiration parses a time, or a duration after now.
+func parseExpiration(text string, now time.Time) (time.Time, error) {
+	if d, err := moment.ParseDuration(text); err == nil && d > 0 {
+		return now.Add(d).Truncate(time.Millisecond), nil
+	}
+	at, err := moment.ParseTime(text)
+	if err != nil {
+		return at, fmt.Errorf("%w, or a positive duration, such as 7d", err)
+	}
+	return at, nil
 }
 
 func preconditions(mustMatch, mustNotMatch []string) ([]*v1.Precondition, error) {

@@ -32,6 +32,7 @@ const CreateBatch = 10_000
 
 func importCommand(a *cli.App) *cobra.Command {
 	var f ImportFlags
+	var replace replaceFlags
 	c := &cobra.Command{
 		Use:   "import FILE|-",
 		Short: "Bulk import relationships from an export or a validation file",
@@ -39,12 +40,26 @@ func importCommand(a *cli.App) *cobra.Command {
 file (YAML), and writes them in transactions of %d. The server orders them so that a partial
 import grants nothing that the complete one would not. If it stops early, it prints how much was
 written. To continue, repeat the command; with --create, add --resume.
-If the server is overloaded or short of memory, the import waits for up to two minutes.`, CreateBatch),
-		Example: "  pemba relationship import relationships.txt\n  pemba relationship import big.ndjson --create --resume",
-		Args:    cli.ExactArgs(1, "FILE or -"),
+If the server is overloaded or short of memory, the import waits for up to two minutes.
+
+With --replace, the relationships that match a filter become equal to the file, and every line
+must match one. Only the difference is written, atomically if it fits one transaction. Deleting
+requires a "y" on a terminal, --confirm or --yes. OpenFGA stores are not supported.`, CreateBatch),
+		Example: "  pemba relationship import relationships.txt\n  pemba relationship import big.ndjson --create --resume\n" +
+			"  pemba relationship import groups.txt --replace group#member",
+		Args: cli.ExactArgs(1, "FILE or -"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if f.batch < 0 {
 				return cli.Usagef("--batch %d: must not be negative", f.batch)
+			}
+			if c.Flags().Changed("store") {
+				return cli.Usagef("import and --replace apply only to the main schema, not to an OpenFGA store: see pemba openfga --help")
+			}
+			if err := replace.validate(c, f.dry.enabled); err != nil {
+				return err
+			}
+			if len(replace.filters) > 0 {
+				return replaceFrom(c.Context(), a, args[0], f, replace)
 			}
 			if f.resume && !f.Create {
 				a.Note("--resume has no effect without --create: every relationship is written again")
@@ -59,7 +74,10 @@ If the server is overloaded or short of memory, the import waits for up to two m
 	c.MarkFlagsMutuallyExclusive("touch", "create")
 	c.Flags().BoolVar(&f.resume, "resume", false, "continue an interrupted import with --create: skip relationships that are stored identically")
 	c.Flags().IntVar(&f.batch, "batch", 0, "relationships per transaction")
+	replace.declare(c)
 	f.dry.declare(c)
+	c.Flags().String("store", "", "not supported") // related commands have it, so its refusal needs a reason
+	c.Flags().Lookup("store").Hidden = true
 	cli.SuspendFlag(c)
 	return c
 }
@@ -80,7 +98,7 @@ func importFrom(ctx context.Context, a *cli.App, cl *cli.Client, name string, f 
 	}
 	bar := a.ByteProgress(size, "importing")
 	text := bufio.NewReaderSize(textfile.NewReader(&countedReader{Reader: in, bar: bar}), cli.MaxLine)
-	source := &source{in: text, schema: s}
+	source := &source{in: text, check: func(r engine.Relationship) error { return engine.Validate(s, r) }}
 	relationships := source.relationships()
 	if cli.StartsValidation(text) {
 		found, err := cli.UntilDone(ctx, func() ([]engine.Relationship, error) { return a.RelationshipsOf(name, text, s) })
@@ -178,9 +196,9 @@ func printImported(a *cli.App, done importedJSON) error {
 // source gives the relationships of an input, each checked, so that a fault
 // names its line.
 type source struct {
-	in     *bufio.Reader
-	schema *schema.Schema
-	lines  int64 // that held a relationship
+	in    *bufio.Reader
+	check func(engine.Relationship) error
+	lines int64 // that held a relationship
 }
 
 func (s *source) relationships() iter.Seq2[engine.Relationship, error] {
@@ -196,7 +214,7 @@ func (s *source) relationships() iter.Seq2[engine.Relationship, error] {
 			}
 			r, err := backup.ParseLine(l.Text)
 			if err == nil {
-				err = engine.Validate(s.schema, r)
+				err = s.check(r)
 			}
 			if err != nil {
 				yield(engine.Relationship{}, cli.Refusedf("%w", l.Fault(err)))

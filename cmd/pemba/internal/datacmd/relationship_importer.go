@@ -39,19 +39,8 @@ func Import(ctx context.Context, a *cli.App, cl *cli.Client, f ImportFlags, in i
 	case err != nil:
 		return done, err
 	}
-	updates := func(yield func(*v1.RelationshipUpdate, error) bool) {
-		for r, err := range in {
-			u := &v1.RelationshipUpdate{Operation: o.Operation}
-			if err == nil {
-				u.Relationship, err = cli.WireRelationship(r)
-			}
-			if !yield(u, err) {
-				return
-			}
-		}
-	}
 	writing := false
-	return w.Run(updates, func(r *pembav1.WriteBulkResponse) {
+	return w.Run(bulkUpdates(o.Operation, in), func(r *pembav1.WriteBulkResponse) {
 		if !writing && r.Total > r.Written+r.Unchanged {
 			bar.Finish()
 			bar = a.Progress(int64(r.Total), "writing")
@@ -61,4 +50,18 @@ func Import(ctx context.Context, a *cli.App, cl *cli.Client, f ImportFlags, in i
 			bar.Set(int64(r.Written+r.Unchanged), int64(r.Total))
 		}
 	})
+}
+
+func bulkUpdates(op v1.RelationshipUpdate_Operation, in iter.Seq2[engine.Relationship, error]) cli.Updates {
+	return func(yield func(*v1.RelationshipUpdate, error) bool) {
+		for r, err := range in {
+			u := &v1.RelationshipUpdate{Operation: op}
+			if err == nil {
+				u.Relationship, err = cli.WireRelationship(r)
+			}
+			if !yield(u, err) {
+				return
+			}
+		}
+	}
 }

@@ -24,6 +24,7 @@ import (
 var changes = []action{
 	{"write", 5, (*world).writeSome},
 	{"import", 4, (*world).importMany},
+	{"replace", 2, (*world).replaceMatching},
 	{"write a run", 2, func(w *world) { w.update(w.drawRun(), nil) }},
 	{"write and delete a run", 3, (*world).writeAndDeleteRun},
 	{"delete by filter", 2, func(w *world) { w.deleteMatching(w.drawFilter()) }},

@@ -1,0 +1,26 @@
+package datacmd
+
+import (
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+// revisionList has the revisions of a change, without those that other clients wrote between them.
+type revisionList []*pembav1.RevisionRange
+
+// add takes revisions in ascending order, and ignores 0.
+func (l *revisionList) add(revision uint64) {
+	switch last := len(*l) - 1; {
+	case revision == 0:
+	case last >= 0 && (*l)[last].Last+1 >= revision:
+		(*l)[last].Last = revision
+	default:
+		*l = append(*l, &pembav1.RevisionRange{First: revision, Last: revision})
+	}
+}
+
+func (l *revisionList) noteUndo(a *cli.App, what string) {
+	if len(*l) > 0 {
+		a.Note("to revert the %s: pemba relationship undo %s", what, rangesText(*l...))
+	}
+}
