@@ -144,7 +144,7 @@ func TestReplacementKeepsBanUnderConcurrentGrant(t *testing.T) {
 		} else if err != nil || done.Written.Deleted != 2 || done.Transactions != 1 {
 			t.Fatal(done, err)
 		}
-		if s.MayView("b", "bo") {
+		if s.MayView("document:b", "user:bo") {
 			t.Error("the ban was lifted")
 		}
 	}
