@@ -90,6 +90,7 @@ type CompareAccessRequest struct {
 	//	*CompareAccessRequest_Revision
 	//	*CompareAccessRequest_Schema
 	//	*CompareAccessRequest_Write
+	//	*CompareAccessRequest_Cascade
 	//	*CompareAccessRequest_Undo
 	//	*CompareAccessRequest_Model
 	//	*CompareAccessRequest_NoAccess
@@ -195,6 +196,15 @@ func (x *CompareAccessRequest) GetWrite() *ProposedWrite {
 	if x != nil {
 		if x, ok := x.After.(*CompareAccessRequest_Write); ok {
 			return x.Write
+		}
+	}
+	return nil
+}
+
+func (x *CompareAccessRequest) GetCascade() *Cascade {
+	if x != nil {
+		if x, ok := x.After.(*CompareAccessRequest_Cascade); ok {
+			return x.Cascade
 		}
 	}
 	return nil
@@ -334,6 +344,10 @@ type CompareAccessRequest_Write struct {
 	Write *ProposedWrite `protobuf:"bytes,4,opt,name=write,proto3,oneof"`
 }
 
+type CompareAccessRequest_Cascade struct {
+	Cascade *Cascade `protobuf:"bytes,25,opt,name=cascade,proto3,oneof"`
+}
+
 type CompareAccessRequest_Undo struct {
 	Undo *UndoSelection `protobuf:"bytes,13,opt,name=undo,proto3,oneof"`
 }
@@ -352,6 +366,8 @@ func (*CompareAccessRequest_Revision) isCompareAccessRequest_After() {}
 func (*CompareAccessRequest_Schema) isCompareAccessRequest_After() {}
 
 func (*CompareAccessRequest_Write) isCompareAccessRequest_After() {}
+
+func (*CompareAccessRequest_Cascade) isCompareAccessRequest_After() {}
 
 func (*CompareAccessRequest_Undo) isCompareAccessRequest_After() {}
 
@@ -1642,12 +1658,13 @@ var File_pemba_v1_access_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpemba/v1/access_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1dpemba/v1/change_service.proto\x1a\x1epemba/v1/explain_service.proto\"\x96\x06\n" +
+	"\x1dpemba/v1/access_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pemba/v1/cascade.proto\x1a\x1dpemba/v1/change_service.proto\x1a\x1epemba/v1/explain_service.proto\"\xc5\x06\n" +
 	"\x14CompareAccessRequest\x12=\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x129\n" +
 	"\brevision\x18\x02 \x01(\v2\x1b.authzed.api.v1.ConsistencyH\x00R\brevision\x122\n" +
 	"\x06schema\x18\x03 \x01(\v2\x18.pemba.v1.ProposedSchemaH\x00R\x06schema\x12/\n" +
 	"\x05write\x18\x04 \x01(\v2\x17.pemba.v1.ProposedWriteH\x00R\x05write\x12-\n" +
+	"\acascade\x18\x19 \x01(\v2\x11.pemba.v1.CascadeH\x00R\acascade\x12-\n" +
 	"\x04undo\x18\r \x01(\v2\x17.pemba.v1.UndoSelectionH\x00R\x04undo\x12\x16\n" +
 	"\x05model\x18\x0f \x01(\tH\x00R\x05model\x121\n" +
 	"\tno_access\x18\x14 \x01(\v2\x12.pemba.v1.NoAccessH\x00R\bnoAccess\x12 \n" +
@@ -1834,63 +1851,65 @@ var file_pemba_v1_access_service_proto_goTypes = []any{
 	nil,                                            // 16: pemba.v1.ModelPlan.IgnoredTuplesEntry
 	nil,                                            // 17: pemba.v1.ModelPlan.RevivedTuplesEntry
 	(*v1.Consistency)(nil),                         // 18: authzed.api.v1.Consistency
-	(*UndoSelection)(nil),                          // 19: pemba.v1.UndoSelection
-	(*structpb.Struct)(nil),                        // 20: google.protobuf.Struct
-	(*v1.RelationshipUpdate)(nil),                  // 21: authzed.api.v1.RelationshipUpdate
-	(*v1.RelationshipFilter)(nil),                  // 22: authzed.api.v1.RelationshipFilter
-	(*v1.Precondition)(nil),                        // 23: authzed.api.v1.Precondition
-	(*v1.ObjectReference)(nil),                     // 24: authzed.api.v1.ObjectReference
-	(v1.CheckPermissionResponse_Permissionship)(0), // 25: authzed.api.v1.CheckPermissionResponse.Permissionship
-	(*v1.Relationship)(nil),                        // 26: authzed.api.v1.Relationship
-	(*ExplainResponse)(nil),                        // 27: pemba.v1.ExplainResponse
-	(*v1.ZedToken)(nil),                            // 28: authzed.api.v1.ZedToken
-	(*timestamppb.Timestamp)(nil),                  // 29: google.protobuf.Timestamp
+	(*Cascade)(nil),                                // 19: pemba.v1.Cascade
+	(*UndoSelection)(nil),                          // 20: pemba.v1.UndoSelection
+	(*structpb.Struct)(nil),                        // 21: google.protobuf.Struct
+	(*v1.RelationshipUpdate)(nil),                  // 22: authzed.api.v1.RelationshipUpdate
+	(*v1.RelationshipFilter)(nil),                  // 23: authzed.api.v1.RelationshipFilter
+	(*v1.Precondition)(nil),                        // 24: authzed.api.v1.Precondition
+	(*v1.ObjectReference)(nil),                     // 25: authzed.api.v1.ObjectReference
+	(v1.CheckPermissionResponse_Permissionship)(0), // 26: authzed.api.v1.CheckPermissionResponse.Permissionship
+	(*v1.Relationship)(nil),                        // 27: authzed.api.v1.Relationship
+	(*ExplainResponse)(nil),                        // 28: pemba.v1.ExplainResponse
+	(*v1.ZedToken)(nil),                            // 29: authzed.api.v1.ZedToken
+	(*timestamppb.Timestamp)(nil),                  // 30: google.protobuf.Timestamp
 }
 var file_pemba_v1_access_service_proto_depIdxs = []int32{
 	18, // 0: pemba.v1.CompareAccessRequest.consistency:type_name -> authzed.api.v1.Consistency
 	18, // 1: pemba.v1.CompareAccessRequest.revision:type_name -> authzed.api.v1.Consistency
 	3,  // 2: pemba.v1.CompareAccessRequest.schema:type_name -> pemba.v1.ProposedSchema
 	4,  // 3: pemba.v1.CompareAccessRequest.write:type_name -> pemba.v1.ProposedWrite
-	19, // 4: pemba.v1.CompareAccessRequest.undo:type_name -> pemba.v1.UndoSelection
-	2,  // 5: pemba.v1.CompareAccessRequest.no_access:type_name -> pemba.v1.NoAccess
-	20, // 6: pemba.v1.CompareAccessRequest.context:type_name -> google.protobuf.Struct
-	6,  // 7: pemba.v1.ProposedSchema.renames:type_name -> pemba.v1.ProposedMove
-	21, // 8: pemba.v1.ProposedWrite.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	22, // 9: pemba.v1.ProposedWrite.deletes:type_name -> authzed.api.v1.RelationshipFilter
-	6,  // 10: pemba.v1.ProposedWrite.moves:type_name -> pemba.v1.ProposedMove
-	23, // 11: pemba.v1.ProposedWrite.preconditions:type_name -> authzed.api.v1.Precondition
-	5,  // 12: pemba.v1.ProposedWrite.import:type_name -> pemba.v1.ProposedImport
-	8,  // 13: pemba.v1.CompareAccessResponse.differences:type_name -> pemba.v1.AccessDifference
-	9,  // 14: pemba.v1.CompareAccessResponse.progress:type_name -> pemba.v1.AccessProgress
-	10, // 15: pemba.v1.CompareAccessResponse.summary:type_name -> pemba.v1.AccessSummary
-	0,  // 16: pemba.v1.AccessDifference.kind:type_name -> pemba.v1.AccessDifference.Kind
-	24, // 17: pemba.v1.AccessDifference.resource:type_name -> authzed.api.v1.ObjectReference
-	24, // 18: pemba.v1.AccessDifference.subject:type_name -> authzed.api.v1.ObjectReference
-	25, // 19: pemba.v1.AccessDifference.before:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
-	25, // 20: pemba.v1.AccessDifference.after:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
-	26, // 21: pemba.v1.AccessDifference.granted_by:type_name -> authzed.api.v1.Relationship
-	27, // 22: pemba.v1.AccessDifference.explanation_before:type_name -> pemba.v1.ExplainResponse
-	27, // 23: pemba.v1.AccessDifference.explanation_after:type_name -> pemba.v1.ExplainResponse
-	10, // 24: pemba.v1.AccessProgress.partial:type_name -> pemba.v1.AccessSummary
-	28, // 25: pemba.v1.AccessSummary.before_at:type_name -> authzed.api.v1.ZedToken
-	28, // 26: pemba.v1.AccessSummary.after_at:type_name -> authzed.api.v1.ZedToken
-	15, // 27: pemba.v1.AccessSummary.permissions:type_name -> pemba.v1.AccessCount
-	14, // 28: pemba.v1.AccessSummary.model_plan:type_name -> pemba.v1.ModelPlan
-	11, // 29: pemba.v1.AccessSummary.totals:type_name -> pemba.v1.AccessTotal
-	12, // 30: pemba.v1.AccessSummary.coverage:type_name -> pemba.v1.AccessCoverage
-	0,  // 31: pemba.v1.AccessTotal.kind:type_name -> pemba.v1.AccessDifference.Kind
-	29, // 32: pemba.v1.AccessCoverage.before_time:type_name -> google.protobuf.Timestamp
-	29, // 33: pemba.v1.AccessCoverage.after_time:type_name -> google.protobuf.Timestamp
-	13, // 34: pemba.v1.AccessCoverage.related:type_name -> pemba.v1.RelatedComparison
-	16, // 35: pemba.v1.ModelPlan.ignored_tuples:type_name -> pemba.v1.ModelPlan.IgnoredTuplesEntry
-	17, // 36: pemba.v1.ModelPlan.revived_tuples:type_name -> pemba.v1.ModelPlan.RevivedTuplesEntry
-	1,  // 37: pemba.v1.AccessService.CompareAccess:input_type -> pemba.v1.CompareAccessRequest
-	7,  // 38: pemba.v1.AccessService.CompareAccess:output_type -> pemba.v1.CompareAccessResponse
-	38, // [38:39] is the sub-list for method output_type
-	37, // [37:38] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	19, // 4: pemba.v1.CompareAccessRequest.cascade:type_name -> pemba.v1.Cascade
+	20, // 5: pemba.v1.CompareAccessRequest.undo:type_name -> pemba.v1.UndoSelection
+	2,  // 6: pemba.v1.CompareAccessRequest.no_access:type_name -> pemba.v1.NoAccess
+	21, // 7: pemba.v1.CompareAccessRequest.context:type_name -> google.protobuf.Struct
+	6,  // 8: pemba.v1.ProposedSchema.renames:type_name -> pemba.v1.ProposedMove
+	22, // 9: pemba.v1.ProposedWrite.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	23, // 10: pemba.v1.ProposedWrite.deletes:type_name -> authzed.api.v1.RelationshipFilter
+	6,  // 11: pemba.v1.ProposedWrite.moves:type_name -> pemba.v1.ProposedMove
+	24, // 12: pemba.v1.ProposedWrite.preconditions:type_name -> authzed.api.v1.Precondition
+	5,  // 13: pemba.v1.ProposedWrite.import:type_name -> pemba.v1.ProposedImport
+	8,  // 14: pemba.v1.CompareAccessResponse.differences:type_name -> pemba.v1.AccessDifference
+	9,  // 15: pemba.v1.CompareAccessResponse.progress:type_name -> pemba.v1.AccessProgress
+	10, // 16: pemba.v1.CompareAccessResponse.summary:type_name -> pemba.v1.AccessSummary
+	0,  // 17: pemba.v1.AccessDifference.kind:type_name -> pemba.v1.AccessDifference.Kind
+	25, // 18: pemba.v1.AccessDifference.resource:type_name -> authzed.api.v1.ObjectReference
+	25, // 19: pemba.v1.AccessDifference.subject:type_name -> authzed.api.v1.ObjectReference
+	26, // 20: pemba.v1.AccessDifference.before:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
+	26, // 21: pemba.v1.AccessDifference.after:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
+	27, // 22: pemba.v1.AccessDifference.granted_by:type_name -> authzed.api.v1.Relationship
+	28, // 23: pemba.v1.AccessDifference.explanation_before:type_name -> pemba.v1.ExplainResponse
+	28, // 24: pemba.v1.AccessDifference.explanation_after:type_name -> pemba.v1.ExplainResponse
+	10, // 25: pemba.v1.AccessProgress.partial:type_name -> pemba.v1.AccessSummary
+	29, // 26: pemba.v1.AccessSummary.before_at:type_name -> authzed.api.v1.ZedToken
+	29, // 27: pemba.v1.AccessSummary.after_at:type_name -> authzed.api.v1.ZedToken
+	15, // 28: pemba.v1.AccessSummary.permissions:type_name -> pemba.v1.AccessCount
+	14, // 29: pemba.v1.AccessSummary.model_plan:type_name -> pemba.v1.ModelPlan
+	11, // 30: pemba.v1.AccessSummary.totals:type_name -> pemba.v1.AccessTotal
+	12, // 31: pemba.v1.AccessSummary.coverage:type_name -> pemba.v1.AccessCoverage
+	0,  // 32: pemba.v1.AccessTotal.kind:type_name -> pemba.v1.AccessDifference.Kind
+	30, // 33: pemba.v1.AccessCoverage.before_time:type_name -> google.protobuf.Timestamp
+	30, // 34: pemba.v1.AccessCoverage.after_time:type_name -> google.protobuf.Timestamp
+	13, // 35: pemba.v1.AccessCoverage.related:type_name -> pemba.v1.RelatedComparison
+	16, // 36: pemba.v1.ModelPlan.ignored_tuples:type_name -> pemba.v1.ModelPlan.IgnoredTuplesEntry
+	17, // 37: pemba.v1.ModelPlan.revived_tuples:type_name -> pemba.v1.ModelPlan.RevivedTuplesEntry
+	1,  // 38: pemba.v1.AccessService.CompareAccess:input_type -> pemba.v1.CompareAccessRequest
+	7,  // 39: pemba.v1.AccessService.CompareAccess:output_type -> pemba.v1.CompareAccessResponse
+	39, // [39:40] is the sub-list for method output_type
+	38, // [38:39] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_access_service_proto_init() }
@@ -1898,12 +1917,14 @@ func file_pemba_v1_access_service_proto_init() {
 	if File_pemba_v1_access_service_proto != nil {
 		return
 	}
+	file_pemba_v1_cascade_proto_init()
 	file_pemba_v1_change_service_proto_init()
 	file_pemba_v1_explain_service_proto_init()
 	file_pemba_v1_access_service_proto_msgTypes[0].OneofWrappers = []any{
 		(*CompareAccessRequest_Revision)(nil),
 		(*CompareAccessRequest_Schema)(nil),
 		(*CompareAccessRequest_Write)(nil),
+		(*CompareAccessRequest_Cascade)(nil),
 		(*CompareAccessRequest_Undo)(nil),
 		(*CompareAccessRequest_Model)(nil),
 		(*CompareAccessRequest_NoAccess)(nil),

@@ -1598,7 +1598,7 @@ var File_pemba_v1_transaction_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\n" +
-	"\"pemba/v1/transaction_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\"T\n" +
+	"\"pemba/v1/transaction_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x16pemba/v1/cascade.proto\"T\n" +
 	"\x14ImportUpdatesRequest\x12<\n" +
 	"\aupdates\x18\x01 \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\"\x9b\x01\n" +
 	"\x15ImportUpdatesResponse\x12\x18\n" +
@@ -1730,10 +1730,11 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\rDocumentClass\x12\x1e\n" +
 	"\x1aDOCUMENT_CLASS_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13DOCUMENT_CLASS_OPEN\x10\x01\x12\x19\n" +
-	"\x15DOCUMENT_CLASS_SEALED\x10\x022\x82\x06\n" +
+	"\x15DOCUMENT_CLASS_SEALED\x10\x022\x83\a\n" +
 	"\x12TransactionService\x12\x82\x01\n" +
 	"\x10WriteTransaction\x12!.pemba.v1.WriteTransactionRequest\x1a\".pemba.v1.WriteTransactionResponse\"'\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/pemba/v1/transactions/write\x12r\n" +
-	"\fDeleteObject\x12\x1d.pemba.v1.DeleteObjectRequest\x1a\x1e.pemba.v1.DeleteObjectResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/pemba/v1/objects/delete\x12\x86\x01\n" +
+	"\fDeleteObject\x12\x1d.pemba.v1.DeleteObjectRequest\x1a\x1e.pemba.v1.DeleteObjectResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/pemba/v1/objects/delete\x12\x7f\n" +
+	"\rDeleteCascade\x12\x1e.pemba.v1.DeleteCascadeRequest\x1a\x1f.pemba.v1.DeleteCascadeResponse\"+\x82\xd3\xe4\x93\x02%:\x01*\" /pemba/v1/objects/delete-cascade0\x01\x12\x86\x01\n" +
 	"\x11ImportTransaction\x12\".pemba.v1.ImportTransactionRequest\x1a#.pemba.v1.ImportTransactionResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/transactions/import\x12H\n" +
 	"\tWriteBulk\x12\x1a.pemba.v1.WriteBulkRequest\x1a\x1b.pemba.v1.WriteBulkResponse(\x010\x01\x12O\n" +
 	"\x14ReplaceRelationships\x12\x18.pemba.v1.ReplaceRequest\x1a\x19.pemba.v1.ReplaceResponse(\x010\x01\x12J\n" +
@@ -1788,6 +1789,8 @@ var file_pemba_v1_transaction_service_proto_goTypes = []any{
 	(*v1.ObjectReference)(nil),            // 30: authzed.api.v1.ObjectReference
 	(*v1.SubjectReference)(nil),           // 31: authzed.api.v1.SubjectReference
 	(*structpb.Value)(nil),                // 32: google.protobuf.Value
+	(*DeleteCascadeRequest)(nil),          // 33: pemba.v1.DeleteCascadeRequest
+	(*DeleteCascadeResponse)(nil),         // 34: pemba.v1.DeleteCascadeResponse
 }
 var file_pemba_v1_transaction_service_proto_depIdxs = []int32{
 	22, // 0: pemba.v1.ImportUpdatesRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
@@ -1828,20 +1831,22 @@ var file_pemba_v1_transaction_service_proto_depIdxs = []int32{
 	23, // 35: pemba.v1.DeleteObjectResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
 	15, // 36: pemba.v1.TransactionService.WriteTransaction:input_type -> pemba.v1.WriteTransactionRequest
 	20, // 37: pemba.v1.TransactionService.DeleteObject:input_type -> pemba.v1.DeleteObjectRequest
-	13, // 38: pemba.v1.TransactionService.ImportTransaction:input_type -> pemba.v1.ImportTransactionRequest
-	6,  // 39: pemba.v1.TransactionService.WriteBulk:input_type -> pemba.v1.WriteBulkRequest
-	9,  // 40: pemba.v1.TransactionService.ReplaceRelationships:input_type -> pemba.v1.ReplaceRequest
-	9,  // 41: pemba.v1.TransactionService.PlanReplacement:input_type -> pemba.v1.ReplaceRequest
-	3,  // 42: pemba.v1.TransactionService.ImportUpdates:input_type -> pemba.v1.ImportUpdatesRequest
-	16, // 43: pemba.v1.TransactionService.WriteTransaction:output_type -> pemba.v1.WriteTransactionResponse
-	21, // 44: pemba.v1.TransactionService.DeleteObject:output_type -> pemba.v1.DeleteObjectResponse
-	14, // 45: pemba.v1.TransactionService.ImportTransaction:output_type -> pemba.v1.ImportTransactionResponse
-	8,  // 46: pemba.v1.TransactionService.WriteBulk:output_type -> pemba.v1.WriteBulkResponse
-	11, // 47: pemba.v1.TransactionService.ReplaceRelationships:output_type -> pemba.v1.ReplaceResponse
-	11, // 48: pemba.v1.TransactionService.PlanReplacement:output_type -> pemba.v1.ReplaceResponse
-	4,  // 49: pemba.v1.TransactionService.ImportUpdates:output_type -> pemba.v1.ImportUpdatesResponse
-	43, // [43:50] is the sub-list for method output_type
-	36, // [36:43] is the sub-list for method input_type
+	33, // 38: pemba.v1.TransactionService.DeleteCascade:input_type -> pemba.v1.DeleteCascadeRequest
+	13, // 39: pemba.v1.TransactionService.ImportTransaction:input_type -> pemba.v1.ImportTransactionRequest
+	6,  // 40: pemba.v1.TransactionService.WriteBulk:input_type -> pemba.v1.WriteBulkRequest
+	9,  // 41: pemba.v1.TransactionService.ReplaceRelationships:input_type -> pemba.v1.ReplaceRequest
+	9,  // 42: pemba.v1.TransactionService.PlanReplacement:input_type -> pemba.v1.ReplaceRequest
+	3,  // 43: pemba.v1.TransactionService.ImportUpdates:input_type -> pemba.v1.ImportUpdatesRequest
+	16, // 44: pemba.v1.TransactionService.WriteTransaction:output_type -> pemba.v1.WriteTransactionResponse
+	21, // 45: pemba.v1.TransactionService.DeleteObject:output_type -> pemba.v1.DeleteObjectResponse
+	34, // 46: pemba.v1.TransactionService.DeleteCascade:output_type -> pemba.v1.DeleteCascadeResponse
+	14, // 47: pemba.v1.TransactionService.ImportTransaction:output_type -> pemba.v1.ImportTransactionResponse
+	8,  // 48: pemba.v1.TransactionService.WriteBulk:output_type -> pemba.v1.WriteBulkResponse
+	11, // 49: pemba.v1.TransactionService.ReplaceRelationships:output_type -> pemba.v1.ReplaceResponse
+	11, // 50: pemba.v1.TransactionService.PlanReplacement:output_type -> pemba.v1.ReplaceResponse
+	4,  // 51: pemba.v1.TransactionService.ImportUpdates:output_type -> pemba.v1.ImportUpdatesResponse
+	44, // [44:52] is the sub-list for method output_type
+	36, // [36:44] is the sub-list for method input_type
 	36, // [36:36] is the sub-list for extension type_name
 	36, // [36:36] is the sub-list for extension extendee
 	0,  // [0:36] is the sub-list for field type_name
@@ -1852,6 +1857,7 @@ func file_pemba_v1_transaction_service_proto_init() {
 	if File_pemba_v1_transaction_service_proto != nil {
 		return
 	}
+	file_pemba_v1_cascade_proto_init()
 	file_pemba_v1_transaction_service_proto_msgTypes[5].OneofWrappers = []any{}
 	file_pemba_v1_transaction_service_proto_msgTypes[10].OneofWrappers = []any{}
 	file_pemba_v1_transaction_service_proto_msgTypes[14].OneofWrappers = []any{}

@@ -24,6 +24,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	TransactionService_WriteTransaction_FullMethodName     = "/pemba.v1.TransactionService/WriteTransaction"
 	TransactionService_DeleteObject_FullMethodName         = "/pemba.v1.TransactionService/DeleteObject"
+	TransactionService_DeleteCascade_FullMethodName        = "/pemba.v1.TransactionService/DeleteCascade"
 	TransactionService_ImportTransaction_FullMethodName    = "/pemba.v1.TransactionService/ImportTransaction"
 	TransactionService_WriteBulk_FullMethodName            = "/pemba.v1.TransactionService/WriteBulk"
 	TransactionService_ReplaceRelationships_FullMethodName = "/pemba.v1.TransactionService/ReplaceRelationships"
@@ -46,6 +47,10 @@ type TransactionServiceClient interface {
 	// scope of the key forbids one of the deletes, it fails and deletes nothing. For a user of
 	// the Customer Portal, it deletes the relationships outside the portal's types.
 	DeleteObject(ctx context.Context, in *DeleteObjectRequest, opts ...grpc.CallOption) (*DeleteObjectResponse, error)
+	// DeleteCascade is DeleteObject for an object and those that belong to it, at any size. A large
+	// cascade takes several transactions, ordered as in WriteBulk. Repeating the call finishes an
+	// interrupted one, and needs no idempotency key. It is unfinished unless a response has complete.
+	DeleteCascade(ctx context.Context, in *DeleteCascadeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DeleteCascadeResponse], error)
 	// ImportTransaction writes a schema, relationships and the progress of an import at one
 	// revision. Only its size limits the number of updates: a transaction that is too large
 	// for the log fails with OUT_OF_RANGE. It needs the role admin.
@@ -97,6 +102,25 @@ func (c *transactionServiceClient) DeleteObject(ctx context.Context, in *DeleteO
 	return out, nil
 }
 
+func (c *transactionServiceClient) DeleteCascade(ctx context.Context, in *DeleteCascadeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DeleteCascadeResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &TransactionService_ServiceDesc.Streams[0], TransactionService_DeleteCascade_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[DeleteCascadeRequest, DeleteCascadeResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type TransactionService_DeleteCascadeClient = grpc.ServerStreamingClient[DeleteCascadeResponse]
+
 func (c *transactionServiceClient) ImportTransaction(ctx context.Context, in *ImportTransactionRequest, opts ...grpc.CallOption) (*ImportTransactionResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ImportTransactionResponse)
@@ -109,7 +133,7 @@ func (c *transactionServiceClient) ImportTransaction(ctx context.Context, in *Im
 
 func (c *transactionServiceClient) WriteBulk(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WriteBulkRequest, WriteBulkResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &TransactionService_ServiceDesc.Streams[0], TransactionService_WriteBulk_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &TransactionService_ServiceDesc.Streams[1], TransactionService_WriteBulk_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +146,7 @@ type TransactionService_WriteBulkClient = grpc.BidiStreamingClient[WriteBulkRequ
 
 func (c *transactionServiceClient) ReplaceRelationships(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ReplaceRequest, ReplaceResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &TransactionService_ServiceDesc.Streams[1], TransactionService_ReplaceRelationships_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &TransactionService_ServiceDesc.Streams[2], TransactionService_ReplaceRelationships_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +159,7 @@ type TransactionService_ReplaceRelationshipsClient = grpc.BidiStreamingClient[Re
 
 func (c *transactionServiceClient) PlanReplacement(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ReplaceRequest, ReplaceResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &TransactionService_ServiceDesc.Streams[2], TransactionService_PlanReplacement_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &TransactionService_ServiceDesc.Streams[3], TransactionService_PlanReplacement_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -171,6 +195,10 @@ type TransactionServiceServer interface {
 	// scope of the key forbids one of the deletes, it fails and deletes nothing. For a user of
 	// the Customer Portal, it deletes the relationships outside the portal's types.
 	DeleteObject(context.Context, *DeleteObjectRequest) (*DeleteObjectResponse, error)
+	// DeleteCascade is DeleteObject for an object and those that belong to it, at any size. A large
+	// cascade takes several transactions, ordered as in WriteBulk. Repeating the call finishes an
+	// interrupted one, and needs no idempotency key. It is unfinished unless a response has complete.
+	DeleteCascade(*DeleteCascadeRequest, grpc.ServerStreamingServer[DeleteCascadeResponse]) error
 	// ImportTransaction writes a schema, relationships and the progress of an import at one
 	// revision. Only its size limits the number of updates: a transaction that is too large
 	// for the log fails with OUT_OF_RANGE. It needs the role admin.
@@ -207,6 +235,9 @@ func (UnimplementedTransactionServiceServer) WriteTransaction(context.Context, *
 }
 func (UnimplementedTransactionServiceServer) DeleteObject(context.Context, *DeleteObjectRequest) (*DeleteObjectResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeleteObject not implemented")
+}
+func (UnimplementedTransactionServiceServer) DeleteCascade(*DeleteCascadeRequest, grpc.ServerStreamingServer[DeleteCascadeResponse]) error {
+	return status.Error(codes.Unimplemented, "method DeleteCascade not implemented")
 }
 func (UnimplementedTransactionServiceServer) ImportTransaction(context.Context, *ImportTransactionRequest) (*ImportTransactionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ImportTransaction not implemented")
@@ -279,6 +310,17 @@ func _TransactionService_DeleteObject_Handler(srv interface{}, ctx context.Conte
 	}
 	return interceptor(ctx, in, info, handler)
 }
+
+func _TransactionService_DeleteCascade_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(DeleteCascadeRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(TransactionServiceServer).DeleteCascade(m, &grpc.GenericServerStream[DeleteCascadeRequest, DeleteCascadeResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type TransactionService_DeleteCascadeServer = grpc.ServerStreamingServer[DeleteCascadeResponse]
 
 func _TransactionService_ImportTransaction_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ImportTransactionRequest)
@@ -362,6 +404,11 @@ var TransactionService_ServiceDesc = grpc.ServiceDesc{
 		},
 	},
 	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "DeleteCascade",
+			Handler:       _TransactionService_DeleteCascade_Handler,
+			ServerStreams: true,
+		},
 		{
 			StreamName:    "WriteBulk",
 			Handler:       _TransactionService_WriteBulk_Handler,

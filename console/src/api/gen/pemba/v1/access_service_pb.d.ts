@@ -7,6 +7,7 @@
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { JsonObject, Message } from "@bufbuild/protobuf";
 import type { CheckPermissionResponse_Permissionship, CheckPermissionResponse_PermissionshipJson, Consistency, ConsistencyJson, Precondition, PreconditionJson, RelationshipFilter, RelationshipFilterJson } from "../../authzed/api/v1/permission_service_pb";
+import type { Cascade, CascadeJson } from "./cascade_pb";
 import type { UndoSelection, UndoSelectionJson } from "./change_service_pb";
 import type { StructJson, Timestamp, TimestampJson } from "@bufbuild/protobuf/wkt";
 import type { ObjectReference, ObjectReferenceJson, Relationship, RelationshipJson, RelationshipUpdate, RelationshipUpdateJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
@@ -51,6 +52,12 @@ export declare type CompareAccessRequest = Message<"pemba.v1.CompareAccessReques
      */
     value: ProposedWrite;
     case: "write";
+  } | {
+    /**
+     * @generated from field: pemba.v1.Cascade cascade = 25;
+     */
+    value: Cascade;
+    case: "cascade";
   } | {
     /**
      * @generated from field: pemba.v1.UndoSelection undo = 13;
@@ -194,6 +201,11 @@ export declare type CompareAccessRequestJson = {
    * @generated from field: pemba.v1.ProposedWrite write = 4;
    */
   write?: ProposedWriteJson;
+
+  /**
+   * @generated from field: pemba.v1.Cascade cascade = 25;
+   */
+  cascade?: CascadeJson;
 
   /**
    * @generated from field: pemba.v1.UndoSelection undo = 13;

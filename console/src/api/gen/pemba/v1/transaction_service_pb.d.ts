@@ -10,6 +10,7 @@ import type { JsonObject, Message } from "@bufbuild/protobuf";
 import type { ObjectReference, ObjectReferenceJson, Relationship, RelationshipJson, RelationshipUpdate, RelationshipUpdate_Operation, RelationshipUpdate_OperationJson, RelationshipUpdateJson, SubjectReference, SubjectReferenceJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
 import type { DeleteRelationshipsRequest, DeleteRelationshipsRequestJson, Precondition, PreconditionJson, RelationshipFilter, RelationshipFilterJson } from "../../authzed/api/v1/permission_service_pb";
 import type { StructJson, Value, ValueJson } from "@bufbuild/protobuf/wkt";
+import type { DeleteCascadeRequestSchema, DeleteCascadeResponseSchema } from "./cascade_pb";
 
 /**
  * Describes the file pemba/v1/transaction_service.proto.
@@ -1577,6 +1578,18 @@ export declare const TransactionService: GenService<{
     methodKind: "unary";
     input: typeof DeleteObjectRequestSchema;
     output: typeof DeleteObjectResponseSchema;
+  },
+  /**
+   * DeleteCascade is DeleteObject for an object and those that belong to it, at any size. A large
+   * cascade takes several transactions, ordered as in WriteBulk. Repeating the call finishes an
+   * interrupted one, and needs no idempotency key. It is unfinished unless a response has complete.
+   *
+   * @generated from rpc pemba.v1.TransactionService.DeleteCascade
+   */
+  deleteCascade: {
+    methodKind: "server_streaming";
+    input: typeof DeleteCascadeRequestSchema;
+    output: typeof DeleteCascadeResponseSchema;
   },
   /**
    * ImportTransaction writes a schema, relationships and the progress of an import at one
