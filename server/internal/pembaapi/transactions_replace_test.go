@@ -257,3 +257,18 @@ func TestReplacementByClientOfEveryMember(t *testing.T) {
 		}
 	}
 }
+
+// The second call has a smaller difference, and must still recognize the suspension as its own.
+func TestReplacementEndsItsSuspension(t *testing.T) {
+	s := startBannedGroups(t, 4)
+	lines := nestedGroups(20, 1)
+	_, err := replaceWith(t.Context(), s.Harness, replacing("group"), lines...)
+	s.Fails(err, codes.FailedPrecondition, "--suspend")
+	_, err = replaceWith(interrupted(suspending(t.Context()), s, 4), s.Harness, replacing("group"), lines...)
+	s.Fails(err, codes.Canceled, "")
+	s.Fails(checkError(s, "view"), codes.FailedPrecondition, "suspended")
+	slices.Reverse(lines)
+	_, err = replaceWith(suspending(t.Context()), s.Harness, replacing("group"), lines...)
+	s.Require(err)
+	s.Require(checkError(s, "view"))
+}
