@@ -49,7 +49,7 @@ func (s *accessService) sides(ctx context.Context, c *accessdiff.Comparison, r *
 		if c.After.Schema, err = s.proposedSchema(ctx, v.before, after.Schema); err != nil {
 			return err
 		}
-		return proposeMoves(c, after.Schema.GetRenames(), true)
+		return proposeRenames(ctx, c, v.before, after.Schema.GetRenames())
 	case *pembav1.CompareAccessRequest_Model:
 		if v.proposed, err = v.before.Store.WithModel(after.Model); err == nil {
 			c.After.Schema = v.proposed.Schema()
@@ -152,6 +152,26 @@ func changedBetween(ctx context.Context, older, newer *core.ReadView) iter.Seq2[
 			}
 		}
 	}
+}
+
+// proposeRenames applies the renames that are not yet done to the second state.
+func proposeRenames(ctx context.Context, c *accessdiff.Comparison, v *core.ReadView, renames []*pembav1.ProposedMove) error {
+	if err := checkMoveCount(renames); err != nil {
+		return err
+	}
+	var requested []store.Move
+	for _, m := range renames {
+		requested = append(requested, store.Move{Type: m.ResourceType, From: m.From, To: m.To})
+	}
+	pending, err := core.PendingRenames(ctx, v.Snap, c.Before.Schema, c.After.Schema, requested)
+	if err != nil {
+		return err
+	}
+	var moves []*pembav1.ProposedMove
+	for _, m := range pending {
+		moves = append(moves, &pembav1.ProposedMove{ResourceType: m.Type, From: m.From, To: m.To})
+	}
+	return proposeMoves(c, moves, true)
 }
 
 // proposeMoves applies moves or renames to the second state.
