@@ -153,10 +153,10 @@ func deleteMatching(ctx context.Context, a *cli.App, cl *cli.Client, f filter, c
 	} else if err != nil {
 		return err
 	}
-	var ranges []*pembav1.RevisionRange
+	var ranges revisionList
 	done, err := w.Run(nil, func(r *pembav1.WriteBulkResponse) {
 		bar.Set(int64(r.Written), max(n, int64(r.Written)))
-		ranges = appendRevision(ranges, r.Revision)
+		ranges.add(r.Revision)
 	})
 	bar.Finish()
 	if done.Transactions > 1 {
@@ -178,15 +178,6 @@ func deleteMatching(ctx context.Context, a *cli.App, cl *cli.Client, f filter, c
 		return fmt.Errorf("stopped after %s, the last at revision %d: %w", plural.Count(int(done.Written), "deletion"), done.Revision, err)
 	}
 	return err
-}
-
-// appendRevision adds a revision that is not before the others.
-func appendRevision(ranges []*pembav1.RevisionRange, revision uint64) []*pembav1.RevisionRange {
-	if last := len(ranges) - 1; last >= 0 && ranges[last].Last+1 >= revision {
-		ranges[last].Last = revision
-		return ranges
-	}
-	return append(ranges, &pembav1.RevisionRange{First: revision, Last: revision})
 }
 
 // deletedJSON is what a bulk deletion answers with.

@@ -82,7 +82,7 @@ func (c *cascadeCommand) call(ctx context.Context, dry bool, visit func(*pembav1
 func (c *cascadeCommand) delete(ctx context.Context) error {
 	var first, latest *pembav1.CascadePlan
 	var last *pembav1.DeleteCascadeResponse
-	var ranges []*pembav1.RevisionRange
+	var ranges revisionList
 	var total uint64
 	transactions := 0
 	bar := c.app.Progress(1, "deleting")
@@ -96,15 +96,13 @@ func (c *cascadeCommand) delete(ctx context.Context) error {
 			total = r.Deleted + r.Plan.Relationships
 		}
 		if r.Revision != 0 {
-			ranges = appendRevision(ranges, r.Revision)
+			ranges.add(r.Revision)
 			transactions++
 		}
 		bar.Set(int64(r.Deleted), int64(total))
 	})
 	bar.Finish()
-	if len(ranges) > 0 {
-		c.app.Note("to revert it: pemba relationship undo %s", rangesText(ranges...))
-	}
+	ranges.noteUndo(c.app, "delete")
 	if err != nil {
 		c.app.NoteSuspension(ctx, c.client)
 		if last != nil && cli.OutcomeUnknown(err) {

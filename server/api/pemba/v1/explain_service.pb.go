@@ -255,7 +255,7 @@ type ExplainResponse struct {
 	// steps are the steps of the check. The first one is the question itself. Steps refer
 	// to each other by their index in this list.
 	Steps []*ExplainStep `protobuf:"bytes,6,rep,name=steps,proto3" json:"steps,omitempty"`
-	// remedies are the smallest changes that would turn the denial into a grant. Each one
+	// remedies are changes that would turn the denial into a grant, least access first. Each one
 	// was verified by a check.
 	Remedies []*Remedy `protobuf:"bytes,7,rep,name=remedies,proto3" json:"remedies,omitempty"`
 	// steps_left_out is the number of steps that are not shown. They count towards the

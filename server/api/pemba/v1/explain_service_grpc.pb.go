@@ -33,7 +33,7 @@ const (
 // the relationships behind each answer.
 type ExplainServiceClient interface {
 	// Explain answers a check and returns the steps that led to the answer. If remedies
-	// is set, it also suggests the smallest changes that would turn a denial into a grant.
+	// is set, it also suggests changes that would turn a denial into a grant.
 	Explain(ctx context.Context, in *ExplainRequest, opts ...grpc.CallOption) (*ExplainResponse, error)
 	// Expand returns the tree of relationships that a relation or permission consists of,
 	// with their caveats and expirations, and the relationship that leads to each part.
@@ -76,7 +76,7 @@ func (c *explainServiceClient) Expand(ctx context.Context, in *ExpandRequest, op
 // the relationships behind each answer.
 type ExplainServiceServer interface {
 	// Explain answers a check and returns the steps that led to the answer. If remedies
-	// is set, it also suggests the smallest changes that would turn a denial into a grant.
+	// is set, it also suggests changes that would turn a denial into a grant.
 	Explain(context.Context, *ExplainRequest) (*ExplainResponse, error)
 	// Expand returns the tree of relationships that a relation or permission consists of,
 	// with their caveats and expirations, and the relationship that leads to each part.

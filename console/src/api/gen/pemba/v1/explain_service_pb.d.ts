@@ -148,7 +148,7 @@ export declare type ExplainResponse = Message<"pemba.v1.ExplainResponse"> & {
   steps: ExplainStep[];
 
   /**
-   * remedies are the smallest changes that would turn the denial into a grant. Each one
+   * remedies are changes that would turn the denial into a grant, least access first. Each one
    * was verified by a check.
    *
    * @generated from field: repeated pemba.v1.Remedy remedies = 7;
@@ -211,7 +211,7 @@ export declare type ExplainResponseJson = {
   steps?: ExplainStepJson[];
 
   /**
-   * remedies are the smallest changes that would turn the denial into a grant. Each one
+   * remedies are changes that would turn the denial into a grant, least access first. Each one
    * was verified by a check.
    *
    * @generated from field: repeated pemba.v1.Remedy remedies = 7;
@@ -879,7 +879,7 @@ export declare const ExpandTree_OperationSchema: GenEnum<ExpandTree_Operation, E
 export declare const ExplainService: GenService<{
   /**
    * Explain answers a check and returns the steps that led to the answer. If remedies
-   * is set, it also suggests the smallest changes that would turn a denial into a grant.
+   * is set, it also suggests changes that would turn a denial into a grant.
    *
    * @generated from rpc pemba.v1.ExplainService.Explain
    */
