@@ -81,6 +81,9 @@ func (r *SetReader) passes(g guard, subject Subject) (State, error) {
 		if negated {
 			state = Yes - state
 		}
+		if state == No {
+			return No, nil
+		}
 		result = min(result, state)
 	}
 	return result, nil

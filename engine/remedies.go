@@ -25,6 +25,7 @@ const (
 // Remedies returns, for a denied question, up to most sets of one to three changes that
 // would grant it. No remedy contains another. Those that give the subject the fewest new
 // permissions, counted over all resources, come first; among equals, those with the fewest changes.
+// Those that need the place of another subject, such as a sole owner, come last.
 //
 // The changes are taken from the steps of the denial, and each remedy is checked.
 // Only relationships of the subject itself, without a caveat, are considered. The

@@ -24,7 +24,8 @@ func (e *Engine) rankRemedies(ctx context.Context, subject Subject, remedies []R
 		return nil
 	}
 	type ranked struct {
-		remedy Remedy
+		remedy    Remedy
+		displaced int
 		gain
 	}
 	meter := gainMeter{
@@ -43,10 +44,11 @@ func (e *Engine) rankRemedies(ctx context.Context, subject Subject, remedies []R
 		if !measured { // still a remedy, but it must not pass for a small one
 			gained = gain{permissions: math.MaxInt}
 		}
-		all[i] = ranked{remedy, gained}
+		all[i] = ranked{remedy, e.displacedBy(remedy), gained}
 	}
 	slices.SortStableFunc(all, func(a, b ranked) int {
 		return cmp.Or(
+			cmp.Compare(a.displaced, b.displaced),
 			cmp.Compare(a.permissions, b.permissions),
 			cmp.Compare(len(a.remedy), len(b.remedy)),
 			cmp.Compare(a.relations, b.relations),
@@ -56,6 +58,23 @@ func (e *Engine) rankRemedies(ctx context.Context, subject Subject, remedies []R
 		remedies[i] = r.remedy
 	}
 	return nil
+}
+
+// displacedBy counts the subjects that would first have to give up a relation with at_most_one.
+func (e *Engine) displacedBy(remedy Remedy) (count int) {
+	for _, change := range remedy {
+		r := change.Relationship
+		for _, c := range e.Schema.Type(r.Resource.Type).Constraints {
+			if change.Remove || c.Kind != schema.AtMostOne || c.Relations[0].Name != r.Relation {
+				continue
+			}
+			holders, _, err := e.Reader.Subjects(r.Resource, r.Relation, r.Subject.Type, r.Subject.Relation, "")
+			if err != nil || slices.ContainsFunc(holders, func(h Entry) bool { return h.ID != r.Subject.ID }) {
+				count++
+			}
+		}
+	}
+	return count
 }
 
 // gainMeter measures remedies. Lookups would cost as much as all the access that the subject

@@ -140,3 +140,23 @@ func heldPermissions(t *testing.T, e *engine.Engine, subject engine.Subject) map
 	}
 	return held
 }
+
+func TestRemedyThatDisplacesAnOwnerIsLast(t *testing.T) {
+	e := &engine.Engine{Reader: engine.NewMemory(relationship(t, "doc:d#owner@user:ana")), Schema: compile(t, `use constraint
+		definition user {}
+		definition doc {
+			relation owner: user
+			relation viewer: user
+			permission view = owner + viewer
+			constraint one_owner = at_most_one(owner)
+		}`)}
+	q := relationship(t, "doc:d#view@user:bo")
+	_, steps, err := e.Explain(t.Context(), q.Resource, q.Relation, q.Subject)
+	if err != nil {
+		t.Fatal(err)
+	}
+	remedies, err := e.Remedies(t.Context(), q.Resource, q.Relation, q.Subject, steps, 1)
+	if err != nil || len(remedies) != 1 || remedies[0][0].Relationship.Relation != "viewer" {
+		t.Errorf("%v, %v", remedies, err)
+	}
+}
