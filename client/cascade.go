@@ -12,13 +12,13 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// CascadeResult describes what DeleteCascade has done. After a lost connection, Deleted and
-// Revisions may lack the transaction that was in progress.
+// CascadeResult describes what DeleteCascade has done. After a lost connection, Deleted may lack
+// the transaction that was in progress.
 type CascadeResult struct {
 	Deleted   int               // relationships
 	Objects   map[string]uint64 // to delete when the call began, by type
 	Kept      map[string]uint64 // objects that also belong to a surviving parent, by type
-	Revisions []uint64          // undoing these restores the relationships
+	Revisions []uint64          // to undo it, including those of interrupted calls; nil after an error
 	Token     Token
 }
 
@@ -39,13 +39,16 @@ func (c *Client) DeleteCascade(ctx context.Context, o Object, relations ...strin
 		return result.receive(stream)
 	})
 	result.Token = token
+	if err != nil { // the last one may be missing, and an undo without it could restore grants without bans
+		result.Revisions = nil
+	}
 	return result, err
 }
 
 // receive adds the responses of one attempt.
 func (result *CascadeResult) receive(stream pembav1.TransactionService_DeleteCascadeClient) (token Token, _ error) {
 	earlier := result.Deleted
-	for {
+	for first := true; ; first = false {
 		r, err := stream.Recv()
 		switch {
 		case token != "":
@@ -59,6 +62,9 @@ func (result *CascadeResult) receive(stream pembav1.TransactionService_DeleteCas
 		if r.Plan != nil && result.Objects == nil {
 			result.Objects = r.Plan.Objects
 			result.Kept = r.Plan.Kept
+		}
+		if first {
+			result.Revisions = r.Plan.GetEarlierRevisions() // an earlier attempt may have missed one
 		}
 		if r.Revision != 0 {
 			result.Revisions = append(result.Revisions, r.Revision)

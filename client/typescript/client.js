@@ -180,16 +180,16 @@ function client(settings) {
     async deleteCascade(ref, ...relations) {
       const body = { cascade: { object: object(ref), relations } };
       const counts = (byType = {}) => Object.fromEntries(Object.entries(byType).map(([type, count]) => [type, Number(count)]));
-      /** @type {number[]} */
-      const revisions = [];
       /** @type {{ objects?: object, kept?: object } | undefined} */
       let plan;
       let deleted = 0;
       return send({ path: "/pemba/v1/objects/delete-cascade", body, signal, lengthy: true }, async (lines) => {
         const earlier = deleted;
         let token;
+        let revisions; // an earlier attempt may have missed one, so the server lists them
         for await (const line of lines) {
           plan ??= line.plan;
+          revisions ??= (line.plan?.earlierRevisions ?? []).map(Number);
           deleted = earlier + Number(line.deleted ?? 0);
           if (Number(line.revision)) revisions.push(Number(line.revision));
           token = line.deletedAt?.token;

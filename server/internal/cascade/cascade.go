@@ -44,6 +44,9 @@ type Set struct {
 	Kept   map[string]uint64     // by type
 	KeptBy []engine.Relationship // the parents of the first kept objects
 
+	journal  spool.Dictionary // until Find
+	released []bool           // by number in the journal
+
 	reached   spool.Dictionary // the root, those of the journal, and then the others
 	journaled int
 	kept      []bool // by number
@@ -70,20 +73,21 @@ func kindsOf(relations []*schema.Relation) kinds {
 	return all
 }
 
-// New returns a set with only the root. Call Resume for each page of the journal, then Find, and Close.
+// New returns a set with only the root. Call Resume and Changed if there is a journal, then Find, and Close.
 func New(c Config) *Set {
 	s := &Set{Config: c, Kept: map[string]uint64{}, all: kindsOf(c.Schema.Relations()), parents: kindsOf(c.Parents)}
+	s.journal.Config = c.Scratch
 	s.reached.Config = c.Scratch
 	s.reached.Add(c.Root.String())
 	return s
 }
 
 // Err returns the first failure.
-func (s *Set) Err() error { return cmp.Or(s.err, s.reached.Err()) }
+func (s *Set) Err() error { return cmp.Or(s.err, s.journal.Err(), s.reached.Err()) }
 
 // Close removes the temporary files.
 func (s *Set) Close() {
-	_ = s.reached.Close() // its content is no longer needed
+	_ = errors.Join(s.journal.Close(), s.reached.Close()) // their content is no longer needed
 }
 
 func (s *Set) object(n int) (o engine.Object) {
@@ -93,7 +97,7 @@ func (s *Set) object(n int) (o engine.Object) {
 
 // Find reaches all objects, and decides which are kept.
 func (s *Set) Find() error {
-	s.journaled = s.reached.Len()
+	s.reachJournal()
 	for n := 0; n < s.reached.Len() && s.Err() == nil; n++ {
 		for link := range s.toObject(s.parents, s.object(n)) {
 			if link.Trait.Alive(s.Now) {
@@ -136,8 +140,11 @@ func (s *Set) keep(first engine.Relationship) {
 
 // Rescues reports whether a relationship gives a surviving parent to an object that would be deleted.
 func (s *Set) Rescues(r *engine.Relationship) bool {
-	isParent := slices.ContainsFunc(s.parents.byResource[r.Resource.Type], func(k effect.Kind) bool { return k.Relation == r.Relation })
-	return isParent && r.Trait.Alive(s.Now) && r.Resource != s.Root && !s.Has(r.Subject.Object) && s.Has(r.Resource)
+	return s.namesParent(r) && r.Trait.Alive(s.Now) && r.Resource != s.Root && !s.Has(r.Subject.Object) && s.Has(r.Resource)
+}
+
+func (s *Set) namesParent(r *engine.Relationship) bool {
+	return slices.ContainsFunc(s.parents.byResource[r.Resource.Type], func(k effect.Kind) bool { return k.Relation == r.Relation })
 }
 
 // Has reports whether an object is deleted.

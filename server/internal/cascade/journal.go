@@ -1,16 +1,23 @@
 package cascade
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"iter"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/spool"
 )
 
 // A safe order may delete an object's link to its parent before its other relationships, such as
 // its bans. After an interruption, nothing would lead to that object. So a cascade of several
 // transactions first stores its objects in a journal, and removes that after its last transaction.
 // A page of the journal is a document with an array of "TYPE:ID".
+//
+// The journal speaks for an object only while the cascade was the last to change its parents. After
+// an undo, for example, its links decide again.
 
 // JournalPrefix begins the keys of all journals.
 const JournalPrefix = "pemba/cascades/"
@@ -31,9 +38,33 @@ func (s *Set) Resume(page []byte) error {
 		return fmt.Errorf("reading the journal of an interrupted cascade: %w", err)
 	}
 	for _, o := range objects {
-		s.reached.Add(o)
+		if int(s.journal.Add(o)) == len(s.released) {
+			s.released = append(s.released, false)
+		}
 	}
 	return s.Err()
+}
+
+// Changed takes the changes since the journal began, in order. It reports whether one concerns
+// an object of the journal.
+func (s *Set) Changed(r *engine.Relationship, byCascade bool) bool {
+	n, listed := s.journal.Find(r.Resource.String())
+	if listed && s.namesParent(r) {
+		s.released[n] = !byCascade
+	}
+	return listed || r.Resource == s.Root
+}
+
+// reachJournal adds the objects for which the journal still speaks.
+func (s *Set) reachJournal() {
+	for n, released := range s.released {
+		if !released {
+			s.reached.Add(s.journal.At(uint32(n)))
+		}
+	}
+	s.journaled = s.reached.Len()
+	s.err = cmp.Or(s.Err(), s.journal.Close())
+	s.journal = spool.Dictionary{}
 }
 
 // NewPages yields pages with the deleted objects that the journal lacks.

@@ -4,14 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"slices"
-	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/pemba-authz/pemba/server/internal/cascade"
+	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -23,7 +20,7 @@ import (
 //   - Before each transaction, the round has seen the writes since its plan. It ends early if one
 //     gives an object a surviving parent, or if the transaction would lift a ban from one.
 //   - The call succeeds only after a round during which nobody has written to its objects.
-//   - It uses no idempotency keys, because a repeated call finds only what remains.
+//   - A repeated call finds only what remains, so only the completion has the idempotency key.
 
 // CascadeProgress is told about each plan, and each transaction that deletes relationships.
 type CascadeProgress struct {
@@ -36,12 +33,22 @@ var errCascadeOvertaken = errors.New("concurrent writes require a new plan")
 // DeleteCascade deletes an object and those that belong to it, as resources and as subjects.
 func (s *Backend) DeleteCascade(ctx context.Context, c Cascade, progress CascadeProgress) (Written, error) {
 	q := &sequence{Backend: s, done: Written{What: "deleted", Next: "repeat the call to delete the rest"}, progress: progress.Deleted}
+	// A consistent read makes this node know the completion of an earlier call.
+	if _, _, err := s.storedSchema(ctx); err != nil {
+		return q.done, err
+	}
+	if q.earlierStep(ctx) != noStep {
+		return q.done, s.completeCascade(ctx, c) // it fails if the key was used for another request
+	}
 	smallest := 0
 	for idle := 0; idle < maxIdlePlans; idle++ {
 		round := &cascadeRound{sequence: q, cascade: c}
 		err := round.run(ctx, progress.Planned)
 		if err == nil {
 			err = cmp.Or(s.EndSuspension(ctx, c.operation()), s.removeJournal(ctx, c))
+		}
+		if err == nil {
+			err = s.completeCascade(ctx, c)
 		}
 		if !errors.Is(err, errCascadeOvertaken) {
 			return q.done, err
@@ -52,6 +59,14 @@ func (s *Backend) DeleteCascade(ctx context.Context, c Cascade, progress Cascade
 		}
 	}
 	return q.done, status.Errorf(codes.Aborted, "other clients keep writing to %s or its objects; stop these writes, and repeat the call", c.Root)
+}
+
+// completeCascade records the call's idempotency key, if it has one.
+func (s *Backend) completeCascade(ctx context.Context, c Cascade) (err error) {
+	if wire.Header(ctx, wire.IdempotencyKey) != "" {
+		_, err = s.Propose(ctx, store.Transaction{Metadata: map[string]any{"pemba-completes": c.journal()}})
+	}
+	return err
 }
 
 type cascadeRound struct {
@@ -108,7 +123,8 @@ func (r *cascadeRound) deletePart(ctx context.Context, part []store.Update) erro
 	if err := cmp.Or(r.Access.Recheck(ctx), r.prepare(ctx, part)); err != nil {
 		return err
 	}
-	result, err := r.ProposeKeyed(ctx, store.Transaction{Updates: part, Bulk: true}, "")
+	tx := store.Transaction{Updates: part, Bulk: true, Metadata: map[string]any{cascadeKey: r.plan.Journal}}
+	result, err := r.ProposeKeyed(ctx, tx, "")
 	if _, violated := errors.AsType[*store.ConstraintError](err); violated {
 		return errCascadeOvertaken // the next plan reports the violation, if it remains
 	} else if err != nil {
@@ -163,56 +179,4 @@ func (r *cascadeRound) observe(ctx context.Context, part []store.Update) error {
 		err = errCascadeOvertaken
 	}
 	return cmp.Or(r.plan.Err(), err)
-}
-
-func (r *cascadeRound) writeJournal(ctx context.Context) error {
-	number := 0
-	for page, err := range r.plan.NewPages() {
-		if err := cmp.Or(err, r.plan.Err()); err != nil {
-			return err
-		}
-		number++
-		key := fmt.Sprintf("%s%d-%d", r.cascade.journal(), r.plan.change.At, number)
-		if err := r.changeJournal(ctx, store.DocumentUpdate{Key: key, Class: store.ClassOpen, Value: page}); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (s *Backend) removeJournal(ctx context.Context, c Cascade) error {
-	const pagesPerTransaction = 100
-	snap, err := s.snapshotAt(ctx, 0)
-	if err != nil {
-		return err
-	}
-	defer snap.Close()
-	var pages []store.DocumentUpdate
-	for page, err := range snap.Documents(ctx, c.journal(), "") {
-		if err != nil {
-			return err
-		}
-		pages = append(pages, store.DocumentUpdate{Key: page.Key})
-	}
-	for part := range slices.Chunk(pages, pagesPerTransaction) {
-		if err := s.changeJournal(ctx, part...); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (s *Backend) changeJournal(ctx context.Context, pages ...store.DocumentUpdate) error {
-	_, err := s.ProposeKeyed(WithWriter(ctx, byCascade), store.Transaction{Documents: pages}, "")
-	return err
-}
-
-// checkJournals keeps clients from adding objects to somebody else's cascade.
-func (a *admission) checkJournals(context.Context) error {
-	for _, u := range a.tx.Documents {
-		if u.Value != nil && strings.HasPrefix(u.Key, cascade.JournalPrefix) {
-			return status.Errorf(codes.PermissionDenied, "the key %.200q is reserved for cascading deletes: choose another", u.Key)
-		}
-	}
-	return nil
 }

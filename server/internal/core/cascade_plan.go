@@ -70,6 +70,10 @@ type CascadePlan struct {
 	Total        int               // relationships
 	KeptInPortal bool
 
+	Journal string   // the prefix of its documents
+	Resumed bool     // they exist
+	Earlier []uint64 // the revisions that have deleted a part, as far as they can be undone
+
 	change Change
 }
 
@@ -124,11 +128,11 @@ func (s *Backend) planCascade(ctx context.Context, snap *replica.Snapshot, c Cas
 	if memory := s.Limits.Engine.CandidateBytes; memory > 0 {
 		config.Scratch.Memory = int(memory / 2)
 	}
-	p := &CascadePlan{Set: cascade.New(config), KeptInPortal: keptInPortal, change: Change{
+	p := &CascadePlan{Set: cascade.New(config), KeptInPortal: keptInPortal, Journal: c.journal(), change: Change{
 		Operation: c.operation(), Updates: updates, At: snap.Revision(),
 		PartSize: min(s.Limits.Delete, DefaultPartSize, s.Replica.MaxAtomic()),
 	}}
-	if err := s.listCascade(ctx, snap, c, p); err != nil {
+	if err := s.listCascade(ctx, snap, p); err != nil {
 		p.Close()
 		return nil, err
 	}
@@ -150,19 +154,14 @@ func (s *Backend) admitCascade(ctx context.Context, tx store.Transaction, root e
 	return nil
 }
 
-func (s *Backend) listCascade(ctx context.Context, snap *replica.Snapshot, c Cascade, p *CascadePlan) error {
+func (s *Backend) listCascade(ctx context.Context, snap *replica.Snapshot, p *CascadePlan) error {
 	done, err := s.Work(ctx, LongWork)
 	if err != nil {
 		return err
 	}
 	defer done()
-	for page, err := range snap.Documents(ctx, c.journal(), "") {
-		if err == nil {
-			err = p.Resume(page.Value)
-		}
-		if err != nil {
-			return err
-		}
+	if err := p.resume(ctx, snap); err != nil {
+		return err
 	}
 	if err := p.Find(); err != nil {
 		return err

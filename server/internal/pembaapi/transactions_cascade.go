@@ -17,7 +17,7 @@ import (
 const maxCascadeRelations = 1000
 
 func toCascade(c *pembav1.Cascade) (core.Cascade, error) {
-	root, err := wire.ToObject(c.GetObject(), "object")
+	root, err := wire.ToObject(c.GetObject(), "cascade.object")
 	if n := len(c.GetRelations()); err == nil && (n == 0 || n > maxCascadeRelations) {
 		err = wire.Invalid("the cascade has %d relations; specify 1 to %d, such as document#tenant", n, maxCascadeRelations)
 	}
@@ -73,6 +73,10 @@ func (t *transactionService) countCascade(ctx context.Context, c core.Cascade, s
 
 func fromCascadePlan(p *core.CascadePlan) (*pembav1.CascadePlan, error) {
 	out := &pembav1.CascadePlan{Objects: p.Objects, Relationships: uint64(p.Total), Kept: p.Kept, KeptInPortal: p.KeptInPortal}
+	if p.Resumed {
+		out.ResumedJournal = p.Journal
+		out.EarlierRevisions = p.Earlier
+	}
 	for _, link := range p.KeptBy {
 		r, err := wire.FromRelationship(link)
 		if err != nil {

@@ -85,19 +85,22 @@ func TestCascadeIsFinishedAndUndone(t *testing.T) {
 	for stop := 1; stop <= 8; stop++ {
 		s, others := startTree(t)
 		all := storedAtHead(s)
-		start := s.Replica.Head()
 		_, err := deleteCascade(interrupted(t.Context(), s, stop), s, "document:new0", "document#parent")
 		s.Fails(err, codes.Canceled, "")
-		_, err = deleteCascade(t.Context(), s, "document:new0", "document#parent")
+		responses, err := deleteCascade(t.Context(), s, "document:new0", "document#parent")
 		s.Require(err)
 		if left := storedAtHead(s); !slices.Equal(left, others) {
 			t.Fatalf("stopped before transaction %d, the repetition leaves %s", stop, left)
 		}
-		selection := &pembav1.UndoSelection{Revisions: []*pembav1.RevisionRange{{First: uint64(start + 1), Last: uint64(s.Replica.Head())}}}
-		stream, err := pembav1.NewChangeServiceClient(s.Conn).Undo(t.Context(), &pembav1.UndoRequest{Selection: selection})
-		s.Require(err)
-		_, err = servertest.Drain(stream)
-		s.Require(err)
+		var reported []*pembav1.RevisionRange
+		for _, r := range responses {
+			for _, revision := range append(r.Plan.GetEarlierRevisions(), r.Revision) {
+				if revision != 0 {
+					reported = append(reported, &pembav1.RevisionRange{First: revision})
+				}
+			}
+		}
+		undoRevisions(s, reported...)
 		if restored := storedAtHead(s); !slices.Equal(restored, all) {
 			t.Fatalf("the undo restores %s", restored)
 		}
@@ -163,5 +166,45 @@ func TestCascadeIsRefusedBeforeItWrites(t *testing.T) {
 	s.Require(err)
 	if got := fmt.Sprint(responses[0].Plan.Objects, storedAtHead(s)); got != "map[document:1 folder:6 tenant:1] []" {
 		t.Errorf("objects and remaining relationships: %s", got)
+	}
+}
+
+func undoRevisions(s *servertest.Stepper, ranges ...*pembav1.RevisionRange) {
+	s.Helper()
+	stream, err := pembav1.NewChangeServiceClient(s.Conn).Undo(s.Context(), &pembav1.UndoRequest{Selection: &pembav1.UndoSelection{Revisions: ranges}})
+	s.Require(err)
+	_, err = servertest.Drain(stream)
+	s.Require(err)
+}
+
+func TestUndoneCascadeForgetsItsObjects(t *testing.T) {
+	s, others := startTree(t)
+	start := s.Replica.Head()
+	_, err := deleteCascade(interrupted(t.Context(), s, 6), s, "document:new0", "document#parent")
+	s.Fails(err, codes.Canceled, "")
+	undoRevisions(s, &pembav1.RevisionRange{First: uint64(start + 1), Last: uint64(s.Replica.Head())})
+	s.Require(writeBulk(t.Context(), s, &pembav1.WriteBulkOptions{}, "-document:new3#parent@document:new2"))
+	responses, err := deleteCascade(t.Context(), s, "document:new0", "document#parent")
+	s.Require(err)
+	if left := storedAtHead(s); len(left) != len(others)+5 || len(responses[0].Plan.EarlierRevisions) > 0 {
+		t.Errorf("want all of new3 and new4, and no undone revisions: %s, %v", left, responses[0])
+	}
+}
+
+func TestKeyedCascadeAppliesOnce(t *testing.T) {
+	s, others := startTree(t)
+	ctx := keyed(t.Context(), "once")
+	_, err := deleteCascade(interrupted(ctx, s, 3), s, "document:new0", "document#parent")
+	s.Fails(err, codes.Canceled, "")
+	for i := range 2 {
+		_, err = deleteCascade(ctx, s, "document:new0", "document#parent")
+		s.Require(err)
+		if left := storedAtHead(s); len(left) != len(others)+i {
+			t.Fatalf("call %d leaves %s", i, left)
+		}
+		s.Write("document:new0#viewer@user:bo")
+	}
+	if _, err := deleteCascade(ctx, s, "document:old", "document#parent"); err == nil {
+		t.Error("another cascade reports success under the same key")
 	}
 }

@@ -89,6 +89,9 @@ func listAccess(ctx context.Context, a *cli.App, cl *cli.Client, r *pembav1.Comp
 		return cli.Refusedf("the list is incomplete after %s: %s", rows, cmp.Or(o.limit(), "the server gave no reason"))
 	}
 	a.Note("%s at revision %d, as of %s", rows, summary.BeforeRevision, moment.Format(summary.Coverage.GetBeforeTime().AsTime()))
+	if o.list.Items == 0 && r.Subject != "" && !strings.Contains(r.Subject, "#") {
+		a.Note("for the access of a group's members, specify their relation, as in --subject group:staff#member")
+	}
 	if unanswered > 0 {
 		return cli.Refusedf(`the list is incomplete: access is unknown in %s, marked "error"`, plural.Count(unanswered, "row"))
 	}

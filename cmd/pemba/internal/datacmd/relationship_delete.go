@@ -159,7 +159,9 @@ func deleteMatching(ctx context.Context, a *cli.App, cl *cli.Client, f filter, c
 		ranges.add(r.Revision)
 	})
 	bar.Finish()
-	if done.Transactions > 1 {
+	if err != nil {
+		ranges.noteUndo(a, "delete", err)
+	} else if done.Transactions > 1 {
 		a.Note("the delete took %d transactions; to revert it: pemba relationship undo %s", done.Transactions, rangesText(ranges...))
 	}
 	if err == nil {

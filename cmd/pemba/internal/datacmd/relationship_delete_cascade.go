@@ -35,26 +35,42 @@ func (c *cascadeCommand) run(ctx context.Context, dry *dryRun, yes bool) error {
 			plan = r.Plan
 		}
 	})
+	if dry.enabled && cli.IsCode(err, codes.PermissionDenied) {
+		return c.compare(ctx, dry, "objects are counted only for a key that may delete them")
+	}
 	if err != nil {
 		return err
 	}
+	c.noteResumed(plan)
 	c.noteKept(plan)
 	what := fmt.Sprintf("%s and %s would be deleted", objectCounts(plan.GetObjects()), plural.Count(int(plan.GetRelationships()), "relationship"))
 	switch {
 	case dry.enabled:
-		c.app.Note("%s", what)
-		_, err := dry.run(ctx, c.app, c.client, &pembav1.CompareAccessRequest{After: &pembav1.CompareAccessRequest_Cascade{Cascade: c.cascade}})
-		if err == nil {
-			c.app.Note("dry run: nothing was written")
-		}
-		return err
+		return c.compare(ctx, dry, what)
 	case !cli.IsTerminal(c.app.Stdin) || !cli.IsTerminal(c.app.Stderr):
 		return cli.Usagef("%s: confirm with --yes, or preview with --dry-run", what)
 	}
-	if err := askToDelete(c.app, what); err != nil {
+	if err := askToDelete(c.app, what+" (--dry-run shows who gains or loses access)"); err != nil {
 		return err
 	}
 	return c.delete(ctx)
+}
+
+func (c *cascadeCommand) compare(ctx context.Context, dry *dryRun, note string) error {
+	c.app.Note("%s", note)
+	_, err := dry.run(ctx, c.app, c.client, &pembav1.CompareAccessRequest{After: &pembav1.CompareAccessRequest_Cascade{Cascade: c.cascade}})
+	if err == nil {
+		c.app.Note("dry run: nothing was written")
+	}
+	return err
+}
+
+func (c *cascadeCommand) noteResumed(plan *pembav1.CascadePlan) {
+	if journal := plan.GetResumedJournal(); journal != "" {
+		c.app.Note("this continues an interrupted cascade, whose objects are listed in the documents under %s", journal)
+	} else if plan.GetRelationships() == 0 {
+		c.app.Note("warning: %s has no relationships", c.root)
+	}
 }
 
 // call returns nil only after the last response.
@@ -90,6 +106,9 @@ func (c *cascadeCommand) delete(ctx context.Context) error {
 		last = r
 		if first == nil {
 			first = r.Plan
+			for _, revision := range first.GetEarlierRevisions() {
+				ranges.add(revision)
+			}
 		}
 		if r.Plan != nil {
 			latest = r.Plan
@@ -102,7 +121,7 @@ func (c *cascadeCommand) delete(ctx context.Context) error {
 		bar.Set(int64(r.Deleted), int64(total))
 	})
 	bar.Finish()
-	ranges.noteUndo(c.app, "delete")
+	ranges.noteUndo(c.app, "delete", err)
 	if err != nil {
 		c.app.NoteSuspension(ctx, c.client)
 		if last != nil && cli.OutcomeUnknown(err) {
@@ -110,6 +129,7 @@ func (c *cascadeCommand) delete(ctx context.Context) error {
 		}
 		return err
 	}
+	c.noteResumed(first)
 	c.noteKept(first)
 	if latest != first {
 		c.app.Note("other clients wrote to these objects meanwhile; the counts of objects are those at the start")

@@ -123,7 +123,7 @@ func deleteInParts(ctx context.Context, a *cli.App, cl *cli.Client, lines iter.S
 		revisions.add(r.Revision)
 	})
 	bar.Finish()
-	revisions.noteUndo(a, "delete")
+	revisions.noteUndo(a, "delete", err)
 	if err != nil {
 		a.NoteSuspension(ctx, cl)
 		if done.Transactions > 0 || cli.OutcomeUnknown(err) {

@@ -195,14 +195,14 @@ func (r *replacement) write(ctx context.Context) error {
 	last, err := r.call(ctx, false)
 	for err == nil && last.NeedsConfirmation {
 		if err := r.confirm(last); err != nil {
-			r.revisions.noteUndo(r.app, "replacement") // a concurrent write may have added the deletes halfway
+			r.revisions.noteUndo(r.app, "replacement", nil) // a concurrent write may have added the deletes halfway
 			r.app.NoteSuspension(ctx, r.client)
 			return err
 		}
 		r.options.ExpectedDigest = last.Digest
 		last, err = r.call(ctx, false)
 	}
-	r.revisions.noteUndo(r.app, "replacement")
+	r.revisions.noteUndo(r.app, "replacement", err)
 	if err != nil {
 		r.app.NoteSuspension(ctx, r.client)
 		if r.written.Transactions > 0 || last != nil && (cli.OutcomeUnknown(err) || errors.Is(err, io.ErrUnexpectedEOF)) {

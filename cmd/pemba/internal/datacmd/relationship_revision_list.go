@@ -19,8 +19,14 @@ func (l *revisionList) add(revision uint64) {
 	}
 }
 
-func (l *revisionList) noteUndo(a *cli.App, what string) {
-	if len(*l) > 0 {
+// noteUndo prints no command after a failure, because one more transaction may have committed. If
+// that has deleted bans, an undo without it would restore only the grants.
+func (l *revisionList) noteUndo(a *cli.App, what string, failure error) {
+	switch {
+	case len(*l) == 0:
+	case failure == nil:
 		a.Note("to revert the %s: pemba relationship undo %s", what, rangesText(*l...))
+	default:
+		a.Note("to revert the unfinished %s, undo all its revisions together; this lists them: pemba relationship changes --from %d --limit 0", what, (*l)[0].First)
 	}
 }

@@ -138,7 +138,7 @@ type DeleteCascadeResponse struct {
 	// deleted is the number of relationships that this call has deleted so far.
 	Deleted uint64 `protobuf:"varint,2,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	// revision is set once for each transaction that deletes relationships. Undoing these
-	// revisions restores them.
+	// and the plan's earlier revisions restores them. A failed call may not report its last one.
 	Revision uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
 	// complete is set in the last response.
 	Complete bool `protobuf:"varint,4,opt,name=complete,proto3" json:"complete,omitempty"`
@@ -224,9 +224,14 @@ type CascadePlan struct {
 	// kept_by has, for the first 100 of them, a relationship to such a parent.
 	KeptBy []*v1.Relationship `protobuf:"bytes,4,rep,name=kept_by,json=keptBy,proto3" json:"kept_by,omitempty"`
 	// kept_in_portal is as in DeleteObjectResponse.
-	KeptInPortal  bool `protobuf:"varint,5,opt,name=kept_in_portal,json=keptInPortal,proto3" json:"kept_in_portal,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	KeptInPortal bool `protobuf:"varint,5,opt,name=kept_in_portal,json=keptInPortal,proto3" json:"kept_in_portal,omitempty"`
+	// resumed_journal is the prefix of the documents that list the objects of an interrupted cascade,
+	// if the plan continues one. Deleting them abandons it.
+	ResumedJournal string `protobuf:"bytes,6,opt,name=resumed_journal,json=resumedJournal,proto3" json:"resumed_journal,omitempty"`
+	// earlier_revisions are those of the interrupted cascade that are retained, and not undone.
+	EarlierRevisions []uint64 `protobuf:"varint,7,rep,packed,name=earlier_revisions,json=earlierRevisions,proto3" json:"earlier_revisions,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *CascadePlan) Reset() {
@@ -294,6 +299,20 @@ func (x *CascadePlan) GetKeptInPortal() bool {
 	return false
 }
 
+func (x *CascadePlan) GetResumedJournal() string {
+	if x != nil {
+		return x.ResumedJournal
+	}
+	return ""
+}
+
+func (x *CascadePlan) GetEarlierRevisions() []uint64 {
+	if x != nil {
+		return x.EarlierRevisions
+	}
+	return nil
+}
+
 var File_pemba_v1_cascade_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_cascade_proto_rawDesc = "" +
@@ -311,13 +330,15 @@ const file_pemba_v1_cascade_proto_rawDesc = "" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x1a\n" +
 	"\bcomplete\x18\x04 \x01(\bR\bcomplete\x127\n" +
 	"\n" +
-	"deleted_at\x18\x05 \x01(\v2\x18.authzed.api.v1.ZedTokenR\tdeletedAt\"\xf8\x02\n" +
+	"deleted_at\x18\x05 \x01(\v2\x18.authzed.api.v1.ZedTokenR\tdeletedAt\"\xce\x03\n" +
 	"\vCascadePlan\x12<\n" +
 	"\aobjects\x18\x01 \x03(\v2\".pemba.v1.CascadePlan.ObjectsEntryR\aobjects\x12$\n" +
 	"\rrelationships\x18\x02 \x01(\x04R\rrelationships\x123\n" +
 	"\x04kept\x18\x03 \x03(\v2\x1f.pemba.v1.CascadePlan.KeptEntryR\x04kept\x125\n" +
 	"\akept_by\x18\x04 \x03(\v2\x1c.authzed.api.v1.RelationshipR\x06keptBy\x12$\n" +
-	"\x0ekept_in_portal\x18\x05 \x01(\bR\fkeptInPortal\x1a:\n" +
+	"\x0ekept_in_portal\x18\x05 \x01(\bR\fkeptInPortal\x12'\n" +
+	"\x0fresumed_journal\x18\x06 \x01(\tR\x0eresumedJournal\x12+\n" +
+	"\x11earlier_revisions\x18\a \x03(\x04R\x10earlierRevisions\x1a:\n" +
 	"\fObjectsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a7\n" +

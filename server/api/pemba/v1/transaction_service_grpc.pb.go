@@ -49,7 +49,8 @@ type TransactionServiceClient interface {
 	DeleteObject(ctx context.Context, in *DeleteObjectRequest, opts ...grpc.CallOption) (*DeleteObjectResponse, error)
 	// DeleteCascade is DeleteObject for an object and those that belong to it, at any size. A large
 	// cascade takes several transactions, ordered as in WriteBulk. Repeating the call finishes an
-	// interrupted one, and needs no idempotency key. It is unfinished unless a response has complete.
+	// interrupted one. It is unfinished unless a response has complete. After that, a repetition with
+	// the same idempotency key deletes nothing, and sends only that response.
 	DeleteCascade(ctx context.Context, in *DeleteCascadeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DeleteCascadeResponse], error)
 	// ImportTransaction writes a schema, relationships and the progress of an import at one
 	// revision. Only its size limits the number of updates: a transaction that is too large
@@ -197,7 +198,8 @@ type TransactionServiceServer interface {
 	DeleteObject(context.Context, *DeleteObjectRequest) (*DeleteObjectResponse, error)
 	// DeleteCascade is DeleteObject for an object and those that belong to it, at any size. A large
 	// cascade takes several transactions, ordered as in WriteBulk. Repeating the call finishes an
-	// interrupted one, and needs no idempotency key. It is unfinished unless a response has complete.
+	// interrupted one. It is unfinished unless a response has complete. After that, a repetition with
+	// the same idempotency key deletes nothing, and sends only that response.
 	DeleteCascade(*DeleteCascadeRequest, grpc.ServerStreamingServer[DeleteCascadeResponse]) error
 	// ImportTransaction writes a schema, relationships and the progress of an import at one
 	// revision. Only its size limits the number of updates: a transaction that is too large

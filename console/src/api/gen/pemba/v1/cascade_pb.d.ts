@@ -117,7 +117,7 @@ export declare type DeleteCascadeResponse = Message<"pemba.v1.DeleteCascadeRespo
 
   /**
    * revision is set once for each transaction that deletes relationships. Undoing these
-   * revisions restores them.
+   * and the plan's earlier revisions restores them. A failed call may not report its last one.
    *
    * @generated from field: uint64 revision = 3;
    */
@@ -158,7 +158,7 @@ export declare type DeleteCascadeResponseJson = {
 
   /**
    * revision is set once for each transaction that deletes relationships. Undoing these
-   * revisions restores them.
+   * and the plan's earlier revisions restores them. A failed call may not report its last one.
    *
    * @generated from field: uint64 revision = 3;
    */
@@ -223,6 +223,21 @@ export declare type CascadePlan = Message<"pemba.v1.CascadePlan"> & {
    * @generated from field: bool kept_in_portal = 5;
    */
   keptInPortal: boolean;
+
+  /**
+   * resumed_journal is the prefix of the documents that list the objects of an interrupted cascade,
+   * if the plan continues one. Deleting them abandons it.
+   *
+   * @generated from field: string resumed_journal = 6;
+   */
+  resumedJournal: string;
+
+  /**
+   * earlier_revisions are those of the interrupted cascade that are retained, and not undone.
+   *
+   * @generated from field: repeated uint64 earlier_revisions = 7;
+   */
+  earlierRevisions: bigint[];
 };
 
 /**
@@ -263,6 +278,21 @@ export declare type CascadePlanJson = {
    * @generated from field: bool kept_in_portal = 5;
    */
   keptInPortal?: boolean;
+
+  /**
+   * resumed_journal is the prefix of the documents that list the objects of an interrupted cascade,
+   * if the plan continues one. Deleting them abandons it.
+   *
+   * @generated from field: string resumed_journal = 6;
+   */
+  resumedJournal?: string;
+
+  /**
+   * earlier_revisions are those of the interrupted cascade that are retained, and not undone.
+   *
+   * @generated from field: repeated uint64 earlier_revisions = 7;
+   */
+  earlierRevisions?: string[];
 };
 
 /**

@@ -1582,7 +1582,8 @@ export declare const TransactionService: GenService<{
   /**
    * DeleteCascade is DeleteObject for an object and those that belong to it, at any size. A large
    * cascade takes several transactions, ordered as in WriteBulk. Repeating the call finishes an
-   * interrupted one, and needs no idempotency key. It is unfinished unless a response has complete.
+   * interrupted one. It is unfinished unless a response has complete. After that, a repetition with
+   * the same idempotency key deletes nothing, and sends only that response.
    *
    * @generated from rpc pemba.v1.TransactionService.DeleteCascade
    */

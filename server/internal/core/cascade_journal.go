@@ -1,0 +1,124 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/server/internal/cascade"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// Keys in the metadata of transactions.
+const (
+	cascadeKey = "pemba-cascade" // the journal of the cascade that made it
+	undoKey    = "undoes"
+)
+
+// resume reads the journal of earlier rounds and calls, and what has happened since.
+func (p *CascadePlan) resume(ctx context.Context, snap *replica.Snapshot) error {
+	var began store.Revision
+	for page, err := range snap.Documents(ctx, p.Journal, "") {
+		if err == nil {
+			err = p.Resume(page.Value)
+		}
+		if err != nil {
+			return err
+		}
+		began = min(cmp.Or(began, page.Version), page.Version)
+	}
+	p.Resumed = began != 0
+	if !p.Resumed {
+		return nil
+	}
+	err := p.replay(ctx, snap, began)
+	if _, expired := errors.AsType[*store.ExpiredRevisionError](err); expired {
+		return p.replay(ctx, snap, 0) // all that is retained
+	}
+	return err
+}
+
+func (p *CascadePlan) replay(ctx context.Context, snap *replica.Snapshot, after store.Revision) error {
+	p.Earlier = nil
+	for record, err := range snap.Records(ctx, after, Pause) {
+		if err != nil {
+			return err
+		}
+		if record.Expiry {
+			continue
+		}
+		metadata := record.Metadata()
+		own := metadata[cascadeKey] == p.Journal
+		if own {
+			p.Earlier = append(p.Earlier, uint64(record.Revision))
+		}
+		for change := range record.Changes(store.AllRelationships) {
+			if p.Changed(&change.Relationship, own) && metadata[undoKey] != nil {
+				p.Earlier = nil
+			}
+		}
+		if err := record.Err(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *cascadeRound) writeJournal(ctx context.Context) error {
+	number := 0
+	for page, err := range r.plan.NewPages() {
+		if err := cmp.Or(err, r.plan.Err()); err != nil {
+			return err
+		}
+		number++
+		key := fmt.Sprintf("%s%d-%d", r.plan.Journal, r.plan.change.At, number)
+		if err := r.changeJournal(ctx, store.DocumentUpdate{Key: key, Class: store.ClassOpen, Value: page}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Backend) removeJournal(ctx context.Context, c Cascade) error {
+	const pagesPerTransaction = 100
+	snap, err := s.snapshotAt(ctx, 0)
+	if err != nil {
+		return err
+	}
+	defer snap.Close()
+	var pages []store.DocumentUpdate
+	for page, err := range snap.Documents(ctx, c.journal(), "") {
+		if err != nil {
+			return err
+		}
+		pages = append(pages, store.DocumentUpdate{Key: page.Key})
+	}
+	for part := range slices.Chunk(pages, pagesPerTransaction) {
+		if err := s.changeJournal(ctx, part...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Backend) changeJournal(ctx context.Context, pages ...store.DocumentUpdate) error {
+	_, err := s.ProposeKeyed(WithWriter(ctx, byCascade), store.Transaction{Documents: pages}, "")
+	return err
+}
+
+// checkJournals keeps clients from adding objects to somebody else's cascade.
+func (a *admission) checkJournals(context.Context) error {
+	for _, u := range a.tx.Documents {
+		if u.Value != nil && strings.HasPrefix(u.Key, cascade.JournalPrefix) {
+			return status.Errorf(codes.PermissionDenied, "the key %.200q is reserved for cascading deletes: choose another", u.Key)
+		}
+	}
+	return nil
+}
