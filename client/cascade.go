@@ -13,7 +13,7 @@ import (
 )
 
 // CascadeResult describes what DeleteCascade has done. After a lost connection, Deleted may lack
-// the transaction that was in progress.
+// the transaction that was in progress. If that completed the cascade, Revisions is empty.
 type CascadeResult struct {
 	Deleted   int               // relationships
 	Objects   map[string]uint64 // to delete when the call began, by type

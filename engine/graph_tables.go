@@ -14,6 +14,7 @@ type nodeSet struct {
 	dense       bool
 	words       []uint64 // dense: two bits for each node; otherwise slots of (node+1)<<2 | certainty
 	len         int      // nodes that were ever added
+	removed     int      // of them
 }
 
 func (e *evaluator) newSet(typ string) nodeSet {
@@ -92,6 +93,9 @@ func (s *nodeSet) lower(n graph.Node, level certainty) {
 	w, shift := s.locate(n)
 	if was := certainty(*w >> shift & 3); was > level {
 		*w -= uint64(was-level) << shift
+		if level == absent {
+			s.removed++
+		}
 	}
 }
 
@@ -155,7 +159,8 @@ func (e *evaluator) grow(s *nodeSet, more int) {
 	old := *s
 	size := max(2<<bits.Len(uint(s.len+more)), minSlots)
 	if words := int(s.position(s.added.End)/32 + 1); words <= e.tuning.DenseWords*size {
-		size, s.dense = words, true
+		size = words
+		s.dense = true
 	}
 	e.charge(8*size - old.bytes())
 	if old.len == 0 {
@@ -163,7 +168,9 @@ func (e *evaluator) grow(s *nodeSet, more int) {
 		clear(s.words)
 		return
 	}
-	s.words, s.len = make([]uint64, size), 0
+	s.words = make([]uint64, size)
+	s.len = 0
+	s.removed = 0
 	for n, level := range old.all {
 		s.raise(n, level)
 	}

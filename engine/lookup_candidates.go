@@ -59,7 +59,7 @@ func candidatesOf(list []listed) *candidates {
 	return &candidates{list: list}
 }
 
-func (c *candidates) len() int { return len(c.list) + c.nodes.len }
+func (c *candidates) len() int { return len(c.list) + c.nodes.len - c.nodes.removed }
 
 func (c *candidates) bytes() int64 {
 	size := 8*cap(c.nodes.words) + 4*len(c.sorted)

@@ -10,7 +10,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/testenv/planted"
 )
 
-// TestPlantedBugs proves that TestWorlds and TestPermissionSets find bugs. It runs
+// TestPlantedBugs proves that the tests of random worlds find bugs. It runs
 // them with one planted bug at a time; each time, they must fail and print a world
 // that shows the bug.
 func TestPlantedBugs(t *testing.T) {
@@ -19,13 +19,22 @@ func TestPlantedBugs(t *testing.T) {
 	for _, bug := range []string{
 		"cut_denial", "lost_exclusion", "caveat_and_or", "caveat_error",
 		"sets_groups", "sets_arrows", "sets_operators", "sets_resolved", "sets_before", "sets_objects", "sets_kept",
+		"derived_rows_stay", "derived_named", "derived_index", "race_guards",
 	} {
 		t.Run(bug, func(t *testing.T) {
 			finds := "TestWorlds"
-			if strings.HasPrefix(bug, "sets_") {
+			switch {
+			case strings.HasPrefix(bug, "sets_"):
 				finds = "TestPermissionSets"
+			case strings.HasPrefix(bug, "derived_"):
+				finds = "TestDerivedSetsInRandomWorlds"
+			case strings.HasPrefix(bug, "race_"):
+				finds = "TestGuardedSubjectsEqualTheReference"
 			}
 			cmd := exec.Command(binary, "-test.run", "^"+finds+"$")
+			if strings.HasPrefix(bug, "derived_") {
+				cmd.Args = append(cmd.Args, "-test.short")
+			}
 			if bug == "sets_kept" { // one world in some thousand shows it, and 2761 does
 				cmd.Args = append(cmd.Args, "-seed", "2700", "-setworlds", "100")
 			}

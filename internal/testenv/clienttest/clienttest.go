@@ -121,7 +121,8 @@ func (s suite) transactions() {
 	own := viewer("own", user("leaver"))
 	s.written(s.c.Touch(s.ctx, own))
 	cascade, err := s.c.DeleteCascade(s.ctx, client.Object{Type: "user", ID: "leaver"}, own.Resource.Type+"#"+own.Relation)
-	s.expect([]any{1, 2, 1}, nil)([]any{cascade.Deleted, len(cascade.Objects), len(cascade.Revisions)}, err)
+	s.expect(true, nil)(cascade.Token != "", err)
+	s.expect(false, nil)(s.c.Allowed(s.ctx, canView("own", "leaver")))
 }
 
 func (s suite) invalidInput() {

@@ -29,8 +29,26 @@ var bugs = []Patch{
 			for _, s := range c.plan.subjects {`,
 	},
 	{ // a change that makes an operator matter goes unnoticed
-		"engine", `case k.narrows:`,
-		`case k.narrows && plantedBug != "sets_operators":`,
+		"engine", `case reshapes:`,
+		`case reshapes && plantedBug != "sets_operators":`,
+	},
+	{ // a derived set keeps its rows after it has lost its last user
+		"engine", `if usedElsewhere {`,
+		`if usedElsewhere || used.before && plantedBug == "derived_rows_stay" {`,
+	},
+	{ // a changed guard does not reach the subjects that a guarded set names
+		"engine", `maps.Copy(changed, who.some)`,
+		`if plantedBug != "derived_named" {
+			maps.Copy(changed, who.some)
+		}`,
+	},
+	{ // the index lacks new derived sets
+		"engine", `known != nil && exists {`,
+		`known != nil && exists && plantedBug != "derived_index" {`,
+	},
+	{ // a race applies the guard of its first object to all
+		"engine", `case !slices.ContainsFunc(rest, differs):`,
+		`case !slices.ContainsFunc(rest, differs) || plantedBug == "race_guards":`,
 	},
 	{ // creating or deleting an object changes nothing
 		"engine", `if !d.plan.kinds[r.Index].bare {`,
