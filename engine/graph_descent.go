@@ -14,6 +14,7 @@ import (
 // It gathers the objects at which it meets an intersection or exclusion, and then leaves each such
 // operator to a race (graph_race_down.go).
 type collector struct {
+	*evaluator // that of the collection, without a second indirection for each row
 	*collection
 	found     nodeSet
 	mentioned nodeSet   // on the right of an exclusion whose base may hold the wildcard
@@ -53,7 +54,7 @@ const pendingSetBytes = 32 // with spare capacity
 
 func (c *collection) newCollector(within *contender, roots []pendingSet, enter func(*collector, pendingSet)) *collector {
 	empty := c.newSet(c.plan.subjectType)
-	return &collector{collection: c, found: empty, mentioned: empty, roots: roots, enter: enter, within: within}
+	return &collector{evaluator: c.evaluator, collection: c, found: empty, mentioned: empty, roots: roots, enter: enter, within: within}
 }
 
 // resume reports whether the collector is complete before its cost exceeds a budget.
@@ -176,8 +177,8 @@ func (c *collector) openRow(row *graph.Row, n graph.Node, l *link, perRead int) 
 }
 
 func (c *collector) add(t *term, at pendingSet) {
-	c.gaveUp = c.gaveUp || c.reads > c.deadline
-	if c.gaveUp {
+	if c.gaveUp || c.reads > c.deadline {
+		c.gaveUp = true
 		return
 	}
 	var row graph.Row
