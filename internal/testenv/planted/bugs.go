@@ -236,9 +236,9 @@ var bugs = []Patch{
 	if err := m.store.Load(`,
 	},
 	{ // a member that installs a snapshot does not sign or verify cursors
-		"server/replica", `m.publishSecret(s)`,
+		"server/replica", `m.publish(s)`,
 		`if plantedBug != "install_unsigned" {
-		m.publishSecret(s)
+		m.publish(s)
 	}`,
 	},
 	{ // a restarted member does not sign or verify cursors
