@@ -191,3 +191,13 @@ func TestBanWithoutAnswerDenies(t *testing.T) {
 		}
 	}
 }
+
+func TestSuspensionReachesNewDerivedSet(t *testing.T) {
+	b, rows := followGuarded(t, guardedViews[0], append(tenantWith(2), "group:new#member@user:2"))
+	for _, change := range []string{"tenant:t#suspended@user:1", "doc:1#viewer@group:new#member", "tenant:t#suspended@user:2"} {
+		changes, _ := b.toggle(change)
+		if err := b.apply(t.Context(), rows, changes, b.at); err != nil {
+			t.Fatal(change, err)
+		}
+	}
+}

@@ -23,9 +23,13 @@ func TestPlantedBugs(t *testing.T) {
 	} {
 		t.Run(bug, func(t *testing.T) {
 			finds := "TestWorlds"
+			evidence := "# World "
 			switch {
 			case strings.HasPrefix(bug, "sets_"):
 				finds = "TestPermissionSets"
+			case bug == "derived_index": // random worlds are too short for its three steps
+				finds = "TestSuspensionReachesNewDerivedSet"
+				evidence = "computed anew"
 			case strings.HasPrefix(bug, "derived_"):
 				finds = "TestDerivedSetsInRandomWorlds"
 			case strings.HasPrefix(bug, "race_"):
@@ -43,7 +47,7 @@ func TestPlantedBugs(t *testing.T) {
 			switch {
 			case err == nil:
 				t.Errorf("%s passes in spite of %s", finds, bug)
-			case !strings.Contains(string(out), "--- FAIL: "+finds) || !strings.Contains(string(out), "# World "):
+			case !strings.Contains(string(out), "--- FAIL: "+finds) || !strings.Contains(string(out), evidence):
 				t.Errorf("with %s %s does not print a world:\n%s", bug, finds, out)
 			}
 		})
