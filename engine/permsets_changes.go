@@ -52,7 +52,8 @@ type differ struct {
 	marks         map[rowSet]*mark
 	inputs        map[node]*subjects // of derived sets, with who may have come or gone
 	uses          map[rowSet]use
-	blamed        int // sets that changes went up to since the last search for resolved sets
+	relisted      map[Object]bool // the subjects of noteListing
+	blamed        int             // sets that changes went up to since the last search for resolved sets
 	changes       SetChanges
 }
 
@@ -95,7 +96,8 @@ func DiffSets(ctx context.Context, before, after *SetReader, changed []Relations
 	before.ctx, after.ctx = ctx, ctx
 	d := &differ{
 		plan: after.Plan, before: before, after: after, marks: map[rowSet]*mark{}, inputs: map[node]*subjects{}, uses: map[rowSet]use{},
-		changes: SetChanges{Members: map[MemberRow]RowChange{}, Links: map[LinkRow]RowChange{}},
+		relisted: map[Object]bool{},
+		changes:  SetChanges{Members: map[MemberRow]RowChange{}, Links: map[LinkRow]RowChange{}},
 	}
 	for i := range changed {
 		if err := d.search(); err != nil {
@@ -208,7 +210,7 @@ func (d *differ) change(c *Relationship) error {
 		}
 		todo = append(todo, n)
 	}
-	if err := d.linksAbove(todo); err != nil {
+	if err := cmp.Or(d.linksAbove(todo), d.noteListing(rel, c.Subject)); err != nil {
 		return err
 	}
 	return d.membersAbove(rel, c)

@@ -103,8 +103,11 @@ func (r *SetReader) derive(n node) (derivation, error) {
 		}
 		for _, l := range next.links {
 			l = at.then(l)
-			if l.guard != "" {
-				links[l.rowSet] = max(links[l.rowSet], l.state)
+			if l.guard == "" {
+				continue
+			}
+			for _, s := range r.Plan.split(l.rowSet) {
+				links[s] = max(links[s], l.state)
 			}
 		}
 		for _, p := range next.parts {
@@ -173,7 +176,8 @@ func (r *SetReader) exists(s rowSet) (bool, error) {
 	return found[s], err
 }
 
-var errFound = errors.New("the derived set has a user")
+// errFound ends a search at its first result.
+var errFound = errors.New("found")
 
 // searchDerived is derivedFrom, but may stop once it has found the wanted set.
 func (r *SetReader) searchDerived(n node, wanted rowSet) (map[rowSet]bool, error) {

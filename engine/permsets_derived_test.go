@@ -27,7 +27,7 @@ definition folder {
 	relation parent: folder | folder with on_site
 	relation viewer: user | user:* | group#member
 	relation editor: group#member
-	relation banned: user | group#member
+	relation banned: user | user:* | user with on_site | group#member
 	permission blocked = banned + parent->blocked + tenant->suspended
 	permission inside = tenant->active + parent->inside
 	permission allowed = tenant->member - tenant->suspended
@@ -68,7 +68,8 @@ func guardedWorld(t *testing.T, seed uint64) enginetest.World {
 		doc:N#tenant@tenant:N doc:N#parent@folder:N doc:N#viewer@user:N doc:N#viewer@group:N#member`)
 	rare := strings.Fields(`tenant:N#member@user:* folder:N#viewer@user:* doc:N#banned@user:N
 		tenant:N#member@user:N[on_site] tenant:N#suspended@user:N[on_site] tenant:N#suspended@group:N#member
-		folder:N#tenant@tenant:N[on_site] folder:N#parent@folder:N[on_site] folder:N#banned@group:N#member`)
+		folder:N#tenant@tenant:N[on_site] folder:N#parent@folder:N[on_site] folder:N#banned@group:N#member
+		folder:N#banned@user:* folder:N#banned@user:N[on_site]`)
 	views := append([]string{unguardedView}, guardedViews...)
 	random := rand.New(rand.NewPCG(seed, 0))
 	draw := func(from []string) string { return from[random.IntN(len(from))] }
@@ -152,6 +153,37 @@ func TestGuardedRowsFollowTheRelationships(t *testing.T) {
 		}
 		if changed == 0 || changed > fewChanged || reads > 2*fewReads {
 			t.Errorf("%s: a suspension changes %d rows in %d reads, and %d in %d with ten times the documents", view, fewChanged, fewReads, changed, reads)
+		}
+	}
+}
+
+// scatteredBans is tenantWith, and twenty more folders that each ban another user.
+func scatteredBans() []string {
+	all := tenantWith(100)
+	for i := range 100 {
+		all = append(all, fmt.Sprintf("doc:%d#parent@folder:sub%d", i, i/5))
+	}
+	for i := range 20 {
+		all = append(all, fmt.Sprintf("folder:sub%d#parent@folder:0", i), fmt.Sprintf("folder:sub%d#banned@user:%d", i, 10+i%4))
+	}
+	return append(all, "group:0#member@group:inner#member", "group:inner#member@user:inner")
+}
+
+func TestScatteredBansShareTheirGroups(t *testing.T) {
+	_, plain := followGuarded(t, unguardedView, scatteredBans())
+	b, rows := followGuarded(t, "(viewer + parent->view) - blocked", scatteredBans())
+	if limit := 3 * len(plain.Members); len(rows.Members) > limit {
+		t.Errorf("%d member rows, want at most %d", len(rows.Members), limit)
+	}
+	for _, subject := range []string{"user:inner", "user:10", "user:50[on_site]", "group:inner#member", "user:*"} {
+		for range 2 {
+			changes, _ := b.toggle("folder:sub3#banned@" + subject)
+			if err := b.apply(t.Context(), rows, changes, b.at); err != nil {
+				t.Fatal(subject, err)
+			}
+			if err := b.compare(b.at, rows, &setCensus{}); err != nil {
+				t.Fatal(subject, err)
+			}
 		}
 	}
 }

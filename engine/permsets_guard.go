@@ -19,6 +19,12 @@ const (
 
 	requires = "+"
 	excludes = "-"
+
+	// The signs of split sets. The last two name relations without an id, and sort before all
+	// others, so that they are evaluated first.
+	excludesNested   = "~"
+	requiresListed   = "&"
+	requiresUnlisted = "!"
 )
 
 func newClause(sign string, sets ...node) guard {
@@ -49,17 +55,24 @@ func (g guard) and(other guard) guard {
 	return allOf(g, other)
 }
 
-// sets returns the sets that a guard or clause names.
+// sets returns the sets that a guard names.
 func (g guard) sets(s *schema.Schema) (all []node) {
 	for clause := range strings.SplitSeq(string(g), clauseSeparator) {
-		if len(clause) <= len(requires) {
-			continue
+		if !strings.HasPrefix(clause, requiresListed) && !strings.HasPrefix(clause, requiresUnlisted) {
+			all = append(all, operandsOf(clause, s)...)
 		}
-		for name := range strings.SplitSeq(clause[len(requires):], setSeparator) {
-			typeName, rest, _ := strings.Cut(name, "#")
-			relation, id, _ := strings.Cut(rest, "#")
-			all = append(all, node{s.Relation(typeName, relation), id})
-		}
+	}
+	return all
+}
+
+func operandsOf(clause string, s *schema.Schema) (all []node) {
+	if len(clause) <= len(requires) {
+		return nil
+	}
+	for name := range strings.SplitSeq(clause[len(requires):], setSeparator) {
+		typeName, rest, _ := strings.Cut(name, "#")
+		relation, id, _ := strings.Cut(rest, "#")
+		all = append(all, node{s.Relation(typeName, relation), id})
 	}
 	return all
 }
@@ -68,11 +81,12 @@ func (g guard) sets(s *schema.Schema) (all []node) {
 func (r *SetReader) passes(g guard, subject Subject) (State, error) {
 	result := Yes
 	for clause := range strings.SplitSeq(string(g), clauseSeparator) {
-		negated := strings.HasPrefix(clause, excludes)
+		sign := clause[:len(requires)]
+		negated := sign != requires && sign != requiresListed
 		state := No
-		for _, n := range guard(clause).sets(r.Plan.schema) {
+		for _, n := range operandsOf(clause, r.Plan.schema) {
 			unanswered := r.Unanswered
-			in, err := r.check(operation{nil, n.relation}, n.id, subject)
+			in, err := r.inOperand(sign, n, subject)
 			if err != nil || negated && r.Unanswered > unanswered {
 				return No, err
 			}
@@ -87,6 +101,13 @@ func (r *SetReader) passes(g guard, subject Subject) (State, error) {
 		result = min(result, state)
 	}
 	return result, nil
+}
+
+func (r *SetReader) inOperand(sign string, n node, subject Subject) (State, error) {
+	if sign == requiresListed || sign == requiresUnlisted {
+		return r.listed(n.relation, subject)
+	}
+	return r.check(operation{nil, n.relation}, n.id, subject)
 }
 
 // guardBuilder turns the operands of an operator on one object into a guard.
@@ -128,24 +149,34 @@ func (b *guardBuilder) require(x schema.Expr, of *schema.Relation) {
 			return
 		}
 	}
-	b.clauses = append(b.clauses, newClause(requires, b.union(x, of)...))
+	top, nested := b.union(x, of)
+	b.clauses = append(b.clauses, newClause(requires, append(top, nested...)...))
 }
 
 func (b *guardBuilder) exclude(x schema.Expr, of *schema.Relation) {
-	for _, n := range b.union(x, of) {
+	top, nested := b.union(x, of)
+	for _, n := range nested {
+		sign := excludes
+		if b.isDirect(n) {
+			sign = excludesNested
+		}
+		b.clauses = append(b.clauses, newClause(sign, n))
+	}
+	for _, n := range top {
 		b.clauses = append(b.clauses, newClause(excludes, n))
 	}
 }
 
-// union returns the sets of other objects whose union is an operand.
-func (b *guardBuilder) union(x schema.Expr, of *schema.Relation) (sets []node) {
+// union returns the sets of other objects whose union is an operand. The nested ones are those of
+// objects that inherit from another.
+func (b *guardBuilder) union(x schema.Expr, of *schema.Relation) (top, nested []node) {
 	own := shapes{SetReader: b.SetReader, id: b.id, seen: map[*schema.Relation]bool{}}
 	if b.failed || !b.ok(own.expr(x, of)) {
-		return nil
+		return nil, nil
 	}
 	if own.self || len(own.resolved) > 0 || len(b.occupied(&own.shape, b.id)) > 0 {
 		b.failed = true
-		return nil
+		return nil, nil
 	}
 	seen := map[node]bool{}
 	for todo := b.targets(&own.shape, b.id); len(todo) > 0 && !b.failed; todo = todo[1:] {
@@ -155,13 +186,18 @@ func (b *guardBuilder) union(x schema.Expr, of *schema.Relation) (sets []node) {
 		}
 		seen[n] = true
 		if !b.Plan.kinds[n.relation.Index].expands {
-			sets = append(sets, n)
+			top = append(top, n)
 		} else if s, err := b.ownShape(n); b.ok(err) {
-			sets = append(sets, b.occupied(&s, n.id)...)
-			todo = append(todo, b.targets(&s, n.id)...)
+			parents := b.targets(&s, n.id)
+			if len(parents) == 0 {
+				top = append(top, b.occupied(&s, n.id)...)
+			} else {
+				nested = append(nested, b.occupied(&s, n.id)...)
+			}
+			todo = append(todo, parents...)
 		}
 	}
-	return sets
+	return top, nested
 }
 
 // occupied returns the wholes of a shape, and its relations that are not empty.

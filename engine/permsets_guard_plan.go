@@ -13,6 +13,7 @@ type guardKind struct {
 	guarding    bool // a guard may name its sets
 	expands     bool // a guard names the sets in this union instead
 	inExpansion bool // a relation of such a union, which a guard omits while it is empty
+	inWhole     bool // a whole is made of it
 }
 
 // WithDerivedSets returns a plan whose rows give the same answers, but whose number does not
@@ -24,6 +25,11 @@ func (p *SetPlan) WithDerivedSets() *SetPlan {
 	next.operands = map[schema.Expr][]schema.Expr{}
 	next.granted = map[dependence]bool{}
 	for _, r := range p.schema.Relations() {
+		if p.kinds[r.Index].whole {
+			for _, q := range append(MadeOf(r), r) {
+				next.kinds[q.Index].inWhole = true
+			}
+		}
 		mayNegateItself := r.Unstratified && r.Recursive
 		if len(p.kinds[r.Index].readers) > 0 && !mayNegateItself {
 			next.planGuards(r.Plan, r)
