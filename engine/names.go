@@ -30,18 +30,15 @@ func CheckObjectID(id string) error {
 	return nil
 }
 
-// The bytes that ids may contain, as bits: those below 64, and the rest of ASCII.
-const (
-	idBytesLow  = 0x03ff<<'0' | 1<<'/' | 1<<'-' | 1<<'=' | 1<<'+'
-	idBytesHigh = 0x03ffffff<<('A'-64) | 0x03ffffff<<('a'-64) | 1<<('_'-64) | 1<<('|'-64)
-)
-
-func idByte(c byte) bool {
-	if c < 64 {
-		return idBytesLow>>c&1 == 1
+// idBytes has the bytes that ids may contain. Branches would be mispredicted on random ids.
+var idBytes = func() (allowed [256]bool) {
+	for _, c := range "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/_|-=+" {
+		allowed[c] = true
 	}
-	return c < 128 && uint64(idBytesHigh)>>(c-64)&1 == 1
-}
+	return allowed
+}()
+
+func idByte(c byte) bool { return idBytes[c] }
 
 // CheckTypeName returns an error if a name is not the name of a type: segments of 3
 // to 64 characters (prefixes at most 63), joined by "/".

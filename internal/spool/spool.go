@@ -53,6 +53,9 @@ func (s *Spool) Add(record []byte) error {
 	if s.err != nil {
 		return s.err
 	}
+	if need := len(s.tail) + binary.MaxVarintLen64 + len(record); need > cap(s.tail) && 2*need <= s.memory() {
+		s.tail = append(make([]byte, 0, 2*need), s.tail...) // append would copy a large tail five times
+	}
 	s.tail = binary.AppendUvarint(s.tail, uint64(len(record)))
 	s.tail = append(s.tail, record...)
 	if s.Dir != "" && len(s.tail) >= s.memory() {
