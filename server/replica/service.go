@@ -178,8 +178,9 @@ func (r *Replica) self() *peerv1.StateResponse {
 	s.LowOnMemory = r.admission.memory.isLow()
 	space := r.space()
 	s.FreeBytes, s.TotalBytes = space.free, space.total
-	s.NearlyFull, s.VeryFull = space.below(c.minFree()), space.below(c.minFree()/deletingNeeds)
-	s.FewInodes = s.NearlyFull && store.FewInodes(c.Dir, c.minFree())
+	s.NearlyFull = space.below(r.store.RequiredSpace())
+	s.VeryFull = space.below(c.minFree() / deletingNeeds)
+	s.FewInodes = s.NearlyFull && store.FewInodes(c.Dir, r.store.RequiredSpace())
 	if err := r.failure.Load(); err != nil {
 		s.Stopped = (*err).Error()
 	} else if err := cmp.Or(r.Conflict(), r.Damaged()); err != nil {

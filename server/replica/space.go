@@ -59,19 +59,20 @@ func (r *Replica) watchSpace() {
 // there is too little for writes and when there is enough again. It returns whether
 // there is too little.
 func (r *Replica) guardSpace(s space, full bool) bool {
-	need := r.config.minFree()
+	need := r.store.RequiredSpace()
+	toRun := r.config.minFree() / runningNeeds
 	log := r.config.Logger.With("dir", r.config.Dir, "free_bytes", s.free, "min_free_bytes", need)
 	if s.below(need) && store.FewInodes(r.config.Dir, need) {
 		log = log.With("short_of", "inodes")
 	}
 	switch {
-	case s.below(need / runningNeeds):
-		r.machine.halt(&store.NoRoomError{Dir: r.config.Dir, Free: s.free, Need: need / runningNeeds, Inodes: store.FewInodes(r.config.Dir, need/runningNeeds)})
+	case s.below(toRun):
+		r.machine.halt(&store.NoRoomError{Dir: r.config.Dir, Free: s.free, Need: toRun, Inodes: store.FewInodes(r.config.Dir, toRun)})
 		return true
 	case s.below(need) && !full:
 		log.Warn("the disk is nearly full: the cluster accepts only deletes until space is freed, or this node no longer votes")
 		return true
-	case full && !s.below(need+need/runningNeeds):
+	case full && !s.below(need+toRun):
 		log.Info("disk space is available again")
 		return false
 	}
@@ -122,9 +123,9 @@ func growing() *store.Transaction { return &store.Transaction{Updates: make([]st
 
 // memberFull is the error for a write while another member has too little space.
 func (r *Replica) memberFull(m *Member) error {
-	need := r.config.minFree()
+	need := r.store.RequiredSpace()
 	if m.veryFull {
-		need /= deletingNeeds
+		need = r.config.minFree() / deletingNeeds
 	}
 	return &store.DiskFullError{Dir: "member " + m.ID + " at " + m.Address, Free: m.FreeBytes, Need: need, Inodes: m.fewInodes}
 }

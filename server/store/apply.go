@@ -92,11 +92,10 @@ func (s *Store) checkApplicable(rev Revision, tx *Transaction) error {
 // CheckSpace returns a *DiskFullError if the disk is too full for a transaction.
 // Apply checks this itself, unless the store was opened by OpenAt.
 func (s *Store) CheckSpace(tx *Transaction) error {
-	need := s.config.MinFree
 	if tx.OnlyDeletes() {
-		need /= 4
+		return s.checkSpace(s.config.MinFree / 4)
 	}
-	return s.checkSpace(need)
+	return s.checkSpace(s.RequiredSpace())
 }
 
 // awaitInFlight waits for transactions in flight, unless the next one can be judged

@@ -22,7 +22,8 @@ type backend struct {
 	dir   string             // empty in memory
 	watch *badgerguard.Watch // nil in memory
 
-	config *Config // of the store
+	config     *Config // of the store
+	wideLevels bool
 
 	records   recordIndexes
 	overflows overflows
@@ -77,11 +78,14 @@ func openBackend(dir string, c *Config) (*backend, error) {
 	if c.MemoryLimit > 0 && c.memTable <= 3*tableInOneBuffer {
 		o.BaseTableSize = tableInOneBuffer
 	}
+	if dir != "" && c.memTable == memTableSize {
+		o = withWideLevels(o)
+	}
 	return openWith(o, c)
 }
 
 func openWith(o badger.Options, c *Config) (*backend, error) {
-	b := &backend{dir: o.Dir, config: c}
+	b := &backend{dir: o.Dir, config: c, wideLevels: o.NumLevelZeroTables == levelZeroTables}
 	b.overflows.since = map[string]Revision{}
 	b.empty.minKeys = max(c.Thresholds.EmptyRangeKeys, 1)
 	if o.InMemory {
@@ -280,6 +284,9 @@ func (b *backend) startParts(rev Revision, entries []entry) <-chan error {
 const partsAhead = 2
 
 func (b *backend) load(rev Revision, entries []entry) error {
+	if err := b.pace(entries); err != nil {
+		return err
+	}
 	loader := b.db.NewKVLoader(partsAhead)
 	for part := range slices.Chunk(entries, b.config.Thresholds.LoaderEntries) {
 		if err := b.requireSpace(); err != nil {

@@ -18,6 +18,12 @@ func (s *Store) Space() (free, total uint64, err error) {
 	return s.config.Disk(s.dir.path)
 }
 
+// RequiredSpace returns how many bytes must be free for writes other than deletes: MinFree, and
+// room for the next compaction.
+func (s *Store) RequiredSpace() uint64 {
+	return s.config.MinFree + s.db().backend.compactionReserve()
+}
+
 // roomyDisks asks the system for free space, but not again at once where there is plenty.
 // Otherwise each write would ask twice.
 type roomyDisks struct {

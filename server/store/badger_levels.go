@@ -1,0 +1,92 @@
+package store
+
+import (
+	"time"
+
+	"github.com/dgraph-io/badger/v4"
+)
+
+// Each compaction of level 0 rewrites the whole base level, and moving data to the next level
+// costs the ratio of their sizes. With random ids, Badger's default levels therefore rewrite each
+// key about twenty times. These sizes are in memory tables.
+const (
+	levelZeroTables = 12 // reads seek in each; Badger stalls writes at 15
+	baseLevelTables = 16
+
+	// queuedTables may be full, but not yet in level 0.
+	queuedTables = 2
+
+	// unreservedTables of compaction output fit in the default MinFree.
+	unreservedTables = 5
+)
+
+// withWideLevels returns options that trade temporary disk space for fewer compactions.
+func withWideLevels(o badger.Options) badger.Options {
+	return o.WithNumLevelZeroTables(levelZeroTables).
+		WithBaseLevelSize(baseLevelTables * o.MemTableSize).
+		WithBaseTableSize(o.MemTableSize / 4)
+}
+
+// topLevels describes level 0, and the base level into which it is compacted.
+type topLevels struct {
+	tables int   // in level 0
+	bytes  int64 // of both levels
+	excess int64 // bytes that compactions must move out of the base level
+}
+
+func (b *backend) topLevels() topLevels {
+	levels := b.db.Levels()
+	top := topLevels{tables: levels[0].NumTables, bytes: levels[0].Size}
+	for i, level := range levels {
+		if !level.IsBaseLevel {
+			continue
+		}
+		top.bytes += level.Size
+		if i < len(levels)-1 {
+			top.excess = max(level.Size-level.TargetSize, 0)
+		}
+	}
+	return top
+}
+
+// compactionPoll is half of the interval at which Badger starts compactions.
+const compactionPoll = 25 * time.Millisecond
+
+// pace delays a large write, so that the base level has no excess when level 0 is full. Otherwise
+// Badger would merge level 0 into one table, which it builds in memory, keep that memory, and
+// then stall all writes. A write waits for at most twice its own size to be moved.
+func (b *backend) pace(entries []entry) error {
+	if !b.wideLevels {
+		return nil
+	}
+	top := b.topLevels()
+	goal := top.excess
+	for i := range entries {
+		goal -= 2 * entries[i].size()
+	}
+	room := int64(levelZeroTables-queuedTables-top.tables) * b.config.memTable
+	for top.excess > max(goal, room, 0) {
+		select {
+		case <-time.After(compactionPoll):
+		case <-b.watch.Broken():
+			return b.fault()
+		}
+		next := b.topLevels()
+		goal += max(next.excess-top.excess, 0) // level 0 was compacted
+		top = next
+	}
+	return nil
+}
+
+// compactionReserve returns the disk space that the next compaction of level 0 needs in addition
+// to MinFree. A running one is already using its space.
+func (b *backend) compactionReserve() uint64 {
+	if !b.wideLevels {
+		return 0
+	}
+	top := b.topLevels()
+	if top.tables >= levelZeroTables {
+		return 0
+	}
+	return uint64(max(top.bytes-unreservedTables*b.config.memTable, 0))
+}

@@ -1,0 +1,50 @@
+package store
+
+import (
+	"encoding/binary"
+	"errors"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/internal/thresholds"
+)
+
+func TestWideLevels(t *testing.T) {
+	c := &Config{MinFree: 1, memTable: smallMemTable, Thresholds: thresholds.Default()}
+	c.Disk = func(string) (free, total uint64, _ error) { return 2, 1 << 40, nil }
+	b, err := openWith(withWideLevels(backendOptions(t.TempDir(), c.memTable)).WithBaseLevelSize(2*c.memTable), c)
+	must(t, err)
+	defer func() { must(t, b.close()) }()
+	random := rand.New(rand.NewPCG(1, 1))
+	var rev Revision
+	write := func() {
+		entries := make([]entry, 50)
+		for i := range entries {
+			entries[i] = entry{key: binary.BigEndian.AppendUint64([]byte{tableForward}, random.Uint64()), value: make([]byte, 2000)}
+		}
+		rev++
+		must(t, b.load(rev, entries))
+	}
+	s := &Store{config: *c, dir: &directory{}}
+	s.current.Store(&database{backend: b})
+	growing := &Transaction{Updates: updates(t, Touch, "document:a#viewer@user:a")}
+	must(t, s.CheckSpace(growing))
+	for range 85 {
+		write()
+	}
+	testenv.Eventually(t, "writes leave room for the next compaction", func() bool {
+		return errors.As(s.CheckSpace(growing), new(*DiskFullError))
+	})
+	must(t, s.CheckSpace(&Transaction{Updates: updates(t, Delete, "document:a#viewer@user:a")}))
+
+	for range 200 {
+		write()
+	}
+	testenv.Eventually(t, "level 0 is compacted", func() bool { return b.topLevels().tables < levelZeroTables })
+	paced := &backend{db: b.db, watch: b.watch, wideLevels: true, config: &Config{}} // level 0 has no room
+	must(t, paced.pace([]entry{{value: make([]byte, 16*c.memTable)}}))
+	if top := b.topLevels(); top.excess > 0 {
+		t.Errorf("a write went ahead of the compactions: %+v", top)
+	}
+}
