@@ -167,3 +167,14 @@ func (v *View) traitOf(e *entry) Trait {
 	}
 	return v.traits.at(e.trait)
 }
+
+// EachChange calls f with the changes that lead from the base to the view.
+func (v *View) EachChange(f func(Change)) {
+	v.delta.each(func(e *entry) {
+		from := Node(e.row >> 32)
+		kind := KindID(e.row % maxKinds)
+		if e.row == rowKey(Down, from, kind) {
+			f(Change{v.kinds.at(kind), v.ID(from), v.ID(e.to[0]), v.traitOf(e), e.effect == removes})
+		}
+	})
+}

@@ -32,6 +32,7 @@ type merger struct {
 
 	// The new numbers. Those of base nodes differ by a step function, which is as small as the delta.
 	added      []Node
+	numbers    []Node // of all base nodes, instead of shifts, if the delta is large
 	shifts     []shift
 	firstShift []uint32 // for every shiftStride nodes, the shift that applies before them
 	kinds      []KindID // plus 1; 0 until it is used
@@ -50,20 +51,50 @@ type shift struct{ from, by Node }
 
 const shiftStride = 8
 
+// denseBytes is the size of the delta, per base node, from which a table of all new numbers adds
+// at most a quarter to it. The table saves a cache miss for each edge.
+const denseBytes = 16
+
+// findSubtrees fills subtrees, and returns the first node of a tree.
+func (m *merger) findSubtrees(t *tree) (first Node) {
+	note := func(n Node) {
+		if n >= m.view.base.Nodes {
+			m.subtrees[n-m.view.base.Nodes] = t
+		}
+	}
+	if t.children == nil {
+		for i := range t.entries {
+			note(Node(t.entries[i].row >> 32))
+		}
+		return Node(t.entries[0].row >> 32)
+	}
+	for i, c := range t.children {
+		n := m.findSubtrees(c.tree)
+		if i == 0 {
+			first = n
+		} else if n == Node(t.children[i-1].lastRow>>32) {
+			note(n)
+		}
+	}
+	return first
+}
+
 func (m *merger) objects() {
 	v := m.view
 	m.added = make([]Node, v.ids.end()-v.base.Nodes)
-	m.written, m.thinned = make([]uint64, v.ids.end()/64+1), make([]uint64, v.ids.end()/64+1)
-	m.subtrees, m.narrowed = make([]*tree, len(m.added)), *v
-	v.delta.each(func(leaf *tree, e *entry) {
-		marks, n := m.written, Node(e.row>>32)
-		if n >= v.base.Nodes {
-			if t := &m.subtrees[n-v.base.Nodes]; *t == nil {
-				*t = leaf
-			} else if *t != leaf {
-				*t = v.delta
-			}
-		}
+	m.written = make([]uint64, v.ids.end()/64+1)
+	m.thinned = make([]uint64, v.ids.end()/64+1)
+	m.subtrees = make([]*tree, len(m.added))
+	m.narrowed = *v
+	if v.delta != nil {
+		m.findSubtrees(v.delta)
+	}
+	if v.DeltaBytes() >= denseBytes*int64(v.base.Nodes) {
+		m.numbers = make([]Node, v.base.Nodes)
+	}
+	v.delta.each(func(e *entry) {
+		marks := m.written
+		n := Node(e.row >> 32)
 		if e.effect == removes {
 			marks = m.thinned
 		}
@@ -72,7 +103,8 @@ func (m *merger) objects() {
 	types := map[string]bool{}
 	for k := range v.kinds.end() {
 		kind := v.kinds.at(k)
-		types[kind.Type], types[kind.SubjectType] = true, true
+		types[kind.Type] = true
+		types[kind.SubjectType] = true
 	}
 	for _, typ := range slices.Sorted(maps.Keys(types)) {
 		for s := range v.Spans(typ, "") {
@@ -96,7 +128,8 @@ func (m *merger) hasEdges(n Node) bool {
 }
 
 func (m *merger) number(typ string, n Node) {
-	v, b := m.view, m.view.base
+	v := m.view
+	b := v.base
 	if n < b.Nodes && n%shiftStride == 0 {
 		m.firstShift = append(m.firstShift, uint32(len(m.shifts)-1))
 	}
@@ -105,6 +138,8 @@ func (m *merger) number(typ string, n Node) {
 	}
 	if n >= b.Nodes {
 		m.added[n-b.Nodes] = m.Nodes
+	} else if m.numbers != nil {
+		m.numbers[n] = m.Nodes
 	} else if by := m.Nodes - n; by != m.shifts[len(m.shifts)-1].by {
 		m.shifts = append(m.shifts, shift{n, by})
 	}
@@ -120,6 +155,9 @@ func (m *merger) renumber(n Node) Node {
 	if first := m.view.base.Nodes; n >= first {
 		return m.added[n-first]
 	}
+	if m.numbers != nil {
+		return m.numbers[n]
+	}
 	i := m.firstShift[n/shiftStride]
 	for m.shifts[i+1].from <= n {
 		i++
@@ -131,7 +169,8 @@ func (m *merger) copyRows(n Node) {
 	var row Row
 	v := m.view
 	if n >= v.base.Nodes {
-		v, m.narrowed.delta = &m.narrowed, m.subtrees[n-v.base.Nodes]
+		m.narrowed.delta = m.subtrees[n-v.base.Nodes]
+		v = &m.narrowed
 	}
 	m.rowKinds = v.kindsOf(m.rowKinds[:0], m.direction, n)
 	for _, kind := range m.rowKinds {

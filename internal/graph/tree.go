@@ -30,7 +30,7 @@ func (t *tree) len() int {
 
 func (t *tree) last() *entry { return &t.entries[len(t.entries)-1] }
 
-func (t *tree) each(visit func(leaf *tree, e *entry)) {
+func (t *tree) each(visit func(*entry)) {
 	if t == nil {
 		return
 	}
@@ -38,7 +38,7 @@ func (t *tree) each(visit func(leaf *tree, e *entry)) {
 		c.each(visit)
 	}
 	for i := 0; t.children == nil && i < len(t.entries); i++ {
-		visit(t, &t.entries[i])
+		visit(&t.entries[i])
 	}
 }
 

@@ -42,7 +42,7 @@ func graphChange(r *engine.Relationship, value []byte, deleted bool) graph.Chang
 }
 
 func (j *judge) applyToGraph(x *graphindex.Index) {
-	x.Apply(graph.Stamp{Revision: uint64(j.record.Revision), Hash: j.record.Hash}, len(j.changes), func() []graph.Change {
+	x.Apply(graph.Stamp{Revision: uint64(j.record.Revision), Hash: j.record.Hash}, uint64(j.record.Floor), len(j.changes), func() []graph.Change {
 		changes := make([]graph.Change, len(j.changes))
 		for i, c := range j.changes {
 			changes[i] = graphChange(&c.Relationship, c.after, !c.has)
@@ -219,7 +219,9 @@ func (g *graphStore) Recorded(at graph.Stamp) bool {
 }
 
 // CheckSpace leaves a margin, so that the graph is never the reason why a write is refused.
-func (g *graphStore) CheckSpace() error { return g.store.checkSpace(2 * g.store.config.MinFree) }
+func (g *graphStore) CheckSpace() error {
+	return g.store.checkSpace(g.store.RequiredSpace() + g.store.config.MinFree)
+}
 
 // graph compares the graph with the database. A difference is no corruption: the graph is rebuilt.
 func (v *verifier) graph() error {

@@ -143,11 +143,12 @@ func (r *graphRig) views(want int) {
 	anneViews(r.t, e, want)
 }
 
-// closeWithoutLeaks requires that at most one file is left, and on Linux that none stays mapped.
+// closeWithoutLeaks requires that at most one file and its checkpoint are left, and on Linux that
+// none stays mapped.
 func (r *graphRig) closeWithoutLeaks() {
 	r.t.Helper()
 	must(r.t, r.Close())
-	if files := r.files(); len(files) > 1 {
+	if files := r.files(); len(files) > 1 && !slices.Equal(files[1:], []string{r.checkpointFile()}) {
 		r.t.Errorf("files are left: %q", files)
 	}
 	if runtime.GOOS == "linux" {
@@ -418,7 +419,7 @@ func TestGraphIsVerified(t *testing.T) {
 	must(t, r.Verify(t.Context(), nil))
 	r.expect(0, 0)
 	wrong := parse(t, "document:secret#viewer@user:anne")
-	r.db().graph.Apply(graph.Stamp{Revision: uint64(r.Head()), Hash: r.Stats().Hash}, 1, func() []graph.Change {
+	r.db().graph.Apply(graph.Stamp{Revision: uint64(r.Head()), Hash: r.Stats().Hash}, 0, 1, func() []graph.Change {
 		return []graph.Change{graphChange(&wrong, nil, false)}
 	})
 	r.merge()

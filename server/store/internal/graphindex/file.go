@@ -22,6 +22,7 @@ const fileSuffix = ".graph"
 // file owns the memory of a base.
 type file struct {
 	base    *graph.Base
+	start   graph.Stamp // of a loaded file: that of its checkpoint, or else of its base
 	refs    atomic.Int64
 	damaged atomic.Bool
 	problem error // why a large base is on the heap
@@ -112,11 +113,11 @@ func (f *file) modified() bool {
 	return false
 }
 
-// files returns the paths of all graph files, oldest first.
+// files returns the paths of all graph files and their checkpoints, oldest first.
 func (x *Index) files() (paths []string) {
 	entries, _ := os.ReadDir(x.config.Dir) // without a readable directory there are none
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name(), fileSuffix) {
+		if strings.HasSuffix(e.Name(), fileSuffix) || strings.Contains(e.Name(), fileSuffix+checkpointSuffix) {
 			paths = append(paths, filepath.Join(x.config.Dir, e.Name()))
 		}
 	}
@@ -125,7 +126,7 @@ func (x *Index) files() (paths []string) {
 
 func (x *Index) removeFilesExcept(keep string) {
 	for _, path := range x.files() {
-		if path != keep {
+		if path != keep && path != keep+checkpointSuffix {
 			_ = os.Remove(path) // Windows refuses while it is mapped; the next refresh tries again
 		}
 	}
@@ -135,11 +136,19 @@ func (x *Index) removeFilesExcept(keep string) {
 func (x *Index) load() *file {
 	damaged := false
 	for _, path := range slices.Backward(x.files()) {
-		f, err := openFile(path)
-		if damaged = err != nil; damaged {
+		if !strings.HasSuffix(path, fileSuffix) {
 			continue
 		}
-		if x.config.Store.Recorded(f.base.Stamp) {
+		f, err := openFile(path)
+		damaged = err != nil
+		if damaged {
+			continue
+		}
+		f.start, err = readCheckpoint(f, nil)
+		if err != nil || !x.config.Store.Recorded(f.start) {
+			f.start = f.base.Stamp
+		}
+		if x.config.Store.Recorded(f.start) {
 			x.removeFilesExcept(path)
 			x.schedule.refreshed = earliest(x.schedule.refreshed, f.info.ModTime())
 			return f
@@ -156,8 +165,15 @@ func (x *Index) load() *file {
 // catchUp applies the records between a file and a revision, or returns nil. The file may also be
 // ahead, because a store with a log opens at its last snapshot.
 func (x *Index) catchUp(ctx context.Context, f *file, to uint64, maxBytes int64) *version {
-	at := f.base.Stamp
-	v := &version{from: max(at.Revision, to), view: f.base.View(), file: f}
+	if f.start.Revision > to { // only Start can wait for the log to reach the file
+		maxBytes = x.config.Budget
+	}
+	view, err := f.restore(ctx, maxBytes)
+	if err != nil {
+		return nil
+	}
+	at := f.start
+	v := &version{from: max(at.Revision, to), view: view, file: f}
 	for changes, err := range x.config.Store.Changes(at.Revision, v.from, false, maxBytes) {
 		if cmp.Or(err, ctx.Err()) != nil || graph.Guard(func() { v.view = v.view.Apply(changes) }) != nil || v.view.DeltaBytes() > x.config.Budget {
 			return nil

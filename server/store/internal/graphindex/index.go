@@ -1,6 +1,6 @@
 // Package graphindex keeps the graph of a store up to date: it applies each revision, merges or
-// rebuilds the base in the background (refresh.go), keeps it in a file (file.go), and hands out
-// views (source.go), also of old revisions (rewind.go).
+// rebuilds the base in the background (refresh.go), keeps it in files (file.go, checkpoint.go), and
+// hands out views (source.go), also of old revisions (rewind.go).
 //
 // # Invariants
 //
@@ -94,6 +94,7 @@ type Index struct {
 	head     graph.Stamp
 	backlog  *backlog // nil unless a refresh runs
 	schedule schedule
+	replay   replay
 
 	mu       sync.Mutex // changes to versions also need writing
 	versions []*version
@@ -146,6 +147,8 @@ func (x *Index) Start(head graph.Stamp, relationships int64) {
 	var v *version
 	f := x.load()
 	if f != nil {
+		x.replay.after = f.start.Revision
+		x.replay.bytes = int64(head.Revision-min(head.Revision, f.start.Revision)) * changeBytes
 		v = x.catchUp(x.ctx, f, head.Revision, x.config.Thresholds.StartBytes)
 	} else if relationships == 0 {
 		v = &version{from: head.Revision, view: graph.Empty(), file: newFile(new(graph.Base))}
@@ -182,8 +185,8 @@ func (x *Index) Close() {
 	x.drop(x.ctx.Err())
 }
 
-// Apply adds a revision with n changes. It may retain what changes returns.
-func (x *Index) Apply(at graph.Stamp, n int, changes func() []graph.Change) {
+// Apply adds a revision with its retention floor and n changes. It may retain what changes returns.
+func (x *Index) Apply(at graph.Stamp, floor uint64, n int, changes func() []graph.Change) {
 	if !x.Enabled() {
 		return
 	}
@@ -193,8 +196,11 @@ func (x *Index) Apply(at graph.Stamp, n int, changes func() []graph.Change) {
 	if x.backlog != nil {
 		changes = sync.OnceValue(changes)
 	}
-	before, newest := x.head, x.newest()
+	before := x.head
+	newest := x.newest()
 	x.head = at
+	x.replay.floor = floor
+	x.replay.bytes += int64(1+n) * changeBytes
 	if n > 0 {
 		x.schedule.written = time.Now()
 		x.backlog.add(n, changes, x.config.Budget/2)
@@ -203,7 +209,7 @@ func (x *Index) Apply(at graph.Stamp, n int, changes func() []graph.Change) {
 	case newest == nil:
 	case newest.from > before.Revision: // the log is being replayed up to the file
 		x.schedule.written = time.Now()
-		if at.Revision >= newest.from && at != newest.file.base.Stamp {
+		if at.Revision >= newest.from && at != newest.file.start {
 			x.drop(errDiverged)
 		}
 	case n == 0:

@@ -15,7 +15,8 @@ const (
 	bulkBacklog   = 1 << 20                // bytes of changes during a merge
 	quietPeriod   = 100 * time.Millisecond // without writes, after which a load has probably ended
 	restFactor    = 20                     // optional merges take at most this fraction of the time
-	maxBaseAge    = time.Hour              // bounds the records that a restart applies
+	idlePeriod    = time.Hour              // after which run wakes without a reason
+	bulkDelta     = 128 << 20              // bytes that even a small base may wait for during an import
 	oldBaseLinger = 5 * time.Second        // for cursors at revisions before a merge
 	replayTimeout = 30 * time.Second       // for a log that stops before the revision of the file
 	maxBackoff    = time.Minute
@@ -28,6 +29,7 @@ type schedule struct {
 	backoff            time.Duration
 	retry              time.Time
 	alarm              time.Time // when run wakes by itself
+	missing            bool      // the file of the base was deleted
 }
 
 func (s *schedule) failed() {
@@ -40,7 +42,8 @@ func latest(times ...time.Time) time.Time   { return slices.MaxFunc(times, time.
 
 // due returns the time of the next refresh. The caller holds writing.
 func (x *Index) due() time.Time {
-	s, v := &x.schedule, x.newest()
+	s := &x.schedule
+	v := x.newest()
 	quiet := s.written.Add(max(quietPeriod, s.took))
 	if v == nil {
 		if errors.Is(x.failure, errBacklog) { // there is no point in building during an import
@@ -49,31 +52,48 @@ func (x *Index) due() time.Time {
 		return s.retry
 	}
 	var at time.Time
-	switch base, delta := v.file.base.Size(), v.view.DeltaBytes(); {
+	base := v.file.base.Size()
+	switch delta := v.view.DeltaBytes(); {
 	case v.from > x.head.Revision:
 		at = s.written.Add(replayTimeout)
-	case delta > min(x.config.Budget/4, max(2*base, 2*minBudget)):
+	case delta > x.maxDelta(base), s.missing:
 	case delta > max(base/32, x.config.Thresholds.MergeBytes):
 		at = earliest(quiet, s.refreshed.Add(max(restFactor*s.took, 5*time.Second)))
-	case v.file.base.Stamp != x.head:
-		at = s.refreshed.Add(maxBaseAge)
+	case v.file.problem != nil: // the disk may work again
+		at = s.refreshed.Add(idlePeriod)
 	default:
-		at = time.Now().Add(maxBaseAge)
+		at = time.Now().Add(idlePeriod)
 	}
 	return latest(at, s.retry)
 }
 
-// prioritize gives a merge low priority beside bulk writes, until the delta or the backlog is half
-// full. Beside reads alone, its pauses would raise their tail latency. The caller holds writing.
+// maxDelta returns the size at which a delta is merged at once. It is proportional to a large
+// base, so that the merges of an import take linear time, and their memory follows the data.
+func (x *Index) maxDelta(base int64) int64 {
+	small := min(max(2*base, 2*minBudget), bulkDelta)
+	return min(max(small, base/3), x.config.Budget/4)
+}
+
+// prioritize gives a merge low priority beside bulk writes, until the delta or the backlog is
+// large. Beside reads alone, its pauses would raise their tail latency. The caller holds writing.
 func (x *Index) prioritize() {
-	v, budget := x.newest(), x.config.Budget
-	x.lowPriority.Store(v != nil && x.backlog != nil && x.backlog.bytes >= bulkBacklog && v.view.DeltaBytes() < budget/2 && x.backlog.bytes < budget/4)
+	v := x.newest()
+	room := min(x.config.Budget/4, bulkDelta/2)
+	x.lowPriority.Store(v != nil && x.backlog != nil && x.backlog.bytes >= bulkBacklog && v.view.DeltaBytes() < x.config.Budget/2 && x.backlog.bytes < room)
+}
+
+// checkpointDue returns the time of the next checkpoint, or else alarm. The caller holds writing.
+func (x *Index) checkpointDue(alarm time.Time) time.Time {
+	if x.needsCheckpoint() {
+		return earliest(alarm, x.replay.retry)
+	}
+	return alarm
 }
 
 // reschedule wakes run if it would sleep too long. The caller holds writing.
 func (x *Index) reschedule() {
 	x.prioritize()
-	if due := x.due(); due.Before(x.schedule.alarm) {
+	if due := x.checkpointDue(x.due()); due.Before(x.schedule.alarm) {
 		x.schedule.alarm = due
 		x.wakeUp()
 	}
@@ -87,14 +107,20 @@ func (x *Index) wakeUp() {
 }
 
 func (x *Index) run() {
+	defer x.checkpoint()
 	for x.ctx.Err() == nil {
 		x.writing.Lock()
 		due := x.due()
-		alarm := x.releaseOldBases(due)
+		checkpointDue := x.checkpointDue(due)
+		alarm := x.releaseOldBases(checkpointDue)
 		x.schedule.alarm = alarm
 		x.writing.Unlock()
 		if !time.Now().Before(due) {
 			_ = x.Refresh() // Stats reports the failure, and due backs off
+			continue
+		}
+		if !time.Now().Before(checkpointDue) {
+			x.checkpoint()
 			continue
 		}
 		select {
@@ -177,7 +203,9 @@ func (x *Index) refresh(stored *file) error {
 	} else if began.Sub(s.retry) > maxBackoff {
 		s.backoff = 0
 	}
-	x.backlog, s.refreshed, s.took = nil, time.Now(), time.Since(began)
+	x.backlog = nil
+	s.refreshed = time.Now()
+	s.took = time.Since(began)
 	x.wakeUp() // to retry, or to release the old base
 	return err
 }
@@ -228,7 +256,7 @@ func (x *Index) nextBase(ctx context.Context, cancel context.CancelCauseFunc, st
 	}
 	defer done()
 	if stored != nil {
-		if v := x.catchUp(ctx, stored, at.Revision, x.config.Budget/2); v != nil {
+		if v := x.catchUp(ctx, stored, at.Revision, x.config.Budget/2); v != nil && v.from == at.Revision {
 			stored.retain()
 			return v, nil
 		} else if ctx.Err() != nil {
@@ -276,6 +304,9 @@ func (x *Index) install(ctx context.Context, f *file, view *graph.View) error {
 	if err := cmp.Or(ctx.Err(), apply(x.backlog.revisions)); err != nil {
 		return err
 	}
+	x.replay.after = max(f.base.Stamp.Revision, f.start.Revision)
+	x.replay.bytes = x.backlog.bytes
+	x.schedule.missing = false
 	x.backlog = nil
 	x.schedule.retry = earliest(x.schedule.retry, time.Now())
 	x.publish(&version{from: x.head.Revision, view: view, file: f})
