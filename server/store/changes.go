@@ -66,7 +66,7 @@ func encodeRecord(r *Record, changes []*change) ([]byte, error) {
 	for _, c := range changes {
 		size += 8 + len(c.key) + len(c.before) + len(c.after)
 	}
-	buf := append(make([]byte, 0, size), recordFormat, flags(r.Schema, r.Expiry, r.Requests.Recorded))
+	buf := append(make([]byte, 0, size), recordFormat, flags(r.Schema, r.Expiry, r.Requests.Recorded, r.Requests.onlyWrites(changes)))
 	buf = binary.AppendUvarint(buf, uint64(r.Previous))
 	buf = binary.AppendVarint(buf, r.Time.UnixMilli())
 	buf = binary.AppendUvarint(buf, uint64(r.Floor))

@@ -136,6 +136,9 @@ func (w *dumpWorld) compare(rt *rapid.T, other *Store, rev Revision) {
 		if err != nil {
 			rt.Fatal(err)
 		}
+		if at == rev {
+			compareRevisions(rt, sn)
+		}
 		got := model{map[engine.Relationship]string{}, map[string]string{}}
 		for r, err := range sn.Relationships(context.Background(), Filter{}, nil) {
 			if err != nil {

@@ -213,6 +213,7 @@ func (w *modelWorld) read(rt *rapid.T) {
 		return
 	}
 	defer sn.Close()
+	compareRevisions(rt, sn)
 	want := slices.Sorted(maps.Values(m.relationships))
 	filters := []Filter{
 		{},

@@ -25,6 +25,7 @@ type RecordReader struct {
 	Schema      bool // the schema was replaced
 	Expiry      bool // the changes only remove expired relationships
 	HasRequests bool // see Requests.Recorded
+	OnlyWrites  bool // it is known that the revision deleted nothing, and had no request without effect
 	Len         int  // the number of changed relationships and tuples
 
 	view      view
@@ -172,9 +173,16 @@ func (r *RecordReader) readHead() error {
 	}
 	c.read(func() {
 		f := c.Byte()
-		r.Schema, r.Expiry, r.HasRequests = f&1 != 0, f&2 != 0, f&recordedRequests != 0
-		r.Previous, r.Time, r.Floor = Revision(c.Uvarint()), fromMillis(c.Varint()), Revision(c.Uvarint())
-		r.Hash, r.Actor, r.metadata = c.hash(), c.String(), c.Bytes()
+		r.Schema = f&1 != 0
+		r.Expiry = f&2 != 0
+		r.HasRequests = f&recordedRequests != 0
+		r.OnlyWrites = f&onlyWrites != 0
+		r.Previous = Revision(c.Uvarint())
+		r.Time = fromMillis(c.Varint())
+		r.Floor = Revision(c.Uvarint())
+		r.Hash = c.hash()
+		r.Actor = c.String()
+		r.metadata = c.Bytes()
 	})
 	c.buffer = nil // r.metadata may refer to it
 	r.Len = c.length()

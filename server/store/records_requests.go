@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
 )
@@ -25,6 +26,15 @@ type Deletion struct {
 
 // recordedRequests is the flag of a record whose requests, if any, follow its documents.
 const recordedRequests = 4
+
+// onlyWrites is the flag of RecordReader.OnlyWrites. It is a hint, which older releases neither
+// set nor read.
+const onlyWrites = 8
+
+func (r *Requests) onlyWrites(changes []*change) bool {
+	deletes := slices.ContainsFunc(changes, func(c *change) bool { return !c.has })
+	return r.Recorded && !deletes && len(r.Deletions) == 0 && len(r.unchanged) == 0
+}
 
 // compressedKey reads the key that follows last, and reuses its memory.
 func (d *decoder) compressedKey(last []byte) []byte {

@@ -3,6 +3,8 @@ package pembaapi
 import (
 	"cmp"
 	"context"
+	"iter"
+	"slices"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/protobuf/proto"
@@ -96,12 +98,12 @@ func checkListChanges(r *pembav1.ListChangesRequest) error {
 }
 
 func (s *changeService) list(ctx context.Context, v *core.ReadView, req *pembav1.ListChangesRequest, filters []store.Filter, resp *pembav1.ListChangesResponse) error {
-	work, size := 0, 0
+	var work, size int
 	if len(filters) == 0 {
 		filters = []store.Filter{v.Store.Filter()}
 	}
 	selector := store.Select(filters...)
-	for head, err := range v.Snap.HeadsBack(cmp.Or(store.Revision(req.ToRevision), v.Snap.Revision())) {
+	for head, err := range headsBack(ctx, v.Snap.Snapshot, cmp.Or(store.Revision(req.ToRevision), v.Snap.Revision()), filters) {
 		if err := cmp.Or(err, core.Pause(ctx)); err != nil {
 			return err
 		}
@@ -131,6 +133,28 @@ func (s *changeService) list(ctx context.Context, v *core.ReadView, req *pembav1
 		}
 	}
 	return nil
+}
+
+// headsBack is HeadsBack, but may omit revisions that changed no match of the filters.
+func headsBack(ctx context.Context, snap *store.Snapshot, from store.Revision, filters []store.Filter) iter.Seq2[store.RecordHead, error] {
+	revisions, ok, err := snap.RevisionsOf(ctx, filters)
+	if err != nil {
+		return func(yield func(store.RecordHead, error) bool) { yield(store.RecordHead{}, err) }
+	}
+	if !ok {
+		return snap.HeadsBack(from)
+	}
+	return func(yield func(store.RecordHead, error) bool) {
+		for _, rev := range slices.Backward(revisions) {
+			if rev > from {
+				continue
+			}
+			head, retained, err := snap.RecordHead(rev)
+			if (retained || err != nil) && !yield(head, err) {
+				return
+			}
+		}
+	}
 }
 
 func listsHead(req *pembav1.ListChangesRequest, h *store.RecordHead) bool {

@@ -34,6 +34,7 @@ type Source interface {
 	engine.Reader
 	engine.Enumerator
 	Revision() store.Revision
+	RevisionsOf(ctx context.Context, filters []store.Filter) ([]store.Revision, bool, error)
 	Retained() (store.Revision, time.Time, error)
 	Records(ctx context.Context, after store.Revision, pause func(context.Context) error) iter.Seq2[*store.RecordReader, error]
 }
@@ -64,6 +65,7 @@ type Plan struct {
 	revisions string         // of the selection
 	seen      store.Revision // records up to here have been read
 	tracked   store.Selector // the resource types of the entries
+	related   related
 	written   Counts
 	*tables
 
@@ -113,6 +115,9 @@ func New(ctx context.Context, src Source, s Selection, c Config) (*Plan, error) 
 
 func (p *Plan) build(ctx context.Context, src Source) error {
 	if err := p.checkExcluded(); err != nil {
+		return err
+	}
+	if err := p.findRelated(ctx, src); err != nil {
 		return err
 	}
 	if err := p.collect(ctx, src); err != nil {
@@ -165,7 +170,7 @@ func (p *Plan) collect(ctx context.Context, src Source) error {
 		if reader.Revision > last {
 			break
 		}
-		if !p.selection.covers(&Record{RecordReader: reader}) {
+		if !p.selection.covers(&Record{RecordReader: reader}) || p.related.skips(reader) {
 			continue
 		}
 		err = p.collectRecord(NewRecord(reader, p.config.Namespace))
@@ -206,6 +211,9 @@ func (p *Plan) follow(ctx context.Context, src Source) error {
 	for reader, err := range src.Records(ctx, p.seen, p.config.Pause) {
 		if err != nil {
 			return err
+		}
+		if p.related.skips(reader) {
+			continue
 		}
 		r := NewRecord(reader, p.config.Namespace)
 		if err := p.confine(r); err != nil {

@@ -86,11 +86,16 @@ func (s *Selection) candidates(in store.Namespace) store.Selector {
 	if len(s.Filters) == 0 {
 		return store.Select(store.Filter{Namespace: in})
 	}
+	return store.Select(s.anyRelation()...)
+}
+
+// anyRelation returns the filters without their relations.
+func (s *Selection) anyRelation() []store.Filter {
 	filters := slices.Clone(s.Filters)
 	for i := range filters {
 		filters[i].Relation = ""
 	}
-	return store.Select(filters...)
+	return filters
 }
 
 // filterText is part of the identity of an undo, which a suspension stores, so it must not change.
