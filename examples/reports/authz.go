@@ -615,6 +615,82 @@ func InstallationsWithObserve(s CompanyPoolUser) client.Lookup[Installation] {
 	return client.Lookup[Installation]{Type: "installation", Permission: "observe", Subject: s.companyPoolUser()}
 }
 
+// Job is the id of an object of type job.
+type Job string
+
+// Object returns the object with this id.
+func (id Job) Object() client.Object { return client.Object{Type: "job", ID: string(id)} }
+
+// JobProject is implemented by Project.
+type JobProject interface{ jobProject() client.Subject }
+
+func (id Project) jobProject() client.Subject { return client.Subject{Type: "project", ID: string(id)} }
+
+// Project returns a relationship in job#project.
+func (id Job) Project(s JobProject) client.Relationship {
+	return client.Relationship{Resource: id.Object(), Relation: "project", Subject: s.jobProject()}
+}
+
+// CanProject returns a check of job#project.
+func (id Job) CanProject(s JobProject) client.Query {
+	return client.Query{Resource: id.Object(), Permission: "project", Subject: s.jobProject()}
+}
+
+// JobsWithProject returns a lookup of the resources on which s has job#project.
+func JobsWithProject(s JobProject) client.Lookup[Job] {
+	return client.Lookup[Job]{Type: "job", Permission: "project", Subject: s.jobProject()}
+}
+
+// Subscription returns a relationship in job#subscription.
+func (id Job) Subscription(s GroupSubscription) client.Relationship {
+	return client.Relationship{Resource: id.Object(), Relation: "subscription", Subject: s.groupSubscription()}
+}
+
+// CanSubscription returns a check of job#subscription.
+func (id Job) CanSubscription(s GroupSubscription) client.Query {
+	return client.Query{Resource: id.Object(), Permission: "subscription", Subject: s.groupSubscription()}
+}
+
+// JobsWithSubscription returns a lookup of the resources on which s has job#subscription.
+func JobsWithSubscription(s GroupSubscription) client.Lookup[Job] {
+	return client.Lookup[Job]{Type: "job", Permission: "subscription", Subject: s.groupSubscription()}
+}
+
+// Reader returns a relationship in job#reader.
+func (id Job) Reader(s CompanyPoolUser) client.Relationship {
+	return client.Relationship{Resource: id.Object(), Relation: "reader", Subject: s.companyPoolUser()}
+}
+
+// CanReader returns a check of job#reader.
+func (id Job) CanReader(s CompanyPoolUser) client.Query {
+	return client.Query{Resource: id.Object(), Permission: "reader", Subject: s.companyPoolUser()}
+}
+
+// JobsWithReader returns a lookup of the resources on which s has job#reader.
+func JobsWithReader(s CompanyPoolUser) client.Lookup[Job] {
+	return client.Lookup[Job]{Type: "job", Permission: "reader", Subject: s.companyPoolUser()}
+}
+
+// CanView returns a check of job#view.
+func (id Job) CanView(s DiagramCanAudience) client.Query {
+	return client.Query{Resource: id.Object(), Permission: "view", Subject: s.diagramCanAudience()}
+}
+
+// JobsWithView returns a lookup of the resources on which s has job#view.
+func JobsWithView(s DiagramCanAudience) client.Lookup[Job] {
+	return client.Lookup[Job]{Type: "job", Permission: "view", Subject: s.diagramCanAudience()}
+}
+
+// CanEdit returns a check of job#edit.
+func (id Job) CanEdit(s DiagramCanAudience) client.Query {
+	return client.Query{Resource: id.Object(), Permission: "edit", Subject: s.diagramCanAudience()}
+}
+
+// JobsWithEdit returns a lookup of the resources on which s has job#edit.
+func JobsWithEdit(s DiagramCanAudience) client.Lookup[Job] {
+	return client.Lookup[Job]{Type: "job", Permission: "edit", Subject: s.diagramCanAudience()}
+}
+
 // JobTitle is the id of an object of type job_title.
 //
 // A job title of a company; its holders can be meant as a group.
