@@ -47,6 +47,7 @@ var auditActions = []struct{ names, meaning string }{
 	{"session.begin session.end", "a user signed in; sessions were ended"},
 	{"signing_keys.replace", "an operator replaced the signing keys of the identity provider"},
 	{"subscription.create subscription.licences", "a subscription was sold, or its number of licenses changed"},
+	{"subscription.end subscription.resume", "an operator ended or resumed a subscription"},
 	{"subscription.licences.exceed", "a change, such as a reactivation, left more active users than licenses"},
 	{"subscription.user.create subscription.user.include subscription.user.remove", "a user was created in a subscription, included or removed"},
 	{"subscription.user.clear", "roles left from an earlier time were removed"},

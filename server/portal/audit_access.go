@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/textform"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/typed"
 )
@@ -258,6 +259,14 @@ func (s *auditService) Explain(ctx context.Context, r *portalv1.ExplainRequest) 
 		return resp, v.addAuthors(resp.Why)
 	}
 	resp.Sentence = fmt.Sprintf("%s %s the permission %s on %s.", who, lacks, r.Permission, v.called(on))
+	ended, err := v.hasEnded(on)
+	if err != nil {
+		return nil, err
+	}
+	if ended {
+		resp.Sentence += " " + textform.Capital(v.endedReason(on)) + "."
+		return resp, nil
+	}
 	_, refusal, err := v.engine.Explain(ctx, on, r.Permission, subject(user(r.UserId), ""))
 	if err != nil {
 		return nil, err

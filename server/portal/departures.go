@@ -214,6 +214,13 @@ func (v *view) worksIn(ctx context.Context, sub, userID string) (bool, error) {
 	if active, err := v.active(userID); err != nil || !active {
 		return false, err
 	}
+	ended, err := v.hasEnded(subscription(sub))
+	if err != nil {
+		return false, err
+	}
+	if ended { // the roles will have an effect when it is resumed
+		return v.belongsTo(sub, subject(user(userID), ""))
+	}
 	return v.can(ctx, userID, subscription(sub), "member")
 }
 

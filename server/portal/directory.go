@@ -201,7 +201,7 @@ func (c *changes) relationship(v *view, r *engine.Relationship) error {
 	case "company":
 		c.people[rowKey{r.Resource.ID, r.Subject.ID}] = true
 	case "subscription":
-		of, err := v.single(r.Resource, "company", "company")
+		of, err := v.companyOf(r.Resource.ID)
 		if err != nil {
 			return err
 		}
@@ -211,7 +211,7 @@ func (c *changes) relationship(v *view, r *engine.Relationship) error {
 		if err != nil {
 			return err
 		}
-		of, err := v.single(subscription(sub), "company", "company")
+		of, err := v.companyOf(sub)
 		if err != nil {
 			return err
 		}
@@ -294,10 +294,11 @@ func (d *directory) loadRoles(ctx context.Context, v *view) error {
 				}
 			}
 		}
-		for sub, err := range v.resources(subject(company(id), ""), "subscription", "company") {
-			if err != nil {
-				return err
-			}
+		subs, err := v.subscriptionsOf(id)
+		if err != nil {
+			return err
+		}
+		for _, sub := range subs {
 			for _, relation := range []string{"participant", "viewer", "owner"} {
 				for u, err := range v.subjects(subscription(sub), relation, "user", "") {
 					if err != nil {

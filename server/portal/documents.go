@@ -85,7 +85,10 @@ type subscriptionDoc struct {
 	Service  string    `json:"service"` // id of the service
 	Licences uint32    `json:"licences"`
 	Created  time.Time `json:"created"`
+	Ended    time.Time `json:"ended,omitzero"` // see subscription_end.go
 }
+
+func (d *subscriptionDoc) ended() bool { return !d.Ended.IsZero() }
 
 // seatsDoc counts who is included in a subscription. Every change of that also writes
 // this document, on condition that its version has not changed, so that two changes

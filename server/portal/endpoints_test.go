@@ -172,6 +172,24 @@ func TestEndpoints(t *testing.T) {
 		}
 	}
 	t.Logf("%d calls", calls)
+	f.refusesAfterEnding(endpointRows(t))
+}
+
+// refusesAfterEnding ends Modeler, and calls every method that needs a permission in it.
+func (f *fixture) refusesAfterEnding(rows []endpointRow) {
+	setEnded(f, f.portal, "acme-modeler", true)
+	inModeler := regexp.MustCompile(`^(subscription:modeler|model:|diagram:)`)
+	for _, row := range rows {
+		if !inModeler.MatchString(row.who) || row.method == "GroupService/ListGroups" { // administrators still manage all groups
+			continue
+		}
+		for _, who := range []string{"company_admin", "modeler_service_owner", "model_editor"} {
+			_, err := f.call(f.dry(who), row.method, row.request)
+			if r, ok := errors.AsType[*Refusal](err); !ok || r.Fault != NotAllowed {
+				f.Errorf("%s as %q in an ended subscription: %v", row.method, who, err)
+			}
+		}
+	}
 }
 
 // outcome says whether a call was allowed, and fails the test when it was refused

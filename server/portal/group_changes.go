@@ -136,12 +136,8 @@ func (s *groupService) DeleteGroup(ctx context.Context, r *portalv1.DeleteGroupR
 		if n > 0 {
 			return ruleViolation("10", "the group “%s” has %s; remove them first", d.Name, plural.Count(int(n), "member"))
 		}
-		uses, err := v.uses(on)
-		if err != nil {
+		if err := v.releaseGroup(a, on); err != nil {
 			return err
-		}
-		if len(uses) > 0 {
-			return ruleViolation("10", "the group “%s” is still used (%s of %s); remove it there first", d.Name, strings.ReplaceAll(uses[0].Role, "_", " "), uses[0].ResourceName)
 		}
 		return v.dropsGroup(a, r.Id, d, version)
 	})

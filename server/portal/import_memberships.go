@@ -200,7 +200,7 @@ func (p *importPlan) service(ctx context.Context, name string) (string, error) {
 	if slices.Contains(p.action.also, permissionOn{subscription(sub), "include_user"}) {
 		return service, nil
 	}
-	return service, p.needs(ctx, p.action, subscription(sub), "include_user")
+	return service, p.needsEvenIfEnded(ctx, p.action, subscription(sub), "include_user")
 }
 
 // join plans the memberships of a row whose user is already planned in part.

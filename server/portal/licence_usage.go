@@ -161,7 +161,7 @@ func (w *seating) seatAgain(ctx context.Context, sub string) error {
 		return w.seat(ctx, sub)
 	}
 	var bought subscriptionDoc
-	if _, err := w.document(subscriptionKey(w.caller.Company, sub), &bought); err != nil {
+	if _, err := w.document(subscriptionKey(w.caller.Company, sub), &bought); err != nil || bought.ended() {
 		return err
 	}
 	return w.checkUsage(ctx, sub, &bought)

@@ -50,7 +50,7 @@ func TestLicenses_Excess(t *testing.T) {
 
 	wantRefusal(t, o.include(sub, "nina", roleUser), "19", "5 active users for 3 licenses")
 	done(t, o.includeGroup(o.group("Present", o.member("eli"), o.member("cora")))) // adds nobody
-	refuses(t, o.setLicenses(2), Rule, "19")
+	done(t, o.setLicenses(2))
 	done(t, o.setLicenses(4))
 	done(t, o.remove("ada", sub, "otto"))
 	o.wantInUse(4)

@@ -173,7 +173,7 @@ func (w *seating) seat(ctx context.Context, sub string) error {
 	if err != nil {
 		return err
 	}
-	if now.Used > bought.Licences {
+	if now.Used > bought.Licences && !bought.ended() { // resuming reports any excess
 		if err := w.checkUsage(ctx, sub, &bought); err != nil {
 			return err
 		}

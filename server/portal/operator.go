@@ -37,6 +37,28 @@ func (v *view) operates(ctx context.Context, a *action) error {
 	return v.needs(ctx, a, v.company(), "sign_in") // a deactivated operator has no rights at all
 }
 
+// operatesSubscription begins an operator's action on a subscription of any company, and returns
+// the subscription's document.
+func (v *view) operatesSubscription(ctx context.Context, a *action, id string) (*subscriptionDoc, store.Revision, error) {
+	if err := v.operates(ctx, a); err != nil {
+		return nil, 0, err
+	}
+	of, err := v.companyOf(id)
+	if err != nil {
+		return nil, 0, err
+	}
+	if of == "" {
+		return nil, 0, &Refusal{Fault: NotFound, Msg: fmt.Sprintf("there is no subscription %.64q; its id is COMPANY-SERVICE, such as acme-modeler", id)}
+	}
+	var d subscriptionDoc
+	version, err := v.document(subscriptionKey(of, id), &d)
+	a.company = of
+	a.target = subscription(id)
+	a.called = "the subscription of " + serviceName(d.Service)
+	a.service = d.Service
+	return &d, version, err
+}
+
 // CreateCompany creates a company with its first administrator.
 func (s *operatorService) CreateCompany(ctx context.Context, r *portalv1.CreateCompanyRequest) (*portalv1.CreateCompanyResponse, error) {
 	first, err := newPerson(r.AdministratorEmail, r.AdministratorGivenName, r.AdministratorSurname)
@@ -167,7 +189,7 @@ func (l *listing) companyRow(ctx context.Context, id string) (*portalv1.Company,
 		return nil, err
 	}
 	row := &portalv1.Company{Id: id, Name: d.Name, CreatedAt: timestamppb.New(d.Created), Users: uint64(len(l.directory.people[id]))}
-	subs, err := collect(l.resources(subject(company(id), ""), "subscription", "company"))
+	subs, err := l.subscriptionsOf(id)
 	if err != nil {
 		return nil, err
 	}
@@ -185,9 +207,11 @@ func (l *listing) companyRow(ctx context.Context, id string) (*portalv1.Company,
 		if err != nil {
 			return nil, err
 		}
-		row.Subscriptions = append(row.Subscriptions, &portalv1.CompanySubscription{
-			Id: sub, Service: serviceNumber(service), Licences: bought.Licences, LicencesUsed: used,
-		})
+		entry := &portalv1.CompanySubscription{Id: sub, Service: serviceNumber(service), Licences: bought.Licences, LicencesUsed: used}
+		if bought.ended() {
+			entry.EndedAt = timestamppb.New(bought.Ended)
+		}
+		row.Subscriptions = append(row.Subscriptions, entry)
 	}
 	slices.Sort(row.Services)
 	return row, nil
@@ -235,14 +259,21 @@ func (s *operatorService) CreateSubscription(ctx context.Context, r *portalv1.Cr
 // buy plans a subscription with its first owner. Editors cannot share workspaces at first
 // (rules 11 and 14, and the table of roles).
 func (v *view) buy(a *action, of, id, service string, licences uint32, owner string) error {
-	if _, ok, err := v.snap.Document(subscriptionKey(of, id)); err != nil || ok {
-		if err != nil {
-			return err
-		}
+	var existing subscriptionDoc
+	version, err := v.document(subscriptionKey(of, id), &existing)
+	switch {
+	case err != nil:
+		return err
+	case existing.ended():
+		return ruleViolation("2", "the company has an ended subscription of %s; resume %s instead", serviceName(service), id)
+	case version != 0:
 		return ruleViolation("2", "the company has a subscription of %s already; a company has at most one of each service", serviceName(service))
 	}
-	sub, who := subscription(id), subject(user(owner), "")
-	a.target, a.called, a.service = sub, "the subscription of "+serviceName(service), service
+	sub := subscription(id)
+	who := subject(user(owner), "")
+	a.target = sub
+	a.called = "the subscription of " + serviceName(service)
+	a.service = service
 	a.sentence = fmt.Sprintf("bought %s with %d licenses", serviceName(service), licences)
 	a.after = map[string]any{"service": service, "licences": licences, "owner": owner}
 	a.document(
@@ -278,51 +309,6 @@ func (v *view) owned(a *action, of, owner string) error {
 		a.document(at(version, put(companyKey(of), d)))
 	}
 	return err
-}
-
-// SetLicences changes the number of licences of a subscription.
-func (s *operatorService) SetLicences(ctx context.Context, r *portalv1.SetLicencesRequest) (*portalv1.Written, error) {
-	if r.Licences == 0 {
-		return nil, invalid("licences", "must be at least 1")
-	}
-	return s.act(ctx, func(v *view, a *action) error {
-		a.name = "subscription.licences"
-		if err := v.operates(ctx, a); err != nil {
-			return err
-		}
-		of, err := v.single(subscription(r.Id), "company", "company")
-		if err != nil {
-			return err
-		}
-		if of == "" {
-			return &Refusal{Fault: NotFound, Msg: fmt.Sprintf("there is no subscription %.64q", r.Id)}
-		}
-		a.company = of
-		var d subscriptionDoc
-		version, err := v.document(subscriptionKey(of, r.Id), &d)
-		if err != nil {
-			return err
-		}
-		counted, err := v.document(seatsKey(of, r.Id), &seatsDoc{})
-		if err != nil {
-			return err
-		}
-		used, err := v.licensesInUse(ctx, of, r.Id)
-		if err != nil {
-			return err
-		}
-		if r.Licences < used && r.Licences < d.Licences { // an increase may leave part of an excess
-			return ruleViolation("19", "%d licenses are in use; remove users first, or keep at least that many", used)
-		}
-		a.target, a.called, a.service = subscription(r.Id), "the subscription of "+serviceName(d.Service), d.Service
-		a.before, a.after = map[string]any{"licences": d.Licences}, map[string]any{"licences": r.Licences}
-		a.sentence = fmt.Sprintf("changed the licenses of %s from %d to %d", serviceName(d.Service), d.Licences, r.Licences)
-		a.unchanged = d.Licences == r.Licences
-		d.Licences = r.Licences
-		a.requireVersion(seatsKey(of, r.Id), counted)
-		a.document(at(version, put(subscriptionKey(of, r.Id), d)))
-		return nil
-	})
 }
 
 // SetOperator gives a person access to the workbench and to operations, or takes it away.

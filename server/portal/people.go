@@ -36,7 +36,7 @@ type bought struct{ id, service string }
 // bought returns the subscriptions of the caller's company, by service in the order
 // of services.
 func (v *view) bought() ([]bought, error) {
-	ids, err := collect(v.resources(subject(v.company(), ""), "subscription", "company"))
+	ids, err := v.subscriptionsOf(v.caller.Company)
 	if err != nil {
 		return nil, err
 	}

@@ -181,9 +181,11 @@ func (l *listing) accessLine(b *belonging, on engine.Object, relation, role stri
 	case "company":
 		line.works = permissionOn{on, "admin"}
 	case "subscription":
-		line.sub, line.works = on.ID, permissionOn{l.company(), "active_user"}
+		line.sub = on.ID
+		line.works = permissionOn{on, "access_portal"}
 	case "group":
-		line.works, line.message.Role = permissionOn{on, "member"}, "member"
+		line.works = permissionOn{on, "member"}
+		line.message.Role = "member"
 		line.sub, err = l.single(on, "subscription", "subscription")
 	default:
 		line.sub, err = l.single(on, "subscription", "subscription")

@@ -24,6 +24,7 @@ func (l *listing) inherits(lines []accessLine) ([]accessLine, error) {
 		for _, s := range subs {
 			line := l.inheritedLine(&from, subscription(s.id), "company", from.message.Role)
 			line.sub = s.id
+			line.works = permissionOn{line.on, "manage"}
 			lines = append(lines, line)
 		}
 	}

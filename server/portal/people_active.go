@@ -55,7 +55,12 @@ func (v *view) activates(ctx context.Context, a *action, id string) error {
 // unless there are very many workspaces.
 func (s *peopleService) DeactivateUser(ctx context.Context, r *portalv1.DeactivateUserRequest) (*portalv1.Written, error) {
 	for {
-		written, err := s.act(ctx, func(v *view, a *action) error { return v.deactivates(ctx, a, r) })
+		written, err := s.act(ctx, func(v *view, a *action) error {
+			if err := v.deactivates(ctx, a, r); err != nil {
+				return err
+			}
+			return v.licences(ctx, a) // a successor may join an ended subscription
+		})
 		if !errors.Is(err, errManyWorkspaces) {
 			return written, err
 		}

@@ -153,7 +153,12 @@ func (v *view) handsOverSome(ctx context.Context, a *action, r *portalv1.Deactiv
 
 // inheritsRole plans to give the successor a role that must always be held by somebody.
 func (v *view) inheritsRole(ctx context.Context, a *action, who engine.Subject, role lastRole) error {
-	if who.ID == v.caller.User {
+	// Nobody can prepare a successor in an ended subscription, so any active user will do.
+	ended, err := v.hasEnded(role.on)
+	if err != nil {
+		return err
+	}
+	if who.ID == v.caller.User && !ended {
 		return ruleViolation("12", "nobody can make themselves %s of %s; name another successor", role.relation, v.called(role.on))
 	}
 	if role.on.Type == "company" {
@@ -164,16 +169,18 @@ func (v *view) inheritsRole(ctx context.Context, a *action, who engine.Subject, 
 	if err != nil {
 		return err
 	}
-	if has == "" {
+	if has == "" && !ended {
 		return ruleViolation("7", "successor: %s is not included in %s; include them first", v.called(who.Object), v.called(role.on))
 	}
-	a.requireRelationship(role.on, "participant", who, true)
-	if has != roleUser {
+	a.requireRelationship(role.on, "participant", who, has != "")
+	if has == "" {
+		a.relation(store.Create, role.on, "participant", who)
+	} else if has != roleUser {
 		a.requireRelationship(role.on, has, who, true)
 		a.relation(store.Delete, role.on, has, who)
 	}
 	a.relation(store.Create, role.on, role.relation, who)
-	return v.needs(ctx, a, role.on, "set_owner")
+	return v.needsEvenIfEnded(ctx, a, role.on, "set_owner")
 }
 
 // inheritsWorkspaces plans to make the successor an owner of workspaces. The user keeps

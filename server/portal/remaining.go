@@ -279,6 +279,9 @@ func (r *remainder) readSubscription(on engine.Object, inclusion bool) error {
 		return nil
 	}
 	r.read[on] = true
+	if ended, err := r.hasEnded(on); err != nil || ended { // no access remains in it
+		return err
+	}
 	grants := []accessGrant{{on: on, role: roleOwner}, {on: on, role: roleViewer}}
 	if !r.read[r.company()] {
 		r.read[r.company()] = true

@@ -80,6 +80,9 @@ func (s *subscriptionService) ListSubscriptions(ctx context.Context, _ *portalv1
 		resp.Subscriptions = append(resp.Subscriptions, card)
 	}
 	slices.SortFunc(resp.Subscriptions, func(a, b *portalv1.Subscription) int { return int(a.Service - b.Service) })
+	if resp.Ended, err = l.endedSubscriptions(ctx); err != nil {
+		return nil, err
+	}
 	if len(resp.Subscriptions) == 0 {
 		resp.Administrators, err = l.activePeople(l.company(), "administrator")
 	}

@@ -191,7 +191,8 @@ func TestRule19_LicencesAreNotExceeded(t *testing.T) {
 	}
 	done(t, include(theUser(people[4])))
 	_, err = (&operatorService{Portal: p}).SetLicences(operator(t), &portalv1.SetLicencesRequest{Id: sub, Licences: 3})
-	refuses(t, err, Rule, "19")
+	done(t, err)
+	refuses(t, include(theUser(people[2])), Rule, "19")
 }
 
 // TestSearch_TheOneWhoIsMeantComesFirst finds more people than it returns, and among them

@@ -191,6 +191,15 @@ func (v *view) nobody() error {
 // lacks returns the refusal for callers who lack a permission.
 func (v *view) lacks(ctx context.Context, on engine.Object, permission string) error {
 	r := &Refusal{Fault: NotAllowed, Resource: on, Permission: permission}
+	ended, err := v.hasEnded(on)
+	if err != nil {
+		return err
+	}
+	if ended {
+		r.Rule = "19"
+		r.Msg = v.endedReason(on) + "; ask your vendor to resume it"
+		return r
+	}
 	people, err := v.grantors(ctx, on)
 	if err != nil {
 		return err

@@ -329,6 +329,8 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"CreateCompany":        {RoleAdmin, nil, Writes},
 		"ListCompanies":        {RoleAdmin, nil, 0},
 		"CreateSubscription":   {RoleAdmin, nil, Writes},
+		"EndSubscription":      {RoleAdmin, nil, Writes},
+		"ResumeSubscription":   {RoleAdmin, nil, Writes},
 		"SetLicences":          {RoleAdmin, nil, Writes},
 		"SetDomain":            {RoleAdmin, nil, Writes},
 		"SetOperator":          {RoleAdmin, nil, Writes},

@@ -90,6 +90,10 @@ func companyListCommand(a *cli.App) *cobra.Command {
 						services = append(services, serviceWord(s))
 					}
 					for _, s := range c.GetSubscriptions() {
+						if s.GetEndedAt() != nil {
+							p.App.Note("%s has ended (%s)", s.GetId(), when(s.GetEndedAt()))
+							continue
+						}
 						noteExcess(p.App, s.GetId(), s.GetLicencesUsed(), s.GetLicences())
 					}
 					out = append(out, row{c, []string{c.GetId(), c.GetName(), fmt.Sprint(c.GetUsers()), strings.Join(services, " "), when(c.GetCreatedAt())}})

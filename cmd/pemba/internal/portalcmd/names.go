@@ -152,6 +152,9 @@ func (p *Client) subscription(ctx context.Context, word string) (string, error) 
 	for _, s := range r.GetSubscriptions() {
 		all = append(all, named{s.GetId(), serviceWord(s.GetService()), ""})
 	}
+	for _, s := range r.GetEnded() { // so that the server says why it refuses
+		all = append(all, named{s.GetId(), serviceWord(s.GetService()), ""})
+	}
 	return pick("subscription", word, all)
 }
 

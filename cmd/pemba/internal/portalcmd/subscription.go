@@ -17,7 +17,7 @@ func SubscriptionCommands(a *cli.App) *cobra.Command {
 people by email address or id, and groups by name or id.`,
 		subscriptionCreateCommand(a), subscriptionLicencesCommand(a), subscriptionListCommand(a), subscriptionUsersCommand(a),
 		subscriptionIncludeCommand(a), subscriptionCreateUserCommand(a), subscriptionRoleCommand(a), subscriptionRemoveCommand(a),
-		subscriptionSwitchesCommand(a))
+		subscriptionSwitchesCommand(a), subscriptionEndCommand(a), subscriptionResumeCommand(a))
 }
 
 func subscriptionCreateCommand(a *cli.App) *cobra.Command {
@@ -41,7 +41,8 @@ func subscriptionCreateCommand(a *cli.App) *cobra.Command {
 }
 
 func subscriptionLicencesCommand(a *cli.App) *cobra.Command {
-	return ask(a, "licences ID NUMBER", "Change the number of licenses", "The number cannot be reduced below the licenses in use. Only operators can do this.", cli.ExactArgs(2, "ID NUMBER"),
+	return ask(a, "licences ID NUMBER", "Change the number of licenses", `If the number is below the licenses in use, nobody loses access, but no user can be
+included. Only operators can do this.`, cli.ExactArgs(2, "ID NUMBER"),
 		func(ctx context.Context, p *Client, args []string) error {
 			var n uint32
 			if _, err := fmt.Sscan(args[1], &n); err != nil {
@@ -52,6 +53,30 @@ func subscriptionLicencesCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			return did(p.App, w, "%s has %d licenses", args[0], n)
+		})
+}
+
+func subscriptionEndCommand(a *cli.App) *cobra.Command {
+	return ask(a, "end ID", "End a subscription and revoke all access to it", `Denies everything in the subscription at once, to owners and administrators too. Its data
+and roles are kept, so that it can be resumed. The id is COMPANY-SERVICE, such as
+acme-modeler. Only operators can do this.`, cli.ExactArgs(1, "ID"),
+		func(ctx context.Context, p *Client, args []string) error {
+			w, err := p.Operators.EndSubscription(ctx, &portalv1.EndSubscriptionRequest{Id: args[0]})
+			if err != nil {
+				return err
+			}
+			return did(p.App, w, "%s has ended: nobody has access, and its data and roles are kept", args[0])
+		})
+}
+
+func subscriptionResumeCommand(a *cli.App) *cobra.Command {
+	return ask(a, "resume ID", "Resume an ended subscription", "Its roles take effect again. Only operators can do this.", cli.ExactArgs(1, "ID"),
+		func(ctx context.Context, p *Client, args []string) error {
+			w, err := p.Operators.ResumeSubscription(ctx, &portalv1.ResumeSubscriptionRequest{Id: args[0]})
+			if err != nil {
+				return err
+			}
+			return did(p.App, w, "%s is active", args[0])
 		})
 }
 
@@ -73,6 +98,9 @@ func subscriptionListCommand(a *cli.App) *cobra.Command {
 			}
 			noteExcess(p.App, s.GetId(), s.GetLicencesUsed(), s.GetLicences())
 			all = append(all, row{s, []string{serviceWord(s.GetService()), s.GetId(), s.GetRole(), licences, fmt.Sprint(s.GetUsers()), fmt.Sprint(s.GetWorkspaces()), strings.Join(owners, " ")}})
+		}
+		for _, s := range r.GetEnded() {
+			p.App.Note("%s has ended (%s); ask your vendor to resume it", s.GetId(), when(s.GetEndedAt()))
 		}
 		return printRows(p.App, []string{"service", "id", "your role", "licences", "users", "workspaces", "owners"}, all)
 	})

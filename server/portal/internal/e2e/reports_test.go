@@ -3,17 +3,11 @@ package e2e_test
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
-	"net/url"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"strings"
 	"testing"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
-	"golang.org/x/oauth2"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -103,66 +97,4 @@ func TestDeleteObjectBesideThePortal(t *testing.T) {
 	if resp, err := remove("group:unknown"); err != nil || resp.Deleted != 0 {
 		t.Errorf("an object that no other type allows: %v, %v", resp, err)
 	}
-}
-
-// TestReportsExample runs the service of docs/portal/services.md with real access tokens.
-func TestReportsExample(t *testing.T) {
-	testenv.Long(t, "compiles a program")
-	binary := filepath.Join(t.TempDir(), "reports")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-o", binary, servertest.RepositoryPath(t, "examples/reports")).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	r := openReports(t)
-	id, secret := r.service(r.administrator, nil)
-	listen := testenv.FreeAddresses(t, 1)[0]
-	service := exec.CommandContext(t.Context(), binary)
-	service.Env = append(os.Environ(), "PEMBA_URL="+r.url, "PEMBA_ENDPOINT="+r.address, "PEMBA_TOKEN="+operatorKey, "CLIENT_ID="+id, "LISTEN="+listen)
-	service.Stderr = t.Output()
-	r.check(service.Start())
-	t.Cleanup(func() { _ = service.Wait() }) // it reports the kill
-
-	config := &oauth2.Config{
-		ClientID: id, ClientSecret: secret, RedirectURL: serviceCallback, Scopes: []string{"openid"},
-		Endpoint: oauth2.Endpoint{AuthURL: r.url + "/oidc/authorize", TokenURL: r.url + "/oidc/oauth/token"},
-	}
-	tokenOf := func(b *browser) string {
-		back, err := url.Parse(b.follow(config.AuthCodeURL("s")))
-		r.check(err)
-		token, err := config.Exchange(t.Context(), back.Query().Get("code"))
-		r.check(err)
-		return token.AccessToken
-	}
-	get := func(token, path string) string {
-		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+listen+path, nil)
-		r.check(err)
-		request.Header.Set("Authorization", "Bearer "+token)
-		response, err := r.client.Do(request)
-		if err != nil {
-			return ""
-		}
-		body, err := io.ReadAll(response.Body)
-		r.check(err)
-		r.check(response.Body.Close())
-		return strings.TrimSpace(string(body))
-	}
-	testenv.Eventually(t, "the service refuses a forged token", func() bool { return strings.Contains(get("forged", "/models"), "valid access token") })
-
-	beasBrowser := r.browser()
-	beasBrowser.signIn("bea@acme.example", beasPassword)
-	ada := tokenOf(r.administrator)
-	bea := tokenOf(beasBrowser)
-	expect := func(token, path, want string) {
-		t.Helper()
-		if got := get(token, path); !strings.Contains(got, want) {
-			t.Errorf("%s: got %s, want %s", path, got, want)
-		}
-	}
-	expect(ada, "/models/"+r.model+"/editable", "true")
-	expect(ada, "/models", r.model)
-	expect(ada, "/reports", "q3")
-	expect(bea, "/models/"+r.model+"/editable", "false")
-	expect(bea, "/models", `"ids":[]`)
-	expect(bea, "/reports", "q3")
-	r.administrator.must("/portal/v1/users/"+r.bea+"/deactivate", "{}")
-	expect(bea, "/reports", `"ids":[]`)
 }

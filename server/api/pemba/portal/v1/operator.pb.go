@@ -117,6 +117,7 @@ type CompanySubscription struct {
 	Service       Service                `protobuf:"varint,2,opt,name=service,proto3,enum=pemba.portal.v1.Service" json:"service,omitempty"`
 	Licences      uint32                 `protobuf:"varint,3,opt,name=licences,proto3" json:"licences,omitempty"`
 	LicencesUsed  uint32                 `protobuf:"varint,4,opt,name=licences_used,json=licencesUsed,proto3" json:"licences_used,omitempty"`
+	EndedAt       *timestamppb.Timestamp `protobuf:"bytes,40,opt,name=ended_at,json=endedAt,proto3" json:"ended_at,omitempty"` // set only while it is ended
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -177,6 +178,13 @@ func (x *CompanySubscription) GetLicencesUsed() uint32 {
 		return x.LicencesUsed
 	}
 	return 0
+}
+
+func (x *CompanySubscription) GetEndedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndedAt
+	}
+	return nil
 }
 
 type CreateCompanyRequest struct {
@@ -610,6 +618,94 @@ func (x *SetLicencesRequest) GetLicences() uint32 {
 	return 0
 }
 
+type EndSubscriptionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndSubscriptionRequest) Reset() {
+	*x = EndSubscriptionRequest{}
+	mi := &file_pemba_portal_v1_operator_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndSubscriptionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndSubscriptionRequest) ProtoMessage() {}
+
+func (x *EndSubscriptionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_portal_v1_operator_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndSubscriptionRequest.ProtoReflect.Descriptor instead.
+func (*EndSubscriptionRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_portal_v1_operator_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *EndSubscriptionRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+type ResumeSubscriptionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResumeSubscriptionRequest) Reset() {
+	*x = ResumeSubscriptionRequest{}
+	mi := &file_pemba_portal_v1_operator_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResumeSubscriptionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResumeSubscriptionRequest) ProtoMessage() {}
+
+func (x *ResumeSubscriptionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_portal_v1_operator_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResumeSubscriptionRequest.ProtoReflect.Descriptor instead.
+func (*ResumeSubscriptionRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_portal_v1_operator_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ResumeSubscriptionRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
 type SetDomainRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	CompanyId     string                 `protobuf:"bytes,1,opt,name=company_id,json=companyId,proto3" json:"company_id,omitempty"`
@@ -621,7 +717,7 @@ type SetDomainRequest struct {
 
 func (x *SetDomainRequest) Reset() {
 	*x = SetDomainRequest{}
-	mi := &file_pemba_portal_v1_operator_proto_msgTypes[9]
+	mi := &file_pemba_portal_v1_operator_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -633,7 +729,7 @@ func (x *SetDomainRequest) String() string {
 func (*SetDomainRequest) ProtoMessage() {}
 
 func (x *SetDomainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_operator_proto_msgTypes[9]
+	mi := &file_pemba_portal_v1_operator_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -646,7 +742,7 @@ func (x *SetDomainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDomainRequest.ProtoReflect.Descriptor instead.
 func (*SetDomainRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_operator_proto_rawDescGZIP(), []int{9}
+	return file_pemba_portal_v1_operator_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SetDomainRequest) GetCompanyId() string {
@@ -680,7 +776,7 @@ type SetOperatorRequest struct {
 
 func (x *SetOperatorRequest) Reset() {
 	*x = SetOperatorRequest{}
-	mi := &file_pemba_portal_v1_operator_proto_msgTypes[10]
+	mi := &file_pemba_portal_v1_operator_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -692,7 +788,7 @@ func (x *SetOperatorRequest) String() string {
 func (*SetOperatorRequest) ProtoMessage() {}
 
 func (x *SetOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_operator_proto_msgTypes[10]
+	mi := &file_pemba_portal_v1_operator_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -705,7 +801,7 @@ func (x *SetOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOperatorRequest.ProtoReflect.Descriptor instead.
 func (*SetOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_operator_proto_rawDescGZIP(), []int{10}
+	return file_pemba_portal_v1_operator_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SetOperatorRequest) GetEmail() string {
@@ -730,7 +826,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_pemba_portal_v1_operator_proto_msgTypes[11]
+	mi := &file_pemba_portal_v1_operator_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -742,7 +838,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_operator_proto_msgTypes[11]
+	mi := &file_pemba_portal_v1_operator_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -755,7 +851,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_operator_proto_rawDescGZIP(), []int{11}
+	return file_pemba_portal_v1_operator_proto_rawDescGZIP(), []int{13}
 }
 
 type Operator struct {
@@ -769,7 +865,7 @@ type Operator struct {
 
 func (x *Operator) Reset() {
 	*x = Operator{}
-	mi := &file_pemba_portal_v1_operator_proto_msgTypes[12]
+	mi := &file_pemba_portal_v1_operator_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -781,7 +877,7 @@ func (x *Operator) String() string {
 func (*Operator) ProtoMessage() {}
 
 func (x *Operator) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_operator_proto_msgTypes[12]
+	mi := &file_pemba_portal_v1_operator_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -794,7 +890,7 @@ func (x *Operator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operator.ProtoReflect.Descriptor instead.
 func (*Operator) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_operator_proto_rawDescGZIP(), []int{12}
+	return file_pemba_portal_v1_operator_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Operator) GetPerson() *Person {
@@ -828,7 +924,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_pemba_portal_v1_operator_proto_msgTypes[13]
+	mi := &file_pemba_portal_v1_operator_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -840,7 +936,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_operator_proto_msgTypes[13]
+	mi := &file_pemba_portal_v1_operator_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -853,7 +949,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_operator_proto_rawDescGZIP(), []int{13}
+	return file_pemba_portal_v1_operator_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListOperatorsResponse) GetOperators() []*Operator {
@@ -883,7 +979,7 @@ type RecoverAdministratorRequest struct {
 
 func (x *RecoverAdministratorRequest) Reset() {
 	*x = RecoverAdministratorRequest{}
-	mi := &file_pemba_portal_v1_operator_proto_msgTypes[14]
+	mi := &file_pemba_portal_v1_operator_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -895,7 +991,7 @@ func (x *RecoverAdministratorRequest) String() string {
 func (*RecoverAdministratorRequest) ProtoMessage() {}
 
 func (x *RecoverAdministratorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_operator_proto_msgTypes[14]
+	mi := &file_pemba_portal_v1_operator_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -908,7 +1004,7 @@ func (x *RecoverAdministratorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverAdministratorRequest.ProtoReflect.Descriptor instead.
 func (*RecoverAdministratorRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_operator_proto_rawDescGZIP(), []int{14}
+	return file_pemba_portal_v1_operator_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RecoverAdministratorRequest) GetCompanyId() string {
@@ -952,7 +1048,7 @@ type RecoverAdministratorResponse struct {
 
 func (x *RecoverAdministratorResponse) Reset() {
 	*x = RecoverAdministratorResponse{}
-	mi := &file_pemba_portal_v1_operator_proto_msgTypes[15]
+	mi := &file_pemba_portal_v1_operator_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -964,7 +1060,7 @@ func (x *RecoverAdministratorResponse) String() string {
 func (*RecoverAdministratorResponse) ProtoMessage() {}
 
 func (x *RecoverAdministratorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_operator_proto_msgTypes[15]
+	mi := &file_pemba_portal_v1_operator_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -977,7 +1073,7 @@ func (x *RecoverAdministratorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverAdministratorResponse.ProtoReflect.Descriptor instead.
 func (*RecoverAdministratorResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_operator_proto_rawDescGZIP(), []int{15}
+	return file_pemba_portal_v1_operator_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RecoverAdministratorResponse) GetAdministratorId() string {
@@ -1009,7 +1105,7 @@ type ReplaceSigningKeysRequest struct {
 
 func (x *ReplaceSigningKeysRequest) Reset() {
 	*x = ReplaceSigningKeysRequest{}
-	mi := &file_pemba_portal_v1_operator_proto_msgTypes[16]
+	mi := &file_pemba_portal_v1_operator_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1021,7 +1117,7 @@ func (x *ReplaceSigningKeysRequest) String() string {
 func (*ReplaceSigningKeysRequest) ProtoMessage() {}
 
 func (x *ReplaceSigningKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_operator_proto_msgTypes[16]
+	mi := &file_pemba_portal_v1_operator_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1034,7 +1130,7 @@ func (x *ReplaceSigningKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceSigningKeysRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceSigningKeysRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_operator_proto_rawDescGZIP(), []int{16}
+	return file_pemba_portal_v1_operator_proto_rawDescGZIP(), []int{18}
 }
 
 var File_pemba_portal_v1_operator_proto protoreflect.FileDescriptor
@@ -1049,12 +1145,13 @@ const file_pemba_portal_v1_operator_proto_rawDesc = "" +
 	"created_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tcreatedAt\x12\x14\n" +
 	"\x05users\x18\x04 \x01(\x04R\x05users\x124\n" +
 	"\bservices\x18\x05 \x03(\x0e2\x18.pemba.portal.v1.ServiceR\bservices\x12J\n" +
-	"\rsubscriptions\x18\x06 \x03(\v2$.pemba.portal.v1.CompanySubscriptionR\rsubscriptions\"\x9a\x01\n" +
+	"\rsubscriptions\x18\x06 \x03(\v2$.pemba.portal.v1.CompanySubscriptionR\rsubscriptions\"\xd1\x01\n" +
 	"\x13CompanySubscription\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x122\n" +
 	"\aservice\x18\x02 \x01(\x0e2\x18.pemba.portal.v1.ServiceR\aservice\x12\x1a\n" +
 	"\blicences\x18\x03 \x01(\rR\blicences\x12#\n" +
-	"\rlicences_used\x18\x04 \x01(\rR\flicencesUsed\"\xf3\x01\n" +
+	"\rlicences_used\x18\x04 \x01(\rR\flicencesUsed\x125\n" +
+	"\bended_at\x18( \x01(\v2\x1a.google.protobuf.TimestampR\aendedAt\"\xf3\x01\n" +
 	"\x14CreateCompanyRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12/\n" +
@@ -1087,7 +1184,11 @@ const file_pemba_portal_v1_operator_proto_rawDesc = "" +
 	"written_at\x18\x02 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\"@\n" +
 	"\x12SetLicencesRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
-	"\blicences\x18\x02 \x01(\rR\blicences\"a\n" +
+	"\blicences\x18\x02 \x01(\rR\blicences\"(\n" +
+	"\x16EndSubscriptionRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"+\n" +
+	"\x19ResumeSubscriptionRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"a\n" +
 	"\x10SetDomainRequest\x12\x1d\n" +
 	"\n" +
 	"company_id\x18\x01 \x01(\tR\tcompanyId\x12\x16\n" +
@@ -1117,12 +1218,14 @@ const file_pemba_portal_v1_operator_proto_rawDesc = "" +
 	"\x04link\x18\x02 \x01(\tR\x04link\x127\n" +
 	"\n" +
 	"written_at\x18\x03 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\"\x1b\n" +
-	"\x19ReplaceSigningKeysRequest2\xfc\t\n" +
+	"\x19ReplaceSigningKeysRequest2\xa1\f\n" +
 	"\x0fOperatorService\x12\x88\x01\n" +
 	"\rCreateCompany\x12%.pemba.portal.v1.CreateCompanyRequest\x1a&.pemba.portal.v1.CreateCompanyResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/portal/v1/operator/companies\x12\x85\x01\n" +
 	"\rListCompanies\x12%.pemba.portal.v1.ListCompaniesRequest\x1a&.pemba.portal.v1.ListCompaniesResponse\"%\x82\xd3\xe4\x93\x02\x1f\x12\x1d/portal/v1/operator/companies\x12\x9b\x01\n" +
 	"\x12CreateSubscription\x12*.pemba.portal.v1.CreateSubscriptionRequest\x1a+.pemba.portal.v1.CreateSubscriptionResponse\",\x82\xd3\xe4\x93\x02&:\x01*\"!/portal/v1/operator/subscriptions\x12\x7f\n" +
-	"\vSetLicences\x12#.pemba.portal.v1.SetLicencesRequest\x1a\x18.pemba.portal.v1.Written\"1\x82\xd3\xe4\x93\x02+:\x01*2&/portal/v1/operator/subscriptions/{id}\x12p\n" +
+	"\vSetLicences\x12#.pemba.portal.v1.SetLicencesRequest\x1a\x18.pemba.portal.v1.Written\"1\x82\xd3\xe4\x93\x02+:\x01*2&/portal/v1/operator/subscriptions/{id}\x12\x8b\x01\n" +
+	"\x0fEndSubscription\x12'.pemba.portal.v1.EndSubscriptionRequest\x1a\x18.pemba.portal.v1.Written\"5\x82\xd3\xe4\x93\x02/:\x01*\"*/portal/v1/operator/subscriptions/{id}/end\x12\x94\x01\n" +
+	"\x12ResumeSubscription\x12*.pemba.portal.v1.ResumeSubscriptionRequest\x1a\x18.pemba.portal.v1.Written\"8\x82\xd3\xe4\x93\x022:\x01*\"-/portal/v1/operator/subscriptions/{id}/resume\x12p\n" +
 	"\tSetDomain\x12!.pemba.portal.v1.SetDomainRequest\x1a\x18.pemba.portal.v1.Written\"&\x82\xd3\xe4\x93\x02 :\x01*\"\x1b/portal/v1/operator/domains\x12v\n" +
 	"\vSetOperator\x12#.pemba.portal.v1.SetOperatorRequest\x1a\x18.pemba.portal.v1.Written\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/portal/v1/operator/operators\x12\x85\x01\n" +
 	"\rListOperators\x12%.pemba.portal.v1.ListOperatorsRequest\x1a&.pemba.portal.v1.ListOperatorsResponse\"%\x82\xd3\xe4\x93\x02\x1f\x12\x1d/portal/v1/operator/operators\x12\xb2\x01\n" +
@@ -1141,7 +1244,7 @@ func file_pemba_portal_v1_operator_proto_rawDescGZIP() []byte {
 	return file_pemba_portal_v1_operator_proto_rawDescData
 }
 
-var file_pemba_portal_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_pemba_portal_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_pemba_portal_v1_operator_proto_goTypes = []any{
 	(*Company)(nil),                      // 0: pemba.portal.v1.Company
 	(*CompanySubscription)(nil),          // 1: pemba.portal.v1.CompanySubscription
@@ -1152,61 +1255,68 @@ var file_pemba_portal_v1_operator_proto_goTypes = []any{
 	(*CreateSubscriptionRequest)(nil),    // 6: pemba.portal.v1.CreateSubscriptionRequest
 	(*CreateSubscriptionResponse)(nil),   // 7: pemba.portal.v1.CreateSubscriptionResponse
 	(*SetLicencesRequest)(nil),           // 8: pemba.portal.v1.SetLicencesRequest
-	(*SetDomainRequest)(nil),             // 9: pemba.portal.v1.SetDomainRequest
-	(*SetOperatorRequest)(nil),           // 10: pemba.portal.v1.SetOperatorRequest
-	(*ListOperatorsRequest)(nil),         // 11: pemba.portal.v1.ListOperatorsRequest
-	(*Operator)(nil),                     // 12: pemba.portal.v1.Operator
-	(*ListOperatorsResponse)(nil),        // 13: pemba.portal.v1.ListOperatorsResponse
-	(*RecoverAdministratorRequest)(nil),  // 14: pemba.portal.v1.RecoverAdministratorRequest
-	(*RecoverAdministratorResponse)(nil), // 15: pemba.portal.v1.RecoverAdministratorResponse
-	(*ReplaceSigningKeysRequest)(nil),    // 16: pemba.portal.v1.ReplaceSigningKeysRequest
-	(*timestamppb.Timestamp)(nil),        // 17: google.protobuf.Timestamp
-	(Service)(0),                         // 18: pemba.portal.v1.Service
-	(*v1.ZedToken)(nil),                  // 19: authzed.api.v1.ZedToken
-	(*Paging)(nil),                       // 20: pemba.portal.v1.Paging
-	(*Page)(nil),                         // 21: pemba.portal.v1.Page
-	(*Person)(nil),                       // 22: pemba.portal.v1.Person
-	(*Written)(nil),                      // 23: pemba.portal.v1.Written
+	(*EndSubscriptionRequest)(nil),       // 9: pemba.portal.v1.EndSubscriptionRequest
+	(*ResumeSubscriptionRequest)(nil),    // 10: pemba.portal.v1.ResumeSubscriptionRequest
+	(*SetDomainRequest)(nil),             // 11: pemba.portal.v1.SetDomainRequest
+	(*SetOperatorRequest)(nil),           // 12: pemba.portal.v1.SetOperatorRequest
+	(*ListOperatorsRequest)(nil),         // 13: pemba.portal.v1.ListOperatorsRequest
+	(*Operator)(nil),                     // 14: pemba.portal.v1.Operator
+	(*ListOperatorsResponse)(nil),        // 15: pemba.portal.v1.ListOperatorsResponse
+	(*RecoverAdministratorRequest)(nil),  // 16: pemba.portal.v1.RecoverAdministratorRequest
+	(*RecoverAdministratorResponse)(nil), // 17: pemba.portal.v1.RecoverAdministratorResponse
+	(*ReplaceSigningKeysRequest)(nil),    // 18: pemba.portal.v1.ReplaceSigningKeysRequest
+	(*timestamppb.Timestamp)(nil),        // 19: google.protobuf.Timestamp
+	(Service)(0),                         // 20: pemba.portal.v1.Service
+	(*v1.ZedToken)(nil),                  // 21: authzed.api.v1.ZedToken
+	(*Paging)(nil),                       // 22: pemba.portal.v1.Paging
+	(*Page)(nil),                         // 23: pemba.portal.v1.Page
+	(*Person)(nil),                       // 24: pemba.portal.v1.Person
+	(*Written)(nil),                      // 25: pemba.portal.v1.Written
 }
 var file_pemba_portal_v1_operator_proto_depIdxs = []int32{
-	17, // 0: pemba.portal.v1.Company.created_at:type_name -> google.protobuf.Timestamp
-	18, // 1: pemba.portal.v1.Company.services:type_name -> pemba.portal.v1.Service
+	19, // 0: pemba.portal.v1.Company.created_at:type_name -> google.protobuf.Timestamp
+	20, // 1: pemba.portal.v1.Company.services:type_name -> pemba.portal.v1.Service
 	1,  // 2: pemba.portal.v1.Company.subscriptions:type_name -> pemba.portal.v1.CompanySubscription
-	18, // 3: pemba.portal.v1.CompanySubscription.service:type_name -> pemba.portal.v1.Service
-	0,  // 4: pemba.portal.v1.CreateCompanyResponse.company:type_name -> pemba.portal.v1.Company
-	19, // 5: pemba.portal.v1.CreateCompanyResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	20, // 6: pemba.portal.v1.ListCompaniesRequest.paging:type_name -> pemba.portal.v1.Paging
-	0,  // 7: pemba.portal.v1.ListCompaniesResponse.companies:type_name -> pemba.portal.v1.Company
-	21, // 8: pemba.portal.v1.ListCompaniesResponse.page:type_name -> pemba.portal.v1.Page
-	18, // 9: pemba.portal.v1.CreateSubscriptionRequest.service:type_name -> pemba.portal.v1.Service
-	19, // 10: pemba.portal.v1.CreateSubscriptionResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	22, // 11: pemba.portal.v1.Operator.person:type_name -> pemba.portal.v1.Person
-	12, // 12: pemba.portal.v1.ListOperatorsResponse.operators:type_name -> pemba.portal.v1.Operator
-	19, // 13: pemba.portal.v1.ListOperatorsResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	19, // 14: pemba.portal.v1.RecoverAdministratorResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	2,  // 15: pemba.portal.v1.OperatorService.CreateCompany:input_type -> pemba.portal.v1.CreateCompanyRequest
-	4,  // 16: pemba.portal.v1.OperatorService.ListCompanies:input_type -> pemba.portal.v1.ListCompaniesRequest
-	6,  // 17: pemba.portal.v1.OperatorService.CreateSubscription:input_type -> pemba.portal.v1.CreateSubscriptionRequest
-	8,  // 18: pemba.portal.v1.OperatorService.SetLicences:input_type -> pemba.portal.v1.SetLicencesRequest
-	9,  // 19: pemba.portal.v1.OperatorService.SetDomain:input_type -> pemba.portal.v1.SetDomainRequest
-	10, // 20: pemba.portal.v1.OperatorService.SetOperator:input_type -> pemba.portal.v1.SetOperatorRequest
-	11, // 21: pemba.portal.v1.OperatorService.ListOperators:input_type -> pemba.portal.v1.ListOperatorsRequest
-	14, // 22: pemba.portal.v1.OperatorService.RecoverAdministrator:input_type -> pemba.portal.v1.RecoverAdministratorRequest
-	16, // 23: pemba.portal.v1.OperatorService.ReplaceSigningKeys:input_type -> pemba.portal.v1.ReplaceSigningKeysRequest
-	3,  // 24: pemba.portal.v1.OperatorService.CreateCompany:output_type -> pemba.portal.v1.CreateCompanyResponse
-	5,  // 25: pemba.portal.v1.OperatorService.ListCompanies:output_type -> pemba.portal.v1.ListCompaniesResponse
-	7,  // 26: pemba.portal.v1.OperatorService.CreateSubscription:output_type -> pemba.portal.v1.CreateSubscriptionResponse
-	23, // 27: pemba.portal.v1.OperatorService.SetLicences:output_type -> pemba.portal.v1.Written
-	23, // 28: pemba.portal.v1.OperatorService.SetDomain:output_type -> pemba.portal.v1.Written
-	23, // 29: pemba.portal.v1.OperatorService.SetOperator:output_type -> pemba.portal.v1.Written
-	13, // 30: pemba.portal.v1.OperatorService.ListOperators:output_type -> pemba.portal.v1.ListOperatorsResponse
-	15, // 31: pemba.portal.v1.OperatorService.RecoverAdministrator:output_type -> pemba.portal.v1.RecoverAdministratorResponse
-	23, // 32: pemba.portal.v1.OperatorService.ReplaceSigningKeys:output_type -> pemba.portal.v1.Written
-	24, // [24:33] is the sub-list for method output_type
-	15, // [15:24] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	20, // 3: pemba.portal.v1.CompanySubscription.service:type_name -> pemba.portal.v1.Service
+	19, // 4: pemba.portal.v1.CompanySubscription.ended_at:type_name -> google.protobuf.Timestamp
+	0,  // 5: pemba.portal.v1.CreateCompanyResponse.company:type_name -> pemba.portal.v1.Company
+	21, // 6: pemba.portal.v1.CreateCompanyResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	22, // 7: pemba.portal.v1.ListCompaniesRequest.paging:type_name -> pemba.portal.v1.Paging
+	0,  // 8: pemba.portal.v1.ListCompaniesResponse.companies:type_name -> pemba.portal.v1.Company
+	23, // 9: pemba.portal.v1.ListCompaniesResponse.page:type_name -> pemba.portal.v1.Page
+	20, // 10: pemba.portal.v1.CreateSubscriptionRequest.service:type_name -> pemba.portal.v1.Service
+	21, // 11: pemba.portal.v1.CreateSubscriptionResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	24, // 12: pemba.portal.v1.Operator.person:type_name -> pemba.portal.v1.Person
+	14, // 13: pemba.portal.v1.ListOperatorsResponse.operators:type_name -> pemba.portal.v1.Operator
+	21, // 14: pemba.portal.v1.ListOperatorsResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	21, // 15: pemba.portal.v1.RecoverAdministratorResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	2,  // 16: pemba.portal.v1.OperatorService.CreateCompany:input_type -> pemba.portal.v1.CreateCompanyRequest
+	4,  // 17: pemba.portal.v1.OperatorService.ListCompanies:input_type -> pemba.portal.v1.ListCompaniesRequest
+	6,  // 18: pemba.portal.v1.OperatorService.CreateSubscription:input_type -> pemba.portal.v1.CreateSubscriptionRequest
+	8,  // 19: pemba.portal.v1.OperatorService.SetLicences:input_type -> pemba.portal.v1.SetLicencesRequest
+	9,  // 20: pemba.portal.v1.OperatorService.EndSubscription:input_type -> pemba.portal.v1.EndSubscriptionRequest
+	10, // 21: pemba.portal.v1.OperatorService.ResumeSubscription:input_type -> pemba.portal.v1.ResumeSubscriptionRequest
+	11, // 22: pemba.portal.v1.OperatorService.SetDomain:input_type -> pemba.portal.v1.SetDomainRequest
+	12, // 23: pemba.portal.v1.OperatorService.SetOperator:input_type -> pemba.portal.v1.SetOperatorRequest
+	13, // 24: pemba.portal.v1.OperatorService.ListOperators:input_type -> pemba.portal.v1.ListOperatorsRequest
+	16, // 25: pemba.portal.v1.OperatorService.RecoverAdministrator:input_type -> pemba.portal.v1.RecoverAdministratorRequest
+	18, // 26: pemba.portal.v1.OperatorService.ReplaceSigningKeys:input_type -> pemba.portal.v1.ReplaceSigningKeysRequest
+	3,  // 27: pemba.portal.v1.OperatorService.CreateCompany:output_type -> pemba.portal.v1.CreateCompanyResponse
+	5,  // 28: pemba.portal.v1.OperatorService.ListCompanies:output_type -> pemba.portal.v1.ListCompaniesResponse
+	7,  // 29: pemba.portal.v1.OperatorService.CreateSubscription:output_type -> pemba.portal.v1.CreateSubscriptionResponse
+	25, // 30: pemba.portal.v1.OperatorService.SetLicences:output_type -> pemba.portal.v1.Written
+	25, // 31: pemba.portal.v1.OperatorService.EndSubscription:output_type -> pemba.portal.v1.Written
+	25, // 32: pemba.portal.v1.OperatorService.ResumeSubscription:output_type -> pemba.portal.v1.Written
+	25, // 33: pemba.portal.v1.OperatorService.SetDomain:output_type -> pemba.portal.v1.Written
+	25, // 34: pemba.portal.v1.OperatorService.SetOperator:output_type -> pemba.portal.v1.Written
+	15, // 35: pemba.portal.v1.OperatorService.ListOperators:output_type -> pemba.portal.v1.ListOperatorsResponse
+	17, // 36: pemba.portal.v1.OperatorService.RecoverAdministrator:output_type -> pemba.portal.v1.RecoverAdministratorResponse
+	25, // 37: pemba.portal.v1.OperatorService.ReplaceSigningKeys:output_type -> pemba.portal.v1.Written
+	27, // [27:38] is the sub-list for method output_type
+	16, // [16:27] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_pemba_portal_v1_operator_proto_init() }
@@ -1221,7 +1331,7 @@ func file_pemba_portal_v1_operator_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_portal_v1_operator_proto_rawDesc), len(file_pemba_portal_v1_operator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

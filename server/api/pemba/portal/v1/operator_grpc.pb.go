@@ -25,6 +25,8 @@ const (
 	OperatorService_ListCompanies_FullMethodName        = "/pemba.portal.v1.OperatorService/ListCompanies"
 	OperatorService_CreateSubscription_FullMethodName   = "/pemba.portal.v1.OperatorService/CreateSubscription"
 	OperatorService_SetLicences_FullMethodName          = "/pemba.portal.v1.OperatorService/SetLicences"
+	OperatorService_EndSubscription_FullMethodName      = "/pemba.portal.v1.OperatorService/EndSubscription"
+	OperatorService_ResumeSubscription_FullMethodName   = "/pemba.portal.v1.OperatorService/ResumeSubscription"
 	OperatorService_SetDomain_FullMethodName            = "/pemba.portal.v1.OperatorService/SetDomain"
 	OperatorService_SetOperator_FullMethodName          = "/pemba.portal.v1.OperatorService/SetOperator"
 	OperatorService_ListOperators_FullMethodName        = "/pemba.portal.v1.OperatorService/ListOperators"
@@ -44,8 +46,14 @@ type OperatorServiceClient interface {
 	// CreateSubscription gives a company one of the five services. A company has at most
 	// one subscription to each.
 	CreateSubscription(ctx context.Context, in *CreateSubscriptionRequest, opts ...grpc.CallOption) (*CreateSubscriptionResponse, error)
-	// SetLicences changes the number of licences. It cannot be less than the number in use.
+	// SetLicences changes the number of licences. If it is less than the number in use,
+	// nobody loses access, but no user can be included.
 	SetLicences(ctx context.Context, in *SetLicencesRequest, opts ...grpc.CallOption) (*Written, error)
+	// EndSubscription denies every permission on a subscription, its workspaces and its
+	// diagrams to all users. Data and roles are kept. Ending it again changes nothing.
+	EndSubscription(ctx context.Context, in *EndSubscriptionRequest, opts ...grpc.CallOption) (*Written, error)
+	// ResumeSubscription makes the roles in an ended subscription take effect again.
+	ResumeSubscription(ctx context.Context, in *ResumeSubscriptionRequest, opts ...grpc.CallOption) (*Written, error)
 	// SetDomain sets whether a domain of e-mail addresses belongs to a company. It is an
 	// alternative to proof by a DNS record.
 	SetDomain(ctx context.Context, in *SetDomainRequest, opts ...grpc.CallOption) (*Written, error)
@@ -104,6 +112,26 @@ func (c *operatorServiceClient) SetLicences(ctx context.Context, in *SetLicences
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Written)
 	err := c.cc.Invoke(ctx, OperatorService_SetLicences_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorServiceClient) EndSubscription(ctx context.Context, in *EndSubscriptionRequest, opts ...grpc.CallOption) (*Written, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Written)
+	err := c.cc.Invoke(ctx, OperatorService_EndSubscription_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorServiceClient) ResumeSubscription(ctx context.Context, in *ResumeSubscriptionRequest, opts ...grpc.CallOption) (*Written, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Written)
+	err := c.cc.Invoke(ctx, OperatorService_ResumeSubscription_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -172,8 +200,14 @@ type OperatorServiceServer interface {
 	// CreateSubscription gives a company one of the five services. A company has at most
 	// one subscription to each.
 	CreateSubscription(context.Context, *CreateSubscriptionRequest) (*CreateSubscriptionResponse, error)
-	// SetLicences changes the number of licences. It cannot be less than the number in use.
+	// SetLicences changes the number of licences. If it is less than the number in use,
+	// nobody loses access, but no user can be included.
 	SetLicences(context.Context, *SetLicencesRequest) (*Written, error)
+	// EndSubscription denies every permission on a subscription, its workspaces and its
+	// diagrams to all users. Data and roles are kept. Ending it again changes nothing.
+	EndSubscription(context.Context, *EndSubscriptionRequest) (*Written, error)
+	// ResumeSubscription makes the roles in an ended subscription take effect again.
+	ResumeSubscription(context.Context, *ResumeSubscriptionRequest) (*Written, error)
 	// SetDomain sets whether a domain of e-mail addresses belongs to a company. It is an
 	// alternative to proof by a DNS record.
 	SetDomain(context.Context, *SetDomainRequest) (*Written, error)
@@ -209,6 +243,12 @@ func (UnimplementedOperatorServiceServer) CreateSubscription(context.Context, *C
 }
 func (UnimplementedOperatorServiceServer) SetLicences(context.Context, *SetLicencesRequest) (*Written, error) {
 	return nil, status.Error(codes.Unimplemented, "method SetLicences not implemented")
+}
+func (UnimplementedOperatorServiceServer) EndSubscription(context.Context, *EndSubscriptionRequest) (*Written, error) {
+	return nil, status.Error(codes.Unimplemented, "method EndSubscription not implemented")
+}
+func (UnimplementedOperatorServiceServer) ResumeSubscription(context.Context, *ResumeSubscriptionRequest) (*Written, error) {
+	return nil, status.Error(codes.Unimplemented, "method ResumeSubscription not implemented")
 }
 func (UnimplementedOperatorServiceServer) SetDomain(context.Context, *SetDomainRequest) (*Written, error) {
 	return nil, status.Error(codes.Unimplemented, "method SetDomain not implemented")
@@ -314,6 +354,42 @@ func _OperatorService_SetLicences_Handler(srv interface{}, ctx context.Context, 
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(OperatorServiceServer).SetLicences(ctx, req.(*SetLicencesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OperatorService_EndSubscription_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(EndSubscriptionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServiceServer).EndSubscription(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OperatorService_EndSubscription_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServiceServer).EndSubscription(ctx, req.(*EndSubscriptionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OperatorService_ResumeSubscription_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ResumeSubscriptionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServiceServer).ResumeSubscription(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OperatorService_ResumeSubscription_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServiceServer).ResumeSubscription(ctx, req.(*ResumeSubscriptionRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -430,6 +506,14 @@ var OperatorService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SetLicences",
 			Handler:    _OperatorService_SetLicences_Handler,
+		},
+		{
+			MethodName: "EndSubscription",
+			Handler:    _OperatorService_EndSubscription_Handler,
+		},
+		{
+			MethodName: "ResumeSubscription",
+			Handler:    _OperatorService_ResumeSubscription_Handler,
 		},
 		{
 			MethodName: "SetDomain",

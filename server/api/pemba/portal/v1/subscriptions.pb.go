@@ -13,6 +13,7 @@ import (
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -263,8 +264,10 @@ type ListSubscriptionsResponse struct {
 	// administrators are the people whom a user without any service can ask for access.
 	Administrators []*Person    `protobuf:"bytes,2,rep,name=administrators,proto3" json:"administrators,omitempty"`
 	ReadAt         *v1.ZedToken `protobuf:"bytes,3,opt,name=read_at,json=readAt,proto3" json:"read_at,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// ended are the subscriptions that the caller could open if an operator had not ended them.
+	Ended         []*EndedSubscription `protobuf:"bytes,40,rep,name=ended,proto3" json:"ended,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListSubscriptionsResponse) Reset() {
@@ -318,6 +321,73 @@ func (x *ListSubscriptionsResponse) GetReadAt() *v1.ZedToken {
 	return nil
 }
 
+func (x *ListSubscriptionsResponse) GetEnded() []*EndedSubscription {
+	if x != nil {
+		return x.Ended
+	}
+	return nil
+}
+
+type EndedSubscription struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Service       Service                `protobuf:"varint,2,opt,name=service,proto3,enum=pemba.portal.v1.Service" json:"service,omitempty"`
+	EndedAt       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=ended_at,json=endedAt,proto3" json:"ended_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndedSubscription) Reset() {
+	*x = EndedSubscription{}
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndedSubscription) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndedSubscription) ProtoMessage() {}
+
+func (x *EndedSubscription) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndedSubscription.ProtoReflect.Descriptor instead.
+func (*EndedSubscription) Descriptor() ([]byte, []int) {
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *EndedSubscription) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *EndedSubscription) GetService() Service {
+	if x != nil {
+		return x.Service
+	}
+	return Service_SERVICE_UNSPECIFIED
+}
+
+func (x *EndedSubscription) GetEndedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndedAt
+	}
+	return nil
+}
+
 type GetSubscriptionRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -327,7 +397,7 @@ type GetSubscriptionRequest struct {
 
 func (x *GetSubscriptionRequest) Reset() {
 	*x = GetSubscriptionRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[4]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -339,7 +409,7 @@ func (x *GetSubscriptionRequest) String() string {
 func (*GetSubscriptionRequest) ProtoMessage() {}
 
 func (x *GetSubscriptionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[4]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -352,7 +422,7 @@ func (x *GetSubscriptionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSubscriptionRequest.ProtoReflect.Descriptor instead.
 func (*GetSubscriptionRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{4}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GetSubscriptionRequest) GetId() string {
@@ -372,7 +442,7 @@ type GetSubscriptionResponse struct {
 
 func (x *GetSubscriptionResponse) Reset() {
 	*x = GetSubscriptionResponse{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[5]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -384,7 +454,7 @@ func (x *GetSubscriptionResponse) String() string {
 func (*GetSubscriptionResponse) ProtoMessage() {}
 
 func (x *GetSubscriptionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[5]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -397,7 +467,7 @@ func (x *GetSubscriptionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSubscriptionResponse.ProtoReflect.Descriptor instead.
 func (*GetSubscriptionResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{5}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GetSubscriptionResponse) GetSubscription() *Subscription {
@@ -431,7 +501,7 @@ type ListSubscriptionUsersRequest struct {
 
 func (x *ListSubscriptionUsersRequest) Reset() {
 	*x = ListSubscriptionUsersRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[6]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -443,7 +513,7 @@ func (x *ListSubscriptionUsersRequest) String() string {
 func (*ListSubscriptionUsersRequest) ProtoMessage() {}
 
 func (x *ListSubscriptionUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[6]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -456,7 +526,7 @@ func (x *ListSubscriptionUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSubscriptionUsersRequest.ProtoReflect.Descriptor instead.
 func (*ListSubscriptionUsersRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{6}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListSubscriptionUsersRequest) GetId() string {
@@ -523,7 +593,7 @@ type SubscriptionUser struct {
 
 func (x *SubscriptionUser) Reset() {
 	*x = SubscriptionUser{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[7]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -535,7 +605,7 @@ func (x *SubscriptionUser) String() string {
 func (*SubscriptionUser) ProtoMessage() {}
 
 func (x *SubscriptionUser) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[7]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -548,7 +618,7 @@ func (x *SubscriptionUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscriptionUser.ProtoReflect.Descriptor instead.
 func (*SubscriptionUser) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{7}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SubscriptionUser) GetMember() *Member {
@@ -617,7 +687,7 @@ type ListSubscriptionUsersResponse struct {
 
 func (x *ListSubscriptionUsersResponse) Reset() {
 	*x = ListSubscriptionUsersResponse{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[8]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -629,7 +699,7 @@ func (x *ListSubscriptionUsersResponse) String() string {
 func (*ListSubscriptionUsersResponse) ProtoMessage() {}
 
 func (x *ListSubscriptionUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[8]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -642,7 +712,7 @@ func (x *ListSubscriptionUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSubscriptionUsersResponse.ProtoReflect.Descriptor instead.
 func (*ListSubscriptionUsersResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{8}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListSubscriptionUsersResponse) GetUsers() []*SubscriptionUser {
@@ -671,7 +741,7 @@ type SearchPoolRequest struct {
 
 func (x *SearchPoolRequest) Reset() {
 	*x = SearchPoolRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[9]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -683,7 +753,7 @@ func (x *SearchPoolRequest) String() string {
 func (*SearchPoolRequest) ProtoMessage() {}
 
 func (x *SearchPoolRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[9]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -696,7 +766,7 @@ func (x *SearchPoolRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPoolRequest.ProtoReflect.Descriptor instead.
 func (*SearchPoolRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{9}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SearchPoolRequest) GetId() string {
@@ -737,7 +807,7 @@ type SearchResponse struct {
 
 func (x *SearchResponse) Reset() {
 	*x = SearchResponse{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[10]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -749,7 +819,7 @@ func (x *SearchResponse) String() string {
 func (*SearchResponse) ProtoMessage() {}
 
 func (x *SearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[10]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -762,7 +832,7 @@ func (x *SearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResponse.ProtoReflect.Descriptor instead.
 func (*SearchResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{10}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SearchResponse) GetMembers() []*Member {
@@ -793,7 +863,7 @@ type IncludeUsersRequest struct {
 
 func (x *IncludeUsersRequest) Reset() {
 	*x = IncludeUsersRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[11]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -805,7 +875,7 @@ func (x *IncludeUsersRequest) String() string {
 func (*IncludeUsersRequest) ProtoMessage() {}
 
 func (x *IncludeUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[11]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -818,7 +888,7 @@ func (x *IncludeUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncludeUsersRequest.ProtoReflect.Descriptor instead.
 func (*IncludeUsersRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{11}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *IncludeUsersRequest) GetId() string {
@@ -872,7 +942,7 @@ type CreateSubscriptionUserRequest struct {
 
 func (x *CreateSubscriptionUserRequest) Reset() {
 	*x = CreateSubscriptionUserRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[12]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -884,7 +954,7 @@ func (x *CreateSubscriptionUserRequest) String() string {
 func (*CreateSubscriptionUserRequest) ProtoMessage() {}
 
 func (x *CreateSubscriptionUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[12]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -897,7 +967,7 @@ func (x *CreateSubscriptionUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSubscriptionUserRequest.ProtoReflect.Descriptor instead.
 func (*CreateSubscriptionUserRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{12}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CreateSubscriptionUserRequest) GetId() string {
@@ -970,7 +1040,7 @@ type CreateSubscriptionUserResponse struct {
 
 func (x *CreateSubscriptionUserResponse) Reset() {
 	*x = CreateSubscriptionUserResponse{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[13]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -982,7 +1052,7 @@ func (x *CreateSubscriptionUserResponse) String() string {
 func (*CreateSubscriptionUserResponse) ProtoMessage() {}
 
 func (x *CreateSubscriptionUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[13]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -995,7 +1065,7 @@ func (x *CreateSubscriptionUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSubscriptionUserResponse.ProtoReflect.Descriptor instead.
 func (*CreateSubscriptionUserResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{13}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CreateSubscriptionUserResponse) GetUserId() string {
@@ -1039,7 +1109,7 @@ type SetSubscriptionRoleRequest struct {
 
 func (x *SetSubscriptionRoleRequest) Reset() {
 	*x = SetSubscriptionRoleRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[14]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1051,7 +1121,7 @@ func (x *SetSubscriptionRoleRequest) String() string {
 func (*SetSubscriptionRoleRequest) ProtoMessage() {}
 
 func (x *SetSubscriptionRoleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[14]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1064,7 +1134,7 @@ func (x *SetSubscriptionRoleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSubscriptionRoleRequest.ProtoReflect.Descriptor instead.
 func (*SetSubscriptionRoleRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{14}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SetSubscriptionRoleRequest) GetId() string {
@@ -1112,7 +1182,7 @@ type RemoveSubscriptionUserRequest struct {
 
 func (x *RemoveSubscriptionUserRequest) Reset() {
 	*x = RemoveSubscriptionUserRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[15]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1124,7 +1194,7 @@ func (x *RemoveSubscriptionUserRequest) String() string {
 func (*RemoveSubscriptionUserRequest) ProtoMessage() {}
 
 func (x *RemoveSubscriptionUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[15]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1137,7 +1207,7 @@ func (x *RemoveSubscriptionUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSubscriptionUserRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSubscriptionUserRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{15}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RemoveSubscriptionUserRequest) GetId() string {
@@ -1180,7 +1250,7 @@ type PreviewRemovalRequest struct {
 
 func (x *PreviewRemovalRequest) Reset() {
 	*x = PreviewRemovalRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[16]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1192,7 +1262,7 @@ func (x *PreviewRemovalRequest) String() string {
 func (*PreviewRemovalRequest) ProtoMessage() {}
 
 func (x *PreviewRemovalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[16]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1205,7 +1275,7 @@ func (x *PreviewRemovalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRemovalRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRemovalRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{16}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PreviewRemovalRequest) GetId() string {
@@ -1253,7 +1323,7 @@ type PreviewRemovalResponse struct {
 
 func (x *PreviewRemovalResponse) Reset() {
 	*x = PreviewRemovalResponse{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[17]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1265,7 +1335,7 @@ func (x *PreviewRemovalResponse) String() string {
 func (*PreviewRemovalResponse) ProtoMessage() {}
 
 func (x *PreviewRemovalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[17]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1278,7 +1348,7 @@ func (x *PreviewRemovalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRemovalResponse.ProtoReflect.Descriptor instead.
 func (*PreviewRemovalResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{17}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PreviewRemovalResponse) GetEffects() []*Effect {
@@ -1335,7 +1405,7 @@ type SetSwitchesRequest struct {
 
 func (x *SetSwitchesRequest) Reset() {
 	*x = SetSwitchesRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[18]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1347,7 +1417,7 @@ func (x *SetSwitchesRequest) String() string {
 func (*SetSwitchesRequest) ProtoMessage() {}
 
 func (x *SetSwitchesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[18]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1360,7 +1430,7 @@ func (x *SetSwitchesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSwitchesRequest.ProtoReflect.Descriptor instead.
 func (*SetSwitchesRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{18}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SetSwitchesRequest) GetId() string {
@@ -1395,7 +1465,7 @@ var File_pemba_portal_v1_subscriptions_proto protoreflect.FileDescriptor
 
 const file_pemba_portal_v1_subscriptions_proto_rawDesc = "" +
 	"\n" +
-	"#pemba/portal/v1/subscriptions.proto\x12\x0fpemba.portal.v1\x1a\x19authzed/api/v1/core.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cpemba/portal/v1/common.proto\x1a\x1cpemba/portal/v1/people.proto\"z\n" +
+	"#pemba/portal/v1/subscriptions.proto\x12\x0fpemba.portal.v1\x1a\x19authzed/api/v1/core.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cpemba/portal/v1/common.proto\x1a\x1cpemba/portal/v1/people.proto\"z\n" +
 	"\bSwitches\x12\x1f\n" +
 	"\vcreate_open\x18\x01 \x01(\bR\n" +
 	"createOpen\x12!\n" +
@@ -1418,11 +1488,16 @@ const file_pemba_portal_v1_subscriptions_proto_rawDesc = "" +
 	"\n" +
 	"portal_url\x18\v \x01(\tR\tportalUrl\x12&\n" +
 	"\x0fno_active_owner\x18\f \x01(\bR\rnoActiveOwner\"\x1a\n" +
-	"\x18ListSubscriptionsRequest\"\xd4\x01\n" +
+	"\x18ListSubscriptionsRequest\"\x8e\x02\n" +
 	"\x19ListSubscriptionsResponse\x12C\n" +
 	"\rsubscriptions\x18\x01 \x03(\v2\x1d.pemba.portal.v1.SubscriptionR\rsubscriptions\x12?\n" +
 	"\x0eadministrators\x18\x02 \x03(\v2\x17.pemba.portal.v1.PersonR\x0eadministrators\x121\n" +
-	"\aread_at\x18\x03 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\"(\n" +
+	"\aread_at\x18\x03 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\x128\n" +
+	"\x05ended\x18( \x03(\v2\".pemba.portal.v1.EndedSubscriptionR\x05ended\"\x8e\x01\n" +
+	"\x11EndedSubscription\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x122\n" +
+	"\aservice\x18\x02 \x01(\x0e2\x18.pemba.portal.v1.ServiceR\aservice\x125\n" +
+	"\bended_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendedAt\"(\n" +
 	"\x16GetSubscriptionRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x8f\x01\n" +
 	"\x17GetSubscriptionResponse\x12A\n" +
@@ -1539,92 +1614,97 @@ func file_pemba_portal_v1_subscriptions_proto_rawDescGZIP() []byte {
 	return file_pemba_portal_v1_subscriptions_proto_rawDescData
 }
 
-var file_pemba_portal_v1_subscriptions_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_pemba_portal_v1_subscriptions_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_pemba_portal_v1_subscriptions_proto_goTypes = []any{
 	(*Switches)(nil),                       // 0: pemba.portal.v1.Switches
 	(*Subscription)(nil),                   // 1: pemba.portal.v1.Subscription
 	(*ListSubscriptionsRequest)(nil),       // 2: pemba.portal.v1.ListSubscriptionsRequest
 	(*ListSubscriptionsResponse)(nil),      // 3: pemba.portal.v1.ListSubscriptionsResponse
-	(*GetSubscriptionRequest)(nil),         // 4: pemba.portal.v1.GetSubscriptionRequest
-	(*GetSubscriptionResponse)(nil),        // 5: pemba.portal.v1.GetSubscriptionResponse
-	(*ListSubscriptionUsersRequest)(nil),   // 6: pemba.portal.v1.ListSubscriptionUsersRequest
-	(*SubscriptionUser)(nil),               // 7: pemba.portal.v1.SubscriptionUser
-	(*ListSubscriptionUsersResponse)(nil),  // 8: pemba.portal.v1.ListSubscriptionUsersResponse
-	(*SearchPoolRequest)(nil),              // 9: pemba.portal.v1.SearchPoolRequest
-	(*SearchResponse)(nil),                 // 10: pemba.portal.v1.SearchResponse
-	(*IncludeUsersRequest)(nil),            // 11: pemba.portal.v1.IncludeUsersRequest
-	(*CreateSubscriptionUserRequest)(nil),  // 12: pemba.portal.v1.CreateSubscriptionUserRequest
-	(*CreateSubscriptionUserResponse)(nil), // 13: pemba.portal.v1.CreateSubscriptionUserResponse
-	(*SetSubscriptionRoleRequest)(nil),     // 14: pemba.portal.v1.SetSubscriptionRoleRequest
-	(*RemoveSubscriptionUserRequest)(nil),  // 15: pemba.portal.v1.RemoveSubscriptionUserRequest
-	(*PreviewRemovalRequest)(nil),          // 16: pemba.portal.v1.PreviewRemovalRequest
-	(*PreviewRemovalResponse)(nil),         // 17: pemba.portal.v1.PreviewRemovalResponse
-	(*SetSwitchesRequest)(nil),             // 18: pemba.portal.v1.SetSwitchesRequest
-	(Service)(0),                           // 19: pemba.portal.v1.Service
-	(*Person)(nil),                         // 20: pemba.portal.v1.Person
-	(*v1.ZedToken)(nil),                    // 21: authzed.api.v1.ZedToken
-	(*Paging)(nil),                         // 22: pemba.portal.v1.Paging
-	(UserState)(0),                         // 23: pemba.portal.v1.UserState
-	(*Member)(nil),                         // 24: pemba.portal.v1.Member
-	(*Page)(nil),                           // 25: pemba.portal.v1.Page
-	(*Effect)(nil),                         // 26: pemba.portal.v1.Effect
-	(*Succession)(nil),                     // 27: pemba.portal.v1.Succession
-	(*Written)(nil),                        // 28: pemba.portal.v1.Written
-	(*PreviewResponse)(nil),                // 29: pemba.portal.v1.PreviewResponse
+	(*EndedSubscription)(nil),              // 4: pemba.portal.v1.EndedSubscription
+	(*GetSubscriptionRequest)(nil),         // 5: pemba.portal.v1.GetSubscriptionRequest
+	(*GetSubscriptionResponse)(nil),        // 6: pemba.portal.v1.GetSubscriptionResponse
+	(*ListSubscriptionUsersRequest)(nil),   // 7: pemba.portal.v1.ListSubscriptionUsersRequest
+	(*SubscriptionUser)(nil),               // 8: pemba.portal.v1.SubscriptionUser
+	(*ListSubscriptionUsersResponse)(nil),  // 9: pemba.portal.v1.ListSubscriptionUsersResponse
+	(*SearchPoolRequest)(nil),              // 10: pemba.portal.v1.SearchPoolRequest
+	(*SearchResponse)(nil),                 // 11: pemba.portal.v1.SearchResponse
+	(*IncludeUsersRequest)(nil),            // 12: pemba.portal.v1.IncludeUsersRequest
+	(*CreateSubscriptionUserRequest)(nil),  // 13: pemba.portal.v1.CreateSubscriptionUserRequest
+	(*CreateSubscriptionUserResponse)(nil), // 14: pemba.portal.v1.CreateSubscriptionUserResponse
+	(*SetSubscriptionRoleRequest)(nil),     // 15: pemba.portal.v1.SetSubscriptionRoleRequest
+	(*RemoveSubscriptionUserRequest)(nil),  // 16: pemba.portal.v1.RemoveSubscriptionUserRequest
+	(*PreviewRemovalRequest)(nil),          // 17: pemba.portal.v1.PreviewRemovalRequest
+	(*PreviewRemovalResponse)(nil),         // 18: pemba.portal.v1.PreviewRemovalResponse
+	(*SetSwitchesRequest)(nil),             // 19: pemba.portal.v1.SetSwitchesRequest
+	(Service)(0),                           // 20: pemba.portal.v1.Service
+	(*Person)(nil),                         // 21: pemba.portal.v1.Person
+	(*v1.ZedToken)(nil),                    // 22: authzed.api.v1.ZedToken
+	(*timestamppb.Timestamp)(nil),          // 23: google.protobuf.Timestamp
+	(*Paging)(nil),                         // 24: pemba.portal.v1.Paging
+	(UserState)(0),                         // 25: pemba.portal.v1.UserState
+	(*Member)(nil),                         // 26: pemba.portal.v1.Member
+	(*Page)(nil),                           // 27: pemba.portal.v1.Page
+	(*Effect)(nil),                         // 28: pemba.portal.v1.Effect
+	(*Succession)(nil),                     // 29: pemba.portal.v1.Succession
+	(*Written)(nil),                        // 30: pemba.portal.v1.Written
+	(*PreviewResponse)(nil),                // 31: pemba.portal.v1.PreviewResponse
 }
 var file_pemba_portal_v1_subscriptions_proto_depIdxs = []int32{
-	19, // 0: pemba.portal.v1.Subscription.service:type_name -> pemba.portal.v1.Service
-	20, // 1: pemba.portal.v1.Subscription.owners:type_name -> pemba.portal.v1.Person
+	20, // 0: pemba.portal.v1.Subscription.service:type_name -> pemba.portal.v1.Service
+	21, // 1: pemba.portal.v1.Subscription.owners:type_name -> pemba.portal.v1.Person
 	0,  // 2: pemba.portal.v1.Subscription.switches:type_name -> pemba.portal.v1.Switches
 	1,  // 3: pemba.portal.v1.ListSubscriptionsResponse.subscriptions:type_name -> pemba.portal.v1.Subscription
-	20, // 4: pemba.portal.v1.ListSubscriptionsResponse.administrators:type_name -> pemba.portal.v1.Person
-	21, // 5: pemba.portal.v1.ListSubscriptionsResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	1,  // 6: pemba.portal.v1.GetSubscriptionResponse.subscription:type_name -> pemba.portal.v1.Subscription
-	21, // 7: pemba.portal.v1.GetSubscriptionResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	22, // 8: pemba.portal.v1.ListSubscriptionUsersRequest.paging:type_name -> pemba.portal.v1.Paging
-	23, // 9: pemba.portal.v1.ListSubscriptionUsersRequest.state:type_name -> pemba.portal.v1.UserState
-	24, // 10: pemba.portal.v1.SubscriptionUser.member:type_name -> pemba.portal.v1.Member
-	24, // 11: pemba.portal.v1.SubscriptionUser.groups:type_name -> pemba.portal.v1.Member
-	7,  // 12: pemba.portal.v1.ListSubscriptionUsersResponse.users:type_name -> pemba.portal.v1.SubscriptionUser
-	25, // 13: pemba.portal.v1.ListSubscriptionUsersResponse.page:type_name -> pemba.portal.v1.Page
-	24, // 14: pemba.portal.v1.SearchResponse.members:type_name -> pemba.portal.v1.Member
-	21, // 15: pemba.portal.v1.SearchResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	24, // 16: pemba.portal.v1.IncludeUsersRequest.members:type_name -> pemba.portal.v1.Member
-	21, // 17: pemba.portal.v1.CreateSubscriptionUserResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	24, // 18: pemba.portal.v1.SetSubscriptionRoleRequest.member:type_name -> pemba.portal.v1.Member
-	24, // 19: pemba.portal.v1.RemoveSubscriptionUserRequest.member:type_name -> pemba.portal.v1.Member
-	24, // 20: pemba.portal.v1.PreviewRemovalRequest.member:type_name -> pemba.portal.v1.Member
-	26, // 21: pemba.portal.v1.PreviewRemovalResponse.effects:type_name -> pemba.portal.v1.Effect
-	21, // 22: pemba.portal.v1.PreviewRemovalResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	27, // 23: pemba.portal.v1.PreviewRemovalResponse.successions:type_name -> pemba.portal.v1.Succession
-	24, // 24: pemba.portal.v1.PreviewRemovalResponse.groups:type_name -> pemba.portal.v1.Member
-	2,  // 25: pemba.portal.v1.SubscriptionService.ListSubscriptions:input_type -> pemba.portal.v1.ListSubscriptionsRequest
-	4,  // 26: pemba.portal.v1.SubscriptionService.GetSubscription:input_type -> pemba.portal.v1.GetSubscriptionRequest
-	6,  // 27: pemba.portal.v1.SubscriptionService.ListSubscriptionUsers:input_type -> pemba.portal.v1.ListSubscriptionUsersRequest
-	9,  // 28: pemba.portal.v1.SubscriptionService.SearchPool:input_type -> pemba.portal.v1.SearchPoolRequest
-	11, // 29: pemba.portal.v1.SubscriptionService.IncludeUsers:input_type -> pemba.portal.v1.IncludeUsersRequest
-	12, // 30: pemba.portal.v1.SubscriptionService.CreateSubscriptionUser:input_type -> pemba.portal.v1.CreateSubscriptionUserRequest
-	14, // 31: pemba.portal.v1.SubscriptionService.SetSubscriptionRole:input_type -> pemba.portal.v1.SetSubscriptionRoleRequest
-	14, // 32: pemba.portal.v1.SubscriptionService.PreviewSubscriptionRole:input_type -> pemba.portal.v1.SetSubscriptionRoleRequest
-	15, // 33: pemba.portal.v1.SubscriptionService.RemoveSubscriptionUser:input_type -> pemba.portal.v1.RemoveSubscriptionUserRequest
-	16, // 34: pemba.portal.v1.SubscriptionService.PreviewRemoval:input_type -> pemba.portal.v1.PreviewRemovalRequest
-	18, // 35: pemba.portal.v1.SubscriptionService.SetSwitches:input_type -> pemba.portal.v1.SetSwitchesRequest
-	3,  // 36: pemba.portal.v1.SubscriptionService.ListSubscriptions:output_type -> pemba.portal.v1.ListSubscriptionsResponse
-	5,  // 37: pemba.portal.v1.SubscriptionService.GetSubscription:output_type -> pemba.portal.v1.GetSubscriptionResponse
-	8,  // 38: pemba.portal.v1.SubscriptionService.ListSubscriptionUsers:output_type -> pemba.portal.v1.ListSubscriptionUsersResponse
-	10, // 39: pemba.portal.v1.SubscriptionService.SearchPool:output_type -> pemba.portal.v1.SearchResponse
-	28, // 40: pemba.portal.v1.SubscriptionService.IncludeUsers:output_type -> pemba.portal.v1.Written
-	13, // 41: pemba.portal.v1.SubscriptionService.CreateSubscriptionUser:output_type -> pemba.portal.v1.CreateSubscriptionUserResponse
-	28, // 42: pemba.portal.v1.SubscriptionService.SetSubscriptionRole:output_type -> pemba.portal.v1.Written
-	29, // 43: pemba.portal.v1.SubscriptionService.PreviewSubscriptionRole:output_type -> pemba.portal.v1.PreviewResponse
-	28, // 44: pemba.portal.v1.SubscriptionService.RemoveSubscriptionUser:output_type -> pemba.portal.v1.Written
-	17, // 45: pemba.portal.v1.SubscriptionService.PreviewRemoval:output_type -> pemba.portal.v1.PreviewRemovalResponse
-	28, // 46: pemba.portal.v1.SubscriptionService.SetSwitches:output_type -> pemba.portal.v1.Written
-	36, // [36:47] is the sub-list for method output_type
-	25, // [25:36] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	21, // 4: pemba.portal.v1.ListSubscriptionsResponse.administrators:type_name -> pemba.portal.v1.Person
+	22, // 5: pemba.portal.v1.ListSubscriptionsResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	4,  // 6: pemba.portal.v1.ListSubscriptionsResponse.ended:type_name -> pemba.portal.v1.EndedSubscription
+	20, // 7: pemba.portal.v1.EndedSubscription.service:type_name -> pemba.portal.v1.Service
+	23, // 8: pemba.portal.v1.EndedSubscription.ended_at:type_name -> google.protobuf.Timestamp
+	1,  // 9: pemba.portal.v1.GetSubscriptionResponse.subscription:type_name -> pemba.portal.v1.Subscription
+	22, // 10: pemba.portal.v1.GetSubscriptionResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	24, // 11: pemba.portal.v1.ListSubscriptionUsersRequest.paging:type_name -> pemba.portal.v1.Paging
+	25, // 12: pemba.portal.v1.ListSubscriptionUsersRequest.state:type_name -> pemba.portal.v1.UserState
+	26, // 13: pemba.portal.v1.SubscriptionUser.member:type_name -> pemba.portal.v1.Member
+	26, // 14: pemba.portal.v1.SubscriptionUser.groups:type_name -> pemba.portal.v1.Member
+	8,  // 15: pemba.portal.v1.ListSubscriptionUsersResponse.users:type_name -> pemba.portal.v1.SubscriptionUser
+	27, // 16: pemba.portal.v1.ListSubscriptionUsersResponse.page:type_name -> pemba.portal.v1.Page
+	26, // 17: pemba.portal.v1.SearchResponse.members:type_name -> pemba.portal.v1.Member
+	22, // 18: pemba.portal.v1.SearchResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	26, // 19: pemba.portal.v1.IncludeUsersRequest.members:type_name -> pemba.portal.v1.Member
+	22, // 20: pemba.portal.v1.CreateSubscriptionUserResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	26, // 21: pemba.portal.v1.SetSubscriptionRoleRequest.member:type_name -> pemba.portal.v1.Member
+	26, // 22: pemba.portal.v1.RemoveSubscriptionUserRequest.member:type_name -> pemba.portal.v1.Member
+	26, // 23: pemba.portal.v1.PreviewRemovalRequest.member:type_name -> pemba.portal.v1.Member
+	28, // 24: pemba.portal.v1.PreviewRemovalResponse.effects:type_name -> pemba.portal.v1.Effect
+	22, // 25: pemba.portal.v1.PreviewRemovalResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	29, // 26: pemba.portal.v1.PreviewRemovalResponse.successions:type_name -> pemba.portal.v1.Succession
+	26, // 27: pemba.portal.v1.PreviewRemovalResponse.groups:type_name -> pemba.portal.v1.Member
+	2,  // 28: pemba.portal.v1.SubscriptionService.ListSubscriptions:input_type -> pemba.portal.v1.ListSubscriptionsRequest
+	5,  // 29: pemba.portal.v1.SubscriptionService.GetSubscription:input_type -> pemba.portal.v1.GetSubscriptionRequest
+	7,  // 30: pemba.portal.v1.SubscriptionService.ListSubscriptionUsers:input_type -> pemba.portal.v1.ListSubscriptionUsersRequest
+	10, // 31: pemba.portal.v1.SubscriptionService.SearchPool:input_type -> pemba.portal.v1.SearchPoolRequest
+	12, // 32: pemba.portal.v1.SubscriptionService.IncludeUsers:input_type -> pemba.portal.v1.IncludeUsersRequest
+	13, // 33: pemba.portal.v1.SubscriptionService.CreateSubscriptionUser:input_type -> pemba.portal.v1.CreateSubscriptionUserRequest
+	15, // 34: pemba.portal.v1.SubscriptionService.SetSubscriptionRole:input_type -> pemba.portal.v1.SetSubscriptionRoleRequest
+	15, // 35: pemba.portal.v1.SubscriptionService.PreviewSubscriptionRole:input_type -> pemba.portal.v1.SetSubscriptionRoleRequest
+	16, // 36: pemba.portal.v1.SubscriptionService.RemoveSubscriptionUser:input_type -> pemba.portal.v1.RemoveSubscriptionUserRequest
+	17, // 37: pemba.portal.v1.SubscriptionService.PreviewRemoval:input_type -> pemba.portal.v1.PreviewRemovalRequest
+	19, // 38: pemba.portal.v1.SubscriptionService.SetSwitches:input_type -> pemba.portal.v1.SetSwitchesRequest
+	3,  // 39: pemba.portal.v1.SubscriptionService.ListSubscriptions:output_type -> pemba.portal.v1.ListSubscriptionsResponse
+	6,  // 40: pemba.portal.v1.SubscriptionService.GetSubscription:output_type -> pemba.portal.v1.GetSubscriptionResponse
+	9,  // 41: pemba.portal.v1.SubscriptionService.ListSubscriptionUsers:output_type -> pemba.portal.v1.ListSubscriptionUsersResponse
+	11, // 42: pemba.portal.v1.SubscriptionService.SearchPool:output_type -> pemba.portal.v1.SearchResponse
+	30, // 43: pemba.portal.v1.SubscriptionService.IncludeUsers:output_type -> pemba.portal.v1.Written
+	14, // 44: pemba.portal.v1.SubscriptionService.CreateSubscriptionUser:output_type -> pemba.portal.v1.CreateSubscriptionUserResponse
+	30, // 45: pemba.portal.v1.SubscriptionService.SetSubscriptionRole:output_type -> pemba.portal.v1.Written
+	31, // 46: pemba.portal.v1.SubscriptionService.PreviewSubscriptionRole:output_type -> pemba.portal.v1.PreviewResponse
+	30, // 47: pemba.portal.v1.SubscriptionService.RemoveSubscriptionUser:output_type -> pemba.portal.v1.Written
+	18, // 48: pemba.portal.v1.SubscriptionService.PreviewRemoval:output_type -> pemba.portal.v1.PreviewRemovalResponse
+	30, // 49: pemba.portal.v1.SubscriptionService.SetSwitches:output_type -> pemba.portal.v1.Written
+	39, // [39:50] is the sub-list for method output_type
+	28, // [28:39] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_pemba_portal_v1_subscriptions_proto_init() }
@@ -1634,14 +1714,14 @@ func file_pemba_portal_v1_subscriptions_proto_init() {
 	}
 	file_pemba_portal_v1_common_proto_init()
 	file_pemba_portal_v1_people_proto_init()
-	file_pemba_portal_v1_subscriptions_proto_msgTypes[18].OneofWrappers = []any{}
+	file_pemba_portal_v1_subscriptions_proto_msgTypes[19].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_portal_v1_subscriptions_proto_rawDesc), len(file_pemba_portal_v1_subscriptions_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -116,6 +116,13 @@ export declare type CompanySubscription = Message<"pemba.portal.v1.CompanySubscr
    * @generated from field: uint32 licences_used = 4;
    */
   licencesUsed: number;
+
+  /**
+   * set only while it is ended
+   *
+   * @generated from field: google.protobuf.Timestamp ended_at = 40;
+   */
+  endedAt?: Timestamp;
 };
 
 /**
@@ -143,6 +150,13 @@ export declare type CompanySubscriptionJson = {
    * @generated from field: uint32 licences_used = 4;
    */
   licencesUsed?: number;
+
+  /**
+   * set only while it is ended
+   *
+   * @generated from field: google.protobuf.Timestamp ended_at = 40;
+   */
+  endedAt?: TimestampJson;
 };
 
 /**
@@ -506,6 +520,58 @@ export declare type SetLicencesRequestJson = {
 export declare const SetLicencesRequestSchema: GenMessage<SetLicencesRequest, {jsonType: SetLicencesRequestJson}>;
 
 /**
+ * @generated from message pemba.portal.v1.EndSubscriptionRequest
+ */
+export declare type EndSubscriptionRequest = Message<"pemba.portal.v1.EndSubscriptionRequest"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+};
+
+/**
+ * @generated from message pemba.portal.v1.EndSubscriptionRequest
+ */
+export declare type EndSubscriptionRequestJson = {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id?: string;
+};
+
+/**
+ * Describes the message pemba.portal.v1.EndSubscriptionRequest.
+ * Use `create(EndSubscriptionRequestSchema)` to create a new message.
+ */
+export declare const EndSubscriptionRequestSchema: GenMessage<EndSubscriptionRequest, {jsonType: EndSubscriptionRequestJson}>;
+
+/**
+ * @generated from message pemba.portal.v1.ResumeSubscriptionRequest
+ */
+export declare type ResumeSubscriptionRequest = Message<"pemba.portal.v1.ResumeSubscriptionRequest"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+};
+
+/**
+ * @generated from message pemba.portal.v1.ResumeSubscriptionRequest
+ */
+export declare type ResumeSubscriptionRequestJson = {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id?: string;
+};
+
+/**
+ * Describes the message pemba.portal.v1.ResumeSubscriptionRequest.
+ * Use `create(ResumeSubscriptionRequestSchema)` to create a new message.
+ */
+export declare const ResumeSubscriptionRequestSchema: GenMessage<ResumeSubscriptionRequest, {jsonType: ResumeSubscriptionRequestJson}>;
+
+/**
  * @generated from message pemba.portal.v1.SetDomainRequest
  */
 export declare type SetDomainRequest = Message<"pemba.portal.v1.SetDomainRequest"> & {
@@ -864,13 +930,35 @@ export declare const OperatorService: GenService<{
     output: typeof CreateSubscriptionResponseSchema;
   },
   /**
-   * SetLicences changes the number of licences. It cannot be less than the number in use.
+   * SetLicences changes the number of licences. If it is less than the number in use,
+   * nobody loses access, but no user can be included.
    *
    * @generated from rpc pemba.portal.v1.OperatorService.SetLicences
    */
   setLicences: {
     methodKind: "unary";
     input: typeof SetLicencesRequestSchema;
+    output: typeof WrittenSchema;
+  },
+  /**
+   * EndSubscription denies every permission on a subscription, its workspaces and its
+   * diagrams to all users. Data and roles are kept. Ending it again changes nothing.
+   *
+   * @generated from rpc pemba.portal.v1.OperatorService.EndSubscription
+   */
+  endSubscription: {
+    methodKind: "unary";
+    input: typeof EndSubscriptionRequestSchema;
+    output: typeof WrittenSchema;
+  },
+  /**
+   * ResumeSubscription makes the roles in an ended subscription take effect again.
+   *
+   * @generated from rpc pemba.portal.v1.OperatorService.ResumeSubscription
+   */
+  resumeSubscription: {
+    methodKind: "unary";
+    input: typeof ResumeSubscriptionRequestSchema;
     output: typeof WrittenSchema;
   },
   /**

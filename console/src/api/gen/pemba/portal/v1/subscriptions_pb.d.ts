@@ -8,6 +8,7 @@ import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegen
 import type { Message } from "@bufbuild/protobuf";
 import type { Effect, EffectJson, Member, MemberJson, Page, PageJson, Paging, PagingJson, Person, PersonJson, Service, ServiceJson, Succession, SuccessionJson, WrittenSchema } from "./common_pb";
 import type { ZedToken, ZedTokenJson } from "../../../authzed/api/v1/core_pb";
+import type { Timestamp, TimestampJson } from "@bufbuild/protobuf/wkt";
 import type { PreviewResponseSchema, UserState, UserStateJson } from "./people_pb";
 
 /**
@@ -277,6 +278,13 @@ export declare type ListSubscriptionsResponse = Message<"pemba.portal.v1.ListSub
    * @generated from field: authzed.api.v1.ZedToken read_at = 3;
    */
   readAt?: ZedToken;
+
+  /**
+   * ended are the subscriptions that the caller could open if an operator had not ended them.
+   *
+   * @generated from field: repeated pemba.portal.v1.EndedSubscription ended = 40;
+   */
+  ended: EndedSubscription[];
 };
 
 /**
@@ -299,6 +307,13 @@ export declare type ListSubscriptionsResponseJson = {
    * @generated from field: authzed.api.v1.ZedToken read_at = 3;
    */
   readAt?: ZedTokenJson;
+
+  /**
+   * ended are the subscriptions that the caller could open if an operator had not ended them.
+   *
+   * @generated from field: repeated pemba.portal.v1.EndedSubscription ended = 40;
+   */
+  ended?: EndedSubscriptionJson[];
 };
 
 /**
@@ -306,6 +321,52 @@ export declare type ListSubscriptionsResponseJson = {
  * Use `create(ListSubscriptionsResponseSchema)` to create a new message.
  */
 export declare const ListSubscriptionsResponseSchema: GenMessage<ListSubscriptionsResponse, {jsonType: ListSubscriptionsResponseJson}>;
+
+/**
+ * @generated from message pemba.portal.v1.EndedSubscription
+ */
+export declare type EndedSubscription = Message<"pemba.portal.v1.EndedSubscription"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * @generated from field: pemba.portal.v1.Service service = 2;
+   */
+  service: Service;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp ended_at = 3;
+   */
+  endedAt?: Timestamp;
+};
+
+/**
+ * @generated from message pemba.portal.v1.EndedSubscription
+ */
+export declare type EndedSubscriptionJson = {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id?: string;
+
+  /**
+   * @generated from field: pemba.portal.v1.Service service = 2;
+   */
+  service?: ServiceJson;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp ended_at = 3;
+   */
+  endedAt?: TimestampJson;
+};
+
+/**
+ * Describes the message pemba.portal.v1.EndedSubscription.
+ * Use `create(EndedSubscriptionSchema)` to create a new message.
+ */
+export declare const EndedSubscriptionSchema: GenMessage<EndedSubscription, {jsonType: EndedSubscriptionJson}>;
 
 /**
  * @generated from message pemba.portal.v1.GetSubscriptionRequest
