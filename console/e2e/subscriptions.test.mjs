@@ -49,7 +49,7 @@ export const throughGroups = async ({ d, as }) => {
   assert.match(readFileSync(await file.path(), 'utf8'), /hal@acme/)
 }
 
-/** An operator creates a company, adds a subscription and changes its licences. An observer only reads. */
+/** An operator creates a company, adds a subscription, changes its licences, and ends and resumes it. An observer only reads. */
 export const companies = async ({ d, as, browser }) => {
   browser.expect(/40[03] .*\/operator\//)
   const page = await as(d.admin, '/ops/companies')
@@ -81,6 +81,23 @@ export const companies = async ({ d, as, browser }) => {
   await dialog.getByText('Enter a whole number of at least 1.').waitFor()
   await dialog.getByLabel('Licenses').fill('77')
   await submit(dialog, 'Save')
+
+  await choose(page, 'Globex', 'End subscription')
+  await dialog.getByText('ends immediately for 1 user').waitFor()
+  await audit(page, 'subscription-end')
+  await submit(dialog, 'End subscription')
+  await page.getByText('ended', { exact: true }).waitFor()
+  await choose(page, 'Globex', 'Resume subscription')
+  await submit(dialog, 'Resume subscription')
+  await page.getByText('ended', { exact: true }).waitFor({ state: 'detached' })
+
+  await operator(d)('POST operator/subscriptions/harbour-bi/end', {})
+  try {
+    await go(page, '/')
+    await page.getByText('The subscription ended on').waitFor()
+  } finally {
+    await operator(d)('POST operator/subscriptions/harbour-bi/resume', {})
+  }
 
   const other = await as(d.editor, '/ops/companies')
   await other.locator('[data-empty=notAllowed]').waitFor()

@@ -25,6 +25,9 @@ export function Failure({ error, what, retry }: { error: unknown; what: string; 
   )
 }
 
+/** subscriptionRule is the portal's rule that denies everything in an ended subscription. */
+const subscriptionRule = '19'
+
 /**
  * Refused shows a refusal for want of a permission as such, what is not there as that,
  * and all else as a failure. What the server says of the permission and of who gives
@@ -32,6 +35,7 @@ export function Failure({ error, what, retry }: { error: unknown; what: string; 
  */
 export function Refused({ error, what, permission, who, retry }: { error: unknown; what: string; permission: string; who?: string; retry?: () => unknown }) {
   if (isApiError(error, 'PERMISSION_DENIED')) {
+    if (error.metadata['rule'] === subscriptionRule) return <Empty kind="notAllowed" title={texts.common.ended}>{texts.common.endedHint}</Empty>
     const grantors = error.metadata['grantors'] ? list(error.metadata['grantors'].split('; ')) : who
     if (error.metadata['permission'] === 'access_portal') return <Empty kind="notAllowed" title={texts.common.noService}>{grantors && texts.common.whoGrants(grantors)}</Empty>
     return <NotAllowed permission={error.metadata['permission'] ?? permission} {...(grantors ? { who: grantors } : {})} />

@@ -62,6 +62,7 @@ export const common = {
   old: (why: string) => `What you see may be out of date: the refresh failed. ${why}`,
   gone: 'Not found',
   goneHint: 'It may have been deleted, or the URL may be incorrect.',
+  ended: 'This subscription has ended', endedHint: 'Its data and roles are kept. Ask your vendor to resume it.',
   notFound: 'Page not found',
   notFoundHint: 'Check the URL. The page may have been deleted.',
   home: 'Go to the home page',

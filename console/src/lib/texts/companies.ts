@@ -13,5 +13,17 @@ export const companies = {
   owner: 'Owner’s email', ownerHint: 'An active user of this company. The owner uses one license.',
   licences: 'Licenses', change: 'Change licenses', changeTitle: (name: string) => `Change licenses for ${name}`,
   changed: (service: string, licences: string) => `${service} now has ${licences}`,
+  excess: (n: string) => `${n} in use. These users keep their access, but no user can be included.`,
+  ended: 'ended', chooseService: 'Choose a service',
+  end: {
+    action: 'End subscription', title: (name: string) => `End a subscription of ${name}`,
+    effect: (service: string, users: string) => `Access to ${service} ends immediately for ${users}, and for the company’s administrators. Data and roles are kept, so you can resume the subscription later.`,
+    done: (name: string, service: string) => `${service} has ended for ${name}`,
+  },
+  resume: {
+    action: 'Resume subscription', title: (name: string) => `Resume a subscription of ${name}`,
+    effect: (service: string, users: string) => `Access to ${service} is restored immediately for ${users}, and for the company’s administrators.`,
+    done: (name: string, service: string) => `${service} was resumed for ${name}`,
+  },
   inUse: (n: string) => `${n} in use.`, atLeast: (n: string) => `Enter a whole number of at least ${n}.`, atMost: (n: string) => `Enter at most ${n}.`,
 } as const

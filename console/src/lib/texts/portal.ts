@@ -17,6 +17,7 @@ export const portal = {
   },
   pick: 'Type a name or an email address', nobody: 'No results', searching: 'Searching',
   home: {
+    ended: 'ended', endedAt: (time: string) => `The subscription ended on ${time}.`,
     services: 'Services', mine: 'My workspaces', mineOrder: 'Recently opened first, then recently changed.', processes: 'My processes', noService: 'You do not have access to any service yet.',
     ask: (names: string) => `Ask ${names} to include you.`, noMine: 'You have no role on a workspace yet.', noProcesses: 'No processes assigned to you',
     steps: 'Getting started', done: 'Done:',

@@ -10,11 +10,12 @@ const t = texts.companies
 
 function Licences({ of: { subscriptions = [] } }: { of: CompanyJson }) {
   if (subscriptions.length === 0) return <Text size="sm" c="dimmed">{t.noSubscriptions}</Text>
-  return subscriptions.map(({ id, service, licences = 0, licencesUsed = 0 }) => (
+  return subscriptions.map(({ id, service, endedAt, licences = 0, licencesUsed = 0 }) => (
     <Group key={id} gap="xs" maw={300}>
       <Text size="sm" mr="auto">{serviceName(service)}</Text>
-      {licencesUsed > licences && <Badge size="sm" variant="light" color="red">{texts.removals.over(count(licencesUsed - licences))}</Badge>}
-      {licencesUsed === licences && <Badge size="sm" variant="light" color="yellow">{t.full}</Badge>}
+      {endedAt && <Badge size="sm" variant="light" color="gray">{t.ended}</Badge>}
+      {!endedAt && licencesUsed > licences && <Badge size="sm" variant="light" color="red">{texts.removals.over(count(licencesUsed - licences))}</Badge>}
+      {!endedAt && licencesUsed === licences && <Badge size="sm" variant="light" color="yellow">{t.full}</Badge>}
       <Text size="sm">{t.usage(count(licencesUsed), count(licences))}</Text>
     </Group>
   ))

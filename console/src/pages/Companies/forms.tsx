@@ -22,8 +22,8 @@ const labels = {
 const maxLicences = 2 ** 32 - 1
 
 // A number input would drop characters that it does not accept, and turn "1.5" into 15.
-function licenceError(text: string, least = 1): string | null {
-  if (!/^\d+$/.test(text.trim()) || Number(text) < least) return t.atLeast(count(least))
+function licenceError(text: string): string | null {
+  if (!/^\d+$/.test(text.trim()) || Number(text) < 1) return t.atLeast(count(1))
   return Number(text) > maxLicences ? t.atMost(count(maxLicences)) : null
 }
 
@@ -68,7 +68,7 @@ export function CreateCompany({ onClose }: Pick<Props, 'onClose'>) {
 
 export function AddSubscription({ company, onClose }: Props) {
   const offered = allServices.filter((s) => !company.services?.includes(s))
-  const form = useForm({ initialValues: { service: offered[0], licences: '', ownerEmail: '' }, validate: { licences: (n) => licenceError(n), ownerEmail: needed } })
+  const form = useForm({ initialValues: { service: offered[0], licences: '', ownerEmail: '' }, validate: { licences: licenceError, ownerEmail: needed } })
   const send = async () => {
     await post(path('operator', 'subscriptions'), { ...form.values, companyId: company.id, licences: Number(form.values.licences) })
     saved(t.subscribed(company.name ?? '', serviceName(form.values.service)))
@@ -85,8 +85,10 @@ export function AddSubscription({ company, onClose }: Props) {
 export function ChangeLicences({ company: { subscriptions = [] }, onClose }: Props) {
   const find = (id: string) => subscriptions.find((s) => s.id === id)
   const valuesOf = (id = '') => ({ id, licences: String(find(id)?.licences ?? '') })
-  const form = useForm({ initialValues: valuesOf(subscriptions[0]?.id), validate: { licences: (n, { id }) => licenceError(n, Math.min(find(id)?.licencesUsed ?? 1, find(id)?.licences ?? 1)) } })
+  const form = useForm({ initialValues: valuesOf(subscriptions[0]?.id), validate: { licences: licenceError } })
   const chosen = find(form.values.id)
+  const used = chosen?.licencesUsed ?? 0
+  const exceeded = !chosen?.endedAt && !licenceError(form.values.licences) && Number(form.values.licences) < used
   const send = async () => {
     await patch(path('operator', 'subscriptions', form.values.id), { licences: Number(form.values.licences) })
     saved(t.changed(serviceName(chosen?.service), plural(form.values.licences, 'license')))
@@ -95,7 +97,7 @@ export function ChangeLicences({ company: { subscriptions = [] }, onClose }: Pro
     <OperatorForm form={form} action={texts.common.save} send={send} onClose={onClose}>
       <Select label={labels.service} allowDeselect={false} data-autofocus data={subscriptions.map((s) => ({ value: s.id ?? '', label: serviceName(s.service) }))}
         value={form.values.id} onChange={(id) => form.setValues(valuesOf(id ?? ''))} />
-      <TextInput label={labels.licences} description={t.inUse(count(chosen?.licencesUsed ?? 0))} inputMode="numeric" required {...form.getInputProps('licences')} />
+      <TextInput label={labels.licences} description={exceeded ? t.excess(count(used)) : t.inUse(count(used))} inputMode="numeric" required {...form.getInputProps('licences')} />
     </OperatorForm>
   )
 }

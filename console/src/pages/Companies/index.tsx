@@ -16,12 +16,13 @@ import { SearchField } from '../../components/SearchField'
 import { WriteButton } from '../../components/WriteButton'
 import { texts } from '../../lib/texts'
 import { columns } from './columns'
+import { eligible, EndOrResume, transitions, type Transition } from './EndOrResume'
 import { AddSubscription, ChangeLicences, CreateCompany } from './forms'
 
 const t = texts.companies
 const route = getRouteApi('/shell/ops/companies')
 
-type Open = { what: 'create'; company?: never } | { what: 'subscribe' | 'licences'; company: CompanyJson }
+type Open = { what: 'create'; company?: never } | { what: 'subscribe' | 'licences' | Transition; company: CompanyJson }
 
 /** Companies lets operators manage companies and their licences. Observers can only read it. */
 export function Companies() {
@@ -35,6 +36,7 @@ export function Companies() {
   const actions = (company: CompanyJson): RowAction[] => [
     ...(company.subscriptions?.length ? [{ label: t.change, onClick: () => setOpen({ what: 'licences', company }) }] : []),
     { label: t.subscribe, onClick: () => setOpen({ what: 'subscribe', company }), ...(company.services?.length === allServices.length ? { reason: t.allServices } : {}) },
+    ...transitions.filter((what) => eligible(company, what).length > 0).map((what) => ({ label: t[what].action, onClick: () => setOpen({ what, company }) })),
   ]
   const name = open?.company?.name ?? ''
   return (
@@ -54,6 +56,9 @@ export function Companies() {
       <Dialog opened={open?.what === 'create'} onClose={close} title={t.create} size="lg">{open?.what === 'create' && <CreateCompany onClose={close} />}</Dialog>
       <Dialog opened={open?.what === 'subscribe'} onClose={close} title={t.subscribeTitle(name)}>{open?.what === 'subscribe' && <AddSubscription company={open.company} onClose={close} />}</Dialog>
       <Dialog opened={open?.what === 'licences'} onClose={close} title={t.changeTitle(name)}>{open?.what === 'licences' && <ChangeLicences company={open.company} onClose={close} />}</Dialog>
+      {transitions.map((what) => (
+        <Dialog key={what} opened={open?.what === what} onClose={close} title={t[what].title(name)}>{open?.what === what && <EndOrResume company={open.company} transition={what} onClose={close} />}</Dialog>
+      ))}
     </Page>
   )
 }

@@ -18,6 +18,7 @@ export function Checklist() {
   const subscriptions = all.data?.subscriptions ?? []
   const first = subscriptions[0]
   if (!creates || !all.data || !people.isSuccess || subscriptions.some((s) => Number(s.workspaces ?? 0) > 0 && Number(s.users ?? 0) > 1)) return null
+  if (all.data.ended?.length) return null // not a new company
   const look = { size: 'xs', variant: 'default' } as const
   const to = { params: { sid: first?.id ?? '' } }
   const steps = [
