@@ -26,7 +26,9 @@ func (p *Portal) preview(ctx context.Context, plan func(v *view, a *action) erro
 	}
 	resp := &portalv1.PreviewResponse{Allowed: !refused, ReadAt: v.token(), Effects: a.effects}
 	if d := a.departures; d != nil {
-		resp.Effects = append(resp.Effects, d.effects(v)...)
+		if refused { // the plan ended before its report
+			resp.Effects = append(d.effects(v), resp.Effects...)
+		}
 		if resp.Successions, err = v.successions(d.successors); err != nil {
 			return nil, err
 		}

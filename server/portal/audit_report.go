@@ -17,6 +17,10 @@ import (
 // for each permission.
 var reportColumns = []string{"as_of", "resource", "resource_name", "permission", "user_id", "name", "email", "roles", "how", "reason"}
 
+// viewPublished is the last column of a model's report, and the permission of the users who can
+// open only its published diagrams.
+const viewPublished = "view_published_diagrams"
+
 // ExportAccess streams who has or had a permission as CSV, ordered by name.
 func (s *auditService) ExportAccess(r *portalv1.ExportAccessRequest, stream grpc.ServerStreamingServer[portalv1.ExportAccessResponse]) error {
 	lines, err := s.accessReport(stream.Context(), r)
@@ -44,12 +48,24 @@ func (s *auditService) accessReport(ctx context.Context, r *portalv1.ExportAcces
 	if err != nil {
 		return nil, err
 	}
-	users, err := v.usersWith(ctx, on, r.Permission, r.Search)
+	published := ""
+	permissions := workspacePermissions[on.Type]
+	if on.Type == "model" && r.Permission == "read" {
+		permissions = append(slices.Clone(permissions), viewPublished)
+		published, err = v.firstPublished(on)
+		if err != nil {
+			return nil, err
+		}
+	}
+	listed := permissionOn{on, r.Permission}
+	if published != "" {
+		listed = permissionOn{diagram(published), "view"} // includes the model's readers
+	}
+	users, err := v.usersWith(ctx, listed.on, listed.permission, r.Search)
 	if err != nil {
 		return nil, err
 	}
 	slices.SortFunc(users, func(a, b sorted[string]) int { return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.id, b.id)) })
-	permissions := workspacePermissions[on.Type]
 	asOf := moment.Format(v.engine.Now)
 	name := v.called(on)
 	if _, quoted, ok := strings.Cut(name, "“"); ok { // the type has its own column
@@ -58,23 +74,42 @@ func (s *auditService) accessReport(ctx context.Context, r *portalv1.ExportAcces
 	lines := []string{byteOrderMark + csvLine(slices.Concat(reportColumns, permissions)...)}
 	for _, row := range users {
 		// One user at a time, because an explanation is much larger than its line.
-		holders, err := v.accessHolders(ctx, on, r.Permission, []string{row.id})
+		cells, err := v.reportCells(ctx, permissionOn{on, r.Permission}, row.id, permissions, published != "")
 		if err != nil {
 			return nil, err
 		}
-		h := holders[0]
-		why := ""
-		if len(h.Why) > 0 {
-			why = reason(h.Why)
-		}
-		person := strings.TrimSpace(h.Person.GivenName + " " + h.Person.Surname)
-		cells := []string{asOf, on.String(), name, r.Permission, exactCell(row.id), exactCell(person), exactCell(h.Person.Email), roleList(h.Roles), h.How, why}
-		for _, permission := range permissions {
-			cells = append(cells, strconv.FormatBool(slices.Contains(h.Permissions, permission)))
-		}
-		lines = append(lines, csvLine(cells...))
+		lines = append(lines, csvLine(append([]string{asOf, on.String(), name}, cells...)...))
 	}
 	return lines, nil
+}
+
+// reportCells returns the cells of a user, from the column "permission" on. published says that
+// the user can view published diagrams of the model.
+func (v *view) reportCells(ctx context.Context, asked permissionOn, id string, permissions []string, published bool) ([]string, error) {
+	holders, err := v.accessHolders(ctx, asked.on, asked.permission, []string{id})
+	if err != nil {
+		return nil, err
+	}
+	h := holders[0]
+	held := asked.permission
+	why := ""
+	switch {
+	case len(h.Why) > 0:
+		why = reason(h.Why)
+	case published:
+		held = viewPublished
+		h.How = "published"
+		why = "Every user of the subscription can view published diagrams"
+	}
+	if published {
+		h.Permissions = append(h.Permissions, viewPublished)
+	}
+	person := strings.TrimSpace(h.Person.GivenName + " " + h.Person.Surname)
+	cells := []string{held, exactCell(id), exactCell(person), exactCell(h.Person.Email), roleList(h.Roles), h.How, why}
+	for _, permission := range permissions {
+		cells = append(cells, strconv.FormatBool(slices.Contains(h.Permissions, permission)))
+	}
+	return cells, nil
 }
 
 // roleList formats roles: "model editor through Reviewers, subscription viewer".

@@ -52,4 +52,14 @@ func TestAccessReport(t *testing.T) {
 	if rows := report(); len(rows) != 1 {
 		t.Errorf("Otto still has access: %q", rows)
 	}
+
+	_, err = (&diagramService{Portal: o.Portal}).Publish(o.as("uli"), &portalv1.PublishRequest{Id: o.diagram("uli", model)})
+	done(t, err)
+	for name, permission := range map[string]string{"eli": viewPublished, "uli": "read"} {
+		request.Search = name
+		rows := report()
+		if len(rows) != 2 || rows[1][3] != permission || rows[1][len(rows[1])-1] != "true" {
+			t.Errorf("want %s for %s: %q", permission, name, rows)
+		}
+	}
 }

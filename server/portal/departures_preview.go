@@ -2,45 +2,72 @@ package portal
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/textform"
+	"github.com/pemba-authz/pemba/internal/plural"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
-// effects lists what leavers lose. Of each kind, it lists at most maxEffects.
+// effects says who leaves each subscription, and what happens to their roles. Unlike
+// plannedLosses, it does not need a complete plan.
 func (d *departures) effects(v *view) []*portalv1.Effect {
-	var lost, handed, out []*portalv1.Effect
-	orphans := map[engine.Object]bool{}
-	for _, s := range d.successors {
-		for _, on := range s.workspaces {
-			orphans[on] = true
-			sentence := fmt.Sprintf("%s needs a new owner", textform.Capital(v.called(on)))
-			if s.to != "" {
-				sentence = fmt.Sprintf("%s becomes owner of %s", v.person(s.to), v.called(on))
-			}
-			handed = append(handed, &portalv1.Effect{Kind: "workspace_handed_over", Resource: on.String(), Sentence: sentence})
+	report := lossReport{}
+	for _, l := range d.leavers {
+		if l.who.Type == "user" {
+			report.addLeaver(l.who.ID, subscription(l.sub))
 		}
 	}
+	return append(report.effects(v), d.roleEffects(v)...)
+}
+
+// roleEffects says, for each subscription, what is deleted and what is handed over.
+func (d *departures) roleEffects(v *view) []*portalv1.Effect {
+	bySubscription := map[string][]*leaving{}
 	for _, l := range d.leavers {
-		who := textform.Capital(v.called(l.who.Object))
-		if l.who.Type == "user" {
-			out = append(out, &portalv1.Effect{Kind: "access_lost", Resource: subscription(l.sub).String(),
-				Sentence: fmt.Sprintf("%s is no longer in %s", who, v.called(subscription(l.sub)))})
+		bySubscription[l.sub] = append(bySubscription[l.sub], l)
+	}
+	var effects []*portalv1.Effect
+	for _, sub := range slices.Sorted(maps.Keys(bySubscription)) {
+		effects = append(effects, v.clearedEffects(bySubscription[sub])...)
+	}
+	for _, s := range d.successors {
+		where := v.objectNames(s.workspaces)
+		sentence := fmt.Sprintf("A new owner is needed for %s.", where)
+		if s.to != "" {
+			sentence = fmt.Sprintf("%s becomes owner of %s.", v.person(s.to), where)
 		}
+		effects = append(effects, &portalv1.Effect{Kind: "workspace_handed_over", Resource: firstResource(s.workspaces), Sentence: sentence})
+	}
+	return effects
+}
+
+// clearedEffects counts the roles and check-outs of the leavers of one subscription.
+func (v *view) clearedEffects(leavers []*leaving) []*portalv1.Effect {
+	roles := 0
+	workspaces := map[engine.Object]bool{}
+	var diagrams []engine.Object
+	for _, l := range leavers {
+		roles += len(l.roles)
 		for _, h := range l.roles {
-			if orphans[h.on] && h.role == roleOwner {
-				continue
-			}
-			lost = append(lost, &portalv1.Effect{Kind: "role_lost", Resource: h.on.String(), Sentence: fmt.Sprintf("%s is no longer %s of %s", who, h.role, v.called(h.on))})
+			workspaces[h.on] = true
 		}
 		for _, id := range l.locks {
-			lost = append(lost, &portalv1.Effect{Kind: "role_lost", Resource: diagram(id).String(), Sentence: fmt.Sprintf("The check-out of %s is released", v.called(diagram(id)))})
+			diagrams = append(diagrams, diagram(id))
 		}
 	}
-	out = shortened(out, "%d more users are no longer in a subscription")
-	out = append(out, shortened(handed, "%d more workspaces get a new owner")...)
-	return append(out, shortened(lost, "%d more roles and check-outs are cleared")...)
+	var effects []*portalv1.Effect
+	if roles > 0 {
+		objects := slices.Collect(maps.Keys(workspaces))
+		effects = append(effects, &portalv1.Effect{Kind: "role_lost", Resource: firstResource(objects),
+			Sentence: fmt.Sprintf("%s permanently deleted from %s.", plural.Irregular(roles, "direct role is", "direct roles are"), v.objectNames(objects))})
+	}
+	if len(diagrams) > 0 {
+		effects = append(effects, &portalv1.Effect{Kind: "role_lost", Resource: firstResource(diagrams),
+			Sentence: fmt.Sprintf("The check-out of %s is released.", v.objectNames(diagrams))})
+	}
+	return effects
 }
 
 // maxEffects is how many effects of one kind a preview lists.

@@ -331,9 +331,10 @@ func TestRule09_OneEffectiveRole(t *testing.T) {
 	}
 	done(t, o.give("uli", w, "eli", "", roleContributor))
 	for _, role := range []string{roleContributor, roleEditor} {
-		if r := ruled(t, o.give("uli", w, "eli", role, ""), "9"); !strings.Contains(r.Msg, "“Insurance”") {
-			t.Errorf("%s", r.Msg)
-		}
+		written, err := s.ChangeAccess(o.as("uli"), &portalv1.ChangeAccessRequest{Id: w, Changes: oneChange(o.member("eli"), role, "")})
+		done(t, err)
+		wantLines(t, written.Effects, "“Insurance” also gives the role editor to Eli")
+		done(t, o.give("uli", w, "eli", "", role))
 	}
 	got, err := s.GetWorkspace(o.as("eli"), &portalv1.GetWorkspaceRequest{Id: w})
 	done(t, err)

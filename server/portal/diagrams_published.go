@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pemba-authz/pemba/engine"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
@@ -83,4 +84,20 @@ func (v *view) published(ctx context.Context, search string) ([]*diagramRow, err
 		}
 	}
 	return rows, nil
+}
+
+// firstPublished returns the id of a published diagram of a workspace; "": it has none. All of
+// them have the same readers.
+func (v *view) firstPublished(on engine.Object) (string, error) {
+	diagrams, err := v.diagramsOf(on.ID)
+	if err != nil {
+		return "", err
+	}
+	for _, id := range diagrams {
+		published, err := v.has(diagram(id), "published", everybody)
+		if err != nil || published {
+			return id, err
+		}
+	}
+	return "", nil
 }

@@ -25,6 +25,10 @@ type directory struct {
 	people     map[string]map[string]*personRow // by company and user
 	workspaces map[string]map[string]*workspaceRow
 	companies  map[string]string // name by id
+
+	// userCounts has the number of users of each listed workspace. Lists fill it under the read
+	// lock, and any change of countedRelationships empties it.
+	userCounts sync.Map
 }
 
 // personRow is a user in the directory. Rows are replaced, never changed.
@@ -105,10 +109,14 @@ func (d *directory) follow(ctx context.Context, v *view) error {
 	}
 	changed, err := d.changed(ctx, v)
 	if _, expired := errors.AsType[*store.ExpiredRevisionError](err); expired || d.revision == 0 {
+		d.userCounts.Clear()
 		return d.load(ctx, v)
 	}
 	if err != nil {
 		return err
+	}
+	if changed.userCounts {
+		d.userCounts.Clear()
 	}
 	for key := range changed.people {
 		if err := d.readPerson(v, key.company, key.id); err != nil {
@@ -135,12 +143,13 @@ type rowKey struct{ company, id string }
 type changes struct {
 	people, workspaces map[rowKey]bool
 	companies          map[string]bool
+	userCounts         bool
 }
 
 // changed collects the rows that may have changed between the revisions of the directory
 // and the view.
 func (d *directory) changed(ctx context.Context, v *view) (*changes, error) {
-	c := &changes{map[rowKey]bool{}, map[rowKey]bool{}, map[string]bool{}}
+	c := &changes{people: map[rowKey]bool{}, workspaces: map[rowKey]bool{}, companies: map[string]bool{}}
 	if d.revision == 0 {
 		return c, nil
 	}
@@ -150,6 +159,9 @@ func (d *directory) changed(ctx context.Context, v *view) (*changes, error) {
 		}
 		for doc := range record.Documents(DocumentPrefix + "c/") {
 			c.document(doc.Key)
+		}
+		for range record.Changes(countedRelationships) {
+			c.userCounts = true
 		}
 		for change := range record.Changes(shownInRows) {
 			if err := c.relationship(v, &change.Relationship); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/plural"
@@ -187,8 +188,8 @@ func (s *peopleService) PreviewDeactivation(ctx context.Context, r *portalv1.Pre
 		resp.Effects = append(resp.Effects, &portalv1.Effect{Kind: "role_lost", Resource: user(r.Id).String(),
 			Sentence: plural.Irregular(len(locks), "check-out is", "check-outs are") + " released"})
 	}
-	resp.Effects = append(resp.Effects, &portalv1.Effect{Kind: "session_ended", Resource: user(r.Id).String(),
-		Sentence: who + " is signed out everywhere"})
+	resp.Effects = slices.Insert(resp.Effects, 0, &portalv1.Effect{Kind: "session_ended", Resource: user(r.Id).String(),
+		Sentence: who + " is signed out everywhere and loses all access"})
 	resp.Successions, err = v.successions(l.successions())
 	return resp, err
 }

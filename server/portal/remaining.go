@@ -15,8 +15,8 @@ import (
 )
 
 // A removal deletes one relationship, but access can have several paths. So its plan ends
-// with reportRemaining, which names the paths that remain and how to end each. Previews
-// and results run the same plan, and so give the same report.
+// with reportRemaining, which says what is lost, and then names the paths that remain and how
+// to end each. Previews and results run the same plan, and so give the same report.
 
 // removal is a member who loses a role or a membership.
 type removal struct {
@@ -26,7 +26,7 @@ type removal struct {
 
 // accessRank orders the roles. A lowered role reports only the paths that rank higher.
 var accessRank = map[string]int{
-	roleUser: 1, roleViewer: 2, roleContributor: 3, roleEditor: 4, roleDeveloper: 4, roleOwner: 5, "administrator": 6,
+	roleUser: 1, roleViewer: 2, roleContributor: 3, roleEditor: 4, roleDeveloper: 4, roleOwner: 5, roleAdministrator: 6,
 }
 
 // Grants that are not roles.
@@ -42,9 +42,33 @@ type accessGrant struct {
 	sub  string // subscription that a user must be in for the grant to work; "": none
 }
 
-// keptPath is a grant that users keep by the same route.
-type keptPath struct {
+// grantSet is the same grant on one or more objects. The embedded grant is the first.
+type grantSet struct {
 	accessGrant
+	objects []engine.Object
+	ids     string // of the objects, for comparison
+}
+
+// groupGrants merges the grants of the same role on the workspaces of one subscription.
+func groupGrants(grants []accessGrant) []grantSet {
+	var sets []grantSet
+	for _, g := range grants {
+		i := slices.IndexFunc(sets, func(s grantSet) bool { return g.sub != "" && s.sub == g.sub && s.role == g.role })
+		if i < 0 {
+			i = len(sets)
+			sets = append(sets, grantSet{accessGrant: g})
+		}
+		sets[i].objects = append(sets[i].objects, g.on)
+	}
+	for i := range sets {
+		sets[i].ids = fmt.Sprint(sets[i].objects)
+	}
+	return sets
+}
+
+// keptPath is a set of grants that users keep by the same route.
+type keptPath struct {
+	grantSet
 	route  route // of the first user
 	active bool
 	users  map[string]bool
@@ -52,6 +76,7 @@ type keptPath struct {
 
 type keptPathKey struct {
 	accessGrant
+	ids                      string
 	title, innermost, holder engine.Subject // zero for a direct grant
 	active                   bool
 }
@@ -59,10 +84,12 @@ type keptPathKey struct {
 // remainder collects the paths that remain after an action.
 type remainder struct {
 	*projection
-	grants    map[engine.Subject][]accessGrant // by holder
-	read      map[engine.Object]bool           // objects whose grants were added
-	included  map[engine.Subject][]string      // subscriptions, by participant
-	published []accessGrant
+	grants   map[engine.Subject][]accessGrant // by holder; published diagrams are granted to everybody
+	read     map[engine.Object]bool           // objects whose grants were added
+	included map[engine.Subject][]string      // subscriptions, by participant
+
+	sets    map[engine.Subject][]grantSet // grants, once all are read
+	removed []string                      // users
 
 	byKey map[keptPathKey]*keptPath // nil values: beyond maxEffects
 	paths []*keptPath
@@ -73,8 +100,8 @@ func (a *action) reportUnchanged(on engine.Object, reason string) {
 	a.effects = append(a.effects, &portalv1.Effect{Kind: "unchanged", Resource: on.String(), Sentence: textform.Capital(reason) + "; there is nothing to remove."})
 }
 
-// reportRemaining adds to the effects of an action the access that remains after removals
-// from a workspace, group, subscription or company. The plan must be complete.
+// reportRemaining adds to the effects of an action the access that is lost and that remains after
+// removals from a workspace, group, subscription or company. The plan must be complete.
 func (v *view) reportRemaining(ctx context.Context, a *action, from engine.Object, removals ...removal) error {
 	if len(removals) == 0 {
 		return nil
@@ -83,8 +110,7 @@ func (v *view) reportRemaining(ctx context.Context, a *action, from engine.Objec
 	if err != nil {
 		return err
 	}
-	r.report(a)
-	return nil
+	return r.report(ctx, a)
 }
 
 // reportAfterTitle is reportRemaining for a user whom an action gives another job title, and so
@@ -109,8 +135,7 @@ func (v *view) reportAfterTitle(ctx context.Context, a *action, who engine.Subje
 	if err != nil {
 		return err
 	}
-	r.report(a)
-	return nil
+	return r.report(ctx, a)
 }
 
 // otherAccess describes, for the error of a refused removal, the member's access apart from
@@ -136,12 +161,18 @@ func (v *view) remaining(ctx context.Context, a *action, objects []engine.Object
 		grants:     map[engine.Subject][]accessGrant{},
 		read:       map[engine.Object]bool{},
 		included:   map[engine.Subject][]string{},
+		sets:       map[engine.Subject][]grantSet{},
 		byKey:      map[keptPathKey]*keptPath{},
 	}
 	for _, from := range objects {
 		if err := r.readScope(from); err != nil {
 			return nil, err
 		}
+	}
+	for who, grants := range r.grants {
+		r.sets[who] = groupGrants(grants)
+	}
+	for _, from := range objects {
 		for _, removed := range removals {
 			if err := r.addMember(ctx, from, removed); err != nil {
 				return nil, err
@@ -157,6 +188,7 @@ func (r *remainder) addMember(ctx context.Context, from engine.Object, removed r
 	if err != nil {
 		return err
 	}
+	r.removed = append(r.removed, users...)
 	for _, id := range users {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -168,14 +200,20 @@ func (r *remainder) addMember(ctx context.Context, from engine.Object, removed r
 	return nil
 }
 
-// report adds the paths to the effects of an action.
-func (r *remainder) report(a *action) {
+// report adds the losses before the other effects of an action, and the paths after them.
+func (r *remainder) report(ctx context.Context, a *action) error {
+	losses, err := r.plannedLosses(ctx, a, r.removed)
+	if err != nil {
+		return err
+	}
+	a.effects = append(losses, a.effects...)
 	for _, path := range r.paths {
 		a.effects = append(a.effects, &portalv1.Effect{Kind: "role_kept", Resource: path.on.String(), Sentence: r.keptSentence(path)})
 	}
 	if more := len(r.byKey) - len(r.paths); more > 0 {
 		a.effects = append(a.effects, &portalv1.Effect{Kind: "role_kept", Sentence: "Access also remains by " + plural.Count(more, "other path") + "."})
 	}
+	return nil
 }
 
 // usersOf returns the users whom a member stands for, sorted.
@@ -255,19 +293,12 @@ func (r *remainder) readWorkspace(on engine.Object) error {
 			return err
 		}
 	}
-	diagrams, err := r.diagramsOf(on.ID)
+	published, err := r.firstPublished(on)
 	if err != nil {
 		return err
 	}
-	for _, id := range diagrams {
-		published, err := r.has(diagram(id), "published", everybody)
-		if err != nil {
-			return err
-		}
-		if published {
-			r.published = append(r.published, accessGrant{on, grantPublished, sub})
-			break
-		}
+	if published != "" {
+		r.grants[everybody] = append(r.grants[everybody], accessGrant{on, grantPublished, sub})
 	}
 	return r.readSubscription(subscription(sub), false)
 }
@@ -285,7 +316,7 @@ func (r *remainder) readSubscription(on engine.Object, inclusion bool) error {
 	grants := []accessGrant{{on: on, role: roleOwner}, {on: on, role: roleViewer}}
 	if !r.read[r.company()] {
 		r.read[r.company()] = true
-		grants = append(grants, accessGrant{on: r.company(), role: "administrator"})
+		grants = append(grants, accessGrant{on: r.company(), role: roleAdministrator})
 	}
 	for _, g := range grants {
 		if err := r.readGrant(g); err != nil {
@@ -344,7 +375,7 @@ func (r *remainder) addUser(id string, from engine.Object, keeps string) error {
 	for _, path := range routes {
 		if path.last().Object == from {
 			stillMember = true
-			r.add(accessGrant{on: from, role: grantMember}, path, active)
+			r.add(grantSet{accessGrant: accessGrant{on: from, role: grantMember}, objects: []engine.Object{from}}, path, active)
 		}
 		for _, sub := range r.included[path.last()] {
 			in[sub] = true
@@ -354,13 +385,13 @@ func (r *remainder) addUser(id string, from engine.Object, keeps string) error {
 		return nil
 	}
 	for _, path := range routes {
-		for _, g := range r.grants[path.last()] {
+		for _, g := range r.sets[path.last()] {
 			if accessRank[g.role] > accessRank[keeps] && (g.sub == "" || in[g.sub]) {
 				r.add(g, path, active)
 			}
 		}
 	}
-	for _, g := range r.published {
+	for _, g := range r.sets[everybody] {
 		if keeps == "" && in[g.sub] {
 			r.add(g, routes[0], active)
 		}
@@ -368,8 +399,8 @@ func (r *remainder) addUser(id string, from engine.Object, keeps string) error {
 	return nil
 }
 
-func (r *remainder) add(g accessGrant, path route, active bool) {
-	key := keptPathKey{accessGrant: g, active: active}
+func (r *remainder) add(g grantSet, path route, active bool) {
+	key := keptPathKey{accessGrant: g.accessGrant, ids: g.ids, active: active}
 	if len(path) > 1 {
 		key.holder = path.last()
 		key.title, key.innermost = path.entry()
@@ -388,57 +419,4 @@ func (r *remainder) add(g accessGrant, path route, active bool) {
 	if kept != nil {
 		kept.users[path[0].ID] = true
 	}
-}
-
-// keptSentence says who keeps what by a path, and how to end it.
-func (v *view) keptSentence(p *keptPath) string {
-	on := v.called(p.on)
-	access := fmt.Sprintf("access to %s as %s", on, p.role)
-	remedy := "remove their role on " + on
-	switch {
-	case p.role == grantMember:
-		access = "membership in " + on
-	case p.role == grantPublished:
-		access = fmt.Sprintf("access to the published diagrams of %s, like all users of %s", on, v.called(subscription(p.sub)))
-		remedy = "unpublish the diagrams or remove them from the subscription"
-	case p.on.Type == "company":
-		access = "full access to every service and workspace as company administrator"
-		remedy = "remove them from the administrators"
-	case p.role == roleUser:
-		access = "access to " + on
-		remedy = "remove them from the subscription"
-	case p.on.Type == "subscription":
-		access = fmt.Sprintf("access to all workspaces as %s of %s", p.role, on)
-		remedy = "change their role in the subscription or remove them from it"
-	}
-	if len(p.route) > 1 {
-		access += " " + v.routeText(p.route, p.on)
-		remedy = v.routeRemedy(p.route)
-		if p.role != grantMember {
-			remedy += fmt.Sprintf(", or remove %s from the %s", v.called(p.route.last().Object), p.on.Type)
-		}
-	}
-	verb := "keep"
-	switch {
-	case !p.active:
-		verb = "would, if reactivated, regain"
-	case len(p.users) == 1:
-		verb = "keeps"
-	}
-	return fmt.Sprintf("%s %s %s. To end this, %s.", v.userNames(p.users), verb, access, remedy)
-}
-
-// userNames names the first few of many users.
-func (v *view) userNames(users map[string]bool) string {
-	const named = 5
-	ids := slices.Sorted(maps.Keys(users))
-	var names []string
-	for _, id := range ids[:min(len(ids), named)] {
-		names = append(names, v.person(id))
-	}
-	slices.Sort(names)
-	if more := len(ids) - len(names); more > 0 {
-		names = append(names, plural.Count(more, "other user"))
-	}
-	return enumerate(names, "and")
 }

@@ -5,159 +5,182 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/errtype"
 	"github.com/pemba-authz/pemba/internal/testenv"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
-// remaining.go restates the paths of the schema, so the engine is its reference: whatever access a
-// user still has after a removal must be explained by a reported path.
+// losses.go and remaining.go restate the paths of the schema, so the engine is their reference.
+// To test another action, append a drawnChange in newRemovalWorld.
 func TestRemaining_AgreesWithEngine(t *testing.T) {
 	w := newRemovalWorld(t)
 	random := rand.New(rand.NewPCG(testenv.Seed(t), 0))
-	remained := map[string]int{}
-	covered := func() bool { return remained["group"] > 0 && remained["subscription"] > 0 && remained["model"] > 0 }
-	for step := 0; step < testenv.Size(400, 2000) || !covered(); step++ {
-		if step == 20_000 {
-			t.Fatalf("only these kinds of removal left any access: %v", remained)
+	unseen := map[[2]string]bool{}
+	for _, c := range w.drawn {
+		for _, kind := range c.expects {
+			unseen[[2]string{c.name, kind}] = true
 		}
-		g := w.grants[random.IntN(len(w.grants))]
-		call := g.add
-		if g.held {
-			call = g.remove
+	}
+	before := w.askEngine()
+	for step := 0; step < testenv.Size(800, 3000) || len(unseen) > 0; step++ {
+		if step == 50_000 {
+			t.Fatalf("these changes never had these effects: %v", unseen)
 		}
-		g.held = !g.held // also after a refusal, because other removals may have ended the grant
-		effects, err := call()
-		if _, refused := errors.AsType[*Refusal](err); refused {
+		c := w.drawn[random.IntN(len(w.drawn))]
+		effects, err := c.run()
+		if errtype.Is[*Refusal](err) {
 			continue
 		}
 		done(t, err)
-		if g.held || slices.ContainsFunc(effects, func(e *portalv1.Effect) bool { return e.Kind == "unchanged" }) {
-			continue
+		after := w.askEngine()
+		if err := w.check(c, effects, before, after); err != nil {
+			t.Fatalf("step %d, %s of %s: %v\neffects: %v", step, c.name, c.user, err, effects)
 		}
-		for _, kept := range w.keptAfter(g) {
-			remained[g.on.Type]++
-			if !slices.ContainsFunc(effects, kept.explainedBy) {
-				t.Fatalf("step %d: after a removal from %s, %s keeps %s on %s, but the effects are %v", step, g.on, g.user, kept.permission, kept.on, effects)
-			}
+		for _, e := range effects {
+			delete(unseen, [2]string{c.name, e.Kind})
 		}
+		before = after
 	}
 }
 
-// removalWorld has a subscription, a model and nested groups.
+func (w *removalWorld) check(c *drawnChange, effects []*portalv1.Effect, before, after engineRoles) error {
+	if c.verify != nil {
+		return c.verify(before, after)
+	}
+	if slices.ContainsFunc(effects, func(e *portalv1.Effect) bool { return e.Kind == "unchanged" }) {
+		c = &drawnChange{}
+	}
+	return errors.Join(w.checkLosses(effects, before, after), w.checkPaths(c, effects, after))
+}
+
+type effectsCall func() ([]*portalv1.Effect, error)
+
+// drawnChange is an action that may be drawn in any state. Refusals are ignored.
+type drawnChange struct {
+	name    string
+	run     effectsCall
+	expects []string // kinds of effect that changes of this name must have at least once
+
+	// If set, the paths of user to on must be reported, unless they give only the role keeps.
+	on          engine.Object
+	user, keeps string
+
+	// verify replaces the comparison, for an action that reports no effects.
+	verify func(before, after engineRoles) error
+}
+
+// removalWorld has a subscription, two models with published diagrams, and nested groups.
 type removalWorld struct {
 	*office
-	api        *api
-	sub, model engine.Object
-	grants     []*removableGrant
+	api       *api
+	sub       engine.Object
+	models    []engine.Object
+	published map[engine.Object]engine.Object // a diagram, by model
+	objects   map[engine.Object]string        // with the text that identifies each in a sentence
+	users     []string
+	fullNames map[string]string
+	drawn     []*drawnChange
 
 	// Each group has one member without any other grant, whose access shows what the group confers.
 	witnesses map[engine.Object]string
 }
 
-type effectsCall func() ([]*portalv1.Effect, error)
-
-// removableGrant is a role or a membership.
-type removableGrant struct {
-	on          engine.Object
-	user        string // one of those who hold it
-	add, remove effectsCall
-	held        bool
-}
-
 func newRemovalWorld(t *testing.T) *removalWorld {
 	o := newOffice(t)
-	w := &removalWorld{office: o, api: newAPI(o.Portal), sub: subscription("acme-modeler"), witnesses: map[engine.Object]string{}}
-	w.model = engine.Object{Type: "model", ID: o.workspace("cora", w.sub.ID)}
+	sub := subscription("acme-modeler")
+	w := &removalWorld{
+		office: o, api: newAPI(o.Portal), sub: sub, users: []string{"otto", "nina", "inner", "middle", "outer"},
+		objects:   map[engine.Object]string{sub: "subscription of Modeler"},
+		published: map[engine.Object]engine.Object{},
+		fullNames: map[string]string{},
+		witnesses: map[engine.Object]string{},
+	}
+	w.addModel("Budget")
+	w.addModel("Claims")
 
+	o.join("nina") // keeps her job title, while that of otto changes
 	type member struct{ json, user string }
 	members := []member{
 		{fmt.Sprintf(`{"user": %q}`, o.id["otto"]), "otto"},
-		{fmt.Sprintf(`{"jobTitle": %q}`, o.titled("otto", "Analyst").GetJobTitle()), "otto"},
+		{fmt.Sprintf(`{"jobTitle": %q}`, o.titled("nina", "Analyst").GetJobTitle()), "nina"},
 	}
-	w.addRoles(members[0].json, "otto", roleUser, roleEditor)
-	for _, g := range []struct{ name, subscriptionRole, modelRole string }{
-		{"inner", roleUser, roleContributor}, {"middle", roleViewer, roleEditor}, {"outer", roleUser, roleEditor},
-	} {
-		o.join(g.name)
-		on := group(o.group(g.name, o.member(g.name)))
-		w.witnesses[on] = g.name
+	w.addRoles(members[0].json, "otto")
+	for _, title := range []string{"Analyst", "Lead"} {
+		w.drawn = append(w.drawn, &drawnChange{name: "job title", expects: []string{"group_left"},
+			run: w.call("PeopleService/UpdateUser", `{"id": %q, "jobTitle": %q}`, o.id["otto"], title)})
+	}
+	for _, name := range w.users[2:] {
+		o.join(name)
+		on := group(o.group(name, o.member(name)))
+		w.witnesses[on] = name
+		w.objects[on] = "“" + name + "”"
 		for _, m := range members {
-			w.grants = append(w.grants, &removableGrant{
-				on: on, user: m.user,
-				add:    w.call("GroupService/ChangeMembers", `{"id": %q, "add": [%s]}`, on.ID, m.json),
-				remove: w.call("GroupService/ChangeMembers", `{"id": %q, "remove": [%s]}`, on.ID, m.json),
-			})
+			w.addGrant(w.call("GroupService/ChangeMembers", `{"id": %q, "add": [%s]}`, on.ID, m.json))
+			w.addRemoval(on, m.user, "", w.call("GroupService/ChangeMembers", `{"id": %q, "remove": [%s]}`, on.ID, m.json))
 		}
-		self := member{fmt.Sprintf(`{"group": %q}`, on.ID), g.name}
+		self := member{fmt.Sprintf(`{"group": %q}`, on.ID), name}
 		members = append(members, self)
-		w.addRoles(self.json, self.user, g.subscriptionRole, g.modelRole)
+		w.addRoles(self.json, self.user)
 	}
 	return w
 }
 
-func (w *removalWorld) addRoles(member, user, subscriptionRole, modelRole string) {
-	w.grants = append(w.grants, &removableGrant{
-		on: w.sub, user: user,
-		add:    w.call("SubscriptionService/IncludeUsers", `{"id": %q, "members": [%s], "role": %q}`, w.sub.ID, member, subscriptionRole),
-		remove: w.call("SubscriptionService/RemoveSubscriptionUser", `{"id": %q, "member": %s}`, w.sub.ID, member),
-	}, &removableGrant{
-		on: w.model, user: user,
-		add:    w.call("WorkspaceService/ChangeAccess", `{"id": %q, "changes": [{"member": %s, "role": %q}]}`, w.model.ID, member, modelRole),
-		remove: w.call("WorkspaceService/ChangeAccess", `{"id": %q, "changes": [{"member": %s, "presentRole": %q}]}`, w.model.ID, member, modelRole),
-	})
+func (w *removalWorld) addModel(name string) {
+	model := engine.Object{Type: "model", ID: w.workspace("cora", w.sub.ID)}
+	published := diagram(w.diagram("cora", model.ID))
+	_, err := w.call("WorkspaceService/UpdateWorkspace", `{"id": %q, "name": %q}`, model.ID, name)()
+	done(w.t, err)
+	_, err = w.call("DiagramService/Publish", `{"id": %q}`, published.ID)()
+	done(w.t, err)
+	w.models = append(w.models, model)
+	w.published[model] = published
+	w.objects[model] = name
+	w.objects[published] = name
+}
+
+// addRoles adds the changes that give, lower and remove the roles of a member.
+func (w *removalWorld) addRoles(member, user string) {
+	for _, role := range []string{roleUser, roleViewer} {
+		w.addGrant(w.call("SubscriptionService/IncludeUsers", `{"id": %q, "members": [%s], "role": %q}`, w.sub.ID, member, role))
+	}
+	w.addRemoval(w.sub, user, roleUser, w.call("SubscriptionService/SetSubscriptionRole", `{"id": %q, "member": %s, "role": "user", "presentRole": "viewer"}`, w.sub.ID, member))
+	w.addRemoval(w.sub, user, "", w.call("SubscriptionService/RemoveSubscriptionUser", `{"id": %q, "member": %s, "directOnly": true}`, w.sub.ID, member))
+	for _, model := range w.models {
+		change := func(from, to string) effectsCall {
+			return w.call("WorkspaceService/ChangeAccess", `{"id": %q, "changes": [{"member": %s, "presentRole": %q, "role": %q}]}`, model.ID, member, from, to)
+		}
+		for _, role := range []string{roleEditor, roleContributor} {
+			w.addGrant(change("", role))
+			w.addRemoval(model, user, "", change(role, ""))
+		}
+		w.addGrant(change(roleContributor, roleEditor))
+		w.addRemoval(model, user, roleContributor, change(roleEditor, roleContributor))
+	}
+}
+
+func (w *removalWorld) addGrant(run effectsCall) {
+	w.drawn = append(w.drawn, &drawnChange{name: "grant", run: run})
+}
+
+func (w *removalWorld) addRemoval(on engine.Object, user, keeps string, run effectsCall) {
+	name := on.Type + " removal"
+	if keeps != "" {
+		name = on.Type + " demotion"
+	}
+	w.drawn = append(w.drawn, &drawnChange{name: name, run: run, expects: []string{"access_lost", "role_kept"}, on: on, user: user, keeps: keeps})
 }
 
 func (w *removalWorld) call(method, format string, args ...any) effectsCall {
 	request := fmt.Sprintf(format, args...)
 	return func() ([]*portalv1.Effect, error) {
 		response, err := w.api.call(w.as("ada"), method, request)
-		written, _ := response.(*portalv1.Written)
-		return written.GetEffects(), err
+		reported, ok := response.(interface{ GetEffects() []*portalv1.Effect })
+		if !ok {
+			return nil, err
+		}
+		return reported.GetEffects(), err
 	}
-}
-
-// keptAccess is a permission, with the wording of the paths that can confer it.
-type keptAccess struct {
-	on         engine.Object
-	permission string
-	paths      []string
-}
-
-func (k keptAccess) explainedBy(e *portalv1.Effect) bool {
-	return e.Kind == "role_kept" && slices.ContainsFunc(k.paths, func(path string) bool { return strings.Contains(e.Sentence, path) })
-}
-
-// keptAfter asks the engine what the user of a removed grant still has, of the access that the
-// removal concerns.
-func (w *removalWorld) keptAfter(g *removableGrant) []keptAccess {
-	v, err := w.read(w.as("ada"))
-	done(w.t, err)
-	defer v.close()
-	allowed := func(name string, k keptAccess) bool {
-		ok, err := v.can(w.t.Context(), w.id[name], k.on, k.permission)
-		done(w.t, err)
-		return ok
-	}
-	witness, fromGroup := w.witnesses[g.on]
-	membership := keptAccess{g.on, "member", []string{"membership in"}}
-	if fromGroup && allowed(g.user, membership) { // that explains everything that the group confers
-		return []keptAccess{membership}
-	}
-	all := []keptAccess{
-		{w.sub, "member", []string{"access to the subscription", "as viewer"}},
-		{w.sub, "view", []string{"as viewer"}},
-		{w.model, "comment", []string{"as editor", "as contributor"}},
-		{w.model, "edit", []string{"as editor"}},
-	}
-	if g.on == w.model { // a group may confer this without a role on the model
-		all = append(all, keptAccess{w.model, "read", []string{"as editor", "as contributor", "as viewer"}})
-	}
-	return slices.DeleteFunc(all, func(k keptAccess) bool {
-		concerned := k.on == g.on || fromGroup && allowed(witness, k)
-		return !concerned || !allowed(g.user, k)
-	})
 }

@@ -48,6 +48,13 @@ func (v *view) afterAction(a *action) *projection {
 			p.titled[r.Subject] = subject(r.Resource, "holder")
 		}
 	}
+	if a.departures != nil { // roles that exceed the transaction are deleted right after it
+		for _, l := range a.departures.leavers {
+			for _, h := range l.roles {
+				p.pending[engine.Relationship{Resource: h.on, Relation: h.role, Subject: l.who}] = store.Delete
+			}
+		}
+	}
 	return p
 }
 

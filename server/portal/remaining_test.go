@@ -2,6 +2,7 @@ package portal
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -193,8 +194,77 @@ func TestRemaining_JobTitle(t *testing.T) {
 	done(t, err)
 	for _, effects := range [][]*portalv1.Effect{preview.Effects, written.Effects} {
 		text := fmt.Sprint(effects)
-		if !strings.Contains(text, "no longer in the group “Analysts”") || !strings.Contains(text, "as contributor through the group “Leads”") || strings.Contains(text, "as editor") {
+		if !strings.Contains(text, "no longer in the group “Analysts”") || !strings.Contains(text, "as contributor through the group “Leads”") || strings.Contains(text, "as editor through") {
 			t.Errorf("effects: %s", text)
 		}
 	}
+}
+
+// wantLines checks that each effect contains the text at its position.
+func wantLines(t *testing.T, effects []*portalv1.Effect, want ...string) {
+	t.Helper()
+	if !slices.EqualFunc(effects, want, func(e *portalv1.Effect, text string) bool { return strings.Contains(e.Sentence, text) }) {
+		t.Errorf("got %v, want %q", effects, want)
+	}
+}
+
+func TestLosses_LikeCasesShareALine(t *testing.T) {
+	o := newOffice(t)
+	o.join("nina")
+	inner := o.group("Inner", o.member("otto"), o.member("nina"), o.member("eli"), o.member("ada"))
+	outer := o.group("Outer", theGroup(inner))
+	done(t, o.includeGroup(outer))
+	for range 4 {
+		model := o.workspace("cora", "acme-modeler")
+		o.changeAccess(t, model, oneChange(theGroup(outer), roleEditor, ""))
+		done(t, o.give("cora", model, "otto", roleContributor, ""))
+		_, err := (&diagramService{Portal: o.Portal}).Publish(o.as("cora"), &portalv1.PublishRequest{Id: o.diagram("cora", model)})
+		done(t, err)
+	}
+	s := &groupService{Portal: o.Portal}
+	r := &portalv1.ChangeMembersRequest{Id: outer, Remove: []*portalv1.Member{theGroup(inner)}}
+	preview, err := s.PreviewMembers(o.as("ada"), r)
+	done(t, err)
+	written, err := s.ChangeMembers(o.as("ada"), r)
+	done(t, err)
+	for _, effects := range [][]*portalv1.Effect{preview.Effects, written.Effects} {
+		wantLines(t, effects[:3], "2 users are no longer in the subscription", "3 users lose access to 4 models", "4 direct roles are permanently deleted")
+		wantKept(t, effects, "published diagrams of 4 models", "Eli Acme keeps access to the subscription", "as owner", "as company administrator")
+	}
+}
+
+func TestShare_DemotionToGroupRole(t *testing.T) {
+	o := newOffice(t)
+	model := o.workspace("cora", "acme-modeler")
+	o.changeAccess(t, model, oneChange(theGroup(o.includedGroup("Staff", "eli")), roleContributor, ""))
+	done(t, o.give("cora", model, "eli", roleEditor, ""))
+	r := &portalv1.ChangeAccessRequest{Id: model, Changes: oneChange(o.member("eli"), roleContributor, roleEditor)}
+	preview, err := (&workspaceService{Portal: o.Portal}).PreviewAccess(o.as("cora"), r)
+	done(t, err)
+	wantLines(t, preview.Effects, "as editor, but is still contributor", "becomes contributor", "“Staff” also gives")
+	o.changeAccess(t, model, r.Changes)
+}
+
+func TestWorkspaceList_UserCountsFollowChanges(t *testing.T) {
+	o := newOffice(t)
+	team := o.group("Team", o.titled("otto", "Analyst"), o.member("cora"))
+	done(t, o.includeGroup(team))
+	model := o.workspace("cora", "acme-modeler")
+	want := func(users uint32) {
+		t.Helper()
+		list, err := (&workspaceService{Portal: o.Portal}).ListWorkspaces(o.as("ada"), &portalv1.ListWorkspacesRequest{SubscriptionId: "acme-modeler"})
+		done(t, err)
+		if got := list.Workspaces[0].Users; got != users {
+			t.Errorf("got %d users, want %d", got, users)
+		}
+	}
+	want(1)
+	o.changeAccess(t, model, oneChange(theGroup(team), roleEditor, ""))
+	want(2)
+	o.titled("eli", "Analyst")
+	want(3)
+	o.deactivate("eli")
+	want(2)
+	done(t, o.changes("ada", team, nil, o.titled("otto", "Analyst")))
+	want(1)
 }

@@ -67,7 +67,7 @@ func TestSubscriptionUsers_RemoveDirectEntry(t *testing.T) {
 	preview, err := s.PreviewRemoval(o.as("ada"), &portalv1.PreviewRemovalRequest{Id: sub, Member: o.member("vera"), DirectOnly: true})
 	done(t, err)
 	if !preview.Allowed || len(preview.Groups) != 1 || len(preview.Effects) != 2 ||
-		!strings.Contains(preview.Effects[0].Sentence, "through the group “Movers”") || !strings.Contains(preview.Effects[1].Sentence, "no longer viewer") {
+		!strings.Contains(preview.Effects[1].Sentence, "through the group “Movers”") || !strings.Contains(preview.Effects[0].Sentence, "loses access to the subscription of Modeler as viewer") {
 		t.Errorf("preview: %v", preview)
 	}
 	done(t, remove("vera", true))

@@ -58,6 +58,9 @@ func (v *view) removes(ctx context.Context, a *action, r *portalv1.RemoveSubscri
 		}
 		err = v.depart(ctx, a, []leaver{{id, who}})
 		a.after = a.departures.record()
+		if err == nil {
+			a.effects = a.departures.roleEffects(v)
+		}
 		return err
 	}
 	if role == roleOwner {
@@ -109,21 +112,13 @@ func (v *view) keptByGroups(a *action, who engine.Subject, role string, directOn
 }
 
 // previewKept lists the groups that keep a user in a subscription once their direct entry
-// is removed, and the role that ends with the entry.
+// is removed.
 func (v *view) previewKept(a *action, who engine.Subject, resp *portalv1.PreviewRemovalResponse) error {
 	in, err := v.inclusionOf(a.on.ID, who)
-	if err != nil || len(in.groups) == 0 {
-		return err
-	}
-	role, err := v.subscriptionRole(a.on.ID, who)
 	if err != nil {
 		return err
 	}
 	resp.Groups = in.groups
-	if higherSubscriptionRole(role, in.role) != in.role {
-		a.effects = append(a.effects, &portalv1.Effect{Kind: "role_lost", Resource: a.on.String(),
-			Sentence: fmt.Sprintf("%s is no longer %s of %s", v.called(who.Object), role, v.called(a.on))})
-	}
 	return nil
 }
 

@@ -2,7 +2,6 @@ package portal
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"strings"
 
@@ -34,60 +33,6 @@ func (v *view) holdings(on engine.Object) ([]holding, error) {
 		}
 	}
 	return out, nil
-}
-
-// countUsersWithRole counts the active users who have a role on a workspace, directly or
-// through groups.
-func (v *view) countUsersWithRole(ctx context.Context, on engine.Object) (uint32, error) {
-	all, err := v.holdings(on)
-	if err != nil {
-		return 0, err
-	}
-	users := map[string]bool{}
-	for _, h := range all {
-		if h.who.Type == "group" {
-			members, err := v.activeMembersOf(ctx, h.who.ID)
-			if err != nil {
-				return 0, err
-			}
-			maps.Copy(users, members)
-			continue
-		}
-		active, err := v.active(h.who.ID)
-		if err != nil {
-			return 0, err
-		}
-		if active {
-			users[h.who.ID] = true
-		}
-	}
-	return uint32(len(users)), nil
-}
-
-// activeMembersOf returns the active users of a group and its nested groups. The view
-// caches them, because the workspaces of a list share groups.
-func (v *view) activeMembersOf(ctx context.Context, id string) (map[string]bool, error) {
-	if users, ok := v.activeMembers[id]; ok {
-		return users, nil
-	}
-	users, err := (&seating{view: v, action: &action{}}).users(ctx, []string{id})
-	if err != nil {
-		return nil, err
-	}
-	for userID := range users {
-		active, err := v.active(userID)
-		if err != nil {
-			return nil, err
-		}
-		if !active {
-			delete(users, userID)
-		}
-	}
-	if v.activeMembers == nil {
-		v.activeMembers = map[string]map[string]bool{}
-	}
-	v.activeMembers[id] = users
-	return users, nil
 }
 
 // effective returns the role that counts for a user on a workspace (rule 9), and who

@@ -46,37 +46,66 @@ func (s *workspaceService) PreviewAccess(ctx context.Context, r *portalv1.Change
 	if err != nil {
 		return nil, err
 	}
-	resp.Effects = append(resp.Effects, p.Effects...)
+	losses := 0
+	for losses < len(p.Effects) && p.Effects[losses].Kind == "access_lost" {
+		losses++
+	}
+	resp.Effects = slices.Insert(p.Effects, losses, resp.Effects...)
 	resp.Allowed = p.Allowed
 	resp.ReadAt = p.ReadAt
 	return resp, nil
 }
 
-// previewRoles describes each change, and counts the users who receive a role.
+// previewRoles describes the changes, one line for each role, and counts the users who
+// receive a role.
 func (c *accessPlan) previewRoles(ctx context.Context, resp *portalv1.PreviewAccessResponse) error {
-	w, receivers := &seating{view: c.view, action: &action{}}, map[string]bool{}
+	receivers := map[string]bool{}
+	removed := map[string][]string{} // names, by role
+	given := map[string][]string{}
 	for _, u := range c.action.tx.Updates {
-		who, role := u.Relationship.Subject, u.Relationship.Relation
+		who := u.Relationship.Subject
+		role := u.Relationship.Relation
 		if u.Relationship.Resource != c.on || u.Op == store.Delete && c.given[who] != "" {
 			continue
 		}
-		name, users := textform.Capital(c.called(who.Object)), map[string]bool{who.ID: true}
+		users, err := c.usersOf(ctx, who)
+		if err != nil {
+			return err
+		}
+		name := c.called(who.Object)
 		if who.Type == "group" {
-			var err error
-			if users, err = w.users(ctx, []string{who.ID}); err != nil {
-				return err
-			}
 			name += " (" + plural.Count(len(users), "member") + ")"
 		}
-		e := &portalv1.Effect{Kind: "role_lost", Resource: c.on.String(), Sentence: name + " loses the direct role of " + role}
-		if u.Op != store.Delete {
-			e.Kind, e.Sentence = "role_given", name+" becomes "+role
-			maps.Copy(receivers, users)
+		if u.Op == store.Delete {
+			removed[role] = append(removed[role], name)
+			continue
 		}
-		resp.Effects = append(resp.Effects, e)
+		given[role] = append(given[role], name)
+		for _, id := range users {
+			receivers[id] = true
+		}
 	}
+	resp.Effects = append(resp.Effects, c.roleLines("role_lost", removed, "loses the direct role of", "lose the direct role of")...)
+	resp.Effects = append(resp.Effects, c.roleLines("role_given", given, "becomes", "become")...)
 	resp.Users = uint32(len(receivers))
 	return nil
+}
+
+// roleLines names every member, because the caller chose each of them.
+func (c *accessPlan) roleLines(kind string, names map[string][]string, one, many string) []*portalv1.Effect {
+	var effects []*portalv1.Effect
+	for _, role := range workspaceRoles[c.on.Type] {
+		if len(names[role]) == 0 {
+			continue
+		}
+		verb := many
+		if len(names[role]) == 1 {
+			verb = one
+		}
+		effects = append(effects, &portalv1.Effect{Kind: kind, Resource: c.on.String(),
+			Sentence: fmt.Sprintf("%s %s %s", textform.Capital(enumerate(names[role], "and")), verb, role)})
+	}
+	return effects
 }
 
 // previewLicences counts the users whom the change adds to the subscription.

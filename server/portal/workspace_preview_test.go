@@ -24,7 +24,7 @@ func TestPreviewAccess(t *testing.T) {
 	got, err := s.PreviewAccess(o.as("ada"), r)
 	done(t, err)
 	if !got.Allowed || got.Users != 2 || got.LicencesNeeded != 1 || got.LicencesFree != 20-used ||
-		got.Effects[0].Sentence != "The group “Outer” (2 members) becomes editor" || seats(t, o.Portal, "acme", sub) != used {
+		got.Effects[0].Sentence != "The group “Outer” (2 members) and the group “Inner” (1 member) become editor" || seats(t, o.Portal, "acme", sub) != used {
 		t.Errorf("preview: %v", got)
 	}
 	done(t, o.give("ada", model, "eli", roleOwner, ""))

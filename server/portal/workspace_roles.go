@@ -314,7 +314,7 @@ func (c *accessPlan) finish(ctx context.Context, message string) error {
 	if c.owners == 0 {
 		return ruleViolation("12", "%s would be left without an owner; make another user owner first", c.view.called(c.on))
 	}
-	if err := c.oneRole(); err != nil {
+	if err := c.reportGroupRoles(); err != nil {
 		return err
 	}
 	a.permission = ""
@@ -382,12 +382,11 @@ func (c *accessPlan) needsToo(ctx context.Context, permission string) error {
 	return c.view.needs(ctx, c.action, c.sub, permission)
 }
 
-// oneRole refuses to give a user a role that has no effect, because a group gives them
-// the same or a higher one (rule 9).
-func (c *accessPlan) oneRole() error {
-	var first string
-	others := map[string]bool{} // named too, so that a long list is corrected in one step
-	for _, who := range slices.SortedFunc(maps.Keys(c.given), engine.Subject.Compare) {
+// reportGroupRoles names the groups that give users as much as their new direct role, or
+// more (rule 9).
+func (c *accessPlan) reportGroupRoles() error {
+	covered := map[engine.Subject]map[string]bool{} // users, by group
+	for who, given := range c.given {
 		if who.Type != "user" {
 			continue
 		}
@@ -395,23 +394,20 @@ func (c *accessPlan) oneRole() error {
 		if err != nil {
 			return err
 		}
-		switch {
-		case by.Type != "group":
-		case first != "":
-			others[who.ID] = true
-		default:
-			name := c.view.called(who.Object)
-			first = fmt.Sprintf("%s is already %s of %s, through %s, so the role %s would have no effect; leave %s out, give the group another role, or remove them from it",
-				name, textform.Indefinite(highest), c.view.called(c.on), c.view.called(by.Object), c.given[who], name)
+		reportedAsRemaining := highest != given && slices.Contains(c.removals, removal{who, given})
+		if by.Type != "group" || reportedAsRemaining {
+			continue
 		}
+		if covered[by] == nil {
+			covered[by] = map[string]bool{}
+		}
+		covered[by][who.ID] = true
 	}
-	switch {
-	case first == "":
-		return nil
-	case len(others) > 0:
-		return ruleViolation("9", "%s; a group also gives that role or a higher one to %s", first, c.userNames(others))
+	for _, by := range slices.SortedFunc(maps.Keys(covered), engine.Subject.Compare) {
+		c.action.effects = append(c.action.effects, &portalv1.Effect{Kind: "role_through_group", Resource: c.on.String(),
+			Sentence: fmt.Sprintf("%s also gives the role %s to %s.", textform.Capital(c.called(by.Object)), c.roles[by], c.userNames(covered[by]))})
 	}
-	return ruleViolation("9", "%s", first)
+	return nil
 }
 
 // ListWorkspaceActivity returns the audit records about a workspace.

@@ -202,6 +202,10 @@ func (l *listing) workspacePage(ctx context.Context, rows []sorted[*workspaceRow
 		if err != nil {
 			return nil, err
 		}
+		w.Users, err = l.cachedUserCount(ctx, engine.Object{Type: row.doc.Kind, ID: row.id})
+		if err != nil {
+			return nil, err
+		}
 		for _, permission := range workspacePermissions[row.doc.Kind] {
 			if holds[0] {
 				w.Allowed = append(w.Allowed, permission)
@@ -216,7 +220,8 @@ func (l *listing) workspacePage(ctx context.Context, rows []sorted[*workspaceRow
 // shownOwners is how many owners a row shows.
 const shownOwners = 5
 
-// workspaceMessage is a workspace as it is answered, without what the caller may do.
+// workspaceMessage is a workspace as it is answered, without its number of users and what the
+// caller may do.
 func (v *view) workspaceMessage(ctx context.Context, id string, d *workspaceDoc, version store.Revision) (*portalv1.Workspace, error) {
 	on := engine.Object{Type: d.Kind, ID: id}
 	service, err := v.serviceOf(d.Subscription)
@@ -249,9 +254,6 @@ func (v *view) workspaceMessage(ctx context.Context, id string, d *workspaceDoc,
 				return nil, err
 			}
 		}
-	}
-	if w.Users, err = v.countUsersWithRole(ctx, on); err != nil {
-		return nil, err
 	}
 	var counted diagramsDoc
 	if _, err := v.document(diagramsKey(v.caller.Company, id), &counted); err != nil {
@@ -365,6 +367,10 @@ func (s *workspaceService) GetWorkspace(ctx context.Context, r *portalv1.GetWork
 		return nil, err
 	}
 	w, err := v.workspaceMessage(ctx, r.Id, &d, version)
+	if err != nil {
+		return nil, err
+	}
+	w.Users, err = v.countUsersWithRole(ctx, on)
 	if err != nil {
 		return nil, err
 	}

@@ -51,7 +51,8 @@ type AuditServiceClient interface {
 	// diagram or group, and why. It needs list_users, share or manage on that resource.
 	ListAccessTo(ctx context.Context, in *ListAccessToRequest, opts ...grpc.CallOption) (*ListAccessToResponse, error)
 	// ExportAccess streams the complete result of ListAccessTo as a CSV file, from one
-	// revision. It needs the same permission.
+	// revision. It needs the same permission. For "read" on a model, it adds the users who can
+	// view only its published diagrams.
 	ExportAccess(ctx context.Context, in *ExportAccessRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExportAccessResponse], error)
 	// Explain says whether a user has a permission, and why or why not.
 	Explain(ctx context.Context, in *ExplainRequest, opts ...grpc.CallOption) (*ExplainResponse, error)
@@ -201,7 +202,8 @@ type AuditServiceServer interface {
 	// diagram or group, and why. It needs list_users, share or manage on that resource.
 	ListAccessTo(context.Context, *ListAccessToRequest) (*ListAccessToResponse, error)
 	// ExportAccess streams the complete result of ListAccessTo as a CSV file, from one
-	// revision. It needs the same permission.
+	// revision. It needs the same permission. For "read" on a model, it adds the users who can
+	// view only its published diagrams.
 	ExportAccess(*ExportAccessRequest, grpc.ServerStreamingServer[ExportAccessResponse]) error
 	// Explain says whether a user has a permission, and why or why not.
 	Explain(context.Context, *ExplainRequest) (*ExplainResponse, error)

@@ -536,7 +536,8 @@ type Written struct {
 	// sharing the address of the workspace, and after including users the address of the
 	// service.
 	Link string `protobuf:"bytes,3,opt,name=link,proto3" json:"link,omitempty"`
-	// effects are what the caller must know about the result: each path by which access
+	// effects are what the caller must know about the result: first the access that is lost
+	// ("access_lost") and the roles that are deleted ("role_lost"), then each path by which access
 	// remains after a removal ("role_kept"), a removal that found nothing to remove
 	// ("unchanged"), and more active users than licenses ("licences_exceeded").
 	Effects       []*Effect `protobuf:"bytes,4,rep,name=effects,proto3" json:"effects,omitempty"`
@@ -608,11 +609,11 @@ type Effect struct {
 	// kind is one of "role_lost", "role_kept", "role_handed_over", "workspace_handed_over",
 	// "last_owner", "last_administrator", "diagram_deleted", "session_ended",
 	// "role_given", "users_included", "licences_used", "licences_exceeded", "unchanged",
-	// "group_created", "group_left".
+	// "group_created", "group_left", "access_lost", "role_through_group".
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	// sentence describes the effect in words.
 	Sentence string `protobuf:"bytes,2,opt,name=sentence,proto3" json:"sentence,omitempty"`
-	// resource is the affected resource, such as "model:m1".
+	// resource is the affected resource, such as "model:m1", or one of several.
 	Resource string `protobuf:"bytes,3,opt,name=resource,proto3" json:"resource,omitempty"`
 	// blocks is true if the action is refused because of this effect.
 	Blocks        bool `protobuf:"varint,4,opt,name=blocks,proto3" json:"blocks,omitempty"`

@@ -1650,7 +1650,8 @@ export declare const AuditService: GenService<{
   },
   /**
    * ExportAccess streams the complete result of ListAccessTo as a CSV file, from one
-   * revision. It needs the same permission.
+   * revision. It needs the same permission. For "read" on a model, it adds the users who can
+   * view only its published diagrams.
    *
    * @generated from rpc pemba.portal.v1.AuditService.ExportAccess
    */

@@ -463,7 +463,8 @@ export declare type Written = Message<"pemba.portal.v1.Written"> & {
   link: string;
 
   /**
-   * effects are what the caller must know about the result: each path by which access
+   * effects are what the caller must know about the result: first the access that is lost
+   * ("access_lost") and the roles that are deleted ("role_lost"), then each path by which access
    * remains after a removal ("role_kept"), a removal that found nothing to remove
    * ("unchanged"), and more active users than licenses ("licences_exceeded").
    *
@@ -507,7 +508,8 @@ export declare type WrittenJson = {
   link?: string;
 
   /**
-   * effects are what the caller must know about the result: each path by which access
+   * effects are what the caller must know about the result: first the access that is lost
+   * ("access_lost") and the roles that are deleted ("role_lost"), then each path by which access
    * remains after a removal ("role_kept"), a removal that found nothing to remove
    * ("unchanged"), and more active users than licenses ("licences_exceeded").
    *
@@ -532,7 +534,7 @@ export declare type Effect = Message<"pemba.portal.v1.Effect"> & {
    * kind is one of "role_lost", "role_kept", "role_handed_over", "workspace_handed_over",
    * "last_owner", "last_administrator", "diagram_deleted", "session_ended",
    * "role_given", "users_included", "licences_used", "licences_exceeded", "unchanged",
-   * "group_created", "group_left".
+   * "group_created", "group_left", "access_lost", "role_through_group".
    *
    * @generated from field: string kind = 1;
    */
@@ -546,7 +548,7 @@ export declare type Effect = Message<"pemba.portal.v1.Effect"> & {
   sentence: string;
 
   /**
-   * resource is the affected resource, such as "model:m1".
+   * resource is the affected resource, such as "model:m1", or one of several.
    *
    * @generated from field: string resource = 3;
    */
@@ -570,7 +572,7 @@ export declare type EffectJson = {
    * kind is one of "role_lost", "role_kept", "role_handed_over", "workspace_handed_over",
    * "last_owner", "last_administrator", "diagram_deleted", "session_ended",
    * "role_given", "users_included", "licences_used", "licences_exceeded", "unchanged",
-   * "group_created", "group_left".
+   * "group_created", "group_left", "access_lost", "role_through_group".
    *
    * @generated from field: string kind = 1;
    */
@@ -584,7 +586,7 @@ export declare type EffectJson = {
   sentence?: string;
 
   /**
-   * resource is the affected resource, such as "model:m1".
+   * resource is the affected resource, such as "model:m1", or one of several.
    *
    * @generated from field: string resource = 3;
    */
