@@ -113,12 +113,21 @@ func (r row) item() (cli.Item, error) {
 	return cli.Item{Text: strings.TrimRight(strings.Join(r.cells, "  "), " "), Cells: r.cells, Value: value}, err
 }
 
+// headings keeps the spelling "e-mail" in CSV, where programs select columns by name.
+func headings(a *cli.App, columns []string) []string {
+	i := slices.Index(columns, "email")
+	if a.Format != "csv" || i < 0 {
+		return columns
+	}
+	return slices.Replace(slices.Clone(columns), i, i+1, "e-mail")
+}
+
 // printRows prints a list. For people it is a table.
 func printRows(a *cli.App, columns []string, all []row) error {
 	if a.Format == "auto" {
 		a.Format = "table"
 	}
-	p := a.List(columns...)
+	p := a.List(headings(a, columns)...)
 	for _, r := range all {
 		it, err := r.item()
 		if err == nil {
@@ -149,7 +158,7 @@ func facts(a *cli.App, m proto.Message, names []string, values ...string) error 
 	if err != nil {
 		return err
 	}
-	return a.One(names, cli.Item{Text: strings.Join(text, "\n"), Cells: values, Value: value})
+	return a.One(headings(a, names), cli.Item{Text: strings.Join(text, "\n"), Cells: values, Value: value})
 }
 
 // did prints that something was changed: the revision as data, a sentence for people.

@@ -60,7 +60,7 @@ func userRow(u *portalv1.User) row {
 	return row{u, []string{u.GetEmail(), strings.TrimSpace(u.GetGivenName() + " " + u.GetSurname()), userState(u), u.GetJobTitle(), strings.Join(services, " "), when(u.GetSeenAt()), u.GetId()}}
 }
 
-var userColumns = []string{"e-mail", "name", "state", "job title", "services", "seen", "id"}
+var userColumns = []string{"email", "name", "state", "job title", "services", "seen", "id"}
 
 func userListCommand(a *cli.App) *cobra.Command {
 	var f paged
@@ -97,7 +97,7 @@ func (p *Client) showUser(ctx context.Context, id string) error {
 	}
 	u := r.GetUser()
 	services := userRow(u).cells[4]
-	return facts(p.App, u, []string{"id", "e-mail", "name", "state", "administrator", "job title", "manager", "services", "created", "seen"},
+	return facts(p.App, u, []string{"id", "email", "name", "state", "administrator", "job title", "manager", "services", "created", "seen"},
 		u.GetId(), u.GetEmail(), strings.TrimSpace(u.GetGivenName()+" "+u.GetSurname()), userState(u), yesNo(u.GetAdministrator()),
 		u.GetJobTitle(), u.GetManagerEmail(), services, when(u.GetCreatedAt()), when(u.GetSeenAt()))
 }

@@ -204,8 +204,11 @@ func (p *Client) printImport(report *portalv1.ImportUsersResponse, dry bool) err
 		result := strings.ToLower(strings.TrimPrefix(r.GetResult().String(), "RESULT_"))
 		all = append(all, row{r, []string{fmt.Sprint(r.GetLine()), result, r.GetEmail(), importChanges(r), r.GetError() + r.GetLink()}})
 	}
-	if err := printRows(p.App, []string{"line", "result", "e-mail", "changes", "error or link"}, all); err != nil {
+	if err := printRows(p.App, []string{"line", "result", "email", "changes", "error or link"}, all); err != nil {
 		return err
+	}
+	for _, e := range report.GetEffects() {
+		p.Note("%s", e.GetSentence())
 	}
 	would := ""
 	if dry {
@@ -214,9 +217,6 @@ func (p *Client) printImport(report *portalv1.ImportUsersResponse, dry bool) err
 	p.Note("%s%d created, %d changed, %d unchanged, %d failed", would, report.GetCreated(), report.GetChanged(), report.GetUnchanged(), report.GetFailed())
 	if report.GetReactivated() > 0 || report.GetAddressesChanged() > 0 {
 		p.Note("of the changed users: %d reactivated, %d with a changed address", report.GetReactivated(), report.GetAddressesChanged())
-	}
-	for _, e := range report.GetEffects() {
-		p.Note("%s", e.GetSentence())
 	}
 	for _, warning := range report.GetWarnings() {
 		p.Note("%s", warning)

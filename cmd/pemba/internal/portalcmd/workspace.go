@@ -14,7 +14,7 @@ import (
 )
 
 func WorkspaceCommands(a *cli.App) *cobra.Command {
-	return cli.Group("workspace", "Manage models and projects, and share them", `Name a workspace by its name, if it is unique, or by its id. Name people by e-mail
+	return cli.Group("workspace", "Manage models and projects, and share them", `Name a workspace by its name, if it is unique, or by its id. Name users by email
 address or id, and groups by name or id.`,
 		workspaceListCommand(a), workspaceMineCommand(a), workspaceCreateCommand(a), workspaceShowCommand(a), workspaceEditCommand(a),
 		workspaceDeleteCommand(a), workspaceAccessCommand(a), workspaceShareCommand(a), workspaceRoleCommand(a), workspaceUnshareCommand(a),
@@ -236,7 +236,7 @@ func (p *Client) changeRole(ctx context.Context, workspace, word, role string, d
 		return err
 	case role != "":
 		return did(p.App, w, "%s is now %s of %s, and was %s", word, textform.Indefinite(role), workspace, textform.Indefinite(present))
-	case hasEffect(w, "role_kept"):
+	case hasEffect(w, "role_kept") && !hasEffect(w, "access_lost"):
 		return did(p.App, w, "removed the role %s of %s on %s, but access remains:", present, word, workspace)
 	}
 	return did(p.App, w, "%s is no longer %s of %s", word, present, workspace)

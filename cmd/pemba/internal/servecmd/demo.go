@@ -247,7 +247,7 @@ Accounts of this run
 
 A two-minute tour
   1. Sign in to the console as the administrator: Home says what needs attention.
-  2. People: search for “claims”, open a user, and see what they may do and why.
+  2. Users: search for “claims”, open a user, and see what they may do and why.
   3. Modeler → “%s” → Share: make somebody contributor, and see what it replaces.
   4. In another browser open Modeler Services as the editor: open “%s”, check out its
      first diagram, draw a step, save.
