@@ -101,6 +101,6 @@ export const faults = () => scenario(fixture, async ({ page, browser }) => {
   await audit(page, 'check-faults')
   await ask(page, 'user:maria', 'fly', 'model:sales')
   await page.getByRole('alert').waitFor()
-  await page.getByText('Request ID').waitFor()
+  await page.getByText('This is not possible').waitFor()
   await audit(page, 'check-error')
 })

@@ -34,7 +34,7 @@ export const throughGroups = async ({ d, as }) => {
   await page.getByText('Directly and through Movers').waitFor()
   await choose(page, 'Hal Berg', 'Remove')
   await dialog.getByText('Hal Berg keeps access').waitFor()
-  await dialog.getByText('Hal Berg is no longer viewer').waitFor()
+  await dialog.getByText('Hal Berg loses access to the subscription of Modeler as viewer').waitFor()
   await audit(page, 'remove-direct-entry')
   await submit(dialog, 'Remove direct entry')
   await page.getByText('Through Movers', { exact: true }).waitFor()

@@ -51,3 +51,8 @@ export const isRefused = (e: unknown): boolean => isApiError(e, 'PERMISSION_DENI
 
 /** takesAway tells whether an error means that what was shown must not be shown any more: it is refused by now, or gone. */
 export const takesAway = (e: unknown): boolean => isRefused(e) || isApiError(e, 'NOT_FOUND')
+
+const declining: readonly Code[] = ['INVALID_ARGUMENT', 'NOT_FOUND', 'ALREADY_EXISTS', 'PERMISSION_DENIED', 'FAILED_PRECONDITION', 'OUT_OF_RANGE', 'UNAUTHENTICATED']
+
+/** isDeclined tells whether the server worked as intended and declined the request, for a reason that its message gives. */
+export const isDeclined = (e: unknown): boolean => isApiError(e) && (declining.includes(e.code) || e.reason === 'CONFLICT' || e.reason === 'LOCKED')

@@ -1,25 +1,26 @@
 import { Alert, Button, Code, Group, Text } from '@mantine/core'
-import { isApiError } from '../api/errors'
+import { isApiError, isDeclined } from '../api/errors'
 import { list } from '../lib/format'
 import { sentence } from '../lib/sentence'
 import { texts } from '../lib/texts'
 import { Coded } from './Coded'
 import { Empty, NotAllowed } from './Empty'
 
-/** Failure shows an error inline, with the request id and a way to try again. what is any label, so it stays out of the title. */
+/** Failure shows an error inline, with a way to try again. Only a malfunction needs the request ID. what is any label, so it stays out of the title. */
 export function Failure({ error, what, retry }: { error: unknown; what: string; retry?: () => unknown }) {
   const t = texts.common
   const e = isApiError(error) ? error : undefined
   const raw = error instanceof Error ? error.message : String(error)
   const text = sentence(raw)
+  const declined = isDeclined(error)
   return (
-    <Alert color="red" role="alert" title={t.failed} variant="light">
+    <Alert color="red" role="alert" title={declined ? t.declined : t.failed} variant="light">
       <Text size="sm" style={{ whiteSpace: 'pre-wrap', overflowWrap: 'anywhere' }}><Coded>{text}</Coded></Text>
       {raw.startsWith('rpc error') && <details><summary>{t.details}</summary><Code block>{raw}</Code></details>}
       <Group mt="xs" gap="md">
         {retry && <Button size="xs" variant="default" onClick={() => void retry()}>{t.tryAgain}</Button>}
         <Text size="xs">{t.failedIn(what)}</Text>
-        {e?.requestId && <Text size="xs">{t.requestId('')}<Code>{e.requestId}</Code></Text>}
+        {!declined && e?.requestId && <Text size="xs">{t.requestId('')}<Code>{e.requestId}</Code></Text>}
       </Group>
     </Alert>
   )

@@ -1,11 +1,12 @@
 import { useSyncExternalStore } from 'react'
 import { Button, Code, Group, Text } from '@mantine/core'
-import type { WrittenJson } from '../../api/gen/pemba/portal/v1/common_pb'
+import type { EffectJson, WrittenJson } from '../../api/gen/pemba/portal/v1/common_pb'
 import { texts } from '../../lib/texts'
 import { announce, saved } from '../Announcer'
 import { CopyButton } from '../CopyButton'
+import { EffectList, isLoss } from './Effects'
 
-type Given = { id: number; title: string; link?: string; lines?: string[] }
+type Given = { id: number; title: string; link?: string; effects?: EffectJson[] }
 const t = texts.portal.handOver
 let given: readonly Given[] = []
 let last = 0
@@ -28,15 +29,19 @@ export function handOver(link: string | undefined, whom: string): void {
   announce(t.title(whom))
 }
 
-/** savedWith confirms a change. What the server adds, such as access that remains, stays on the page until it is closed. */
+/** needsAttention is false for a result that only confirms a loss. The next result replaces it, so that routine removals do not cover the page. */
+const needsAttention = (g: Given): boolean => !g.effects?.every(isLoss)
+
+/** savedWith confirms a change. What the server adds, such as access that is lost or remains, stays on the page until it is closed. */
 export function savedWith(text: string, { effects = [] }: WrittenJson): void {
   if (effects.length === 0) {
     saved(text)
     return
   }
-  const title = effects.some((e) => e.kind === 'role_kept') ? texts.removals.remains : effects.every((e) => e.kind === 'unchanged') ? texts.removals.unchanged : text
+  const remains = effects.some((e) => e.kind === 'role_kept') && !effects.some(isLoss)
+  const title = remains ? texts.removals.remains : effects.every((e) => e.kind === 'unchanged') ? texts.removals.unchanged : text
   const lines = effects.map((e) => e.sentence ?? '')
-  set([{ id: ++last, title, lines }, ...given])
+  set([{ id: ++last, title, effects }, ...given.filter(needsAttention)])
   announce([title, ...lines].join(' '))
 }
 
@@ -49,7 +54,7 @@ export function HandOver() {
       {all.map((g) => (
         <div key={g.id} className="app-hand-over-one">
           <Text size="sm" fw={600}>{g.title}</Text>
-          {g.lines?.map((line) => <Text key={line} size="sm" mt={4} className="app-wrap">{line}</Text>)}
+          {g.effects && <EffectList effects={g.effects} />}
           {g.link && <Text size="xs">{t.about}</Text>}
           {g.link && <Code block style={{ whiteSpace: 'pre-wrap', overflowWrap: 'anywhere' }}>{g.link}</Code>}
           <Group justify="flex-end" gap="xs" mt={6}>

@@ -57,7 +57,7 @@ export const common = {
   noService: 'You do not have access to this service',
   notAllowedHint: (permission: string) => `This requires the permission ${permission}.`,
   whoGrants: (who: string) => `${who} can grant you access.`,
-  failed: 'Something went wrong', failedIn: (what: string) => `Context: ${what}`,
+  declined: 'This is not possible', failed: 'Something went wrong', failedIn: (what: string) => `Context: ${what}`,
   offline: 'The server cannot be reached. What you see may be out of date.',
   old: (why: string) => `What you see may be out of date: the refresh failed. ${why}`,
   gone: 'Not found',

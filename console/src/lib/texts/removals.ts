@@ -1,6 +1,9 @@
 /** Removals and what remains after them, exceeded licenses, pasted addresses and external accounts. */
 export const removals = {
   result: 'Result', remains: 'Saved, but access remains', unchanged: 'Nothing changed',
+  foldedKept: ', including what is kept',
+  notLowered: (names: string, n: number) => `${names} already ${n === 1 ? 'has' : 'have'} this role or a higher one. To lower a role, change it in the list below.`,
+  publishedReaders: 'All users of the service can also view the model’s published diagrams, if it has any. The export lists them.',
   staysViewer: 'A group makes them a viewer, whichever role you choose here.',
   usersWithRole: (users: string) => `${users} with a role, including group members`,
   excess: (service: string, licenses: string) => `${service} is ${licenses} over its limit`, over: (n: string) => `${n} over`,
@@ -8,6 +11,7 @@ export const removals = {
   bulk: {
     remove: 'Remove selected', title: (users: string) => `Remove ${users}?`, checking: (done: string, all: string) => `Checked ${done} of ${all}`,
     losing: (users: string) => `${users} will lose all access to this service and all roles on its workspaces.`,
+    lost: (users: string) => `${users} lost all access to this service and all roles on its workspaces.`,
     keeping: (users: string) => `${users} will keep access`, kept: (users: string) => `${users} kept access`,
     skipped: (n: string) => `${n} cannot be removed`, group: 'Remove groups one at a time, from the row’s menu.',
     removed: (done: string, all: string) => `Removed ${done} of ${all}`,

@@ -38,7 +38,7 @@ export function RemoveMember({ group, member, action, onClose }: Props) {
   return (
     <Confirm opened={!!member} onClose={close} title={t.removeTitle(memberName(member), group.name)} action={action} onConfirm={confirm} {...blockedBy(preview)}>
       <Stack gap="sm">
-        {!preview.data?.effects?.some((e) => e.kind === 'role_kept') && <Text size="sm">{t.removeAbout}</Text>}
+        {!preview.data?.effects?.length && <Text size="sm">{t.removeAbout}</Text>}
         {preview.isError && <Failure error={preview.error} what={texts.portal.effects} retry={preview.refetch} />}
         {preview.data && <Effects effects={preview.data.effects} />}
         <Successors of={preview.data?.successions ?? []} value={successors} onChange={setSuccessors} />

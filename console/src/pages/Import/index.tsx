@@ -147,6 +147,7 @@ function Judged({ answer, current, onHeir, onBack, onRun }: JudgedProps) {
   return (
     <Stack>
       <Text role="status">{t.judged(count(n.created), count(n.changed), count(n.unchanged), count(n.failed))}</Text>
+      {!!answer.effects?.length && <div><Effects effects={answer.effects} /></div>}
       <AccountChanges rows={rows} done={false} />
       {leavers > 0 && <Text size="sm">{t.leavers(leavers)}</Text>}
       <Warnings of={answer.warnings} />
@@ -157,7 +158,6 @@ function Judged({ answer, current, onHeir, onBack, onRun }: JudgedProps) {
         </Stack>
       )}
       <Rows rows={rows} done={false} />
-      {!!answer.effects?.length && <div><Effects effects={answer.effects} /></div>}
       <Group justify="flex-end">
         <Button variant="default" onClick={onBack}>{t.back}</Button>
         <WriteButton onClick={onRun} loading={!current} {...(todo === 0 ? { reason: t.nothingToDo } : {})}>{t.run(count(todo))}</WriteButton>
@@ -176,6 +176,7 @@ function Running({ state, judged, onStop, onSaved, error }: { state: State; judg
     <Stack>
       <Progress value={state.total ? (100 * state.sent) / state.total : 100} aria-label={t.progress(count(state.sent), count(state.total))} />
       <Text size="sm">{over ? t.finished(count(n.created), count(n.changed)) : t.progress(count(state.sent), count(state.total))}</Text>
+      {state.effects.length > 0 && <div><Effects effects={state.effects} /></div>}
       <AccountChanges rows={state.rows} done />
       {!over && <Group><Button variant="default" onClick={onStop}>{texts.common.stop}</Button></Group>}
       {state.stopped && <Alert color="yellow" variant="light">{t.stopped(count(state.total - state.sent))}</Alert>}

@@ -1,10 +1,11 @@
+import type { EffectJson } from '../../api/gen/pemba/portal/v1/common_pb'
 import type { ImportRowJson, ImportUsersResponseJson } from '../../api/gen/pemba/portal/v1/people_pb'
 
 /** Options are what the file means, and what may be done. */
 export type Options = { columns: Record<string, string>; guessedColumns: Record<string, string>; update: boolean; invite: boolean; reinvite: boolean; successors?: string[]; withoutOwner?: boolean }
 
 /** State is how far an import is. */
-export type State = { rows: ImportRowJson[]; warnings: string[]; sent: number; total: number; finished: boolean; stopped: boolean }
+export type State = { rows: ImportRowJson[]; effects: EffectJson[]; warnings: string[]; sent: number; total: number; finished: boolean; stopped: boolean }
 
 /** works includes a failed row that still deactivates its user, and an unchanged one whose user is invited again. */
 const works = (row: ImportRowJson): boolean => row.result === 'RESULT_CREATED' || row.result === 'RESULT_CHANGED' || !!row.deactivated || !!row.invited
@@ -29,12 +30,12 @@ export const atOnce = (rows: number): number => Math.max(250, Math.ceil(rows / 1
  * whole.
  */
 export async function sendAll(lines: readonly number[], size: number, send: (lines: number[]) => Promise<ImportUsersResponseJson>, tell: (s: State) => void, signal: AbortSignal): Promise<State> {
-  let state: State = { rows: [], warnings: [], sent: 0, total: lines.length, finished: false, stopped: false }
+  let state: State = { rows: [], effects: [], warnings: [], sent: 0, total: lines.length, finished: false, stopped: false }
   tell(state)
   while (state.sent < lines.length && !signal.aborted) {
     const part = lines.slice(state.sent, state.sent + size)
     const answer = await send(part)
-    state = { ...state, rows: [...state.rows, ...(answer.rows ?? [])], warnings: [...new Set([...state.warnings, ...(answer.warnings ?? [])])], sent: state.sent + part.length }
+    state = { ...state, rows: [...state.rows, ...(answer.rows ?? [])], effects: [...state.effects, ...(answer.effects ?? [])], warnings: [...new Set([...state.warnings, ...(answer.warnings ?? [])])], sent: state.sent + part.length }
     tell(state)
   }
   state = { ...state, finished: true, stopped: state.sent < state.total }

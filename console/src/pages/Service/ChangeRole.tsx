@@ -11,6 +11,7 @@ import { asMember, can, memberName, roleLabel } from '../../api/portal/words'
 import { Dialog } from '../../components/Dialog'
 import { DialogForm } from '../../components/DialogForm'
 import { Failure } from '../../components/Failure'
+import { EffectList } from '../../components/portal/Effects'
 import { savedWith } from '../../components/portal/HandOver'
 import { texts } from '../../lib/texts'
 
@@ -47,7 +48,7 @@ function Form({ id, user, begin, onClose }: { id: string; user: SubscriptionUser
       <Radio.Group label={`${texts.portal.role}: ${memberName(user.member)}`} value={role} onChange={setRole}>
         <Stack gap="xs" mt="xs">{roles.map((r) => <Radio key={r} value={r} label={roleLabel(r)} description={roleAbout(r, 'subscription', id)} {...(r === role ? { 'data-autofocus': true } : {})} />)}</Stack>
       </Radio.Group>
-      {preview.data?.allowed && preview.data.effects?.map((e) => <Text key={e.sentence} size="sm" fw={600}>{e.sentence}</Text>)}
+      {preview.data?.allowed && !!preview.data.effects?.length && <div><EffectList effects={preview.data.effects} /></div>}
       {preview.isError && <Failure error={preview.error} what={texts.portal.effects} retry={preview.refetch} />}
       {user.indirect && user.groupRole === 'viewer' && <Text size="sm">{texts.removals.staysViewer}</Text>}
       {user.indirect && <Text size="sm">{t.addsDirect}</Text>}

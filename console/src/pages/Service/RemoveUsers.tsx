@@ -89,6 +89,7 @@ export function RemoveUsers({ id, members, onStart, onClose }: Props) {
         {!progress && <Lines title={t.keeping(plural(keeping.length, 'user'))} lines={keeping.flat()} />}
         {progress && <Bar value={(100 * (progress.done + progress.failed.length)) / progress.total} aria-label={t.remove} />}
         {progress && <Text size="sm">{t.removed(count(progress.done), count(members.length))}</Text>}
+        {progress && progress.done > kept.length && <Text size="sm">{t.lost(plural(progress.done - kept.length, 'user'))}</Text>}
         <Lines title={t.kept(plural(kept.length, 'user'))} lines={kept.flat()} />
         <Lines title={t.skipped(count(refused.length))} lines={refused} />
         {progress?.finished && <Partial done={progress.done} failed={progress.failed.map((f) => ({ item: f.item.name, reason: f.reason }))} name="not-removed.tsv" />}

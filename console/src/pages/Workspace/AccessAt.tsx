@@ -57,6 +57,7 @@ export function AccessAt({ workspace: w, search, value, onChange, since, shown }
         {value && <Button size="compact-sm" variant="default" onClick={() => onChange('')}>{t.current}</Button>}
         <Text size="sm" fw={500} role="status">{value && shown && <>{t.showing} <Instant at={shown} />.</>}</Text>
       </Group>
+      {w.kind === 'model' && <Text size="sm" c="dimmed">{texts.removals.publishedReaders}</Text>}
       {report.isError && <Failure error={report.error} what={t.export} />}
     </Stack>
   )

@@ -6,7 +6,7 @@ import { can, memberKey, memberName, roleLabel } from '../../api/portal/words'
 import { Icon } from '../../components/Icon'
 import { Who } from '../../components/portal/Who'
 import { texts } from '../../lib/texts'
-import type { Pending } from './access'
+import { alphabetical, type Pending } from './access'
 import { RoleAbout } from './RoleAbout'
 
 const t = texts.portal.share
@@ -21,8 +21,8 @@ export function Present({ entries, pending, roles, onSet }: Props) {
     <section aria-labelledby="share-present">
       <Text fw={600} size="sm" mb={4} id="share-present">{t.present}</Text>
       <Stack gap={4} role="list" aria-labelledby="share-present">
-        {fresh.map((p) => <Line key={memberKey(p.member)} member={p.member} role={p.role} was={undefined} roles={roles} allowed={['change_user_role', 'remove_user']} onSet={onSet} />)}
-        {entries.map((e) => {
+        {alphabetical(fresh).map((p) => <Line key={memberKey(p.member)} member={p.member} role={p.role} was={undefined} roles={roles} allowed={['change_user_role', 'remove_user']} onSet={onSet} />)}
+        {alphabetical(entries).map((e) => {
           const member = e.member ?? {}
           const now = pending.get(memberKey(member))
           return <Line key={memberKey(member)} member={member} role={now ? now.role : (e.role ?? '')} was={e.role} roles={roles} allowed={e.allowed ?? []} onSet={onSet} note={note(e)} />
@@ -70,7 +70,7 @@ export function Inherited({ entries }: { entries: readonly AccessEntryJson[] }) 
     <details open={open} onToggle={(e) => setOpen(e.currentTarget.open)}>
       <summary>{t.also(entries.length)}</summary>
       <Stack gap={6} mt="xs" role="list">
-        {entries.map((e) => (
+        {alphabetical(entries).map((e) => (
           <div key={memberKey(e.member)} role="listitem">
             <Who member={e.member} />
             <Text size="xs" c="dimmed">{e.inherited}</Text>

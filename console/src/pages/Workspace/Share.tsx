@@ -1,5 +1,5 @@
 import { useState } from 'react'
-import { Alert, Button, Group, Select, Textarea } from '@mantine/core'
+import { Alert, Button, Group, Select, Text, Textarea } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { post } from '../../api/client'
 import { isConflict } from '../../api/errors'
@@ -18,12 +18,14 @@ import { handOver, savedWith } from '../../components/portal/HandOver'
 import { MemberPicker } from '../../components/portal/MemberPicker'
 import { list } from '../../lib/format'
 import { texts } from '../../lib/texts'
-import { changes, plan, sentences, type Pending } from './access'
+import { changes, grant, hasAtLeast, plan, sentences, type Pending } from './access'
 import { Inherited, Present, roleOption } from './Present'
 import { RoleAbout, WorkspaceKind } from './RoleAbout'
 import { SharePreview } from './SharePreview'
 
 const t = texts.portal.share
+
+const someNames = (names: string[]) => list(names.length > 4 ? [...names.slice(0, 3), texts.portal.workspace.more(names.length - 3)] : names)
 
 /** Begin is a change that the dialog opens with. */
 type Begin = { member: MemberJson; role: string } | undefined
@@ -73,7 +75,8 @@ function Form({ workspace, access, begin, outside: first, onReload, onClose }: F
   const [outsiders, setOutsiders] = useState<ReadonlySet<string>>(new Set(first))
   const save = useChange((all: Pending) => post<WrittenJson>(path('workspaces', id, 'access'), { changes: changes(all, entries, outsiders), message }))
   // A person who is picked is saved, too, so what becomes of them is shown as well.
-  const all = picked.reduce((p, m) => plan(p, entries, m, role), pending)
+  const all = grant(pending, entries, picked, role)
+  const unchanged = picked.filter((m) => hasAtLeast(pending, entries, m, role)).map(memberName)
   const add = () => {
     setPending(all)
     setPicked([])
@@ -89,9 +92,12 @@ function Form({ workspace, access, begin, outside: first, onReload, onClose }: F
     savedWith(t.saved, written)
     onClose()
     const names = [...all.values()].filter((p) => p.role).map((p) => memberName(p.member))
-    handOver(written.link, list(names.length > 4 ? [...names.slice(0, 3), texts.portal.workspace.more(names.length - 3)] : names))
+    handOver(written.link, someNames(names))
   }
-  const set = (m: MemberJson, to: string) => setPending(plan(pending, entries, m, to))
+  const set = (m: MemberJson, to: string) => {
+    setPending(plan(pending, entries, m, to))
+    setPicked(picked.filter((p) => memberKey(p) !== memberKey(m))) // or the picker's role would override this choice
+  }
   return (
     <DialogForm onSubmit={() => void submit().catch(() => undefined)} onCancel={onClose} action={t.save} dirty={all.size > 0} ready={all.size > 0} busy={save.isPending} aside={<CopyButton variant="subtle" size="sm" value={`${window.location.origin}/console/services/${workspace.subscriptionId}/workspaces/${id}`}>{t.copy}</CopyButton>}>
       {roles.length === 0 && <Alert color="gray">{t.noRights}</Alert>}
@@ -102,6 +108,7 @@ function Form({ workspace, access, begin, outside: first, onReload, onClose }: F
             <Select renderOption={roleOption} label={t.role} value={role} onChange={(r) => setRole(r ?? role)} allowDeselect={false} data={roles.map((r) => ({ value: r, label: roleLabel(r) }))} description={<RoleAbout role={role} />} flex={1} />
             <Button variant="default" disabled={picked.length === 0} onClick={add}>{t.add}</Button>
           </Group>
+          {unchanged.length > 0 && <Text size="sm" role="status">{texts.removals.notLowered(someNames(unchanged), unchanged.length)}</Text>}
         </>
       )}
       <Present entries={entries} pending={pending} roles={roles} onSet={set} />

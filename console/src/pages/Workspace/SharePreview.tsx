@@ -17,11 +17,12 @@ export function SharePreview({ workspace, changes, plain }: { workspace: string;
     enabled: changes.some((c) => c.include || c.member?.group || c.presentRole) || changes.length > 1,
     gcTime: 0,
   })
-  const needed = changes.some((c) => c.include || c.member?.group) || preview.data?.effects?.some((e) => e.blocks || e.kind === 'role_kept')
-  const effects: EffectJson[] = (needed ? preview.data?.effects : undefined) ?? plain.map((text) => ({ sentence: text }))
+  const needed = changes.some((c) => c.include || c.member?.group) || preview.data?.effects?.some((e) => e.blocks || e.kind === 'role_kept' || e.kind === 'role_through_group')
+  const losses = preview.data?.effects?.filter((e) => e.kind === 'access_lost') ?? []
+  const effects: EffectJson[] = (needed ? preview.data?.effects : undefined) ?? [...losses, ...plain.map((text) => ({ sentence: text }))]
   return (
     <>
-      <List size="sm">{effects.map((e, i) => <List.Item key={i} fw={e.blocks || e.kind === 'role_kept' ? 600 : undefined}>{e.blocks && `${t.blocks}: `}{e.sentence}</List.Item>)}</List>
+      <List size="sm">{effects.map((e, i) => <List.Item key={i} fw={e.blocks || e.kind === (losses.length > 0 ? 'access_lost' : 'role_kept') ? 600 : undefined}>{e.blocks && `${t.blocks}: `}{e.sentence}</List.Item>)}</List>
       {preview.isLoading && <Text size="sm">{t.share.counting}</Text>}
       {preview.isError && <Text size="sm" fw={600}>{t.share.notCounted} {sentence(preview.error.message)}</Text>}
     </>

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { changes, plan, sentences, type Pending } from './access'
+import { alphabetical, changes, grant, plan, sentences, type Pending } from './access'
 
 const anna = { user: 'a', name: 'Anna Berg', email: 'a@x.example' }
 const team = { group: 'g', name: 'Team' }
@@ -15,6 +15,15 @@ describe('what the share dialog collects', () => {
   it('forgets a change that leads back to what is', () => {
     const p = plan(plan(none, entries, anna, 'contributor'), entries, anna, 'editor')
     expect(p.size).toBe(0)
+  })
+  it('never lowers a role by adding, not even a pending one', () => {
+    expect(sentences(grant(none, entries, [anna, team], 'contributor'), entries)).toEqual(['Team: contributor'])
+    const raised = grant(none, entries, [anna], 'owner')
+    expect(sentences(grant(raised, entries, [anna], 'editor'), entries)).toEqual(['Anna Berg: owner instead of editor'])
+  })
+  it('sorts by name, whatever the case or accent', () => {
+    const members = ['Zoe', 'Émile', 'bo'].map((name) => ({ member: { user: name, name } }))
+    expect(alphabetical(members).map((e) => e.member.name)).toEqual(['bo', 'Émile', 'Zoe'])
   })
   it('takes a role away', () => {
     const p = plan(none, entries, anna, '')

@@ -20,6 +20,22 @@ export function plan(pending: Pending, entries: readonly AccessEntryJson[], memb
   return next
 }
 
+const rank: Record<string, number> = { contributor: 1, editor: 2, developer: 2, owner: 3 }
+
+/** hasAtLeast tells whether a member's role, with the pending changes, is as high as another. */
+export function hasAtLeast(pending: Pending, entries: readonly AccessEntryJson[], member: MemberJson, role: string): boolean {
+  const current = pending.get(memberKey(member))?.role ?? presentRole(entries, member) ?? ''
+  return (rank[current] ?? 0) >= (rank[role] ?? 0)
+}
+
+/** grant gives members a role, but lowers none: a pasted list often includes owners. */
+export const grant = (pending: Pending, entries: readonly AccessEntryJson[], members: readonly MemberJson[], role: string): Pending =>
+  members.reduce((p, m) => (hasAtLeast(p, entries, m, role) ? p : plan(p, entries, m, role)), pending)
+
+/** alphabetical sorts entries by the name of their member. */
+export const alphabetical = <T extends { member?: MemberJson }>(entries: readonly T[]): T[] =>
+  entries.toSorted((a, b) => memberName(a.member).localeCompare(memberName(b.member)))
+
 /** presentRole is the role that a member has now. */
 export const presentRole = (entries: readonly AccessEntryJson[], member: MemberJson): string | undefined =>
   entries.find((e) => memberKey(e.member) === memberKey(member))?.role
