@@ -72,11 +72,17 @@ func (r lossReport) effects(v *view) []*portalv1.Effect {
 		if l.pairs < len(l.users)*len(objects) {
 			where = "one or more of " + where
 		}
-		sentence := fmt.Sprintf("%d users %s: %s.", len(l.users), kind.predicate(where, "are", "lose"), v.userNames(l.users))
-		if len(l.users) == 1 {
-			sentence = fmt.Sprintf("%s %s.", v.userNames(l.users), kind.predicate(where, "is", "loses"))
+		predicate := kind.predicate(where, "are", "lose")
+		e := &portalv1.Effect{Kind: "access_lost", Resource: firstResource(objects), Users: uint32(len(l.users)), Predicate: predicate + "."}
+		switch {
+		case e.Users == 1:
+			e.Sentence = fmt.Sprintf("%s %s.", v.userNames(l.users), kind.predicate(where, "is", "loses"))
+		case e.Users <= namedUsers:
+			e.Sentence = fmt.Sprintf("%d users %s: %s.", e.Users, predicate, v.userNames(l.users))
+		default:
+			e.Sentence = fmt.Sprintf("%d users %s.", e.Users, predicate)
 		}
-		effects = append(effects, &portalv1.Effect{Kind: "access_lost", Resource: firstResource(objects), Sentence: sentence})
+		effects = append(effects, e)
 	}
 	return effects
 }

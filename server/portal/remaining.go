@@ -208,7 +208,8 @@ func (r *remainder) report(ctx context.Context, a *action) error {
 	}
 	a.effects = append(losses, a.effects...)
 	for _, path := range r.paths {
-		a.effects = append(a.effects, &portalv1.Effect{Kind: "role_kept", Resource: path.on.String(), Sentence: r.keptSentence(path)})
+		a.effects = append(a.effects, &portalv1.Effect{Kind: "role_kept", Resource: path.on.String(), Sentence: r.keptSentence(path),
+			Users: uint32(len(path.users)), Predicate: r.keptPredicate(path, "keep")})
 	}
 	if more := len(r.byKey) - len(r.paths); more > 0 {
 		a.effects = append(a.effects, &portalv1.Effect{Kind: "role_kept", Sentence: "Access also remains by " + plural.Count(more, "other path") + "."})

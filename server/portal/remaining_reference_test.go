@@ -136,7 +136,7 @@ func (w *removalWorld) checkLosses(effects []*portalv1.Effect, before, after eng
 		}
 		counted := len(users) == 1 || strings.HasPrefix(e.Sentence, fmt.Sprint(len(users), " users "))
 		partial := strings.Contains(e.Sentence, "one or more of")
-		if !counted || len(users)*len(objects) != len(c.pairs) || partial != (confirmed < len(c.pairs)) {
+		if !counted || int(e.Users) != len(users) || len(users)*len(objects) != len(c.pairs) || partial != (confirmed < len(c.pairs)) {
 			return fmt.Errorf("the engine contradicts %q", e.Sentence)
 		}
 	}

@@ -10,6 +10,15 @@ import (
 
 // keptSentence says who keeps what by a path, and how to end it.
 func (v *view) keptSentence(p *keptPath) string {
+	verb := "keep"
+	if len(p.users) == 1 {
+		verb = "keeps"
+	}
+	return v.userNames(p.users) + " " + v.keptPredicate(p, verb)
+}
+
+// keptPredicate is keptSentence without the users.
+func (v *view) keptPredicate(p *keptPath, verb string) string {
 	on := v.objectNames(p.objects)
 	place := p.on.Type
 	if len(p.objects) > 1 {
@@ -40,22 +49,20 @@ func (v *view) keptSentence(p *keptPath) string {
 			remedy += fmt.Sprintf(", or remove %s from the %s", v.called(p.route.last().Object), place)
 		}
 	}
-	verb := "keep"
-	switch {
-	case !p.active:
+	if !p.active {
 		verb = "would, if reactivated, regain"
-	case len(p.users) == 1:
-		verb = "keeps"
 	}
-	return fmt.Sprintf("%s %s %s. To end this, %s.", v.userNames(p.users), verb, access, remedy)
+	return fmt.Sprintf("%s %s. To end this, %s.", verb, access, remedy)
 }
+
+// namedUsers is how many users a sentence names.
+const namedUsers = 5
 
 // userNames names the first few of many users.
 func (v *view) userNames(users map[string]bool) string {
-	const named = 5
 	ids := slices.Sorted(maps.Keys(users))
 	var names []string
-	for _, id := range ids[:min(len(ids), named)] {
+	for _, id := range ids[:min(len(ids), namedUsers)] {
 		names = append(names, v.person(id))
 	}
 	slices.Sort(names)

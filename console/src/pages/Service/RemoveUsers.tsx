@@ -4,6 +4,7 @@ import { useQuery, useQueryClient } from '@tanstack/react-query'
 import { post } from '../../api/client'
 import type { EffectJson, MemberJson, WrittenJson } from '../../api/gen/pemba/portal/v1/common_pb'
 import { useMe } from '../../api/me'
+import { addUp, type NamedEffect } from '../../api/portal/effects'
 import { path } from '../../api/portal/lists'
 import type { Removal } from '../../api/portal/subscriptions'
 import { memberName } from '../../api/portal/words'
@@ -25,7 +26,8 @@ const parallel = 5
 type Checked = Removal & { member: MemberJson }
 type Props = { id: string; members: readonly MemberJson[]; onStart: () => void; onClose: () => void }
 
-const remaining = (effects: readonly EffectJson[] = []) => effects.filter((e) => e.kind === 'role_kept' && !e.blocks).map((e) => e.sentence ?? '')
+const remaining = (names: string, effects: readonly EffectJson[] = []) => effects.filter((e) => e.kind === 'role_kept' && !e.blocks).map((e) => ({ ...e, names }))
+const sentences = (byUser: NamedEffect[][]) => addUp(byUser.flat()).map((e) => e.sentence ?? '')
 const refusal = ({ member, effects }: Checked) => effects?.find((e) => e.blocks)?.sentence ?? `${memberName(member)}: ${t.group}`
 
 /** RemoveUsers previews the removal of many users from a subscription, and removes them one by one, so that a refusal affects only one. */
@@ -37,7 +39,7 @@ export function RemoveUsers({ id, members, onStart, onClose }: Props) {
   const successor = heirs[0] ?? ''
   const [checked, setChecked] = useState(0)
   const [progress, setProgress] = useState<Progress>()
-  const [kept, setKept] = useState<string[][]>([])
+  const [kept, setKept] = useState<NamedEffect[][]>([])
   const stop = useRef<AbortController>(undefined)
   useEffect(() => () => stop.current?.abort(), []) // closing is stopping
   const preview = useQuery({
@@ -61,7 +63,7 @@ export function RemoveUsers({ id, members, onStart, onClose }: Props) {
   const all = preview.data ?? []
   const allowed = all.filter((c) => c.allowed)
   const refused = all.filter((c) => !c.allowed).map(refusal)
-  const keeping = allowed.map((c) => remaining(c.effects)).filter((lines) => lines.length > 0)
+  const keeping = allowed.map((c) => remaining(memberName(c.member), c.effects)).filter((lines) => lines.length > 0)
   const successions = all.flatMap((c) => c.successions ?? [])
   const workspaces = String(successions.reduce((sum, s) => sum + Number(s.workspaces ?? 0), 0))
   const run = async () => {
@@ -74,7 +76,7 @@ export function RemoveUsers({ id, members, onStart, onClose }: Props) {
     onStart()
     const end = await runAll(items, 1, async ([item]) => {
       const { effects } = await post<WrittenJson>(users + ':remove', { member: { user: item?.id }, successor, directOnly: grouped.has(item?.id) })
-      const lines = remaining(effects)
+      const lines = remaining(item?.name ?? '', effects)
       if (lines.length > 0) setKept((before) => [...before, lines])
     }, setProgress, stop.current.signal)
     announce(t.removed(count(end.done), count(members.length)))
@@ -86,11 +88,11 @@ export function RemoveUsers({ id, members, onStart, onClose }: Props) {
         {preview.isFetching && <Text size="sm">{t.checking(count(checked), count(members.length))}</Text>}
         {preview.isError && <Failure error={preview.error} what={texts.portal.effects} retry={preview.refetch} />}
         {!progress && allowed.length > keeping.length && <Text size="sm">{t.losing(plural(allowed.length - keeping.length, 'user'))}</Text>}
-        {!progress && <Lines title={t.keeping(plural(keeping.length, 'user'))} lines={keeping.flat()} />}
+        {!progress && <Lines title={t.keeping(plural(keeping.length, 'user'))} lines={sentences(keeping)} />}
         {progress && <Bar value={(100 * (progress.done + progress.failed.length)) / progress.total} aria-label={t.remove} />}
         {progress && <Text size="sm">{t.removed(count(progress.done), count(members.length))}</Text>}
         {progress && progress.done > kept.length && <Text size="sm">{t.lost(plural(progress.done - kept.length, 'user'))}</Text>}
-        <Lines title={t.kept(plural(kept.length, 'user'))} lines={kept.flat()} />
+        <Lines title={t.kept(plural(kept.length, 'user'))} lines={sentences(kept)} />
         <Lines title={t.skipped(count(refused.length))} lines={refused} />
         {progress?.finished && <Partial done={progress.done} failed={progress.failed.map((f) => ({ item: f.item.name, reason: f.reason }))} name="not-removed.tsv" />}
         {!progress && <Successors of={successions.slice(0, 1).map((s) => ({ ...s, workspaces }))} value={heirs} onChange={setHeirs} />}

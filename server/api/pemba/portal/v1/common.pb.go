@@ -616,7 +616,11 @@ type Effect struct {
 	// resource is the affected resource, such as "model:m1", or one of several.
 	Resource string `protobuf:"bytes,3,opt,name=resource,proto3" json:"resource,omitempty"`
 	// blocks is true if the action is refused because of this effect.
-	Blocks        bool `protobuf:"varint,4,opt,name=blocks,proto3" json:"blocks,omitempty"`
+	Blocks bool `protobuf:"varint,4,opt,name=blocks,proto3" json:"blocks,omitempty"`
+	// users and predicate let a client add up the lost and the remaining access of several calls
+	// about different users. predicate continues a sentence that begins with "N users".
+	Users         uint32 `protobuf:"varint,5,opt,name=users,proto3" json:"users,omitempty"`
+	Predicate     string `protobuf:"bytes,6,opt,name=predicate,proto3" json:"predicate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -677,6 +681,20 @@ func (x *Effect) GetBlocks() bool {
 		return x.Blocks
 	}
 	return false
+}
+
+func (x *Effect) GetUsers() uint32 {
+	if x != nil {
+		return x.Users
+	}
+	return 0
+}
+
+func (x *Effect) GetPredicate() string {
+	if x != nil {
+		return x.Predicate
+	}
+	return ""
 }
 
 // Succession says who gets the workspaces of one subscription that an action would leave
@@ -804,12 +822,14 @@ const file_pemba_portal_v1_common_proto_rawDesc = "" +
 	"written_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x12\x14\n" +
 	"\x05audit\x18\x02 \x01(\x04R\x05audit\x12\x12\n" +
 	"\x04link\x18\x03 \x01(\tR\x04link\x121\n" +
-	"\aeffects\x18\x04 \x03(\v2\x17.pemba.portal.v1.EffectR\aeffects\"l\n" +
+	"\aeffects\x18\x04 \x03(\v2\x17.pemba.portal.v1.EffectR\aeffects\"\xa0\x01\n" +
 	"\x06Effect\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1a\n" +
 	"\bsentence\x18\x02 \x01(\tR\bsentence\x12\x1a\n" +
 	"\bresource\x18\x03 \x01(\tR\bresource\x12\x16\n" +
-	"\x06blocks\x18\x04 \x01(\bR\x06blocks\"\xf9\x01\n" +
+	"\x06blocks\x18\x04 \x01(\bR\x06blocks\x12\x14\n" +
+	"\x05users\x18\x05 \x01(\rR\x05users\x12\x1c\n" +
+	"\tpredicate\x18\x06 \x01(\tR\tpredicate\"\xf9\x01\n" +
 	"\n" +
 	"Succession\x12'\n" +
 	"\x0fsubscription_id\x18\x01 \x01(\tR\x0esubscriptionId\x122\n" +

@@ -560,6 +560,19 @@ export declare type Effect = Message<"pemba.portal.v1.Effect"> & {
    * @generated from field: bool blocks = 4;
    */
   blocks: boolean;
+
+  /**
+   * users and predicate let a client add up the lost and the remaining access of several calls
+   * about different users. predicate continues a sentence that begins with "N users".
+   *
+   * @generated from field: uint32 users = 5;
+   */
+  users: number;
+
+  /**
+   * @generated from field: string predicate = 6;
+   */
+  predicate: string;
 };
 
 /**
@@ -598,6 +611,19 @@ export declare type EffectJson = {
    * @generated from field: bool blocks = 4;
    */
   blocks?: boolean;
+
+  /**
+   * users and predicate let a client add up the lost and the remaining access of several calls
+   * about different users. predicate continues a sentence that begins with "N users".
+   *
+   * @generated from field: uint32 users = 5;
+   */
+  users?: number;
+
+  /**
+   * @generated from field: string predicate = 6;
+   */
+  predicate?: string;
 };
 
 /**
