@@ -50,7 +50,7 @@ var auditActions = []struct{ names, meaning string }{
 	{"subscription.end subscription.resume", "an operator ended or resumed a subscription"},
 	{"subscription.licences.exceed", "a change, such as a reactivation, left more active users than licenses"},
 	{"subscription.user.create subscription.user.include subscription.user.remove", "a user was created in a subscription, included or removed"},
-	{"subscription.user.clear", "roles left from an earlier time were removed"},
+	{"subscription.user.clear", "expired or leftover roles were removed, or a change to several users retained or restored roles"},
 	{"subscription.role.set subscription.switches", "a role in a subscription, or its switches, were changed"},
 	{"token.create token.revoke", "a token for a script was created or revoked"},
 	{"user.create user.edit user.rename user.invite", "a user was created, edited, changed their own name, or got a new link"},

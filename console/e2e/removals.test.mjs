@@ -101,3 +101,24 @@ export const remaining = async ({ d, as }) => {
   await result.getByText('loses access to the model “Shared twice” as editor, but is still contributor').waitFor()
   await audit(page, 'user-result')
 }
+
+/** The Users tab shows the roles that an import has retained, and removes them. */
+export const retained = async ({ d, as }) => {
+  const { call, sid, group } = await team(d, 'Okafor', ['Ngozi'])
+  const { user } = await call('POST users', { email: 'tove@acme.example', givenName: 'Tove', surname: 'Dahl', jobTitle: 'Surveyor' })
+  const { jobTitles } = await call('GET job-titles?search=Surveyor')
+  await call(`POST groups/${group.id}/members`, { add: [{ jobTitle: jobTitles[0].id }] })
+  const { workspace } = await call(`POST subscriptions/${sid}/workspaces`, { name: 'Surveys' })
+  await call(`POST workspaces/${workspace.id}/access`, { changes: [{ member: { user: user.id }, role: 'editor' }] })
+  await call('POST users:import', { csv: `email,job_title\n${user.email},`, update: true })
+
+  const page = await as(d.admin, `/services/${sid}?tab=users`)
+  await button(page, 'Show retained roles').click()
+  await page.getByText('Editor of “Surveys”').waitFor()
+  await audit(page, 'users-retained')
+  await button(page, 'Actions for Tove Dahl').click()
+  await page.getByRole('menuitem', { name: 'Remove roles' }).click()
+  await page.getByRole('dialog').getByText('The roles will not be restored').waitFor()
+  await button(page.getByRole('dialog'), 'Remove').click()
+  await page.getByText('No roles are retained').waitFor()
+}

@@ -64,6 +64,9 @@ type action struct {
 	departures *departures
 	returning  []leaver
 
+	// imported marks the rows of a file. Users who drop out through them retain their roles.
+	imported bool
+
 	// effects are returned with the result, and by previews.
 	effects []*portalv1.Effect
 

@@ -26,7 +26,7 @@ func (p *Portal) watchDeletions() {
 		leads := p.Leads()
 		if p.deletionsDue.Swap(false) || leads && !led {
 			if err := p.finishDeletions(p.ctx); err != nil && p.ctx.Err() == nil {
-				p.log.Warn("deleted users or groups could not be cleaned up; retrying", "error", err)
+				p.log.Warn("deleted users, deleted groups or expired roles could not be cleaned up; retrying", "error", err)
 				p.deletionsDue.Store(true)
 			}
 		}
@@ -39,7 +39,7 @@ func (p *Portal) watchDeletions() {
 	}
 }
 
-// finishDeletions finishes the deletions of all companies.
+// finishDeletions finishes the deletions of all companies, and clears their expired roles.
 func (p *Portal) finishDeletions(ctx context.Context) error {
 	v, err := p.newest(ctx)
 	if err != nil {
@@ -57,6 +57,7 @@ func (p *Portal) finishDeletions(ctx context.Context) error {
 			continue
 		}
 		seen[of] = true
+		failures = append(failures, v.expireRetentions(ctx, of))
 		unfinished, err := v.unfinishedDeletions(ctx, of)
 		failures = append(failures, err)
 		for _, o := range unfinished {

@@ -15,7 +15,8 @@ import (
 // they are removed, when they leave the group that included them, when this group is
 // removed or emptied, or when their job title changes. licences.go finds these users as
 // it counts licences. The same transaction deletes their roles and check-outs, and gives
-// workspaces that would have no owner to a successor.
+// workspaces that would have no owner to a successor. After a move by SCIM or an import,
+// that is deferred; see departures_retained.go.
 //
 // What does not fit into one transaction is deleted in further ones, as is a role that
 // was granted at the same moment. Until then these roles grant nothing. If the process
@@ -47,6 +48,9 @@ type leaving struct {
 	leaver
 	roles []held
 	locks []string // diagrams that they have checked out
+
+	retention retention
+	retained  []held // roles that stay stored, and so are not in roles
 }
 
 // succession says who gets the workspaces of a subscription that would have no owner.
@@ -61,6 +65,10 @@ func (v *view) leaving(of leaver) (*leaving, error) {
 	var err error
 	if l.roles, err = v.rolesIn(of.sub, of.who); err != nil || of.who.Type != "user" {
 		return l, err
+	}
+	l.retention, err = v.retentionOf(of)
+	if err != nil {
+		return nil, err
 	}
 	l.locks, err = v.locksIn(of.sub, of.who.ID)
 	return l, err
@@ -89,6 +97,9 @@ func (v *view) depart(ctx context.Context, a *action, leavers []leaver) error {
 		l.locks = slices.DeleteFunc(l.locks, func(id string) bool {
 			return deleted[engine.Relationship{Resource: diagram(id), Relation: "checked_out_by", Subject: l.who}]
 		})
+		if err := v.applyRetention(ctx, a, l); err != nil {
+			return err
+		}
 		d.leavers = append(d.leavers, l)
 	}
 	heirs := map[engine.Object]string{}
@@ -124,8 +135,10 @@ func (a *action) planned() (deleted map[engine.Relationship]bool, inherited map[
 
 // clearDepartures plans to delete as many roles and check-outs as one transaction allows.
 func (v *view) clearDepartures(a *action, heirs map[engine.Object]string) error {
-	room, handed := clearedAtOnce, map[engine.Object]bool{}
+	room := clearedAtOnce
+	handed := map[engine.Object]bool{}
 	for _, l := range a.departures.leavers {
+		a.endRetention(l, len(l.roles)+len(l.locks) <= room)
 		for _, h := range l.roles {
 			if room == 0 {
 				break
@@ -195,7 +208,7 @@ func (v *view) ownedBeside(ctx context.Context, a *action, sub string, on engine
 		if but(id) {
 			continue
 		}
-		works, err := v.worksIn(ctx, sub, id)
+		works, err := v.worksIn(sub, id)
 		if err != nil {
 			return false, err
 		}
@@ -205,23 +218,16 @@ func (v *view) ownedBeside(ctx context.Context, a *action, sub string, on engine
 			return true, nil
 		}
 	}
-	return false, nil
+	return false, ctx.Err()
 }
 
-// worksIn reports whether a user is active and in a subscription, so that their roles
-// there have an effect.
-func (v *view) worksIn(ctx context.Context, sub, userID string) (bool, error) {
+// worksIn reports whether a user is active and in a subscription. It checks no
+// permission, because an ended subscription denies them all but keeps its users.
+func (v *view) worksIn(sub, userID string) (bool, error) {
 	if active, err := v.active(userID); err != nil || !active {
 		return false, err
 	}
-	ended, err := v.hasEnded(subscription(sub))
-	if err != nil {
-		return false, err
-	}
-	if ended { // the roles will have an effect when it is resumed
-		return v.belongsTo(sub, subject(user(userID), ""))
-	}
-	return v.can(ctx, userID, subscription(sub), "member")
+	return v.belongsTo(sub, subject(user(userID), ""))
 }
 
 // successorIn returns who gets workspaces of a subscription; "": nobody can. It must be
@@ -299,12 +305,16 @@ func (v *view) names(all []engine.Object) string {
 func (v *view) tellDepartures(a *action) {
 	d := a.departures
 	var names, words []string
-	roles, locks := 0, 0
+	var roles, locks int
 	for _, l := range d.leavers {
 		if l.who.Type == "user" {
 			names = append(names, v.called(l.who.Object))
 		}
-		roles, locks = roles+len(l.roles), locks+len(l.locks)
+		roles += len(l.roles)
+		locks += len(l.locks)
+	}
+	if n := d.retainedRoles(); n > 0 && a.name != clearing {
+		words = append(words, "retained "+plural.Count(n, "role")+" for seven days")
 	}
 	if roles > 0 {
 		words = append(words, "cleared "+plural.Count(roles, "role"))
@@ -318,17 +328,24 @@ func (v *view) tellDepartures(a *action) {
 	if len(words) == 0 || a.sentence == "" {
 		return
 	}
-	if len(a.parts) > 0 { // each part has its record; this is one more
-		part := &action{name: clearing, on: a.on, permission: a.permission, sentence: "changed subscription membership"}
-		a.parts = append(a.parts, part)
-		defer func(whole string) { part.sentence, a.sentence = a.sentence, whole }(a.sentence)
-		a.sentence = part.sentence
-	}
+	record := a.membershipRecord()
 	slices.Sort(names)
-	if names = slices.Compact(names); len(names) > 0 && !strings.Contains(a.sentence, names[0]) {
-		a.sentence += "; " + enumerate(few(names), "and") + " dropped out of a subscription"
+	names = slices.Compact(names)
+	if len(names) > 0 && !strings.Contains(record.sentence, names[0]) {
+		record.sentence += "; " + enumerate(few(names), "and") + " dropped out of a subscription"
 	}
-	a.sentence += ", " + enumerate(words, "and")
+	record.sentence += ", " + enumerate(words, "and")
+}
+
+// membershipRecord returns the action whose audit record reports departures or returns. If
+// each part has its own record, that is an additional part.
+func (a *action) membershipRecord() *action {
+	if len(a.parts) == 0 {
+		return a
+	}
+	part := &action{name: clearing, on: a.on, permission: a.permission, sentence: "changed subscription membership"}
+	a.parts = append(a.parts, part)
+	return part
 }
 
 // locksIn returns the diagrams of a subscription that a user has checked out.
@@ -396,40 +413,65 @@ func (v *view) directRole(on engine.Object, s engine.Subject) (string, error) {
 	return "", nil
 }
 
-// settleDepartures deletes what is left of those who are no longer included. It needs no
-// permission: those who removed them had it.
+// settleDepartures deletes what is left of those who are no longer included, except roles
+// that are still retained. It needs no permission: those who removed them had it.
 func (p *Portal) settleDepartures(ctx context.Context, leavers []leaver, successors []string) error {
 	ctx = further(ctx)
-	for more := true; more; {
-		_, err := p.act(ctx, func(v *view, a *action) error {
-			a.system, a.successors = true, successors
-			var gone []leaver
-			for _, of := range leavers {
-				in, err := v.belongsTo(of.sub, of.who)
-				if err != nil {
-					return err
-				}
-				l, err := v.leaving(of)
-				if err != nil {
-					return err
-				}
-				if !in && !l.empty() {
-					gone = append(gone, of)
-				}
-			}
-			more, a.unchanged = len(gone) > 0, len(gone) == 0
-			if a.unchanged {
-				return nil
-			}
-			v.followUp(a, clearing, gone[0].who.Object)
-			a.sentence = "removed the remaining roles of " + v.called(a.target)
-			return v.depart(ctx, a, gone)
-		})
+	return p.actUntilDone(ctx, func(v *view, a *action) error {
+		v.followUp(a, clearing, v.company())
+		due, err := v.unsettled(a, leavers)
 		if err != nil {
 			return err
 		}
+		if len(due) == 0 {
+			a.quiet = true
+			a.unchanged = len(a.tx.Documents) == 0
+			return nil
+		}
+		first := due[0]
+		preferred, err := v.preferredSuccessors(first.retention)
+		if err != nil {
+			return err
+		}
+		a.successors = slices.Concat(successors, preferred)
+		var gone []leaver
+		var names []string
+		for _, l := range due {
+			if l.retention.Successor == first.retention.Successor { // the others follow in later transactions
+				gone = append(gone, l.leaver)
+				names = append(names, v.called(l.who.Object))
+			}
+		}
+		slices.Sort(names)
+		a.target = first.who.Object
+		a.sentence = "removed the remaining roles of " + enumerate(few(slices.Compact(names)), "and")
+		return v.depart(ctx, a, gone)
+	})
+}
+
+// unsettled returns the leavers who have something to clear. It plans to delete the expired
+// retentions of the others.
+func (v *view) unsettled(a *action, leavers []leaver) ([]*leaving, error) {
+	var due []*leaving
+	for _, of := range leavers {
+		in, err := v.belongsTo(of.sub, of.who)
+		if err != nil {
+			return nil, err
+		}
+		l, err := v.leaving(of)
+		if err != nil {
+			return nil, err
+		}
+		if v.unexpired(l.retention.retentionDoc) {
+			l.retainRoles()
+		}
+		if in || l.empty() {
+			a.endRetention(l, true)
+		} else {
+			due = append(due, l)
+		}
 	}
-	return nil
+	return due, nil
 }
 
 // belongsTo reports whether a user or group may have roles in a subscription: users who

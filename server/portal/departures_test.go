@@ -77,21 +77,6 @@ func TestRule08_EveryWayOut(t *testing.T) {
 			done(t, o.includeGroup(g))
 			return func() error { return o.changes("ada", g, nil, title) }, func() error { return o.changes("ada", g, title, nil) }
 		},
-		"another job title by an import": func(o *office) (out, back func() error) {
-			done(t, o.includeGroup(o.group("Movers", o.titled("otto", "Mover"))))
-			set := func(title string) func() error {
-				return func() error {
-					r, err := (&peopleService{Portal: o.Portal}).ImportUsers(o.as("ada"), &portalv1.ImportUsersRequest{
-						Csv: "email,job_title\notto@acme.example," + title + "\nvera@acme.example,Clerk\n", Update: true,
-					})
-					if err == nil && r.Failed > 0 {
-						t.Errorf("%v", r.Rows)
-					}
-					return err
-				}
-			}
-			return set("Clerk"), set("Mover")
-		},
 		"directly, after the group": func(o *office) (out, back func() error) {
 			g := o.group("Movers", o.member("otto"))
 			done(t, o.includeGroup(g))
@@ -181,10 +166,11 @@ func TestRule08_ShownBefore(t *testing.T) {
 	done(t, err)
 	imported, err := people.ImportUsers(o.as("ada"), &portalv1.ImportUsersRequest{Csv: "email,job_title\notto@acme.example,Clerk\n", Update: true, DryRun: true})
 	done(t, err)
-	for name, effects := range map[string][]*portalv1.Effect{"the whole group": whole.Effects, "an import": imported.Effects} {
-		if p := (&portalv1.PreviewResponse{Effects: effects}); !says(p, "access_lost", "Otto Acme is no longer in") || !says(p, "workspace_handed_over", "Ada Min becomes owner of") {
-			t.Errorf("%s: %v", name, effects)
-		}
+	if p := (&portalv1.PreviewResponse{Effects: whole.Effects}); !says(p, "access_lost", "Otto Acme is no longer in") || !says(p, "workspace_handed_over", "Ada Min becomes owner of") {
+		t.Errorf("the whole group: %v", p)
+	}
+	if p := (&portalv1.PreviewResponse{Effects: imported.Effects}); !says(p, "access_lost", "Otto Acme") || !says(p, "role_lost", "1 role is retained") || says(p, "workspace_handed_over", "") {
+		t.Errorf("an import: %v", p)
 	}
 	ruled(t, o.changes("second", g, nil, title), "8")
 	done(t, o.changes("second", g, nil, title, o.id["ada"]))

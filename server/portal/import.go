@@ -65,6 +65,7 @@ func (s *peopleService) ImportUsers(ctx context.Context, r *portalv1.ImportUsers
 		err = im.preview(ctx, v)
 	} else {
 		err = im.write(ctx, v)
+		im.resp.Effects = append(im.departed.effects(v), im.departed.retentionEffects()...)
 	}
 	if err != nil {
 		return nil, err
@@ -99,6 +100,7 @@ type importing struct {
 	resp       *portalv1.ImportUsersResponse
 
 	excesses map[string]string // warnings, by subscription
+	departed departures        // of the rows written so far
 }
 
 // importRow is a row with its result.

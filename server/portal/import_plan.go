@@ -33,15 +33,29 @@ func (im *importing) write(ctx context.Context, v *view) error {
 // turnsFirst splits off the rows that activate or deactivate users. They are written first,
 // so that leavers lose access even if the import is interrupted, and free their licenses for
 // the other rows. The caller's own row keeps its place, because nothing is allowed after it.
+// First activations need licenses, so they follow the leavers.
 func (im *importing) turnsFirst(v *view) (first, rest []*importRow) {
+	var starters []*importRow
 	for _, row := range im.rows {
-		if row.user != v.caller.User && row.turns(v) {
-			first = append(first, row)
-		} else {
+		switch {
+		case row.user == v.caller.User || !row.turns(v):
 			rest = append(rest, row)
+		case row.activatesFirst(v):
+			starters = append(starters, row)
+		default:
+			first = append(first, row)
 		}
 	}
-	return first, rest
+	return append(first, starters...), rest
+}
+
+// activatesFirst reports whether a row activates an existing user for the first time.
+func (row *importRow) activatesFirst(v *view) bool {
+	if row.leaves() || !row.turns(v) {
+		return false
+	}
+	first, err := v.neverActive(row.user)
+	return err == nil && first
 }
 
 // writeBatch writes the rows of a batch. remaining are these and all later rows.
@@ -92,12 +106,14 @@ func (im *importing) writeAlone(ctx context.Context, batch []*importRow) error {
 func (im *importing) commit(ctx context.Context, rows []*importRow) error {
 	single := len(rows) == 1
 	var answer []importAnswer
+	var departed *departures
 	name := fmt.Sprintf("%d rows from line %d", len(rows), rows[0].result.Line)
 	written, err := im.people.answer(step(ctx, name), &answer, func(v *view, a *action) error {
 		if err := im.plan(ctx, v, a, rows, single); err != nil {
 			return err
 		}
 		answer = answersOf(rows, single)
+		departed = a.departures
 		return nil
 	})
 	if err != nil {
@@ -105,6 +121,9 @@ func (im *importing) commit(ctx context.Context, rows []*importRow) error {
 	}
 	im.resp.WrittenAt = written.WrittenAt
 	im.noteExcesses(written.Effects)
+	if departed != nil {
+		im.departed.leavers = append(im.departed.leavers, departed.leavers...)
+	}
 	if written.again {
 		im.again(rows, answer)
 		return nil
@@ -132,6 +151,7 @@ func (im *importing) plan(ctx context.Context, v *view, a *action, rows []*impor
 	a.permission = "create_user"
 	a.sentence = "imported users"
 	a.successors = im.successors
+	a.imported = true
 	if im.request.Update {
 		a.also = append(a.also, permissionOn{v.company(), "edit_user"})
 	}

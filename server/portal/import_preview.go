@@ -8,6 +8,7 @@ import (
 	"sort"
 	"strings"
 
+	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/errtype"
 )
 
@@ -27,7 +28,7 @@ func (im *importing) judge(ctx context.Context, v *view) error {
 			return cmp.Or(ctx.Err(), err)
 		}
 		rows[first].fail(refusal)
-		if refusal.Rule == "8" { // its user would leave workspaces without an owner
+		if refusal.Rule != "19" {
 			continue
 		}
 		// A subscription is full. Refuse every later row that needs one of its licenses.
@@ -47,7 +48,7 @@ func (im *importing) judge(ctx context.Context, v *view) error {
 // refusal, that is about licenses or successors, not about one row.
 func (im *importing) judgeRows(ctx context.Context, v *view, rows []*importRow) error {
 	clear(v.turned)
-	a := &action{successors: im.successors}
+	a := &action{successors: im.successors, imported: true}
 	p := v.importPlan(a)
 	for _, row := range rows {
 		if row.done {
@@ -71,6 +72,12 @@ func (im *importing) judgeRows(ctx context.Context, v *view, rows []*importRow) 
 	im.resp.Effects = p.effects
 	if a.departures != nil { // who drops out of subscriptions, and what happens to their roles
 		im.resp.Effects = append(a.departures.effects(v), p.effects...)
+		im.resp.Effects = append(im.resp.Effects, a.departures.retentionEffects()...)
+	}
+	for _, e := range a.effects {
+		if e.Kind == "role_given" {
+			im.resp.Effects = append(im.resp.Effects, e)
+		}
 	}
 	return nil
 }
@@ -81,7 +88,8 @@ func (im *importing) enters(ctx context.Context, v *view, row *importRow) ([]str
 		return nil, nil
 	}
 	clear(v.turned)
-	if row.turns(v) { // a reactivation is judged on its own
+	starts := row.activatesFirst(v)
+	if row.turns(v) && !starts { // a reactivation is judged on its own
 		return nil, nil
 	}
 	a := &action{}
@@ -94,6 +102,9 @@ func (im *importing) enters(ctx context.Context, v *view, row *importRow) ([]str
 	}
 	a.merge(part)
 	w := &seating{view: v, action: a, pending: a.pending()}
+	if starts {
+		return w.subscriptionsAfter(subject(user(row.user), ""))
+	}
 	affected, err := w.affected()
 	if err != nil {
 		return nil, err
@@ -106,6 +117,32 @@ func (im *importing) enters(ctx context.Context, v *view, row *importRow) ([]str
 		}
 		if !in {
 			subs = append(subs, sub)
+		}
+	}
+	return subs, nil
+}
+
+// subscriptionsAfter returns the subscriptions that will include a user after the action.
+func (w *seating) subscriptionsAfter(who engine.Subject) ([]string, error) {
+	routes, err := w.afterAction(w.action).routes(who)
+	if err != nil {
+		return nil, err
+	}
+	all, err := w.bought()
+	if err != nil {
+		return nil, err
+	}
+	var subs []string
+	for _, b := range all {
+		for _, path := range routes {
+			in, err := w.holds(subscription(b.id), "participant", path.last())
+			if err != nil {
+				return nil, err
+			}
+			if in {
+				subs = append(subs, b.id)
+				break
+			}
 		}
 	}
 	return subs, nil

@@ -124,6 +124,8 @@ func (w *world) document(doc store.Document, of, kind, id string) {
 		w.seated(doc, of, id)
 	case "workspace":
 		w.workspace(doc, of, id)
+	case "retained":
+		w.retained(id)
 	case "diagram":
 		w.diagram(doc, of, id)
 	}

@@ -1,6 +1,7 @@
 package portal
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -61,6 +62,60 @@ func (w *world) diagram(doc store.Document, of, id string) {
 	case d.Offline && published:
 		w.fault("%s is published, and worked on offline", on)
 	}
+}
+
+// retained demands that a user with retained roles has no permission on the subscription,
+// its models or their diagrams, unless they are an administrator (rule 8).
+func (w *world) retained(key string) {
+	sub, id, _ := strings.Cut(key, "/")
+	who := subject(user(id), "")
+	administers, err := collect(w.resources(who, "company", "administrator"))
+	done(w.t, err)
+	if len(administers) > 0 {
+		return
+	}
+	objects := []engine.Object{subscription(sub)}
+	for model, err := range w.resources(subject(subscription(sub), ""), "model", "subscription") {
+		done(w.t, err)
+		on := engine.Object{Type: "model", ID: model}
+		role, err := w.directRole(on, who)
+		done(w.t, err)
+		if role == "" {
+			continue
+		}
+		objects = append(objects, on)
+		diagrams, err := collect(w.resources(subject(on, ""), "diagram", "model"))
+		done(w.t, err)
+		for _, id := range diagrams[:min(len(diagrams), 2)] {
+			objects = append(objects, diagram(id))
+		}
+	}
+	s, err := w.snap.Schema()
+	done(w.t, err)
+	e := engine.Engine{Schema: s, Reader: w.snap}
+	c := e.Checker(w.t.Context(), who)
+	defer c.Release()
+	for _, on := range objects {
+		for _, permission := range permissionsOf(on.Type) {
+			answer, err := c.Check(on, permission)
+			done(w.t, err)
+			if answer.State == engine.Yes {
+				w.fault("%s has retained roles, and %s on %s", who, permission, on)
+			}
+		}
+	}
+}
+
+// permissionsOf returns all permissions of a type in the schema.
+func permissionsOf(kind string) []string {
+	_, body, _ := strings.Cut(Schema, "\ndefinition "+kind+" {")
+	body, _, _ = strings.Cut(body, "\n}")
+	var names []string
+	for _, text := range strings.Split(body, "\n\tpermission ")[1:] {
+		name, _, _ := strings.Cut(text, " ")
+		names = append(names, name)
+	}
+	return names
 }
 
 // atRest demands of the newest state that a person who has a role on a workspace is in its

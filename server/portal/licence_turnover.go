@@ -8,8 +8,8 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// turnover plans the changes for users who drop out of subscriptions, and records in
-// action.returning who comes into one and still has roles there.
+// turnover plans the changes for users who drop out of subscriptions, and for those who
+// come into one and still have roles there.
 func (w *seating) turnover(ctx context.Context, subs []string) error {
 	if len(subs) == 0 {
 		return nil
@@ -23,6 +23,7 @@ func (w *seating) turnover(ctx context.Context, subs []string) error {
 		return err
 	}
 	var leavers []leaver
+	var returned []*leaving
 	for _, sub := range subs {
 		for _, who := range leave {
 			in, err := w.stays(sub, who)
@@ -39,12 +40,20 @@ func (w *seating) turnover(ctx context.Context, subs []string) error {
 			}
 		}
 		for _, who := range enter {
-			if err := w.enters(sub, who); err != nil {
+			l, err := w.enters(sub, who)
+			if err != nil {
 				return err
+			}
+			if l != nil {
+				returned = append(returned, l)
 			}
 		}
 	}
-	return w.depart(ctx, w.action, leavers)
+	if err := w.depart(ctx, w.action, leavers); err != nil {
+		return err
+	}
+	w.reportRestored(w.action, returned)
+	return nil
 }
 
 // reached returns the users and groups that may drop out of subscriptions (op is Delete)
@@ -103,23 +112,32 @@ func (w *seating) stays(sub string, who engine.Subject) (bool, error) {
 	return w.holds(subscription(sub), "participant", who)
 }
 
-// enters records a user or group that comes into a subscription and still has roles there
-// from an earlier time.
-func (w *seating) enters(sub string, who engine.Subject) error {
+// enters handles a user or group that comes into a subscription and still has roles there.
+// If the roles are retained, it returns them. Otherwise it adds their holder to
+// action.returning, so that they are deleted first.
+func (w *seating) enters(sub string, who engine.Subject) (*leaving, error) {
 	in, err := w.stays(sub, who)
 	if err != nil || !in {
-		return err
+		return nil, err
 	}
 	of := leaver{sub, who}
 	l, err := w.leaving(of)
-	if err != nil || l.empty() {
-		return err
+	if err != nil || l.empty() && l.retention.version == 0 {
+		return nil, err
 	}
-	if was, err := w.belongsTo(sub, who); err != nil || was {
-		return err
+	was, err := w.belongsTo(sub, who)
+	if err != nil || was {
+		return nil, err
 	}
-	w.action.returning = append(w.action.returning, of)
-	return nil
+	if !l.empty() && !w.unexpired(l.retention.retentionDoc) {
+		w.action.returning = append(w.action.returning, of)
+		return nil, nil
+	}
+	w.action.document(at(l.retention.version, drop(l.retention.key)))
+	if len(l.roles) == 0 {
+		return nil, nil
+	}
+	return l, nil
 }
 
 // leftBehind is the error for an action that would include users who still have roles

@@ -17,8 +17,8 @@ import (
 type licenseUsage struct {
 	before, after int
 
-	// base counts the users who were included before the action and are active after it.
-	// Anything above it comes from new inclusions.
+	// base counts the users who were included before the action and are active after it,
+	// except those who are activated for the first time. Anything above it needs free licenses.
 	base int
 }
 
@@ -76,6 +76,13 @@ func (w *seating) usage(ctx context.Context, sub string) (licenseUsage, error) {
 	u := licenseUsage{before: int(before), after: len(after), base: int(before)}
 	statuses := maps.Clone(w.pending)
 	maps.DeleteFunc(statuses, func(r engine.Relationship, _ store.Op) bool { return r.Relation != "deactivated" })
+	first, err := w.firstActivated()
+	if err != nil {
+		return licenseUsage{}, err
+	}
+	for _, who := range first {
+		delete(statuses, engine.Relationship{Resource: w.company(), Relation: "deactivated", Subject: who})
+	}
 	if len(statuses) == 0 {
 		return u, nil
 	}
@@ -84,7 +91,7 @@ func (w *seating) usage(ctx context.Context, sub string) (licenseUsage, error) {
 	return u, err
 }
 
-// reactivated returns the users whom the action reactivates.
+// reactivated returns the users whom the action activates, for the first time or again.
 func (w *seating) reactivated() []engine.Subject {
 	var users []engine.Subject
 	for _, u := range w.action.tx.Updates {
@@ -95,8 +102,23 @@ func (w *seating) reactivated() []engine.Subject {
 	return users
 }
 
-// checkUsage refuses inclusions for which no license is free. If the action exceeds the
-// licenses in a way that is allowed, it tells the audit log and the caller.
+// firstActivated returns the users whom the action activates for the first time.
+func (w *seating) firstActivated() ([]engine.Subject, error) {
+	var users []engine.Subject
+	for _, who := range w.reactivated() {
+		first, err := w.neverActive(who.ID)
+		if err != nil {
+			return nil, err
+		}
+		if first {
+			users = append(users, who)
+		}
+	}
+	return users, nil
+}
+
+// checkUsage refuses inclusions and first activations for which no license is free. If the
+// action exceeds the licenses in a way that is allowed, it tells the audit log and the caller.
 func (w *seating) checkUsage(ctx context.Context, sub string, bought *subscriptionDoc) error {
 	u, err := w.usage(ctx, sub)
 	if err != nil {
@@ -155,9 +177,14 @@ func (w *seating) seatReactivated(ctx context.Context, counted []string) error {
 
 // seatAgain counts a subscription whose included users stay the same. Writing its seatsDoc
 // orders the action with concurrent inclusions, so that no excess goes unrecorded. Under
-// contention it gives that up, because a reactivation must not fail over a count.
+// contention it gives that up, because a reactivation must not fail over a count. A first
+// activation stays ordered, because it must not take a license that another has just taken.
 func (w *seating) seatAgain(ctx context.Context, sub string) error {
-	if !w.action.contended {
+	first, err := w.firstActivated()
+	if err != nil {
+		return err
+	}
+	if !w.action.contended || len(first) > 0 {
 		return w.seat(ctx, sub)
 	}
 	var bought subscriptionDoc

@@ -129,3 +129,38 @@ func TestLicenses_ImportReactivates(t *testing.T) {
 	}
 	o.wantInUse(4)
 }
+
+func TestLicenses_FirstActivation(t *testing.T) {
+	o := newOffice(t)
+	f := o.firm()
+	directory := f.asDirectory()
+	done(t, o.includeGroup(o.group("Analysts", o.titled("eli", "Analyst"))))
+	done(t, o.setLicenses(5))
+	for _, name := range []string{"hal", "ivy", "jon"} {
+		address := name + "@acme.example"
+		u, err := o.Roster().CreateUser(directory, RosterUser{UserName: address, Email: address, GivenName: name, JobTitle: "Analyst"})
+		done(t, err)
+		o.id[name] = u.ID
+	}
+	full := ruled(t, o.include("acme-modeler", "otto", roleUser), "19").Msg
+	wantRefusal(t, o.turn("hal", true), "19", full)
+	_, err := o.Roster().ChangeUser(directory, o.id["hal"], func(u *RosterUser) error {
+		u.Active = true
+		return nil
+	})
+	wantRefusal(t, err, "19", full)
+
+	// The leaver in the last row frees a license for the first.
+	const file = "email,active\nhal@acme.example,true\nivy@acme.example,true\njon@acme.example,true\nuli@acme.example,false\n"
+	for _, dry := range []bool{true, false} {
+		resp, err := f.people.ImportUsers(o.as("ada"), &portalv1.ImportUsersRequest{Csv: file, Update: true, DryRun: dry})
+		done(t, err)
+		if resp.Failed != 2 || resp.Rows[0].Error != "" {
+			t.Errorf("dry run %t: %v", dry, resp.Rows)
+		}
+	}
+	o.deactivate("hal")
+	done(t, o.turn("ivy", true))
+	done(t, o.turn("hal", true)) // now a reactivation
+	o.wantInUse(6)
+}

@@ -240,6 +240,12 @@ func (v *view) grantorIDs(ctx context.Context, on engine.Object) ([]string, erro
 			if err != nil {
 				return nil, err
 			}
+			if active && workspaceRoles[set.on.Type] != nil { // a retained owner can grant nothing
+				active, err = v.can(ctx, id, set.on, "share")
+				if err != nil {
+					return nil, err
+				}
+			}
 			if active && id != v.caller.User && !slices.Contains(out, id) {
 				out = append(out, id)
 			}

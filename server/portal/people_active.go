@@ -46,9 +46,26 @@ func (v *view) activates(ctx context.Context, a *action, id string) error {
 	}
 	a.requireVersion(userKey(v.caller.Company, id), version) // conflicts with a concurrent deletion
 	a.unchanged = active
-	a.before, a.after = map[string]any{"active": false}, map[string]any{"active": true}
+	a.before = map[string]any{"active": false}
+	a.after = map[string]any{"active": true}
 	a.relation(store.Delete, v.company(), "deactivated", subject(user(id), ""))
+	a.document(drop(neverActiveKey(v.caller.Company, id)))
 	return nil
+}
+
+// neverActiveKey marks a user who was created as deactivated, until their first activation.
+// Users created before version 0.6.0 have no mark, so they can always be reactivated.
+func neverActiveKey(company, id string) string { return companyPrefix(company) + "never-active/" + id }
+
+// neverActive reports whether a user's activation would be the first, which needs licenses.
+func (v *view) neverActive(id string) (bool, error) {
+	_, marked, err := v.snap.Document(neverActiveKey(v.caller.Company, id))
+	if err != nil || !marked {
+		return false, err
+	}
+	// A member that runs 0.5.0 activates a user without removing the mark.
+	_, signedIn, err := v.snap.Document(seenKey(v.caller.Company, id))
+	return !signedIn, err
 }
 
 // DeactivateUser takes all rights from a user, but keeps the roles. If the user is the

@@ -120,6 +120,7 @@ func (v *view) registers(a *action, t *titles, id string, d *userDoc, inactive b
 	}
 	if inactive {
 		a.relation(store.Create, v.company(), "deactivated", subject(user(id), ""))
+		a.document(put(neverActiveKey(v.caller.Company, id), struct{}{}))
 	}
 	return nil
 }

@@ -132,7 +132,7 @@ func (v *view) retires(ctx context.Context, a *action, id string) (string, error
 // accountKeys returns the keys of a user's credentials and queued mails.
 func (v *view) accountKeys(ctx context.Context, id string) ([]string, error) {
 	of := v.caller.Company
-	keys := []string{passwordKey(of, id), factorsKey(of, id), enrolKey(of, id), verifiedKey(of, id)}
+	keys := []string{passwordKey(of, id), factorsKey(of, id), enrolKey(of, id), verifiedKey(of, id), neverActiveKey(of, id)}
 	for doc, err := range v.snap.Documents(ctx, mailKey(of, id, ""), "") {
 		if err != nil {
 			return nil, err

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/testenv"
@@ -185,7 +186,10 @@ func TestEveryWayOfLeaving(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f, models := found(t), 2
+			now := &clock{at: time.Now()}
+			p := openAt(t, now.now)
+			f := &firm{p, t, "acme", acme(t, p, "acme"), &peopleService{Portal: p}}
+			models := 2
 			if strings.HasPrefix(name, "directory") {
 				models = testenv.Size(2, clearedAtOnce+5)
 			}
@@ -194,6 +198,8 @@ func TestEveryWayOfLeaving(t *testing.T) {
 			if strings.Contains(f.remainsOf(user(id)), "checked_out_by") {
 				t.Error("the diagram is still checked out")
 			}
+			now.move(roleRetention)
+			done(t, f.finishDeletions(t.Context()))
 			told := map[string]string{}
 			for _, e := range f.log("workspace.access") {
 				told[e.Target] += e.Sentence + "\n"

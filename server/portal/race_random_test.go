@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/server/store"
 )
 
 // A random race is two people who do something at the same moment: any of these, with
@@ -30,6 +32,8 @@ var randomSteps = []struct{ method, request string }{
 	{"SubscriptionService/RemoveSubscriptionUser", `{"id": "acme-modeler", "member": {"group": "$group:outer"}}`},
 	{"PeopleService/UpdateUser", `{"id": "%[1]s", "jobTitle": "Mover"}`},
 	{"PeopleService/UpdateUser", `{"id": "%[1]s", "jobTitle": ""}`},
+	{"PeopleService/ImportUsers", `{"csv": "id,email,job_title\n%[1]s,%[1]s@acme.example,Mover", "update": true}`},
+	{"PeopleService/ImportUsers", `{"csv": "id,email,job_title\n%[1]s,%[1]s@acme.example,", "update": true, "successors": ["%[2]s"]}`},
 	{"WorkspaceService/SetOwner", `{"subscriptionId": "acme-modeler", "userId": "%[1]s", "withoutOwner": true}`},
 	{"PeopleService/DeactivateUser", `{"id": "%[1]s", "withoutOwner": true}`},
 	{"PeopleService/DeactivateUser", `{"id": "%[1]s", "successor": "%[2]s"}`},
@@ -52,10 +56,11 @@ var randomSteps = []struct{ method, request string }{
 	{"DiagramService/SetAudience", `{"id": "$diagram:d", "members": [{"user": "%[1]s"}]}`},
 }
 
-// TestRandomRaces runs a thousand of them and holds the invariants to every revision.
+// TestRandomRaces runs them, with moves and elapsed time, and holds the invariants to every revision.
 func TestRandomRaces(t *testing.T) {
-	testenv.Long(t, "runs 1,000 rounds")
-	o := newOffice(t)
+	testenv.Long(t, "runs 1,250 rounds")
+	now := &clock{at: time.Now()}
+	o := newOfficeIn(t, openAt(t, now.now))
 	a := newAPI(o.Portal)
 	a.ids["model:m"] = o.workspace("uli", "acme-modeler")
 	a.ids["diagram:d"] = o.diagram("uli", a.ids["model:m"])
@@ -63,14 +68,29 @@ func TestRandomRaces(t *testing.T) {
 	a.ids["group:g"] = group["group"].(map[string]any)["id"].(string)
 	done(t, o.changes("ada", a.ids["group:g"], o.titled("otto", "Mover"), nil))
 	a.ids["group:outer"] = o.group("outer")
-	// Six licences, of which five are used.
-	a.do(t, operator(t), "OperatorService/SetLicences", `{"id": "acme-modeler", "licences": 6}`)
+	o.join("mia")
+	token := &action{} // without a creator, whose deactivation would end it
+	token.relation(store.Create, company("acme"), "scim_token", (&Caller{Scim: "directory"}).subject())
+	propose(t, o.Portal, token.tx)
+	// One license for each user, so that no reactivation exceeds them.
+	a.do(t, operator(t), "OperatorService/SetLicences", `{"id": "acme-modeler", "licences": 7}`)
 	seed := testenv.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	after := o.everyRound()
 	doneBy := map[string]int{}
-	for range 1_000 {
-		first, second := o.randomStep(r, a), o.randomStep(r, a)
+	for range 1_250 {
+		first := o.randomStep(r, a)
+		second := o.randomStep(r, a)
+		switch r.IntN(10) {
+		case 0, 1:
+			second = o.randomMove(r, a)
+		case 2:
+			first = o.randomMove(r, a)
+			fallthrough
+		case 3:
+			now.move(time.Duration(r.Int64N(int64(roleRetention))))
+			second = &randomStep{method: "cleanup", do: func() error { return o.finishDeletions(t.Context()) }}
+		}
 		errs := together(r.IntN(2) == 0, first.do, second.do)
 		for i, s := range []*randomStep{first, second} {
 			if errs[i] == nil {
@@ -80,7 +100,10 @@ func TestRandomRaces(t *testing.T) {
 			}
 		}
 	}
+	now.move(roleRetention)
+	done(t, o.finishDeletions(t.Context()))
 	after()
+	o.wantNoRetentions()
 	atRest(t, o.Portal)
 	for _, s := range randomSteps {
 		if doneBy[s.method] == 0 {
@@ -110,6 +133,21 @@ func (o *office) randomStep(r *rand.Rand, a *api) *randomStep {
 	ctx := as(o.t, "acme", by)
 	return &randomStep{s.method, request, func() error {
 		_, err := a.call(ctx, s.method, request)
+		return err
+	}}
+}
+
+// randomMove lets a directory add a user to a group or remove them. It prefers Mia, who never has
+// a direct entry. Added users create a model, so that there are roles to retain.
+func (o *office) randomMove(r *rand.Rand, a *api) *randomStep {
+	who := []string{"mia", "mia", "otto", "uli"}[r.IntN(4)]
+	member := r.IntN(2) == 0
+	directory := WithCaller(o.t.Context(), &Caller{Company: "acme", Scim: "directory"})
+	return &randomStep{"move", who, func() error {
+		err := o.provision(directory, a.ids["group:g"], who, member)
+		if err == nil && member {
+			_, err = a.call(o.as(who), "WorkspaceService/CreateWorkspace", `{"subscriptionId": "acme-modeler", "name": "Moved"}`)
+		}
 		return err
 	}}
 }

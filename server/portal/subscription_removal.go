@@ -11,7 +11,8 @@ import (
 )
 
 // RemoveSubscriptionUser takes away every right in a subscription; departures.go says
-// what happens to the roles. A repeated call completes an interrupted removal.
+// what happens to the roles. A repeated call completes an interrupted removal. For a user
+// who has moved out, it clears the retained roles.
 func (s *subscriptionService) RemoveSubscriptionUser(ctx context.Context, r *portalv1.RemoveSubscriptionUserRequest) (*portalv1.Written, error) {
 	return s.act(ctx, func(v *view, a *action) error { return v.removes(ctx, a, r) })
 }
@@ -55,6 +56,9 @@ func (v *view) removes(ctx context.Context, a *action, r *portalv1.RemoveSubscri
 				return err
 			}
 			return ruleViolation("7", "%s is not included in %s%s", v.called(who.Object), v.called(sub), other)
+		}
+		if l.retention.version != 0 {
+			a.sentence = "removed the retained roles of " + v.called(who.Object) + " in " + v.called(sub)
 		}
 		err = v.depart(ctx, a, []leaver{{id, who}})
 		a.after = a.departures.record()

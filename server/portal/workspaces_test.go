@@ -24,7 +24,12 @@ type office struct {
 
 func newOffice(t testing.TB) *office {
 	t.Helper()
-	o := &office{t, open(t), map[string]string{}}
+	return newOfficeIn(t, open(t))
+}
+
+func newOfficeIn(t testing.TB, p *Portal) *office {
+	t.Helper()
+	o := &office{t, p, map[string]string{}}
 	o.id["ada"] = acme(t, o.Portal, "acme")
 	operators := &operatorService{Portal: o.Portal}
 	for _, service := range []portalv1.Service{portalv1.Service_SERVICE_MODELER, portalv1.Service_SERVICE_AUTOMATION} {

@@ -404,6 +404,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 	"pemba.portal.v1.SubscriptionService": {
 		"ListSubscriptions":       {RoleAdmin, nil, 0},
 		"GetSubscription":         {RoleAdmin, nil, 0},
+		"ListRetainedRoles":       {RoleAdmin, nil, 0},
 		"ListSubscriptionUsers":   {RoleAdmin, nil, 0},
 		"SearchPool":              {RoleAdmin, nil, 0},
 		"IncludeUsers":            {RoleAdmin, nil, Writes},

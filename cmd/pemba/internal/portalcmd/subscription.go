@@ -17,7 +17,7 @@ func SubscriptionCommands(a *cli.App) *cobra.Command {
 people by email address or id, and groups by name or id.`,
 		subscriptionCreateCommand(a), subscriptionLicencesCommand(a), subscriptionListCommand(a), subscriptionUsersCommand(a),
 		subscriptionIncludeCommand(a), subscriptionCreateUserCommand(a), subscriptionRoleCommand(a), subscriptionRemoveCommand(a),
-		subscriptionSwitchesCommand(a), subscriptionEndCommand(a), subscriptionResumeCommand(a))
+		subscriptionRetainedCommand(a), subscriptionSwitchesCommand(a), subscriptionEndCommand(a), subscriptionResumeCommand(a))
 }
 
 func subscriptionCreateCommand(a *cli.App) *cobra.Command {
@@ -285,6 +285,12 @@ func (p *Client) removable(ctx context.Context, id, word string) (*portalv1.Memb
 	for _, u := range r.GetUsers() {
 		all = append(all, u.GetMember())
 	}
+	// A server before 0.6.0 lacks this call, and retains no roles.
+	if retained, err := p.Subscriptions.ListRetainedRoles(ctx, &portalv1.ListRetainedRolesRequest{Id: id, Search: word}); err == nil {
+		for _, u := range retained.GetUsers() {
+			all = append(all, u.GetMember())
+		}
+	}
 	if m, err = pickMember(word, inSubscription, all); err != nil {
 		return nil, unknown
 	}
@@ -295,7 +301,8 @@ func subscriptionRemoveCommand(a *cli.App) *cobra.Command {
 	var dry, directOnly bool
 	var successor string
 	c := ask(a, "remove SERVICE WHO", "Remove a user or group and revoke their access", `Revokes all access in the subscription, and all roles on its workspaces. Workspaces that
-would be left without an owner go to you, if you own the subscription, or to the successor.`, cli.ExactArgs(2, "SERVICE WHO"), func(ctx context.Context, p *Client, args []string) error {
+would be left without an owner go to you, if you own the subscription, or to the successor.
+For a user who has already moved out, it clears the retained roles.`, cli.ExactArgs(2, "SERVICE WHO"), func(ctx context.Context, p *Client, args []string) error {
 		id, err := p.subscription(ctx, args[0])
 		if err != nil {
 			return err

@@ -23,6 +23,14 @@ export const removals = {
     tooMany: (n: string, most: string) => `The list has ${n} addresses. Paste at most ${most} at a time, or use a group.`,
     failed: (reason: string) => `The addresses could not be looked up: ${reason}`,
   },
+  retained: {
+    title: 'Retained roles', roles: 'Roles', until: 'Retained until', none: 'No roles are retained', show: 'Show retained roles', back: 'Back to users',
+    notice: (users: string) => `Roles are retained for ${users} whom SCIM or an import moved out of this service.`,
+    about: 'These users have no access and take no license. If they are included again within seven days of the move, their roles are restored. Otherwise the roles are cleared, and workspaces without an owner pass to a subscription owner.',
+    role: (role: string, workspace: string) => `${role} of “${workspace}”`,
+    remove: 'Remove roles', removeTitle: (name: string) => `Remove the retained roles of ${name}?`, removed: (name: string) => `Removed the retained roles of ${name}`,
+    removeAbout: 'The roles will not be restored if the user returns.',
+  },
   unlink: {
     action: 'Unlink external account', title: (name: string) => `Unlink the external account of ${name}?`, done: 'External account unlinked',
     about: 'Use this if the account was recreated at your identity provider. The user’s sessions end, and their next sign-in links the account that has their email address.',

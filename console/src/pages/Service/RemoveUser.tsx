@@ -18,8 +18,11 @@ import { texts } from '../../lib/texts'
 
 const t = texts.portal.service
 
+type Props = { id: string; user: SubscriptionUserJson | undefined; retained?: boolean; onClose: () => void }
+
 /** RemoveUser shows what somebody loses before they are removed from a subscription. */
-export function RemoveUser({ id, user, onClose }: { id: string; user: SubscriptionUserJson | undefined; onClose: () => void }) {
+export function RemoveUser({ id, user, retained, onClose }: Props) {
+  const words = retained ? texts.removals.retained : t
   const [heirs, setHeirs] = useState<string[]>([])
   const successor = heirs[0] ?? ''
   const name = memberName(user?.member)
@@ -40,12 +43,12 @@ export function RemoveUser({ id, user, onClose }: { id: string; user: Subscripti
     onClose()
   }
   const confirm = async () => {
-    savedWith(t.removed(name), await remove.mutateAsync())
+    savedWith(words.removed(name), await remove.mutateAsync())
   }
   return (
-    <Confirm opened={!!user} onClose={close} title={t.removeTitle(name)} action={groups ? t.removeDirect : texts.common.remove} onConfirm={confirm} {...blockedBy(preview)}>
+    <Confirm opened={!!user} onClose={close} title={words.removeTitle(name)} action={groups ? t.removeDirect : texts.common.remove} onConfirm={confirm} {...blockedBy(preview)}>
       <Stack gap="sm">
-        {preview.data?.allowed && (groups || !remains) && <Text size="sm">{groups ? t.removeDirectAbout(groups) : member?.group ? t.removeGroupAbout : t.removeAbout}</Text>}
+        {preview.data?.allowed && (groups || !remains) && <Text size="sm">{groups ? t.removeDirectAbout(groups) : member?.group ? t.removeGroupAbout : words.removeAbout}</Text>}
         {preview.isPending && <Loading rows={2} height={20} />}
         {preview.isError && <Failure error={preview.error} what={texts.portal.effects} retry={preview.refetch} />}
         {preview.data && <Effects effects={preview.data.effects} />}

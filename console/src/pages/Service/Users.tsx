@@ -18,6 +18,7 @@ import { Include } from './Include'
 import { ChangeRole } from './ChangeRole'
 import { readService } from './filter'
 import { RemoveUser } from './RemoveUser'
+import { Retained, RetainedNotice } from './Retained'
 import { Selection, type Selected } from './Selection'
 
 const t = texts.portal.service
@@ -35,7 +36,7 @@ const columns: Column<SubscriptionUserJson>[] = [
   { id: 'workspaces', header: t.workspaces, width: '170px', cell: (u) => count(u.effectiveWorkspaces ?? u.workspaces ?? 0) },
 ]
 
-type Open = { what: 'include' | 'create' } | { what: 'role' | 'remove'; user: SubscriptionUserJson }
+type Open = { what: 'include' | 'create' | 'retained' } | { what: 'role' | 'remove'; user: SubscriptionUserJson }
 
 /** Users is who is included in a subscription. */
 export function Users({ of: s }: { of: SubscriptionJson }) {
@@ -59,8 +60,10 @@ export function Users({ of: s }: { of: SubscriptionJson }) {
   }
   const close = () => setOpen(undefined)
   const filtered = !!search || !!role || !!state
+  if (open?.what === 'retained') return <Retained of={s} onBack={close} />
   return (
     <>
+      <RetainedNotice id={id} onOpen={() => setOpen({ what: 'retained' })} />
       <Group mb="sm" justify="space-between">
         <Group gap="xs">
           <SearchField label={texts.common.search} value={search} onChange={(s) => set({ search: s })} />

@@ -264,10 +264,8 @@ type ListSubscriptionsResponse struct {
 	// administrators are the people whom a user without any service can ask for access.
 	Administrators []*Person    `protobuf:"bytes,2,rep,name=administrators,proto3" json:"administrators,omitempty"`
 	ReadAt         *v1.ZedToken `protobuf:"bytes,3,opt,name=read_at,json=readAt,proto3" json:"read_at,omitempty"`
-	// ended are the subscriptions that the caller could open if an operator had not ended them.
-	Ended         []*EndedSubscription `protobuf:"bytes,40,rep,name=ended,proto3" json:"ended,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ListSubscriptionsResponse) Reset() {
@@ -321,73 +319,6 @@ func (x *ListSubscriptionsResponse) GetReadAt() *v1.ZedToken {
 	return nil
 }
 
-func (x *ListSubscriptionsResponse) GetEnded() []*EndedSubscription {
-	if x != nil {
-		return x.Ended
-	}
-	return nil
-}
-
-type EndedSubscription struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Service       Service                `protobuf:"varint,2,opt,name=service,proto3,enum=pemba.portal.v1.Service" json:"service,omitempty"`
-	EndedAt       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=ended_at,json=endedAt,proto3" json:"ended_at,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *EndedSubscription) Reset() {
-	*x = EndedSubscription{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[4]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *EndedSubscription) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*EndedSubscription) ProtoMessage() {}
-
-func (x *EndedSubscription) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[4]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use EndedSubscription.ProtoReflect.Descriptor instead.
-func (*EndedSubscription) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{4}
-}
-
-func (x *EndedSubscription) GetId() string {
-	if x != nil {
-		return x.Id
-	}
-	return ""
-}
-
-func (x *EndedSubscription) GetService() Service {
-	if x != nil {
-		return x.Service
-	}
-	return Service_SERVICE_UNSPECIFIED
-}
-
-func (x *EndedSubscription) GetEndedAt() *timestamppb.Timestamp {
-	if x != nil {
-		return x.EndedAt
-	}
-	return nil
-}
-
 type GetSubscriptionRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -397,7 +328,7 @@ type GetSubscriptionRequest struct {
 
 func (x *GetSubscriptionRequest) Reset() {
 	*x = GetSubscriptionRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[5]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -409,7 +340,7 @@ func (x *GetSubscriptionRequest) String() string {
 func (*GetSubscriptionRequest) ProtoMessage() {}
 
 func (x *GetSubscriptionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[5]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -422,7 +353,7 @@ func (x *GetSubscriptionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSubscriptionRequest.ProtoReflect.Descriptor instead.
 func (*GetSubscriptionRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{5}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *GetSubscriptionRequest) GetId() string {
@@ -442,7 +373,7 @@ type GetSubscriptionResponse struct {
 
 func (x *GetSubscriptionResponse) Reset() {
 	*x = GetSubscriptionResponse{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[6]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -454,7 +385,7 @@ func (x *GetSubscriptionResponse) String() string {
 func (*GetSubscriptionResponse) ProtoMessage() {}
 
 func (x *GetSubscriptionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[6]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -467,7 +398,7 @@ func (x *GetSubscriptionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSubscriptionResponse.ProtoReflect.Descriptor instead.
 func (*GetSubscriptionResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{6}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GetSubscriptionResponse) GetSubscription() *Subscription {
@@ -501,7 +432,7 @@ type ListSubscriptionUsersRequest struct {
 
 func (x *ListSubscriptionUsersRequest) Reset() {
 	*x = ListSubscriptionUsersRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[7]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -513,7 +444,7 @@ func (x *ListSubscriptionUsersRequest) String() string {
 func (*ListSubscriptionUsersRequest) ProtoMessage() {}
 
 func (x *ListSubscriptionUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[7]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -526,7 +457,7 @@ func (x *ListSubscriptionUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSubscriptionUsersRequest.ProtoReflect.Descriptor instead.
 func (*ListSubscriptionUsersRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{7}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListSubscriptionUsersRequest) GetId() string {
@@ -593,7 +524,7 @@ type SubscriptionUser struct {
 
 func (x *SubscriptionUser) Reset() {
 	*x = SubscriptionUser{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[8]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -605,7 +536,7 @@ func (x *SubscriptionUser) String() string {
 func (*SubscriptionUser) ProtoMessage() {}
 
 func (x *SubscriptionUser) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[8]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -618,7 +549,7 @@ func (x *SubscriptionUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscriptionUser.ProtoReflect.Descriptor instead.
 func (*SubscriptionUser) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{8}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SubscriptionUser) GetMember() *Member {
@@ -687,7 +618,7 @@ type ListSubscriptionUsersResponse struct {
 
 func (x *ListSubscriptionUsersResponse) Reset() {
 	*x = ListSubscriptionUsersResponse{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[9]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -699,7 +630,7 @@ func (x *ListSubscriptionUsersResponse) String() string {
 func (*ListSubscriptionUsersResponse) ProtoMessage() {}
 
 func (x *ListSubscriptionUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[9]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -712,7 +643,7 @@ func (x *ListSubscriptionUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSubscriptionUsersResponse.ProtoReflect.Descriptor instead.
 func (*ListSubscriptionUsersResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{9}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListSubscriptionUsersResponse) GetUsers() []*SubscriptionUser {
@@ -723,6 +654,249 @@ func (x *ListSubscriptionUsersResponse) GetUsers() []*SubscriptionUser {
 }
 
 func (x *ListSubscriptionUsersResponse) GetPage() *Page {
+	if x != nil {
+		return x.Page
+	}
+	return nil
+}
+
+type ListRetainedRolesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Paging        *Paging                `protobuf:"bytes,2,opt,name=paging,proto3" json:"paging,omitempty"`
+	Search        string                 `protobuf:"bytes,3,opt,name=search,proto3" json:"search,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListRetainedRolesRequest) Reset() {
+	*x = ListRetainedRolesRequest{}
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListRetainedRolesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListRetainedRolesRequest) ProtoMessage() {}
+
+func (x *ListRetainedRolesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListRetainedRolesRequest.ProtoReflect.Descriptor instead.
+func (*ListRetainedRolesRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ListRetainedRolesRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ListRetainedRolesRequest) GetPaging() *Paging {
+	if x != nil {
+		return x.Paging
+	}
+	return nil
+}
+
+func (x *ListRetainedRolesRequest) GetSearch() string {
+	if x != nil {
+		return x.Search
+	}
+	return ""
+}
+
+type RetainedRole struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	WorkspaceId   string                 `protobuf:"bytes,1,opt,name=workspace_id,json=workspaceId,proto3" json:"workspace_id,omitempty"`
+	WorkspaceName string                 `protobuf:"bytes,2,opt,name=workspace_name,json=workspaceName,proto3" json:"workspace_name,omitempty"`
+	Role          string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RetainedRole) Reset() {
+	*x = RetainedRole{}
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RetainedRole) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RetainedRole) ProtoMessage() {}
+
+func (x *RetainedRole) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RetainedRole.ProtoReflect.Descriptor instead.
+func (*RetainedRole) Descriptor() ([]byte, []int) {
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *RetainedRole) GetWorkspaceId() string {
+	if x != nil {
+		return x.WorkspaceId
+	}
+	return ""
+}
+
+func (x *RetainedRole) GetWorkspaceName() string {
+	if x != nil {
+		return x.WorkspaceName
+	}
+	return ""
+}
+
+func (x *RetainedRole) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+// RetainedUser is a user who has left a subscription. Their roles grant nothing.
+type RetainedUser struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Member *Member                `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
+	// expires_at is when the roles are cleared, unless the user has returned.
+	ExpiresAt *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
+	// roles are the first 50 of role_count roles, the highest first.
+	Roles         []*RetainedRole `protobuf:"bytes,3,rep,name=roles,proto3" json:"roles,omitempty"`
+	RoleCount     uint64          `protobuf:"varint,4,opt,name=role_count,json=roleCount,proto3" json:"role_count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RetainedUser) Reset() {
+	*x = RetainedUser{}
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RetainedUser) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RetainedUser) ProtoMessage() {}
+
+func (x *RetainedUser) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RetainedUser.ProtoReflect.Descriptor instead.
+func (*RetainedUser) Descriptor() ([]byte, []int) {
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *RetainedUser) GetMember() *Member {
+	if x != nil {
+		return x.Member
+	}
+	return nil
+}
+
+func (x *RetainedUser) GetExpiresAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ExpiresAt
+	}
+	return nil
+}
+
+func (x *RetainedUser) GetRoles() []*RetainedRole {
+	if x != nil {
+		return x.Roles
+	}
+	return nil
+}
+
+func (x *RetainedUser) GetRoleCount() uint64 {
+	if x != nil {
+		return x.RoleCount
+	}
+	return 0
+}
+
+type ListRetainedRolesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Users         []*RetainedUser        `protobuf:"bytes,1,rep,name=users,proto3" json:"users,omitempty"`
+	Page          *Page                  `protobuf:"bytes,2,opt,name=page,proto3" json:"page,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListRetainedRolesResponse) Reset() {
+	*x = ListRetainedRolesResponse{}
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListRetainedRolesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListRetainedRolesResponse) ProtoMessage() {}
+
+func (x *ListRetainedRolesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListRetainedRolesResponse.ProtoReflect.Descriptor instead.
+func (*ListRetainedRolesResponse) Descriptor() ([]byte, []int) {
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ListRetainedRolesResponse) GetUsers() []*RetainedUser {
+	if x != nil {
+		return x.Users
+	}
+	return nil
+}
+
+func (x *ListRetainedRolesResponse) GetPage() *Page {
 	if x != nil {
 		return x.Page
 	}
@@ -741,7 +915,7 @@ type SearchPoolRequest struct {
 
 func (x *SearchPoolRequest) Reset() {
 	*x = SearchPoolRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[10]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -753,7 +927,7 @@ func (x *SearchPoolRequest) String() string {
 func (*SearchPoolRequest) ProtoMessage() {}
 
 func (x *SearchPoolRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[10]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -766,7 +940,7 @@ func (x *SearchPoolRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPoolRequest.ProtoReflect.Descriptor instead.
 func (*SearchPoolRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{10}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SearchPoolRequest) GetId() string {
@@ -807,7 +981,7 @@ type SearchResponse struct {
 
 func (x *SearchResponse) Reset() {
 	*x = SearchResponse{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[11]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -819,7 +993,7 @@ func (x *SearchResponse) String() string {
 func (*SearchResponse) ProtoMessage() {}
 
 func (x *SearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[11]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -832,7 +1006,7 @@ func (x *SearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResponse.ProtoReflect.Descriptor instead.
 func (*SearchResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{11}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SearchResponse) GetMembers() []*Member {
@@ -863,7 +1037,7 @@ type IncludeUsersRequest struct {
 
 func (x *IncludeUsersRequest) Reset() {
 	*x = IncludeUsersRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[12]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -875,7 +1049,7 @@ func (x *IncludeUsersRequest) String() string {
 func (*IncludeUsersRequest) ProtoMessage() {}
 
 func (x *IncludeUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[12]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -888,7 +1062,7 @@ func (x *IncludeUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncludeUsersRequest.ProtoReflect.Descriptor instead.
 func (*IncludeUsersRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{12}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *IncludeUsersRequest) GetId() string {
@@ -942,7 +1116,7 @@ type CreateSubscriptionUserRequest struct {
 
 func (x *CreateSubscriptionUserRequest) Reset() {
 	*x = CreateSubscriptionUserRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[13]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -954,7 +1128,7 @@ func (x *CreateSubscriptionUserRequest) String() string {
 func (*CreateSubscriptionUserRequest) ProtoMessage() {}
 
 func (x *CreateSubscriptionUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[13]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -967,7 +1141,7 @@ func (x *CreateSubscriptionUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSubscriptionUserRequest.ProtoReflect.Descriptor instead.
 func (*CreateSubscriptionUserRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{13}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CreateSubscriptionUserRequest) GetId() string {
@@ -1040,7 +1214,7 @@ type CreateSubscriptionUserResponse struct {
 
 func (x *CreateSubscriptionUserResponse) Reset() {
 	*x = CreateSubscriptionUserResponse{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[14]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1052,7 +1226,7 @@ func (x *CreateSubscriptionUserResponse) String() string {
 func (*CreateSubscriptionUserResponse) ProtoMessage() {}
 
 func (x *CreateSubscriptionUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[14]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1065,7 +1239,7 @@ func (x *CreateSubscriptionUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSubscriptionUserResponse.ProtoReflect.Descriptor instead.
 func (*CreateSubscriptionUserResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{14}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CreateSubscriptionUserResponse) GetUserId() string {
@@ -1109,7 +1283,7 @@ type SetSubscriptionRoleRequest struct {
 
 func (x *SetSubscriptionRoleRequest) Reset() {
 	*x = SetSubscriptionRoleRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[15]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1121,7 +1295,7 @@ func (x *SetSubscriptionRoleRequest) String() string {
 func (*SetSubscriptionRoleRequest) ProtoMessage() {}
 
 func (x *SetSubscriptionRoleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[15]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1134,7 +1308,7 @@ func (x *SetSubscriptionRoleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSubscriptionRoleRequest.ProtoReflect.Descriptor instead.
 func (*SetSubscriptionRoleRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{15}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SetSubscriptionRoleRequest) GetId() string {
@@ -1182,7 +1356,7 @@ type RemoveSubscriptionUserRequest struct {
 
 func (x *RemoveSubscriptionUserRequest) Reset() {
 	*x = RemoveSubscriptionUserRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[16]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1194,7 +1368,7 @@ func (x *RemoveSubscriptionUserRequest) String() string {
 func (*RemoveSubscriptionUserRequest) ProtoMessage() {}
 
 func (x *RemoveSubscriptionUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[16]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1207,7 +1381,7 @@ func (x *RemoveSubscriptionUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSubscriptionUserRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSubscriptionUserRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{16}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RemoveSubscriptionUserRequest) GetId() string {
@@ -1250,7 +1424,7 @@ type PreviewRemovalRequest struct {
 
 func (x *PreviewRemovalRequest) Reset() {
 	*x = PreviewRemovalRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[17]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1262,7 +1436,7 @@ func (x *PreviewRemovalRequest) String() string {
 func (*PreviewRemovalRequest) ProtoMessage() {}
 
 func (x *PreviewRemovalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[17]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1275,7 +1449,7 @@ func (x *PreviewRemovalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRemovalRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRemovalRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{17}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PreviewRemovalRequest) GetId() string {
@@ -1323,7 +1497,7 @@ type PreviewRemovalResponse struct {
 
 func (x *PreviewRemovalResponse) Reset() {
 	*x = PreviewRemovalResponse{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[18]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1335,7 +1509,7 @@ func (x *PreviewRemovalResponse) String() string {
 func (*PreviewRemovalResponse) ProtoMessage() {}
 
 func (x *PreviewRemovalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[18]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1348,7 +1522,7 @@ func (x *PreviewRemovalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRemovalResponse.ProtoReflect.Descriptor instead.
 func (*PreviewRemovalResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{18}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PreviewRemovalResponse) GetEffects() []*Effect {
@@ -1405,7 +1579,7 @@ type SetSwitchesRequest struct {
 
 func (x *SetSwitchesRequest) Reset() {
 	*x = SetSwitchesRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[19]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1417,7 +1591,7 @@ func (x *SetSwitchesRequest) String() string {
 func (*SetSwitchesRequest) ProtoMessage() {}
 
 func (x *SetSwitchesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[19]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1430,7 +1604,7 @@ func (x *SetSwitchesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSwitchesRequest.ProtoReflect.Descriptor instead.
 func (*SetSwitchesRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{19}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SetSwitchesRequest) GetId() string {
@@ -1488,16 +1662,11 @@ const file_pemba_portal_v1_subscriptions_proto_rawDesc = "" +
 	"\n" +
 	"portal_url\x18\v \x01(\tR\tportalUrl\x12&\n" +
 	"\x0fno_active_owner\x18\f \x01(\bR\rnoActiveOwner\"\x1a\n" +
-	"\x18ListSubscriptionsRequest\"\x8e\x02\n" +
+	"\x18ListSubscriptionsRequest\"\xd4\x01\n" +
 	"\x19ListSubscriptionsResponse\x12C\n" +
 	"\rsubscriptions\x18\x01 \x03(\v2\x1d.pemba.portal.v1.SubscriptionR\rsubscriptions\x12?\n" +
 	"\x0eadministrators\x18\x02 \x03(\v2\x17.pemba.portal.v1.PersonR\x0eadministrators\x121\n" +
-	"\aread_at\x18\x03 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\x128\n" +
-	"\x05ended\x18( \x03(\v2\".pemba.portal.v1.EndedSubscriptionR\x05ended\"\x8e\x01\n" +
-	"\x11EndedSubscription\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x122\n" +
-	"\aservice\x18\x02 \x01(\x0e2\x18.pemba.portal.v1.ServiceR\aservice\x125\n" +
-	"\bended_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendedAt\"(\n" +
+	"\aread_at\x18\x03 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\"(\n" +
 	"\x16GetSubscriptionRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x8f\x01\n" +
 	"\x17GetSubscriptionResponse\x12A\n" +
@@ -1524,6 +1693,24 @@ const file_pemba_portal_v1_subscriptions_proto_rawDesc = "" +
 	"\x14effective_workspaces\x18\b \x01(\x04R\x13effectiveWorkspaces\"\x83\x01\n" +
 	"\x1dListSubscriptionUsersResponse\x127\n" +
 	"\x05users\x18\x01 \x03(\v2!.pemba.portal.v1.SubscriptionUserR\x05users\x12)\n" +
+	"\x04page\x18\x02 \x01(\v2\x15.pemba.portal.v1.PageR\x04page\"s\n" +
+	"\x18ListRetainedRolesRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12/\n" +
+	"\x06paging\x18\x02 \x01(\v2\x17.pemba.portal.v1.PagingR\x06paging\x12\x16\n" +
+	"\x06search\x18\x03 \x01(\tR\x06search\"l\n" +
+	"\fRetainedRole\x12!\n" +
+	"\fworkspace_id\x18\x01 \x01(\tR\vworkspaceId\x12%\n" +
+	"\x0eworkspace_name\x18\x02 \x01(\tR\rworkspaceName\x12\x12\n" +
+	"\x04role\x18\x03 \x01(\tR\x04role\"\xce\x01\n" +
+	"\fRetainedUser\x12/\n" +
+	"\x06member\x18\x01 \x01(\v2\x17.pemba.portal.v1.MemberR\x06member\x129\n" +
+	"\n" +
+	"expires_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\x123\n" +
+	"\x05roles\x18\x03 \x03(\v2\x1d.pemba.portal.v1.RetainedRoleR\x05roles\x12\x1d\n" +
+	"\n" +
+	"role_count\x18\x04 \x01(\x04R\troleCount\"{\n" +
+	"\x19ListRetainedRolesResponse\x123\n" +
+	"\x05users\x18\x01 \x03(\v2\x1d.pemba.portal.v1.RetainedUserR\x05users\x12)\n" +
 	"\x04page\x18\x02 \x01(\v2\x15.pemba.portal.v1.PageR\x04page\"i\n" +
 	"\x11SearchPoolRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
@@ -1587,11 +1774,12 @@ const file_pemba_portal_v1_subscriptions_proto_rawDesc = "" +
 	"\x11editor_share_open\x18\x04 \x01(\bH\x02R\x0feditorShareOpen\x88\x01\x01B\x0e\n" +
 	"\f_create_openB\x0f\n" +
 	"\r_publish_openB\x14\n" +
-	"\x12_editor_share_open2\x81\r\n" +
+	"\x12_editor_share_open2\xa4\x0e\n" +
 	"\x13SubscriptionService\x12\x8c\x01\n" +
 	"\x11ListSubscriptions\x12).pemba.portal.v1.ListSubscriptionsRequest\x1a*.pemba.portal.v1.ListSubscriptionsResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/portal/v1/subscriptions\x12\x8b\x01\n" +
 	"\x0fGetSubscription\x12'.pemba.portal.v1.GetSubscriptionRequest\x1a(.pemba.portal.v1.GetSubscriptionResponse\"%\x82\xd3\xe4\x93\x02\x1f\x12\x1d/portal/v1/subscriptions/{id}\x12\xa3\x01\n" +
-	"\x15ListSubscriptionUsers\x12-.pemba.portal.v1.ListSubscriptionUsersRequest\x1a..pemba.portal.v1.ListSubscriptionUsersResponse\"+\x82\xd3\xe4\x93\x02%\x12#/portal/v1/subscriptions/{id}/users\x12}\n" +
+	"\x15ListSubscriptionUsers\x12-.pemba.portal.v1.ListSubscriptionUsersRequest\x1a..pemba.portal.v1.ListSubscriptionUsersResponse\"+\x82\xd3\xe4\x93\x02%\x12#/portal/v1/subscriptions/{id}/users\x12\xa0\x01\n" +
+	"\x11ListRetainedRoles\x12).pemba.portal.v1.ListRetainedRolesRequest\x1a*.pemba.portal.v1.ListRetainedRolesResponse\"4\x82\xd3\xe4\x93\x02.\x12,/portal/v1/subscriptions/{id}/retained-roles\x12}\n" +
 	"\n" +
 	"SearchPool\x12\".pemba.portal.v1.SearchPoolRequest\x1a\x1f.pemba.portal.v1.SearchResponse\"*\x82\xd3\xe4\x93\x02$\x12\"/portal/v1/subscriptions/{id}/pool\x12~\n" +
 	"\fIncludeUsers\x12$.pemba.portal.v1.IncludeUsersRequest\x1a\x18.pemba.portal.v1.Written\".\x82\xd3\xe4\x93\x02(:\x01*\"#/portal/v1/subscriptions/{id}/users\x12\xb0\x01\n" +
@@ -1614,97 +1802,105 @@ func file_pemba_portal_v1_subscriptions_proto_rawDescGZIP() []byte {
 	return file_pemba_portal_v1_subscriptions_proto_rawDescData
 }
 
-var file_pemba_portal_v1_subscriptions_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_pemba_portal_v1_subscriptions_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_pemba_portal_v1_subscriptions_proto_goTypes = []any{
 	(*Switches)(nil),                       // 0: pemba.portal.v1.Switches
 	(*Subscription)(nil),                   // 1: pemba.portal.v1.Subscription
 	(*ListSubscriptionsRequest)(nil),       // 2: pemba.portal.v1.ListSubscriptionsRequest
 	(*ListSubscriptionsResponse)(nil),      // 3: pemba.portal.v1.ListSubscriptionsResponse
-	(*EndedSubscription)(nil),              // 4: pemba.portal.v1.EndedSubscription
-	(*GetSubscriptionRequest)(nil),         // 5: pemba.portal.v1.GetSubscriptionRequest
-	(*GetSubscriptionResponse)(nil),        // 6: pemba.portal.v1.GetSubscriptionResponse
-	(*ListSubscriptionUsersRequest)(nil),   // 7: pemba.portal.v1.ListSubscriptionUsersRequest
-	(*SubscriptionUser)(nil),               // 8: pemba.portal.v1.SubscriptionUser
-	(*ListSubscriptionUsersResponse)(nil),  // 9: pemba.portal.v1.ListSubscriptionUsersResponse
-	(*SearchPoolRequest)(nil),              // 10: pemba.portal.v1.SearchPoolRequest
-	(*SearchResponse)(nil),                 // 11: pemba.portal.v1.SearchResponse
-	(*IncludeUsersRequest)(nil),            // 12: pemba.portal.v1.IncludeUsersRequest
-	(*CreateSubscriptionUserRequest)(nil),  // 13: pemba.portal.v1.CreateSubscriptionUserRequest
-	(*CreateSubscriptionUserResponse)(nil), // 14: pemba.portal.v1.CreateSubscriptionUserResponse
-	(*SetSubscriptionRoleRequest)(nil),     // 15: pemba.portal.v1.SetSubscriptionRoleRequest
-	(*RemoveSubscriptionUserRequest)(nil),  // 16: pemba.portal.v1.RemoveSubscriptionUserRequest
-	(*PreviewRemovalRequest)(nil),          // 17: pemba.portal.v1.PreviewRemovalRequest
-	(*PreviewRemovalResponse)(nil),         // 18: pemba.portal.v1.PreviewRemovalResponse
-	(*SetSwitchesRequest)(nil),             // 19: pemba.portal.v1.SetSwitchesRequest
-	(Service)(0),                           // 20: pemba.portal.v1.Service
-	(*Person)(nil),                         // 21: pemba.portal.v1.Person
-	(*v1.ZedToken)(nil),                    // 22: authzed.api.v1.ZedToken
-	(*timestamppb.Timestamp)(nil),          // 23: google.protobuf.Timestamp
-	(*Paging)(nil),                         // 24: pemba.portal.v1.Paging
-	(UserState)(0),                         // 25: pemba.portal.v1.UserState
-	(*Member)(nil),                         // 26: pemba.portal.v1.Member
-	(*Page)(nil),                           // 27: pemba.portal.v1.Page
-	(*Effect)(nil),                         // 28: pemba.portal.v1.Effect
-	(*Succession)(nil),                     // 29: pemba.portal.v1.Succession
-	(*Written)(nil),                        // 30: pemba.portal.v1.Written
-	(*PreviewResponse)(nil),                // 31: pemba.portal.v1.PreviewResponse
+	(*GetSubscriptionRequest)(nil),         // 4: pemba.portal.v1.GetSubscriptionRequest
+	(*GetSubscriptionResponse)(nil),        // 5: pemba.portal.v1.GetSubscriptionResponse
+	(*ListSubscriptionUsersRequest)(nil),   // 6: pemba.portal.v1.ListSubscriptionUsersRequest
+	(*SubscriptionUser)(nil),               // 7: pemba.portal.v1.SubscriptionUser
+	(*ListSubscriptionUsersResponse)(nil),  // 8: pemba.portal.v1.ListSubscriptionUsersResponse
+	(*ListRetainedRolesRequest)(nil),       // 9: pemba.portal.v1.ListRetainedRolesRequest
+	(*RetainedRole)(nil),                   // 10: pemba.portal.v1.RetainedRole
+	(*RetainedUser)(nil),                   // 11: pemba.portal.v1.RetainedUser
+	(*ListRetainedRolesResponse)(nil),      // 12: pemba.portal.v1.ListRetainedRolesResponse
+	(*SearchPoolRequest)(nil),              // 13: pemba.portal.v1.SearchPoolRequest
+	(*SearchResponse)(nil),                 // 14: pemba.portal.v1.SearchResponse
+	(*IncludeUsersRequest)(nil),            // 15: pemba.portal.v1.IncludeUsersRequest
+	(*CreateSubscriptionUserRequest)(nil),  // 16: pemba.portal.v1.CreateSubscriptionUserRequest
+	(*CreateSubscriptionUserResponse)(nil), // 17: pemba.portal.v1.CreateSubscriptionUserResponse
+	(*SetSubscriptionRoleRequest)(nil),     // 18: pemba.portal.v1.SetSubscriptionRoleRequest
+	(*RemoveSubscriptionUserRequest)(nil),  // 19: pemba.portal.v1.RemoveSubscriptionUserRequest
+	(*PreviewRemovalRequest)(nil),          // 20: pemba.portal.v1.PreviewRemovalRequest
+	(*PreviewRemovalResponse)(nil),         // 21: pemba.portal.v1.PreviewRemovalResponse
+	(*SetSwitchesRequest)(nil),             // 22: pemba.portal.v1.SetSwitchesRequest
+	(Service)(0),                           // 23: pemba.portal.v1.Service
+	(*Person)(nil),                         // 24: pemba.portal.v1.Person
+	(*v1.ZedToken)(nil),                    // 25: authzed.api.v1.ZedToken
+	(*Paging)(nil),                         // 26: pemba.portal.v1.Paging
+	(UserState)(0),                         // 27: pemba.portal.v1.UserState
+	(*Member)(nil),                         // 28: pemba.portal.v1.Member
+	(*Page)(nil),                           // 29: pemba.portal.v1.Page
+	(*timestamppb.Timestamp)(nil),          // 30: google.protobuf.Timestamp
+	(*Effect)(nil),                         // 31: pemba.portal.v1.Effect
+	(*Succession)(nil),                     // 32: pemba.portal.v1.Succession
+	(*Written)(nil),                        // 33: pemba.portal.v1.Written
+	(*PreviewResponse)(nil),                // 34: pemba.portal.v1.PreviewResponse
 }
 var file_pemba_portal_v1_subscriptions_proto_depIdxs = []int32{
-	20, // 0: pemba.portal.v1.Subscription.service:type_name -> pemba.portal.v1.Service
-	21, // 1: pemba.portal.v1.Subscription.owners:type_name -> pemba.portal.v1.Person
+	23, // 0: pemba.portal.v1.Subscription.service:type_name -> pemba.portal.v1.Service
+	24, // 1: pemba.portal.v1.Subscription.owners:type_name -> pemba.portal.v1.Person
 	0,  // 2: pemba.portal.v1.Subscription.switches:type_name -> pemba.portal.v1.Switches
 	1,  // 3: pemba.portal.v1.ListSubscriptionsResponse.subscriptions:type_name -> pemba.portal.v1.Subscription
-	21, // 4: pemba.portal.v1.ListSubscriptionsResponse.administrators:type_name -> pemba.portal.v1.Person
-	22, // 5: pemba.portal.v1.ListSubscriptionsResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	4,  // 6: pemba.portal.v1.ListSubscriptionsResponse.ended:type_name -> pemba.portal.v1.EndedSubscription
-	20, // 7: pemba.portal.v1.EndedSubscription.service:type_name -> pemba.portal.v1.Service
-	23, // 8: pemba.portal.v1.EndedSubscription.ended_at:type_name -> google.protobuf.Timestamp
-	1,  // 9: pemba.portal.v1.GetSubscriptionResponse.subscription:type_name -> pemba.portal.v1.Subscription
-	22, // 10: pemba.portal.v1.GetSubscriptionResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	24, // 11: pemba.portal.v1.ListSubscriptionUsersRequest.paging:type_name -> pemba.portal.v1.Paging
-	25, // 12: pemba.portal.v1.ListSubscriptionUsersRequest.state:type_name -> pemba.portal.v1.UserState
-	26, // 13: pemba.portal.v1.SubscriptionUser.member:type_name -> pemba.portal.v1.Member
-	26, // 14: pemba.portal.v1.SubscriptionUser.groups:type_name -> pemba.portal.v1.Member
-	8,  // 15: pemba.portal.v1.ListSubscriptionUsersResponse.users:type_name -> pemba.portal.v1.SubscriptionUser
-	27, // 16: pemba.portal.v1.ListSubscriptionUsersResponse.page:type_name -> pemba.portal.v1.Page
-	26, // 17: pemba.portal.v1.SearchResponse.members:type_name -> pemba.portal.v1.Member
-	22, // 18: pemba.portal.v1.SearchResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	26, // 19: pemba.portal.v1.IncludeUsersRequest.members:type_name -> pemba.portal.v1.Member
-	22, // 20: pemba.portal.v1.CreateSubscriptionUserResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	26, // 21: pemba.portal.v1.SetSubscriptionRoleRequest.member:type_name -> pemba.portal.v1.Member
-	26, // 22: pemba.portal.v1.RemoveSubscriptionUserRequest.member:type_name -> pemba.portal.v1.Member
-	26, // 23: pemba.portal.v1.PreviewRemovalRequest.member:type_name -> pemba.portal.v1.Member
-	28, // 24: pemba.portal.v1.PreviewRemovalResponse.effects:type_name -> pemba.portal.v1.Effect
-	22, // 25: pemba.portal.v1.PreviewRemovalResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	29, // 26: pemba.portal.v1.PreviewRemovalResponse.successions:type_name -> pemba.portal.v1.Succession
-	26, // 27: pemba.portal.v1.PreviewRemovalResponse.groups:type_name -> pemba.portal.v1.Member
-	2,  // 28: pemba.portal.v1.SubscriptionService.ListSubscriptions:input_type -> pemba.portal.v1.ListSubscriptionsRequest
-	5,  // 29: pemba.portal.v1.SubscriptionService.GetSubscription:input_type -> pemba.portal.v1.GetSubscriptionRequest
-	7,  // 30: pemba.portal.v1.SubscriptionService.ListSubscriptionUsers:input_type -> pemba.portal.v1.ListSubscriptionUsersRequest
-	10, // 31: pemba.portal.v1.SubscriptionService.SearchPool:input_type -> pemba.portal.v1.SearchPoolRequest
-	12, // 32: pemba.portal.v1.SubscriptionService.IncludeUsers:input_type -> pemba.portal.v1.IncludeUsersRequest
-	13, // 33: pemba.portal.v1.SubscriptionService.CreateSubscriptionUser:input_type -> pemba.portal.v1.CreateSubscriptionUserRequest
-	15, // 34: pemba.portal.v1.SubscriptionService.SetSubscriptionRole:input_type -> pemba.portal.v1.SetSubscriptionRoleRequest
-	15, // 35: pemba.portal.v1.SubscriptionService.PreviewSubscriptionRole:input_type -> pemba.portal.v1.SetSubscriptionRoleRequest
-	16, // 36: pemba.portal.v1.SubscriptionService.RemoveSubscriptionUser:input_type -> pemba.portal.v1.RemoveSubscriptionUserRequest
-	17, // 37: pemba.portal.v1.SubscriptionService.PreviewRemoval:input_type -> pemba.portal.v1.PreviewRemovalRequest
-	19, // 38: pemba.portal.v1.SubscriptionService.SetSwitches:input_type -> pemba.portal.v1.SetSwitchesRequest
-	3,  // 39: pemba.portal.v1.SubscriptionService.ListSubscriptions:output_type -> pemba.portal.v1.ListSubscriptionsResponse
-	6,  // 40: pemba.portal.v1.SubscriptionService.GetSubscription:output_type -> pemba.portal.v1.GetSubscriptionResponse
-	9,  // 41: pemba.portal.v1.SubscriptionService.ListSubscriptionUsers:output_type -> pemba.portal.v1.ListSubscriptionUsersResponse
-	11, // 42: pemba.portal.v1.SubscriptionService.SearchPool:output_type -> pemba.portal.v1.SearchResponse
-	30, // 43: pemba.portal.v1.SubscriptionService.IncludeUsers:output_type -> pemba.portal.v1.Written
-	14, // 44: pemba.portal.v1.SubscriptionService.CreateSubscriptionUser:output_type -> pemba.portal.v1.CreateSubscriptionUserResponse
-	30, // 45: pemba.portal.v1.SubscriptionService.SetSubscriptionRole:output_type -> pemba.portal.v1.Written
-	31, // 46: pemba.portal.v1.SubscriptionService.PreviewSubscriptionRole:output_type -> pemba.portal.v1.PreviewResponse
-	30, // 47: pemba.portal.v1.SubscriptionService.RemoveSubscriptionUser:output_type -> pemba.portal.v1.Written
-	18, // 48: pemba.portal.v1.SubscriptionService.PreviewRemoval:output_type -> pemba.portal.v1.PreviewRemovalResponse
-	30, // 49: pemba.portal.v1.SubscriptionService.SetSwitches:output_type -> pemba.portal.v1.Written
-	39, // [39:50] is the sub-list for method output_type
-	28, // [28:39] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	24, // 4: pemba.portal.v1.ListSubscriptionsResponse.administrators:type_name -> pemba.portal.v1.Person
+	25, // 5: pemba.portal.v1.ListSubscriptionsResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	1,  // 6: pemba.portal.v1.GetSubscriptionResponse.subscription:type_name -> pemba.portal.v1.Subscription
+	25, // 7: pemba.portal.v1.GetSubscriptionResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	26, // 8: pemba.portal.v1.ListSubscriptionUsersRequest.paging:type_name -> pemba.portal.v1.Paging
+	27, // 9: pemba.portal.v1.ListSubscriptionUsersRequest.state:type_name -> pemba.portal.v1.UserState
+	28, // 10: pemba.portal.v1.SubscriptionUser.member:type_name -> pemba.portal.v1.Member
+	28, // 11: pemba.portal.v1.SubscriptionUser.groups:type_name -> pemba.portal.v1.Member
+	7,  // 12: pemba.portal.v1.ListSubscriptionUsersResponse.users:type_name -> pemba.portal.v1.SubscriptionUser
+	29, // 13: pemba.portal.v1.ListSubscriptionUsersResponse.page:type_name -> pemba.portal.v1.Page
+	26, // 14: pemba.portal.v1.ListRetainedRolesRequest.paging:type_name -> pemba.portal.v1.Paging
+	28, // 15: pemba.portal.v1.RetainedUser.member:type_name -> pemba.portal.v1.Member
+	30, // 16: pemba.portal.v1.RetainedUser.expires_at:type_name -> google.protobuf.Timestamp
+	10, // 17: pemba.portal.v1.RetainedUser.roles:type_name -> pemba.portal.v1.RetainedRole
+	11, // 18: pemba.portal.v1.ListRetainedRolesResponse.users:type_name -> pemba.portal.v1.RetainedUser
+	29, // 19: pemba.portal.v1.ListRetainedRolesResponse.page:type_name -> pemba.portal.v1.Page
+	28, // 20: pemba.portal.v1.SearchResponse.members:type_name -> pemba.portal.v1.Member
+	25, // 21: pemba.portal.v1.SearchResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	28, // 22: pemba.portal.v1.IncludeUsersRequest.members:type_name -> pemba.portal.v1.Member
+	25, // 23: pemba.portal.v1.CreateSubscriptionUserResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	28, // 24: pemba.portal.v1.SetSubscriptionRoleRequest.member:type_name -> pemba.portal.v1.Member
+	28, // 25: pemba.portal.v1.RemoveSubscriptionUserRequest.member:type_name -> pemba.portal.v1.Member
+	28, // 26: pemba.portal.v1.PreviewRemovalRequest.member:type_name -> pemba.portal.v1.Member
+	31, // 27: pemba.portal.v1.PreviewRemovalResponse.effects:type_name -> pemba.portal.v1.Effect
+	25, // 28: pemba.portal.v1.PreviewRemovalResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	32, // 29: pemba.portal.v1.PreviewRemovalResponse.successions:type_name -> pemba.portal.v1.Succession
+	28, // 30: pemba.portal.v1.PreviewRemovalResponse.groups:type_name -> pemba.portal.v1.Member
+	2,  // 31: pemba.portal.v1.SubscriptionService.ListSubscriptions:input_type -> pemba.portal.v1.ListSubscriptionsRequest
+	4,  // 32: pemba.portal.v1.SubscriptionService.GetSubscription:input_type -> pemba.portal.v1.GetSubscriptionRequest
+	6,  // 33: pemba.portal.v1.SubscriptionService.ListSubscriptionUsers:input_type -> pemba.portal.v1.ListSubscriptionUsersRequest
+	9,  // 34: pemba.portal.v1.SubscriptionService.ListRetainedRoles:input_type -> pemba.portal.v1.ListRetainedRolesRequest
+	13, // 35: pemba.portal.v1.SubscriptionService.SearchPool:input_type -> pemba.portal.v1.SearchPoolRequest
+	15, // 36: pemba.portal.v1.SubscriptionService.IncludeUsers:input_type -> pemba.portal.v1.IncludeUsersRequest
+	16, // 37: pemba.portal.v1.SubscriptionService.CreateSubscriptionUser:input_type -> pemba.portal.v1.CreateSubscriptionUserRequest
+	18, // 38: pemba.portal.v1.SubscriptionService.SetSubscriptionRole:input_type -> pemba.portal.v1.SetSubscriptionRoleRequest
+	18, // 39: pemba.portal.v1.SubscriptionService.PreviewSubscriptionRole:input_type -> pemba.portal.v1.SetSubscriptionRoleRequest
+	19, // 40: pemba.portal.v1.SubscriptionService.RemoveSubscriptionUser:input_type -> pemba.portal.v1.RemoveSubscriptionUserRequest
+	20, // 41: pemba.portal.v1.SubscriptionService.PreviewRemoval:input_type -> pemba.portal.v1.PreviewRemovalRequest
+	22, // 42: pemba.portal.v1.SubscriptionService.SetSwitches:input_type -> pemba.portal.v1.SetSwitchesRequest
+	3,  // 43: pemba.portal.v1.SubscriptionService.ListSubscriptions:output_type -> pemba.portal.v1.ListSubscriptionsResponse
+	5,  // 44: pemba.portal.v1.SubscriptionService.GetSubscription:output_type -> pemba.portal.v1.GetSubscriptionResponse
+	8,  // 45: pemba.portal.v1.SubscriptionService.ListSubscriptionUsers:output_type -> pemba.portal.v1.ListSubscriptionUsersResponse
+	12, // 46: pemba.portal.v1.SubscriptionService.ListRetainedRoles:output_type -> pemba.portal.v1.ListRetainedRolesResponse
+	14, // 47: pemba.portal.v1.SubscriptionService.SearchPool:output_type -> pemba.portal.v1.SearchResponse
+	33, // 48: pemba.portal.v1.SubscriptionService.IncludeUsers:output_type -> pemba.portal.v1.Written
+	17, // 49: pemba.portal.v1.SubscriptionService.CreateSubscriptionUser:output_type -> pemba.portal.v1.CreateSubscriptionUserResponse
+	33, // 50: pemba.portal.v1.SubscriptionService.SetSubscriptionRole:output_type -> pemba.portal.v1.Written
+	34, // 51: pemba.portal.v1.SubscriptionService.PreviewSubscriptionRole:output_type -> pemba.portal.v1.PreviewResponse
+	33, // 52: pemba.portal.v1.SubscriptionService.RemoveSubscriptionUser:output_type -> pemba.portal.v1.Written
+	21, // 53: pemba.portal.v1.SubscriptionService.PreviewRemoval:output_type -> pemba.portal.v1.PreviewRemovalResponse
+	33, // 54: pemba.portal.v1.SubscriptionService.SetSwitches:output_type -> pemba.portal.v1.Written
+	43, // [43:55] is the sub-list for method output_type
+	31, // [31:43] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_pemba_portal_v1_subscriptions_proto_init() }
@@ -1714,14 +1910,14 @@ func file_pemba_portal_v1_subscriptions_proto_init() {
 	}
 	file_pemba_portal_v1_common_proto_init()
 	file_pemba_portal_v1_people_proto_init()
-	file_pemba_portal_v1_subscriptions_proto_msgTypes[19].OneofWrappers = []any{}
+	file_pemba_portal_v1_subscriptions_proto_msgTypes[22].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_portal_v1_subscriptions_proto_rawDesc), len(file_pemba_portal_v1_subscriptions_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   20,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -24,6 +24,7 @@ const (
 	SubscriptionService_ListSubscriptions_FullMethodName       = "/pemba.portal.v1.SubscriptionService/ListSubscriptions"
 	SubscriptionService_GetSubscription_FullMethodName         = "/pemba.portal.v1.SubscriptionService/GetSubscription"
 	SubscriptionService_ListSubscriptionUsers_FullMethodName   = "/pemba.portal.v1.SubscriptionService/ListSubscriptionUsers"
+	SubscriptionService_ListRetainedRoles_FullMethodName       = "/pemba.portal.v1.SubscriptionService/ListRetainedRoles"
 	SubscriptionService_SearchPool_FullMethodName              = "/pemba.portal.v1.SubscriptionService/SearchPool"
 	SubscriptionService_IncludeUsers_FullMethodName            = "/pemba.portal.v1.SubscriptionService/IncludeUsers"
 	SubscriptionService_CreateSubscriptionUser_FullMethodName  = "/pemba.portal.v1.SubscriptionService/CreateSubscriptionUser"
@@ -46,6 +47,10 @@ type SubscriptionServiceClient interface {
 	GetSubscription(ctx context.Context, in *GetSubscriptionRequest, opts ...grpc.CallOption) (*GetSubscriptionResponse, error)
 	// ListSubscriptionUsers needs list_users on the subscription.
 	ListSubscriptionUsers(ctx context.Context, in *ListSubscriptionUsersRequest, opts ...grpc.CallOption) (*ListSubscriptionUsersResponse, error)
+	// ListRetainedRoles returns the users whom SCIM or an import has moved out of the
+	// subscription, and who get their workspace roles back if they return in time. It needs
+	// list_users. RemoveSubscriptionUser removes a user's retained roles.
+	ListRetainedRoles(ctx context.Context, in *ListRetainedRolesRequest, opts ...grpc.CallOption) (*ListRetainedRolesResponse, error)
 	// SearchPool finds users and groups of the company that are not included in the
 	// subscription yet. It needs search_company_pool.
 	SearchPool(ctx context.Context, in *SearchPoolRequest, opts ...grpc.CallOption) (*SearchResponse, error)
@@ -104,6 +109,16 @@ func (c *subscriptionServiceClient) ListSubscriptionUsers(ctx context.Context, i
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListSubscriptionUsersResponse)
 	err := c.cc.Invoke(ctx, SubscriptionService_ListSubscriptionUsers_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *subscriptionServiceClient) ListRetainedRoles(ctx context.Context, in *ListRetainedRolesRequest, opts ...grpc.CallOption) (*ListRetainedRolesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListRetainedRolesResponse)
+	err := c.cc.Invoke(ctx, SubscriptionService_ListRetainedRoles_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -202,6 +217,10 @@ type SubscriptionServiceServer interface {
 	GetSubscription(context.Context, *GetSubscriptionRequest) (*GetSubscriptionResponse, error)
 	// ListSubscriptionUsers needs list_users on the subscription.
 	ListSubscriptionUsers(context.Context, *ListSubscriptionUsersRequest) (*ListSubscriptionUsersResponse, error)
+	// ListRetainedRoles returns the users whom SCIM or an import has moved out of the
+	// subscription, and who get their workspace roles back if they return in time. It needs
+	// list_users. RemoveSubscriptionUser removes a user's retained roles.
+	ListRetainedRoles(context.Context, *ListRetainedRolesRequest) (*ListRetainedRolesResponse, error)
 	// SearchPool finds users and groups of the company that are not included in the
 	// subscription yet. It needs search_company_pool.
 	SearchPool(context.Context, *SearchPoolRequest) (*SearchResponse, error)
@@ -244,6 +263,9 @@ func (UnimplementedSubscriptionServiceServer) GetSubscription(context.Context, *
 }
 func (UnimplementedSubscriptionServiceServer) ListSubscriptionUsers(context.Context, *ListSubscriptionUsersRequest) (*ListSubscriptionUsersResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListSubscriptionUsers not implemented")
+}
+func (UnimplementedSubscriptionServiceServer) ListRetainedRoles(context.Context, *ListRetainedRolesRequest) (*ListRetainedRolesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListRetainedRoles not implemented")
 }
 func (UnimplementedSubscriptionServiceServer) SearchPool(context.Context, *SearchPoolRequest) (*SearchResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SearchPool not implemented")
@@ -340,6 +362,24 @@ func _SubscriptionService_ListSubscriptionUsers_Handler(srv interface{}, ctx con
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(SubscriptionServiceServer).ListSubscriptionUsers(ctx, req.(*ListSubscriptionUsersRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _SubscriptionService_ListRetainedRoles_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListRetainedRolesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SubscriptionServiceServer).ListRetainedRoles(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: SubscriptionService_ListRetainedRoles_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SubscriptionServiceServer).ListRetainedRoles(ctx, req.(*ListRetainedRolesRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -506,6 +546,10 @@ var SubscriptionService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListSubscriptionUsers",
 			Handler:    _SubscriptionService_ListSubscriptionUsers_Handler,
+		},
+		{
+			MethodName: "ListRetainedRoles",
+			Handler:    _SubscriptionService_ListRetainedRoles_Handler,
 		},
 		{
 			MethodName: "SearchPool",

@@ -10,6 +10,7 @@ import type { Effect, EffectJson, Member, MemberJson, Page, PageJson, Paging, Pa
 import type { ZedToken, ZedTokenJson } from "../../../authzed/api/v1/core_pb";
 import type { Timestamp, TimestampJson } from "@bufbuild/protobuf/wkt";
 import type { PreviewResponseSchema, UserState, UserStateJson } from "./people_pb";
+import type { Timestamp, TimestampJson } from "@bufbuild/protobuf/wkt";
 
 /**
  * Describes the file pemba/portal/v1/subscriptions.proto.
@@ -681,6 +682,202 @@ export declare type ListSubscriptionUsersResponseJson = {
  * Use `create(ListSubscriptionUsersResponseSchema)` to create a new message.
  */
 export declare const ListSubscriptionUsersResponseSchema: GenMessage<ListSubscriptionUsersResponse, {jsonType: ListSubscriptionUsersResponseJson}>;
+
+/**
+ * @generated from message pemba.portal.v1.ListRetainedRolesRequest
+ */
+export declare type ListRetainedRolesRequest = Message<"pemba.portal.v1.ListRetainedRolesRequest"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * @generated from field: pemba.portal.v1.Paging paging = 2;
+   */
+  paging?: Paging;
+
+  /**
+   * @generated from field: string search = 3;
+   */
+  search: string;
+};
+
+/**
+ * @generated from message pemba.portal.v1.ListRetainedRolesRequest
+ */
+export declare type ListRetainedRolesRequestJson = {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id?: string;
+
+  /**
+   * @generated from field: pemba.portal.v1.Paging paging = 2;
+   */
+  paging?: PagingJson;
+
+  /**
+   * @generated from field: string search = 3;
+   */
+  search?: string;
+};
+
+/**
+ * Describes the message pemba.portal.v1.ListRetainedRolesRequest.
+ * Use `create(ListRetainedRolesRequestSchema)` to create a new message.
+ */
+export declare const ListRetainedRolesRequestSchema: GenMessage<ListRetainedRolesRequest, {jsonType: ListRetainedRolesRequestJson}>;
+
+/**
+ * @generated from message pemba.portal.v1.RetainedRole
+ */
+export declare type RetainedRole = Message<"pemba.portal.v1.RetainedRole"> & {
+  /**
+   * @generated from field: string workspace_id = 1;
+   */
+  workspaceId: string;
+
+  /**
+   * @generated from field: string workspace_name = 2;
+   */
+  workspaceName: string;
+
+  /**
+   * @generated from field: string role = 3;
+   */
+  role: string;
+};
+
+/**
+ * @generated from message pemba.portal.v1.RetainedRole
+ */
+export declare type RetainedRoleJson = {
+  /**
+   * @generated from field: string workspace_id = 1;
+   */
+  workspaceId?: string;
+
+  /**
+   * @generated from field: string workspace_name = 2;
+   */
+  workspaceName?: string;
+
+  /**
+   * @generated from field: string role = 3;
+   */
+  role?: string;
+};
+
+/**
+ * Describes the message pemba.portal.v1.RetainedRole.
+ * Use `create(RetainedRoleSchema)` to create a new message.
+ */
+export declare const RetainedRoleSchema: GenMessage<RetainedRole, {jsonType: RetainedRoleJson}>;
+
+/**
+ * RetainedUser is a user who has left a subscription. Their roles grant nothing.
+ *
+ * @generated from message pemba.portal.v1.RetainedUser
+ */
+export declare type RetainedUser = Message<"pemba.portal.v1.RetainedUser"> & {
+  /**
+   * @generated from field: pemba.portal.v1.Member member = 1;
+   */
+  member?: Member;
+
+  /**
+   * expires_at is when the roles are cleared, unless the user has returned.
+   *
+   * @generated from field: google.protobuf.Timestamp expires_at = 2;
+   */
+  expiresAt?: Timestamp;
+
+  /**
+   * roles are the first 50 of role_count roles, the highest first.
+   *
+   * @generated from field: repeated pemba.portal.v1.RetainedRole roles = 3;
+   */
+  roles: RetainedRole[];
+
+  /**
+   * @generated from field: uint64 role_count = 4;
+   */
+  roleCount: bigint;
+};
+
+/**
+ * RetainedUser is a user who has left a subscription. Their roles grant nothing.
+ *
+ * @generated from message pemba.portal.v1.RetainedUser
+ */
+export declare type RetainedUserJson = {
+  /**
+   * @generated from field: pemba.portal.v1.Member member = 1;
+   */
+  member?: MemberJson;
+
+  /**
+   * expires_at is when the roles are cleared, unless the user has returned.
+   *
+   * @generated from field: google.protobuf.Timestamp expires_at = 2;
+   */
+  expiresAt?: TimestampJson;
+
+  /**
+   * roles are the first 50 of role_count roles, the highest first.
+   *
+   * @generated from field: repeated pemba.portal.v1.RetainedRole roles = 3;
+   */
+  roles?: RetainedRoleJson[];
+
+  /**
+   * @generated from field: uint64 role_count = 4;
+   */
+  roleCount?: string;
+};
+
+/**
+ * Describes the message pemba.portal.v1.RetainedUser.
+ * Use `create(RetainedUserSchema)` to create a new message.
+ */
+export declare const RetainedUserSchema: GenMessage<RetainedUser, {jsonType: RetainedUserJson}>;
+
+/**
+ * @generated from message pemba.portal.v1.ListRetainedRolesResponse
+ */
+export declare type ListRetainedRolesResponse = Message<"pemba.portal.v1.ListRetainedRolesResponse"> & {
+  /**
+   * @generated from field: repeated pemba.portal.v1.RetainedUser users = 1;
+   */
+  users: RetainedUser[];
+
+  /**
+   * @generated from field: pemba.portal.v1.Page page = 2;
+   */
+  page?: Page;
+};
+
+/**
+ * @generated from message pemba.portal.v1.ListRetainedRolesResponse
+ */
+export declare type ListRetainedRolesResponseJson = {
+  /**
+   * @generated from field: repeated pemba.portal.v1.RetainedUser users = 1;
+   */
+  users?: RetainedUserJson[];
+
+  /**
+   * @generated from field: pemba.portal.v1.Page page = 2;
+   */
+  page?: PageJson;
+};
+
+/**
+ * Describes the message pemba.portal.v1.ListRetainedRolesResponse.
+ * Use `create(ListRetainedRolesResponseSchema)` to create a new message.
+ */
+export declare const ListRetainedRolesResponseSchema: GenMessage<ListRetainedRolesResponse, {jsonType: ListRetainedRolesResponseJson}>;
 
 /**
  * @generated from message pemba.portal.v1.SearchPoolRequest
@@ -1386,6 +1583,18 @@ export declare const SubscriptionService: GenService<{
     methodKind: "unary";
     input: typeof ListSubscriptionUsersRequestSchema;
     output: typeof ListSubscriptionUsersResponseSchema;
+  },
+  /**
+   * ListRetainedRoles returns the users whom SCIM or an import has moved out of the
+   * subscription, and who get their workspace roles back if they return in time. It needs
+   * list_users. RemoveSubscriptionUser removes a user's retained roles.
+   *
+   * @generated from rpc pemba.portal.v1.SubscriptionService.ListRetainedRoles
+   */
+  listRetainedRoles: {
+    methodKind: "unary";
+    input: typeof ListRetainedRolesRequestSchema;
+    output: typeof ListRetainedRolesResponseSchema;
   },
   /**
    * SearchPool finds users and groups of the company that are not included in the
