@@ -1515,8 +1515,8 @@ export declare type ImportUsersResponse = Message<"pemba.portal.v1.ImportUsersRe
   writtenAt?: ZedToken;
 
   /**
-   * effects are set in a dry run. They show what happens to users who lose a subscription
-   * because their job title changes, what successors get, and which groups are created.
+   * effects show what happens to users who lose a subscription because their job title
+   * changes. A dry run also shows what successors get, and which groups are created.
    *
    * @generated from field: repeated pemba.portal.v1.Effect effects = 7;
    */
@@ -1587,8 +1587,8 @@ export declare type ImportUsersResponseJson = {
   writtenAt?: ZedTokenJson;
 
   /**
-   * effects are set in a dry run. They show what happens to users who lose a subscription
-   * because their job title changes, what successors get, and which groups are created.
+   * effects show what happens to users who lose a subscription because their job title
+   * changes. A dry run also shows what successors get, and which groups are created.
    *
    * @generated from field: repeated pemba.portal.v1.Effect effects = 7;
    */
