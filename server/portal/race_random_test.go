@@ -77,6 +77,11 @@ func TestRandomRaces(t *testing.T) {
 	seed := testenv.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	after := o.everyRound()
+	elapse := func(d time.Duration) {
+		after() // while these revisions are still in the history
+		now.move(d)
+		after = o.everyRound()
+	}
 	doneBy := map[string]int{}
 	for range 1_250 {
 		first := o.randomStep(r, a)
@@ -88,7 +93,7 @@ func TestRandomRaces(t *testing.T) {
 			first = o.randomMove(r, a)
 			fallthrough
 		case 3:
-			now.move(time.Duration(r.Int64N(int64(roleRetention))))
+			elapse(time.Duration(r.Int64N(int64(roleRetention))))
 			second = &randomStep{method: "cleanup", do: func() error { return o.finishDeletions(t.Context()) }}
 		}
 		errs := together(r.IntN(2) == 0, first.do, second.do)
@@ -100,7 +105,7 @@ func TestRandomRaces(t *testing.T) {
 			}
 		}
 	}
-	now.move(roleRetention)
+	elapse(roleRetention)
 	done(t, o.finishDeletions(t.Context()))
 	after()
 	o.wantNoRetentions()
