@@ -70,6 +70,7 @@ type accessPlan struct {
 	needs         map[string]bool // permissions
 	guarded       int
 	owners        int // that there are after the changes so far
+	removesOwner  bool
 	words         []string
 	before, after []string
 	removals      []removal
@@ -139,7 +140,22 @@ func (c *accessPlan) add(ctx context.Context, field string, change *portalv1.Acc
 		return invalid(field+".role", "%.40q is not a role of a %s; the roles are %s", role, c.on.Type, strings.Join(workspaceRoles[c.on.Type], ", "))
 	}
 	name := c.view.called(who.Object)
-	if was != change.PresentRole {
+	returns := false // the change includes a user who has a retained role here
+	if change.Include && role != "" && was != "" {
+		in, err := c.belongsTo(c.sub.ID, who)
+		if err != nil {
+			return err
+		}
+		returns = !in
+	}
+	if returns && role == was {
+		c.given[who] = role
+		if err := c.allow(name, who, role, ""); err != nil {
+			return err
+		}
+		return c.within(ctx, name, who, true)
+	}
+	if was != change.PresentRole && !returns {
 		if was != "" && change.PresentRole == "" {
 			return conflict("%s is already %s; change that role instead of giving another", name, textform.Indefinite(was))
 		}
@@ -212,7 +228,14 @@ func (c *accessPlan) allow(name string, who engine.Subject, role, was string) er
 	case role == roleOwner:
 		c.owners++
 	default:
-		c.owners--
+		c.removesOwner = true
+		in, err := c.belongsTo(c.sub.ID, who)
+		if err != nil {
+			return err
+		}
+		if in { // a retained owner was not counted
+			c.owners--
+		}
 	}
 	return nil
 }
@@ -311,7 +334,7 @@ func (c *accessPlan) finish(ctx context.Context, message string) error {
 		a.unchanged = true
 		return c.reportRemaining(ctx, a, c.on, c.removals...)
 	}
-	if c.owners == 0 {
+	if c.owners == 0 && c.removesOwner {
 		return ruleViolation("12", "%s would be left without an owner; make another user owner first", c.view.called(c.on))
 	}
 	if err := c.reportGroupRoles(); err != nil {
