@@ -264,8 +264,10 @@ type ListSubscriptionsResponse struct {
 	// administrators are the people whom a user without any service can ask for access.
 	Administrators []*Person    `protobuf:"bytes,2,rep,name=administrators,proto3" json:"administrators,omitempty"`
 	ReadAt         *v1.ZedToken `protobuf:"bytes,3,opt,name=read_at,json=readAt,proto3" json:"read_at,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// ended are the subscriptions that the caller could open if an operator had not ended them.
+	Ended         []*EndedSubscription `protobuf:"bytes,40,rep,name=ended,proto3" json:"ended,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListSubscriptionsResponse) Reset() {
@@ -319,6 +321,73 @@ func (x *ListSubscriptionsResponse) GetReadAt() *v1.ZedToken {
 	return nil
 }
 
+func (x *ListSubscriptionsResponse) GetEnded() []*EndedSubscription {
+	if x != nil {
+		return x.Ended
+	}
+	return nil
+}
+
+type EndedSubscription struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Service       Service                `protobuf:"varint,2,opt,name=service,proto3,enum=pemba.portal.v1.Service" json:"service,omitempty"`
+	EndedAt       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=ended_at,json=endedAt,proto3" json:"ended_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndedSubscription) Reset() {
+	*x = EndedSubscription{}
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndedSubscription) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndedSubscription) ProtoMessage() {}
+
+func (x *EndedSubscription) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndedSubscription.ProtoReflect.Descriptor instead.
+func (*EndedSubscription) Descriptor() ([]byte, []int) {
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *EndedSubscription) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *EndedSubscription) GetService() Service {
+	if x != nil {
+		return x.Service
+	}
+	return Service_SERVICE_UNSPECIFIED
+}
+
+func (x *EndedSubscription) GetEndedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndedAt
+	}
+	return nil
+}
+
 type GetSubscriptionRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -328,7 +397,7 @@ type GetSubscriptionRequest struct {
 
 func (x *GetSubscriptionRequest) Reset() {
 	*x = GetSubscriptionRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[4]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -340,7 +409,7 @@ func (x *GetSubscriptionRequest) String() string {
 func (*GetSubscriptionRequest) ProtoMessage() {}
 
 func (x *GetSubscriptionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[4]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -353,7 +422,7 @@ func (x *GetSubscriptionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSubscriptionRequest.ProtoReflect.Descriptor instead.
 func (*GetSubscriptionRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{4}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GetSubscriptionRequest) GetId() string {
@@ -373,7 +442,7 @@ type GetSubscriptionResponse struct {
 
 func (x *GetSubscriptionResponse) Reset() {
 	*x = GetSubscriptionResponse{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[5]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -385,7 +454,7 @@ func (x *GetSubscriptionResponse) String() string {
 func (*GetSubscriptionResponse) ProtoMessage() {}
 
 func (x *GetSubscriptionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[5]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -398,7 +467,7 @@ func (x *GetSubscriptionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSubscriptionResponse.ProtoReflect.Descriptor instead.
 func (*GetSubscriptionResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{5}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GetSubscriptionResponse) GetSubscription() *Subscription {
@@ -432,7 +501,7 @@ type ListSubscriptionUsersRequest struct {
 
 func (x *ListSubscriptionUsersRequest) Reset() {
 	*x = ListSubscriptionUsersRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[6]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -444,7 +513,7 @@ func (x *ListSubscriptionUsersRequest) String() string {
 func (*ListSubscriptionUsersRequest) ProtoMessage() {}
 
 func (x *ListSubscriptionUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[6]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -457,7 +526,7 @@ func (x *ListSubscriptionUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSubscriptionUsersRequest.ProtoReflect.Descriptor instead.
 func (*ListSubscriptionUsersRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{6}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListSubscriptionUsersRequest) GetId() string {
@@ -524,7 +593,7 @@ type SubscriptionUser struct {
 
 func (x *SubscriptionUser) Reset() {
 	*x = SubscriptionUser{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[7]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -536,7 +605,7 @@ func (x *SubscriptionUser) String() string {
 func (*SubscriptionUser) ProtoMessage() {}
 
 func (x *SubscriptionUser) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[7]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -549,7 +618,7 @@ func (x *SubscriptionUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscriptionUser.ProtoReflect.Descriptor instead.
 func (*SubscriptionUser) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{7}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SubscriptionUser) GetMember() *Member {
@@ -618,7 +687,7 @@ type ListSubscriptionUsersResponse struct {
 
 func (x *ListSubscriptionUsersResponse) Reset() {
 	*x = ListSubscriptionUsersResponse{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[8]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -630,7 +699,7 @@ func (x *ListSubscriptionUsersResponse) String() string {
 func (*ListSubscriptionUsersResponse) ProtoMessage() {}
 
 func (x *ListSubscriptionUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[8]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -643,7 +712,7 @@ func (x *ListSubscriptionUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSubscriptionUsersResponse.ProtoReflect.Descriptor instead.
 func (*ListSubscriptionUsersResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{8}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListSubscriptionUsersResponse) GetUsers() []*SubscriptionUser {
@@ -671,7 +740,7 @@ type ListRetainedRolesRequest struct {
 
 func (x *ListRetainedRolesRequest) Reset() {
 	*x = ListRetainedRolesRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[9]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -683,7 +752,7 @@ func (x *ListRetainedRolesRequest) String() string {
 func (*ListRetainedRolesRequest) ProtoMessage() {}
 
 func (x *ListRetainedRolesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[9]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -696,7 +765,7 @@ func (x *ListRetainedRolesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRetainedRolesRequest.ProtoReflect.Descriptor instead.
 func (*ListRetainedRolesRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{9}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListRetainedRolesRequest) GetId() string {
@@ -731,7 +800,7 @@ type RetainedRole struct {
 
 func (x *RetainedRole) Reset() {
 	*x = RetainedRole{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[10]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -743,7 +812,7 @@ func (x *RetainedRole) String() string {
 func (*RetainedRole) ProtoMessage() {}
 
 func (x *RetainedRole) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[10]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -756,7 +825,7 @@ func (x *RetainedRole) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetainedRole.ProtoReflect.Descriptor instead.
 func (*RetainedRole) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{10}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RetainedRole) GetWorkspaceId() string {
@@ -795,7 +864,7 @@ type RetainedUser struct {
 
 func (x *RetainedUser) Reset() {
 	*x = RetainedUser{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[11]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -807,7 +876,7 @@ func (x *RetainedUser) String() string {
 func (*RetainedUser) ProtoMessage() {}
 
 func (x *RetainedUser) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[11]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -820,7 +889,7 @@ func (x *RetainedUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetainedUser.ProtoReflect.Descriptor instead.
 func (*RetainedUser) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{11}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RetainedUser) GetMember() *Member {
@@ -861,7 +930,7 @@ type ListRetainedRolesResponse struct {
 
 func (x *ListRetainedRolesResponse) Reset() {
 	*x = ListRetainedRolesResponse{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[12]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -873,7 +942,7 @@ func (x *ListRetainedRolesResponse) String() string {
 func (*ListRetainedRolesResponse) ProtoMessage() {}
 
 func (x *ListRetainedRolesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[12]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -886,7 +955,7 @@ func (x *ListRetainedRolesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRetainedRolesResponse.ProtoReflect.Descriptor instead.
 func (*ListRetainedRolesResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{12}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListRetainedRolesResponse) GetUsers() []*RetainedUser {
@@ -915,7 +984,7 @@ type SearchPoolRequest struct {
 
 func (x *SearchPoolRequest) Reset() {
 	*x = SearchPoolRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[13]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -927,7 +996,7 @@ func (x *SearchPoolRequest) String() string {
 func (*SearchPoolRequest) ProtoMessage() {}
 
 func (x *SearchPoolRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[13]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -940,7 +1009,7 @@ func (x *SearchPoolRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPoolRequest.ProtoReflect.Descriptor instead.
 func (*SearchPoolRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{13}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SearchPoolRequest) GetId() string {
@@ -981,7 +1050,7 @@ type SearchResponse struct {
 
 func (x *SearchResponse) Reset() {
 	*x = SearchResponse{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[14]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -993,7 +1062,7 @@ func (x *SearchResponse) String() string {
 func (*SearchResponse) ProtoMessage() {}
 
 func (x *SearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[14]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1006,7 +1075,7 @@ func (x *SearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResponse.ProtoReflect.Descriptor instead.
 func (*SearchResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{14}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SearchResponse) GetMembers() []*Member {
@@ -1037,7 +1106,7 @@ type IncludeUsersRequest struct {
 
 func (x *IncludeUsersRequest) Reset() {
 	*x = IncludeUsersRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[15]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1049,7 +1118,7 @@ func (x *IncludeUsersRequest) String() string {
 func (*IncludeUsersRequest) ProtoMessage() {}
 
 func (x *IncludeUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[15]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1062,7 +1131,7 @@ func (x *IncludeUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncludeUsersRequest.ProtoReflect.Descriptor instead.
 func (*IncludeUsersRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{15}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *IncludeUsersRequest) GetId() string {
@@ -1116,7 +1185,7 @@ type CreateSubscriptionUserRequest struct {
 
 func (x *CreateSubscriptionUserRequest) Reset() {
 	*x = CreateSubscriptionUserRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[16]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1128,7 +1197,7 @@ func (x *CreateSubscriptionUserRequest) String() string {
 func (*CreateSubscriptionUserRequest) ProtoMessage() {}
 
 func (x *CreateSubscriptionUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[16]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1141,7 +1210,7 @@ func (x *CreateSubscriptionUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSubscriptionUserRequest.ProtoReflect.Descriptor instead.
 func (*CreateSubscriptionUserRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{16}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CreateSubscriptionUserRequest) GetId() string {
@@ -1214,7 +1283,7 @@ type CreateSubscriptionUserResponse struct {
 
 func (x *CreateSubscriptionUserResponse) Reset() {
 	*x = CreateSubscriptionUserResponse{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[17]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1226,7 +1295,7 @@ func (x *CreateSubscriptionUserResponse) String() string {
 func (*CreateSubscriptionUserResponse) ProtoMessage() {}
 
 func (x *CreateSubscriptionUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[17]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1239,7 +1308,7 @@ func (x *CreateSubscriptionUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSubscriptionUserResponse.ProtoReflect.Descriptor instead.
 func (*CreateSubscriptionUserResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{17}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CreateSubscriptionUserResponse) GetUserId() string {
@@ -1283,7 +1352,7 @@ type SetSubscriptionRoleRequest struct {
 
 func (x *SetSubscriptionRoleRequest) Reset() {
 	*x = SetSubscriptionRoleRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[18]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1295,7 +1364,7 @@ func (x *SetSubscriptionRoleRequest) String() string {
 func (*SetSubscriptionRoleRequest) ProtoMessage() {}
 
 func (x *SetSubscriptionRoleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[18]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1308,7 +1377,7 @@ func (x *SetSubscriptionRoleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSubscriptionRoleRequest.ProtoReflect.Descriptor instead.
 func (*SetSubscriptionRoleRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{18}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SetSubscriptionRoleRequest) GetId() string {
@@ -1356,7 +1425,7 @@ type RemoveSubscriptionUserRequest struct {
 
 func (x *RemoveSubscriptionUserRequest) Reset() {
 	*x = RemoveSubscriptionUserRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[19]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1368,7 +1437,7 @@ func (x *RemoveSubscriptionUserRequest) String() string {
 func (*RemoveSubscriptionUserRequest) ProtoMessage() {}
 
 func (x *RemoveSubscriptionUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[19]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1381,7 +1450,7 @@ func (x *RemoveSubscriptionUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSubscriptionUserRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSubscriptionUserRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{19}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RemoveSubscriptionUserRequest) GetId() string {
@@ -1424,7 +1493,7 @@ type PreviewRemovalRequest struct {
 
 func (x *PreviewRemovalRequest) Reset() {
 	*x = PreviewRemovalRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[20]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1436,7 +1505,7 @@ func (x *PreviewRemovalRequest) String() string {
 func (*PreviewRemovalRequest) ProtoMessage() {}
 
 func (x *PreviewRemovalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[20]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1449,7 +1518,7 @@ func (x *PreviewRemovalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRemovalRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRemovalRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{20}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PreviewRemovalRequest) GetId() string {
@@ -1497,7 +1566,7 @@ type PreviewRemovalResponse struct {
 
 func (x *PreviewRemovalResponse) Reset() {
 	*x = PreviewRemovalResponse{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[21]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1509,7 +1578,7 @@ func (x *PreviewRemovalResponse) String() string {
 func (*PreviewRemovalResponse) ProtoMessage() {}
 
 func (x *PreviewRemovalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[21]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1522,7 +1591,7 @@ func (x *PreviewRemovalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRemovalResponse.ProtoReflect.Descriptor instead.
 func (*PreviewRemovalResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{21}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PreviewRemovalResponse) GetEffects() []*Effect {
@@ -1579,7 +1648,7 @@ type SetSwitchesRequest struct {
 
 func (x *SetSwitchesRequest) Reset() {
 	*x = SetSwitchesRequest{}
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[22]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1591,7 +1660,7 @@ func (x *SetSwitchesRequest) String() string {
 func (*SetSwitchesRequest) ProtoMessage() {}
 
 func (x *SetSwitchesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[22]
+	mi := &file_pemba_portal_v1_subscriptions_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1604,7 +1673,7 @@ func (x *SetSwitchesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSwitchesRequest.ProtoReflect.Descriptor instead.
 func (*SetSwitchesRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{22}
+	return file_pemba_portal_v1_subscriptions_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SetSwitchesRequest) GetId() string {
@@ -1662,11 +1731,16 @@ const file_pemba_portal_v1_subscriptions_proto_rawDesc = "" +
 	"\n" +
 	"portal_url\x18\v \x01(\tR\tportalUrl\x12&\n" +
 	"\x0fno_active_owner\x18\f \x01(\bR\rnoActiveOwner\"\x1a\n" +
-	"\x18ListSubscriptionsRequest\"\xd4\x01\n" +
+	"\x18ListSubscriptionsRequest\"\x8e\x02\n" +
 	"\x19ListSubscriptionsResponse\x12C\n" +
 	"\rsubscriptions\x18\x01 \x03(\v2\x1d.pemba.portal.v1.SubscriptionR\rsubscriptions\x12?\n" +
 	"\x0eadministrators\x18\x02 \x03(\v2\x17.pemba.portal.v1.PersonR\x0eadministrators\x121\n" +
-	"\aread_at\x18\x03 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\"(\n" +
+	"\aread_at\x18\x03 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\x128\n" +
+	"\x05ended\x18( \x03(\v2\".pemba.portal.v1.EndedSubscriptionR\x05ended\"\x8e\x01\n" +
+	"\x11EndedSubscription\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x122\n" +
+	"\aservice\x18\x02 \x01(\x0e2\x18.pemba.portal.v1.ServiceR\aservice\x125\n" +
+	"\bended_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendedAt\"(\n" +
 	"\x16GetSubscriptionRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x8f\x01\n" +
 	"\x17GetSubscriptionResponse\x12A\n" +
@@ -1802,105 +1876,109 @@ func file_pemba_portal_v1_subscriptions_proto_rawDescGZIP() []byte {
 	return file_pemba_portal_v1_subscriptions_proto_rawDescData
 }
 
-var file_pemba_portal_v1_subscriptions_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_pemba_portal_v1_subscriptions_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_pemba_portal_v1_subscriptions_proto_goTypes = []any{
 	(*Switches)(nil),                       // 0: pemba.portal.v1.Switches
 	(*Subscription)(nil),                   // 1: pemba.portal.v1.Subscription
 	(*ListSubscriptionsRequest)(nil),       // 2: pemba.portal.v1.ListSubscriptionsRequest
 	(*ListSubscriptionsResponse)(nil),      // 3: pemba.portal.v1.ListSubscriptionsResponse
-	(*GetSubscriptionRequest)(nil),         // 4: pemba.portal.v1.GetSubscriptionRequest
-	(*GetSubscriptionResponse)(nil),        // 5: pemba.portal.v1.GetSubscriptionResponse
-	(*ListSubscriptionUsersRequest)(nil),   // 6: pemba.portal.v1.ListSubscriptionUsersRequest
-	(*SubscriptionUser)(nil),               // 7: pemba.portal.v1.SubscriptionUser
-	(*ListSubscriptionUsersResponse)(nil),  // 8: pemba.portal.v1.ListSubscriptionUsersResponse
-	(*ListRetainedRolesRequest)(nil),       // 9: pemba.portal.v1.ListRetainedRolesRequest
-	(*RetainedRole)(nil),                   // 10: pemba.portal.v1.RetainedRole
-	(*RetainedUser)(nil),                   // 11: pemba.portal.v1.RetainedUser
-	(*ListRetainedRolesResponse)(nil),      // 12: pemba.portal.v1.ListRetainedRolesResponse
-	(*SearchPoolRequest)(nil),              // 13: pemba.portal.v1.SearchPoolRequest
-	(*SearchResponse)(nil),                 // 14: pemba.portal.v1.SearchResponse
-	(*IncludeUsersRequest)(nil),            // 15: pemba.portal.v1.IncludeUsersRequest
-	(*CreateSubscriptionUserRequest)(nil),  // 16: pemba.portal.v1.CreateSubscriptionUserRequest
-	(*CreateSubscriptionUserResponse)(nil), // 17: pemba.portal.v1.CreateSubscriptionUserResponse
-	(*SetSubscriptionRoleRequest)(nil),     // 18: pemba.portal.v1.SetSubscriptionRoleRequest
-	(*RemoveSubscriptionUserRequest)(nil),  // 19: pemba.portal.v1.RemoveSubscriptionUserRequest
-	(*PreviewRemovalRequest)(nil),          // 20: pemba.portal.v1.PreviewRemovalRequest
-	(*PreviewRemovalResponse)(nil),         // 21: pemba.portal.v1.PreviewRemovalResponse
-	(*SetSwitchesRequest)(nil),             // 22: pemba.portal.v1.SetSwitchesRequest
-	(Service)(0),                           // 23: pemba.portal.v1.Service
-	(*Person)(nil),                         // 24: pemba.portal.v1.Person
-	(*v1.ZedToken)(nil),                    // 25: authzed.api.v1.ZedToken
-	(*Paging)(nil),                         // 26: pemba.portal.v1.Paging
-	(UserState)(0),                         // 27: pemba.portal.v1.UserState
-	(*Member)(nil),                         // 28: pemba.portal.v1.Member
-	(*Page)(nil),                           // 29: pemba.portal.v1.Page
-	(*timestamppb.Timestamp)(nil),          // 30: google.protobuf.Timestamp
-	(*Effect)(nil),                         // 31: pemba.portal.v1.Effect
-	(*Succession)(nil),                     // 32: pemba.portal.v1.Succession
-	(*Written)(nil),                        // 33: pemba.portal.v1.Written
-	(*PreviewResponse)(nil),                // 34: pemba.portal.v1.PreviewResponse
+	(*EndedSubscription)(nil),              // 4: pemba.portal.v1.EndedSubscription
+	(*GetSubscriptionRequest)(nil),         // 5: pemba.portal.v1.GetSubscriptionRequest
+	(*GetSubscriptionResponse)(nil),        // 6: pemba.portal.v1.GetSubscriptionResponse
+	(*ListSubscriptionUsersRequest)(nil),   // 7: pemba.portal.v1.ListSubscriptionUsersRequest
+	(*SubscriptionUser)(nil),               // 8: pemba.portal.v1.SubscriptionUser
+	(*ListSubscriptionUsersResponse)(nil),  // 9: pemba.portal.v1.ListSubscriptionUsersResponse
+	(*ListRetainedRolesRequest)(nil),       // 10: pemba.portal.v1.ListRetainedRolesRequest
+	(*RetainedRole)(nil),                   // 11: pemba.portal.v1.RetainedRole
+	(*RetainedUser)(nil),                   // 12: pemba.portal.v1.RetainedUser
+	(*ListRetainedRolesResponse)(nil),      // 13: pemba.portal.v1.ListRetainedRolesResponse
+	(*SearchPoolRequest)(nil),              // 14: pemba.portal.v1.SearchPoolRequest
+	(*SearchResponse)(nil),                 // 15: pemba.portal.v1.SearchResponse
+	(*IncludeUsersRequest)(nil),            // 16: pemba.portal.v1.IncludeUsersRequest
+	(*CreateSubscriptionUserRequest)(nil),  // 17: pemba.portal.v1.CreateSubscriptionUserRequest
+	(*CreateSubscriptionUserResponse)(nil), // 18: pemba.portal.v1.CreateSubscriptionUserResponse
+	(*SetSubscriptionRoleRequest)(nil),     // 19: pemba.portal.v1.SetSubscriptionRoleRequest
+	(*RemoveSubscriptionUserRequest)(nil),  // 20: pemba.portal.v1.RemoveSubscriptionUserRequest
+	(*PreviewRemovalRequest)(nil),          // 21: pemba.portal.v1.PreviewRemovalRequest
+	(*PreviewRemovalResponse)(nil),         // 22: pemba.portal.v1.PreviewRemovalResponse
+	(*SetSwitchesRequest)(nil),             // 23: pemba.portal.v1.SetSwitchesRequest
+	(Service)(0),                           // 24: pemba.portal.v1.Service
+	(*Person)(nil),                         // 25: pemba.portal.v1.Person
+	(*v1.ZedToken)(nil),                    // 26: authzed.api.v1.ZedToken
+	(*timestamppb.Timestamp)(nil),          // 27: google.protobuf.Timestamp
+	(*Paging)(nil),                         // 28: pemba.portal.v1.Paging
+	(UserState)(0),                         // 29: pemba.portal.v1.UserState
+	(*Member)(nil),                         // 30: pemba.portal.v1.Member
+	(*Page)(nil),                           // 31: pemba.portal.v1.Page
+	(*Effect)(nil),                         // 32: pemba.portal.v1.Effect
+	(*Succession)(nil),                     // 33: pemba.portal.v1.Succession
+	(*Written)(nil),                        // 34: pemba.portal.v1.Written
+	(*PreviewResponse)(nil),                // 35: pemba.portal.v1.PreviewResponse
 }
 var file_pemba_portal_v1_subscriptions_proto_depIdxs = []int32{
-	23, // 0: pemba.portal.v1.Subscription.service:type_name -> pemba.portal.v1.Service
-	24, // 1: pemba.portal.v1.Subscription.owners:type_name -> pemba.portal.v1.Person
+	24, // 0: pemba.portal.v1.Subscription.service:type_name -> pemba.portal.v1.Service
+	25, // 1: pemba.portal.v1.Subscription.owners:type_name -> pemba.portal.v1.Person
 	0,  // 2: pemba.portal.v1.Subscription.switches:type_name -> pemba.portal.v1.Switches
 	1,  // 3: pemba.portal.v1.ListSubscriptionsResponse.subscriptions:type_name -> pemba.portal.v1.Subscription
-	24, // 4: pemba.portal.v1.ListSubscriptionsResponse.administrators:type_name -> pemba.portal.v1.Person
-	25, // 5: pemba.portal.v1.ListSubscriptionsResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	1,  // 6: pemba.portal.v1.GetSubscriptionResponse.subscription:type_name -> pemba.portal.v1.Subscription
-	25, // 7: pemba.portal.v1.GetSubscriptionResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	26, // 8: pemba.portal.v1.ListSubscriptionUsersRequest.paging:type_name -> pemba.portal.v1.Paging
-	27, // 9: pemba.portal.v1.ListSubscriptionUsersRequest.state:type_name -> pemba.portal.v1.UserState
-	28, // 10: pemba.portal.v1.SubscriptionUser.member:type_name -> pemba.portal.v1.Member
-	28, // 11: pemba.portal.v1.SubscriptionUser.groups:type_name -> pemba.portal.v1.Member
-	7,  // 12: pemba.portal.v1.ListSubscriptionUsersResponse.users:type_name -> pemba.portal.v1.SubscriptionUser
-	29, // 13: pemba.portal.v1.ListSubscriptionUsersResponse.page:type_name -> pemba.portal.v1.Page
-	26, // 14: pemba.portal.v1.ListRetainedRolesRequest.paging:type_name -> pemba.portal.v1.Paging
-	28, // 15: pemba.portal.v1.RetainedUser.member:type_name -> pemba.portal.v1.Member
-	30, // 16: pemba.portal.v1.RetainedUser.expires_at:type_name -> google.protobuf.Timestamp
-	10, // 17: pemba.portal.v1.RetainedUser.roles:type_name -> pemba.portal.v1.RetainedRole
-	11, // 18: pemba.portal.v1.ListRetainedRolesResponse.users:type_name -> pemba.portal.v1.RetainedUser
-	29, // 19: pemba.portal.v1.ListRetainedRolesResponse.page:type_name -> pemba.portal.v1.Page
-	28, // 20: pemba.portal.v1.SearchResponse.members:type_name -> pemba.portal.v1.Member
-	25, // 21: pemba.portal.v1.SearchResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	28, // 22: pemba.portal.v1.IncludeUsersRequest.members:type_name -> pemba.portal.v1.Member
-	25, // 23: pemba.portal.v1.CreateSubscriptionUserResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	28, // 24: pemba.portal.v1.SetSubscriptionRoleRequest.member:type_name -> pemba.portal.v1.Member
-	28, // 25: pemba.portal.v1.RemoveSubscriptionUserRequest.member:type_name -> pemba.portal.v1.Member
-	28, // 26: pemba.portal.v1.PreviewRemovalRequest.member:type_name -> pemba.portal.v1.Member
-	31, // 27: pemba.portal.v1.PreviewRemovalResponse.effects:type_name -> pemba.portal.v1.Effect
-	25, // 28: pemba.portal.v1.PreviewRemovalResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	32, // 29: pemba.portal.v1.PreviewRemovalResponse.successions:type_name -> pemba.portal.v1.Succession
-	28, // 30: pemba.portal.v1.PreviewRemovalResponse.groups:type_name -> pemba.portal.v1.Member
-	2,  // 31: pemba.portal.v1.SubscriptionService.ListSubscriptions:input_type -> pemba.portal.v1.ListSubscriptionsRequest
-	4,  // 32: pemba.portal.v1.SubscriptionService.GetSubscription:input_type -> pemba.portal.v1.GetSubscriptionRequest
-	6,  // 33: pemba.portal.v1.SubscriptionService.ListSubscriptionUsers:input_type -> pemba.portal.v1.ListSubscriptionUsersRequest
-	9,  // 34: pemba.portal.v1.SubscriptionService.ListRetainedRoles:input_type -> pemba.portal.v1.ListRetainedRolesRequest
-	13, // 35: pemba.portal.v1.SubscriptionService.SearchPool:input_type -> pemba.portal.v1.SearchPoolRequest
-	15, // 36: pemba.portal.v1.SubscriptionService.IncludeUsers:input_type -> pemba.portal.v1.IncludeUsersRequest
-	16, // 37: pemba.portal.v1.SubscriptionService.CreateSubscriptionUser:input_type -> pemba.portal.v1.CreateSubscriptionUserRequest
-	18, // 38: pemba.portal.v1.SubscriptionService.SetSubscriptionRole:input_type -> pemba.portal.v1.SetSubscriptionRoleRequest
-	18, // 39: pemba.portal.v1.SubscriptionService.PreviewSubscriptionRole:input_type -> pemba.portal.v1.SetSubscriptionRoleRequest
-	19, // 40: pemba.portal.v1.SubscriptionService.RemoveSubscriptionUser:input_type -> pemba.portal.v1.RemoveSubscriptionUserRequest
-	20, // 41: pemba.portal.v1.SubscriptionService.PreviewRemoval:input_type -> pemba.portal.v1.PreviewRemovalRequest
-	22, // 42: pemba.portal.v1.SubscriptionService.SetSwitches:input_type -> pemba.portal.v1.SetSwitchesRequest
-	3,  // 43: pemba.portal.v1.SubscriptionService.ListSubscriptions:output_type -> pemba.portal.v1.ListSubscriptionsResponse
-	5,  // 44: pemba.portal.v1.SubscriptionService.GetSubscription:output_type -> pemba.portal.v1.GetSubscriptionResponse
-	8,  // 45: pemba.portal.v1.SubscriptionService.ListSubscriptionUsers:output_type -> pemba.portal.v1.ListSubscriptionUsersResponse
-	12, // 46: pemba.portal.v1.SubscriptionService.ListRetainedRoles:output_type -> pemba.portal.v1.ListRetainedRolesResponse
-	14, // 47: pemba.portal.v1.SubscriptionService.SearchPool:output_type -> pemba.portal.v1.SearchResponse
-	33, // 48: pemba.portal.v1.SubscriptionService.IncludeUsers:output_type -> pemba.portal.v1.Written
-	17, // 49: pemba.portal.v1.SubscriptionService.CreateSubscriptionUser:output_type -> pemba.portal.v1.CreateSubscriptionUserResponse
-	33, // 50: pemba.portal.v1.SubscriptionService.SetSubscriptionRole:output_type -> pemba.portal.v1.Written
-	34, // 51: pemba.portal.v1.SubscriptionService.PreviewSubscriptionRole:output_type -> pemba.portal.v1.PreviewResponse
-	33, // 52: pemba.portal.v1.SubscriptionService.RemoveSubscriptionUser:output_type -> pemba.portal.v1.Written
-	21, // 53: pemba.portal.v1.SubscriptionService.PreviewRemoval:output_type -> pemba.portal.v1.PreviewRemovalResponse
-	33, // 54: pemba.portal.v1.SubscriptionService.SetSwitches:output_type -> pemba.portal.v1.Written
-	43, // [43:55] is the sub-list for method output_type
-	31, // [31:43] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	25, // 4: pemba.portal.v1.ListSubscriptionsResponse.administrators:type_name -> pemba.portal.v1.Person
+	26, // 5: pemba.portal.v1.ListSubscriptionsResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	4,  // 6: pemba.portal.v1.ListSubscriptionsResponse.ended:type_name -> pemba.portal.v1.EndedSubscription
+	24, // 7: pemba.portal.v1.EndedSubscription.service:type_name -> pemba.portal.v1.Service
+	27, // 8: pemba.portal.v1.EndedSubscription.ended_at:type_name -> google.protobuf.Timestamp
+	1,  // 9: pemba.portal.v1.GetSubscriptionResponse.subscription:type_name -> pemba.portal.v1.Subscription
+	26, // 10: pemba.portal.v1.GetSubscriptionResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	28, // 11: pemba.portal.v1.ListSubscriptionUsersRequest.paging:type_name -> pemba.portal.v1.Paging
+	29, // 12: pemba.portal.v1.ListSubscriptionUsersRequest.state:type_name -> pemba.portal.v1.UserState
+	30, // 13: pemba.portal.v1.SubscriptionUser.member:type_name -> pemba.portal.v1.Member
+	30, // 14: pemba.portal.v1.SubscriptionUser.groups:type_name -> pemba.portal.v1.Member
+	8,  // 15: pemba.portal.v1.ListSubscriptionUsersResponse.users:type_name -> pemba.portal.v1.SubscriptionUser
+	31, // 16: pemba.portal.v1.ListSubscriptionUsersResponse.page:type_name -> pemba.portal.v1.Page
+	28, // 17: pemba.portal.v1.ListRetainedRolesRequest.paging:type_name -> pemba.portal.v1.Paging
+	30, // 18: pemba.portal.v1.RetainedUser.member:type_name -> pemba.portal.v1.Member
+	27, // 19: pemba.portal.v1.RetainedUser.expires_at:type_name -> google.protobuf.Timestamp
+	11, // 20: pemba.portal.v1.RetainedUser.roles:type_name -> pemba.portal.v1.RetainedRole
+	12, // 21: pemba.portal.v1.ListRetainedRolesResponse.users:type_name -> pemba.portal.v1.RetainedUser
+	31, // 22: pemba.portal.v1.ListRetainedRolesResponse.page:type_name -> pemba.portal.v1.Page
+	30, // 23: pemba.portal.v1.SearchResponse.members:type_name -> pemba.portal.v1.Member
+	26, // 24: pemba.portal.v1.SearchResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	30, // 25: pemba.portal.v1.IncludeUsersRequest.members:type_name -> pemba.portal.v1.Member
+	26, // 26: pemba.portal.v1.CreateSubscriptionUserResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	30, // 27: pemba.portal.v1.SetSubscriptionRoleRequest.member:type_name -> pemba.portal.v1.Member
+	30, // 28: pemba.portal.v1.RemoveSubscriptionUserRequest.member:type_name -> pemba.portal.v1.Member
+	30, // 29: pemba.portal.v1.PreviewRemovalRequest.member:type_name -> pemba.portal.v1.Member
+	32, // 30: pemba.portal.v1.PreviewRemovalResponse.effects:type_name -> pemba.portal.v1.Effect
+	26, // 31: pemba.portal.v1.PreviewRemovalResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	33, // 32: pemba.portal.v1.PreviewRemovalResponse.successions:type_name -> pemba.portal.v1.Succession
+	30, // 33: pemba.portal.v1.PreviewRemovalResponse.groups:type_name -> pemba.portal.v1.Member
+	2,  // 34: pemba.portal.v1.SubscriptionService.ListSubscriptions:input_type -> pemba.portal.v1.ListSubscriptionsRequest
+	5,  // 35: pemba.portal.v1.SubscriptionService.GetSubscription:input_type -> pemba.portal.v1.GetSubscriptionRequest
+	7,  // 36: pemba.portal.v1.SubscriptionService.ListSubscriptionUsers:input_type -> pemba.portal.v1.ListSubscriptionUsersRequest
+	10, // 37: pemba.portal.v1.SubscriptionService.ListRetainedRoles:input_type -> pemba.portal.v1.ListRetainedRolesRequest
+	14, // 38: pemba.portal.v1.SubscriptionService.SearchPool:input_type -> pemba.portal.v1.SearchPoolRequest
+	16, // 39: pemba.portal.v1.SubscriptionService.IncludeUsers:input_type -> pemba.portal.v1.IncludeUsersRequest
+	17, // 40: pemba.portal.v1.SubscriptionService.CreateSubscriptionUser:input_type -> pemba.portal.v1.CreateSubscriptionUserRequest
+	19, // 41: pemba.portal.v1.SubscriptionService.SetSubscriptionRole:input_type -> pemba.portal.v1.SetSubscriptionRoleRequest
+	19, // 42: pemba.portal.v1.SubscriptionService.PreviewSubscriptionRole:input_type -> pemba.portal.v1.SetSubscriptionRoleRequest
+	20, // 43: pemba.portal.v1.SubscriptionService.RemoveSubscriptionUser:input_type -> pemba.portal.v1.RemoveSubscriptionUserRequest
+	21, // 44: pemba.portal.v1.SubscriptionService.PreviewRemoval:input_type -> pemba.portal.v1.PreviewRemovalRequest
+	23, // 45: pemba.portal.v1.SubscriptionService.SetSwitches:input_type -> pemba.portal.v1.SetSwitchesRequest
+	3,  // 46: pemba.portal.v1.SubscriptionService.ListSubscriptions:output_type -> pemba.portal.v1.ListSubscriptionsResponse
+	6,  // 47: pemba.portal.v1.SubscriptionService.GetSubscription:output_type -> pemba.portal.v1.GetSubscriptionResponse
+	9,  // 48: pemba.portal.v1.SubscriptionService.ListSubscriptionUsers:output_type -> pemba.portal.v1.ListSubscriptionUsersResponse
+	13, // 49: pemba.portal.v1.SubscriptionService.ListRetainedRoles:output_type -> pemba.portal.v1.ListRetainedRolesResponse
+	15, // 50: pemba.portal.v1.SubscriptionService.SearchPool:output_type -> pemba.portal.v1.SearchResponse
+	34, // 51: pemba.portal.v1.SubscriptionService.IncludeUsers:output_type -> pemba.portal.v1.Written
+	18, // 52: pemba.portal.v1.SubscriptionService.CreateSubscriptionUser:output_type -> pemba.portal.v1.CreateSubscriptionUserResponse
+	34, // 53: pemba.portal.v1.SubscriptionService.SetSubscriptionRole:output_type -> pemba.portal.v1.Written
+	35, // 54: pemba.portal.v1.SubscriptionService.PreviewSubscriptionRole:output_type -> pemba.portal.v1.PreviewResponse
+	34, // 55: pemba.portal.v1.SubscriptionService.RemoveSubscriptionUser:output_type -> pemba.portal.v1.Written
+	22, // 56: pemba.portal.v1.SubscriptionService.PreviewRemoval:output_type -> pemba.portal.v1.PreviewRemovalResponse
+	34, // 57: pemba.portal.v1.SubscriptionService.SetSwitches:output_type -> pemba.portal.v1.Written
+	46, // [46:58] is the sub-list for method output_type
+	34, // [34:46] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_pemba_portal_v1_subscriptions_proto_init() }
@@ -1910,14 +1988,14 @@ func file_pemba_portal_v1_subscriptions_proto_init() {
 	}
 	file_pemba_portal_v1_common_proto_init()
 	file_pemba_portal_v1_people_proto_init()
-	file_pemba_portal_v1_subscriptions_proto_msgTypes[22].OneofWrappers = []any{}
+	file_pemba_portal_v1_subscriptions_proto_msgTypes[23].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_portal_v1_subscriptions_proto_rawDesc), len(file_pemba_portal_v1_subscriptions_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

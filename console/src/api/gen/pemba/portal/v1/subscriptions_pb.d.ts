@@ -10,7 +10,6 @@ import type { Effect, EffectJson, Member, MemberJson, Page, PageJson, Paging, Pa
 import type { ZedToken, ZedTokenJson } from "../../../authzed/api/v1/core_pb";
 import type { Timestamp, TimestampJson } from "@bufbuild/protobuf/wkt";
 import type { PreviewResponseSchema, UserState, UserStateJson } from "./people_pb";
-import type { Timestamp, TimestampJson } from "@bufbuild/protobuf/wkt";
 
 /**
  * Describes the file pemba/portal/v1/subscriptions.proto.
