@@ -20,8 +20,8 @@ export function Present({ entries, pending, roles, onSet }: Props) {
   return (
     <section aria-labelledby="share-present">
       <Text fw={600} size="sm" mb={4} id="share-present">{t.present}</Text>
-      {/* A long list scrolls, so that the pending changes below it stay in view. */}
-      <Stack gap={4} role="list" aria-labelledby="share-present" mah="max(26vh, 160px)" style={{ overflowY: 'auto' }} tabIndex={0}>
+      {/* A long list scrolls, so that the pending changes below it stay in view. On a phone, it would look complete. */}
+      <Stack gap={4} role="list" aria-labelledby="share-present" mah={{ sm: 220 }} style={{ overflowY: 'auto' }} tabIndex={0}>
         {alphabetical(fresh).map((p) => <Line key={memberKey(p.member)} member={p.member} role={p.role} was={undefined} roles={roles} allowed={['change_user_role', 'remove_user']} onSet={onSet} />)}
         {alphabetical(entries).map((e) => {
           const member = e.member ?? {}
