@@ -29,6 +29,9 @@ export GORACE ?= atexit_sleep_ms=0 no_huge_pages_for_shadow=0
 ALONE    := ./cmd/... ./server/store ./engine/... ./server/internal/agingtest ./server/internal/accessdiff ./internal/effect ./server/internal/bulk ./schema/...
 # The longest of the packages that test a running server.
 APIS     := ./server ./server/internal/spicedb ./server/internal/pembaapi ./server/portal/internal/e2e
+OTHERS    = ./server/replica $(filter-out $(shell $(GO) list $(ALONE) ./server/chaos ./server/replica ./server/portal $(APIS)),$(shell $(GO) list ./...))
+# The tests of the portal and of APIS that make concurrent calls. The rest make one at a time.
+CONCURRENT := Race|Concurren|Watch|Stream|Beside|Overtakes|Together|Once|Wait|Connect|Reconnect|KeyRate|Ready
 # The settings of a release, so that the binary, the tests and the release share what is
 # compiled, and so do all checkouts on a machine. Builds that tests start inherit them.
 export GOFLAGS := $(filter-out -trimpath $(GCFLAGS),$(shell $(GO) env GOFLAGS)) -trimpath $(GCFLAGS)
@@ -96,7 +99,7 @@ test: ## every package in short form; needs only Go
 	@echo 'Compiling and testing; this takes a few minutes. Each package is listed when it ends.'
 	$(GOTEST) -short -timeout 45m -p 4 ./cmd/pemba ./server/store ./server/replica ./server/internal/agingtest ./server/portal $(APIS) ./...
 
-PARTS := test-browser test-race test-alone test-opensearch test-chaos test-release test-requests test-deploy test-node test-race-chosen test-inputs lint test-api
+PARTS := test-browser test-alone test-servers test-race test-opensearch test-chaos test-release test-requests test-deploy test-node test-race-chosen test-inputs lint test-api
 PARTS += test-gen
 .PHONY: $(PARTS)
 
@@ -129,10 +132,14 @@ test-opensearch: ## pemba sync against a real OpenSearch, which it starts; needs
 test-chaos: ## clusters of real processes under a fixed schedule of faults; needs Linux
 	$(TEST) ./server/chaos
 
-test-race: need-cc ## all other packages, with the race detector; uses Node.js
-	$(RACED) ./server/replica $(APIS) $(filter-out $(shell $(GO) list $(ALONE) ./server/chaos ./server/replica $(APIS)),$(shell $(GO) list ./...))
+test-servers: ## all other packages; uses Node.js
+	$(TEST) ./server/portal $(APIS) $(OTHERS)
 
-test-race-chosen: need-cc ## the concurrent tests of test-alone, with the race detector
+test-race: need-cc ## the replica, clients and other small packages in short form, with the race detector
+	$(RACED) -short $(OTHERS)
+
+test-race-chosen: need-cc ## the concurrent tests of the remaining packages, with the race detector
+	$(RACED) -short -run '$(CONCURRENT)' ./server/portal $(APIS)
 	$(RACED) -run '(Race|Beside|InFlight)$$' ./server/store
 	$(RACED) -run '^TestServeScript$$/^(serve|peers|schedule)$$' ./cmd/pemba
 
