@@ -120,9 +120,33 @@ func (b *Bolt) StoreLogs(all []*raft.Log) error {
 			if err := entries.Put(encodeNumber(entry.Index), value); err != nil {
 				return err
 			}
+			if len(value) < largeEntry {
+				continue
+			}
+			if err := addSpacers(entries, entry.Index); err != nil {
+				return err
+			}
 		}
 		return nil
 	})
+}
+
+// An append rewrites the last leaf, and bbolt splits a leaf only if it has more than four keys. So
+// a large entry would be written four times, unless empty keys follow it.
+const (
+	largeEntry = 64 << 10
+	spacers    = 4
+)
+
+// addSpacers adds keys that begin with an entry's index. Older releases too read them as that
+// index, and delete them with the entry.
+func addSpacers(entries *bbolt.Bucket, index uint64) error {
+	for i := range byte(spacers) {
+		if err := entries.Put(append(encodeNumber(index), i), []byte{}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // DeleteRange implements raft.LogStore.
