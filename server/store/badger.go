@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
@@ -22,8 +23,10 @@ type backend struct {
 	dir   string             // empty in memory
 	watch *badgerguard.Watch // nil in memory
 
-	config     *Config // of the store
-	wideLevels bool
+	config *Config // of the store
+
+	wideLevels    bool
+	levelZeroFull atomic.Pointer[time.Time] // since when; see awaitLevelZero
 
 	records   recordIndexes
 	overflows overflows

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
@@ -8,10 +9,13 @@ import (
 
 // Each compaction of level 0 rewrites the whole base level, and moving data to the next level
 // costs the ratio of their sizes. With random ids, Badger's default levels therefore rewrite each
-// key about twenty times. These sizes are in memory tables.
+// key many times. These sizes are in memory tables.
 const (
-	levelZeroTables = 12 // reads seek in each; Badger stalls writes at 15
+	levelZeroTables = 20 // more would slow scans, which seek in each
 	baseLevelTables = 16
+
+	// spareTables are accepted while level 0 is being compacted. Badger would merge four in memory.
+	spareTables = 3
 
 	// queuedTables may be full, but not yet in level 0.
 	queuedTables = 2
@@ -23,6 +27,7 @@ const (
 // withWideLevels returns options that trade temporary disk space for fewer compactions.
 func withWideLevels(o badger.Options) badger.Options {
 	return o.WithNumLevelZeroTables(levelZeroTables).
+		WithNumLevelZeroTablesStall(levelZeroTables + spareTables).
 		WithBaseLevelSize(baseLevelTables * o.MemTableSize).
 		WithBaseTableSize(o.MemTableSize / 4)
 }
@@ -59,21 +64,45 @@ func (b *backend) pace(entries []entry) error {
 	if !b.wideLevels {
 		return nil
 	}
-	top := b.topLevels()
-	goal := top.excess
+	var size int64
 	for i := range entries {
-		goal -= 2 * entries[i].size()
+		size += entries[i].size()
 	}
+	top := b.topLevels()
+	if top.tables >= levelZeroTables {
+		return b.awaitLevelZero(size)
+	}
+	b.levelZeroFull.Store(nil)
+	goal := top.excess - 2*size
 	room := int64(levelZeroTables-queuedTables-top.tables) * b.config.memTable
-	for top.excess > max(goal, room, 0) {
+	return b.waitWhile(func(next topLevels) bool {
+		goal += max(next.excess-top.excess, 0) // level 0 was compacted
+		top = next
+		return top.excess > max(goal, room, 0)
+	})
+}
+
+// awaitLevelZero spreads the spare tables over a compaction of unknown length, so that revocations
+// do not wait for all of it. A write waits for its share of the time that this has taken so far.
+func (b *backend) awaitLevelZero(size int64) error {
+	began := time.Now()
+	since := &began
+	if !b.levelZeroFull.CompareAndSwap(nil, since) {
+		since = cmp.Or(b.levelZeroFull.Load(), since)
+	}
+	delay := began.Sub(*since).Seconds() * float64(size) / float64(b.config.memTable)
+	return b.waitWhile(func(top topLevels) bool {
+		return top.tables >= levelZeroTables && time.Since(began).Seconds() < delay
+	})
+}
+
+func (b *backend) waitWhile(behind func(topLevels) bool) error {
+	for behind(b.topLevels()) {
 		select {
 		case <-time.After(compactionPoll):
 		case <-b.watch.Broken():
 			return b.fault()
 		}
-		next := b.topLevels()
-		goal += max(next.excess-top.excess, 0) // level 0 was compacted
-		top = next
 	}
 	return nil
 }

@@ -38,7 +38,7 @@ func TestWideLevels(t *testing.T) {
 	})
 	must(t, s.CheckSpace(&Transaction{Updates: updates(t, Delete, "document:a#viewer@user:a")}))
 
-	for range 200 {
+	for range 150 {
 		write()
 	}
 	testenv.Eventually(t, "level 0 is compacted", func() bool { return b.topLevels().tables < levelZeroTables })

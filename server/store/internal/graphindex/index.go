@@ -77,9 +77,10 @@ var (
 
 // Index is the graph of one database. It is safe for concurrent use.
 type Index struct {
-	config Config
-	cache  resultCache
-	views  viewCache
+	config      Config
+	minDeferred int64 // bytes of a base; a smaller one is merged quickly
+	cache       resultCache
+	views       viewCache
 
 	ctx        context.Context
 	cancel     context.CancelFunc
@@ -95,12 +96,14 @@ type Index struct {
 	backlog  *backlog // nil unless a refresh runs
 	schedule schedule
 	replay   replay
+	usage    usage
 
 	mu       sync.Mutex // changes to versions also need writing
 	versions []*version
 	failure  error // why there is no graph, or why the last refresh failed
 
 	lowPriority atomic.Bool // of the running refresh
+	urgent      atomic.Bool // its backlog takes so much memory that it does not yield
 
 	diagnosing    sync.Mutex
 	nextDiagnosis time.Time // guarded by diagnosing
@@ -124,7 +127,7 @@ func New(c Config) *Index {
 	}
 	c.Thresholds = cmp.Or(c.Thresholds, thresholds.Default())
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
-	x := &Index{config: c, wake: make(chan struct{}, 1)}
+	x := &Index{config: c, minDeferred: bulkDelta, wake: make(chan struct{}, 1)}
 	x.cache.maxBytes = min(max(c.Budget/4, minCacheBytes), maxCacheBytes)
 	x.cache.maxAge = c.Thresholds.ResultAge
 	x.views.maxBytes = x.cache.maxBytes / 2
@@ -205,6 +208,9 @@ func (x *Index) Apply(at graph.Stamp, floor uint64, n int, changes func() []grap
 		x.schedule.written = time.Now()
 		x.backlog.add(n, changes, x.config.Budget/2)
 	}
+	if x.importContinues() {
+		x.backlog.abort(errDeferred)
+	}
 	switch {
 	case newest == nil:
 	case newest.from > before.Revision: // the log is being replayed up to the file
@@ -223,6 +229,9 @@ func (x *Index) Apply(at graph.Stamp, floor uint64, n int, changes func() []grap
 		}
 		next.file.retain()
 		x.publish(next)
+		if x.defers(next) {
+			x.deferGraph()
+		}
 	}
 }
 

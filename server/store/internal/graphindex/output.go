@@ -76,19 +76,23 @@ func (o *output) fill(write func(graph.Output) error) (f *file, err error) {
 func (o *output) Write(p []byte) (int, error) {
 	if o.index.lowPriority.Load() {
 		o.yielder.yield(sleepIfBusy, lowPriorityRatio)
-	} else {
+	} else if !o.index.urgent.Load() {
 		o.yielder.Yield()
 	}
 	o.index.step("writing")
 	if err := o.ctx.Err(); err != nil {
 		return 0, err
 	}
-	if o.size += int64(len(p)); o.size <= o.maxMemory {
+	o.size += int64(len(p))
+	if o.size <= o.maxMemory {
 		if int(o.size) > cap(o.memory) { // append grows a large slice too slowly
 			o.memory = append(make([]byte, 0, min(2*o.size, o.maxMemory)), o.memory...)
 		}
 		o.memory = append(o.memory, p...)
-	} else if o.diskErr = o.writeFile(p); o.diskErr != nil {
+		return len(p), nil
+	}
+	o.diskErr = o.writeFile(p)
+	if o.diskErr != nil {
 		return 0, fmt.Errorf("writing the graph file: %w", o.diskErr)
 	}
 	return len(p), nil

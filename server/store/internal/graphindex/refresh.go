@@ -46,6 +46,9 @@ func (x *Index) due() time.Time {
 	v := x.newest()
 	quiet := s.written.Add(max(quietPeriod, s.took))
 	if v == nil {
+		if errors.Is(x.failure, errDeferred) {
+			return earliest(s.written.Add(10*quietPeriod), s.refreshed.Add(maxBackoff))
+		}
 		if errors.Is(x.failure, errBacklog) { // there is no point in building during an import
 			return earliest(s.written.Add(10*quietPeriod), latest(s.retry, s.refreshed.Add(restFactor/4*s.took)))
 		}
@@ -80,6 +83,7 @@ func (x *Index) prioritize() {
 	v := x.newest()
 	room := min(x.config.Budget/4, bulkDelta/2)
 	x.lowPriority.Store(v != nil && x.backlog != nil && x.backlog.bytes >= bulkBacklog && v.view.DeltaBytes() < x.config.Budget/2 && x.backlog.bytes < room)
+	x.urgent.Store(v != nil && x.backlog != nil && x.backlog.bytes >= bulkDelta/2)
 }
 
 // checkpointDue returns the time of the next checkpoint, or else alarm. The caller holds writing.
@@ -145,6 +149,7 @@ func (x *Index) releaseOldBases(alarm time.Time) time.Time {
 type backlog struct {
 	revisions [][]graph.Change
 	bytes     int64 // including those that were taken
+	began     time.Time
 	cancel    context.CancelCauseFunc
 }
 
@@ -197,7 +202,9 @@ func (x *Index) refresh(stored *file) error {
 	s := &x.schedule
 	if err != nil {
 		err = cmp.Or(context.Cause(ctx), err)
-		x.failures.Add(1)
+		if !errors.Is(err, errDeferred) {
+			x.failures.Add(1)
+		}
 		x.setFailure(err)
 		s.failed()
 	} else if began.Sub(s.retry) > maxBackoff {
@@ -224,8 +231,9 @@ func (x *Index) nextBase(ctx context.Context, cancel context.CancelCauseFunc, st
 	}
 	defer release()
 	x.writing.Lock()
-	at, from := x.head, x.newest()
-	x.backlog = &backlog{cancel: cancel}
+	at := x.head
+	from := x.newest()
+	x.backlog = &backlog{began: time.Now(), cancel: cancel}
 	if from != nil && from.from > at.Revision {
 		from = nil
 		x.drop(errDiverged)
@@ -307,6 +315,7 @@ func (x *Index) install(ctx context.Context, f *file, view *graph.View) error {
 	x.replay.after = max(f.base.Stamp.Revision, f.start.Revision)
 	x.replay.bytes = x.backlog.bytes
 	x.schedule.missing = false
+	x.usage.deferred = false
 	x.backlog = nil
 	x.schedule.retry = earliest(x.schedule.retry, time.Now())
 	x.publish(&version{from: x.head.Revision, view: view, file: f})

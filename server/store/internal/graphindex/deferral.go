@@ -1,0 +1,51 @@
+package graphindex
+
+import (
+	"errors"
+	"time"
+)
+
+// Keeping a large graph current during an import takes many merges, and memory for the changes
+// between them. If nobody reads it meanwhile, one build afterward is cheaper. The graph is given
+// up only after it has doubled unread, so that this build is proportional to the import.
+
+var errDeferred = errors.New("the graph was not read during a large import, and is built afterward")
+
+// A deferred build gives way to writes above this rate, because the import has not ended.
+const (
+	importBytesPerSecond = 2 << 20
+	importBurst          = 2 * time.Second
+)
+
+// usage follows the reads of the graph.
+type usage struct {
+	reads    uint64
+	base     int64 // its size when it was last read or built; 0 if it has to be noted
+	deferred bool
+}
+
+// defers reports whether the graph is to be dropped until an import ends. The caller holds writing.
+func (x *Index) defers(v *version) bool {
+	u := &x.usage
+	base := v.file.base.Size()
+	if reads := x.hits.Load(); reads != u.reads || u.base == 0 {
+		u.reads = reads
+		u.base = max(base, 1)
+	}
+	return base >= max(2*u.base, x.minDeferred) && v.view.DeltaBytes() > x.maxDelta(base)
+}
+
+// deferGraph drops the graph. The caller holds writing.
+func (x *Index) deferGraph() {
+	x.usage = usage{deferred: true}
+	x.backlog.abort(errDeferred)
+	x.drop(errDeferred)
+	x.views.clear()
+	x.removeFilesExcept("") // a start would apply the whole import to it in memory
+}
+
+// importContinues reports whether a deferred build must give way. The caller holds writing.
+func (x *Index) importContinues() bool {
+	b := x.backlog
+	return x.usage.deferred && b != nil && float64(b.bytes) > importBytesPerSecond*(time.Since(b.began)+importBurst).Seconds()
+}
