@@ -2,7 +2,8 @@
 //
 // scope.go, subjects.go and resources.go select what the change can reach. evaluate.go computes
 // each permission for all subjects at once, as sets (set.go). A set that several resources use,
-// or that the change cannot reach, is evaluated once. results.go compares the sets of both sides.
+// or that the change cannot reach, is evaluated once while cache.go has room for it. results.go
+// compares the sets of both sides.
 // For one subject or one resource, restricted.go uses the lookups of the engine instead.
 //
 // Sets cannot decide two cases. If a check may fail, on a caveat, the depth limit or a cycle
@@ -66,6 +67,7 @@ type Comparison struct {
 	Started func(total func() (uint64, error))
 
 	maxShortcutBytes int64                 // for Streamed; replaces half of the request's memory in tests
+	maxKeptBytes     int64                 // for trim; likewise
 	tuning           *thresholds.Evaluator // replaces those of Before.Reader, so that tests can use small worlds
 }
 
@@ -146,7 +148,10 @@ type run struct {
 	stack    []frame
 	vertices map[vertexKey]*vertex
 	open     []*vertex
+	cache    cache
 	bytes    int // of objects and vertices
+	working  int // the part of bytes that objects take
+	work     int // reads, their entries and evaluations so far
 }
 
 func (c *Comparison) newRun(ctx context.Context) *run {
@@ -154,6 +159,7 @@ func (c *Comparison) newRun(ctx context.Context) *run {
 	r := &run{
 		Comparison: c, algebra: newAlgebra(tuning.MaxToggled), ctx: ctx, sides: [2]*engine.Engine{&c.Before, &c.After},
 		slots: map[string]int{}, objects: map[engine.Object]*object{}, vertices: map[vertexKey]*vertex{},
+		cache: cache{byType: map[string]map[string]*record{}, epoch: 1},
 	}
 	r.findAffected()
 	return r

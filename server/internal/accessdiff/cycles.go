@@ -43,7 +43,13 @@ func (r *run) finish(first int) {
 	}
 	for _, f := range r.stack[first:] {
 		c := f.cell()
-		switch c.height, c.place = height, final; strongest {
+		c.height = height
+		c.place = final
+		if len(f.inner) > 0 { // a cycle is cached as a whole
+			f.object.cyclic = true
+			f.object.keep(f.formula.slot)
+		}
+		switch strongest {
 		case joins:
 			c.value = r.stack[first].cell().value
 		case excludes:

@@ -71,21 +71,32 @@ func (r *run) evaluate(f *formula, o *object) cell {
 	if f == nil || f.slot < 0 || r.err != nil {
 		return cell{place: final}
 	}
-	if f = f.on(o); f.slot >= len(o.cells) {
+	f = f.on(o)
+	if f.slot >= len(o.cells) {
 		had := cap(o.cells)
 		o.cells = append(o.cells, make([]cell, r.slots[o.Type]-len(o.cells))...)
 		r.charge(o, cellBytes*(cap(o.cells)-had))
 	} else if c := o.cells[f.slot]; c.place != 0 {
 		return c
 	}
+	if packed := o.record.packedCell(f.slot); packed != nil {
+		c := o.record.unpack(packed)
+		o.cells[f.slot] = c
+		r.charge(o, c.value.get().allowed.charge())
+		return c
+	}
 	at := len(r.stack)
-	if r.evaluated++; at > maxNesting {
+	r.work++
+	r.evaluated++
+	if at > maxNesting {
 		r.fail(&engine.LimitError{What: "nested sets", Limit: maxNesting})
 	} else if r.evaluated%cellsPerStep == 0 {
 		r.fail(r.step())
 	}
-	r.stack, o.cells[f.slot].place = append(r.stack, frame{formula: f, object: o, low: at}), int32(at+1)
-	if r.update(at); r.stack[at].low == at {
+	r.stack = append(r.stack, frame{formula: f, object: o, low: at})
+	o.cells[f.slot].place = int32(at + 1)
+	r.update(at)
+	if r.stack[at].low == at {
 		r.finish(at)
 	}
 	return o.cells[f.slot]
@@ -207,7 +218,12 @@ func (e *evaluation) operand(f *formula, link edge, hops int32, as role) *value 
 	if f == nil || f.slot < 0 || link.held == nil && !e.f.relation.Unstratified {
 		return nil
 	}
+	work := e.work
 	c := e.evaluate(f, link.to)
+	if hops > 0 && e.err == nil {
+		link.to.work += e.work - work
+		link.to.keep(f.on(link.to).slot)
+	}
 	if own := &e.stack[e.at]; c.place == final {
 		own.height = max(own.height, c.height+hops)
 	} else {

@@ -3,6 +3,7 @@ package accessdiff
 import (
 	"cmp"
 	"errors"
+	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/schema"
@@ -12,12 +13,29 @@ import (
 type object struct {
 	engine.Object
 	cells []cell // by formula.slot
-	rows  map[rowKey][]edge
+	rows  []row
 	bytes int
+
+	record   *record  // in the cache, or nil
+	reusable []uint32 // the slots to add to the cache
+	work     int      // of evaluating them
 
 	reached bool // by the change
 	linked  bool // from another object, so it is kept for later resources
 	stored  bool // it is known to have a relationship
+	cyclic  bool // one of its cells is in a cycle
+}
+
+// keep marks a cell for the cache, unless it is from there.
+func (o *object) keep(slot int) {
+	if !slices.Contains(o.reusable, uint32(slot)) && o.record.packedCell(slot) == nil {
+		o.reusable = append(o.reusable, uint32(slot))
+	}
+}
+
+type row struct {
+	rowKey
+	edges []edge
 }
 
 type rowKey struct {
@@ -37,12 +55,16 @@ const (
 	objectBytes     = 600
 	edgeBytes       = 24
 	cellBytes       = 16
+
+	// Beyond this, objects are compacted, so that the rest stay in the processor's cache.
+	maxWorkingBytes = 1 << 20
 )
 
 func (r *run) object(name engine.Object) *object {
 	o := r.objects[name]
 	if o == nil {
-		o = &object{Object: name, reached: r.reached == nil || r.reached[name]}
+		o = &object{Object: name, reached: r.reached == nil || r.reached[name], record: r.cache.use(name)}
+		o.stored = o.record != nil && o.record.stored
 		r.objects[name] = o
 		r.charge(o, objectBytes)
 	}
@@ -55,22 +77,52 @@ func (r *run) maxBytes() int64 {
 
 // charge counts memory, which is released with o, or by trim if o is nil.
 func (r *run) charge(o *object, bytes int) {
-	if r.bytes += bytes; o != nil {
+	r.bytes += bytes
+	if o != nil {
+		r.working += bytes
 		o.bytes += bytes
 	}
-	if int64(r.bytes) > r.maxBytes() {
+	if int64(r.bytes+r.cache.bytes) > r.maxBytes() {
 		r.fail(&engine.LimitError{What: "bytes of memory", Limit: r.maxBytes(), Setting: r.Before.Limits.CandidateBytesSetting})
 	}
 }
 
-// trim forgets everything if less than half the memory is left for the next permission.
+// release ends the work on a resource.
+func (r *run) release(o *object) {
+	if !o.linked {
+		r.bytes -= o.bytes
+		r.working -= o.bytes
+		delete(r.objects, o.Object)
+	}
+	if r.working > maxWorkingBytes {
+		r.compact()
+	}
+}
+
+// compact replaces all objects by records in the cache.
+func (r *run) compact() {
+	for _, o := range r.objects {
+		if len(o.reusable) > 0 {
+			r.cache.add(o)
+		}
+	}
+	r.objects = make(map[engine.Object]*object, min(len(r.objects), maxWorkingBytes/objectBytes))
+	r.bytes -= r.working
+	r.working = 0
+}
+
+// trim leaves half the memory for the next permission, and reports whether it dropped the objects.
 func (r *run) trim() bool {
-	if int64(r.bytes) <= r.maxBytes()/2 {
+	limit := int(cmp.Or(r.maxKeptBytes, r.maxBytes()/2))
+	if r.bytes+r.cache.bytes <= limit {
 		return false
 	}
-	clear(r.objects)
-	clear(r.vertices)
-	r.bytes = 0
+	r.compact()
+	if r.bytes+r.cache.bytes > limit-limit/8 {
+		clear(r.vertices)
+		r.bytes = 0
+		r.cache.shrink(limit - limit/4) // the margin pays for visiting every record
+	}
 	return true
 }
 
@@ -103,8 +155,10 @@ func (r *run) held(f *formula, o *object, subject engine.Subject, t *engine.Trai
 
 func (r *run) eachSubject(f *formula, o *object, kind Name, visit func(engine.Subject, *engine.Trait) error) error {
 	return r.eachEntry(func(from string) ([]engine.Entry, bool, error) {
+		r.work++
 		return r.sides[f.side].Reader.Subjects(o.Object, f.relation.Name, kind.Type, kind.Relation, from)
 	}, func(e engine.Entry) error {
+		r.work++
 		return cmp.Or(visit(kind.subject(e.ID), e.Trait), r.err)
 	})
 }
@@ -113,21 +167,21 @@ func (r *run) eachSubject(f *formula, o *object, kind Name, visit func(engine.Su
 func (r *run) edges(f *formula, o *object, allowed int, kind Name) []edge {
 	f = f.on(o)
 	key := rowKey{f.relation, int32(f.side), int32(allowed)}
-	if row, known := o.rows[key]; known {
-		return row
+	for _, known := range o.rows {
+		if known.rowKey == key {
+			return known.edges
+		}
 	}
-	var row []edge
+	var edges []edge
 	r.fail(r.eachSubject(f, o, kind, func(s engine.Subject, t *engine.Trait) error {
 		to := r.object(s.Object)
-		to.linked, row = true, append(row, edge{to, r.held(f, o, s, t), !t.Alive(r.sides[f.side].Now)})
+		to.linked = true
+		edges = append(edges, edge{to, r.held(f, o, s, t), !t.Alive(r.sides[f.side].Now)})
 		return nil
 	}))
-	if o.rows == nil {
-		o.rows = map[rowKey][]edge{}
-	}
-	o.rows[key] = row
-	r.charge(o, entryBytes+edgeBytes*cap(row))
-	return row
+	o.rows = append(o.rows, row{key, edges})
+	r.charge(o, entryBytes+edgeBytes*cap(edges))
+	return edges
 }
 
 // entriesPerFind is the number of listed subjects that cost as much as finding one.

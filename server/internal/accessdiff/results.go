@@ -31,10 +31,7 @@ func (r *run) compareResource(found []Change, resource engine.Object, targets []
 			found = append(found, q.Change)
 		}
 	}
-	if !o.linked {
-		r.bytes -= o.bytes
-		delete(r.objects, resource)
-	}
+	r.release(o)
 	_, narrowed := r.accessible[resource.Type]
 	stored := o.stored || narrowed && resource != r.Subject // access to another object takes a relationship
 	if len(found) > 0 && !stored && r.Resource.ID == "" {

@@ -25,6 +25,7 @@ type members struct {
 	toggled []uint32 // sorted
 	size    int
 	hash    uint64 // 0 until computed
+	epoch   uint32 // see cache.epoch
 	charged bool
 }
 
@@ -32,6 +33,7 @@ type bitmap struct {
 	words   []uint64
 	size    int
 	hash    uint64
+	epoch   uint32
 	charged bool
 }
 

@@ -92,6 +92,7 @@ func newTrial(seed uint64, options schema.Options) *trial {
 	}
 	x.Indexes = []engine.Enumerator{index(x.was.Relationships)}
 	x.Usersets = true
+	x.maxKeptBytes = []int64{0, 600, 1500, 3000, 6000}[seed%5]
 	if x.IntN(2) == 1 {
 		x.tuning = &thresholds.Evaluator{MaxToggled: 1}
 	}
