@@ -65,9 +65,11 @@ func (s *peopleService) ImportUsers(ctx context.Context, r *portalv1.ImportUsers
 		err = im.preview(ctx, v)
 	} else {
 		err = im.write(ctx, v)
-		im.resp.Effects = append(im.departed.effects(v), im.departed.retentionEffects()...)
 	}
 	if err != nil {
+		return nil, err
+	}
+	if err := im.reportEffects(ctx, v); err != nil {
 		return nil, err
 	}
 	return im.report(), nil
@@ -100,7 +102,8 @@ type importing struct {
 	resp       *portalv1.ImportUsersResponse
 
 	excesses map[string]string // warnings, by subscription
-	departed departures        // of the rows written so far
+	departed departures        // of the rows written so far, or planned by a dry run
+	planned  *action           // all rows of a dry run
 }
 
 // importRow is a row with its result.

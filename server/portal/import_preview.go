@@ -70,10 +70,8 @@ func (im *importing) judgeRows(ctx context.Context, v *view, rows []*importRow) 
 	clear(im.excesses)
 	im.noteExcesses(a.effects)
 	im.resp.Effects = p.effects
-	if a.departures != nil { // who drops out of subscriptions, and what happens to their roles
-		im.resp.Effects = append(a.departures.effects(v), p.effects...)
-		im.resp.Effects = append(im.resp.Effects, a.departures.retentionEffects()...)
-	}
+	im.planned = a
+	im.departed = *cmp.Or(a.departures, &departures{})
 	for _, e := range a.effects {
 		if e.Kind == "role_given" {
 			im.resp.Effects = append(im.resp.Effects, e)

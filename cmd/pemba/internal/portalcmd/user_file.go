@@ -195,6 +195,9 @@ func readFile(a *cli.App, name string) ([]byte, error) {
 }
 
 func (p *Client) printImport(report *portalv1.ImportUsersResponse, dry bool) error {
+	for _, e := range report.GetEffects() {
+		p.Note("%s", e.GetSentence())
+	}
 	var all []row
 	needsSuccessor := false
 	needsMapping := false
@@ -206,9 +209,6 @@ func (p *Client) printImport(report *portalv1.ImportUsersResponse, dry bool) err
 	}
 	if err := printRows(p.App, []string{"line", "result", "email", "changes", "error or link"}, all); err != nil {
 		return err
-	}
-	for _, e := range report.GetEffects() {
-		p.Note("%s", e.GetSentence())
 	}
 	would := ""
 	if dry {

@@ -1645,8 +1645,9 @@ type ImportUsersResponse struct {
 	Unchanged uint32                 `protobuf:"varint,4,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
 	Failed    uint32                 `protobuf:"varint,5,opt,name=failed,proto3" json:"failed,omitempty"`
 	WrittenAt *v1.ZedToken           `protobuf:"bytes,6,opt,name=written_at,json=writtenAt,proto3" json:"written_at,omitempty"`
-	// effects show what happens to users who lose a subscription because their job title
-	// changes. A dry run also shows what successors get, and which groups are created.
+	// effects begin with the access that users lose, followed by what happens to the roles of
+	// those who leave a subscription. A dry run also shows what the successors of deactivated
+	// users get, and which groups are created.
 	Effects []*Effect `protobuf:"bytes,7,rep,name=effects,proto3" json:"effects,omitempty"`
 	// warnings are sentences about the whole import, such as that a status column is skipped.
 	Warnings         []string `protobuf:"bytes,8,rep,name=warnings,proto3" json:"warnings,omitempty"`

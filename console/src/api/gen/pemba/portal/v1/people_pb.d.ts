@@ -1515,8 +1515,9 @@ export declare type ImportUsersResponse = Message<"pemba.portal.v1.ImportUsersRe
   writtenAt?: ZedToken;
 
   /**
-   * effects show what happens to users who lose a subscription because their job title
-   * changes. A dry run also shows what successors get, and which groups are created.
+   * effects begin with the access that users lose, followed by what happens to the roles of
+   * those who leave a subscription. A dry run also shows what the successors of deactivated
+   * users get, and which groups are created.
    *
    * @generated from field: repeated pemba.portal.v1.Effect effects = 7;
    */
@@ -1587,8 +1588,9 @@ export declare type ImportUsersResponseJson = {
   writtenAt?: ZedTokenJson;
 
   /**
-   * effects show what happens to users who lose a subscription because their job title
-   * changes. A dry run also shows what successors get, and which groups are created.
+   * effects begin with the access that users lose, followed by what happens to the roles of
+   * those who leave a subscription. A dry run also shows what the successors of deactivated
+   * users get, and which groups are created.
    *
    * @generated from field: repeated pemba.portal.v1.Effect effects = 7;
    */
