@@ -26,8 +26,8 @@ type directory struct {
 	workspaces map[string]map[string]*workspaceRow
 	companies  map[string]string // name by id
 
-	// userCounts has the number of users of each listed workspace. Lists fill it under the read
-	// lock, and any change of countedRelationships empties it.
+	// userCounts has a *sync.Map for each company, with the number of users of each listed workspace.
+	// Lists fill it under the read lock, and a change of the company's countedRelationships discards it.
 	userCounts sync.Map
 }
 
@@ -115,8 +115,8 @@ func (d *directory) follow(ctx context.Context, v *view) error {
 	if err != nil {
 		return err
 	}
-	if changed.userCounts {
-		d.userCounts.Clear()
+	if err := d.invalidateUserCounts(v, changed.counted); err != nil {
+		return err
 	}
 	for key := range changed.people {
 		if err := d.readPerson(v, key.company, key.id); err != nil {
@@ -143,13 +143,13 @@ type rowKey struct{ company, id string }
 type changes struct {
 	people, workspaces map[rowKey]bool
 	companies          map[string]bool
-	userCounts         bool
+	counted            map[engine.Object]bool // resources of countedRelationships
 }
 
 // changed collects the rows that may have changed between the revisions of the directory
 // and the view.
 func (d *directory) changed(ctx context.Context, v *view) (*changes, error) {
-	c := &changes{people: map[rowKey]bool{}, workspaces: map[rowKey]bool{}, companies: map[string]bool{}}
+	c := &changes{people: map[rowKey]bool{}, workspaces: map[rowKey]bool{}, companies: map[string]bool{}, counted: map[engine.Object]bool{}}
 	if d.revision == 0 {
 		return c, nil
 	}
@@ -160,8 +160,8 @@ func (d *directory) changed(ctx context.Context, v *view) (*changes, error) {
 		for doc := range record.Documents(DocumentPrefix + "c/") {
 			c.document(doc.Key)
 		}
-		for range record.Changes(countedRelationships) {
-			c.userCounts = true
+		for change := range record.Changes(countedRelationships) {
+			c.counted[change.Relationship.Resource] = true
 		}
 		for change := range record.Changes(shownInRows) {
 			if err := c.relationship(v, &change.Relationship); err != nil {
@@ -209,24 +209,14 @@ var (
 
 // relationship adds the row that shows a relationship of shownInRows.
 func (c *changes) relationship(v *view, r *engine.Relationship) error {
+	of, err := v.owningCompany(r.Resource)
+	if err != nil {
+		return err
+	}
 	switch r.Resource.Type {
-	case "company":
-		c.people[rowKey{r.Resource.ID, r.Subject.ID}] = true
-	case "subscription":
-		of, err := v.companyOf(r.Resource.ID)
-		if err != nil {
-			return err
-		}
+	case "company", "subscription":
 		c.people[rowKey{of, r.Subject.ID}] = true
 	case "model", "project":
-		sub, err := v.single(r.Resource, "subscription", "subscription")
-		if err != nil {
-			return err
-		}
-		of, err := v.companyOf(sub)
-		if err != nil {
-			return err
-		}
 		c.workspaces[rowKey{of, r.Resource.ID}] = true
 	}
 	return nil

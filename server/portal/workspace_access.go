@@ -35,6 +35,25 @@ func (v *view) holdings(on engine.Object) ([]holding, error) {
 	return out, nil
 }
 
+// includedOwners returns the owners among a workspace's holdings, without those whose role is only
+// retained.
+func (v *view) includedOwners(sub string, all []holding) ([]engine.Subject, error) {
+	var owners []engine.Subject
+	for _, h := range all {
+		if h.role != roleOwner {
+			continue
+		}
+		in, err := v.belongsTo(sub, h.who)
+		if err != nil {
+			return nil, err
+		}
+		if in {
+			owners = append(owners, h.who)
+		}
+	}
+	return owners, nil
+}
+
 // effective returns the role that counts for a user on a workspace (rule 9), and who
 // gives it: the highest of the user's own role and those of their groups. roles are those
 // of the workspace. If the user's own role and a group's are equal, the group's counts,
@@ -88,12 +107,13 @@ func (s *workspaceService) ListAccess(ctx context.Context, r *portalv1.ListAcces
 	if err != nil {
 		return nil, err
 	}
-	owners, roles := 0, map[engine.Subject]string{}
+	owners, err := v.includedOwners(d.Subscription, all)
+	if err != nil {
+		return nil, err
+	}
+	roles := map[engine.Subject]string{}
 	for _, h := range all {
 		roles[h.who] = h.role
-		if h.role == roleOwner {
-			owners++
-		}
 	}
 	for _, h := range all {
 		m, err := v.member(h.who)
@@ -104,7 +124,8 @@ func (s *workspaceService) ListAccess(ctx context.Context, r *portalv1.ListAcces
 		if err := v.howEntryWorks(entry, on, d.Subscription, h.who, roles); err != nil {
 			return nil, err
 		}
-		if h.role != roleOwner || powers && owners > 1 {
+		otherOwner := slices.ContainsFunc(owners, func(owner engine.Subject) bool { return owner != h.who })
+		if h.role != roleOwner || powers && otherOwner {
 			for _, permission := range []string{"change_user_role", "remove_user"} {
 				if slices.Contains(resp.Allowed, permission) {
 					entry.Allowed = append(entry.Allowed, permission)

@@ -1,6 +1,7 @@
 package portal
 
 import (
+	"slices"
 	"testing"
 
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
@@ -20,4 +21,30 @@ func TestMove_Sharing(t *testing.T) {
 	if !m.may(m.shared, "otto", "edit") || m.may(m.own, "otto", "read") {
 		t.Error("sharing did not include the user, or a removed role came back")
 	}
+}
+
+func TestMove_ListsOmitRetainedRoles(t *testing.T) {
+	m := newMover(t)
+	done(t, m.give("otto", m.own, "eli", roleOwner, ""))
+	s := &workspaceService{Portal: m.Portal}
+	want := func(users uint32, removable ...string) {
+		t.Helper()
+		list, err := s.ListWorkspaces(m.as("ada"), &portalv1.ListWorkspacesRequest{SubscriptionId: "acme-modeler"})
+		done(t, err)
+		if got := list.Workspaces[0].Users; got != users {
+			t.Errorf("got %d users, want %d", got, users)
+		}
+		access, err := s.ListAccess(m.as("ada"), &portalv1.ListAccessRequest{Id: m.own})
+		done(t, err)
+		for _, e := range access.Entries {
+			if slices.Contains(e.Allowed, "remove_user") != slices.Contains(removable, e.Member.Name) {
+				t.Errorf("want only %q to be removable: %v", removable, e)
+			}
+		}
+	}
+	want(2, "Eli Acme", "Otto Acme")
+	m.leave()
+	want(1, "Otto Acme")
+	done(t, m.include("acme-modeler", "otto", roleUser))
+	want(2, "Eli Acme", "Otto Acme")
 }

@@ -101,15 +101,12 @@ func (v *view) newAccessPlan(ctx context.Context, a *action, id string) (*access
 	}
 	for _, h := range present {
 		c.roles[h.who] = h.role
-		if h.role != roleOwner {
-			continue
-		}
-		if in, err := v.belongsTo(d.Subscription, h.who); err != nil {
-			return nil, err
-		} else if in {
-			c.owners++
-		}
 	}
+	owners, err := v.includedOwners(d.Subscription, present)
+	if err != nil {
+		return nil, err
+	}
+	c.owners = len(owners)
 	return c, nil
 }
 

@@ -3,6 +3,7 @@ package portal
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/server/store"
@@ -13,6 +14,7 @@ var countedRelationships = store.Select(
 	store.Filter{ResourceType: "company", Relation: "deactivated"},
 	store.Filter{ResourceType: "group", Relation: "direct_member"},
 	store.Filter{ResourceType: "job_title", Relation: "holder"},
+	store.Filter{ResourceType: "subscription", Relation: "participant"},
 	store.Filter{ResourceType: "model"},
 	store.Filter{ResourceType: "project"},
 )
@@ -20,21 +22,60 @@ var countedRelationships = store.Select(
 // cachedUserCount is countUsersWithRole for lists, whose cost should not depend on the size of
 // groups.
 func (l *listing) cachedUserCount(ctx context.Context, on engine.Object) (uint32, error) {
-	cached, _ := l.directory.userCounts.Load(on)
+	entry, _ := l.directory.userCounts.LoadOrStore(l.caller.Company, &sync.Map{})
+	counts, _ := entry.(*sync.Map)
+	cached, _ := counts.Load(on)
 	if count, ok := cached.(uint32); ok {
 		return count, nil
 	}
 	count, err := l.countUsersWithRole(ctx, on)
 	if err == nil {
-		l.directory.userCounts.Store(on, count)
+		counts.Store(on, count)
 	}
 	return count, err
 }
 
+// invalidateUserCounts discards the counts of the companies that own the changed objects.
+func (d *directory) invalidateUserCounts(v *view, changed map[engine.Object]bool) error {
+	for on := range changed {
+		of, err := v.owningCompany(on)
+		if err != nil {
+			return err
+		}
+		if of == "" { // deleted, so it may have belonged to any company
+			d.userCounts.Clear()
+			return nil
+		}
+		d.userCounts.Delete(of)
+	}
+	return nil
+}
+
+// owningCompany returns the company of an object other than a user or diagram; "" if it is deleted.
+func (v *view) owningCompany(on engine.Object) (string, error) {
+	switch on.Type {
+	case "company":
+		return on.ID, nil
+	case "subscription":
+		return v.companyOf(on.ID)
+	case "model", "project":
+		sub, err := v.single(on, "subscription", "subscription")
+		if err != nil {
+			return "", err
+		}
+		return v.companyOf(sub)
+	}
+	return v.single(on, "company", "company")
+}
+
 // countUsersWithRole counts the active users who have a role on a workspace, directly or
-// through groups.
+// through groups. Retained roles do not count.
 func (v *view) countUsersWithRole(ctx context.Context, on engine.Object) (uint32, error) {
 	all, err := v.holdings(on)
+	if err != nil {
+		return 0, err
+	}
+	sub, err := v.single(on, "subscription", "subscription")
 	if err != nil {
 		return 0, err
 	}
@@ -49,11 +90,11 @@ func (v *view) countUsersWithRole(ctx context.Context, on engine.Object) (uint32
 			sets = append(sets, members)
 			continue
 		}
-		active, err := v.active(h.who.ID)
+		works, err := v.worksIn(sub, h.who.ID)
 		if err != nil {
 			return 0, err
 		}
-		if active {
+		if works {
 			direct[h.who.ID] = true
 		}
 	}
