@@ -136,6 +136,9 @@ func (a *action) planned() (deleted map[engine.Relationship]bool, inherited map[
 // clearDepartures plans to delete as many roles and check-outs as one transaction allows.
 func (v *view) clearDepartures(a *action, heirs map[engine.Object]string) error {
 	room := clearedAtOnce
+	if len(a.tx.Documents) >= retainedAtOnce { // audit records with long names might not fit too
+		room = 0
+	}
 	handed := map[engine.Object]bool{}
 	for _, l := range a.departures.leavers {
 		a.endRetention(l, len(l.roles)+len(l.locks) <= room)
