@@ -27,7 +27,11 @@ func (p *Portal) preview(ctx context.Context, plan func(v *view, a *action) erro
 	resp := &portalv1.PreviewResponse{Allowed: !refused, ReadAt: v.token(), Effects: a.effects}
 	if d := a.departures; d != nil {
 		if refused { // the plan ended before its report
-			resp.Effects = append(d.effects(v), resp.Effects...)
+			losses, err := d.effects(v)
+			if err != nil {
+				return nil, err
+			}
+			resp.Effects = append(losses, resp.Effects...)
 		}
 		if resp.Successions, err = v.successions(d.successors); err != nil {
 			return nil, err

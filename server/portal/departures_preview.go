@@ -10,16 +10,20 @@ import (
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
-// effects says who leaves each subscription, and what happens to their roles. Unlike
-// plannedLosses, it does not need a complete plan.
-func (d *departures) effects(v *view) []*portalv1.Effect {
+// effects says who leaves each subscription that has not ended, and what happens to the roles of
+// all leavers. Unlike plannedLosses, it does not need a complete plan.
+func (d *departures) effects(v *view) ([]*portalv1.Effect, error) {
 	report := lossReport{}
 	for _, l := range d.leavers {
-		if l.who.Type == "user" {
+		ended, err := v.hasEnded(subscription(l.sub))
+		if err != nil {
+			return nil, err
+		}
+		if l.who.Type == "user" && !ended {
 			report.addLeaver(l.who.ID, subscription(l.sub))
 		}
 	}
-	return append(report.effects(v), d.roleEffects(v)...)
+	return append(report.effects(v), d.roleEffects(v)...), nil
 }
 
 // roleEffects says, for each subscription, what is deleted and what is handed over.

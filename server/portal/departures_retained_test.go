@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/testenv"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -52,6 +53,16 @@ func (m *mover) leave()   { done(m.t, m.provision(m.scim, m.sales, "otto", false
 func (m *mover) rejoin()  { done(m.t, m.provision(m.scim, m.sales, "otto", true)) }
 func (m *mover) cleanUp() { done(m.t, m.finishDeletions(m.t.Context())) }
 
+// restart replaces the portal with a new one on the same node.
+func (m *mover) restart(downtime time.Duration) {
+	m.Close()
+	m.clock.move(downtime)
+	p, err := Open(m.config)
+	done(m.t, err)
+	m.t.Cleanup(p.Close)
+	m.Portal = p
+}
+
 func (o *office) wantNoRetentions() {
 	o.t.Helper()
 	for doc, err := range o.firm().state().snap.Documents(o.t.Context(), retentionPrefix("acme"), "") {
@@ -79,6 +90,23 @@ func TestMove(t *testing.T) {
 		"expires": {audited: "cleared 2 roles and gave 1 workspace to Ada", then: func(m *mover) {
 			m.clock.move(roleRetention)
 			m.cleanUp()
+		}},
+		"expires in an ended subscription": {audited: "cleared 2 roles and gave 1 workspace to Ada", then: func(m *mover) {
+			setEnded(m.t, m.Portal, "acme-modeler", true)
+			m.clock.move(roleRetention)
+			m.cleanUp()
+			m.wantNoRetentions()
+			setEnded(m.t, m.Portal, "acme-modeler", false)
+			m.rejoin()
+		}},
+		"returns after a restart": {restored: true, then: func(m *mover) {
+			m.restart(roleRetention / 2)
+			m.cleanUp()
+			m.rejoin()
+		}},
+		"expires while the portal is down": {then: func(m *mover) {
+			m.restart(roleRetention)
+			testenv.Eventually(m.t, "the roles are cleared at startup", func() bool { return m.roleOf(m.own, "otto") == "" })
 		}},
 		"returns late, before the cleanup": {then: func(m *mover) {
 			m.clock.move(roleRetention)

@@ -144,7 +144,7 @@ func (r *roleReader) highestRoles(id string) (userRoles, error) {
 	return roles, nil
 }
 
-// grantsOf returns the direct roles that a user or group will have.
+// grantsOf returns the direct roles that a user or group will have, except in ended subscriptions.
 func (r *roleReader) grantsOf(holder engine.Subject) ([]accessGrant, error) {
 	if grants, ok := r.grants[holder]; ok {
 		return grants, nil
@@ -156,6 +156,13 @@ func (r *roleReader) grantsOf(holder engine.Subject) ([]accessGrant, error) {
 	var grants []accessGrant
 	for _, rel := range slices.Concat(stored, r.given[holder]) {
 		if op, changed := r.pending[rel]; changed && op == store.Delete {
+			continue
+		}
+		ended, err := r.hasEnded(rel.Resource)
+		if err != nil {
+			return nil, err
+		}
+		if ended {
 			continue
 		}
 		g := accessGrant{on: rel.Resource, role: rel.Relation}

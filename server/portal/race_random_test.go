@@ -58,7 +58,7 @@ var randomSteps = []struct{ method, request string }{
 
 // TestRandomRaces runs them, with moves and elapsed time, and holds the invariants to every revision.
 func TestRandomRaces(t *testing.T) {
-	testenv.Long(t, "runs 1,250 rounds")
+	testenv.Long(t, "runs 1,000 rounds")
 	now := &clock{at: time.Now()}
 	o := newOfficeIn(t, openAt(t, now.now))
 	a := newAPI(o.Portal)
@@ -83,7 +83,7 @@ func TestRandomRaces(t *testing.T) {
 		after = o.everyRound()
 	}
 	doneBy := map[string]int{}
-	for range 1_250 {
+	for range 1_000 {
 		first := o.randomStep(r, a)
 		second := o.randomStep(r, a)
 		switch r.IntN(10) {

@@ -1,8 +1,10 @@
 package portal
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -111,10 +113,14 @@ func newRemovalWorld(t *testing.T) *removalWorld {
 	for _, title := range []string{"Analyst", "Lead"} {
 		w.drawn = append(w.drawn, &drawnChange{name: "job title", expects: []string{"group_left"},
 			run: w.call("PeopleService/UpdateUser", `{"id": %q, "jobTitle": %q}`, o.id["otto"], title)})
+		w.drawn = append(w.drawn, &drawnChange{name: "import", expects: []string{"access_lost"},
+			run: w.call("PeopleService/ImportUsers", `{"csv": %q, "update": true}`, "email,job_title\notto@acme.example,"+title)})
 	}
+	var groups []string
 	for _, name := range w.users[2:] {
 		o.join(name)
 		on := group(o.group(name, o.member(name)))
+		groups = append(groups, on.ID)
 		w.witnesses[on] = name
 		w.objects[on] = "“" + name + "”"
 		for _, m := range members {
@@ -125,6 +131,8 @@ func newRemovalWorld(t *testing.T) *removalWorld {
 		members = append(members, self)
 		w.addRoles(self.json, self.user)
 	}
+	w.addMoves(groups)
+	w.addEnding()
 	return w
 }
 
@@ -183,4 +191,80 @@ func (w *removalWorld) call(method, format string, args ...any) effectsCall {
 		}
 		return reported.GetEffects(), err
 	}
+}
+
+// addMoves lets a directory move otto to each group from the others, in both orders.
+func (w *removalWorld) addMoves(groups []string) {
+	directory := w.firm().asDirectory()
+	for _, to := range groups {
+		others := slices.DeleteFunc(slices.Clone(groups), func(id string) bool { return id == to })
+		w.drawn = append(w.drawn, w.move(directory, to, slices.Concat([]string{to}, others)), w.move(directory, to, append(others, to)))
+	}
+}
+
+// move sends one request for each group. SCIM reports no effects, so it returns its own, to show
+// that retained roles have taken effect again.
+func (w *removalWorld) move(directory context.Context, to string, groups []string) *drawnChange {
+	var direct map[engine.Object]string
+	c := &drawnChange{name: "move", expects: []string{"restored"}}
+	c.run = func() ([]*portalv1.Effect, error) {
+		direct = w.directRoles()
+		var effects []*portalv1.Effect
+		retained := false
+		for _, id := range groups {
+			done(w.t, w.provision(directory, id, "otto", id == to))
+			roles := w.askEngine()
+			if err := w.checkDirectRoles(direct, roles); err != nil {
+				return nil, err
+			}
+			included := roles[userOn{"otto", w.sub}] != ""
+			if retained && included {
+				effects = append(effects, &portalv1.Effect{Kind: "restored"})
+			}
+			retained = !included && len(direct) > 0
+		}
+		return effects, nil
+	}
+	c.verify = func(_, _ engineRoles) error {
+		if stored := w.directRoles(); !maps.Equal(stored, direct) {
+			return fmt.Errorf("the direct roles changed from %v to %v", direct, stored)
+		}
+		return nil
+	}
+	return c
+}
+
+// addEnding ends and resumes the subscription. Resuming is more likely, because an ended
+// subscription refuses most changes.
+func (w *removalWorld) addEnding() {
+	for _, ended := range []bool{true, false, false, false, false} {
+		c := &drawnChange{name: fmt.Sprint("ended: ", ended), expects: []string{"drawn"}}
+		c.run = func() ([]*portalv1.Effect, error) {
+			setEnded(w.t, w.Portal, w.sub.ID, ended)
+			return []*portalv1.Effect{{Kind: "drawn"}}, nil
+		}
+		c.verify = func(before, after engineRoles) error {
+			if !ended {
+				return errors.Join(w.checkLosses(nil, before, after), w.checkDirectRoles(w.directRoles(), after))
+			}
+			for pair, role := range after {
+				if pair.on.Type != "group" {
+					return fmt.Errorf("%s is still %s of %s", pair.user, role, w.objects[pair.on])
+				}
+			}
+			return nil
+		}
+		w.drawn = append(w.drawn, c)
+	}
+}
+
+// directRoles returns the stored roles of otto, by model.
+func (w *removalWorld) directRoles() map[engine.Object]string {
+	roles := map[engine.Object]string{}
+	for _, model := range w.models {
+		if role := w.roleOf(model.ID, "otto"); role != "" {
+			roles[model] = role
+		}
+	}
+	return roles
 }

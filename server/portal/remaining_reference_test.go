@@ -192,3 +192,15 @@ func (w *removalWorld) concerned(c *drawnChange, after engineRoles) []engine.Obj
 	}
 	return objects
 }
+
+// checkDirectRoles requires the roles of otto to take effect exactly while he is in the subscription.
+func (w *removalWorld) checkDirectRoles(direct map[engine.Object]string, roles engineRoles) error {
+	included := roles[userOn{"otto", w.sub}] != ""
+	for model, role := range direct {
+		has := roles[userOn{"otto", model}]
+		if included && accessRank[has] < accessRank[role] || !included && has != "" {
+			return fmt.Errorf("the role %s of %s gives %q; included: %t", role, w.objects[model], has, included)
+		}
+	}
+	return nil
+}

@@ -268,3 +268,17 @@ func TestWorkspaceList_UserCountsFollowChanges(t *testing.T) {
 	done(t, o.changes("ada", team, nil, o.titled("otto", "Analyst")))
 	want(1)
 }
+
+func TestLosses_EndedSubscriptionReportsOnlyDeletedRoles(t *testing.T) {
+	m := newMover(t)
+	setEnded(t, m.Portal, "acme-modeler", true)
+	s := &groupService{Portal: m.Portal}
+	r := &portalv1.ChangeMembersRequest{Id: m.sales, Remove: []*portalv1.Member{m.member("otto")}, Successors: []string{m.id["eli"]}}
+	refused, err := s.PreviewMembers(m.as("ada"), r)
+	done(t, err)
+	wantLines(t, refused.Effects, "2 direct roles are permanently deleted", "becomes owner", "is not an active owner")
+	r.Successors = nil
+	written, err := s.ChangeMembers(m.as("ada"), r)
+	done(t, err)
+	wantLines(t, written.Effects, "2 direct roles are permanently deleted", "becomes owner")
+}
