@@ -4,7 +4,6 @@
 package importgate
 
 import (
-	"iter"
 	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -105,43 +104,4 @@ func required(t *schema.Type) []*schema.Constraint {
 		}
 	}
 	return all
-}
-
-// Groups yields groups of relationships that must each be in one transaction. A group is
-// valid until the next. What still waits at the end, or above MaxHeld, is yielded as it
-// is, because the store may have what is missing.
-func Groups(s *schema.Schema, in iter.Seq2[engine.Relationship, error]) iter.Seq2[[]engine.Relationship, error] {
-	return func(yield func([]engine.Relationship, error) bool) {
-		g := New(s, nil)
-		emit := func(together, rest []engine.Relationship) bool {
-			more := len(together) == 0 || yield(together, nil)
-			for i := 0; more && i < len(rest); i++ {
-				more = yield(rest[i:i+1], nil)
-			}
-			return more
-		}
-		flush := func() bool {
-			for resource := range g.Waiting {
-				if !emit(g.release(g.resources[resource])) {
-					return false
-				}
-			}
-			g.order = nil
-			return true
-		}
-		for r, err := range in {
-			var together, rest []engine.Relationship
-			if err == nil {
-				together, rest, err = g.Admit(r)
-			}
-			if err != nil {
-				yield(nil, err)
-				return
-			}
-			if !emit(together, rest) || g.held > MaxHeld && !flush() {
-				return
-			}
-		}
-		flush()
-	}
 }

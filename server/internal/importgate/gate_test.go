@@ -1,7 +1,7 @@
 package importgate
 
 import (
-	"iter"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -10,8 +10,7 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 )
 
-// What a resource cannot do without comes first and together; what never gets
-// that comes at the end; all else keeps its order.
+// The required relationships of a resource come first and together. Without them, it keeps waiting.
 func TestGated(t *testing.T) {
 	s, err := schema.Compile(`use constraint
 		definition user {}
@@ -28,29 +27,31 @@ func TestGated(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	in := func(yield func(engine.Relationship, error) bool) {
-		for _, text := range []string{
-			"team:a#member@user:u1", "note:n#author@user:u1", "team:b#member@user:u2", "team:a#lead@user:u3",
-			"team:a#member@user:u4", "team:a#home@user:u5", "team:a#member@user:u6",
-		} {
-			r, err := engine.ParseRelationship(text)
-			if !yield(r, err) {
-				return
-			}
-		}
-	}
+	g := New(s, nil)
 	var got []string
-	for group, err := range Groups(s, iter.Seq2[engine.Relationship, error](in)) {
+	for _, text := range []string{
+		"team:a#member@user:u1", "note:n#author@user:u1", "team:b#member@user:u2", "team:a#lead@user:u3",
+		"team:a#member@user:u4", "team:a#home@user:u5", "team:a#member@user:u6",
+	} {
+		r, err := engine.ParseRelationship(text)
 		if err != nil {
 			t.Fatal(err)
 		}
-		var texts []string
-		for _, r := range group {
-			texts = append(texts, strings.TrimPrefix(r.String(), "team:"))
+		together, rest, err := g.Admit(r)
+		if err != nil {
+			t.Fatal(err)
 		}
-		got = append(got, strings.Join(texts, " "))
+		if len(together) > 0 {
+			got = append(got, fmt.Sprint(together, rest))
+		}
 	}
-	want := "note:n#author@user:u1\na#lead@user:u3 a#home@user:u5\na#member@user:u1\na#member@user:u4\na#member@user:u6\nb#member@user:u2"
+	for resource, missing := range g.Waiting {
+		got = append(got, fmt.Sprint(resource, " lacks ", missing.Name))
+	}
+	want := `[note:n#author@user:u1] []
+[team:a#lead@user:u3 team:a#home@user:u5] [team:a#member@user:u1 team:a#member@user:u4]
+[team:a#member@user:u6] []
+team:b lacks has_lead`
 	if text := strings.Join(got, "\n"); text != want {
 		t.Errorf("got\n%s\nwant\n%s", text, want)
 	}
