@@ -15,71 +15,90 @@ definition document {
 
 const update = (relation, objectId, optionalCaveat) => ({
   operation: 'OPERATION_TOUCH',
-  relationship: { resource: { objectType: 'document', objectId: 'plan' }, relation, subject: { object: { objectType: 'user', objectId } }, optionalCaveat },
+  relationship: {
+    resource: { objectType: 'document', objectId: 'plan' },
+    relation,
+    subject: { object: { objectType: 'user', objectId } },
+    optionalCaveat,
+  },
 })
 
 async function fill(server) {
   await server.api('/v1/schema/write', { schema })
-  const updates = [update('editor', 'ana'), update('editor', 'bo', { caveatName: 'on_site' }), update('viewer', '*'), update('banned', '=eve')]
+  const updates = [
+    update('editor', 'ana'),
+    update('editor', 'bo', { caveatName: 'on_site' }),
+    update('viewer', '*'),
+    update('banned', '=eve'),
+  ]
   const { writtenAt } = await server.api('/v1/relationships/write', { updates })
   return (await server.api('/pemba/v1/revisions/resolve', { token: writtenAt })).revision
 }
 
 const counted = (page, text) => page.getByRole('status').getByText(text, { exact: true }).waitFor()
 
-export const listAndExport = () => scenario([], async ({ page, server }) => {
-  const revision = await fill(server)
-  await page.setViewportSize({ width: 1360, height: 800 })
-  await go(page, '/workbench/access', 'Access review')
-  await page.getByRole('button', { name: 'List access' }).click()
-  await page.getByText('Enter a subject, a resource, or both', { exact: true }).waitFor()
-  await audit(page, 'review-empty')
-  await page.getByRole('combobox', { name: 'Resource' }).fill('document:plan')
-  await page.getByRole('button', { name: 'List access' }).click()
-  await counted(page, '3 rows')
-  await page.getByText('everyone except user:=eve').waitFor()
-  await page.getByText('depends on network').waitFor()
-  await settled(page)
-  await audit(page, 'review')
-  const loading = page.waitForEvent('download')
-  await page.getByRole('button', { name: 'Export CSV' }).click()
-  assert.deepEqual(readFileSync(await (await loading).path(), 'utf8').trim().split('\r\n'), [
-    'resource,permission,subject,access,missing_context,exceptions,reason',
-    'document:plan,edit,user:ana,allowed,,,',
-    'document:plan,edit,user:bo,conditional,network,,',
-    'document:plan,view,user:*,allowed,,user:=eve,',
-  ])
+export const listAndExport = () =>
+  scenario([], async ({ page, server }) => {
+    const revision = await fill(server)
+    await page.setViewportSize({ width: 1360, height: 800 })
+    await go(page, '/workbench/access', 'Access review')
+    await page.getByRole('button', { name: 'List access' }).click()
+    await page.getByText('Enter a subject, a resource, or both', { exact: true }).waitFor()
+    await audit(page, 'review-empty')
+    await page.getByRole('combobox', { name: 'Resource' }).fill('document:plan')
+    await page.getByRole('button', { name: 'List access' }).click()
+    await counted(page, '3 rows')
+    await page.getByText('everyone except user:=eve').waitFor()
+    await page.getByText('depends on network').waitFor()
+    await settled(page)
+    await audit(page, 'review')
+    const loading = page.waitForEvent('download')
+    await page.getByRole('button', { name: 'Export CSV' }).click()
+    assert.deepEqual(
+      readFileSync(await (await loading).path(), 'utf8')
+        .trim()
+        .split('\r\n'),
+      [
+        'resource,permission,subject,access,missing_context,exceptions,reason',
+        'document:plan,edit,user:ana,allowed,,,',
+        'document:plan,edit,user:bo,conditional,network,,',
+        'document:plan,view,user:*,allowed,,user:=eve,',
+      ],
+    )
 
-  await server.api('/v1/relationships/write', { updates: [update('editor', 'cy')] })
-  await page.getByRole('button', { name: 'List access' }).click()
-  await counted(page, '4 rows')
-  await go(page, `/workbench/access?subject=user:cy&at=${revision}`)
-  await counted(page, '1 row')
-  await page.getByRole('row').nth(1).getByRole('button').click()
-  await page.getByRole('menuitem', { name: 'Why' }).click()
-  await page.getByRole('heading', { level: 1, name: 'Check' }).waitFor()
-})
+    await server.api('/v1/relationships/write', { updates: [update('editor', 'cy')] })
+    await page.getByRole('button', { name: 'List access' }).click()
+    await counted(page, '4 rows')
+    await go(page, `/workbench/access?subject=user:cy&at=${revision}`)
+    await counted(page, '1 row')
+    await page.getByRole('row').nth(1).getByRole('button').click()
+    await page.getByRole('menuitem', { name: 'Why' }).click()
+    await page.getByRole('heading', { level: 1, name: 'Check' }).waitFor()
+  })
 
-export const incomplete = () => scenario([], async ({ browser, page, server }) => {
-  await fill(server)
-  await go(page, '/workbench/access?' + new URLSearchParams({ subject: 'user:bo', context: '{"network": 1}' }))
-  await page.getByText('Access is unknown in 1 row').waitFor()
-  await settled(page)
-  await audit(page, 'review-incomplete')
+export const incomplete = () =>
+  scenario([], async ({ browser, page, server }) => {
+    await fill(server)
+    await go(page, '/workbench/access?' + new URLSearchParams({ subject: 'user:bo', context: '{"network": 1}' }))
+    await page.getByText('Access is unknown in 1 row').waitFor()
+    await settled(page)
+    await audit(page, 'review-incomplete')
 
-  browser.expect(/400 .*access\/compare/)
-  await go(page, '/workbench/access?subject=usr:bo')
-  await page.getByRole('alert').getByText('usr').waitFor()
+    browser.expect(/400 .*access\/compare/)
+    await go(page, '/workbench/access?subject=usr:bo')
+    await page.getByRole('alert').getByText('usr').waitFor()
 
-  const endings = [
-    [{ progress: {} }, 'ended without a summary'],
-    [{ summary: { cursor: 'stuck', limit: 'out of memory' } }, 'out of memory'],
-  ]
-  for (const [result, reason] of endings) {
-    await page.route('**/access/compare', (route) => route.fulfill({ contentType: 'application/json', body: JSON.stringify({ result }) + '\n' }))
-    await go(page, '/workbench/access?subject=user:bo')
-    await page.getByRole('alert').getByText(reason).waitFor()
-    assert.equal(await page.getByRole('button', { name: 'Export CSV' }).count(), 0)
-    assert.equal(await page.getByText('No access found').count(), 0)
-  }
-})
+    const endings = [
+      [{ progress: {} }, 'ended without a summary'],
+      [{ summary: { cursor: 'stuck', limit: 'out of memory' } }, 'out of memory'],
+    ]
+    for (const [result, reason] of endings) {
+      await page.route('**/access/compare', (route) =>
+        route.fulfill({ contentType: 'application/json', body: JSON.stringify({ result }) + '\n' }),
+      )
+      await go(page, '/workbench/access?subject=user:bo')
+      await page.getByRole('alert').getByText(reason).waitFor()
+      assert.equal(await page.getByRole('button', { name: 'Export CSV' }).count(), 0)
+      assert.equal(await page.getByText('No access found').count(), 0)
+    }
+  })

@@ -4,7 +4,12 @@ import { objectText, parseContext } from '../lib/relationship'
 import { texts } from '../lib/texts'
 import { stream } from './client'
 import { once, subjectOf } from './comparison'
-import type { AccessDifferenceJson, AccessSummaryJson, CompareAccessRequestJson, CompareAccessResponseJson } from './gen/pemba/v1/access_service_pb'
+import type {
+  AccessDifferenceJson,
+  AccessSummaryJson,
+  CompareAccessRequestJson,
+  CompareAccessResponseJson,
+} from './gen/pemba/v1/access_service_pb'
 import { at } from './revisions'
 
 const t = texts.accessReview

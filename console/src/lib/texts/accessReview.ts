@@ -25,6 +25,7 @@ export const accessReview = {
   states: { allowed: 'allowed', conditional: 'conditional', error: 'error' },
   depends: (names: string[]) => `depends on ${list(names)}`,
   everyone: 'everyone',
-  except: (shown: string[], more: number) => `everyone except ${list(more > 0 ? [...shown, `${plural(more, 'other')} (see the export)`] : shown)}`,
+  except: (shown: string[], more: number) =>
+    `everyone except ${list(more > 0 ? [...shown, `${plural(more, 'other')} (see the export)`] : shown)}`,
   why: 'Why',
 } as const

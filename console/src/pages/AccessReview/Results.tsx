@@ -27,11 +27,21 @@ export function Results({ query, round, onRepeat }: { query: AccessQuery; round:
     <>
       <Group justify="space-between">
         <Group gap="sm">
-          <Text fw={600} role="status">{complete ? t.found(rows.length) : t.running(rows.length)}</Text>
-          {running && <Button size="compact-sm" color="red" variant="light" onClick={stop}>{texts.common.stop}</Button>}
+          <Text fw={600} role="status">
+            {complete ? t.found(rows.length) : t.running(rows.length)}
+          </Text>
+          {running && (
+            <Button size="compact-sm" color="red" variant="light" onClick={stop}>
+              {texts.common.stop}
+            </Button>
+          )}
           {summary && <AsOf token={summary.beforeAt?.token} time={time} busy={false} onRefresh={onRepeat} />}
         </Group>
-        {complete && <Button variant="default" size="compact-sm" onClick={() => download('access.csv', toCSV(rows), 'text/csv')}>{t.export}</Button>}
+        {complete && (
+          <Button variant="default" size="compact-sm" onClick={() => download('access.csv', toCSV(rows), 'text/csv')}>
+            {t.export}
+          </Button>
+        )}
       </Group>
       {!running && (!complete || unanswered > 0) && (
         <Alert color="yellow" variant="light" role="alert" title={t.incomplete} flex="none">
@@ -39,10 +49,21 @@ export function Results({ query, round, onRepeat }: { query: AccessQuery; round:
         </Alert>
       )}
       {summary?.coverage?.scoped && <Text size="sm">{t.scoped}</Text>}
-      {complete && rows.length === 0 && <Empty kind="noMatch" title={t.none}>{t.noneHint}</Empty>}
+      {complete && rows.length === 0 && (
+        <Empty kind="noMatch" title={t.none}>
+          {t.noneHint}
+        </Empty>
+      )}
       {rows.length > 0 && (
-        <DataTable<AccessRow> label={t.access} counted rows={rows} rowKey={nameOf} rowName={nameOf} columns={columns}
-          actions={(r) => [{ label: t.why, onClick: () => explain(r), reason: isEveryone(r) ? texts.workbench.wildcard : undefined }]} />
+        <DataTable<AccessRow>
+          label={t.access}
+          counted
+          rows={rows}
+          rowKey={nameOf}
+          rowName={nameOf}
+          columns={columns}
+          actions={(r) => [{ label: t.why, onClick: () => explain(r), reason: isEveryone(r) ? texts.workbench.wildcard : undefined }]}
+        />
       )}
     </>
   )

@@ -45,18 +45,37 @@ export function ReviewForm({ initial, onSubmit }: { initial: AccessQuery; onSubm
             <ObjectInput kind={name} placeholder={t.scope} {...field(name)} onChange={(value) => set({ [name]: value })} />
           </Grid.Col>
         ))}
-        <Grid.Col span={{ base: 12, sm: 3 }} className="app-beside-label"><Button type="submit" fullWidth>{t.run}</Button></Grid.Col>
+        <Grid.Col span={{ base: 12, sm: 3 }} className="app-beside-label">
+          <Button type="submit" fullWidth>
+            {t.run}
+          </Button>
+        </Grid.Col>
       </Grid>
-      <Button variant="subtle" size="compact-sm" mt="xs" aria-expanded={more} onClick={toggle}>{more ? t.less : t.more}</Button>
+      <Button variant="subtle" size="compact-sm" mt="xs" aria-expanded={more} onClick={toggle}>
+        {more ? t.less : t.more}
+      </Button>
       {more && (
         <Grid mt={4} align="flex-start">
-          <Grid.Col span={{ base: 12, sm: 4.5 }}><MomentInput {...field('at')} onChange={(at) => set({ at })} /></Grid.Col>
-          <Grid.Col span={{ base: 12, sm: 4.5 }}><TextInput {...field('context')} onChange={(e) => set({ context: e.currentTarget.value })} /></Grid.Col>
+          <Grid.Col span={{ base: 12, sm: 4.5 }}>
+            <MomentInput {...field('at')} onChange={(at) => set({ at })} />
+          </Grid.Col>
+          <Grid.Col span={{ base: 12, sm: 4.5 }}>
+            <TextInput {...field('context')} onChange={(e) => set({ context: e.currentTarget.value })} />
+          </Grid.Col>
           <Grid.Col span={{ base: 12, sm: 3 }}>
-            <TextInput {...field('permission')} placeholder="model#edit" onChange={(e) => set({ permission: e.currentTarget.value.trim() })} />
+            <TextInput
+              {...field('permission')}
+              placeholder="model#edit"
+              onChange={(e) => set({ permission: e.currentTarget.value.trim() })}
+            />
           </Grid.Col>
           <Grid.Col span={12}>
-            <Checkbox label={t.relations} disabled={!!query.permission} checked={!!query.relations} onChange={(e) => set({ relations: e.currentTarget.checked || undefined })} />
+            <Checkbox
+              label={t.relations}
+              disabled={!!query.permission}
+              checked={!!query.relations}
+              onChange={(e) => set({ relations: e.currentTarget.checked || undefined })}
+            />
           </Grid.Col>
         </Grid>
       )}

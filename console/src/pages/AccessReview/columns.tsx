@@ -26,7 +26,9 @@ function Subject({ row }: { row: AccessRow }) {
   return (
     <>
       <span className="app-mono">{row.subject}</span>
-      <Text size="sm" fw={600} style={wrapped}>{shown.length > 0 ? t.except(shown, row.exceptions.length - shown.length) : t.everyone}</Text>
+      <Text size="sm" fw={600} style={wrapped}>
+        {shown.length > 0 ? t.except(shown, row.exceptions.length - shown.length) : t.everyone}
+      </Text>
     </>
   )
 }
@@ -35,8 +37,14 @@ function Access({ row }: { row: AccessRow }) {
   const detail = row.missingContext.length > 0 ? t.depends(row.missingContext) : row.reason
   return (
     <>
-      <Badge variant="light" color={colors[row.access]}>{t.states[row.access]}</Badge>
-      {detail && <Text size="sm" style={wrapped}>{detail}</Text>}
+      <Badge variant="light" color={colors[row.access]}>
+        {t.states[row.access]}
+      </Badge>
+      {detail && (
+        <Text size="sm" style={wrapped}>
+          {detail}
+        </Text>
+      )}
     </>
   )
 }
@@ -45,5 +53,13 @@ function Access({ row }: { row: AccessRow }) {
 export const toCSV = (rows: AccessRow[]): string =>
   csv([
     ['resource', 'permission', 'subject', 'access', 'missing_context', 'exceptions', 'reason'],
-    ...rows.map((r) => [r.resource, r.permission, r.subject, r.access, r.missingContext.join(' '), r.exceptions.join(' '), r.reason.replace(/[;\t\r\n]/g, ' ')]),
+    ...rows.map((r) => [
+      r.resource,
+      r.permission,
+      r.subject,
+      r.access,
+      r.missingContext.join(' '),
+      r.exceptions.join(' '),
+      r.reason.replace(/[;\t\r\n]/g, ' '),
+    ]),
   ])

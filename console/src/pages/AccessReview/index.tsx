@@ -27,7 +27,13 @@ export function AccessReview() {
     <Page title={texts.workbench.pages.access} about={t.about} fill>
       <Stack gap="sm" className="app-fill">
         <ReviewForm initial={query} onSubmit={submit} />
-        {valid ? <Results query={query} round={round} onRepeat={repeat} /> : <Empty kind="nothing" title={t.nothing}>{t.nothingHint}</Empty>}
+        {valid ? (
+          <Results query={query} round={round} onRepeat={repeat} />
+        ) : (
+          <Empty kind="nothing" title={t.nothing}>
+            {t.nothingHint}
+          </Empty>
+        )}
       </Stack>
     </Page>
   )

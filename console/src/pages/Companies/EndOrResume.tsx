@@ -27,10 +27,26 @@ export function EndOrResume({ company, transition, onClose }: { company: Company
     saved(t.done(company.name ?? '', serviceName(chosen?.service)))
   })
   return (
-    <DialogForm onCancel={onClose} onSubmit={() => change.mutate(undefined, { onSuccess: onClose })} action={t.action} danger={transition === 'end'} dirty={false} ready={!!chosen} busy={change.isPending}>
-      <Select label={texts.company.service} placeholder={texts.companies.chooseService} allowDeselect={false} data={offered.map((s) => ({ value: s.id ?? '', label: serviceName(s.service) }))}
-        value={chosen?.id ?? null} onChange={(id) => setChosen(offered.find((s) => s.id === id))} />
-      <Text size="sm" aria-live="polite">{chosen && t.effect(serviceName(chosen.service), plural(chosen.licencesUsed ?? 0, 'user'))}</Text>
+    <DialogForm
+      onCancel={onClose}
+      onSubmit={() => change.mutate(undefined, { onSuccess: onClose })}
+      action={t.action}
+      danger={transition === 'end'}
+      dirty={false}
+      ready={!!chosen}
+      busy={change.isPending}
+    >
+      <Select
+        label={texts.company.service}
+        placeholder={texts.companies.chooseService}
+        allowDeselect={false}
+        data={offered.map((s) => ({ value: s.id ?? '', label: serviceName(s.service) }))}
+        value={chosen?.id ?? null}
+        onChange={(id) => setChosen(offered.find((s) => s.id === id))}
+      />
+      <Text size="sm" aria-live="polite">
+        {chosen && t.effect(serviceName(chosen.service), plural(chosen.licencesUsed ?? 0, 'user'))}
+      </Text>
       {change.isError && <Failure error={change.error} what={t.action} />}
     </DialogForm>
   )

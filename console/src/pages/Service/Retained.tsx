@@ -39,7 +39,9 @@ export function RetainedNotice({ id, onOpen }: { id: string; onOpen: () => void 
     <Alert color="gray" mb="sm" p="xs" role="status">
       <Group justify="space-between" gap="xs">
         <Text size="sm">{t.notice(plural(total, 'user'))}</Text>
-        <Button size="xs" variant="default" onClick={onOpen}>{t.show}</Button>
+        <Button size="xs" variant="default" onClick={onOpen}>
+          {t.show}
+        </Button>
       </Group>
     </Alert>
   )
@@ -51,21 +53,40 @@ export function Retained({ of: s, onBack }: { of: SubscriptionJson; onBack: () =
   const [search, setSearch] = useState<string>()
   const [removing, setRemoving] = useState<RetainedUserJson>()
   const users = useRetained(id, search)
-  const actions = (u: RetainedUserJson) => (can(s.allowed, 'remove_user') ? [{ label: t.remove, danger: true, onClick: () => setRemoving(u) }] : [])
+  const actions = (u: RetainedUserJson) =>
+    can(s.allowed, 'remove_user') ? [{ label: t.remove, danger: true, onClick: () => setRemoving(u) }] : []
   return (
     <>
-      <Title order={2} size="h4">{t.title}</Title>
-      <Text size="sm" mb="sm">{t.about}</Text>
+      <Title order={2} size="h4">
+        {t.title}
+      </Title>
+      <Text size="sm" mb="sm">
+        {t.about}
+      </Text>
       <Group mb="sm" justify="space-between">
         <SearchField label={texts.common.search} value={search} onChange={setSearch} />
-        <Button variant="default" onClick={onBack}>{t.back}</Button>
+        <Button variant="default" onClick={onBack}>
+          {t.back}
+        </Button>
       </Group>
       {users.isPending && <Loading />}
       {users.isError && <Refused error={users.error} what={t.title} permission="list_users" retry={users.refetch} />}
-      {users.isSuccess && users.rows.length === 0 && <Empty kind={search ? 'noMatch' : 'nothing'} title={search ? texts.portal.service.noMatch : t.none} />}
+      {users.isSuccess && users.rows.length === 0 && (
+        <Empty kind={search ? 'noMatch' : 'nothing'} title={search ? texts.portal.service.noMatch : t.none} />
+      )}
       {users.rows.length > 0 && (
-        <DataTable label={t.title} columns={columns} rows={users.rows} rowKey={(u) => memberKey(u.member)} rowName={(u) => memberName(u.member)}
-          total={users.total} hasMore={users.hasNextPage} loadingMore={users.isFetchingNextPage} onMore={users.more} actions={actions} />
+        <DataTable
+          label={t.title}
+          columns={columns}
+          rows={users.rows}
+          rowKey={(u) => memberKey(u.member)}
+          rowName={(u) => memberName(u.member)}
+          total={users.total}
+          hasMore={users.hasNextPage}
+          loadingMore={users.isFetchingNextPage}
+          onMore={users.more}
+          actions={actions}
+        />
       )}
       <RemoveUser id={id} user={removing} retained onClose={() => setRemoving(undefined)} />
     </>
