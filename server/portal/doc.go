@@ -16,6 +16,19 @@
 // portal.go opens the portal, and caller.go identifies the caller. view.go is for
 // everything that reads. act.go makes every change: plan on a state, guard, record,
 // propose, and plan again if another change came first. documents.go has the keys and
-// formats of the documents, directory.go the searchable lists. Then there is one file for
-// each part of the API, named after its service.
+// formats of the documents, directory.go the searchable lists.
+//
+// The other files are grouped by their prefixes. Each group builds on the earlier ones:
+//
+//   - install, firstrun, operator: the schema, companies and their purchases.
+//   - people, administrators, titles, group: a company's users and groups.
+//   - subscription, licence: who is included in a service. Every change of that passes through
+//     licences.go, which also finds who drops out.
+//   - workspace, diagram, objects: what is shared, and its roles.
+//   - departures, cleanup, erasure: what happens to the roles and data of those who leave.
+//   - action, losses, remaining: previews, retries, and reports of lost and remaining access.
+//   - import, export, scim: users from files and directories.
+//   - signin, sessions, passwords, factors, authenticators, tokens, clients, revocation:
+//     authentication, and the end of credentials.
+//   - audit, mail: records and notifications.
 package portal
