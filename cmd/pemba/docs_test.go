@@ -38,7 +38,7 @@ var (
 func pages(t *testing.T, more ...string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
-	for _, pattern := range append([]string{"*.md", "docs/*.md", "docs/[^r]*/*.md", "docs/reference/cli.md", "docs/reference/limits.md", "deploy/*.md", "console/*.md"}, more...) {
+	for _, pattern := range append([]string{"*.md", "docs/*.md", "docs/[^r]*/*.md", "docs/reference/cli.md", "docs/reference/earlier-releases.md", "docs/reference/limits.md", "deploy/*.md", "console/*.md"}, more...) {
 		files, err := filepath.Glob(filepath.Join("../..", pattern))
 		if err != nil {
 			t.Fatal(err)

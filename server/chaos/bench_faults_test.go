@@ -60,7 +60,7 @@ var nodeFaults = []nodeFault{
 }
 
 // BenchmarkFaults measures the seconds from a fault of one of three nodes until calls no longer
-// fail, for a client of that node and a client of a healthy follower. docs/operate/clusters.md describes
+// fail, for a client of that node and a client of a healthy follower. docs/internals/faults.md describes
 // the method.
 func BenchmarkFaults(b *testing.B) {
 	for _, f := range nodeFaults {

@@ -32,7 +32,7 @@ const (
 )
 
 // BenchmarkSlowness fails if slow disks, slow links or heavy writes cause an outage. It runs the
-// unpatched program with default timers. docs/operate/clusters.md describes the method.
+// unpatched program with default timers. docs/internals/faults.md describes the method.
 func BenchmarkSlowness(b *testing.B) {
 	for _, row := range []struct {
 		name    string

@@ -6,8 +6,8 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 )
 
-// The sizes at which a large change is handled differently; see "Large changes" in
-// docs/build/writing-and-deleting.md. No flag scales them.
+// The sizes at which a large change is handled differently; see
+// docs/build/large-changes.md. No flag scales them.
 const (
 	writeSize        = 1000
 	importBatchSize  = 10_000
