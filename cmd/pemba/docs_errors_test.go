@@ -153,7 +153,7 @@ var reasonDescriptions = map[string]string{
 	"WILDCARD_NOT_ALLOWED":                            "The subject of a check or lookup is a wildcard.",
 	"WRITE_OR_DELETE_PRECONDITION_FAILURE":            "A precondition failed. Nothing was changed.",
 
-	"NO_SAFE_ORDER": "A large change cannot be split safely. Split it, or send `pemba-suspend: true` or `pemba-unordered: true`; see [Suspension](../build/large-changes.md#without-a-safe-order).",
+	"NO_SAFE_ORDER": "A large change cannot be split safely. Split it, or send `pemba-suspend: true` or `pemba-unordered: true`; see [Large changes](../build/large-changes.md#without-a-safe-order).",
 	"SUSPENDED":     "A large change, an import or a restore is incomplete, so a permission, a schema write or a store (Unavailable) is refused. See [the runbook](../operate/runbook.md#checks-are-suspended).",
 	"STALE_COPY":    "A source or an import is further behind than its `--max-staleness`. Stores and permission sets return Unavailable.",
 	"STALE_NODE":    "The node's data is older than the `--max-staleness` of `pemba serve`. Retry on another node.",

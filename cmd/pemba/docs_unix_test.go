@@ -36,10 +36,10 @@ func TestDocs(t *testing.T) {
 		commands += strings.Count(script, "\npemba ")
 		t.Run(strings.TrimSuffix(filepath.Base(name), ".md"), func(t *testing.T) {
 			if name != "README.md" {
-				testenv.Long(t, "may need curl and openssl")
+				testenv.Long(t, "may need curl, openssl and python3")
 			}
 			testenv.Tool(t, "bash", "bash")
-			for _, program := range []string{"curl", "npm", "openssl"} {
+			for _, program := range []string{"curl", "npm", "openssl", "python3"} {
 				if strings.Contains(script, program+" ") {
 					testenv.Tool(t, program, program)
 				}
