@@ -134,6 +134,10 @@ func (w *seating) enters(sub string, who engine.Subject) (*leaving, error) {
 		return nil, nil
 	}
 	w.action.document(at(l.retention.version, drop(l.retention.key)))
+	l.roles = slices.DeleteFunc(l.roles, func(h held) bool { // the action may replace a retained role
+		op, changed := w.pending[engine.Relationship{Resource: h.on, Relation: h.role, Subject: who}]
+		return changed && op == store.Delete
+	})
 	if len(l.roles) == 0 {
 		return nil, nil
 	}

@@ -1,7 +1,9 @@
 package portal
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
@@ -47,4 +49,16 @@ func TestMove_ListsOmitRetainedRoles(t *testing.T) {
 	want(1, "Otto Acme")
 	done(t, m.include("acme-modeler", "otto", roleUser))
 	want(2, "Eli Acme", "Otto Acme")
+}
+
+func TestMove_ReplacedRoleIsNotRestored(t *testing.T) {
+	m := newMover(t)
+	m.leave()
+	written, err := (&workspaceService{Portal: m.Portal}).ChangeAccess(m.as("ada"), &portalv1.ChangeAccessRequest{
+		Id: m.shared, Changes: []*portalv1.AccessChange{{Member: m.member("otto"), Role: roleContributor, Include: true}},
+	})
+	done(t, err)
+	if effects := fmt.Sprint(written.Effects); !strings.Contains(effects, "1 retained role is restored") {
+		t.Errorf("want only the role on the other model to be restored: %s", effects)
+	}
 }
