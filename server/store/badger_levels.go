@@ -26,6 +26,8 @@ const (
 
 // withWideLevels returns options that trade temporary disk space for fewer compactions.
 func withWideLevels(o badger.Options) badger.Options {
+	// Moving a table also rewrites the two that its ends overlap, so those must not be larger.
+	o.TableSizeMultiplier = 1
 	return o.WithNumLevelZeroTables(levelZeroTables).
 		WithNumLevelZeroTablesStall(levelZeroTables + spareTables).
 		WithBaseLevelSize(baseLevelTables * o.MemTableSize).
