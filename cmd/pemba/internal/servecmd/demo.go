@@ -33,9 +33,9 @@ func DemoCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "demo",
 		Short: "Run a demo company with the portal, the console and a service",
-		Long: `Serves an example company from memory, until it is interrupted: the Customer Portal, its
-console, and Modeler Services, the portal of a service that uses Pemba. It prints their
-addresses, three accounts with passwords for this run, and what to try.`,
+		Long: `Serves example data from memory, until it is interrupted. It first prints a check and a
+revocation to try. Then it creates a company in the Customer Portal, starts Modeler Services,
+a service that uses Pemba, and prints their addresses, three accounts and a tour.`,
 		Args: cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
 			f.avoidBusyPorts(c.Flags())
@@ -81,7 +81,9 @@ func runDemo(ctx context.Context, a *cli.App, f *demoFlags) (err error) {
 	var serve serveFlags
 	flags := pflag.NewFlagSet("demo", pflag.ContinueOnError)
 	serve.declare(flags)
-	serve.inMemory, serve.portal.on, serve.cacheSize = true, true, a.CacheSize
+	serve.inMemory = true
+	serve.portal.on = true
+	serve.cacheSize = a.CacheSize
 	serve.retention, serve.retentionRevisions = a.Retention, a.RetentionRevisions
 	serve.grpcAddr, serve.httpAddr, serve.metricsAddr = f.grpcAddr, f.httpAddr, f.metricsAddr
 	dir, err := os.MkdirTemp("", "pemba-demo-")
@@ -89,6 +91,14 @@ func runDemo(ctx context.Context, a *cli.App, f *demoFlags) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	started := false
+	defer func() {
+		// Ctrl-C is the normal way to stop, so the calls that it cancels are not failures.
+		if !started && ctx.Err() != nil {
+			a.Note("the demo was interrupted")
+			err = nil
+		}
+	}()
 	operatorKey, serviceKey, err := demoKeys(filepath.Join(dir, "keys"))
 	if err != nil {
 		return err
@@ -118,7 +128,6 @@ func runDemo(ctx context.Context, a *cli.App, f *demoFlags) (err error) {
 	if d.modelerAddr, err = freeAddr(f.modelerAddr); err != nil {
 		return fmt.Errorf("--modeler-addr %s: %w", f.modelerAddr, err)
 	}
-	a.Note("creating a company …")
 	filling, cancel := context.WithTimeout(ctx, demoFill+time.Duration(f.size.users)*demoFillUser)
 	defer cancel()
 	var code string
@@ -136,6 +145,7 @@ func runDemo(ctx context.Context, a *cli.App, f *demoFlags) (err error) {
 	if err != nil {
 		return err
 	}
+	started = true
 	d.tour()
 	err = n.run(ctx, func(string) error { return nil })
 	return errors.Join(err, modeler())
@@ -245,7 +255,7 @@ Accounts of this run
   editor               %-34s %s
   operator's API key   %s
 
-A two-minute tour
+After the check above, a two-minute tour of the portal
   1. Sign in to the console as the administrator: Home says what needs attention.
   2. Users: search for “claims”, open a user, and see what they may do and why.
   3. Modeler → “%s” → Share: make somebody contributor, and see what it replaces.
@@ -254,18 +264,14 @@ A two-minute tour
   5. Back in the console make the editor a contributor. In the other browser change and
      save again: refused, at once, with the reason and who can restore access.
   6. Audit log: who did what, from where, and which relationships allowed it.
-  7. Check, in the workbench: model:%s, edit, user:%s.
+  7. Check, in the workbench: user:ana, edit, risk_model:flood. It also takes users' names.
   8. Changes: the key “demo” deleted the readers of all reports by mistake. Select Undo,
      and see who regains access.
-
-An explained check, to paste into another terminal
-  %s check model:%s edit user:%s --explain --endpoint %s --insecure --token %s
 
 Until Ctrl-C.
 `, d.consoleURL, d.modelerAddr, d.grpc,
 		d.admin.email, d.admin.password, d.owner.email, d.owner.password, d.editor.email, d.editor.password, d.operatorKey,
-		d.modelName, d.modelName, d.model, d.editor.id,
-		ownCommand(), d.model, d.editor.id, d.grpc, d.operatorKey)
+		d.modelName, d.modelName)
 }
 
 // ownCommand returns the word that runs this program from any directory of a POSIX shell.

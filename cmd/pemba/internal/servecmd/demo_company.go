@@ -57,6 +57,7 @@ func (d *demo) fill(ctx context.Context, code string) (err error) {
 	}
 	defer func() { err = errors.Join(err, d.conn.Close()) }()
 	for _, step := range []func(context.Context) error{
+		d.askQuestion,
 		func(ctx context.Context) error { return d.found(ctx, code) },
 		d.hire, d.invite, d.groupUp, d.subscribe, d.model1, d.models, d.draw, d.registerClient, d.shareReports,
 	} {

@@ -6,7 +6,6 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/portalcmd"
-	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 // demoReports is an application's own type. Undo refuses changes to the portal's types.
@@ -22,12 +21,7 @@ definition report {
 // shareReports lets the first team read some reports.
 func (d *demo) shareReports(ctx context.Context) error {
 	ctx = portalcmd.WithToken(ctx, d.operatorKey)
-	schemas := pembav1.NewSchemaServiceClient(d.conn)
-	live, err := schemas.ReadSchemaText(ctx, &pembav1.ReadSchemaTextRequest{})
-	if err != nil {
-		return err
-	}
-	if _, err := schemas.WriteSchemaText(ctx, &pembav1.WriteSchemaTextRequest{SchemaText: live.GetSchemaText() + demoReports, Reason: "Add reports"}); err != nil {
+	if err := d.extendSchema(ctx, demoReports, "Add reports"); err != nil {
 		return err
 	}
 	team := &v1.SubjectReference{Object: &v1.ObjectReference{ObjectType: "group", ObjectId: d.teams[0].GetGroup()}, OptionalRelation: "member"}
@@ -38,7 +32,7 @@ func (d *demo) shareReports(ctx context.Context) error {
 			Relationship: &v1.Relationship{Resource: &v1.ObjectReference{ObjectType: "report", ObjectId: id}, Relation: "reader", Subject: team},
 		})
 	}
-	_, err = v1.NewPermissionsServiceClient(d.conn).WriteRelationships(ctx, &write)
+	_, err := v1.NewPermissionsServiceClient(d.conn).WriteRelationships(ctx, &write)
 	return err
 }
 
