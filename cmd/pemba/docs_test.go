@@ -15,6 +15,7 @@ type block struct {
 	kind string // "sh", "text output", "sh root"
 	text string
 	line int
+	page string // set where the blocks of several pages are combined
 }
 
 // blockKinds are the blocks that a page may have: CONTRIBUTING.md explains them.

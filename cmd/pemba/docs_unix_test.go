@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -22,13 +23,43 @@ import (
 // waits for a server that did not start.
 const pageTimeout = 2 * time.Minute
 
+// firstPages are the pages that a newcomer follows in one shell, in this order.
+var firstPages = []string{"README.md", "docs/start/concepts.md", "docs/start/first-application.md", "docs/operate/clusters.md"}
+
+// noLeftovers fails if a page has left anything that would redirect the commands of the
+// next one, or occupy its ports. Such commands could succeed against the wrong data.
+const noLeftovers = `test -z "$PEMBA_DATA_DIR$PEMBA_ENDPOINT$PEMBA_TOKEN$(jobs -pr)"`
+
+// shellBlocks returns the blocks of each shell, by the name of its first page. In short
+// mode the README runs alone, because the pages after it need more tools.
+func shellBlocks(t *testing.T) map[string][]block {
+	shells := map[string][]block{}
+	for name, page := range pages(t) {
+		shells[name] = blocksOf(page)
+		for i := range shells[name] {
+			shells[name][i].page = name
+		}
+	}
+	if testing.Short() {
+		return shells
+	}
+	first := firstPages[0]
+	for _, name := range firstPages[1:] {
+		if len(shells[name]) == 0 {
+			t.Fatalf("%s has no commands: update firstPages", name)
+		}
+		shells[first] = slices.Concat(shells[first], []block{{kind: "sh", text: noLeftovers}}, shells[name])
+		delete(shells, name)
+	}
+	return shells
+}
+
 // TestDocs runs the commands of every page as they are typed, in order, in one clean
 // shell at the top of the repository. Only ports are others, so that the test runs
-// beside a server.
+// beside a server. The firstPages share a shell, in the subtest README.
 func TestDocs(t *testing.T) {
 	commands := 0
-	for name, page := range pages(t) {
-		blocks := blocksOf(page)
+	for name, blocks := range shellBlocks(t) {
 		script := pageScript(blocks)
 		if script == "" {
 			continue
@@ -55,10 +86,10 @@ func TestDocs(t *testing.T) {
 				}
 				printed, err := os.ReadFile(printedBy(dir, i-1))
 				if err != nil {
-					t.Fatalf("line %d: the block before it does not run: %v", b.line, err)
+					t.Fatalf("%s:%d: the block before it does not run: %v", b.page, b.line, err)
 				}
 				if !strings.Contains(string(printed), strings.TrimSpace(b.text)) {
-					t.Errorf("%s:%d: it prints\n%s\nand not\n%s", name, b.line, printed, b.text)
+					t.Errorf("%s:%d: it prints\n%s\nand not\n%s", b.page, b.line, printed, b.text)
 				}
 			}
 		})
