@@ -17,3 +17,10 @@ test('one type is drawn with all of its arrows and no others', () => {
   const name = (id: string) => boxes.find((b) => b.id === id)?.head.name
   expect(arrows.map((a) => `${name(a.from)} ${name(a.to)}`)).toEqual(['t7 t6', 't8 t7', 't7 user'])
 })
+
+test('arrows that pass outside the boxes stay on the sheet', () => {
+  const five = types.slice(0, 5)
+  const dense = five.map((type, i) => ({ ...type, used: five.map((_, k) => inside(k)).slice(i + 1) }))
+  const { arrows, width, height } = arrange(dense, false, undefined)
+  expect(arrows.flatMap((a) => a.points).filter((p) => p.x < 0 || p.y < 0 || p.x > width || p.y > height)).toEqual([])
+})

@@ -10,6 +10,7 @@ export type Box = { id: string; head: SymbolJson; relations: SymbolJson[]; permi
 export type Arrow = { from: string; to: string; by: string[]; points: Point[] }
 
 const size = { head: 34, row: 20, letter: 7, summary: 14, padding: 36, least: 110, most: 290 } // heights as in schema.css
+const margin = 20
 const many = 20 // boxes
 const crowd = 12 // arrows to one box
 
@@ -26,7 +27,7 @@ export function arrange(symbols: SymbolJson[], detailed: boolean, around: Symbol
   const graph = new dagre.graphlib.Graph()
   const shown = grouped(symbols, '').filter(({ head }) => !around || head === around || mentions(head, around) || mentions(around, head))
   // Boxes are wider than high, so many of one rank fit better below each other.
-  graph.setGraph({ rankdir: around || shown.length > many ? 'LR' : 'TB', ranksep: 40, nodesep: 20, edgesep: 12, marginx: 20, marginy: 20 })
+  graph.setGraph({ rankdir: around || shown.length > many ? 'LR' : 'TB', ranksep: 40, nodesep: 20, edgesep: 12, marginx: margin, marginy: margin })
   const boxes = shown.map(({ head, members }, i) => {
     const relations = members.filter((m) => m.kind === 'KIND_RELATION')
     const permissions = members.filter((m) => m.kind === 'KIND_PERMISSION')
@@ -45,11 +46,18 @@ export function arrange(symbols: SymbolJson[], detailed: boolean, around: Symbol
   const uses = all.filter((u) => !hubs.some((b) => b.id === u.to))
   for (const u of uses) graph.setEdge(u.from, u.to, {})
   dagre.layout(graph)
-  const { width = 0, height = 0 } = graph.graph()
+  // The size that dagre reports covers the boxes, but not the arrows that pass outside them.
+  const reported = graph.graph()
+  const points = uses.flatMap((u) => graph.edge(u.from, u.to).points)
+  const left = points.reduce((least, p) => Math.min(least, p.x - margin), 0)
+  const top = points.reduce((least, p) => Math.min(least, p.y - margin), 0)
+  const width = points.reduce((most, p) => Math.max(most, p.x + margin), reported.width ?? 0) - left
+  const height = points.reduce((most, p) => Math.max(most, p.y + margin), reported.height ?? 0) - top
+  const moved = (p: Point): Point => ({ x: p.x - left, y: p.y - top })
   return {
     width, height, hubs: hubs.map((b) => b.head.name ?? ''),
-    boxes: boxes.map((b) => ({ ...b, position: { x: graph.node(b.id).x, y: graph.node(b.id).y } })),
-    arrows: uses.map((u) => ({ ...u, points: graph.edge(u.from, u.to).points })),
+    boxes: boxes.map((b) => ({ ...b, position: moved(graph.node(b.id)) })),
+    arrows: uses.map((u) => ({ ...u, points: graph.edge(u.from, u.to).points.map(moved) })),
   }
 }
 
