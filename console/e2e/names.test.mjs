@@ -65,3 +65,18 @@ export const rows = async ({ d, as }) => {
   await settled(page)
   await audit(page, 'relationships-named')
 }
+
+/** encodedIds: an email address is typed and shown as text, and is stored as an encoded id. */
+export const encodedIds = async ({ d, as }) => {
+  const relationship = { resource: { objectType: 'team', objectId: 'actuaries' }, relation: 'member', subject: { object: { objectType: 'user', objectId: '=_fay=40example=2ecom' } } }
+  const written = await fetch(`${d.base}/v1/relationships/write`, { method: 'POST', headers: { Authorization: `Bearer ${d.key}` }, body: JSON.stringify({ updates: [{ operation: 'OPERATION_TOUCH', relationship }] }) })
+  assert.ok(written.ok)
+  const page = await as(d.admin, '/workbench/check?permission=edit&resource=risk_model:flood')
+  const subject = page.getByLabel('Subject', { exact: true }).first()
+  await subject.fill('user:fay@example.com')
+  await subject.press('Enter')
+  await page.locator('[data-answer=yes]').waitFor()
+  await page.getByRole('button', { name: /^user:fay@example.com, Copy user:=_fay/ }).first().waitFor()
+  await go(page, '/workbench/relationships?filter=team@user:fay@example.com', 'Relationships')
+  await page.getByRole('row', { name: /team:actuaries.*user:fay@example.com/ }).waitFor()
+}

@@ -5,16 +5,27 @@ import { shortened } from '../lib/relationship'
 import { texts } from '../lib/texts'
 import { announce } from './Announcer'
 import { Initials } from './Initials'
+import { useDecoder } from './useDecoder'
 
 const t = texts.common
 
 /**
  * Named shows an object, or a set such as "group:g1#member", by its name, with the id
- * beneath, which a click copies. What has no name is shown as it is written.
+ * beneath, which a click copies. What has no name is shown as it is written. An encoded id
+ * is shown as its text, also with the id beneath, because different texts can look alike.
  */
 export function Named({ of }: { of: string }) {
   const [object = '', relation] = of.split('#')
   const known = useNames([object]).get(object)
+  const text = useDecoder()(of)
+  if (!known && text !== of) {
+    return (
+      <span className="app-named-lines">
+        <span className="app-named-name app-mono" title={text}>{text}</span>
+        <Id of={of} />
+      </span>
+    )
+  }
   if (!known) return <span className="app-mono">{of}</span>
   return (
     <span className="app-named">

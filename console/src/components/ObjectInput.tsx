@@ -8,6 +8,7 @@ import type { ReadRelationshipsResponseJson } from '../api/gen/authzed/api/v1/pe
 import { atLeast, useMe, type Me } from '../api/me'
 import { findObjects, useNames } from '../api/portal/names'
 import { useOutline } from '../api/schema'
+import { decodeObjects, encodeObject } from '../lib/ids'
 import { objectText, shortened, subjectText } from '../lib/relationship'
 import { texts } from '../lib/texts'
 import { Id } from './Named'
@@ -36,10 +37,10 @@ async function offers(kind: Kind, text: string, types: string[], me: Me, signal:
     findObjects(me, rest, type, signal).catch(() => []),
     types.includes(type) ? idsOf(kind, type, kind === 'resource' ? rest : '', signal) : [],
   ])
-  return [...named.map((o) => o.object ?? ''), ...ids.filter((id) => kind === 'resource' || id.includes(text))]
+  return [...named.map((o) => o.object ?? ''), ...ids.filter((id) => kind === 'resource' || id.includes(text) || decodeObjects(id).includes(text))]
 }
 
-/** ObjectInput takes an object: it finds it by its name, and takes TYPE:ID as well. */
+/** ObjectInput takes an object: it finds it by its name, and takes TYPE:ID as well. It shows an encoded id as text; value has the id. */
 export function ObjectInput({ kind, label, value, onChange, onPick, error, description, placeholder = '', first = false, ...rest }: Props) {
   const me = useMe()
   const types = (useOutline(atLeast(me.workbench, 'read')).data?.definitions ?? []).map((d) => d.name)
@@ -48,10 +49,14 @@ export function ObjectInput({ kind, label, value, onChange, onPick, error, descr
   const chosen = useRef(false)
   const [typing, setTyping] = useState(false) // an id may go on where another one ends
   const known = typing ? undefined : named
+  const [typed, setTyped] = useState('') // decoding a half-typed id would change what follows
+  const decoded = decodeObjects(value)
+  const shown = encodeObject(typed) === value ? typed : decoded
   const change = (text: string) => {
+    setTyped(chosen.current ? '' : text)
     setTyping(!chosen.current)
     chosen.current = false
-    onChange(text)
+    onChange(encodeObject(text))
   }
   const found = useQuery({
     queryKey: ['offers', kind, settled, types.length],
@@ -73,10 +78,10 @@ export function ObjectInput({ kind, label, value, onChange, onPick, error, descr
   }
   return (
     <div>
-      <Autocomplete {...rest} label={label} value={known?.name ?? value} onChange={change} onOptionSubmit={(picked) => { chosen.current = true; onPick?.(picked) }} onBlur={settle} onKeyDown={(e) => { if (e.key === 'Enter' && !e.currentTarget.getAttribute('aria-activedescendant') && settle()) e.preventDefault() }} data={[...new Set(data)].slice(0, offered)} filter={({ options }) => options} renderOption={({ option }) => <Offer of={option.value} />}
+      <Autocomplete {...rest} label={label} value={known?.name ?? shown} onChange={change} onOptionSubmit={(picked) => { chosen.current = true; onPick?.(picked) }} onBlur={settle} onKeyDown={(e) => { if (e.key === 'Enter' && !e.currentTarget.getAttribute('aria-activedescendant') && settle()) e.preventDefault() }} data={[...new Set(data)].slice(0, offered)} filter={({ options }) => options} renderOption={({ option }) => <Offer of={option.value} />}
         placeholder={placeholder && me.portal ? texts.common.byName(placeholder) : placeholder}
         {...(first ? { 'data-autofocus': true } : {})} {...(error ? { error } : {})} {...(description ? { description } : {})} autoComplete="off" spellCheck={false} {...(known || !value.includes(':') ? {} : { classNames: { input: 'app-mono' } })} />
-      {known && <Id of={value} />}
+      {(known || decoded !== value) && <Id of={value} />}
     </div>
   )
 }
@@ -84,6 +89,6 @@ export function ObjectInput({ kind, label, value, onChange, onPick, error, descr
 /** Offer is one object in the list, by its name where it has one. */
 function Offer({ of }: { of: string }) {
   const known = useNames([of]).get(of)
-  if (!known) return <span className="app-mono">{of}</span>
+  if (!known) return <span className="app-mono">{decodeObjects(of)}</span>
   return <span className="app-named-lines"><span>{known.name}</span><span className="app-offer-about">{known.about && `${known.about} · `}{shortened(of)}</span></span>
 }

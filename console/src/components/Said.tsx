@@ -3,17 +3,19 @@ import type { RelationshipJson } from '../api/gen/authzed/api/v1/core_pb'
 import { useNames } from '../api/portal/names'
 import { relationshipText, shortened } from '../lib/relationship'
 import { objectsIn, saying } from '../lib/spoken'
+import { useDecoder } from './useDecoder'
 
 /** Said is a relationship in words, with how it is written beneath; without names as it is written alone. brief keeps it to two lines. */
 export function Said({ of: r, brief = false }: { of: RelationshipJson; brief?: boolean }) {
   const names = useNames(objectsIn(r))
+  const decode = useDecoder()
   const text = relationshipText(r)
   const clamp = brief ? { lineClamp: 2, title: text } : {}
-  if (names.size === 0) return <Text component="div" size="sm" className="app-mono" {...clamp}>{text}</Text>
-  if (brief) return <Text size="sm" {...clamp}>{saying(r, names)}</Text>
+  if (names.size === 0) return <Text component="div" size="sm" className="app-mono" {...clamp}>{decode(text)}</Text>
+  if (brief) return <Text size="sm" {...clamp}>{decode(saying(r, names))}</Text>
   return (
     <div>
-      <Text size="sm">{saying(r, names)}</Text>
+      <Text size="sm">{decode(saying(r, names))}</Text>
       <Text size="xs" c="dimmed" className="app-mono" title={text}>{shortened(text)}</Text>
     </div>
   )

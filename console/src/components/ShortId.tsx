@@ -2,13 +2,14 @@ import { use, createContext } from 'react'
 import { abbreviate } from '../lib/abbreviate'
 import { texts } from '../lib/texts'
 import { useCopy } from './Named'
+import { useDecoder } from './useDecoder'
 
 /** IdsTabbable is false inside a widget that has one tab stop, such as a tree. */
 export const IdsTabbable = createContext(true)
 
-/** ShortId shows an object, or any text that contains objects, with long ids abbreviated. Selecting one copies it whole. */
+/** ShortId shows an object, or any text that contains objects, with long ids abbreviated and encoded ids as text. Selecting one copies it whole. */
 export function ShortId({ of }: { of: string }) {
-  return abbreviate(of).map(({ text, short }, i) => (short ? <Abbreviated key={i} text={text} short={short} /> : text))
+  return abbreviate(of, useDecoder()).map(({ text, short }, i) => (short ? <Abbreviated key={i} text={text} short={short} /> : text))
 }
 
 function Abbreviated({ text, short }: { text: string; short: string }) {

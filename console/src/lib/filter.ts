@@ -2,6 +2,7 @@
 // as `pemba relationship read` takes it.
 import type { RelationshipJson } from '../api/gen/authzed/api/v1/core_pb'
 import type { RelationshipFilterJson } from '../api/gen/authzed/api/v1/permission_service_pb'
+import { encodeId } from './ids'
 import { TextFault } from './relationship'
 
 /** Filter is the parts of a filter; what is empty is left out. */
@@ -18,18 +19,19 @@ export type Filter = {
 
 export const noFilter: Filter = { type: '', id: '', relation: '', subjectType: '', subjectId: '', subjectRelation: '' }
 
-const cut = (text: string, at: string): [string, string] => {
-  const i = text.indexOf(at)
+const cut = (text: string, at: string | RegExp): [string, string] => {
+  const i = text.search(at)
   return i < 0 ? [text, ''] : [text.slice(0, i), text.slice(i + 1)]
 }
 
 const schemaName = /^[a-z][a-z0-9_/]*$/
+const beforeSubject = /@(?![^:#@]*\.)/ // no type has a dot, so that @ belongs to an email address
 const modelName = /^[^:#@\s]+$/
 
 /** parseFilter reads "model:cl%#editor@user:maria"; it throws a TextFault. */
 export function parseFilter(text: string, storeId?: string): Filter {
   const name = storeId ? modelName : schemaName
-  const [left, subject] = cut(text.trim(), '@')
+  const [left, subject] = cut(text.trim(), storeId ? '@' : beforeSubject)
   const [resource, relation] = cut(left, '#')
   const [type, id] = cut(resource, ':')
   const [object, subjectRelation] = cut(subject, '#')
@@ -41,7 +43,8 @@ export function parseFilter(text: string, storeId?: string): Filter {
   if ((subjectId || subjectRelation) && !subjectType) throw new TextFault('the subject needs a type: @user:maria')
   const filter = { type, id, relation, subjectType, subjectId, subjectRelation }
   if (id === '%' || filterText(filter) !== text.trim()) throw new TextFault(`“${text.trim()}” has an empty part; complete it, or omit it with its separator`)
-  return filter
+  if (storeId) return filter
+  return { ...filter, id: id.endsWith('%') ? encodeId(id.slice(0, -1)) + '%' : encodeId(id), subjectId: encodeId(subjectId) }
 }
 
 /** Shape is a kind of relationship that a schema or a model allows. */

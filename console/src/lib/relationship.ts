@@ -23,7 +23,7 @@ export function parseObject(text: string): ObjectReferenceJson {
   const objectType = text.slice(0, colon)
   const id = text.slice(colon + 1)
   if (!typeName.test(objectType)) fault(`“${objectType}” is not a valid type name: use lower-case letters, digits and _`)
-  if (!objectId.test(id)) fault(id === '' ? 'the id is missing after the “:”' : `“${id}” is not a valid id: use letters, digits and / _ | - = +`)
+  if (!objectId.test(id)) fault(id === '' ? 'the id is missing after the “:”' : `“${id}” is not a valid id: use letters, digits and / _ | - = +, or encode it with “pemba id encode”`)
   return { objectType, objectId: id }
 }
 

@@ -8,13 +8,12 @@ import { objectText } from '../../lib/relationship'
 import { sentence } from '../../lib/sentence'
 import { answerOf } from '../../lib/steps'
 import { texts } from '../../lib/texts'
+import { useDecoder } from '../useDecoder'
 
 const t = texts.comparison
 const few = 2
 const step = 30
 const signs = { KIND_UNSPECIFIED: ['', 'gray'], KIND_GAINED: ['+', 'green'], KIND_LOST: ['−', 'red'], KIND_UNSURE: ['?', 'yellow'] } as const
-
-const short = (object: string) => abbreviate(object).map((piece) => piece.short ?? piece.text).join('')
 
 function remark(d: AccessDifferenceJson): string {
   if (d.reason) return sentence(d.reason)
@@ -35,6 +34,8 @@ export function Examples({ all, onOpen }: { all: AccessDifferenceJson[]; onOpen:
   const shown = ordered(all).slice(0, limit)
   const hidden = all.length - shown.length
   const names = useNames(shown.flatMap((d) => (isWildcard(d) ? [d.resource] : [d.resource, d.subject]).map(objectText)))
+  const decode = useDecoder()
+  const short = (object: string) => abbreviate(object, decode).map((piece) => piece.short ?? piece.text).join('')
   const name = (object: string) => names.get(object)?.name ?? short(object)
   const line = (d: AccessDifferenceJson) =>
     t.line(isWildcard(d) ? t.every(d.subject?.objectType ?? '', (d.exceptions ?? []).map((id) => short(`${d.subject?.objectType}:${id}`))) : name(objectText(d.subject)) + (d.subjectRelation ? `#${d.subjectRelation}` : ''), t.verbs[d.kind ?? 'KIND_UNSPECIFIED'], d.permission ?? '', name(objectText(d.resource)))

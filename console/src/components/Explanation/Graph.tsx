@@ -5,6 +5,7 @@ import { Background, Controls, Handle, Position, ReactFlow, type NodeProps, type
 import { useNames } from '../../api/portal/names'
 import { count } from '../../lib/format'
 import { shortened } from '../../lib/relationship'
+import { useDecoder } from '../useDecoder'
 import { arrows, nearest } from '../../lib/spatial'
 import { objectsOf, spoken } from '../../lib/spoken'
 import { folded, label, type Step } from '../../lib/steps'
@@ -16,12 +17,13 @@ const t = texts.explanation
 
 function Box({ data: { step, left } }: NodeProps<StepNode>) {
   const kind = step.via?.length ? t.folded(step.via.length) : t.kinds[step.kind]
+  const decode = useDecoder()
   const text = spoken(step, useNames(objectsOf(step)))
   return (
     <div className={`app-node app-node-${step.answer}`} style={{ width: box.width, minHeight: box.height }}>
       <Handle type="target" position={Position.Top} isConnectable={false} />
       <div className="app-node-head"><b>{marks[step.answer]} {t.answers[step.answer]}</b>{kind && <span>{kind}</span>}</div>
-      <div className={text === label(step) ? 'app-node-text app-node-raw' : 'app-node-text'} title={label(step)}>{shortened(text)}</div>
+      <div className={text === label(step) ? 'app-node-text app-node-raw' : 'app-node-text'} title={label(step)}>{shortened(decode(text))}</div>
       {left > 0 && <div className="app-node-more">{t.below(count(left))}</div>}
       <Handle type="source" position={Position.Bottom} isConnectable={false} />
     </div>

@@ -9,6 +9,7 @@ import { Refused } from '../../components/Failure'
 import { beside, Flow, type FlowLine, type FlowNode } from '../../components/Flow'
 import { Loading } from '../../components/Loading'
 import { filterText, noFilter, type Filter } from '../../lib/filter'
+import { decodeId, decodeObjects } from '../../lib/ids'
 import { keyText, objectText, parseObject, shortened } from '../../lib/relationship'
 import { objectsIn, saying } from '../../lib/spoken'
 import { texts } from '../../lib/texts'
@@ -28,7 +29,7 @@ export function Around({ object, outline, onGo, onList }: Props) {
   const { subjects = [], resources = [] } = around.data ?? {}
   const shown = (b: Bundle) => (opened.includes(filterText(b.filter)) || b.rows.length <= folded + 1 ? b.rows : b.rows.slice(0, folded))
   const names = useNames([object, ...[...subjects, ...resources].flatMap(shown).flatMap(objectsIn)])
-  const name = names.get(object)?.name ?? id
+  const name = names.get(object)?.name ?? decodeId(id)
   if (around.isPending) return <Loading />
   if (around.isError) return <Refused error={around.error} what={texts.relationships.reading} permission={texts.workbench.permission} retry={around.refetch} />
   if (subjects.length + resources.length === 0) return <Empty kind="noMatch" title={t.none(name)} />
@@ -41,10 +42,10 @@ export function Around({ object, outline, onGo, onList }: Props) {
     const wildcard = other?.objectId === '*'
     const traits = [r.optionalCaveat && t.caveat(r.optionalCaveat.caveatName ?? ''), r.optionalExpiresAt && t.expires].filter(Boolean)
     return {
-      hue: hueOf(other?.objectType), title: wildcard ? t.everyone(other.objectType ?? '') : (names.get(objectText(other))?.name ?? other?.objectId ?? ''),
+      hue: hueOf(other?.objectType), title: wildcard ? t.everyone(other.objectType ?? '') : (names.get(objectText(other))?.name ?? decodeId(other?.objectId ?? '')),
       about: [r.subject?.optionalRelation && `#${r.subject.optionalRelation}`, ...traits, beneath(objectText(other))].filter(Boolean).join(' · '),
       object: wildcard ? undefined : objectText(other),
-      label: [saying(r, names), ...traits].join(', '), onClick: () => (wildcard ? onList(b.filter) : onGo(objectText(other))),
+      label: [decodeObjects(saying(r, names)), ...traits].join(', '), onClick: () => (wildcard ? onList(b.filter) : onGo(objectText(other))),
     }
   }
   const lines: FlowLine[] = []

@@ -3,6 +3,7 @@ import { definitionOf, type Outline } from '../../api/schema'
 import { useNames } from '../../api/portal/names'
 import { Icon } from '../../components/Icon'
 import { filterText, parseFilter, type Filter } from '../../lib/filter'
+import { decodeId } from '../../lib/ids'
 import { texts } from '../../lib/texts'
 import { useFollowing } from '../../lib/useFollowing'
 
@@ -59,7 +60,7 @@ export function FilterBar({ filter, text, onText, fault: wrong, outline, onChang
 function Part({ of: f, part }: { of: Filter; part: (typeof parts)[number] }) {
   const object = part === 'id' ? `${f.type}:${f.id}` : part === 'subjectId' ? `${f.subjectType}:${f.subjectId}` : ''
   const known = useNames([object]).get(object)
-  return known ? <span title={f[part]}>{known.name}</span> : <span className="app-mono">{f[part]}</span>
+  return known ? <span title={f[part]}>{known.name}</span> : <span className="app-mono">{decodeId(f[part])}</span>
 }
 
 /** without leaves out a part, and what needs it. */
