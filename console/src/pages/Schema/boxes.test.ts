@@ -19,8 +19,8 @@ test('one type is drawn with all of its arrows and no others', () => {
 })
 
 test('arrows that pass outside the boxes stay on the sheet', () => {
-  const five = types.slice(0, 5)
-  const dense = five.map((type, i) => ({ ...type, used: five.map((_, k) => inside(k)).slice(i + 1) }))
+  const usedBy = [[1, 2, 3, 4], [2], [3], [], []]
+  const dense = usedBy.map((users, i) => ({ ...types[i], used: users.map(inside) }))
   const { arrows, width, height } = arrange(dense, false, undefined)
   expect(arrows.flatMap((a) => a.points).filter((p) => p.x < 0 || p.y < 0 || p.x > width || p.y > height)).toEqual([])
 })
