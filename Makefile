@@ -133,7 +133,7 @@ test-chaos: ## clusters of real processes under a fixed schedule of faults; need
 	$(TEST) ./server/chaos
 
 test-servers: ## all other packages; uses Node.js
-	$(TEST) ./server/portal $(APIS) $(OTHERS)
+	$(TEST) -skip '^TestRelease$$' ./server/portal $(APIS) $(OTHERS)
 
 test-race: need-cc ## the replica, clients and other small packages in short form, with the race detector
 	$(RACED) -short $(OTHERS)

@@ -155,12 +155,26 @@ func TestDiskFills(t *testing.T) {
 	})
 }
 
+func storeWithMinFree(t *testing.T, minFree uint64) *store.Store {
+	s, err := store.Open(store.Config{InMemory: true, CacheBytes: -1, MinFree: minFree})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := s.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return s
+}
+
 // TestGuardSpace checks that a lack of space is logged once, and its end once, even
 // if the free space goes up and down.
 func TestGuardSpace(t *testing.T) {
 	var log bytes.Buffer
 	var stopped error
 	r := &Replica{
+		store:   storeWithMinFree(t, 800),
 		config:  Config{Logger: slog.New(slog.NewTextHandler(&log, nil)), Store: store.Config{MinFree: 800}},
 		machine: &machine{stopped: func(err error) { stopped = err }, moved: func() {}},
 	}
@@ -207,7 +221,7 @@ func TestNearlyFullDoesNotVote(t *testing.T) {
 // TestMemberFull checks that the refusal of a write names the member without space,
 // and what it lacks.
 func TestMemberFull(t *testing.T) {
-	r := &Replica{}
+	r := &Replica{store: storeWithMinFree(t, store.DefaultMinFree)}
 	for few, want := range map[bool]string{true: "22 inodes free, and 128 must", false: "44 MiB free, and 256 MiB must"} {
 		var m Member
 		m.fillFrom(&peerv1.StateResponse{FreeBytes: 44 << 20, NearlyFull: true, FewInodes: few})

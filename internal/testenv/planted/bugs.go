@@ -117,8 +117,8 @@ var bugs = []Patch{
 		`if plantedBug != "damaged_file" && sum != binary.`,
 	},
 	{ // a graph file is used although the log leads to another state
-		"server/store", `&& at != newest.file.base.Stamp {`,
-		`&& at != newest.file.base.Stamp && plantedBug != "diverged_file" {`,
+		"server/store", `&& at != newest.file.start {`,
+		`&& at != newest.file.start && plantedBug != "diverged_file" {`,
 	},
 	{ // a compaction that lost tables is accepted
 		"server/store", `if made != announced {`,
