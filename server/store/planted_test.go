@@ -25,7 +25,7 @@ func TestPlantedBugs(t *testing.T) {
 			}
 		})
 	}
-	for _, bug := range []string{"stale_cache", "delta_trait", "delta_revert", "merge_shift", "lost_backlog", "rewind_order"} {
+	for _, bug := range []string{"stale_cache", "delta_trait", "delta_revert", "lost_backlog", "rewind_order"} {
 		finds(bug, "^TestGraphWorlds$", `(?s)--- FAIL: TestGraphWorlds.*# World `, "-test.short")
 	}
 	finds("foreign_file", "^TestGraphRejectsFiles$", "anne views 99 documents")

@@ -40,7 +40,7 @@ func TestShortTestsFindBugs(t *testing.T) {
 		},
 		"server/replica/internal/raftlog": {"vote_page_ignored": "TestVoteJournal"},
 		"server/store":                    {"install_old_sweeps": "TestLoadRestartsPaginatedDeletes"},
-		"internal/graph":                  {"overlay_cached": "TestOverlaySharesNoResults"},
+		"internal/graph":                  {"overlay_cached": "TestOverlaySharesNoResults", "merge_shift": "TestMergeRenumbers"},
 		"server/portal":                   {"enclosing_groups": "TestRemaining_AgreesWithEngine"},
 		"cmd/pemba/internal/opscmd":       {"restore_unverified": "TestRestoreComparesItsDirectory"},
 		"server/internal/core": {
