@@ -1,9 +1,6 @@
 package graphindex
 
-import (
-	"errors"
-	"time"
-)
+import "errors"
 
 // Keeping a large graph current during an import takes many merges, and memory for the changes
 // between them. If nobody reads it meanwhile, one build afterward is cheaper. The graph is given
@@ -11,16 +8,10 @@ import (
 
 var errDeferred = errors.New("the graph was not read during a large import, and is built afterward")
 
-// A deferred build gives way to writes above this rate, because the import has not ended.
-const (
-	importBytesPerSecond = 2 << 20
-	importBurst          = 2 * time.Second
-)
-
 // usage follows the reads of the graph.
 type usage struct {
-	reads    uint64
-	base     int64 // its size when it was last read or built; 0 if it has to be noted
+	reads    uint64 // hits, or misses while it is deferred
+	base     int64  // its size when it was last read or built; 0 if it has to be noted
 	deferred bool
 }
 
@@ -37,15 +28,15 @@ func (x *Index) defers(v *version) bool {
 
 // deferGraph drops the graph. The caller holds writing.
 func (x *Index) deferGraph() {
-	x.usage = usage{deferred: true}
+	x.usage = usage{deferred: true, reads: x.misses.Load()}
 	x.backlog.abort(errDeferred)
 	x.drop(errDeferred)
 	x.views.clear()
 	x.removeFilesExcept("") // a start would apply the whole import to it in memory
 }
 
-// importContinues reports whether a deferred build must give way. The caller holds writing.
-func (x *Index) importContinues() bool {
-	b := x.backlog
-	return x.usage.deferred && b != nil && float64(b.bytes) > importBytesPerSecond*(time.Since(b.began)+importBurst).Seconds()
+// importContinues reports whether a deferred build must give way to a revision with n changes. Once
+// a read has missed the graph, it is built beside the import. The caller holds writing.
+func (x *Index) importContinues(n int) bool {
+	return x.usage.deferred && n >= x.config.Thresholds.LoaderEntries && x.misses.Load() == x.usage.reads
 }

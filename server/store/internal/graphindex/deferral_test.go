@@ -33,24 +33,27 @@ func TestOnlyAnUnreadGraphIsDeferred(t *testing.T) {
 			x.minDeferred = 1
 			x.Start(graph.Stamp{}, 0)
 			var head uint64
-			write := func(bytes int) {
+			write := func(changes, bytes int) {
 				head++
 				c := store.Change
 				c.Trait = graph.Trait(append(make([]byte, bytes), byte(head)))
-				x.Apply(graph.Stamp{Revision: head}, 0, 1, func() []graph.Change { return []graph.Change{c} })
+				x.Apply(graph.Stamp{Revision: head}, 0, changes, func() []graph.Change { return []graph.Change{c} })
 				time.Sleep(50 * time.Millisecond)
 			}
 			for range 40 {
 				if read {
 					x.hits.Add(1)
 				}
-				write(1 << 20)
+				write(1000, 1<<20)
+			}
+			for range 2000 { // a slow import outlasts an attempt to build
+				write(1000, 1)
 			}
 			if s := x.Stats(head); s.Ready != read || errors.Is(s.Failure, errDeferred) == read {
 				t.Fatalf("read: %t; during the import: %+v", read, s)
 			}
 			for range 2000 {
-				write(1)
+				write(1, 1)
 			}
 			if s := x.Stats(head); !s.Ready || s.Failures > 0 {
 				t.Errorf("read: %t; beside small writes after the import: %+v", read, s)

@@ -208,7 +208,7 @@ func (x *Index) Apply(at graph.Stamp, floor uint64, n int, changes func() []grap
 		x.schedule.written = time.Now()
 		x.backlog.add(n, changes, x.config.Budget/2)
 	}
-	if x.importContinues() {
+	if x.importContinues(n) {
 		x.backlog.abort(errDeferred)
 	}
 	switch {

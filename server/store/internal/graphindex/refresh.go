@@ -149,7 +149,6 @@ func (x *Index) releaseOldBases(alarm time.Time) time.Time {
 type backlog struct {
 	revisions [][]graph.Change
 	bytes     int64 // including those that were taken
-	began     time.Time
 	cancel    context.CancelCauseFunc
 }
 
@@ -233,7 +232,7 @@ func (x *Index) nextBase(ctx context.Context, cancel context.CancelCauseFunc, st
 	x.writing.Lock()
 	at := x.head
 	from := x.newest()
-	x.backlog = &backlog{began: time.Now(), cancel: cancel}
+	x.backlog = &backlog{cancel: cancel}
 	if from != nil && from.from > at.Revision {
 		from = nil
 		x.drop(errDiverged)
