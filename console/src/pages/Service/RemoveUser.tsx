@@ -22,7 +22,7 @@ type Props = { id: string; user: SubscriptionUserJson | undefined; retained?: bo
 
 /** RemoveUser shows what somebody loses before they are removed from a subscription. */
 export function RemoveUser({ id, user, retained, onClose }: Props) {
-  const words = retained ? texts.removals.retained : t
+  const words = retained ? texts.removals.retained : { removed: t.removed, removeTitle: t.removeTitle, removeAbout: t.removeAbout }
   const [heirs, setHeirs] = useState<string[]>([])
   const successor = heirs[0] ?? ''
   const name = memberName(user?.member)
