@@ -30,8 +30,9 @@ ALONE    := ./cmd/... ./server/store ./engine/... ./server/internal/agingtest ./
 # The longest of the packages that test a running server.
 APIS     := ./server ./server/internal/spicedb ./server/internal/pembaapi ./server/portal/internal/e2e
 OTHERS    = ./server/replica $(filter-out $(shell $(GO) list $(ALONE) ./server/chaos ./server/replica ./server/portal $(APIS)),$(shell $(GO) list ./...))
-# The tests of the portal and of APIS that make concurrent calls. The rest make one at a time.
-CONCURRENT := Race|Concurren|Watch|Stream|Beside|Overtakes|Together|Once|Wait|Connect|Reconnect|KeyRate|Ready
+# Selects the short tests of the portal and of APIS for the race detector. Put "Race" in the name
+# of a new test that makes concurrent calls.
+CONCURRENT := Race|Concurren|Watch|Stream|Beside|Overtakes|Together|Once|Wait|Connect|Reconnect|KeyRate|Ready|DefaultConsistency
 # The settings of a release, so that the binary, the tests and the release share what is
 # compiled, and so do all checkouts on a machine. Builds that tests start inherit them.
 export GOFLAGS := $(filter-out -trimpath $(GCFLAGS),$(shell $(GO) env GOFLAGS)) -trimpath $(GCFLAGS)
