@@ -221,6 +221,9 @@ func (s *Store) finishWriting() error {
 			j.applyToGraph(s.db().graph)
 		}
 		s.db().documents.note(&j.record)
+		if j.record.Requests.onlyWrites(j.changes) {
+			s.db().writeRuns.add(j.record.Previous, j.record.Revision)
+		}
 		if slices.ContainsFunc(j.record.Documents, func(c DocumentChange) bool { return c.Key == MovesKey }) {
 			s.db().moves.Store(nil)
 		}
@@ -244,6 +247,7 @@ func (s *Store) finishWriting() error {
 func (s *Store) maintain(j *judge) error {
 	if j.tx.Floor > 0 {
 		s.db().readers.raise(j.record.Floor, s.db().backend)
+		s.db().writeRuns.forget(j.record.Floor)
 	}
 	err := s.prune()
 	if err == nil && !s.logged && j.record.Revision-s.saved >= stateEvery {

@@ -22,6 +22,7 @@ type database struct {
 	graph     *graphindex.Index
 	documents *documentChanges // nil without a graph
 	moves     atomic.Pointer[cachedMoves]
+	writeRuns writeRuns
 
 	filterKeys atomic.Int64 // keys that filters have visited
 

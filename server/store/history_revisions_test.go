@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// compareRevisions compares RevisionsOf with the records.
+// compareRevisions compares RevisionsOf and OnlyWritesUntil with the records.
 func compareRevisions(t *rapid.T, sn *Snapshot) {
 	ctx := context.Background()
 	for _, f := range []Filter{
@@ -20,6 +20,9 @@ func compareRevisions(t *rapid.T, sn *Snapshot) {
 		for r, err := range sn.Records(ctx, 0, nil) {
 			if err != nil {
 				t.Fatal(err)
+			}
+			if !r.OnlyWrites && sn.OnlyWritesUntil(r.Previous) >= r.Revision {
+				t.Fatalf("revision %d would be skipped", r.Revision)
 			}
 			if r.Has(Select(f)) {
 				want = append(want, r.Revision)

@@ -46,7 +46,8 @@ type RecordReader struct {
 // No database iterator is open while the caller runs, so it may wait for a client.
 func (sn *Snapshot) Records(ctx context.Context, from Revision, pause func(context.Context) error) iter.Seq2[*RecordReader, error] {
 	return func(yield func(*RecordReader, error) bool) {
-		after, err := cmp.Or(from, sn.db.readers.oldest()), sn.usable()
+		after := cmp.Or(from, sn.db.readers.oldest())
+		err := sn.usable()
 		if err == nil && from > 0 {
 			err = sn.pruned(from)
 		}
@@ -59,11 +60,15 @@ func (sn *Snapshot) Records(ctx context.Context, from Revision, pause func(conte
 				err = cmp.Or(sn.pruned(after), err)
 			}
 			if err == nil {
-				after, err = r.Revision, r.attach(ctx, sn, pause)
+				after = r.Revision
+				err = r.attach(ctx, sn, pause)
 			}
 			if err != nil {
 				yield(nil, err)
 				return
+			}
+			if r.OnlyWrites {
+				sn.db.writeRuns.add(r.Previous, r.Revision)
 			}
 			if !yield(r, nil) {
 				return

@@ -35,6 +35,7 @@ type Source interface {
 	engine.Enumerator
 	Revision() store.Revision
 	RevisionsOf(ctx context.Context, filters []store.Filter) ([]store.Revision, bool, error)
+	OnlyWritesUntil(after store.Revision) store.Revision
 	Retained() (store.Revision, time.Time, error)
 	Records(ctx context.Context, after store.Revision, pause func(context.Context) error) iter.Seq2[*store.RecordReader, error]
 }
@@ -163,14 +164,11 @@ func (p *Plan) checkLegacy() error {
 // collect fills the tables with the relationships and filters of the selected ranges.
 func (p *Plan) collect(ctx context.Context, src Source) error {
 	last := p.selection.Ranges[len(p.selection.Ranges)-1].Last
-	for reader, err := range src.Records(ctx, p.seen, p.config.Pause) {
+	for reader, err := range p.records(ctx, src, last) {
 		if err != nil {
 			return err
 		}
-		if reader.Revision > last {
-			break
-		}
-		if !p.selection.covers(&Record{RecordReader: reader}) || p.related.skips(reader) {
+		if !p.selection.covers(&Record{RecordReader: reader}) {
 			continue
 		}
 		err = p.collectRecord(NewRecord(reader, p.config.Namespace))
@@ -208,12 +206,9 @@ func (p *Plan) collectRecord(r *Record) error {
 
 // follow reads the records that the plan has not seen. The caller must then call settle.
 func (p *Plan) follow(ctx context.Context, src Source) error {
-	for reader, err := range src.Records(ctx, p.seen, p.config.Pause) {
+	for reader, err := range p.records(ctx, src, src.Revision()) {
 		if err != nil {
 			return err
-		}
-		if p.related.skips(reader) {
-			continue
 		}
 		r := NewRecord(reader, p.config.Namespace)
 		if err := p.confine(r); err != nil {

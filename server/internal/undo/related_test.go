@@ -99,3 +99,32 @@ func TestPlanForOneResourceSkipsImports(t *testing.T) {
 		t.Errorf("%d reads before an import, %d after it, and %d without skipping", before, after, plain)
 	}
 }
+
+func TestSeekingPastImports(t *testing.T) {
+	w := newWorld(t)
+	imported := 0
+	importBatches := func(n int) {
+		for range n {
+			var lines strings.Builder
+			for range 128 {
+				imported++
+				fmt.Fprintf(&lines, "doc:%s#viewer@user:bo ", strings.ReplaceAll(fmt.Sprintf("%b", imported), "1", "i"))
+			}
+			w.write(lines.String())
+		}
+	}
+	for _, between := range []string{"X1", "-X", "leaver", "-M", "R"} {
+		w.write("X M")
+		selection := undo.Selection{Ranges: []undo.Range{w.write("-X")}, Filters: objectFilters[:1]}
+		importBatches(3)
+		w.write(between)
+		importBatches(2)
+		_, before := w.describe(selection, true)
+		importBatches(5)
+		got, after := w.describe(selection, true)
+		want, _ := w.describe(selection, false)
+		if got != want || after != before {
+			t.Errorf("with %q: %d reads became %d\ngot  %s\nwant %s", between, before, after, got, want)
+		}
+	}
+}
