@@ -26,6 +26,7 @@ type backend struct {
 	config *Config // of the store
 
 	wideLevels    bool
+	bulk          bulkMode
 	levelZeroFull atomic.Pointer[time.Time] // since when; see awaitLevelZero
 
 	records   recordIndexes
@@ -88,7 +89,7 @@ func openBackend(dir string, c *Config) (*backend, error) {
 }
 
 func openWith(o badger.Options, c *Config) (*backend, error) {
-	b := &backend{dir: o.Dir, config: c, wideLevels: o.NumLevelZeroTables == levelZeroTables}
+	b := &backend{dir: o.Dir, config: c, wideLevels: o.NumLevelZeroTables == bulkTables}
 	b.overflows.since = map[string]Revision{}
 	b.empty.minKeys = max(c.Thresholds.EmptyRangeKeys, 1)
 	if o.InMemory {
@@ -123,6 +124,9 @@ func openWith(o badger.Options, c *Config) (*backend, error) {
 		b.watch.Fail(err)
 		return nil, err
 	}
+	if b.wideLevels {
+		b.openBulkMode()
+	}
 	return b, b.loadOverflows()
 }
 
@@ -156,6 +160,7 @@ func backendOptions(dir string, memTable int64) badger.Options {
 // the process had been killed, because Badger must not write or remove anything
 // then.
 func (b *backend) close() error {
+	b.bulk.close()
 	if b.watch == nil {
 		return b.db.Close()
 	}
@@ -287,6 +292,8 @@ func (b *backend) startParts(rev Revision, entries []entry) <-chan error {
 const partsAhead = 2
 
 func (b *backend) load(rev Revision, entries []entry) error {
+	b.addBulkWriters(1)
+	defer b.addBulkWriters(-1)
 	if err := b.pace(entries); err != nil {
 		return err
 	}

@@ -11,7 +11,8 @@ import (
 // costs the ratio of their sizes. With random ids, Badger's default levels therefore rewrite each
 // key many times. These sizes are in memory tables.
 const (
-	levelZeroTables = 20 // more would slow scans, which seek in each
+	bulkTables      = 28 // in level 0; see bulkMode
+	servingTables   = 5  // likewise
 	baseLevelTables = 16
 
 	// spareTables are accepted while level 0 is being compacted. Badger would merge four in memory.
@@ -28,8 +29,8 @@ const (
 func withWideLevels(o badger.Options) badger.Options {
 	// Moving a table also rewrites the two that its ends overlap, so those must not be larger.
 	o.TableSizeMultiplier = 1
-	return o.WithNumLevelZeroTables(levelZeroTables).
-		WithNumLevelZeroTablesStall(levelZeroTables + spareTables).
+	return o.WithNumLevelZeroTables(bulkTables).
+		WithNumLevelZeroTablesStall(bulkTables + spareTables).
 		WithBaseLevelSize(baseLevelTables * o.MemTableSize).
 		WithBaseTableSize(o.MemTableSize / 4)
 }
@@ -71,12 +72,12 @@ func (b *backend) pace(entries []entry) error {
 		size += entries[i].size()
 	}
 	top := b.topLevels()
-	if top.tables >= levelZeroTables {
+	if top.tables >= bulkTables {
 		return b.awaitLevelZero(size)
 	}
 	b.levelZeroFull.Store(nil)
 	goal := top.excess - 2*size
-	room := int64(levelZeroTables-queuedTables-top.tables) * b.config.memTable
+	room := int64(bulkTables-queuedTables-top.tables) * b.config.memTable
 	return b.waitWhile(func(next topLevels) bool {
 		goal += max(next.excess-top.excess, 0) // level 0 was compacted
 		top = next
@@ -94,7 +95,7 @@ func (b *backend) awaitLevelZero(size int64) error {
 	}
 	delay := began.Sub(*since).Seconds() * float64(size) / float64(b.config.memTable)
 	return b.waitWhile(func(top topLevels) bool {
-		return top.tables >= levelZeroTables && time.Since(began).Seconds() < delay
+		return top.tables >= bulkTables && time.Since(began).Seconds() < delay
 	})
 }
 
@@ -116,7 +117,7 @@ func (b *backend) compactionReserve() uint64 {
 		return 0
 	}
 	top := b.topLevels()
-	if top.tables >= levelZeroTables {
+	if top.tables >= b.bulk.levelZeroLimit() {
 		return 0
 	}
 	return uint64(max(top.bytes-unreservedTables*b.config.memTable, 0))

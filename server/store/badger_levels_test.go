@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math/rand/v2"
+	"sync/atomic"
 	"testing"
 
 	"github.com/pemba-authz/pemba/internal/testenv"
@@ -12,7 +13,8 @@ import (
 
 func TestWideLevels(t *testing.T) {
 	c := &Config{MinFree: 1, memTable: smallMemTable, Thresholds: thresholds.Default()}
-	c.Disk = func(string) (free, total uint64, _ error) { return 2, 1 << 40, nil }
+	var freed atomic.Uint64
+	c.Disk = func(string) (free, total uint64, _ error) { return 2 + freed.Load(), 1 << 40, nil }
 	b, err := openWith(withWideLevels(backendOptions(t.TempDir(), c.memTable)).WithBaseLevelSize(2*c.memTable), c)
 	must(t, err)
 	defer func() { must(t, b.close()) }()
@@ -30,6 +32,7 @@ func TestWideLevels(t *testing.T) {
 	s.current.Store(&database{backend: b})
 	growing := &Transaction{Updates: updates(t, Touch, "document:a#viewer@user:a")}
 	must(t, s.CheckSpace(growing))
+	b.addBulkWriters(1) // however slow the machine is
 	for range 85 {
 		write()
 	}
@@ -38,10 +41,23 @@ func TestWideLevels(t *testing.T) {
 	})
 	must(t, s.CheckSpace(&Transaction{Updates: updates(t, Delete, "document:a#viewer@user:a")}))
 
-	for range 150 {
+	b.addBulkWriters(-1)
+	b.endBulkMode()
+	if b.db.Opts().NumLevelZeroTables != bulkTables {
+		t.Fatal("a compaction starts without disk space for it")
+	}
+	freed.Store(1 << 30)
+	testenv.Eventually(t, "level 0 is compacted after an import", func() bool { return b.topLevels().tables < servingTables })
+
+	b.addBulkWriters(1)
+	b.endBulkMode()
+	if b.db.Opts().NumLevelZeroTables != bulkTables {
+		t.Fatal("bulk mode ends during a large write")
+	}
+	for range 330 {
 		write()
 	}
-	testenv.Eventually(t, "level 0 is compacted", func() bool { return b.topLevels().tables < levelZeroTables })
+	testenv.Eventually(t, "level 0 is compacted", func() bool { return b.topLevels().tables < bulkTables })
 	paced := &backend{db: b.db, watch: b.watch, wideLevels: true, config: &Config{}} // level 0 has no room
 	must(t, paced.pace([]entry{{value: make([]byte, 16*c.memTable)}}))
 	if top := b.topLevels(); top.excess > 0 {

@@ -5,4 +5,5 @@
 //     compaction_undo.go reverts that compaction at the next start.
 //   - table_list.go reads and writes the manifest.
 //   - table_ends.go and table_blocks.go find truncated and damaged tables.
+//   - level_zero.go changes a private option of an open database.
 package badgerguard
