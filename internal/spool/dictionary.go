@@ -8,9 +8,7 @@ import (
 )
 
 const (
-	// residentBytes is the memory of a resident string, besides its text.
-	residentBytes = 80
-
+	hashBytes = 8
 	groupSize = 32 // spilled strings that share one offset in memory
 
 	// A slot has the upper half of a string's hash, and its number plus 1. Free slots are zero.
@@ -22,16 +20,15 @@ var dictionarySeed = maphash.MakeSeed()
 
 // Dictionary numbers strings from 0, in the order of their first Add. The first Config.Memory
 // bytes are resident. Later strings spill to temporary files, and take two bits of memory each.
+// Up to half as many bytes again hold their hashes, which callers need more often than the text.
 // The caller must call Close if Config.Dir is set. It is not safe for concurrent use.
 //
 // After a failure its results are arbitrary, so the caller must check Err before it acts on one.
 type Dictionary struct {
 	Config
 
-	numbers  map[string]uint32
-	resident []string
-	hashes   []uint64
-	bytes    int
+	resident residents
+	hashes   []uint64 // of the first spilled strings
 
 	groups  Spool   // a record has groupSize strings
 	offsets []int64 // of the groups
@@ -48,14 +45,14 @@ type Dictionary struct {
 }
 
 // Len returns the number of strings.
-func (d *Dictionary) Len() int { return len(d.resident) + d.spilled }
+func (d *Dictionary) Len() int { return d.resident.len() + d.spilled }
 
 // Resident returns how many of them are in memory.
-func (d *Dictionary) Resident() int { return len(d.resident) }
+func (d *Dictionary) Resident() int { return d.resident.len() }
 
 // Find returns the number of a string.
 func (d *Dictionary) Find(s string) (uint32, bool) {
-	n, found := d.numbers[s]
+	n, found := d.resident.find(s, hashOf(s))
 	if found || d.spilled == 0 {
 		return n, found
 	}
@@ -76,26 +73,23 @@ func (d *Dictionary) Add(s string) uint32 {
 		return n
 	}
 	n := uint32(d.Len())
-	if d.Dir != "" && d.bytes >= d.memory() {
+	if d.Dir != "" && d.resident.bytes() >= d.memory() {
 		d.spill(s)
 		d.index(tagOf(s), n)
+		if hashBytes*d.spilled <= d.memory()/2 {
+			d.hashes = append(d.hashes, hashOf(s))
+		}
 		return n
 	}
-	if d.numbers == nil {
-		d.numbers = map[string]uint32{}
-	}
-	d.numbers[s] = n
-	d.resident = append(d.resident, s)
-	d.hashes = append(d.hashes, maphash.String(dictionarySeed, s))
-	d.bytes += residentBytes + len(s)
+	d.resident.add(s, hashOf(s))
 	return n
 }
 
 // At returns the string with a number.
 func (d *Dictionary) At(n uint32) string {
-	i := int(n) - len(d.resident)
+	i := int(n) - d.resident.len()
 	if i < 0 {
-		return d.resident[n]
+		return d.resident.at(n)
 	}
 	var s []byte
 	rest := d.group(i / groupSize)
@@ -107,10 +101,13 @@ func (d *Dictionary) At(n uint32) string {
 
 // Hash returns a hash of the string with a number. It is the same in all dictionaries of a process.
 func (d *Dictionary) Hash(n uint32) uint64 {
-	if int(n) < len(d.hashes) {
-		return d.hashes[n]
+	switch i := int(n) - d.resident.len(); {
+	case i < 0:
+		return d.resident.hashes[n]
+	case i < len(d.hashes):
+		return d.hashes[i]
 	}
-	return maphash.String(dictionarySeed, d.At(n))
+	return hashOf(d.At(n))
 }
 
 func (d *Dictionary) fail(err error) { d.err = cmp.Or(d.err, err) }
@@ -149,7 +146,9 @@ func (d *Dictionary) group(i int) []byte {
 	return d.recent
 }
 
-func tagOf(s string) uint32 { return uint32(maphash.String(dictionarySeed, s) >> 32) }
+func hashOf(s string) uint64 { return maphash.String(dictionarySeed, s) }
+
+func tagOf(s string) uint32 { return uint32(hashOf(s) >> 32) }
 
 // isFree reports whether the rest of a bucket has no used slot.
 func isFree(slots []byte) bool { return len(slots) == 0 || binary.BigEndian.Uint64(slots) == 0 }

@@ -23,6 +23,7 @@ import (
 const (
 	defaultMemory = 4 << 20
 	readBuffer    = 32 << 10
+	smallRecord   = 1536
 )
 
 // Config says where records are kept.
@@ -44,6 +45,7 @@ type Spool struct {
 	flushed int64    // the size of the file
 	tail    []byte
 
+	window   []byte // for readSmall
 	unlinked bool
 	err      error
 }
@@ -115,11 +117,28 @@ func (s *Spool) At(offset int64) (record []byte, next int64, _ error) {
 	if s.err != nil {
 		return nil, 0, s.err
 	}
+	if record, size := s.readSmall(offset); record != nil {
+		return bytes.Clone(record), offset + int64(size), nil
+	}
 	r := s.section(offset, s.Size(), binary.MaxVarintLen64)
 	if err := r.next(); err != nil {
 		return nil, 0, err
 	}
 	return r.record, s.Size() - r.remaining, nil
+}
+
+// readSmall reads a record with at most one system call. It returns nil if that is not enough.
+func (s *Spool) readSmall(offset int64) (record []byte, size int) {
+	data := s.tail[max(offset-s.flushed, 0):]
+	if offset < s.flushed {
+		if s.window == nil {
+			s.window = make([]byte, smallRecord)
+		}
+		n, _ := s.file.ReadAt(s.window, offset) // after a failure, At reads again and reports it
+		data = s.window[:n]
+	}
+	record, rest := cutField(data)
+	return record, len(data) - len(rest)
 }
 
 // overwrite replaces a record by one of the same length. A failure remains in s.err.

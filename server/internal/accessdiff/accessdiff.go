@@ -43,7 +43,7 @@ type Comparison struct {
 	// times, and must repeat any error.
 	Streamed iter.Seq2[engine.Relationship, error]
 
-	// Scratch takes the ids of subjects that exceed the request's memory. If it has a directory,
+	// Scratch takes the ids and results that exceed the request's memory. If it has a directory,
 	// the caller must call Close.
 	Scratch      spool.Config
 	dictionaries []*spool.Dictionary
@@ -176,6 +176,9 @@ func (r *run) fail(err error) {
 // ctx and the Readers, *engine.LimitError and *CaveatError.
 func (c *Comparison) Run(ctx context.Context, resume engine.Object, visit func(engine.Object, []Change) error) error {
 	r := c.newRun(ctx)
+	r.cache.overflow.file.Config = c.Scratch
+	r.cache.overflow.file.Memory = min(overflowBuffer, int(r.maxBytes()/64))
+	defer r.cache.overflow.close()
 	r.findKinds()
 	targets := r.targets()
 	if err := r.climb(); err != nil || r.err != nil {

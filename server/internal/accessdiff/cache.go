@@ -15,6 +15,8 @@ type cache struct {
 	records []*record
 	bytes   int
 	epoch   uint32 // marks the sets that bytes includes
+
+	overflow overflow
 }
 
 // record has the cached cells of an object.
@@ -42,9 +44,10 @@ const (
 // use returns the record of an object, or nil.
 func (c *cache) use(name engine.Object) *record {
 	rec := c.byType[name.Type][name.ID]
-	if rec != nil {
-		rec.uses++
+	if rec == nil {
+		return c.overflow.get(name)
 	}
+	rec.uses++
 	return rec
 }
 
@@ -91,14 +94,9 @@ func (v *value) fewAllowed() ([]uint32, bool) {
 	return m.toggled, true
 }
 
-// add records the reusable cells of an object, which must be final.
-func (c *cache) add(o *object) {
-	had := c.bytes
-	rec := o.record
-	if rec == nil {
-		rec = c.newRecord(o.Object)
-	}
-	packed := make([]uint32, 0, 64)
+// pack encodes the cached and reusable cells of an object, and returns the values to append to its record.
+func (o *object) pack(packed []uint32) (_ []uint32, values []*value) {
+	earlier := cmp.Or(o.record, &record{})
 	for _, slot := range o.reusable {
 		v := o.cells[slot].value
 		packed = append(packed, slot, uint32(o.cells[slot].height))
@@ -108,12 +106,30 @@ func (c *cache) add(o *object) {
 			packed = append(packed, numbers...)
 			continue
 		}
-		packed = append(packed, byReference+uint32(len(rec.values)))
+		packed = append(packed, byReference+uint32(len(earlier.values)+len(values)))
+		values = append(values, v)
+	}
+	return append(packed, earlier.packed...), values
+}
+
+// add records the reusable cells of an object, which must be final.
+func (c *cache) add(o *object) {
+	had := c.bytes
+	packed, values := o.pack(make([]uint32, 0, 64))
+	rec := o.record
+	if rec == nil || rec.evicted {
+		// Once the cache has been full, a new record would soon be evicted.
+		if c.overflow.put(o.Object, &record{packed: packed, values: values, cyclic: o.cyclic}) {
+			c.bytes += offsetBytes
+			return
+		}
+		rec = c.newRecord(o.Object)
+	}
+	for _, v := range values {
 		rec.values = append(rec.values, v)
 		c.grow(rec, entryBytes)
 		c.chargeSets(v)
 	}
-	packed = append(packed, rec.packed...)
 	c.grow(rec, -4*cap(rec.packed))
 	rec.packed = append([]uint32(nil), packed...)
 	c.grow(rec, 4*cap(rec.packed))
@@ -158,10 +174,12 @@ func (c *cache) chargeSets(v *value) {
 func (c *cache) shrink(limit int) {
 	slices.SortFunc(c.records, func(a, b *record) int { return cmp.Compare(b.uses*b.cost, a.uses*a.cost) })
 	c.recount()
+	c.overflow.maxBytes = limit - limit/4
+	reserved := c.overflow.bytesWith(len(c.records))
 	brokenCycle := false
 	for _, rec := range c.records {
 		c.chargeRecord(rec)
-		rec.evicted = c.bytes > limit
+		rec.evicted = c.bytes > limit-reserved
 		brokenCycle = brokenCycle || rec.evicted && rec.cyclic
 	}
 	// Evaluating part of a cycle again would add its length to the heights of the other part.
@@ -172,6 +190,8 @@ func (c *cache) shrink(limit int) {
 		for id, rec := range byID {
 			if !evicted(rec) {
 				kept[id] = rec
+			} else {
+				c.overflow.put(engine.Object{Type: typeName, ID: id}, rec)
 			}
 		}
 		c.byType[typeName] = kept
@@ -181,6 +201,7 @@ func (c *cache) shrink(limit int) {
 		c.chargeRecord(rec)
 		rec.uses *= decay
 	}
+	c.bytes += c.overflow.bytes()
 }
 
 // decay lets records that are no longer used give way, as when the next type of resources begins.

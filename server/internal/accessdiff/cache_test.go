@@ -1,11 +1,13 @@
 package accessdiff
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/spool"
 	"github.com/pemba-authz/pemba/schema"
 )
 
@@ -65,6 +67,8 @@ func TestReadsWithLittleMemory(t *testing.T) {
 func TestCycleIsEvictedWhole(t *testing.T) {
 	c, _ := scatteredListing(1, 3, strings.Fields("folder:0#parent@folder:1 folder:1#parent@folder:2 folder:2#parent@folder:0")...)
 	r := c.newRun(t.Context())
+	r.cache.overflow.file.Dir = t.TempDir()
+	defer r.cache.overflow.close()
 	r.findKinds()
 	view := r.targets()[0][0].formulas[before]
 	var first int32
@@ -77,6 +81,42 @@ func TestCycleIsEvictedWhole(t *testing.T) {
 		r.cache.shrink(20 * i)
 		if height != first || r.cache.bytes > 20*i || r.err != nil {
 			t.Fatalf("round %d: height %d became %d, with %d bytes and error %v", i, first, height, r.cache.bytes, r.err)
+		}
+	}
+}
+
+func TestEvictedResultsAreReadFromDisk(t *testing.T) {
+	const folders = 400
+	run := func(memory int64, checkSpace func() error) (string, int) {
+		c, reader := scatteredListing(10, folders)
+		defer c.Close()
+		c.Before.Limits.CandidateBytes = memory
+		c.maxShortcutBytes = defaultMaxBytes
+		c.Scratch = spool.Config{Dir: t.TempDir(), CheckSpace: checkSpace}
+		found := collect(t.Context(), t, c)
+		return fmt.Sprint(found), reader.reads
+	}
+	want, once := run(defaultMaxBytes, nil)
+	if got, reads := run(200*folders, nil); got != want || reads > once+once/10 {
+		t.Errorf("%d reads became %d; same result: %t", once, reads, got == want)
+	}
+	full := func() error { return errors.New("the disk is full") }
+	if got, reads := run(200*folders, full); got != want || reads <= once+once/10 {
+		t.Errorf("with a full disk, %d reads became %d; same result: %t", once, reads, got == want)
+	}
+}
+
+func TestOverflowDetectsCollisions(t *testing.T) {
+	f := overflow{maxBytes: offsetBytes}
+	f.file.Dir = t.TempDir()
+	defer f.close()
+	stored := engine.Object{Type: "folder", ID: "ab"}
+	f.put(stored, &record{packed: []uint32{0, 1, 1, 7}})
+	for _, name := range []engine.Object{stored, {Type: "folder", ID: "a"}, {Type: "fold", ID: "ab"}, {Type: "bfolder", ID: "a"}} {
+		_, hash := f.key(name)
+		f.offsets[hash] = 0
+		if got := f.get(name); (got != nil) != (name == stored) {
+			t.Errorf("%s has the record %v", name, got)
 		}
 	}
 }

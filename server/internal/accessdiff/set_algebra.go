@@ -95,19 +95,37 @@ func (g *algebra) combine(op bitOperator, a, b *members) *members {
 	if n < minMemoized {
 		return g.merge(op, a, b)
 	}
+	if op != inEither && a.base == nil && a.size < minMemoized {
+		return g.filter(op, a, b)
+	}
 	key := operands[members]{op, a, b}
 	m, known := g.results[key]
 	if !known {
 		m = g.merge(op, a, b)
-		g.results[key], g.memoBytes = m, g.memoBytes+2*entryBytes+4*n
+		g.results[key] = m
+		g.memoBytes += 2*entryBytes + 4*n
 	}
 	return m
 }
 
-// merge combines the bitmaps, and corrects the result where an operand is toggled. It returns
-// an operand that equals the result.
+// filter is merge for a short list and an operator that only removes from it, as when a few editors
+// must be members of their company. It does not read all of the other operand.
+func (g *algebra) filter(op bitOperator, a, b *members) *members {
+	kept := g.scratch[:0]
+	for _, n := range a.toggled {
+		if b.has(n) == (op == inBoth) {
+			kept = append(kept, n)
+		}
+	}
+	g.scratch = kept
+	return g.result(op, a, b, members{toggled: kept, size: len(kept)})
+}
+
+// merge combines the bitmaps, and corrects the result where an operand is toggled.
 func (g *algebra) merge(op bitOperator, a, b *members) *members {
-	base, toggled, size := g.mergeBitmaps(op, a.base, b.base), g.scratch[:0], 0
+	base := g.mergeBitmaps(op, a.base, b.base)
+	toggled := g.scratch[:0]
+	size := 0
 	if base != nil {
 		size = base.size
 	}
@@ -116,26 +134,37 @@ func (g *algebra) merge(op bitOperator, a, b *members) *members {
 		var flips uint64
 		switch {
 		case len(y) == 0 || len(x) > 0 && x[0] < y[0]:
-			n, flips, x = x[0], 0b10, x[1:]
+			n, x = x[0], x[1:]
+			flips = 0b10
 		case len(x) == 0 || y[0] < x[0]:
-			n, flips, y = y[0], 0b01, y[1:]
+			n, y = y[0], y[1:]
+			flips = 0b01
 		default:
-			n, flips, x, y = x[0], 0b11, x[1:], y[1:]
+			n, x = x[0], x[1:]
+			y = y[1:]
+			flips = 0b11
 		}
 		row := a.base.bit(n)<<1 | b.base.bit(n)
 		if change := int(op>>(row^flips)&1) - int(op>>row&1); change != 0 {
-			toggled, size = append(toggled, n), size+change
+			toggled = append(toggled, n)
+			size += change
 		}
 	}
-	switch g.scratch = toggled; {
-	case size == 0:
+	g.scratch = toggled
+	return g.result(op, a, b, members{base: base, toggled: toggled, size: size})
+}
+
+// result returns an operand that equals m, or else a copy of m.
+func (g *algebra) result(op bitOperator, a, b *members, m members) *members {
+	switch {
+	case m.size == 0:
 		return nil
-	case size == a.size:
+	case m.size == a.size:
 		return a
-	case size == b.size && op != inFirst:
+	case m.size == b.size && op != inFirst:
 		return b
 	}
-	return g.packed(&members{base: base, toggled: slices.Clone(toggled), size: size})
+	return g.packed(&members{base: m.base, toggled: slices.Clone(m.toggled), size: m.size})
 }
 
 func (g *algebra) mergeBitmaps(op bitOperator, a, b *bitmap) *bitmap {

@@ -5,6 +5,7 @@ import (
 	"hash/maphash"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
 )
@@ -36,6 +37,14 @@ type Total struct {
 
 	kind        *subjectKind
 	permissions map[*Count]bool
+	sample      sample
+}
+
+// sample has the first ids of a growing set of subjects.
+type sample struct {
+	limit    int
+	ids      []string
+	examined bitmap
 }
 
 type totalKey struct {
@@ -154,9 +163,24 @@ func (t *Tally) Totals() []*Total {
 	})
 }
 
-// Subjects returns the number of distinct subjects without the wildcard, and the first ids.
+// Subjects returns the number of distinct subjects without the wildcard, and the first ids. Each
+// progress report calls it, so it reads only the ids that are new since the last call.
 func (t *Total) Subjects(limit int) (uint64, []string) {
-	return uint64(t.named.size), t.kind.sorted((&members{base: &t.named}).all, "", limit)
+	if t.sample.limit != limit {
+		t.sample = sample{limit: limit}
+	}
+	var added bitmap
+	for i, word := range t.named.words {
+		added.addWord(i, word&^t.sample.examined.word(i))
+		t.sample.examined.addWord(i, word)
+	}
+	ids := append(t.kind.sorted((&members{base: &added}).all, "", limit), t.sample.ids...)
+	slices.Sort(ids)
+	t.sample.ids = nil
+	for _, id := range ids[:min(len(ids), limit)] {
+		t.sample.ids = append(t.sample.ids, strings.Clone(id)) // it may be part of the whole dictionary
+	}
+	return uint64(t.named.size), slices.Clone(t.sample.ids)
 }
 
 // Permissions returns the permissions that contribute to the total, in order.

@@ -93,6 +93,9 @@ func newTrial(seed uint64, options schema.Options) *trial {
 	x.Indexes = []engine.Enumerator{index(x.was.Relationships)}
 	x.Usersets = true
 	x.maxKeptBytes = []int64{0, 600, 1500, 3000, 6000}[seed%5]
+	if seed%3 != 0 {
+		x.Scratch.Dir = os.TempDir()
+	}
 	if x.IntN(2) == 1 {
 		x.tuning = &thresholds.Evaluator{MaxToggled: 1}
 	}
