@@ -16,7 +16,9 @@ import (
 
 // trackUnchanged treats the ineffective updates of a revision as conflicts.
 func (p *Plan) trackUnchanged(r *Record, by cause) {
-	if p.selection.selectsRequests(r, p.actors[r.Actor]) {
+	// Naming a relationship does not repeat a delete by filter, so it is a separate decision.
+	repeats := p.namingActors[r.Actor] || p.actors[r.Actor] && len(r.Deletions()) > 0
+	if p.selection.selectsRequests(r, repeats) {
 		return
 	}
 	for key := range r.Unchanged(p.tracked) {

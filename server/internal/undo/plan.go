@@ -73,6 +73,7 @@ type Plan struct {
 	granting, excluding map[effect.Kind]bool
 
 	actors        map[string]bool           // of the selected revisions
+	namingActors  map[string]bool           // of those that did not delete by filter
 	deferred      map[string]deferredFilter // by filterID
 	deferredBytes int
 	unsettled     bool   // there are new conflicts
@@ -103,7 +104,7 @@ func New(ctx context.Context, src Source, s Selection, c Config) (*Plan, error) 
 		config: c, selection: s, revisions: s.Revisions(), seen: first - 1,
 		tables:   newTables(c.Scratch, func() error { return c.Pause(ctx) }),
 		granting: model.Granting(), excluding: model.Excluding(), Unrecorded: c.Legacy,
-		actors: map[string]bool{}, deferred: map[string]deferredFilter{},
+		actors: map[string]bool{}, namingActors: map[string]bool{}, deferred: map[string]deferredFilter{},
 		remainders: map[string]*remainder{}, affected: map[engine.Object]bool{},
 	}
 	err = p.build(ctx, src)
@@ -243,6 +244,7 @@ func (p *Plan) trackSelected(r *Record) {
 			p.ChangedAt = r.Time
 		}
 		p.actors[r.Actor] = true
+		p.namingActors[r.Actor] = p.namingActors[r.Actor] || len(r.Deletions()) == 0
 	}
 	for c := range r.Changes(p.selection.candidates(p.config.Namespace)) {
 		if e := p.findAt(c.Relationship, r.Revision); e != nil {

@@ -189,6 +189,8 @@ func TestOutcomes(t *testing.T) {
 		{"repeated ban", "", "B", "B", "", "B", undo.Conflicted},
 		{"concurrently repeated ban", "", "B", "", "B", "B", undo.Conflicted},
 		{"repeated delete", "X", "all", "all", "", "", undo.Conflicted},
+		{"revoked within the range of a delete by filter", "X Y", "all; -X", "", "", "Y", undo.Conflicted},
+		{"repeated within the range", "X", "-X; -X", "", "", "X", undo.Restored},
 		{"next page", "X Y", "page", "page", "", "X", undo.Restored},
 		{"delete after the last page", "X Y", "page", "page; page", "", "", undo.Conflicted},
 		{"replaced role", "X", "-X R", "", "", "X", undo.Restored},
