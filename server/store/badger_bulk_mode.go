@@ -17,11 +17,11 @@ const bulkLinger = 3 * time.Second
 // A database opens in bulk mode, since it may have been closed in it. The mode ends only when the
 // base level has no excess (see pace), and the disk has room for the compaction that follows.
 type bulkMode struct {
-	serving atomic.Bool // the mode has ended; written under mu
+	serving atomic.Bool  // the mode has ended; written under mu
+	writers atomic.Int32 // likewise
 
-	mu      sync.Mutex
-	writers int
-	timer   *time.Timer // calls endBulkMode; nil without wide levels, and after closing
+	mu    sync.Mutex
+	timer *time.Timer // calls endBulkMode; nil without wide levels, and after closing
 }
 
 // levelZeroLimit returns the number of tables at which level 0 is compacted.
@@ -31,6 +31,8 @@ func (m *bulkMode) levelZeroLimit() int {
 	}
 	return bulkTables
 }
+
+func (m *bulkMode) writing() bool { return m.writers.Load() > 0 }
 
 func (m *bulkMode) close() {
 	m.mu.Lock()
@@ -48,13 +50,13 @@ func (b *backend) openBulkMode() {
 }
 
 // addBulkWriters is called with 1 before a large write, and with -1 after it.
-func (b *backend) addBulkWriters(n int) {
+func (b *backend) addBulkWriters(n int32) {
 	b.bulk.mu.Lock()
 	defer b.bulk.mu.Unlock()
+	b.bulk.writers.Add(n)
 	if b.bulk.timer == nil {
 		return
 	}
-	b.bulk.writers += n
 	b.bulk.timer.Reset(bulkLinger)
 	b.bulk.serving.Store(false)
 	badgerguard.SetLevelZeroTables(b.db, bulkTables)
@@ -63,7 +65,7 @@ func (b *backend) addBulkWriters(n int) {
 func (b *backend) endBulkMode() {
 	b.bulk.mu.Lock()
 	defer b.bulk.mu.Unlock()
-	if b.bulk.timer == nil || b.bulk.writers > 0 || b.fault() != nil {
+	if b.bulk.timer == nil || b.bulk.writing() || b.fault() != nil {
 		return
 	}
 	top := b.topLevels()

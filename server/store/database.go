@@ -74,7 +74,8 @@ func (d *database) start(at *state) {
 		d.readers.kept = at.floor
 	}
 	d.readers.forget(d.backend)
-	if d.graph = d.store.newGraph(); d.graph.Enabled() {
+	d.graph = d.store.newGraph(d.backend)
+	if d.graph.Enabled() {
 		d.documents = &documentChanges{from: at.head, seed: maphash.MakeSeed()}
 	}
 }

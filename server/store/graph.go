@@ -16,11 +16,11 @@ import (
 // graphDir holds the graph's file. It may be deleted at any time.
 const graphDir = "graph"
 
-func (s *Store) newGraph() *graphindex.Index {
+func (s *Store) newGraph(b *backend) *graphindex.Index {
 	source := &graphStore{store: s}
 	c := graphindex.Config{
 		Store: source, Budget: s.config.CacheBytes, Logger: s.config.Logger,
-		Thresholds: s.config.Thresholds, Step: s.config.graphStep,
+		Thresholds: s.config.Thresholds, Step: s.config.graphStep, Loading: b.bulk.writing,
 	}
 	if s.dir != nil {
 		c.Dir = filepath.Join(s.dir.path, graphDir)

@@ -1,6 +1,9 @@
 package graphindex
 
-import "errors"
+import (
+	"errors"
+	"time"
+)
 
 // Keeping a large graph current during an import takes many merges, and memory for the changes
 // between them. If nobody reads it meanwhile, one build afterward is cheaper. The graph is given
@@ -8,11 +11,15 @@ import "errors"
 
 var errDeferred = errors.New("the graph was not read during a large import, and is built afterward")
 
+// importPause is the time without large writes after which an import has probably ended.
+const importPause = 2 * time.Second
+
 // usage follows the reads of the graph.
 type usage struct {
 	reads    uint64 // hits, or misses while it is deferred
 	base     int64  // its size when it was last read or built; 0 if it has to be noted
 	deferred bool
+	loading  time.Time // when the import was last known to continue
 }
 
 // defers reports whether the graph is to be dropped until an import ends. The caller holds writing.
@@ -28,7 +35,7 @@ func (x *Index) defers(v *version) bool {
 
 // deferGraph drops the graph. The caller holds writing.
 func (x *Index) deferGraph() {
-	x.usage = usage{deferred: true, reads: x.misses.Load()}
+	x.usage = usage{deferred: true, reads: x.misses.Load(), loading: time.Now()}
 	x.backlog.abort(errDeferred)
 	x.drop(errDeferred)
 	x.views.clear()
@@ -39,4 +46,13 @@ func (x *Index) deferGraph() {
 // a read has missed the graph, it is built beside the import. The caller holds writing.
 func (x *Index) importContinues(n int) bool {
 	return x.usage.deferred && n >= x.config.Thresholds.LoaderEntries && x.misses.Load() == x.usage.reads
+}
+
+// deferredDue returns when the graph is to be built: after a read has missed it, or after the
+// import. A write that waits for compactions is not its end. The caller holds writing.
+func (x *Index) deferredDue() time.Time {
+	if x.config.Loading != nil && x.config.Loading() && x.misses.Load() == x.usage.reads {
+		x.usage.loading = time.Now()
+	}
+	return x.usage.loading.Add(importPause)
 }

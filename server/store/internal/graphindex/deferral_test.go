@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -28,7 +29,8 @@ func TestOnlyAnUnreadGraphIsDeferred(t *testing.T) {
 	for _, read := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			store := &oneRelationship{Change: graph.Change{Kind: graph.Kind{Type: "doc", Relation: "viewer", SubjectType: "user"}, Resource: "a", Subject: "b"}}
-			x := New(Config{Store: store})
+			var loading atomic.Bool
+			x := New(Config{Store: store, Loading: loading.Load})
 			defer x.Close()
 			x.minDeferred = 1
 			x.Start(graph.Stamp{}, 0)
@@ -46,8 +48,16 @@ func TestOnlyAnUnreadGraphIsDeferred(t *testing.T) {
 				}
 				write(1000, 1<<20)
 			}
-			for range 2000 { // a slow import outlasts an attempt to build
+			builds := x.builds.Load()
+			for range 2000 {
 				write(1000, 1)
+			}
+			loading.Store(true)
+			time.Sleep(time.Minute)
+			write(1000, 1)
+			loading.Store(false)
+			if got := x.builds.Load(); got != builds {
+				t.Errorf("read: %t; %d builds were started during the import", read, got-builds)
 			}
 			if s := x.Stats(head); s.Ready != read || errors.Is(s.Failure, errDeferred) == read {
 				t.Fatalf("read: %t; during the import: %+v", read, s)

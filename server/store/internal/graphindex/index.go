@@ -47,6 +47,9 @@ type Config struct {
 	Dir    string // "" keeps the base in memory
 	Budget int64  // bytes for the delta; a negative number disables the graph
 
+	// Loading reports whether a large write is in progress. It may be nil, and must not block.
+	Loading func() bool
+
 	Logger *slog.Logger // nil logs nothing
 
 	Thresholds *thresholds.Set   // nil for the default
@@ -209,6 +212,7 @@ func (x *Index) Apply(at graph.Stamp, floor uint64, n int, changes func() []grap
 		x.backlog.add(n, changes, x.config.Budget/2)
 	}
 	if x.importContinues(n) {
+		x.usage.loading = time.Now()
 		x.backlog.abort(errDeferred)
 	}
 	switch {

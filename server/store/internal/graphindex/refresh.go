@@ -47,7 +47,7 @@ func (x *Index) due() time.Time {
 	quiet := s.written.Add(max(quietPeriod, s.took))
 	if v == nil {
 		if errors.Is(x.failure, errDeferred) {
-			return earliest(s.written.Add(10*quietPeriod), s.refreshed.Add(maxBackoff))
+			return x.deferredDue()
 		}
 		if errors.Is(x.failure, errBacklog) { // there is no point in building during an import
 			return earliest(s.written.Add(10*quietPeriod), latest(s.retry, s.refreshed.Add(restFactor/4*s.took)))
