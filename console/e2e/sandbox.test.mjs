@@ -7,6 +7,7 @@ export const sandbox = () => scenario(['--bootstrap', join(repository, 'testdata
   await audit(page, 'sandbox')
   await page.getByRole('button', { name: 'Run' }).click()
   await page.getByText('4 passed, 0 failed').waitFor()
+  await page.getByRole('listitem').filter({ hasText: 'document:budget#edit@user:ben' }).getByText('Expected: not granted.').waitFor()
   await page.getByRole('button', { name: 'Why document:budget#edit@user:anna' }).click()
   const dialog = page.getByRole('dialog')
   await dialog.getByText('user:anna is owner of folder:plans', { exact: false }).waitFor()
@@ -39,7 +40,7 @@ export const sandbox = () => scenario(['--bootstrap', join(repository, 'testdata
 
   await page.getByRole('button', { name: 'Start from live schema' }).click()
   await page.getByRole('dialog').getByRole('button', { name: 'Start from live schema' }).click()
-  await page.getByRole('tab', { name: 'Schema' }).click()
+  await page.getByRole('tab', { name: 'Schema', selected: true }).waitFor()
   await page.getByText('The Customer Portal', { exact: false }).first().waitFor()
   const loading = page.waitForEvent('download')
   await page.getByRole('button', { name: 'Save file' }).click()

@@ -18,3 +18,6 @@ globalThis.ResizeObserver ??= class {
   disconnect(): void { return }
 }
 Element.prototype.scrollIntoView ??= () => undefined
+
+// CodeMirror measures text ranges, and jsdom has no layout.
+Range.prototype.getClientRects = () => document.body.getClientRects()

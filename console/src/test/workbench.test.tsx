@@ -1,4 +1,4 @@
-import { screen } from '@testing-library/react'
+import { screen, within } from '@testing-library/react'
 import userEvent from '@testing-library/user-event'
 import { expect, test, vi } from 'vitest'
 import { answer, lines, refused, serveWith, visit } from './page'
@@ -177,4 +177,24 @@ test('a backup that needs a key says so before it is begun', async () => {
 test('an address that does not exist says so', async () => {
   visit('/no/such')
   expect(await screen.findByRole('heading', { level: 1, name: 'Page not found' })).toBeVisible()
+})
+
+async function startFromLiveSchema(schemaText: string) {
+  server.use(answer('/pemba/console/v1/sandbox/start', { files: { schemaText } }))
+  visit('/workbench/sandbox')
+  await userEvent.click(await screen.findByRole('tab', { name: 'Relationships' }))
+  await userEvent.click(screen.getByRole('button', { name: 'Start from live schema' }))
+  await userEvent.click(await within(await screen.findByRole('dialog')).findByRole('button', { name: 'Start from live schema' }))
+}
+
+test('sandbox: the copied live schema is shown', async () => {
+  await startFromLiveSchema('definition robot {}')
+  expect(await screen.findByRole('tabpanel', { name: 'Schema' })).toHaveTextContent('definition robot {}')
+})
+
+test('sandbox: without a live schema, it says so and keeps the draft', async () => {
+  await startFromLiveSchema('')
+  expect(await screen.findByText('The server has no schema. The sandbox is unchanged.')).toBeVisible()
+  await userEvent.click(screen.getByRole('tab', { name: 'Schema' }))
+  expect(await screen.findByRole('tabpanel', { name: 'Schema' })).toHaveTextContent('definition user')
 })

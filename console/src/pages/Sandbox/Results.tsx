@@ -60,6 +60,7 @@ function Result({ result: r, onAsk }: { result: SandboxResultJson; onAsk: (text:
         <Text size="xs" c="dimmed" className="app-nowrap">{t.micros(count(r.micros ?? 0))}</Text>
         {assertion && answered && <Button size="compact-xs" variant="default" aria-label={t.explained(r.text ?? '')} onClick={() => onAsk(r.text ?? '')}>{t.why}</Button>}
       </Group>
+      {r.passed && assertion && <Text size="sm">{t.expected(words[r.expected ?? 'ANSWER_UNSPECIFIED'])}</Text>}
       {!r.passed && assertion && <Text size="sm">{answered ? t.answer(words[r.expected ?? 'ANSWER_UNSPECIFIED'], answer) : r.failure}</Text>}
       {!r.passed && !assertion && (
         <>

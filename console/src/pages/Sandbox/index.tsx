@@ -1,5 +1,5 @@
 import { useMemo, useRef, useState } from 'react'
-import { Button, FileButton, Group, Paper, Tabs, Text } from '@mantine/core'
+import { Alert, Button, FileButton, Group, Paper, Tabs, Text } from '@mantine/core'
 import { getRouteApi } from '@tanstack/react-router'
 import { yaml } from '../../schema/yaml'
 import { filesOf, useExportSandbox, useImportSandbox, useRunSandbox, useStartSandbox } from '../../api/sandbox'
@@ -57,7 +57,13 @@ export function Sandbox() {
     setFiles((f) => ({ ...f, ...part }))
     setKept((f) => ({ ...f, ...part }))
     setRound((n) => n + 1)
-    run.reset()
+    forget()
+  }
+  const copyLiveSchema = async () => {
+    const { schemaText } = filesOf((await start.mutateAsync()).files)
+    if (schemaText === '') return // keeps the user's draft
+    replace({ schemaText })
+    show('schemaText')
   }
   const open = async (file: File) => {
     forget()
@@ -114,11 +120,12 @@ export function Sandbox() {
           <Group mt={4}><Text size="xs" c="dimmed">{t.help}</Text></Group>
         </Tabs>
         <div className="app-sandbox-results">
+          {start.isSuccess && !start.data.files?.schemaText && <Alert color="yellow" variant="light" mb="xs" title={t.noLive} />}
           {failed && <Refused error={failed.of.error} what={failed.what} permission={texts.workbench.permission} />}
           {!failed && <Results files={ran} run={run.data} old={!same(files, ran)} busy={run.isPending} onGo={go} />}
         </div>
       </div>
-      <Confirm opened={asking === 'live'} onClose={() => setAsking(undefined)} title={t.live} action={t.live} danger={false} stored={false} onConfirm={async () => replace({ schemaText: filesOf((await start.mutateAsync()).files).schemaText })}>{t.liveEffect}</Confirm>
+      <Confirm opened={asking === 'live'} onClose={() => setAsking(undefined)} title={t.live} action={t.live} danger={false} stored={false} onConfirm={copyLiveSchema}>{t.liveEffect}</Confirm>
       <Confirm opened={asking === 'clear'} onClose={() => setAsking(undefined)} title={t.clear} action={t.clear} stored={false} onConfirm={() => { replace(emptyFiles); return Promise.resolve() }}>{t.clearEffect}</Confirm>
       <Confirm opened={opening !== undefined} onClose={() => setOpening(undefined)} title={t.open} action={t.open} stored={false} onConfirm={async () => { if (opening) await open(opening) }}>{t.openEffect}</Confirm>
       <Leaving dirty={dirty} />
