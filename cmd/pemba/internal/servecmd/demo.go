@@ -258,7 +258,8 @@ Accounts of this run
 After the check above, a two-minute tour of the portal
   1. Sign in to the console as the administrator: Home says what needs attention.
   2. Users: search for “claims”, open a user, and see what they may do and why.
-  3. Modeler → “%s” → Share: make somebody contributor, and see what it replaces.
+  3. Modeler: search for “%s”, open it, and select Share. Make somebody
+     contributor, and see what it replaces.
   4. In another browser open Modeler Services as the editor: open “%s”, check out its
      first diagram, draw a step, save.
   5. Back in the console make the editor a contributor. In the other browser change and
