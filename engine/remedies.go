@@ -112,7 +112,7 @@ func (s *remedySearch) deeper(level []attempt) ([]attempt, error) {
 }
 
 // changes returns the changes that a denial suggests: to write relationships that
-// were missing, and to remove those that excluded the subject. The steps are read
+// were missing or expired, and to remove those that excluded the subject. The steps are read
 // level by level.
 func (e *Engine) changes(root *Step, subject Subject) []Change {
 	var out []Change
@@ -129,8 +129,9 @@ func (e *Engine) changes(root *Step, subject Subject) []Change {
 			}
 			key := s.Relationship.Key()
 			seen[key] = true
-			if s.Stored || Validate(e.Schema, key) == nil {
-				out = append(out, Change{Remove: s.Stored, Relationship: key})
+			stored := s.Stored && s.Relationship.Trait.Alive(e.Now)
+			if stored || Validate(e.Schema, key) == nil {
+				out = append(out, Change{Remove: stored, Relationship: key})
 			}
 		}
 		level = next

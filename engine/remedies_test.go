@@ -160,3 +160,18 @@ func TestRemedyThatDisplacesAnOwnerIsLast(t *testing.T) {
 		t.Errorf("%v, %v", remedies, err)
 	}
 }
+
+func TestRemedyForExpiredGrant(t *testing.T) {
+	s, err := schema.Compile(`use expiration
+		definition user {}
+		definition doc { relation viewer: user | user with expiration }`, schema.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	grant := relationship(t, "doc:a#viewer@user:ana[expiration:2020-01-01T00:00:00Z]")
+	e := &engine.Engine{Schema: s, Reader: engine.NewMemory(grant), Now: grant.Trait.Expires.AddDate(0, 0, 1)}
+	got := remediesOf(t, e, grant.Key(), 5)
+	if len(got) != 1 || got[0][0] != (engine.Change{Relationship: grant.Key()}) {
+		t.Errorf("got %v, want the grant to be written again", got)
+	}
+}
