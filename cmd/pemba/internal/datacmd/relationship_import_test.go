@@ -59,8 +59,13 @@ func TestInterruptedImport(t *testing.T) {
 	for i := range 3000 {
 		fmt.Fprintf(&whole, "document:d%d#viewer@user:ana\n", i+1)
 	}
-	a.Stdin = strings.NewReader(whole.String())
-	if err := importFrom(t.Context(), a, cl, cli.StdinName, ImportFlags{Create: true, resume: true}); err != nil {
+	// A transaction of the first import can still commit after the second has read what is stored.
+	testenv.Eventually(t, "the import is resumed", func() bool {
+		a.Stdin = strings.NewReader(whole.String())
+		err = importFrom(t.Context(), a, cl, cli.StdinName, ImportFlags{Create: true, resume: true})
+		return err == nil || !strings.Contains(err.Error(), "already exists")
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	if n := n.Replica.Status().Store.Relationships; n < 3000 {
