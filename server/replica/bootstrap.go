@@ -50,7 +50,11 @@ func (r *Replica) maintainMembership() {
 	defer tick.Stop()
 	var told, strange, former waits
 	for step := 0; ; step++ {
+		searching := len(r.node.servers()) == 0
 		reason := r.findCluster(r.ctx)
+		if searching && len(r.node.servers()) > 0 { // the leader reached this node while it waited for answers
+			reason = ""
+		}
 		r.seeking.Store(&reason)
 		if !strings.HasPrefix(reason, holdUndecided) && told.news(reason, time.Now()) {
 			r.config.Logger.Warn("the node is not a member of a cluster", "reason", reason)
