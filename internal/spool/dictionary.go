@@ -20,7 +20,7 @@ var dictionarySeed = maphash.MakeSeed()
 
 // Dictionary numbers strings from 0, in the order of their first Add. The first Config.Memory
 // bytes are resident. Later strings spill to temporary files, and take two bits of memory each.
-// Up to half as many bytes again hold their hashes, which callers need more often than the text.
+// Their hashes, which callers need often, also stay in memory, up to another Config.Memory/2 bytes.
 // The caller must call Close if Config.Dir is set. It is not safe for concurrent use.
 //
 // After a failure its results are arbitrary, so the caller must check Err before it acts on one.

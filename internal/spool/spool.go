@@ -23,7 +23,7 @@ import (
 const (
 	defaultMemory = 4 << 20
 	readBuffer    = 32 << 10
-	smallRecord   = 1536
+	smallRecord   = 1536 // holds a bucket of a Dictionary, or a group of UUIDs
 )
 
 // Config says where records are kept.

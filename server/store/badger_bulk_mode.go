@@ -18,7 +18,7 @@ const bulkLinger = 3 * time.Second
 // base level has no excess (see pace), and the disk has room for the compaction that follows.
 type bulkMode struct {
 	serving atomic.Bool  // the mode has ended; written under mu
-	writers atomic.Int32 // likewise
+	writers atomic.Int32 // large writes in progress; written under mu
 
 	mu    sync.Mutex
 	timer *time.Timer // calls endBulkMode; nil without wide levels, and after closing

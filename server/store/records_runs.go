@@ -65,8 +65,8 @@ func (w *writeRuns) until(after Revision) Revision {
 	return after
 }
 
-// OnlyWritesUntil returns a revision up to which all that follow another one have
-// RecordReader.OnlyWrites. It reads nothing, and returns its argument if it knows of none.
+// OnlyWritesUntil returns a revision last such that every revision in (after, last] has
+// RecordReader.OnlyWrites. It reads no records, so it returns after if it knows of no such range.
 func (sn *Snapshot) OnlyWritesUntil(after Revision) Revision {
 	return max(after, min(sn.db.writeRuns.until(after), sn.rev))
 }
