@@ -292,9 +292,13 @@ func (b *backend) startParts(rev Revision, entries []entry) <-chan error {
 const partsAhead = 2
 
 func (b *backend) load(rev Revision, entries []entry) error {
-	b.addBulkWriters(1)
-	defer b.addBulkWriters(-1)
-	if err := b.pace(entries); err != nil {
+	var size int64
+	for i := range entries {
+		size += entries[i].size()
+	}
+	b.beginLargeWrite(size, time.Now())
+	defer func() { b.endLargeWrite(time.Now()) }()
+	if err := b.pace(size); err != nil {
 		return err
 	}
 	loader := b.db.NewKVLoader(partsAhead)

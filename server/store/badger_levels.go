@@ -63,13 +63,9 @@ const compactionPoll = 25 * time.Millisecond
 // pace delays a large write, so that the base level has no excess when level 0 is full. Otherwise
 // Badger would merge level 0 into one table, which it builds in memory, keep that memory, and
 // then stall all writes. A write waits for at most twice its own size to be moved.
-func (b *backend) pace(entries []entry) error {
+func (b *backend) pace(size int64) error {
 	if !b.wideLevels {
 		return nil
-	}
-	var size int64
-	for i := range entries {
-		size += entries[i].size()
 	}
 	top := b.topLevels()
 	if top.tables >= bulkTables {
