@@ -221,9 +221,7 @@ func (s *Store) finishWriting() error {
 			j.applyToGraph(s.db().graph)
 		}
 		s.db().documents.note(&j.record)
-		if j.record.Requests.onlyWrites(j.changes) {
-			s.db().writeRuns.add(j.record.Previous, j.record.Revision)
-		}
+		s.db().requests.add(j.record.Previous, j.record.Revision, j.terms())
 		if slices.ContainsFunc(j.record.Documents, func(c DocumentChange) bool { return c.Key == MovesKey }) {
 			s.db().moves.Store(nil)
 		}
@@ -247,7 +245,7 @@ func (s *Store) finishWriting() error {
 func (s *Store) maintain(j *judge) error {
 	if j.tx.Floor > 0 {
 		s.db().readers.raise(j.record.Floor, s.db().backend)
-		s.db().writeRuns.forget(j.record.Floor)
+		s.db().requests.forget(j.record.Floor)
 	}
 	err := s.prune()
 	if err == nil && !s.logged && j.record.Revision-s.saved >= stateEvery {

@@ -22,7 +22,7 @@ type database struct {
 	graph     *graphindex.Index
 	documents *documentChanges // nil without a graph
 	moves     atomic.Pointer[cachedMoves]
-	writeRuns writeRuns
+	requests  *requestIndex
 
 	filterKeys atomic.Int64 // keys that filters have visited
 
@@ -74,6 +74,7 @@ func (d *database) start(at *state) {
 		d.readers.kept = at.floor
 	}
 	d.readers.forget(d.backend)
+	d.requests = newRequestIndex(at.head, d.store.config.memTable)
 	d.graph = d.store.newGraph(d.backend)
 	if d.graph.Enabled() {
 		d.documents = &documentChanges{from: at.head, seed: maphash.MakeSeed()}

@@ -34,6 +34,7 @@
 //     guards.go, constraints.go, schemas.go, documents.go, chains.go and counters.go have
 //     judged it. changes.go records what changed. absent_*.go and delete_progress.go
 //     save large transactions most of their reads.
+//   - history*.go and request_*.go find the revisions that refer to an object.
 //   - tuples*.go keep the relationships of namespaces, which the schema does not apply to.
 //   - snapshot.go reads. Checks and lookups use the graph index instead of Badger (graph*.go).
 //   - badger*.go and bulk.go read and write through Badger. internal/badgerguard makes sure

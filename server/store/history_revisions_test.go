@@ -8,8 +8,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// compareRevisions compares RevisionsOf and OnlyWritesUntil with the records.
+// compareRevisions compares RevisionsOf and RequestsFor with the records.
 func compareRevisions(t *rapid.T, sn *Snapshot) {
+	compareRequests(t, sn)
 	ctx := context.Background()
 	for _, f := range []Filter{
 		{ResourceType: "document", ResourceID: "a"},
@@ -20,9 +21,6 @@ func compareRevisions(t *rapid.T, sn *Snapshot) {
 		for r, err := range sn.Records(ctx, 0, nil) {
 			if err != nil {
 				t.Fatal(err)
-			}
-			if !r.OnlyWrites && sn.OnlyWritesUntil(r.Previous) >= r.Revision {
-				t.Fatalf("revision %d would be skipped", r.Revision)
 			}
 			if r.Has(Select(f)) {
 				want = append(want, r.Revision)
@@ -39,6 +37,7 @@ func TestRevisionsOfAfterReplay(t *testing.T) {
 	replayed, _ := replayedFromEmpty(t)
 	sn := snapshot(t, replayed, 0)
 	defer sn.Close()
+	compareRequests(t, sn)
 	got, _, err := sn.RevisionsOf(t.Context(), []Filter{{ResourceType: "document", ResourceID: "0"}})
 	if want := []Revision{3, 4}; !slices.Equal(got, want) || err != nil {
 		t.Errorf("revisions %v (%v), want %v", got, err, want)

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"slices"
@@ -114,6 +115,14 @@ func splitForward(key []byte) (engine.Relationship, error) {
 
 // forwardType returns the resource type of a forward key.
 func forwardType(key []byte) []byte { return key[1:max(indexSeparator(key), 1)] }
+
+func forwardResourceID(key []byte) []byte {
+	_, rest, _ := bytes.Cut(key, []byte{separator})
+	id, _, _ := bytes.Cut(rest, []byte{separator})
+	return id
+}
+
+func forwardSubjectID(key []byte) []byte { return key[bytes.LastIndexByte(key, separator)+1:] }
 
 // splitReverse returns the relationship of a reverse key.
 func splitReverse(key []byte) (engine.Relationship, error) {

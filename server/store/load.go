@@ -232,10 +232,15 @@ func (s *Store) replace(d *database, at *state) error {
 	}
 	old := s.db()
 	d.loads = old.loads + 1
-	s.state, s.saved, s.pruned, s.failed, s.sweeps = at, at.head, 0, nil, nil
+	s.state = at
+	s.saved = at.head
+	s.pruned = 0
+	s.failed = nil
+	s.sweeps = nil
 	old.graph.Close()
 	s.current.Store(d)
 	s.startGraph()
+	s.rebuildRequests()
 	s.retire(old)
 	return nil
 }

@@ -125,6 +125,12 @@ func (r *readers) forgotten() Revision {
 	return r.gone
 }
 
+func (r *readers) draining() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.closed
+}
+
 // drain refuses new snapshots and waits for the open ones.
 func (r *readers) drain() {
 	r.mu.Lock()

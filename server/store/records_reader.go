@@ -25,7 +25,6 @@ type RecordReader struct {
 	Schema      bool // the schema was replaced
 	Expiry      bool // the changes only remove expired relationships
 	HasRequests bool // see Requests.Recorded
-	OnlyWrites  bool // it is known that the revision deleted nothing, and had no request without effect
 	Len         int  // the number of changed relationships and tuples
 
 	view      view
@@ -36,6 +35,8 @@ type RecordReader struct {
 	changesAt int // offset
 	tailAt    int // the offset after the changes; 0 if it is not known yet
 	err       error
+
+	onlyWrites bool // see the constant
 }
 
 // Records yields a reader for each revision after from, up to the snapshot's, in ascending
@@ -66,9 +67,6 @@ func (sn *Snapshot) Records(ctx context.Context, from Revision, pause func(conte
 			if err != nil {
 				yield(nil, err)
 				return
-			}
-			if r.OnlyWrites {
-				sn.db.writeRuns.add(r.Previous, r.Revision)
 			}
 			if !yield(r, nil) {
 				return
@@ -181,7 +179,7 @@ func (r *RecordReader) readHead() error {
 		r.Schema = f&1 != 0
 		r.Expiry = f&2 != 0
 		r.HasRequests = f&recordedRequests != 0
-		r.OnlyWrites = f&onlyWrites != 0
+		r.onlyWrites = f&onlyWrites != 0
 		r.Previous = Revision(c.Uvarint())
 		r.Time = fromMillis(c.Varint())
 		r.Floor = Revision(c.Uvarint())

@@ -27,8 +27,8 @@ type Deletion struct {
 // recordedRequests is the flag of a record whose requests, if any, follow its documents.
 const recordedRequests = 4
 
-// onlyWrites is the flag of RecordReader.OnlyWrites. It is a hint, which older releases neither
-// set nor read.
+// onlyWrites is the flag of a record without deletes and without ineffective requests, which the
+// request index need not read. It is a hint, which older releases neither set nor read.
 const onlyWrites = 8
 
 func (r *Requests) onlyWrites(changes []*change) bool {

@@ -209,6 +209,7 @@ func (d *database) successor(o origin, b *backend) *database {
 	next := d.store.newDatabase(o, b)
 	next.graph = d.graph
 	next.documents = d.documents
+	next.requests = d.requests
 	next.filter = d.filter
 	next.unfiltered = d.unfiltered
 	next.loads = d.loads

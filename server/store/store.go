@@ -147,6 +147,7 @@ type Store struct {
 	step     func(string)   // called with each step of Load in tests; else nil
 	loading  sync.Mutex     // held by Load and Compact
 	urgent   atomic.Int32   // callers of lockLoading that wait
+	indexing sync.WaitGroup // see rebuildRequests
 	retiring sync.WaitGroup // databases that were replaced and still have readers
 
 	mu      sync.Mutex // held while a transaction is applied; guards the fields below
@@ -183,6 +184,7 @@ func openStore(s *Store) (*Store, error) {
 		return nil, fmt.Errorf("opening the store: %w", err)
 	}
 	s.startGraph()
+	s.rebuildRequests()
 	return s, nil
 }
 
@@ -345,6 +347,7 @@ func (s *Store) Close() error {
 	d.readers.drain()
 	errs = append(errs, s.synced(d.sync()), d.backend.close())
 	s.retiring.Wait()
+	s.indexing.Wait()
 	errs = append(errs, s.retired)
 	if s.dir != nil {
 		errs = append(errs, s.dir.close())

@@ -122,6 +122,18 @@ func growthCosts(b *testing.B, tenants int) map[string]float64 {
 	importing := cpuTime() - began
 	imported.Last = latest(nil)
 
+	for t := range growthTenant(tenants) { // a grant, its repetition and its revocation
+		for i := range 10 {
+			grant := servertest.Relationship(b, t.object("model", i+1)+"#viewer@"+t.object("user", tenantUsers+i))
+			for _, op := range []v1.RelationshipUpdate_Operation{v1.RelationshipUpdate_OPERATION_TOUCH, v1.RelationshipUpdate_OPERATION_TOUCH, v1.RelationshipUpdate_OPERATION_DELETE} {
+				updates := []*v1.RelationshipUpdate{{Operation: op, Relationship: grant}}
+				if _, err := h.Permissions.WriteRelationships(b.Context(), &v1.WriteRelationshipsRequest{Updates: updates}); err != nil {
+					b.Fatal(err)
+				}
+			}
+		}
+	}
+
 	tenant := growthTenant(tenants / 2)
 	model := &v1.RelationshipFilter{ResourceType: "model", OptionalResourceId: servertest.Object(b, tenant.object("model", 0)).ObjectId}
 	plan := func(subject string, diagrams int) {

@@ -35,7 +35,7 @@ type Source interface {
 	engine.Enumerator
 	Revision() store.Revision
 	RevisionsOf(ctx context.Context, filters []store.Filter) ([]store.Revision, bool, error)
-	OnlyWritesUntil(after store.Revision) store.Revision
+	RequestsFor(after store.Revision, relationships iter.Seq[engine.Relationship], filters []store.Filter) ([]store.Revision, store.Revision)
 	Retained() (store.Revision, time.Time, error)
 	Records(ctx context.Context, after store.Revision, pause func(context.Context) error) iter.Seq2[*store.RecordReader, error]
 }
@@ -119,12 +119,13 @@ func (p *Plan) build(ctx context.Context, src Source) error {
 	if err := p.checkExcluded(); err != nil {
 		return err
 	}
-	if err := p.findRelated(ctx, src); err != nil {
+	if err := p.relateChanges(ctx, src); err != nil {
 		return err
 	}
 	if err := p.collect(ctx, src); err != nil {
 		return err
 	}
+	p.relateRequests(src)
 	if err := p.follow(ctx, src); err != nil {
 		return err
 	}
@@ -190,6 +191,7 @@ func (p *Plan) collect(ctx context.Context, src Source) error {
 func (p *Plan) collectRecord(r *Record) error {
 	for _, d := range r.Deletions() {
 		p.deletions.Add(deletionKey(r, d.Filter), []byte{unselected})
+		p.related.addFilter(d.Filter)
 	}
 	if err := p.confine(r); err != nil || r.hidden {
 		return err

@@ -3,52 +3,95 @@ package undo
 import (
 	"context"
 	"iter"
+	"maps"
+	"math"
 	"slices"
+	"sort"
 
+	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// related lists the revisions that changed the objects of a selection's filters, so that a plan
-// for one resource does not read the imports of all others.
+// maxSelectedFilters bounds related.filters. With more, every revision is read.
+const maxSelectedFilters = 1024
+
+// related has the revisions that can affect a plan, so that a plan for one resource or subject
+// does not read the changes of all others.
 type related struct {
-	revisions []store.Revision
-	upTo      store.Revision // later revisions are unknown
+	ranges  []Range        // ascending and disjoint; the last one has no end
+	filters []store.Filter // of the deletes in the selected ranges, whose progress the plan follows
 }
 
-// findRelated leaves all revisions unknown if writes to other objects can affect the plan: through
-// the other name of a moved relation, or as grants that a scoped key cannot undo.
-func (p *Plan) findRelated(ctx context.Context, src Source) error {
-	if len(p.config.Moves) > 0 || !p.config.Scope.Writes("", "") {
-		return nil
+func (l *related) add(revisions []store.Revision, ranges ...Range) {
+	for _, rev := range revisions {
+		l.ranges = append(l.ranges, Range{rev, rev})
 	}
-	revisions, ok, err := src.RevisionsOf(ctx, p.selection.anyRelation())
-	if ok {
-		p.related = related{revisions, src.Revision()}
+	l.ranges = mergeRanges(append(l.ranges, ranges...))
+}
+
+func (l *related) addAll() { l.ranges = []Range{{0, math.MaxUint64}} }
+
+func (l *related) hasAll() bool { return l.ranges[0] == Range{0, math.MaxUint64} }
+
+func (l *related) addFilter(f store.Filter) {
+	n := len(l.filters)
+	if n == maxSelectedFilters {
+		l.addAll()
 	}
-	return err
-}
-
-// skips reports whether a revision cannot affect the plan. Any delete can reveal a leaver, and a
-// request without effect leaves no trace in an object's history, so those are always read.
-func (l *related) skips(r *store.RecordReader) bool {
-	_, found := slices.BinarySearch(l.revisions, r.Revision)
-	return r.OnlyWrites && r.Revision <= l.upTo && !found
-}
-
-// skipsUntil returns a revision up to which skips is true for all that follow a skipped one.
-func (l *related) skipsUntil(src Source, skipped store.Revision) store.Revision {
-	end := min(src.OnlyWritesUntil(skipped), l.upTo)
-	if next, _ := slices.BinarySearch(l.revisions, skipped); next < len(l.revisions) {
-		return min(end, l.revisions[next]-1)
+	if !l.hasAll() && (n == 0 || filterID(f) != filterID(l.filters[n-1])) {
+		l.filters = append(l.filters, f)
 	}
-	return end
 }
 
-// changesBeforeSeek are skipped one record at a time, because a seek discards that many records
-// that the store has read ahead.
-const changesBeforeSeek = 128
+// next returns the first related revision that is not before rev.
+func (l *related) next(rev store.Revision) store.Revision {
+	i := sort.Search(len(l.ranges), func(i int) bool { return l.ranges[i].Last >= rev })
+	return max(rev, l.ranges[i].First)
+}
 
-// records yields the unseen records up to a revision, without those that cannot affect the plan.
+// relateChanges finds the revisions that collect must read. They include all changes of the entries.
+func (p *Plan) relateChanges(ctx context.Context, src Source) error {
+	objects := p.selection.anyRelation()
+	for i, f := range objects {
+		if f.Subject != nil && len(p.config.Moves) > 0 { // a move can rename the subject's relation too
+			objects[i].Subject = &store.SubjectFilter{Type: f.Subject.Type, ID: f.Subject.ID}
+		}
+	}
+	revisions, ok, err := src.RevisionsOf(ctx, objects)
+	if !ok {
+		p.related.addAll()
+		return err
+	}
+	revisions = slices.AppendSeq(revisions, maps.Keys(p.selection.single)) // see selectsRequests
+	p.related.add(revisions, Range{src.Revision() + 1, math.MaxUint64})
+	if !p.config.Scope.Writes("", "") { // see confine
+		p.related.add(nil, p.selection.Ranges...)
+	}
+	return nil
+}
+
+// relateRequests adds the revisions that can conflict with an entry without changing it, or reveal
+// a leaver.
+func (p *Plan) relateRequests(src Source) {
+	if p.related.hasAll() {
+		return
+	}
+	keys := func(yield func(engine.Relationship) bool) {
+		for e := range p.scan(nil, "") {
+			if !yield(e.key) {
+				return
+			}
+		}
+	}
+	revisions, known := src.RequestsFor(p.seen, keys, p.related.filters)
+	p.related.add(revisions, Range{p.seen, known})
+}
+
+// seekDistance is the number of revisions or changes from which a seek is cheaper than skipping
+// records one at a time. A seek discards that many records that the store has read ahead.
+const seekDistance = 128
+
+// records yields the related records that the plan has not seen, up to a revision.
 func (p *Plan) records(ctx context.Context, src Source, last store.Revision) iter.Seq2[*store.RecordReader, error] {
 	return func(yield func(*store.RecordReader, error) bool) {
 		for after := p.seen; after < last; {
@@ -59,18 +102,17 @@ func (p *Plan) records(ctx context.Context, src Source, last store.Revision) ite
 
 // readUntilSeek returns the revision after which to continue.
 func (p *Plan) readUntilSeek(ctx context.Context, src Source, after, last store.Revision, yield func(*store.RecordReader, error) bool) store.Revision {
-	skipped := 0
 	for r, err := range src.Records(ctx, after, p.config.Pause) {
-		switch {
-		case err == nil && r.Revision > last:
+		if err != nil {
+			yield(nil, err)
 			return last
-		case err == nil && p.related.skips(r):
-			skipped += max(r.Len, 1)
-			if end := p.related.skipsUntil(src, r.Revision); skipped >= changesBeforeSeek && end > r.Revision {
-				return end
-			}
-		case !yield(r, err):
+		}
+		next := p.related.next(r.Revision)
+		if next > last || next == r.Revision && !yield(r, nil) {
 			return last
+		}
+		if int(next-r.Revision)*max(r.Len, 1) >= seekDistance {
+			return next - 1
 		}
 	}
 	return last

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/undo"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -23,7 +24,7 @@ func (unindexed) RevisionsOf(context.Context, []store.Filter) ([]store.Revision,
 }
 
 // describe returns all that a plan reports, and how often it paused.
-func (w *world) describe(selection undo.Selection, indexed bool) (text string, pauses int) {
+func (w *world) describe(selection undo.Selection, config undo.Config, indexed bool) (text string, pauses int) {
 	snap, err := w.store.Snapshot(0)
 	w.must(err)
 	defer snap.Close()
@@ -33,18 +34,26 @@ func (w *world) describe(selection undo.Selection, indexed bool) (text string, p
 	if !indexed {
 		src = unindexed{snap}
 	}
-	pause := func(context.Context) error {
+	config.Pause = func(context.Context) error {
 		pauses++
 		return nil
 	}
-	plan, err := undo.New(w.Context(), src, selection, undo.Config{Schemas: []*schema.Schema{s}, Now: func() time.Time { return w.now }, Pause: pause})
+	config.Schemas = []*schema.Schema{s}
+	config.Now = func() time.Time { return w.now }
+	plan, err := undo.New(w.Context(), src, selection, config)
 	if err != nil {
 		return err.Error(), pauses
 	}
 	defer plan.Close()
-	counts, _ := plan.Summary(0)
-	leavers, _ := plan.Leavers(0)
-	text = fmt.Sprint(plan.Revisions, counts, leavers)
+	counts, conflicts := plan.Summary(10)
+	_, leavers := plan.Leavers(10)
+	text = fmt.Sprint(plan.Revisions, counts, plan.Unrecorded)
+	for _, c := range conflicts {
+		text += fmt.Sprint(" conflict ", c.Relationship.String(), c.By.Revision)
+	}
+	for _, l := range leavers {
+		text += fmt.Sprint(" leaver ", l.Relationship.String(), l.By.Revision)
+	}
 	for u := range plan.Updates() {
 		text += fmt.Sprint(" ", u.Op, u.Relationship.String())
 	}
@@ -55,12 +64,26 @@ var objectFilters = []store.Filter{
 	{ResourceType: "doc", ResourceID: "a"},
 	{ResourceType: "doc", ResourceID: "a", Relation: "viewer"},
 	{Subject: &store.SubjectFilter{Type: "user", ID: "ana"}},
+	{Subject: &store.SubjectFilter{Type: "user", ID: "bo"}},
+}
+
+// comparePlans compares the plans for each of objectFilters with those that read every record.
+func (w *world) comparePlans(script string, config undo.Config, ranges ...undo.Range) {
+	w.Helper()
+	for filter := range slices.Chunk(objectFilters, 1) {
+		selection := undo.Selection{Ranges: ranges, Filters: filter}
+		got, _ := w.describe(selection, config, true)
+		want, _ := w.describe(selection, config, false)
+		if got != want {
+			w.Fatalf("%s with %v:\ngot  %s\nwant %s", script, filter, got, want)
+		}
+	}
 }
 
 func TestSkippedRevisionsChangeNoPlan(t *testing.T) {
 	w := newWorld(t)
 	random := rand.New(rand.NewPCG(testenv.Seed(t), 0))
-	steps := strings.Split("X,X1,-X,-X,R,-R,-X R,B,-B,Y,-Y,M,-M,G,-G,leaver,all,doc:b#viewer@user:bo,-doc:b#viewer@user:bo", ",")
+	steps := strings.Split("X,X1,-X,-X,R,-R,-X R,B,-B,Y,-Y,M,-M,G,-G,leaver,all,page,members,doc:b#viewer@user:bo,-doc:b#viewer@user:bo", ",")
 	draw := func(n int) string {
 		var script []string
 		for range n {
@@ -68,61 +91,62 @@ func TestSkippedRevisionsChangeNoPlan(t *testing.T) {
 		}
 		return strings.Join(script, ";")
 	}
-	for range 400 {
-		script := []string{"X M", draw(2), draw(2)}
+	key, err := scope.New("docs", scope.Words{Writes: []string{"doc"}})
+	w.must(err)
+	configs := []undo.Config{{}, {Scope: key}, {Moves: store.Moves{{Type: "doc", From: "viewer", To: "reader"}}}}
+	for i := range 400 {
+		script := []string{"X M", draw(3), draw(3)}
+		w.legacy = false
 		w.write(script[0])
 		mistake := w.write(script[1])
+		w.legacy = i%10 == 0
 		w.write(script[2])
-		for filter := range slices.Chunk(objectFilters, 1) {
-			selection := undo.Selection{Ranges: []undo.Range{mistake}, Filters: filter}
-			got, _ := w.describe(selection, true)
-			want, _ := w.describe(selection, false)
-			if got != want {
-				t.Fatalf("%q with %v:\ngot  %s\nwant %s", script, filter, got, want)
-			}
-		}
+		w.comparePlans(strings.Join(script, " | "), configs[i%len(configs)], mistake)
 	}
 }
 
-func TestPlanForOneResourceSkipsImports(t *testing.T) {
+// Whether a page belongs to the mistake decides whether it reveals a leaver.
+func TestPagesOfOtherObjectsAreFollowed(t *testing.T) {
 	w := newWorld(t)
-	selection := undo.Selection{Ranges: []undo.Range{w.write("X")}, Filters: objectFilters[:1]}
-	_, before := w.describe(selection, true)
-	var lines strings.Builder
-	for i := range 5000 {
-		fmt.Fprintf(&lines, "doc:%s#viewer@user:bo ", strings.ReplaceAll(fmt.Sprintf("%060b", i), "1", "i"))
-	}
-	w.write(lines.String())
-	_, after := w.describe(selection, true)
-	_, plain := w.describe(selection, false)
-	if after > before+2 || plain <= after {
-		t.Errorf("%d reads before an import, %d after it, and %d without skipping", before, after, plain)
-	}
+	const others = " group:g#member@user:aa group:g#member@user:ab"
+	w.write("X" + others)
+	mistake := w.write("-X members")
+	w.write("members; M; members")
+	w.comparePlans("a second delete", undo.Config{}, mistake)
+
+	w.write("X M" + others)
+	mistake = w.write("-X")
+	firstPage := w.write("members")
+	w.write("members; members")
+	w.comparePlans("a selected page", undo.Config{}, mistake, firstPage)
 }
 
-func TestSeekingPastImports(t *testing.T) {
+func TestPlanForOneResourceSkipsOtherTenants(t *testing.T) {
 	w := newWorld(t)
-	imported := 0
-	importBatches := func(n int) {
-		for range n {
-			var lines strings.Builder
-			for range 128 {
-				imported++
-				fmt.Fprintf(&lines, "doc:%s#viewer@user:bo ", strings.ReplaceAll(fmt.Sprintf("%b", imported), "1", "i"))
+	tenant := "t"
+	churn := func(tenants int) {
+		for range tenants {
+			tenant += "t"
+			var lines []string
+			for i := range 128 {
+				lines = append(lines, fmt.Sprintf("doc:%s#viewer@user:%s", tenant, strings.Repeat("u", i+1)))
 			}
-			w.write(lines.String())
+			w.write(strings.Join(lines, " "))
+			w.write(strings.Join(lines, " "))
+			w.write("-" + lines[0])
+			w.apply(store.Transaction{Deletes: []store.FilterDelete{{Filter: store.Filter{ResourceType: "doc", ResourceIDPrefix: tenant}}}})
 		}
 	}
 	for _, between := range []string{"X1", "-X", "leaver", "-M", "R"} {
 		w.write("X M")
 		selection := undo.Selection{Ranges: []undo.Range{w.write("-X")}, Filters: objectFilters[:1]}
-		importBatches(3)
+		churn(2)
 		w.write(between)
-		importBatches(2)
-		_, before := w.describe(selection, true)
-		importBatches(5)
-		got, after := w.describe(selection, true)
-		want, _ := w.describe(selection, false)
+		churn(1)
+		_, before := w.describe(selection, undo.Config{}, true)
+		churn(4)
+		got, after := w.describe(selection, undo.Config{}, true)
+		want, _ := w.describe(selection, undo.Config{}, false)
 		if got != want || after != before {
 			t.Errorf("with %q: %d reads became %d\ngot  %s\nwant %s", between, before, after, got, want)
 		}

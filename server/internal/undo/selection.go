@@ -26,21 +26,29 @@ type Selection struct {
 	single map[store.Revision]bool // the revisions that were specified by themselves
 }
 
-// merge sorts the ranges, and joins those that overlap or touch.
+// merge records the single revisions, and merges the ranges.
 func (s *Selection) merge() {
-	var merged []Range
 	s.single = map[store.Revision]bool{}
-	for _, r := range slices.SortedFunc(slices.Values(s.Ranges), func(a, b Range) int { return cmp.Compare(a.First, b.First) }) {
+	for _, r := range s.Ranges {
 		if r.First == r.Last {
 			s.single[r.First] = true
 		}
+	}
+	s.Ranges = mergeRanges(slices.Clone(s.Ranges))
+}
+
+// mergeRanges sorts ranges in place, and joins those that overlap or touch.
+func mergeRanges(ranges []Range) []Range {
+	slices.SortFunc(ranges, func(a, b Range) int { return cmp.Compare(a.First, b.First) })
+	merged := ranges[:0]
+	for _, r := range ranges {
 		if n := len(merged) - 1; n >= 0 && r.First-1 <= merged[n].Last {
 			merged[n].Last = max(merged[n].Last, r.Last)
 		} else {
 			merged = append(merged, r)
 		}
 	}
-	s.Ranges = merged
+	return merged
 }
 
 // sortExcluded makes the order of the excluded subjects irrelevant to the identity of an undo.

@@ -81,9 +81,10 @@ var expand = strings.NewReplacer("X", "doc:a#viewer@user:ana", "R", "doc:a#reade
 	"1", `[level:{"n":1}]`, "2", `[level:{"n":2}]`, "E", "[expiration:2030-01-01T00:30:00Z]").Replace
 
 var filters = map[string]store.FilterDelete{
-	"leaver": {Filter: store.Filter{Subject: &store.SubjectFilter{Type: "user", ID: "ana"}}},
-	"all":    {Filter: store.Filter{ResourceType: "doc"}},
-	"page":   {Filter: store.Filter{ResourceType: "doc"}, Limit: 1, Partial: true},
+	"leaver":  {Filter: store.Filter{Subject: &store.SubjectFilter{Type: "user", ID: "ana"}}},
+	"all":     {Filter: store.Filter{ResourceType: "doc"}},
+	"page":    {Filter: store.Filter{ResourceType: "doc"}, Limit: 1, Partial: true},
+	"members": {Filter: store.Filter{ResourceType: "group", ResourceID: "g"}, Limit: 1, Partial: true},
 }
 
 // write applies transactions separated by ";". A "-" deletes, and a "~" removes after expiry.
