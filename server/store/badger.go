@@ -27,6 +27,7 @@ type backend struct {
 
 	wideLevels    bool
 	bulk          bulkMode
+	throttle      throttle
 	levelZeroFull atomic.Pointer[time.Time] // since when; see awaitLevelZero
 
 	records   recordIndexes
@@ -105,6 +106,7 @@ func openWith(o badger.Options, c *Config) (*backend, error) {
 		return nil, err
 	}
 	b.watch = badgerguard.NewWatch(o.Dir, c.Failed, b.requireSpace, func(err error) error { return &StorageError{Op: "writing", Err: err} })
+	b.watch.Built = b.throttleCompaction
 	o = o.WithLogger(b.watch).WithNumMemtables(max(o.NumMemtables, len(logs)))
 	opened := make(chan error, 1)
 	go func() {

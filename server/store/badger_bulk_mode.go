@@ -45,6 +45,12 @@ func (m *bulkMode) levelZeroLimit() int {
 
 func (m *bulkMode) writing() bool { return m.writers.Load() > 0 }
 
+func (m *bulkMode) closed() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.timer == nil
+}
+
 func (m *bulkMode) close() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/table"
@@ -26,6 +27,10 @@ import (
 // were announced. If some are missing, the logger never returns: the database
 // stops, and UndoCompactions repairs it at the next start.
 type Watch struct {
+	// Built, unless it is nil, is called with the time that building a table took, before the table
+	// is written. The compaction waits for it. It must be set before the database is opened.
+	Built func(time.Duration)
+
 	dir  string
 	stop func(error)       // called once with the reason why the database stopped; may be nil
 	room func() error      // returns an error if there is no space for a table
@@ -109,8 +114,12 @@ func (w *Watch) Debugf(format string, args ...any) {
 	case saysTable:
 		w.hear(args, func(id int) error {
 			keys, ok := args[1].(uint64)
-			if !ok {
+			took, timed := args[3].(time.Duration)
+			if !ok || !timed {
 				return errUnheard
+			}
+			if w.Built != nil {
+				w.Built(took)
 			}
 			return w.BeginTable(id, keys > 0)
 		})
