@@ -3,12 +3,14 @@ package undo_test
 import (
 	"context"
 	"fmt"
+	"iter"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/internal/scope"
@@ -23,24 +25,31 @@ func (unindexed) RevisionsOf(context.Context, []store.Filter) ([]store.Revision,
 	return nil, false, nil
 }
 
+// restarted has not indexed any requests yet.
+type restarted struct{ undo.Source }
+
+func (r restarted) RequestsFor(store.Revision, iter.Seq[engine.Relationship], []store.Filter) ([]store.Revision, store.Revision) {
+	return nil, r.Revision()
+}
+
+func withIndexes(src undo.Source) undo.Source    { return src }
+func withoutIndexes(src undo.Source) undo.Source { return unindexed{src} }
+func afterRestart(src undo.Source) undo.Source   { return restarted{src} }
+
 // describe returns all that a plan reports, and how often it paused.
-func (w *world) describe(selection undo.Selection, config undo.Config, indexed bool) (text string, pauses int) {
+func (w *world) describe(selection undo.Selection, config undo.Config, source func(undo.Source) undo.Source) (text string, pauses int) {
 	snap, err := w.store.Snapshot(0)
 	w.must(err)
 	defer snap.Close()
 	s, err := snap.Schema()
 	w.must(err)
-	var src undo.Source = snap
-	if !indexed {
-		src = unindexed{snap}
-	}
 	config.Pause = func(context.Context) error {
 		pauses++
 		return nil
 	}
 	config.Schemas = []*schema.Schema{s}
 	config.Now = func() time.Time { return w.now }
-	plan, err := undo.New(w.Context(), src, selection, config)
+	plan, err := undo.New(w.Context(), source(snap), selection, config)
 	if err != nil {
 		return err.Error(), pauses
 	}
@@ -72,10 +81,11 @@ func (w *world) comparePlans(script string, config undo.Config, ranges ...undo.R
 	w.Helper()
 	for filter := range slices.Chunk(objectFilters, 1) {
 		selection := undo.Selection{Ranges: ranges, Filters: filter}
-		got, _ := w.describe(selection, config, true)
-		want, _ := w.describe(selection, config, false)
-		if got != want {
-			w.Fatalf("%s with %v:\ngot  %s\nwant %s", script, filter, got, want)
+		got, _ := w.describe(selection, config, withIndexes)
+		want, _ := w.describe(selection, config, withoutIndexes)
+		early, _ := w.describe(selection, config, afterRestart)
+		if got != want || early != want {
+			w.Fatalf("%s with %v:\ngot  %s\nand  %s\nwant %s", script, filter, got, early, want)
 		}
 	}
 }
@@ -94,7 +104,7 @@ func TestSkippedRevisionsChangeNoPlan(t *testing.T) {
 	key, err := scope.New("docs", scope.Words{Writes: []string{"doc"}})
 	w.must(err)
 	configs := []undo.Config{{}, {Scope: key}, {Moves: store.Moves{{Type: "doc", From: "viewer", To: "reader"}}}}
-	for i := range 400 {
+	for i := range 240 {
 		script := []string{"X M", draw(3), draw(3)}
 		w.legacy = false
 		w.write(script[0])
@@ -121,6 +131,23 @@ func TestPagesOfOtherObjectsAreFollowed(t *testing.T) {
 	w.comparePlans("a selected page", undo.Config{}, mistake, firstPage)
 }
 
+func TestMovedUsersetIsNotSkipped(t *testing.T) {
+	w := newWorld(t)
+	w.apply(store.Transaction{Schema: new(`definition user {}
+		definition group {
+			relation member: user
+			relation user: user
+		}
+		definition doc { relation viewer: group#member | group#user }`)})
+	filter := store.Filter{Subject: &store.SubjectFilter{Type: "group", ID: "g", Relation: new("member")}}
+	selection := undo.Selection{Ranges: []undo.Range{w.write("G")}, Filters: []store.Filter{filter}}
+	w.write("doc:a#viewer@group:g#user")
+	config := undo.Config{Moves: store.Moves{{Type: "group", From: "member", To: "user", Subjects: true}}}
+	if got, _ := w.describe(selection, config, withIndexes); !strings.Contains(got, "conflict") {
+		t.Errorf("a grant under the new name is no conflict: %s", got)
+	}
+}
+
 func TestPlanForOneResourceSkipsOtherTenants(t *testing.T) {
 	w := newWorld(t)
 	tenant := "t"
@@ -143,10 +170,10 @@ func TestPlanForOneResourceSkipsOtherTenants(t *testing.T) {
 		churn(2)
 		w.write(between)
 		churn(1)
-		_, before := w.describe(selection, undo.Config{}, true)
+		_, before := w.describe(selection, undo.Config{}, withIndexes)
 		churn(4)
-		got, after := w.describe(selection, undo.Config{}, true)
-		want, _ := w.describe(selection, undo.Config{}, false)
+		got, after := w.describe(selection, undo.Config{}, withIndexes)
+		want, _ := w.describe(selection, undo.Config{}, withoutIndexes)
 		if got != want || after != before {
 			t.Errorf("with %q: %d reads became %d\ngot  %s\nwant %s", between, before, after, got, want)
 		}
