@@ -184,7 +184,8 @@ func (j *judge) updateAliases() error {
 				}
 				alias.has, alias.after = alias.had && alias.Before.Alive(j.now), alias.before
 			}
-			deletedLater := slices.ContainsFunc(j.tx.PartOf, func(d Deletion) bool { return d.Filter.Matches(&r) })
+			replaces := len(j.tx.UnchangedMatches) > 0 // its filters do not delete every match
+			deletedLater := !replaces && slices.ContainsFunc(j.tx.PartOf, func(d Deletion) bool { return d.Filter.Matches(&r) })
 			if alias.has && !deletedLater && (c.has && !bytes.Equal(c.after, alias.after) || !c.has && !alias.stamped) {
 				return j.recorded.refuse("the update of "+c.Relationship.Key().String(), r)
 			}

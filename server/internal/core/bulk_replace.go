@@ -273,6 +273,13 @@ func (w *replacer) compare(ctx context.Context, snap *replica.Snapshot) (*bulk.D
 // stored version has expired.
 func (w *replacer) transaction(part []store.Update) store.Transaction {
 	tx := store.Transaction{Updates: slices.Clone(part), Bulk: true, UnnamedSince: w.seen, UnchangedMatches: w.Filters}
+	// The filters revoke all that the input omits, so an undo of an earlier delete must not restore
+	// it. In later transactions, they would conflict with an undo of this replacement.
+	if w.state.Transactions == 0 {
+		for _, f := range w.Filters {
+			tx.PartOf = append(tx.PartOf, store.Deletion{Filter: f})
+		}
+	}
 	for i := range tx.Updates {
 		if u := &tx.Updates[i]; u.Op == store.Delete {
 			u.Relationship.Trait = nil
