@@ -44,7 +44,11 @@ func (t *recordTerms) add(seed maphash.Seed, id []byte) {
 	}
 }
 
-func (t *recordTerms) addDeleted(key []byte) { t.add(subjectSeed, forwardSubjectID(key)) }
+func (t *recordTerms) addDeleted(key []byte) {
+	if id := forwardSubjectID(key); string(id) != engine.Wildcard {
+		t.add(subjectSeed, id)
+	}
+}
 
 func (t *recordTerms) addUnchanged(key []byte) { t.add(resourceSeed, forwardResourceID(key)) }
 
@@ -96,7 +100,7 @@ func (r *RecordReader) terms() (terms recordTerms) {
 //
 //   - named one of their resources without effect,
 //   - deleted by a filter that can match one of them, or by one of filters,
-//   - deleted any relationship of one of their subjects, unless by expiry, or
+//   - deleted any relationship of one of their subjects other than a wildcard, unless by expiry, or
 //   - did not record their requests.
 //
 // It reads no records. The caller must read those in (after, known], which is usually empty.
