@@ -3,15 +3,11 @@ package undo
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/effect"
 	"github.com/pemba-authz/pemba/internal/spool"
-	"github.com/pemba-authz/pemba/server/internal/accessdiff"
 )
 
 // trackUnchanged treats the ineffective updates of a revision as conflicts.
@@ -67,7 +63,8 @@ func (p *Plan) willGrant(e *entry, now time.Time) bool {
 	return e.next(now).writes() && p.grants(&e.key, e.have.action(e.want, now))
 }
 
-// settle also skips the updates that would grant wrongly because of the conflicts and exclusions.
+// settle also skips the updates that would grant wrongly because of the conflicts, the exclusions
+// and the filter.
 func (p *Plan) settle(ctx context.Context, src Source) error {
 	if !p.unsettled {
 		return nil
@@ -86,6 +83,7 @@ func (p *Plan) settle(ctx context.Context, src Source) error {
 			by = cmp.Or(e.other, by, p.exclusion())
 		}
 	}
+	by = cmp.Or(by, p.omitted.by)
 	for distance := 0; by.exists() && pending; distance++ {
 		var err error
 		pending, err = p.skipWrongGrants(ctx, src, distance, by, now)
@@ -110,7 +108,7 @@ func (p *Plan) skipWrongGrants(ctx context.Context, src Source, distance int, by
 		if !p.willGrant(e, now) {
 			continue
 		}
-		if g.distance(e.key) > distance {
+		if g.distance(e.key) > distance || distance < maxDistance && g.onlyRestricts(e, now) {
 			again = true
 			continue
 		}
@@ -119,89 +117,4 @@ func (p *Plan) skipWrongGrants(ctx context.Context, src Source, distance int, by
 	}
 	p.fail(g.objects.Err())
 	return again, p.Err()
-}
-
-// gains summarizes the checks that would wrongly be allowed. Their subjects are marked in the
-// plan, by subjectState.gainedIn.
-type gains struct {
-	plan         *Plan
-	objects      *spool.Table // the resources, and their pairs with subjects if an entry connects them
-	subjectTypes map[string]bool
-	lastResource engine.Object
-}
-
-func pairKey(resource, subject engine.Object) []byte {
-	return join(resource.Type, resource.ID, subject.Type, subject.ID)
-}
-
-// distance ranks a relationship as a cause of the gains, from 0 for the most likely.
-func (g *gains) distance(r engine.Relationship) int {
-	indirect := r.Subject.IsWildcard() || r.Subject.Relation != "" || !g.subjectTypes[r.Subject.Type]
-	_, pair := g.objects.Get(pairKey(r.Resource, r.Subject.Object))
-	_, resource := g.objects.Get(objectKey(r.Resource))
-	subject, _ := g.plan.findSubject(r.Subject.Object)
-	return slices.Index([]bool{pair, indirect && resource, subject.gainedIn == g.plan.comparisons, indirect, true}, true)
-}
-
-// findGains finds what the plan grants, but neither the current state nor a complete undo.
-func (p *Plan) findGains(ctx context.Context, src Source, g *gains, now time.Time) error {
-	current := p.config.Engine
-	current.Reader = engine.Overlay(src, nil)
-	current.Now = now
-	current.Refuse = nil
-	planned := p.newView(src, now, Outcome.writes)
-	complete := p.newView(planned, now, Outcome.skips)
-	c := accessdiff.Comparison{Before: current, After: current, Indexes: []engine.Enumerator{src, planned}, Streamed: complete.changed}
-	c.Scratch = p.scratch
-	c.Before.Reader = complete
-	c.After.Reader = planned
-	for i, s := range p.config.Schemas {
-		current.Schema = s
-		c.Before.Schema = s
-		c.After.Schema = s
-		c.Permissions = nil
-		for _, r := range (effect.Model{Schemas: p.config.Schemas[i : i+1]}).Roots() {
-			c.Permissions = append(c.Permissions, accessdiff.Name{Type: r.Type.Name, Relation: r.Name})
-		}
-		err := c.Run(ctx, engine.Object{}, func(_ engine.Object, found []accessdiff.Change) error {
-			for _, change := range found {
-				for d := range change.All() {
-					g.add(ctx, &current, d)
-				}
-			}
-			return cmp.Or(ctx.Err(), p.config.Pause(ctx))
-		})
-		c.Close()
-		if err != nil {
-			for !p.config.Scope.AllTypes() && errors.Unwrap(err) != nil { // the resource may be another team's
-				err = errors.Unwrap(err)
-			}
-			return fmt.Errorf("checking the effect of skipped relationships (a filter narrows the undo): %w", err)
-		}
-	}
-	return nil
-}
-
-// add records a difference that allows more than the current state.
-func (g *gains) add(ctx context.Context, current *engine.Engine, d accessdiff.Difference) {
-	if d.Kind == accessdiff.Lost || d.After.Err != nil || d.After.State == engine.No {
-		return
-	}
-	if a, err := current.Check(ctx, d.Resource, d.Permission, accessdiff.CheckedAs(d.Subject)); err == nil && (a.State == engine.Yes || a.State == d.After.State) {
-		return
-	}
-	g.subjectTypes[d.Subject.Type] = true
-	if d.Resource != g.lastResource {
-		g.lastResource = d.Resource
-		g.objects.Add(objectKey(d.Resource), nil)
-	}
-	subject, found := g.plan.findSubject(d.Subject.Object)
-	if !found {
-		return
-	}
-	subject.gainedIn = g.plan.comparisons
-	g.plan.saveSubject(d.Subject.Object, subject)
-	for range g.plan.between(d.Resource, d.Subject.Object) {
-		g.objects.Add(pairKey(d.Resource, d.Subject.Object), nil)
-	}
 }

@@ -3,8 +3,8 @@
 // A Plan first collects the relationships that the selection changed, with their earlier state.
 // It then follows the change records from the first selected revision on, which gives their current
 // state and their conflicts. Nothing outlives the call, so an interrupted undo is planned again.
-// Start with plan.go; conflicts.go and deletions.go decide what is skipped, leavers.go who may have
-// left, scope.go what a key may undo, and run.go writes the rest.
+// Start with plan.go; conflicts.go, deletions.go and omitted.go decide what is skipped, leavers.go
+// who may have left, scope.go what a key may undo, and run.go writes the rest.
 //
 // # Invariants
 //
@@ -67,6 +67,7 @@ type Plan struct {
 	seen      store.Revision // records up to here have been read
 	tracked   store.Selector // the resource types of the entries
 	related   related
+	omitted   omitted
 	written   Counts
 	*tables
 
@@ -133,6 +134,9 @@ func (p *Plan) build(ctx context.Context, src Source) error {
 		return refuse("revision %.200s has no matching changes to undo; \"pemba relationship changes --filter TYPE\" lists revisions and their actors", p.revisions)
 	}
 	p.exclude(p.selected)
+	if err := p.collectOmitted(ctx, src); err != nil {
+		return err
+	}
 	if err := p.settle(ctx, src); err != nil {
 		return err
 	}

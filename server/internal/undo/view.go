@@ -1,6 +1,7 @@
 package undo
 
 import (
+	"errors"
 	"iter"
 	"strings"
 	"time"
@@ -23,6 +24,8 @@ type view struct {
 	now     time.Time
 	selects func(Outcome) bool
 	rest    storedPage // what the last merge has not used
+
+	reads, maxReads int // reads fail above maxReads, unless it is 0
 }
 
 // storedPage is the beginning of a list in the base.
@@ -58,8 +61,21 @@ func (v *view) changed(yield func(engine.Relationship, error) bool) {
 	}
 }
 
+var errReadBudget = errors.New("the read budget is exhausted")
+
+func (v *view) budgetErr() error {
+	if v.maxReads > 0 && v.reads > v.maxReads {
+		return errReadBudget
+	}
+	return nil
+}
+
 // Find implements engine.Reader.
 func (v *view) Find(resource engine.Object, relation string, subject engine.Subject) (*engine.Trait, bool, error) {
+	v.reads++
+	if err := v.budgetErr(); err != nil {
+		return nil, false, err
+	}
 	e := v.find(engine.Relationship{Resource: resource, Relation: relation, Subject: subject})
 	if err := v.Err(); err != nil {
 		return nil, false, err
@@ -111,6 +127,10 @@ type list struct {
 // page reads until an id remains, because only the last page may be empty.
 func (v *view) page(after string, l list) ([]engine.Entry, bool, error) {
 	for {
+		v.reads++
+		if err := v.budgetErr(); err != nil {
+			return nil, false, err
+		}
 		page, end, err := v.merge(after, l)
 		if err != nil || len(page) > 0 || end == "" {
 			return page, end != "", err

@@ -1,0 +1,51 @@
+package undo_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/pemba-authz/pemba/server/internal/undo"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+func TestFilterRestoresNoGrantWithoutItsBan(t *testing.T) {
+	const banned = "doc:a#banned@group:b#member "
+	const member = "group:b#member@user:ana"
+	resource := store.Filter{ResourceType: "doc", ResourceID: "a"}
+	viewers := store.Filter{ResourceType: "doc", Relation: "viewer"}
+	readers := store.Filter{ResourceType: "doc", Relation: "reader"}
+	ana := store.Filter{Subject: &store.SubjectFilter{Type: "user", ID: "ana"}}
+	for _, c := range []struct {
+		name, before, mistake, later string
+		filter                       store.Filter
+		want                         string
+	}{
+		{"member of a banned group", "X H M", "leaver", "", resource, "H"},
+		{"ban of a group", "X H M", "-X -H", "", ana, "M"},
+		{"ban in another transaction", "X Y B", "-X -Y; -B", "", viewers, "Y"},
+		{"exception to a wildcard", "W B", "-W -B", "", readers, ""},
+		{"grant to a group", "G M B", "-G -B", "", viewers, "M"},
+		{"ban that was restored first", "X B", "-X -B", "B", viewers, "B X"},
+		{"ban that began within the range", "X", "B; -X; -B", "", viewers, "X"},
+		{"group that is not banned", "X M", "leaver", "", resource, "X"},
+		{"member of a banned and a granted group", "G M " + banned + member, "-" + banned + "; leaver", "", ana, "G " + member},
+		{"access that exists anyway", "X R B", "-X -B", "", viewers, "R X"},
+	} {
+		for _, bans := range []int{0, 4, 100} { // which decide how far compareReached gets
+			others := ""
+			for i := range bans {
+				others += " doc:b#banned@user:" + strings.Repeat("u", i+1)
+			}
+			w := newWorld(t)
+			w.write(c.before + others)
+			mistake := w.write(c.mistake + strings.ReplaceAll(others, " ", " -"))
+			w.write(c.later)
+			plan, err := w.plan(undo.Selection{Ranges: []undo.Range{mistake}, Filters: []store.Filter{c.filter}})
+			w.must(err)
+			w.run(plan)
+			if got := strings.Join(w.export(), " "); got != expand(c.want) {
+				t.Errorf("%s, with %d other bans: got %q, want %q", c.name, bans, got, expand(c.want))
+			}
+		}
+	}
+}
