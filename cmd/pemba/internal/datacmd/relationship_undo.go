@@ -68,6 +68,7 @@ More than 1000 updates take several transactions. If interrupted, repeat the com
 	u.store.declare(c)
 	u.comparison.flags(c)
 	cli.SuspendFlag(c)
+	cli.RefuseRepeated(c, "actor", "filter")
 	return c
 }
 
@@ -111,6 +112,7 @@ func (u *undoRun) run(ctx context.Context, cl *cli.Client, args []string) error 
 	if u.dryRun || !u.yes && undoUpdates(s) > 0 {
 		err = u.preview(ctx, cl, plan)
 	}
+	u.noteOmittedBans(s)
 	u.noteRevocations(plan) // also if --fail-on applies
 	if err != nil {
 		return err
@@ -138,6 +140,16 @@ func (u *undoRun) run(ctx context.Context, cl *cli.Client, args []string) error 
 		return err
 	}
 	return u.app.CheckChange(ctx, cl, cli.Change{StoreID: id, Large: undoUpdates(s) > maxUpdates})
+}
+
+// noteOmittedBans explains a conflict with a revision that is itself selected.
+func (u *undoRun) noteOmittedBans(s *pembav1.UndoSummary) {
+	selected := func(c *pembav1.UndoConflict) bool {
+		return slices.ContainsFunc(u.selection.Revisions, func(r *pembav1.RevisionRange) bool { return r.First <= c.Revision && c.Revision <= r.Last })
+	}
+	if u.filter != "" && slices.ContainsFunc(s.GetConflicts(), selected) {
+		u.app.Note("note: a grant is also skipped if the selected revisions lifted a ban on it that --filter leaves out; restore that ban first, or widen the filter")
+	}
 }
 
 // revisionRange resolves REVISION or FIRST..LAST.

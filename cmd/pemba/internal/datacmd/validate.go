@@ -41,7 +41,7 @@ func ValidateCommand(a *cli.App) *cobra.Command {
                   subdirectories are skipped, and listed on standard error
 
 Prints every expectation that fails, with an explanation. The exit code is 3 if any fails.`,
-		Example:     "  pemba validate testdata/portal\n  pemba validate access.yaml -o junit",
+		Example:     "  pemba validate examples/models\n  pemba validate access.yaml -o junit",
 		Args:        cli.MinArgs(1, "FILE…"),
 		Annotations: map[string]string{cli.ExtraFormat: "junit"},
 		RunE: func(c *cobra.Command, args []string) error {
