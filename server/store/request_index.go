@@ -22,10 +22,10 @@ type requestIndex struct {
 // term is a hash in the upper 24 bits. A collision causes an unnecessary read.
 type term uint32
 
-const (
-	positionMask term = 0xff
-	blockTerms        = 4096 // from which a block is sealed
-)
+const positionMask term = 0xff
+
+// blockTerms is the number of terms from which a block is sealed.
+const blockTerms = 4096
 
 // termBlock has the terms of up to 256 revisions.
 type termBlock struct {
