@@ -124,8 +124,14 @@ test-deploy: ## charts, manifests, alerts and release packages; needs Linux
 test-requests: ## random requests to every service, REQUESTS=100000 each
 	PEMBA_REQUESTS=$(REQUESTS) $(TEST) -run '^(TestWorlds|TestRandomRequests)$$' ./server ./server/internal/spicedb
 
+# These tests are the same with -short, except for scripts with a [short] condition. With
+# AFTER_TEST=1, test-alone does not repeat what `make test` has just run.
+SAME_WHEN_SHORT := Script|ServeScript|ReleasedDirectory|ReleasedBackups|ReleasedChanges
+LONGER_SCRIPTS   = $(shell grep -rl 'short]' testdata/script | sed 's,.*/,,; s,\.txtar,,' | paste -sd '|' -)
+
 test-alone: ## command line, store, engine and schema; uses PostgreSQL (on PATH, or PEMBA_POSTGRES_BIN)
-	$(TEST) -skip '^TestRealOpenSearch$$' $(ALONE)
+	$(TEST) -skip '^Test(RealOpenSearch$(if $(AFTER_TEST),|$(SAME_WHEN_SHORT)))$$' $(ALONE)
+	$(if $(AFTER_TEST),$(TEST) -run '^Test(Serve)?Script$$/^($(LONGER_SCRIPTS))$$' ./cmd/pemba)
 
 test-opensearch: ## pemba sync against a real OpenSearch, which it starts; needs Linux, and opensearch on PATH
 	$(TEST) -run '^TestRealOpenSearch$$' ./cmd/pemba
