@@ -36,7 +36,7 @@ type RecordReader struct {
 	tailAt    int // the offset after the changes; 0 if it is not known yet
 	err       error
 
-	onlyWrites bool // see the constant
+	onlyWrites bool // it is known to have no deletes and no requests without effect
 }
 
 // Records yields a reader for each revision after from, up to the snapshot's, in ascending

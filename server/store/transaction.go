@@ -294,6 +294,7 @@ type Transaction struct {
 	UnchangedMatches []Filter
 
 	// PartOf are the deletes by filter that Updates or Tuples carry out. They delete nothing themselves.
+	// With UnchangedMatches, they are the filters of a replacement, which keeps some matches.
 	PartOf []Deletion
 
 	// Bulk marks a part of a large change. Its updates or tuples may exceed one command of the log.

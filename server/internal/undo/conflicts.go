@@ -108,7 +108,7 @@ func (p *Plan) skipWrongGrants(ctx context.Context, src Source, distance int, by
 		if !p.willGrant(e, now) {
 			continue
 		}
-		if g.distance(e.key) > distance || distance < maxDistance && g.onlyRestricts(e, now) {
+		if !g.suspects(e, distance, now) {
 			again = true
 			continue
 		}

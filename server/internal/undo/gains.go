@@ -31,6 +31,14 @@ func pairKey(resource, subject engine.Object) []byte {
 	return join(resource.Type, resource.ID, subject.Type, subject.ID)
 }
 
+// suspects reports whether an entry is a likely enough cause of the gains to be skipped at a distance.
+func (g *gains) suspects(e *entry, distance int, now time.Time) bool {
+	if distance >= maxDistance {
+		return true
+	}
+	return g.distance(e.key) <= distance && !g.onlyRestricts(e, now)
+}
+
 // onlyRestricts reports whether an entry adds to an object to which nothing is granted, such as a
 // member to a group that is only banned. Skipping it would leave that ban lifted.
 func (g *gains) onlyRestricts(e *entry, now time.Time) bool {

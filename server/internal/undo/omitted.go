@@ -127,11 +127,3 @@ func (g *gains) compareReached(ctx context.Context, c accessdiff.Comparison, cur
 	})
 	return err == nil && planned.budgetErr() == nil // compare reports any lasting error
 }
-
-// Close removes the temporary files.
-func (p *Plan) Close() {
-	p.tables.Close()
-	if p.omitted.tables != nil {
-		p.omitted.Close()
-	}
-}

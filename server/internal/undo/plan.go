@@ -116,6 +116,14 @@ func New(ctx context.Context, src Source, s Selection, c Config) (*Plan, error) 
 	return p, nil
 }
 
+// Close removes the temporary files.
+func (p *Plan) Close() {
+	p.tables.Close()
+	if p.omitted.tables != nil {
+		p.omitted.Close()
+	}
+}
+
 func (p *Plan) build(ctx context.Context, src Source) error {
 	if err := p.checkExcluded(); err != nil {
 		return err

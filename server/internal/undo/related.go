@@ -108,10 +108,14 @@ func (p *Plan) readUntilSeek(ctx context.Context, src Source, after, last store.
 			return last
 		}
 		next := p.related.next(r.Revision)
-		if next > last || next == r.Revision && !yield(r, nil) {
+		if next > last {
 			return last
 		}
-		if int(next-r.Revision)*max(r.Len, 1) >= seekDistance {
+		if next == r.Revision && !yield(r, nil) {
+			return last
+		}
+		skipped := int(next-r.Revision) * max(r.Len, 1) // if the next records are as large as this one
+		if skipped >= seekDistance {
 			return next - 1
 		}
 	}
